@@ -33,20 +33,17 @@ func (v *voter) applier(ctx context.Context) {
 	}
 }
 
+// apply carries out one batch of committed entries. Callers are answered from here and from nowhere
+// else, so that an answer always means that a majority has the entry on disk and that a read which
+// begins now sees it (P1, P2).
 func (v *voter) apply(m *raftpb.Message) error {
-	v.mu.Lock()
-	outs, responses, err := v.loop.rep.ApplyEntries(m)
-	for i := range outs {
-		v.hub.publish(outs[i].Events)
-	}
-	applied := v.machine.Applied()
-	v.readSeats(false)
-	v.mu.Unlock()
+	outs, responses, err := v.carryOut(m)
 	if err != nil {
 		return err
 	}
-	v.applied.Store(applied)
 	v.appliedBell.ring()
+	// Before the callers are told: raft keeps back what is committed beyond 4 MiB that are not
+	// known to be applied, and the loop can take the next entries while answers are encoded.
 	v.deliver(responses)
 	var touched sinks
 	for i := range outs {
@@ -59,7 +56,26 @@ func (v *voter) apply(m *raftpb.Message) error {
 	return nil
 }
 
-// sinks are the sinks that something was queued for, each once.
+// carryOut changes the machine. Should an invariant break in there, readers must not find the
+// machine locked for ever: stop waits for them.
+func (v *voter) carryOut(m *raftpb.Message) ([]machine.Outcome, []*raftpb.Message, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	outs, responses, err := v.loop.rep.ApplyEntries(m)
+	// Before the machine is free again: who subscribes reads it first, and would miss an event
+	// that came between that and its place in the hub.
+	for i := range outs {
+		v.hub.publish(outs[i].Events)
+	}
+	v.readSeats(false)
+	if err == nil {
+		v.applied.Store(v.machine.Applied())
+	}
+	return outs, responses, err
+}
+
+// sinks are the sinks that something was queued for, each once: all answers of one turn go to a
+// node as one frame. They are few, one for each node that sends commands, so that a list is enough.
 type sinks []sink
 
 func (t *sinks) add(s sink) {
@@ -71,6 +87,8 @@ func (t *sinks) add(s sink) {
 	*t = append(*t, s)
 }
 
+// answer tells whose commands are in an entry. Nobody waits here for an entry that another leader
+// packed: its callers were told that nobody knows, and ask again by their sequence (L4).
 func (v *voter) answer(out *machine.Outcome, touched *sinks) {
 	if out.Stamp.Proposer == v.proposer {
 		for i, p := range v.waiting.take(out.Stamp.Number) {
@@ -80,6 +98,7 @@ func (v *voter) answer(out *machine.Outcome, touched *sinks) {
 	}
 	for i := range out.Events {
 		e := &out.Events[i]
+		// Without a session it is for watchers, who have it from the hub.
 		if e.Session == 0 {
 			continue
 		}
@@ -87,6 +106,7 @@ func (v *voter) answer(out *machine.Outcome, touched *sinks) {
 			s.event(e)
 			touched.add(s)
 		}
+		// Behind the event itself, which is the last word to that owner.
 		if e.Kind == machine.EventClosed {
 			v.owners.forget(e.Session)
 		}

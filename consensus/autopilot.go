@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	lookSlow  = 2 * time.Second // between two looks at the group while all is as wished
-	lookFast  = 10              // ticks between two looks while something is going on
-	lookBrisk = 10 * time.Second
+	lookSlow  = 2 * time.Second  // between two looks at the group while all is as wished
+	lookFast  = 10               // ticks between two looks while something is going on
+	lookBrisk = 10 * time.Second // for so long after a step: mostly another one follows
 
 	methodLeave = "seats/leave" // genesis hash, raft id: its node is about to leave
 )
@@ -29,16 +29,25 @@ const (
 	leaveDone          // it has no vote
 )
 
-// autopilot looks after the group while this replica leads: it shows internal/voters
-// what it knows, and does what that says. A change is proposed, never waited for: the
-// next look shows what became of it.
+// autopilot looks after the group while this replica leads: it shows internal/voters what
+// it knows, and does what that says. A change is proposed, never waited for: the next
+// look shows what became of it.
+//
+// A node gets a seat, and later a vote, in steps. Each look finds the next one anew, so that
+// nothing is lost with a leader that dies between two of them:
+//
+//	gossip    the leader sees a node of this cluster that is not in the group
+//	probe     it answers at the address that it advertises
+//	add       an entry is committed that makes it a learner
+//	invite    it is told so, makes an empty log and begins to follow
+//	promote   it has nearly all of the log, and a vote is missing or a voter is gone
 type autopilot struct {
 	voter *voter
 	pilot *voters.Pilot
 	ends  <-chan struct{} // of the office
 
-	said     string // the last reason that was logged
-	inviting sync.Map
+	said     string   // the last reason that was logged
+	inviting sync.Map // of the raft ids that are being asked to follow the log: true
 	probes   sync.Map // of the raft ids of newcomers: *probe
 }
 
@@ -60,12 +69,13 @@ func (v *voter) steer(ctx context.Context) {
 	}
 }
 
+// govern is one office of the autopilot. It begins with an empty memory, because what an earlier
+// leader saw says nothing about whom this one reaches (V1). Every turn is one look and at most one
+// step; what became of the step is seen by the next look and not by its answer, which may get lost.
 func (v *voter) govern(ctx context.Context, o *office) {
 	cfg := &v.engine.cfg
 	a := &autopilot{voter: v, ends: o.over, pilot: voters.New(voters.Settings{
 		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter})}
-	v.leaving.clear()
-	v.spares.Store(-1)
 	brisk, looks := time.Now().Add(lookBrisk), 0
 	for {
 		changed := cfg.Roster.Changed()
@@ -84,15 +94,16 @@ func (v *voter) govern(ctx context.Context, o *office) {
 		if time.Now().Before(brisk) {
 			wait = lookFast * v.pace.Tick
 		}
-		// A burst of news is one look: the view is no newer than a tick anyway.
-		if pause(ctx, 2*v.pace.Tick) != nil || !a.await(ctx, wait, changed) {
+		// A burst of news is one look: the view is no newer than a tick anyway. Orders are heard.
+		if !a.await(ctx, 2*v.pace.Tick, nil, nil) || !a.await(ctx, wait, changed, v.pilotBell) {
 			return
 		}
 	}
 }
 
-// await returns when it is time for another look, and false at the end of the office.
-func (a *autopilot) await(ctx context.Context, wait time.Duration, changed <-chan struct{}) bool {
+// await returns when it is time for another look, after an order too, and false at the end
+// of the office.
+func (a *autopilot) await(ctx context.Context, wait time.Duration, changed, rung <-chan struct{}) bool {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
@@ -102,7 +113,7 @@ func (a *autopilot) await(ctx context.Context, wait time.Duration, changed <-cha
 		return false
 	case <-timer.C:
 	case <-changed:
-	case <-a.voter.pilotBell:
+	case <-rung:
 	case w := <-a.voter.wishes:
 		a.obey(w)
 	}
@@ -116,25 +127,31 @@ func (v *voter) outlook() (*voters.View, uint64) {
 	seats := v.seats.Load()
 	out := &voters.View{
 		Now: time.Since(v.epoch), Self: v.id, Commit: look.commit,
+		// Without a group the view is still that of a follower: nothing may be planned on it.
 		Busy: look.busy || look.group == nil,
 	}
 	for _, s := range seats.all {
+		// Raft takes whom it has just added for active. Only who has
+		// acknowledged an entry has been heard.
 		at := look.group[s.ID]
 		out.Seats = append(out.Seats, voters.Seat{
-			ID: s.ID, Name: s.Name, Zone: s.Zone, Durable: s.Durable, Voter: s.Voter, Match: at.match, Active: at.active && at.match > 0,
+			ID: s.ID, Name: s.Name, Zone: s.Zone, Durable: s.Durable, Voter: s.Voter, Match: at.match, Active: at.active && at.match > 0, Heard: at.heard,
 		})
 	}
 	cfg := &v.engine.cfg
 	cluster := clusterTag(v.hash)
 	for _, p := range cfg.Roster.Peers() {
+		// A fresh node first learns which cluster there is: until then it may still found one.
 		if p.Phase == PhaseFormed && p.Cluster == cluster {
 			out.Nodes = append(out.Nodes, voters.Node{
 				ID: p.RaftID, Name: p.Name, Zone: p.Zone, Durable: !p.NoDir, NonVoter: p.NonVoter, Alive: !p.Dead,
 				Leaving: p.Leaving || v.leaving.has(p.RaftID, p.Boot), Sick: p.Sick,
+				// An id that was removed is refused for ever, and would be proposed again at each look.
 				Spoken: p.Spoken || v.knows(p.RaftID) == seatLost,
 			})
 		}
 	}
+	// This node is not in its own roster.
 	out.Nodes = append(out.Nodes, voters.Node{
 		ID: v.id, Name: cfg.Name, Zone: cfg.Zone, Durable: cfg.Dir != "", NonVoter: cfg.NonVoter, Alive: true,
 		Leaving: v.leaving.has(v.id, cfg.Boot), Spoken: true,
@@ -142,13 +159,15 @@ func (v *voter) outlook() (*voters.View, uint64) {
 	return out, seats.change
 }
 
-// do carries a step out, as far as that is this replica's to do.
+// do carries a step out, as far as that is this replica's to do. A change names the one that it was
+// planned after: if another leader's change came in between, every replica refuses it alike.
 func (a *autopilot) do(step voters.Step, last uint64) {
 	v := a.voter
 	if step.Why != a.said {
 		if a.said = step.Why; step.Why != "" {
 			level := slog.LevelInfo
-			if step.Kind == voters.Wait { // nothing happens, which is what a cluster of one does for ever
+			// Nothing happens, which is what a cluster of one does for ever.
+			if step.Kind == voters.Wait {
 				level = slog.LevelDebug
 			}
 			v.engine.cfg.Logger.Log(context.Background(), level, "consensus: the seats", "step", step.Kind, "why", step.Why)
@@ -166,6 +185,8 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 		n := step.Node
 		record.Seats = []machine.Seat{{ID: n.ID, Name: n.Name, Zone: n.Zone, Durable: n.Durable}}
 		steps = []machine.SeatStep{{Op: machine.SeatLearner, ID: n.ID}}
+	// All of it in one joint change: in two, the group would have an even
+	// number of voters in between.
 	case voters.Promote, voters.Swap:
 		for _, id := range step.In {
 			steps = append(steps, machine.SeatStep{Op: machine.SeatVoter, ID: id})
@@ -181,6 +202,8 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 		if err := v.loop.rep.Change(v.now(), change); err != nil {
 			v.engine.cfg.Logger.Debug("consensus: a change of the seats is refused", "err", err)
 		}
+		// Or who sees its first half applied within this tick would take the change for over.
+		v.publish()
 	})
 }
 
@@ -197,10 +220,12 @@ func (a *autopilot) probe(ctx context.Context, view *voters.View) {
 		}
 		kept, _ := a.probes.LoadOrStore(n.ID, &probe{})
 		p := kept.(*probe)
+		// One answer is enough for ever. What keeps a node from being dialed is its configuration
+		// or a firewall, and not the state of the network at this moment.
 		if n.Hidden = !p.found.Load(); !n.Hidden || !p.busy.CompareAndSwap(false, true) {
 			continue
 		}
-		a.voter.wg.Go(func() {
+		a.voter.spawn(func(context.Context) {
 			defer p.busy.Store(false)
 			err := cfg.Transport.Probe(ctx, n.Name)
 			if err == nil {
@@ -219,13 +244,14 @@ func (a *autopilot) invite(ctx context.Context, view *voters.View) {
 	e := a.voter.engine
 	for _, s := range view.Seats {
 		i := slices.IndexFunc(view.Nodes, func(n voters.Node) bool { return n.ID == s.ID })
+		// Who has spoken has a log, and follows it from its start on without being asked.
 		if s.Active || i < 0 || !view.Nodes[i].Alive || view.Nodes[i].Spoken {
 			continue
 		}
 		if _, asked := a.inviting.LoadOrStore(s.ID, true); asked {
 			continue
 		}
-		a.voter.wg.Go(func() {
+		a.voter.spawn(func(context.Context) {
 			defer a.inviting.Delete(s.ID)
 			ctx, cancel := context.WithTimeout(ctx, 10*askTimeout) // it makes files
 			defer cancel()
@@ -288,7 +314,8 @@ func (e *Engine) answerLeave(_ context.Context, from transport.Peer, req []byte)
 	return []byte{v.leave(id, from.Boot)}, nil
 }
 
-// leave notes at the leader that a voter is about to go.
+// leave notes at the leader that a voter is about to go, and says how far that is. A change that is
+// under way is waited for: it may be the one that takes this vote, or the last standby.
 func (v *voter) leave(id, boot uint64) byte {
 	seats := v.seats.Load()
 	switch {
@@ -307,34 +334,44 @@ func (v *voter) leave(id, boot uint64) byte {
 // Leave gives this node's vote to a standby if there is one, and its leadership to
 // another voter. Without a standby a node with a Dir keeps its seat and is expected
 // back. When ctx ends first, the error says so and the seat is as it was.
+//
+// Where no leader has answered for ten election timeouts, nobody is left who could take the
+// vote.
 func (e *Engine) Leave(ctx context.Context) error {
-	for e.handsOver(ctx) {
-		if pause(ctx, lookFast*e.cfg.Pace.Tick) != nil {
+	for heard := time.Now(); ; {
+		underWay, answered := e.handsOver(ctx)
+		if answered {
+			heard = time.Now()
+		}
+		if !underWay || time.Since(heard) > 10*e.cfg.Pace.election() || pause(ctx, lookFast*e.cfg.Pace.Tick) != nil {
 			break
 		}
 	}
 	return e.Resign(ctx)
 }
 
-// handsOver asks the leader to give the vote of this node away and reports whether
-// that is under way.
-func (e *Engine) handsOver(ctx context.Context) bool {
+// handsOver asks the leader to give the vote of this node away and reports whether that is
+// under way, or may be.
+func (e *Engine) handsOver(ctx context.Context) (underWay, answered bool) {
 	v := e.replica()
 	if v == nil || !v.votes() {
-		return false
+		return false, true
 	}
 	if v.office() != nil {
-		return v.leave(v.id, e.cfg.Boot) == leaveUnderWay
+		return v.leave(v.id, e.cfg.Boot) == leaveUnderWay, true
 	}
+	// Without an answer nobody has said no. It is worth asking again as long as there are another
+	// voter, who may lead soon, and a standby.
+	possible := ctx.Err() == nil && len(v.conf.Load().GetVoters()) > 1 && len(v.seats.Load().named(false)) > 0
 	_, leader, _ := e.client.compass.read()
 	if leader == "" || leader == e.cfg.Name {
-		return ctx.Err() == nil && len(v.conf.Load().GetVoters()) > 1 && len(v.seats.Load().named(false)) > 0
+		return possible, false
 	}
 	ask, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	b, err := e.cfg.Transport.Call(ask, leader, methodLeave, e.seatRequest(v.id))
 	if err != nil {
-		return ctx.Err() == nil && len(v.seats.Load().named(false)) > 0
+		return possible, false
 	}
-	return len(b) == 1 && b[0] == leaveUnderWay
+	return len(b) == 1 && b[0] == leaveUnderWay, true
 }

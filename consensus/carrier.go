@@ -25,18 +25,31 @@ import (
 //	chunk  offset, CRC32C of the data, data                                      sender
 //	end    nothing: the receiver verifies what it has                            sender
 //	done   1 if the sender need not come again, else 0                           receiver
+//
+// A node that wants a copy of the state for itself asks for it instead of an offer:
+//
+//	copy    hello                                                                who asks
+//	copied  index, revision, bytes of the state                                  voter
+//	part    the next bytes                                                       voter
 const (
 	frameOffer byte = 1 + iota
 	frameHave
 	frameChunk
 	frameEnd
 	frameDone
+	frameCopy
+	frameCopied
+	framePart
 )
 
 const (
-	maxCarried   = 2                // snapshots that one voter sends at once: each takes disk, CPU and network from the log
-	carryChunk   = 64 << 10         // of the body: what others on a slow link wait for at least
-	carryWindow  = 12 << 20         // sent and not yet safe at the receiver, whose disk so sets the speed; it syncs every 4 MiB
+	// maxCarried snapshots are sent by one voter at once: each takes disk, processor
+	// and network from the log.
+	maxCarried = 2
+	carryChunk = 64 << 10 // of the body: what others on a slow link wait for at least
+	// carryWindow is what may be sent and not yet safe at the receiver, whose disk so sets the
+	// speed. It syncs every 4 MiB.
+	carryWindow  = 12 << 20
 	carrySilence = 10 * time.Second // without a word from the other end the stream is given up
 	carryRetries = 5                // of a transfer that was cut, each from where it was
 	carryPause   = 200 * time.Millisecond
@@ -56,6 +69,8 @@ type carrier struct {
 	order *raftpb.Message
 }
 
+// put replaces an order that was not begun. Raft asks once and then waits for the report, so the
+// older one is of an office that is over, or was settled by the log.
 func (c *carrier) put(m *raftpb.Message) {
 	c.mu.Lock()
 	c.order = m
@@ -71,6 +86,8 @@ func (c *carrier) take() *raftpb.Message {
 	return m
 }
 
+// run is the goroutine of a carrier. Every order ends in a report, also where nothing was sent,
+// because raft gives that peer no entry before it has one.
 func (c *carrier) run(ctx context.Context) {
 	for {
 		select {
@@ -79,8 +96,7 @@ func (c *carrier) run(ctx context.Context) {
 		case <-c.bell:
 		}
 		m := c.take()
-		// Taken by an earlier ring.
-		if m == nil {
+		if m == nil { // taken by an earlier ring
 			continue
 		}
 		err := c.carry(ctx, m)
@@ -119,7 +135,8 @@ func (c *carrier) carry(ctx context.Context, m *raftpb.Message) error {
 		return err
 	}
 	m = proto.Clone(m).(*raftpb.Message)
-	m.Snapshot = &raftpb.Snapshot{Metadata: meta} // newer than asked for, perhaps: raft takes any from which the log goes on
+	// Newer than asked for, perhaps: raft takes any from which the log goes on.
+	m.Snapshot = &raftpb.Snapshot{Metadata: meta}
 	t := &transfer{voter: v, to: c.to, order: m, offer: offer, body: body}
 	for try, at := 0, int64(0); ; try++ {
 		if err = t.try(ctx); err == nil || ctx.Err() != nil || try >= carryRetries || !t.wanted() {
@@ -188,9 +205,11 @@ func (t *transfer) try(ctx context.Context) error {
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
-	if err := t.greet(st); err != nil {
+	if over, err := t.greet(st); over || err != nil {
 		return err
 	}
+	// One goroutine reads what the receiver says while this one writes. It ends with the stream,
+	// and is waited for: the next try must not find it at work on the same transfer.
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer st.Cancel() // ends the reading
@@ -207,11 +226,13 @@ func (t *transfer) try(ctx context.Context) error {
 	}
 }
 
-// greet sends the offer and hears where to begin.
-func (t *transfer) greet(st *transport.Stream) error {
+// greet sends the offer and hears where to begin. It is over at once if the peer has applied as
+// much: it installed the snapshot and was cut off, or died, before it could say so. To take that
+// for a refusal would be to offer it the same one for ever.
+func (t *transfer) greet(st *transport.Stream) (over bool, err error) {
 	order, err := proto.Marshal(t.order)
 	if err != nil {
-		return err
+		return false, err
 	}
 	b := wire.BeginFrame(nil, frameOffer)
 	b = append(b, t.voter.hello()...)
@@ -222,22 +243,25 @@ func (t *transfer) greet(st *transport.Stream) error {
 	wire.EndFrame(b, 0)
 	_ = st.SetDeadline(time.Now().Add(carrySilence))
 	if err := st.WriteFrames(b); err != nil {
-		return err
+		return false, err
 	}
 	typ, payload, err := st.ReadFrame()
 	if err != nil {
-		return err
+		return false, err
 	}
 	p := parser{b: payload}
 	at := int64(p.number())
+	switch {
+	case typ == frameDone && at == 1:
+		return true, nil
 	// The number is the peer's word.
-	if typ != frameHave || p.bad || at < 0 || at > t.offer.Bytes {
-		return errRefusedSnapshot
+	case typ != frameHave || p.bad || at < 0 || at > t.offer.Bytes:
+		return false, errRefusedSnapshot
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.safe = at
-	return nil
+	return false, nil
 }
 
 // hear takes the receiver's words until its last one.
@@ -252,6 +276,7 @@ func (t *transfer) hear(st *transport.Stream, got bell) error {
 		p := parser{b: payload}
 		n := p.number()
 		switch {
+		// More than there is would keep the window open for ever.
 		case p.bad || n > uint64(t.offer.Bytes) && typ == frameHave:
 			return errMalformed
 		case typ == frameHave:
@@ -267,7 +292,8 @@ func (t *transfer) hear(st *transport.Stream, got bell) error {
 	}
 }
 
-// send brings the body from where the receiver has it.
+// send brings the body from where the receiver has it. Two things hold it back: the disk of the
+// receiver, by the window, and everybody else's traffic on the way, by the pacer.
 func (t *transfer) send(ctx context.Context, st *transport.Stream, got bell, done chan error) error {
 	at := t.arrived()
 	if err := t.body.SeekTo(at); err != nil {
@@ -286,10 +312,7 @@ func (t *transfer) send(ctx context.Context, st *transport.Stream, got bell, don
 		if err != nil {
 			return err
 		}
-		now := time.Now()
-		latest, least := st.RTT()
-		pace.judge(now, latest, least)
-		if err := pause(ctx, pace.spend(now, n)); err != nil {
+		if err := pace.wait(ctx, st, n); err != nil {
 			return err
 		}
 		_ = st.SetWriteDeadline(time.Now().Add(carrySilence))
@@ -302,6 +325,7 @@ func (t *transfer) send(ctx context.Context, st *transport.Stream, got bell, don
 	return st.WriteFrames(wire.AppendFrame(nil, frameEnd, nil))
 }
 
+// arrived is what the receiver has on its disk, which is also where the next stream begins.
 func (t *transfer) arrived() int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -314,6 +338,7 @@ func (t *transfer) window(ctx context.Context, at int64, got bell, done chan err
 		select {
 		case <-got:
 		case err := <-done:
+			// Put back for try, which ends with what the receiver said last.
 			done <- err
 			return fmt.Errorf("the transfer ended early: %w", err)
 		case <-ctx.Done():
@@ -323,7 +348,8 @@ func (t *transfer) window(ctx context.Context, at int64, got bell, done chan err
 	return nil
 }
 
-// chunk reads the next part of the body into a frame.
+// chunk reads the next part of the body into a frame. It has its place and a checksum of its own,
+// because the receiver writes it to its disk long before it can verify the whole.
 func (t *transfer) chunk(at int64) (frame []byte, n int, err error) {
 	b := wire.BeginFrame(t.buf[:0], frameChunk)
 	b = binary.AppendUvarint(b, uint64(at))

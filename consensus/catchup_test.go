@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 // short makes every voter keep little of its log, so that whoever is cut off for a
@@ -24,14 +26,15 @@ func short(_ int, cfg *Config) {
 // beyond writes until the log of every voter has let go what the cut one has.
 func (c *cluster) beyond(ctx context.Context, late *node) {
 	c.t.Helper()
-	at := late.engine.Status().Applied
 	value := string(make([]byte, 16<<10))
 	for i := 0; ; i++ {
 		lead := c.leader()
 		require.NoError(c.t, lead.put(ctx, fmt.Sprint("k", i%50), value))
 		first, err := lead.engine.replica().log.FirstIndex()
 		require.NoError(c.t, err)
-		if first > at+1 {
+		last, err := late.engine.replica().log.LastIndex() // which may be more than it could apply
+		require.NoError(c.t, err)
+		if first > last+1 {
 			// What is on its way to the cut node is still delivered while its connections live.
 			time.Sleep(15 * time.Second)
 			return
@@ -123,7 +126,7 @@ func (c *cluster) level(ctx context.Context) {
 
 // What a watcher of the cut voter missed comes with the snapshot, in order and without
 // a gap, or it learns where history begins.
-func TestWatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *testing.T) {
+func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *testing.T) {
 	for _, forgets := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, short)
@@ -161,6 +164,7 @@ func TestWatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *testing
 				got, err = sub.take()
 			}
 			require.ErrorIs(t, err, errMoved, "its watcher resumes")
+			require.NoError(t, late.engine.Ready(ctx))
 			again, err := v.subscribe(ctx, watchRequest{place: place{machine.TopicKeys, "w"}, from: from}, func() {})
 			require.NoError(t, err)
 			got, err = again.take()
@@ -191,4 +195,142 @@ func revisionOf(t *testing.T, n *node, key string) machine.Rev {
 	r, err := n.engine.Client().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: key})
 	require.NoError(t, err)
 	return r.Rev
+}
+
+// The receiver waits no longer for a resumed transfer than for any other chunk, whatever part of a
+// large state a slow disk has read to it before.
+func TestATransferGoesOnWhereItWasCutHoweverSlowTheDiskOfItsSenderIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, short)
+		defer c.stop()
+		ctx, cancel := within(600 * time.Second)
+		defer cancel()
+		lead := c.leader()
+		late := c.others(lead)[0]
+		c.net.Isolate(late.addr)
+		for i := range 100 { // 6 MiB
+			require.NoError(t, lead.put(ctx, fmt.Sprint("large", i), string(make([]byte, 64<<10))))
+		}
+		c.beyond(ctx, late)
+		lead.fs.Fault(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".snap") {
+				time.Sleep(70 * time.Millisecond) // two of them bring 64 KiB
+			}
+			return nil
+		})
+		defer lead.fs.Fault(nil)
+		c.net.Heal()
+		for came := int64(0); came < 5<<20+512<<10; {
+			time.Sleep(10 * time.Millisecond)
+			require.NoError(t, ctx.Err())
+			if info, err := late.fs.Stat("data/raft/incoming.tmp"); err == nil {
+				came = info.Bytes
+			}
+		}
+		c.net.Isolate(late.addr)
+		time.Sleep(15 * time.Second)
+		c.net.Heal()
+		ctx, cancel = within(120 * time.Second)
+		defer cancel()
+		for late.engine.replica().installed.Load() == 0 {
+			time.Sleep(10 * time.Millisecond)
+			require.NoError(t, ctx.Err(), "it is cut at the same place again and again")
+		}
+	})
+}
+
+// verifying returns the leader, and a voter that is back from beyond the log and needs about 100 s to
+// read the snapshot back that it gets.
+func (c *cluster) verifying(ctx context.Context) (lead, late *node) {
+	lead = c.leader()
+	late = c.others(lead)[0]
+	c.net.Isolate(late.addr)
+	c.beyond(ctx, late)
+	late.fs.Fault(func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, "incoming.tmp") {
+			time.Sleep(4 * time.Second)
+		}
+		return nil
+	})
+	c.net.Heal()
+	return lead, late
+}
+
+// A large state takes longer to read back than a silent peer is waited for. Whoever offered it must
+// keep its log meanwhile: without that the voter would need the next snapshot at once, for ever.
+func TestAVoterCatchesUpUnderLoadHoweverLongItTakesToVerifyTheSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, short, func(_ int, cfg *Config) { cfg.Pace = LAN })
+		defer c.stop()
+		ctx, cancel := within(400 * time.Second)
+		defer cancel()
+		lead, late := c.verifying(ctx)
+		defer late.fs.Fault(nil)
+		v := late.engine.replica()
+		for i := 0; v.installed.Load() == 0 || v.applied.Load() < lead.engine.Status().Applied; i++ {
+			require.NoError(t, lead.put(ctx, fmt.Sprint("k", i%50), string(make([]byte, 16<<10))), "it never catches up")
+			time.Sleep(500 * time.Millisecond)
+		}
+	})
+}
+
+// What is committed is so under every later leader: nobody need send it, or verify it, again.
+func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, short, func(_ int, cfg *Config) { cfg.Pace = LAN })
+		defer c.stop()
+		ctx, cancel := within(400 * time.Second)
+		defer cancel()
+		lead, late := c.verifying(ctx)
+		received := 0
+		late.fs.Fault(func(op vfs.Op) error {
+			if strings.HasSuffix(op.Name, "incoming.tmp") && op.Kind == vfs.OpCreate {
+				received++
+			} else if strings.HasSuffix(op.Name, "incoming.tmp") && op.Kind == vfs.OpRead {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		defer late.fs.Fault(nil)
+		time.Sleep(20 * time.Second)
+		require.Equal(t, 1, received)
+		require.NoError(t, lead.engine.Resign(ctx))
+		require.NotSame(t, lead, c.leader())
+		for late.engine.replica().installed.Load() == 0 {
+			time.Sleep(100 * time.Millisecond)
+			require.NoError(t, ctx.Err())
+			require.Equal(t, 1, received, "it is sent once more")
+		}
+		require.NoError(t, c.leader().put(ctx, "k", "new"))
+		for late.engine.Status().Applied < c.leader().engine.Status().Applied {
+			time.Sleep(100 * time.Millisecond)
+			require.NoError(t, ctx.Err())
+		}
+	})
+}
+
+// It is in touch with the leader, and what it would answer is not there yet. Others have it.
+func TestANodeReadsElsewhereWhileItsReplicaCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, short, func(_ int, cfg *Config) { cfg.Pace = LAN })
+		defer c.stop()
+		ctx, cancel := within(400 * time.Second)
+		defer cancel()
+		lead, late := c.verifying(ctx)
+		defer late.fs.Fault(nil)
+		time.Sleep(15 * time.Second)
+		for range 5 {
+			require.NoError(t, lead.put(ctx, "k", "new"))
+			began := time.Now()
+			got, err := late.get(ctx, "k")
+			require.NoError(t, err)
+			require.Equal(t, "new", got)
+			require.Less(t, time.Since(began), 3*time.Second)
+			began = time.Now()
+			_, err = late.engine.Client().QueryStale(ctx, &machine.Query{Kind: machine.QueryKey, Name: "k"}, Staleness{MaxAge: time.Second})
+			require.NoError(t, err)
+			require.Less(t, time.Since(began), 3*time.Second)
+		}
+		require.Zero(t, late.engine.replica().installed.Load(), "vacuous: it has caught up")
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/replica"
 )
 
 const (
@@ -28,6 +29,7 @@ type Client struct {
 	compass
 	notices dispatcher
 	sieve   atomic.Pointer[sieve] // nil but in tests
+	served  atomic.Bool           // there was a link
 
 	feeds    feeds
 	watching atomic.Int64  // watches under way
@@ -43,12 +45,20 @@ type Client struct {
 	// What follows is of the run goroutine alone.
 	unreached string // a leader that did not answer this node: others are asked to pass calls on
 	turn      int    // which of them is asked next
+	absence   absence
 }
 
-// call is one command or query on its way.
+// call is one command or query on its way. How it ends decides what its caller
+// may believe (protocol 25):
+//
+//	answered                  the result, whichever attempt brought it
+//	refused by this node      ErrOverloaded, ErrClosed or ErrNoQuorum: nothing happened
+//	given up, never written   ErrNoQuorum: nothing happened
+//	given up, once written    ErrUnknown: it may be in the log. Retry asks by its sequence
 type call struct {
 	id      uint64
 	cmd     []byte
+	line    replica.Line
 	query   bool
 	urgent  bool // taken beyond the bounds on what is outstanding
 	closing bool // ends its session: that this is not there any more is a success
@@ -88,21 +98,29 @@ type reply struct {
 func newClient(e *Engine) *Client {
 	c := &Client{engine: e, calls: map[uint64]*call{}}
 	c.compass.changed = make(chan struct{})
-	// From here on somebody waits for it: see close.
+	// A goroutine runs from here on: whoever has the Client must close it.
 	c.notices.start()
 	return c
 }
 
-// Do brings a command to the leader and returns its answer once it is applied: a
-// majority then has it on disk. The same bytes are sent again after every lost
-// stream and change of leader until ctx ends, so cmd carries a session and a
-// sequence, or is harmless when it is applied twice.
+// Genesis names the cluster for ever: no two have the same. It is 0 for as long as this node
+// does not know which one it belongs to.
+func (c *Client) Genesis() uint64 {
+	g := c.engine.founder.genesis()
+	if g == nil {
+		return 0
+	}
+	return clusterTag(g.Hash())
+}
+
+// Do brings a command to the leader and returns its answer once it is applied: a majority then has
+// it on disk. The same bytes are sent again after every lost stream and change of leader until ctx
+// ends, so cmd carries a session and a sequence, or is harmless when it is applied twice.
 //
-// A refusal by the machine is an answer: see the Code of the result. Errors are
-// ErrNoQuorum (nothing happened) or an *UnknownError when ctx ends, ErrOverloaded
-// beyond 16 384 outstanding calls or 64 MiB of them (commands that renew or give back
-// are taken all the same), ErrInvalid for a command
-// above 2 MiB, ErrClosed.
+// A refusal by the machine is an answer: see the Code of the result. Errors are ErrNoQuorum
+// (nothing happened) or an *UnknownError when ctx ends, ErrOverloaded beyond 16 384 outstanding
+// calls or 64 MiB of them (commands that renew or give back are taken all the same), ErrInvalid for
+// a command above 2 MiB, ErrClosed.
 func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
 	const head = 48 // the numbers before the body, mostly: the command is copied once
 	// Encoded once and before anything else, so that every attempt sends the very same bytes.
@@ -110,14 +128,14 @@ func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error
 	if len(b) > maxCommand {
 		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", ErrInvalid, len(b), maxCommand)
 	}
-	return c.send(ctx, &call{cmd: b, urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
+	return c.send(ctx, &call{cmd: b, line: replica.LineOf(cmd.Op), urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
 }
 
 // urgent commands keep what a node has or give it back. They are taken beyond the
 // bounds: a node that is busy must not lose its sessions for that.
 func urgent(op machine.Op) bool {
 	switch op {
-	case machine.OpKeepAlive, machine.OpCloseSession, machine.OpSuspend, machine.OpRelease, machine.OpCancelWait:
+	case machine.OpKeepAlive, machine.OpCloseSession, machine.OpSuspend, machine.OpResume, machine.OpRelease, machine.OpCancelWait:
 		return true
 	}
 	return false
@@ -129,7 +147,8 @@ func urgent(op machine.Op) bool {
 func (c *Client) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
 	if v := c.engine.member(); v != nil {
 		r, err := v.query(ctx, q)
-		// A replica that is silent or cut off knows that it is, and has the question asked elsewhere.
+		// A replica that is silent or cut off knows that it is, and has the
+		// question asked elsewhere.
 		if !errors.Is(err, errStopped) {
 			return r, err
 		}
@@ -137,6 +156,8 @@ func (c *Client) Query(ctx context.Context, q *machine.Query) (machine.Result, e
 	return c.send(ctx, &call{cmd: machine.Encode(q), query: true, done: make(chan struct{})})
 }
 
+// send returns when a call is answered, refused or given up. The caller's goroutine only waits: it
+// never writes to a stream itself, because one that hangs would keep it beyond the end of ctx (P6).
 func (c *Client) send(ctx context.Context, k *call) (machine.Result, error) {
 	if err := c.add(ctx, k); err != nil {
 		return machine.Result{}, err
@@ -149,15 +170,19 @@ func (c *Client) send(ctx context.Context, k *call) (machine.Result, error) {
 	return k.result, k.err
 }
 
+// add takes a call, or refuses it while it is certain that nothing has happened. Of one that asks
+// for an outcome that is not certain.
 func (c *Client) add(ctx context.Context, k *call) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
+	case c.closed && k.unsure:
+		return c.unknown(k, ErrClosed)
 	case c.closed:
 		return ErrClosed
 	// Before it is in the books: nothing was sent, so the answer is that nothing happened.
 	case ctx.Err() != nil:
-		c.conclude(k, ctx)
+		c.conclude(k, ctx, nil)
 		return k.err
 	// What gives back or renews is never refused here, or a busy node would lose its sessions to
 	// its own load.
@@ -174,11 +199,9 @@ func (c *Client) add(ctx context.Context, k *call) error {
 	return nil
 }
 
-// hand gives a call to a link. c.mu is held.
+// hand gives calls to a link, which only queues them. c.mu is held.
 func (c *Client) hand(l link, calls ...*call) {
 	for _, k := range calls {
-		// Who has the call now. An answer counts from whichever link it comes, but a refusal only
-		// from this one.
 		k.link = l
 		k.stage.Store(handed)
 	}
@@ -187,31 +210,40 @@ func (c *Client) hand(l link, calls ...*call) {
 
 // giveUp ends a call whose context ended, unless it was answered just now.
 func (c *Client) giveUp(ctx context.Context, k *call) {
+	why := c.engine.why() // asks the roster, so not under the lock
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// The answer may have come between the end of ctx and this lock; then it stands.
 	if !k.over {
-		c.conclude(k, ctx)
+		c.conclude(k, ctx, why)
 		c.finish(k)
 	}
 }
 
-// conclude says what is known of a call that ends without an answer.
-func (c *Client) conclude(k *call, ctx context.Context) {
-	// Only what the link has begun to write can have left this node. unsure is sticky: a later
-	// refusal says nothing of an earlier attempt (protocol 25).
-	sent := k.link != nil && !k.withdraw() || k.unsure // withdrawn in any case: it need not come late
-	var why string
-	if c.link == nil {
-		why = c.engine.why()
-	}
-	end := noQuorum(ctx, "do", why)
+// conclude says what is known of a call that ends without an answer; why is what it waited for.
+func (c *Client) conclude(k *call, ctx context.Context, why error) {
+	// Only what the link has begun to write can have left this node. It is withdrawn in any
+	// case, since it need not come late. unsure is sticky: a later refusal says nothing of an
+	// earlier attempt (protocol 25).
+	sent := k.link != nil && !k.withdraw() || k.unsure
+	end := noQuorum(ctx, "", why)
 	// A query changes nothing, however often it was sent.
 	if k.query || !sent {
 		k.err = end
 		return
 	}
 	k.err = c.unknown(k, endOf(ctx))
+}
+
+// Unserved is the error of a call that has done nothing when its ctx ended: it Is [ErrNoQuorum], and
+// says what is missing if no leader takes calls. It is for those who build primitives.
+func (c *Client) Unserved(ctx context.Context) error { return noQuorum(ctx, "", c.engine.why()) }
+
+// linked reports whether a leader takes the calls of this node.
+func (c *Client) linked() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.link != nil
 }
 
 // endOf is why a ctx has ended: its cause, which is also what the ctx itself says.
@@ -234,8 +266,10 @@ func (c *Client) finish(k *call) {
 	close(k.done)
 }
 
-// settle takes the replies that a link brought. It reports whether some calls
-// wait to be handed over again.
+// settle takes the replies that a link brought. It reports whether some calls wait to be
+// handed over again. An answer counts from whichever link it comes, because all attempts are
+// one command. A refusal counts only from the link that has the call now: an older one says
+// nothing about this attempt.
 func (c *Client) settle(l link, replies []reply) (again bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -246,8 +280,10 @@ func (c *Client) settle(l link, replies []reply) (again bool) {
 		if k == nil {
 			continue
 		}
-		if r.verdict == answered { // of whatever attempt: all attempts are one command
+		if r.verdict == answered {
 			k.result = r.result
+			// With an N it is another session that has ended: that of this call lives, and its answer
+			// counts for all attempts.
 			if k.unsure && !k.query && !k.closing && r.result.Code == machine.NoSession && r.result.N == 0 {
 				// An earlier attempt may have been applied before the session ended.
 				k.err = c.unknown(k, lost)
@@ -271,8 +307,9 @@ func (c *Client) up(l link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.link = l
+	c.served.Store(true)
+	// A session may have begun after the greeting, when there was no link yet to tell of it.
 	l.route(c.notices.sessions()...)
-	// In the order in which they were made: commands of one session mostly follow one another.
 	c.handWaiting(l)
 }
 
@@ -285,6 +322,8 @@ func (c *Client) again(l link) {
 	}
 }
 
+// handWaiting hands over the calls that no link has, in the order in which they were made: commands
+// of one session mostly build on one another. c.mu is held.
 func (c *Client) handWaiting(l link) {
 	var waiting []*call
 	for _, k := range c.calls {
@@ -318,6 +357,7 @@ func (c *Client) close() {
 	c.closed = true
 	c.link = nil
 	for _, k := range c.calls {
+		// As in conclude: only what a link has begun to write can have happened.
 		sent := k.unsure || k.link != nil && !k.withdraw()
 		if k.err = ErrClosed; sent && !k.query {
 			k.err = c.unknown(k, ErrClosed)
@@ -325,5 +365,6 @@ func (c *Client) close() {
 		c.finish(k)
 	}
 	c.mu.Unlock()
+	// Without the lock: a route that is running may add another one, which takes it.
 	c.notices.stop()
 }

@@ -85,6 +85,36 @@ func TestWhatAnAttemptMayHaveDoneIsNeverForgotten(t *testing.T) {
 	}
 }
 
+// What a Retry asks for may have happened, whatever this node says to the question.
+func TestARetryThatIsRefusedHereLeavesTheOutcomeUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl, stop := lonely(t)
+		defer stop()
+		cl.up(&tape{})
+		soon, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, first := cl.Do(soon, machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd})
+		require.ErrorIs(t, first, ErrUnknown)
+
+		busy, idle := context.WithCancel(t.Context())
+		for range maxOutstanding {
+			go func() { _, _ = cl.Do(busy, machine.Cmd{Session: 1, Seq: 2, Op: machine.OpAdd}) }()
+		}
+		synctest.Wait()
+		soon, cancel = context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := Retry[machine.Result](soon, first)
+		require.ErrorIs(t, err, ErrUnknown, "with too much outstanding")
+		require.NotErrorIs(t, err, ErrOverloaded)
+		idle()
+
+		stop()
+		_, err = Retry[machine.Result](t.Context(), first)
+		require.ErrorIs(t, err, ErrUnknown, "after Close")
+		require.ErrorIs(t, err, ErrClosed)
+	})
+}
+
 func TestCallsGoToTheNextLinkInTheirOrderAndAnyAnswerCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, stop := lonely(t)
@@ -114,5 +144,65 @@ func TestCallsGoToTheNextLinkInTheirOrderAndAnyAnswerCounts(t *testing.T) {
 			require.NotZero(t, (<-got).N)
 		}
 		require.Zero(t, cl.bytes)
+	})
+}
+
+// Of a node with a replica, whose state is still in memory, and of one without, whose
+// Transport still reaches the voters.
+func TestNoReadThatMayBeOldIsAnsweredAfterTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, func(i int, cfg *Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
+		defer c.stop()
+		require.NoError(t, c.leader().put(t.Context(), "k", "v"))
+		for _, i := range []int{0, 3} {
+			engine, q := c.nodes[i].engine, &machine.Query{Kind: machine.QueryKey, Name: "k"}
+			old := Staleness{MaxAge: AnyAge}
+			_, err := engine.Client().QueryStale(t.Context(), q, old)
+			require.NoError(t, err)
+			require.NoError(t, engine.Close())
+			_, err = engine.Client().QueryStale(t.Context(), q, old)
+			require.ErrorIs(t, err, ErrClosed)
+		}
+	})
+}
+
+func TestAReadThatMayBeOldEndsWithItsEngine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, func(i int, cfg *Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
+		defer c.stop()
+		require.NoError(t, c.leader().put(t.Context(), "k", "v"))
+		ctx, cancel := within(5 * time.Minute)
+		defer cancel()
+		n := c.nodes[3]
+		c.net.Isolate(n.addr)
+		ended, client := make(chan error, 1), n.engine.Client()
+		go func() {
+			_, err := client.QueryStale(ctx, &machine.Query{Kind: machine.QueryKey, Name: "k"}, Staleness{MaxAge: AnyAge})
+			ended <- err
+		}()
+		time.Sleep(time.Minute)
+		require.Empty(t, ended)
+		closed := time.Now()
+		n.stop()
+		require.ErrorIs(t, <-ended, ErrClosed)
+		require.Less(t, time.Since(closed), time.Minute)
+	})
+}
+
+// The order may have been obeyed, although nobody hears the question what became of it.
+func TestTheOutcomeOfAnOrderStaysUnknownAfterTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stop()
+		n := c.others(c.leader())[0]
+		c.net.Isolate(n.addr) // its connections do not know it yet
+		ctx, cancel := within(time.Second)
+		defer cancel()
+		err := n.engine.Promote(ctx, n.cfg.Name)
+		require.ErrorIs(t, err, ErrUnknown)
+		n.stop()
+		_, err = Retry[any](t.Context(), err)
+		require.ErrorIs(t, err, ErrUnknown)
+		require.ErrorIs(t, err, ErrClosed)
 	})
 }

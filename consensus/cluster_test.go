@@ -128,11 +128,13 @@ func (n *node) start() {
 	require.NoError(c.t, err)
 	addr := conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	n.cfg.Boot = c.boots.Add(1)
-	level := slog.LevelError
-	if os.Getenv("CLATTER_DEBUG") != "" {
-		level = slog.LevelDebug
+	if n.cfg.Logger == nil {
+		level := slog.LevelError
+		if os.Getenv("CLATTER_DEBUG") != "" {
+			level = slog.LevelDebug
+		}
+		n.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("node", n.cfg.Name)
 	}
-	n.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("node", n.cfg.Name)
 	n.cfg.Transport, err = transport.New(transport.Config{
 		Conn: conn, Advertise: addr, Name: n.cfg.Name, Boot: n.cfg.Boot, Cluster: "test",
 		Secrets: [][]byte{[]byte("0123456789abcdef")}, Logger: n.cfg.Logger,

@@ -33,6 +33,8 @@ func (p *compass) learn(term uint64, leader string) {
 	p.changed = make(chan struct{})
 }
 
+// read also returns the channel that the next change closes. Both are taken under one lock, so that
+// whoever waits for it has missed nothing.
 func (p *compass) read() (term uint64, leader string, changed <-chan struct{}) {
 	p.hint.Lock()
 	defer p.hint.Unlock()

@@ -12,41 +12,110 @@ import (
 
 // Config says which node this is and how it takes part.
 type Config struct {
-	Name         string               // of this node, unique in the cluster
-	Boot         uint64               // grows with every start of the node
-	Cluster      string               // name of the cluster
-	FS           vfs.FS               // where Dir lies; default the operating system's
-	Dir          string               // identity, log and snapshots; "" keeps them in memory, and every start is a new identity
-	Transport    *transport.Transport // Start registers handlers on it; it outlives the Engine
-	Roster       Roster               // who is in sight
-	Expect       int                  // the population that founds; 0 only joins
-	Voters       int                  // wanted voters, odd; default 3
-	Standbys     int                  // learners kept warm beside them
-	ReplaceAfter time.Duration        // a voter dead so long loses its seat to a standby; default 30 s
-	FoundAlone   bool                 // waive the majority of the seed addresses
-	NonVoter     bool                 // never votes and never founds
-	Zone         string               // failure domain; voters are spread over zones
-	Pace         Pace                 // default LAN
-	Retain       Retention            // how much log is kept
-	Logger       *slog.Logger         // default slog.Default()
+	// Name is that of this node, unique in the cluster.
+	Name string
+
+	// Boot grows with every start of the node. Of two processes of one directory the one with
+	// the larger Boot speaks for its raft id.
+	Boot uint64
+
+	// Cluster is the name of the cluster. Nodes with another one found nothing together.
+	Cluster string
+
+	// FS is where Dir lies. Default the operating system's.
+	FS vfs.FS
+
+	// Dir has identity, log and snapshots. "" keeps them in memory: each start is then a new
+	// identity, and the seat of the process before goes to somebody else at once (protocol 30).
+	Dir string
+
+	// Transport carries everything. Start registers handlers on it, and it outlives the Engine.
+	Transport *transport.Transport
+
+	// Roster knows who is in sight.
+	Roster Roster
+
+	// Barred says why nodes in sight do not let this one in, nil if they do; strangers are those of
+	// another cluster. in: a leader has taken calls of this node before, so its own cluster let it in.
+	// Calls that wait in vain say so, too. Default nil: nobody knows.
+	Barred func(in bool, strangers []string) error
+
+	// Expect is the number of nodes that found a cluster together; 0 only joins. It must be the
+	// same on all of them. While more than that are in sight nobody founds, and more than half
+	// are always needed.
+	Expect int
+
+	// Voters is the wanted number of voters, odd; default 3. Five survive two failures instead
+	// of one, and each write then waits for three disks instead of two.
+	Voters int
+
+	// Standbys follow the log without a vote, beside the voters. They can take the seat of a dead
+	// voter in one step, where a newcomer would first have to be sent the state.
+	Standbys int
+
+	// ReplaceAfter is how long a voter is dead before it loses its seat to a standby. Default
+	// 30 s. Less of it shortens the time in which one more failure would stop the cluster; more
+	// of it leaves the seat to a node that only restarts.
+	ReplaceAfter time.Duration
+
+	// FoundAlone waives the majority of the seed addresses (protocol 7).
+	FoundAlone bool
+
+	// NonVoter keeps this node from voting and from founding.
+	NonVoter bool
+
+	// Zone is the failure domain. Voters are spread over zones.
+	Zone string
+
+	// Pace is the timing. Default LAN.
+	Pace Pace
+
+	// Retain says how much of the log is kept.
+	Retain Retention
+
+	// Logger receives what happens. Default slog.Default().
+	Logger *slog.Logger
 }
 
-// Pace is the timing of the replica.
+// Pace is the timing of the replica. Shorter times replace a dead leader sooner, and a slow one
+// that lives more often.
 type Pace struct {
-	Tick      time.Duration // unit of the two below
-	Heartbeat int           // ticks between two heartbeats of the leader
-	Election  int           // ticks without a leader before an election: each lasts Election to 2*Election-1
-	DiskStall time.Duration // a write that takes longer costs the leader its office
+	// Tick is the unit of the two below.
+	Tick time.Duration
+
+	// Heartbeat is the number of ticks between two heartbeats of the leader.
+	Heartbeat int
+
+	// Election is the number of ticks without a leader before an election. Each voter draws its
+	// own number, from Election to 2*Election-1, so that two seldom stand at the same time.
+	Election int
+
+	// DiskStall is how long a write may take before it costs the leader its office.
+	DiskStall time.Duration
 }
 
 var (
-	// LAN elects a new leader 0.32 to 0.62 s after the last heartbeat of the old one.
-	LAN = Pace{Tick: 20 * time.Millisecond, Heartbeat: 2, Election: 16, DiskStall: 500 * time.Millisecond}
+	// LAN elects a new leader 0.32 to 0.62 s after the last heartbeat of the old one. There are
+	// four heartbeats in an election timeout: with more of them an idle node would spend a good
+	// part of its processor time on nothing else.
+	LAN = Pace{Tick: 20 * time.Millisecond, Heartbeat: 4, Election: 16, DiskStall: 500 * time.Millisecond}
 	// Fast is for tests and for quiet machines on one switch: 80 to 155 ms.
 	Fast = Pace{Tick: 5 * time.Millisecond, Heartbeat: 2, Election: 16, DiskStall: 250 * time.Millisecond}
 	// WAN is for voters in different regions: 1.6 to 3.1 s.
 	WAN = Pace{Tick: 100 * time.Millisecond, Heartbeat: 2, Election: 16, DiskStall: 2 * time.Second}
 )
+
+func (p Pace) name() string {
+	switch p {
+	case LAN:
+		return "LAN"
+	case Fast:
+		return "Fast"
+	case WAN:
+		return "WAN"
+	}
+	return fmt.Sprint(p.Tick, p.Heartbeat, p.Election)
+}
 
 func (p Pace) election() time.Duration { return time.Duration(p.Election) * p.Tick }
 
@@ -98,6 +167,7 @@ type Roster interface {
 	Seeds() []netip.AddrPort
 }
 
+// check sets the defaults, and refuses what can never work before anything is written or started.
 func (c *Config) check() error {
 	if c.Voters == 0 {
 		c.Voters = 3
@@ -116,12 +186,17 @@ func (c *Config) check() error {
 		return fmt.Errorf("consensus: %w: Name %q and Cluster %q must be set", ErrInvalid, c.Name, c.Cluster)
 	case c.Transport == nil || c.Roster == nil:
 		return fmt.Errorf("consensus: %w: Transport and Roster must be set", ErrInvalid)
+	// An even group survives no more failures than one with a voter less, and
+	// has one more that can fail.
 	case c.Voters < 1 || c.Voters%2 == 0:
 		return fmt.Errorf("consensus: %w: Voters is %d and must be odd", ErrInvalid, c.Voters)
 	case c.Standbys < 0 || c.ReplaceAfter < 0:
 		return fmt.Errorf("consensus: %w: Standbys is %d and ReplaceAfter %v", ErrInvalid, c.Standbys, c.ReplaceAfter)
 	case c.Expect < 0:
 		return fmt.Errorf("consensus: %w: Expect is %d", ErrInvalid, c.Expect)
+	// With fewer heartbeats one that is late could cost a living leader its office.
+	case c.Pace.DiskStall <= 0:
+		return fmt.Errorf("consensus: %w: DiskStall of Pace is %v: each write would cost the leader its office", ErrInvalid, c.Pace.DiskStall)
 	case c.Pace.Tick <= 0 || c.Pace.Heartbeat < 1 || c.Pace.Election < 4*c.Pace.Heartbeat:
 		return fmt.Errorf("consensus: %w: Pace %+v: an election must take at least 4 heartbeats", ErrInvalid, c.Pace)
 	}

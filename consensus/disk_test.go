@@ -1,8 +1,11 @@
 package consensus
 
 import (
+	"bytes"
 	"fmt"
+	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -10,8 +13,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wal"
 )
 
 // alone is a cluster of one voter with frequent snapshots.
@@ -106,6 +113,30 @@ func TestASnapshotWithoutRoomIsLeftOut(t *testing.T) {
 	}
 }
 
+// A part of a snapshot whose stream was cut is kept, to be gone on with. If the next leader has all of
+// the log and sends no snapshot, nobody comes back for it.
+func TestOnAFullDiskTheLogTakesTheRoomOfASnapshotThatNobodySends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(_ int, cfg *Config) { cfg.Retain = Retention{Keep: 512 << 10} })
+		defer c.stop()
+		n := c.leader()
+		v := n.engine.replica()
+		require.NoError(t, fill(n, 1))
+		offer := &wal.Offer{Bytes: 1 << 20, Meta: &raftpb.SnapshotMetadata{Index: new(uint64(1 << 20)), Term: new(uint64(9)), ConfState: v.conf.Load()}}
+		in, err := v.log.Receive(offer)
+		require.NoError(t, err)
+		for range 8 {
+			require.NoError(t, in.Write(make([]byte, carryChunk)))
+		}
+		n.fs.Room(n.fs.Used())
+		ctx, cancel := within(time.Minute)
+		defer cancel()
+		for k := range 200 { // more than one segment
+			require.NoError(t, n.put(ctx, fmt.Sprint("k", k), string(make([]byte, 1<<10))))
+		}
+	})
+}
+
 // Protocol 14: a replica whose directory does not know that it has spoken could come back
 // without its log and vote again under the same raft id.
 func TestNoReplicaRunsBeforeItsDirectoryKnowsThatItMaySpeak(t *testing.T) {
@@ -129,4 +160,120 @@ func TestNoReplicaRunsBeforeItsDirectoryKnowsThatItMaySpeak(t *testing.T) {
 		require.True(t, n.engine.replica() == nil)
 		require.ErrorIs(t, n.engine.Err(), syscall.EIO)
 	})
+}
+
+// The next process would find this one removing and making files of the log that it has just made.
+func TestTheDirectoryIsLockedWhileAReplicaIsBeingMade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		making, goOn := make(chan struct{}), make(chan struct{})
+		var once sync.Once
+		c := newCluster(t, 4, func(i int, cfg *Config) {
+			if cfg.Expect = 3; i < 3 {
+				return
+			}
+			cfg.Expect = 0
+			cfg.FS.(*vfs.Mem).Fault(func(op vfs.Op) error {
+				if op.Kind == vfs.OpMkdir && strings.HasSuffix(op.Name, "raft") {
+					once.Do(func() { close(making); <-goOn })
+				}
+				return nil
+			})
+		})
+		defer c.stop()
+		n := c.nodes[3]
+		require.NoError(t, c.leader().put(t.Context(), "k", "v"))
+		time.Sleep(time.Second) // it knows the cluster
+		id := n.engine.founder.identity().RaftID
+		go func() { _ = n.engine.enterAs(id) }() // as for an invitation, on a goroutine of the Transport
+		<-making
+		closed := make(chan error, 1)
+		go func() { closed <- n.engine.Close() }()
+		synctest.Wait()
+		require.Empty(t, closed, "the directory is free, and a log is being made in it")
+		close(goOn)
+		require.NoError(t, <-closed)
+	})
+}
+
+// P6: what this node has promised in the founding is on its way to the disk, and that hangs.
+func TestACallEndsByItsContextWhileTheDiskHangsInTheFounding(t *testing.T) {
+	c := newCluster(t, 1, func(_ int, cfg *Config) { cfg.Expect = 3 })
+	defer c.stop()
+	n := c.nodes[0]
+	writes := make(chan struct{})
+	release := make(chan struct{})
+	n.fs.Fault(func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync {
+			close(writes)
+			<-release
+		}
+		return nil
+	})
+	f := n.engine.founder
+	promised := make(chan struct{})
+	go func() {
+		defer close(promised)
+		m := founding.Prepare{Ballot: founding.Ballot{Round: 1, ID: 9}, Digest: f.rules.Digest()}
+		_, _ = f.answer(func(s founding.State) (founding.State, founding.Reply) { return s.OnPrepare(&f.rules, m) })
+	}()
+	<-writes
+	ended := make(chan error, 1)
+	go func() {
+		ctx, cancel := within(10 * time.Millisecond)
+		defer cancel()
+		_, err := n.engine.Client().Do(ctx, machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd})
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		require.ErrorIs(t, err, ErrNoQuorum)
+	case <-time.After(3 * time.Second):
+		t.Error("it waits for the disk")
+	}
+	n.fs.Fault(nil)
+	close(release)
+	<-promised
+}
+
+// stalled has the disk of the leader hang at its next write for a time, in which the loops of all
+// voters stand still again and again, and returns what was logged.
+func stalled(t *testing.T, hang, still time.Duration) (log string) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		logger := slog.New(slog.NewTextHandler(&out, nil))
+		c := newCluster(t, 3, func(_ int, cfg *Config) { cfg.Logger = logger })
+		defer c.stop()
+		n := c.leader()
+		require.NoError(t, fill(n, 1))
+		var once sync.Once
+		n.fs.Fault(func(op vfs.Op) error {
+			if op.Kind != vfs.OpSync {
+				return nil
+			}
+			once.Do(func() {
+				for end := time.Now().Add(hang); time.Now().Before(end); time.Sleep(still) {
+					for _, each := range c.nodes {
+						each.engine.replica().order(func() { time.Sleep(still) })
+					}
+				}
+				time.Sleep(10 * time.Millisecond)
+			})
+			return nil
+		})
+		ctx, cancel := within(2 * time.Minute)
+		defer cancel()
+		require.NoError(t, n.put(ctx, "k", "v"))
+		time.Sleep(time.Second)
+		log = out.String()
+	})
+	return log
+}
+
+// After the suspend of a machine the disk was not asked for long.
+func TestATimeInWhichTheProcessStoodStillIsNoSilenceOfTheDisk(t *testing.T) {
+	require.NotContains(t, stalled(t, time.Minute, time.Minute), "disk")
+}
+
+func TestADiskThatHangsIsFoundOnABusyMachine(t *testing.T) {
+	require.Contains(t, stalled(t, time.Second, 40*time.Millisecond), "the disk does not answer")
 }

@@ -10,6 +10,17 @@
 //	   -> persister (fsync) and senders -> a majority -> applier -> machine
 //	   -> the answer goes back by its place in the entry
 //
+// # Where things are
+//
+//	a call         client.go, link.go, local.go, relay.go; serve.go at the leader
+//	a read         read.go, stale.go
+//	a watch        watch.go, feed.go; hub.go, serve_watch.go at the voter
+//	the replica    voter.go, loop.go, office.go; persist.go and apply.go beside the loop
+//	snapshots      snapshot.go, retention.go; carrier.go, receiver.go on the way to a peer
+//	peers          peers.go, sender.go
+//	who votes      autopilot.go, orders.go for operators, seats.go
+//	the founding   founder.go, store.go
+//
 // # Invariants
 //
 //   - The replica is touched by one goroutine, the loop of its voter.
@@ -27,7 +38,7 @@
 //     wanted, the persister installs it, and the applier swaps the machine in the order
 //     of the entries around it (protocol 17).
 //   - A raft id belongs to one directory for all time. A directory whose log is gone
-//     gets a new one (vote amnesia).
+//     gets a new one (protocol 14).
 //
 // # Concurrency
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/internal/wal"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -26,15 +27,18 @@ type Engine struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	relays atomic.Int64 // command streams that are passed on to the leader
+	full   atomic.Int64 // when the log said last that the disk is full, in Unix ns
+
+	cramped atomic.Int64 // when something found the disk full last, in Unix ns
 
 	told atomic.Pointer[seating] // the seats, as a voter told a node outside the group; nil before
 
 	entry sync.Mutex // held while the replica is opened
 
-	mu      sync.Mutex // guards what follows
-	voter   *voter     // nil while this node has no replica
-	err     error      // why the replica serves nothing any more
-	said    Announcement
+	mu      sync.Mutex    // guards what follows
+	voter   *voter        // nil while this node has no replica
+	err     error         // why the replica serves nothing any more
+	said    Announcement  // what gossip was told last
 	changes chan struct{} // closed and replaced when voter or its office changes
 }
 
@@ -89,7 +93,7 @@ func (e *Engine) open() (identity, error) {
 	if err != nil || !id.Started {
 		return id, err
 	}
-	if has, err := e.store.hasLog(); has || err != nil {
+	if has, err := wal.Exists(e.store.fs, e.store.logDir()); has || err != nil {
 		return id, err
 	}
 	e.cfg.Logger.Warn("consensus: the log is gone: this node comes back under a new raft id and without a vote", "dir", e.store.dir)
@@ -98,6 +102,9 @@ func (e *Engine) open() (identity, error) {
 	return fresh, e.store.save(fresh)
 }
 
+// handle registers what peers ask of this node. All of it answers from the start on,
+// also where there is no replica: a refusal sends the caller on to the next voter, and
+// silence would cost it a timeout.
 func (e *Engine) handle() {
 	t := e.cfg.Transport
 	e.founder.handle(t)
@@ -111,7 +118,8 @@ func (e *Engine) handle() {
 	t.Handle(transport.ClassBulk, e.serveBulk)
 }
 
-// live takes the node from fresh to formed, then keeps its announcement current.
+// live takes the node from fresh to formed, then keeps its announcement current. A node that
+// belongs to a cluster skips the first part for ever: it never founds again (F1).
 func (e *Engine) live(ctx context.Context) {
 	e.announce()
 	if e.founder.genesis() == nil {
@@ -124,17 +132,15 @@ func (e *Engine) live(ctx context.Context) {
 		e.wg.Go(func() { e.awaitSpace(ctx) })
 	}
 	g := e.founder.genesis()
+	// One node spreads the decision. If all did, all would ask for votes at once,
+	// and none might get enough.
 	if g.Founder == e.founder.rules.Self.ID {
 		e.wg.Go(func() { e.founder.spread(ctx, g, e.campaign) })
 	}
-	for {
+	for ctx.Err() == nil {
 		changed := e.changed()
 		e.announce()
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
+		await(ctx, forever, changed, nil)
 	}
 }
 
@@ -143,7 +149,7 @@ func (e *Engine) live(ctx context.Context) {
 func (e *Engine) awaitSpace(ctx context.Context) {
 	err := e.enter()
 	for vfs.IsFull(err) {
-		e.cfg.Logger.Warn("consensus: the disk is full: the replica waits for space", "err", err)
+		e.waitsForSpace("the replica", err)
 		if pause(ctx, time.Second) != nil {
 			return
 		}
@@ -154,6 +160,22 @@ func (e *Engine) awaitSpace(ctx context.Context) {
 	}
 }
 
+// waitsForSpace says once a minute that the disk is full. Everything that waits for it tries again
+// each second, but for snapshots, which come with the next entries.
+func (e *Engine) waitsForSpace(what string, err error) {
+	last, now := e.full.Load(), time.Now().UnixNano()
+	e.cramped.Store(now)
+	if now-last >= int64(time.Minute) && e.full.CompareAndSwap(last, now) {
+		e.cfg.Logger.Warn("consensus: the disk is full: "+what+" waits for space", "err", err)
+	}
+}
+
+// diskFull reports whether something waits for space: it tries again each second.
+func (e *Engine) diskFull() bool {
+	return time.Since(time.Unix(0, e.cramped.Load())) < 3*time.Second
+}
+
+// campaign spares a new cluster the election timeout, which is most of the time to its first write.
 func (e *Engine) campaign() {
 	if v := e.replica(); v != nil {
 		v.campaign()
@@ -172,12 +194,18 @@ func (e *Engine) enterAs(invited uint64) error {
 	g, id := e.founder.genesis(), e.founder.identity()
 	e.mu.Lock()
 	err, done := e.err, e.voter != nil || e.ctx.Err() != nil
+	if !done { // Close waits for it, also if it is a handler of the Transport that makes the log
+		e.wg.Add(1)
+		defer e.wg.Done()
+	}
 	e.mu.Unlock()
 	if err != nil || done || g == nil || !g.Has(id.RaftID) && !id.Started && id.RaftID != invited {
 		return err
 	}
 	v, err := openVoter(e, g, id) // reads the whole log: not under e.mu
 	if err == nil {
+		// On disk before the first message can leave: from now on this id is dead
+		// without its log (protocol 14).
 		if err = e.founder.started(); err != nil {
 			_ = v.log.Close()
 		}
@@ -190,6 +218,7 @@ func (e *Engine) enterAs(invited uint64) error {
 	case err != nil:
 		e.err = fmt.Errorf("open the replica: %w", damaged(err))
 		return e.err
+	// Closed while the log was read, and Close has not seen this replica.
 	case e.ctx.Err() != nil:
 		return errors.Join(ErrClosed, v.log.Close())
 	}
@@ -200,6 +229,8 @@ func (e *Engine) enterAs(invited uint64) error {
 }
 
 // background runs fn on a goroutine that Close waits for; false: the engine is closed.
+// It looks under the lock that Close takes first: otherwise a goroutine could begin
+// after Close has counted them.
 func (e *Engine) background(fn func()) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -230,7 +261,7 @@ func (e *Engine) wake() {
 	e.broadcast()
 }
 
-// fail keeps the first error that ended the replica.
+// fail keeps the first error that ended the replica. Those that follow are its consequences.
 func (e *Engine) fail(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -272,6 +303,7 @@ func (e *Engine) Ready(ctx context.Context) error {
 			return fmt.Errorf("ready: %w", ErrClosed)
 		}
 		err := v.look(ctx, func(*machine.Machine) {})
+		// A replica that is out of touch for a moment says that it has stopped, too.
 		if !errors.Is(err, errStopped) && !errors.Is(err, ErrOverloaded) {
 			return e.unready(ctx, err)
 		}
@@ -282,6 +314,7 @@ func (e *Engine) Ready(ctx context.Context) error {
 	if err := e.Err(); err != nil {
 		return err
 	}
+	// Any read does: only a leader with a majority answers it.
 	_, err := e.client.Query(ctx, &machine.Query{Kind: machine.QueryKey})
 	return err
 }
@@ -304,12 +337,7 @@ func (e *Engine) Resign(ctx context.Context) error {
 			return nil
 		}
 		v.resign()
-		timer, stop := context.WithTimeout(ctx, e.cfg.Pace.election())
-		select {
-		case <-changed:
-		case <-timer.Done(): // raft gives a transfer up after one election timeout
-		}
-		stop()
+		await(ctx, e.cfg.Pace.election(), changed, nil) // then raft gives a transfer up
 		if ctx.Err() != nil {
 			return fmt.Errorf("resign: %w", context.Cause(ctx))
 		}
@@ -333,9 +361,11 @@ func (e *Engine) Close() error {
 		err = v.stop()
 	}
 	e.wg.Wait()
+	// The lock on the directory goes last: the next process must not find this one writing.
 	return errors.Join(err, e.store.close())
 }
 
+// hash names the cluster on every stream and in every question; it is all zero before the founding.
 func (e *Engine) hash() (h [hashBytes]byte) {
 	if g := e.founder.genesis(); g != nil {
 		h = g.Hash()
@@ -352,18 +382,8 @@ func nameOf(g *founding.Genesis, id uint64) string {
 	return ""
 }
 
-// why says what a call waits for, for people.
-func (e *Engine) why() string {
-	if why := e.founder.why(); why != "" {
-		return why
-	}
-	if err := e.Err(); err != nil {
-		return err.Error()
-	}
-	return "no leader is known"
-}
-
-// announce tells gossip what this node is now.
+// announce tells gossip what this node is now, and only if that is news: each announcement
+// is passed on to every node.
 func (e *Engine) announce() {
 	a := e.founder.announcement()
 	a.NonVoter, a.Sick = e.cfg.NonVoter, e.Err() != nil
@@ -378,6 +398,7 @@ func (e *Engine) announce() {
 	e.said = a
 	e.mu.Unlock()
 	if !same {
+		// Without the lock: live alone comes here, so that no announcement overtakes another.
 		e.cfg.Roster.Announce(a)
 	}
 }

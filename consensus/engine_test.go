@@ -419,10 +419,12 @@ func TestTooMuchAtOnceIsRefusedBeforeItIsSent(t *testing.T) {
 		synctest.Wait()
 		_, err := cl.Do(ctx, machine.Cmd{Session: 1, Seq: 1 << 20, Op: machine.OpAdd})
 		require.ErrorIs(t, err, ErrOverloaded)
-		soon, stop := context.WithTimeout(ctx, time.Second)
-		_, err = cl.Do(soon, machine.Cmd{Op: machine.OpKeepAlive})
-		require.ErrorIs(t, err, ErrNoQuorum, "what renews and gives back is taken all the same")
-		stop()
+		for _, op := range []machine.Op{machine.OpKeepAlive, machine.OpResume, machine.OpRelease} {
+			soon, stop := context.WithTimeout(ctx, time.Second)
+			_, err = cl.Do(soon, machine.Cmd{Op: op})
+			require.ErrorIs(t, err, ErrNoQuorum, "what renews and gives back is taken all the same")
+			stop()
+		}
 		_, err = cl.Do(ctx, machine.Cmd{Op: machine.OpTxn, Body: make([]byte, maxCommand)})
 		require.ErrorIs(t, err, ErrInvalid)
 		cancel()

@@ -31,35 +31,58 @@ var (
 	// answered by an old one. The error is a *StaleError. A read that waits for a quorum
 	// instead may still succeed.
 	ErrStale = errors.New("the replica is out of touch and too old")
+	// ErrCompacted reports that a watch, of whatever it is, cannot go on without a gap: the
+	// changes that follow are forgotten. The error is a *CompactedError. Who watches anew gets
+	// the present state first.
+	ErrCompacted = errors.New("the history that was asked for is not there")
 	// ErrClosed reports that the node was closed.
 	ErrClosed = errors.New("closed")
 	// ErrInvalid reports arguments that can never work; nothing was sent.
 	ErrInvalid = errors.New("invalid")
 )
 
-// CompactedError reports that the history a watch would have to go on from is gone.
+// NothingDone makes err Is [ErrNoQuorum], without blaming the quorum in its text: a call that
+// waited for something else when its context ended has done nothing either. It is for those who
+// build primitives.
+func NothingDone(err error) error { return idle{err} }
+
+type idle struct{ error }
+
+func (e idle) Is(target error) bool { return target == ErrNoQuorum }
+func (e idle) Unwrap() error        { return e.error }
+
+// CompactedError reports that the history a watch would have to go on from is gone, or has not
+// happened. It Is [ErrCompacted].
 type CompactedError struct {
 	Oldest machine.Rev // the watch can go on from here; 0 if this topic keeps no history
 }
 
 // Error says from where on there is history.
 func (e *CompactedError) Error() string {
-	return fmt.Sprintf("history is compacted up to revision %d: read the state again and watch from its revision", e.Oldest)
+	return fmt.Sprintf("%v: it begins after revision %d. Watch anew, from the present state", ErrCompacted, e.Oldest)
 }
 
-// endedError says how a call ended whose context ended.
+// Is makes the error an ErrCompacted.
+func (e *CompactedError) Is(target error) bool { return target == ErrCompacted }
+
+// endedError says how a call ended whose context ended. It Is ErrNoQuorum, what was missing,
+// the cause that the caller gave to the context, and the context's own error: callers test for any
+// of them, and none may hide another.
 type endedError struct {
 	what  string
-	kind  error // ErrNoQuorum or ErrClosed
-	why   string
+	why   error
 	cause error
 	ctx   error
 }
 
+// Error leaves out the context's own error, of which the cause says the same or more.
 func (e *endedError) Error() string {
-	s := fmt.Sprintf("%s: %v", e.what, e.kind)
-	if e.why != "" {
-		s += " (" + e.why + ")"
+	s := "nothing has happened" // and no quorum was missing
+	if e.why != nil {
+		s = fmt.Sprintf("%v (%s)", ErrNoQuorum, e.why)
+	}
+	if e.what != "" {
+		s = e.what + ": " + s
 	}
 	if e.cause != nil {
 		s += ": " + e.cause.Error()
@@ -67,9 +90,10 @@ func (e *endedError) Error() string {
 	return s
 }
 
+// Unwrap returns what errors.Is can find.
 func (e *endedError) Unwrap() []error {
-	all := []error{e.kind}
-	for _, err := range []error{e.cause, e.ctx} {
+	all := []error{ErrNoQuorum}
+	for _, err := range []error{e.why, e.cause, e.ctx} {
 		if err != nil {
 			all = append(all, err)
 		}
@@ -77,6 +101,8 @@ func (e *endedError) Unwrap() []error {
 	return all
 }
 
-func noQuorum(ctx context.Context, what, why string) error {
-	return &endedError{what: what, kind: ErrNoQuorum, why: why, cause: context.Cause(ctx), ctx: ctx.Err()}
+// noQuorum is the error of a call that certainly did nothing. why says what was missing,
+// nil if nothing was.
+func noQuorum(ctx context.Context, what string, why error) error {
+	return &endedError{what: what, why: why, cause: context.Cause(ctx), ctx: ctx.Err()}
 }

@@ -31,6 +31,7 @@ func (fs *feeds) watch(e *Engine, to string, w watchRequest) (source, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if f := fs.open[to]; f != nil {
+		// It may have ended a moment ago, with the last of its watches.
 		if s := f.follow(w); s != nil {
 			return s, nil
 		}
@@ -57,6 +58,7 @@ func (fs *feeds) watch(e *Engine, to string, w watchRequest) (source, error) {
 func (fs *feeds) forget(f *feed) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	// Since it ended, another one may have taken its place.
 	if fs.open[f.to] == f {
 		delete(fs.open, f.to)
 	}
@@ -82,6 +84,7 @@ type far struct {
 	batches chan batch // has room for the allowance and the end, so that the feed never waits
 }
 
+// batch is what one frame brought for one watch: updates, or its end.
 type batch struct {
 	updates []Update
 	err     error
@@ -107,6 +110,8 @@ func (f *feed) say(typ byte, payload []byte) {
 	f.bell.ring()
 }
 
+// next takes a batch, and only then lets the voter send another one. So what waits here for a
+// watcher that does not come back is never more than its allowance.
 func (s *far) next(ctx context.Context) ([]Update, error) {
 	late := time.NewTimer(markWithin)
 	defer late.Stop()
@@ -126,6 +131,8 @@ func (s *far) next(ctx context.Context) ([]Update, error) {
 	}
 }
 
+// close ends the watch, and with the last one the stream: who watches
+// nothing costs its voter nothing.
 func (s *far) close() {
 	f := s.feed
 	f.mu.Lock()
@@ -138,6 +145,8 @@ func (s *far) close() {
 	f.say(frameDrop, binary.AppendUvarint(nil, s.id))
 }
 
+// run opens the stream and lives as long as it is read. What was said meanwhile is queued and goes
+// out behind the greeting, so that nobody who begins a watch waits for the network.
 func (f *feed) run(ctx context.Context, e *Engine) {
 	defer f.end()
 	opening, opened := context.WithTimeout(ctx, openWithin)
@@ -173,6 +182,8 @@ func (f *feed) end() {
 	clear(f.watches)
 }
 
+// write is alone in writing to the stream. Watchers only queue, because they hold the lock under
+// which news are delivered to all of them.
 func (f *feed) write(ctx context.Context, st *transport.Stream) {
 	for {
 		select {
@@ -190,6 +201,8 @@ func (f *feed) write(ctx context.Context, st *transport.Stream) {
 	}
 }
 
+// read delivers news until the stream ends. It also ends it on anything that makes no sense: every
+// watcher knows how far it is, and goes on at another voter without a gap (P7).
 func (f *feed) read(st *transport.Stream) {
 	for {
 		typ, payload, err := st.ReadFrame()

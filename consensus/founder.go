@@ -16,13 +16,22 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
+// How empty nodes become a cluster. The rules are those of internal/founding:
+//
+//	judge     gossip shows enough fresh nodes, and this one is the first in order
+//	prepare   a quorum promises to vote for nobody below this ballot
+//	accept    the same quorum, or another one, votes for the first voters
+//	spread    every voter learns the decision and starts its replica
+//	campaign  with a majority of them running the founder asks for votes at once
+//
+// Two who propose at the same time hinder each other and never decide differently.
 const (
 	methodPrepare = "founding/prepare"
 	methodAccept  = "founding/accept"
 	methodDecided = "founding/decided"
 	methodGenesis = "founding/genesis"
 
-	askTimeout = time.Second
+	askTimeout = time.Second // for a small question: who needs longer is as good as dead for it
 )
 
 // founder drives the founding: it answers as an acceptor, proposes when the rules
@@ -34,20 +43,26 @@ type founder struct {
 
 	decided chan struct{} // closed once there is a genesis
 
-	mu     sync.Mutex // guards what follows, and orders the writes of the store
+	// writing is held while the acceptor takes a step, and the disk works: it orders the writes of the
+	// store. Nobody who only looks may wait for that. Whoever changes id or broken holds both.
+	writing sync.Mutex
+
+	mu     sync.Mutex // guards what follows
 	id     identity
 	lacks  error           // what Judge said last
 	high   founding.Ballot // highest ballot that others told of
 	broken error           // the store failed: no answers any more
 }
 
+// newFounder goes on with what the directory has promised before.
 func newFounder(e *Engine, s *store, id identity) *founder {
 	f := &founder{engine: e, store: s, id: id, decided: make(chan struct{})}
 	cfg := &e.cfg
 	f.rules = founding.Rules{
-		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, FoundAlone: cfg.FoundAlone,
+		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, Pace: cfg.Pace.name(), FoundAlone: cfg.FoundAlone,
 		Self: founding.Identity{ID: id.RaftID, Name: cfg.Name, Addr: cfg.Transport.Self().Addr.String(), Zone: cfg.Zone, Durable: cfg.Dir != ""},
 	}
+	// A quorum of promises becomes a quorum of voters, so who never votes must not promise.
 	if cfg.NonVoter {
 		f.rules.Expect = 0
 	}
@@ -81,6 +96,8 @@ func (f *founder) handle(t *transport.Transport) {
 		if err := f.learn(&g); err != nil {
 			return nil, err
 		}
+		// Answered only when the replica runs: the founder counts these answers
+		// before it asks for votes.
 		return nil, f.engine.enter()
 	})
 	t.Answer(methodGenesis, func(context.Context, transport.Peer, []byte) ([]byte, error) {
@@ -103,8 +120,8 @@ func (f *founder) reply(step func(founding.State) (founding.State, founding.Repl
 // answer takes one step of the acceptor. An error of the disk means no answer:
 // what is not written was not promised.
 func (f *founder) answer(step func(founding.State) (founding.State, founding.Reply)) (founding.Reply, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.writing.Lock()
+	defer f.writing.Unlock()
 	next, rep := step(f.id.State)
 	if err := f.write(next); err != nil {
 		return founding.Reply{}, err
@@ -112,7 +129,7 @@ func (f *founder) answer(step func(founding.State) (founding.State, founding.Rep
 	return rep, nil
 }
 
-// write makes next the state if it differs. f.mu is held.
+// write makes next the state if it differs. f.writing is held.
 func (f *founder) write(next founding.State) error {
 	if f.broken != nil {
 		return f.broken
@@ -127,24 +144,28 @@ func (f *founder) write(next founding.State) error {
 
 // keep makes id durable. A full disk is not the end of the acceptor: the old identity
 // is there still, nothing of the new one was told to anybody, and the same step is
-// taken again when somebody asks again. f.mu is held.
+// taken again when somebody asks again. f.writing is held.
 func (f *founder) keep(id identity) error {
-	if err := f.store.save(id); err != nil {
-		if !vfs.IsFull(err) {
-			f.broken = err
-		}
-		return err
+	err := f.store.save(id)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil {
+		f.id = id
+	} else if !vfs.IsFull(err) {
+		f.broken = err
 	}
-	f.id = id
-	return nil
+	return err
 }
 
+// learn keeps a decision, whoever tells of it: there is only one (F1), so it needs no second
+// witness. It is on disk before anybody here acts on it.
 func (f *founder) learn(g *founding.Genesis) error {
 	if g == nil || len(g.Voters) == 0 || g.Cluster != f.rules.Cluster {
 		return fmt.Errorf("learn a genesis: %w: it is not of the cluster %q", ErrInvalid, f.rules.Cluster)
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	// All that could be news is another decision.
 	if f.id.State.Decided != nil {
 		_, err := f.id.State.OnDecided(g)
 		return err
@@ -161,6 +182,8 @@ func (f *founder) learn(g *founding.Genesis) error {
 
 // close ends the answers: the store belongs to the next start now.
 func (f *founder) close() {
+	f.writing.Lock()
+	defer f.writing.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.broken = ErrClosed
@@ -180,8 +203,8 @@ func (f *founder) identity() identity {
 
 // started notes that raft messages may leave from now on (protocol 14).
 func (f *founder) started() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.writing.Lock()
+	defer f.writing.Unlock()
 	if f.id.Started || f.broken != nil {
 		return f.broken
 	}
@@ -193,18 +216,14 @@ func (f *founder) started() error {
 // renew gives the directory a new raft id that belongs to the same cluster and has no
 // vote: the old one is dead.
 func (f *founder) renew() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.writing.Lock()
+	defer f.writing.Unlock()
 	if f.broken != nil {
 		return f.broken
 	}
 	id := f.store.fresh()
 	id.State.Decided = f.id.State.Decided
-	if err := f.store.save(id); err != nil {
-		return err
-	}
-	f.id = id
-	return nil
+	return f.keep(id)
 }
 
 // why says what the founding lacks, for people.
@@ -230,23 +249,22 @@ func (f *founder) run(ctx context.Context) {
 		if !slices.Equal(now, view) {
 			view, since = now, time.Now()
 		}
+		began := time.Now()
 		if f.find(ctx) || f.judge(view, time.Since(since)) == nil && f.propose(ctx, view) {
 			return
 		}
-		look := time.NewTimer(50*time.Millisecond + rand.N(50*time.Millisecond))
-		select {
-		case <-ctx.Done():
-		case <-f.decided:
-		case <-changed:
-		case <-look.C:
-		}
-		look.Stop()
+		// More or less on each node, by more than a round takes, or those that have hindered each
+		// other would do so again: where nodes are far apart, for ever.
+		round := time.Since(began)
+		await(ctx, 50*time.Millisecond+rand.N(50*time.Millisecond+4*round), changed, f.decided)
 		if ctx.Err() != nil || f.genesis() != nil {
 			return
 		}
 	}
 }
 
+// judge asks the rules with the addresses that are named now, because a discoverer may have found
+// more of them since. What is still missing is kept for those who wait: see why.
 func (f *founder) judge(view []founding.Candidate, unchanged time.Duration) error {
 	r := f.rules
 	r.Seeds = f.seeds()
@@ -285,7 +303,8 @@ func (f *founder) candidates() []founding.Candidate {
 	return all
 }
 
-// find asks a node that belongs to a cluster for its genesis: formed wins.
+// find asks a node that belongs to a cluster for its genesis: formed wins. It is asked before each
+// proposal, or a node that comes late would help to found a second cluster beside the first.
 func (f *founder) find(ctx context.Context) bool {
 	for _, p := range f.engine.cfg.Roster.Peers() {
 		if p.Phase != PhaseFormed || p.Dead {
@@ -321,6 +340,7 @@ func (f *founder) propose(ctx context.Context, view []founding.Candidate) bool {
 	for rep := range f.ask(ctx, view, methodPrepare, &prepare, func(s founding.State) (founding.State, founding.Reply) {
 		return s.OnPrepare(&rules, prepare)
 	}) {
+		// The others are heard, too: each may know of a decision, or of a higher ballot.
 		if accept == nil {
 			accept = round.OnPromise(rep)
 		}
@@ -355,6 +375,7 @@ func (f *founder) ask(ctx context.Context, view []founding.Candidate, method str
 			return
 		}
 		ctx, cancel := context.WithCancel(ctx)
+		// With room for all, so that an answer that nobody wants any more holds up nobody.
 		answers := make(chan founding.Reply, len(view)+1)
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -368,6 +389,7 @@ func (f *founder) ask(ctx context.Context, view []founding.Candidate, method str
 				answers <- rep
 			})
 		}
+		// Ours while the questions are on their way, because each answer costs a sync.
 		if rep, err := f.answer(self); err == nil && !yield(rep) {
 			return
 		}
@@ -381,6 +403,8 @@ func (f *founder) ask(ctx context.Context, view []founding.Candidate, method str
 	}
 }
 
+// askOne refuses an answer under another name. The address may belong to another node by now, and
+// its promise would be counted as that of one which never gave it.
 func (f *founder) askOne(ctx context.Context, name, method string, req []byte) (founding.Reply, error) {
 	var rep founding.Reply
 	b, err := f.call(ctx, name, method, req)
@@ -428,6 +452,7 @@ func (f *founder) spread(ctx context.Context, g *founding.Genesis, ready func())
 				told <- true
 				return
 			}
+			// Once. Who does not answer finds the cluster by itself: see find.
 			_, err := f.call(ctx, v.Name, methodDecided, req)
 			told <- err == nil
 		})

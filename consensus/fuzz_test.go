@@ -81,6 +81,10 @@ var frames = []func(p *parser) (again []byte, err error){
 		s, err := p.sight()
 		return appendSight(nil, s), err
 	},
+	func(p *parser) ([]byte, error) { // what begins a copy of the state
+		c, size := p.copied()
+		return appendCopied(nil, c, size), p.err()
+	},
 	func(p *parser) ([]byte, error) { // offer of a snapshot, behind hello and raft id
 		m, o, err := p.offer()
 		if err != nil {
@@ -117,6 +121,7 @@ func FuzzFrames(f *testing.F) {
 		appendAnswer(appendAnswer(nil, 1, answered, &machine.Result{N: 9, Body: make([]byte, 200)}), 2, uncertain, nil),
 		appendBody(nil, &machine.Event{Name: "n", Session: 4}),
 		offered(f),
+		appendCopied(nil, &Copy{Index: 7, Rev: 9}, maxSnapshot),
 		{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1},
 	} {
 		for kind := range frames {

@@ -3,18 +3,24 @@ package consensus
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
-	// What a watcher is given at once, and what is queued for it.
+	// What a watcher is given at once, and what is queued for it. Beyond it the
+	// rest is read out of history.
 	maxBacklog      = 1024
 	maxBacklogBytes = 1 << 20
-	// So many times that is queued of what no history keeps: who lost it would have to read
-	// everything again.
+	// So many times as much is queued of events that no history keeps, because a watcher that loses
+	// some of those has to read the whole state again.
 	unkept = 16
+	// After so much every watcher is told how far it is, or that of a quiet name could not go on at
+	// another voter: a quarter of the history that there is by default.
+	markAfter      = 2500
+	markAfterBytes = 16 << 20
 )
 
 // errMoved ends a subscription that its watcher resumes at any voter.
@@ -27,6 +33,8 @@ type hub struct {
 	mu       sync.Mutex // guards what follows
 	subs     map[place]map[*subscription]struct{}
 	prefixes map[int]int // how many of the places of keys have a name of that length
+	passed   int         // changes since the last mark
+	bytes    int         // of them
 }
 
 // place is what is watched. An event is looked up by it: what a change costs must not grow
@@ -36,10 +44,12 @@ type place struct {
 	name  string
 }
 
+// add lets a subscription hear of its place, unless its watcher gave up before: then drop has been
+// here already, and nobody would ever take it out again.
 func (h *hub) add(s *subscription) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if s.over() { // its watcher has given up waiting for this
+	if s.over() {
 		return
 	}
 	at := s.place
@@ -55,6 +65,8 @@ func (h *hub) add(s *subscription) {
 	h.subs[at][s] = struct{}{}
 }
 
+// drop takes a subscription out, with all that was kept for its place. Users make up the names of
+// places, so that what stays behind would pile up for ever.
 func (h *hub) drop(s *subscription) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -73,40 +85,75 @@ func (h *hub) drop(s *subscription) {
 	}
 }
 
+// publish gives each event to those who watch its place. A key is watched by any
+// prefix of its name, so it is looked up once for each length that somebody watches,
+// whatever the number of watchers.
 func (h *hub) publish(events []machine.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.subs) == 0 {
 		return
 	}
+	var last machine.Rev
 	for i := range events {
 		e := &events[i]
+		if e.Session != 0 { // for the owner of that, who is told by its own stream; it has no revision
+			continue
+		}
 		topic := e.Topic()
+		if last = e.Rev; topic != machine.TopicTasks { // history keeps none of those, so that they push nothing out of it
+			h.passed++
+			h.bytes += len(e.Name) + len(e.Body)
+		}
 		switch {
-		case e.Session != 0:
+		case e.Kind == machine.EventRestored: // each finds its history gone, and begins anew
+			h.endAll()
 		case topic != machine.TopicKeys:
-			h.tell(place{topic, e.Name}, e)
+			h.tell(place{topic, e.Name}, *e)
 		default:
-			for n := range h.prefixes {
-				if n <= len(e.Name) {
-					h.tell(place{topic, e.Name[:n]}, e)
-				}
-			}
+			// With all behind it, which tell whether it is the last one of its transaction.
+			h.change(events[i:])
+		}
+	}
+	if h.passed >= markAfter || h.bytes >= markAfterBytes { // here, and not in the midst of a transaction
+		h.markAll(last)
+	}
+}
+
+// change tells the first of the events, that of a key, to all who watch a prefix of that. h.mu
+// is held.
+func (h *hub) change(events []machine.Event) {
+	e := events[0]
+	for n := range h.prefixes {
+		if n > len(e.Name) {
+			continue
+		}
+		if at := (place{machine.TopicKeys, e.Name[:n]}); len(h.subs[at]) > 0 {
+			e.Last = machine.EndOf(at.name, events)
+			h.tell(at, e)
 		}
 	}
 }
 
 // tell is publish for the watchers of one place. h.mu is held.
-func (h *hub) tell(at place, e *machine.Event) {
+func (h *hub) tell(at place, e machine.Event) {
 	for s := range h.subs[at] {
-		s.push(Update{Event: *e, Rev: e.Rev})
+		s.push(Update{Event: e, Rev: e.Rev})
 	}
 }
 
-// mark tells every watcher that it has been sent everything up to rev.
+// mark tells every watcher that it has been sent everything up to rev. Without marks it
+// could not tell a quiet topic from a voter that is cut off, and would have to resume
+// from far back (protocol 32).
 func (h *hub) mark(rev machine.Rev) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.markAll(rev)
+}
+
+// markAll is mark with h.mu held.
+func (h *hub) markAll(rev machine.Rev) {
+	h.passed, h.bytes = 0, 0
 	for _, all := range h.subs {
 		for s := range all {
 			s.push(Update{Synced: true, Rev: rev})
@@ -123,6 +170,11 @@ func (h *hub) move() { h.end() }
 func (h *hub) end() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.endAll()
+}
+
+// endAll is end with h.mu held.
+func (h *hub) endAll() {
 	for _, all := range h.subs {
 		for s := range all {
 			s.end()
@@ -131,12 +183,14 @@ func (h *hub) end() {
 	h.subs, h.prefixes = nil, nil
 }
 
-// subscription is one watcher's place in the stream of events. What it has not taken is
-// queued, up to 1024 events or about 1 MiB of them (16 times that of tasks). Beyond that
-// nothing is queued any more and the watcher is behind: what it takes next comes out of
-// history, page by page, until it has caught up. So a slow watcher costs its voter no more
-// than that, holds nobody up, and misses nothing as long as history reaches back to where
-// it is.
+// subscription is one watcher's place in the stream of events. It is in one of two states:
+//
+//	live     events are queued, up to 1024 or about 1 MiB, of tasks 16 times as many
+//	behind   that was full: nothing is queued, and the watcher takes history, page by page
+//
+// With the last page it is live again. No event can fall between the two, because that page is read
+// under the lock that publishing needs. So a slow watcher costs its voter no more than its queue,
+// holds nobody up, and misses nothing as long as history reaches back to where it is.
 type subscription struct {
 	place
 	voter *voter
@@ -158,25 +212,35 @@ func (v *voter) subscribe(ctx context.Context, w watchRequest, news func()) (*su
 		s.drop()
 		return nil, err
 	}
-	news()
+	news() // from the start on there is something: the first mark, or history
 	return s, nil
 }
 
 // drop ends the subscription for its watcher. Nothing of it is left.
 func (s *subscription) drop() {
 	s.mu.Lock()
-	s.ended, s.queue = true, nil // before it leaves the hub: one that has ended is not added any more
+	// Before it leaves the hub: one that has ended is not added any more.
+	s.ended, s.queue = true, nil
 	s.mu.Unlock()
 	s.voter.hub.drop(s)
 }
+
+// never is where a subscription is that is to go on from a revision which had not happened when
+// it began, although all that was acknowledged before had. It is of another cluster. Were it
+// looked up with the first page, this cluster could have come to the same number meanwhile, and
+// what it did up to there would be left out.
+const never = machine.Rev(math.MaxUint64)
 
 // begin adds the subscription to the hub of its voter. The caller holds the machine
 // against changes.
 func (s *subscription) begin(m *machine.Machine, w watchRequest) {
 	s.mu.Lock()
-	if s.at, s.behind = w.from, !w.now; w.now {
+	switch s.at, s.behind = w.from, !w.now; {
+	case w.now:
 		s.at = m.Rev()
 		s.queue = []Update{{Synced: true, Rev: s.at}}
+	case w.from > m.Rev():
+		s.at = never
 	}
 	s.mu.Unlock()
 	s.voter.hub.add(s)
@@ -215,6 +279,7 @@ func (s *subscription) keep(u Update) bool {
 	return true
 }
 
+// full is asked before an update is queued, so that one update alone is never too much.
 func (s *subscription) full(n int) bool {
 	times := 1
 	if s.topic == machine.TopicTasks {
@@ -240,6 +305,7 @@ func (s *subscription) take() ([]Update, error) {
 	s.bytes -= size
 	s.mu.Unlock()
 	switch {
+	// Before the end, too: its watcher goes on behind the last one that it has seen.
 	case len(got) > 0:
 		return got, nil
 	case ended:

@@ -1,21 +1,32 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"sync"
 
 	"github.com/clatter-go/clatter/transport"
 )
 
-const methodLeader = "consensus/leader"
+const methodLeader = "consensus/leader" // genesis hash
 
-// answerLeader tells which leader this node has heard of.
-func (e *Engine) answerLeader(context.Context, transport.Peer, []byte) ([]byte, error) {
+// answerLeader tells which leader this node has heard of. The terms of another cluster say nothing
+// to who asks, and would hide its leader.
+func (e *Engine) answerLeader(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	if h := e.hash(); !bytes.Equal(req, h[:]) {
+		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "it is about another cluster"}
+	}
 	term, leader, _ := e.client.compass.read()
 	return appendMoved(nil, term, leader), nil
 }
 
-// askWhoLeads asks the voters but one. Answers go to the compass.
+func (e *Engine) whoLeads(ctx context.Context, name string) ([]byte, error) {
+	h := e.hash()
+	return e.cfg.Transport.Call(ctx, name, methodLeader, h[:])
+}
+
+// askWhoLeads asks the voters but one, all at once: one of them that is dead would cost the others
+// a timeout. The compass takes what it hears of the highest term.
 func (e *Engine) askWhoLeads(ctx context.Context, except string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -26,7 +37,7 @@ func (e *Engine) askWhoLeads(ctx context.Context, except string) {
 			continue
 		}
 		wg.Go(func() {
-			b, err := e.cfg.Transport.Call(ctx, name, methodLeader, nil)
+			b, err := e.whoLeads(ctx, name)
 			p := parser{b: b}
 			if term, leader := p.moved(); err == nil && p.err() == nil {
 				e.client.compass.learn(term, leader)
@@ -35,10 +46,12 @@ func (e *Engine) askWhoLeads(ctx context.Context, except string) {
 	}
 }
 
-// learnFromGossip takes the newest leader that gossip tells of.
+// learnFromGossip takes the newest leader that gossip tells of. Clusters that were founded apart may
+// see each other: terms of the other one say nothing here, and would hide the leader for ever.
 func (e *Engine) learnFromGossip() {
+	cluster := clusterTag(e.hash())
 	for _, p := range e.cfg.Roster.Peers() {
-		if p.Leader && !p.Dead {
+		if p.Leader && !p.Dead && p.Cluster == cluster {
 			e.client.compass.learn(p.Term, p.Name)
 		}
 	}

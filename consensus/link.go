@@ -27,12 +27,20 @@ func sortCalls(calls []*call) {
 }
 
 const (
-	lookEvery = 100 * time.Millisecond // a leader that owes answers and says nothing for so long is doubted
-	retryWait = 10 * time.Millisecond
+	// lookEvery is how long a leader may owe answers and say nothing before it is doubted.
+	lookEvery = 100 * time.Millisecond
+	retryWait = 10 * time.Millisecond // between two tries, doubled up to retryMax
 	retryMax  = 250 * time.Millisecond
 )
 
-// run keeps a link to the leader until ctx ends.
+// run keeps a link to the leader until ctx ends. Calls are made without it and wait for the next
+// one, so that a change of leader is a delay for them and not an error. What it does depends on
+// what the node at the other end says:
+//
+//	it leads              the calls go there
+//	another one leads     the next link is to that one
+//	nothing for 100 ms    the voters are asked who leads, and whether it is there at all
+//	nothing at all        a voter that reaches the leader is asked to pass the calls on (relay.go)
 func (c *Client) run(ctx context.Context) {
 	// A short first wait, because most changes of leader are over in one election; and a bounded
 	// longest one, because a node that waits a second after its leader came back is a second
@@ -44,29 +52,25 @@ func (c *Client) run(ctx context.Context) {
 		was := c.unreached
 		to, began := c.pick(attempt), time.Now()
 		if to.name != "" && c.follow(ctx, to) {
+			// -1, because it is counted up below.
 			wait, attempt = retryWait, -1
-			// It lived, so whatever ended it deserves a new look without a wait. One that ended at once
-			// must not be tried in a circle.
+			// It lived, so whatever ended it deserves a new look without a wait. One that ended at
+			// once must not be tried in a circle.
 			if time.Since(began) > retryWait {
 				attempt = 0
 				continue
 			}
 		}
+		c.absence.note(c.engine)
 		if c.unreached != was {
 			wait, attempt = retryWait, -1
 		}
 		attempt++
-		timer := time.NewTimer(wait)
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
+		if await(ctx, wait, hintChanged, voterChanged) {
+			wait, attempt = retryWait, 0
+		} else {
 			wait = min(2*wait, retryMax)
-		case <-hintChanged:
-			wait, attempt = retryWait, 0
-		case <-voterChanged:
-			wait, attempt = retryWait, 0
 		}
-		timer.Stop()
 	}
 }
 
@@ -101,6 +105,7 @@ func (c *Client) pick(attempt int) target {
 	switch {
 	case cut:
 		return target{name: leader}
+	// Every other time only, because the hint may be old and its node dead.
 	case leader != "" && leader != self && attempt%2 == 0:
 		return target{name: leader}
 	case len(others) == 0:
@@ -120,6 +125,9 @@ func (c *Client) follow(ctx context.Context, to target) bool {
 	_, leader, _ := c.compass.read()
 	lost := l.way.Load() == wayLost || !l.spoke.Load()
 	switch {
+	// What this link has shown of the way to the leader. One that is said to lead and
+	// does not answer here is remembered: voters are then asked to pass the calls on, one
+	// after the other (see pick).
 	case l.way.Load() == wayBack || to.name == leader && !to.relay && !lost:
 		c.unreached = ""
 	case to.relay:
@@ -130,6 +138,9 @@ func (c *Client) follow(ctx context.Context, to target) bool {
 	return up
 }
 
+// followRemote opens a stream, greets, and lives as long as there is something to read. Only when
+// nobody writes any more are the unanswered calls taken back: one that leaves after that would
+// count as never sent, and its caller would hear that nothing happened although it did.
 func (c *Client) followRemote(ctx context.Context, l *remote) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -159,6 +170,7 @@ func (c *Client) followRemote(ctx context.Context, l *remote) bool {
 	}
 	// The calls first and the question of what was missed second: answers to the calls are what
 	// most callers wait for.
+	c.absence.end(c.engine)
 	c.up(l)
 	c.notices.resync()
 	wg.Go(func() {
@@ -203,6 +215,7 @@ func (c *Client) lookOut(ctx context.Context, l *remote) {
 		case <-hintChanged:
 		case <-voterChanged:
 		case <-l.refused:
+			// What was refused for want of room a moment ago would be refused again at once.
 			if pause(ctx, retryWait) != nil {
 				return
 			}
@@ -226,17 +239,6 @@ func (c *Client) owed(l link) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.link != l || len(c.calls) > 0
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
 }
 
 // remote is a link over a stream.
@@ -263,6 +265,7 @@ func (l *remote) take(calls ...*call) {
 	}
 }
 
+// route wakes the writer by itself: a session may wait for an event and send no other command.
 func (l *remote) route(ids ...machine.SessionID) {
 	l.mu.Lock()
 	l.routes = append(l.routes, ids...)
@@ -295,6 +298,7 @@ func (l *remote) greet() bool {
 			c.compass.learn(term, l.name)
 		}
 		return p.err() == nil
+	// It says whom it takes for the leader, which is where the next try goes.
 	case frameMoved:
 		if term, leader := p.moved(); p.err() == nil {
 			c.compass.learn(term, leader)
@@ -318,6 +322,7 @@ func (l *remote) write(ctx context.Context) {
 		l.routes = nil
 		l.mu.Unlock()
 		buf = buf[:0]
+		// Before the commands: the leader must know where the events go that they cause.
 		if len(routes) > 0 {
 			buf = wire.AppendFrame(buf, frameRoutes, appendSessions(nil, routes))
 		}
@@ -345,9 +350,12 @@ func appendCalls(b []byte, calls []*call) ([]byte, []*call) {
 	n := 0
 	for n < min(len(calls), maxBatch) && calls[n].query == calls[0].query && len(b)-at < frameGoal {
 		k := calls[n]
+		// The first one always goes in, since a command alone is smaller than a frame. 64 bytes
+		// are more than its id and its length take.
 		if n > 0 && len(b)-at+len(k.cmd) > maxFrame-64 {
 			break
 		}
+		// Not one that was withdrawn: its caller has been told that nothing happened.
 		if k.leave() {
 			b = appendItem(b, k.id, k.cmd)
 		}
@@ -382,6 +390,7 @@ func (l *remote) read() {
 				return
 			}
 			c.receive(l, nil, events)
+		// The last word of an office. What it has not answered by now goes to the next leader.
 		case frameMoved:
 			if term, leader := p.moved(); p.err() == nil {
 				c.compass.learn(term, leader)
@@ -391,6 +400,7 @@ func (l *remote) read() {
 	}
 }
 
+// replies reads a frame of answers into a slice that is used again for the next one.
 func (p *parser) replies(into []reply) ([]reply, error) {
 	own := bytes.Clone(p.b) // bodies live on in the results
 	p.b = own
@@ -413,6 +423,8 @@ func (p *parser) replies(into []reply) ([]reply, error) {
 	return into, p.err()
 }
 
+// events copies the frame, because the owners of the events look at them when the next frame is
+// already in the stream's buffer.
 func (p *parser) events() ([]machine.Event, error) {
 	p.b = bytes.Clone(p.b)
 	var all []machine.Event

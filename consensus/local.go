@@ -15,8 +15,9 @@ type sink interface {
 	flush()
 }
 
-// local is the link of a Client to the replica of its own node while that leads:
-// no frame, no network.
+// local is the link of a Client to the replica of its own node while that leads: no frame, no
+// network. It only queues on either side. Who hands over holds the Client's lock and who answers is
+// the applier, and neither may wait for the other.
 type local struct {
 	client  *Client
 	voter   *voter
@@ -27,6 +28,8 @@ type local struct {
 	events  []machine.Event
 }
 
+// followSelf lives as long as the office. That is over only when every waiter has been told what
+// became of its command, so that no call is taken back that is still to be answered.
 func (c *Client) followSelf(ctx context.Context) bool {
 	v := c.engine.replica()
 	if v == nil {
@@ -40,6 +43,7 @@ func (c *Client) followSelf(ctx context.Context) bool {
 	c.compass.learn(o.term, c.engine.cfg.Name)
 	l := &local{client: c, voter: v, refused: newBell()}
 	defer v.owners.drop(l)
+	c.absence.end(c.engine)
 	c.up(l)
 	c.notices.resync()
 	defer c.down(l)
@@ -57,37 +61,50 @@ func (c *Client) followSelf(ctx context.Context) bool {
 	}
 }
 
+// take gives commands to the loop and queries to the reader. What they have no room for stays with
+// the Client, which hands it over again a moment later.
 func (l *local) take(calls ...*call) {
 	if len(calls) == 0 {
 		return
 	}
 	batch := make([]proposal, 0, len(calls))
+	var back []*call // for another try
 	for _, k := range calls {
 		if k.query {
-			q := &reading{sink: l, id: k.id, query: new(machine.Query)}
-			if machine.Decode(k.cmd, q.query) == nil {
-				l.voter.reads.put(q)
+			if !l.read(k) {
+				back = append(back, k)
 			}
 			continue
 		}
 		// Set before the voter has it: from then on it may be in the log.
 		k.stage.Store(left)
-		batch = append(batch, proposal{sink: l, id: k.id, cmd: k.cmd})
+		batch = append(batch, proposal{sink: l, id: k.id, line: k.line, cmd: k.cmd})
 	}
-	if len(batch) == 0 || l.voter.propose(batch...) {
-		return
-	}
-	for _, k := range calls {
-		if !k.query {
-			k.link = nil
-			k.stage.Store(handed)
+	if len(batch) > 0 && !l.voter.propose(batch...) {
+		for _, k := range calls {
+			if !k.query {
+				back = append(back, k)
+			}
 		}
 	}
-	l.refused.ring()
+	for _, k := range back {
+		k.link = nil
+		k.stage.Store(handed)
+	}
+	if len(back) > 0 {
+		l.refused.ring()
+	}
+}
+
+// read queues a query for the reader; false: too many are queued.
+func (l *local) read(k *call) bool {
+	q := &reading{sink: l, id: k.id, query: new(machine.Query)}
+	return machine.Decode(k.cmd, q.query) == nil && l.voter.reads.put(q)
 }
 
 func (l *local) route(ids ...machine.SessionID) { l.voter.owners.add(l, ids...) }
 
+// answer keeps a copy, since the applier does not wait until it is looked at.
 func (l *local) answer(id uint64, v verdict, r *machine.Result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,6 +121,7 @@ func (l *local) event(e *machine.Event) {
 	l.events = append(l.events, *e)
 }
 
+// flush has the Client settle everything at once, under its lock.
 func (l *local) flush() {
 	l.mu.Lock()
 	// Taken out under the lock and delivered without it: settle takes the Client's lock, under

@@ -13,40 +13,66 @@ import (
 
 // loop is what only the loop goroutine touches.
 type loop struct {
-	rep      *replica.Replica
-	queued   []proposal // taken by the replica and not packed yet, in order
-	lead     uint64     // raft id of the leader, 0 for none
-	role     raft.StateType
-	sent     map[uint64]uint64 // index of the last entry that was sent to each peer
-	ticks    uint64
-	elected  uint64            // tick at which this replica was first seen to lead
-	active   map[uint64]uint64 // at the leader: tick at which each follower was last known active
-	landing  *landing          // a received snapshot that raft was just given; nil for none
-	handover int               // ticks since leadership was given away because of the disk; 0 if it was not
+	rep     *replica.Replica
+	queued  [replica.Lines][]proposal // taken by the replica and not packed yet, in order
+	lead    uint64                    // raft id of the leader, 0 for none
+	role    raft.StateType
+	sent    map[uint64]uint64 // index of the last entry that was sent to each peer
+	ticks   uint64
+	elected uint64            // tick at which this replica was first seen to lead
+	active  map[uint64]uint64 // at the leader: tick at which each follower was last known active
+	since   map[uint64]uint64 // at the leader: tick at which each follower was first seen
+	landing *landing          // a received snapshot that raft was just given; nil for none
+	// handover counts the ticks since leadership was given away because of
+	// the disk; 0 if it was not.
+	handover int
+
+	ticked time.Time // up to here time was given to the replica
+	rest   int       // ticks that may be given together: so many were planned, see restful
+	silent int       // ticks since the last word of the leader
+	busy   bool      // something was written or applied since the last tick
 }
 
-// run is the loop: the only goroutine that touches the replica. It never waits for
-// anything but its bell and its clock.
+// run is the loop: the only goroutine that touches the replica. It never waits for anything but its
+// bell and its clock. Each turn has three parts:
+//
+//	pass  time goes by for the replica
+//	take  it hears what the disk, the peers and the callers have brought
+//	work  it says what is to be written, sent and applied, until it has no more
 func (v *voter) run(ctx context.Context) {
-	// A Ticker drops ticks that nobody took: after a stall there is one, not a burst
-	// that would make a follower's election timer run faster than time.
-	ticker := time.NewTicker(v.pace.Tick)
-	defer ticker.Stop()
 	defer v.leaveOffice()
+	v.loop.ticked, v.loop.rest = time.Now(), 1
+	timer := time.NewTimer(v.pace.Tick)
+	defer timer.Stop()
+	wake := v.loop.ticked.Add(v.pace.Tick) // when the timer fires
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
-			v.tick()
+		case <-timer.C:
+			wake = time.Time{}
 		case <-v.bell:
 		}
 		gather()
+		v.pass(time.Now())
 		v.take()
 		v.work()
 		if err := v.loop.rep.Err(); err != nil {
 			v.poison(err)
 			return
+		}
+		v.loop.rest = v.restful()
+		// One that fires too early does no harm, so it is only set when it would be too late.
+		next := v.loop.ticked.Add(time.Duration(v.loop.rest) * v.pace.Tick)
+		// What is due between two ticks, a delayed task perhaps, is not to wait for the second.
+		if due := v.loop.rep.Rest(); v.loop.role == raft.StateLeader && due > 0 && due < uint64(v.pace.Tick) {
+			if at := time.Now().Add(time.Duration(due)); at.Before(next) {
+				next = at
+			}
+		}
+		if wake.IsZero() || next.Before(wake) {
+			timer.Reset(time.Until(next))
+			wake = next
 		}
 	}
 }
@@ -59,8 +85,13 @@ func (v *voter) take() {
 		v.step(m)
 	}
 	for _, m := range v.inbox.take() {
+		// Only leaders send these. Who hears none of them may have lost the leader,
+		// or its own seat: see mind.
 		if t := m.GetType(); t == raftpb.MsgHeartbeat || t == raftpb.MsgApp || t == raftpb.MsgSnap {
 			v.heard.Store(true)
+			if m.GetTerm() >= rep.Term() { // that of a deposed leader puts no election off
+				v.loop.silent = 0
+			}
 		}
 		if !v.quiet.Load() {
 			v.step(m)
@@ -71,8 +102,8 @@ func (v *voter) take() {
 	}
 	var refused []proposal
 	for _, p := range v.props.take() {
-		if !v.quiet.Load() && rep.Enqueue(p.cmd) {
-			v.loop.queued = append(v.loop.queued, p)
+		if !v.quiet.Load() && rep.Enqueue(p.line, p.cmd) {
+			v.loop.queued[p.line] = append(v.loop.queued[p.line], p)
 			continue
 		}
 		refused = append(refused, p)
@@ -80,13 +111,17 @@ func (v *voter) take() {
 	tell(refused, notTaken)
 }
 
+// step only notes an error: a message that raft refuses does no harm, and the end of the replica
+// shows in its Err after this turn.
 func (v *voter) step(m *raftpb.Message) {
 	if err := v.loop.rep.Step(m); err != nil {
 		v.engine.cfg.Logger.Debug("consensus: a raft message is dropped", "type", m.GetType(), "from", m.GetFrom(), "err", err)
 	}
 }
 
-// work does what the replica asks for.
+// work does what the replica asks for. None of it is done here: writes go to the persister, entries
+// to the applier and messages to the senders. Their queues need no bound, since raft hands out only
+// so much that is not acknowledged.
 func (v *voter) work() {
 	for {
 		w, ok := v.loop.rep.Ready(v.now())
@@ -103,12 +138,16 @@ func (v *voter) work() {
 		if w.Lost {
 			v.leaveOffice()
 		}
+		// Before our own write is begun, so that the disks of the followers work at the
+		// same time as ours (thesis of D. Ongaro, section 10.2.1). What must not leave
+		// before it is not in Send.
 		v.send(v.spare(w.Send)...)
 		v.landed(w.Append, false)
 		if len(w.Append) > 0 {
 			v.stall.begin(len(w.Append))
 			v.appends.put(w.Append...)
 		}
+		v.loop.busy = v.loop.busy || len(w.Append) > 0 || len(w.Apply) > 0
 		if len(w.Apply) > 0 {
 			v.applies.put(w.Apply...)
 		}
@@ -125,12 +164,26 @@ func (v *voter) work() {
 // pack notes whose commands are in which entry, before that entry can be applied.
 func (v *voter) pack(packed []replica.Packed) {
 	for _, p := range packed {
-		v.waiting.add(p.Number, v.loop.queued[:p.Commands])
-		v.loop.queued = v.loop.queued[p.Commands:]
+		v.waiting.add(p.Number, v.loop.leave(p.Commands))
 	}
-	if len(v.loop.queued) == 0 {
-		v.loop.queued = nil // the array goes to the waiters
+}
+
+// leave takes so many proposals from the head of each line.
+func (l *loop) leave(heads [replica.Lines]int) (batch []proposal) {
+	for line, n := range heads {
+		queued := l.queued[line]
+		// Of no more capacity, or the next line would be appended over the rest.
+		head := queued[:n:n]
+		if l.queued[line] = queued[n:]; n == len(queued) {
+			l.queued[line] = nil // the array goes to the waiters
+		}
+		if batch == nil {
+			batch = head
+			continue
+		}
+		batch = append(batch, head...)
 	}
+	return batch
 }
 
 // spare leaves out appends without entries to followers that have been sent all of
@@ -146,11 +199,12 @@ func (v *voter) spare(msgs []*raftpb.Message) []*raftpb.Message {
 			l.sent[m.GetTo()] = m.GetIndex() + uint64(n)
 			return false
 		}
-		return len(l.queued) > 0 && m.GetIndex() == l.sent[m.GetTo()]
+		return len(l.queued[replica.Prompt]) > 0 && m.GetIndex() == l.sent[m.GetTo()]
 	})
 }
 
-// confirm hands a finished read round to the reader, which may have given it up.
+// confirm hands a finished read round to the reader, which may have given it up. The loop must not
+// wait for it: a round that finds no room is one that got lost, and is repeated.
 func (v *voter) confirm(c confirmed) {
 	select {
 	case v.confirmed <- c:

@@ -31,9 +31,10 @@ type mailbox[T any] struct {
 
 	mu    sync.Mutex // guards what follows
 	items []T
-	spare []T
+	spare []T // what was taken last, to be filled next
 }
 
+// put takes all items or, beyond the bound, none and reports false. It never blocks.
 func (m *mailbox[T]) put(items ...T) bool {
 	m.mu.Lock()
 	// All or none: half of a batch would leave the caller with nothing it could do.
@@ -59,8 +60,8 @@ func (m *mailbox[T]) take() []T {
 	clear(m.spare)
 	m.items, m.spare = m.spare[:0], got
 	// One burst must not cost its memory for ever.
-	if cap(m.items) > 1<<15 {
-		m.items = nil
+	if cap(got) > 1<<15 {
+		m.spare = nil
 	}
 	return got
 }

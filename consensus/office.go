@@ -1,17 +1,66 @@
 package consensus
 
-import "go.etcd.io/raft/v3"
+import (
+	"time"
 
-// tick gives the replica one tick of time, and watches the disk.
+	"go.etcd.io/raft/v3"
+)
+
+// restful returns how many ticks the loop may sleep. An idle replica that woke up for each of them
+// would spend as much of the processor on that as on all the rest.
 //
-// With asynchronous storage a leader whose disk hangs goes on with its heartbeats
-// and is never replaced. So a write that takes longer than Pace.DiskStall first
-// costs it the leadership, and if the transfer does not succeed within an election
-// timeout, silence: no tick, no message in or out, because every read round would
-// reset the election timers of the others (protocol 8).
-func (v *voter) tick() {
+// Nothing happens before the last of them. A leader writes nothing by itself before; its heartbeats
+// may then be almost two of their intervals apart, and an election timeout has at least four. A
+// follower starts no election earlier than Election ticks after the last word of its leader, and is
+// given the ones around that singly.
+func (v *voter) restful() int {
 	l := &v.loop
-	l.ticks++
+	rest := 1
+	switch {
+	case l.busy || v.stall.waits() || v.quiet.Load() || v.poisoned():
+	case l.role == raft.StateLeader:
+		rest = int(min(l.rep.Rest()/uint64(v.pace.Tick), uint64(v.pace.Heartbeat)))
+	case l.role == raft.StateFollower && l.lead != 0:
+		rest = min(v.pace.Election/2, v.pace.Election-1-l.silent)
+	}
+	return max(rest, 1)
+}
+
+// pass gives the replica the ticks that have passed, before it is told what has arrived
+// meanwhile: or else the time before a heartbeat would count as silence after it. After a stall
+// there are as many as were planned, not a burst that would make a follower's election timer
+// run faster than time.
+func (v *voter) pass(now time.Time) {
+	l := &v.loop
+	passed := int(now.Sub(l.ticked) / v.pace.Tick)
+	if passed == 0 {
+		return
+	}
+	l.ticked = l.ticked.Add(time.Duration(passed) * v.pace.Tick)
+	// On a busy machine the loop is always a little late, which excuses no disk.
+	if late := passed - l.rest; late >= v.pace.Election {
+		v.stall.excuse(time.Duration(late) * v.pace.Tick)
+	}
+	v.tick(min(passed, l.rest))
+}
+
+// tick gives the replica so many ticks of time, and watches the disk.
+//
+// With asynchronous storage a leader whose disk hangs goes on with its heartbeats and
+// is never replaced. So a write that takes too long costs it the leadership (protocol
+// 8), with the figures of LAN:
+//
+//	  0 ms  a write begins
+//	500 ms  DiskStall: the leadership is offered to the follower that lacks least
+//	820 ms  an election timeout later, if nobody took it: silence, until the disk answers
+//
+// Silence is no tick and no message in or out, because every read round would reset the
+// election timers of the others.
+func (v *voter) tick(n int) {
+	l := &v.loop
+	l.ticks += uint64(n)
+	l.silent += n
+	l.busy = false
 	stuck := v.stall.age() > v.pace.DiskStall || v.poisoned()
 	switch {
 	case !stuck:
@@ -27,7 +76,9 @@ func (v *voter) tick() {
 		v.silence()
 	}
 	if !v.quiet.Load() {
-		l.rep.Tick()
+		for range n {
+			l.rep.Tick()
+		}
 	}
 	v.publish()
 }
@@ -75,10 +126,12 @@ func (v *voter) followers(view *view) {
 	s := l.rep.Status()
 	if s.RaftState != raft.StateLeader {
 		l.active = nil
+		v.aside.Settle(0)
 		return
 	}
+	v.aside.Settle(s.Applied)
 	if l.active == nil {
-		l.active, l.elected = map[uint64]uint64{}, l.ticks
+		l.active, l.since, l.elected = map[uint64]uint64{}, map[uint64]uint64{}, l.ticks
 	}
 	last := s.Progress[v.id].Match
 	view.lag, view.group = map[uint64]uint64{}, map[uint64]standing{}
@@ -88,19 +141,27 @@ func (v *voter) followers(view *view) {
 		if p.RecentActive {
 			l.active[id] = l.ticks
 		}
+		if _, seen := l.since[id]; !seen {
+			l.since[id] = l.ticks
+		}
+		// A new leader has heard from nobody yet, so that silence counts from its election.
 		if l.ticks-max(l.active[id], l.elected) < deadTicks {
 			view.match = min(view.match, p.Match)
 		}
 		at, ever := l.active[id]
 		live := id == v.id || ever && l.ticks-at <= uint64(v.pace.Election)
-		view.group[id] = standing{match: p.Match, active: live}
+		heard := live && at > l.since[id]+uint64(v.pace.Election)
+		view.group[id] = standing{match: p.Match, active: live, heard: heard}
 		if live && id != v.id && !p.IsLearner {
+			// It may have synced more than we have, because all disks write at the same time.
 			view.lag[id] = last - min(last, p.Match)
 		}
 	}
 }
 
-// settle compares what the replica is with what callers were told.
+// settle compares what the replica is with what callers were told. An office begins not with the
+// election but when the first entry of the term is applied: before, the leader does not know all
+// that was committed, and could answer a read from the past.
 func (v *voter) settle() {
 	l := &v.loop
 	serving := l.role == raft.StateLeader && l.rep.Serving() && !v.quiet.Load()
@@ -111,10 +172,17 @@ func (v *voter) settle() {
 		o = nil
 	}
 	if serving && o == nil {
+		// First what is asked of an office: a voter that leaves would else be told what was so in an
+		// earlier one, that there is no standby or that no change is under way.
+		v.leaving.clear()
+		v.spares.Store(-1) // not known yet: who leaves now waits for the answer
+		v.publish()
 		v.seat.Store(&office{term: term, over: make(chan struct{})})
 		v.engine.client.compass.learn(term, v.engine.cfg.Name)
-		v.publish()
 		v.engine.wake()
+		if len(v.conf.Load().GetVoters()) > 1 { // the only voter has nobody to tell apart
+			v.engine.cfg.Logger.Info("consensus: this node leads", "node", v.engine.cfg.Name, "term", term)
+		}
 		return
 	}
 	was := v.view.Load()
@@ -127,13 +195,16 @@ func (v *voter) settle() {
 	}
 }
 
-// leaveOffice tells every waiter that nobody knows what became of its command, and
-// every queued one that nothing did, then ends the office.
+// leaveOffice tells every waiter that nobody knows what became of its command, and every queued one
+// that nothing did, and only then ends the office: who sees it over may rely on that.
 func (v *voter) leaveOffice() {
 	v.waiting.fail()
-	v.loop.rep.DropQueued() // or an entry would hold commands whose callers were told that it does not
-	tell(v.loop.queued, notTaken)
-	v.loop.queued = nil
+	// Or an entry would hold commands whose callers were told that it does not.
+	v.loop.rep.DropQueued()
+	for line, queued := range v.loop.queued {
+		tell(queued, notTaken)
+		v.loop.queued[line] = nil
+	}
 	if o := v.seat.Swap(nil); o != nil {
 		close(o.over)
 		v.publish()
@@ -141,7 +212,8 @@ func (v *voter) leaveOffice() {
 	}
 }
 
-// publish shows the outside what the loop knows.
+// publish shows the outside what the loop knows: a copy that nobody changes, so that it is read
+// without a lock and without waiting for the loop.
 func (v *voter) publish() {
 	l := &v.loop
 	now := &view{leader: l.lead, term: l.rep.Term(), elected: l.role == raft.StateLeader}

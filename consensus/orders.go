@@ -65,6 +65,7 @@ func (e *Engine) answerOrder(ctx context.Context, _ transport.Peer, req []byte) 
 		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " does not lead"}
 	}
 	select {
+	// The autopilot answers all that it takes, and at once.
 	case v.wishes <- w:
 		return appendVerdict(<-w.said), nil
 	case <-o.over:
@@ -74,6 +75,8 @@ func (e *Engine) answerOrder(ctx context.Context, _ transport.Peer, req []byte) 
 	}
 }
 
+// appendVerdict tells the end of an order from a step on the way. A Wait that is not Soon is the
+// end: with a reason it was refused, without one the node is as was wished.
 func appendVerdict(s voters.Step) []byte {
 	verdict := orderSoon
 	if s.Kind == voters.Wait && !s.Soon {
@@ -84,6 +87,7 @@ func appendVerdict(s voters.Step) []byte {
 	return append([]byte{verdict}, s.Why...)
 }
 
+// appendOrder writes genesis hash | order | name: an order is never obeyed by another cluster.
 func appendOrder(h [hashBytes]byte, o voters.Order, name string) []byte {
 	return append(append(h[:], byte(o)), name...)
 }
@@ -129,13 +133,24 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 	defer cancel(nil)
 	defer context.AfterFunc(e.ctx, func() { cancel(ErrClosed) })()
 	sent, why := false, ""
+	began, _, _ := e.client.compass.read()
+	// A leadership is handed on in no time, a seat takes some looks at the group.
+	rest := e.cfg.Pace.Tick / 4
 	for ctx.Err() == nil {
+		changed := e.changed()
+		// The answer may have gone with the office of who gave it. That the node leads
+		// in a later term is as good.
+		if term, leader, _ := e.client.compass.read(); sent && term > began && o == voters.TakeOffice && leader == name {
+			return nil // as was ordered
+		}
 		b, err := e.askOrder(ctx, o, name)
 		refusal, _ := errors.AsType[*transport.RemoteError](err)
 		switch {
 		case refusal != nil && refusal.Code == transport.Invalid:
 			return fmt.Errorf("%s %s: %w", what, name, err)
+		// Nobody has heard of it yet: the next leader is asked.
 		case refusal != nil || transport.Unsent(err):
+		// Perhaps heard: from here on the outcome is unknown until somebody says it.
 		case err != nil || len(b) == 0:
 			sent = true
 		case b[0] == orderDone:
@@ -145,7 +160,8 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 		default:
 			sent, why = true, string(b[1:])
 		}
-		_ = pause(ctx, lookFast*e.cfg.Pace.Tick)
+		await(ctx, rest, changed, nil)
+		rest = min(2*rest, lookFast*e.cfg.Pace.Tick)
 	}
 	switch {
 	case !sent && errors.Is(context.Cause(ctx), ErrClosed):

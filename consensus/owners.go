@@ -13,6 +13,7 @@ type owners struct {
 	sinks map[machine.SessionID]sink
 }
 
+// add is called for the greeting of a stream, and for each session that begins while it is open.
 func (o *owners) add(s sink, ids ...machine.SessionID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -1,20 +1,24 @@
 package consensus
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"github.com/clatter-go/clatter/transport"
+)
 
 const (
-	paceFloor  = 512 << 10 // bytes a second
+	paceFloor  = 512 << 10 // bytes a second: a transfer on a bad link must still come to an end
 	paceStart  = 8 << 20
-	paceCap    = 64 << 20 // more would take a core for QUIC alone (transport.md 2.7)
+	paceCap    = 64 << 20 // more would take a whole processor for encryption and packets alone
 	paceEvery  = 20 * time.Millisecond
 	paceQueue  = 10 * time.Millisecond // that a transfer may make others wait in the network
 	paceCredit = 1 << 20               // what may go at once after a pause
 )
 
-// pacer says how long a bulk sender waits, so that what it puts in the queues of the
-// network delays heartbeats by no more than about paceQueue. Whether heartbeats run on
-// another connection makes no difference to a full link, and no priority does: only the
-// sender can keep the queue short (transport.md 2.6).
+// pacer says how long a bulk sender waits, so that what it puts in the queues of the network delays
+// heartbeats by no more than about paceQueue. Whether heartbeats run on another connection makes no
+// difference to a full link, and no priority does: only the sender can keep the queue short.
 type pacer struct {
 	rate   float64 // bytes a second
 	credit float64 // bytes that may go now; below 0 is a debt to wait for
@@ -24,6 +28,14 @@ type pacer struct {
 
 func newPacer(now time.Time) pacer {
 	return pacer{rate: paceStart, credit: paceCredit, last: now, judged: now}
+}
+
+// wait returns when so many bytes may go.
+func (p *pacer) wait(ctx context.Context, st *transport.Stream, bytes int) error {
+	now := time.Now()
+	latest, least := st.RTT()
+	p.judge(now, latest, least)
+	return pause(ctx, p.spend(now, bytes))
 }
 
 // spend takes so many bytes and returns how long to wait before they go.

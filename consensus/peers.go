@@ -44,12 +44,11 @@ func (p *peers) seated(seats []machine.Seat) {
 // admit reports whether a node may speak for a raft id, and remembers that it does. The
 // committed seats are no condition: a replica that lags must take the votes and the
 // entries of members that it has not heard of, or else the lawful majority may be
-// locked out (protocol 29). A lower boot is a directory that was rolled back or copied.
+// locked out (protocol 29). A lower boot is an earlier process of that directory, or of a copy
+// of it, which lives on beside the later one.
 //
-// The boots are kept in memory only, so a restarted voter takes the first that it meets.
-// That is enough for two that live at once beside a voter that stays up, which is what
-// the rule is for. It does not show a voter that restarted a directory rolled back while
-// it was down.
+// A directory that was put back to an older state while nobody ran on it cannot be told from one
+// that was away: boots follow the clock, and its next one is higher than all before.
 func (p *peers) admit(id uint64, from transport.Peer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,11 +60,13 @@ func (p *peers) admit(id uint64, from transport.Peer) bool {
 	return true
 }
 
-// drop ends the senders to members that have left the group.
+// drop ends the senders to members that have left the group, and forgets their names: a message for
+// one of them that is late would begin new ones, which nobody would end.
 func (p *peers) drop(ids ...uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, id := range ids {
+		delete(p.names, id)
 		if one := p.byID[id]; one != nil {
 			one.cancel()
 			delete(p.byID, id)
@@ -93,9 +94,10 @@ func (v *voter) peer(id uint64) *peer {
 	ctx, cancel := context.WithCancel(v.ctx)
 	one.cancel = cancel
 	p.byID[id] = one
-	v.wg.Go(func() { one.ctl.run(ctx) })
-	v.wg.Go(func() { one.log.run(ctx) })
-	v.wg.Go(func() { one.bulk.run(ctx) })
+	// Until the member leaves the group: while it is down they sleep.
+	for _, run := range []func(context.Context){one.ctl.run, one.log.run, one.bulk.run} {
+		v.spawn(func(context.Context) { run(ctx) })
+	}
 	return one
 }
 

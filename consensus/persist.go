@@ -24,11 +24,16 @@ func (v *voter) persister(ctx context.Context) {
 			return
 		case <-v.appends.bell:
 		}
+		// A sync keeps its processor for as long as it takes, and what the loop has just given to
+		// the senders may be queued on that one: the followers would begin to write when the
+		// leader has ended, and not beside it (thesis of D. Ongaro, section 10.2.1).
+		gather()
 		msgs := v.appends.take()
 		if len(msgs) == 0 {
 			continue
 		}
 		responses, err := v.persist(ctx, msgs)
+		// No poison at the end: nothing of this write is acknowledged, whatever became of it.
 		if ctx.Err() != nil && err != nil {
 			return
 		}
@@ -51,15 +56,19 @@ func (v *voter) persist(ctx context.Context, msgs []*raftpb.Message) ([]*raftpb.
 		if !errors.As(err, &full) {
 			return responses, err
 		}
-		v.engine.cfg.Logger.Warn("consensus: the disk is full: writes wait for space", "err", err)
+		v.engine.waitsForSpace("the log", err)
+		if err := v.makeRoom(); err != nil {
+			return nil, err
+		}
+		v.hurry()
 		if err := pause(ctx, time.Second); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// deliver brings responses of our own storage to the loop and to peers, and a swap to
-// the applier.
+// deliver brings responses of our own storage to the loop and to peers, and a swap to the applier.
+// That is the only way on which an acknowledgement leaves, and it begins behind the sync (P2).
 func (v *voter) deliver(responses []*raftpb.Message) {
 	for _, m := range responses {
 		switch {
@@ -77,6 +86,7 @@ func (v *voter) deliver(responses []*raftpb.Message) {
 // the leadership away and falls silent.
 func (v *voter) poison(err error) {
 	v.breaking.Do(func() { close(v.broken) })
+	v.bell.ring()
 	v.hub.end()
 	v.engine.fail(err)
 }
@@ -84,8 +94,10 @@ func (v *voter) poison(err error) {
 // stall knows since when the disk has answered nothing.
 type stall struct {
 	mu      sync.Mutex // guards what follows
-	pending int
-	since   time.Time
+	pending int        // writes that the loop has handed out and the disk has not ended
+	// since is when the first of them was handed out, or the last answer if that came
+	// later: a queue is no stall.
+	since time.Time
 }
 
 func (s *stall) begin(n int) {
@@ -110,6 +122,21 @@ func (s *stall) progress() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.since = time.Now()
+}
+
+// excuse leaves out a time in which the loop did not run although it was to: the whole process
+// stood still, and nobody was there to ask the disk or to hear it.
+func (s *stall) excuse(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.since = s.since.Add(min(d, time.Since(s.since)))
+}
+
+// waits reports whether a write is under way.
+func (s *stall) waits() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pending > 0
 }
 
 // age is for how long the disk has answered nothing while a write is under way.

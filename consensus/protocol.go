@@ -10,21 +10,23 @@ import (
 // Frames of a command stream (node to leader) and of a watch stream (node to any
 // voter). Integers are unsigned varints; a body has its length in front.
 //
-//	hello    version, genesis hash (32 B), sessions...   first frame of a command stream
-//	welcome  term                                        the sessions' events go here from now on
-//	moved    term, name of the leader or ""              this voter does not lead; the stream ends
-//	commands (id, body)...                               body is an encoded machine.Cmd
-//	queries  (id, body)...                               body is an encoded machine.Query
-//	answers  (id, verdict, body)...                      body is an encoded machine.Result
-//	routes   sessions...                                 their events go to this stream too
-//	events   body...                                     encoded machine.Event
-//	watch    version, genesis hash                       first frame of a watch stream: all watches of a node share it
-//	follow   id, topic, now, from, name                  a watch begins
-//	more     id...                                       its watcher has taken a batch: one more may be sent
-//	drop     id...                                       it ends
-//	news     id, body...                                 a batch: encoded machine.Event; one without a kind says that everything up to its revision was sent
-//	gone     id, oldest revision                         history is compacted: it has ended
-//	relay    as hello                                    instead of it: a voter that does not lead passes the stream on
+//	hello    version, genesis hash, sessions...  first frame of a command stream
+//	welcome  term                                the sessions' events go here from now on
+//	moved    term, name of the leader            this voter does not lead; "" if nobody does; it ends
+//	commands (id, body)...                       body is an encoded machine.Cmd
+//	queries  (id, body)...                       body is an encoded machine.Query
+//	answers  (id, verdict, body)...              body is an encoded machine.Result
+//	routes   sessions...                         their events go to this stream too
+//	events   body...                             encoded machine.Event
+//	relay    as hello                            instead of it: a voter that does not lead passes it on
+//
+//	watch    version, genesis hash               first frame of a watch stream: one for each node
+//	follow   id, topic, now, from, name          a watch begins
+//	more     id...                               its watcher has taken a batch: one more may be sent
+//	drop     id...                               it ends
+//	news     id, body...                         a batch of encoded machine.Event; one without a kind
+//	                                             says that all up to its revision was sent
+//	gone     id, oldest revision                 history is compacted: it has ended
 const (
 	frameHello byte = 1 + iota
 	frameWelcome
@@ -45,11 +47,13 @@ const (
 
 const (
 	protocolVersion = 1
-	hashBytes       = 32
-	frameGoal       = 256 << 10 // a frame is closed once it is longer; one item more fits under maxFrame
-	maxFrame        = 4 << 20
-	maxCommand      = 2 << 20
-	maxBatch        = 4096 // items of a frame of commands
+	hashBytes       = 32 // of the genesis: SHA-256
+	// frameGoal is when a frame is closed: once it is longer. One item more
+	// always fits under maxFrame.
+	frameGoal  = 256 << 10
+	maxFrame   = 4 << 20
+	maxCommand = 2 << 20
+	maxBatch   = 4096 // items of a frame of commands
 )
 
 // verdict says what became of one attempt of a call.
@@ -107,6 +111,7 @@ type parser struct {
 
 func (p *parser) more() bool { return len(p.b) > 0 && !p.bad }
 
+// number takes a number of more than 64 bits for malformed, like one that is cut short.
 func (p *parser) number() uint64 {
 	v, n := binary.Uvarint(p.b)
 	if n <= 0 {
@@ -117,6 +122,8 @@ func (p *parser) number() uint64 {
 	return v
 }
 
+// fixed hands out a part of the payload, which is the stream's buffer: whoever keeps it has
+// copied the payload before.
 func (p *parser) fixed(n int) []byte {
 	if n > len(p.b) {
 		p.bad, p.b = true, nil
@@ -182,12 +189,14 @@ func (p *parser) moved() (term uint64, leader string) {
 	return term, leader
 }
 
+// watchRequest says what is watched and from where on, to whichever voter serves it next.
 type watchRequest struct {
 	place
 	now  bool        // begin now; else after from, which may be 0
 	from machine.Rev // the last revision that was seen
 }
 
+// appendWatch writes the name last, where it needs no length.
 func appendWatch(b []byte, id uint64, w watchRequest) []byte {
 	b = binary.AppendUvarint(b, id)
 	b = append(b, byte(w.topic), 0)
@@ -210,6 +219,7 @@ func (p *parser) watch() (id uint64, w watchRequest) {
 	return id, w
 }
 
+// appendNews writes a mark as an event without a kind, which no event of the machine is.
 func appendNews(b []byte, id uint64, batch []Update) []byte {
 	b = binary.AppendUvarint(b, id)
 	for i := range batch {

@@ -24,16 +24,23 @@ type confirmed struct {
 	index uint64
 }
 
-// reader runs the readings in batches (consensus.md 5.1): one round of ReadIndex is
-// in flight, whoever comes meanwhile joins the next. A round that got lost is
-// repeated under a fresh number; an answer to an old one would be stale.
+// reader runs the readings in batches (ReadIndex, thesis of D. Ongaro, section 6.4). One round is
+// in flight, whatever the number of readers:
+//
+//	a comes              round 1 begins
+//	b comes              it waits, since round 1 may have been confirmed before b was asked
+//	round 1 is answered  a is read once as much is applied here, and round 2 begins for b
+//
+// A round that got lost is repeated under a fresh number; an answer to an old one would be stale.
 //
 // A voter whose rounds have been lost for an election timeout may be cut off from the
-// leader alone and never hear of it: it sends its readings elsewhere and goes on with
-// empty rounds until one is answered.
+// leader alone and never hear of it: it sends its readings elsewhere and goes on with empty
+// rounds until one is answered. So does one that is answered and still has to catch up: a large
+// snapshot takes minutes, and the others have what is asked for.
 func (v *voter) reader(ctx context.Context) {
-	var round uint64
+	rounds := rounds{least: v.pace.election() / 4}
 	var lostSince time.Time
+	// Whatever the time: it is set anew before each use.
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	var batch []*reading
@@ -42,25 +49,29 @@ func (v *voter) reader(ctx context.Context) {
 		if len(batch) == 0 && !v.deaf.Load() {
 			continue
 		}
-		round++
-		id, began := roundID(v.proposer, round), time.Now()
+		round, began := rounds.begin()
+		id := roundID(v.proposer, round)
 		// Whoever came before this order is served by this round; who comes later joins the next,
 		// because the round may have been confirmed before the later call began (P1).
 		v.order(func() { v.loop.rep.ReadIndex(id) })
-		retry.Reset(time.Duration(2*v.pace.Heartbeat) * v.pace.Tick)
-		index, heard := v.awaitRound(ctx, round, retry.C)
+		index, heard := v.awaitRound(ctx, &rounds, retry)
+		// Confirmed is not enough: the machine must have applied what was committed then.
+		current := heard && v.awaitApplied(ctx, index, retry)
 		if ctx.Err() != nil {
 			return
 		}
-		v.hearing(heard, &lostSince)
+		if heard && !current {
+			lostSince = began // it was waited for long enough
+		}
+		v.behind.Store(heard && !current)
+		v.hearing(current, &lostSince)
 		switch {
-		// Confirmed is not enough: the machine must have applied what was committed then.
-		case heard && v.awaitApplied(ctx, index, retry):
+		case current:
 			v.fresh.Store(&began)
 			v.runReadings(batch)
 		case v.quiet.Load() || v.deaf.Load():
 			sendAway(batch)
-		default:
+		default: // a lost round: its readings stay for the next one
 			continue
 		}
 		clear(batch)
@@ -74,6 +85,7 @@ func (v *voter) awaitReadings(ctx context.Context, some bool, next *time.Timer) 
 		return ctx.Err() == nil
 	}
 	var again <-chan time.Time
+	// Somebody has to ask now and then, or a deaf replica would never notice that it hears again.
 	if v.deaf.Load() {
 		next.Reset(v.pace.election())
 		again = next.C
@@ -87,7 +99,7 @@ func (v *voter) awaitReadings(ctx context.Context, some bool, next *time.Timer) 
 	return true
 }
 
-// hearing notes whether the last round was answered. The leader is never deaf: who
+// hearing notes whether the last round was answered and came to a state. The leader is never deaf: who
 // cannot make a round there is deposed soon.
 func (v *voter) hearing(heard bool, lostSince *time.Time) {
 	switch {
@@ -104,38 +116,77 @@ func (v *voter) hearing(heard bool, lostSince *time.Time) {
 	}
 }
 
-func (v *voter) awaitRound(ctx context.Context, round uint64, late <-chan time.Time) (index uint64, ok bool) {
+// rounds knows for how long a round of this replica is worth waiting: twice as long as the
+// last one that was answered took. An answer that comes after its round was given up is
+// useless to its readings, but tells of a long way to the leader. Ways on which nobody wins
+// an election need no patience: what took longer than that came to a process that stood still.
+type rounds struct {
+	least time.Duration
+	last  uint64
+	began [32]time.Time // of the last rounds, by number
+	took  time.Duration
+}
+
+func (r *rounds) begin() (round uint64, now time.Time) {
+	r.last++
+	now = time.Now()
+	r.began[r.last%uint64(len(r.began))] = now
+	return r.last, now
+}
+
+// hear takes the answer to a round and reports whether it is the last one.
+func (r *rounds) hear(round uint64) bool {
+	if r.last-round < uint64(len(r.began)) {
+		r.took = min(time.Since(r.began[round%uint64(len(r.began))]), 4*r.least)
+	}
+	return round == r.last
+}
+
+// left is how much longer the last round is waited for.
+func (r *rounds) left() time.Duration {
+	return max(r.least, 2*r.took) - time.Since(r.began[r.last%uint64(len(r.began))])
+}
+
+// awaitRound waits for the last round only. An answer to one before it says how long the way is,
+// but its index may be older than readings that came since (P1).
+func (v *voter) awaitRound(ctx context.Context, r *rounds, late *time.Timer) (index uint64, ok bool) {
 	for {
+		late.Reset(r.left())
 		select {
 		case <-ctx.Done():
 			return 0, false
-		case <-late:
+		case <-late.C:
 			return 0, false
 		case c := <-v.confirmed:
-			if c.round == round {
+			if r.hear(c.round) {
 				return c.index, true
 			}
 		}
 	}
 }
 
-// awaitApplied reports false if that takes as long as the disk hangs.
+// awaitApplied reports false if that takes as long as the disk hangs or, elsewhere than at the
+// leader, longer than anything but a lot to catch up with: to encode a state for a snapshot is short
+// of that. Nobody has applied more than the leader, and under load each new round would ask it for more.
 func (v *voter) awaitApplied(ctx context.Context, index uint64, look *time.Timer) bool {
+	began := time.Now()
 	for v.applied.Load() < index {
-		if v.quiet.Load() {
+		if v.quiet.Load() || v.office() == nil && time.Since(began) > v.pace.election()+time.Second {
 			return false
 		}
-		look.Reset(time.Duration(2*v.pace.Heartbeat) * v.pace.Tick)
+		look.Reset(v.pace.election() / 4)
 		select {
 		case <-ctx.Done():
 			return false
 		case <-v.appliedBell:
+		// Nothing rings when a disk begins to hang.
 		case <-look.C:
 		}
 	}
 	return true
 }
 
+// runReadings answers a batch. Nothing is applied meanwhile, so that a look must be short.
 func (v *voter) runReadings(batch []*reading) {
 	// All readings of a batch see one state.
 	v.mu.RLock()
@@ -180,7 +231,8 @@ func flushAll(batch []*reading) {
 	}
 }
 
-// look runs fn on the machine in a state that is at least as new as this call.
+// look runs fn on the machine in a state that is at least as new as this call. fn runs on the
+// goroutine of the reader with the machine locked: it must neither block nor look again.
 func (v *voter) look(ctx context.Context, fn func(*machine.Machine)) error {
 	if v.quiet.Load() || v.deaf.Load() {
 		return errStopped
@@ -201,6 +253,8 @@ func (v *voter) look(ctx context.Context, fn func(*machine.Machine)) error {
 	}
 }
 
+// query hears the answer over a channel with room for it, because the reader must not wait for a
+// caller that has given up.
 func (v *voter) query(ctx context.Context, q *machine.Query) (machine.Result, error) {
 	answer := make(chan machine.Result, 1)
 	err := v.look(ctx, func(m *machine.Machine) { answer <- m.Query(q) })
@@ -237,6 +291,7 @@ func roundID(mark, round uint64) []byte {
 	return binary.BigEndian.AppendUint64(b, round)
 }
 
+// roundOf is false for the rounds of others, which a leader confirms for its followers.
 func roundOf(id []byte, mark uint64) (round uint64, ok bool) {
 	if len(id) != 16 || binary.BigEndian.Uint64(id) != mark {
 		return 0, false

@@ -33,6 +33,8 @@ type receiver struct {
 // enter waits for the place until ctx ends or over is closed. leave gives it back.
 func (r *receiver) enter(ctx context.Context, over <-chan struct{}, end func()) bool {
 	r.mu.Lock()
+	// The stream before is one that was cut, or a deposed leader's. To wait for its
+	// timeout would cost ten seconds.
 	if r.end != nil {
 		r.end()
 	}
@@ -57,14 +59,24 @@ func (r *receiver) leave() {
 	<-r.place
 }
 
+// whileFree runs fn if no stream is served, and lets none begin meanwhile.
+func (r *receiver) whileFree(fn func()) {
+	select {
+	case r.place <- struct{}{}:
+		fn()
+		<-r.place
+	default:
+	}
+}
+
 // landing is a received snapshot while raft decides about it.
 type landing struct {
 	index uint64
 	taken chan bool // one deep
 }
 
-// serveBulk is the handler of snapshot streams. As with raft streams, nobody else
-// speaks for a raft id.
+// serveBulk is the handler of snapshot streams, and of copies of the state. As with raft streams,
+// nobody else speaks for a raft id.
 func (e *Engine) serveBulk(ctx context.Context, from transport.Peer, st *transport.Stream) {
 	defer st.Cancel()
 	v := e.replica()
@@ -75,13 +87,18 @@ func (e *Engine) serveBulk(ctx context.Context, from transport.Peer, st *transpo
 	_ = st.SetDeadline(time.Now().Add(carrySilence))
 	typ, payload, err := st.ReadFrame()
 	p := parser{b: payload}
-	if err != nil || typ != frameOffer || !p.hello(v.hash) {
+	if err != nil || typ != frameOffer && typ != frameCopy || !p.hello(v.hash) {
+		return
+	}
+	if typ == frameCopy {
+		if err := v.give(ctx, st); err != nil {
+			e.cfg.Logger.Debug("consensus: a copy of the state was not sent", "peer", from.Name, "err", err)
+		}
 		return
 	}
 	id := p.number()
 	m, offer, err := p.offer()
 	if err != nil || !v.admits(id, from) || m.GetFrom() != id || m.GetTo() != v.id {
-		e.cfg.Logger.Warn("consensus: a snapshot is refused: its raft id is not that node's", "peer", from.Name, "id", id)
 		return
 	}
 	if !v.receiver.enter(ctx, v.ctx.Done(), st.Cancel) {
@@ -128,20 +145,19 @@ func (v *voter) receive(st *transport.Stream, m *raftpb.Message, offer *wal.Offe
 	if err := takeBody(st, in, offer); err != nil {
 		return err
 	}
+	defer holdOn(v.ctx, st, offer.Bytes)()
 	if err := in.Finish(); err != nil {
 		return err
 	}
 	return v.land(m, in)
 }
 
-// takeBody reads chunks until the end, and says what is safe.
+// takeBody reads chunks until the end, and says what is safe. Its first word is where to begin,
+// since a part may be here from a stream that was cut. Safe is what is on the disk, not what has
+// come: the sender goes on by it, so that the disk and not our memory takes what it sends.
 func takeBody(st *transport.Stream, in *wal.Incoming, offer *wal.Offer) error {
 	told := in.Offset()
-	have := func() error {
-		_ = st.SetWriteDeadline(time.Now().Add(carrySilence))
-		return st.WriteFrames(wire.AppendFrame(nil, frameHave, binary.AppendUvarint(nil, uint64(told))))
-	}
-	if err := have(); err != nil {
+	if err := have(st, told); err != nil {
 		return err
 	}
 	for {
@@ -166,10 +182,32 @@ func takeBody(st *transport.Stream, in *wal.Incoming, offer *wal.Offer) error {
 		}
 		if safe := in.Safe(); safe > told {
 			told = safe
-			if err := have(); err != nil {
+			if err := have(st, told); err != nil {
 				return err
 			}
 		}
+	}
+}
+
+// have tells the sender how many bytes are safe here.
+func have(st *transport.Stream, safe int64) error {
+	_ = st.SetWriteDeadline(time.Now().Add(carrySilence))
+	return st.WriteFrames(wire.AppendFrame(nil, frameHave, binary.AppendUvarint(nil, uint64(safe))))
+}
+
+// holdOn says again and again that all has come, until over is called. To read a large state back
+// takes longer than a silent peer is waited for, and a sender that gives up lets the log go that
+// has to follow.
+func holdOn(ctx context.Context, st *transport.Stream, all int64) (over func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for pause(ctx, carrySilence/4) == nil && have(st, all) == nil {
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
 	}
 }
 
@@ -179,7 +217,7 @@ func (v *voter) land(m *raftpb.Message, in *wal.Incoming) error {
 	l := &landing{index: m.GetSnapshot().GetMetadata().GetIndex(), taken: make(chan bool, 1)}
 	v.order(func() {
 		v.loop.landing = l
-		v.step(m)
+		v.step(v.renewed(m))
 	})
 	select {
 	case taken := <-l.taken:
@@ -202,6 +240,17 @@ func (v *voter) land(m *raftpb.Message, in *wal.Incoming) error {
 		}
 	}
 	return nil
+}
+
+// renewed puts the present leader in the place of the one that has sent a snapshot. To read a large
+// one back takes longer than an election, and raft takes nothing of an earlier term; but what is in a
+// snapshot was committed, and every later leader has it (Raft, section 5.4). Whoever leads hears from
+// the answer how much is here, and goes on with its log.
+func (v *voter) renewed(m *raftpb.Message) *raftpb.Message {
+	if term := v.loop.rep.Term(); m.GetTerm() < term && v.loop.lead != 0 {
+		m.Term, m.From = new(term), new(v.loop.lead)
+	}
+	return m
 }
 
 // landed tells whoever waits whether raft took the snapshot that this turn of the loop
@@ -237,16 +286,12 @@ func (v *voter) noteInstalled(msgs []*raftpb.Message) {
 // swap puts the state of the installed snapshot in the place of the machine. It is an
 // item of the apply queue: what was queued before it is applied before it.
 func (v *voter) swap(m *raftpb.Message) error {
-	meta, fresh, err := v.restored()
+	// Beside the readers, who go on with the old machine: a large state takes a while to restore.
+	from, err := v.restored()
 	if err != nil {
 		return err
 	}
-	v.mu.Lock()
-	responses, err := v.loop.rep.Swap(m, meta, fresh)
-	applied := v.machine.Applied()
-	v.readSeats(true)
-	v.hub.move()
-	v.mu.Unlock()
+	responses, applied, err := v.exchange(m, from)
 	if err != nil {
 		return err
 	}
@@ -258,4 +303,14 @@ func (v *voter) swap(m *raftpb.Message) error {
 	v.snap.jumped(v)
 	v.engine.cfg.Logger.Info("consensus: this voter caught up by a snapshot", "index", applied)
 	return nil
+}
+
+// exchange puts the machine of a snapshot in the place of this one.
+func (v *voter) exchange(m *raftpb.Message, from *restored) (responses []*raftpb.Message, applied uint64, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	responses, err = v.loop.rep.Swap(m, from.meta, from.machine)
+	v.readSeats(true)
+	v.hub.move()
+	return responses, v.machine.Applied(), err
 }

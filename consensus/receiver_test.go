@@ -55,7 +55,9 @@ func TestABadChunkIsRefusedByItsOwnChecksum(t *testing.T) {
 			require.NoError(t, err)
 			defer st.Cancel()
 			carried := &transfer{voter: from, order: order, offer: &wal.Offer{Meta: meta, Bytes: 1 << 20}}
-			require.NoError(t, carried.greet(st))
+			over, err := carried.greet(st)
+			require.NoError(t, err)
+			require.False(t, over)
 			data := make([]byte, carryChunk)
 			chunk := binary.BigEndian.AppendUint32(binary.AppendUvarint(nil, 0), crc32.Checksum(data, castagnoli)^uint32(flip))
 			require.NoError(t, st.WriteFrames(wire.AppendFrame(nil, frameChunk, append(chunk, data...))))

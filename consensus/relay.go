@@ -17,7 +17,8 @@ import (
 // which a voter that does not lead refuses.
 
 const (
-	maxRelays  = 64          // command streams that a voter passes on at one time; the next is refused
+	// maxRelays command streams are passed on by one voter at a time. The next is refused.
+	maxRelays  = 64
 	probeEvery = time.Second // a relayed node looks whether it reaches the leader itself again
 	openWithin = 2 * time.Second
 )
@@ -42,12 +43,14 @@ func (e *Engine) relay(ctx context.Context, v *voter, st *transport.Stream, hell
 	if name == "" || lead == v.id || v.deaf.Load() {
 		return false
 	}
-	wg.Go(func() { // from here on: who opens to a leader that has died would find its successor late
+	// From here on: who opens to a leader that has died would find its successor late.
+	wg.Go(func() {
 		defer cancel()
 		v.awaitOther(ctx, lead)
 	})
 	opening, opened := context.WithTimeout(ctx, openWithin)
-	on, err := e.cfg.Transport.Open(opening, name, transport.ClassCommand)
+	// Aside, because a caller that does not read stops the leader's stream to us, too.
+	on, err := e.cfg.Transport.OpenAside(opening, name, transport.ClassCommand)
 	opened()
 	if err != nil {
 		return false
@@ -58,7 +61,8 @@ func (e *Engine) relay(ctx context.Context, v *voter, st *transport.Stream, hell
 		return false
 	}
 	defer context.AfterFunc(ctx, on.Cancel)()
-	defer context.AfterFunc(ctx, func() { // a caller that is stopped must not hold the relay's place
+	// A caller that is stopped must not hold the relay's place.
+	defer context.AfterFunc(ctx, func() {
 		_ = st.SetWriteDeadline(time.Now().Add(time.Second))
 	})()
 	wg.Go(func() {
@@ -90,18 +94,14 @@ func pass(from, to *transport.Stream) {
 
 // awaitOther returns when this voter does not hear the given leader any more, or ctx ends.
 func (v *voter) awaitOther(ctx context.Context, lead uint64) {
-	for {
+	for ctx.Err() == nil {
 		changed := v.engine.changed()
 		// The stream ends with the leader it leads to, or the caller would wait on a way that goes
 		// nowhere while another one is open.
 		if v.view.Load().leader != lead || v.deaf.Load() {
 			return
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
+		await(ctx, forever, changed, nil)
 	}
 }
 
@@ -110,7 +110,7 @@ func (v *voter) awaitOther(ctx context.Context, lead uint64) {
 func (e *Engine) answers(ctx context.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*e.cfg.Pace.election())
 	defer cancel()
-	_, err := e.cfg.Transport.Call(ctx, name, methodLeader, nil)
+	_, err := e.whoLeads(ctx, name)
 	return err == nil
 }
 
@@ -129,6 +129,7 @@ func (c *Client) doubt(ctx context.Context, l *remote) {
 	defer wg.Wait()
 	wg.Go(func() { c.engine.askWhoLeads(ctx, l.name) })
 	before := l.heard.Load()
+	// A frame on the stream that came meanwhile is as good as an answer.
 	if !c.engine.answers(ctx, l.name) && ctx.Err() == nil && l.heard.Load() == before {
 		l.end(wayLost)
 	}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // cutPair keeps two nodes from hearing each other, and leaves all other links alone.
@@ -154,5 +158,38 @@ func TestWhoLosesItsLeaderWritesAgainAsSoonAsThereIsAnother(t *testing.T) {
 			c.net.Heal()
 			lead.start()
 		}
+	})
+}
+
+// Callers that do not read stop who passes their answers on, and with it the leader's streams to it.
+// What the two say to each other as voters must go on.
+func TestCallersThatDoNotReadCostTheirRelayNoLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, func(i int, cfg *Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
+		defer c.stop()
+		c.net.SetAll(memnet.Rule{Delay: time.Millisecond})
+		ctx, cancel := within(60 * time.Second)
+		defer cancel()
+		x := c.nodes[3]
+		require.NoError(t, x.put(ctx, "big", strings.Repeat("x", 900<<10)))
+		lead, relay := c.leader(), c.follower()
+		question := machine.Encode(&machine.Query{Kind: machine.QueryKey, Name: "big"})
+		var asked []byte
+		for id := range uint64(4) {
+			asked = wire.AppendFrame(asked, frameQueries, appendItem(nil, id+1, question))
+		}
+		for range 60 {
+			s, err := x.engine.cfg.Transport.Open(ctx, relay.engine.cfg.Name, transport.ClassCommand)
+			require.NoError(t, err)
+			defer s.Cancel()
+			require.NoError(t, s.WriteFrames(wire.AppendFrame(nil, frameRelay, appendHello(nil, x.engine.hash(), nil))))
+			require.NoError(t, s.WriteFrames(asked))
+		}
+		for range 50 {
+			time.Sleep(100 * time.Millisecond)
+			require.False(t, relay.engine.replica().deaf.Load(), "it hears its leader")
+			require.True(t, lead == c.leader())
+		}
+		require.EqualValues(t, 60, relay.engine.relays.Load(), "out of touch with its leader it lets them go")
 	})
 }

@@ -13,12 +13,14 @@ type Retention struct {
 	// faster by them than by a snapshot. Default 32 MiB, without a Dir 4 MiB.
 	Trail int64
 	// Keep bytes are kept for a live voter that lags. What lags further, or has been dead
-	// for a minute, gets a snapshot. Default 256 MiB, without a Dir 16 MiB.
+	// for a minute, gets a snapshot. Default 256 MiB, without a Dir 16 MiB. While the next
+	// snapshot is not there, the log may be half as large as the last one, if that is more.
 	Keep int64
 }
 
 const deadTicks = 3000 // without a word a voter no longer keeps the log: a minute at LAN
 
+// retain returns the retention with its defaults in the place of zeros.
 func (c *Config) retain() Retention {
 	r := c.Retain
 	d := Retention{Entries: 10_000, Snapshot: 64 << 20, Trail: 32 << 20, Keep: 256 << 20}
@@ -36,10 +38,28 @@ func (c *Config) retain() Retention {
 	return r
 }
 
-// compactable returns how far the log may be let go once there is a snapshot of index.
-// Only the leader knows what the others lack. A follower keeps all it may, because it
-// may have to serve the slowest of them tomorrow.
+// due reports whether a snapshot is to be made, so many entries and bytes of log after the last
+// one, which had size bytes. rested: its turn has come, as far as the work that it is counts.
+//
+// Out of turn it comes when the log is out of bounds, and those grow with the state: under a
+// fixed bound a restore that brings n bytes would have the state written n/Keep times while it
+// grows. So each one is at least half as large again as the one before, and all of them
+// together are about three times as large as the last.
+func (r Retention) due(entries int, grown, size int64, rested bool) bool {
+	return rested && (entries >= r.Entries || grown >= r.Snapshot) || grown >= max(r.Keep, size/2)
+}
+
+// compactable returns how far the log may be let go once there is a snapshot of index:
+//
+//	behind the snapshot               all stays: it is nowhere else
+//	the last Trail bytes              stay, whoever needs them
+//	what a living voter lacks         stays, up to Keep bytes of the whole log
+//	behind a snapshot under way       stays, however much that is
+//
+// Only the leader knows what the others lack. A follower keeps all it may, because it may have to
+// serve the slowest of them tomorrow.
 func (v *voter) compactable(index uint64) uint64 {
+	// Whoever joins is sent the snapshot, so nobody will need the log before it.
 	if len(members(v.conf.Load())) == 1 {
 		return index
 	}
@@ -52,6 +72,49 @@ func (v *voter) compactable(index uint64) uint64 {
 	}
 	to = max(to, min(index, v.log.Behind(r.Keep)))
 	return min(to, v.pins.least())
+}
+
+// makeRoom lets go of what the newest snapshot covers, on a full disk: it was kept for voters
+// that lag, who can have the snapshot instead, while this one could write nothing any more. So
+// does a part of a snapshot that nobody sends at the moment: it can be sent again.
+func (v *voter) makeRoom() error {
+	v.receiver.whileFree(v.log.DropIncoming)
+	s, err := v.log.Snapshot()
+	if err != nil {
+		return err
+	}
+	index := s.GetMetadata().GetIndex()
+	// Asked once: what raft is to know may be in the write that waits for this room.
+	if heeded, _ := v.heeded(index); !heeded {
+		return nil
+	}
+	return v.log.Compact(min(index, v.pins.least()))
+}
+
+// heeds waits until raft knows that index is applied, which it learns after the machine:
+// before an election it looks for changes of the group in what it does not know to be
+// applied, and a replica that does not find that in its log ends. False means that this one
+// has ended meanwhile.
+func (v *voter) heeds(index uint64) bool {
+	for {
+		yes, ended := v.heeded(index)
+		if yes || ended || pause(v.ctx, v.pace.Tick) != nil {
+			return yes
+		}
+	}
+}
+
+// heeded asks the loop once whether raft knows that index is applied.
+func (v *voter) heeded(index uint64) (yes, ended bool) {
+	applied := make(chan uint64, 1)
+	v.order(func() { applied <- v.loop.rep.Status().Applied })
+	select {
+	case at := <-applied:
+		return at >= index, false
+	case <-v.ctx.Done():
+	case <-v.broken:
+	}
+	return false, true
 }
 
 // pins are the snapshots on their way to peers: the log behind them is kept, or a peer

@@ -21,3 +21,22 @@ func TestTheLogBehindATransferIsKeptUntilItEnds(t *testing.T) {
 	p.release(3)
 	require.Equal(t, ^uint64(0), p.least())
 }
+
+// A restore brings the state through the log. Written anew for each Keep bytes of it, a state of
+// n of them would be written n times, half of it on average.
+func TestARestoreWritesItsStateAFewTimesHoweverLargeItIs(t *testing.T) {
+	r := (&Config{Dir: "d"}).retain()
+	const piece = 1 << 20
+	for _, whole := range []int64{1 << 30, 8 << 30, 64 << 30} {
+		var state, grown, last, written int64
+		for state < whole {
+			state += piece
+			// Never rested: a machine of this size stands still for longer than the next Keep bytes take.
+			if grown += piece; r.due(0, grown, last, false) {
+				written, last, grown = written+state, state, 0
+			}
+			require.LessOrEqual(t, grown, max(r.Keep, state/2), "a restart replays it, and the disk holds it")
+		}
+		require.Less(t, written, 3*whole+r.Keep, "a state of %d bytes", whole)
+	}
+}

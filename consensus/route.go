@@ -36,6 +36,7 @@ func (c *Client) Route(id machine.SessionID, fn func(machine.Event)) (stop func(
 	return func() { c.notices.remove(r) }
 }
 
+// route is one owner that wants the events of a session. There may be several.
 type route struct {
 	id machine.SessionID
 	fn func(machine.Event)
@@ -69,6 +70,9 @@ func (d *dispatcher) stop() {
 	d.wg.Wait()
 }
 
+// run calls the routes in the order in which the events came. That some were lost is
+// told behind those that were not, so that an owner that then asks for its state has
+// heard everything before it.
 func (d *dispatcher) run() {
 	for {
 		select {
@@ -91,6 +95,8 @@ func (d *dispatcher) of(id machine.SessionID) []*route {
 	return d.routes[id]
 }
 
+// tellLost has every route ask for its state. It calls them without the lock, because a route may
+// add or remove another one from there.
 func (d *dispatcher) tellLost() {
 	d.mu.Lock()
 	var all []*route
@@ -117,6 +123,8 @@ func (d *dispatcher) tell(events ...machine.Event) {
 	}
 }
 
+// resync has every owner ask for its state. Each new link does: what happened while there
+// was none was told to nobody.
 func (d *dispatcher) resync() {
 	d.mu.Lock()
 	d.lost = true
@@ -143,6 +151,7 @@ func (d *dispatcher) remove(r *route) {
 	}
 }
 
+// sessions are named in the greeting of every new link, so that their events follow this node.
 func (d *dispatcher) sessions() []machine.SessionID {
 	d.mu.Lock()
 	defer d.mu.Unlock()

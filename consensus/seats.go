@@ -12,15 +12,20 @@ import (
 
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 )
 
 const (
 	methodInvite = "seats/invite" // genesis hash, raft id: follow the log under that id
-	methodSeated = "seats/seated" // genesis hash, raft id: what the group knows of it, and the seats
+	// methodSeated takes genesis hash and raft id, and answers what the group
+	// knows of it, and all seats.
+	methodSeated = "seats/seated"
 
 	askSeated = time.Second // a replica that hears nothing for so long asks whether it was removed
-	askGroup  = 5           // times that, between two questions of who sits where from a node outside the group
+	// askGroup times askSeated is between two questions of a node outside the
+	// group about who sits where.
+	askGroup = 5
 )
 
 // First byte of the answer to methodSeated; an encoded SeatRecord with all seats follows.
@@ -56,8 +61,9 @@ func (e *Engine) member() *voter {
 	return nil
 }
 
-// readSeats takes the seats out of the machine, if they have changed. The applier calls
-// it with the machine under its lock.
+// readSeats takes the seats out of the machine if they have changed; anyhow, also if the
+// last change is the same, because another machine took its place. The applier calls it with
+// the machine under its lock.
 func (v *voter) readSeats(anyhow bool) {
 	if was := v.seats.Load(); anyhow || was.change != v.machine.LastChange() {
 		now := &seating{change: v.machine.LastChange(), all: v.machine.Seats()}
@@ -72,7 +78,15 @@ func (v *voter) admits(id uint64, from transport.Peer) bool {
 	v.mu.RLock()
 	removed := v.machine.Removed(id)
 	v.mu.RUnlock()
-	return !removed && id != v.id && v.peers.admit(id, from)
+	if !removed && id != v.id && v.peers.admit(id, from) {
+		return true
+	}
+	// Who lost its seat while it was away learns that by asking, and a replica that ends admits
+	// nobody: neither is a fault.
+	if !removed && v.ctx.Err() == nil {
+		v.engine.cfg.Logger.Warn("consensus: a node is refused: it speaks for a raft id that another node or a later start of it has", "peer", from.Name, "id", id)
+	}
+	return false
 }
 
 // seating is what the machine said of the seats last.
@@ -131,6 +145,8 @@ func (e *Engine) voterNames() []string {
 		return nil
 	}
 	names := known.named(true)
+	// The votes may have changed hands since somebody told this node. Who says that it
+	// votes is worth a question.
 	for _, n := range e.seenVoters() {
 		if !slices.Contains(names, n) {
 			names = append(names, n)
@@ -197,8 +213,14 @@ func (e *Engine) answerInvite(_ context.Context, from transport.Peer, req []byte
 	if id != e.founder.identity().RaftID || e.cfg.NonVoter {
 		return nil, &transport.RemoteError{Code: transport.Invalid, Message: fmt.Sprintf("%s does not go by %x or does not want to vote", e.cfg.Name, id)}
 	}
-	e.cfg.Logger.Info("consensus: this node follows the log", "invited by", from.Name)
-	return nil, e.enterAs(id)
+	already := e.replica() != nil // the leader asks until it hears the replica
+	if err := e.enterAs(id); err != nil {
+		return nil, err
+	}
+	if !already {
+		e.cfg.Logger.Info("consensus: this node follows the log", "invited by", from.Name)
+	}
+	return nil, nil
 }
 
 // answerSeated says what this node's replica has applied about a raft id.
@@ -231,6 +253,8 @@ func readSeated(b []byte) (knows byte, s *seating, err error) {
 	return b[0], &seating{change: all.Change, all: all.Seats}, nil
 }
 
+// knows says what became of a raft id, as far as this replica has applied. Only seatLost is certain
+// for ever: not to know an id may mean that its seat is still to come.
 func (v *voter) knows(id uint64) byte {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -250,12 +274,14 @@ func (e *Engine) mind(ctx context.Context) {
 	ticker := time.NewTicker(askSeated)
 	defer ticker.Stop()
 	asked := 0
+	var strangers []string
 	for turn := 0; ; turn++ {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
+		strangers = e.warnOfStrangers(strangers)
 		v := e.replica()
 		if v == nil {
 			if turn%askGroup == 0 {
@@ -265,12 +291,13 @@ func (e *Engine) mind(ctx context.Context) {
 			continue
 		}
 		lost := v.knows(v.id) == seatLost
+		// No leader for a second. There may be none, or this replica may have been removed.
 		if !v.heard.Swap(false) && v.office() == nil {
 			asked++
 			lost = e.askSeats(ctx, v.id, asked) == seatLost || lost
 		}
 		if lost {
-			if err := e.retire(v); err != nil {
+			if err := e.retire(ctx, v); err != nil {
 				e.fail(fmt.Errorf("give the seat up: %w", err))
 			}
 		}
@@ -298,7 +325,7 @@ func (e *Engine) askSeats(ctx context.Context, id uint64, turn int) byte {
 // retire ends a replica that lost its seat, and gives the directory a new raft id. The
 // new one is on disk before the old log goes: a crash in between leaves a log that is
 // not of this id, and is dropped when the next one is made.
-func (e *Engine) retire(v *voter) error {
+func (e *Engine) retire(ctx context.Context, v *voter) error {
 	e.entry.Lock()
 	defer e.entry.Unlock()
 	e.mu.Lock()
@@ -310,15 +337,25 @@ func (e *Engine) retire(v *voter) error {
 	e.broadcast()
 	e.mu.Unlock()
 	e.cfg.Logger.Info("consensus: the group has removed this node's replica, which comes back as a newcomer", "id", v.id)
+	// No more than a warning, because the log goes in any case.
 	if err := v.stop(); err != nil {
 		e.cfg.Logger.Warn("consensus: the log of the removed replica", "err", err)
 	}
-	if err := e.founder.renew(); err != nil {
+	err := e.founder.renew()
+	for vfs.IsFull(err) {
+		e.waitsForSpace("the new identity", err)
+		if pause(ctx, time.Second) != nil {
+			return nil // the next start asks again
+		}
+		err = e.founder.renew()
+	}
+	if err != nil {
 		return err
 	}
 	if err := e.store.dropLog(); err != nil {
 		return err
 	}
+	// live then tells gossip of the new id, by which the leader finds a newcomer.
 	e.wake()
 	return nil
 }

@@ -47,7 +47,7 @@ type sender struct {
 
 	mu    sync.Mutex // guards what follows
 	queue []*raftpb.Message
-	size  int
+	size  int // bytes of the entries in queue
 
 	stream *transport.Stream // the run goroutine's
 	told   ack               // the run goroutine's
@@ -76,6 +76,8 @@ func (v *voter) send(messages ...*raftpb.Message) {
 			continue
 		}
 		switch m.GetType() {
+		// Acknowledgements go with the appends and not with the heartbeats: there
+		// thin leaves most of them out.
 		case raftpb.MsgApp, raftpb.MsgAppResp:
 			p.log.put(m)
 		case raftpb.MsgSnap:
@@ -93,6 +95,9 @@ func (v *voter) unsent(m *raftpb.Message) {
 	}
 }
 
+// put queues a message or drops it. For a peer that is stopped a queue without a bound would grow
+// until the log is in memory a second time; raft sends again what it needs. One message always
+// fits, or a large append could never go.
 func (s *sender) put(m *raftpb.Message) {
 	size, limit := 0, maxControl
 	if s.class == transport.ClassRaftLog {
@@ -153,6 +158,8 @@ func (s *sender) thin(msgs []*raftpb.Message) []*raftpb.Message {
 
 func isAck(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgAppResp && !m.GetReject() }
 
+// repeats reports whether the peer was told as much less than a tick ago, and
+// notes what it is told now.
 func (s *sender) repeats(m *raftpb.Message) bool {
 	now := ack{term: m.GetTerm(), index: m.GetIndex(), at: time.Now()}
 	if s.told.term == now.term && s.told.index >= now.index && now.at.Sub(s.told.at) < s.voter.pace.Tick {
@@ -162,6 +169,8 @@ func (s *sender) repeats(m *raftpb.Message) bool {
 	return false
 }
 
+// run is the goroutine of a sender. With an error all that was to go is lost, and the next message
+// opens a new stream: to keep it would bring the peer an old view of things first.
 func (s *sender) run(ctx context.Context) {
 	defer s.drop()
 	var buf []byte
@@ -204,12 +213,14 @@ func (s *sender) write(ctx context.Context, buf *[]byte, msgs []*raftpb.Message)
 		wire.EndFrame(b, at)
 		n++
 	}
+	// A rare large append must not cost its memory for ever.
 	if *buf = b; cap(b) > 4<<20 {
 		*buf = nil
 	}
 	return n, s.stream.WriteFrames(b)
 }
 
+// open gives up soon, because what waits for it is worth less with every heartbeat.
 func (s *sender) open(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -221,6 +232,7 @@ func (s *sender) open(ctx context.Context) error {
 	return nil
 }
 
+// drop also forgets what the peer was told: the last of it may not have arrived.
 func (s *sender) drop() {
 	if s.stream != nil {
 		s.stream.Cancel()
@@ -250,7 +262,6 @@ func (e *Engine) serveRaft(ctx context.Context, from transport.Peer, st *transpo
 	}
 	id := p.number()
 	if p.bad || !v.admits(id, from) {
-		e.cfg.Logger.Warn("consensus: a raft stream is refused: its raft id is not that node's", "peer", from.Name, "id", id)
 		return
 	}
 	for {
@@ -262,7 +273,10 @@ func (e *Engine) serveRaft(ctx context.Context, from transport.Peer, st *transpo
 		if err := proto.Unmarshal(payload, m); err != nil {
 			return
 		}
-		if m.GetFrom() != id || m.GetTo() != v.id || !remoteType(m.GetType()) {
+		if m.GetTo() != v.id {
+			return // it is for this node's replica of before, which has lost its disk or its seat
+		}
+		if m.GetFrom() != id || !remoteType(m.GetType()) {
 			e.cfg.Logger.Warn("consensus: a raft stream is ended: a message is not its sender's", "peer", from.Name, "type", m.GetType())
 			return
 		}
@@ -270,7 +284,9 @@ func (e *Engine) serveRaft(ctx context.Context, from transport.Peer, st *transpo
 	}
 }
 
-// remoteType reports whether a message of this type may come from a peer.
+// remoteType reports whether a message of this type may come on a raft stream. Two are missing. A
+// snapshot comes on a stream of its own, and raft hears of it when all of it is here (protocol 17);
+// and proposals are not forwarded, because the leader stamps them.
 func remoteType(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
@@ -288,7 +304,7 @@ func (v *voter) undelivered(messages ...*raftpb.Message) {
 		if m.GetType() == raftpb.MsgApp {
 			id := m.GetTo()
 			v.order(func() { v.loop.rep.Unreachable(id) })
-			return
+			return // all of them were for the same peer
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -69,7 +70,7 @@ func (e *Engine) serveCommands(ctx context.Context, from transport.Peer, st *tra
 // awaitOffice waits while an election that this voter has won is being confirmed.
 // It returns nil if the voter does not lead.
 func (e *Engine) awaitOffice(ctx context.Context, v *voter) *office {
-	for v != nil {
+	for v != nil && ctx.Err() == nil {
 		changed := e.changed()
 		if o := v.office(); o != nil {
 			return o
@@ -77,16 +78,13 @@ func (e *Engine) awaitOffice(ctx context.Context, v *voter) *office {
 		if !v.elected() {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		}
+		await(ctx, forever, changed, nil)
 	}
 	return nil
 }
 
-// caller is a node that sends its commands here, as the sink of their answers.
+// caller is a node that sends its commands here, as the sink of their answers: the
+// other end of a remote link.
 type caller struct {
 	voter  *voter
 	stream *transport.Stream
@@ -95,13 +93,13 @@ type caller struct {
 
 	mu    sync.Mutex // guards what follows
 	out   framer
-	spare []byte
+	spare []byte // the frames that were written last, to be filled next
 }
 
 // framer packs items into frames of one type each, in their order.
 type framer struct {
 	b    []byte
-	at   int
+	at   int // where the open frame begins in b
 	typ  byte
 	open bool
 }
@@ -122,7 +120,10 @@ func (f *framer) end() {
 	}
 }
 
+// answer queues an answer. One that fits in no frame becomes a refusal that says how much would:
+// sent as it is, it would end the stream with all other answers, and again on the next one.
 func (c *caller) answer(id uint64, v verdict, r *machine.Result) {
+	// The open frame may be nearly frameGoal long; 64 bytes are for the numbers beside the body.
 	if r != nil && len(r.Body) > maxFrame-frameGoal-64 {
 		r = &machine.Result{Code: machine.Full, N: maxFrame - frameGoal - 64}
 	}
@@ -132,7 +133,10 @@ func (c *caller) answer(id uint64, v verdict, r *machine.Result) {
 	c.out.b = appendAnswer(c.out.b, id, v, r)
 }
 
+// event queues a notice to the owner of a session. It may get lost with the
+// stream: see [EventResync].
 func (c *caller) event(e *machine.Event) {
+	// As for an answer, with room for the name as well.
 	if len(e.Body) > maxFrame-frameGoal-1024 {
 		// Lost, as events may be. The owner is told so: its counters alone would not say
 		// it once a later notice had arrived.
@@ -144,6 +148,8 @@ func (c *caller) event(e *machine.Event) {
 	c.out.b = appendBody(c.out.b, e)
 }
 
+// flush wakes the writer. It never writes itself, because the applier calls it, and would
+// wait for the slowest node.
 func (c *caller) flush() {
 	c.mu.Lock()
 	unread := len(c.out.b)
@@ -155,7 +161,8 @@ func (c *caller) flush() {
 	c.bell.ring()
 }
 
-// swap returns the frames queued since the last swap.
+// swap returns the frames queued since the last swap. Two buffers take turns, so that the applier
+// can queue answers while the last ones are written.
 func (c *caller) swap() []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -215,19 +222,23 @@ func (c *caller) read(ctx context.Context) {
 	}
 }
 
+// commands queues a frame of commands for the next entry. Those that can never be carried out are
+// answered here and do not get into the log.
 func (c *caller) commands(ctx context.Context, p *parser) error {
 	// One copy a frame and not one a command.
 	p.b = bytes.Clone(p.b) // the log keeps the commands
 	var batch []proposal
 	for items := 0; p.more(); items++ {
 		k := proposal{sink: c, id: p.number(), cmd: p.body()}
-		if items == maxBatch { // before it is kept: an item of two bytes would cost us a hundred times as much
+		// Before it is kept: an item of two bytes would cost us a hundred times as much.
+		if items == maxBatch {
 			p.bad = true
 		}
 		if p.bad {
 			break
 		}
-		if err := lawful(k.cmd); err != nil {
+		var err error
+		if k.line, err = lawful(k.cmd); err != nil {
 			c.answer(k.id, answered, &machine.Result{Code: machine.Invalid, Body: []byte(err.Error())})
 			c.flush()
 			continue
@@ -247,6 +258,7 @@ func (c *caller) commands(ctx context.Context, p *parser) error {
 	return nil
 }
 
+// queries queues reads, and like commands reads no further while there are too many.
 func (c *caller) queries(ctx context.Context, p *parser) error {
 	p.b = bytes.Clone(p.b)
 	for p.more() {
@@ -263,21 +275,22 @@ func (c *caller) queries(ctx context.Context, p *parser) error {
 	return p.err()
 }
 
-// lawful refuses what would not decode at apply, and what only the leader itself
-// may put in the log.
-func lawful(cmd []byte) error {
+// lawful refuses what only the leader itself may put in the log, and what a replica could
+// not read there: such an entry would end every replica that applies it. It returns the line
+// in which the command waits.
+func lawful(cmd []byte) (replica.Line, error) {
 	var c machine.Cmd
 	if err := machine.Decode(cmd, &c); err != nil {
-		return err
+		return 0, err
 	}
 	if !c.Op.Known() {
-		return fmt.Errorf("the leader is of a version that does not know command %d: update all nodes before it is used", c.Op)
+		return 0, fmt.Errorf("the leader is of a version that does not know command %d: update all nodes before it is used", c.Op)
 	}
 	// An Expire of somebody else would end sessions by a clock that is not the leader's.
 	if c.Op == machine.OpExpire || c.Op == machine.OpTick {
-		return errors.New("only the leader expires sessions and tells the time")
+		return 0, errors.New("only the leader expires sessions and tells the time")
 	}
-	return nil
+	return replica.LineOf(c.Op), nil
 }
 
 // part sends the last frames of a stream and gives the peer a moment to read them:

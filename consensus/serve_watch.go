@@ -51,6 +51,7 @@ func (e *Engine) serveWatch(ctx context.Context, _ transport.Peer, st *transport
 	a.read(ctx)
 	cancel()
 	a.wg.Wait()
+	// Without the lock: nobody else has it any more.
 	for _, l := range a.all {
 		if l.sub != nil {
 			l.sub.drop()
@@ -92,6 +93,7 @@ func (a *audience) admit(ctx context.Context, id uint64, w watchRequest) bool {
 	l := &listener{id: id, allowed: allowance}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// A node does not ask for more than that: see Client.Watch.
 	if a.all[id] != nil || len(a.all) >= maxWatches {
 		return false
 	}
@@ -111,20 +113,24 @@ func (a *audience) admit(ctx context.Context, id uint64, w watchRequest) bool {
 		if dropped {
 			sub.drop()
 		}
+		// News that came before it was open have had no turn.
 		a.note(l)
 	})
 	return true
 }
 
+// allow hears that a watcher has taken a batch, so that one more may be under way to it.
 func (a *audience) allow(id uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// A watcher that asks for more than it has taken gets no more than the allowance.
 	if l := a.all[id]; l != nil && l.allowed < allowance {
 		l.allowed++
 		a.queue(l)
 	}
 }
 
+// drop ends a watch. If it is still being opened, whoever opens it finds it dropped and ends it.
 func (a *audience) drop(id uint64) {
 	a.mu.Lock()
 	l := a.all[id]
@@ -168,7 +174,8 @@ func (a *audience) write(ctx context.Context) {
 		turn := a.ready
 		a.ready = nil
 		for _, l := range turn {
-			l.ready, l.news = false, false // before it is looked at, so that what comes meanwhile is noted
+			// Before it is looked at, so that what comes meanwhile is noted.
+			l.ready, l.news = false, false
 		}
 		a.mu.Unlock()
 		var out []byte

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wal"
 )
@@ -18,14 +20,15 @@ import (
 // snapshotter writes the machine to disk now and then, so that a restart replays
 // little, and lets the log go that no voter needs.
 type snapshotter struct {
-	since int           // entries applied since the last one; the applier's
-	took  time.Duration // the machine stood still for the last one; the applier's
-	at    time.Time     // of the last one; the applier's
+	since int // entries applied since the last one; the applier's
 
 	asked atomic.Bool // a newcomer has its seat in no snapshot: one is due now
 
-	mu      sync.Mutex // guards what follows
-	written int64      // bytes of the log at the last one
+	mu      sync.Mutex    // guards what follows; the applier alone changes at and took
+	took    time.Duration // the machine stood still for the last one
+	at      time.Time     // of the last one
+	written int64         // bytes of the log at the last one
+	size    int64         // of the last one, whoever made it, in bytes
 	running bool
 }
 
@@ -41,11 +44,12 @@ func (s *snapshotter) consider(v *voter, entries int) {
 	}
 	s.asked.Store(false)
 	s.since, s.running, s.at, s.written = 0, true, time.Now(), v.log.Written()
+	// Readers may go on: nobody but the applier changes the machine, and that is here.
 	v.mu.RLock()
 	index, state, conf := v.machine.Applied(), v.machine.Encode(), v.loop.rep.Configuration()
 	v.mu.RUnlock()
-	s.took = time.Since(s.at)
-	v.wg.Go(func() {
+	s.took, s.size = time.Since(s.at), int64(len(state))
+	v.spawn(func(context.Context) {
 		err := v.saveSnapshot(index, conf, state)
 		s.mu.Lock()
 		s.running = false
@@ -56,19 +60,30 @@ func (s *snapshotter) consider(v *voter, entries int) {
 	})
 }
 
-// due reports whether enough was written since the last snapshot. A large machine takes
-// a while to encode, and nothing is applied meanwhile: by waiting a hundred times as
-// long, that costs one percent at most, unless the log grows out of bounds. s.mu is held.
+// due reports whether enough was written since the last snapshot. s.mu is held.
 func (s *snapshotter) due(v *voter) bool {
-	r := v.engine.cfg.retain()
-	grown := v.log.Written() - s.written
-	if s.since < r.Entries && grown < r.Snapshot {
-		return false
-	}
-	return time.Since(s.at) >= stallShare*s.took || grown >= r.Keep
+	// A large machine takes a while to encode, and nothing is applied meanwhile: by waiting a
+	// hundred times as long, that costs one percent at most, unless the log grows out of bounds.
+	return v.engine.cfg.retain().due(s.since, v.log.Written()-s.written, s.size, s.rested())
 }
 
-const stallShare = 100
+// rested reports whether a snapshot may stop the machine again. s.mu is held.
+func (s *snapshotter) rested() bool { return time.Since(s.at) >= stallShare*s.took }
+
+// hurry asks for a snapshot out of turn, on a full disk: more of the log can go then than the last
+// one covers.
+func (v *voter) hurry() {
+	v.snap.mu.Lock()
+	rested := v.snap.rested()
+	v.snap.mu.Unlock()
+	last, err := v.log.Snapshot()
+	if rested && err == nil && last.GetMetadata().GetIndex() < v.applied.Load() {
+		v.snap.asked.Store(true)
+		v.applies.bell.ring()
+	}
+}
+
+const stallShare = 100 // a snapshot may stop the machine for one part in so many of the time
 
 // jumped begins to count anew: the snapshot that was installed is as good as one made here.
 func (s *snapshotter) jumped(v *voter) {
@@ -78,6 +93,9 @@ func (s *snapshotter) jumped(v *voter) {
 	s.written = v.log.Written()
 }
 
+// saveSnapshot writes a snapshot, and only then lets the log before it go: until it is durable the
+// log is the only way to this state. A full disk is no failure. The log is then shortened by what
+// the last snapshot covers, and the next one may find room.
 func (v *voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte) error {
 	err := v.log.SaveSnapshot(index, conf, func(w io.Writer) error {
 		_, err := w.Write(state)
@@ -86,12 +104,17 @@ func (v *voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte)
 	var full *wal.FullError
 	switch {
 	case errors.As(err, &full):
-		v.engine.cfg.Logger.Warn("consensus: no room for a snapshot", "err", err)
-		return nil
+		v.engine.waitsForSpace("a snapshot", err)
+		return v.makeRoom()
 	case errors.Is(err, raft.ErrSnapOutOfDate):
 		return nil // a newer one was installed meanwhile
 	case err != nil:
 		return fmt.Errorf("save the snapshot at %d: %w", index, err)
+	}
+	// at and took stay what they are until this one is done.
+	v.engine.cfg.Logger.Debug("consensus: a snapshot is on disk", "index", index, "bytes", len(state), "still", v.snap.took, "after", time.Since(v.snap.at))
+	if !v.heeds(index) {
+		return nil
 	}
 	if to := v.compactable(index); to > 0 {
 		if err := v.log.Compact(to); err != nil {
@@ -125,34 +148,55 @@ func (v *voter) openLog(id identity, first *raftpb.ConfState) error {
 	return nil
 }
 
+// restore begins with the newest snapshot. What follows it in the log is applied when raft hands it
+// out again: whether it was committed, the log alone does not say.
 func (v *voter) restore() error {
-	meta, fresh, err := v.restored()
+	from, err := v.restored()
 	if err != nil {
 		return err
 	}
-	v.machine = fresh
-	v.applied.Store(meta.GetIndex())
+	v.machine = from.machine
+	v.applied.Store(from.meta.GetIndex())
 	return nil
 }
 
-// restored returns a machine in the state of the log's newest snapshot.
-func (v *voter) restored() (*raftpb.SnapshotMetadata, *machine.Machine, error) {
-	meta, r, err := v.log.OpenSnapshot()
+// restored reads the log's newest snapshot.
+func (v *voter) restored() (*restored, error) {
+	from, err := readSnapshot(v.log, v.engine.founder.genesis())
 	if err != nil {
-		return nil, nil, err
+		return nil, err
+	}
+	v.snap.mu.Lock()
+	defer v.snap.mu.Unlock()
+	v.snap.size = from.size
+	return from, nil
+}
+
+// restored is a machine in the state of a snapshot.
+type restored struct {
+	meta    *raftpb.SnapshotMetadata
+	machine *machine.Machine
+	size    int64 // of the state, in bytes
+}
+
+// readSnapshot reads the newest one of a log. The one that every log begins with is empty.
+func readSnapshot(log *wal.Log, g *founding.Genesis) (*restored, error) {
+	meta, r, err := log.OpenSnapshot()
+	if err != nil {
+		return nil, err
 	}
 	defer r.Close()
-	state, err := r.ReadAll()
+	state, err := r.ReadAll() // verified to its last byte before any of it is used
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	m := machine.New()
-	m.Found(firstSeats(v.engine.founder.genesis()))
-	if len(state) == 0 {
-		return meta, m, nil // the one that every log begins with
+	m.Found(firstSeats(g))
+	if len(state) > 0 {
+		err = m.Restore(state)
 	}
-	if err := m.Restore(state); err != nil {
-		return nil, nil, fmt.Errorf("restore the snapshot at %d: %w", meta.GetIndex(), err)
+	if err != nil {
+		return nil, fmt.Errorf("restore the snapshot at %d: %w", meta.GetIndex(), err)
 	}
-	return meta, m, nil
+	return &restored{meta, m, int64(len(state))}, nil
 }

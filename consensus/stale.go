@@ -25,7 +25,9 @@ const AnyAge = time.Duration(math.MaxInt64)
 // StaleError reports a read that may be old, but not as old as the replicas it has asked,
 // which are out of touch with the leader. It Is [ErrStale].
 type StaleError struct {
-	Age     time.Duration // how old the newest of them can be at most; [AnyAge]: it has not been in touch since its start
+	// Age is how old the newest of them can be at most. [AnyAge] means that it has not been
+	// in touch since its start.
+	Age     time.Duration
 	MaxAge  time.Duration // what was asked for
 	Rev     machine.Rev   // of its state
 	AtLeast machine.Rev   // what was asked for
@@ -104,23 +106,29 @@ func (s Staleness) judge(seen sight) (machine.Result, error) {
 }
 
 // QueryStale reads a state that may be old, within the bounds of s. This node's own replica
-// answers it, at once if it can. A node without one asks the voters in turn.
+// answers it, at once if it can. A node without one, or whose own has to catch up, asks the voters
+// in turn.
 //
 // A replica that is in touch with the leader always has an answer. Errors: a *[StaleError],
 // and that soon, if none of those asked is in touch or new enough; [ErrNoQuorum] when ctx
-// ends first; [ErrInvalid] for an AtLeast that has not happened.
+// ends first; [ErrInvalid] for an AtLeast that has not happened; [ErrClosed].
 func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s Staleness) (machine.Result, error) {
 	if s == (Staleness{}) {
 		return c.Query(ctx, q)
 	}
 	var seen sight
 	var err error
-	if v := c.engine.member(); v != nil {
+	v := c.engine.member()
+	if v != nil {
 		seen, err = v.glance(ctx, q, s)
-	} else {
+	}
+	if v == nil || err == nil && seen.old && v.behind.Load() {
 		seen, err = c.askAround(ctx, appendGlance(nil, c.engine.hash(), s, q))
 	}
 	switch {
+	// Looked at last, because a replica that has ended still has its state.
+	case c.engine.ctx.Err() != nil:
+		return machine.Result{}, ErrClosed
 	case err == nil:
 		return s.judge(seen)
 	case ctx.Err() != nil:
@@ -134,12 +142,15 @@ const methodGlance = "consensus/glance"
 // askAround asks the voters in turn until one is new enough. If none is, what the newest
 // of them says counts.
 func (c *Client) askAround(ctx context.Context, req []byte) (best sight, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.engine.ctx, cancel)()
 	for best.old = true; ctx.Err() == nil; {
 		heard := false
 		names := c.engine.voterNames()
 		for range names {
 			at := c.glances.Load()
-			seen, err := c.ask(ctx, names[int(at)%len(names)], req)
+			seen, err := c.ask(ctx, names[at%uint32(len(names))], req)
 			if err == nil && !seen.old {
 				return seen, nil
 			}
@@ -156,8 +167,9 @@ func (c *Client) askAround(ctx context.Context, req []byte) (best sight, err err
 	return best, ctx.Err()
 }
 
+// ask gives one voter the time to find out for itself that it is cut off, an election timeout and a
+// bit: what it knows until then is still an answer.
 func (c *Client) ask(ctx context.Context, name string, req []byte) (sight, error) {
-	// A voter needs an election timeout and a bit to notice that it is cut off.
 	ctx, cancel := context.WithTimeout(ctx, 3*c.engine.cfg.Pace.election())
 	defer cancel()
 	b, err := c.engine.cfg.Transport.Call(ctx, name, methodGlance, req)
@@ -168,6 +180,8 @@ func (c *Client) ask(ctx context.Context, name string, req []byte) (sight, error
 	return p.sight()
 }
 
+// answerGlance is asked by nodes without a replica. A standby answers as well as a voter, but none
+// that has not seen its own seat yet: it may lack nearly all of the log.
 func (e *Engine) answerGlance(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 	p := parser{b: req}
 	s, q, err := p.glance(e.hash())
@@ -185,6 +199,7 @@ func (e *Engine) answerGlance(ctx context.Context, _ transport.Peer, req []byte)
 	return appendSight(nil, seen), nil
 }
 
+// appendGlance writes hello | greatest age in ns | least revision | query.
 func appendGlance(b []byte, hash [hashBytes]byte, s Staleness, q *machine.Query) []byte {
 	b = appendHello(b, hash, nil)
 	b = binary.AppendUvarint(b, uint64(s.MaxAge))
@@ -201,6 +216,7 @@ func (p *parser) glance(hash [hashBytes]byte) (s Staleness, q *machine.Query, er
 	return s, q, errors.Join(p.err(), machine.Decode(p.b, q))
 }
 
+// appendSight writes 1 if it is too old, else 0 | age in ns | revision | result.
 func appendSight(b []byte, s sight) []byte {
 	b = append(b, 0)
 	if s.old {

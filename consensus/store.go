@@ -19,8 +19,9 @@ import (
 // identity is what a directory must not forget: under which raft id it answers and
 // what it has promised in the founding.
 type identity struct {
-	RaftID  uint64         `msgpack:"i"` // random; bound to this directory for all time
-	Started bool           `msgpack:"s"` // a raft message may have left: without its log this id is dead
+	RaftID uint64 `msgpack:"i"` // random; bound to this directory for all time
+	// Started says that a raft message may have left: without its log this id is dead.
+	Started bool           `msgpack:"s"`
 	State   founding.State `msgpack:"f"`
 }
 
@@ -63,6 +64,8 @@ func (e *DamagedError) Error() string {
 	return fmt.Sprintf("%s is damaged at byte %d (%s): the disk lost what this node had promised; remove the directory and start the node as a new one", e.File, e.Offset, e.Reason)
 }
 
+// openStore takes the directory for one process alone. Two that answer under one raft id would each
+// vote in the same term, and two leaders could be elected.
 func openStore(fsys vfs.FS, dir string) (*store, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
@@ -105,7 +108,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (s *store) fresh() identity { return identity{RaftID: random()} }
 
-// random returns a number that is not 0.
+// random returns a number that can be a raft id. 0 is nobody, and the highest ones are raft's
+// names for its own storage.
 func random() uint64 {
 	for {
 		var b [8]byte
@@ -131,16 +135,8 @@ func (s *store) save(id identity) error {
 
 func (s *store) logDir() string { return filepath.Join(s.dir, "raft") }
 
-// hasLog reports whether there is anything of a log.
-func (s *store) hasLog() (bool, error) {
-	names, err := s.fs.List(s.logDir())
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return len(names) > 0, err
-}
-
-// dropLog removes the log of a raft id that is dead or never spoke.
+// dropLog removes the log of a raft id that is dead or never spoke. What a crash leaves of it does
+// not open under the new id, and is removed when that makes its own.
 func (s *store) dropLog() error {
 	dir := s.logDir()
 	names, err := s.fs.List(dir)

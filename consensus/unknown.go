@@ -16,13 +16,31 @@ type UnknownError struct {
 	ask    func(ctx context.Context) (any, error)
 	settle []func()                          // once the answer is here
 	judge  func(machine.Result) (any, error) // what the call makes of its answer
-	value  any
+	undone bool                              // nobody needs to ask: see Undone
 }
 
 // NewUnknownError makes the error of a call that asks for its outcome in its own way.
 // ask returns what the call would have returned. It is for those who build primitives.
 func NewUnknownError(cause error, ask func(ctx context.Context) (any, error)) *UnknownError {
-	return &UnknownError{cause: cause, ask: ask}
+	return &UnknownError{cause: cause, ask: func(ctx context.Context) (any, error) {
+		v, err := ask(ctx)
+		// That nothing happened is true of this question alone: what it asks for may have happened before.
+		switch {
+		case errors.Is(err, ErrUnknown):
+		case errors.Is(err, ErrClosed):
+			err = NewUnknownError(err, ask)
+		case ctx.Err() != nil && errors.Is(err, ErrNoQuorum):
+			err = NewUnknownError(context.Cause(ctx), ask)
+		}
+		return v, err
+	}}
+}
+
+// Undone makes the error of a call that was given up, and whose traces are removed in the
+// background: others may still meet them for a moment. Retry returns after. It is for those who
+// build primitives.
+func Undone(cause, after error) *UnknownError {
+	return &UnknownError{cause: cause, undone: true, ask: func(context.Context) (any, error) { return nil, after }}
 }
 
 // OutcomeLost makes the error of a call whose outcome can never be known any more.
@@ -34,6 +52,9 @@ func OutcomeLost(why error) *UnknownError {
 
 // Error says why the outcome is not known.
 func (e *UnknownError) Error() string {
+	if e.undone {
+		return fmt.Sprintf("%v: it is undone in the background", e.cause)
+	}
 	if errors.Is(e.cause, ErrOutcomeLost) {
 		return fmt.Sprintf("%v: the command was sent and not answered: %v", ErrUnknown, e.cause)
 	}
@@ -55,8 +76,7 @@ func (e *UnknownError) Unwrap() error { return e.cause }
 //
 // One UnknownError is not for use by several goroutines at once.
 func (e *UnknownError) Retry(ctx context.Context) error {
-	var err error
-	e.value, err = e.ask(ctx)
+	_, err := e.ask(ctx)
 	return err
 }
 
@@ -70,13 +90,13 @@ func Retry[T any](ctx context.Context, err error) (T, error) {
 	if !ok {
 		return none, err
 	}
-	err = u.Retry(ctx)
-	v, ok := u.value.(T)
+	value, err := u.ask(ctx)
+	v, ok := value.(T)
 	if err != nil {
 		return v, err // some refusals come with a value, as that of Submit for a duplicate
 	}
 	if !ok {
-		return none, fmt.Errorf("retry: %w: the call returns a %T, not a %T", ErrInvalid, u.value, none)
+		return none, fmt.Errorf("retry: %w: the call returns a %T, not a %T", ErrInvalid, value, none)
 	}
 	return v, nil
 }
@@ -92,11 +112,15 @@ func (e *UnknownError) Judge(fn func(machine.Result) (any, error)) { e.judge = f
 func (c *Client) unknown(k *call, cause error) *UnknownError {
 	e := &UnknownError{cause: cause}
 	e.ask = func(ctx context.Context) (any, error) {
-		again := &call{cmd: k.cmd, urgent: k.urgent, closing: k.closing, unsure: true, done: make(chan struct{})}
+		// unsure from the start, because the first attempt may be in the log: whatever refuses this
+		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
+		// of room would say so; e has its bytes in memory anyway.
+		again := &call{cmd: k.cmd, line: k.line, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
 		r, err := c.send(ctx, again)
 		if err == nil && r.Code == machine.Stale {
 			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", ErrOutcomeLost))
 		}
+		// Or the next Retry would settle nothing, and return the bare answer.
 		if next, ok := errors.AsType[*UnknownError](err); ok {
 			next.settle, next.judge = e.settle, e.judge
 		}

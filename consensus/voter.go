@@ -21,13 +21,22 @@ import (
 )
 
 const (
-	appendDepth = 2     // appends in flight before the leader waits to pack more (overview, decision 2)
+	appendDepth = 2     // appends in flight before the leader waits to pack more
 	maxInbox    = 4096  // messages of peers; beyond it they are lost, and raft sends again
 	maxProposed = 65536 // commands of all callers; beyond it callers wait
 )
 
-// voter is the shell of one replica: the goroutines that give it time, disk,
-// network and callers.
+// voter is the shell of one replica: the goroutines that give it time, disk, network and callers.
+// Each has a queue that it alone takes from, so that none of them ever waits for another:
+//
+//	goroutine   takes                        gives
+//	run         inbox, acks, orders, props   appends, applies, messages to peers
+//	persister   appends                      acks, answers to peers, swaps to the applier
+//	applier     applies                      acks, answers to callers, events to watchers
+//	reader      reads, confirmed             answers to callers
+//	marker      every two seconds            marks to watchers
+//	steer       a look at the group          orders
+//	3 a peer    what is for that peer        votes and heartbeats; entries; snapshots
 type voter struct {
 	engine   *Engine
 	epoch    time.Time // zero of the leader's clock
@@ -37,32 +46,39 @@ type voter struct {
 	pace     Pace
 	peers    peers
 	log      *wal.Log
-	conf     atomic.Pointer[raftpb.ConfState]
+	aside    wal.Aside                        // the log as raft reads it: the loop's
+	conf     atomic.Pointer[raftpb.ConfState] // of the group, as the loop has it
 
 	ctx    context.Context // ends at stop
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	loop    loop // the loop goroutine's own
-	bell    bell // wakes the loop
-	inbox   mailbox[*raftpb.Message]
+	loop    loop                     // the loop goroutine's own
+	bell    bell                     // wakes the loop
+	inbox   mailbox[*raftpb.Message] // from peers
 	acks    mailbox[*raftpb.Message] // of our own disk and machine: never full
-	props   mailbox[proposal]
-	orders  mailbox[func()]
-	appends mailbox[*raftpb.Message]
-	applies mailbox[*raftpb.Message]
+	props   mailbox[proposal]        // commands for the next entries, if this voter leads
+	orders  mailbox[func()]          // what others want done with the replica
+	appends mailbox[*raftpb.Message] // for the persister, in the order of the log
+	applies mailbox[*raftpb.Message] // for the applier, in the order of the log
 
-	reads       mailbox[*reading]
-	confirmed   chan confirmed
-	applied     atomic.Uint64
-	appliedBell bell
+	reads       mailbox[*reading] // of callers, watchers and this node itself
+	confirmed   chan confirmed    // from the loop to the reader; a round that finds no room is lost
+	applied     atomic.Uint64     // index of the last entry in the machine
+	appliedBell bell              // rung when applied has moved
 
-	fresh    atomic.Pointer[time.Time] // when the last read round began that was confirmed, and is applied here; nil before the first
-	deaf     atomic.Bool               // read rounds get no answer: reads are made elsewhere until one does
-	hub      hub
-	owners   owners
-	quiet    atomic.Bool   // nothing is sent any more, or until the disk answers (protocol 8)
-	broken   chan struct{} // closed once nothing is acknowledged any more
+	// fresh is when the read round began that was confirmed last and is applied
+	// here; nil before the first.
+	fresh atomic.Pointer[time.Time]
+	// deaf says that read rounds get no answer, or one that this replica is far behind: reads are
+	// made elsewhere until it can make them.
+	deaf   atomic.Bool
+	behind atomic.Bool // the last round was answered: there is a leader, and others have more
+	hub    hub
+	owners owners
+	quiet  atomic.Bool // nothing is sent any more, or until the disk answers (protocol 8)
+	// broken is closed once nothing is acknowledged any more: the disk failed, or an invariant.
+	broken   chan struct{}
 	breaking sync.Once
 	stall    stall
 	seat     atomic.Pointer[office] // not nil while this voter serves as the leader
@@ -83,9 +99,10 @@ type voter struct {
 
 	receiver      receiver
 	installed     atomic.Uint64 // index of the newest snapshot that was installed
-	installedBell bell
+	installedBell bell          // rung when installed has moved
 	carrying      chan struct{} // a place for each snapshot on its way to a peer
 	pins          pins
+	copying       chan struct{} // a place for the copy that is on its way to a node
 }
 
 // office is one term of serving as the leader: from the moment when the first
@@ -99,10 +116,12 @@ type office struct {
 type proposal struct {
 	sink sink
 	id   uint64
+	line replica.Line
 	cmd  []byte
 }
 
-// view is what the loop last knew; a snapshot for Status.
+// view is what the loop last knew, a tick ago at most. It is replaced and never changed, so that
+// anybody may read it at any time.
 type view struct {
 	leader  uint64
 	term    uint64
@@ -118,6 +137,7 @@ type view struct {
 type standing struct {
 	match  uint64
 	active bool // within an election timeout
+	heard  bool // and not only because raft takes a newcomer for active
 }
 
 func (v *voter) office() *office { return v.seat.Load() }
@@ -130,13 +150,16 @@ func (v *voter) elected() bool { return v.view.Load().elected }
 // the replica stops.
 func (v *voter) propose(batch ...proposal) bool { return v.props.put(batch...) }
 
-// order has fn run by the loop.
+// order has fn run by the loop, in the order of these calls. It returns at once: whoever needs the
+// outcome gives fn a channel with room for it.
 func (v *voter) order(fn func()) { v.orders.put(fn) }
 
 // proposerOf marks what one start of a replica has sent. The multiplier is odd, so that two
 // boots of one raft id never have the same mark.
 func proposerOf(raftID, boot uint64) uint64 { return raftID ^ boot*0x9e3779b97f4a7c15 }
 
+// openVoter reads the log and makes the replica, and starts nothing: whoever cannot use it
+// closes its log and is done.
 func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
 	v := &voter{engine: e, epoch: time.Now(), id: id.RaftID, proposer: proposerOf(id.RaftID, e.cfg.Boot), hash: g.Hash(), pace: e.cfg.Pace, peers: newPeers()}
 	first := &raftpb.ConfState{}
@@ -153,8 +176,9 @@ func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
 		return nil, errors.Join(err, v.log.Close())
 	}
 	v.conf.Store(conf)
+	v.aside = wal.Aside{Log: v.log, Run: func(read func()) { v.spawn(func(context.Context) { read() }) }}
 	rep, err := replica.New(replica.Config{
-		ID: v.id, Proposer: v.proposer, Storage: v.log, Machine: v.machine, Applied: v.applied.Load(),
+		ID: v.id, Proposer: v.proposer, Storage: &v.aside, Machine: v.machine, Applied: v.applied.Load(),
 		ElectionTicks: v.pace.Election, HeartbeatTicks: v.pace.Heartbeat, Depth: appendDepth, Logger: newRaftLogger(e.cfg.Logger), Tick: uint64(v.pace.Tick),
 	})
 	if err != nil {
@@ -163,6 +187,7 @@ func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
 	}
 	v.loop.rep, v.loop.sent = rep, map[uint64]uint64{}
 	v.view.Store(&view{})
+	// One bell for all that the loop takes, so that it can sleep on a single channel.
 	v.bell = newBell()
 	v.inbox = mailbox[*raftpb.Message]{bell: v.bell, max: maxInbox}
 	v.acks.bell = v.bell
@@ -174,20 +199,24 @@ func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
 	v.appliedBell, v.installedBell, v.pilotBell = newBell(), newBell(), newBell()
 	v.receiver.place = make(chan struct{}, 1)
 	v.carrying = make(chan struct{}, maxCarried)
+	v.copying = make(chan struct{}, 1)
 	v.broken = make(chan struct{})
+	// Without room: an order that nobody takes would wait for its answer beyond the office.
 	v.wishes = make(chan wish)
 	v.ctx, v.cancel = context.WithCancel(context.Background())
 	return v, nil
 }
 
+// start begins the goroutines. Should an invariant break in one of them, nothing may be
+// acknowledged any more, and the host must not notice (P11).
 func (v *voter) start() {
-	v.wg.Go(func() { v.guarded(v.run) })
-	v.wg.Go(func() { v.guarded(v.persister) })
-	v.wg.Go(func() { v.guarded(v.applier) })
-	v.wg.Go(func() { v.reader(v.ctx) })
-	v.wg.Go(func() { v.marker(v.ctx) })
-	v.wg.Go(func() { v.steer(v.ctx) })
+	for _, part := range []func(context.Context){v.run, v.persister, v.applier, v.reader, v.marker, v.steer} {
+		v.spawn(part)
+	}
 }
+
+// spawn runs a part of the replica on a goroutine of its own, for which stop waits.
+func (v *voter) spawn(part func(context.Context)) { v.wg.Go(func() { v.guarded(part) }) }
 
 // newRaftLogger brings the library's log to ours. What the library calls fatal must
 // not return; the replica contains its panic.
@@ -201,17 +230,20 @@ func (v *voter) guarded(part func(context.Context)) {
 	defer func() {
 		if r := recover(); r != nil {
 			v.poison(fmt.Errorf("broken invariant: %v", r))
+			// Not left to the loop, which may be what has broken.
 			v.quiet.Store(true)
 		}
 	}()
 	part(v.ctx)
 }
 
+// stop returns when nothing touches the log any more, and then closes it.
 func (v *voter) stop() error {
 	v.cancel()
 	v.peers.end()
 	v.wg.Wait()
-	v.receiver.place <- struct{}{} // for ever: whoever receives is a handler of the Transport, and writes to the log
+	// For ever: whoever receives is a handler of the Transport, and writes to the log.
+	v.receiver.place <- struct{}{}
 	v.hub.end()
 	return v.log.Close()
 }

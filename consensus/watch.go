@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,8 @@ import (
 )
 
 const (
-	markEvery  = 2 * time.Second // a voter in touch with the leader tells its watchers how far they are
+	// markEvery is how often a voter in touch with the leader tells its watchers how far they are.
+	markEvery  = 2 * time.Second
 	markWithin = 5 * time.Second // without a mark for so long, a watcher moves to another voter
 	maxWatches = 1 << 16         // of one node
 )
@@ -39,7 +41,7 @@ func (c *Client) Watch(ctx context.Context, topic machine.Topic, name string, fr
 	return func(yield func(Update, error) bool) {
 		defer c.watching.Add(-1)
 		if c.watching.Add(1) > maxWatches {
-			yield(Update{}, fmt.Errorf("watch %q: %w: this node has %d watches", name, ErrOverloaded, maxWatches))
+			yield(Update{}, fmt.Errorf("%w: this node has %d watches", ErrOverloaded, maxWatches))
 			return
 		}
 		w := watchRequest{place: place{topic, name}, from: from, now: from == 0}
@@ -52,11 +54,11 @@ func (c *Client) Watch(ctx context.Context, topic machine.Topic, name string, fr
 				return
 			}
 			if err = c.watchEnd(ctx, err); err != nil {
-				yield(Update{}, fmt.Errorf("watch %q: %w", name, err))
+				yield(Update{}, err) // its caller says what it watched
 				return
 			}
-			// It got on, so the next voter is tried at once; one that brings nothing must not be asked in
-			// a circle.
+			// It got on, so the next voter is tried at once; one that brings nothing must
+			// not be asked in a circle.
 			if w.from != before {
 				wait = retryWait
 			}
@@ -88,8 +90,8 @@ type source interface {
 	close()
 }
 
-// watchOnce watches at one voter until that ends. more is false if the consumer
-// has had enough.
+// watchOnce watches at one voter until that ends, and notes in w how far its consumer is, so that
+// the next voter goes on from there. more is false if the consumer has had enough.
 func (c *Client) watchOnce(ctx context.Context, w *watchRequest, attempt int, yield func(Update, error) bool) (more bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -107,7 +109,7 @@ func (c *Client) watchOnce(ctx context.Context, w *watchRequest, attempt int, yi
 		for _, u := range batch {
 			// Each change once, although two voters may both have told it.
 			if !u.Synced && u.Rev <= w.from {
-				continue // a voter that moved told it already
+				continue
 			}
 			w.from, w.now = max(w.from, u.Rev), false
 			if !yield(u, nil) {
@@ -117,6 +119,8 @@ func (c *Client) watchOnce(ctx context.Context, w *watchRequest, attempt int, yi
 	}
 }
 
+// subscribe opens a watch at one voter, and at another with the next attempt: the one before may be
+// cut off from the leader and not know it yet.
 func (c *Client) subscribe(ctx context.Context, w watchRequest, attempt int) (source, error) {
 	names := c.engine.voterNames()
 	if v := c.engine.member(); v != nil {
@@ -130,7 +134,7 @@ func (c *Client) subscribe(ctx context.Context, w watchRequest, attempt int) (so
 		return nil, errMoved
 	}
 	// Nodes begin at different voters, so that watchers spread over them.
-	to := names[(int(c.engine.cfg.Boot)+len(c.engine.cfg.Name)+attempt)%len(names)]
+	to := names[(c.engine.cfg.Boot+uint64(len(c.engine.cfg.Name)+attempt))%uint64(len(names))]
 	if to == c.engine.cfg.Name {
 		return nil, errMoved
 	}
@@ -143,6 +147,8 @@ type near struct {
 	bell bell
 }
 
+// watch gives the replica as long for the first state as a watcher waits for a mark: one that
+// needs longer is out of touch.
 func (v *voter) watch(ctx context.Context, w watchRequest) (source, error) {
 	ctx, done := context.WithTimeout(ctx, markWithin)
 	defer done()
@@ -155,13 +161,14 @@ func (v *voter) watch(ctx context.Context, w watchRequest) (source, error) {
 	return n, nil
 }
 
+// next looks before it waits, because one ring may have stood for more than the last batch.
 func (n *near) next(ctx context.Context) ([]Update, error) {
 	late := time.NewTimer(markWithin)
 	defer late.Stop()
 	for {
 		batch, err := n.sub.take()
 		if len(batch) > 0 || err != nil {
-			return batch, err
+			return own(batch), err
 		}
 		select {
 		case <-ctx.Done():
@@ -171,6 +178,15 @@ func (n *near) next(ctx context.Context) ([]Update, error) {
 		case <-n.bell:
 		}
 	}
+}
+
+// own copies what the replica keeps as history and shares with all who watch here: the values in
+// it go to callers, who may change them.
+func own(batch []Update) []Update {
+	for i := range batch {
+		batch[i].Event.Body = bytes.Clone(batch[i].Event.Body)
+	}
+	return batch
 }
 
 func (n *near) close() { n.sub.drop() }

@@ -91,3 +91,68 @@ func TestANodeWithTooManyWatchesSaysSo(t *testing.T) {
 		}
 	})
 }
+
+// The cluster may come to that revision before its watcher is served.
+func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.stop()
+		n := c.nodes[0]
+		require.NoError(t, n.put(t.Context(), "w", "0"))
+		from := revisionOf(t, n, "w") + 2
+		sub, err := n.engine.replica().subscribe(t.Context(), watchRequest{place: place{machine.TopicKeys, "w"}, from: from}, func() {})
+		require.NoError(t, err)
+		defer sub.drop()
+		for range 5 {
+			require.NoError(t, n.put(t.Context(), "w", "1"))
+		}
+		_, err = sub.take()
+		var gone *CompactedError
+		require.ErrorAs(t, err, &gone)
+		require.Less(t, gone.Oldest, from)
+	})
+}
+
+// Of a quiet name nothing is forgotten, so a change of voter must not end its watch, however
+// much else is written.
+func TestAQuietWatchOutlivesItsVoterUnderLoad(t *testing.T) {
+	small := machine.Txn{}
+	for i := range 128 {
+		small.Ops = append(small.Ops, machine.KeyOp{Kind: machine.KeyPut, Key: fmt.Sprint(i)})
+	}
+	large := machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "large", Value: make([]byte, 1<<20-1)}}}
+	for _, load := range []struct {
+		times int
+		txn   *machine.Txn
+	}{{90, &small}, {40, &large}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			defer c.stop()
+			n := c.nodes[0]
+			marks := 0
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			for u, err := range n.engine.Client().Watch(ctx, machine.TopicKeys, "quiet", 0) {
+				if ctx.Err() != nil {
+					break
+				}
+				require.NoError(t, err)
+				require.True(t, u.Synced)
+				if marks++; marks > 1 {
+					continue
+				}
+				go func() {
+					for range load.times {
+						if _, err := n.do(t.Context(), machine.OpTxn, load.txn); err != nil {
+							t.Error(err)
+						}
+						time.Sleep(time.Millisecond)
+					}
+					n.engine.replica().hub.end()
+					time.Sleep(time.Second)
+					cancel()
+				}()
+			}
+		})
+	}
+}

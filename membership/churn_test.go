@@ -105,3 +105,27 @@ func requireAlternation(t *testing.T, n *testNode) {
 		boots[e.Member.Name] = max(boots[e.Member.Name], e.Member.Boot)
 	}
 }
+
+// After restarts in a row most of what gossip writes to are starts that are gone. What a
+// node tells of itself then arrives all the same, and sooner than by an exchange of whole
+// lists, which is every 30 s.
+func TestNewsArrivesAmongManyStartsThatAreGone(t *testing.T) {
+	for seed := range 10 {
+		inBubble(t, func(t *testing.T, mem *memnet.Net) {
+			nodes := group(t, mem, 3, seedsOf(2))
+			for range 12 {
+				nodes[2].crash()
+				nodes[2] = nodes[2].again(mem)
+				time.Sleep(100 * time.Millisecond)
+			}
+			note := Note{Cluster: uint64(seed) + 1}
+			nodes[2].Note(note)
+			require.Eventually(t, func() bool {
+				return !slices.ContainsFunc(nodes[:2], func(n *testNode) bool {
+					return !slices.ContainsFunc(n.Peers(), func(p Peer) bool { return p.Name == "n02" && p.Note.Cluster == note.Cluster })
+				})
+			}, 5*time.Second, 100*time.Millisecond, "round %d", seed)
+			stopAll(nodes...)
+		})
+	}
+}

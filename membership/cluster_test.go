@@ -244,7 +244,7 @@ func TestARestartElsewhereIsSeenAtOnce(t *testing.T) {
 }
 
 func TestALongSplitHeals(t *testing.T) {
-	for name, forget := range map[string]bool{"by the seed on one side": false, "by calling on the lost": true} {
+	for name, forget := range map[string]bool{"by the seed on one side": false, "by calling on the lost": true, "among many dead": true} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, mem *memnet.Net) {
 				var forgotten atomic.Bool
@@ -256,6 +256,10 @@ func TestALongSplitHeals(t *testing.T) {
 						return addrs(ip(0)), nil
 					})
 				})
+				if name == "among many dead" {
+					bury(nodes, 100)
+					time.Sleep(10 * time.Minute)
+				}
 				mem.Partition(seedsOf(3), []string{ip(3), ip(4), ip(5)})
 				eventually(t, 30*time.Second, func() bool {
 					return nodes[0].sees("n00", "n01", "n02") && nodes[5].sees("n03", "n04", "n05")
@@ -267,6 +271,19 @@ func TestALongSplitHeals(t *testing.T) {
 				stopAll(nodes...)
 			})
 		})
+	}
+}
+
+// bury lets all nodes list others as failed, as killed ones are for a day whose names never come
+// back.
+func bury(nodes []*testNode, dead int) {
+	for _, n := range nodes {
+		for i := range dead {
+			s := sight{incarnation: incarnation{fmt.Sprint("dead", i), 1}, up: true, addr: netip.MustParseAddrPort(ip(100 + i))}
+			n.see(s, nil)
+			s.up = false
+			n.see(s, nil)
+		}
 	}
 }
 

@@ -15,14 +15,36 @@ import (
 
 // Config is what Start needs. Only Transport must be set.
 type Config struct {
-	Transport *transport.Transport // carries the gossip, names this node; not closed by the List
-	Join      []string             // seeds: "host:port", "dns://name:port", "srv://_service._udp.name", "file:///path" with one host:port a line; default none
-	Discover  Discoverer           // own discovery beside Join; default none
-	Pace      Pace                 // timing; default LAN
-	Zone      string               // failure domain, told to all; default ""
-	Labels    map[string]string    // told to all; with Zone and a length byte each at most 220 bytes; default none
-	Logger    *slog.Logger         // default slog.Default()
-	Seed      uint64               // of the order in which seeds are tried, and of jitter; default random
+	// Transport carries the gossip and names this node. The List does not close it.
+	Transport *transport.Transport
+
+	// Join has the seeds: "host:port", "dns://name:port", "srv://_service._udp.name", or
+	// "file:///path" with one host:port a line; or "lan://", which needs no address. One
+	// that answers is enough: it names all others. More of them find one another even if
+	// some are down. Default none.
+	Join []string
+
+	// Discover finds addresses beside Join. Default none.
+	Discover Discoverer
+
+	// Pace is the timing. Default LAN.
+	Pace Pace
+
+	// Zone is the node's failure domain, told to all. Default "".
+	Zone string
+
+	// Labels are told to all. With Zone, and a byte for the length of each text, they have
+	// at most 220 bytes: they travel in every message about this node. Default none.
+	Labels map[string]string
+
+	// Logger receives what happens. Default slog.Default().
+	Logger *slog.Logger
+
+	// Seed is that of the order in which seeds are tried, and of jitter. Default random; a
+	// test that is to run twice the same sets it.
+	Seed uint64
+
+	air air // what a test puts in the place of the network's multicast
 }
 
 // Pace trades the speed of noticing a failure for tolerance of slow hosts and networks.
@@ -32,17 +54,32 @@ type Pace uint8
 const (
 	LAN  Pace = iota // 5 to 7 s; bears hosts that stall for a second
 	Fast             // 2 to 3 s; hosts with CPU to spare
-	WAN              // 30 to 60 s; round trips of a second
+	WAN              // 30 to 60 s; round trips of 600 ms
 )
 
 // tuning is what a Pace sets.
 type tuning struct {
-	base                 func() *memberlist.Config
-	probe, probeTimeout  time.Duration
-	suspicion            int
-	gossip               time.Duration // larger delays news, smaller sends the same news in smaller packets
-	firstRetry, patience time.Duration // of joins, both growing: short at first, because a seed that is not up yet cannot say so
-	missed               time.Duration // by then a dead node is surely known as such
+	base func() *memberlist.Config
+
+	// One member is probed each probe, in turn, and is suspected if neither it nor others
+	// on its behalf answer in that time; after probeTimeout others are asked to try.
+	probe, probeTimeout time.Duration
+
+	// suspicion times log10(n), which counts as 1 below ten members, times probe is how
+	// long a suspect has at least to say that it lives. More of it bears slower hosts and
+	// tells of failures later.
+	suspicion int
+
+	// gossip is the time between two packets of news. More of it delays them, less sends
+	// the same news in smaller packets.
+	gossip time.Duration
+
+	// firstRetry and patience are the first pause between joins and how long each may dial.
+	// Both grow: they are short at first, because a seed that is not up yet cannot say so.
+	firstRetry, patience time.Duration
+
+	// missed is when a dead node is surely known as such. Whoever is held alive longer lives.
+	missed time.Duration
 }
 
 var tunings = map[Pace]tuning{
@@ -73,7 +110,7 @@ func (c *Config) check() ([]*source, error) {
 	if _, known := tunings[c.Pace]; !known {
 		errs = append(errs, fmt.Errorf("Pace %d: want LAN, Fast or WAN", c.Pace))
 	}
-	if err := (meta{zone: c.Zone, labels: c.Labels}).checkSize(); err != nil {
+	if err := CheckLabels(c.Zone, c.Labels); err != nil {
 		errs = append(errs, fmt.Errorf("Zone, Labels: %w", err))
 	}
 	var sources []*source
@@ -112,6 +149,7 @@ func gossipConfig(name string, t tuning, p *port, g *gossip, l *logs) *memberlis
 	// Compressed and encrypted together leak what is said through its length, and the packets
 	// are small.
 	c.EnableCompression = false
+	// What does not fit memberlist drops, and the next exchange of whole states may be far away.
 	c.HandoffQueueDepth = 4096
 	c.DeadNodeReclaimTime = 0 // names are unique to a start: nothing to reclaim
 	c.Delegate, c.Events, c.Alive, c.Conflict = g, g, g, g

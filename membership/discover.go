@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,8 +28,9 @@ type Discoverer interface {
 
 const (
 	askTimeout = 3 * time.Second
-	keepAnswer = 5 * time.Minute // a good answer stands in for errors this long
-	maxSeeds   = 1024            // addresses that one source may name
+	askGrace   = 100 * time.Millisecond // for what was found when that is over
+	keepAnswer = 5 * time.Minute        // a good answer stands in for errors this long
+	maxSeeds   = 1024                   // addresses that one source may name
 )
 
 // source is a Discoverer with its last good answer: a name server that is down for a
@@ -38,6 +40,9 @@ type source struct {
 	from Discoverer
 	last []netip.AddrPort
 	at   time.Time
+
+	calls sync.WaitGroup // one at most
+	busy  atomic.Bool    // there is one
 }
 
 // ask returns the present answer or, when there is only an error, the last good one
@@ -45,7 +50,7 @@ type source struct {
 func (s *source) ask(ctx context.Context) ([]netip.AddrPort, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	found, err := discover(ctx, s.from)
+	found, err := s.discover(ctx)
 	switch {
 	// A partial answer is better than none and newer than the last.
 	case err == nil || len(found) > 0:
@@ -61,7 +66,38 @@ func (s *source) ask(ctx context.Context) ([]netip.AddrPort, error) {
 	return s.last, err
 }
 
-// discover makes a panic of the user's code an error: it runs on our goroutine.
+// discover makes one call, on a goroutine of its own: the code is the user's, and if it does not
+// look at ctx it must not hold up the other sources.
+func (s *source) discover(ctx context.Context) ([]netip.AddrPort, error) {
+	if s.busy.Swap(true) {
+		return nil, errors.New("the last call goes on, although its ctx has ended")
+	}
+	answers := make(chan answer, 1)
+	s.calls.Go(func() {
+		found, err := discover(ctx, s.from)
+		s.busy.Store(false)
+		answers <- answer{found, err}
+	})
+	select {
+	case a := <-answers:
+		return a.found, a.err
+	case <-ctx.Done():
+	}
+	select {
+	case a := <-answers: // what was found until then
+		return a.found, a.err
+	case <-time.After(askGrace):
+		return nil, context.Cause(ctx)
+	}
+}
+
+// answer is that of one call.
+type answer struct {
+	found []netip.AddrPort
+	err   error
+}
+
+// discover makes a panic of the user's code an error: it would end the process.
 func discover(ctx context.Context, d Discoverer) (found []netip.AddrPort, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -128,9 +164,19 @@ func sourceOf(join string) (Discoverer, error) {
 			return nil, errors.New("want file:///absolute/path")
 		}
 		return file(rest), nil
+	case "lan":
+		if rest != "" {
+			return nil, errors.New("want lan:// and nothing after it")
+		}
+		return lan{}, nil
 	}
-	return nil, errors.New("want host:port, dns://name:port, srv://_service._udp.name or file:///path")
+	return nil, errors.New("want host:port, dns://name:port, srv://_service._udp.name, file:///path or lan://")
 }
+
+// lan is "lan://", until the start puts a beacon in its place.
+type lan struct{}
+
+func (lan) Discover(context.Context) ([]netip.AddrPort, error) { return nil, nil }
 
 // host is "host:port" and "dns://name:port": every address that the name has now.
 type host struct {
@@ -138,14 +184,13 @@ type host struct {
 	port uint16
 }
 
+// hostOf looks at the form only. A name that nobody can resolve yet is no mistake: in many clusters
+// it comes to be with the first node.
 func hostOf(s string) (Discoverer, error) {
 	name, p, err := net.SplitHostPort(s)
-	if err != nil {
-		return nil, err
-	}
-	port, err := strconv.ParseUint(p, 10, 16)
-	if err != nil || port == 0 || name == "" {
-		return nil, fmt.Errorf("%q: want a host and a port from 1 to 65535", s)
+	port, bad := strconv.ParseUint(p, 10, 16)
+	if err != nil || bad != nil || port == 0 || name == "" {
+		return nil, errors.New("use host:port, with a port from 1 to 65535")
 	}
 	return host{name, uint16(port)}, nil
 }
@@ -170,24 +215,48 @@ func (h host) Discover(ctx context.Context) ([]netip.AddrPort, error) {
 // Priority and weight mean nothing to a node that wants to meet all.
 type srv string
 
+// Discover resolves the targets, too, since the records name hosts. One that cannot be resolved
+// hides none of the others.
 func (s srv) Discover(ctx context.Context) ([]netip.AddrPort, error) {
 	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", string(s))
 	// No records yet: the same as for a host.
 	if gone, ok := errors.AsType[*net.DNSError](err); ok && gone.IsNotFound {
 		return nil, nil
 	}
-	var out []netip.AddrPort
+	var targets []Discoverer
 	for _, r := range records {
-		found, e := host{r.Target, r.Port}.Discover(ctx)
-		out, err = append(out, found...), errors.Join(err, e)
+		targets = append(targets, host{r.Target, r.Port})
 	}
-	return out, err
+	out, e := resolve(ctx, targets)
+	return out, errors.Join(err, e)
+}
+
+// maxLookups bounds the names of one source that are looked up at once.
+const maxLookups = 64
+
+// resolve finds the addresses of all hosts, in their order. They are looked up at once, because
+// one whose name server is silent takes all the time that there is.
+func resolve(ctx context.Context, hosts []Discoverer) ([]netip.AddrPort, error) {
+	found, errs := make([][]netip.AddrPort, len(hosts)), make([]error, len(hosts))
+	places := make(chan struct{}, maxLookups)
+	var wg sync.WaitGroup
+	for i, h := range hosts {
+		places <- struct{}{}
+		wg.Go(func() {
+			found[i], errs[i] = h.Discover(ctx)
+			<-places
+		})
+	}
+	wg.Wait()
+	return slices.Concat(found...), errors.Join(errs...)
 }
 
 // file is "file:///path": one host:port a line, "#" starts a comment. It is read on
 // every call. A missing file means that nobody has written it yet.
 type file string
 
+// Discover reads the file as it is now, so that whoever writes it needs to restart
+// nobody.
 func (f file) Discover(ctx context.Context) ([]netip.AddrPort, error) {
 	in, err := os.Open(string(f))
 	if errors.Is(err, os.ErrNotExist) {
@@ -197,11 +266,15 @@ func (f file) Discover(ctx context.Context) ([]netip.AddrPort, error) {
 		return nil, err
 	}
 	defer in.Close()
-	var out []netip.AddrPort
+	return fromLines(ctx, in)
+}
+
+// fromLines finds the addresses of all hosts that a text names. A bad line costs that line:
+// the others must still be found, or one typing error would take the whole file out of use.
+func fromLines(ctx context.Context, in io.Reader) (out []netip.AddrPort, err error) {
 	// 1 MiB holds more than maxSeeds lines; a file that grows without end is not ours.
 	lines := bufio.NewScanner(io.LimitReader(in, 1<<20))
-	// A bad line costs that line: the others must still be found, or one typing error would
-	// take the whole file out of use.
+	var hosts []Discoverer
 	for lines.Scan() {
 		text, _, _ := strings.Cut(lines.Text(), "#")
 		if text = strings.TrimSpace(text); text == "" {
@@ -209,11 +282,11 @@ func (f file) Discover(ctx context.Context) ([]netip.AddrPort, error) {
 		}
 		h, e := hostOf(text)
 		if e != nil {
-			err = errors.Join(err, e)
+			err = errors.Join(err, fmt.Errorf("line %q: %w", text, e))
 			continue
 		}
-		found, e := h.Discover(ctx)
-		out, err = append(out, found...), errors.Join(err, e)
+		hosts = append(hosts, h)
 	}
-	return out, errors.Join(err, lines.Err())
+	out, e := resolve(ctx, hosts)
+	return out, errors.Join(err, lines.Err(), e)
 }

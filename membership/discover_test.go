@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,7 +63,7 @@ func TestNamesOfTheHostsFileResolve(t *testing.T) {
 
 func TestWrongFormsOfJoinAreNamedAllAtOnce(t *testing.T) {
 	c := Config{
-		Join:   []string{"nowhere", ":7000", "10.0.0.1:0", "10.0.0.1:65536", "lan://", "file://relative", "srv://"},
+		Join:   []string{"nowhere", ":7000", "10.0.0.1:0", "10.0.0.1:65536", "lan://here", "file://relative", "srv://"},
 		Pace:   9,
 		Labels: map[string]string{"k": string(make([]byte, 256))},
 	}
@@ -88,6 +89,17 @@ func TestOneBadLineDoesNotHideTheOthers(t *testing.T) {
 	got, err := ask(t, file(path))
 	require.ErrorContains(t, err, "nonsense")
 	require.Equal(t, addrs("10.0.0.1:1"), got)
+}
+
+func TestANameWithoutAnAnswerDoesNotHideTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), askTimeout)
+		defer cancel()
+		got, err := resolve(ctx, []Discoverer{hang{}, found(func() ([]netip.AddrPort, error) { return addrs("10.0.0.1:1"), ctx.Err() })})
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, addrs("10.0.0.1:1"), got)
+		require.NotContains(t, err.Error(), "\n", "the other one was asked in time")
+	})
 }
 
 func TestAnswersAreSortedAndFreeOfGarbage(t *testing.T) {
@@ -127,6 +139,32 @@ func TestADiscovererThatHangsIsLeftAlone(t *testing.T) {
 		_, err := askAll(t.Context(), []*source{{name: "test", from: hang{}}}, own)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Equal(t, askTimeout, time.Since(start))
+	})
+}
+
+// The code is the user's, and may know nothing of its ctx. It must not keep a node from those whom
+// other sources name.
+func TestADiscovererThatIgnoresItsContextHidesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		over := make(chan struct{})
+		deaf := found(func() ([]netip.AddrPort, error) {
+			calls.Add(1)
+			<-over
+			return addrs("10.0.0.2:1"), nil
+		})
+		s := []*source{{name: "deaf", from: deaf}, {name: "test", from: found(func() ([]netip.AddrPort, error) { return addrs("10.0.0.1:1"), nil })}}
+		for range 3 {
+			got, err := askAll(t.Context(), s, own)
+			require.ErrorContains(t, err, "deaf")
+			require.Equal(t, addrs("10.0.0.1:1"), got)
+			require.EqualValues(t, 1, calls.Load(), "one call at a time")
+		}
+		close(over)
+		synctest.Wait()
+		got, err := askAll(t.Context(), s, own)
+		require.NoError(t, err)
+		require.Equal(t, addrs("10.0.0.1:1", "10.0.0.2:1"), got)
 	})
 }
 

@@ -12,6 +12,10 @@
 // newest boot, and drops what it hears of older ones: unless that one is gone and an
 // older one still answers, which then was another process under the same name.
 //
+// Who is a member is decided in roster.go, without a clock or a lock; list.go is its
+// shell, port.go and gossip.go its two sides to memberlist. Others are found by seek.go,
+// at addresses from discover.go and beacon.go.
+//
 // # Invariants
 //
 // M1: every watcher sees a member come (Joined) and go (Left, Failed) by turns, in

@@ -9,12 +9,14 @@ import (
 // falls further behind is told the differences instead.
 const maxFeed = 1024
 
-// feed is the one order of events that all watchers see (M1).
+// feed is the one order of events that all watchers see (M1). Watchers read it at their
+// own pace; nothing is sent to them, so none of them can hold up gossip or one another.
 type feed struct {
 	events []Event
 	first  uint64 // number of events[0]
 }
 
+// append adds events, and drops the oldest where there are too many.
 func (f *feed) append(events ...Event) {
 	// Numbered by position, so that a watcher is one number.
 	f.events = append(f.events, events...)
@@ -72,7 +74,8 @@ func (w *watcher) catchUp(out []Event, r *roster) []Event {
 	return out
 }
 
-// farewell tells how a member that is out of sight went; e is nil if that is forgotten.
+// farewell tells how a member that is out of sight went; e is nil if that is forgotten. It must be
+// one event of leaving, whatever is known, or the next Joined would follow a Joined (M1).
 func farewell(old Member, e *entry) Event {
 	// Forgotten altogether, which takes 24 hours or 256 others: it cannot have left in order,
 	// as far as anybody can still tell.

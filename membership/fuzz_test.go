@@ -13,10 +13,10 @@ import (
 	"github.com/clatter-go/clatter/internal/hostile"
 )
 
-// FuzzSeed: a seed that is taken is one of the four forms, and a host of it is found
+// FuzzSeed: a seed that is taken is one of the five forms, and a host of it is found
 // again when it is written anew.
 func FuzzSeed(f *testing.F) {
-	for _, s := range []string{"10.0.0.1:7946", "dns://app.internal:7946", "srv://_clatter._udp.app", "file:///etc/seeds", "[::1]:1", "http://x:1", ":1", "a:0"} {
+	for _, s := range []string{"10.0.0.1:7946", "dns://app.internal:7946", "srv://_clatter._udp.app", "file:///etc/seeds", "lan://", "[::1]:1", "http://x:1", ":1", "a:0"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {

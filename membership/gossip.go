@@ -13,7 +13,8 @@ import (
 // u8 msgFarewell | name#boot of the sender.
 const msgFarewell = 1
 
-// gossip is what memberlist calls. All of it runs under memberlist's node lock.
+// gossip is what memberlist calls. All of it runs under memberlist's node lock: none of it may
+// wait, or call memberlist.
 type gossip struct{ list *List }
 
 var (
@@ -23,6 +24,8 @@ var (
 	_ memberlist.ConflictDelegate = (*gossip)(nil)
 )
 
+// NotifyJoin, NotifyUpdate and NotifyLeave are about starts of nodes. What that means for
+// members, the roster decides.
 func (g *gossip) NotifyJoin(n *memberlist.Node)   { g.list.see(sightOf(n, true)) }
 func (g *gossip) NotifyUpdate(n *memberlist.Node) { g.list.see(sightOf(n, true)) }
 func (g *gossip) NotifyLeave(n *memberlist.Node)  { g.list.see(sightOf(n, false)) }
@@ -41,7 +44,7 @@ func (g *gossip) NotifyAlive(n *memberlist.Node) error {
 	// Two founded clusters have two logs, and there is no way to make one of them. Their nodes
 	// must not even see each other, or each would count the other's voters.
 	if own := g.list.cluster(); own != 0 && s.meta.note.Cluster != 0 && s.meta.note.Cluster != own {
-		return fmt.Errorf("node %s at %v belongs to cluster %x, this one to %x: two founded clusters do not merge",
+		return fmt.Errorf("node %s at %v belongs to cluster %x, this one to %x: two founded clusters never become one: start the nodes of one of them with empty directories",
 			s.name, s.addr, s.meta.note.Cluster, own)
 	}
 	return nil

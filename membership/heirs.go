@@ -40,6 +40,7 @@ func peerOf(c net.Conn) transport.Peer {
 	return transport.Peer{}
 }
 
+// heirs are the older starts that may be members after all.
 func (l *List) heirs() []sight {
 	l.mu.Lock()
 	defer l.mu.Unlock()

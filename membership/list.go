@@ -21,41 +21,40 @@ import (
 // ErrClosed ends the event streams of a List that has left or was closed.
 var ErrClosed = errors.New("membership is closed")
 
-// announceEvery is the shortest time between two announcements of this node's own
-// facts. The first of a burst goes out at once, the last one after this at most.
-const announceEvery = 50 * time.Millisecond
-
 // farewells is how often each member is told of a leave, so that a loss of a fifth of
 // all packets leaves one in a hundred to gossip.
 const farewells = 3
 
 // List is this node's view of the cluster. See the package comment.
 type List struct {
-	self   transport.Peer
-	name   string // under gossip: name#boot
-	conf   *memberlist.Config
-	ml     *memberlist.Memberlist
-	port   *port
-	logs   *logs
-	cancel context.CancelCauseFunc
+	self transport.Peer
+	name string // under gossip: name#boot
+	conf *memberlist.Config
+	ml   *memberlist.Memberlist // nil only if it could not be created
+	port *port
+	logs *logs
+
 	ctx    context.Context // ends with the List
-	tasks  sync.WaitGroup  // goroutines that use ml
-	writer sync.WaitGroup  // the one that writes the log
-	news   chan struct{}   // holds a token when own was changed
+	cancel context.CancelCauseFunc
+	tasks  sync.WaitGroup // goroutines that use ml
+	writer sync.WaitGroup // the one that writes the log, which memberlist needs to its very end
+	news   chan struct{}  // holds a token when own was changed
 
 	// announcing and ending are held by whoever has sent into them. They are no mutexes
 	// because their holders wait on time, which stands still in a synctest bubble while
 	// a mutex is waited for.
-	announcing chan struct{} // one UpdateNode at a time: it reads the own node without memberlist's lock
-	ending     chan struct{} // one Leave or Close at a time: memberlist panics on Leave after Shutdown
-	ended      bool          // guarded by ending
+	// One UpdateNode at a time: it reads the own node without memberlist's lock.
+	announcing chan struct{}
+	// One Leave or Close at a time: memberlist panics on Leave after Shutdown.
+	ending chan struct{}
+	ended  bool // guarded by ending
 
 	mu      sync.Mutex // guards all below; taken under memberlist's lock, never the other way round
 	roster  *roster
 	feed    feed
-	own     meta
-	seeds   []netip.AddrPort
-	changed chan struct{} // closed and replaced at every change of roster
+	own     meta             // what this node tells of itself
+	seeds   []netip.AddrPort // as found in the last round
+	changed chan struct{}    // closed and replaced at every change of roster
 	closed  bool
 }
 
@@ -64,6 +63,7 @@ type List struct {
 // ctx bounds the start only.
 func Start(ctx context.Context, cfg Config) (*List, error) { return start(ctx, cfg, cfg.Transport) }
 
+// start takes the wire apart from cfg, so that a test can put another one between the two.
 func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	sources, err := cfg.check()
 	if err != nil {
@@ -73,6 +73,7 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	// memberlist calls us back from here on, also before Create returns: everything that it
 	// may touch must be there already.
 	if l.ml, err = memberlist.Create(l.conf); err != nil {
+		// newList has started goroutines already.
 		l.end()
 		return nil, fmt.Errorf("membership: %w", err)
 	}
@@ -82,7 +83,8 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	s := &seeker{list: l, sources: sources, rng: rand.New(rand.NewPCG(seed, seed)), pace: tunings[cfg.Pace]}
+	s := &seeker{list: l, sources: sources, rng: rand.New(rand.NewPCG(seed, seed)), pace: tunings[cfg.Pace], woken: make(chan struct{}, 1)}
+	l.callOut(cfg, s)
 	first := make(chan struct{})
 	l.tasks.Go(func() { s.run(l.ctx, func() { close(first) }) })
 	l.tasks.Go(l.announce)
@@ -92,6 +94,22 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 		return nil, err
 	}
 	return l, nil
+}
+
+// callOut starts a beacon if a source is "lan://".
+func (l *List) callOut(cfg Config, s *seeker) {
+	for _, from := range s.sources {
+		if _, is := from.from.(lan); !is {
+			continue
+		}
+		if cfg.air == nil {
+			cfg.air = newMulticast()
+		}
+		b := newBeacon(cfg.air, cfg.Transport, l.logs, &l.port.foreign)
+		from.from = b
+		l.tasks.Go(func() { b.run(l.ctx, s.wake) })
+		return // a second one would only say the same
+	}
 }
 
 // firstRound waits until the first round is over. One answer is enough: it names all
@@ -132,7 +150,7 @@ func newList(cfg Config, w wire) *List {
 	// to it.
 	w.SetGossipName(l.name)
 	l.writer.Go(func() { l.logs.run(l.ctx) })
-	l.port = newPort(w)
+	l.port = newPort(w, l.logs)
 	l.conf = gossipConfig(l.name, tunings[cfg.Pace], l.port, &gossip{l}, l.logs)
 	return l
 }
@@ -149,6 +167,7 @@ func (l *List) Members() iter.Seq[Member] {
 	}
 }
 
+// members is taken as a copy: who loops over the members may call other methods.
 func (l *List) members() (out []Member) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,8 +187,9 @@ func (l *List) Events(ctx context.Context) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := watcher{told: map[string]Member{}}
 		for {
-			// Nothing is kept per watcher but a position and what it was told: a watcher that sleeps
-			// costs the others nothing, and there is no channel that could be full.
+			// Nothing is kept per watcher but a position and what it was told: a watcher
+			// that sleeps costs the others nothing, and there is no channel that could be
+			// full.
 			events, changed, err := l.read(&w)
 			if ctx.Err() != nil {
 				err = context.Cause(ctx)
@@ -198,6 +218,7 @@ func (l *List) Events(ctx context.Context) iter.Seq2[Event, error] {
 	}
 }
 
+// read returns what a watcher is to be told now, or else what to wait for.
 func (l *List) read(w *watcher) ([]Event, <-chan struct{}, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -224,8 +245,8 @@ func (l *List) Peers() (out []Peer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.roster.sorted() {
-		// Failed ones are listed, because who builds on membership must decide for itself whether
-		// a failure is one: to a voter, gossip is only a rumour.
+		// Failed ones are listed, because who builds on membership must decide for itself
+		// whether a failure is one: to a voter, gossip is only a rumour.
 		if e.state != StateLeft && e.name != l.self.Name {
 			out = append(out, Peer{Name: e.name, Boot: e.boot, Addr: e.addr, Zone: e.meta.zone, State: e.state, Note: e.meta.note})
 		}
@@ -278,7 +299,8 @@ func (l *List) Leave(ctx context.Context) error {
 	defer l.end()
 	err := l.farewell(ctx)
 	if err == nil {
-		l.ml.Leave(time.Nanosecond) // queues the end of this node; an error says only that it is not sent yet
+		// Queues the end of this node; an error says only that it is not sent yet.
+		l.ml.Leave(time.Nanosecond)
 		err = l.wait(ctx, spread(l.conf, l.ml.NumMembers()))
 	}
 	if err != nil {
@@ -299,9 +321,11 @@ func (l *List) farewell(ctx context.Context) error {
 	l.update()
 	word := append([]byte{msgFarewell}, l.name...)
 	for range farewells {
-		for _, n := range l.ml.Members() {
-			if n.Name != l.name {
-				l.ml.SendBestEffort(n, word) // an error is a loss like any other
+		// Our own list, because memberlist goes on writing to the nodes that it hands out.
+		for _, p := range l.Peers() {
+			if p.State != StateFailed {
+				to := memberlist.Address{Addr: p.Addr.String(), Name: gossipName(p.Name, p.Boot)}
+				l.ml.SendToAddress(to, word) // an error is a loss like any other
 			}
 		}
 		if err := l.wait(ctx, l.conf.GossipInterval); err != nil {
@@ -346,7 +370,8 @@ func (l *List) end() {
 	// watchers like the failure of everybody else.
 	l.closed = true
 	close(l.changed)
-	l.changed = make(chan struct{}) // never closed: who waits for changes of an ended List must not spin
+	// Never closed: who waits for changes of an ended List must not spin.
+	l.changed = make(chan struct{})
 	l.mu.Unlock()
 	l.cancel(ErrClosed)
 	l.port.Shutdown() // first, since joins wait in it
@@ -363,28 +388,28 @@ func (l *List) see(s sight, err error) {
 	if err != nil {
 		return // NotifyAlive has refused it, with the reason
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.closed {
-		l.tell(l.roster.apply(s, time.Now()))
-	}
+	l.change(func(r *roster, now time.Time) []Event { return r.apply(s, now) })
 }
 
 // clash takes word of a second node with the name and boot of another.
 func (l *List) clash(s sight) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.closed {
-		l.tell(l.roster.clash(s, time.Now()))
-	}
+	l.change(func(r *roster, now time.Time) []Event { return r.clash(s, now) })
 }
 
 // hear takes the farewell of a member.
 func (l *List) hear(i incarnation) {
+	l.change(func(r *roster, now time.Time) []Event { return r.farewell(i, now) })
+}
+
+// change takes one step of the roster and wakes all who wait, also where nothing came of it
+// that an Event could tell: a Note that is another changes what Peers says. Once the List
+// has ended nothing changes any more, or watchers would see everybody fail when memberlist
+// is taken down.
+func (l *List) change(step func(*roster, time.Time) []Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed {
-		l.tell(l.roster.farewell(i, time.Now()))
+		l.tell(step(l.roster, time.Now()))
 	}
 }
 
@@ -426,44 +451,14 @@ func (l *List) shown(name string) string {
 	return "an unknown address"
 }
 
-// announce gossips the own facts whenever they change, until the List ends.
-func (l *List) announce() {
-	for {
-		select {
-		case <-l.news:
-			l.update()
-		case <-l.ctx.Done():
-			return
-		}
-		select {
-		case <-time.After(announceEvery):
-		case <-l.ctx.Done():
-			return
-		}
-	}
-}
-
-// update hands the own facts to memberlist, which goes on to gossip them. It does not
-// wait for that: an error says only that nothing was sent yet.
-func (l *List) update() {
-	l.announcing <- struct{}{}
-	defer func() { <-l.announcing }()
-	l.ml.UpdateNode(time.Nanosecond)
-}
-
-func (l *List) hasNews() {
-	select {
-	case l.news <- struct{}{}:
-	default:
-	}
-}
-
+// ownMeta is what this node tells of itself, as it travels.
 func (l *List) ownMeta() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.own.append(nil)
 }
 
+// cluster is the one that this node belongs to; 0 while it is founded or joined.
 func (l *List) cluster() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -488,7 +483,8 @@ func (l *List) at(addr netip.AddrPort) bool {
 	return l.roster.at(addr)
 }
 
-func (l *List) lost() (netip.AddrPort, bool) {
+// lost picks failed members to call on, others each time.
+func (l *List) lost() []netip.AddrPort {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.roster.lost(time.Now())

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,7 @@ type logs struct {
 	lost  atomic.Uint64 // lines that met a full queue since the last told
 }
 
+// line is one record for the user's logger. One without a text is left out.
 type line struct {
 	level slog.Level
 	text  string
@@ -42,6 +44,8 @@ func (l *logs) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// say queues a record, and never waits: it is called under memberlist's lock and under
+// that of the List.
 func (l *logs) say(in line) {
 	// Asked before the queue, so that debug lines do not push warnings out of it.
 	if in.text == "" || !l.to.Enabled(context.Background(), in.level) {
@@ -71,6 +75,7 @@ func (l *logs) run(ctx context.Context) {
 	}
 }
 
+// pass writes a record unless there were too many of its shape in this minute.
 func (l *logs) pass(ctx context.Context, in line, seen map[string]int) {
 	key := shape(in)
 	if _, known := seen[key]; !known && len(seen) >= logShapes {
@@ -98,6 +103,7 @@ func shape(in line) string {
 	return in.level.String() + strings.Join(words[:min(2, len(words))], " ")
 }
 
+// parseLine reads a line of memberlist: its level, and what is worth a record.
 func parseLine(s string) line {
 	s = strings.TrimSpace(s)
 	l := line{level: slog.LevelInfo, attrs: []slog.Attr{slog.String("from", "memberlist")}}
@@ -105,11 +111,18 @@ func parseLine(s string) line {
 		l.level, s = levelOf(level[1:]), rest
 	}
 	l.text = strings.TrimPrefix(s, "memberlist: ")
-	if strings.HasPrefix(l.text, "Binding to public address") {
+	switch {
+	case strings.HasPrefix(l.text, "Binding to public address"):
 		l.text = "" // it warns that memberlist does not encrypt; the transport does
+	case slices.ContainsFunc(steps, func(s string) bool { return strings.HasPrefix(l.text, s) }):
+		l.level = min(l.level, slog.LevelDebug)
 	}
 	return l
 }
+
+// steps are lines about the steps by which a node is found dead, which would be said again
+// and again until then. That it is comes in a line of its own.
+var steps = []string{"Suspect ", "Failed fallback TCP ping", "Got ping for unexpected node"}
 
 // levelOf lowers errors of memberlist to warnings: they speak of a peer or a packet,
 // and the protocol goes on.

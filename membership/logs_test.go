@@ -17,7 +17,8 @@ func TestLinesOfMemberlistBecomeRecords(t *testing.T) {
 	for in, want := range map[string]line{
 		"[ERR] memberlist: Failed to send: x\n": {level: slog.LevelWarn, text: "Failed to send: x"},
 		"[WARN] memberlist: [odd] text":         {level: slog.LevelWarn, text: "[odd] text"},
-		"[INFO] memberlist: Suspect a":          {level: slog.LevelInfo, text: "Suspect a"},
+		"[INFO] memberlist: Marking a":          {level: slog.LevelInfo, text: "Marking a"},
+		"[INFO] memberlist: Suspect a":          {level: slog.LevelDebug, text: "Suspect a"},
 		"[DEBUG] memberlist: y":                 {level: slog.LevelDebug, text: "y"},
 		"no level":                              {level: slog.LevelInfo, text: "no level"},
 		"[WARN] memberlist: Binding to public address without encryption!": {level: slog.LevelWarn},

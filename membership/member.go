@@ -16,7 +16,8 @@ type Member struct {
 	State  State             `json:"state"`
 	Labels map[string]string `json:"labels,omitempty"` // the caller's own copy
 	Voter  bool              `json:"voter"`            // says that it votes
-	Since  time.Time         `json:"since"`            // when this node saw it enter State; local clock
+	// Since is when this node saw it enter State, on the local clock.
+	Since time.Time `json:"since"`
 }
 
 // State is how a member is doing.
@@ -65,10 +66,10 @@ const (
 	Leaving        // says that it is about to leave
 	Left           // gone, had said so
 	Failed         // gone without a word
-	Restarted      // came back under a higher boot before it was missed: all that it held in memory is lost
-	Conflict       // two nodes that live at the same time use one name; Member is the other one, or the older one
+	Restarted      // came back under a higher boot: what it held in memory is lost
+	Conflict       // two living nodes use one name; Member is the other one, or the older one
 	Synced         // end of a snapshot: what follows are changes
-	Resync         // the watcher was too slow: intermediate changes are left out; the differences follow, then Synced
+	Resync         // the watcher was too slow: the differences follow, then Synced
 )
 
 // String is the kind in lower case.
@@ -76,6 +77,7 @@ func (k Kind) String() string {
 	return nameOf(int(k), "joined", "updated", "leaving", "left", "failed", "restarted", "conflict", "synced", "resync")
 }
 
+// nameOf names the i'th of a list of constants that begins with 1.
 func nameOf(i int, names ...string) string {
 	if i < 1 || i > len(names) {
 		return "unknown"
@@ -95,17 +97,18 @@ type Peer struct {
 }
 
 // Note is what a node's own rooms let all others know. It says whom to ask; nothing
-// unsafe may follow from an old or a wrong one.
+// unsafe may follow from an old or a wrong one. What the fields mean is said at
+// consensus.Announcement, which has the same: this package reads Cluster and Voter alone.
 type Note struct {
 	RaftID   uint64
 	Cluster  uint64 // of a founded cluster; 0 = none yet. Nodes of another one are refused
-	Term     uint64
-	Digest   uint32
 	Phase    uint8
 	Voter    bool
 	Leader   bool
 	NoDir    bool
 	Eligible bool
+	Digest   uint32
+	Term     uint64
 	NonVoter bool
 	Sick     bool
 	Spoken   bool

@@ -29,18 +29,6 @@ type meta struct {
 	labels  map[string]string
 }
 
-// Flags of a meta.
-const (
-	flagLeaving = 1 << iota
-	flagVoter
-	flagLeader
-	flagNoDir
-	flagEligible
-	flagNonVoter
-	flagSick
-	flagSpoken
-)
-
 var (
 	errMeta    = errors.New("meta is malformed")
 	errVersion = errors.New("meta is of a newer version")
@@ -63,9 +51,17 @@ func (m meta) append(b []byte) []byte {
 	return b
 }
 
-func (m meta) flags() (f byte) {
-	for i, on := range []bool{m.leaving, m.note.Voter, m.note.Leader, m.note.NoDir, m.note.Eligible, m.note.NonVoter, m.note.Sick, m.note.Spoken} {
-		if on {
+// bits are the facts that are true or not, from the lowest bit of the flags on. The order
+// is that of the message: all eight are taken, and one more needs a byte of its own at the
+// end.
+func (m *meta) bits() [8]*bool {
+	n := &m.note
+	return [8]*bool{&m.leaving, &n.Voter, &n.Leader, &n.NoDir, &n.Eligible, &n.NonVoter, &n.Sick, &n.Spoken}
+}
+
+func (m *meta) flags() (f byte) {
+	for i, on := range m.bits() {
+		if *on {
 			f |= 1 << i
 		}
 	}
@@ -74,6 +70,11 @@ func (m meta) flags() (f byte) {
 
 func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
+}
+
+// CheckLabels tells whether gossip can carry a zone and labels: see [Config].Labels.
+func CheckLabels(zone string, labels map[string]string) error {
+	return meta{zone: zone, labels: labels}.checkSize()
 }
 
 // checkSize refuses a zone and labels that would not fit beside the largest note.
@@ -97,22 +98,12 @@ func decodeMeta(b []byte) (meta, error) {
 		return meta{}, errVersion
 	}
 	flags := r.byte()
-	m := meta{leaving: flags&flagLeaving != 0}
-	m.note = Note{
-		Voter:    flags&flagVoter != 0,
-		Leader:   flags&flagLeader != 0,
-		NoDir:    flags&flagNoDir != 0,
-		Eligible: flags&flagEligible != 0,
-		NonVoter: flags&flagNonVoter != 0,
-		Sick:     flags&flagSick != 0,
-		Spoken:   flags&flagSpoken != 0,
-		Phase:    r.byte(),
-		Cluster:  r.uint64(),
-		Digest:   r.uint32(),
-		RaftID:   r.uvarint(),
-		Term:     r.uvarint(),
-	}
+	// Go makes the calls from left to right, so they must stand in the order of the message.
+	m := meta{note: Note{Phase: r.byte(), Cluster: r.uint64(), Digest: r.uint32(), RaftID: r.uvarint(), Term: r.uvarint()}}
 	m.zone = r.string()
+	for i, on := range m.bits() {
+		*on = flags&(1<<i) != 0
+	}
 	if n := r.uvarint(); n > 0 && !r.bad {
 		m.labels = map[string]string{}
 		// The count is the peer's word; no more labels than bytes can be there.
@@ -134,6 +125,7 @@ type reader struct {
 	bad  bool
 }
 
+// take returns the next n bytes, or nil if there are fewer.
 func (r *reader) take(n uint64) []byte {
 	// Compared before anything is allocated: n is the peer's word as well.
 	if r.bad || n > uint64(len(r.rest)) {
@@ -166,6 +158,7 @@ func (r *reader) uint64() uint64 {
 	return 0
 }
 
+// uvarint takes a number that is cut short, or has more than 64 bits, for a missing one.
 func (r *reader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 {

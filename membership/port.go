@@ -32,8 +32,11 @@ type port struct {
 	cancel  context.CancelFunc
 	packets chan *memberlist.Packet
 	streams chan net.Conn
-	patient atomic.Int64 // how long a join by address may dial, in ns; 0 = as long as memberlist says
+	// patient is how long a join by address may dial, in ns; 0 is as long as memberlist says.
+	patient atomic.Int64
 	wg      sync.WaitGroup
+
+	foreign foreigners
 
 	mu    sync.Mutex // guards conns and ended
 	conns map[*gossipConn]struct{}
@@ -42,8 +45,11 @@ type port struct {
 
 var _ memberlist.NodeAwareTransport = (*port)(nil)
 
-func newPort(w wire) *port {
+// newPort starts to take packets and streams from the transport. They wait until
+// memberlist takes them.
+func newPort(w wire, l *logs) *port {
 	p := &port{
+		foreign: foreigners{logs: l, at: map[netip.AddrPort]time.Time{}},
 		wire:    w,
 		packets: make(chan *memberlist.Packet, 256),
 		streams: make(chan net.Conn),
@@ -66,8 +72,8 @@ func (p *port) receive() {
 			}
 			out := &memberlist.Packet{Buf: in.Data, From: net.UDPAddrFromAddrPort(in.From), Timestamp: in.At}
 			select {
-			// Lost beyond 256, and not queued: memberlist that is a second behind would act on news of
-			// a second ago, and suspect whoever has answered since.
+			// Lost beyond 256, and not queued: memberlist that is a second behind would act
+			// on news of a second ago, and suspect whoever has answered since.
 			case p.packets <- out:
 			default:
 			}
@@ -77,6 +83,8 @@ func (p *port) receive() {
 	}
 }
 
+// accept hands streams on. They do wait for memberlist, since a stream that is lost costs
+// an exchange of states.
 func (p *port) accept() {
 	for {
 		select {
@@ -97,6 +105,8 @@ func (p *port) accept() {
 	}
 }
 
+// FinalAdvertiseAddr is where others find this node, whatever memberlist was configured
+// with.
 func (p *port) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	a := p.wire.Self().Addr
 	return a.Addr().AsSlice(), int(a.Port()), nil
@@ -123,6 +133,8 @@ func (p *port) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error
 	return time.Now(), nil
 }
 
+// WriteTo has no name to seal a packet for, so nothing is sent. memberlist does not call
+// it where there is WriteToAddress.
 func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 	return p.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
@@ -142,6 +154,9 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
 	c, err := p.wire.DialGossip(ctx, addr, to.Name)
+	// Another node of ours may have taken over the address of a dead member.
+	var ours interface{ Met() string }
+	p.foreign.note(addr, errors.Is(err, transport.ErrIdentity) && !errors.As(err, &ours))
 	if err != nil {
 		return nil, err
 	}
@@ -191,6 +206,7 @@ type gossipConn struct {
 	port *port
 }
 
+// Close ends the stream, for Shutdown too.
 func (c *gossipConn) Close() error {
 	c.port.mu.Lock()
 	delete(c.port.conns, c)

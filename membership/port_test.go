@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/transport"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // fakeWire is a transport whose answers the test gives.
@@ -56,7 +58,7 @@ func TestOnlyLocalWriteErrorsReachMemberlist(t *testing.T) {
 	} {
 		w := newFakeWire()
 		w.write = test.from
-		p := newPort(w)
+		p := newPort(w, newLogs(slog.New(slog.DiscardHandler)))
 		_, err := p.WriteToAddress([]byte("x"), peerAddr)
 		require.Equal(t, test.want, err, "%v", test.from)
 		require.NoError(t, p.Shutdown())
@@ -66,7 +68,7 @@ func TestOnlyLocalWriteErrorsReachMemberlist(t *testing.T) {
 func TestPacketsThatNobodyTakesAreLostAndHoldNobodyUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newFakeWire()
-		p := newPort(w)
+		p := newPort(w, newLogs(slog.New(slog.DiscardHandler)))
 		for i := range 1000 {
 			w.packets <- transport.Packet{Data: []byte{byte(i)}, From: own}
 		}
@@ -82,7 +84,7 @@ func TestShutdownEndsDialsAndOpenStreams(t *testing.T) {
 		w := newFakeWire()
 		near, far := net.Pipe()
 		defer far.Close()
-		p := newPort(w)
+		p := newPort(w, newLogs(slog.New(slog.DiscardHandler)))
 		go func() { w.conns <- near }()
 		in := <-p.StreamCh()
 		w.dial = func(ctx context.Context) (net.Conn, error) {
@@ -120,7 +122,7 @@ func TestJoinsByAddressAreNoMorePatientThanTheRound(t *testing.T) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		p := newPort(w)
+		p := newPort(w, newLogs(slog.New(slog.DiscardHandler)))
 		p.patient.Store(int64(time.Second))
 		for name, want := range map[string]time.Duration{"": time.Second, "a#1": 3 * time.Second} {
 			start := time.Now()
@@ -129,5 +131,23 @@ func TestJoinsByAddressAreNoMorePatientThanTheRound(t *testing.T) {
 			require.Equal(t, want, time.Since(start))
 		}
 		require.NoError(t, p.Shutdown())
+	})
+}
+
+// A node without a directory has another name after each start. Gossip goes on calling for the
+// old one at its address, and whoever answers there is a member like any other.
+func TestANewNameAtAnOldAddressIsNoForeigner(t *testing.T) {
+	inBubble(t, func(t *testing.T, mem *memnet.Net) {
+		nodes := group(t, mem, 3, seedsOf(3))
+		nodes[2].crash()
+		nodes[2] = bring(t, mem, 2, seedsOf(3), func(c *nodeConfig) { c.name = "other" })
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			for _, n := range nodes {
+				require.Empty(t, n.Foreign(), n.cfg.name)
+			}
+		}
+		formed(t, time.Second, nodes...)
+		stopAll(nodes...)
 	})
 }

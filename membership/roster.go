@@ -18,22 +18,38 @@ const (
 // roster turns what gossip says of name#boot into the story of names. It is a pure
 // step function: sights and the time in, events out. M1 is kept here: add and drop
 // are the only places where a member comes or goes, and each asks which it is.
+//
+// Gossip knows starts and no names. After a restart it holds the old start alive for some
+// seconds, in which it is a ghost here:
+//
+//	gossip says              shown        told
+//	a#1 up                   a#1          Joined
+//	a#2 up                   a#2          Restarted, with a#1 as a ghost
+//	a#1 down                 a#2          nothing
+//
+// Two processes under one name look the same at first. What tells them apart is time: a
+// ghost that is still alive after a dead one would have been missed is a process of its
+// own, and a conflict.
 type roster struct {
-	self    string
-	boot    uint64
-	members map[string]*entry
+	self string // this node, which is always shown under its own boot
+	boot uint64
+
+	members map[string]*entry     // by name; those who are gone are kept for a while
 	ghosts  map[incarnation]ghost // boots other than the shown one that gossip holds alive
-	twins   map[incarnation]bool  // incarnations that were told as conflicts; bounded by what gossip holds alive
+
+	// twins are the incarnations that were told as conflicts, so that each is told once.
+	// Gossip bounds them: they go when it does not hold them alive any more.
+	twins map[incarnation]bool
 }
 
 // entry is one name.
 type entry struct {
 	name  string
-	boot  uint64
+	boot  uint64 // of the start that is shown
 	addr  netip.AddrPort
-	meta  meta
+	meta  meta // what it last told of itself
 	state State
-	since time.Time
+	since time.Time // when it entered state
 	tried time.Time // last attempt to find it again, while failed
 }
 
@@ -57,6 +73,8 @@ type sight struct {
 	meta meta
 }
 
+// newRoster has this node alone. It is there from the start, or the first look would find
+// nobody.
 func newRoster(self string, boot uint64, addr netip.AddrPort, m meta, now time.Time) *roster {
 	r := &roster{
 		self:    self,
@@ -69,7 +87,9 @@ func newRoster(self string, boot uint64, addr netip.AddrPort, m meta, now time.T
 	return r
 }
 
-// apply takes one word of gossip; it returns what watchers are to be told.
+// apply takes one word of gossip; it returns what watchers are to be told. Words may come
+// late, twice and in any order: what is shown follows from boots, which only grow, and
+// never from which word came last.
 func (r *roster) apply(s sight, now time.Time) []Event {
 	e := r.members[s.name]
 	switch {
@@ -147,6 +167,7 @@ func (r *roster) drop(s sight, now time.Time) []Event {
 	if e.meta.leaving || s.meta.leaving {
 		kind, e.state = Left, StateLeft
 	}
+	// It is called on when its turn comes, and not now: gossip has just tried in vain.
 	e.since, e.tried = now, now
 	delete(r.twins, s.incarnation)
 	ev := Event{kind, e.member()}
@@ -168,6 +189,8 @@ func (r *roster) haunt(s sight, now time.Time) {
 	r.ghosts[s.incarnation] = g
 }
 
+// forgetGhost takes word that gossip does not hold an incarnation alive any more, or
+// shows it as the member.
 func (r *roster) forgetGhost(i incarnation) {
 	delete(r.ghosts, i)
 	delete(r.twins, i)
@@ -193,8 +216,9 @@ func (r *roster) clash(s sight, now time.Time) []Event {
 	return []Event{{Conflict, e.member()}}
 }
 
-// conflicts tells of older boots that are still alive after the time in which a dead
-// one is surely missed: each is a process of its own under a copied name.
+// conflicts tells of older boots that are still alive after the time in which a dead one
+// is surely missed: each is a process of its own under a copied name. Said earlier, every
+// restart would look like one.
 func (r *roster) conflicts(now time.Time, missed time.Duration) (events []Event) {
 	for i, g := range r.ghosts {
 		if r.twins[i] || now.Sub(g.since) < missed {
@@ -232,8 +256,8 @@ func (r *roster) inherit(i incarnation, now time.Time) []Event {
 	return r.add(g.sight, now)
 }
 
-// forget lets go of members that have been gone for keepGone, and of the oldest
-// beyond maxGone, those that left first.
+// forget lets go of members that have been gone for keepGone, and of the oldest beyond maxGone.
+// Those who left go before those who failed, because only the latter are called on.
 func (r *roster) forget(now time.Time) {
 	var gone []*entry
 	for _, e := range r.members {
@@ -251,19 +275,26 @@ func (r *roster) forget(now time.Time) {
 	}
 }
 
-// lost picks the failed member that was called on least recently.
-func (r *roster) lost(now time.Time) (netip.AddrPort, bool) {
-	var next *entry
-	for _, e := range r.sorted() {
-		if e.state == StateFailed && (next == nil || e.tried.Before(next.tried)) {
-			next = e
+// lost picks two failed members to call on. One is that which was called on least recently: so each
+// has its turn, and one that is gone for good does not keep the others from being found. The other
+// is most likely one that failed of late, or a split would heal only after the turns of all who
+// were gone for good before it.
+func (r *roster) lost(now time.Time) (out []netip.AddrPort) {
+	waited := func(e *entry) float64 { return now.Sub(e.tried).Seconds() }
+	late := func(e *entry) float64 { gone := now.Sub(e.since).Seconds(); return waited(e) / (gone * gone) }
+	for _, due := range []func(*entry) float64{waited, late} {
+		var next *entry
+		for _, e := range r.sorted() {
+			if e.state == StateFailed && e.tried.Before(now) && (next == nil || due(e) > due(next)) {
+				next = e
+			}
+		}
+		if next != nil {
+			next.tried = now
+			out = append(out, next.addr)
 		}
 	}
-	if next == nil {
-		return netip.AddrPort{}, false
-	}
-	next.tried = now
-	return next.addr, true
+	return out
 }
 
 // sorted lists all entries by name.
@@ -281,7 +312,8 @@ func (r *roster) others() (n int) {
 	return n
 }
 
-// at says whether a member in sight, or this node, has the address.
+// at says whether a member in sight, or this node, has the address: then
+// there is no need to join it.
 func (r *roster) at(addr netip.AddrPort) bool {
 	for _, e := range r.members {
 		if e.state.present() && e.addr == addr {
@@ -298,6 +330,7 @@ func stateOf(m meta) State {
 	return StateAlive
 }
 
+// member is the entry as callers see it, with labels of their own.
 func (e *entry) member() Member {
 	return Member{
 		Name: e.name, Boot: e.boot, Addr: e.addr.String(), Zone: e.meta.zone, State: e.state,

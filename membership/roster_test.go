@@ -222,14 +222,19 @@ func TestLostMembersAreCalledOnInTurn(t *testing.T) {
 		s.up = false
 		r.apply(s, now)
 	}
-	var ports []uint16
-	for range 6 {
+	called := map[netip.AddrPort]int{}
+	for range 9 {
 		now = now.Add(time.Second)
-		a, some := r.lost(now)
-		require.True(t, some)
-		ports = append(ports, a.Port())
+		two := r.lost(now)
+		require.Len(t, two, 2)
+		require.NotEqual(t, two[0], two[1])
+		called[two[0]]++
+		called[two[1]]++
 	}
-	require.Equal(t, []uint16{0, 1, 2, 0, 1, 2}, ports)
+	require.Len(t, called, 3)
+	for a, n := range called {
+		require.GreaterOrEqual(t, n, 3, "%v, each third time at least", a)
+	}
 }
 
 func TestSlowWatcherIsToldToResync(t *testing.T) {

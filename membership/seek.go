@@ -14,22 +14,37 @@ import (
 // dead, so two sides of a split that have given each other up meet only through it,
 // and so do islands that were born apart.
 const (
-	rejoinEvery = 10 * time.Second // in company: one lost member and one unknown seed
+	rejoinEvery = 10 * time.Second // in company: two lost members and one unknown seed
 	retryMost   = 15 * time.Second // alone: the seeds, at growing intervals
 	maxJoins    = 4                // at a time
 	maxTries    = 16               // seeds in one round
 )
 
-// seeker finds other nodes, at the start and for ever after.
+// seeker finds other nodes, at the start and for ever after. It belongs to one goroutine.
 type seeker struct {
 	list    *List
 	sources []*source
 	rng     *rand.Rand
 	pace    tuning
+	woken   chan struct{} // holds a token when a source has somebody new
 }
 
-// run looks for others until ctx ends. It calls first after the first round.
+// wake makes the next round come at once. One token stands for any number of calls.
+func (s *seeker) wake() {
+	select {
+	case s.woken <- struct{}{}:
+	default:
+	}
+}
+
+// run looks for others until ctx ends, and then waits for the sources. It calls first after the
+// first round.
 func (s *seeker) run(ctx context.Context, first func()) {
+	defer func() {
+		for _, from := range s.sources {
+			from.calls.Wait()
+		}
+	}()
 	retry := s.pace.firstRetry
 	for round := 0; ctx.Err() == nil; round++ {
 		s.round(ctx, retry)
@@ -38,8 +53,8 @@ func (s *seeker) run(ctx context.Context, first func()) {
 		}
 		s.list.sweep(s.pace.missed)
 		wait := s.jitter(rejoinEvery, 0.2)
-		// Alone, a node has nobody to gossip with and must find somebody; in company a call a
-		// round is enough to heal what gossip cannot.
+		// Alone, a node has nobody to gossip with and must find somebody; in company a few calls
+		// a round are enough to heal what gossip cannot.
 		if s.list.alone() {
 			wait = s.jitter(retry, 0.25)
 			retry = min(2*retry, retryMost)
@@ -48,13 +63,15 @@ func (s *seeker) run(ctx context.Context, first func()) {
 		}
 		select {
 		case <-time.After(wait):
+		case <-s.woken:
+			retry = s.pace.firstRetry
 		case <-ctx.Done():
 		}
 	}
 }
 
 // round asks all sources and joins: when alone, what they name; in company, one
-// address that is no member's. Either way it calls on one failed member.
+// address that is no member's. Either way it calls on two failed members.
 func (s *seeker) round(ctx context.Context, retry time.Duration) {
 	// Asked in every round and not only when alone: Seeds is what the founding counts its
 	// majority of, and names move.
@@ -66,16 +83,15 @@ func (s *seeker) round(ctx context.Context, retry time.Duration) {
 	alone, tries := s.list.alone(), 1
 	patience := exchangeTimeout
 	if alone {
-		// Patience grows with the pauses: at first every seed is about to come up and a quick
-		// second try finds it sooner than a long first one; later, a seed may simply be far away.
+		// Patience grows with the pauses: at first every seed is about to come up and a
+		// quick second try finds it sooner than a long first one; later, a seed may simply
+		// be far away.
 		tries, patience = maxTries, min(max(s.pace.patience, retry), exchangeTimeout)
 	}
 	targets := s.strangers(found, tries)
 	// memberlist never speaks to the dead again, so without this two halves of a healed split
 	// would stay apart for ever.
-	if lost, some := s.list.lost(); some {
-		targets = append(targets, lost)
-	}
+	targets = append(targets, s.list.lost()...)
 	s.list.port.patient.Store(int64(patience))
 	s.join(ctx, targets)
 	s.inherit(ctx)
@@ -113,8 +129,8 @@ func (s *seeker) join(ctx context.Context, targets []netip.AddrPort) {
 	}
 	for _, a := range targets {
 		if ctx.Err() == nil {
-			// Nobody else takes from it, and every worker goes on until it is closed, so this never
-			// blocks for ever: a join ends by its own timeout.
+			// Nobody else takes from it, and every worker goes on until it is closed, so
+			// this never blocks for ever: a join ends by its own timeout.
 			next <- a
 		}
 	}

@@ -14,7 +14,8 @@ import (
 
 // Admin is for those who run a cluster: what is going on in it, and changes of who votes
 // and who leads. Every node has one, and all see and do the same. Its methods may be
-// called from any goroutine.
+// called from any goroutine. A command of an operator's is a node, too, for as long as it runs: one
+// with the cluster's Join and secret, Expect 0, NonVoter and no Dir, which it leaves at its end.
 //
 // Lists are linearizable and come in pages of up to 1000 names: what is in one page was so
 // at one moment, and a name that stays in use is neither missed nor told twice. A page
@@ -51,8 +52,8 @@ func (a *Admin) Sessions(ctx context.Context) iter.Seq2[session.Info, error] {
 }
 
 // CloseSession ends a session of any node, for what its owner does not do. The owner is told,
-// and what the session holds is free when what runs under it has returned; of an owner that
-// cannot be reached, when its lease has run out. See [session.Keeper.CloseSession].
+// and what the session holds is free when what runs under it has returned, and in any case when
+// its lease has run out. See [session.Keeper.CloseSession].
 func (a *Admin) CloseSession(ctx context.Context, id session.ID, reason string) error {
 	return a.node.sessions.CloseSession(ctx, id, reason)
 }
@@ -93,8 +94,8 @@ func listed[T any](ctx context.Context, n *Node, space machine.Space, prefix str
 
 // decoded reads an answer, or says why it is none.
 func decoded(res machine.Result, answer machine.Message) error {
-	if res.Code != machine.OK {
-		return session.Refused("refused", res)
+	if err := session.Refused("refused", res); err != nil {
+		return err
 	}
 	return machine.Decode(res.Body, answer)
 }

@@ -134,86 +134,6 @@ func BenchmarkTxn(b *testing.B) {
 	})
 }
 
-// BenchmarkDurableTasks is submit to ack; one op is one task.
-func BenchmarkDurableTasks(b *testing.B) {
-	for _, batch := range []int{1, 100} {
-		b.Run(fmt.Sprintf("callers=64/batch=%d", batch), func(b *testing.B) {
-			nodes := cluster(b)
-			var done atomic.Int64
-			all := make(chan struct{})
-			ctx, cancel := context.WithCancel(b.Context())
-			var workers sync.WaitGroup
-			var queues []*workqueue.Queue[int]
-			for _, n := range nodes {
-				q, err := workqueue.Open[int](n, "bench", workqueue.Config{Lease: time.Minute, Retention: time.Second})
-				require.NoError(b, err)
-				queues = append(queues, q)
-				workers.Go(func() {
-					q.Handle(ctx, func(context.Context, *workqueue.Task[int]) error {
-						if done.Add(1) == int64(b.N) {
-							close(all)
-						}
-						return nil
-					}, workqueue.Workers{N: 64})
-				})
-			}
-			var next atomic.Int64
-			b.ReportAllocs()
-			b.ResetTimer()
-			var submitters sync.WaitGroup
-			for w := range 64 {
-				submitters.Go(func() {
-					for {
-						from := int(next.Add(int64(batch))) - batch
-						if from >= b.N {
-							return
-						}
-						_, err := queues[w%3].SubmitAll(ctx, func(yield func(int, []workqueue.TaskOption) bool) {
-							for k := from; k < min(from+batch, b.N) && yield(k, nil); k++ {
-							}
-						})
-						if err != nil {
-							b.Error(err)
-							return
-						}
-					}
-				})
-			}
-			submitters.Wait()
-			<-all
-			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
-			cancel()
-			workers.Wait()
-		})
-	}
-}
-
-// BenchmarkIdleTask is one task at a time on an idle cluster: submit on one node until a handler starts on another.
-func BenchmarkIdleTask(b *testing.B) {
-	nodes := cluster(b)
-	started := make(chan struct{}, 1)
-	ctx, cancel := context.WithCancel(b.Context())
-	worker, err := workqueue.Open[int](nodes[1], "idle", workqueue.Config{Lease: time.Minute})
-	require.NoError(b, err)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		worker.Handle(ctx, func(context.Context, *workqueue.Task[int]) error { started <- struct{}{}; return nil }, workqueue.Workers{N: 4})
-	})
-	q, err := workqueue.Open[int](nodes[0], "idle", workqueue.Config{Lease: time.Minute})
-	require.NoError(b, err)
-	var took sample
-	for b.Loop() {
-		began := time.Now()
-		_, err := q.Submit(ctx, 1)
-		require.NoError(b, err)
-		<-started
-		took = append(took, time.Since(began))
-	}
-	took.report(b, "started")
-	cancel()
-	wg.Wait()
-}
-
 // BenchmarkFailover is the time from the loss of the leader to the next acknowledged
 // write; one op is one loss, and includes the return of the node. Run 20 or more.
 func BenchmarkFailover(b *testing.B) {
@@ -274,4 +194,44 @@ func loseLeader(b *testing.B, nodes []*node.Node, cfgs []node.Config) time.Durat
 	nodes[lead] = n
 	require.NoError(b, errors.Join(err, n.Ready(b.Context())))
 	return took
+}
+
+// BenchmarkVolatileTasks has all tasks submitted on one node and run on another, with as
+// many results sent back; one op is one task.
+func BenchmarkVolatileTasks(b *testing.B) { away(b, 0) }
+
+// BenchmarkVolatileTasksOneByOne is the same with a request for each: a tenth of the rate is the
+// most that it may have, or batches are not worth their while.
+func BenchmarkVolatileTasksOneByOne(b *testing.B) { away(b, 1) }
+
+func away(b *testing.B, batch int) {
+	nodes := cluster(b)
+	cfg := workqueue.Config{Mode: workqueue.Volatile, MaxReady: 1 << 30, Steal: workqueue.Steal{Batch: batch}}
+	var done atomic.Int64
+	all := make(chan struct{})
+	ctx, cancel := context.WithCancel(b.Context())
+	var workers sync.WaitGroup
+	away, err := workqueue.Open[int](nodes[1], "bench", cfg)
+	require.NoError(b, err)
+	workers.Go(func() {
+		away.Handle(ctx, func(context.Context, *workqueue.Task[int]) error {
+			if done.Add(1) == int64(b.N) {
+				close(all)
+			}
+			return nil
+		}, workqueue.Workers{N: 2})
+	})
+	q, err := workqueue.Open[int](nodes[0], "bench", cfg)
+	require.NoError(b, err)
+	b.ReportAllocs()
+	b.ResetTimer()
+	for i := range b.N {
+		if _, err := q.Submit(ctx, i); err != nil { // require looks for its caller each time
+			b.Fatal(err)
+		}
+	}
+	<-all
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "op/s")
+	cancel()
+	workers.Wait()
 }

@@ -57,10 +57,14 @@ func BenchmarkCatchUp64MiB(b *testing.B) {
 
 func catchUp(b *testing.B, fresh bool) time.Duration {
 	h, own := ears(), ears() // one that starts hears nobody, and may ask for votes
-	nodes, cfgs := real(b, 3, func(i int, c *node.Config) { c.Logger = slog.New([]heard{h, h, own}[i]) })
+	nodes, cfgs := real(b, 3, func(i int, c *node.Config) {
+		if c.Logger = slog.New(h); i == 2 && !fresh {
+			c.Logger = slog.New(own)
+		}
+	})
 	late := cfgs[2]
 	if fresh {
-		late.Name, late.Dir, late.Listen, late.Expect = "n3", b.TempDir(), addrs(b, 1)[0], 0
+		late.Name, late.Dir, late.Listen, late.Expect, late.Logger = "n3", b.TempDir(), addrs(b, 1)[0], 0, slog.New(own)
 	} else {
 		require.NoError(b, nodes[2].Close())
 		nodes[2] = nil

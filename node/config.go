@@ -1,17 +1,23 @@
 package node
 
 import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/transport"
 )
 
 // Config says how a node takes part. The zero value is a cluster of one on loopback.
@@ -20,8 +26,8 @@ type Config struct {
 	// most 63 bytes, beginning with a letter or a digit. Default: random, kept in Dir.
 	Name string
 
-	// Cluster is the name of the cluster, formed like Name. Nodes of another cluster
-	// name are refused. Default "clatter".
+	// Cluster is the name of the cluster, formed like Name, with something after each dot.
+	// Nodes of another cluster name are refused. Default "clatter".
 	Cluster string
 
 	// Dir is the data directory, for one node at a time. Default "": everything is
@@ -30,7 +36,7 @@ type Config struct {
 	// Do not copy it, nor put it back from a backup: a voter that runs on an older state of
 	// its directory could vote twice in one term. The others refuse it only while they
 	// remember its later start, which they do until they start again themselves. A node
-	// whose directory is lost starts with an empty one.
+	// whose directory is lost starts with an empty one; see [Admin.Snapshot] for backups.
 	Dir string
 
 	// Listen is the one UDP address for gossip, consensus and calls.
@@ -38,13 +44,15 @@ type Config struct {
 	Listen string
 
 	// Advertise is the host:port that peers dial. It must be set when Listen names
-	// no single address. A node that nobody reaches there is a client of the others and
-	// never votes. Default: the address of the socket.
+	// no single address, unless Join has "lan://": then it is the machine's address there. A
+	// node that nobody reaches there is a client of the others and never votes. Default: the
+	// address of the socket.
 	Advertise string
 
 	// Join names the seeds: "host:port", "dns://name:port", "srv://_svc._udp.name",
-	// "file:///path" (one address a line, read again and again). The node's own
-	// address among them is no peer. Default: none.
+	// "file:///path" (one address a line, read again and again), or "lan://": nodes on
+	// one local network find each other by multicast, in which only who has the Secret can
+	// read anything. The node's own address among them is no peer. Default: none.
 	Join []string
 
 	// Discover finds seeds beside Join. Default: none.
@@ -52,10 +60,9 @@ type Config struct {
 
 	// Expect is the population that founds the cluster: at once when all of it is in
 	// sight, and when floor(Expect/2)+1 of it, but at least the first voters, have been
-	// in sight unchanged for 5 s. It is
-	// equal on all nodes. 0 only joins a cluster that exists or will be founded by
-	// others. A node with a cluster in Dir never founds. Default 1 when Join and Discover
-	// are empty, else 0.
+	// in sight unchanged for 5 s. It is equal on all nodes. 0 only joins a cluster that
+	// exists or will be founded by others. A node with a cluster in Dir never founds.
+	// Default 1 when Join and Discover are empty, else 0.
 	Expect int
 
 	// FoundAlone allows what can make two clusters of one: Expect 1 beside other
@@ -63,7 +70,8 @@ type Config struct {
 	FoundAlone bool
 
 	// Voters is the wanted number of voters, odd. The first voters are the largest
-	// odd number that is at most Voters and Expect. Default 3.
+	// odd number that is at most Voters and Expect. Later the leader's counts: to scale
+	// down for good, first start the nodes that stay again with fewer. Default 3.
 	Voters int
 
 	// Standbys is how many nodes follow the log without a vote, ready to take the seat
@@ -84,7 +92,8 @@ type Config struct {
 	Zone string
 
 	// Labels are visible to all members, and tasks can ask for them (workqueue.Affinity).
-	// Keys and values have 64 bytes at most, all together 128, and keys no "=". Default none.
+	// Keys and values have 64 bytes at most, all together 128, and keys no "=". More than 29
+	// labels may be too many. Default none.
 	Labels map[string]string
 
 	// Secret is the cluster's shared secret, 16 bytes or more; 32 random ones are
@@ -94,14 +103,33 @@ type Config struct {
 	Secret string
 
 	// SecretFile names a file with the secret instead. It is made with 32 random
-	// bytes in hex, mode 0600, where it is missing. Default none.
+	// bytes in hex, mode 0600, where it is missing, and the log says so. Default none.
+	//
+	// Each line is a secret: the node uses the first and accepts all. So a secret is changed
+	// while the cluster works, in three rounds of restarts, one node after another: the new
+	// one is added as second line on every node, becomes the first on every node, and then
+	// the old one is removed.
 	SecretFile string
+
+	// TLS has the certificates of an authority of your own, for connections between nodes: this
+	// node's certificate, or a function that returns it (they are asked for each connection, so that
+	// it can be renewed), RootCAs, and ClientCAs where those who dial are signed by others. Only who
+	// is in there can be a node, and only the one that its certificate names. Secret is still
+	// needed: it seals gossip and keeps clusters apart. All nodes of a cluster have TLS or none.
+	// Default nil: certificates are derived from Secret.
+	TLS *tls.Config
+
+	// PeerName returns the name of the node that a certificate is of; Name must be that of this
+	// node's own, and may be left out. Default: the last part of its one URI, which is
+	// spiffe://.../node/<name>.
+	PeerName func(*x509.Certificate) (string, error)
 
 	// Pace is the timing: LAN, Fast or WAN. Default LAN.
 	Pace Pace
 
 	// SessionTTL is the lease of the node's own session: a node that dies loses its
-	// locks after 1.1 of it. At LAN pace 3 s or more. Default 10 s.
+	// locks after 1.1 of it. 3 s or more at LAN pace, 1 s at Fast, 15 s at WAN. Default 10 s,
+	// at WAN pace 15 s.
 	SessionTTL time.Duration
 
 	// Logger receives what happens. Default slog.Default().
@@ -109,8 +137,9 @@ type Config struct {
 }
 
 // Pace is a set of timings that belong together. All nodes of a cluster use the same.
-// Links must be faster than it: a node whose way to the leader and back takes longer than
-// 80 ms at LAN pace, 20 ms at Fast and 400 ms at WAN gets no answers to its reads.
+// The way from node to node and back may take 300 ms at LAN pace, 75 ms at Fast and 600 ms
+// at WAN, as over a satellite: beyond that no cluster may form. Where it takes so long,
+// elections may need a few rounds: up to 10 s at LAN pace, and 2 s where it takes a third of it.
 type Pace uint8
 
 // Paces.
@@ -137,6 +166,8 @@ type ConfigError struct {
 // Error names the field.
 func (e *ConfigError) Error() string { return "config: " + e.Field + ": " + e.Reason }
 
+// nameForm is what nodes and clusters may be called. Names stand in certificates and file
+// names, and in gossip, where '#' parts them from the boot.
 var nameForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // withDefaults fills what is empty and can be filled without looking outside.
@@ -157,7 +188,7 @@ func (c Config) withDefaults() Config {
 		c.ReplaceAfter = 30 * time.Second
 	}
 	if c.SessionTTL == 0 {
-		c.SessionTTL = 10 * time.Second
+		c.SessionTTL = max(10*time.Second, c.Pace.leastTTL())
 	}
 	if c.Expect == 0 && len(c.Join) == 0 && c.Discover == nil {
 		c.Expect = 1
@@ -179,6 +210,8 @@ func (c *Config) check() error {
 	}
 	if !nameForm.MatchString(c.Cluster) {
 		bad("Cluster", "%q: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", c.Cluster)
+	} else if strings.Contains(c.Cluster+".", "..") { // certificates have it as a host
+		bad("Cluster", "%q: put something after each '.'", c.Cluster)
 	}
 	if c.Expect < 0 {
 		bad("Expect", "%d: use the number of nodes that found the cluster, or 0 to join only", c.Expect)
@@ -196,16 +229,21 @@ func (c *Config) check() error {
 		bad("Pace", "%v: use LAN, Fast or WAN", c.Pace)
 	} else if least := c.Pace.leastTTL(); c.SessionTTL < least {
 		bad("SessionTTL", "%v: at pace %v a session needs at least %v to outlive a change of leader", c.SessionTTL, c.Pace, least)
+	} else if c.SessionTTL > session.MaxTTL {
+		bad("SessionTTL", "%v: use %v at most, a session is renewed for as long as its node lives", c.SessionTTL, session.MaxTTL)
 	}
 	c.checkAddresses(bad)
 	c.checkLabels(bad)
+	c.checkTLS(bad)
 	return errors.Join(errs...)
 }
 
+// checkAddresses looks at what others must be able to dial, and at the secret, which may
+// be left out only where nothing leaves this machine.
 func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
 	if host, _, err := splitAddr(c.Listen); err != nil {
 		bad("Listen", "%v", err)
-	} else if c.Advertise == "" && (host == "" || unspecified(host)) {
+	} else if c.Advertise == "" && (host == "" || unspecified(host)) && !slices.Contains(c.Join, "lan://") {
 		bad("Advertise", "Listen %q names no single address: say which one peers dial", c.Listen)
 	}
 	if c.Advertise != "" {
@@ -214,6 +252,9 @@ func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
 		} else if host == "" || unspecified(host) {
 			bad("Advertise", "%q cannot be dialed", c.Advertise)
 		}
+	}
+	if dialed := cmp.Or(c.Advertise, c.Listen); strings.Contains(dialed, "%") {
+		bad("Advertise", "%q is an address of one link, which gossip cannot name: use another one", dialed)
 	}
 	for _, seed := range c.Join {
 		if err := membership.CheckSeed(seed); err != nil {
@@ -230,6 +271,8 @@ func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
 	}
 }
 
+// checkLabels keeps zone and labels small: gossip repeats them in every message about
+// this node.
 func (c *Config) checkLabels(bad func(field, format string, args ...any)) {
 	if len(c.Zone) > 32 {
 		bad("Zone", "%d bytes: at most 32", len(c.Zone))
@@ -243,6 +286,24 @@ func (c *Config) checkLabels(bad func(field, format string, args ...any)) {
 	}
 	if all > 128 {
 		bad("Labels", "%d bytes in all: at most 128, larger things belong in KV", all)
+	} else if err := membership.CheckLabels(c.Zone, c.Labels); err != nil && len(c.Zone) <= 32 {
+		bad("Labels", "%v", err) // many small ones: gossip has two bytes more for each
+	}
+}
+
+// checkTLS takes the name from the certificate if there is no other.
+func (c *Config) checkTLS(bad func(field, format string, args ...any)) {
+	name, err := (&transport.Config{TLS: c.TLS, PeerName: c.PeerName}).Certified()
+	switch {
+	case err != nil:
+		bad("TLS", "%v", err)
+	case c.TLS == nil && c.PeerName != nil:
+		bad("PeerName", "TLS is not set: without it the certificates are made from the secret")
+	case c.TLS == nil:
+	case c.Name == "" && nameForm.MatchString(name):
+		c.Name = name
+	case c.Name != name:
+		bad("Name", "%q: the certificate is of %q", c.Name, name)
 	}
 }
 
@@ -278,6 +339,9 @@ func (c *Config) loopback() bool {
 	}
 	for _, a := range addrs {
 		host, _, err := splitAddr(a)
+		if err != nil && !strings.Contains(a, "://") {
+			continue // a fault of its own: nobody can say where it leads
+		}
 		ip, bad := netip.ParseAddr(host)
 		if err != nil || host != "localhost" && (bad != nil || !ip.IsLoopback()) {
 			return false
@@ -286,6 +350,8 @@ func (c *Config) loopback() bool {
 	return true
 }
 
+// splitAddr reads host:port. The port is a number, since names of services differ from
+// machine to machine.
 func splitAddr(addr string) (host string, port uint16, err error) {
 	host, p, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -298,13 +364,20 @@ func splitAddr(addr string) (host string, port uint16, err error) {
 	return strings.TrimSpace(host), uint16(n), nil
 }
 
+// unspecified reports whether a host means all addresses of a machine, such as 0.0.0.0.
 func unspecified(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return err == nil && ip.IsUnspecified()
 }
 
-// leastTTL keeps a session alive over a change of leader (protocol rule: 0.9 TTL
-// covers a renewal interval of TTL/5, a grace of TTL/10 and three elections).
+// leastTTL keeps a session alive over a change of leader: 0.9 TTL must cover a renewal
+// that was just missed (TTL/5), the time to stop what runs (TTL/10), and three elections.
 func (p Pace) leastTTL() time.Duration {
-	return [...]time.Duration{3 * time.Second, time.Second, 15 * time.Second}[p]
+	switch p {
+	case Fast:
+		return time.Second
+	case WAN:
+		return 15 * time.Second
+	}
+	return 3 * time.Second
 }

@@ -5,7 +5,7 @@
 //	err = n.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *lock.Hold) error { ... })
 //
 // Nodes find each other by gossip; a few of them, the voters, agree by Raft; all of
-// them share locks, leaders, keys, counters and work. There is no server to run: it
+// them share locks, leaders, keys, counters, limits and work. There is no server to run: it
 // is all in the processes that import this package, over one UDP port each.
 //
 // # Concurrency

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log"
@@ -60,4 +61,33 @@ func ExampleAdmin() {
 	// invoice/42 held by alice billing <nil>
 	// compactor led by alice in epoch 1 <nil>
 	// alice 1 1 <nil>
+}
+
+// A backup of one cluster comes into another. Make it while all is well, and keep it elsewhere.
+func ExampleAdmin_Restore() {
+	ctx := context.Background()
+	found := func(name string) *node.Node {
+		n, err := node.Start(ctx, node.Config{Name: name, Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			log.Fatal(err)
+		}
+		return n
+	}
+	old := found("alice")
+	if _, err := old.KV("config/").Put(ctx, "color", []byte("green")); err != nil {
+		log.Fatal(err)
+	}
+	var backup bytes.Buffer // a file, mostly
+	fmt.Println("saved:", old.Admin().Snapshot(ctx, &backup))
+	_ = old.Close() // and gone for good
+
+	n := found("bob")
+	defer n.Leave(ctx)
+	fmt.Println("restored:", n.Admin().Restore(ctx, &backup))
+	e, err := n.KV("config/").Get(ctx, "color")
+	fmt.Println(string(e.Value), err)
+	// Output:
+	// saved: <nil>
+	// restored: <nil>
+	// green <nil>
 }

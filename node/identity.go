@@ -11,9 +11,9 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -49,8 +49,12 @@ const (
 	consensusDir = "consensus" // what package consensus keeps
 )
 
-// claim takes the directory for this node and counts the start. Without a
-// directory the identity is random and new.
+// claim takes the directory for this node and counts the start. Without a directory the
+// identity is random and new.
+//
+// The lock on the directory is what makes it belong to one process at a time. The cluster
+// relies on that: when a later start on the same directory speaks up, it ends the
+// sessions of the one before at once.
 func claim(files vfs.FS, dir, name string) (identity, error) {
 	var boot [8]byte
 	rand.Read(boot[:])
@@ -80,8 +84,9 @@ func claim(files vfs.FS, dir, name string) (identity, error) {
 	return id, nil
 }
 
-// count reads who the directory belongs to and writes the next boot, durably,
-// before anything of it is used.
+// count reads who the directory belongs to and writes the next boot, durably, before
+// anything of it is used. A boot that was used and then forgotten would be given to
+// another start, and peers could not tell the two apart.
 func count(files vfs.FS, dir, name, random string) (identity, error) {
 	path := filepath.Join(dir, identityFile)
 	var id identity
@@ -104,6 +109,7 @@ func count(files vfs.FS, dir, name, random string) (identity, error) {
 	}
 	_, err := files.Stat(filepath.Join(dir, consensusDir, "identity"))
 	id.fresh = errors.Is(err, fs.ErrNotExist)
+	// Not by the clock alone: it may have gone back since the last start, and a boot must grow.
 	id.Boot = max(id.Boot+1, freshBoot())
 	for id.Origin == 0 {
 		var b [8]byte
@@ -141,35 +147,47 @@ func parseIdentity(b []byte) (id identity, err error) {
 	return id, nil
 }
 
+// sum is the checksum of what makes the node the same.
 func (id *identity) sum() uint32 {
 	return crc32.Checksum(fmt.Appendf(nil, "%q %d %d", id.Name, id.Boot, id.Origin), crc32.MakeTable(crc32.Castagnoli))
 }
 
-// secret returns the cluster's secret, and makes the file for it where that is missing.
-func (c *Config) secret() ([]byte, error) {
+// secrets returns those that this node accepts, first the one that it uses itself, and makes
+// the file for them where that is missing.
+func (c *Config) secrets() ([][]byte, error) {
 	if c.SecretFile == "" {
 		if c.Secret == "" {
-			return []byte("loopback only, no secret was set"), nil
+			// Everybody can know it. check allows that only where nothing leaves this machine.
+			return [][]byte{[]byte("loopback only, no secret was set")}, nil
 		}
-		return []byte(c.Secret), nil
+		return [][]byte{[]byte(c.Secret)}, nil
 	}
 	b, err := os.ReadFile(c.SecretFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		b, err = makeSecret(c.SecretFile)
+		if b, err = makeSecret(c.SecretFile, c.Logger); err != nil {
+			err = fmt.Errorf("%s is missing, and cannot be made: %w", c.SecretFile, err)
+		}
 	}
 	if err != nil {
 		return nil, &ConfigError{Field: "SecretFile", Reason: err.Error()}
 	}
-	s := strings.TrimSpace(string(b))
-	if len(s) < 16 {
-		return nil, &ConfigError{Field: "SecretFile", Reason: fmt.Sprintf("%s holds %d bytes: use 16 or more", c.SecretFile, len(s))}
+	var all [][]byte
+	for line := range bytes.Lines(b) {
+		if line = bytes.TrimSpace(line); len(line) >= 16 {
+			all = append(all, line)
+		} else if len(line) > 0 {
+			return nil, &ConfigError{Field: "SecretFile", Reason: fmt.Sprintf("%s has a line of %d bytes: each is a secret of 16 or more", c.SecretFile, len(line))}
+		}
 	}
-	return []byte(s), nil
+	if len(all) == 0 {
+		return nil, &ConfigError{Field: "SecretFile", Reason: c.SecretFile + " is empty: remove it and it is made, or copy that of another node"}
+	}
+	return all, nil
 }
 
 // makeSecret makes the file whole or not at all: of several nodes that find it
 // missing at one moment the first wins, and the others read what it wrote.
-func makeSecret(path string) ([]byte, error) {
+func makeSecret(path string, log *slog.Logger) ([]byte, error) {
 	var raw [32]byte
 	rand.Read(raw[:])
 	f, err := os.CreateTemp(filepath.Dir(path), ".secret-*") // mode 0600
@@ -181,7 +199,11 @@ func makeSecret(path string) ([]byte, error) {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return nil, err
 	}
-	if err := os.Link(f.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
+	switch err := os.Link(f.Name(), path); {
+	case err == nil:
+		// With a mistyped path the others refuse this node, and nothing else would point to the file.
+		log.Info("a new secret was made: every other node needs a copy of this file", "file", path)
+	case !errors.Is(err, fs.ErrExist):
 		return nil, err
 	}
 	return os.ReadFile(path)

@@ -2,9 +2,11 @@ package node
 
 import (
 	"bytes"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -42,16 +44,17 @@ func TestBootsGrow(t *testing.T) {
 }
 
 func TestNodesThatMakeTheSecretFileAtOneMomentShareIt(t *testing.T) {
-	c := Config{SecretFile: filepath.Join(t.TempDir(), "secret")}
+	var said bytes.Buffer
+	c := Config{SecretFile: filepath.Join(t.TempDir(), "secret"), Logger: slog.New(slog.NewTextHandler(&said, nil))}
 	all := make([]string, 16)
 	var wg sync.WaitGroup
 	for i := range all {
 		wg.Go(func() {
-			b, err := c.secret()
+			some, err := c.secrets()
 			if err != nil {
 				t.Error(err)
 			}
-			all[i] = string(b)
+			all[i] = string(bytes.Join(some, nil))
 		})
 	}
 	wg.Wait()
@@ -59,6 +62,15 @@ func TestNodesThatMakeTheSecretFileAtOneMomentShareIt(t *testing.T) {
 		require.Equal(t, all[0], s)
 		require.Len(t, s, 64)
 	}
+	require.Equal(t, 1, strings.Count(said.String(), "a new secret was made"), "%v", &said)
+	require.Contains(t, said.String(), c.SecretFile)
+	require.NotContains(t, said.String(), all[0])
+}
+
+func TestASecretFileThatCannotBeMadeIsNamed(t *testing.T) {
+	c := Config{SecretFile: filepath.Join(t.TempDir(), "typo", "secret")}
+	_, err := c.secrets()
+	require.ErrorContains(t, err, c.SecretFile+" is missing, and cannot be made")
 }
 
 // Every byte of the file as a place of damage: a changed name would be another node, a

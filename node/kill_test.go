@@ -5,6 +5,7 @@ package node_test
 import (
 	"context"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -228,4 +229,36 @@ func (l *books) settled() {
 		}
 	}
 	wg.Wait()
+}
+
+// BenchmarkKilledWorker is kill -9 of a process that has a task under a lease of 3 s, until the
+// task starts in another process. One op is one kill: of a process that follows, or of the one
+// that leads the cluster.
+func BenchmarkKilledWorker(b *testing.B) {
+	for _, role := range []string{"follows", "leads"} {
+		b.Run(role, func(b *testing.B) { killWorkers(b, role == "leads") })
+	}
+}
+
+func killWorkers(b *testing.B, leads bool) {
+	all := processes(b, 3)
+	var took sample
+	for round := 0; len(took) < b.N; round++ {
+		lost, heir := all[round%3], all[(round+1)%3]
+		queue := fmt.Sprint("q", round)
+		held := make(chan string, 1)
+		go func() { held <- lost.ask("work %s", queue) }()
+		require.Contains(b, heir.ask("submit %s", queue), "ok")
+		if leader := <-held; (leader == "ok "+lost.args[0]) != leads {
+			continue
+		}
+		next := make(chan string, 1)
+		go func() { next <- heir.ask("work %s", queue) }()
+		began := time.Now()
+		lost.kill()
+		require.Contains(b, <-next, "ok")
+		took = append(took, time.Since(began))
+		lost.start(b)
+	}
+	took.report(b, "redelivered")
 }

@@ -6,16 +6,21 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"log/slog"
 	"net"
 	"net/netip"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/barrier"
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/seam"
@@ -27,15 +32,21 @@ import (
 
 // Node is one member of a cluster.
 type Node struct {
-	name     string
-	cluster  string
-	dirLock  io.Closer
+	name    string
+	cluster string
+	dirLock io.Closer // of the data directory
+
+	// The rooms, from the ground up. Each uses those above it here and none below; start
+	// builds them in this order. One that start did not come to is nil.
 	wire     *transport.Transport
 	members  *membership.List
 	engine   *consensus.Engine
 	sessions *session.Keeper
 	queues   *workqueue.Engine
-	ids      counter.IDs
+
+	ids    counter.IDs    // reserved for all Counters of this node
+	leases limit.Leases   // what all its Limiters have leased
+	places barrier.Places // at all its Barriers
 
 	closing sync.Once
 	closed  chan struct{}
@@ -54,7 +65,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	secret, err := cfg.secret()
+	secrets, err := cfg.secrets()
 	if err != nil {
 		return nil, err
 	}
@@ -77,15 +88,16 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.stop()
 		return nil, err
 	}
-	if err := n.start(ctx, cfg, env, id, secret); err != nil {
+	if err := n.start(ctx, cfg, env, id, secrets); err != nil {
 		n.stop()
 		return nil, fmt.Errorf("start node %s: %w", id.Name, err)
 	}
 	return n, nil
 }
 
-// start builds the rooms from the ground up. What is built when it returns an error, stop takes down.
-func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity, secret []byte) (err error) {
+// start builds the rooms from the ground up. What is built when it returns an error, stop
+// takes down.
+func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity, secrets [][]byte) (err error) {
 	conn, err := env.Listen(cfg.Listen)
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", cfg.Listen, err)
@@ -97,7 +109,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	}
 	n.wire, err = transport.New(transport.Config{
 		Conn: conn, Advertise: advertise, Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster,
-		Secrets: [][]byte{secret}, Logger: cfg.Logger,
+		Secrets: secrets, TLS: cfg.TLS, PeerName: cfg.PeerName, Logger: cfg.Logger,
 	})
 	if err != nil {
 		conn.Close()
@@ -111,40 +123,58 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		return err
 	}
 	n.wire.Use(n.members)
-	dir := ""
-	if cfg.Dir != "" {
-		dir = filepath.Join(cfg.Dir, consensusDir)
-	}
-	n.engine, err = consensus.Start(ctx, consensus.Config{
-		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, FS: env.FS, Dir: dir,
-		Transport: n.wire, Roster: roster{n.members}, Expect: cfg.Expect, Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter,
-		FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter, Zone: cfg.Zone, Pace: cfg.Pace.consensus(), Logger: cfg.Logger,
-		Retain: consensus.Retention(env.Retain),
-	})
+	n.engine, err = consensus.Start(ctx, n.deciding(cfg, env, id))
 	if err != nil {
 		return err
 	}
 	n.sessions = session.NewKeeper(n.engine.Client(), id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.again {
-		n.sessions.Go(func(ctx context.Context) {
-			// Opening the new session ends that of the process before, and frees what it held.
-			if _, err := n.sessions.Default(ctx); err != nil && ctx.Err() == nil {
-				cfg.Logger.Warn("the session of this node's last start was not ended, it will expire", "node", id.Name, "err", err)
-			}
-		})
+		n.succeed(cfg.Logger)
 	}
 	n.queues = workqueue.NewEngine(workqueue.EngineConfig{
-		Ledger: ledger{n.sessions}, Peers: peers{n.wire, n.members}, Labels: placed(cfg, id.Name), Logger: cfg.Logger,
+		Ledger: ledger{n.sessions}, Peers: peers{n.wire, n.members, n.engine.Client().Genesis}, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
+		LeastLease: cfg.Pace.leastTTL(),
 	})
 	return nil
 }
 
-// advertised is the address that peers dial.
+// deciding gives consensus a directory of its own in Dir. claim looks into that at the next start:
+// a node that has a cluster there never founds another one.
+func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config {
+	dir := ""
+	if cfg.Dir != "" {
+		dir = filepath.Join(cfg.Dir, consensusDir)
+	}
+	return consensus.Config{
+		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: env.FS, Dir: dir,
+		Transport: n.wire, Roster: roster{n.members}, Barred: n.barred, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
+		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter,
+		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain),
+	}
+}
+
+// succeed opens the node's session without being asked. That ends the session of the
+// process before, whose locks would else stay taken until its lease is over.
+func (n *Node) succeed(log *slog.Logger) {
+	n.sessions.Go(func(ctx context.Context) {
+		// Who leaves at once has not come to it, and there may have been no start before.
+		if _, err := n.sessions.Default(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
+			log.Warn("the session of this node's last start was not ended, it will expire", "node", n.name, "err", err)
+		}
+	})
+}
+
+// advertised is the address that peers dial. A name is resolved once, here: gossip
+// carries addresses.
 func advertised(ctx context.Context, set string, conn net.PacketConn) (netip.AddrPort, error) {
 	if set == "" {
 		addr, err := netip.ParseAddrPort(conn.LocalAddr().String())
 		if err != nil {
 			return addr, fmt.Errorf("advertise the address of the socket: %w: set Advertise", err)
+		}
+		if addr.Addr().IsUnspecified() { // only with lan://
+			ip, err := membership.LANAddr()
+			return netip.AddrPortFrom(ip, addr.Port()), err
 		}
 		return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), nil
 	}
@@ -161,18 +191,64 @@ func advertised(ctx context.Context, set string, conn net.PacketConn) (netip.Add
 	if err != nil || len(ips) == 0 {
 		return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("%q has no address: %v", host, err)}
 	}
-	return netip.AddrPortFrom(ips[0].Unmap(), port), nil
+	return netip.AddrPortFrom(heard(ips, conn).Unmap(), port), nil
 }
+
+// heard picks the address of a name at which the socket hears anything: a name may have some of
+// both IP versions.
+func heard(ips []netip.Addr, conn net.PacketConn) netip.Addr {
+	at, err := netip.ParseAddrPort(conn.LocalAddr().String())
+	if own := at.Addr(); err == nil && own != netip.IPv6Unspecified() { // which hears both
+		for _, ip := range ips {
+			if ip.Unmap().Is4() == own.Unmap().Is4() {
+				return ip
+			}
+		}
+	}
+	return ips[0] // that of a gateway in front of the node, perhaps
+}
+
+// ErrRefused reports that the nodes this one was to join do not let it in.
+var ErrRefused = errors.New("refused")
+
+// ErrClusterConflict reports that this node's directory belongs to another cluster than the nodes
+// in sight. Two clusters that were founded never become one.
+var ErrClusterConflict = errors.New("the directory is not of the cluster")
 
 // Ready returns when a quorum is known and this node can use it. Until then calls
 // wait; nobody has to call Ready. The error Is the cause of ctx and says what is
-// missing; a node whose storage is damaged returns that.
+// missing: among others it Is [ErrNameTaken], [ErrRefused] or [ErrClusterConflict], as those of
+// calls that wait in vain are. A node whose storage is damaged returns that.
+//
+// A node that votes or stands by has also caught up with the log when it is ready. Its calls do not
+// wait for that, and on a busy machine may have worked for long before. But restart nodes one after
+// another only when each is ready: else the next one that stops may leave no majority that has all.
 func (n *Node) Ready(ctx context.Context) error {
 	if err := n.engine.Ready(ctx); err != nil {
-		if taken := n.wire.Namesake(); taken != nil {
-			err = fmt.Errorf("%w: %w: %w", ErrNameTaken, taken, err)
-		}
 		return fmt.Errorf("node %s: %w", n.name, err)
+	}
+	return nil
+}
+
+// barred says why the nodes that this one was to join do not let it in, as far as they do not.
+func (n *Node) barred(in bool, strangers []string) error {
+	if taken := n.wire.Namesake(); taken != nil {
+		return fmt.Errorf("%w: %w", ErrNameTaken, taken)
+	}
+	others := n.members.Foreign()
+	if in { // it only lacks a quorum, unless those who were with it have changed their secret meanwhile
+		known := map[string]bool{}
+		for m := range n.Members() {
+			known[m.Addr] = true
+		}
+		others = slices.DeleteFunc(others, func(at netip.AddrPort) bool { return !known[at.String()] })
+		strangers = nil
+	}
+	if len(others) > 0 {
+		return fmt.Errorf("%w: the nodes at %v have another Secret, SecretFile, TLS or Cluster", ErrRefused, others)
+	}
+	if len(strangers) > 0 {
+		return fmt.Errorf("%w of %s: start with an empty Dir to join them", ErrClusterConflict, strings.Join(strangers, ", "))
 	}
 	return nil
 }
@@ -182,16 +258,24 @@ func (n *Node) Ready(ctx context.Context) error {
 // under Do or Run are told to stop and waited for: what they hold is freed only after
 // they have returned, so one of them may call Leave only with a ctx that ends. A voter's
 // seat goes to a standby if there is one, else a voter with a directory keeps it and is
-// expected back. When ctx ends first it behaves
-// as Close, and says so: what was not handed over is left to expire. After Close it is
-// nil. Nothing new can be locked or written meanwhile ([consensus.ErrClosed]).
+// expected back. Nothing new can be locked or written meanwhile ([consensus.ErrClosed]),
+// but for what those functions write with the kv.Guard of their hold.
+//
+// When ctx ends first it behaves as Close, and says so: what was not handed over is left to
+// expire. After Close it is nil.
 func (n *Node) Leave(ctx context.Context) error {
 	select {
 	case <-n.closed:
 		return nil
 	default:
 	}
+	if ctx.Err() != nil { // mostly the one that the signal to stop has ended: what still runs is not to blame
+		err := fmt.Errorf("leave node %s: the ctx had ended before, nothing is handed over: %w", n.name, context.Cause(ctx))
+		return errors.Join(err, n.Close())
+	}
 	var err error
+	// From the roof down, because each needs those after it: the end of a task is reported under a
+	// session, and a session is closed by a quorum.
 	for _, step := range []func(context.Context) error{
 		n.queues.Drain, n.sessions.Leave, n.engine.Leave, n.members.Leave,
 	} {
@@ -199,7 +283,7 @@ func (n *Node) Leave(ctx context.Context) error {
 			break // what is still in use is left to expire: freeing it now would let two use it
 		}
 	}
-	if errors.Is(err, consensus.ErrClosed) { // Close came in between
+	if errors.Is(err, consensus.ErrClosed) || errors.Is(err, membership.ErrClosed) { // Close came in between
 		err = nil
 	}
 	if err != nil {
@@ -222,7 +306,9 @@ func (n *Node) Close() error {
 	return n.err
 }
 
-// stop takes down what start has built, from the roof: belief ends first.
+// stop takes down what start has built, from the roof: belief ends first. Otherwise
+// others could be granted what functions here still work on, while nobody is left who
+// would tell them.
 func (n *Node) stop() error {
 	var errs []error
 	if n.sessions != nil {
@@ -265,16 +351,41 @@ func (n *Node) Events(ctx context.Context) iter.Seq2[membership.Event, error] {
 
 // Status is this node's own view of the consensus; no question is asked on the network.
 type Status struct {
-	Leader    string            `json:"leader"`        // name of the raft leader; "" when none is known
-	Term      uint64            `json:"term"`          // 0 when none is known
-	Founder   string            `json:"founder"`       // name of the node that proposed the cluster; "" before the founding
-	Voters    []string          `json:"voters"`        // names; while one is replaced the old and the new one, of which both count
-	Standbys  []string          `json:"standbys"`      // names of nodes that follow the log without a vote, to take the seat of a voter that dies
-	Tolerates int               `json:"tolerates"`     // how many of the voters may fail before calls wait
-	Applied   uint64            `json:"applied"`       // index of the last entry applied here; 0 on a node without a replica
-	Hash      uint64            `json:"hash,string"`   // of the state at Applied: equal on all replicas
-	Lag       map[string]uint64 `json:"lag,omitempty"` // on the leader: entries that each other voter has yet to get
-	Err       error             `json:"-"`             // why this node's replica has ended, with file and cause; nil while all is well
+	// Leader is the name of the raft leader and Term its term; "" and 0 when none is known.
+	Leader string `json:"leader"`
+	Term   uint64 `json:"term"`
+
+	// Founder is the node that proposed the cluster; "" before the founding.
+	Founder string `json:"founder"`
+
+	// Voters are the nodes that vote. While one is replaced the old and the new one are in
+	// it, and both count.
+	Voters []string `json:"voters"`
+
+	// Standbys follow the log without a vote, to take the seat of a voter that dies.
+	Standbys []string `json:"standbys"`
+
+	// Tolerates is how many of the voters may fail before calls wait. At the leader those
+	// that have failed already are taken off.
+	Tolerates int `json:"tolerates"`
+
+	// Applied is the index of the last entry applied here; 0 on a node without a replica.
+	Applied uint64 `json:"applied"`
+
+	// Hash is of the state at Applied. Two replicas that have applied the same and differ
+	// in it have diverged, which must never be.
+	Hash uint64 `json:"hash,string"`
+
+	// Lag is, on the leader, how many entries each other voter has yet to get.
+	Lag map[string]uint64 `json:"lag,omitempty"`
+
+	// DiskFull says that what is to be written waits for space on the disk of this node, or that a
+	// snapshot found none within the last seconds. All goes on by itself once there is space.
+	DiskFull bool `json:"disk_full"`
+
+	// Err is why this node's replica has ended, with file and cause; nil while all is well.
+	// The node goes on as a client of the others.
+	Err error `json:"-"`
 }
 
 // Status returns this node's own view. The error is [consensus.ErrClosed] after Close.
@@ -287,11 +398,7 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 		return Status{}, fmt.Errorf("status of node %s: %w", n.name, consensus.ErrClosed)
 	default:
 	}
-	s := n.engine.Status()
-	return Status{
-		Leader: s.Leader, Term: s.Term, Founder: s.Founder, Voters: s.Voters, Standbys: s.Standbys, Tolerates: s.Tolerates,
-		Applied: s.Applied, Hash: s.Hash, Lag: s.Lag, Err: s.Err,
-	}, nil
+	return Status(n.engine.Status()), nil
 }
 
 // Mutex returns the lock of that name.
@@ -322,6 +429,22 @@ func (n *Node) Fence() lock.Fence { return lock.NewFence(n.sessions) }
 
 // Counter returns the counter of that name.
 func (n *Node) Counter(name string) *counter.Counter { return counter.New(n.sessions, &n.ids, name) }
+
+// Limiter returns the limiter of that name, with that limit for each of its keys. It has to be the
+// limit that the cluster keeps: who brings another one calls [limit.Limiter.Set] first.
+func (n *Node) Limiter(name string, l limit.Limit) *limit.Limiter {
+	return limit.New(n.sessions, &n.leases, name, l)
+}
+
+// Latch returns the latch of that name, which opens after so many counts.
+func (n *Node) Latch(name string, count int) *barrier.Latch {
+	return barrier.NewLatch(n.sessions, name, count)
+}
+
+// Barrier returns the barrier of that name, at which so many meet.
+func (n *Node) Barrier(name string, parties int) *barrier.Barrier {
+	return barrier.New(n.sessions, &n.places, name, parties)
+}
 
 // Session opens a session of its own. ttl is at least 3 s at LAN pace, 1 s at Fast and 15 s
 // at WAN, else the error is [consensus.ErrInvalid]. Leave closes it. After a crash, or

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -61,6 +64,7 @@ func addrs(t testing.TB, n int) (all []string) {
 func real(t testing.TB, n int, tune func(i int, c *node.Config)) (nodes []*node.Node, cfgs []node.Config) {
 	at := addrs(t, n)
 	nodes = make([]*node.Node, n)
+	t.TempDir() // from here on the directories are removed after what follows, and not under living nodes
 	t.Cleanup(func() {
 		for _, n := range nodes {
 			if n != nil {
@@ -104,13 +108,40 @@ func TestEveryFaultOfAConfigIsNamed(t *testing.T) {
 	require.True(t, ok)
 	require.NotEmpty(t, bad.Reason)
 
+	_, err = node.Start(t.Context(), node.Config{Cluster: "shop..eu"})
+	require.ErrorContains(t, err, "config: Cluster:")
+	_, err = node.Start(t.Context(), node.Config{Advertise: "[fe80::1%eth0]:7946", Secret: "0123456789abcdef", Expect: 3})
+	require.ErrorContains(t, err, "config: Advertise:", "gossip would carry it without the link that it is on")
 	_, err = node.Start(t.Context(), node.Config{Listen: "0.0.0.0:0"})
 	require.ErrorContains(t, err, "config: Secret:")
 	require.ErrorContains(t, err, "config: Advertise:")
+	for _, cfg := range []node.Config{{Join: []string{""}, Expect: 3}, {Join: []string{"127.0.0.1"}, Expect: 3}, {Listen: "localhost"}} {
+		_, err = node.Start(t.Context(), cfg)
+		require.ErrorContains(t, err, "use host:port")
+		require.NotContains(t, err.Error(), "Secret", "which is right, and would only look wrong")
+	}
 	_, err = node.Start(t.Context(), node.Config{Join: []string{"127.0.0.1:1"}, Expect: 1})
 	require.ErrorContains(t, err, "config: Expect:", "every node with this config would found a cluster")
 	_, err = node.Start(t.Context(), node.Config{Listen: "192.0.2.1:0", Secret: "0123456789abcdef"})
 	require.ErrorContains(t, err, "config: Dir:", "a founder that forgets founds again")
+}
+
+// Each label costs gossip two bytes more than its key and value: many small ones may be too many.
+func TestTooManyLabelsAreAFaultOfTheConfig(t *testing.T) {
+	labels := map[string]string{}
+	for i := range 60 {
+		labels[fmt.Sprintf("%02d", i)] = ""
+	}
+	_, err := node.Start(t.Context(), node.Config{Labels: labels, Logger: quiet()})
+	var fault *node.ConfigError
+	require.ErrorAs(t, err, &fault)
+	require.Equal(t, "Labels", fault.Field)
+
+	labels = map[string]string{"zz": strings.Repeat("x", 14)}
+	for i := range 28 {
+		labels[fmt.Sprintf("%02d", i)] = "vv"
+	}
+	require.NoError(t, membership.CheckLabels(strings.Repeat("z", 32), labels), "29 of 128 bytes fit beside the longest zone")
 }
 
 func TestADirectoryBelongsToOneNode(t *testing.T) {
@@ -168,8 +199,16 @@ func TestOtherSecretsAndOtherClustersStayOut(t *testing.T) {
 		change(&cfg)
 		n, err := node.Start(t.Context(), cfg)
 		require.NoError(t, err)
-		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-		require.ErrorIs(t, n.Ready(ctx), context.DeadlineExceeded, name)
+		for said := false; !said; { // once the first of the others has answered
+			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+			err = n.Ready(ctx)
+			cancel()
+			require.ErrorIs(t, err, context.DeadlineExceeded, name)
+			said = strings.Contains(err.Error(), "have another Secret, SecretFile, TLS or Cluster")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		_, err = n.KV("").Get(ctx, "k")
+		require.ErrorIs(t, err, node.ErrRefused, "a call says no less: %s", name)
 		cancel()
 		for m := range n.Members() {
 			require.Equal(t, "stranger", m.Name, name)
@@ -212,4 +251,52 @@ func TestAClosedNodeAnswersEveryCallAtOnce(t *testing.T) {
 	_, err = n.Status(t.Context())
 	require.ErrorIs(t, err, consensus.ErrClosed)
 	require.NoError(t, h.Unlock(context.Background()), "nothing is left to free")
+}
+
+// Nothing but a secret in common, as on the laptops of a workshop.
+func TestNodesOnOneNetworkNeedNoAddresses(t *testing.T) {
+	if err := multicasts(); err != nil {
+		t.Skipf("there is no network here that hears its own multicast: %v", err)
+	}
+	secret := fmt.Sprint("a secret of this run alone ", rand.Uint64()) // others may run this test on the same network
+	nodes, _ := real(t, 3, func(_ int, c *node.Config) {
+		c.Listen, c.Join, c.Secret = "0.0.0.0:0", []string{"lan://"}, secret
+	})
+	_, err := nodes[1].KV("").Put(t.Context(), "k", []byte("v"))
+	require.NoError(t, err)
+}
+
+// multicasts says why this machine does not hear what it multicasts, as in some containers.
+func multicasts() error {
+	if _, err := membership.LANAddr(); err != nil {
+		return err
+	}
+	group := &net.UDPAddr{IP: net.IPv4(239, 77, 66, 2), Port: 10_000 + rand.IntN(20_000)}
+	in, err := net.ListenMulticastUDP("udp4", nil, group)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	out, err := net.DialUDP("udp4", nil, group)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	if _, err := out.Write([]byte("x")); err != nil {
+		return err
+	}
+	if err := in.SetReadDeadline(time.Now().Add(2 * time.Second)); err != nil {
+		return err
+	}
+	_, _, err = in.ReadFromUDPAddrPort(make([]byte, 1))
+	return err
+}
+
+func TestANodeThatLeavesAtOnceBlamesNoStartBefore(t *testing.T) {
+	var log bytes.Buffer
+	at := addrs(t, 3)
+	n, err := node.Start(t.Context(), node.Config{Name: "first", Listen: at[0], Join: at, Expect: 3, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	require.NoError(t, err)
+	require.NoError(t, n.Leave(t.Context()))
+	require.NotContains(t, log.String(), "last start")
 }

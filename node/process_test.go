@@ -23,7 +23,7 @@ import (
 type process struct {
 	args []string
 	bin  string
-	t    *testing.T
+	t    testing.TB
 
 	mu      sync.Mutex // guards what follows
 	cmd     *exec.Cmd
@@ -34,7 +34,7 @@ type process struct {
 	count   int
 }
 
-func (p *process) start(t *testing.T) {
+func (p *process) start(t testing.TB) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cmd = exec.Command(p.bin, p.args...)
@@ -48,7 +48,6 @@ func (p *process) start(t *testing.T) {
 	ended, waiting := make(chan struct{}), map[string]chan string{}
 	p.ended, p.waiting, p.killed = ended, waiting, false
 	go func() { // kill waits for it
-		defer close(ended)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			tag, answer, _ := strings.Cut(lines.Text(), " ")
 			p.mu.Lock()
@@ -67,6 +66,7 @@ func (p *process) start(t *testing.T) {
 			to <- "unknown"
 			delete(waiting, tag)
 		}
+		close(ended) // under the lock: who asks after this would wait for ever
 	}()
 }
 
@@ -116,7 +116,7 @@ func (p *process) signal(t *testing.T, s syscall.Signal) {
 	require.NoError(t, p.cmd.Process.Signal(s))
 }
 
-func processes(t *testing.T, n int) []*process {
+func processes(t testing.TB, n int) []*process {
 	bin := filepath.Join(t.TempDir(), "testnode")
 	out, err := exec.Command("go", "build", "-o", bin, "./nodetest/testnode").CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -135,7 +135,7 @@ func processes(t *testing.T, n int) []*process {
 	return all
 }
 
-func token(t *testing.T, answer string) uint64 {
+func token(t testing.TB, answer string) uint64 {
 	t.Helper()
 	n, err := strconv.ParseUint(strings.TrimPrefix(answer, "ok "), 10, 64)
 	require.NoError(t, err, answer)
@@ -150,7 +150,7 @@ func TestAStoppedHolderDoesNotBelieveWhenItWakesUp(t *testing.T) {
 	all[0].signal(t, syscall.SIGSTOP)
 	next := make(chan string, 1)
 	go func() {
-		next <- all[1].ask("lock m") // the session has 3.3 s and a grace
+		next <- all[1].ask("lock m") // the session has 3.3 s
 	}()
 	require.Equal(t, first+1, token(t, <-next))
 	all[0].signal(t, syscall.SIGCONT)

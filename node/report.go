@@ -63,6 +63,8 @@ type QueueReport struct {
 	Retry     int           `json:"retry"`     // wait for the next attempt
 	Dead      int           `json:"dead"`      // failed for good, not yet forgotten
 	Done      int           `json:"done"`      // done or discarded, not yet forgotten
+	Succeeded int           `json:"succeeded"` // ever done or discarded
+	Failed    int           `json:"failed"`    // ever dead or cancelled
 	Paused    bool          `json:"paused"`
 	Oldest    time.Duration `json:"oldest_ns"` // since the submit of the ready task that has waited the longest
 }
@@ -83,6 +85,7 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	// Copies that are never nil: a list without elements must not be null in JSON.
 	status.Voters, status.Standbys = append([]string{}, status.Voters...), append([]string{}, status.Standbys...)
 	r := Report{Time: time.Now(), Cluster: n.cluster, Node: n.name, Addr: n.Addr(), Raft: status}
 	if status.Err != nil {
@@ -116,6 +119,8 @@ func (n *Node) state(ctx context.Context, age time.Duration) (*State, error) {
 	return s, nil
 }
 
+// stateOf knows which names are those of locks by their place: they come in the order of the
+// spaces.
 func stateOf(all *machine.Summary) *State {
 	s := &State{
 		Clock:    time.Duration(all.Clock),
@@ -135,6 +140,7 @@ func stateOf(all *machine.Summary) *State {
 	return s
 }
 
+// excerpt lists the first of many. Its list is never nil, so that it is one in JSON, too.
 func excerpt[M, T any](used, idle uint64, first []M, of func(*M) T) Excerpt[T] {
 	e := Excerpt[T]{int(used + idle), int(used), make([]T, len(first))}
 	for i := range first {
@@ -146,6 +152,7 @@ func excerpt[M, T any](used, idle uint64, first []M, of func(*M) T) Excerpt[T] {
 func queueOf(q *machine.QueueSummary) QueueReport {
 	return QueueReport{
 		Name: q.Name, Ready: int(q.Ready), Scheduled: int(q.Scheduled), Waiting: int(q.Waiting), Running: int(q.Running),
-		Retry: int(q.Retry), Dead: int(q.Dead), Done: int(q.Done), Paused: q.Paused, Oldest: time.Duration(q.Oldest),
+		Retry: int(q.Retry), Dead: int(q.Dead), Done: int(q.Done),
+		Succeeded: int(q.Succeeded), Failed: int(q.Failed), Paused: q.Paused, Oldest: time.Duration(q.Oldest),
 	}
 }

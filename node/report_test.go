@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
@@ -18,22 +19,31 @@ var update = flag.Bool("update", false, "write the golden files in testdata anew
 
 // Whoever reads a report, reads it by these names: a change of the file is a break.
 func TestTheNamesOfAReportAreKept(t *testing.T) {
-	var r node.Report
+	var r, back node.Report
 	fill(reflect.ValueOf(&r).Elem())
 	r.Raft.Err = nil
-	got, err := json.MarshalIndent(r, "", "\t")
+	kept(t, "testdata/report.json", r, &back)
+	require.Equal(t, r, back, "nothing is lost on the way")
+}
+
+func TestTheNamesOfAWaitGraphAreKept(t *testing.T) {
+	var g, back []lock.Edge
+	fill(reflect.ValueOf(&g).Elem())
+	kept(t, "testdata/waitgraph.json", g, &back)
+	require.Equal(t, g, back, "nothing is lost on the way")
+}
+
+// kept compares the JSON form of v with a file, and reads it back.
+func kept(t *testing.T, path string, v, back any) {
+	got, err := json.MarshalIndent(v, "", "\t")
 	require.NoError(t, err)
-	const path = "testdata/report.json"
 	if *update {
 		require.NoError(t, os.WriteFile(path, append(got, '\n'), 0o644))
 	}
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(got)+"\n")
-
-	var back node.Report
-	require.NoError(t, json.Unmarshal(got, &back))
-	require.Equal(t, r, back, "nothing is lost on the way")
+	require.NoError(t, json.Unmarshal(got, back))
 }
 
 // fill puts something in every field, in every list one element. Numbers are beyond what

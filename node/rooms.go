@@ -15,7 +15,10 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
-// The rooms do not know one another: here is what one needs of another.
+// The rooms do not know one another. What one needs of another it declares as a small
+// interface, and here is what fills that: membership, consensus and workqueue can each be
+// read, tested and replaced alone, and this file is where a change of one shows in the
+// others.
 
 func (p Pace) consensus() consensus.Pace {
 	return [...]consensus.Pace{consensus.LAN, consensus.Fast, consensus.WAN}[p]
@@ -31,6 +34,8 @@ type roster struct{ list *membership.List }
 func (r roster) Changed() <-chan struct{} { return r.list.Changed() }
 func (r roster) Seeds() []netip.AddrPort  { return r.list.Seeds() }
 
+// Peers has also those that gossip has given up: whether a voter is dead the leader
+// decides by itself.
 func (r roster) Peers() []consensus.Peer {
 	seen := r.list.Peers()
 	all := make([]consensus.Peer, len(seen))
@@ -38,23 +43,13 @@ func (r roster) Peers() []consensus.Peer {
 		all[i] = consensus.Peer{
 			Name: p.Name, Boot: p.Boot, Addr: p.Addr, Zone: p.Zone,
 			Dead: p.State == membership.StateFailed, Leaving: p.State == membership.StateLeaving,
-			Announcement: consensus.Announcement{
-				RaftID: p.Note.RaftID, Cluster: p.Note.Cluster, Phase: p.Note.Phase, Voter: p.Note.Voter, Leader: p.Note.Leader,
-				NoDir: p.Note.NoDir, Eligible: p.Note.Eligible, Digest: p.Note.Digest, Term: p.Note.Term,
-				NonVoter: p.Note.NonVoter, Sick: p.Note.Sick, Spoken: p.Note.Spoken,
-			},
+			Announcement: consensus.Announcement(p.Note),
 		}
 	}
 	return all
 }
 
-func (r roster) Announce(a consensus.Announcement) {
-	r.list.Note(membership.Note{
-		RaftID: a.RaftID, Cluster: a.Cluster, Phase: a.Phase, Voter: a.Voter, Leader: a.Leader,
-		NoDir: a.NoDir, Eligible: a.Eligible, Digest: a.Digest, Term: a.Term,
-		NonVoter: a.NonVoter, Sick: a.Sick, Spoken: a.Spoken,
-	})
-}
+func (r roster) Announce(a consensus.Announcement) { r.list.Note(membership.Note(a)) }
 
 // ledger is what workqueue needs of consensus.
 type ledger struct{ keeper *session.Keeper }
@@ -63,6 +58,9 @@ func (l ledger) Query(ctx context.Context, q *machine.Query) (machine.Result, er
 	return l.keeper.Query(ctx, q)
 }
 
+func (l ledger) Unserved(ctx context.Context) error { return l.keeper.Unserved(ctx) }
+
+// Do sends a command under the node's own session, which is opened anew after a loss.
 func (l ledger) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
 	return l.DoOnce(ctx, machine.OnceKey{}, op, body)
 }
@@ -75,6 +73,7 @@ func (l ledger) DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op,
 	return s.DoOnce(ctx, once, op, body)
 }
 
+// Watch makes an event without a Kind of each sign that all was told.
 func (l ledger) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[machine.Event, error] {
 	return func(yield func(machine.Event, error) bool) {
 		for u, err := range l.keeper.Watch(ctx, topic, name, from) {
@@ -88,6 +87,7 @@ func (l ledger) Watch(ctx context.Context, topic machine.Topic, name string, fro
 	}
 }
 
+// Open opens a session that claims hang on, apart from the node's own.
 func (l ledger) Open(ctx context.Context, ttl time.Duration) (workqueue.Claimer, error) {
 	s, err := l.keeper.Open(ctx, ttl)
 	if err != nil {
@@ -112,18 +112,22 @@ func (c claimer) Events(fn func(machine.Event)) { c.Tasks(fn) }
 
 // peers is what workqueue needs of transport and membership.
 type peers struct {
-	wire *transport.Transport
-	list *membership.List
+	wire    *transport.Transport
+	list    *membership.List
+	cluster func() uint64 // 0 before it is founded or found
 }
 
 func (p peers) Self() string             { return p.wire.Self().Name }
 func (p peers) Changed() <-chan struct{} { return p.list.Changed() }
 
 func (p peers) List() []workqueue.Peer {
-	seen := p.list.Peers()
+	seen, own := p.list.Peers(), p.cluster()
 	all := make([]workqueue.Peer, 0, len(seen))
 	for _, o := range seen {
-		all = append(all, workqueue.Peer{Name: o.Name, Boot: o.Boot, Alive: o.State != membership.StateFailed})
+		if own != 0 && o.Note.Cluster != 0 && o.Note.Cluster != own {
+			continue // founded apart, with the same secret: its tasks are not ours
+		}
+		all = append(all, workqueue.Peer{Name: o.Name, Boot: o.Boot, Zone: o.Zone, Alive: o.State != membership.StateFailed})
 	}
 	return all
 }

@@ -33,37 +33,30 @@ const (
 // rules of a class.
 //
 // A class has its rules in one place, because each of them is a promise to the other
-// classes: without a largest frame one reader could take all memory, without a number of
-// streams one peer could take all goroutines, and without an urgency an append of 4 MiB
-// would stand before a heartbeat.
+// classes: without a largest frame one reader could take all memory, and without a number of
+// streams one peer could take all goroutines.
 type rules struct {
 	name     string
 	purpose  purpose
-	maxFrame int  // largest payload of a frame
-	perPeer  int  // streams a peer may have open to us
-	perNode  int  // streams all peers may have open to us
-	urgency  int8 // RFC 9218: lower goes first
-	buffer   int  // of the frame reader
+	maxFrame int // largest payload of a frame
+	perPeer  int // streams a peer may have open to us
+	perNode  int // streams all peers may have open to us
+	buffer   int // of the frame reader
 }
 
 // classes is read only: it is looked at from many goroutines without a lock.
-//
-// The urgencies are the order in which a full connection is emptied. A heartbeat that
-// waits costs an election, so raft-ctl goes first; then what callers wait for; calls and
-// watches can wait a little; a snapshot must always be last, since it is as large as the
-// state and nobody waits for any one of its bytes.
 var classes = map[Class]rules{
-	classGossip:  {"gossip", ctl, 0, 8, 128, 2, 0},
-	ClassRaftCtl: {"raft-ctl", ctl, 64 << 10, 4, 256, 0, 16 << 10},
-	ClassRaftLog: {"raft-log", ctl, 4<<20 + 64<<10, 4, 256, 1, 64 << 10},
+	classGossip:  {"gossip", ctl, 0, 8, 128, 0},
+	ClassRaftCtl: {"raft-ctl", ctl, 64 << 10, 4, 256, 16 << 10},
+	ClassRaftLog: {"raft-log", ctl, 4<<20 + 64<<10, 4, 256, 64 << 10},
 	// A voter passes on up to 64 streams of nodes that do not reach the leader themselves.
-	ClassCommand: {"command", ctl, 4 << 20, 4 + 64, 1024, 1, 32 << 10},
+	ClassCommand: {"command", ctl, 4 << 20, 4 + 64, 1024, 32 << 10},
 	// More than a peer has calls in flight: a stream is free here a moment after its answer is there.
-	classRPC:   {"rpc", ctl, rpcFrame, 3 * maxCallsToPeer / 2, 4096, 3, 4 << 10},
-	ClassWatch: {"watch", ctl, 4 << 20, 256, 4096, 3, 4 << 10},
+	classRPC:   {"rpc", ctl, rpcFrame, 3 * maxCallsToPeer / 2, 4096, 4 << 10},
+	ClassWatch: {"watch", ctl, 4 << 20, 256, 4096, 4 << 10},
 	// A frame of a snapshot is small compared with the window, so that a sender who must
 	// slow down can do so between two frames.
-	ClassBulk: {"bulk", bulk, 1 << 20, 4, 16, 6, 64 << 10},
+	ClassBulk: {"bulk", bulk, 1 << 20, 4, 16, 64 << 10},
 }
 
 // String is the name of the class.

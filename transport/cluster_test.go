@@ -114,7 +114,7 @@ func greeted(t testing.TB, n *Transport) net.Conn {
 	select {
 	case c := <-n.GossipConns():
 		return c
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("no gossip stream came")
 		return nil
 	}

@@ -1,12 +1,17 @@
 package transport
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"regexp"
+	"strings"
+
+	"github.com/clatter-go/clatter/transport/internal/identity"
 )
 
 const (
@@ -34,12 +39,19 @@ type Config struct {
 	// Boot grows with every start of the node that has this Name. Peers refuse a
 	// smaller one than they have seen and drop the connections of smaller ones.
 	Boot uint64
-	// Cluster is the name of the cluster, of the same form as Name.
+	// Cluster is the name of the cluster, of the same form as Name, with something between and
+	// after its dots.
 	Cluster string
 	// Secrets are the cluster secrets, at least one, each at least 16 bytes.
 	// The first signs and seals, all are accepted. A secret is changed in three
 	// rounds: every node {old, new}, every node {new, old}, every node {new}.
 	Secrets [][]byte
+	// TLS has certificates of the user's own authority, for connections; nil makes them from
+	// the first secret. It needs RootCAs, and a certificate that is of Name by PeerName.
+	TLS *tls.Config
+	// PeerName returns the name of the node that a certificate is of. Default, with TLS:
+	// the last part of its one URI, which is spiffe://.../node/<name>.
+	PeerName func(*x509.Certificate) (string, error)
 	// Logger receives what no caller is told; default slog.Default().
 	Logger *slog.Logger
 }
@@ -86,6 +98,10 @@ func (c *Config) check() error {
 			errs = append(errs, fmt.Errorf("%s %q: want %v", field, name, nameForm))
 		}
 	}
+	// It is the host in that URI, and crypto/x509 reads none with an empty part.
+	if strings.Contains(c.Cluster+".", "..") {
+		errs = append(errs, fmt.Errorf("Cluster %q: want something after each dot", c.Cluster))
+	}
 	// The shortest secret is a matter of safety, not of taste: a stranger who has seen one
 	// handshake can try secrets against the certificate without asking us again.
 	if len(c.Secrets) == 0 {
@@ -96,5 +112,45 @@ func (c *Config) check() error {
 			errs = append(errs, fmt.Errorf("Secrets[%d] has %d bytes: want at least %d", i, len(s), minSecret))
 		}
 	}
+	errs = append(errs, c.checkTLS())
 	return errors.Join(errs...)
+}
+
+// pki is the user's own authority, or nil.
+func (c *Config) pki() *identity.PKI {
+	if c.TLS == nil {
+		return nil
+	}
+	if c.PeerName == nil {
+		c.PeerName = identity.SPIFFE
+	}
+	return &identity.PKI{Config: c.TLS, Name: c.PeerName}
+}
+
+// checkTLS finds out here what the peers would otherwise only say by refusing every connection.
+func (c *Config) checkTLS() error {
+	name, err := c.Certified()
+	if err != nil {
+		return fmt.Errorf("TLS: %w", err)
+	}
+	if c.TLS != nil && name != c.Name {
+		return fmt.Errorf("TLS: the certificate is of node %q, and Name is %q", name, c.Name)
+	}
+	return nil
+}
+
+// Certified returns the name in the certificate of this node, or "" without TLS.
+func (c *Config) Certified() (string, error) {
+	if c.TLS == nil {
+		return "", nil
+	}
+	// The authorities of the system would let in whoever has a certificate for a web site.
+	if c.TLS.RootCAs == nil {
+		return "", errors.New("it has no RootCAs: want the authorities that sign the certificates of nodes")
+	}
+	name, err := c.pki().Own()
+	if err != nil {
+		return "", fmt.Errorf("the certificate of this node: %w", err)
+	}
+	return name, nil
 }

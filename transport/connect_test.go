@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,7 +38,7 @@ func TestStrangersAreRefused(t *testing.T) {
 				book.set(Peer{Name: c.dial, Addr: b.Self().Addr})
 				_, err = a.Open(within(t, 10*time.Second), c.dial, ClassCommand)
 				require.ErrorIs(t, err, ErrIdentity)
-				var down *PeerDownError
+				var down *peerDownError
 				require.ErrorAs(t, err, &down)
 				_, err = a.Call(within(t, 10*time.Second), c.dial, "x", nil)
 				require.True(t, Unsent(err))
@@ -72,7 +73,7 @@ func TestPeersUnknownAndSelf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, _, book := memPair(t)
 		_, err := a.Open(t.Context(), "nobody", ClassCommand)
-		require.ErrorIs(t, err, ErrUnknownPeer)
+		require.ErrorIs(t, err, errUnknownPeer)
 		_, err = a.Open(t.Context(), "a", ClassCommand)
 		require.ErrorIs(t, err, errSelf)
 		_, err = a.DialGossip(t.Context(), a.Self().Addr, "")
@@ -94,10 +95,10 @@ func TestAProbeAsksTheAddressAndNotTheConnection(t *testing.T) {
 		_, err := ask(within(t, time.Second), b, "a", "hello")
 		require.NoError(t, err, "b has dialed a")
 		err = a.Probe(t.Context(), "b")
-		var down *PeerDownError
+		var down *peerDownError
 		require.ErrorAs(t, err, &down)
 		require.ErrorContains(t, err, "10.0.0.9:7000")
-		require.ErrorIs(t, a.Probe(t.Context(), "nobody"), ErrUnknownPeer)
+		require.ErrorIs(t, a.Probe(t.Context(), "nobody"), errUnknownPeer)
 		book.set(Peer{Name: "c", Addr: a.Self().Addr})
 		require.ErrorIs(t, b.Probe(t.Context(), "c"), ErrIdentity, "who answers there is another one")
 	})
@@ -144,7 +145,7 @@ func TestNewerStartSupersedesTheOlder(t *testing.T) {
 		require.Equal(t, []string{"b#1 up", "b#1 down", "b#2 up"}, seen.all())
 
 		_, err = ask(within(t, 10*time.Second), old, "a", "and I?")
-		require.ErrorIs(t, err, ErrStale)
+		require.ErrorIs(t, err, errStale)
 		require.Equal(t, []string{"b#1 up", "b#1 down", "b#2 up"}, seen.all())
 	})
 }
@@ -157,7 +158,7 @@ func TestBookOfANewerStartIsNotAnsweredByTheOlder(t *testing.T) {
 		require.NoError(t, err)
 		book.set(Peer{Name: "b", Boot: 2, Addr: b.Self().Addr})
 		_, err = ask(within(t, 10*time.Second), a, "b", "x")
-		require.ErrorIs(t, err, ErrStale)
+		require.ErrorIs(t, err, errStale)
 	})
 }
 
@@ -174,6 +175,7 @@ func TestSimultaneousDialsLoseNothing(t *testing.T) {
 				}
 			})
 			r.finish(30, "post")
+			r.single()
 		})
 	}
 }
@@ -190,6 +192,12 @@ func TestSimultaneousDialsLoseNothingThatWasCast(t *testing.T) {
 				}
 			})
 			r.finish(8, "cast")
+			// Where the answer to a dial is lost again and again, its dialer gives up a connection
+			// for which the peer has retired its own: the next stream dials anew.
+			r.net.SetAll(memnet.Rule{Delay: time.Millisecond})
+			_, err := ask(within(t, 10*time.Second), r.nodes[0], "b", "once more")
+			require.NoError(t, err, "seed %d", seed)
+			r.single()
 		})
 	}
 }
@@ -226,6 +234,7 @@ func TestRetiredConnectionWaitsForWhatIsOnItsWay(t *testing.T) {
 type race struct {
 	t     *testing.T
 	seed  uint64
+	net   *memnet.Net
 	nodes [2]*Transport
 	work  sync.WaitGroup
 	got   sync.Map // of what was received
@@ -234,7 +243,7 @@ type race struct {
 func newRace(t *testing.T, rule memnet.Rule, seed uint64) *race {
 	net, book := memnet.New(seed), &pages{}
 	net.SetAll(rule)
-	r := &race{t: t, seed: seed}
+	r := &race{t: t, seed: seed, net: net}
 	for i, name := range []string{"a", "b"} {
 		r.nodes[i] = mem(t, net, name, 1, fmt.Sprintf("10.0.0.%d:7000", i+1), book)
 		r.nodes[i].Handle(ClassCommand, echo)
@@ -263,6 +272,10 @@ func (r *race) finish(n int, kind string) {
 			require.True(r.t, ok, "seed %d: %s %s %d was lost", r.seed, kind, to, k)
 		}
 	}
+}
+
+// single checks that one connection is left.
+func (r *race) single() {
 	for _, n := range r.nodes {
 		require.Equal(r.t, 1, count(n), "seed %d: connections of %s", r.seed, n.cfg.Name)
 	}
@@ -401,6 +414,44 @@ func TestNewAddressIsDialedAtOnce(t *testing.T) {
 		b := mem(t, net, "b", 1, "10.0.0.2:7000", book)
 		b.Handle(ClassCommand, echo)
 		_, err := ask(within(t, 100*time.Millisecond), a, "b", "found")
+		require.NoError(t, err)
+	})
+}
+
+// A node that has come back elsewhere need not be waited for at its old address, where nobody says no.
+func TestANewAddressEndsTheDialOfTheOld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, book := memnet.New(1), &pages{}
+		a := mem(t, net, "a", 1, "10.0.0.1:7000", book)
+		book.set(Peer{Name: "b", Boot: 1, Addr: netip.MustParseAddrPort("10.0.0.9:7000")})
+		time.AfterFunc(100*time.Millisecond, func() { mem(t, net, "b", 2, "10.0.0.2:7000", book).Handle(ClassCommand, echo) })
+		_, err := ask(within(t, 500*time.Millisecond), a, "b", "found")
+		require.NoError(t, err)
+	})
+}
+
+// A peer that has no room says so only after its Hello.
+func TestAPeerThatLetsInAndHangsUpIsDialedWithPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, a, b, _ := memPair(t)
+		b.Handle(ClassCommand, echo)
+		var full atomic.Bool
+		full.Store(true)
+		b.Watch(func(PeerEvent) {
+			time.Sleep(time.Millisecond) // else its Hello would not go out
+			if l := b.current("a", ctl); l != nil && full.Load() {
+				_ = l.conn.CloseWithError(connLimit, "")
+			}
+		})
+		ctx, tries := within(t, 3*time.Second), 0
+		for ctx.Err() == nil {
+			_, err := ask(ctx, a, "b", "x")
+			require.Error(t, err)
+			tries++
+		}
+		require.Less(t, tries, 8)
+		full.Store(false)
+		_, err := ask(within(t, 6*time.Second), a, "b", "x")
 		require.NoError(t, err)
 	})
 }

@@ -1,13 +1,27 @@
 package transport
 
 import (
+	"errors"
 	"net"
+	"os"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/ipv4"
 
 	"github.com/clatter-go/clatter/transport/internal/seal"
 )
+
+// quic-go prints to the log of the host, and not to ours, that the system gives a socket less than
+// 7 MiB for what was not read yet: on Linux nearly every process that is not root would begin with
+// that. As many writes and tasks a second were measured with the little that the system gives. Who
+// has set this variable for its own sockets keeps it.
+func init() {
+	const silence = "QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING"
+	if _, set := os.LookupEnv(silence); !set {
+		_ = os.Setenv(silence, "true") // or it is printed
+	}
+}
 
 // demux puts a filter between the socket and quic-go which takes away what is not
 // QUIC. quic-go's own way for that (ReadNonQUICPacket) keeps 32 packets, and loses
@@ -33,6 +47,9 @@ func (f *udpFilter) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 		// A batch that held nothing but gossip is not handed on as an empty one, which no socket
 		// ever returns: it reads again.
 		n, err := f.batch.ReadBatch(ms, flags)
+		if err != nil && f.t.readsOn(err) {
+			continue
+		}
 		if err != nil || n == 0 {
 			return n, err
 		}
@@ -69,6 +86,20 @@ func (f *udpFilter) ReadFrom(b []byte) (int, net.Addr, error) {
 	return f.t.readQUIC(f.UDPConn, b)
 }
 
+// WriteMsgUDP is what quic-go sends with where it reads in batches.
+func (f *udpFilter) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (int, int, error) {
+	n, oobn, err := f.UDPConn.WriteMsgUDP(b, oob, to)
+	if f.t.lost(b, err) {
+		return len(b), len(oob), nil
+	}
+	return n, oobn, err
+}
+
+// WriteTo is what it sends with elsewhere.
+func (f *udpFilter) WriteTo(b []byte, to net.Addr) (int, error) {
+	return f.t.writeQUIC(f.UDPConn, b, to)
+}
+
 // plainFilter is for a connection that is not a *net.UDPConn.
 type plainFilter struct {
 	net.PacketConn
@@ -79,18 +110,68 @@ func (f *plainFilter) ReadFrom(b []byte) (int, net.Addr, error) {
 	return f.t.readQUIC(f.PacketConn, b)
 }
 
-// quic-go prints a warning if it cannot size the buffers of the system, which such a
-// connection does not have.
-func (f *plainFilter) SetReadBuffer(int) error  { return nil }
-func (f *plainFilter) SetWriteBuffer(int) error { return nil }
+// WriteTo sends a packet of quic-go.
+func (f *plainFilter) WriteTo(b []byte, to net.Addr) (int, error) {
+	return f.t.writeQUIC(f.PacketConn, b, to)
+}
 
 func (t *Transport) readQUIC(c net.PacketConn, b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := c.ReadFrom(b)
+		if err != nil && t.readsOn(err) {
+			continue
+		}
 		if err != nil || !t.take(b[:n], from) {
 			return n, from, err
 		}
 	}
+}
+
+const (
+	readPause = 10 * time.Millisecond // so that a socket which always fails costs no core
+	// What Windows says of each datagram that is longer than the buffer (WSAEMSGSIZE). quic-go knows
+	// it, and strangers could make us pause with it.
+	tooLong = syscall.Errno(10040)
+)
+
+// readsOn tells whether to read again after an error. quic-go ends at the first one, with all
+// connections and gossip, and the node would be deaf until its restart; but a network may be down
+// for a moment only, or the system out of memory.
+func (t *Transport) readsOn(err error) bool {
+	if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, tooLong) {
+		return false
+	}
+	t.seen.deaf.Add(1)
+	time.Sleep(readPause)
+	return true
+}
+
+func (t *Transport) writeQUIC(c net.PacketConn, b []byte, to net.Addr) (int, error) {
+	n, err := c.WriteTo(b, to)
+	if t.lost(b, err) {
+		return len(b), nil
+	}
+	return n, err
+}
+
+// lost tells whether a packet that could not be sent is one lost on its way, as any may be. quic-go
+// ends the connection for it, with all streams and calls, although the system may only be short of
+// buffers, or the network be back in a second. If it is not, the connection ends by its idle time.
+func (t *Transport) lost(b []byte, err error) bool {
+	switch {
+	// A long header is of a handshake: who dials learns at once that there is no way.
+	case err == nil || len(b) == 0 || b[0] >= 0x80:
+		return false
+	// All further ones would be lost, too: they are for an interface that is gone, or of a form that the
+	// system does not take.
+	case errors.Is(err, syscall.ENODEV), errors.Is(err, syscall.EINVAL):
+		return false
+	// These are for quic-go to know: the packet is too long, or the system cannot cut it up.
+	case errors.Is(err, net.ErrClosed), errors.Is(err, syscall.EMSGSIZE), errors.Is(err, tooLong), errors.Is(err, syscall.EIO):
+		return false
+	}
+	t.seen.mute.Add(1)
+	return true
 }
 
 // take consumes a packet that is not QUIC. It runs on quic-go's only reader, so it

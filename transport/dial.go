@@ -7,9 +7,12 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/clatter-go/clatter/transport/internal/identity"
 )
 
 // The pauses: short enough that a restarted peer is found within a heartbeat or two of its
@@ -66,15 +69,26 @@ func (b *backoff) fail(to target) {
 // dial in progress, and between dials for a pause that grows to 5 s, so a caller may
 // call again at once. It waits also while the peer has 512 streams from us.
 //
-// It is [ErrUnknownPeer] if the address book does not know the name and the peer has
-// not connected itself, a *[PeerDownError] if the dial failed, [ErrClosed], or Is the
+// It is [errUnknownPeer] if the address book does not know the name and the peer has
+// not connected itself, a *peerDownError if the dial failed, [ErrClosed], or Is the
 // cause of ctx; a node opens no stream to itself. Whether the peer takes the stream shows
 // at the first read.
 func (t *Transport) Open(ctx context.Context, to string, c Class) (*Stream, error) {
+	return t.openOn(ctx, to, c, classes[c].purpose)
+}
+
+// OpenAside is Open on the connection for large transfers, for a stream that one end may leave
+// unread: what nobody reads takes of the receive window of its whole connection, and two such
+// streams are enough to stop the heartbeats beside them.
+func (t *Transport) OpenAside(ctx context.Context, to string, c Class) (*Stream, error) {
+	return t.openOn(ctx, to, c, bulk)
+}
+
+func (t *Transport) openOn(ctx context.Context, to string, c Class, p purpose) (*Stream, error) {
 	if !c.framed() {
 		return nil, fmt.Errorf("open stream to %q: %v is not for frames", to, c)
 	}
-	s, err := t.openAt(ctx, target{name: to}, c)
+	s, err := t.openAt(ctx, target{name: to}, c, p)
 	if err != nil {
 		return nil, fmt.Errorf("open %v stream to %q: %w", c, to, err)
 	}
@@ -87,25 +101,25 @@ func (t *Transport) Open(ctx context.Context, to string, c Class) (*Stream, erro
 func (t *Transport) Probe(ctx context.Context, name string) error {
 	to, located := t.lookup(target{name: name})
 	if !located {
-		return fmt.Errorf("probe %q: %w", name, ErrUnknownPeer)
+		return fmt.Errorf("probe %q: %w", name, errUnknownPeer)
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	// The handshake proves the name. Without a Hello the peer sees a connection that came to nothing.
 	conn, err := t.quic.Dial(ctx, net.UDPAddrFromAddrPort(to.addr), t.clientTLS(name), t.quicConfig(ctl))
 	if err != nil {
-		return fmt.Errorf("probe %q at %v: %w", name, to.addr, &PeerDownError{Name: name, Cause: t.refusal(err)})
+		return fmt.Errorf("probe %q at %v: %w", name, to.addr, &peerDownError{Name: name, Cause: t.refusal(err)})
 	}
 	return conn.CloseWithError(connIdle, "")
 }
 
-func (t *Transport) openAt(ctx context.Context, to target, c Class) (*Stream, error) {
+func (t *Transport) openAt(ctx context.Context, to target, c Class, p purpose) (*Stream, error) {
 	var err error
 	for range openTries {
 		var l *link
 		// Every try asks for the connection anew: the one that failed was withdrawn, so that the
 		// next try dials or takes the peer's own.
-		if l, err = t.connect(ctx, to, classes[c].purpose); err != nil {
+		if l, err = t.connect(ctx, to, p); err != nil {
 			return nil, err
 		}
 		var s *Stream
@@ -116,7 +130,7 @@ func (t *Transport) openAt(ctx context.Context, to target, c Class) (*Stream, er
 			return nil, context.Cause(ctx)
 		}
 	}
-	return nil, &PeerDownError{Name: to.String(), Cause: err}
+	return nil, &peerDownError{Name: to.String(), Cause: err}
 }
 
 // connect is the connection for new streams to a peer; it dials if there is none.
@@ -145,7 +159,7 @@ func (t *Transport) connect(ctx context.Context, to target, p purpose) (*link, e
 			return l, nil
 		}
 		if err := w.attempt.err; err != nil {
-			return nil, &PeerDownError{Name: to.String(), Cause: err}
+			return nil, &peerDownError{Name: to.String(), Cause: err}
 		}
 	}
 }
@@ -213,7 +227,7 @@ func (t *Transport) reach(to target, p purpose) (*link, *waiting, error) {
 		return known.live[p], nil, nil
 	}
 	if !located {
-		return nil, nil, ErrUnknownPeer
+		return nil, nil, errUnknownPeer
 	}
 	return nil, t.redial(to, p), nil
 }
@@ -251,10 +265,11 @@ func (t *Transport) redial(to target, p purpose) *waiting {
 	}
 	w.attempt = &attempt{done: make(chan struct{})}
 	who.dials[p] = w.attempt
+	again.to = to
 	// The dial belongs to the Transport and not to a caller's ctx: the first caller may give
 	// up while others wait for the same dial.
 	t.spawn(func() {
-		l, err := t.dial(t.ctx, to, p)
+		l, to, err := t.pursue(to, p)
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		who.dials[p] = nil
@@ -264,6 +279,44 @@ func (t *Transport) redial(to target, p purpose) *waiting {
 		w.attempt.finish(l, err)
 	})
 	return w
+}
+
+// pursue dials a peer until it has an answer of the newest start that is known: when a node comes
+// back elsewhere, its old address would else be waited for, up to dialTimeout. It returns whom it
+// dialed last.
+func (t *Transport) pursue(to target, p purpose) (*link, target, error) {
+	for {
+		next := to
+		ctx, cancel := context.WithCancel(t.ctx)
+		var watch sync.WaitGroup
+		watch.Go(func() {
+			next = t.awaitNewer(ctx, to)
+			cancel()
+		})
+		l, err := t.dial(ctx, to, p)
+		cancel()
+		watch.Wait()
+		if err == nil || next == to {
+			return l, to, err
+		}
+		to = next
+	}
+}
+
+// awaitNewer returns where a newer start of a node is, or to itself once ctx has ended.
+func (t *Transport) awaitNewer(ctx context.Context, to target) target {
+	tick := time.NewTicker(firstPause)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return to
+		}
+		if now, ok := t.lookup(to); ok && now.boot > to.boot {
+			return now
+		}
+	}
 }
 
 // reachAddr is reach for whoever is at an address. The caller holds t.mu.
@@ -339,6 +392,12 @@ func (t *Transport) dial(ctx context.Context, to target, p purpose) (*link, erro
 	if err != nil {
 		return nil, fmt.Errorf("dial %v: %w", to.addr, t.refusal(err))
 	}
+	if to.name == "" {
+		if l := t.reunion(conn, p); l != nil {
+			_ = conn.CloseWithError(connIdle, "")
+			return l, nil
+		}
+	}
 	// From here the connection counts as fresh, so that Close finds it.
 	l, err := t.greet(ctx, conn, to, p)
 	if err != nil {
@@ -351,6 +410,21 @@ func (t *Transport) dial(ctx context.Context, to target, p purpose) (*link, erro
 		return nil, fmt.Errorf("greet %v: %w", to.addr, t.refusal(err))
 	}
 	return l, nil
+}
+
+// reunion is the connection that we have already to whom conn, dialed by address, has led: a seed may
+// be the address of a service in front of the nodes, and is asked for ever. With a Hello the new
+// connection would take the place of the old one, which streams that last long keep open, too.
+func (t *Transport) reunion(conn *quic.Conn, p purpose) *link {
+	cert, err := t.certificate(conn)
+	if err != nil {
+		return nil
+	}
+	l := t.current(cert.Name, p)
+	if l == nil || l.conn.Context().Err() != nil || cert.Boot != l.peer.Boot && cert.Boot != identity.Unsaid {
+		return nil
+	}
+	return l
 }
 
 // refusal translates why a connection did not come to be.
@@ -366,7 +440,7 @@ func (t *Transport) refusal(err error) error {
 	case !ok || !tr.ErrorCode.IsCryptoError():
 		return meaning(err)
 	case tr.ErrorCode == cryptoNoProtocol:
-		return fmt.Errorf("%w: %w", ErrVersion, err)
+		return fmt.Errorf("%w: %w", errVersion, err)
 	}
 	return fmt.Errorf("%w: %w", ErrIdentity, err)
 }
@@ -381,11 +455,11 @@ func reason(err error) quic.ApplicationErrorCode {
 		return connNamesake
 	}
 	switch {
-	case errors.Is(err, ErrStale):
+	case errors.Is(err, errStale):
 		return connSuperseded
 	case errors.Is(err, ErrIdentity), errors.Is(err, errSelf):
 		return connIdentity
-	case errors.Is(err, ErrVersion):
+	case errors.Is(err, errVersion):
 		return connVersion
 	case errors.Is(err, ErrOverloaded):
 		return connLimit

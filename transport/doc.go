@@ -9,12 +9,20 @@
 //	first byte of a stream     its Class; then frames of internal/wire (gossip: raw)
 //
 // Between two nodes there is one connection for all but large transfers, and one for
-// those, each opened when first needed and closed when unused for a while. The first
+// those and for streams that one end may leave unread ([Transport.OpenAside]), each
+// opened when first needed and closed when unused for a while. The first
 // stream of a connection is its control stream: the dialer says Hello, the other end
 // answers, and only then is the peer up. When both dial at once, the connection
 // dialed by the smaller name stays. The other is retired: no new streams, and it
 // ends when both ends have said how many streams they opened and that all of them
 // are done, so no stream that carries data is lost to a race.
+//
+// # Where things are
+//
+//	a connection      dial.go and hello.go make it, peer.go says which one is used, link.go runs it
+//	what runs on it   stream.go by the rules of class.go; rpc.go for calls
+//	gossip            demux.go takes it off the socket; gossip.go, beacon.go, internal/seal
+//	who may come      door.go, namesake.go, internal/identity
 //
 // # Invariants
 //
@@ -41,5 +49,6 @@
 // Limits, all per node: 1024 connections, 200 handshakes a second and 50 of them from
 // one address, 512 streams of a peer, 256 calls in flight to one peer and 4096 in
 // all, 1024 gossip packets not yet taken. At each limit the excess is refused or,
-// for packets, dropped; calls wait for their turn until their ctx ends.
+// for packets, dropped; calls wait for their turn until their ctx ends. Strangers who use
+// up the 200 do not shut out who comes from where a peer was met before.
 package transport

@@ -28,7 +28,9 @@ type door struct {
 	mu     sync.Mutex
 	second time.Time
 	all    int
-	addrs  map[netip.Addr]int // at most handshakesPerSecond entries
+	addrs  map[netip.Addr]int // at most handshakesPerSecond entries, and one of each peer
+
+	peers map[netip.Addr]bool // where peers were met, at most maxPeers
 }
 
 // turn begins a new count when the second is over. The caller holds d.mu.
@@ -51,14 +53,26 @@ func (d *door) busy(net.Addr) bool {
 	return d.all > handshakesPerSecond/2
 }
 
+// met notes that a peer was met at an address.
+func (d *door) met(addr netip.Addr) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.peers == nil || len(d.peers) >= maxPeers {
+		d.peers = map[netip.Addr]bool{}
+	}
+	d.peers[addr] = true
+}
+
 // admit counts a handshake that wants to begin. Loopback has no limit of its own:
-// there, many nodes share one address.
+// there, many nodes share one address. Where a peer was met there is a limit of its own and no
+// other: else strangers at four addresses could keep a cluster from coming together again.
 func (d *door) admit(who *quic.ClientInfo) error {
 	addr := addrPort(who.RemoteAddr).Addr()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.turn()
-	if d.all >= handshakesPerSecond || (d.addrs[addr] >= handshakesPerAddr && !addr.IsLoopback()) {
+	known := who.AddrVerified && d.peers[addr] && d.addrs[addr] < handshakesPerAddr
+	if !known && (d.all >= handshakesPerSecond || (d.addrs[addr] >= handshakesPerAddr && !addr.IsLoopback())) {
 		return errDoor
 	}
 	d.all++

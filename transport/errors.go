@@ -14,17 +14,17 @@ import (
 var (
 	// ErrClosed is the answer of a closed Transport.
 	ErrClosed = errors.New("transport is closed")
-	// ErrUnknownPeer means that neither a connection nor the address book knows the name.
-	ErrUnknownPeer = errors.New("unknown peer")
+	// errUnknownPeer means that neither a connection nor the address book knows the name.
+	errUnknownPeer = errors.New("unknown peer")
 	// errSelf means that the peer is this very node, or another one of the same name.
 	errSelf = errors.New("peer has the name of this node")
 	// ErrIdentity means that the peer's certificate is of another cluster, secret or
 	// node than was asked for.
 	ErrIdentity = errors.New("identity refused")
-	// ErrStale means that a newer start of the same node is known.
-	ErrStale = errors.New("a newer start of the node is known")
-	// ErrVersion means that the two nodes have no version of the protocol in common.
-	ErrVersion = errors.New("no common protocol version")
+	// errStale means that a newer start of the same node is known.
+	errStale = errors.New("a newer start of the node is known")
+	// errVersion means that the two nodes have no version of the protocol in common.
+	errVersion = errors.New("no common protocol version")
 	// ErrOverloaded means that the peer has as many streams of this class, or calls,
 	// as it takes: come back later.
 	ErrOverloaded = errors.New("peer is overloaded")
@@ -39,17 +39,17 @@ var (
 	errMalformed = wire.ErrMalformed
 )
 
-// PeerDownError tells why there is no connection to a peer.
-type PeerDownError struct {
+// peerDownError tells why there is no connection to a peer.
+type peerDownError struct {
 	Name  string
 	Cause error
 }
 
 // Error names the peer and the cause.
-func (e *PeerDownError) Error() string { return fmt.Sprintf("peer %q is down: %v", e.Name, e.Cause) }
+func (e *peerDownError) Error() string { return fmt.Sprintf("peer %q is down: %v", e.Name, e.Cause) }
 
 // Unwrap is the cause.
-func (e *PeerDownError) Unwrap() error { return e.Cause }
+func (e *peerDownError) Unwrap() error { return e.Cause }
 
 // Code classifies the failure of a call at the peer.
 type Code uint8
@@ -142,10 +142,10 @@ var connMeaning = map[quic.ApplicationErrorCode]error{
 	connShutdown:   errors.New("peer has shut down"),
 	connProtocol:   errMalformed,
 	connDuplicate:  errDuplicate,
-	connSuperseded: ErrStale,
+	connSuperseded: errStale,
 	connIdle:       errUnused,
 	connLimit:      ErrOverloaded,
-	connVersion:    ErrVersion,
+	connVersion:    errVersion,
 	connIdentity:   ErrIdentity,
 	connNamesake:   errNamesake,
 }

@@ -93,6 +93,7 @@ func (t *Transport) WritePacket(b []byte, to netip.AddrPort, name string) error 
 	return localWrite(err, addr)
 }
 
+// localWrite makes a *net.OpError of whatever a socket has said: see WritePacket.
 func localWrite(err error, to net.Addr) error {
 	if err == nil {
 		return nil
@@ -114,7 +115,7 @@ func (t *Transport) DialGossip(ctx context.Context, to netip.AddrPort, name stri
 		// A name that does not parse has boot 0: any start of the node will do.
 		where.boot, _ = strconv.ParseUint(boot, 10, 64)
 	}
-	s, err := t.openAt(ctx, where, classGossip)
+	s, err := t.openAt(ctx, where, classGossip, ctl)
 	if err != nil {
 		return nil, fmt.Errorf("dial gossip of %q at %v: %w", name, to, err)
 	}

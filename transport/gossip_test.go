@@ -154,7 +154,7 @@ func TestGossipOfANewerStartDoesNotReachTheOlder(t *testing.T) {
 		_, err := a.DialGossip(within(t, time.Second), b.Self().Addr, "b#1")
 		require.NoError(t, err)
 		_, err = a.DialGossip(within(t, 5*time.Second), b.Self().Addr, "b#2")
-		require.ErrorIs(t, err, ErrStale)
+		require.ErrorIs(t, err, errStale)
 	})
 }
 

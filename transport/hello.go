@@ -64,17 +64,17 @@ func parseHello(body []byte, cert identity.Node) (Peer, purpose, error) {
 	switch {
 	case h.Oldest > newestVersion || h.Newest < oldestVersion:
 		return Peer{}, 0, fmt.Errorf("peer speaks versions %d to %d, we %d to %d: %w",
-			h.Oldest, h.Newest, oldestVersion, newestVersion, ErrVersion)
+			h.Oldest, h.Newest, oldestVersion, newestVersion, errVersion)
 	// The certificate is what the peer has proved; a Hello that says something else is a
 	// mistake or a lie, and rooms are only ever told what was proved.
-	case h.Name != cert.Name || h.Boot != cert.Boot:
+	case h.Name != cert.Name || h.Boot != cert.Boot && cert.Boot != identity.Unsaid:
 		return Peer{}, 0, fmt.Errorf("hello of %q boot %d under the certificate of %q boot %d: %w",
 			h.Name, h.Boot, cert.Name, cert.Boot, ErrIdentity)
 	case err != nil:
 		return Peer{}, 0, fmt.Errorf("advertised address %q: %w", h.Addr, errMalformed)
 	// A newer version may know more purposes than we do; it must not be taken for one of ours.
 	case h.Purpose >= uint8(purposes):
-		return Peer{}, 0, fmt.Errorf("connection for purpose %d: %w", h.Purpose, ErrVersion)
+		return Peer{}, 0, fmt.Errorf("connection for purpose %d: %w", h.Purpose, errVersion)
 	}
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	return Peer{Name: h.Name, Boot: h.Boot, Addr: addr}, purpose(h.Purpose), nil
@@ -87,6 +87,9 @@ func (t *Transport) greet(ctx context.Context, conn *quic.Conn, to target, p pur
 		return nil, ErrClosed
 	}
 	cert, err := t.certificate(conn)
+	if errors.Is(err, errSelf) && cert.Boot != t.cfg.Boot && cert.Boot != identity.Unsaid {
+		t.meetNamesake(conn.RemoteAddr().String())
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +97,7 @@ func (t *Transport) greet(ctx context.Context, conn *quic.Conn, to target, p pur
 	if err != nil {
 		return nil, err
 	}
+	// Reads and writes of a stream do not look at ctx: a silent peer would hold them for ever.
 	if end, ok := ctx.Deadline(); ok {
 		_ = errors.Join(control.SetReadDeadline(end), control.SetWriteDeadline(end))
 	}
@@ -111,7 +115,7 @@ func (t *Transport) greet(ctx context.Context, conn *quic.Conn, to target, p pur
 	// The address still leads to the process that was there before: a restart that has not
 	// reached it yet, or a recycled address.
 	if l.peer.Boot < to.boot {
-		return nil, fmt.Errorf("boot %d of %q, want %d: %w", l.peer.Boot, l.peer.Name, to.boot, ErrStale)
+		return nil, fmt.Errorf("boot %d of %q, want %d: %w", l.peer.Boot, l.peer.Name, to.boot, errStale)
 	}
 	if l.purpose != p {
 		return nil, fmt.Errorf("asked for %v, got %v: %w", p, l.purpose, errMalformed)
@@ -135,6 +139,7 @@ func (t *Transport) remember(conn *quic.Conn) bool {
 	return !t.closing
 }
 
+// certificate returns who the peer has proved to be: the chain was verified in the handshake.
 func (t *Transport) certificate(conn *quic.Conn) (identity.Node, error) {
 	certs := conn.ConnectionState().TLS.PeerCertificates
 	if len(certs) == 0 {
@@ -144,6 +149,8 @@ func (t *Transport) certificate(conn *quic.Conn) (identity.Node, error) {
 	switch {
 	case err != nil:
 		return n, fmt.Errorf("%w: %w", ErrIdentity, err)
+	case !nameForm.MatchString(n.Name): // only an authority of the user's can sign such a one
+		return n, fmt.Errorf("the certificate is of %q, which no node is called: %w", n.Name, ErrIdentity)
 	case n.Name == t.cfg.Name:
 		return n, errSelf
 	}
@@ -175,6 +182,8 @@ func (t *Transport) welcome(conn *quic.Conn) {
 	t.mu.Unlock()
 }
 
+// answerHello bounds each step by firstByte, because the connection takes one of maxConnections
+// from its first packet on.
 func (t *Transport) answerHello(conn *quic.Conn) error {
 	cert, err := t.certificate(conn)
 	if err != nil {

@@ -2,10 +2,12 @@ package transport
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quic-go/quic-go"
@@ -36,6 +38,7 @@ type link struct {
 	dialed  bool // by us
 	since   time.Time
 	calls   chan struct{} // a slot for each call in flight on it
+	spoke   atomic.Bool   // a frame of the peer was read on a stream
 
 	// mu guards the count of streams and the way to the end.
 	mu      sync.Mutex
@@ -48,7 +51,7 @@ type link struct {
 	theirs  int64  // how many the peer has opened in all, -1 until its Drain
 	drained bool   // our Drain is sent
 	done    bool   // our Done is sent
-	theyre  bool   // done as well
+	theyre  bool   // the peer's Done has come
 	goodbye quic.ApplicationErrorCode
 	used    time.Time
 	classes map[Class]int // streams of the peer that run here
@@ -72,6 +75,7 @@ func (l *link) open(ctx context.Context, c Class) (*Stream, error) {
 	l.mu.Unlock()
 	// It waits while the peer has as many streams of ours as it allows; the lock is not held.
 	qs, err := l.conn.OpenStreamSync(ctx)
+	dead := err != nil && ctx.Err() == nil // the connection's ctx may end a moment later
 	l.mu.Lock()
 	l.opening--
 	if err == nil {
@@ -90,8 +94,8 @@ func (l *link) open(ctx context.Context, c Class) (*Stream, error) {
 		s.Cancel()
 	}
 	l.advance()
-	if l.conn.Context().Err() != nil {
-		l.t.withdraw(l, meaning(context.Cause(l.conn.Context())))
+	if dead || l.conn.Context().Err() != nil {
+		l.t.withdraw(l, meaning(cmp.Or(context.Cause(l.conn.Context()), err)))
 	}
 	return nil, meaning(err)
 }
@@ -121,6 +125,7 @@ func (l *link) accept() {
 			l.release(qs)
 		})
 	}
+	// AcceptStream also ends with the Transport's ctx, a moment before Close ends the connection.
 	<-l.conn.Context().Done()
 	l.t.noteNamesake(context.Cause(l.conn.Context())) // superseded by another process, which may be no restart of ours
 	// Streams of a retired connection end with it as planned: that is no news about the peer.
@@ -268,6 +273,7 @@ func (l *link) listen() {
 		switch {
 		case typ == frameDrain && len(payload) == 8:
 			l.mu.Lock()
+			// Cut: a negative count means that no Drain has come, and the connection would never end.
 			l.theirs = int64(min(binary.BigEndian.Uint64(payload), 1<<62))
 			l.mu.Unlock()
 			l.retire(connDuplicate)
@@ -287,7 +293,7 @@ func (l *link) listen() {
 func (t *Transport) sweep() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var last [6]uint64
+	var last [8]uint64
 	for {
 		select {
 		case <-tick.C:
@@ -338,15 +344,16 @@ func (l *link) tick() {
 }
 
 // report logs, at most once a second, what was refused since the last report.
-func (t *Transport) report(last [6]uint64) [6]uint64 {
+func (t *Transport) report(last [8]uint64) [8]uint64 {
 	c := &t.seen
-	now := [6]uint64{
+	now := [8]uint64{
 		c.strangers.Load(), c.misfits.Load(), c.forged.Load(),
-		c.overflow.Load(), c.nameless.Load(), c.handshakes.Load(),
+		c.overflow.Load(), c.nameless.Load(), c.handshakes.Load(), c.deaf.Load(), c.mute.Load(),
 	}
 	if now != last {
 		t.log.Debug("refused so far", "strangers", now[0], "packets of no kind", now[1], "bad seals", now[2],
-			"packets beyond the queue", now[3], "packets without a name", now[4], "handshakes beyond the limit", now[5])
+			"packets beyond the queue", now[3], "packets without a name", now[4], "handshakes beyond the limit", now[5],
+			"reads that failed", now[6], "packets that could not be sent", now[7])
 	}
 	return now
 }

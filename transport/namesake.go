@@ -29,8 +29,8 @@ func (e *namesakeError) Error() string {
 	return fmt.Sprintf("the name %q is that of a living node at %s: give each node a name of its own", e.Name, e.Addr)
 }
 
-// Is makes the refusal of an older start [ErrStale].
-func (e *namesakeError) Is(target error) bool { return e.stale && target == ErrStale }
+// Is makes the refusal of an older start stale.
+func (e *namesakeError) Is(target error) bool { return e.stale && target == errStale }
 
 // sole returns why a peer may not have its name now, if another start of it lives.
 func (t *Transport) sole(ctx context.Context, who Peer) error {
@@ -82,7 +82,8 @@ func (t *Transport) newer(who Peer) *link {
 func (t *Transport) present(ctx context.Context, at target) bool {
 	ctx, cancel := context.WithTimeout(ctx, namesakePatience)
 	defer cancel()
-	l, err := t.connect(ctx, at, ctl)
+	// Not by connect, which would wait for a dial of that name that goes on: it may be the one that asks.
+	l, err := t.dial(ctx, at, ctl)
 	return err == nil && l.conn.Context().Err() == nil
 }
 
@@ -96,6 +97,7 @@ func (t *Transport) unique(ctx context.Context, who Peer) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, namesakePatience)
 	defer cancel()
+	// Nobody answers this method: that the node refuses it is what shows that it lives.
 	_, err := t.Call(ctx, who.Name, "transport/present", nil)
 	if remote := (*RemoteError)(nil); err != nil && !errors.As(err, &remote) {
 		return nil
@@ -131,11 +133,28 @@ func (t *Transport) noteNamesake(err error) {
 	t.warn(t.Self(), told.Addr)
 }
 
-// warn logs, once for each pair of addresses in turn, that two nodes have one name:
-// dials repeat, and a line for each would hide everything else.
+// meetNamesake notes that another process of our name answers at an address: where all nodes have one
+// name there is nobody else who could tell us.
+func (t *Transport) meetNamesake(addr string) {
+	t.namesake.Store(&namesakeError{Name: t.cfg.Name, Addr: addr})
+	t.warn(t.Self(), addr)
+}
+
+// maxWarned bounds the pairs that are remembered as logged; then they are told again.
+const maxWarned = 64
+
+// warn logs, once for each pair of addresses, that two nodes have one name: dials repeat, and a
+// line for each would hide everything else.
 func (t *Transport) warn(refused Peer, addr string) {
 	line := fmt.Sprint(refused.Name, refused.Addr, addr)
-	if was := t.warned.Swap(&line); was == nil || *was != line {
+	t.mu.Lock()
+	known := t.warned[line]
+	if !known && len(t.warned) == maxWarned {
+		clear(t.warned)
+	}
+	t.warned[line] = true
+	t.mu.Unlock()
+	if !known {
 		t.log.Warn("two nodes have one name: give each a name of its own", "name", refused.Name, "goes on", addr, "is not let in", refused.Addr.String())
 	}
 }

@@ -55,7 +55,7 @@ func TestAnOlderStartIsLetInAgainOnceTheNewerIsGone(t *testing.T) {
 				net.Heal()
 				for range 8 { // less than an idle connection lasts
 					_, err = ask(within(t, 10*time.Second), old, "a", "and I?")
-					require.ErrorIs(t, err, ErrStale)
+					require.ErrorIs(t, err, errStale)
 					require.ErrorContains(t, old.Namesake(), "10.0.0.3:7000")
 				}
 				require.Equal(t, 1, strings.Count(logged.String(), "two nodes have one name"), logged.String())
@@ -90,7 +90,7 @@ func TestAnOlderStartIsRefusedWhileTheNewerAnswersADial(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		require.Nil(t, a.current("b", ctl), "nobody has used the connection")
 		_, err = ask(within(t, 10*time.Second), old, "a", "y")
-		require.ErrorIs(t, err, ErrStale)
+		require.ErrorIs(t, err, errStale)
 		require.NotNil(t, a.current("b", ctl))
 	})
 }
@@ -111,5 +111,45 @@ func TestLatePacketsOfADeadStartDoNotBringItBack(t *testing.T) {
 		time.Sleep(time.Minute)
 		who, up, _ := a.state("b")
 		require.False(t, up, who)
+	})
+}
+
+// Nodes that were all set up with one name are refused by turns, for as long as they run: that is
+// said once of each of them.
+func TestManyNodesOfOneNameDoNotFloodTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, a, first, book := memPair(t)
+		second := mem(t, net, "b", 2, "10.0.0.3:7000", book)
+		third := mem(t, net, "b", 3, "10.0.0.4:7000", book)
+		a.Handle(ClassCommand, echo)
+		logged := &lines{}
+		a.log = slog.New(slog.NewTextHandler(logged, nil))
+		_, err := ask(within(t, time.Second), third, "a", "x")
+		require.NoError(t, err)
+		for range 5 {
+			for _, late := range []*Transport{first, second} {
+				_, err = ask(within(t, 10*time.Second), late, "a", "and I?")
+				require.ErrorIs(t, err, errStale)
+			}
+		}
+		require.Equal(t, 2, strings.Count(logged.String(), "two nodes have one name"), logged.String())
+	})
+}
+
+// The same, where the older one is dialed: the question to the newer one must not wait for the very
+// dial that asks it.
+func TestAnOlderStartThatIsDialedIsRefusedWhileTheNewerAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, a, old, book := memPair(t)
+		twin := mem(t, net, "b", 2, "10.0.0.3:7000", book)
+		a.Handle(ClassCommand, echo)
+		_, err := ask(within(t, time.Second), twin, "a", "x")
+		require.NoError(t, err)
+		time.Sleep(3 * time.Minute)
+		require.Nil(t, a.current("b", ctl), "nobody has used the connection")
+		c, err := a.DialGossip(within(t, 10*time.Second), old.Self().Addr, "b#1")
+		require.NoError(t, err)
+		defer c.Close()
+		require.Equal(t, twin.Self(), c.(*gossipConn).Peer())
 	})
 }

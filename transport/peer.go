@@ -16,6 +16,9 @@ const (
 	// A second connection of the other side that comes later than this cannot have
 	// been dialed at the same time: the peer has lost the first.
 	simultaneous = dialTimeout + 2*time.Second
+	// A connection that we have dialed and that ends sooner, without a word on it, is one more dial that
+	// has failed, or a peer that lets us in and hangs up would be dialed without a pause.
+	brief = time.Second
 )
 
 // peer is what is known of one name. All fields are guarded by Transport.mu.
@@ -47,7 +50,8 @@ func (t *Transport) install(l *link) error {
 	doomed, retired, err := t.place(l)
 	t.mu.Unlock()
 	for _, c := range doomed {
-		// With the address, so that a process that lives on learns who has its name now.
+		// Without the lock, because each waits until its last packet is written. With the address, so
+		// that a process that lives on learns who has its name now.
 		_ = c.CloseWithError(connSuperseded, l.peer.Addr.String())
 	}
 	if retired != nil {
@@ -66,7 +70,7 @@ func (t *Transport) place(l *link) (doomed []*quic.Conn, retired *link, err erro
 	// Were it accepted beside a newer start, two processes would answer to one name. That one
 	// may have come between the question of outlives and this moment.
 	case t.newer(l.peer) != nil:
-		return nil, nil, ErrStale
+		return nil, nil, errStale
 	case l.peer.Boot > p.boot:
 		doomed = t.supersede(l.peer.Name, l.peer.Boot)
 	// A peer whose connections die unnoticed dials again and again; it must not hold more of
@@ -86,11 +90,15 @@ func (t *Transport) place(l *link) (doomed []*quic.Conn, retired *link, err erro
 		close(p.up)
 		p.up = make(chan struct{})
 	}
-	// That it is here proves that it can be reached, whatever the last dials met.
-	p.retry[l.purpose] = backoff{}
+	// That it has come proves that it can be reached, whatever the last dials met. Of one that we have
+	// dialed its end will tell.
+	if !l.dialed {
+		p.retry[l.purpose] = backoff{}
+	}
 	p.links++
 	t.links[l] = struct{}{}
 	delete(t.fresh, l.conn)
+	t.door.met(addrPort(l.conn.RemoteAddr()).Addr())
 	t.spawn(l.accept)
 	t.spawn(l.listen)
 	t.tell(l.peer.Name)
@@ -106,7 +114,7 @@ func (t *Transport) supersede(name string, boot uint64) (doomed []*quic.Conn) {
 	}
 	p := t.peers[name]
 	p.live = [purposes]*link{}
-	p.cause = ErrStale
+	p.cause = errStale
 	return doomed
 }
 
@@ -120,8 +128,9 @@ func (t *Transport) keeps(old, l *link) bool {
 		return false
 	}
 	// Only dials that crossed each other may be decided by name. Later than that, keeping the
-	// old one would keep a connection of which the peer knows nothing.
-	if !l.dialed && time.Since(old.since) > simultaneous {
+	// old one would keep a connection of which the peer knows nothing; and where the address that
+	// we have dialed turned out to be this peer's, too, it has dropped the old one for the new.
+	if time.Since(old.since) > simultaneous {
 		return false
 	}
 	return old.dialed == (t.cfg.Name < l.peer.Name)
@@ -137,6 +146,11 @@ func (t *Transport) withdraw(l *link, cause error) {
 	}
 	p.live[l.purpose] = nil
 	p.cause = cause
+	if again := &p.retry[l.purpose]; l.dialed && cause != nil && !l.spoke.Load() && time.Since(l.since) < brief {
+		again.fail(again.to)
+	} else {
+		*again = backoff{}
+	}
 	t.tell(l.peer.Name)
 }
 
@@ -221,13 +235,15 @@ func (t *Transport) state(name string) (now Peer, up bool, cause error) {
 	return Peer{}, false, p.cause
 }
 
+// follow tells the watcher what is new against what it was told last. So up and down alternate,
+// however much has happened in between.
 func (w *watcher) follow(name string, now Peer, up bool, cause error) {
 	before, was := w.told[name]
 	if was && (!up || before.Boot != now.Boot) {
 		// Up under another boot is a restart that happened between two looks: watchers must see
 		// the end of the first start, or they would keep its state for the second.
 		if up {
-			cause = ErrStale
+			cause = errStale
 		}
 		delete(w.told, name)
 		w.fn(PeerEvent{Peer: before, Cause: cause})

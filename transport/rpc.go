@@ -53,18 +53,11 @@ func (t *Transport) Call(ctx context.Context, to, method string, req []byte) ([]
 	return resp, nil
 }
 
+// call tries another connection only where nothing was sent: a request that may have arrived must
+// not be carried out twice.
 func (t *Transport) call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
 	if len(method) > wire.MaxMethod || len(req) > maxMessage {
 		return nil, &unsentError{fmt.Errorf("request of %d bytes, limit %d: %w", len(req), maxMessage, ErrTooLarge)}
-	}
-	select {
-	// Waiting for a slot is counted as unsent: whoever gives up here may safely ask another.
-	case t.calls <- struct{}{}:
-		defer func() { <-t.calls }()
-	case <-ctx.Done():
-		return nil, &unsentError{context.Cause(ctx)}
-	case <-t.ctx.Done():
-		return nil, &unsentError{ErrClosed}
 	}
 	var err error
 	for range openTries {
@@ -84,14 +77,19 @@ func (t *Transport) call(ctx context.Context, to, method string, req []byte) ([]
 // call runs on one connection. again means that this one could not take the call and
 // nothing was sent.
 func (l *link) call(ctx context.Context, method string, req []byte) (resp []byte, again bool, err error) {
-	select {
-	case l.calls <- struct{}{}:
-		defer func() { <-l.calls }()
-	case <-ctx.Done():
-		return nil, false, &unsentError{context.Cause(ctx)}
-	case <-l.conn.Context().Done():
-		l.t.withdraw(l, meaning(context.Cause(l.conn.Context())))
-		return nil, true, &unsentError{meaning(context.Cause(l.conn.Context()))}
+	// First a slot of the peer and then one of the node: calls that wait for one slow peer would
+	// else keep others from being made. Waiting is counted as unsent: whoever gives up here may
+	// safely ask another.
+	for _, slots := range []chan struct{}{l.calls, l.t.calls} {
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-ctx.Done():
+			return nil, false, &unsentError{context.Cause(ctx)}
+		case <-l.conn.Context().Done():
+			l.t.withdraw(l, meaning(context.Cause(l.conn.Context())))
+			return nil, true, &unsentError{meaning(context.Cause(l.conn.Context()))}
+		}
 	}
 	s, err := l.callStream(ctx)
 	if err != nil {
@@ -122,7 +120,7 @@ func (l *link) call(ctx context.Context, method string, req []byte) (resp []byte
 	}
 	s.Cancel()
 	// A stream out of the pool may have been dead for a while: that is no news about
-	// the peer.
+	// the peer. But one that refuses, overloaded or without a handler, would only do so again.
 	return nil, Unsent(err) && ctx.Err() == nil && !errors.Is(err, ErrOverloaded) && !errors.Is(err, errUnknownClass), err
 }
 
@@ -260,7 +258,8 @@ func (s *Stream) readMessage() ([]byte, error) {
 			}
 			return nil, err
 		}
-		// Checked before the bytes are kept, so that a peer cannot make us hold more.
+		// Checked before the bytes are kept, so that a peer cannot make us hold more. What is allowed
+		// beyond maxMessage is for the head, which stands before the body.
 		if len(msg)+len(payload) > maxMessage+rpcFrame {
 			s.reset(streamTooLarge)
 			return nil, fmt.Errorf("message of more than %d bytes: %w", maxMessage, ErrTooLarge)
@@ -311,6 +310,7 @@ func (t *Transport) answer(ctx context.Context, from Peer, q wire.Request, req [
 	}
 	if q.Timeout > 0 {
 		var cancel context.CancelFunc
+		// Bounded before it is multiplied: the number is the peer's, and the product could overflow.
 		limit := time.Duration(min(q.Timeout, uint64(maxTimeout.Milliseconds()))) * time.Millisecond
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()

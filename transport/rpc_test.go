@@ -282,3 +282,54 @@ func TestCallsSurviveARetiredConnection(t *testing.T) {
 		work.Wait()
 	})
 }
+
+// Calls that wait for a peer that is slow, or gone, are not in flight: they may not keep others from
+// being made.
+func TestCallsThatWaitForOnePeerHoldUpNoneToAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, a, b, book := memPair(t)
+		c := mem(t, net, "c", 1, "10.0.0.3:7000", book)
+		b.Answer("slow", func(ctx context.Context, _ Peer, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		c.Answer("quick", func(context.Context, Peer, []byte) ([]byte, error) { return []byte("ok"), nil })
+		ctx, cancel := context.WithCancel(t.Context())
+		var waiting sync.WaitGroup
+		for range maxCalls + 1 {
+			waiting.Go(func() { _, _ = a.Call(ctx, "b", "slow", nil) })
+		}
+		time.Sleep(time.Second)
+		got, err := a.Call(within(t, time.Second), "c", "quick", nil)
+		cancel()
+		waiting.Wait()
+		require.NoError(t, err)
+		require.Equal(t, "ok", string(got))
+	})
+}
+
+// A slow link may be full of commands or their answers for as long as somebody has more of them.
+func TestCommandsKeepNoCallFromEnding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, a, b, _ := memPair(t)
+		net.SetAll(memnet.Rule{Delay: 5 * time.Millisecond, Rate: 2 << 20})
+		b.Handle(ClassCommand, func(_ context.Context, _ Peer, s *Stream) {
+			for {
+				if _, _, err := s.ReadFrame(); err != nil {
+					return
+				}
+			}
+		})
+		b.Answer("size", func(_ context.Context, _ Peer, req []byte) ([]byte, error) { return nil, nil })
+		s, err := a.Open(within(t, time.Second), "b", ClassCommand)
+		require.NoError(t, err)
+		defer s.Cancel()
+		go func() {
+			for s.WriteFrames(appendFrame(nil, 1, make([]byte, 1<<20))) == nil {
+			}
+		}()
+		time.Sleep(time.Second)
+		_, err = a.Call(within(t, 5*time.Second), "b", "size", make([]byte, 100<<10))
+		require.NoError(t, err)
+	})
+}

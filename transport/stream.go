@@ -45,7 +45,11 @@ func newStream(l *link, qs *quic.Stream, c Class, ours bool) *Stream {
 	if r.buffer > 0 {
 		s.r = bufio.NewReaderSize(qs, r.buffer)
 	}
-	qs.SetPriority(r.urgency, true)
+	// A heartbeat that waits behind appends costs an election. All else shares a full connection: what let
+	// others pass would wait for as long as they have something to send.
+	if c == ClassRaftCtl {
+		qs.SetPriority(0, true)
+	}
 	return s
 }
 
@@ -80,6 +84,9 @@ func (s *Stream) ReadFrame() (typ byte, payload []byte, err error) {
 	}
 	typ, s.buf, err = wire.ReadFrame(s.r, buf[:0], s.max)
 	if err == nil {
+		if !s.link.spoke.Load() { // read by all, so written once
+			s.link.spoke.Store(true)
+		}
 		return typ, s.buf, nil
 	}
 	switch {

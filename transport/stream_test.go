@@ -52,6 +52,32 @@ func TestClassWithoutHandlerIsRefusedAlone(t *testing.T) {
 	})
 }
 
+// Two streams that nobody reads fill the receive window of their connection: on that of the
+// heartbeats they would stop these.
+func TestStreamsAsideThatNobodyReadsHoldUpNoHeartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, a, b, _ := memPair(t)
+		b.Handle(ClassCommand, func(ctx context.Context, _ Peer, _ *Stream) { <-ctx.Done() })
+		b.Handle(ClassRaftCtl, echo)
+		for i := range 8 {
+			s, err := a.OpenAside(within(t, time.Second), "b", ClassCommand)
+			require.NoError(t, err)
+			defer s.Cancel()
+			require.NoError(t, s.SetWriteDeadline(time.Now().Add(time.Second)))
+			for err == nil {
+				err = s.WriteFrames(appendFrame(nil, 1, make([]byte, 64<<10)))
+			}
+			h, err := a.Open(within(t, time.Second), "b", ClassRaftCtl)
+			require.NoError(t, err)
+			require.NoError(t, h.SetDeadline(time.Now().Add(time.Second)))
+			require.NoError(t, h.WriteFrames(appendFrame(nil, 1, []byte("beat"))))
+			_, _, err = h.ReadFrame()
+			require.NoError(t, err, "%d streams are not read", i+1)
+			h.Cancel()
+		}
+	})
+}
+
 func TestStuckHandlersLeaveOtherClassesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b, _ := memPair(t)
@@ -179,7 +205,7 @@ type member struct {
 func newMember(t *testing.T, mem *memnet.Net, at string, to *Transport) *member {
 	pc, err := mem.Listen(at)
 	require.NoError(t, err)
-	id, err := identity.New("test", identity.Node{Name: "evil", Boot: 1}, [][]byte{secretA})
+	id, err := identity.New("test", identity.Node{Name: "evil", Boot: 1}, [][]byte{secretA}, nil)
 	require.NoError(t, err)
 	m := &member{quic: &quic.Transport{Conn: &plainFilter{PacketConn: pc, t: to}}}
 	m.conn, err = m.quic.Dial(within(t, 5*time.Second), net.UDPAddrFromAddrPort(to.Self().Addr),

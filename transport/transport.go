@@ -56,7 +56,6 @@ type Transport struct {
 
 	book     atomic.Pointer[AddressBook]
 	namesake atomic.Pointer[namesakeError] // what the last refusal of our name said; nil once somebody lets us in
-	warned   atomic.Pointer[string]        // the pair of addresses that was logged last
 
 	// roles guards what the rooms register.
 	roles    sync.RWMutex
@@ -74,6 +73,7 @@ type Transport struct {
 	open    map[Class]int               // streams of peers that run here
 	news    map[string]struct{}         // peers whose watchers may have to be told
 	newsy   chan struct{}
+	warned  map[string]bool // the pairs of nodes of one name that were logged
 }
 
 type (
@@ -81,9 +81,9 @@ type (
 	method  = func(ctx context.Context, from Peer, req []byte) ([]byte, error)
 )
 
-// counters of what is refused or dropped; the sweeper logs their growth.
+// counters of what is refused, dropped, not read or not sent; the sweeper logs their growth.
 type counters struct {
-	strangers, misfits, forged, overflow, nameless, handshakes atomic.Uint64
+	strangers, misfits, forged, overflow, nameless, handshakes, deaf, mute atomic.Uint64
 }
 
 // New takes over the socket of cfg and listens on it. Peers can connect from then
@@ -128,12 +128,13 @@ func build(cfg Config) (*Transport, error) {
 		open:     map[Class]int{},
 		news:     map[string]struct{}{},
 		newsy:    make(chan struct{}, 1),
+		warned:   map[string]bool{},
 		calls:    make(chan struct{}, maxCalls),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.windows.used = map[*quic.Conn]uint64{}
 	var err error
-	if t.id, err = identity.New(cfg.Cluster, identity.Node{Name: cfg.Name, Boot: cfg.Boot}, cfg.Secrets); err != nil {
+	if t.id, err = identity.New(cfg.Cluster, identity.Node{Name: cfg.Name, Boot: cfg.Boot}, cfg.Secrets, cfg.pki()); err != nil {
 		return nil, err
 	}
 	sealer, err := seal.New(cfg.Cluster, cfg.Secrets)
@@ -195,6 +196,9 @@ func (t *Transport) quicConfig(p purpose) *quic.Config {
 		// its handler still runs: any number of handlers from one peer.
 		RequireStreamCreditRelease: true,
 		InitialPacketSize:          1200, // the default 1280 cannot shake hands over a path of 1280 (quic-go 5815)
+		// quic-go finds out how much more a path carries, but never that it has come to carry less
+		// (quic-go 3955): all but small messages would then wait for ever, on a connection that lives.
+		DisablePathMTUDiscovery: true,
 	}
 	if p == bulk {
 		c.MaxIdleTimeout = idleBulk

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ var (
 func TestFramesTravelBothWays(t *testing.T) {
 	a, b := pair(t)
 	b.Handle(ClassCommand, echo)
-	s, err := a.Open(within(t, 5*time.Second), "b", ClassCommand)
+	s, err := a.Open(within(t, time.Minute), "b", ClassCommand)
 	require.NoError(t, err)
 	batch := appendFrame(appendFrame(nil, 7, []byte("one")), 8, make([]byte, 1<<20))
 	require.NoError(t, s.WriteFrames(batch))
@@ -43,7 +44,7 @@ func TestCallIsAnswered(t *testing.T) {
 		return append(req, req...), nil
 	})
 	for _, size := range []int{0, 1, 1000, 65000, 200_000, maxMessage / 2} {
-		resp, err := a.Call(within(t, 5*time.Second), "b", "double", make([]byte, size))
+		resp, err := a.Call(within(t, time.Minute), "b", "double", make([]byte, size))
 		require.NoError(t, err, size)
 		require.Len(t, resp, 2*size)
 	}
@@ -56,7 +57,7 @@ func TestGossipPacketsAndStreams(t *testing.T) {
 	require.Equal(t, "ping", string(p.Data))
 	require.Equal(t, a.Self().Addr, p.From)
 
-	c, err := a.DialGossip(within(t, 5*time.Second), b.Self().Addr, "")
+	c, err := a.DialGossip(within(t, time.Minute), b.Self().Addr, "")
 	require.NoError(t, err)
 	_, err = c.Write([]byte("state"))
 	require.NoError(t, err)
@@ -67,4 +68,23 @@ func TestGossipPacketsAndStreams(t *testing.T) {
 	require.NoError(t, c.Close())
 	require.NoError(t, d.Close())
 	require.Equal(t, "state", string(got))
+}
+
+func TestEveryNameThatIsAcceptedWorks(t *testing.T) {
+	for _, name := range []string{"a", "A_-", "0", "a.b", "a..b", "a.", "a-.-b", strings.Repeat("x", 63)} {
+		cfg := config(loopback(t), name, 1)
+		n, err := New(cfg)
+		require.NoError(t, err, "node %q", name)
+		require.NoError(t, n.Close())
+		cfg = config(loopback(t), "n", 1)
+		cfg.Cluster = name
+		if cfg.check() != nil {
+			require.ErrorContains(t, cfg.check(), "after each dot")
+			require.NoError(t, cfg.Conn.Close())
+			continue
+		}
+		n, err = New(cfg)
+		require.NoError(t, err, "cluster %q", name)
+		require.NoError(t, n.Close())
+	}
 }

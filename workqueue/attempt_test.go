@@ -66,9 +66,9 @@ func TestMiddlewareWrapsEveryAttempt(t *testing.T) {
 		require.Equal(t, "dead", r.State)
 		require.Contains(t, r.Err, "in the middle")
 		for _, use := range [][]Middleware{{nil}, {func(Run) Run { return nil }}} {
-			var bad *ConfigError
+			var bad *InvalidError
 			require.ErrorAs(t, q.Handle(t.Context(), handler, Workers{Use: use}), &bad)
-			require.Equal(t, "Workers.Use[0]", bad.Field)
+			require.Equal(t, "Workers.Use[0]", bad.What)
 		}
 		other, err := Open[load](nodes[0], "other", Config{Mode: mode, MaxAttempts: 1})
 		require.NoError(t, err)
@@ -182,5 +182,44 @@ func TestQU04_AHandlerThatIgnoresItsEndIsGivenUp(t *testing.T) {
 		s, err := qs[0].Stats(t.Context())
 		require.NoError(t, err)
 		require.Len(t, s.Nodes, 2, "its worker takes tasks again")
+	})
+}
+
+func TestADeadlineEndsAlsoATaskThatIsDelayed(t *testing.T) {
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		qs, stop := serve(t, nodes, Config{Mode: mode}, 1, func(string) Handler[load] {
+			return func(context.Context, *Task[load]) error { return RetryAfter(time.Hour, errors.New("later")) }
+		})
+		defer stop()
+		for attempts, opts := range [][]TaskOption{{Delay(time.Hour)}, nil} {
+			began := time.Now()
+			id, err := qs[0].Submit(t.Context(), load{}, append(opts, Deadline(began.Add(time.Minute)))...)
+			require.NoError(t, err)
+			r, err := qs[0].Wait(t.Context(), id)
+			require.NoError(t, err)
+			require.Equal(t, []any{"dead", "deadline", attempts}, []any{r.State, r.Err, r.Attempts})
+			require.WithinDuration(t, began.Add(time.Minute), time.Now(), time.Second)
+		}
+	})
+}
+
+// Seen to fail: with a small wish that waits while a task is here which an idle worker is about to
+// take.
+func TestNoTaskWaitsForLongOnesBesideAnIdleWorker(t *testing.T) {
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		runs := newRuns()
+		qs, stop := serve(t, nodes, Config{Mode: mode}, 8, func(n string) Handler[load] {
+			return func(ctx context.Context, task *Task[load]) error {
+				return runs.handler(n, time.Duration(task.Payload.N)*time.Second)(ctx, task)
+			}
+		})
+		defer stop()
+		pass(time.Second)
+		for _, seconds := range []int{60, 60, 60, 60, 60, 1, 60, 60, 60} {
+			_, err := qs[0].Submit(t.Context(), load{seconds})
+			require.NoError(t, err)
+			pass(2 * time.Second)
+		}
+		require.Equal(t, 8, runs.runningOn("n0"))
 	})
 }

@@ -22,6 +22,7 @@ type awaited struct {
 	view    *view // nil: no watch runs
 	recent  map[machine.TaskID]Result
 	order   []machine.TaskID // of recent, oldest first
+	kept    int              // bytes of recent
 	linger  *time.Timer      // calls rest
 }
 
@@ -33,6 +34,7 @@ type view struct {
 
 const (
 	maxRecent  = 4096
+	recentSize = 8 << 20 // and their bytes: there may be thousands of queues
 	lingerTime = time.Second
 )
 
@@ -44,6 +46,8 @@ func (a *awaited) init(d *durable) {
 	a.linger.Stop()
 }
 
+// wait asks for the state of the task only once the watch is on. The other way round the task
+// could end between the answer and the watch, and nobody would tell.
 func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
 	n, ok := id.durable()
 	if !ok {
@@ -56,7 +60,10 @@ func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
 	for v != nil {
 		select {
 		case r := <-ended:
-			return r, nil
+			if r.final() {
+				return r, nil
+			}
+			continue
 		case <-v.broken:
 			v = a.now()
 			continue
@@ -70,7 +77,9 @@ func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
 		}
 		select {
 		case r := <-ended:
-			return r, nil
+			if r.final() {
+				return r, nil
+			}
 		case <-v.broken:
 			v = a.now()
 		case <-ctx.Done():
@@ -80,9 +89,14 @@ func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
 	return Result{}, consensus.ErrClosed
 }
 
+// final is false for an end that may be over: news of a death can come when the task was redriven
+// already, so it is only a reason to ask.
+func (r *Result) final() bool { return r.State != "dead" }
+
 // ask reads the task.
 func (a *awaited) ask(ctx context.Context, id machine.TaskID) (r Result, finished bool, err error) {
-	res, err := a.durable.engine.ledger.Query(ctx, &machine.Query{Kind: machine.QueryTask, N: uint64(id)})
+	// By the queue, too: the watch tells nothing of the tasks of others, which would be waited for in vain.
+	res, err := a.durable.engine.ledger.Query(ctx, &machine.Query{Kind: machine.QueryTask, Name: a.durable.queue, N: uint64(id)})
 	if err == nil {
 		err = refused(res)
 	}
@@ -149,8 +163,7 @@ func (a *awaited) rest() {
 	if a.count == 0 && a.view != nil {
 		a.view.stop()
 		a.view = nil
-		clear(a.recent)
-		a.order = nil
+		a.forget()
 	}
 }
 
@@ -172,6 +185,7 @@ func (a *awaited) follow(ctx context.Context) {
 		}
 		e.log.Debug("the watch of finished tasks starts anew", "queue", a.durable.queue, "err", broke)
 		if !e.sleep(pause) {
+			// The view that was just begun gets no watch any more: who waits for it must be told.
 			a.renew(e.ctx)
 			return
 		}
@@ -188,6 +202,7 @@ func (a *awaited) renew(ctx context.Context) bool {
 		return false // at rest; a new watch may run already
 	}
 	close(a.view.broken)
+	a.forget() // a restored backup may have the tasks of these before them again
 	if over {
 		a.view = nil
 		return false
@@ -200,6 +215,7 @@ func (a *awaited) renew(ctx context.Context) bool {
 func (a *awaited) see(ctx context.Context, ev machine.Event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// What a watch yields that was put to rest must not vouch for the view of the next one.
 	if ctx.Err() != nil || a.view == nil {
 		return
 	}
@@ -216,18 +232,36 @@ func (a *awaited) see(ctx context.Context, ev machine.Event) {
 		return
 	}
 	r := result(&t)
-	if _, known := a.recent[t.ID]; !known {
-		a.order = append(a.order, t.ID)
-	}
-	a.recent[t.ID] = r
-	if len(a.order) > maxRecent {
-		delete(a.recent, a.order[0])
-		a.order = a.order[1:]
-	}
+	a.keep(t.ID, r)
 	for _, c := range a.waiters[t.ID] {
 		select {
 		case c <- r:
 		default: // has it
 		}
 	}
+}
+
+// keep remembers an end for those who wait for it later.
+func (a *awaited) keep(id machine.TaskID, r Result) {
+	if !r.final() {
+		return
+	}
+	was, known := a.recent[id]
+	if !known {
+		a.order = append(a.order, id)
+	}
+	a.recent[id] = r
+	a.kept += r.size() - was.size()
+	for len(a.order) > maxRecent || a.kept > recentSize {
+		oldest := a.recent[a.order[0]]
+		a.kept -= oldest.size()
+		delete(a.recent, a.order[0])
+		a.order = a.order[1:]
+	}
+}
+
+// forget drops recent. a.mu is held.
+func (a *awaited) forget() {
+	clear(a.recent)
+	a.order, a.kept = nil, 0
 }

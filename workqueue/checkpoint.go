@@ -59,7 +59,7 @@ func (h *hand) unsaved() (batch []machine.End) {
 			break
 		}
 		delete(h.saves, id)
-		// The end of the attempt has brought it along, or somebody else has the task.
+		// Otherwise the end of the attempt has brought it along, or somebody else has the task.
 		if c := h.claims[id]; c != nil && c.job.claim == e.Claim && !c.ended {
 			batch = append(batch, e)
 		}

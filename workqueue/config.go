@@ -3,13 +3,16 @@ package workqueue
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
+	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 )
 
-// Mode says what a queue guarantees. All nodes must open a queue in the same mode.
+// Mode says what a queue guarantees. All nodes must open a queue in the same mode: else they do
+// not share its tasks, and say so in the log.
 type Mode uint8
 
 const (
@@ -33,19 +36,26 @@ func (m Mode) String() string {
 }
 
 // Config is how a queue works. The zero value is a durable queue with the defaults.
-// The first Open of a name on a node decides for that node; MaxReady,
-// Concurrency, Rate and Retention of durable queues are replicated, and the node that used the queue last decides.
+// The first Open of a name on a node decides for that node, also one that only submits; another
+// Config after it is in the log. MaxReady, Concurrency, Rate and
+// Retention of a durable queue hold for the whole cluster: the node that was the last to begin
+// using the queue decides. One that has set none of them and does not work at the queue leaves them
+// as they are. A task may have a [MaxAttempts] and a [Timeout] of its own.
+//
+// A Lease has to outlive a change of leader: 3 s at the nodes' LAN pace, 1 s at Fast and 15 s at
+// WAN. Open refuses a shorter one.
 type Config struct {
 	Mode        Mode                                       // Durable
 	MaxAttempts int                                        // failed attempts after which a task is dead; default 25
 	Backoff     func(attempt int, err error) time.Duration // wait after failed attempt 1, 2, ...; default full jitter up to 1 s, 2 s, 4 s ... 15 min
-	Lease       time.Duration                              // durable: how long claims outlive a node that is not heard of; default 10 s
+	Lease       time.Duration                              // durable: how long claims outlive a node that is not heard of; default 10 s, at WAN pace 15 s
 	Timeout     time.Duration                              // the handler's ctx ends after it; default none. Durable: a handler that is not back a Lease later is given up
 	MaxReady    int                                        // Submit beyond so many unfinished tasks is ErrFull; durable: in the cluster, volatile: submitted here; default 1 000 000
 	Concurrency int                                        // durable: most tasks that nodes have claimed at once in the cluster; default no bound
 	Rate        Rate                                       // durable: most tasks that are started in the cluster per time; default no bound
-	Retention   time.Duration                              // finished tasks and their results are kept, at most 100 000 of them; default 1 h
+	Retention   time.Duration                              // finished tasks and their results are kept, at most 100 000 of them and 256 MiB; default 1 h
 	Steal       Steal                                      // volatile: how this node takes tasks from others
+	AtMostOnce  bool                                       // volatile: a task whose worker was lost is dead, since it may have run; MaxAttempts is 1 then unless it is set
 }
 
 // Rate bounds how often the tasks of a queue are started, further attempts included, in the
@@ -56,14 +66,15 @@ type Rate struct {
 	Burst  int           // starts that may come at once after a pause; default those of half a second, at least 1
 }
 
-// every is the time between two starts on average.
+// every is the time between two starts on average, rounded up: a Rate is never exceeded.
 func (r Rate) every() time.Duration {
 	if r.Starts == 0 {
 		return 0
 	}
-	return r.Per / time.Duration(r.Starts)
+	return (r.Per-1)/time.Duration(r.Starts) + 1
 }
 
+// withDefaults leaves a Rate alone that is none, or that check refuses.
 func (r Rate) withDefaults() Rate {
 	if r.Starts <= 0 || r.Per < 0 {
 		return r
@@ -75,10 +86,12 @@ func (r Rate) withDefaults() Rate {
 	return r
 }
 
-// Steal says how a node takes tasks of a volatile queue from other nodes.
+// Steal says how a node takes tasks of a volatile queue from other nodes. It asks those of its
+// own zone first.
 type Steal struct {
-	Off   bool // this node's workers run only what was submitted here
-	Batch int  // most tasks taken at once; default and limit 256
+	Off      bool // this node's workers run only what was submitted here
+	SameZone bool // they run only what was submitted in their zone
+	Batch    int  // most tasks taken at once; default and limit 512
 }
 
 // Workers says how many handlers a Handle call runs at once.
@@ -91,21 +104,27 @@ type Workers struct {
 }
 
 const (
-	maxName    = 256
-	maxPayload = 1 << 20
-	maxResult  = 64 << 10
-	maxText    = 4 << 10
-	maxDone    = 100_000
+	maxName    = 256       // bytes, also of a key
+	maxPayload = 1 << 20   // and of all payloads of a SubmitAll
+	maxResult  = 64 << 10  // and of a checkpoint
+	maxText    = 4 << 10   // of an error or a reason; what is longer is cut
+	maxDone    = 100_000   // finished tasks that a volatile queue remembers
+	maxKept    = 256 << 20 // bytes of their results, as in the ledger
+	maxPending = 1 << 30   // bytes of unfinished volatile tasks of a node, likewise
 	maxWorkers = 1 << 16
 	maxBurst   = 1_000_000
-	stealBatch = 256
-	stealBytes = 256 << 10
+	stealBatch = 512       // tasks that a thief gets at once
+	stealBytes = 256 << 10 // of their payloads, unless one alone has more
 	maxBackoff = 15 * time.Minute
 )
 
-func (c Config) withDefaults() Config {
+// withDefaults fills what is empty. leastLease is the shortest that the node's sessions can have.
+func (c Config) withDefaults(leastLease time.Duration) Config {
+	if c.AtMostOnce {
+		def(&c.MaxAttempts, 1)
+	}
 	def(&c.MaxAttempts, 25)
-	def(&c.Lease, 10*time.Second)
+	def(&c.Lease, max(10*time.Second, leastLease))
 	def(&c.MaxReady, 1_000_000)
 	def(&c.Retention, time.Hour)
 	def(&c.Steal.Batch, stealBatch)
@@ -118,41 +137,63 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// unbound reports whether all that holds for the whole cluster is as by default.
+func (c Config) unbound() bool {
+	d := Config{}.withDefaults(0)
+	return c.MaxReady == d.MaxReady && c.Retention == d.Retention && c.Concurrency == 0 && c.Rate == Rate{}
+}
+
+// like reports whether two are the same but for Backoff: functions cannot be compared.
+func (c Config) like(o Config) bool {
+	c.Backoff, o.Backoff = nil, nil
+	return reflect.DeepEqual(c, o)
+}
+
 func def[N int | time.Duration](v *N, d N) {
 	if *v == 0 {
 		*v = d
 	}
 }
 
-func (c Config) check(queue string) error {
-	bad := func(field, reason string) error { return &ConfigError{Queue: queue, Field: field, Reason: reason} }
+func (c Config) check() error {
 	switch {
 	case c.Mode > Volatile:
-		return bad("Mode", "is neither Durable nor Volatile")
+		return invalid("Mode", "is neither Durable nor Volatile")
 	case c.MaxAttempts < 0:
-		return bad("MaxAttempts", "is negative")
+		return invalid("MaxAttempts", "is negative")
 	case c.Lease < 0:
-		return bad("Lease", "is negative")
+		return invalid("Lease", "is negative")
 	case c.Timeout < 0:
-		return bad("Timeout", "is negative")
+		return invalid("Timeout", "is negative")
 	case c.MaxReady < 0:
-		return bad("MaxReady", "is negative")
+		return invalid("MaxReady", "is negative")
 	case c.Concurrency < 0:
-		return bad("Concurrency", "is negative")
+		return invalid("Concurrency", "is negative")
 	case c.Concurrency > 0 && c.Mode == Volatile:
-		return bad("Concurrency", "is set: only the ledger of a durable queue can keep it")
+		return invalid("Concurrency", ledgerOnly)
 	case c.Rate != Rate{} && c.Mode == Volatile:
-		return bad("Rate", "is set: only the ledger of a durable queue can keep it")
+		return invalid("Rate", ledgerOnly)
 	case c.Rate.Starts < 0 || c.Rate.Per < 0 || c.Rate.Burst < 0 || c.Rate.Burst > maxBurst:
-		return bad("Rate", fmt.Sprintf("has something negative, or a Burst above %d", maxBurst))
+		return invalid("Rate", "has something negative, or a Burst above %d", maxBurst)
 	case c.Rate.Starts == 0 && c.Rate != Rate{}:
-		return bad("Rate", "has no Starts")
+		return invalid("Rate", "has no Starts")
 	case c.Rate.Starts > 0 && c.Rate.withDefaults().every() < time.Microsecond:
-		return bad("Rate", "is above one start a microsecond")
+		return invalid("Rate", "is above one start a microsecond")
 	case c.Retention < 0:
-		return bad("Retention", "is negative")
+		return invalid("Retention", "is negative")
+	case c.AtMostOnce && c.Mode == Durable:
+		return invalid("AtMostOnce", "needs a volatile queue: a durable one runs again what a lost node had")
 	case c.Steal.Batch < 0:
-		return bad("Steal.Batch", "is negative")
+		return invalid("Steal.Batch", "is negative")
+	}
+	return nil
+}
+
+// outlives refuses a lease under which no session would ever be opened: tasks would be taken and
+// never run.
+func (c Config) outlives(least time.Duration) error {
+	if c.Mode == Durable && c.Lease < least {
+		return invalid("Lease", "is %v, at least %v outlive a change of leader", c.Lease, least)
 	}
 	return nil
 }
@@ -163,12 +204,12 @@ func (w Workers) withDefaults() Workers {
 	return w
 }
 
-func (w Workers) check(queue string) error {
+func (w Workers) check() error {
 	if w.N < 1 || w.N > maxWorkers {
-		return &ConfigError{Queue: queue, Field: "Workers.N", Reason: fmt.Sprintf("is %d, not 1 to %d", w.N, maxWorkers)}
+		return invalid("Workers.N", "is %d, not 1 to %d", w.N, maxWorkers)
 	}
 	if w.Drain < 0 {
-		return &ConfigError{Queue: queue, Field: "Workers.Drain", Reason: "is negative"}
+		return invalid("Workers.Drain", "is negative")
 	}
 	return nil
 }
@@ -183,19 +224,17 @@ func fullJitter(attempt int, _ error) time.Duration {
 
 // checkText applies the rules for names of queues, unique keys and order keys.
 func checkText(what, s string) error {
+	called := fmt.Sprintf("%s %.*q", what, maxName, s)
 	switch {
 	case s == "":
-		return &NameError{What: what, Name: s, Reason: "is empty"}
+		return invalid(what, "is empty")
 	case len(s) > maxName:
-		return &NameError{What: what, Name: s[:maxName], Reason: fmt.Sprintf("has %d bytes, at most %d are allowed", len(s), maxName)}
+		return tooLarge(called, len(s), maxName)
 	case !utf8.ValidString(s):
-		return &NameError{What: what, Name: s, Reason: "is not UTF-8"}
-	}
+		return invalid(called, "is not UTF-8")
 	// Names appear in logs, errors and pages, where a control character could forge a line.
-	for _, r := range s {
-		if unicode.IsControl(r) {
-			return &NameError{What: what, Name: s, Reason: "has control characters"}
-		}
+	case strings.ContainsFunc(s, unicode.IsControl):
+		return invalid(called, "has control characters")
 	}
 	return nil
 }

@@ -16,9 +16,9 @@ import (
 // What follows is for whoever looks after a queue: it changes or shows the whole queue, from
 // any node. Only the ledger can do that, so the queue must be durable.
 
-// Pause stops the start of the queue's tasks in the whole cluster until Resume, also over
-// restarts. What runs already goes on, and tasks can be submitted. A volatile queue is an
-// [*OptionError], as with all calls for durable queues.
+// Pause gives no task of the queue to any node until Resume, also over restarts. What nodes have
+// already goes on, started or not: when [Stats].Running is 0 nothing runs any more. Tasks can be
+// submitted. A volatile queue is an [*InvalidError], as with all calls for durable queues.
 func (q *Queue[T]) Pause(ctx context.Context) error { return q.pause(ctx, "pause", true) }
 
 // Resume lets the tasks of a paused queue start again.
@@ -44,7 +44,7 @@ func (q *Queue[T]) pause(ctx context.Context, what string, paused bool) error {
 func (q *Queue[T]) durable(what string) (*durable, error) {
 	d, ok := q.executor.keeper.(*durable)
 	if !ok {
-		return nil, q.failed(what, &OptionError{Option: what, Reason: "only the ledger can do it: use a durable queue"})
+		return nil, q.failed(what, invalid(what, ledgerOnly))
 	}
 	return d, nil
 }
@@ -67,16 +67,16 @@ func (f *Filter) ledger(states ...string) (m machine.TaskFilter, err error) {
 		states = f.States
 	}
 	if m.States, ok = machine.TaskStates(states...); !ok {
-		return m, &OptionError{Option: "Filter.States", Reason: fmt.Sprintf("%q is none of %q", states, allStates)}
+		return m, invalid("Filter.States", "are %q, not some of %q", states, allStates)
 	}
 	if f.Older < 0 || f.Limit < 0 {
-		return m, &OptionError{Option: "Filter", Reason: "Older or Limit is negative"}
+		return m, invalid("Filter", "has a negative Older or Limit")
 	}
 	m.OrderKey, m.Older = f.OrderKey, uint64(f.Older)
 	for _, id := range f.IDs {
 		n, ok := id.durable()
 		if !ok {
-			return m, &OptionError{Option: "Filter.IDs", Reason: fmt.Sprintf("%.80q is no task of a durable queue", string(id))}
+			return m, invalid("Filter.IDs", noTask, string(id))
 		}
 		m.IDs = append(m.IDs, n)
 	}
@@ -97,6 +97,10 @@ type TaskInfo struct {
 	OrderKey  string
 	Unique    string // the key, while it is taken
 	Submitted time.Time
+
+	// What the task has of its own; 0: the Config of the node that runs it decides.
+	MaxAttempts int
+	Timeout     time.Duration
 
 	payload []byte
 	task    any // in a Middleware: the *Task[T] of its handler
@@ -131,9 +135,12 @@ func (q *Queue[T]) info(t *machine.TaskInfo) TaskInfo {
 	return TaskInfo{
 		ID: durableID(t.ID), Queue: q.name, State: t.State, Attempts: int(t.Attempts), Lost: int(t.Lost), Node: t.Node, Err: t.Err,
 		Priority: int(t.Priority), OrderKey: t.OrderKey, Unique: t.Unique, Submitted: time.Unix(0, t.Submitted), payload: t.Payload,
+		MaxAttempts: int(t.Own.Attempts), Timeout: time.Duration(t.Own.Timeout),
 	}
 }
 
+// list goes on for as long as the ledger names a next task. An empty page is not the end: the
+// ledger looks at so many tasks at a time, whether they are what f names or not.
 func (d *durable) list(ctx context.Context, f Filter, each func(*machine.TaskInfo) bool) error {
 	filter, err := f.ledger(allStates...)
 	if err != nil {
@@ -157,6 +164,7 @@ func (d *durable) list(ctx context.Context, f Filter, each func(*machine.TaskInf
 				return nil
 			}
 		}
+		// Without a Limit it falls below 0, which as a uint64 is no limit either.
 		left -= len(page.Tasks)
 		if from = page.Next; from == 0 || f.Limit > 0 && left <= 0 {
 			return nil
@@ -177,6 +185,8 @@ func (q *Queue[T]) Purge(ctx context.Context, f Filter) (int, error) {
 	return q.sweep(ctx, "purge", f, true)
 }
 
+// sweep asks for one part after the other, because all replicas stand still while one is done. n
+// counts what was done before an error, too.
 func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, purge bool) (n int, err error) {
 	d, err := q.durable(what)
 	if err != nil {
@@ -187,6 +197,7 @@ func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, purge bool)
 		return 0, q.failed(what, err)
 	}
 	for from := machine.TaskID(0); ; {
+		// Without a Limit it stays 0, which is all. With one the loop has ended before it gets there.
 		all := machine.Sweep{Queue: q.name, Purge: purge, Filter: filter, From: from, Limit: uint64(max(f.Limit-n, 0))}
 		answer, err := d.sweep(ctx, &all)
 		n += int(answer.Done)
@@ -228,18 +239,23 @@ type Stats struct {
 	Failed    int // tasks that were ever dead or cancelled
 	Stolen    int // volatile: tasks that other nodes have ever taken
 
+	// Nodes are those that work at a durable queue or are ready to; of a volatile one those
+	// that took tasks from this node and that the cluster still knows: [Queue.Steals] has those
+	// of all nodes. By name.
+	Nodes []NodeLoad
+
 	// Of durable queues.
 	Paused    bool
 	Oldest    time.Duration // since the submit of the ready task that has waited the longest
-	Nodes     []NodeLoad    // those that work at the queue or are ready to, by name
 	Schedules []CronInfo    // see Cron
 }
 
-// NodeLoad is what a node has of a durable queue.
+// NodeLoad is what a node has of a queue.
 type NodeLoad struct {
 	Node    string
 	Running int // claimed, started or not
-	Wants   int // tasks that it would take now
+	Wants   int // durable: tasks that it would take now
+	Taken   int // volatile: tasks that it has ever taken from this node
 }
 
 // CronInfo is a schedule as it stands.

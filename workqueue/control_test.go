@@ -154,8 +154,8 @@ func TestOnlyDurableQueuesCanBeLookedAfter(t *testing.T) {
 		require.NoError(t, err)
 		bad := func(err error) {
 			t.Helper()
-			var option *OptionError
-			require.ErrorAs(t, err, &option)
+			var bad *InvalidError
+			require.ErrorAs(t, err, &bad)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
 		bad(v.Pause(t.Context()))

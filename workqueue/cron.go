@@ -20,10 +20,11 @@ import (
 // The first tick is the first one after the first registration.
 //
 // mk makes the payload. It may be called on several nodes and more than once for a tick, so it
-// must do nothing else. If it panics, or its payload cannot be encoded, this node leaves the tick
-// to others. opts hold for each task: with OrderKey(name) a task waits for the one before, with
-// Unique(name, 0) it is left out if that has not ended. At, Delay, Deadline, After and OnceKey name
-// one time or one call: they are an [*OptionError], as is a schedule that has no tick to come.
+// must do nothing else. If it panics or ends its goroutine, or its payload cannot be encoded, this
+// node leaves the tick to others, and under [RunAll] waits for 3 s with the later ones, because ticks
+// are taken in order. opts hold for each task: with OrderKey(name) a task waits for the one before,
+// with Unique(name, 0) it is left out if that has not ended. At, Delay, Deadline, After and OnceKey name
+// one time or one call: they are an [*InvalidError], as is a schedule that has no tick to come.
 //
 // The leader's time of day counts, not that of the nodes. ctx bounds the registration: when it ends
 // the call may simply be made again. Durable queues only.
@@ -38,15 +39,13 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 	t := &timetable{
 		durable: d, name: name, schedule: sane{s}, catchUp: c,
 		make: func(tick time.Time) (s spec, err error) {
-			defer func() {
-				if p := recover(); p != nil {
-					err = fmt.Errorf("the function that makes its payload panicked: %v", p)
-				}
-			}()
-			return s, q.spec(&s, mk(tick), opts)
+			if failed := apart(func() { s, err = q.spec(mk(tick), nil, opts) }); failed != nil {
+				err = fmt.Errorf("the function that makes its payload %w", failed)
+			}
+			return s, err
 		},
 	}
-	if err := d.settings(ctx); err != nil {
+	if err := d.settings(ctx, false); err != nil {
 		return q.failed(fmt.Sprintf("cron %q of", name), err)
 	}
 	if err := t.register(ctx); err != nil {
@@ -58,21 +57,22 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 	return nil
 }
 
+// checkCron tries the options on an empty payload. A mistake in them would otherwise be found at
+// the first tick, when nobody is left to be told.
 func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts []TaskOption) error {
-	var none spec
-	if err := q.spec(&none, *new(T), opts); err != nil {
+	none, err := q.spec(*new(T), nil, opts)
+	if err != nil {
 		return err
 	}
-	bad := func(option, reason string) error { return &OptionError{Option: option, Reason: reason} }
 	switch {
 	case s == nil:
-		return bad("Schedule", "it is nil")
+		return invalid("Schedule", "is nil")
 	case mute:
-		return bad("the function that makes payloads", "it is nil")
+		return invalid("the function that makes payloads", "is nil")
 	case c > RunAll:
-		return bad("CatchUp", fmt.Sprintf("%d is none of RunOnce, SkipMissed and RunAll", c))
+		return invalid("CatchUp", "is %d, none of RunOnce, SkipMissed and RunAll", c)
 	case !none.at.IsZero() || !none.deadline.IsZero() || none.alone() != nil || none.demands != nil && len(none.demands.after) > 0:
-		return bad("of a schedule", "At, Delay, Deadline, After, InTx and OnceKey name one time or one call")
+		return invalid("a schedule", "cannot have At, Delay, Deadline, After, InTx or OnceKey: they name one time or one call")
 	}
 	if err := (sane{s}).check(time.Now()); err != nil {
 		return err
@@ -131,9 +131,10 @@ type timetable struct {
 }
 
 const (
-	standIn   = 100 * time.Millisecond // after the tick, and up to as much again
-	clockLife = time.Hour              // after it the leader's clock is asked for again
-	longNap   = time.Minute            // at most: timers stand still while the machine sleeps
+	standIn    = 100 * time.Millisecond // after the tick, and up to as much again
+	othersLook = 30                     // times standIn that the others have for a tick that this node cannot make
+	clockLife  = time.Hour              // after it the leader's clock is asked for again, since clocks drift apart
+	longNap    = time.Minute            // at most: timers stand still while the machine sleeps
 )
 
 // run runs the timetable in the place of an earlier one of that name.
@@ -159,6 +160,7 @@ func (t *timetable) send(ctx context.Context, c *machine.Cron) (machine.Result, 
 	if err != nil {
 		return res, err
 	}
+	// A Conflict is an answer, too: another node was quicker, and its tick is the last one now.
 	if res.Code != machine.OK && res.Code != machine.Conflict {
 		return res, refused(res)
 	}
@@ -181,6 +183,7 @@ func (t *timetable) now() time.Time { return time.Now().Add(t.ahead).UTC() }
 // follow submits what is due until the schedule or the node ends.
 func (t *timetable) follow() {
 	defer t.stop(nil)
+	var said time.Time
 	for t.wait() {
 		err := t.turn()
 		if errors.Is(err, ErrNotFound) {
@@ -188,7 +191,7 @@ func (t *timetable) follow() {
 			return
 		}
 		if err != nil && t.ctx.Err() == nil {
-			t.durable.engine.log.Warn("the ticks of a schedule could not be submitted yet", "queue", t.durable.queue, "schedule", t.name, "err", err)
+			t.durable.engine.retries(&said, "the ticks of a schedule could not be submitted yet", err, "queue", t.durable.queue, "schedule", t.name)
 			t.sleep(time.Second)
 		}
 	}
@@ -223,6 +226,7 @@ func (t *timetable) wait() bool {
 	return t.sleep(nap)
 }
 
+// sleep waits; false: the schedule has ended here, or the node is being left.
 func (t *timetable) sleep(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -241,18 +245,42 @@ func (t *timetable) look() bool {
 	if !t.sleep(standIn + rand.N(standIn)) {
 		return false
 	}
+	// Without an answer the command will tell.
+	return t.learn() != nil || t.due() != nil
+}
+
+// learn asks for the last tick that was taken.
+func (t *timetable) learn() error {
 	ctx, cancel := context.WithTimeout(t.ctx, time.Second)
 	defer cancel()
 	s, err := t.durable.stats(ctx)
 	if err != nil {
-		return true // the command will tell
+		return err
 	}
 	for _, c := range s.Schedules {
 		if c.Name == t.name && c.Last.After(t.last) {
 			t.last = c.Last
 		}
 	}
-	return t.due() != nil
+	return nil
+}
+
+// leave leaves a tick to other nodes. Once a later one is taken nobody can take it any more, so
+// under RunAll this node stands back until it is, or until nobody seems to be able to.
+func (t *timetable) leave(tick time.Time) {
+	t.first = false
+	for looks := 0; t.catchUp == RunAll && looks < othersLook && t.last.Before(tick); {
+		if !t.sleep(standIn) {
+			return
+		}
+		// Without a quorum the others can do nothing either.
+		if t.learn() == nil {
+			looks++
+		}
+	}
+	if t.last.Before(tick) {
+		t.last = tick
+	}
 }
 
 // submit makes tasks of the ticks that are due. What another node has submitted in between is
@@ -263,19 +291,19 @@ func (t *timetable) submit(ctx context.Context) error {
 	now := time.Now()
 	for _, tick := range t.due() {
 		s, err := t.make(tick)
+		if err != nil && len(c.Ticks) > 0 {
+			break // those before it go first
+		}
 		if err != nil {
 			t.durable.engine.log.Warn("a tick is left to other nodes", "queue", t.durable.queue, "schedule", t.name, "tick", tick, "err", err)
-			t.last = tick
-			break
+			t.leave(tick)
+			return nil
 		}
 		// What does not fit one command goes with the next.
 		if size += len(s.payload) + taskBytes; size > maxPayload && len(c.Ticks) > 0 {
 			break
 		}
 		c.Ticks, c.Tasks = append(c.Ticks, uint64(tick.UnixNano())), append(c.Tasks, s.ledger(now))
-	}
-	if len(c.Ticks) == 0 {
-		return nil
 	}
 	res, err := t.send(ctx, c)
 	t.first = err == nil && res.Code == machine.OK

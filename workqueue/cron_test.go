@@ -1,9 +1,10 @@
 package workqueue
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -138,6 +139,38 @@ func TestTicksThatNobodyCouldSubmitAreCaughtUpWith(t *testing.T) {
 	}
 }
 
+// The ledger takes no tick before one that it has, so who cannot make one has to wait with those
+// that follow.
+func TestATickThatOneNodeCannotMakeIsMadeByAnother(t *testing.T) {
+	// However long nobody can submit: who tries first then depends on it.
+	for outage := time.Duration(0); outage < 30*time.Second; outage += 2300 * time.Millisecond {
+		t.Run(outage.String(), func(t *testing.T) {
+			bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+				var qs [2]*Queue[string]
+				for i, n := range nodes {
+					var err error
+					qs[i], err = Open[string](n, "jobs", Config{})
+					require.NoError(t, err)
+					require.NoError(t, qs[i].Cron(t.Context(), "report", Every(10*time.Second), func(tick time.Time) string {
+						if s := stamped(tick); i == 1 || s != "20.0" {
+							return s
+						}
+						panic("only the other one can")
+					}, RunAll))
+					if i == 0 {
+						pass(15 * time.Second) // from here on it goes first
+					}
+				}
+				w.set(func() { w.noQuorum = true })
+				pass(outage)
+				w.set(func() { w.noQuorum = false })
+				pass(40*time.Second - outage)
+				require.Equal(t, []string{"10.0", "20.0", "30.0", "40.0", "50.0"}, ticks(t, qs[0]))
+			})
+		})
+	}
+}
+
 func TestOptionsHoldForTheTasksOfASchedule(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		var mu sync.Mutex
@@ -186,9 +219,8 @@ func TestSchedulesThatCannotWorkAreRefused(t *testing.T) {
 			q.Cron(t.Context(), "x", Every(time.Hour), stamped, RunOnce, OnceKey("k")),
 			q.Cron(t.Context(), "x", Every(time.Hour), stamped, RunOnce, nil),
 		} {
-			var option *OptionError
-			var name *NameError
-			require.True(t, err != nil && (errors.As(err, &option) || errors.As(err, &name)), "%v", err)
+			var bad *InvalidError
+			require.ErrorAs(t, err, &bad)
 		}
 		require.Zero(t, w.commands(machine.OpCron))
 		// What fails at one tick is left out, and the next one comes.
@@ -204,5 +236,37 @@ func TestSchedulesThatCannotWorkAreRefused(t *testing.T) {
 		}, RunAll))
 		pass(35 * time.Second)
 		require.Equal(t, []string{"30.0"}, slices.Sorted(slices.Values(ticks(t, q))))
+	})
+}
+
+// counted is a schedule that knows how often it was asked.
+type counted struct {
+	Schedule
+	asked *int
+}
+
+func (c counted) Next(after time.Time) time.Time { *c.asked++; return c.Schedule.Next(after) }
+
+// Each node looks each minute, and a look at a yearly schedule is not cheap.
+func TestWhereNothingIsDueAScheduleIsHardlyAsked(t *testing.T) {
+	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	for _, c := range []CatchUp{RunOnce, SkipMissed, RunAll} {
+		asked := 0
+		require.Empty(t, c.due(counted{Every(365 * 24 * time.Hour), &asked}, now.Add(-24*time.Hour), now))
+		require.LessOrEqual(t, asked, 2)
+	}
+}
+
+// It was one a second, of each schedule on each node.
+func TestAFullQueueIsAWarningAMinuteOfASchedule(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		var said bytes.Buffer
+		nodes[0].log = slog.New(slog.NewTextHandler(&said, nil))
+		q, err := Open[string](nodes[0], "jobs", Config{MaxReady: 1})
+		require.NoError(t, err)
+		require.NoError(t, q.Cron(t.Context(), "report", Every(10*time.Second), stamped, RunOnce))
+		pass(5 * time.Minute)
+		require.Contains(t, said.String(), ErrFull.Error())
+		require.LessOrEqual(t, strings.Count(said.String(), "could not be submitted yet"), 5, "%v", &said)
 	})
 }

@@ -14,8 +14,11 @@
 //
 // A task of a durable queue is never lost once Submit has returned, and runs at least once. It
 // runs again after an error, up to [Config].MaxAttempts, and after the loss of its node, which
-// is counted apart: a task that was alone on three nodes that were lost is dead, because it may
-// be what kills them. [Snooze] and a node that leaves cost nothing.
+// is counted apart: a task that has lost four nodes in a row, the last two of them alone, is dead,
+// because it may be what kills them. [Snooze] and a node that leaves cost nothing.
+//
+// A task of a volatile queue runs at least once while the node lives that it was submitted on,
+// or, with [Config].AtMostOnce, at most once: it is dead if its worker was lost.
 //
 // Nobody can promise that a task runs exactly once. A handler that writes somewhere else gives
 // Task.Claim along, and the store refuses a smaller one than it has seen: then an attempt that
@@ -24,13 +27,23 @@
 // # Who does what
 //
 // Submit, SubmitAll and their options say what a task needs: a time, a priority, an order, other
-// tasks, a node with certain labels, a transaction of the store. [Queue.Handle] runs tasks as
-// they come; [Queue.Reserve] is for programs with a loop of their own. [Queue.Cron] submits by a
-// schedule. Pause, List, Redrive, Purge, Stats and Progress are for who looks after a queue. A
-// panic in a handler, or one that ends its goroutine, fails its task and harms nobody else.
+// tasks, a node with certain labels, attempts and time, a transaction of the store. [Queue.Handle]
+// runs tasks as they come; [Queue.Reserve] is for programs with a loop of their own. [Queue.Cron]
+// submits by a schedule. Pause, List, Redrive, Purge, Stats and Progress are for who looks after a
+// queue. A panic in a handler, or one that ends its goroutine, fails its task and harms nobody else.
 //
 // Nodes of different versions work side by side: a queue that nobody handles yet waits, and a
-// payload that a node cannot decode is a failed attempt, so that another one may read it.
+// payload that a node cannot decode is a failed attempt, so that another one may read it. Each kind
+// of task has a queue of its own, with its own type, handlers and bounds: there is nothing to route.
+//
+// # Where things are
+//
+//	the public face   queue.go, task.go, options.go, config.go; control.go for who looks after it
+//	a node's work     engine.go has the queues, executor.go the jobs of one, pool.go its handlers
+//	durable tasks     durable.go submits, lease.go and hand.go have the claims, want.go asks for more
+//	volatile tasks    volatile.go, shard.go and expire.go at their origin, lane.go what it gave to others
+//	stealing          thief.go asks, report.go tells how it ended, lifeline.go who waits for work
+//	schedules         cron.go, schedule.go
 //
 // # Invariants
 //
@@ -40,6 +53,15 @@
 // and the first report of the current attempt counts. The same attempt is started
 // twice only after Snooze or a leave, which do not count as attempts.
 //
+// # Why nodes do not steal durable tasks
+//
+// A thief would run a task under the lease of the node it took it from, and could not know when
+// that ends: if the two lose sight of each other, both may run the task and believe that they may.
+// Here nobody works under the claim of another. The ledger gives tasks only to nodes that want
+// some, and one that finds its tasks behind long ones hands back what it has not started; whoever
+// is free gets that from the ledger, with a claim and a lease of its own. It costs a commit,
+// shared with others.
+//
 // # Limits
 //
 // The cluster holds at most 10 000 durable queues, which live for ever, and as many schedules. A
@@ -47,13 +69,19 @@
 // all queues together have 4 GiB of them (256 bytes are added for each task), 2 000 000 unique
 // keys that are taken, and 1 000 000 nodes at queues, a node counted at each. One more is
 // [ErrFull], which says the bound, and nothing was submitted. Cancel and the end of an attempt
-// are never refused; see [Task.Checkpoint] for what they may leave out.
+// are never refused; see [Task.Checkpoint] for what they may leave out. Of a volatile queue a node
+// takes MaxReady unfinished tasks, and 1 GiB of their payloads.
+//
+// Tasks that are submitted as fast as the cluster takes them keep its processors busy, and
+// whatever else needs those waits. Locks and writes go first: while there are any, tasks get a fifth
+// less through, and a lock is taken and freed within 25 ms at p99, idle 3 ms, where three nodes
+// share two processors (go test ./node -run xxx -bench LockBesideTasks).
 //
 // # Concurrency
 //
 // All methods of Queue and Engine may be called from any number of goroutines. A
 // Task belongs to its handler. Handlers run on the N goroutines of their Handle
-// call; no goroutine is made for a task.
+// call; none is made for a task.
 //
 // # Failure
 //
@@ -66,6 +94,18 @@
 //	the quorum is lost        Submit, Wait, Cancel and Stats   nothing happens
 //	                          wait; handlers go on until the
 //	                          lease has passed
+//
+// The tasks of a durable queue that a lost node had are free at most 1.1 [Config].Lease and a
+// second after its death, also if it led the cluster and an election takes no longer. They go before
+// all others. When the next node is lost with them, too, they go one at a time to each node, beside its
+// other tasks: one of them may be what kills. A node is given no more of them once it has been silent for
+// 3 s, or 0.3 of a shorter Lease.
+//
+// A handler's error that Is [consensus.ErrNoQuorum] costs an attempt as any other does: calls say so
+// whenever their ctx ended before they had done anything, also beside a healthy quorum, and a task whose
+// time never suffices must not run for ever. A durable task pays for a loss of quorum with one attempt
+// at most, since only the ledger gives it the next one. A volatile task may use up all of its own:
+// return [Snooze] for such an error, and it costs none.
 //
 // A schedule submits what it missed when there is a quorum again, as its [CatchUp] says.
 package workqueue

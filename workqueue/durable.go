@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 
@@ -21,7 +22,9 @@ type durable struct {
 
 	mu      sync.Mutex // guards what follows
 	outbox  []*submission
+	outsize int // bytes of it
 	sending int // Submit commands that are on their way, or will be at once
+	aloft   int // tasks in them
 	hand    *hand
 	crons   map[string]*timetable
 
@@ -37,8 +40,13 @@ func newDurable(e *Engine, x *executor) *durable {
 }
 
 // settings makes the queue's settings the cluster's, once for this engine: apply
-// consults them, so they are replicated (protocol 34).
-func (d *durable) settings(ctx context.Context) error {
+// consults them, so they are replicated (protocol 34). worker: this node is about to work at the
+// queue. Who only submits mostly opens it with the defaults, and must not undo with them what the
+// workers bound it to.
+func (d *durable) settings(ctx context.Context, worker bool) error {
+	if !worker && d.cfg.unbound() {
+		return nil
+	}
 	select {
 	case d.settling <- struct{}{}:
 		defer func() { <-d.settling }()
@@ -83,6 +91,8 @@ func refused(res machine.Result) error {
 	return fmt.Errorf("the cluster answered with code %d: another version runs there", res.Code)
 }
 
+// cancel has its answer read by judge, also the one that consensus.Retry gets later: a caller sees
+// the same error whenever it comes.
 func (d *durable) cancel(ctx context.Context, id TaskID, reason string) error {
 	n, ok := id.durable()
 	if !ok {
@@ -120,22 +130,30 @@ type submission struct {
 // flight is one Submit command with the submissions that share it.
 type flight struct {
 	subs    []*submission
+	tasks   int
 	callers int // that still wait; under durable.mu
 	ctx     context.Context
 	giveUp  context.CancelCauseFunc
 }
 
+// The leader lets locks overtake tasks, but what a node has on its way shares streams and processors
+// with them all the same. Too little, and the voters have nothing to do while a commit is under way
+// (BenchmarkLockBesideTasks and BenchmarkDurableTasks in package node).
 const (
-	flights     = 4 // at once: with one, whoever just missed it would wait for two
-	flightTasks = 512
-	flightBytes = 512 << 10
-	maxWaiting  = 16384 // submissions in the outbox
-	taskBytes   = 64    // about what a task takes beside its payload
+	flights         = 4         // at once: with one, whoever just missed it would wait for two
+	flightTasks     = 512       // in all of them
+	flightBytes     = 512 << 10 // of one
+	maxWaiting      = 16384     // submissions in the outbox
+	maxWaitingBytes = 64 << 20  // and theirs
+	taskBytes       = 64        // about what a task takes beside its payload
 )
 
+// submit leaves the tasks in the outbox and waits until a flight has taken them along. Delays and
+// deadlines are lengths from here on and begin with the commit, so that a task may come later than
+// it was to by what it has waited, and never earlier.
 func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]TaskID, error) {
 	if ctx.Err() != nil {
-		return nil, fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Cause(ctx))
+		return nil, consensus.NothingDone(context.Cause(ctx))
 	}
 	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]machine.TaskSpec, len(specs)), once: named(d.queue, once, specs)}
 	now := time.Now()
@@ -146,11 +164,11 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 	d.mu.Lock()
 	// A bound that is met means that the cluster does not commit. Waiting here would only move
 	// the queue into goroutines.
-	if len(d.outbox) >= maxWaiting {
+	if n, size := len(d.outbox), d.outsize; n >= maxWaiting || n > 0 && size+s.size > maxWaitingBytes {
 		d.mu.Unlock()
-		return nil, fmt.Errorf("%w: %d submits of this node wait to be sent", consensus.ErrOverloaded, maxWaiting)
+		return nil, fmt.Errorf("%w: %d submits of this node wait to be sent, with %d bytes", consensus.ErrOverloaded, n, size)
 	}
-	d.outbox = append(d.outbox, s)
+	d.outbox, d.outsize = append(d.outbox, s), d.outsize+s.size
 	// The caller starts the sender and does not send itself: it must be free to give up.
 	start := d.sending < flights
 	if start {
@@ -158,7 +176,7 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 	}
 	d.mu.Unlock()
 	if start && !d.engine.run(d.send) {
-		return nil, consensus.ErrClosed
+		d.turnAway()
 	}
 	select {
 	case <-s.done:
@@ -171,6 +189,7 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 func (s *spec) ledger(now time.Time) machine.TaskSpec {
 	t := machine.TaskSpec{
 		Payload: s.payload, Priority: uint8(s.priority), Unique: s.unique, Window: uint64(s.window), OrderKey: s.orderKey,
+		Own: machine.Allowance{Attempts: uint32(s.own.attempts), Timeout: uint64(s.own.timeout)},
 	}
 	if !s.at.IsZero() {
 		t.Delay = uint64(max(s.at.Sub(now), 0))
@@ -183,21 +202,35 @@ func (s *spec) ledger(now time.Time) machine.TaskSpec {
 	return t
 }
 
+// turnAway ends the calls whose tasks are in the outbox when the engine has closed: nobody sends
+// them any more.
+func (d *durable) turnAway() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.sending--
+	for _, s := range d.outbox {
+		s.err = consensus.ErrClosed
+		close(s.done)
+	}
+	d.outbox, d.outsize = nil, 0
+}
+
 // abandon ends a call whose ctx has ended. If it is the last of its flight, the
 // flight is given up, and its outcome is known at once.
 func (d *durable) abandon(ctx context.Context, s *submission) ([]TaskID, error) {
 	cause := context.Cause(ctx)
 	d.mu.Lock()
 	f := s.flight
+	// Never sent, so that nothing can have happened.
 	if f == nil {
 		for i, o := range d.outbox {
 			if o == s {
-				d.outbox = append(d.outbox[:i], d.outbox[i+1:]...)
+				d.outbox, d.outsize = append(d.outbox[:i], d.outbox[i+1:]...), d.outsize-s.size
 				break
 			}
 		}
 		d.mu.Unlock()
-		return nil, fmt.Errorf("%w: %w", consensus.ErrNoQuorum, cause)
+		return nil, d.engine.ledger.Unserved(ctx)
 	}
 	f.callers--
 	last := f.callers == 0
@@ -216,38 +249,50 @@ func (d *durable) abandon(ctx context.Context, s *submission) ([]TaskID, error) 
 // what queues while all are on their way goes with the next.
 func (d *durable) send() {
 	for {
+		// The callers that one answer has woken submit again at the same time. Without this the
+		// first of them would fly alone, and the others would wait for its landing: two commits.
+		runtime.Gosched()
 		f := d.board()
 		if f == nil {
 			return
 		}
 		d.fly(f, f.subs)
 		f.giveUp(nil)
+		d.mu.Lock()
+		d.aloft -= f.tasks
+		d.mu.Unlock()
 	}
 }
 
-// board takes the next flight from the outbox; nil: it is empty.
+// board takes the next flight from the outbox; nil: it is empty, or enough is on its way and
+// whoever lands next boards the rest.
 func (d *durable) board() *flight {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.outbox) == 0 {
-		d.sending--
-		return nil
-	}
 	f := &flight{}
-	f.ctx, f.giveUp = context.WithCancelCause(d.engine.ctx)
-	n, tasks, size := 0, 0, 0
+	n, size := 0, 0
 	for _, s := range d.outbox {
 		// A single large submission flies alone, since it must fly at all.
-		if n > 0 && (tasks+len(s.tasks) > flightTasks || size+s.size > flightBytes || s.once.Key != "" || d.outbox[0].once.Key != "") {
+		if d.aloft+f.tasks > 0 && d.aloft+f.tasks+len(s.tasks) > flightTasks {
+			break
+		}
+		// A OnceKey names the whole command: whatever else was in it would be done only once, too.
+		if n > 0 && (size+s.size > flightBytes || s.once.Key != "" || d.outbox[0].once.Key != "") {
 			break
 		}
 		s.flight = f
-		n, tasks, size = n+1, tasks+len(s.tasks), size+s.size
+		n, f.tasks, size = n+1, f.tasks+len(s.tasks), size+s.size
 	}
+	if n == 0 {
+		d.sending--
+		return nil
+	}
+	f.ctx, f.giveUp = context.WithCancelCause(d.engine.ctx)
 	f.subs, f.callers = append(f.subs, d.outbox[:n]...), n
+	d.aloft += f.tasks
 	// Or the array would hold on to payloads that were sent long ago.
 	clear(d.outbox[:n])
-	d.outbox = d.outbox[n:]
+	d.outbox, d.outsize = d.outbox[n:], d.outsize-size
 	return f
 }
 
@@ -258,7 +303,7 @@ func (d *durable) fly(f *flight, subs []*submission) {
 	for _, s := range subs {
 		all.Tasks = append(all.Tasks, s.tasks...)
 	}
-	err := d.settings(f.ctx)
+	err := d.settings(f.ctx, false)
 	var res machine.Result
 	if err == nil {
 		res, err = d.engine.ledger.DoOnce(f.ctx, subs[0].once, machine.OpSubmit, &all)
@@ -267,7 +312,7 @@ func (d *durable) fly(f *flight, subs []*submission) {
 			res, err = d.engine.ledger.DoOnce(f.ctx, subs[0].once, machine.OpSubmit, &all)
 		}
 	} else if f.ctx.Err() != nil { // the settings may have been made, the tasks were not sent
-		err = fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Cause(f.ctx))
+		err = d.engine.ledger.Unserved(f.ctx)
 	}
 	// Otherwise one large SubmitAll could starve single submits that would fit.
 	if err == nil && res.Code == machine.Full && len(subs) > 1 {

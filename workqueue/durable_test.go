@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -49,6 +51,70 @@ func TestAnIdleQueueStartsATaskAfterOneCommitAndOnePush(t *testing.T) {
 	})
 }
 
+// Without a quorum nothing lands, and who submits a MiB at a time would fill the memory of its host.
+func TestWhatWaitsToBeSubmittedIsBoundedInBytes(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[[]byte](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		w.set(func() { w.noQuorum = true })
+		ctx, cancel := context.WithCancel(t.Context())
+		var full atomic.Int64
+		var wg sync.WaitGroup
+		for range 100 {
+			wg.Go(func() {
+				if _, err := q.Submit(ctx, make([]byte, 1<<20-100)); errors.Is(err, consensus.ErrOverloaded) {
+					full.Add(1)
+				}
+			})
+		}
+		synctest.Wait()
+		require.EqualValues(t, 100-64-flights, full.Load())
+		cancel()
+		wg.Wait()
+		d := q.executor.keeper.(*durable)
+		d.mu.Lock()
+		require.Zero(t, d.outsize)
+		d.mu.Unlock()
+		w.set(func() { w.noQuorum = false })
+		_, err = q.Submit(t.Context(), make([]byte, 1<<20-100))
+		require.NoError(t, err)
+	})
+}
+
+// What is on its way is what the locks of everybody wait behind.
+func TestANodeHasFewTasksOfSubmitsOnTheirWay(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		began := time.Now()
+		var wg sync.WaitGroup
+		for range 8 {
+			wg.Go(func() {
+				_, err := q.SubmitAll(t.Context(), loads(flightTasks/2+1))
+				require.NoError(t, err)
+			})
+		}
+		wg.Wait()
+		require.GreaterOrEqual(t, time.Since(began), 8*w.commit, "two were on their way at once")
+	})
+}
+
+func TestANodeThatIsKnownToWantTasksDoesNotRepeatIt(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		runs := newRuns()
+		qs, stop := serve(t, nodes, Config{}, 64, func(n string) Handler[load] { return runs.handler(n, 0) })
+		defer stop()
+		for range 100 {
+			id, err := qs[0].Submit(t.Context(), load{})
+			require.NoError(t, err)
+			_, err = qs[0].Wait(t.Context(), id)
+			require.NoError(t, err)
+		}
+		require.Less(t, w.commands(machine.OpWant), 20)
+	})
+}
+
+// This is what makes it needless that nodes take tasks from each other (protocol 5).
 func TestLongTasksAreNotHoarded(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -26,6 +27,8 @@ type Ledger interface {
 	DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error)
 	// Watch yields the events of a topic. The first one, of Kind 0, says that every later one will come.
 	Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[machine.Event, error]
+	// Unserved is the error of a call that has done nothing when its ctx ended, and says what was missing.
+	Unserved(ctx context.Context) error
 }
 
 // Claimer is a session that claims hang on.
@@ -63,7 +66,8 @@ type Peers interface {
 type Peer struct {
 	Name  string
 	Boot  uint64 // grows with every start of the node
-	Alive bool   // not declared dead
+	Zone  string
+	Alive bool // not declared dead
 }
 
 // EngineConfig is what an Engine is made of.
@@ -71,7 +75,11 @@ type EngineConfig struct {
 	Ledger Ledger
 	Peers  Peers
 	Labels map[string]string // of the node, for Affinity
+	Zone   string            // of the node
 	Logger *slog.Logger      // default slog.Default()
+
+	// LeastLease is the shortest TTL that Ledger opens a session with; default none.
+	LeastLease time.Duration
 }
 
 // Engine runs the queues of one node.
@@ -81,7 +89,10 @@ type Engine struct {
 	log    *slog.Logger
 	self   string
 	labels []string
+	zone   string
 	start  uint64 // random: names the volatile tasks of this engine for ever
+
+	leastLease time.Duration
 
 	ctx      context.Context // ends with Close
 	stop     context.CancelCauseFunc
@@ -109,13 +120,14 @@ func NewEngine(cfg EngineConfig) *Engine {
 	rand.Read(start[:])
 	e := &Engine{
 		ledger: cfg.Ledger, peers: cfg.Peers, log: cfg.Logger, self: cfg.Peers.Self(),
-		labels:    sortedLabels(cfg.Labels),
+		labels: sortedLabels(cfg.Labels), leastLease: cfg.LeastLease,
+		zone:      cfg.Zone,
 		start:     binary.BigEndian.Uint64(start[:]),
 		draining:  make(chan struct{}),
 		executors: map[string]*executor{}, leases: map[time.Duration]*lease{},
 	}
 	e.ctx, e.stop = context.WithCancelCause(context.Background())
-	e.lifelines.askers = map[lifeline]struct{}{}
+	e.lifelines.askers = map[string]map[string]struct{}{}
 	// Registered before any queue is open: a thief that asks early is remembered.
 	e.answer()
 	return e
@@ -126,11 +138,17 @@ func (e *Engine) open(name string, cfg Config) (*executor, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed || e.drained {
-		return nil, fmt.Errorf("open queue %q: %w", name, consensus.ErrClosed)
+		return nil, consensus.ErrClosed
 	}
 	if x, ok := e.executors[name]; ok {
 		if x.cfg.Mode != cfg.Mode {
-			return nil, &ConfigError{Queue: name, Field: "Mode", Reason: fmt.Sprintf("is %v, but the queue is open here as %v", cfg.Mode, x.cfg.Mode)}
+			return nil, invalid("Mode", "is %v, but the queue is open here as %v", cfg.Mode, x.cfg.Mode)
+		}
+		// Who only submits opens with the defaults, before or after those who work: only the former is
+		// a mistake.
+		if !x.vain && !cfg.like(x.cfg) && !cfg.like(Config{Mode: cfg.Mode}.withDefaults(e.leastLease)) {
+			x.vain = true
+			e.log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
 		}
 		return x, nil
 	}
@@ -155,7 +173,32 @@ func (e *Engine) volatile(name string) *volatile {
 	return nil
 }
 
-// run runs fn in the background; Close waits for it, and e.ctx ends then. False: the engine is closed.
+// askedFor is volatile for a node that has opened the queue as such. Where it is durable here the log
+// says so: neither would ever get a task of the other, and both would just seem to be idle.
+func (e *Engine) askedFor(queue, by string) *volatile {
+	v := e.volatile(queue)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if x := e.executors[queue]; v == nil && x != nil && !x.atOdds {
+		x.atOdds = true
+		e.log.Warn("workqueue: a queue is durable here and volatile on another node: they do not share tasks", "queue", queue, "node", by)
+	}
+	return v
+}
+
+// retries logs that something has to be tried again, with a warning once a minute: said is when the
+// caller's last one was. That there is no quorum is said by package consensus, once: each queue and
+// schedule would say it, too.
+func (e *Engine) retries(said *time.Time, what string, err error, args ...any) {
+	level := slog.LevelDebug
+	if now := time.Now(); !errors.Is(err, consensus.ErrNoQuorum) && now.Sub(*said) >= time.Minute {
+		level, *said = slog.LevelWarn, now
+	}
+	e.log.Log(e.ctx, level, what, append(args, "err", err)...)
+}
+
+// run runs fn in the background. Close waits for it, so fn must return when e.ctx ends. False: the
+// engine is closed.
 func (e *Engine) run(fn func()) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -180,6 +223,14 @@ func (e *Engine) enter() bool {
 
 func (e *Engine) leave() { e.handling.Done() }
 
+// idle is closed when all Handle calls have returned. Close must not wait for that as for other
+// work: a handler may ignore its ctx for ever.
+func (e *Engine) idle() <-chan struct{} {
+	idle := make(chan struct{})
+	go func() { e.handling.Wait(); close(idle) }()
+	return idle
+}
+
 func (e *Engine) isDraining() bool {
 	select {
 	case <-e.draining:
@@ -201,12 +252,8 @@ func (e *Engine) Drain(ctx context.Context) error {
 		close(e.draining)
 	}
 	e.mu.Unlock()
-	idle := make(chan struct{})
-	if !e.run(func() { e.handling.Wait(); close(idle) }) {
-		return nil
-	}
 	select {
-	case <-idle:
+	case <-e.idle():
 	case <-ctx.Done():
 		return fmt.Errorf("drain the queues of %s: handlers are still running: %w", e.self, context.Cause(ctx))
 	case <-e.ctx.Done():
@@ -256,19 +303,18 @@ func (e *Engine) Close() error {
 	e.stop(consensus.ErrClosed)
 	e.work.Wait()
 	e.mu.Lock()
+	// Only after the work has ended, because that sets these timers again.
 	for _, b := range e.executors {
-		b.shedder.Stop()
+		b.close()
 	}
 	e.mu.Unlock()
 	for _, v := range e.volatiles() {
 		v.stopTimers()
 	}
-	gone := make(chan struct{})
-	go func() { e.handling.Wait(); close(gone) }() // joined below, unless a handler ignores its ctx
 	late := time.NewTimer(patience)
 	defer late.Stop()
 	select {
-	case <-gone:
+	case <-e.idle():
 	case <-late.C:
 		e.log.Warn("handlers ignore the end of their ctx and are left behind", "node", e.self)
 	}

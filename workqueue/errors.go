@@ -21,55 +21,35 @@ var (
 	ErrCancelled = errors.New("task cancelled")
 	// ErrDraining is the cause of the end of a handler's ctx when [Workers].Drain has passed.
 	ErrDraining = errors.New("queue is draining")
-	// ErrTimeout is the cause of the end of a handler's ctx when [Config].Timeout has passed.
+	// ErrTimeout is the cause of the end of a handler's ctx when its [Timeout], or that of [Config], has passed.
 	ErrTimeout = errors.New("attempt timed out")
 )
 
-// ConfigError names a field that cannot work. It Is [consensus.ErrInvalid].
-type ConfigError struct{ Queue, Field, Reason string }
-
-// Error says what is wrong.
-func (e *ConfigError) Error() string {
-	return fmt.Sprintf("queue %q: %s %s", e.Queue, e.Field, e.Reason)
-}
-
-// Is reports whether target is consensus.ErrInvalid.
-func (e *ConfigError) Is(target error) bool { return target == consensus.ErrInvalid }
-
-// NameError is a name that cannot be used: names are 1 to 256 bytes of UTF-8 without
-// control characters. It Is [consensus.ErrInvalid].
-type NameError struct{ What, Name, Reason string }
-
-// Error says what is wrong.
-func (e *NameError) Error() string { return fmt.Sprintf("%s %q %s", e.What, e.Name, e.Reason) }
-
-// Is reports whether target is consensus.ErrInvalid.
-func (e *NameError) Is(target error) bool { return target == consensus.ErrInvalid }
-
-// SizeError is something larger than its limit, in bytes: a payload (1 MiB), a
-// result or a checkpoint (64 KiB), a SubmitAll (1 MiB). It Is [consensus.ErrInvalid].
-type SizeError struct {
-	What      string
-	Size, Max int
+// InvalidError is something that cannot be: a name, a size, an option, a field of [Config] or
+// [Workers], or a call that the queue's mode cannot keep, as a volatile queue knows no Priority and
+// no Pause. Nothing was sent. It Is [consensus.ErrInvalid].
+type InvalidError struct {
+	What   string // "Lease"
+	Reason string // "is negative"
 }
 
 // Error says what is wrong.
-func (e *SizeError) Error() string {
-	return fmt.Sprintf("%s has %d bytes, at most %d are allowed", e.What, e.Size, e.Max)
+func (e *InvalidError) Error() string { return e.What + " " + e.Reason }
+
+// Is reports whether target is consensus.ErrInvalid.
+func (e *InvalidError) Is(target error) bool { return target == consensus.ErrInvalid }
+
+func invalid(what, reason string, args ...any) error {
+	return &InvalidError{What: what, Reason: fmt.Sprintf(reason, args...)}
 }
 
-// Is reports whether target is consensus.ErrInvalid.
-func (e *SizeError) Is(target error) bool { return target == consensus.ErrInvalid }
+func tooLarge(what string, size, most int) error {
+	return invalid(what, "has %d bytes, at most %d are allowed", size, most)
+}
 
-// OptionError is an option that cannot work, or an option or a call that the queue's mode
-// cannot keep: a volatile queue knows no Priority and no Pause. It Is [consensus.ErrInvalid].
-type OptionError struct{ Option, Reason string }
-
-// Error says what is wrong.
-func (e *OptionError) Error() string { return fmt.Sprintf("%s: %s", e.Option, e.Reason) }
-
-// Is reports whether target is consensus.ErrInvalid.
-func (e *OptionError) Is(target error) bool { return target == consensus.ErrInvalid }
+// ledgerOnly is why a volatile queue refuses something. It is not ignored: who asks for an order,
+// or for a task to be submitted once, relies on it.
+const ledgerOnly = "needs a durable queue: only the ledger can keep it"
 
 // Snooze, returned by a handler, hands the task back: it is ready again after d, and
 // the attempt does not count.

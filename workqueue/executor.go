@@ -21,8 +21,8 @@ import (
 // after it was put on the executor.
 type job struct {
 	id         TaskID
-	number     uint64 // in the ledger, or at the origin
-	claim      machine.Token
+	number     uint64        // in the ledger, or at the origin
+	claim      machine.Token // or the number of its hand-over, at a thief
 	attempt    int32
 	failed     int32 // attempts that failed before
 	orderKey   string
@@ -30,12 +30,12 @@ type job struct {
 	deadline   int64 // Unix ns; 0 is none
 	payload    []byte
 	checkpoint []byte
+	own        *allowance // nil if it has nothing of its own
 
 	hand   *hand   // durable: the claims it belongs to
 	record *record // volatile: our own task
 	from   *origin // volatile: whose task it is; nil is our own
 	start  uint64  // volatile: of the origin's engine
-	ticket uint64  // volatile: the number of its hand-over
 }
 
 // ending says how an attempt ended.
@@ -53,9 +53,8 @@ func (e ending) String() string {
 	return [...]string{done: "done", retry: "retry", dead: "dead", discard: "discarded", snooze: "snoozed"}[e]
 }
 
-// verdict is the end of one attempt.
-// Handlers end in five ways and the ledger knows the same five, so that an end can be handed
-// on as it is.
+// verdict is the end of one attempt. Handlers end in five ways and the ledger knows the same
+// five, so that an end can be handed on as it is.
 type verdict struct {
 	end        ending
 	delay      time.Duration // before the next attempt
@@ -64,11 +63,10 @@ type verdict struct {
 	checkpoint []byte
 }
 
-// cloned returns a verdict that does not alias a message.
+// cloned returns a verdict that does not alias a message, the bytes of which are used again for
+// the next one, while a record keeps its verdict for an hour.
 func (v verdict) cloned() verdict {
 	v.result, v.checkpoint = bytes.Clone(v.result), bytes.Clone(v.checkpoint)
-	// The bytes of a message are used again for the next one, and a record keeps its verdict for
-	// an hour.
 	return v
 }
 
@@ -97,12 +95,17 @@ type keeper interface {
 // Who finds nothing parks. Who adds a job wakes one worker, unless one is searching
 // already; who finds a job while it searches wakes the next. Adding counts the job
 // before it looks for parked workers, and parking is announced before the count is
-// looked at: one of the two sees the other.
+// looked at: one of the two sees the other. How many search at once has no bound of its own:
+// who runs out of work looks once more before it parks, and the parked come one by one.
 type executor struct {
 	queue  string
 	cfg    Config
 	keeper keeper
 	inbox  inbox
+	dead   obituary // tasks that died at a handler here
+	unread obituary // those whose payload it could not read
+	atOdds bool     // the log has said that another node has the other Mode; guarded by Engine.mu
+	vain   bool     // the log has said that a later Config does not count; guarded by Engine.mu
 
 	ready     atomic.Int64 // jobs in the inbox and the rings, or about to be
 	own       atomic.Int64 // those of them whose records are here; the others were given to this node
@@ -110,16 +113,19 @@ type executor struct {
 	searching atomic.Int32
 	running   atomic.Int32
 	lent      atomic.Int32              // workers of the crew that run one task
-	stuck     atomic.Int32              // workers of the crew that take nothing more: their handler was given up, or they had one task
+	stuck     atomic.Int32              // workers that take nothing more: their handler was given up, or they had one task
+	ending    atomic.Int32              // Handle calls that have ended, and wait for their handlers
 	service   atomic.Int64              // mean ns of an attempt; 0 is not measured yet
 	low       atomic.Int64              // with as few ready jobs the keeper is told
 	workers   atomic.Pointer[[]*worker] // replaced as a whole, under mu
 
-	mu   sync.Mutex // guards idle, and who replaces workers
-	idle []*worker
+	mu    sync.Mutex // guards what follows, and who replaces workers
+	idle  []*worker
+	staff []*worker // all whose handlers may be running, the dismissed included
 
 	shedder  *time.Timer // calls shed
 	watching atomic.Bool // shed will be called
+	closed   atomic.Bool // and not again
 }
 
 func newExecutor(queue string, cfg Config) *executor {
@@ -155,9 +161,9 @@ func (x *executor) addForeign(j *job) {
 }
 
 const (
-	shedAfter  = 250 * time.Millisecond
-	targetTime = 50 * time.Millisecond // of work is worth keeping ahead
-	targetMax  = 512
+	shedAfter  = 250 * time.Millisecond // in which a job should have been started here
+	targetTime = 50 * time.Millisecond  // of work is worth keeping ahead
+	targetMax  = 512                    // claims, however short the tasks are
 )
 
 // watch sees to it that shed looks at what waits here.
@@ -165,7 +171,16 @@ func (x *executor) watch() {
 	// One timer a queue and not one a job: tasks come by the hundred thousand a second.
 	if !x.watching.Load() && x.ready.Load() > 0 && x.watching.CompareAndSwap(false, true) {
 		x.shedder.Reset(shedAfter)
+		if x.closed.Load() { // which may have stopped the timer just before
+			x.shedder.Stop()
+		}
 	}
+}
+
+// close ends the timer.
+func (x *executor) close() {
+	x.closed.Store(true)
+	x.shedder.Stop()
 }
 
 // shed hands back what was taken when tasks were short, and now waits behind long ones.
@@ -187,7 +202,29 @@ func (x *executor) shed() {
 
 // target is how many jobs the node wants to have, running ones included.
 func (x *executor) target() int {
-	return max(len(x.crew())-int(x.stuck.Load()), x.ahead(targetTime, targetMax))
+	if len(x.crew()) == 0 {
+		return 0
+	}
+	return max(x.hands(), x.ahead(targetTime, targetMax))
+}
+
+// hands is how many jobs can run here at once.
+func (x *executor) hands() int { return len(x.crew()) - int(x.stuck.Load()) + x.former() }
+
+// former is how many handlers still run although their Handle calls have ended. Their jobs count as
+// running here, and must not keep others from the crew.
+func (x *executor) former() (n int) {
+	if x.ending.Load() == 0 {
+		return 0
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, w := range x.staff {
+		if w.pool.stopped() && w.began.Load() != 0 {
+			n++
+		}
+	}
+	return n
 }
 
 // handBack releases the jobs that were given to this node, and adds its own again.
@@ -211,19 +248,19 @@ func (x *executor) wake() {
 		return
 	}
 	x.mu.Lock()
-	var w *worker
-	if n := len(x.idle); n > 0 {
-		// The one that parked last: its stack and the jobs' memory are most likely still in the
-		// caches.
-		w = x.idle[n-1]
-		x.idle = x.idle[:n-1]
-		x.parked.Add(-1)
-	}
-	x.mu.Unlock()
-	if w == nil {
+	n := len(x.idle)
+	if n == 0 {
+		// Under the lock: who parks next must not find a searcher that does not search, or nobody would
+		// wake it for what comes then.
 		x.searching.Add(-1)
+		x.mu.Unlock()
 		return
 	}
+	// The one that parked last: its stack and the jobs' memory are most likely still in the caches.
+	w := x.idle[n-1]
+	x.idle = x.idle[:n-1]
+	x.parked.Add(-1)
+	x.mu.Unlock()
 	w.wakeup <- struct{}{} // has room: only who was idle is woken, and once
 }
 
@@ -319,8 +356,10 @@ type worker struct {
 	// that a steal can yield.
 	loot     [ringSize / 2]*job
 	finished bool // its loop returned
-	current  *job
-	began    atomic.Int64 // the running attempt, Unix ns; 0 while there is none
+	current  atomic.Pointer[job]
+	leash    atomic.Pointer[leash] // of the current job, if it is volatile
+	leashes  []leash               // to be used
+	began    atomic.Int64          // the running attempt, Unix ns; 0 while there is none
 }
 
 // next returns the job to run, or nil when the pool stops.
@@ -328,6 +367,7 @@ func (w *worker) next() *job {
 	x := w.executor
 	for looking := false; ; {
 		if w.pool.stopped() {
+			// Whoever added a job meanwhile saw this worker searching and woke nobody.
 			if looking {
 				x.searching.Add(-1)
 				x.wake()
@@ -389,6 +429,8 @@ func (w *worker) park() bool {
 	}
 }
 
+// take looks for a job where that costs the least and disturbs nobody: in the own ring, then in
+// the inbox, and in the rings of others last.
 func (w *worker) take() *job {
 	if j, ok := w.ring.Shift(); ok {
 		return j

@@ -39,6 +39,7 @@ type world struct {
 	deaf     bool // events to sessions are lost
 	noQuorum bool
 	skew     time.Duration // of the leader's time of day
+	late     time.Duration // answers come so much later than events
 	random   *rand.Rand
 	peers    map[string]*fakePeer
 	lossy    float64 // of requests and of answers
@@ -303,6 +304,7 @@ func (s *fakeSession) DoOnce(ctx context.Context, once machine.OnceKey, op machi
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
+	defer time.Sleep(w.late)
 	defer w.mu.Unlock()
 	s.seq++
 	res := w.apply(machine.Cmd{Session: s.id, Seq: s.seq, Floor: s.seq, Op: op, Body: machine.Encode(body), Once: once})
@@ -334,6 +336,10 @@ func (l *fakeLedger) Open(ctx context.Context, ttl time.Duration) (Claimer, erro
 	return l.world.open(l.peer.name, l.peer.boot, ttl), nil
 }
 
+func (l *fakeLedger) Unserved(ctx context.Context) error {
+	return consensus.NothingDone(context.Cause(ctx))
+}
+
 func (l *fakeLedger) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
 	return l.def.Do(ctx, op, body)
 }
@@ -344,12 +350,18 @@ func (l *fakeLedger) DoOnce(ctx context.Context, once machine.OnceKey, op machin
 
 func (l *fakeLedger) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
 	w := l.world
-	select {
-	case <-time.After(w.trip):
-	case <-ctx.Done():
-		return machine.Result{}, context.Cause(ctx)
+	for pause := w.trip; ; pause = 10 * time.Millisecond {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return machine.Result{}, context.Cause(ctx)
+		}
+		w.mu.Lock()
+		if !w.noQuorum {
+			break
+		}
+		w.mu.Unlock()
 	}
-	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.machine.Query(q), nil
 }
@@ -390,6 +402,7 @@ type fakePeer struct {
 	world    *world
 	name     string
 	boot     uint64
+	zone     string
 	alive    bool // as membership says
 	down     bool // nothing passes
 	handlers map[string]handler
@@ -426,13 +439,26 @@ func (p *fakePeer) List() (all []Peer) {
 	p.world.mu.Lock()
 	defer p.world.mu.Unlock()
 	for _, o := range p.world.peers {
-		all = append(all, Peer{Name: o.name, Boot: o.boot, Alive: o.alive})
+		all = append(all, Peer{Name: o.name, Boot: o.boot, Zone: o.zone, Alive: o.alive})
 	}
 	return all
 }
 
 func (p *fakePeer) Answer(method string, h func(ctx context.Context, from string, boot uint64, req []byte) ([]byte, error)) {
+	p.world.mu.Lock()
+	defer p.world.mu.Unlock()
 	p.handlers[method] = h
+}
+
+// serve calls a handler; the others may call a node that is still starting.
+func (p *fakePeer) serve(ctx context.Context, method, from string, boot uint64, req []byte) ([]byte, error) {
+	p.world.mu.Lock()
+	h := p.handlers[method]
+	p.world.mu.Unlock()
+	if h == nil {
+		return nil, errors.New("nobody answers that yet")
+	}
+	return h(ctx, from, boot, req)
 }
 
 // fate decides what becomes of a message.
@@ -473,7 +499,7 @@ func (p *fakePeer) Call(ctx context.Context, to, method string, req []byte) ([]b
 		served, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
-		b, err := dest.handlers[method](served, p.name, p.boot, slices.Clone(req))
+		b, err := dest.serve(served, method, p.name, p.boot, slices.Clone(req))
 		lost, _, delay := w.fate()
 		w.mu.Lock()
 		lost = lost || dest.down || p.down
@@ -513,24 +539,35 @@ type load struct{ N int }
 type ledgerOfRuns struct {
 	mu      sync.Mutex // guards what follows
 	started map[string]int
+	running map[string]int // by node
 	done    map[int]int
 	tries   map[[2]int]int
 }
 
 func newRuns() *ledgerOfRuns {
-	return &ledgerOfRuns{started: map[string]int{}, done: map[int]int{}, tries: map[[2]int]int{}}
+	return &ledgerOfRuns{started: map[string]int{}, running: map[string]int{}, done: map[int]int{}, tries: map[[2]int]int{}}
 }
 
 func (l *ledgerOfRuns) handler(node string, work time.Duration) Handler[load] {
 	return func(ctx context.Context, t *Task[load]) error {
 		l.mu.Lock()
 		l.started[node]++
+		l.running[node]++
 		l.tries[[2]int{t.Payload.N, t.Attempt}]++
 		l.mu.Unlock()
-		select {
-		case <-time.After(work):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		defer func() {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.running[node]--
+		}()
+		// A timer that is due at once is read by its receiver, and under the race detector Go 1.26
+		// crashes over that now and then in a bubble.
+		if work > 0 {
+			select {
+			case <-time.After(work):
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
 		}
 		l.mu.Lock()
 		l.done[t.Payload.N]++
@@ -549,6 +586,12 @@ func (l *ledgerOfRuns) startedOn(node string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.started[node]
+}
+
+func (l *ledgerOfRuns) runningOn(node string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.running[node]
 }
 
 // noAttemptTwice is T2 as a user sees it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -32,12 +33,16 @@ type hand struct {
 	open     int                        // claims without an end
 	ends     []machine.End
 	sending  bool          // ends are on their way
+	total    uint64        // tasks that the session was ever given, by the newest word of the ledger
 	hunger   int           // what the ledger still gives us, as far as we know
+	wish     int           // the last one that it was sent
 	asking   bool          // a Want is on its way
-	dirty    bool          // what we want may have changed meanwhile
 	checking bool          // a QueryClaims is on its way
 	recheckd bool          // another one is wanted after it
 	empty    chan struct{} // closed when claims becomes empty; nil if nobody waits
+
+	// By claim: told once the ledger has its end, also if the task is ours again by then. They do not block.
+	heard map[machine.Token]func(current bool)
 
 	saves  map[machine.TaskID]machine.End // checkpoints that the ledger has not got yet
 	saving bool                           // they are on their way
@@ -48,13 +53,12 @@ type claim struct {
 	job    *job
 	ended  bool
 	cancel context.CancelCauseFunc // of its handler; nil while it has not started
-	heard  func(current bool)      // told once the ledger has its end; nil if nobody waits. It does not block
 }
 
 func newHand(d *durable, c Claimer) *hand {
 	h := &hand{
 		durable: d, claimer: c,
-		claims: map[machine.TaskID]*claim{}, refused: map[machine.Token]struct{}{},
+		claims: map[machine.TaskID]*claim{}, refused: map[machine.Token]struct{}{}, heard: map[machine.Token]func(bool){},
 	}
 	// The handlers' contexts hang on this one, and the session's ends for its owner before
 	// anybody else can be given its claims.
@@ -65,7 +69,9 @@ func newHand(d *durable, c Claimer) *hand {
 // take makes h the hand that the queue works with.
 func (d *durable) take(h *hand) {
 	d.mu.Lock()
-	d.hand = h
+	if h.ctx.Err() == nil { // else it was dropped on its way here, and the next one may be there already
+		d.hand = h
+	}
 	d.mu.Unlock()
 	h.adjust()
 }
@@ -90,6 +96,7 @@ func (h *hand) drop() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	clear(h.claims)
+	clear(h.heard)
 	h.ends, h.open = nil, 0
 	h.gone()
 }
@@ -105,7 +112,9 @@ func (h *hand) gone() {
 // assigned takes new claims.
 func (h *hand) assigned(a machine.Assignment) {
 	h.mu.Lock()
-	h.hunger = int(min(a.Want, targetMax))
+	if a.Total > h.total { // what comes late says what the ledger believed before
+		h.hear(&a)
+	}
 	var fresh []*job
 	newest := h.newest
 	for i := range a.Tasks {
@@ -121,6 +130,7 @@ func (h *hand) assigned(a machine.Assignment) {
 			continue
 		}
 		j := h.job(t)
+		// An open claim of the same task is replaced by this one, and is counted already.
 		if c := h.claims[t.ID]; c == nil || c.ended {
 			h.open++
 		}
@@ -141,6 +151,7 @@ func (h *hand) job(t *machine.Assigned) *job {
 		id: durableID(t.ID), number: uint64(t.ID), claim: t.Claim,
 		attempt: int32(t.Attempt), failed: int32(t.Attempt) - 1 - int32(t.Lost),
 		orderKey: t.OrderKey, submitted: t.Submitted, payload: t.Payload, checkpoint: t.Checkpoint, hand: h,
+		own: allowance{int(t.Own.Attempts), time.Duration(t.Own.Timeout)}.kept(),
 	}
 }
 
@@ -171,11 +182,17 @@ func (d *durable) begin(ctx context.Context, j *job) (context.Context, context.C
 }
 
 func (d *durable) end(j *job, v verdict) {
+	if d.engine.ctx.Err() != nil {
+		return // it was interrupted by Close: the session has not heard of that yet, and might tell
+	}
 	j.hand.end(j, j.ended(v))
 }
 
 // ended is the end of an attempt as the ledger is told.
 func (j *job) ended(v verdict) machine.End {
+	if v.end == snooze { // it has not failed, and the text of the last one that has is kept
+		v.err = ""
+	}
 	return machine.End{
 		ID: machine.TaskID(j.number), Claim: j.claim, How: machine.TaskEnd(v.end), Delay: uint64(v.delay),
 		Err: v.err, Result: v.result, Checkpoint: v.checkpoint,
@@ -209,7 +226,10 @@ func (h *hand) confirm(j *job, e machine.End, heard func(current bool)) bool {
 		h.mu.Unlock()
 		return false // lost, cancelled, or given to somebody else: nothing is acknowledged
 	}
-	c.ended, c.heard = true, heard
+	c.ended = true
+	if heard != nil {
+		h.heard[j.claim] = heard
+	}
 	h.open--
 	h.report(e)
 	h.mu.Unlock()
@@ -238,6 +258,7 @@ const (
 // ends while one is on its way goes with the next.
 func (h *hand) send() {
 	for {
+		runtime.Gosched() // tasks that came together end together: one command for them
 		batch := h.batch()
 		if batch == nil || !h.finish(batch) {
 			return
@@ -269,7 +290,7 @@ func (h *hand) batch() []machine.End {
 // finish reports the batch until the ledger has it. False: the session has ended,
 // and its claims with it.
 func (h *hand) finish(batch []machine.End) bool {
-	for pause := 10 * time.Millisecond; ; {
+	for pause, said := 10*time.Millisecond, (time.Time{}); ; {
 		var answer machine.FinishAnswer
 		err := h.do(machine.OpFinish, &machine.Finish{Queue: h.durable.queue, Ends: batch}, &answer)
 		if err == nil {
@@ -279,7 +300,7 @@ func (h *hand) finish(batch []machine.End) bool {
 		if h.ctx.Err() != nil {
 			return false
 		}
-		h.durable.engine.log.Warn("ends of attempts could not be reported", "queue", h.durable.queue, "ends", len(batch), "err", err, "again", pause)
+		h.durable.engine.retries(&said, "ends of attempts could not be reported", err, "queue", h.durable.queue, "ends", len(batch), "again", pause)
 		if !h.durable.engine.sleep(pause) {
 			return false
 		}
@@ -327,11 +348,13 @@ func (h *hand) acknowledged(batch []machine.End, refused []uint64) {
 	h.mu.Lock()
 	if h.ctx.Err() == nil {
 		for i := range batch {
-			if c := h.claims[batch[i].ID]; c != nil && c.job.claim == batch[i].Claim {
+			token := batch[i].Claim
+			if c := h.claims[batch[i].ID]; c != nil && c.job.claim == token {
 				delete(h.claims, batch[i].ID)
-				if c.heard != nil {
-					c.heard(!slices.Contains(refused, uint64(i)))
-				}
+			}
+			if heard := h.heard[token]; heard != nil {
+				delete(h.heard, token)
+				heard(!slices.Contains(refused, uint64(i)))
 			}
 		}
 		h.gone()

@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -17,13 +18,23 @@ type lane struct {
 
 	mu     sync.Mutex // guards what follows
 	boot   uint64     // of the thief that has the tasks
+	era    uint64     // of the thief: what it was given in an earlier one it has forgotten
 	seen   bool       // membership has shown it alive
 	gone   bool       // and then dead
+	over   bool       // it is in no map any more
+	since  time.Time  // when this boot of it first asked
 	ask    uint64     // the last one answered
 	answer []byte     // to it: a copy of the ask gets a copy of the answer
 	seq    uint64     // of the last chunk
 	chunk  []*record  // the last chunk, while it is not acknowledged
 	out    map[uint64]*record
+	taken  int // tasks that it was ever given
+
+	recalls   []uint64 // claims of cancelled tasks that it is to be told of
+	recalling bool     // sendRecalls runs
+
+	jobs    []*job   // room for handOver
+	parcels []parcel // likewise
 }
 
 func (v *volatile) lane(peer string) *lane {
@@ -41,15 +52,25 @@ func (v *volatile) lane(peer string) *lane {
 func (v *volatile) give(from string, boot uint64, m *stealRequest) []byte {
 	// One lock a thief: what one thief is given never waits for another one.
 	l := v.lane(from)
-	l.mu.Lock()
+	// What is handed out on a lane that judge has forgotten in between would never be settled.
+	for l.mu.Lock(); l.over; l.mu.Lock() {
+		l.mu.Unlock()
+		l = v.lane(from)
+	}
 	defer l.mu.Unlock()
-	if boot < l.boot {
+	if boot < l.boot || boot == l.boot && m.era < l.era {
 		return nil // from before a restart that we know of
 	}
 	// A new start of the thief has nothing of what the old one had.
 	if boot > l.boot {
-		v.lost(l)
-		l.boot, l.ask, l.answer, l.seq, l.seen, l.gone = boot, 0, nil, 0, false, false
+		v.lost(l, true)
+		l.boot, l.seen, l.gone, l.since = boot, false, false, time.Now()
+		l.begin(m)
+	}
+	// It took us for dead for so long that it has forgotten what it had of us.
+	if m.era > l.era {
+		v.lost(l, false)
+		l.begin(m)
 	}
 	// What a dead thief still had on its way must not get it a task, which would be taken for
 	// what killed it.
@@ -69,10 +90,11 @@ func (v *volatile) give(from string, boot uint64, m *stealRequest) []byte {
 	if m.ack < l.seq {
 		v.takeBack(l)
 	}
-	l.ask, l.chunk = m.ask, nil
+	clear(l.chunk)
+	l.ask, l.chunk = m.ask, l.chunk[:0]
 	answer := stealAnswer{start: v.engine.start, tasks: v.handOver(l, m.want)}
 	if len(answer.tasks) == 0 && m.want > 0 {
-		v.engine.remember(v.queue, from)
+		v.engine.lifelines.remember(v.queue, from)
 		answer.tasks = v.handOver(l, m.want) // what came before it was remembered was told to nobody
 	}
 	if len(answer.tasks) > 0 {
@@ -80,28 +102,46 @@ func (v *volatile) give(from string, boot uint64, m *stealRequest) []byte {
 	}
 	answer.seq, answer.left = l.seq, int(max(v.own.Load(), 0))
 	l.answer = pack(&answer)
+	clear(answer.tasks) // or the next answer's room would keep their payloads
 	return l.answer
 }
 
-// handOver takes half of the ready tasks off the executor and makes them the thief's.
-// The lane is locked.
+// begin begins a new era of the lane. Chunks are counted on from what the thief has seen, or it
+// would acknowledge some that are still to come.
+func (l *lane) begin(m *stealRequest) { l.era, l.ask, l.seq = m.era, 0, m.ack }
+
+// handOver makes ready tasks the thief's. The lane is locked.
 func (v *volatile) handOver(l *lane, want int) (tasks []parcel) {
+	// Who gets nothing takes it that there is nothing, and does not ask again for long. So all are
+	// looked at: there may be some behind those that were cancelled, or that are suspects.
+	for left, looked := int(v.own.Load()), 1; left > 0 && looked > 0 && len(tasks) == 0; left -= looked {
+		tasks, looked = v.half(l, want)
+	}
+	return tasks
+}
+
+// half takes half of the ready tasks off the executor and makes them the thief's, but for those that
+// it cannot have. It returns at how many it has looked.
+func (v *volatile) half(l *lane, want int) (tasks []parcel, looked int) {
 	own := int(v.own.Load())
 	// Half of what is here, rounded up: a single task that waits is worth giving too. Halving is
 	// what makes a few rounds of stealing spread any number of tasks (Blumofe and Leiserson
 	// 1999 steal one; half serves better where a steal costs a round trip).
 	n := min(want, own-own/2, stealBatch)
 	if n <= 0 {
-		return nil
+		return nil, 0
 	}
-	buf := make([]*job, n)
+	l.jobs = slices.Grow(l.jobs[:0], n)
+	buf := l.jobs[:n]
+	defer clear(buf)
 	buf = buf[:v.pull(buf)]
-	tasks, l.chunk = make([]parcel, 0, len(buf)), make([]*record, 0, len(buf))
+	tasks, l.chunk = l.parcels[:0], l.chunk[:0]
+	defer func() { l.parcels = tasks }()
 	now := time.Now()
 	size := 0
 	for i, j := range buf {
 		if j.record == nil { // stolen itself: not ours to give
-			v.add(j)
+			v.putBack(buf[i : i+1])
 			continue
 		}
 		// The bytes bound how long a small task has to wait for large ones that travel with it.
@@ -126,12 +166,17 @@ func (v *volatile) handOver(l *lane, want int) (tasks []parcel) {
 			break
 		}
 	}
-	return tasks
+	return tasks, len(buf)
 }
 
-// putBack returns jobs to the executor.
+// putBack returns jobs to the executor. While they were in hand the last worker may have gone, who
+// gives back only what he finds.
 func (v *volatile) putBack(jobs []*job) {
 	for _, j := range jobs {
+		if j.record == nil {
+			v.addForeign(j)
+			continue
+		}
 		v.add(j)
 	}
 }
@@ -162,21 +207,23 @@ func (v *volatile) assign(l *lane, j *job, now time.Time, company bool) (p parce
 	var left time.Duration
 	if j.deadline != 0 {
 		if left = time.Duration(j.deadline - now.UnixNano()); left <= 0 {
-			v.finish(sh, r, isDead, Result{State: "dead", Err: textDeadline, Attempts: int(j.attempt) - 1})
+			v.lapse(sh, r)
 			return p, false, false
 		}
 	}
 	sh.move(r, isAway)
 	r.lane, r.claim = l, v.claimed.Add(1)
 	l.out[r.number] = r
+	l.taken++
 	l.chunk = append(l.chunk, r)
 	return parcel{
-		number: r.number, claim: r.claim, attempt: int(j.attempt), failed: int(j.failed),
+		number: r.number, claim: r.claim, attempt: int(j.attempt), failed: int(j.failed), own: j.allowance(),
 		submitted: uint64(j.submitted), left: left, checkpoint: j.checkpoint, payload: j.payload,
 	}, true, r.suspect
 }
 
-// takeBack returns a chunk that did not arrive; its tasks have not been started. The lane is locked.
+// takeBack returns a chunk that did not arrive; its tasks have not been started. The lane is
+// locked.
 func (v *volatile) takeBack(l *lane) {
 	for _, r := range l.chunk {
 		if l.out[r.number] != r {
@@ -197,33 +244,41 @@ func (v *volatile) takeBack(l *lane) {
 	l.chunk = nil
 }
 
-// lost runs again what a dead thief had, as the next attempt. The lane is locked.
-func (v *volatile) lost(l *lane) {
+// lost runs again what a thief had, as the next attempt, because it crashed or has forgotten it.
+// The lane is locked.
+func (v *volatile) lost(l *lane, crashed bool) {
 	for number, r := range l.out {
 		delete(l.out, number)
 		sh := v.shard(number)
 		sh.mu.Lock()
 		var next *job
 		if r.lane == l {
-			next = v.blame(sh, r, l.peer)
+			next = v.blame(sh, r, l.peer, crashed)
 		}
 		sh.mu.Unlock()
 		if next != nil {
 			v.place(next)
 		}
 	}
-	l.chunk, l.answer = nil, nil
+	l.chunk, l.answer, l.jobs, l.parcels = nil, nil, nil, nil
 }
 
-// blame decides what becomes of a task whose worker was lost. The first loss may
-// have been another task's doing (protocol 26). The shard is locked.
-func (v *volatile) blame(sh *shard, r *record, peer string) *job {
-	if r.suspect {
+// blame decides what becomes of a task whose worker was lost. One loss says nothing, since machines
+// die; from the second in a row on it is charged, and given out alone (protocol 26). The shard is locked.
+func (v *volatile) blame(sh *shard, r *record, peer string, crashed bool) *job {
+	lost := Result{State: "dead", Err: "its worker was lost", Attempts: int(r.job.attempt), Node: peer}
+	if v.cfg.AtMostOnce {
+		lost.Err += ": it may have run, and is not to run twice"
+		v.finish(sh, r, isDead, lost)
+		return nil
+	}
+	if crashed && r.lost {
+		r.suspect = true
 		r.crashes++
 	}
-	r.suspect = true
+	r.lost = r.lost || crashed
 	if r.crashes >= maxCrashes {
-		v.finish(sh, r, isDead, Result{State: "dead", Err: "its worker was lost", Attempts: int(r.job.attempt), Node: peer})
+		v.finish(sh, r, isDead, lost)
 		return nil
 	}
 	next := *r.job
@@ -233,7 +288,12 @@ func (v *volatile) blame(sh *shard, r *record, peer string) *job {
 
 // settle takes a report of ends. What is not under the current claim changes nothing (T1).
 func (v *volatile) settle(from string, m *report) {
-	l := v.lane(from)
+	v.mu.Lock()
+	l := v.lanes[from]
+	v.mu.Unlock()
+	if l == nil {
+		return // forgotten, and its tasks were run again
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range m.ends {
@@ -261,17 +321,31 @@ func (v *volatile) settle(from string, m *report) {
 	v.surplus() // the thief may have a suspect again
 }
 
-// judge ends the lane of a thief that membership declares dead, or sees with a new boot.
-func (v *volatile) judge(l *lane, p Peer, known bool) {
+// judge ends the lane of a thief that membership declares dead, or sees with a new boot. It
+// returns how long until the lane is to be judged again.
+func (v *volatile) judge(l *lane, p Peer, known bool, now time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
+	if l.over { // the thief may have another one by now
+		return lookAgain
+	}
+	switch left := l.since.Add(mourning).Sub(now); {
 	case known && p.Alive && p.Boot == l.boot:
 		l.seen, l.gone = true, false
-	case known && p.Boot < l.boot: // membership does not know of its restart yet
-	case !known && !l.seen: // it found us first
-	default:
-		v.lost(l)
-		l.seen, l.gone = false, true
+		return lookAgain
+	// It found us before membership saw it, or its restart. If it has died since, nobody will ever
+	// say so.
+	case !l.gone && left > 0 && (known && p.Boot < l.boot || !known && !l.seen):
+		return left
 	}
+	v.lost(l, true)
+	l.seen, l.gone = false, true
+	// While its name is known the lane refuses what it may still have sent.
+	if !known {
+		v.mu.Lock()
+		delete(v.lanes, l.peer)
+		v.mu.Unlock()
+		l.over = true
+	}
+	return lookAgain
 }

@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -162,5 +163,54 @@ func TestAFullOutboxStopsStealingUntilItIsTold(t *testing.T) {
 		require.Equal(t, n, runs.count())
 		require.Less(t, time.Since(began), 30*time.Second)
 		runs.noAttemptTwice(t)
+	})
+}
+
+func TestAThiefThatMembershipNeverSawKeepsNothing(t *testing.T) {
+	hands(t, func(v *volatile, _ []TaskID, ask func(ask, ack uint64, want int) *stealAnswer) {
+		require.Len(t, ask(1, 0, 8).tasks, 2)
+		pass(mourning / 2)
+		st, err := v.stats(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, Stats{Ready: 2, Running: 2}, counts(st), "it may have found us first")
+		pass(mourning + lookAgain)
+		st, err = v.stats(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, Stats{Ready: 4}, counts(st))
+		require.NotEmpty(t, ask(2, 1, 8).tasks, "it lives after all")
+	})
+}
+
+// As Kubernetes does it: each new process has a new name.
+func TestNodesThatAreGoneLeaveNothingBehind(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		runs := newRuns()
+		serveOn := func(n *node) (*Queue[load], func()) {
+			qs, stop := serve(t, []*node{n}, Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, 10*time.Millisecond) })
+			return qs[0], stop
+		}
+		q, stop := serveOn(nodes[0])
+		defer stop()
+		for k := range 5 {
+			n := w.node(fmt.Sprint("pod-", k), 1)
+			other, stop := serveOn(n)
+			for _, q := range []*Queue[load]{q, other} {
+				for _, id := range submitAll(t, q, 20) {
+					_, err := q.Wait(t.Context(), id)
+					require.NoError(t, err)
+				}
+			}
+			n.kill()
+			stop()
+			w.bury(n)
+			pass(time.Second)
+			w.set(func() { delete(w.peers, n.peer.name) })
+			w.change()
+		}
+		pass(mourning + lookAgain) // a late rumour may name one of them once more
+		v := q.executor.keeper.(*volatile)
+		require.Positive(t, v.claimed.Load(), "vacuous")
+		require.Empty(t, v.lanes)
+		require.Empty(t, v.thief.origins)
 	})
 }

@@ -60,9 +60,9 @@ func (l *lease) join(d *durable) {
 
 // keep opens one session after the other until the engine ends or drains.
 func (l *lease) keep() {
-	e := l.engine
+	e, said := l.engine, time.Time{}
 	for pause := 50 * time.Millisecond; ; {
-		// A bounded try, so that a node without a quorum says so in its log now and then.
+		// A bounded try, so that the log says now and then what is in the way.
 		ctx, cancel := context.WithTimeout(e.ctx, 10*time.Second)
 		c, err := e.ledger.Open(ctx, l.ttl)
 		cancel()
@@ -71,7 +71,7 @@ func (l *lease) keep() {
 				return
 			}
 			if !errors.Is(err, consensus.ErrClosed) { // the node closes: so will we
-				e.log.Warn("no session to claim tasks under", "lease", l.ttl, "err", err, "again", pause)
+				e.retries(&said, "no session to claim tasks under", err, "lease", l.ttl, "again", pause)
 			}
 			// 2 s at most: when the quorum is back, workers must not idle for longer than that.
 			pause = min(2*pause, 2*time.Second)
@@ -110,20 +110,21 @@ func (e *Engine) sleep(d time.Duration) bool {
 // bind gives every queue a hand under the new session. False: the lease was closed,
 // and the session, which claims nothing, is left to expire.
 func (l *lease) bind(c Claimer) bool {
-	// The engine's lock is never taken under the lease's: open takes them in this order.
-	l.engine.mu.Lock()
-	queues := slices.Clone(l.queues)
-	l.engine.mu.Unlock()
 	l.mu.Lock()
 	if l.closing {
 		l.mu.Unlock()
 		return false
 	}
-	l.current, l.hands = c, make(map[string]*hand, len(queues))
+	l.current, l.hands = c, map[string]*hand{}
 	l.mu.Unlock()
 	// Registered once current is set: a notice that comes before would find no hand, and a claim
 	// without a hand would be held by nobody until the next recheck.
 	c.Events(l.notice)
+	// Looked at once current is set, too: who opens a queue meanwhile is on the list, or finds the
+	// session. The engine's lock is never taken under the lease's: open takes them in this order.
+	l.engine.mu.Lock()
+	queues := slices.Clone(l.queues)
+	l.engine.mu.Unlock()
 	for _, d := range queues {
 		l.join(d)
 	}
@@ -195,7 +196,10 @@ func (l *lease) close(ctx context.Context) error {
 			return fmt.Errorf("hand back the tasks of %q: %w", d.queue, err)
 		}
 	}
-	if err := c.Close(ctx); err != nil {
+	// Whoever leaves last has nobody to agree with. Once the lease is over nothing is left to hand back.
+	limited, cancel := context.WithTimeout(ctx, l.ttl)
+	defer cancel()
+	if err := c.Close(limited); err != nil && (ctx.Err() != nil || limited.Err() == nil) {
 		return err
 	}
 	l.mu.Lock()

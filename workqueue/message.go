@@ -3,6 +3,8 @@ package workqueue
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -13,8 +15,11 @@ import (
 const (
 	methodSteal = "workqueue/steal" // stealRequest -> stealAnswer
 	methodDone  = "workqueue/done"  // report -> nothing
-	methodFeed  = "workqueue/feed"  // feed -> nothing
+	methodFeed  = "workqueue/feed"  // feed -> feedAnswer
 	methodWait  = "workqueue/wait"  // waitRequest -> waitAnswer
+
+	methodRecall = "workqueue/recall" // recall -> nothing
+	methodRow    = "workqueue/row"    // rowRequest -> rowAnswer
 )
 
 var errMalformed = errors.New("workqueue: malformed message")
@@ -22,7 +27,8 @@ var errMalformed = errors.New("workqueue: malformed message")
 // scribe walks the fields of a message, writing them or reading them.
 //
 // One walk for both directions, because then a field can never be written in one order and
-// read in another.
+// read in another. Unlike the messages of package machine these cannot gain fields: what is
+// missing or left over is malformed. Whoever needs another message gives it another method.
 type scribe struct {
 	b       []byte
 	reading bool
@@ -91,6 +97,13 @@ func (s *scribe) str(v *string) {
 
 type message interface{ fields(s *scribe) }
 
+// Messages that carry tasks by the hundred are read into room that is used again. Who is
+// done with one clears its list, because what is in there keeps the bytes that it came in.
+var (
+	answers = sync.Pool{New: func() any { return new(stealAnswer) }}
+	reports = sync.Pool{New: func() any { return new(report) }}
+)
+
 func pack(m message) []byte {
 	s := scribe{b: make([]byte, 0, size(m))}
 	m.fields(&s)
@@ -133,7 +146,8 @@ func array[T any](s *scribe, v *[]T, one func(*T)) {
 			s.bad, s.b = true, nil
 			return
 		}
-		*v = make([]T, 0, min(n, stealBatch))
+		// Not for all at once: in memory an element takes far more than the byte it may have here.
+		*v = slices.Grow((*v)[:0], int(min(n, stealBatch)))
 	}
 	for i := range n {
 		if !s.reading {
@@ -152,6 +166,7 @@ func array[T any](s *scribe, v *[]T, one func(*T)) {
 // of an earlier one gets nothing.
 type stealRequest struct {
 	queue string
+	era   uint64 // what it was given in an earlier one it has forgotten
 	ask   uint64
 	ack   uint64 // the last chunk that arrived; a later one is taken back
 	want  int    // 0: only settles what became of the last chunk
@@ -159,6 +174,7 @@ type stealRequest struct {
 
 func (m *stealRequest) fields(s *scribe) {
 	s.str(&m.queue)
+	s.num(&m.era)
 	s.num(&m.ask)
 	s.num(&m.ack)
 	s.int(&m.want)
@@ -185,6 +201,7 @@ type parcel struct {
 	claim      uint64
 	attempt    int
 	failed     int
+	own        allowance
 	submitted  uint64        // Unix ns
 	left       time.Duration // until its deadline; 0 none
 	checkpoint []byte
@@ -196,6 +213,8 @@ func (t *parcel) fields(s *scribe) {
 	s.num(&t.claim)
 	s.int(&t.attempt)
 	s.int(&t.failed)
+	s.int(&t.own.attempts)
+	s.dur(&t.own.timeout)
 	s.num(&t.submitted)
 	s.dur(&t.left)
 	s.bytes(&t.checkpoint)
@@ -239,10 +258,45 @@ func (e *ended) fields(s *scribe) {
 	s.bytes(&e.checkpoint)
 }
 
+// recall tells a thief that tasks which it has were cancelled.
+type recall struct {
+	queue  string
+	start  uint64 // of the engine that handed the tasks over
+	claims []uint64
+}
+
+func (m *recall) fields(s *scribe) {
+	s.str(&m.queue)
+	s.num(&m.start)
+	array(s, &m.claims, s.num)
+}
+
 // feed tells a node that there is work at an origin.
 type feed struct{ queue, origin string }
 
 func (m *feed) fields(s *scribe) { s.str(&m.queue); s.str(&m.origin) }
+
+// feedAnswer says whether the node has room for work.
+type feedAnswer struct{ full bool }
+
+func (m *feedAnswer) fields(s *scribe) { s.flag(&m.full) }
+
+// rowRequest asks a node who took tasks of a queue from it.
+type rowRequest struct{ queue string }
+
+func (m *rowRequest) fields(s *scribe) { s.str(&m.queue) }
+
+type rowAnswer struct{ by []NodeLoad }
+
+func (m *rowAnswer) fields(s *scribe) {
+	array(s, &m.by, func(l *NodeLoad) {
+		s.str(&l.Node)
+		s.int(&l.Running)
+		taken := uint64(l.Taken) // grows for as long as the node lives
+		s.num(&taken)
+		l.Taken = int(taken)
+	})
+}
 
 // waitRequest asks an origin for the result of a task.
 type waitRequest struct {

@@ -17,9 +17,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func samples() []message {
 	return []message{
-		&stealRequest{queue: "q", ask: 7, ack: 1 << 40, want: 256},
+		&stealRequest{queue: "q", era: 2, ask: 7, ack: 1 << 40, want: 256},
 		&stealAnswer{start: 1 << 63, seq: 3, left: 12, tasks: []parcel{
-			{number: 1, claim: 2, attempt: 3, failed: 1, submitted: 1 << 60, left: time.Second, payload: []byte("payload")},
+			{number: 1, claim: 2, attempt: 3, failed: 1, own: allowance{3, time.Minute}, submitted: 1 << 60, left: time.Second, payload: []byte("payload")},
 			{number: 2, claim: 3, attempt: 1, checkpoint: []byte("check")},
 		}},
 		&report{queue: "q", start: 9, ends: []ended{
@@ -27,6 +27,10 @@ func samples() []message {
 			{number: 3, claim: 4, verdict: verdict{end: retry, delay: time.Hour, err: "why", checkpoint: []byte("check")}},
 		}},
 		&feed{queue: "q", origin: "node"},
+		&recall{queue: "q", start: 9, claims: []uint64{1, 1 << 40}},
+		&feedAnswer{full: true},
+		&rowRequest{queue: "q"},
+		&rowAnswer{by: []NodeLoad{{Node: "a", Running: 1, Taken: 1 << 40}, {Node: "b"}}},
 		&waitRequest{queue: "q", start: 1, number: 2},
 		&waitAnswer{finished: true, Result: Result{State: "done", Value: []byte("v"), Attempts: 2, Node: "n"}},
 	}
@@ -42,6 +46,14 @@ func empty(m message) message {
 		return new(report)
 	case *feed:
 		return new(feed)
+	case *rowRequest:
+		return new(rowRequest)
+	case *rowAnswer:
+		return new(rowAnswer)
+	case *recall:
+		return new(recall)
+	case *feedAnswer:
+		return new(feedAnswer)
 	case *waitRequest:
 		return new(waitRequest)
 	}
@@ -84,14 +96,14 @@ func FuzzMessages(f *testing.F) {
 
 func FuzzTaskID(f *testing.F) {
 	f.Add("d1f")
-	f.Add(string(volatileID("node-1", 1<<63, 77)))
+	f.Add(string(idOf("node-1", 1<<63, 77)))
 	f.Fuzz(func(t *testing.T, s string) {
 		if n, ok := TaskID(s).durable(); ok {
 			again, ok := durableID(n).durable()
 			require.True(t, ok && again == n)
 		}
 		if node, start, number, ok := TaskID(s).volatile(); ok {
-			n2, s2, k2, ok := volatileID(node, start, number).volatile()
+			n2, s2, k2, ok := idOf(node, start, number).volatile()
 			require.True(t, ok && n2 == node && s2 == start && k2 == number)
 		}
 	})
@@ -134,4 +146,9 @@ func TestTheInboxGivesEachJobOnceAndInOrder(t *testing.T) {
 		require.EqualValues(t, 1, taken[i].Load(), "job %d", i)
 	}
 	require.Nil(t, q.take())
+}
+
+func idOf(node string, start, number uint64) TaskID {
+	n := newNamer(node, start)
+	return n.id(number)
 }

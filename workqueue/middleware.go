@@ -36,13 +36,15 @@ func (q *Queue[T]) wrap(h Handler[T], all []Middleware) (Handler[T], error) {
 			run, reason = all[i](run), "returned nil"
 		}
 		if all[i] == nil || run == nil {
-			return nil, &ConfigError{Queue: q.name, Field: fmt.Sprintf("Workers.Use[%d]", i), Reason: reason}
+			return nil, invalid(fmt.Sprintf("Workers.Use[%d]", i), "%s", reason)
 		}
 	}
 	return func(ctx context.Context, t *Task[T]) error {
+		own := t.job.allowance()
 		return run(ctx, TaskInfo{
 			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Node: q.engine.self,
 			OrderKey: t.OrderKey, Submitted: t.Submitted, payload: t.job.payload, task: t,
+			MaxAttempts: own.attempts, Timeout: own.timeout,
 		})
 	}, nil
 }

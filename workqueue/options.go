@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,17 @@ func (s *spec) demand() *demands {
 		s.demands = &demands{}
 	}
 	return s.demands
+}
+
+// named is the option that asked for something.
+func (d *demands) named() string {
+	switch {
+	case d.inTx:
+		return "InTx"
+	case d.choosy:
+		return "Affinity"
+	}
+	return "After"
 }
 
 // Affinity asks for a node that has all these labels: those of node.Config.Labels, and
@@ -76,7 +88,63 @@ func InTx(tx *kv.Tx, id ...*TaskID) TaskOption {
 	}
 }
 
+// MaxAttempts is how many attempts of the task may fail until it is dead, 1 to 1 000 000. It goes
+// before the [Config] of whatever node runs the task:
+//
+//	reports.Submit(ctx, yearly, workqueue.MaxAttempts(3), workqueue.Timeout(time.Hour))
+func MaxAttempts(n int) TaskOption { return func(s *spec) { s.own.attempts, s.counted = n, true } }
+
+// Timeout is after how long the handler's ctx ends, at most 365 days. It goes before the [Config]
+// of whatever node runs the task; one that is reserved has the time that [Queue.Reserve] says.
+func Timeout(d time.Duration) TaskOption { return func(s *spec) { s.own.timeout, s.timed = d, true } }
+
+// allowance is what a task has, of its own or by a Config.
+type allowance struct {
+	attempts int
+	timeout  time.Duration
+}
+
 const (
+	mostAttempts = 1_000_000
+	mostTime     = 365 * 24 * time.Hour
+)
+
+// checkOwn refuses also what an option sets to 0, which would be none.
+func (s *spec) checkOwn() error {
+	var errs []error
+	if s.counted && (s.own.attempts < 1 || s.own.attempts > mostAttempts) {
+		errs = append(errs, invalid("MaxAttempts", "is %d, not 1 to %d", s.own.attempts, mostAttempts))
+	}
+	if s.timed && (s.own.timeout <= 0 || s.own.timeout > mostTime) {
+		errs = append(errs, invalid("Timeout", "is %v, not above 0 and at most %v", s.own.timeout, mostTime))
+	}
+	return errors.Join(errs...)
+}
+
+// kept returns nil for what nearly all tasks have, nothing of their own: it takes no room then.
+func (a allowance) kept() *allowance {
+	if a == (allowance{}) {
+		return nil
+	}
+	return new(a)
+}
+
+// allowance is what the task has of its own.
+func (j *job) allowance() allowance {
+	if j.own == nil {
+		return allowance{}
+	}
+	return *j.own
+}
+
+// allowed is what holds for an attempt: where the task has nothing of its own, the Config.
+func (j *job) allowed(c *Config) allowance {
+	own := j.allowance()
+	return allowance{cmp.Or(own.attempts, c.MaxAttempts), cmp.Or(own.timeout, c.Timeout)}
+}
+
+const (
+	noTask   = "names %.80q, which is no task of a durable queue"
 	maxLabel = 64
 	maxAfter = 100
 )
@@ -88,22 +156,22 @@ func (d *demands) check() error {
 	}
 	var errs []error
 	if d.choosy && len(d.labels) == 0 {
-		errs = append(errs, &OptionError{Option: "Affinity", Reason: "there is no label"})
+		errs = append(errs, invalid("Affinity", "has no label"))
 	}
 	if d.inTx && d.tx == nil || slices.Contains(d.ids, nil) {
-		errs = append(errs, &OptionError{Option: "InTx", Reason: "the transaction, or where its id is to go, is nil"})
+		errs = append(errs, invalid("InTx", "has nil for the transaction, or for where its id is to go"))
 	}
 	for k, v := range d.labels {
 		if k == "" || len(k) > maxLabel || len(v) > maxLabel || strings.Contains(k, "=") || !utf8.ValidString(k+v) {
-			errs = append(errs, &OptionError{Option: "Affinity", Reason: fmt.Sprintf("no node has the label %.80q", k+"="+v)})
+			errs = append(errs, invalid("Affinity", "asks for %.80q, a label that no node can have", k+"="+v))
 		}
 	}
 	if len(d.after) > maxAfter {
-		errs = append(errs, &OptionError{Option: "After", Reason: fmt.Sprintf("%d tasks, at most %d are allowed", len(d.after), maxAfter)})
+		errs = append(errs, invalid("After", "has %d tasks, at most %d are allowed", len(d.after), maxAfter))
 	}
 	for _, id := range d.after {
 		if _, ok := id.durable(); !ok {
-			errs = append(errs, &OptionError{Option: "After", Reason: fmt.Sprintf("%.80q is no task of a durable queue", string(id))})
+			errs = append(errs, invalid("After", noTask, string(id)))
 		}
 	}
 	return errors.Join(errs...)
@@ -124,9 +192,9 @@ func (d *demands) ledger(t *machine.TaskSpec) {
 // submitIn hands the task to its transaction.
 func (d *durable) submitIn(ctx context.Context, s *spec) error {
 	if s.named {
-		return &OptionError{Option: "OnceKey", Reason: "it names a whole transaction there: give kv.OnceKey to Txn"}
+		return invalid("OnceKey", "cannot be beside InTx: give kv.OnceKey to Txn, which names the whole transaction")
 	}
-	if err := d.settings(ctx); err != nil {
+	if err := d.settings(ctx, false); err != nil {
 		return err
 	}
 	ids := s.demands.ids

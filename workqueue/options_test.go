@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/kv"
 )
 
 // journal notes in which order handlers began, and when.
@@ -146,5 +148,21 @@ func TestTasksOfAQueueThatNobodyHandlesAreLeftAlone(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []any{id, 1}, []any{r.ID, r.Attempt})
 		require.NoError(t, r.Ack(t.Context()))
+	})
+}
+
+func TestAVolatileQueueNamesTheOptionThatItCannotKeep(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		for name, o := range map[string]TaskOption{
+			"Unique": Unique("k", 0), "OrderKey": OrderKey("k"), "Priority": Priority(1), "After": After("d1"),
+			"Affinity": Affinity(map[string]string{"zone": "a"}, true), "InTx": InTx(&kv.Tx{}),
+		} {
+			_, err := q.Submit(t.Context(), load{}, o)
+			var bad *InvalidError
+			require.ErrorAs(t, err, &bad)
+			require.Equal(t, name, bad.What)
+		}
 	})
 }

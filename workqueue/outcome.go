@@ -7,6 +7,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wire"
 )
 
 // OnceKey names a Submit for the whole cluster: however often it is made with this id,
@@ -15,36 +16,15 @@ import (
 // time; of more than 100 000 named calls of all kinds the oldest are forgotten earlier,
 // but none within a minute ([consensus.ErrOverloaded] then, and nothing is submitted).
 // The id, 1 to 256 bytes of text, must not name another call, of another payload, queue,
-// priority or key: [consensus.ErrKeyTaken]. Times may differ.
+// priority or key: [consensus.ErrKeyTaken]. Times and attempts may differ.
 //
-// It is for Submit on a durable queue; a batch has [BatchOnceKey].
+// Among the options of SubmitAll it names the whole batch. Durable queues only.
 func OnceKey(id string) TaskOption { return func(s *spec) { s.once, s.named = id, true } }
-
-// BatchOption is an option of SubmitAll for all its tasks together.
-type BatchOption func(*batch)
-
-type batch struct {
-	once  string
-	named bool
-}
-
-// BatchOnceKey is [OnceKey] for a SubmitAll: all its tasks are submitted once.
-func BatchOnceKey(id string) BatchOption { return func(b *batch) { b.once, b.named = id, true } }
-
-func (b *batch) take(opts []BatchOption, m Mode) error {
-	for _, o := range opts {
-		if o == nil {
-			return &OptionError{Option: "of the batch", Reason: "is nil"}
-		}
-		o(b)
-	}
-	return checkOnce(b.once, b.named, m)
-}
 
 func checkOnce(id string, named bool, m Mode) error {
 	switch {
-	case named && m == Volatile: // refused, and not ignored: who gives a key relies on it
-		return &OptionError{Option: "OnceKey", Reason: "only the ledger can keep it: use a durable queue"}
+	case named && m == Volatile:
+		return invalid("OnceKey", ledgerOnly)
 	case named:
 		return checkText("once key", id)
 	}
@@ -60,7 +40,7 @@ func named(queue, once string, specs []spec) machine.OnceKey {
 	asked := []any{"submit", queue}
 	for i := range specs {
 		s := &specs[i]
-		asked = append(asked, s.payload, s.priority, s.unique, s.window, s.orderKey)
+		asked = append(asked, wire.Canonical(s.payload), s.priority, s.unique, s.window, s.orderKey)
 		if d := s.demands; d != nil {
 			asked = append(asked, sortedLabels(d.labels), d.soft, d.after)
 		}

@@ -3,6 +3,7 @@ package workqueue
 import (
 	"fmt"
 	"iter"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -38,12 +39,12 @@ func TestASubmitWithAOnceKeyIsMadeOnce(t *testing.T) {
 		_, err = b.Submit(ctx, load{2}, OnceKey("order-1"))
 		require.ErrorIs(t, err, consensus.ErrKeyTaken)
 
-		ids, err := a.SubmitAll(ctx, three(10), BatchOnceKey("batch"))
+		ids, err := a.SubmitAll(ctx, three(10), OnceKey("batch"))
 		require.NoError(t, err)
-		same, err := b.SubmitAll(ctx, three(10), BatchOnceKey("batch"))
+		same, err := b.SubmitAll(ctx, three(10), OnceKey("batch"))
 		require.NoError(t, err)
 		require.Equal(t, ids, same)
-		_, err = b.SubmitAll(ctx, three(11), BatchOnceKey("batch"))
+		_, err = b.SubmitAll(ctx, three(11), OnceKey("batch"))
 		require.ErrorIs(t, err, consensus.ErrKeyTaken)
 
 		// Named calls among many that share commands: each is the call that it names.
@@ -76,16 +77,50 @@ func TestAOnceKeyThatCannotBeKeptIsRefused(t *testing.T) {
 		ctx := t.Context()
 		_, err = q.Submit(ctx, load{1}, OnceKey(""))
 		require.ErrorIs(t, err, consensus.ErrInvalid)
-		_, err = q.SubmitAll(ctx, three(1), BatchOnceKey("a\x00b"))
+		_, err = q.SubmitAll(ctx, three(1), OnceKey("a\x00b"))
 		require.ErrorIs(t, err, consensus.ErrInvalid)
 		_, err = q.SubmitAll(ctx, func(yield func(load, []TaskOption) bool) { yield(load{1}, []TaskOption{OnceKey("k")}) })
 		require.ErrorIs(t, err, consensus.ErrInvalid)
 		_, err = fast.Submit(ctx, load{1}, OnceKey("k"))
 		require.ErrorIs(t, err, consensus.ErrInvalid)
-		_, err = fast.SubmitAll(ctx, three(1), BatchOnceKey("k"))
+		_, err = fast.SubmitAll(ctx, three(1), OnceKey("k"))
 		require.ErrorIs(t, err, consensus.ErrInvalid)
 		st, err := q.Stats(ctx)
 		require.NoError(t, err)
 		require.Zero(t, st.Ready)
+	})
+}
+
+func TestOptionsOfABatchAreForAllOfIt(t *testing.T) {
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		q, err := Open[load](nodes[0], "q", Config{Mode: mode})
+		require.NoError(t, err)
+		_, err = q.SubmitAll(t.Context(), func(yield func(load, []TaskOption) bool) {
+			_ = yield(load{1}, nil) && yield(load{2}, []TaskOption{Delay(0)}) && yield(load{3}, nil)
+		}, Delay(time.Hour))
+		require.NoError(t, err)
+		st, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, []int{2, 1}, []int{st.Scheduled, st.Ready}, "a task's own option goes before that of all")
+	})
+}
+
+// Go walks through a map in another order each time.
+func TestAPayloadWithMapsMayBeSubmittedAgain(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		type order struct{ Items map[int]map[string]int }
+		q, err := Open[order](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		o := order{map[int]map[string]int{}}
+		for i := range 20 {
+			o.Items[i] = map[string]int{"a": i, "b": 1, "c" + strconv.Itoa(i): 2}
+		}
+		first, err := q.Submit(t.Context(), o, OnceKey("order 1"))
+		require.NoError(t, err)
+		for range 10 {
+			id, err := q.Submit(t.Context(), o, OnceKey("order 1"))
+			require.NoError(t, err)
+			require.Equal(t, first, id)
+		}
 	})
 }

@@ -40,7 +40,7 @@ func TestPayloadTypesThatCannotTravelAreRefusedAtOpen(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		refused := func(why string, err error) {
 			t.Helper()
-			var bad *ConfigError
+			var bad *InvalidError
 			require.ErrorAs(t, err, &bad)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 			require.Contains(t, err.Error(), why)
@@ -53,6 +53,8 @@ func TestPayloadTypesThatCannotTravelAreRefusedAtOpen(t *testing.T) {
 		refused(".In.R is a io.Reader", err)
 		_, err = Open[map[string]complex128](nodes[0], "q", Config{Mode: Volatile})
 		refused("complex128", err)
+		_, err = Open[[]uintptr](nodes[0], "q", Config{}) // the encoder has nothing for it, and panics
+		refused("uintptr", err)
 		_, err = Open[struct{ name string }](nodes[0], "q", Config{})
 		refused("no exported field", err)
 		for _, err := range []error{
@@ -62,6 +64,19 @@ func TestPayloadTypesThatCannotTravelAreRefusedAtOpen(t *testing.T) {
 			require.NoError(t, err)
 		}
 	})
+}
+
+// The handler hears of it: who waits for the task could only find that something is missing.
+func TestResultsAndCheckpointsThatCannotTravelAreRefused(t *testing.T) {
+	var task Task[load]
+	type receipt struct{ number string }
+	for _, bad := range []any{receipt{"7"}, struct{ Done chan int }{}} {
+		require.ErrorIs(t, task.SetResult(bad), consensus.ErrInvalid, "%T", bad)
+		require.ErrorIs(t, task.Checkpoint(bad), consensus.ErrInvalid, "%T", bad)
+	}
+	for _, good := range []any{nil, 7, &embedded{7}, map[string]any{"a": 7}} {
+		require.NoError(t, task.SetResult(good))
+	}
 }
 
 func second[A any](_ A, err error) error { return err }

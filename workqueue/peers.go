@@ -5,66 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 )
-
-// lifelines are the nodes that asked for tasks of a queue and got none. Each is
-// told once when there are some.
-type lifelines struct {
-	// A submit looks at it every time, and nearly always nobody waits.
-	count atomic.Int64 // of askers: who submits looks at it without the lock
-
-	mu     sync.Mutex // guards askers
-	askers map[lifeline]struct{}
-}
-
-type lifeline struct{ queue, peer string }
-
-// maxLifelines bounds them; who is not remembered asks again after a while.
-const maxLifelines = 4096
-
-func (e *Engine) remember(queue, peer string) {
-	l := &e.lifelines
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.askers) < maxLifelines {
-		l.askers[lifeline{queue, peer}] = struct{}{}
-	}
-	l.count.Store(int64(len(l.askers)))
-}
-
-// tellOf tells up to n of those who wait for it that an origin has tasks.
-func (e *Engine) tellOf(queue, origin string, n int) {
-	l := &e.lifelines
-	if l.count.Load() == 0 {
-		return
-	}
-	var told []string
-	l.mu.Lock()
-	for a := range l.askers {
-		// Each is told once and forgotten, so that an idle cluster is silent: who comes and finds
-		// nothing is remembered again.
-		if len(told) < n && a.queue == queue && a.peer != origin {
-			told = append(told, a.peer)
-			delete(l.askers, a)
-		}
-	}
-	l.count.Store(int64(len(l.askers)))
-	l.mu.Unlock()
-	// News, and not tasks: a pushed task would need an owner while it is on its way.
-	m := pack(&feed{queue: queue, origin: origin})
-	for _, peer := range told {
-		e.run(func() {
-			ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
-			defer cancel()
-			e.peers.Call(ctx, peer, methodFeed, m) // lost news delay, they do not harm: the peer asks again after a while
-		})
-	}
-}
 
 // answer registers what other nodes may call.
 func (e *Engine) answer() {
@@ -72,6 +16,8 @@ func (e *Engine) answer() {
 	e.peers.Answer(methodDone, e.onDone)
 	e.peers.Answer(methodFeed, e.onFeed)
 	e.peers.Answer(methodWait, e.onWait)
+	e.peers.Answer(methodRecall, e.onRecall)
+	e.peers.Answer(methodRow, e.onRow)
 	e.run(e.watchPeers)
 }
 
@@ -84,10 +30,10 @@ func (e *Engine) onSteal(_ context.Context, from string, boot uint64, req []byte
 	if e.ctx.Err() != nil {
 		return nil, consensus.ErrClosed
 	}
-	v := e.volatile(m.queue)
+	v := e.askedFor(m.queue, from)
 	if v == nil { // it may be opened here later
 		if m.want > 0 {
-			e.remember(m.queue, from)
+			e.lifelines.remember(m.queue, from)
 		}
 		return pack(&stealAnswer{start: e.start}), nil
 	}
@@ -99,27 +45,41 @@ func (e *Engine) onSteal(_ context.Context, from string, boot uint64, req []byte
 }
 
 func (e *Engine) onDone(_ context.Context, from string, _ uint64, req []byte) ([]byte, error) {
-	var m report
-	if err := unpack(req, &m); err != nil {
+	m := reports.Get().(*report)
+	defer func() {
+		clear(m.ends)
+		reports.Put(m)
+	}()
+	if err := unpack(req, m); err != nil {
 		return nil, err
 	}
 	if e.ctx.Err() != nil {
 		return nil, consensus.ErrClosed
 	}
-	// An earlier start of this engine gave those tasks away, and they went with it.
+	// Otherwise an earlier start of this engine gave those tasks away: they went with it, and nobody
+	// waits for them.
 	if v := e.volatile(m.queue); v != nil && m.start == e.start {
-		v.settle(from, &m)
+		v.settle(from, m)
 	}
-	return nil, nil // of an engine before this one: nobody waits for it
+	return nil, nil
 }
 
-func (e *Engine) onFeed(_ context.Context, _ string, _ uint64, req []byte) ([]byte, error) {
+func (e *Engine) onFeed(_ context.Context, from string, _ uint64, req []byte) ([]byte, error) {
 	var m feed
 	if err := unpack(req, &m); err != nil {
 		return nil, err
 	}
+	v := e.askedFor(m.queue, from)
+	return pack(&feedAnswer{full: v == nil || !v.fed(m.origin)}), nil
+}
+
+func (e *Engine) onRecall(_ context.Context, from string, _ uint64, req []byte) ([]byte, error) {
+	var m recall
+	if err := unpack(req, &m); err != nil {
+		return nil, err
+	}
 	if v := e.volatile(m.queue); v != nil {
-		v.fed(m.origin)
+		v.recalled(from, &m)
 	}
 	return nil, nil
 }
@@ -127,6 +87,8 @@ func (e *Engine) onFeed(_ context.Context, _ string, _ uint64, req []byte) ([]by
 // holdWait is how long an origin lets a waiting node wait before it has to ask again.
 const holdWait = 10 * time.Second
 
+// onWait answers when the task has ended, or after holdWait that it has not. Whoever waits asks
+// again then, and finds out if this node has died.
 func (e *Engine) onWait(ctx context.Context, _ string, _ uint64, req []byte) ([]byte, error) {
 	var m waitRequest
 	if err := unpack(req, &m); err != nil {
@@ -152,6 +114,7 @@ func (e *Engine) waitAt(ctx context.Context, node string, m *waitRequest) (Resul
 		if !e.alive(node) {
 			return Result{}, fmt.Errorf("%w: its node %s is gone", ErrNotFound, node)
 		}
+		// Longer than the origin holds the call, or its answer would come when nobody waits.
 		call, cancel := context.WithTimeout(ctx, holdWait+askTimeout)
 		raw, err := e.peers.Call(call, node, methodWait, pack(m))
 		cancel()
@@ -170,6 +133,7 @@ func (e *Engine) waitAt(ctx context.Context, node string, m *waitRequest) (Resul
 			}
 		}
 		timer := time.NewTimer(pause)
+		// The origin has held the call for holdWait already: there is no need for a pause as well.
 		if err == nil {
 			timer.Reset(0)
 		}
@@ -199,6 +163,8 @@ func (e *Engine) alive(node string) bool {
 
 // watchPeers tells every volatile queue what became of other nodes.
 func (e *Engine) watchPeers() {
+	again := time.NewTimer(lookAgain)
+	defer again.Stop()
 	for {
 		// Taken before the list, so that no change is missed between two rounds.
 		changed := e.peers.Changed()
@@ -206,11 +172,16 @@ func (e *Engine) watchPeers() {
 		for _, p := range e.peers.List() {
 			peers[p.Name] = p
 		}
+		e.lifelines.purge(peers)
+		wait := lookAgain
 		for _, v := range e.volatiles() {
-			v.judgeAll(peers)
+			wait = min(wait, v.judgeAll(peers, time.Now()))
+			v.forget()
 		}
+		again.Reset(wait)
 		select {
 		case <-changed:
+		case <-again.C:
 		case <-e.ctx.Done():
 			return
 		}
@@ -228,19 +199,25 @@ func (e *Engine) volatiles() (all []*volatile) {
 	return all
 }
 
-func (v *volatile) judgeAll(peers map[string]Peer) {
+// lookAgain is how long until nodes are judged again although membership has not changed.
+const lookAgain = time.Minute
+
+// judgeAll returns how long until it is to be called again although nothing changes.
+func (v *volatile) judgeAll(peers map[string]Peer, now time.Time) time.Duration {
+	wait := lookAgain
 	v.mu.Lock()
 	lanes := slices.Collect(maps.Values(v.lanes))
 	v.mu.Unlock()
 	for _, l := range lanes {
 		p, known := peers[l.peer]
-		v.judge(l, p, known)
+		wait = min(wait, v.judge(l, p, known, now))
 	}
 	v.thief.mu.Lock()
 	origins := slices.Collect(maps.Values(v.thief.origins))
 	v.thief.mu.Unlock()
 	for _, o := range origins {
 		p, known := peers[o.name]
-		o.judge(p, known)
+		wait = min(wait, v.thief.judge(o, p, known, now))
 	}
+	return wait
 }

@@ -50,6 +50,9 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 		return fmt.Errorf("handle %q: %w", x.queue, consensus.ErrClosed)
 	}
 	defer e.leave()
+	if ctx.Err() != nil { // or a worker could start a task before it hears of that
+		return nil
+	}
 	crew := make([]*worker, w.N)
 	for i := range crew {
 		crew[i] = &worker{executor: x, pool: p, ring: deque.New[*job](ringSize, 0), wakeup: make(chan struct{}, 1)}
@@ -58,6 +61,7 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	x.mu.Lock()
 	all := slices.Concat(x.crew(), crew)
 	x.workers.Store(&all)
+	x.staff = append(x.staff, crew...)
 	x.mu.Unlock()
 	for _, worker := range crew {
 		p.start(worker)
@@ -72,6 +76,7 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	case <-e.ctx.Done():
 		err = fmt.Errorf("handle %q: %w", x.queue, consensus.ErrClosed)
 	}
+	x.ending.Add(1)
 	close(p.stopping)
 	// Stopping is announced before the crew is taken away: a worker that finds itself off the
 	// executor must already know why.
@@ -80,6 +85,10 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	defer patience.Stop()
 	defer context.AfterFunc(e.ctx, func() { end(consensus.ErrClosed) })()
 	p.work.Wait()
+	x.mu.Lock()
+	x.staff = slices.DeleteFunc(x.staff, func(w *worker) bool { return w.pool == p })
+	x.mu.Unlock()
+	x.ending.Add(-1)
 	return err
 }
 
@@ -128,12 +137,13 @@ func (x *executor) unload() {
 
 func (p *pool) start(w *worker) { p.work.Go(w.loop) }
 
+// loop returns when the pool has stopped. A handler may end the goroutine instead, with
+// runtime.Goexit: ended knows that from finished, which is not set then.
 func (w *worker) loop() {
 	defer w.ended()
 	for j := w.next(); j != nil; j = w.next() {
-		w.current = j
-		ran := w.attempt(j)
-		w.current = nil
+		ran := w.attempt(w.tie(j), j)
+		w.untie()
 		if ran && w.pool.single {
 			break
 		}
@@ -156,11 +166,7 @@ func (w *worker) ended() {
 	}
 	w.executor.running.Add(-1)
 	w.began.Store(0)
-	j := w.current
-	w.current = nil
-	// runtime.Goexit is what t.FailNow of a test and some libraries do. It costs the task an
-	// attempt and the queue nothing.
-	w.executor.keeper.end(j, judge(w.pool.ctx, w.executor.cfg, j, errGoexit))
+	w.untie()
 	// The ring stays: its owner is whoever runs the loop, and the old goroutine has ended.
 	w.pool.start(w)
 }
@@ -168,9 +174,9 @@ func (w *worker) ended() {
 var errGoexit = errors.New("handler ended its goroutine")
 
 // attempt runs the handler once; false: the task is ours no more.
-func (w *worker) attempt(j *job) bool {
+func (w *worker) attempt(ctx context.Context, j *job) bool {
 	x := w.executor
-	ctx, cancel, ok := x.keeper.begin(w.pool.ctx, j)
+	ctx, cancel, ok := x.keeper.begin(ctx, j)
 	if !ok {
 		return false
 	}
@@ -179,6 +185,7 @@ func (w *worker) attempt(j *job) bool {
 	started := time.Now()
 	w.began.Store(started.UnixNano())
 	v := w.pool.run(ctx, j)
+	// How long a reservation takes is up to its owner, and says nothing of the handlers' pace.
 	if !w.pool.single {
 		x.observe(time.Since(started))
 	}
@@ -196,75 +203,112 @@ func (w *worker) attempt(j *job) bool {
 func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) verdict {
 	return func(ctx context.Context, j *job) verdict {
 		// The cause tells the handler why, and judge whose fault it was.
-		if q.cfg.Timeout > 0 {
-			limited, cancel := context.WithTimeoutCause(ctx, q.cfg.Timeout, ErrTimeout)
+		if timeout := j.allowed(&q.cfg).timeout; timeout > 0 {
+			limited, cancel := context.WithTimeoutCause(ctx, timeout, ErrTimeout)
 			defer cancel()
 			ctx = limited
-			defer q.executor.giveUp(ctx, q.engine, j)()
+			defer q.executor.giveUp(ctx, q.engine, j, timeout)()
 		}
 		t := newTask[T](j)
+		returned := false
+		defer func() {
+			// runtime.Goexit is what t.FailNow of a test and some libraries do. It costs the task an attempt
+			// and the queue nothing: see worker.ended.
+			if !returned {
+				q.executor.keeper.end(j, q.failure(ctx, t, errGoexit, false))
+			}
+		}()
 		// A payload that does not decode is a failed attempt and not a lost task: another version of
 		// the service may know how to read it.
 		err := decode(j.payload, &t.Payload)
-		if err == nil {
+		unread := err != nil
+		if !unread {
 			err = q.call(ctx, h, t)
 		}
-		if err == nil {
-			return verdict{end: done, result: t.result}
+		v := verdict{end: done, result: t.result}
+		if err != nil {
+			v = q.failure(ctx, t, err, unread) // its Error method may end the goroutine, too
 		}
-		v := judge(ctx, q.cfg, j, err)
-		// Only failed attempts keep one: a finished task has nothing to resume.
-		v.checkpoint = t.checkpoint
+		returned = true
 		return v
 	}
 }
 
-func newTask[T any](j *job) *Task[T] {
-	return &Task[T]{
-		ID: j.id, Attempt: int(j.attempt), Claim: lock.Token(j.claim), OrderKey: j.orderKey,
-		Stolen: j.from != nil, Submitted: time.Unix(0, j.submitted), job: j, checkpoint: j.checkpoint,
+// failure is what follows from the error of an attempt, and what the log is told of it.
+func (q *Queue[T]) failure(ctx context.Context, t *Task[T], err error, unread bool) verdict {
+	v := judge(ctx, q.cfg, t.job, err)
+	switch {
+	case v.end == dead:
+		q.executor.dead.tell(q.engine, q.name, t.job, "a task is dead", v.err)
+	case unread:
+		q.executor.unread.tell(q.engine, q.name, t.job, "the payload of a task is not what this program expects: it is tried again later", v.err)
 	}
+	// Only failed attempts keep one: a finished task has nothing to resume.
+	v.checkpoint = t.checkpoint
+	return v
 }
 
-// giveUp ends the attempt of a handler that is not back long after its time: its node renews
+func newTask[T any](j *job) *Task[T] {
+	t := &Task[T]{
+		ID: j.id, Attempt: int(j.attempt), OrderKey: j.orderKey,
+		Stolen: j.from != nil, Submitted: time.Unix(0, j.submitted), job: j, checkpoint: j.checkpoint,
+	}
+	if j.hand != nil {
+		t.Claim = lock.Token(j.claim)
+	}
+	return t
+}
+
+// giveUp ends the attempt of a handler that is not back a Lease after its time: its node renews
 // the claim for as long as it lives, so nobody else would ever get the task. The handler keeps
 // its worker, and what it reports later changes nothing. back is called when it returns.
-func (x *executor) giveUp(ctx context.Context, e *Engine, j *job) (back func()) {
+func (x *executor) giveUp(ctx context.Context, e *Engine, j *job, timeout time.Duration) (back func()) {
 	if j.hand == nil {
 		return func() {}
 	}
-	stuck := make(chan struct{})
-	late := time.AfterFunc(x.cfg.Timeout+x.cfg.Lease, func() {
-		defer close(stuck)
+	returned := make(chan bool) // true: it was given up
+	late := time.AfterFunc(timeout, func() {
+		// The Lease begins when the handler can know that its time is over. Where the process stood
+		// still, one timer for both would accuse every handler before it has run again.
+		<-ctx.Done()
+		select {
+		case returned <- false:
+			return
+		case <-time.After(x.cfg.Lease):
+		}
 		e.log.Warn("a handler ignores the end of its ctx: its task is given up, its worker is not free", "queue", x.queue, "task", j.id, "attempt", j.attempt)
 		x.stuck.Add(1)
-		x.keeper.end(j, judge(ctx, x.cfg, j, ErrTimeout))
+		v := judge(ctx, x.cfg, j, ErrTimeout)
+		if v.end == dead {
+			x.dead.tell(e, x.queue, j, "a task is dead", v.err)
+		}
+		x.keeper.end(j, v)
+		returned <- true
 	})
 	return func() {
-		if late.Stop() {
-			return
+		if !late.Stop() && <-returned {
+			x.stuck.Add(-1)
+			x.keeper.hungry()
 		}
-		<-stuck
-		x.stuck.Add(-1)
-		x.keeper.hungry()
 	}
 }
 
 // judge says what follows from an error of a handler.
 func judge(ctx context.Context, cfg Config, j *job, err error) verdict {
-	v := verdict{end: retry, err: clip(err.Error(), maxText)}
-	told, ok := errors.AsType[*outcome](err)
+	text, told := read(err)
+	v := verdict{end: retry, err: clip(text, maxText)}
 	switch {
 	// The handler's own word goes before everything else, also while we drain.
-	case ok && told.end != retry:
+	case told != nil && told.end != retry:
 		v.end, v.delay = told.end, max(told.delay, 0)
 		return v
-	case context.Cause(ctx) == ErrDraining: // the task is not to pay for our leaving
+	// The task is not to pay for our leaving, unless half of its work done twice is worse.
+	case context.Cause(ctx) == ErrDraining && !cfg.AtMostOnce:
 		v.end = snooze
 		return v
-	case int(j.failed)+1 >= cfg.MaxAttempts:
+	case int(j.failed)+1 >= j.allowed(&cfg).attempts:
 		v.end = dead
-	case ok:
+	case told != nil:
 		v.delay = max(told.delay, 0)
 	default:
 		v.delay = max(backoff(cfg, int(j.failed)+1, err), 0)
@@ -272,15 +316,44 @@ func judge(ctx context.Context, cfg Config, j *job, err error) verdict {
 	return v
 }
 
-// backoff asks the user's function, which must not harm the worker either.
-func backoff(cfg Config, attempt int, err error) (d time.Duration) {
+// read returns what an error says, and what it wants of the queue. Its methods are the user's, and
+// panic where a handler returns a nil pointer as its error.
+func read(err error) (text string, told *outcome) {
 	defer func() {
-		// The user's function decides only about a pause; it must not cost the attempt's end.
-		if recover() != nil {
-			d = fullJitter(attempt, err)
+		if p := recover(); p != nil {
+			text = fmt.Sprintf("the handler's error, a %T, panicked: %v", err, p)
 		}
 	}()
-	return cfg.Backoff(attempt, err)
+	told, _ = errors.AsType[*outcome](err)
+	return err.Error(), told
+}
+
+// backoff asks the user's function. That decides only about a pause, and must not cost the attempt's
+// end.
+func backoff(cfg Config, attempt int, err error) (d time.Duration) {
+	if apart(func() { d = cfg.Backoff(attempt, err) }) != nil {
+		return fullJitter(attempt, err)
+	}
+	return d
+}
+
+// apart calls a user's function on a goroutine of its own, and waits for it: the function may panic,
+// or end its goroutine, and the caller's has more to do.
+func apart(fn func()) error {
+	failed := errors.New("ended its goroutine")
+	over := make(chan struct{})
+	go func() {
+		defer close(over)
+		defer func() {
+			if p := recover(); p != nil {
+				failed = fmt.Errorf("panicked: %v", p)
+			}
+		}()
+		fn()
+		failed = nil
+	}()
+	<-over
+	return failed
 }
 
 func clip(s string, n int) string {

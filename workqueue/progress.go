@@ -51,10 +51,11 @@ const (
 	rateOver  = 40 // looks
 )
 
-// Progress yields how far the queue has come, four times a second, until no task is left or
-// ctx ends. A queue that is empty at the call is waited for. Tasks that wait for their time or
-// for others are left, too. Of a volatile queue it tells of the tasks submitted on this node.
-// While the cluster has no quorum nothing new is yielded. Package progress makes a bar of it.
+// Progress yields how far the queue has come, four times a second, until no task is left,
+// ctx ends or the node is closed. A queue that is empty at the call is waited for. Tasks that wait
+// for their time or for others are left, too. Of a volatile queue it tells of the tasks submitted on
+// this node. While the cluster has no quorum nothing new is yielded. Package progress makes a bar of
+// it.
 func (q *Queue[T]) Progress(ctx context.Context) iter.Seq[Progress] {
 	return func(yield func(Progress) bool) {
 		var h course
@@ -73,6 +74,8 @@ func (q *Queue[T]) Progress(ctx context.Context) iter.Seq[Progress] {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
+			case <-q.engine.ctx.Done():
+				return // what is left will never be finished here
 			}
 		}
 	}
@@ -89,6 +92,7 @@ type glance struct {
 	finished int
 }
 
+// look compares with the first look, because a queue counts what has ended since it was made.
 func (h *course) look(s *Stats, now time.Time) Progress {
 	if h.first == nil {
 		h.first = s

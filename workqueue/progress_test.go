@@ -56,3 +56,17 @@ func TestProgressPrints(t *testing.T) {
 	require.Equal(t, "423 of 1000, 3 failed, 8 running, 42/s, 14s left", Progress{Total: 1000, Done: 420, Failed: 3, Running: 8, Rate: 41.7, ETA: 13800 * time.Millisecond}.String())
 	require.Equal(t, "1 of 2, 0.3/s", Progress{Total: 2, Done: 1, Rate: 0.34}.String())
 }
+
+func TestProgressEndsWithItsNode(t *testing.T) {
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: mode})
+		require.NoError(t, err)
+		submitAll(t, q, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		for range q.Progress(ctx) {
+			require.NoError(t, nodes[0].Close())
+		}
+		require.NoError(t, ctx.Err())
+	})
+}

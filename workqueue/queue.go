@@ -1,19 +1,25 @@
 package workqueue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"reflect"
-
-	"github.com/clatter-go/clatter/consensus"
+	"time"
 )
 
 // Host is what queues are opened on; *node.Node is one.
 type Host interface{ Queues() *Engine }
 
 // Queue is a node's handle on the queue of that name. Payloads are encoded as
-// msgpack in map form; a T with MarshalBinary and UnmarshalBinary encodes itself.
+// msgpack in map form; a T with MarshalBinary and UnmarshalBinary encodes itself. What stands in an
+// any comes back as the smallest kind that has room for it: an int of 5 as an int8. An embedded pointer
+// that is nil comes back as one to a struct of zeros, since its fields stand among the others.
+//
+// T may change between versions of a program that run side by side: unknown fields are skipped,
+// missing ones are zero, and a number may get wider. It must not get narrower: what does not
+// fit loses its upper bits without an error.
 type Queue[T any] struct {
 	name     string
 	cfg      Config
@@ -23,29 +29,35 @@ type Queue[T any] struct {
 
 // Open returns a handle on a queue; it asks nobody. Queues are not created: the
 // first use of a name makes it. Names are 1 to 256 bytes of UTF-8 without control
-// characters. Errors: [*NameError], [consensus.ErrClosed], and [*ConfigError], also for a T
+// characters. Errors: [consensus.ErrClosed], and [*InvalidError], also for a T
 // that cannot be encoded: one with functions, channels, complex numbers or interfaces with
 // methods in its exported fields, or without any.
 func Open[T any](h Host, name string, cfg Config) (*Queue[T], error) {
+	q := &Queue[T]{name: name}
+	if err := q.open(h, cfg); err != nil {
+		return nil, q.failed("open queue", err)
+	}
+	return q, nil
+}
+
+func (q *Queue[T]) open(h Host, cfg Config) (err error) {
 	if h == nil {
-		return nil, &ConfigError{Queue: name, Field: "Host", Reason: "is nil: give it a node"}
+		return invalid("Host", "is nil: give it a node")
 	}
-	if err := checkText("queue name", name); err != nil {
-		return nil, err
-	}
-	if err := cfg.check(name); err != nil {
-		return nil, err
-	}
-	if err := travels(reflect.TypeFor[T]()); err != nil {
-		return nil, &ConfigError{Queue: name, Field: "the payload's type:", Reason: err.Error()}
+	if err := cmp.Or(checkText("the name", q.name), cfg.check(), checkType("payload", reflect.TypeFor[T]())); err != nil {
+		return err
 	}
 	// The engine is shared by all handles of the node: two handles of one name are one queue.
-	e := h.Queues()
-	b, err := e.open(name, cfg.withDefaults())
-	if err != nil {
-		return nil, err
+	q.engine = h.Queues()
+	cfg = cfg.withDefaults(q.engine.leastLease)
+	if err := cfg.outlives(q.engine.leastLease); err != nil {
+		return err
 	}
-	return &Queue[T]{name: name, cfg: b.cfg, engine: e, executor: b}, nil
+	if q.executor, err = q.engine.open(q.name, cfg); err == nil {
+		// Not ours: the first Open of the name has decided for the whole node.
+		q.cfg = q.executor.cfg
+	}
+	return err
 }
 
 // Submit puts a task in the queue and returns its id. Payloads have at most 1 MiB.
@@ -57,16 +69,15 @@ func Open[T any](h Host, name string, cfg Config) (*Queue[T], error) {
 // with a [OnceKey] the call may simply be made again. A volatile Submit does not block.
 //
 // Other errors: [ErrDuplicate] together with the id of the earlier task, [ErrFull],
-// [*SizeError], [*OptionError], [*NameError], [consensus.ErrClosed]; nothing is
+// [*InvalidError], [consensus.ErrClosed]; nothing is
 // submitted then.
 func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (TaskID, error) {
-	specs := make([]spec, 1)
-	if err := q.spec(&specs[0], payload, opts); err != nil {
+	s, err := q.spec(payload, nil, opts)
+	if err != nil {
 		return "", q.failed("submit to", err)
 	}
-	s := &specs[0]
 	if d, ok := q.executor.keeper.(*durable); ok && s.demands != nil && s.demands.inTx {
-		if err := d.submitIn(ctx, s); err != nil {
+		if err := d.submitIn(ctx, &s); err != nil {
 			return "", q.failed("submit to", err)
 		}
 		return "", nil
@@ -74,47 +85,66 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 	if err := checkOnce(s.once, s.named, q.cfg.Mode); err != nil {
 		return "", q.failed("submit to", err)
 	}
-	ids, err := q.executor.keeper.submit(ctx, s.once, specs)
+	id, err := q.submitOne(ctx, &s)
 	if err != nil {
 		err = q.failed("submit to", single(err))
 	}
+	return id, err
+}
+
+// submitOne costs a volatile queue nothing but the task.
+func (q *Queue[T]) submitOne(ctx context.Context, s *spec) (TaskID, error) {
+	if v, ok := q.executor.keeper.(*volatile); ok {
+		if err := v.admit(ctx, 1, len(s.payload)); err != nil {
+			return "", err
+		}
+		return v.accept(s, time.Now()), nil
+	}
+	ids, err := q.executor.keeper.submit(ctx, s.once, []spec{*s})
 	if len(ids) == 0 {
 		return "", err
 	}
 	return ids[0], err
 }
 
-// SubmitAll submits tasks in one commit, 1 MiB in all: all or none. The ids are in
-// the order of the tasks; with [ErrDuplicate] some of them are of earlier tasks and
+// SubmitAll submits tasks in one commit, 16384 of them and 1 MiB at most: all or none.
+// The ids are in the order of the tasks; with [ErrDuplicate] some of them are of earlier tasks and
 // the others are submitted. Other errors are those of Submit; of an unknown outcome
 // consensus.Retry[[]workqueue.TaskID] asks for the ids.
-func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOption], opts ...BatchOption) ([]TaskID, error) {
-	var all batch
-	if err := all.take(opts, q.cfg.Mode); err != nil {
+//
+// opts are for all of the tasks, each of which may overrule them; a [OnceKey] among them names
+// the whole batch.
+func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOption], opts ...TaskOption) ([]TaskID, error) {
+	var all spec
+	err := all.choose(opts)
+	if err == nil {
+		err = checkOnce(all.once, all.named, q.cfg.Mode)
+	}
+	if err != nil {
 		return nil, q.failed("submit to", err)
 	}
 	var specs []spec
 	size := 0
-	for payload, opts := range tasks {
-		specs = append(specs, spec{})
-		s := &specs[len(specs)-1]
-		if err := q.spec(s, payload, opts); err != nil {
-			return nil, q.failed("submit to", fmt.Errorf("task %d: %w", len(specs)-1, err))
+	for payload, own := range tasks {
+		s, err := q.spec(payload, opts, own)
+		if err != nil {
+			return nil, q.failed("submit to", fmt.Errorf("task %d: %w", len(specs), err))
 		}
 		if err := s.alone(); err != nil {
 			return nil, q.failed("submit to", err)
 		}
+		specs = append(specs, s)
 		size += len(s.payload)
 		// Counted while they come, so that an endless sequence is refused and not collected.
-		if size > maxPayload && len(specs) > 1 {
-			return nil, q.failed("submit to", &SizeError{What: "the batch up to task " + fmt.Sprint(len(specs)-1), Size: size, Max: maxPayload})
+		switch {
+		case size > maxPayload && len(specs) > 1:
+			return nil, q.failed("submit to", tooLarge(fmt.Sprintf("the batch up to task %d", len(specs)-1), size, maxPayload))
+		case len(specs) > maxTasks:
+			return nil, q.failed("submit to", invalid("the batch", "has more than %d tasks", maxTasks))
 		}
 	}
 	if len(specs) == 0 {
 		return nil, nil
-	}
-	if len(specs) > maxTasks {
-		return nil, q.failed("submit to", fmt.Errorf("%w: %d tasks in one batch, at most %d are allowed", consensus.ErrInvalid, len(specs), maxTasks))
 	}
 	ids, err := q.executor.keeper.submit(ctx, all.once, specs)
 	if err != nil {
@@ -126,19 +156,38 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 // maxTasks bounds the tasks of one SubmitAll.
 const maxTasks = 16384
 
-func (q *Queue[T]) spec(s *spec, payload T, opts []TaskOption) (err error) {
+// spec applies the options of a whole batch, and then the task's own.
+func (q *Queue[T]) spec(payload T, common, own []TaskOption) (s spec, err error) {
 	// Applied before the payload is encoded: a bad option costs nothing.
+	if len(common)+len(own) > 0 {
+		if s, err = chosen(common, own); err != nil {
+			return s, err
+		}
+	}
+	if err = s.check(q.cfg.Mode); err == nil {
+		s.payload, err = encode("payload", &payload, maxPayload)
+	}
+	return s, err
+}
+
+// chosen is what the options of a batch and of one task in it say together. An option may keep
+// what it is given, so this allocates, and a task without options does not.
+func chosen(common, own []TaskOption) (s spec, err error) {
+	if err = s.choose(common); err != nil {
+		return s, err
+	}
+	s.once, s.named = "", false // it is the batch's
+	return s, s.choose(own)
+}
+
+func (s *spec) choose(opts []TaskOption) error {
 	for i, o := range opts {
 		if o == nil {
-			return &OptionError{Option: fmt.Sprintf("number %d", i), Reason: "is nil"}
+			return invalid(fmt.Sprintf("option %d", i), "is nil")
 		}
 		o(s)
 	}
-	if err := s.check(q.cfg.Mode); err != nil {
-		return err
-	}
-	s.payload, err = encode("payload", &payload, maxPayload)
-	return err
+	return nil
 }
 
 // Handle runs h for the queue's tasks on this node, w.N at a time. It blocks until
@@ -146,18 +195,18 @@ func (q *Queue[T]) spec(s *spec, payload T, opts []TaskOption) (err error) {
 // Handle returns nil when the running handlers have returned; their ctx ends after
 // w.Drain. When the node is left or closed the error Is [consensus.ErrClosed].
 // Several Handle calls of one queue share its tasks. A nil h, or Workers that cannot be,
-// are a [*ConfigError].
+// are an [*InvalidError].
 func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	w = w.withDefaults()
-	if err := w.check(q.name); err != nil {
-		return err
+	if err := w.check(); err != nil {
+		return q.failed("handle", err)
 	}
 	if h == nil {
-		return &ConfigError{Queue: q.name, Field: "the Handler", Reason: "is nil"}
+		return q.failed("handle", invalid("the Handler", "is nil"))
 	}
 	h, err := q.wrap(h, w.Use)
 	if err != nil {
-		return err
+		return q.failed("handle", err)
 	}
 	return q.executor.serve(ctx, q.engine, w, q.run(h))
 }
@@ -170,15 +219,18 @@ func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 	if err != nil {
 		err = fmt.Errorf("wait for %s in %q: %w", id, q.name, err)
 	}
+	// By an empty one callers know that the task has succeeded, and an error or a reason may be empty.
+	if r.Err == "" && r.State != "done" {
+		r.Err = r.State
+	}
 	return r, err
 }
 
 // Cancel ends a task that is not finished; its result says cancelled and why. The
-// ctx of a running handler ends with [ErrCancelled] in a durable queue, and the next
-// task of its OrderKey starts when the handler has returned; in a volatile one the
-// handler is not told, and what it does is not counted. Errors:
-// [ErrNotFound], also for a finished task; a volatile task can be cancelled where it
-// was submitted only.
+// ctx of a running handler ends with [ErrCancelled], on whatever node it runs; what it does is
+// not counted. In a durable queue the next task of its OrderKey starts when the handler has
+// returned. Errors: [ErrNotFound], also for a finished task; a volatile task can be cancelled
+// where it was submitted only.
 func (q *Queue[T]) Cancel(ctx context.Context, id TaskID, reason string) error {
 	if err := q.executor.keeper.cancel(ctx, id, clip(reason, maxText)); err != nil {
 		return fmt.Errorf("cancel %s in %q: %w", id, q.name, err)

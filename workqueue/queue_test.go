@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -50,9 +51,11 @@ func TestTasksSurviveTheirWorker(t *testing.T) {
 		defer stop()
 		const n = 400
 		ids := submitAll(t, qs[0], n)
-		pass(500 * time.Millisecond)
+		pass(525 * time.Millisecond)
 		before := runs.count()
 		require.Less(t, before, n/2)
+		running := runs.runningOn(nodes[2].peer.name)
+		require.NotZero(t, running)
 		nodes[2].kill()
 		time.AfterFunc(time.Second, func() { w.bury(nodes[2]) })
 		again := 0
@@ -63,7 +66,7 @@ func TestTasksSurviveTheirWorker(t *testing.T) {
 			again += r.Attempts - 1
 		}
 		require.Equal(t, n, runs.count())
-		require.GreaterOrEqual(t, again, 4, "it had at least what it was running")
+		require.GreaterOrEqual(t, again, running, "it had at least what it was running")
 		runs.noAttemptTwice(t)
 	})
 }
@@ -446,9 +449,7 @@ func TestCancelEndsATask(t *testing.T) {
 			require.Equal(t, started, r.Attempts)
 			require.ErrorIs(t, qs[0].Cancel(t.Context(), id, "again"), ErrNotFound)
 		}
-		if mode == Durable {
-			require.ErrorIs(t, <-causes, ErrCancelled)
-		}
+		require.ErrorIs(t, <-causes, ErrCancelled)
 		pass(3 * time.Minute)
 		require.LessOrEqual(t, len(causes), 1, "no other was started")
 	})
@@ -458,14 +459,14 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		for _, name := range []string{"", "a\nb", strings.Repeat("x", 257), "\xff"} {
 			_, err := Open[load](nodes[0], name, Config{})
-			var bad *NameError
+			var bad *InvalidError
 			require.ErrorAs(t, err, &bad)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
-		for _, cfg := range []Config{{Mode: 7}, {MaxAttempts: -1}, {Lease: -1}, {Timeout: -1}, {MaxReady: -1}, {Retention: -1}, {Concurrency: -1}, {Mode: Volatile, Concurrency: 1}, {Steal: Steal{Batch: -1}},
+		for _, cfg := range []Config{{Mode: 7}, {MaxAttempts: -1}, {Lease: -1}, {Timeout: -1}, {MaxReady: -1}, {Retention: -1}, {Concurrency: -1}, {Mode: Volatile, Concurrency: 1}, {AtMostOnce: true}, {Steal: Steal{Batch: -1}},
 			{Rate: Rate{Starts: -1}}, {Rate: Rate{Burst: 3}}, {Rate: Rate{Starts: 1, Per: -1}}, {Rate: Rate{Starts: 1 << 40}}, {Mode: Volatile, Rate: Rate{Starts: 1}}} {
 			_, err := Open[load](nodes[0], "q", cfg)
-			var bad *ConfigError
+			var bad *InvalidError
 			require.ErrorAs(t, err, &bad, "%+v", cfg)
 		}
 		d, err := Open[[]byte](nodes[0], "durable", Config{})
@@ -476,7 +477,7 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrInvalid, "another mode")
 		for _, q := range []*Queue[[]byte]{d, v} {
 			_, err := q.Submit(t.Context(), make([]byte, 1<<20))
-			var large *SizeError
+			var large *InvalidError
 			require.ErrorAs(t, err, &large)
 			_, err = q.SubmitAll(t.Context(), func(yield func([]byte, []TaskOption) bool) {
 				for range 5 {
@@ -499,7 +500,7 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 		}
 		for _, o := range []TaskOption{Priority(1), Unique("k", time.Hour), OrderKey("k"), Delay(-1), Affinity(map[string]string{"a": "b"}, false), After("d1")} {
 			_, err := v.Submit(t.Context(), nil, o)
-			var bad *OptionError
+			var bad *InvalidError
 			require.ErrorAs(t, err, &bad)
 		}
 		ended, cancel := context.WithCancel(t.Context())
@@ -546,5 +547,23 @@ func TestPayloadsThatEncodeThemselves(t *testing.T) {
 		cancel()
 		require.NoError(t, n.Close())
 		w.close()
+	})
+}
+
+func TestATimeThatNeverComesIsNotOver(t *testing.T) {
+	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		runs := newRuns()
+		cfg := Config{Mode: mode, Timeout: math.MaxInt64}
+		q, err := Open[load](nodes[0], "jobs", cfg)
+		require.NoError(t, err)
+		for i := range nodes { // at home, and at a thief
+			_, stop := serve(t, nodes[i:i+1], cfg, 1, func(n string) Handler[load] { return runs.handler(n, time.Second) })
+			id, err := q.Submit(t.Context(), load{1}, Deadline(time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)))
+			require.NoError(t, err)
+			r, err := q.Wait(t.Context(), id)
+			require.NoError(t, err)
+			require.Equal(t, Result{State: "done", Attempts: 1, Value: r.Value, Node: nodes[i].peer.name}, r)
+			stop()
+		}
 	})
 }

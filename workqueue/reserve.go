@@ -64,7 +64,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 		return nil, err
 	}
 	if d <= 0 {
-		return nil, q.failed("reserve from", &OptionError{Option: "the time of a reservation", Reason: "it is not positive"})
+		return nil, q.failed("reserve from", invalid("the time of a reservation", "is not positive"))
 	}
 	if ctx.Err() != nil {
 		return nil, q.failed("reserve from", context.Cause(ctx))
@@ -76,6 +76,8 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 		case got <- r:
 			return r.wait()
 		case <-ctx.Done():
+			r.timer.Stop() // or the payload would be kept for d
+			r.end(nil)
 			part()
 			return verdict{end: snooze}
 		}
@@ -89,8 +91,8 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 			return nil, q.failed("reserve from", errors.Join(err, r.Nack(ctx, err)))
 		}
 		return r, nil
-	case err := <-ended:
-		return nil, q.failed("reserve from", err)
+	case err := <-ended: // nil: ctx has ended as well
+		return nil, q.failed("reserve from", cmp.Or(err, context.Cause(ctx)))
 	case <-ctx.Done():
 		stop()
 		return nil, q.failed("reserve from", context.Cause(ctx))
@@ -100,6 +102,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 // lend adds a worker that runs one task. While it waits or runs it counts as one of the crew;
 // part is called before its task ends, or the ledger would be asked for another one in its name.
 func (x *executor) lend(ctx context.Context, e *Engine, run func(ctx context.Context, j *job, part func()) verdict) (ended <-chan error, stop func(), ok bool) {
+	// Without the end of ctx, which bounds the wait for a task and not the time that it may take.
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	part := sync.OnceFunc(func() { x.stuck.Add(1) })
 	over := make(chan error, 1)
@@ -164,13 +167,14 @@ func (r *Reservation[T]) Extend(d time.Duration) error {
 	defer r.mu.Unlock()
 	switch {
 	case d <= 0:
-		return r.failed("extend", &OptionError{Option: "the time of a reservation", Reason: "it is not positive"})
+		return r.failed("extend", invalid("the time of a reservation", "is not positive"))
 	case r.answer != nil && r.answer.call != "":
 		return r.failed("extend", errSettled)
 	case r.ctx.Err() != nil:
 		return r.failed("extend", context.Cause(r.ctx))
 	case r.queue.engine.isDraining():
 		return r.failed("extend", consensus.ErrClosed)
+	// It has rung already, and Context ends in a moment: too late to extend anything.
 	case !r.timer.Stop():
 		return r.failed("extend", ErrTimeout)
 	}
@@ -200,6 +204,9 @@ func (r *Reservation[T]) Nack(ctx context.Context, err error) error {
 	return r.settle(ctx, "hand back", v)
 }
 
+// settle lets the first call decide what becomes of the task. The same call again waits for the
+// same word of the ledger, so that it may be repeated after an unknown outcome; the other one is
+// refused.
 func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict) error {
 	r.mu.Lock()
 	a := r.answer
@@ -229,6 +236,7 @@ func (r *Reservation[T]) hear(ctx context.Context, a *answer) error {
 	select {
 	case <-a.known:
 	case <-session.Done():
+		// The ledger's word may come at this very moment. The first one counts, for all who wait.
 		a.is(consensus.OutcomeLost(context.Cause(session)))
 	case <-ctx.Done():
 		return consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) { return nil, r.hear(ctx, a) })

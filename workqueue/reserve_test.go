@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -230,5 +231,59 @@ func TestReserveRefusesWhatCannotWork(t *testing.T) {
 		res, err := q.Wait(t.Context(), id)
 		require.NoError(t, err)
 		require.Equal(t, "dead", res.State)
+	})
+}
+
+// The ledger gives the task to the same node again, and the news of that overtake the answer.
+func TestWhoHandsATaskBackHearsSoAlsoWhenItReturnsAtOnce(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		submitAll(t, q, 1)
+		first, err := q.Reserve(t.Context(), time.Hour)
+		require.NoError(t, err)
+		second := make(chan *Reservation[load], 1)
+		w.work.Go(func() {
+			r, err := q.Reserve(context.Background(), time.Hour)
+			if err != nil {
+				t.Error(err)
+			}
+			second <- r
+		})
+		pass(time.Second)
+		w.set(func() { w.late = 10 * time.Millisecond })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.NoError(t, first.Nack(ctx, nil))
+		require.NoError(t, (<-second).Ack(ctx))
+	})
+}
+
+// slowly is a ctx of somebody who takes long to look whether it has ended.
+type slowly struct {
+	context.Context
+	looks atomic.Int32
+}
+
+func (c *slowly) Done() <-chan struct{} {
+	if c.looks.Add(1) == 1 {
+		pass(time.Minute)
+	}
+	return c.Context.Done()
+}
+
+// The task came, was handed back for the end of ctx, and the error said nothing.
+func TestAReserveThatFindsOutLateSaysWhy(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		_, err = q.Submit(t.Context(), load{})
+		require.NoError(t, err)
+		for range 20 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, err := q.Reserve(&slowly{Context: ctx}, time.Minute)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			cancel()
+		}
 	})
 }

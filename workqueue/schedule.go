@@ -48,7 +48,7 @@ const (
 
 const (
 	freshTick = time.Minute
-	maxTicks  = 1000 // of one command
+	maxTicks  = 1000 // of one command: with more package machine refuses it, again and again
 	leastTick = 100 * time.Millisecond
 )
 
@@ -70,8 +70,13 @@ func (c CatchUp) due(s Schedule, last, now time.Time) (ticks []time.Time) {
 // none if there is none at all. It looks back further and further, since there may be a
 // million ticks since last.
 func latest(s Schedule, last, now time.Time) time.Time {
+	// Nearly always, and every node looks each minute.
+	if next := s.Next(last); next.IsZero() || next.After(now) {
+		return last
+	}
 	for back := time.Second; ; back *= 8 {
 		from := now.Add(-back)
+		// Not positive: it has overflowed, and last is further back than a Duration reaches.
 		if back <= 0 || from.Before(last) {
 			from = last
 		}
@@ -92,6 +97,8 @@ func latest(s Schedule, last, now time.Time) time.Time {
 // sane is a schedule that is asked for no harm: what its owner wrote may panic or stand still.
 type sane struct{ Schedule }
 
+// Next has no tick where the schedule panics or does not go on: whoever walks from tick to tick
+// would never come to the end.
 func (s sane) Next(after time.Time) (next time.Time) {
 	defer func() {
 		if recover() != nil {
@@ -108,10 +115,10 @@ func (s sane) Next(after time.Time) (next time.Time) {
 func (s sane) check(now time.Time) error {
 	first := s.Next(now)
 	if first.IsZero() {
-		return &OptionError{Option: "Schedule", Reason: "it has no tick to come"}
+		return invalid("Schedule", "has no tick to come")
 	}
 	if next := s.Next(first); !next.IsZero() && next.Sub(first) < leastTick {
-		return &OptionError{Option: "Schedule", Reason: fmt.Sprintf("%v lie between two ticks, %v is the least", next.Sub(first), leastTick)}
+		return invalid("Schedule", "has %v between two ticks, at least %v are needed", next.Sub(first), leastTick)
 	}
 	return nil
 }
@@ -119,7 +126,7 @@ func (s sane) check(now time.Time) error {
 // String describes the schedule for people.
 func (s sane) String() string {
 	if t, ok := s.Schedule.(fmt.Stringer); ok {
-		return clip(t.String(), maxName)
+		return clip(fmt.Sprint(t), maxName) // and not t.String(), which may panic
 	}
 	return clip(fmt.Sprintf("%T", s.Schedule), maxName)
 }

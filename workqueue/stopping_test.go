@@ -144,3 +144,102 @@ func TestNothingIsStartedUnderASessionThatHasSleptPastItsEnd(t *testing.T) {
 		require.Eventually(t, func() bool { return len(starts) > 0 }, time.Hour, time.Second)
 	})
 }
+
+func TestCloseWaitsForNoHandlerThatDrainHasGivenUp(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		deaf := make(chan struct{})
+		qs, stop := serve(t, nodes, Config{}, 1, func(string) Handler[load] {
+			return func(context.Context, *Task[load]) error { <-deaf; return nil }
+		})
+		defer stop()
+		defer close(deaf)
+		_, err := qs[0].Submit(t.Context(), load{1})
+		require.NoError(t, err)
+		pass(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.ErrorIs(t, nodes[0].Drain(ctx), context.DeadlineExceeded)
+		closed := make(chan error, 1)
+		go func() { closed <- nodes[0].Close() }()
+		pass(time.Minute)
+		require.Len(t, closed, 1)
+	})
+}
+
+func TestCloseEndsADrainWhoseReportsReachNobody(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		runs := newRuns()
+		_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, time.Second) })
+		defer stop()
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		submitAll(t, q, 1)
+		pass(500 * time.Millisecond)
+		require.Equal(t, 1, runs.runningOn("n1"))
+		w.set(func() { nodes[0].peer.down = true })
+		pass(time.Second)
+		drained := make(chan error, 1)
+		go func() { drained <- nodes[1].Drain(context.Background()) }()
+		pass(time.Minute)
+		require.Empty(t, drained)
+		require.NoError(t, nodes[1].Close())
+		pass(time.Minute)
+		require.Len(t, drained, 1)
+	})
+}
+
+func TestHandlersThatAreStoppingKeepNoTaskFromOthers(t *testing.T) {
+	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		runs := newRuns()
+		submit, err := Open[load](nodes[0], "jobs", Config{Mode: mode})
+		require.NoError(t, err)
+		q, err := Open[load](nodes[1], "jobs", Config{Mode: mode})
+		require.NoError(t, err)
+		for _, call := range []string{"first", "second"} {
+			ctx, stop := context.WithCancel(t.Context())
+			w.work.Go(func() { _ = q.Handle(ctx, runs.handler(call, 20*time.Second), Workers{N: 2}) })
+			pass(time.Second)
+			submitAll(t, submit, 2)
+			pass(time.Second)
+			require.Equal(t, 2, runs.runningOn(call), call)
+			stop()
+		}
+	})
+}
+
+// Its worker is no worker of the next Handle call's.
+func TestAHandlerThatNeverReturnsCountsForItsOwnCallOnly(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		runs, never := newRuns(), make(chan struct{})
+		q, err := Open[load](nodes[0], "jobs", Config{Timeout: time.Second, MaxAttempts: 1})
+		require.NoError(t, err)
+		submitAll(t, q, 1)
+		ctx, stop := context.WithCancel(t.Context())
+		w.work.Go(func() {
+			_ = q.Handle(ctx, func(context.Context, *Task[load]) error { <-never; return nil }, Workers{N: 1})
+		})
+		defer close(never)
+		pass(time.Minute) // given up
+		stop()
+		_, stop = serve(t, nodes, Config{}, 1, func(n string) Handler[load] { return runs.handler(n, time.Second/2) })
+		defer stop()
+		submitAll(t, q, 1)
+		pass(time.Second)
+		require.Equal(t, 1, runs.count())
+	})
+}
+
+// More calls than there may be commands on their way.
+func TestWhoSubmitsToAClosedNodeIsToldSo(t *testing.T) {
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: mode})
+		require.NoError(t, err)
+		require.NoError(t, nodes[0].Close())
+		for range 2 * flights {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			_, err := q.Submit(ctx, load{})
+			cancel()
+			require.ErrorIs(t, err, consensus.ErrClosed)
+		}
+	})
+}

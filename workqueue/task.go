@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -35,14 +36,18 @@ func (id TaskID) durable() (machine.TaskID, bool) {
 	return machine.TaskID(n), ok && err == nil
 }
 
-func volatileID(node string, start, number uint64) TaskID {
+// namer makes the ids of the volatile tasks of one start of a node. All but the number is the same
+// in them, and is written once.
+type namer struct{ head, tail string }
+
+func newNamer(node string, start uint64) namer {
+	return namer{"v" + strconv.FormatUint(start, 36) + "-", "-" + node}
+}
+
+func (n *namer) id(number uint64) TaskID {
 	var room [96]byte
-	b := append(room[:0], 'v')
-	b = strconv.AppendUint(b, start, 36)
-	b = append(b, '-')
-	b = strconv.AppendUint(b, number, 36)
-	b = append(b, '-')
-	return TaskID(append(b, node...))
+	b := strconv.AppendUint(append(room[:0], n.head...), number, 36)
+	return TaskID(append(b, n.tail...))
 }
 
 func (id TaskID) volatile() (node string, start, number uint64, ok bool) {
@@ -60,7 +65,7 @@ func (id TaskID) volatile() (node string, start, number uint64, ok bool) {
 // Handler runs one attempt of a task. nil is done; see Snooze, RetryAfter, Dead and
 // Discard; every other error, and a panic, is a failed attempt. ctx ends, with the
 // cause, when the claim is lost (before anybody else can be given the task), the
-// task is cancelled, [Config].Timeout or [Workers].Drain has passed, or the node is
+// task is cancelled, its [Timeout] or [Workers].Drain has passed, or the node is
 // closed. Who ignores that must check Claim where it writes.
 type Handler[T any] func(ctx context.Context, t *Task[T]) error
 
@@ -115,12 +120,15 @@ func (t *Task[T]) Resume(into any) (bool, error) {
 // encode returns v as msgpack. What it returns can be decoded everywhere: the
 // limits of decoders are checked here.
 func encode(what string, v any, limit int) ([]byte, error) {
+	if err := checkType(what, reflect.TypeOf(v)); err != nil {
+		return nil, err
+	}
 	b, err := wire.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
 	if len(b) > limit {
-		return nil, &SizeError{What: what, Size: len(b), Max: limit}
+		return nil, tooLarge(what, len(b), limit)
 	}
 	// Refused here, where the caller can still be told: a payload that only fails when it is
 	// decoded would fail on every node, attempt after attempt.
@@ -165,15 +173,18 @@ type spec struct {
 	unique   string
 	window   time.Duration
 	orderKey string
-	keyed    bool // Unique was given
-	ordered  bool // OrderKey was given
+	keyed    bool // Unique was given: an empty key is refused, and is not none
+	ordered  bool // OrderKey was given, likewise
 	once     string
 	named    bool // OnceKey was given
 	hasty    bool // Delay was negative
+	own      allowance
+	counted  bool // MaxAttempts was given
+	timed    bool // Timeout was given
 	demands  *demands
 }
 
-// Delay keeps the task from starting until d has passed. A negative d is an [*OptionError].
+// Delay keeps the task from starting until d has passed. A negative d is an [*InvalidError].
 func Delay(d time.Duration) TaskOption {
 	return func(s *spec) { s.at, s.hasty = time.Now().Add(d), d < 0 }
 }
@@ -181,7 +192,8 @@ func Delay(d time.Duration) TaskOption {
 // At keeps the task from starting before t, by this node's clock.
 func At(t time.Time) TaskOption { return func(s *spec) { s.at = t } }
 
-// Deadline keeps the task from being given to a node after t, by this node's clock: it is dead then.
+// Deadline keeps the task from being given to a node after t, by this node's clock: it is dead
+// then. The way to t begins with the commit: a Submit that had to wait for a quorum moves it.
 func Deadline(t time.Time) TaskOption { return func(s *spec) { s.deadline = t } }
 
 // Priority is 0 to 9, higher goes first; default 0. Durable queues only.
@@ -195,36 +207,38 @@ func Unique(key string, window time.Duration) TaskOption {
 	return func(s *spec) { s.unique, s.window, s.keyed = key, window, true }
 }
 
-// OrderKey makes tasks of one key run one at a time, in the order of their submits. Durable queues only.
+// OrderKey makes tasks of one key run one at a time, in the order of their submits. Durable queues
+// only.
 func OrderKey(key string) TaskOption { return func(s *spec) { s.orderKey, s.ordered = key, true } }
 
 func (s *spec) check(m Mode) error {
 	if s.hasty {
-		return &OptionError{Option: "Delay", Reason: "it is negative"}
+		return invalid("Delay", "is negative")
 	}
-	// Refused, and not ignored: who asks for an order relies on it.
+	if err := s.checkOwn(); err != nil {
+		return err
+	}
 	if m == Volatile {
-		const reason = "only the ledger can keep it: use a durable queue"
 		switch {
 		case s.keyed:
-			return &OptionError{Option: "Unique", Reason: reason}
+			return invalid("Unique", ledgerOnly)
 		case s.ordered:
-			return &OptionError{Option: "OrderKey", Reason: reason}
+			return invalid("OrderKey", ledgerOnly)
 		case s.priority != 0:
-			return &OptionError{Option: "Priority", Reason: reason}
+			return invalid("Priority", ledgerOnly)
 		case s.demands != nil:
-			return &OptionError{Option: "Affinity or After", Reason: reason}
+			return invalid(s.demands.named(), ledgerOnly)
 		}
 		return nil
 	}
 	var errs []error
 	if s.priority < 0 || s.priority > 9 {
-		errs = append(errs, &OptionError{Option: "Priority", Reason: fmt.Sprintf("%d is not 0 to 9", s.priority)})
+		errs = append(errs, invalid("Priority", "is %d, not 0 to 9", s.priority))
 	}
 	if s.keyed {
 		errs = append(errs, checkText("unique key", s.unique))
 		if s.window < 0 {
-			errs = append(errs, &OptionError{Option: "Unique", Reason: "the window is negative"})
+			errs = append(errs, invalid("Unique", "has a negative window"))
 		}
 	}
 	if s.ordered {
@@ -237,9 +251,9 @@ func (s *spec) check(m Mode) error {
 func (s *spec) alone() error {
 	switch {
 	case s.named:
-		return &OptionError{Option: "OnceKey", Reason: "it names a Submit, not a task of a batch: use BatchOnceKey"}
+		return invalid("OnceKey", "names a whole call: give it to SubmitAll, and not to one of its tasks")
 	case s.demands != nil && s.demands.inTx:
-		return &OptionError{Option: "InTx", Reason: "it is for Submit: call that for each task, a transaction is one commit anyway"}
+		return invalid("InTx", "is for Submit: call that for each task, a transaction is one commit anyway")
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // thief fetches tasks for a node that has too few of its own.
@@ -17,7 +19,8 @@ import (
 // 1996). If it knows of nobody it asks two at random and its neighbours in the ring
 // of names at distance 1, 2, 4 and so on. Who has nothing remembers the asker and
 // tells it when work comes (Saraswat et al., "Lifeline-based Global Load Balancing",
-// 2011): an idle cluster is silent, and nobody waits for a poll.
+// 2011): an idle cluster is silent, and nobody waits for a poll. Who has work that
+// nobody comes for tells everybody (offer).
 type thief struct {
 	queue *volatile
 	kick  chan struct{} // 1: look again
@@ -25,28 +28,36 @@ type thief struct {
 	mu      sync.Mutex // guards what follows
 	running bool
 	origins map[string]*origin
+	eras    uint64        // that were begun
 	probes  int           // that may still be made at random
+	refill  time.Time     // when there is one more, if there is none
+	manned  bool          // there were workers when we last looked
 	asks    int           // on their way, those that only settle a lost answer not counted
 	wanted  int           // tasks that they ask for
 	sent    chan struct{} // closed when unsent is 0; nil if nobody waits
 
-	unsent atomic.Int64 // ends that are not reported yet, of all origins
+	unsent atomic.Int64 // ends that are not reported yet, of all origins, and asks on their way
 }
 
 const (
-	askTimeout  = 2 * time.Second
-	askAtOnce   = 2
-	lookAhead   = 5 * time.Millisecond // of work that is fetched beyond the free workers
-	minPause    = time.Millisecond     // after an empty answer; doubles up to maxPause
-	maxPause    = 64 * time.Millisecond
-	settleAfter = 50 * time.Millisecond // a lost answer; doubles up to a second
-	renewAfter  = 10 * time.Second      // a lifeline, whose news may have been lost
-	randomAsks  = 2
-	maxOutbox   = 4096
+	askTimeout = 2 * time.Second
+	askAtOnce  = 2
+	// A node that is dead and not yet known to be must not stand for tasks that never come.
+	countAsk  = 20 * time.Millisecond // an ask without an answer counts so long as tasks on their way
+	lookAhead = 5 * time.Millisecond  // of work that is fetched beyond the free workers
+	// Nor more than so many batches: one can be under way while the workers have another.
+	batchesAhead = 4
+	minPause     = time.Millisecond // after an empty answer; doubles up to maxPause
+	maxPause     = 64 * time.Millisecond
+	settleAfter  = 50 * time.Millisecond // a lost answer; doubles up to a second
+	renewAfter   = 10 * time.Second      // a lifeline, whose news may have been lost
+	randomAsks   = 2
+	welcomeAsks  = 64   // of who begins to work: those with tasks may have told everybody before
+	maxOutbox    = 4096 // ends that an origin has not heard of: with more it is not asked for tasks
 )
 
 func (t *thief) init(v *volatile) {
-	t.queue, t.kick, t.probes = v, make(chan struct{}, 1), randomAsks
+	t.queue, t.kick = v, make(chan struct{}, 1)
 	t.origins = map[string]*origin{}
 }
 
@@ -60,28 +71,37 @@ func (t *thief) wake() {
 // hungry is told that the executor runs low, or that the workers changed.
 func (v *volatile) hungry() {
 	t := &v.thief
-	v.low.Store(int64(v.ahead(lookAhead, v.cfg.Steal.Batch) / 2))
+	v.low.Store(int64(v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch) / 2))
 	v.surplus()
-	if v.cfg.Steal.Off || len(v.crew()) == 0 {
+	if v.cfg.Steal.Off {
 		return
 	}
+	manned := len(v.crew()) > 0
 	t.mu.Lock()
-	if !t.running {
+	if manned && !t.manned {
+		t.probes = welcomeAsks
+	}
+	t.manned = manned
+	if manned && !t.running {
 		t.running = v.engine.run(t.hunt)
 	}
 	t.mu.Unlock()
 	t.wake()
 }
 
-// origin is what a thief knows of one node that may have tasks.
+// origin is what a thief knows of one node that may have tasks. One that was forgotten is
+// another one when it comes back, of a later era: so it learns that we have nothing of it.
 type origin struct {
 	name  string
 	thief *thief
+	era   uint64
+	near  atomic.Bool // it is of our zone
 
 	mu      sync.Mutex // guards what follows
-	boot    uint64     // as membership shows it
 	seen    bool       // membership has shown it alive
-	gone    bool       // and then dead
+	gone    bool       // and then dead, which may be withdrawn
+	over    bool       // what it was owed is forgotten
+	since   time.Time  // when we found it, or it was gone
 	start   uint64     // of its engine, by its last answer
 	ask     uint64     // the last one sent
 	asking  bool       // it is on its way
@@ -93,8 +113,9 @@ type origin struct {
 	rest    time.Time  // it is not asked before
 	pause   time.Duration
 
-	outbox  []outgoing
-	sending bool
+	outbox   fifo[outgoing]
+	sending  bool
+	recalled map[uint64]struct{} // claims of tasks that it has cancelled
 }
 
 // at returns what we know of a node.
@@ -103,16 +124,24 @@ func (t *thief) at(name string) *origin {
 	defer t.mu.Unlock()
 	o := t.origins[name]
 	if o == nil {
-		o = &origin{name: name, thief: t}
+		t.eras++
+		o = &origin{name: name, thief: t, era: t.eras, since: time.Now()}
 		t.origins[name] = o
 	}
 	return o
 }
 
-func (o *origin) current(start uint64) bool {
+// awaits reports whether the origin is there and waits for the task.
+func (o *origin) awaits(j *job) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.start == start && !o.gone
+	if len(o.recalled) > 0 {
+		if _, cancelled := o.recalled[uint64(j.claim)]; cancelled {
+			delete(o.recalled, uint64(j.claim))
+			return false
+		}
+	}
+	return o.start == j.start && !o.gone && !o.over
 }
 
 // hunt asks origins while there is room for more tasks.
@@ -121,6 +150,7 @@ func (t *thief) hunt() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		// Taken before choose looks at the members, or a change in between would go unnoticed.
 		changed := e.peers.Changed()
 		o, want, next := t.choose(time.Now())
 		if o != nil {
@@ -143,18 +173,30 @@ func (t *thief) ask(o *origin, want int) {
 	o.mu.Lock()
 	o.asking, o.fed = true, false
 	o.mu.Unlock()
+	// Who leaves waits for the answer: the tasks in it would be taken for lost with this node. Counted
+	// before the look, so that one of the two sees the other.
+	t.unsent.Add(1)
+	if t.queue.engine.isDraining() {
+		want = 0
+	}
 	count := min(want, 1)
 	t.mu.Lock()
 	t.asks += count
 	t.wanted += want
 	t.mu.Unlock()
-	t.queue.engine.run(func() {
-		t.steal(o, want)
+	uncount := sync.OnceFunc(func() {
 		t.mu.Lock()
 		t.asks -= count
 		t.wanted -= want
 		t.mu.Unlock()
 		t.wake()
+	})
+	t.queue.engine.run(func() {
+		defer time.AfterFunc(countAsk, uncount).Stop()
+		t.steal(o, want)
+		t.settled(1, false)
+		uncount()
+		t.wake() // also for an answer that came late: there may be something to settle
 	})
 }
 
@@ -165,12 +207,12 @@ func (t *thief) room() int {
 	if workers == 0 || v.engine.isDraining() {
 		return 0
 	}
-	ahead := v.ahead(lookAhead, v.cfg.Steal.Batch)
+	ahead := v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch)
 	ready := int(v.ready.Load())
 	t.mu.Lock()
 	ready += t.wanted
 	t.mu.Unlock()
-	free := workers - int(v.running.Load()) - ready
+	free := workers + v.former() - int(v.running.Load()) - ready
 	if free <= 0 && ready > ahead/2 {
 		return 0
 	}
@@ -205,14 +247,19 @@ func (t *thief) choose(now time.Time) (o *origin, want int, next time.Duration) 
 		return nil, 0, next
 	}
 	if len(rich) > 0 {
+		rich = nearest(rich)
 		a, b := rich[rand.IntN(len(rich))], rich[rand.IntN(len(rich))]
 		if b.tasks() > a.tasks() {
 			a = b
 		}
 		return a, want, 0
 	}
+	if t.probes == 0 && now.After(t.refill) {
+		t.probes, t.refill = 1, now.Add(renewAfter)
+	}
 	if len(poor) > 0 && t.probes > 0 {
 		t.probes--
+		poor = nearest(poor)
 		return poor[rand.IntN(len(poor))], want, 0
 	}
 	near := neighbours(peers, t.queue.engine.self)
@@ -224,13 +271,31 @@ func (t *thief) choose(now time.Time) (o *origin, want int, next time.Duration) 
 	return nil, 0, next
 }
 
+// nearest returns those of our zone, or all if there is none.
+func nearest(all []*origin) []*origin {
+	near := make([]*origin, 0, len(all))
+	for _, o := range all {
+		if o.near.Load() {
+			near = append(near, o)
+		}
+	}
+	if len(near) == 0 {
+		return all
+	}
+	return near
+}
+
 // peers returns the nodes that can be asked, by name.
 func (t *thief) peers() []*origin {
-	list := t.queue.engine.peers.List()
+	e := t.queue.engine
+	list := e.peers.List()
 	all := make([]*origin, 0, len(list))
 	for _, p := range list {
-		if p.Alive && p.Name != t.queue.engine.self {
-			all = append(all, t.at(p.Name))
+		near := p.Zone == e.zone
+		if p.Alive && p.Name != e.self && (near || !t.queue.cfg.Steal.SameZone) {
+			o := t.at(p.Name)
+			o.near.Store(near)
+			all = append(all, o)
 		}
 	}
 	slices.SortFunc(all, func(a, b *origin) int { return strings.Compare(a.name, b.name) })
@@ -264,7 +329,8 @@ func (o *origin) look(now time.Time) (standing, time.Duration) {
 	defer o.mu.Unlock()
 	wait := max(o.rest.Sub(now), 0)
 	switch {
-	case o.asking || len(o.outbox) > maxOutbox: // who does not hear of ends gets no more to end
+	// Who does not hear of ends gets no more to end.
+	case o.asking || o.gone || o.over || o.outbox.len() > maxOutbox:
 		return busy, 0
 	case o.unclear:
 		return unclear, wait
@@ -287,31 +353,34 @@ func (t *thief) steal(o *origin, want int) {
 	v := t.queue
 	o.mu.Lock()
 	o.ask++
-	m := stealRequest{queue: v.queue, ask: o.ask, ack: o.seq, want: want}
+	m := stealRequest{queue: v.queue, era: o.era, ask: o.ask, ack: o.seq, want: want}
 	o.mu.Unlock()
 	ctx, cancel := context.WithTimeout(v.engine.ctx, askTimeout)
 	raw, err := v.engine.peers.Call(ctx, o.name, methodSteal, pack(&m))
 	cancel()
-	var a stealAnswer
+	a := answers.Get().(*stealAnswer)
 	if err == nil {
-		err = unpack(raw, &a)
+		err = unpack(raw, a)
 	}
-	jobs := o.answered(&a, err, want, time.Now())
+	jobs := o.answered(a, err, want, time.Now())
+	left := a.left
+	clear(a.tasks)
+	answers.Put(a)
 	if len(jobs) > 0 {
 		t.mu.Lock()
 		t.probes = randomAsks
 		t.mu.Unlock()
 	}
-	for _, j := range jobs {
-		v.addForeign(j)
+	for i := range jobs {
+		v.addForeign(&jobs[i])
 	}
-	if len(jobs) > 0 && a.left > 0 { // the rumour goes on to those who wait for us to have work
-		v.engine.tellOf(v.queue, o.name, a.left)
+	if len(jobs) > 0 && left > 0 { // the rumour goes on to those who wait for us to have work
+		v.engine.tellOf(v.queue, o.name, left)
 	}
 }
 
 // answered takes the answer to an ask.
-func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (jobs []*job) {
+func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (jobs []job) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.asking = false
@@ -321,14 +390,20 @@ func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (j
 		o.rest = now.Add(o.pause)
 		return nil
 	}
+	if o.start != 0 && o.start != a.start {
+		o.recalled = nil // its claims count from 1 again
+	}
 	o.start, o.seq = a.start, a.seq
 	if o.unclear {
 		o.unclear, o.pause = false, 0
 	}
 	o.left = a.left
-	jobs = make([]*job, 0, len(a.tasks))
+	// One piece of memory for all of a chunk: they end soon after each other.
+	jobs = make([]job, len(a.tasks))
+	names := newNamer(o.name, o.start)
 	for i := range a.tasks {
-		jobs = append(jobs, o.job(&a.tasks[i], now))
+		jobs[i] = o.job(&a.tasks[i], now)
+		jobs[i].id = names.id(jobs[i].number)
 	}
 	switch {
 	case len(jobs) > 0:
@@ -344,22 +419,24 @@ func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (j
 	return jobs
 }
 
-func (o *origin) job(p *parcel, now time.Time) *job {
-	j := &job{
-		id: volatileID(o.name, o.start, p.number), number: p.number, ticket: p.claim, attempt: int32(p.attempt), failed: int32(p.failed),
+// job counts the deadline from now: the time that was left has travelled, because the clocks of
+// two nodes differ.
+func (o *origin) job(p *parcel, now time.Time) job {
+	j := job{
+		number: p.number, claim: machine.Token(p.claim), attempt: int32(p.attempt), failed: int32(p.failed),
 		submitted: int64(p.submitted), payload: p.payload, checkpoint: p.checkpoint,
-		from: o, start: o.start,
+		from: o, start: o.start, own: p.own.kept(),
 	}
 	if p.left > 0 {
-		j.deadline = now.Add(p.left).UnixNano()
+		j.deadline = later(now, p.left)
 	}
 	return j
 }
 
-// fed is told that there is work at an origin.
-func (v *volatile) fed(name string) {
+// fed is told that there is work at an origin. False: there is no room for it now.
+func (v *volatile) fed(name string) bool {
 	if name == v.engine.self {
-		return
+		return false
 	}
 	o := v.thief.at(name)
 	o.mu.Lock()
@@ -368,4 +445,8 @@ func (v *volatile) fed(name string) {
 	o.fed = true
 	o.mu.Unlock()
 	v.thief.wake()
+	if v.cfg.Steal.Off || v.cfg.Steal.SameZone && !slices.Contains(v.thief.peers(), o) {
+		return false
+	}
+	return v.thief.room() > 0
 }

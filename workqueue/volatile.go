@@ -3,7 +3,10 @@ package workqueue
 import (
 	"context"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,9 +19,14 @@ import (
 type volatile struct {
 	*executor
 	engine     *Engine
+	names      namer
+	opened     time.Time
 	last       atomic.Uint64 // number given last
 	claimed    atomic.Uint64 // claim given last
 	unfinished atomic.Int64
+	pending    atomic.Int64 // bytes of their payloads and checkpoints
+	offering   atomic.Bool  // offer runs
+	spent      atomic.Int64 // tasks that ended while they were ready, since sweep: the executor may have their jobs
 	shards     [shards]shard
 
 	thief thief
@@ -27,27 +35,7 @@ type volatile struct {
 	lanes map[string]*lane
 }
 
-const (
-	// A lock for every task would cost memory, and one for all would be met by every worker at
-	// every start and end.
-	shards     = 32
-	maxCrashes = 3
-)
-
-// shard has the records of every 32nd task.
-type shard struct {
-	mu       sync.Mutex // guards the shard and its records
-	records  map[uint64]*record
-	finished []finished // oldest first
-	count    [states]int
-	ended    [states]int // how many ever ended so
-	_        [24]byte
-}
-
-type finished struct {
-	number uint64
-	at     time.Time
-}
+const maxCrashes = 3 // that followed another, after which a task is dead: as in the ledger
 
 // record is what the origin knows of a task. Its shard's mu guards it.
 //
@@ -55,15 +43,16 @@ type finished struct {
 // end that names another one changes nothing (T1).
 type record struct {
 	number  uint64
-	state   state
+	begun   job    // the first attempt, which mostly is the only one
 	job     *job   // the current attempt; nil when it is finished
 	lane    *lane  // away: who has it
 	claim   uint64 // away: the number of that hand-over
 	timer   *time.Timer
 	waiters []chan Result
-	result  Result
-	suspect bool // an attempt was lost with its worker: it is given out alone
-	crashes int  // losses when it was given out alone
+	state   state
+	lost    bool  // the last attempt was, with its worker
+	suspect bool  // and the one before: it is given out alone
+	crashes uint8 // losses that followed another
 }
 
 // state is where a task is (T2).
@@ -82,9 +71,9 @@ const (
 )
 
 func newVolatile(e *Engine, x *executor) *volatile {
-	v := &volatile{executor: x, engine: e, lanes: map[string]*lane{}}
+	v := &volatile{executor: x, engine: e, names: newNamer(e.self, e.start), opened: time.Now(), lanes: map[string]*lane{}}
 	for i := range v.shards {
-		v.shards[i].records = map[uint64]*record{}
+		v.shards[i].pages = map[uint64]*page{}
 	}
 	v.thief.init(v)
 	return v
@@ -92,27 +81,15 @@ func newVolatile(e *Engine, x *executor) *volatile {
 
 func (v *volatile) shard(number uint64) *shard { return &v.shards[number%shards] }
 
-// move puts a record into another state. The shard is locked.
-func (s *shard) move(r *record, to state) {
-	s.count[r.state]--
-	s.count[to]++
-	r.state = to
-}
-
 func (v *volatile) submit(ctx context.Context, _ string, specs []spec) ([]TaskID, error) {
-	if ctx.Err() != nil {
-		return nil, fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Cause(ctx))
+	size := 0
+	for i := range specs {
+		size += len(specs[i].payload)
 	}
-	if v.engine.ctx.Err() != nil || v.engine.isDraining() {
-		return nil, consensus.ErrClosed
+	if err := v.admit(ctx, len(specs), size); err != nil {
+		return nil, err
 	}
-	n := int64(len(specs))
-	// Added first and taken back, since two callers who look first could both be let in.
-	if v.unfinished.Add(n) > int64(v.cfg.MaxReady) {
-		v.unfinished.Add(-n)
-		return nil, fmt.Errorf("%w: %d tasks of this node are unfinished", ErrFull, v.cfg.MaxReady)
-	}
-	ids := make([]TaskID, n)
+	ids := make([]TaskID, len(specs))
 	now := time.Now()
 	for i := range specs {
 		ids[i] = v.accept(&specs[i], now)
@@ -120,25 +97,46 @@ func (v *volatile) submit(ctx context.Context, _ string, specs []spec) ([]TaskID
 	return ids, nil
 }
 
+// admit makes room for n tasks, with payloads of so many bytes, that accept follows for.
+func (v *volatile) admit(ctx context.Context, n, size int) error {
+	if ctx.Err() != nil {
+		return consensus.NothingDone(context.Cause(ctx))
+	}
+	if v.engine.ctx.Err() != nil || v.engine.isDraining() {
+		return consensus.ErrClosed
+	}
+	// Added first and taken back, since two callers who look first could both be let in.
+	tasks, bytes := v.unfinished.Add(int64(n)), v.pending.Add(int64(size))
+	if tasks <= int64(v.cfg.MaxReady) && bytes <= maxPending {
+		return nil
+	}
+	v.unfinished.Add(-int64(n))
+	v.pending.Add(-int64(size))
+	if tasks > int64(v.cfg.MaxReady) {
+		return fmt.Errorf("%w: %d tasks of this node are unfinished", ErrFull, v.cfg.MaxReady)
+	}
+	return fmt.Errorf("%w: unfinished tasks of this node have %d bytes, at most %d are allowed", ErrFull, bytes-int64(size), maxPending)
+}
+
 // accept makes the record of a new task.
 func (v *volatile) accept(s *spec, now time.Time) TaskID {
 	number := v.last.Add(1)
 	r := &record{number: number}
-	j := &job{
-		id: volatileID(v.engine.self, v.engine.start, number), number: number, attempt: 1,
-		submitted: now.UnixNano(), payload: s.payload, record: r,
+	j := &r.begun
+	*j = job{
+		id: v.names.id(number), number: number, attempt: 1,
+		submitted: now.UnixNano(), payload: s.payload, record: r, own: s.own.kept(),
 	}
 	if !s.deadline.IsZero() {
-		j.deadline = s.deadline.UnixNano()
+		j.deadline = later(now, s.deadline.Sub(now))
 	}
 	// Read before the job is placed: from then on it may be run, ended and forgotten.
 	id := j.id
 	r.job = j
 	sh := v.shard(number)
 	sh.mu.Lock()
-	sh.forget(now.Add(-v.cfg.Retention))
-	sh.records[number] = r
-	sh.count[isReady]++
+	sh.forget(now.Sub(v.opened) - v.cfg.Retention)
+	sh.enter(r)
 	later := s.at.After(now)
 	if later {
 		v.delay(sh, r, isScheduled, s.at.Sub(now))
@@ -150,37 +148,50 @@ func (v *volatile) accept(s *spec, now time.Time) TaskID {
 	return id
 }
 
+// later is d after now in Unix ns, or the last moment that can be said so.
+func later(now time.Time, d time.Duration) int64 {
+	ns := now.UnixNano()
+	return ns + min(int64(d), math.MaxInt64-ns)
+}
+
 // place puts an own job on the executor, and tells others if there are more than the
 // workers here can start.
 func (v *volatile) place(j *job) {
+	if j.deadline != 0 {
+		v.expire(j)
+	}
 	v.own.Add(1)
 	v.add(j)
 	v.surplus()
 }
 
-func (v *volatile) surplus() {
-	if v.engine.lifelines.count.Load() == 0 {
-		return
+// after sets the record's one timer. The shard is locked.
+func (v *volatile) after(r *record, d time.Duration, f func()) {
+	if r.timer != nil {
+		r.timer.Stop()
 	}
-	// Only what the workers here cannot start at once is worth telling others of.
-	if n := v.own.Load() - int64(v.parked.Load()); n > 0 {
-		v.engine.tellOf(v.queue, v.engine.self, int(n))
-	}
+	r.timer = time.AfterFunc(d, f)
 }
 
 // delay keeps the record's job from the executor for a while. The shard is locked.
 func (v *volatile) delay(sh *shard, r *record, as state, d time.Duration) {
 	sh.move(r, as)
-	j := r.job
-	r.timer = time.AfterFunc(d, func() {
+	j, late := r.job, false
+	if left := time.Duration(j.deadline - time.Now().UnixNano()); j.deadline != 0 && left < d {
+		d, late = left, true // who waits for the task need not wait for its time
+	}
+	v.after(r, d, func() {
 		sh.mu.Lock()
 		// Compared with what was delayed: the task may have been cancelled, or have gone on.
 		due := r.job == j && r.state == as && v.engine.ctx.Err() == nil
-		if due {
+		switch {
+		case due && late:
+			v.lapse(sh, r)
+		case due:
 			sh.move(r, isReady)
 		}
 		sh.mu.Unlock()
-		if due {
+		if due && !late {
 			v.place(j)
 		}
 	})
@@ -191,7 +202,7 @@ func (v *volatile) stopTimers() {
 	for i := range v.shards {
 		sh := &v.shards[i]
 		sh.mu.Lock()
-		for _, r := range sh.records {
+		for r := range sh.records {
 			if r.timer != nil {
 				r.timer.Stop()
 			}
@@ -203,9 +214,11 @@ func (v *volatile) stopTimers() {
 func (v *volatile) begin(ctx context.Context, j *job) (context.Context, context.CancelFunc, bool) {
 	late := j.deadline != 0 && time.Now().UnixNano() > j.deadline
 	if j.record == nil {
-		// Its origin died or started anew: its tasks are gone, or are run again under other numbers.
-		if !j.from.current(j.start) {
-			return nil, nil, false // its origin started anew: nobody waits for it
+		// It was cancelled, or its origin has started anew or is taken for dead: if that is wrong the
+		// origin has it back.
+		if !j.from.awaits(j) {
+			v.release(j)
+			return nil, nil, false
 		}
 		if late {
 			j.from.end(j, verdict{end: dead, err: textDeadline})
@@ -223,7 +236,7 @@ func (v *volatile) begin(ctx context.Context, j *job) (context.Context, context.
 		return nil, nil, false // cancelled
 	}
 	if late {
-		v.finish(sh, r, isDead, Result{State: "dead", Err: textDeadline, Attempts: int(j.attempt) - 1})
+		v.lapse(sh, r)
 		return nil, nil, false
 	}
 	sh.move(r, isRunning)
@@ -283,10 +296,13 @@ func (v *volatile) conclude(sh *shard, r *record, d verdict, node string) *job {
 		next.attempt++
 		next.failed++
 		as = isRetrying
-		// Whoever ends, however badly, has not killed its node.
-		r.suspect = false // it ended by itself
+	}
+	// Whoever ends, however badly, has not killed its node. What is handed back unstarted has no delay.
+	if d.end == retry || d.delay > 0 {
+		r.lost, r.suspect, r.crashes = false, false, 0
 	}
 	if len(d.checkpoint) > 0 {
+		v.pending.Add(int64(len(d.checkpoint) - len(next.checkpoint)))
 		next.checkpoint = d.checkpoint
 	}
 	return v.again(sh, r, &next, as, d.delay)
@@ -311,31 +327,48 @@ func (v *volatile) finish(sh *shard, r *record, as state, res Result) {
 		r.timer.Stop()
 		r.timer = nil
 	}
-	r.job, r.lane, r.result = nil, nil, res
 	for _, w := range r.waiters {
 		// Under the lock, so that a waiter that gives up is either gone from the list or served.
 		w <- res // has room for the one result
 	}
 	r.waiters = nil
+	// The record goes, and its first job with the payload.
+	e := sh.entry(r.number)
+	*e = entry{by: r.lane, attempts: uint32(res.Attempts), state: as}
+	if !res.plain() {
+		kept := res // or every result would be made on the heap
+		e.result = &kept
+		sh.kept += kept.size()
+	}
+	v.pending.Add(-int64(len(r.job.payload) + len(r.job.checkpoint)))
 	v.unfinished.Add(-1)
-	now := time.Now()
-	sh.finished = append(sh.finished, finished{r.number, now})
-	sh.forget(now.Add(-v.cfg.Retention))
+	r.job, r.lane = nil, nil
+	now := time.Since(v.opened)
+	sh.finished.push(finished{r.number, now})
+	sh.forget(now - v.cfg.Retention)
 }
 
-// forget drops finished records from before then, and the oldest of too many. The shard is locked.
-func (sh *shard) forget(then time.Time) {
-	// The number is a bound as well as the age, or short tasks would fill the memory long before
-	// their hour is over.
-	n := max(0, len(sh.finished)-maxDone/shards)
-	for n < len(sh.finished) && sh.finished[n].at.Before(then) {
-		n++
+// plain reports whether an entry says it all.
+func (r *Result) plain() bool { return r.State == "done" && len(r.Value) == 0 && r.Err == "" }
+
+// size is the bytes that are kept for a result; nil has none.
+func (r *Result) size() int {
+	if r == nil {
+		return 0
 	}
-	for _, f := range sh.finished[:n] {
-		sh.count[sh.records[f.number].state]--
-		delete(sh.records, f.number)
+	return len(r.Value) + len(r.Err)
+}
+
+// result is that of a finished task.
+func (v *volatile) result(e *entry) Result {
+	if e.result != nil {
+		return *e.result
 	}
-	sh.finished = sh.finished[n:]
+	node := v.engine.self
+	if e.by != nil {
+		node = e.by.peer
+	}
+	return Result{State: "done", Attempts: int(e.attempts), Node: node}
 }
 
 func (v *volatile) wait(ctx context.Context, id TaskID) (Result, error) {
@@ -353,20 +386,22 @@ func (v *volatile) wait(ctx context.Context, id TaskID) (Result, error) {
 	return v.waitHere(ctx, number)
 }
 
+// waitHere looks at the task and enters the waiter under one lock, so that the end cannot come
+// between the two.
 func (v *volatile) waitHere(ctx context.Context, number uint64) (Result, error) {
 	sh := v.shard(number)
 	sh.mu.Lock()
-	sh.forget(time.Now().Add(-v.cfg.Retention))
-	r := sh.records[number]
-	if r == nil {
+	sh.forget(time.Since(v.opened) - v.cfg.Retention)
+	e := sh.entry(number)
+	if e == nil {
 		sh.mu.Unlock()
 		return Result{}, ErrNotFound
 	}
-	if r.state >= isDone {
+	if e.record == nil {
 		defer sh.mu.Unlock()
-		return r.result, nil
+		return v.result(e), nil
 	}
-	ended := make(chan Result, 1)
+	r, ended := e.record, make(chan Result, 1)
 	r.waiters = append(r.waiters, ended)
 	sh.mu.Unlock()
 	select {
@@ -382,6 +417,8 @@ func (v *volatile) waitHere(ctx context.Context, number uint64) (Result, error) 
 	}
 }
 
+// cancel finishes the task at once, whatever its handler does. The handler is told after the shard
+// is unlocked, because lanes are locked before shards.
 func (v *volatile) cancel(_ context.Context, id TaskID, reason string) error {
 	node, start, number, ok := id.volatile()
 	if !ok || node != v.engine.self || start != v.engine.start {
@@ -389,20 +426,33 @@ func (v *volatile) cancel(_ context.Context, id TaskID, reason string) error {
 	}
 	sh := v.shard(number)
 	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	r := sh.records[number]
-	if r == nil || r.state >= isDone {
+	e := sh.entry(number)
+	if e == nil || e.record == nil {
+		sh.mu.Unlock()
 		return ErrNotFound
 	}
-	started := int(r.job.attempt)
+	r := e.record
+	was, begun, thief, claim := r.state, r.job, r.lane, r.claim
+	started := int(begun.attempt)
 	// An attempt that has not begun is none.
-	if r.state != isRunning && r.state != isAway {
+	if was != isRunning && was != isAway {
 		started--
 	}
 	v.finish(sh, r, isCancelled, Result{State: "cancelled", Err: reason, Attempts: started})
+	sh.mu.Unlock()
+	switch was {
+	case isReady:
+		v.outdated()
+	case isRunning:
+		v.executor.recall(func(j *job) bool { return j == begun })
+	case isAway:
+		v.recall(thief, claim)
+	}
 	return nil
 }
 
+// stats looks at one shard after the other. A task never changes its shard, so each is counted
+// once, although the sums are of no single moment.
 func (v *volatile) stats(context.Context) (s Stats, err error) {
 	for i := range v.shards {
 		sh := &v.shards[i]
@@ -419,5 +469,22 @@ func (v *volatile) stats(context.Context) (s Stats, err error) {
 		s.Failed += ended[isDead] + ended[isCancelled]
 	}
 	s.Stolen = int(v.claimed.Load())
+	s.Nodes = v.thieves()
 	return s, nil
+}
+
+// thieves says what other nodes have of this one's tasks, by name.
+func (v *volatile) thieves() (all []NodeLoad) {
+	v.mu.Lock()
+	lanes := slices.Collect(maps.Values(v.lanes))
+	v.mu.Unlock()
+	for _, l := range lanes {
+		l.mu.Lock()
+		if l.taken > 0 {
+			all = append(all, NodeLoad{Node: l.peer, Running: len(l.out), Taken: l.taken})
+		}
+		l.mu.Unlock()
+	}
+	slices.SortFunc(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	return all
 }

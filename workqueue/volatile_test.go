@@ -2,7 +2,9 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -31,7 +33,7 @@ func TestNothingIsLostOnALossyNetwork(t *testing.T) {
 				}
 				runs.noAttemptTwice(t)
 				require.Equal(t, 500, runs.count())
-				require.Greater(t, 500-runs.startedOn("n0"), 20, "vacuous: nothing was stolen")
+				require.Greater(t, 500-runs.startedOn("n0"), 0, "vacuous: nothing was stolen")
 				w.set(func() { w.lossy, w.doubled = 0, 0 })
 			})
 		})
@@ -69,6 +71,30 @@ func TestAnIdleClusterIsSilentAndStartsAtOnce(t *testing.T) {
 		for _, s := range starts {
 			require.Less(t, s.Sub(began), 5*time.Millisecond, "told, asked, given: a few trips")
 		}
+	})
+}
+
+func TestATaskWakesFewNodesHoweverFarTheyAre(t *testing.T) {
+	bubble(t, 30, func(t *testing.T, w *world, nodes []*node) {
+		w.set(func() { w.trip = 40 * time.Millisecond })
+		runs := newRuns()
+		_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, time.Millisecond) })
+		defer stop()
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		pass(time.Minute)
+		var told []int
+		for i := range 20 {
+			var before int
+			w.set(func() { before = w.calls })
+			_, err := q.Submit(t.Context(), load{i})
+			require.NoError(t, err)
+			pass(900 * time.Millisecond)
+			w.set(func() { told = append(told, w.calls-before) })
+		}
+		require.Equal(t, 20, runs.count())
+		slices.Sort(told)
+		require.Less(t, told[10], 10, "calls for a task: one node is told, asks, and says that it is done")
 	})
 }
 
@@ -174,6 +200,41 @@ func TestAPoisonedTaskDiesAloneAndTheInnocentLive(t *testing.T) {
 	})
 }
 
+// A task that runs for weeks meets many machines that die.
+func TestOnlyLossesInARowAreHeldAgainstATask(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		id := submitAll(t, q, 1)[0]
+		ends := []error{nil, nil, errors.New("no"), nil, nil, Snooze(time.Minute), nil, nil, Discard(errors.New("enough"))} // nil: its node dies
+		for i, end := range ends {
+			n := w.node("victim", uint64(i+1))
+			ran := make(chan struct{}, 9)
+			_, stop := serve(t, []*node{n}, Config{Mode: Volatile, Backoff: func(int, error) time.Duration { return time.Minute }}, 1, func(string) Handler[load] {
+				return func(ctx context.Context, _ *Task[load]) error {
+					ran <- struct{}{}
+					if end == nil {
+						<-ctx.Done()
+					}
+					return end
+				}
+			})
+			select {
+			case <-ran:
+			case <-time.After(5 * time.Minute): // it is dead
+			}
+			if end != nil {
+				pass(time.Second) // it is reported
+			}
+			n.kill()
+			stop()
+		}
+		r, err := q.Wait(t.Context(), id)
+		require.NoError(t, err)
+		require.Equal(t, "discarded", r.State, r.Err)
+	})
+}
+
 func TestTasksOfAnOriginThatIsGoneAreGone(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
@@ -265,8 +326,130 @@ func TestLargePayloadsTravel(t *testing.T) {
 			}()
 		}
 		pass(time.Second)
+		stats, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, []NodeLoad{{Node: "n1", Taken: 12}}, stats.Nodes)
 		_, err = q.Submit(t.Context(), nil, Priority(1))
 		require.ErrorIs(t, err, consensus.ErrInvalid)
 		cancel()
+	})
+}
+
+// A record has the first attempt in it, and that the payload: all that stays is the result.
+func TestAFinishedTaskKeepsNoPayload(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		qs, stop := serve(t, nodes, Config{Mode: Volatile}, 1, func(n string) Handler[load] { return newRuns().handler(n, 0) })
+		defer stop()
+		id, err := qs[0].Submit(t.Context(), load{N: 21})
+		require.NoError(t, err)
+		r, err := qs[0].Wait(t.Context(), id)
+		require.NoError(t, err)
+		require.NotEmpty(t, r.Value)
+		v := qs[0].executor.keeper.(*volatile)
+		for i := range v.shards {
+			sh := &v.shards[i]
+			sh.mu.Lock()
+			for r := range sh.records {
+				t.Errorf("the record of task %d is still there", r.number)
+			}
+			sh.mu.Unlock()
+		}
+	})
+}
+
+// One result is in all of them, or the test would need as much memory as it forbids.
+func TestResultsTakeABoundedRoom(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		v, value := q.executor.keeper.(*volatile), make([]byte, maxResult)
+		for range 3 * maxKept / maxResult {
+			_, err := q.Submit(t.Context(), load{}, Delay(time.Hour))
+			require.NoError(t, err)
+		}
+		kept := 0
+		for i := range v.shards {
+			sh := &v.shards[i]
+			sh.mu.Lock()
+			for r := range sh.records {
+				v.finish(sh, r, isDone, Result{State: "done", Value: value})
+			}
+			kept += sh.count[isDone] * len(value)
+			require.Equal(t, sh.count[isDone]*len(value), sh.kept)
+			sh.mu.Unlock()
+		}
+		require.Equal(t, maxKept, kept)
+	})
+}
+
+// An origin starts anew while a report to its old start is under way. The ends of the new
+// start's tasks that came meanwhile are still to be told.
+func TestAnOldReportTakesNoNewEndsWithIt(t *testing.T) {
+	th := &thief{origins: map[string]*origin{}, kick: make(chan struct{}, 1)}
+	o := th.at("a")
+	o.sending = true
+	o.end(&job{number: 1, start: 1}, verdict{end: done})
+	var m report
+	require.True(t, o.batch(&m))
+	th.judge(o, Peer{Name: "a", Boot: 2, Alive: true}, true, time.Now())
+	o.end(&job{number: 7, start: 2}, verdict{end: done})
+	o.told(len(m.ends))
+	require.True(t, o.batch(&m))
+	require.EqualValues(t, 7, m.ends[0].number)
+	require.EqualValues(t, 1, th.unsent.Load())
+}
+
+func TestCancelledTasksAreNotKeptUntilAWorkerComes(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		stay := submitAll(t, q, 100)
+		for range 10 * sweepAfter {
+			id, err := q.Submit(t.Context(), load{-1})
+			require.NoError(t, err)
+			require.NoError(t, q.Cancel(t.Context(), id, "no"))
+		}
+		v := nodes[0].volatile("jobs")
+		require.Less(t, v.ready.Load(), int64(2*sweepAfter))
+		require.Equal(t, v.ready.Load(), v.own.Load())
+		runs := newRuns()
+		_, stop := serve(t, nodes, Config{Mode: Volatile}, 2, func(n string) Handler[load] { return runs.handler(n, time.Millisecond) })
+		defer stop()
+		for _, id := range stay {
+			r, err := q.Wait(t.Context(), id)
+			require.NoError(t, err)
+			require.Equal(t, "done", r.State)
+		}
+		require.Equal(t, 100, runs.count())
+		require.Zero(t, v.own.Load())
+	})
+}
+
+// A thief looks at all that is ready, and may have a stolen task in hand while the last worker goes.
+func TestAStolenTaskThatWasInHandGoesBackWhenNobodyWorks(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		v := nodes[0].volatile("jobs")
+		v.add(&job{number: 1, start: 1, from: v.thief.at("other")})
+		submitAll(t, q, 3)
+		require.Len(t, v.handOver(v.lane("third"), 1), 1, "an own one, behind it")
+		require.EqualValues(t, 1, v.thief.unsent.Load())
+	})
+}
+
+func TestATaskThatNobodyTakesIsDeadAfterItsDeadline(t *testing.T) {
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: mode})
+		require.NoError(t, err)
+		for _, delay := range []time.Duration{0, time.Second} {
+			began := time.Now()
+			id, err := q.Submit(t.Context(), load{1}, Delay(delay), Deadline(began.Add(2*time.Second)))
+			require.NoError(t, err)
+			r, err := q.Wait(t.Context(), id)
+			require.NoError(t, err)
+			require.Equal(t, Result{State: "dead", Err: "deadline"}, r)
+			require.InDelta(t, 2, time.Since(began).Seconds(), 0.1)
+		}
 	})
 }

@@ -29,11 +29,8 @@ func (h *hand) adjust() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	// Two wishes on their way could overtake each other, and the ledger would believe the older.
-	if h.asking {
-		h.dirty = true
-		return
-	}
-	if h.ctx.Err() != nil || !h.differs() {
+	// Whoever sends one looks again before it ends.
+	if h.asking || h.ctx.Err() != nil || !h.differs() {
 		return
 	}
 	h.asking = true
@@ -51,25 +48,30 @@ func (h *hand) differs() bool {
 		// run a moment later. Nobody working here any more, and a drain, are told at once.
 		return n == 0 && target == 0 || h.durable.engine.isDraining() || h.hunger-n > target/2
 	}
-	return n-h.hunger >= max(1, target/4) || h.durable.ready.Load() == 0
+	if n-h.hunger >= max(1, target/4) {
+		return true
+	}
+	// Where a worker has nothing to do the ledger has nothing for us either, as long as it knows a
+	// wish: a task that came would be ours at once. So half a wish is good enough then, too. What has
+	// just come may still be ready, and will not keep all of the workers busy.
+	return h.hunger <= n/2 && (h.durable.ready.Load() == 0 || h.open < h.durable.hands())
 }
 
 // ask sends wishes until the ledger believes what we want.
 func (h *hand) ask() {
-	pause := 10 * time.Millisecond
+	pause, said := 10*time.Millisecond, time.Time{}
 	for {
 		h.mu.Lock()
 		if h.ctx.Err() != nil || !h.differs() {
-			h.asking, h.dirty = false, false
+			h.asking = false
 			h.mu.Unlock()
 			return
 		}
 		n, _ := h.desired()
-		h.hunger = n // before it is sent: news of what is given for it may come before the answer
-		h.dirty = false
+		h.hunger, h.wish = n, n // before it is sent: news of what is given for it may come before the answer
 		h.mu.Unlock()
 		ctx, cancel := context.WithTimeout(h.ctx, answerTime)
-		err := h.durable.settings(ctx)
+		err := h.durable.settings(ctx, true)
 		cancel()
 		if err == nil {
 			err = h.do(machine.OpWant, &machine.Want{Queue: h.durable.queue, N: uint64(n), Labels: h.durable.engine.labels}, nil)
@@ -79,16 +81,24 @@ func (h *hand) ask() {
 			continue
 		}
 		if h.ctx.Err() == nil {
-			h.durable.engine.log.Warn("the ledger could not be asked for tasks", "queue", h.durable.queue, "err", err, "again", pause)
+			h.durable.engine.retries(&said, "the ledger could not be asked for tasks", err, "queue", h.durable.queue, "again", pause)
 		}
 		if !h.durable.engine.sleep(pause) {
 			return
 		}
 		pause = min(2*pause, time.Second)
+		// What the ledger believes now is not known, since the command may have been applied; -1
+		// differs from every wish, so the next try sends one.
 		h.mu.Lock()
-		h.hunger = -1 // unknown
+		h.hunger = -1
 		h.mu.Unlock()
 	}
+}
+
+// hear notes what the ledger still gives us. It may have said so before it had our last wish, and never
+// gives more than that: who believed the larger number would not ask again. h.mu is held.
+func (h *hand) hear(a *machine.Assignment) {
+	h.total, h.hunger = a.Total, int(min(a.Want, uint64(h.wish)))
 }
 
 // recheck compares our claims with the ledger's: news of them may have been lost (protocol 15).
@@ -105,8 +115,6 @@ func (h *hand) recheck() {
 
 func (h *hand) check() {
 	for {
-		// What the ledger believes now is not known, since the command may have been applied; -1
-		// differs from every wish, so the next try sends one.
 		h.mu.Lock()
 		h.recheckd = false
 		// Noted before the question: a claim that comes while it is on its way is not in the answer,
@@ -153,8 +161,7 @@ func (h *hand) check() {
 // nothing.
 func (h *hand) compare(a machine.Assignment, before map[machine.Token]struct{}) {
 	h.mu.Lock()
-	// The count is the peer's word, so it is bounded before it is believed.
-	h.hunger = int(min(a.Want, targetMax))
+	h.hear(&a)
 	listed := make(map[machine.Token]struct{}, len(a.Tasks))
 	var gone []*claim
 	for i := range a.Tasks {

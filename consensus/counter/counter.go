@@ -61,6 +61,8 @@ type request struct {
 // name another call: [consensus.ErrKeyTaken].
 func OnceKey(id string) Option { return func(r *request) { r.once, r.named = id, true } }
 
+// do sends one command of the counter. An answer of Conflict is one: the counter is not
+// what CompareAndSwap expected.
 func (c *Counter) do(ctx context.Context, what string, op machine.Op, body machine.Message, opts ...Option) (machine.Result, error) {
 	once, err := named(op, body, opts)
 	if err != nil {
@@ -87,6 +89,8 @@ func (c *Counter) do(ctx context.Context, what string, op machine.Op, body machi
 	return res, refused(res)
 }
 
+// named collects options, and makes the id that the caller gave one of this command
+// alone.
 func named(op machine.Op, body machine.Message, opts []Option) (machine.OnceKey, error) {
 	var r request
 	for _, o := range opts {
@@ -135,7 +139,7 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 		return 0, err
 	}
 	res, err := c.keeper.Query(ctx, &machine.Query{Kind: machine.QueryCounter, Name: c.name})
-	if err == nil && res.Code != machine.OK {
+	if err == nil {
 		err = session.Refused("refused", res)
 	}
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -23,9 +22,12 @@ type IDs struct {
 	blocks map[string]*block
 }
 
+// block is what is left of the ids that one command has reserved: next up to, and
+// without, end.
 type block struct {
 	next, end uint64
-	filling   chan struct{} // closed once the one who reserves the next ids is done; nil: nobody does
+	under     *session.Session // that reserved them: with it ends what is left of them
+	filling   chan struct{}    // closed once the one who reserves the next ids is done; nil: nobody does
 }
 
 // take returns the next id of a name. Where there is none it returns what to wait for, or,
@@ -37,7 +39,7 @@ func (s *IDs) take(name string) (id uint64, ok bool, filled <-chan struct{}) {
 	switch {
 	case b == nil:
 		b = s.room(name)
-	case b.next < b.end:
+	case b.next < b.end && b.under.Valid():
 		b.next++
 		return b.next - 1, true, nil
 	case b.filling != nil:
@@ -47,7 +49,8 @@ func (s *IDs) take(name string) (id uint64, ok bool, filled <-chan struct{}) {
 	return 0, false, nil
 }
 
-// room makes a place for the block of a name. s.mu is held.
+// room makes a place for the block of a name. Where there are too many, that of another
+// is given up, whose ids are lost and never given twice. s.mu is held.
 func (s *IDs) room(name string) *block {
 	for other, b := range s.blocks {
 		if len(s.blocks) < maxBlocks {
@@ -65,11 +68,11 @@ func (s *IDs) room(name string) *block {
 }
 
 // fill ends the filling of a block, with n ids from first on; none if that has failed.
-func (s *IDs) fill(name string, first, n uint64) {
+func (s *IDs) fill(name string, under *session.Session, first, n uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.blocks[name]
-	b.next, b.end = first, first+n
+	b.under, b.next, b.end = under, first, first+n
 	close(b.filling)
 	b.filling = nil
 }
@@ -78,6 +81,10 @@ func (s *IDs) fill(name string, first, n uint64) {
 // them at a time, so most calls ask nobody. They grow on one node, but not from one node to
 // the other, and some are never used. They have a space of their own beside Add. After an
 // error, whatever it is, call Next again.
+//
+// What a node has reserved ends with its session, because that is how it hears that a backup
+// was restored, whose cluster may have given the same ids. So a node that is cut off for
+// longer than its lease gives out none.
 func (c *Counter) Next(ctx context.Context) (uint64, error) {
 	if err := session.CheckName("counter", c.name); err != nil {
 		return 0, err
@@ -96,14 +103,22 @@ func (c *Counter) Next(ctx context.Context) (uint64, error) {
 		select {
 		case <-filled:
 		case <-ctx.Done():
-			return 0, fmt.Errorf("next id of %q: %w: %w", c.name, consensus.ErrNoQuorum, context.Cause(ctx))
+			return 0, fmt.Errorf("next id of %q: %w", c.name, c.keeper.Unserved(ctx))
 		}
 	}
 }
 
+// reserve has the cluster give a block. The session is read before: a backup that is
+// restored in between ends it, and the block with it.
 func (c *Counter) reserve(ctx context.Context) error {
 	var first, n uint64
-	defer func() { c.ids.fill(c.name, first, n) }()
+	var s *session.Session
+	// After an error too, or all who wait for the block would do so for ever.
+	defer func() { c.ids.fill(c.name, s, first, n) }()
+	s, err := c.keeper.Default(ctx)
+	if err != nil {
+		return fmt.Errorf("reserve ids of counter %q: %w", c.name, err)
+	}
 	res, err := c.do(ctx, "reserve ids of", machine.OpIDBlock, &machine.IDBlock{Name: c.name, Size: blockSize})
 	if err == nil {
 		first, n = res.N, blockSize

@@ -5,6 +5,25 @@
 // order, belief, deaths, lost quorums and limits holds here word for word; the epoch is
 // its token, and resources should refuse smaller ones. A longer value that has no room any
 // more is [consensus.ErrOverloaded] at Announce, and the former one stays.
+//
+// # How long there is no leader
+//
+// The next candidate leads
+//
+//   - at once, in the same commit, after [Leadership.Resign], after [Election.Run] and after
+//     Leave of its node;
+//   - when the leader has resigned after [Election.Transfer], or at the end of its lease;
+//   - after at most 1.1 TTL if the leader's process has died or is cut off, and a second more if
+//     the raft leader changed since (package session); at once if its node starts again on its
+//     directory.
+//
+// The one before has stopped to believe by then: the ctx of its function ends first. A
+// function that ignores that may still work beside the next leader, and only resources that
+// compare epochs refuse it.
+//
+// # Concurrency
+//
+// Everything here may be called from any goroutine.
 package election
 
 import (
@@ -79,6 +98,7 @@ func (e *Election) Campaign(ctx context.Context, value []byte, opts ...Option) (
 	return &Leadership{hold: h, name: e.name}, nil
 }
 
+// request puts together what a campaign asks for, and refuses what could never work.
 func (e *Election) request(value []byte, opts []Option) (r hold.Request, err error) {
 	for _, o := range opts {
 		if o == nil {
@@ -93,11 +113,11 @@ func (e *Election) request(value []byte, opts []Option) (r hold.Request, err err
 	return r, session.CheckName("election", e.name)
 }
 
-// Run campaigns and calls fn while this node leads, again after each loss or [Election.Transfer], until
-// ctx ends, fn returns by itself, or the session given by [WithSession] has ended.
-// The ctx of fn ends before anyone else can lead; the seat is given up only after fn
-// has returned, as by [lock.Mutex.Do]. An error of fn is returned, and so is a panic,
-// with its stack, as an error.
+// Run campaigns and calls fn while this node leads, again after each loss or
+// [Election.Transfer], until ctx ends, fn returns by itself, or the session given by
+// [WithSession] has ended. The ctx of fn ends before anyone else can lead; the seat is
+// given up only after fn has returned, as by [lock.Mutex.Do]. An error of fn is returned,
+// and so is a panic, with its stack, as an error. To end in line with ctx is no error, whoever leads.
 func (e *Election) Run(ctx context.Context, fn func(context.Context, *Leadership) error, opts ...Option) error {
 	r, err := e.request(nil, opts)
 	if err != nil {
@@ -106,11 +126,15 @@ func (e *Election) Run(ctx context.Context, fn func(context.Context, *Leadership
 	if fn == nil {
 		return fmt.Errorf("campaign for %q: %w: there is no function to call", e.name, consensus.ErrInvalid)
 	}
+	// A session of the caller's own that has ended cannot lead again, and a loop would spin.
 	again := func() bool { return ctx.Err() == nil && (r.Session() == nil || r.Session().Valid()) }
 	for {
 		l, err := e.Campaign(ctx, nil, opts...)
 		if errors.Is(err, consensus.ErrSessionExpired) && again() {
 			continue // lost in line: stand in line again
+		}
+		if err != nil && ctx.Err() != nil {
+			return nil // a rolling restart ends those in line as it ends the leader
 		}
 		if err != nil {
 			return err
@@ -120,6 +144,7 @@ func (e *Election) Run(ctx context.Context, fn func(context.Context, *Leadership
 			panicked, err = e.lead(ctx, l, fn)
 			return err
 		}, l.Resign)
+		// Run goes on only if it was the leadership that ended, and not fn by itself.
 		why := l.hold.Err()
 		taken := errors.Is(why, lock.ErrLost) || errors.Is(why, lock.ErrRevoked)
 		if !taken || panicked || !again() {
@@ -148,6 +173,8 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 	return l, err
 }
 
+// leader tells who leads, and from where to watch on: with what was read then, nothing is
+// missed.
 func (e *Election) leader(ctx context.Context) (Leader, machine.Rev, error) {
 	info, rev, err := e.info(ctx)
 	if err != nil {
@@ -160,6 +187,7 @@ func (e *Election) leader(ctx context.Context) (Leader, machine.Rev, error) {
 	return Leader{Node: h.Node, Value: h.Value, Epoch: lock.Token(h.Token)}, rev, nil
 }
 
+// info reads the election as the cluster has it. One that was never used is vacant.
 func (e *Election) info(ctx context.Context) (info machine.LockInfo, rev machine.Rev, err error) {
 	if err := session.CheckName("election", e.name); err != nil {
 		return info, 0, err
@@ -183,14 +211,24 @@ func (e *Election) info(ctx context.Context) (info machine.LockInfo, rev machine
 // Transfer hands the leadership to a node that is a candidate, before all others in line,
 // and returns when it leads. The present leader's context ends with [lock.ErrRevoked], and
 // the next leads once that one has resigned, or else when its session's lease is over. Any
-// node may call it. Errors: [ErrNoCandidate] if node does not stand in line, also if it
-// has gone when the seat is free; [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx ends first.
+// node may call it. Errors: [ErrNoCandidate] if node does not stand in line, also if it has
+// gone when the seat is free; [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx
+// ends first.
 func (e *Election) Transfer(ctx context.Context, node string) error {
 	what := fmt.Sprintf("transfer election %q to %q", e.name, node)
 	if err := errors.Join(session.CheckName("election", e.name), session.CheckName("node", node)); err != nil {
 		return err
 	}
+	// Its command is only the beginning: who asks for the outcome wants to hear when the node leads.
+	underWay := func(cause error) error {
+		return fmt.Errorf("%s, which is under way: %w", what, consensus.NewUnknownError(cause, func(ctx context.Context) (any, error) {
+			return nil, e.Transfer(ctx, node)
+		}))
+	}
 	res, err := hold.Transfer(ctx, e.keeper, e.name, node)
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok && ctx.Err() != nil {
+		return underWay(u.Unwrap())
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
@@ -199,6 +237,8 @@ func (e *Election) Transfer(ctx context.Context, node string) error {
 	}
 	for l, err := range e.changes(ctx, res.Rev) {
 		switch {
+		case err != nil && ctx.Err() != nil:
+			return underWay(context.Cause(ctx))
 		case err != nil:
 			return fmt.Errorf("%s, which is under way: %w", what, err)
 		case !l.Vacant && l.Epoch == lock.Token(res.Token): // who is to go announces something
@@ -220,7 +260,8 @@ func (e *Election) Candidates(ctx context.Context) ([]lock.Owner, error) {
 
 // Observe yields the present leader and then each change, in order and without
 // gaps: a new leader, a new value, a vacancy. The last pair carries the reason why
-// it ended, which is the cause of ctx unless the history was compacted meanwhile.
+// it ended: the cause of ctx, or [consensus.ErrCompacted] if changes were forgotten before
+// they were told, because the observer is slow, or a backup was restored. Observe again then.
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		now, rev, err := e.leader(ctx)
@@ -266,58 +307,62 @@ type Leadership struct {
 	name string
 }
 
+// won is what the cluster knows of the leadership; nil if there is none, which it can say.
+func (l *Leadership) won() *hold.Hold {
+	if l == nil {
+		return nil
+	}
+	return l.hold
+}
+
 // Context ends before anyone else can lead. Its cause says why.
-func (l *Leadership) Context() context.Context { return l.hold.Context() }
+func (l *Leadership) Context() context.Context { return l.won().Context() }
 
 // Epoch is the leadership's fencing token.
-func (l *Leadership) Epoch() lock.Token { return lock.Token(l.hold.Token()) }
+func (l *Leadership) Epoch() lock.Token { return lock.Token(l.won().Token()) }
 
 // IsLeader reports whether this node may still believe that it leads. No I/O; false is final.
-func (l *Leadership) IsLeader() bool { return l.hold.Valid() }
+func (l *Leadership) IsLeader() bool { return l.won().Valid() }
 
 // Deadline is when the leadership ends unless its session is renewed before.
-func (l *Leadership) Deadline() time.Time { return l.hold.Deadline() }
+func (l *Leadership) Deadline() time.Time { return l.won().Deadline() }
 
 // Confirm asks a quorum whether the leadership is current: nil, [lock.ErrLost],
 // [lock.ErrRevoked], or [lock.ErrReleased] after Resign; [consensus.ErrNoQuorum] when ctx
 // ends first.
-func (l *Leadership) Confirm(ctx context.Context) error { return l.hold.Verify(ctx) }
+func (l *Leadership) Confirm(ctx context.Context) error { return l.won().Verify(ctx) }
 
 // Guard makes a transaction of package kv depend on this leadership.
-func (l *Leadership) Guard() consensus.Guard { return consensus.Guard(l.hold.Guard()) }
+func (l *Leadership) Guard() consensus.Guard { return l.won().Guard() }
 
 // Announce changes the leader's value, 64 KiB at most, for all who observe.
 // Errors: [lock.ErrLost], [consensus.ErrInvalid], [consensus.ErrNoQuorum] and
 // [consensus.ErrUnknown] when ctx ends first.
 func (l *Leadership) Announce(ctx context.Context, value []byte) error {
+	if l.won() == nil {
+		return fmt.Errorf("announce: %w", l.won().Err())
+	}
+	what := fmt.Sprintf("announce to election %q", l.name)
 	if err := hold.CheckValue(value); err != nil {
-		return fmt.Errorf("announce to election %q: %w", l.name, err)
+		return fmt.Errorf("%s: %w", what, err)
 	}
 	if err := l.hold.Err(); err != nil {
-		return fmt.Errorf("announce to election %q: %w", l.name, err)
+		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := l.hold.Session().Do(ctx, machine.OpAnnounce, &machine.Announce{
-		Name: l.name, Target: l.hold.Ref().Seq, Token: l.hold.Token(), Value: value,
+	res, err := l.won().Session().Do(ctx, machine.OpAnnounce, &machine.Announce{
+		Name: l.name, Target: l.won().Ref().Seq, Token: l.won().Token(), Value: value,
 	})
-	judge := func(res machine.Result) (any, error) {
-		switch res.Code {
-		case machine.OK:
-			return nil, nil
-		case machine.StaleToken, machine.NotFound:
-			return nil, fmt.Errorf("announce to election %q: %w", l.name, lock.ErrLost)
+	return session.Outcome(what, res, err, func(res machine.Result) error {
+		if res.Code == machine.StaleToken || res.Code == machine.NotFound {
+			return fmt.Errorf("%s: %w", what, lock.ErrLost)
 		}
-		return nil, session.Refused(fmt.Sprintf("announce to election %q", l.name), res)
-	}
-	session.OnRetry(err, judge)
-	if err != nil {
-		return fmt.Errorf("announce to election %q: %w", l.name, err)
-	}
-	_, err = judge(res)
-	return err
+		return session.Refused(what, res)
+	})
 }
 
-// Resign ends belief at once, whatever its ctx, and then gives up the seat. It may be repeated until nil.
+// Resign ends belief at once, whatever its ctx, and then gives up the seat. It may be
+// repeated until nil.
 func (l *Leadership) Resign(ctx context.Context) error {
-	l.hold.GiveBack()
-	return l.hold.Release(ctx)
+	l.won().GiveBack()
+	return l.won().Release(ctx)
 }

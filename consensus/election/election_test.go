@@ -12,7 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -152,5 +154,36 @@ func TestRunCampaignsAgainAfterALoss(t *testing.T) {
 		boom := errors.New("boom")
 		err = c.Node((i+1)%5).Election("e").Run(t.Context(), func(context.Context, *election.Leadership) error { return boom })
 		require.ErrorIs(t, err, boom, "an error of fn ends Run")
+	})
+}
+
+func TestAnObserverOfForgottenHistorySaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		e, seen := n.Election("e"), 0
+		for l, err := range e.Observe(t.Context()) {
+			if seen++; seen == 2 {
+				require.ErrorIs(t, err, kv.ErrCompacted)
+				require.ErrorIs(t, err, consensus.ErrCompacted)
+				var gone *consensus.CompactedError
+				require.ErrorAs(t, err, &gone)
+				require.NotZero(t, gone.Oldest)
+				continue
+			}
+			require.NoError(t, err)
+			require.True(t, l.Vacant)
+			seat, err := e.Campaign(t.Context(), nil) // while the observer is slow
+			require.NoError(t, err)
+			require.NoError(t, seat.Resign(t.Context()))
+			rev, err := n.KV("").Put(t.Context(), "k", nil)
+			require.NoError(t, err)
+			require.NoError(t, n.KV("").Compact(t.Context(), rev))
+			for _, err := range n.KV("").Watch(t.Context(), "", kv.From(rev-1)) {
+				var gone *consensus.CompactedError
+				require.ErrorAs(t, err, &gone, "the same of every watch")
+				require.ErrorIs(t, err, consensus.ErrCompacted)
+			}
+		}
+		require.Equal(t, 2, seen)
 	})
 }

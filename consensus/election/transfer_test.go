@@ -114,3 +114,32 @@ func TestATransferToWhoHasGoneMeanwhileEnds(t *testing.T) {
 		}
 	})
 }
+
+// To ask again is to wait until it leads, as the call itself would have done.
+func TestWhoAsksForTheOutcomeOfATransferHearsItWhenTheNextOneLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		lead := c.Index(c.WaitLeader(t.Context()))
+		next := (lead + 1) % 3
+		e := c.Node(lead).Election("boss")
+		l, err := e.Campaign(t.Context(), nil)
+		require.NoError(t, err)
+		go func() { _, _ = c.Node(next).Election("boss").Campaign(t.Context(), nil) }()
+		time.Sleep(time.Second)
+		c.Isolate(lead)
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		unknown, ok := errors.AsType[*consensus.UnknownError](e.Transfer(ctx, c.Node(next).Name()))
+		require.True(t, ok)
+		c.Heal()
+		go func() {
+			<-l.Context().Done()
+			time.Sleep(time.Second) // slow to stop
+			_ = l.Resign(t.Context())
+		}()
+		require.NoError(t, unknown.Retry(t.Context()))
+		now, err := e.Leader(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, c.Node(next).Name(), now.Node)
+	})
+}

@@ -80,6 +80,40 @@ func ExampleKV_Children() {
 	// "billing" has billing/10.0.0.2:80 <nil>
 }
 
+// Settings that every node follows: a watch has bytes, and the map knows how to read them.
+func ExampleMap_Decode() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	n := alone(ctx)
+	defer n.Close()
+
+	type limits struct{ Burst, Rate int }
+	k := n.KV("config/")
+	m := kv.MapOf[limits](k)
+	_, err := k.Txn(ctx, func(tx *kv.Tx) error {
+		for name, l := range map[string]limits{"free": {Burst: 1}, "paid": {Burst: 50, Rate: 10}} {
+			b, err := m.Encode(l)
+			if err != nil {
+				return err
+			}
+			tx.Put(name, b)
+		}
+		return nil
+	})
+	fmt.Println(err)
+	for c, err := range k.Watch(ctx, "") {
+		if err != nil || c.Kind == kv.Synced {
+			break
+		}
+		l, err := m.Decode(c.Entry)
+		fmt.Println(c.Entry.Key, l, err)
+	}
+	// Output:
+	// <nil>
+	// free {1 0} <nil>
+	// paid {50 10} <nil>
+}
+
 // Money that moves from one key to another is never in both, and never in none.
 func ExampleKV_Txn() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
@@ -225,7 +226,9 @@ func TestAWatchFromZeroBeginsWithTheFirstChange(t *testing.T) {
 
 func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 	ctx := t.Context()
-	k, long := kv.New(nil, "p/"), strings.Repeat("k", kv.MaxKey) // a keeper would be needed to send
+	keeper := session.NewKeeper(nil, "n", 1, 0, 10*time.Second, time.Second, slog.New(slog.DiscardHandler)) // a cluster would be needed to send
+	defer keeper.Close()
+	k, long := kv.New(keeper, "p/"), strings.Repeat("k", kv.MaxKey)
 	txn := func(write func(*kv.Tx)) error {
 		return second(k.Txn(ctx, func(tx *kv.Tx) error { write(tx); return nil }))
 	}
@@ -235,7 +238,7 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 		"no key to put":         second(k.Put(ctx, "", nil)),
 		"no key to delete":      second(k.Delete(ctx, "")),
 		"no key to swap":        second(k.Swap(ctx, "", nil)),
-		"no directory":          second(kv.New(nil, "").Append(ctx, "", nil)),
+		"no directory":          second(kv.New(keeper, "").Append(ctx, "", nil)),
 		"long key":              second(k.Get(ctx, long)),
 		"long key to put":       second(k.Put(ctx, long, nil)),
 		"long directory":        second(k.Append(ctx, long[:kv.MaxKey-2-19], nil)),
@@ -247,12 +250,16 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 		"no function":           second(k.Txn(ctx, nil)),
 		"no function to update": second(kv.MapOf[number](k).Update(ctx, "k", nil)),
 		"map of nothing":        second(kv.MapOf[number](nil).Put(ctx, "k", number{})),
+		"update of nothing":     second(kv.MapOf[number](nil).Update(ctx, "k", func(*number) error { return nil })),
 		"nil option":            second(k.Put(ctx, "k", nil, nil)),
 		"nil option of a read":  second(k.Get(ctx, "k", nil)),
 		"nil option of a txn":   second(k.Txn(ctx, func(*kv.Tx) error { return nil }, nil)),
 		"no session":            second(k.Put(ctx, "k", nil, kv.Ephemeral(nil))),
 		"no hold":               second(k.Put(ctx, "k", nil, kv.Guard(nil))),
 		"hold of a failed Lock": second(k.Put(ctx, "k", nil, kv.Guard((*lock.Hold)(nil)))),
+		"empty session":         second(k.Put(ctx, "k", nil, kv.Ephemeral(&session.Session{}))),
+		"empty hold":            second(k.Put(ctx, "k", nil, kv.Guard(&lock.Hold{}))),
+		"empty leadership":      txn(func(tx *kv.Tx) { tx.Delete("k", kv.Guard(&election.Leadership{})) }),
 		"no TTL":                second(k.Put(ctx, "k", nil, kv.TTL(0))),
 		"negative TTL":          second(k.Put(ctx, "k", nil, kv.TTL(-time.Second))),
 		"TTL of a delete":       second(k.Delete(ctx, "k", kv.TTL(time.Second))),
@@ -264,6 +271,25 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 		"From an old state":     first(k.Watch(ctx, "", kv.From(1), kv.Stale(time.Second))),
 	} {
 		require.ErrorIs(t, err, consensus.ErrInvalid, name)
+	}
+}
+
+func TestAKVOfNoNodeIsRefused(t *testing.T) {
+	for name, k := range map[string]*kv.KV{"nil": nil, "empty": {}, "of no keeper": kv.New(nil, "")} {
+		for call, err := range map[string]error{
+			"get":      second(k.Get(t.Context(), "k")),
+			"scan":     first(k.Scan(t.Context(), "")),
+			"children": first(k.Children(t.Context(), "")),
+			"watch":    first(k.Watch(t.Context(), "", kv.From(1))),
+			"put":      second(k.Put(t.Context(), "k", nil, kv.IfAbsent())),
+			"delete":   second(k.Delete(t.Context(), "k")),
+			"append":   second(k.Append(t.Context(), "d/", nil)),
+			"swap":     second(k.Swap(t.Context(), "k", nil)),
+			"txn":      second(k.Txn(t.Context(), func(tx *kv.Tx) error { return second(tx.Get("k")) })),
+			"compact":  k.Compact(t.Context(), 1),
+		} {
+			require.ErrorIs(t, err, consensus.ErrInvalid, "%s, %s", name, call)
+		}
 	}
 }
 
@@ -287,6 +313,10 @@ func putMany(tx *kv.Tx, n int) {
 func TestHandlesOfOtherNodesAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, other := nodetest.Single(t), nodetest.Single(t)
+		for _, n := range []*node.Node{ours, other} { // its own session, which it opens in the background, has the first number
+			_, err := n.KV("").Put(t.Context(), "first", nil)
+			require.NoError(t, err)
+		}
 		mine, err := ours.Session(t.Context(), time.Minute)
 		require.NoError(t, err)
 		foreign, err := other.Session(t.Context(), time.Minute)
@@ -299,8 +329,10 @@ func TestHandlesOfOtherNodesAreRefused(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrInvalid)
 		h, err := other.Mutex("m").Lock(t.Context(), lock.WithSession(foreign))
 		require.NoError(t, err)
+		_, err = ours.Mutex("m").Lock(t.Context(), lock.WithSession(mine))
+		require.NoError(t, err)
 		_, err = k.Put(t.Context(), "k", nil, kv.Guard(h))
-		require.ErrorIs(t, err, lock.ErrStaleToken)
+		require.ErrorIs(t, err, consensus.ErrInvalid, "although all its numbers are those of the hold here")
 		require.NoError(t, mine.Close(t.Context()))
 		_, err = k.Put(t.Context(), "k", nil, kv.Ephemeral(mine))
 		require.ErrorIs(t, err, consensus.ErrSessionExpired)
@@ -322,5 +354,41 @@ func TestAHoldThatIsGivenBackOrLostGuardsNothing(t *testing.T) {
 		c.Heal() // the cluster still has the session
 		_, err = c.Node(i).KV("").Put(t.Context(), "k", nil, kv.Guard(h))
 		require.ErrorIs(t, err, lock.ErrStaleToken)
+	})
+}
+
+// reluctant answers every other read with an error that passes.
+type reluctant struct {
+	*consensus.Client
+	reads int
+}
+
+func (r *reluctant) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
+	if r.reads++; r.reads%2 == 1 {
+		return machine.Result{}, consensus.ErrOverloaded
+	}
+	return r.Client.QueryStale(ctx, q, s)
+}
+
+// A key that could not be read looks like one that is not there to who ignores the error.
+func TestATransactionThatCouldNotReadIsNotCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		_, err := n.KV("").Put(t.Context(), "log", []byte("old "))
+		require.NoError(t, err)
+		keeper := session.NewKeeper(&reluctant{Client: n.Consensus()}, "busy", 1, 0, 10*time.Second, time.Second, slog.New(slog.DiscardHandler))
+		defer keeper.Close()
+		add := func(tx *kv.Tx) error {
+			e, _ := tx.Get("log") // missing or not, it begins or goes on
+			tx.Put("log", append(e.Value, "new "...))
+			return nil
+		}
+		_, err = kv.New(keeper, "").Txn(t.Context(), add)
+		require.ErrorIs(t, err, consensus.ErrOverloaded)
+		_, err = kv.New(keeper, "").Txn(t.Context(), add)
+		require.NoError(t, err)
+		e, err := n.KV("").Get(t.Context(), "log")
+		require.NoError(t, err)
+		require.Equal(t, "old new ", string(e.Value))
 	})
 }

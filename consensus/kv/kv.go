@@ -56,7 +56,7 @@ import (
 var (
 	ErrNotFound  = errors.New("the key does not exist")
 	ErrConflict  = errors.New("the key is not as the call demands")
-	ErrCompacted = errors.New("the history that was asked for is forgotten")
+	ErrCompacted = consensus.ErrCompacted
 )
 
 // Limits, checked before anything is sent.
@@ -76,16 +76,17 @@ type Entry struct {
 	Rev, Created Rev
 }
 
-// CompactedError says from where history is still there. It Is [ErrCompacted].
+// CompactedError says from where history is still there. It Is [ErrCompacted], and as any
+// watch's a [*consensus.CompactedError].
 type CompactedError struct{ Oldest Rev }
 
 // Error says what to do.
-func (e *CompactedError) Error() string {
-	return fmt.Sprintf("history before revision %d is forgotten: watch anew without From", e.Oldest)
-}
+func (e *CompactedError) Error() string { return e.Unwrap().Error() }
 
-// Is makes the error an ErrCompacted.
-func (e *CompactedError) Is(target error) bool { return target == ErrCompacted }
+// Unwrap returns the same error for watches of all kinds.
+func (e *CompactedError) Unwrap() error {
+	return &consensus.CompactedError{Oldest: machine.Rev(e.Oldest)}
+}
 
 // KV is the store below one prefix, which keys that go in and out do not carry.
 type KV struct {
@@ -102,23 +103,15 @@ func New(k *session.Keeper, prefix string) *KV { return &KV{keeper: k, prefix: p
 // is bounded; a rev that has not happened is [consensus.ErrInvalid].
 func (k *KV) Compact(ctx context.Context, rev Rev) error {
 	what := fmt.Sprintf("compact up to revision %d", rev)
+	if err := k.check(); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
 	s, err := k.keeper.Default(ctx)
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	judge := func(res machine.Result) (any, error) {
-		if res.Code != machine.OK {
-			return nil, session.Refused(what, res)
-		}
-		return nil, nil
-	}
 	res, err := s.Do(ctx, machine.OpCompact, &machine.Compact{Rev: machine.Rev(rev)})
-	session.OnRetry(err, judge)
-	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
-	}
-	_, err = judge(res)
-	return err
+	return session.Outcome(what, res, err, nil)
 }
 
 func (k *KV) entry(e machine.KeyEntry) Entry {
@@ -126,6 +119,14 @@ func (k *KV) entry(e machine.KeyEntry) Entry {
 }
 
 func (k *KV) relative(key string) string { return key[min(len(k.prefix), len(key)):] }
+
+// check refuses a KV that no node has made.
+func (k *KV) check() error {
+	if k == nil || k.keeper == nil {
+		return fmt.Errorf("%w: this KV is of no node", consensus.ErrInvalid)
+	}
+	return nil
+}
 
 // named refuses what can be no key.
 func (k *KV) named(key string) error {
@@ -135,7 +136,12 @@ func (k *KV) named(key string) error {
 	return k.fits("key", key, MaxKey)
 }
 
+// fits refuses what would be too long with the prefix, which is part of the key for the
+// cluster.
 func (k *KV) fits(what, name string, longest int) error {
+	if err := k.check(); err != nil {
+		return err
+	}
 	if n := len(k.prefix) + len(name); n > longest {
 		return fmt.Errorf("%w: a %s has at most %d bytes with the prefix of its KV, this one %d", consensus.ErrInvalid, what, longest, n)
 	}

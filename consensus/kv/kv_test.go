@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -140,6 +141,30 @@ func TestTransactionsDoNotLoseUpdates(t *testing.T) {
 		v, _, err := m.Get(t.Context(), "x")
 		require.NoError(t, err)
 		require.Equal(t, 3, v.N)
+	})
+}
+
+// Seen to fail: where all run again at once, whenever one has got on, these are 12 000 runs.
+func TestManyWhoChangeOneKeyAtOnceGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		c.WaitLeader(t.Context())
+		const callers = 200
+		var runs atomic.Int64
+		var wg sync.WaitGroup
+		for i := range callers {
+			wg.Go(func() {
+				_, err := kv.MapOf[int](c.Node(i%3).KV("")).Update(t.Context(), "k", func(v *int) error { runs.Add(1); *v++; return nil })
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		n, _, err := kv.MapOf[int](c.Node(0).KV("")).Get(t.Context(), "k")
+		require.NoError(t, err)
+		require.Equal(t, callers, n)
+		require.Less(t, runs.Load(), int64(20*callers))
 	})
 }
 
@@ -284,6 +309,37 @@ func TestAScanIsOneRevisionOverManyPages(t *testing.T) {
 		}
 		close(stop)
 		wg.Wait()
+	})
+}
+
+// A value that no node can decode would take the place of the one before, and never be read again.
+func TestAMapTakesNothingThatItCannotGiveBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := kv.MapOf[[]int](nodetest.Single(t).KV(""))
+		_, err := m.Put(t.Context(), "a", []int{1, 2, 3})
+		require.NoError(t, err)
+		large := make([]int, 70_000) // of a byte each
+		_, err = m.Put(t.Context(), "a", large)
+		require.ErrorIs(t, err, consensus.ErrInvalid)
+		_, err = m.Update(t.Context(), "a", func(v *[]int) error { *v = large; return nil })
+		require.ErrorIs(t, err, consensus.ErrInvalid)
+		v, _, err := m.Get(t.Context(), "a")
+		require.NoError(t, err)
+		require.Equal(t, []int{1, 2, 3}, v)
+	})
+}
+
+type named struct{ Name string }
+
+func TestAMapRefusesATypeThatWouldLoseAField(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		type part struct {
+			named
+			Name string
+		}
+		_, err := kv.MapOf[part](nodetest.Single(t).KV("")).Put(t.Context(), "a", part{named{"screw"}, "M4"})
+		require.ErrorIs(t, err, consensus.ErrInvalid)
+		require.ErrorContains(t, err, "two fields")
 	})
 }
 

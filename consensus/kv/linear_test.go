@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -218,7 +219,57 @@ func TestTransactionsAreLinearizableWhileLeadersAreLost(t *testing.T) {
 	}))
 }
 
-// What the check above is worth: one read from the past, and it fails.
+// A directory is one object: its values in the order of their numbers.
+func TestAppendsAreLinearizableWhileLeadersAreLost(t *testing.T) {
+	type listing struct {
+		number int    // of an append
+		all    string // of a scan
+	}
+	var log history.Log[string, listing] // what is appended, "" for a scan
+	synctest.Test(t, func(t *testing.T) {
+		c := &troubled{Cluster: cluster(t, 3)}
+		var callers []func()
+		for w := range 4 {
+			callers = append(callers, func() {
+				rng := rand.New(rand.NewPCG(3, uint64(w)))
+				for i := range 200 {
+					time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
+					dir, value := fmt.Sprint(i/40*2+w%2, "/"), ""
+					if rng.IntN(2) == 0 {
+						value = fmt.Sprint(w, ".", i)
+					}
+					k := c.now[(w+i)%3].Load().KV("")
+					ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+					_, _ = log.Do(dir, value, func() (got listing, err error) {
+						if value != "" {
+							e, err := k.Append(ctx, dir, []byte(value))
+							_, _ = fmt.Sscanf(strings.TrimPrefix(e.Key, dir), "%d", &got.number)
+							return got, err
+						}
+						for e, err := range k.Scan(ctx, dir) {
+							if err != nil {
+								return got, err
+							}
+							got.all += string(e.Value) + " "
+						}
+						return got, nil
+					})
+					cancel()
+				}
+			})
+		}
+		c.during(t, 3, callers...)
+	})
+	require.NoError(t, history.Check(&log, "", func(now, value string, got *listing) (string, bool) {
+		if value == "" {
+			return now, got == nil || got.all == now
+		}
+		now += value + " "
+		return now, got == nil || got.number == strings.Count(now, " ")
+	}))
+}
+
+// What the checks above are worth: one read from the past, and it fails.
 func TestAStaleReadIsNotLinearizable(t *testing.T) {
 	var log history.Log[access, seen]
 	synctest.Test(t, func(t *testing.T) {

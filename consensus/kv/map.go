@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -11,7 +12,11 @@ import (
 
 // Map is a KV whose values are of type T, encoded as msgpack with field names, so
 // that programs of different versions may read one another's: unknown fields are
-// skipped, missing ones are zero.
+// skipped, missing ones are zero. A number may get wider and must not get narrower: what does
+// not fit loses its upper bits without an error.
+//
+// All lists and maps of a value have at most 65536 elements together, and are nested at most 32
+// deep: more is [consensus.ErrInvalid].
 type Map[T any] struct{ kv *KV }
 
 // MapOf returns k as a map of values of type T.
@@ -20,22 +25,26 @@ func MapOf[T any](k *KV) Map[T] { return Map[T]{kv: k} }
 // Get reads a value. [ErrNotFound] if the key does not exist; bytes that are not exactly one
 // T are an error.
 func (m Map[T]) Get(ctx context.Context, key string, opts ...ReadOption) (v T, rev Rev, err error) {
-	if m.kv == nil {
-		return v, 0, fmt.Errorf("get %q: %w", key, errNoKV)
-	}
 	e, err := m.kv.Get(ctx, key, opts...)
 	if err != nil {
 		return v, 0, err
 	}
-	return v, e.Rev, decode(e, &v)
+	v, err = m.Decode(e)
+	return v, e.Rev, err
 }
+
+// Decode reads an entry that came from elsewhere than the map: from [KV.Watch], [KV.Scan] or [Tx.Get].
+func (m Map[T]) Decode(e Entry) (v T, err error) {
+	err = decode(e, &v)
+	return v, err
+}
+
+// Encode returns the bytes of a value as the map has them, for [Tx.Put], say.
+func (m Map[T]) Encode(v T) ([]byte, error) { return encode(v) }
 
 // Put sets a value.
 func (m Map[T]) Put(ctx context.Context, key string, v T, opts ...PutOption) (Rev, error) {
-	if m.kv == nil {
-		return 0, fmt.Errorf("put %q: %w", key, errNoKV)
-	}
-	b, err := wire.Marshal(v)
+	b, err := encode(v)
 	if err != nil {
 		return 0, fmt.Errorf("put %q as %T: %w", key, v, err)
 	}
@@ -46,14 +55,13 @@ func (m Map[T]) Put(ctx context.Context, key string, v T, opts ...PutOption) (Re
 // meanwhile; if somebody has, fn runs again on the new value: it must not have other
 // effects. A key that does not exist is given to fn as the zero T. An error of fn ends the
 // update without a trace. The options are those of the write: a TTL or session that the key
-// had ends with it, unless it is given again.
+// had ends with it, unless it is given again. With a [OnceKey] it is one update however often
+// it is called, as with [KV.Txn].
 func (m Map[T]) Update(ctx context.Context, key string, fn func(*T) error, opts ...PutOption) (Rev, error) {
-	switch {
-	case m.kv == nil:
-		return 0, fmt.Errorf("update %q: %w", key, errNoKV)
-	case fn == nil:
+	if fn == nil {
 		return 0, fmt.Errorf("update %q: %w: its function is nil", key, consensus.ErrInvalid)
 	}
+	opts, once := apart(opts)
 	return m.kv.Txn(ctx, func(tx *Tx) error {
 		var v T
 		e, err := tx.Get(key)
@@ -66,20 +74,34 @@ func (m Map[T]) Update(ctx context.Context, key string, fn func(*T) error, opts 
 		if err := fn(&v); err != nil {
 			return err
 		}
-		b, err := wire.Marshal(v)
+		b, err := encode(v)
 		if err != nil {
 			return fmt.Errorf("update %q as %T: %w", key, v, err)
 		}
 		tx.Put(key, b, opts...)
 		return nil
-	})
+	}, once...)
 }
 
+// encode refuses what decode would, or would give back with less in it.
+func encode[T any](v T) ([]byte, error) {
+	if err := wire.Travels(reflect.TypeFor[T]()); err != nil {
+		return nil, fmt.Errorf("%w: %w", consensus.ErrInvalid, err)
+	}
+	b, err := wire.Marshal(v)
+	if err == nil {
+		err = wire.Check(b, wire.MaxElements)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", consensus.ErrInvalid, err)
+	}
+	return b, nil
+}
+
+// decode reads a value, and names its key if that is no T.
 func decode[T any](e Entry, v *T) error {
 	if err := wire.Unmarshal(e.Value, v); err != nil {
 		return fmt.Errorf("read %q as %T: %w", e.Key, *v, err)
 	}
 	return nil
 }
-
-var errNoKV = fmt.Errorf("%w: the map is of no KV", consensus.ErrInvalid)

@@ -2,14 +2,16 @@ package kv
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wire"
 )
 
-// Once is the option that [OnceKey] makes. It is one of Put, Delete, Append, Swap and
-// Txn, but not of a single write inside a Tx, which is no call of its own.
+// Once is the option that [OnceKey] makes. It is one of Put, Delete, Append, Swap, Txn and
+// [Map.Update], but not of a single write inside a Tx, which is no call of its own.
 type Once struct{ id string }
 
 // OnceKey names the call for the whole cluster: however often it is made with this id,
@@ -37,6 +39,32 @@ func (o *Once) of(asked ...any) (machine.OnceKey, error) {
 		return machine.OnceKey{}, err
 	}
 	return session.Once(o.id, asked...), nil
+}
+
+// digested is a transaction as a repeat of it looks, too: values that [MapOf] has encoded differ each
+// time if there is a map in them.
+func (o *Once) digested(txn *machine.Txn) []byte {
+	if o == nil {
+		return nil
+	}
+	same := *txn
+	same.Ops = slices.Clone(txn.Ops)
+	for i := range same.Ops {
+		same.Ops[i].Value = wire.Canonical(same.Ops[i].Value)
+	}
+	return machine.Encode(&same)
+}
+
+// apart takes the keys out of the options of a write that is made in a transaction.
+func apart(opts []PutOption) (write []PutOption, txn []TxnOption) {
+	for _, o := range opts {
+		if once, ok := o.(Once); ok {
+			txn = append(txn, once)
+			continue
+		}
+		write = append(write, o)
+	}
+	return write, txn
 }
 
 var errOnceInTx = fmt.Errorf("%w: OnceKey names a whole transaction: give it to Txn", consensus.ErrInvalid)

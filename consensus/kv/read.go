@@ -70,6 +70,8 @@ func state(opts []ReadOption) read {
 	return r
 }
 
+// staleness is what a replica must know to answer. A revision without an age allows any
+// state that has it.
 func (r *read) staleness() consensus.Staleness {
 	s := consensus.Staleness{MaxAge: r.maxAge, AtLeast: r.least}
 	if !r.stale && r.least > 0 {
@@ -121,6 +123,8 @@ func (k *KV) Children(ctx context.Context, dir string, opts ...ReadOption) iter.
 	return k.entries(ctx, "children of", machine.QueryChildren, dir, opts)
 }
 
+// entries yields a whole scan. It is read before the first is yielded: a page at a time
+// would be of different moments, unless all of them were read.
 func (k *KV) entries(ctx context.Context, what string, kind machine.QueryKind, name string, opts []ReadOption) iter.Seq2[Entry, error] {
 	r := state(opts)
 	return func(yield func(Entry, error) bool) {
@@ -139,7 +143,9 @@ func (k *KV) entries(ctx context.Context, what string, kind machine.QueryKind, n
 // page is how many entries are asked for at once; a page is about 1 MiB at most.
 const page = 1000
 
-// scan reads, page by page, all entries below name as they stood at one revision.
+// scan reads, page by page, all entries below name as they stood at one revision. Each
+// page also says what has changed in those before it, see [machine.KeyList]; where that
+// is forgotten by now, it begins again.
 func (k *KV) scan(ctx context.Context, kind machine.QueryKind, name string, r read) ([]machine.KeyEntry, machine.Rev, error) {
 	if r.bad == nil {
 		r.bad = k.fits("prefix", name, MaxKey)

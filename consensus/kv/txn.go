@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -17,6 +19,7 @@ type Tx struct {
 	reads  map[string]seen // by the whole key
 	writes []write
 	tasks  tasks
+	unread error // the first read that failed: what fn made of it is a guess
 }
 
 // seen is what a key was at its first read: it stays that for the whole run.
@@ -36,9 +39,13 @@ type TxnOption interface{ txn(*request) }
 //
 // Tasks can be submitted with it, all or none: see workqueue.InTx.
 //
-// With a [OnceKey] it is committed once, whatever the repeats of fn read and write.
+// With a [OnceKey] it is committed once, and whatever a repeat of fn reads, writes or returns,
+// the result is that of the first. An error of fn is returned if there was none before.
 func (k *KV) Txn(ctx context.Context, fn func(*Tx) error, opts ...TxnOption) (Rev, error) {
 	r := request{what: "transaction", free: true}
+	if err := k.check(); err != nil {
+		return 0, fmt.Errorf("transaction: %w", err)
+	}
 	if fn == nil {
 		return 0, fmt.Errorf("transaction: %w: its function is nil", consensus.ErrInvalid)
 	}
@@ -48,28 +55,78 @@ func (k *KV) Txn(ctx context.Context, fn func(*Tx) error, opts ...TxnOption) (Re
 		}
 		o.txn(&r)
 	}
-	for {
+	for conflicts := 0; ; conflicts++ {
+		began := time.Now()
 		tx := &Tx{ctx: ctx, kv: k, reads: map[string]seen{}}
-		if err := fn(tx); err != nil {
-			return 0, err
+		txn, err := tx.run(fn, &r)
+		if err != nil {
+			return k.earlier(ctx, r, err)
 		}
-		if len(tx.writes) == 0 && len(tx.reads) < 2 && len(tx.tasks) == 0 {
+		// One read alone was true at its moment. Whether several were at the same one, only the
+		// cluster can say.
+		if r.once == nil && len(tx.writes) == 0 && len(tx.reads) < 2 && len(tx.tasks) == 0 {
 			return 0, nil
 		}
-		reads := make([]machine.Check, 0, len(tx.reads))
-		for key, was := range tx.reads {
-			reads = append(reads, machine.Check{Key: key, Rev: machine.Rev(was.entry.Rev)})
-		}
-		r.reads, r.tasks = reads, tx.tasks
-		rev, err := commit(ctx, k, r, last, tx.writes...)
-		if c, ok := errors.AsType[*conflict](err); !ok || c.place >= len(reads) {
+		rev, err := send(ctx, k, r, txn, last)
+		// The reads are the first conditions. One behind them is a demand of fn, and no reason to
+		// run it again.
+		if c, ok := errors.AsType[*conflict](err); !ok || c.place >= len(tx.reads) {
 			return rev, err
 		}
+		giveWay(ctx, conflicts, time.Since(began))
 	}
 }
 
+// giveWay waits before a transaction that had as many conflicts before this one runs again, for up to
+// twice as long each time. Of many that change one key only one gets on at a time: if all others
+// ran again at once, a thousand would need half a million runs.
+func giveWay(ctx context.Context, conflicts int, took time.Duration) {
+	if conflicts == 0 { // mostly there is one other
+		return
+	}
+	wait := time.NewTimer(rand.N(1 + min(took<<min(conflicts, 10), time.Second)))
+	defer wait.Stop()
+	select {
+	case <-wait.C:
+	case <-ctx.Done(): // the next run says so
+	}
+}
+
+// run makes a transaction of what fn reads and writes.
+func (tx *Tx) run(fn func(*Tx) error, r *request) (*machine.Txn, error) {
+	err := fn(tx)
+	if err == nil {
+		err = tx.unread
+	}
+	if r.tasks = tx.tasks; err != nil {
+		return nil, err
+	}
+	r.reads = make([]machine.Check, 0, len(tx.reads))
+	for key, was := range tx.reads {
+		r.reads = append(r.reads, machine.Check{Key: key, Rev: machine.Rev(was.entry.Rev)})
+	}
+	return build(r, tx.writes)
+}
+
+// earlier is the outcome of a transaction that cannot be made. With a OnceKey that may be so
+// because it was made already, and fn has read what it wrote. So the cluster is asked, after fn
+// and not before: the earlier call may have been under way until then.
+func (k *KV) earlier(ctx context.Context, r request, failed error) (Rev, error) {
+	if r.once == nil {
+		return 0, failed
+	}
+	r.failed = failed
+	never := machine.Txn{Checks: []machine.Check{{Rev: 1}}} // no key is "": it is refused unless its OnceKey is known
+	rev, err := send(ctx, k, r, &never, last)
+	if err != nil && !errors.Is(err, failed) {
+		err = fmt.Errorf("%w; its function ended with %q, as it may if the transaction was made before", err, failed)
+	}
+	return rev, err
+}
+
 // Get reads a key as this transaction sees it: with its own writes, which have no
-// revision yet, and twice the same otherwise. Errors as [KV.Get].
+// revision yet, and twice the same otherwise. Errors as [KV.Get]; after one that is not
+// [ErrNotFound] the transaction cannot commit, and ends with it.
 func (tx *Tx) Get(key string) (Entry, error) {
 	full := tx.kv.prefix + key
 	for i := len(tx.writes) - 1; i >= 0; i-- {
@@ -77,9 +134,10 @@ func (tx *Tx) Get(key string) (Entry, error) {
 			if w.Kind == machine.KeyDelete {
 				return Entry{}, fmt.Errorf("get %q: %w", key, ErrNotFound)
 			}
-			return Entry{Key: key, Value: w.Value}, nil
+			return Entry{Key: key, Value: bytes.Clone(w.Value)}, nil
 		}
 	}
+	// A copy each time: fn may change what it was given, and must read the same again.
 	if was, again := tx.reads[full]; again {
 		was.entry.Value = bytes.Clone(was.entry.Value)
 		return was.entry, was.err
@@ -88,13 +146,15 @@ func (tx *Tx) Get(key string) (Entry, error) {
 	if err == nil || errors.Is(err, ErrNotFound) {
 		tx.reads[full] = seen{e, err}
 		e.Value = bytes.Clone(e.Value)
+	} else if tx.unread == nil {
+		tx.unread = err
 	}
 	return e, err
 }
 
-// Put sets a key when the transaction commits.
+// Put sets a key when the transaction commits. val may be changed once it has returned.
 func (tx *Tx) Put(key string, val []byte, opts ...PutOption) {
-	tx.add(tx.kv.write(machine.KeyPut, key, val, opts))
+	tx.add(tx.kv.write(machine.KeyPut, key, bytes.Clone(val), opts))
 }
 
 // Delete removes a key when the transaction commits. A key that does not exist is no error,
@@ -103,6 +163,8 @@ func (tx *Tx) Delete(key string, opts ...PutOption) {
 	tx.add(tx.kv.write(machine.KeyDelete, key, nil, opts))
 }
 
+// add takes a write. What is wrong with it is said by the commit, so that functions need
+// not check each.
 func (tx *Tx) add(w write) {
 	if w.once != nil {
 		w.bad = errOnceInTx

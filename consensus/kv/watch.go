@@ -32,13 +32,18 @@ type Change struct {
 	Entry   Entry  // of a Delete: key and revision of the delete
 	Prev    *Entry // what the key was before a Put or Delete; nil if it did not exist
 	Rev     Rev    // From(Rev) goes on after this change; 0 of an Init, because in the midst of those there is nothing to go on from
-	Last    bool   // the last change of its transaction
+	Last    bool   // the last change of its transaction below the prefix that is watched
 	Expired bool   // a Delete by the end of a session or of a TTL
 }
 
 // From lets a watch go on after revision r: no Init, but every later change, and Synced once
 // those that there are have been told. From(0) begins with the first change there ever was;
 // the present state and what comes after it is what a watch without From tells.
+//
+// Revisions belong to their cluster. One that has not happened ends the watch with
+// [ErrCompacted]: nodes without a Dir that were all stopped begin a new cluster, whose revisions
+// begin anew. Once that has come as far nobody can tell the two apart, so a consumer that
+// outlives such a cluster should not go on from what it remembers.
 func From(r Rev) ReadOption {
 	return func(o *read) { o.from, o.resume = machine.Rev(max(r, empty)), true }
 }
@@ -50,12 +55,12 @@ const empty = 1
 // revision), one Synced, and then every change once and in order, however often the
 // node it is served by or the leader changes. The last pair carries the reason why
 // it ended: the cause of ctx, or a [*CompactedError] if the watcher was so slow, or
-// From so old, that history is forgotten.
+// From so old, that history is forgotten, or if From has not happened.
 //
 // A slow watcher delays neither writers nor other watchers. A few MiB at most of what it has
 // not taken are kept for it, and beyond that it is told out of history, of which there are
 // 10 000 changes and 64 MiB. Synced comes again every few seconds as long as there is a
-// quorum.
+// quorum, and after many changes.
 //
 // With [Stale] or [AtLeast] the Init entries may be old; the changes since then follow. A
 // node has at most 65 536 watches ([consensus.ErrOverloaded]).
@@ -72,6 +77,9 @@ func (k *KV) Watch(ctx context.Context, prefix string, opts ...ReadOption) iter.
 	}
 }
 
+// watch tells the present state, if that is wanted, and then what comes. The stream
+// begins at the revision of the last page, so there is neither a gap nor a change twice
+// between the two.
 func (k *KV) watch(ctx context.Context, prefix string, o read, yield func(Change) bool) error {
 	if o.bad == nil {
 		o.bad = k.fits("prefix", prefix, MaxKey)

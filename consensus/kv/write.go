@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -30,6 +33,7 @@ type write struct {
 	op     machine.KeyOp
 	checks []machine.Check
 	guards []machine.Guard
+	under  *session.Session // of the last guard
 }
 
 // refuse keeps the first reason why the write cannot be made.
@@ -55,12 +59,12 @@ func IfAbsent() PutOption { return IfRev(0) }
 func Ephemeral(s *session.Session) PutOption {
 	return putOption(func(w *write) {
 		switch {
-		case s == nil:
+		case s == nil || s.Keeper() == nil:
 			w.refuse(consensus.ErrInvalid, "Ephemeral without a session")
-		case s.Err() != nil:
-			w.refuse(consensus.ErrSessionExpired, "Ephemeral with session %s", s.ID())
 		case s.Keeper() != w.keeper:
 			w.refuse(consensus.ErrInvalid, "Ephemeral with session %s of another node", s.ID())
+		case s.Err() != nil:
+			w.refuse(consensus.ErrSessionExpired, "Ephemeral with session %s", s.ID())
 		default:
 			w.op.Session = machine.SessionID(s.ID())
 		}
@@ -79,26 +83,33 @@ func TTL(d time.Duration) PutOption {
 
 // Guard lets the write happen only while the hold or leadership, one of this node, is
 // current, which is checked in the same step: no clock is involved. Else it is
-// [lock.ErrStaleToken].
+// [lock.ErrStaleToken]; one of another node is [consensus.ErrInvalid].
 func Guard(g consensus.Guarded) PutOption {
 	return putOption(func(w *write) {
-		// A nil *lock.Hold, of a Lock whose error was not looked at, is a Guarded that is not nil.
-		if v := reflect.ValueOf(g); g == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+		// A nil *lock.Hold, of a Lock whose error was not looked at, is a Guarded that is
+		// not nil.
+		var guard consensus.Guard
+		if v := reflect.ValueOf(g); g != nil && !(v.Kind() == reflect.Pointer && v.IsNil()) {
+			guard = g.Guard()
+		}
+		switch s, _ := guard.Session.(*session.Session); {
+		case s == nil:
 			w.refuse(consensus.ErrInvalid, "Guard without a hold")
-			return
+		case s.Keeper() != w.keeper:
+			w.refuse(consensus.ErrInvalid, "Guard with a hold of another node")
+		case guard.Token == 0:
+			w.refuse(lock.ErrStaleToken, "the hold is lost or given back")
 		}
-		guard := machine.Guard(g.Guard())
-		// Session ids are not unique over clusters: a hold of another one could pass for ours.
-		if guard.Token == 0 || !w.keeper.Has(session.ID(guard.Hold.Session)) {
-			w.refuse(lock.ErrStaleToken, "the hold is lost, given back, or of another node")
-			return
-		}
-		w.guards = append(w.guards, guard)
+		w.guards = append(w.guards, guard.Guard)
+		w.under, _ = guard.Session.(*session.Session)
 	})
 }
 
 // write makes an operation of a call's arguments. What cannot work is found by build.
 func (k *KV) write(kind machine.KeyOpKind, key string, val []byte, opts []PutOption) write {
+	if err := k.check(); err != nil {
+		return write{bad: err}
+	}
 	w := write{keeper: k.keeper, op: machine.KeyOp{Kind: kind, Key: k.prefix + key, Value: val}}
 	if w.bad = k.named(key); kind == machine.KeyAppend {
 		w.bad = k.fits("directory", key, MaxKey-len(number)) // "" is the KV itself
@@ -150,6 +161,7 @@ func (k *KV) Delete(ctx context.Context, key string, opts ...PutOption) (Rev, er
 // unknown outcome can append twice: ask with consensus.Retry[kv.Entry], or give both
 // calls the same [OnceKey].
 func (k *KV) Append(ctx context.Context, dir string, val []byte, opts ...PutOption) (Entry, error) {
+	val = bytes.Clone(val) // the outcome may be asked for much later
 	w := k.write(machine.KeyAppend, dir, val, opts)
 	return commit(ctx, k, request{what: fmt.Sprintf("append to %q", dir), once: w.once}, func(done []machine.KeyDone, rev Rev) Entry {
 		return Entry{Key: k.relative(done[0].Key), Value: val, Rev: rev, Created: rev}
@@ -175,11 +187,14 @@ func (k *KV) Swap(ctx context.Context, key string, val []byte, opts ...SwapOptio
 		if !done[0].HadOld {
 			return Entry{}
 		}
-		return k.entry(done[0].Old)
+		old := k.entry(done[0].Old)
+		old.Value = bytes.Clone(old.Value) // where this node leads the answer is the one that the replica keeps
+		return old
 	}, w)
 }
 
-// conflict is the ErrConflict of one condition.
+// conflict is the ErrConflict of one condition. It knows which, because Txn has to tell
+// its own reads, which are repeated, from what its function has demanded.
 type conflict struct {
 	what  string
 	place int // of the condition in the transaction
@@ -202,44 +217,62 @@ type request struct {
 	once  *Once
 	free  bool // made by a function: a repeat may write something else
 	tasks tasks
+	under *session.Session // of a hold that it depends on
+
+	failed error // with it nothing is written: only an earlier call of the OnceKey counts
 }
 
 // last is the revision of a transaction.
 func last(_ []machine.KeyDone, rev Rev) Rev { return rev }
 
-// commit sends the writes as one transaction. give makes of the answer what the call
-// returns, at once or by Retry.
+// commit sends the writes of one call as a transaction.
 func commit[T any](ctx context.Context, k *KV, r request, give func([]machine.KeyDone, Rev) T, ws ...write) (v T, err error) {
 	txn, err := build(&r, ws)
 	if err != nil {
-		return v, fmt.Errorf("%s: %w", r.what, err)
+		return v, err
 	}
-	asked := []any{"txn", k.prefix} // what fn writes may depend on what it read: only the id names it
+	return send(ctx, k, r, txn, give)
+}
+
+// send brings a transaction to the cluster. give makes of the answer what the call returns, at
+// once or by Retry.
+//
+// With a OnceKey the cluster compares what is asked for with the first call of that name.
+// Of a call it is the whole command. Of a function it is the prefix alone: what it writes
+// may depend on what it has read.
+func send[T any](ctx context.Context, k *KV, r request, txn *machine.Txn, give func([]machine.KeyDone, Rev) T) (v T, err error) {
+	asked := []any{"txn", k.prefix}
 	if !r.free {
-		asked = []any{"write", machine.Encode(txn)}
+		asked = []any{"write", r.once.digested(txn)}
 	}
 	key, err := r.once.of(asked...)
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", r.what, err)
 	}
 	s, err := k.keeper.Default(ctx)
+	if errors.Is(err, consensus.ErrClosed) && hold.Closing(r.under) { // the node leaves, and waits for the holder
+		s, err = r.under, nil
+	}
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", r.what, err)
 	}
 	missing := ErrConflict
-	if !r.free && ws[0].op.Kind == machine.KeyDelete {
+	if !r.free && txn.Ops[0].Kind == machine.KeyDelete {
 		missing = ErrNotFound
 	}
 	judge := func(res machine.Result) (v T, err error) {
-		if res.Code == machine.Refused {
+		switch {
+		case r.failed != nil && (res.Code == machine.Conflict || res.Code == machine.KeysFull): // the key is not taken
+			return v, r.failed
+		case res.Code == machine.Refused:
 			return v, r.tasks.refusal(r.what, res)
 		}
 		if err := refusal(r.what, missing, res); err != nil {
 			return v, err
 		}
 		var ans machine.TxnAnswer
-		if err := machine.Decode(res.Body, &ans); err != nil || !r.free && len(ans.Done) != len(ws) {
-			why := errors.Join(fmt.Errorf("the answer has %d results for %d writes", len(ans.Done), len(ws)), err)
+		if err := machine.Decode(res.Body, &ans); err != nil || !r.free && len(ans.Done) != len(txn.Ops) {
+			why := errors.Join(fmt.Errorf("the answer has %d results for %d writes", len(ans.Done), len(txn.Ops)), err)
 			return v, fmt.Errorf("%s: %w", r.what, consensus.OutcomeLost(why))
 		}
 		r.tasks.taken(ans.Submitted)
@@ -278,16 +311,17 @@ func build(r *request, ws []write) (*machine.Txn, error) {
 			w.refuse(consensus.ErrInvalid, "a value has at most %d bytes, this one %d", MaxValue, n)
 		}
 		if w.bad != nil {
-			return nil, w.bad
+			return nil, fmt.Errorf("%s: %w", r.what, w.bad)
 		}
 		size += len(w.op.Value)
 		txn.Checks = append(txn.Checks, w.checks...)
 		txn.Guards = append(txn.Guards, w.guards...)
+		r.under = cmp.Or(w.under, r.under)
 		txn.Ops = append(txn.Ops, w.op)
 	}
 	if most := max(len(txn.Ops), len(txn.Checks), len(txn.Guards)); most > MaxOps || size > MaxValue {
-		return nil, fmt.Errorf("%w: a transaction has at most %d operations, conditions and guards each and %d bytes of values and tasks, this one %d, %d, %d and %d",
-			consensus.ErrInvalid, MaxOps, MaxValue, len(txn.Ops), len(txn.Checks), len(txn.Guards), size)
+		return nil, fmt.Errorf("%s: %w: a transaction has at most %d operations, conditions and guards each and %d bytes of values and tasks, this one %d, %d, %d and %d",
+			r.what, consensus.ErrInvalid, MaxOps, MaxValue, len(txn.Ops), len(txn.Checks), len(txn.Guards), size)
 	}
 	return txn, nil
 }

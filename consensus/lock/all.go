@@ -27,6 +27,7 @@ func All(ctx context.Context, k *session.Keeper, names []string, opts ...Option)
 	if r.reentrant {
 		return nil, fmt.Errorf("%s: %w: several locks do not nest", what, consensus.ErrInvalid)
 	}
+	// In order and each once: the cluster refuses any other list.
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if len(names) == 0 || len(names) > maxNames {
 		return nil, fmt.Errorf("%s: %w: 1 to %d names can be taken together, not %d", what, consensus.ErrInvalid, maxNames, len(names))

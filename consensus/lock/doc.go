@@ -32,8 +32,8 @@
 //
 // # Failure
 //
-// When the holder's node dies its session ends after at most 1.1 TTL (plus one
-// grace per change of leader) and the next in line is granted in the same entry of
+// When the holder's node dies its session ends after at most 1.1 TTL (a change
+// of leader costs a second more) and the next in line is granted in the same entry of
 // the log. Without a quorum nothing is granted and nothing is freed; holders stop
 // believing at their deadline.
 package lock

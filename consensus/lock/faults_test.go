@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 type key struct{}
@@ -168,5 +169,42 @@ func TestLeaveFreesNothingUnderAFunctionThatStillRuns(t *testing.T) {
 		require.NoError(t, <-done)
 		require.NoError(t, <-left)
 		require.NoError(t, h.Unlock(t.Context()))
+	})
+}
+
+func TestCloseFreesNothingUnderAFunctionThatStillRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		s, err := n.Session(t.Context(), ttl)
+		require.NoError(t, err)
+		running, done := make(chan struct{}), make(chan error, 1)
+		var returned time.Time
+		go func() {
+			done <- n.Mutex("m").Do(t.Context(), func(ctx context.Context, _ *lock.Hold) error {
+				close(running)
+				<-ctx.Done()
+				time.Sleep(time.Second) // slow to stop
+				returned = time.Now()
+				return nil
+			}, lock.WithSession(s))
+		}()
+		<-running
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, s.Close(ctx), context.DeadlineExceeded)
+		require.NoError(t, s.Close(t.Context()))
+		_, err = n.Mutex("m").TryLock(t.Context())
+		require.NoError(t, err, "it is free when Close returns")
+		require.False(t, time.Now().Before(returned))
+		require.NoError(t, <-done)
+	})
+}
+
+func TestAHoldWithItsOwnSessionIsUnlockedByTheFunctionUnderIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		require.NoError(t, n.Mutex("m").Do(t.Context(), func(_ context.Context, h *lock.Hold) error {
+			return h.Unlock(t.Context())
+		}, lock.WithTTL(ttl)))
 	})
 }

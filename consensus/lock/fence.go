@@ -63,6 +63,8 @@ func stale(resource string, t, highest Token) error {
 // the first token is admitted, whichever it is.
 func NewMemoryFence() Fence { return &memoryFence{slots: map[string]*slot{}} }
 
+// memoryFence keeps its tokens in this process, and is as good as that one is the only
+// way to its resources.
 type memoryFence struct {
 	mu    sync.Mutex // guards slots and what is in them
 	slots map[string]*slot
@@ -80,6 +82,8 @@ func (f *memoryFence) Admit(ctx context.Context, resource string, t Token) error
 	return f.Run(ctx, resource, t, func(context.Context) error { return nil })
 }
 
+// Run waits its turn, and shows its token anew each time: a larger one may have come
+// meanwhile.
 func (f *memoryFence) Run(ctx context.Context, resource string, t Token, fn func(context.Context) error) error {
 	if err := checkRun(resource, t, fn); err != nil {
 		return err
@@ -127,6 +131,7 @@ func (f *memoryFence) enter(resource string, t Token) (free <-chan struct{}, err
 	return nil, nil
 }
 
+// leave lets those in who wait for the last of a token.
 func (f *memoryFence) leave(resource string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

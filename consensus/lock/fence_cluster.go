@@ -2,8 +2,10 @@ package lock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -16,17 +18,21 @@ import (
 //
 // Admit is one commit, Run two. A larger token waits wherever it comes from, until fn has
 // returned or the session of its node has ended; the ctx of fn ends before that. So Run excludes
-// as far as a lock does, within the clock rates of package session. What it adds is that a
-// function which ignores the loss of its lock is waited for, and that who wakes up late is
-// refused. No deadlock is looked for: who waits here for somebody behind it in line does so
-// until its ctx ends.
+// as far as a lock does, within the clock rates of package session, and is [ErrLost] if fn went on
+// for too long to have been alone. What it adds is that a function which ignores the loss of its
+// lock is waited for, and that who wakes up late is refused. No deadlock is looked for: who waits
+// here for somebody behind it in line does so until its ctx ends.
 //
 // Without a quorum both wait until ctx ends: [consensus.ErrNoQuorum], or
 // [consensus.ErrUnknown] if the token may count already. Either may be called again.
 func NewFence(k *session.Keeper) Fence { return &clusterFence{keeper: k} }
 
+// clusterFence keeps its tokens in the replicated state. A run is a hold there: it ends
+// with the session of its node, so that a node that dies keeps nobody waiting for ever.
 type clusterFence struct{ keeper *session.Keeper }
 
+// Admit is one command where nobody runs under a smaller token. Else it is an empty run,
+// which waits.
 func (f *clusterFence) Admit(ctx context.Context, resource string, t Token) error {
 	if err := checkFence(resource, t); err != nil {
 		return err
@@ -41,15 +47,23 @@ func (f *clusterFence) Admit(ctx context.Context, resource string, t Token) erro
 		return fmt.Errorf("fence %q: %w", resource, err)
 	}
 	if res.Code == machine.Locked { // somebody runs under a smaller token
-		return f.Run(ctx, resource, t, func(context.Context) error { return nil })
+		err := f.Run(ctx, resource, t, func(context.Context) error { return nil })
+		if errors.Is(err, consensus.ErrNoQuorum) { // which is true of the run alone: the token counts already
+			err = fmt.Errorf("fence %q: %w", resource, consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) {
+				return nil, f.Admit(ctx, resource, t)
+			}))
+		}
+		return err
 	}
 	return refusedAt(resource, t, res)
 }
 
+// Run stands in line as for a lock, and gives its place back when fn has returned.
 func (f *clusterFence) Run(ctx context.Context, resource string, t Token, fn func(context.Context) error) error {
 	if err := checkRun(resource, t, fn); err != nil {
 		return err
 	}
+	// At a fence the score is the token.
 	h, res, err := hold.Acquire(ctx, f.keeper, hold.Request{
 		Acquire: machine.Acquire{Space: machine.SpaceFence, Name: resource, Score: uint64(t)},
 	})
@@ -59,7 +73,14 @@ func (f *clusterFence) Run(ctx context.Context, resource string, t Token, fn fun
 	if h == nil {
 		return refusedAt(resource, t, res)
 	}
-	return h.Run(ctx, fn, func(ctx context.Context) error {
+	guarded := func(ctx context.Context) error {
+		err := fn(ctx)
+		if err == nil && h.Overstayed() {
+			err = fmt.Errorf("fence %q: the function has ended, but %w", resource, h.Err())
+		}
+		return err
+	}
+	return h.Run(ctx, guarded, func(ctx context.Context) error {
 		h.GiveBack()
 		return h.Release(ctx)
 	})

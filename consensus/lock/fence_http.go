@@ -52,6 +52,8 @@ func FenceHandler(f Fence, next http.Handler) http.Handler {
 	})
 }
 
+// refusal is the status of a request that did not reach its handler. A stale token is
+// 412: to repeat the request is of no use. 503 may be repeated.
 func refusal(err error) int {
 	switch {
 	case errors.Is(err, ErrStaleToken):

@@ -46,6 +46,8 @@ import (
 // SQLite has one writer at a time: set a busy_timeout, or the second one fails at once.
 func NewSQLFence(tx *sql.Tx, table string) Fence { return &sqlFence{tx, table} }
 
+// sqlFence keeps its tokens beside the data, so that one transaction changes both or
+// neither.
 type sqlFence struct {
 	tx    *sql.Tx
 	table string
@@ -64,6 +66,8 @@ func (f *sqlFence) Run(ctx context.Context, resource string, t Token, fn func(co
 	return fn(ctx)
 }
 
+// Admit refuses by an error that the caller rolls back for: without that, what the
+// transaction did before would stay.
 func (f *sqlFence) Admit(ctx context.Context, resource string, t Token) error {
 	if err := checkFence(resource, t); err != nil {
 		return err
@@ -81,8 +85,9 @@ func (f *sqlFence) Admit(ctx context.Context, resource string, t Token) error {
 	return err
 }
 
-// admit decides by the number of rows that one UPDATE has changed: that statement alone looks at
-// the newest committed row at every isolation level, and locks it. What a SELECT sees may be old.
+// admit decides by the number of rows that one UPDATE has changed: that statement alone
+// looks at the newest committed row at every isolation level, and locks it. What a SELECT
+// sees may be old.
 func (f *sqlFence) admit(ctx context.Context, resource string, t Token) error {
 	name := plain(resource)
 	for range 2 {
@@ -106,8 +111,8 @@ func (f *sqlFence) admit(ctx context.Context, resource string, t Token) error {
 	return fmt.Errorf("fence %q: token %d after one that this transaction cannot see: %w", resource, t, ErrStaleToken)
 }
 
-// exec runs a statement made of numbers and checked names: parameters are written differently for
-// each database.
+// exec runs a statement made of numbers and checked names: parameters are written
+// differently for each database.
 func (f *sqlFence) exec(ctx context.Context, statement string, args ...any) (rows int64, err error) {
 	res, err := f.tx.ExecContext(ctx, fmt.Sprintf(statement, args...))
 	if err != nil {
@@ -116,7 +121,8 @@ func (f *sqlFence) exec(ctx context.Context, statement string, args ...any) (row
 	return res.RowsAffected()
 }
 
-// plain writes a name in characters that need no quoting and that no collation takes for one another.
+// plain writes a name in characters that need no quoting and that no collation takes for
+// one another.
 func plain(name string) string {
 	var b strings.Builder
 	for _, c := range []byte(name) {

@@ -152,6 +152,19 @@ func TestWhoRunsAtTheClustersFenceAndDiesIsWaitedForUntilItStoppedBelieving(t *t
 	})
 }
 
+func TestRunAtTheClustersFenceSaysThatItsFunctionWasNotAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := cluster(t, 3)
+		i := follower(t, c, 3)
+		err := c.Node(i).Fence().Run(t.Context(), "door", 1, func(context.Context) error {
+			c.Isolate(i)
+			defer c.Heal()
+			return c.Node((i+1)%3).Fence().Admit(t.Context(), "door", 2)
+		})
+		require.ErrorIs(t, err, lock.ErrLost)
+	})
+}
+
 // Every copy of a command that the network makes or keeps back, and every change of leader,
 // is a chance to let a late token in beside a larger one.
 func TestTheClustersFenceKeepsItsOrderOverLossesAndADeadLeader(t *testing.T) {

@@ -17,13 +17,26 @@ type Hold struct {
 	done atomic.Bool // Unlock was called
 
 	// Of a nested hold only; nil in others.
-	ctx context.Context
-	end context.CancelCauseFunc
+	ctx  context.Context
+	end  context.CancelCauseFunc
+	name string // which of the locks of root
 }
 
+// granted is what the cluster knows of the hold; nil if there is none, which it can say.
+func (h *Hold) granted() *hold.Hold {
+	if h == nil {
+		return nil
+	}
+	return h.root
+}
+
+func (h *Hold) nested() bool { return h != nil && h.ctx != nil }
+
+func (h *Hold) unlocked() bool { return h != nil && h.done.Load() }
+
 // nest makes a hold inside root, under the ctx of its Lock.
-func nest(ctx context.Context, root *hold.Hold) *Hold {
-	h := &Hold{root: root}
+func nest(ctx context.Context, root *hold.Hold, name string) *Hold {
+	h := &Hold{root: root, name: name}
 	inner, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(root.Context(), func() { cancel(context.Cause(root.Context())) })
 	h.ctx, h.end = inner, func(cause error) { stop(); cancel(cause) }
@@ -34,19 +47,22 @@ func nest(ctx context.Context, root *hold.Hold) *Hold {
 // why: [ErrLost], [ErrReleased], [ErrRevoked]. It carries the values of the ctx given to Lock,
 // and marks calls made under it as made by this holder.
 func (h *Hold) Context() context.Context {
-	if h.ctx != nil {
+	if h.nested() {
 		return h.ctx
 	}
-	return h.root.Context()
+	return h.granted().Context()
 }
 
-// Token is the fencing token of the hold. A nested hold has that of the outer one. A hold
-// of several locks, or of permits, has several: it is 0 then, see [Hold.Tokens].
+// Token is the fencing token of the hold. A nested hold has that which the outer one has for
+// its lock. A hold of several locks, or of permits, has several: it is 0 then, see [Hold.Tokens].
 func (h *Hold) Token() Token {
-	if h.root.Grants() != nil {
+	if h.nested() {
+		return Token(h.granted().TokenOf(h.name))
+	}
+	if h.granted().Grants() != nil {
 		return 0
 	}
-	return Token(h.root.Token())
+	return Token(h.granted().Token())
 }
 
 // Tokens yields every name that the hold has, with its token. A permit of a semaphore has a
@@ -54,13 +70,19 @@ func (h *Hold) Token() Token {
 // Resources keep the largest token for each of these names.
 func (h *Hold) Tokens() iter.Seq2[string, Token] {
 	return func(yield func(string, Token) bool) {
-		if h.root.Grants() == nil {
-			yield(h.root.Name(), Token(h.root.Token()))
+		switch {
+		case h.granted() == nil:
+			return
+		case h.nested():
+			yield(h.name, h.Token())
+			return
+		case h.granted().Grants() == nil:
+			yield(h.granted().Name(), h.Token())
 			return
 		}
-		for _, g := range h.root.Grants() {
+		for _, g := range h.granted().Grants() {
 			name := g.Name
-			if h.root.Permits() {
+			if h.granted().Permits() {
 				name = fmt.Sprintf("%s#%d", g.Name, g.Slot)
 			}
 			if !yield(name, Token(g.Token)) {
@@ -72,34 +94,35 @@ func (h *Hold) Tokens() iter.Seq2[string, Token] {
 
 // RevokeRequested is closed when somebody has asked for the lock back: who unlocks soon
 // keeps its context until then. See [Mutex.Revoke].
-func (h *Hold) RevokeRequested() <-chan struct{} { return h.root.Requested() }
+func (h *Hold) RevokeRequested() <-chan struct{} { return h.granted().Requested() }
 
 // Deadline is when the hold ends unless its session is renewed before; counted from
 // the send of the last acknowledged renewal.
-func (h *Hold) Deadline() time.Time { return h.root.Deadline() }
+func (h *Hold) Deadline() time.Time { return h.granted().Deadline() }
 
 // Valid reports whether the holder may still believe. It does no I/O; false is final.
 func (h *Hold) Valid() bool {
-	return !h.done.Load() && h.root.Valid()
+	return !h.unlocked() && h.granted().Valid()
 }
 
 // Verify asks a quorum whether the hold is current: nil, [ErrLost], [ErrRevoked], or
 // [ErrReleased] after Unlock; [consensus.ErrNoQuorum] when ctx ends first.
 func (h *Hold) Verify(ctx context.Context) error {
-	if h.done.Load() { // others that are nested with it may still have the lock
-		return fmt.Errorf("verify %q: %w", h.root.Name(), ErrReleased)
+	if h.unlocked() { // others that are nested with it may still have the lock
+		return fmt.Errorf("verify %q: %w", h.granted().Name(), ErrReleased)
 	}
-	return h.root.Verify(ctx)
+	return h.granted().Verify(ctx)
 }
 
 // Guard makes a transaction of package kv depend on this hold. That of a hold that is not
-// valid any more never holds.
+// valid any more never holds, unless its node leaves or its session is closed: who is waited for then
+// can still write down what it has done.
 func (h *Hold) Guard() consensus.Guard {
-	g := h.root.Guard()
-	if h.done.Load() {
+	g := h.granted().Guard()
+	if h.unlocked() {
 		g.Token = 0
 	}
-	return consensus.Guard(g)
+	return g
 }
 
 // Unlock ends the hold for its holder at once and then frees the lock. It may be
@@ -108,13 +131,13 @@ func (h *Hold) Guard() consensus.Guard {
 // the background and the error says so. Where holds are nested the lock is free when
 // all of them are unlocked; the outer one's Context lasts until then.
 func (h *Hold) Unlock(ctx context.Context) error {
-	if h.done.CompareAndSwap(false, true) {
-		if h.ctx != nil {
+	if h.granted() != nil && h.done.CompareAndSwap(false, true) {
+		if h.nested() {
 			h.end(ErrReleased)
-			h.root.Unnest()
+			h.granted().Unnest()
 		} else {
-			h.root.GiveBack()
+			h.granted().GiveBack()
 		}
 	}
-	return h.root.Release(ctx)
+	return h.granted().Release(ctx)
 }

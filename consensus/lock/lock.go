@@ -160,19 +160,24 @@ func WithMaxHold(d time.Duration) Option {
 	}
 }
 
-// Reentrant lets Lock nest under the context of a hold of the same lock: same
-// token, and the name is free when all have been unlocked. Without it that is [ErrDeadlock].
+// NoWait makes the call end with a [*LockedError] instead of standing in line. It is for Do and
+// LockAll, which have no Try of their own.
+func NoWait() Option { return func(r *request) { r.Try = true } }
+
+// Reentrant lets Lock nest under the context of a hold of the same lock, alone or with
+// others: same token, and the name is free when all have been unlocked. Without it that is
+// [ErrDeadlock].
 func Reentrant() Option { return func(r *request) { r.reentrant = true } }
 
-// Lock waits in line until the lock is granted. ctx bounds the waiting only: the
-// hold's context keeps the values of ctx, not its end ([Mutex.Do] is the form
-// bound to ctx). When ctx ends Lock returns at once with its cause, and no hold
-// remains: what may have become of the request is undone in the background, so Retry
-// of a [consensus.UnknownError] brings no hold, but [ErrReleased]. Without a quorum it waits until
-// ctx ends.
-// Errors: [ErrDeadlock], [consensus.ErrNoQuorum], [consensus.ErrUnknown],
-// [consensus.ErrSessionExpired] if the session was lost while waiting,
-// [consensus.ErrOverloaded] beyond 10 000 waiters, [consensus.ErrInvalid].
+// Lock waits in line until the lock is granted. ctx bounds the waiting only: the hold's
+// context keeps the values of ctx, not its end ([Mutex.Do] is the form bound to ctx). When
+// ctx ends Lock returns at once with its cause, and no hold remains: what may have become
+// of the request is undone in the background. Until then it may keep the lock from others, so
+// the error Is [consensus.ErrUnknown], whose Retry brings no hold, but [ErrReleased]; if nothing
+// was sent it Is [consensus.ErrNoQuorum]. Without a quorum Lock waits until ctx ends.
+//
+// Other errors: [ErrDeadlock], [consensus.ErrSessionExpired] if the session was lost while
+// waiting, [consensus.ErrOverloaded] beyond 10 000 waiters, [consensus.ErrInvalid].
 func (m *Mutex) Lock(ctx context.Context, opts ...Option) (*Hold, error) {
 	return m.lock(ctx, false, opts)
 }
@@ -185,7 +190,9 @@ func (m *Mutex) TryLock(ctx context.Context, opts ...Option) (*Hold, error) {
 // Do calls fn under the lock. The ctx of fn ends with ctx, and before anyone else
 // can be granted the lock, which is unlocked only after fn has returned; when ctx
 // has ended, for a second at most: then that goes on in the background, and its
-// error is joined to that of fn.
+// error is joined to that of fn. If the lock was lost before fn returned nil, the error
+// Is [ErrLost]: fn may have worked beside the next holder, if it did not heed its ctx.
+// To leave the node or to close the session is no loss: that waits for fn.
 func (m *Mutex) Do(ctx context.Context, fn func(context.Context, *Hold) error, opts ...Option) error {
 	if fn == nil {
 		return fmt.Errorf("lock %q: %w: there is no function to call", m.name, consensus.ErrInvalid)
@@ -194,7 +201,22 @@ func (m *Mutex) Do(ctx context.Context, fn func(context.Context, *Hold) error, o
 	if err != nil {
 		return err
 	}
-	return h.root.Run(ctx, func(ctx context.Context) error { return fn(ctx, h) }, h.Unlock)
+	return h.root.Run(ctx, func(ctx context.Context) error { return h.serve(ctx, fn) }, h.Unlock)
+}
+
+// serve calls fn under the hold. One that went on after its session had expired, or for too long after
+// a revocation or the Close of its node, was not alone, perhaps, and its caller must not take that for a
+// success. Who leaves or closes in order is waited for.
+func (h *Hold) serve(ctx context.Context, fn func(context.Context, *Hold) error) error {
+	err := fn(ctx, h)
+	lost := h.root.Err()
+	if err != nil || !errors.Is(lost, consensus.ErrSessionExpired) && (h.unlocked() || !h.root.Overstayed()) {
+		return err
+	}
+	if !errors.Is(lost, ErrLost) { // it was revoked
+		lost = fmt.Errorf("%w: %w", ErrLost, lost)
+	}
+	return fmt.Errorf("the function has ended, but %w", lost)
 }
 
 func (m *Mutex) lock(ctx context.Context, try bool, opts []Option) (*Hold, error) {
@@ -202,7 +224,7 @@ func (m *Mutex) lock(ctx context.Context, try bool, opts []Option) (*Hold, error
 	if err != nil {
 		return nil, fmt.Errorf("lock %q: %w", m.name, err)
 	}
-	r.Try = try
+	r.Try = r.Try || try
 	return take(ctx, m.keeper, m.name, r)
 }
 
@@ -232,8 +254,8 @@ func take(ctx context.Context, k *session.Keeper, name string, r request) (*Hold
 	r.Space, r.Name = machine.SpaceLock, name
 	if r.reentrant {
 		// Nobody writes inside a hold for reading: others read as well.
-		if outer := hold.Around(ctx, r.Space, r.Name); outer != nil && (r.Shared || !outer.Shared()) && outer.Nest() {
-			return nest(ctx, outer), nil
+		if outer := hold.Around(ctx, k, r.Space, r.Name); outer != nil && (r.Shared || !outer.Shared()) && outer.Nest() {
+			return nest(ctx, outer, name), nil
 		}
 	}
 	return acquire(ctx, k, func() string { return fmt.Sprintf("lock %q", name) }, r)
@@ -303,6 +325,7 @@ func (m *Mutex) Info(ctx context.Context) (Info, error) {
 	return look(ctx, m.keeper, machine.SpaceLock, "lock", m.name)
 }
 
+// look describes one name of a space; one that was never used is free.
 func look(ctx context.Context, k *session.Keeper, space machine.Space, kind, name string) (Info, error) {
 	info := InfoOf(&machine.LockInfo{Name: name})
 	if err := session.CheckName(kind, name); err != nil {

@@ -2,7 +2,6 @@ package lock
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -41,7 +40,7 @@ func (m *RWMutex) read(ctx context.Context, try bool, opts []Option) (*Hold, err
 	if err != nil {
 		return nil, fmt.Errorf("read lock %q: %w", m.name, err)
 	}
-	r.Try, r.Shared = try, true
+	r.Try, r.Shared = r.Try || try, true
 	return take(ctx, m.keeper, m.name, r)
 }
 
@@ -53,12 +52,12 @@ func (m *RWMutex) read(ctx context.Context, try bool, opts []Option) (*Hold, err
 // [consensus.ErrUnknown] when ctx ends first.
 func (m *RWMutex) Downgrade(ctx context.Context, write *Hold) (*Hold, error) {
 	what := fmt.Sprintf("downgrade lock %q", m.name)
-	if write == nil || write.ctx != nil || write.root.Grants() != nil || write.root.Shared() || !write.root.Is(m.keeper, m.name) {
+	if write.granted() == nil || write.nested() || write.root.Grants() != nil || write.root.Shared() || !write.root.Is(m.keeper, m.name) {
 		return nil, fmt.Errorf("%s: %w: that is no write hold of it", what, consensus.ErrInvalid)
 	}
 	read, err := write.root.Downgrade(ctx)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", what, err))
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
 	return &Hold{root: read}, nil
 }

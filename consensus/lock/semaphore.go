@@ -63,11 +63,13 @@ func (s *Semaphore) acquire(ctx context.Context, permits int, try bool, opts []O
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	r.Space, r.Name, r.Try = machine.SpaceSemaphore, s.name, try
+	r.Space, r.Name, r.Try = machine.SpaceSemaphore, s.name, r.Try || try
 	r.Permits, r.Limit = uint64(permits), uint64(s.permits)
 	return acquire(ctx, s.keeper, func() string { return what }, r)
 }
 
+// check refuses a name or a number of permits that no semaphore has, before anything is
+// sent.
 func (s *Semaphore) check(permits int) error {
 	if err := session.CheckName("semaphore", s.name); err != nil {
 		return err
@@ -92,19 +94,8 @@ func (s *Semaphore) Resize(ctx context.Context, permits int) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	judge := func(res machine.Result) (any, error) {
-		if res.Code != machine.OK {
-			return nil, session.Refused(what, res)
-		}
-		return nil, nil
-	}
 	res, err := own.Do(ctx, machine.OpResize, &machine.Resize{Name: s.name, First: uint64(s.permits), Permits: uint64(permits)})
-	session.OnRetry(err, judge)
-	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
-	}
-	_, err = judge(res)
-	return err
+	return session.Outcome(what, res, err, nil)
 }
 
 // Info tells who has permits and who waits.

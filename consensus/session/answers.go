@@ -13,9 +13,11 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-// Refused turns an answer that is not OK into an error.
+// Refused turns an answer that is not OK into an error, which begins with what was asked for.
 func Refused(what string, res machine.Result) error {
 	switch res.Code {
+	case machine.OK:
+		return nil
 	case machine.NoSession:
 		return fmt.Errorf("%s: %w", what, consensus.ErrSessionExpired)
 	case machine.Full:
@@ -42,6 +44,20 @@ func OnRetry[T any](err error, judge func(machine.Result) (T, error)) {
 	}
 }
 
+// Outcome is the error of a call whose answer says only whether it was carried out: that of
+// the way there, or what refused makes of the answer. Without refused it is Refused. If the
+// outcome is unknown, Retry returns the same as the call would have.
+func Outcome(what string, res machine.Result, err error, refused func(machine.Result) error) error {
+	if refused == nil {
+		refused = func(res machine.Result) error { return Refused(what, res) }
+	}
+	if err != nil {
+		OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return refused(res)
+}
+
 // Once names a call that asks for these parts, in this order: the key with a digest of
 // them, so that a repeat is known from another call. An empty id names nothing.
 func Once(id string, parts ...any) machine.OnceKey {
@@ -60,7 +76,8 @@ func Once(id string, parts ...any) machine.OnceKey {
 	return machine.OnceKey{Key: id, Digest: sum.Sum(nil)[:16]}
 }
 
-// CheckName refuses what nothing may be called, before anything is sent.
+// CheckName refuses what nothing may be called, before anything is sent. The cluster has
+// the same rule: a name that it refused would cost a way there to learn that.
 func CheckName(kind, name string) error {
 	switch {
 	case len(name) == 0 || len(name) > 256:

@@ -1,86 +1,120 @@
 package session
 
-import "slices"
+import (
+	"slices"
 
-// The books say which commands of a session are settled: the cluster keeps the answer
-// of every other one, so that a copy of it is not applied twice (L4).
+	"github.com/clatter-go/clatter/internal/machine"
+)
 
-// lagging is how far the floor may fall behind before commands name the settled
-// sequences above it one by one. Below that the floor alone says enough.
-const lagging = 512
-
-// acknowledge says which answers the cluster may forget: all below floor, and some above it.
-func (s *Session) acknowledge(seq uint64) (floor uint64, done []uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	// Nearly always the floor says it all, and the list would cost every command its bytes.
-	if s.seq-s.floor < lagging {
-		return s.floor, nil
-	}
-	s.untold = slices.DeleteFunc(s.untold, func(q uint64) bool { return q < s.floor })
-	return s.floor, slices.Clone(s.untold[:min(len(s.untold), 32)]) // more go with the next commands
-}
-
-func (s *Session) told(done []uint64, answered bool) {
-	if !answered || len(done) == 0 {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.untold = slices.DeleteFunc(s.untold, func(q uint64) bool { return slices.Contains(done, q) })
-}
-
-// settle marks a command as answered or given up: a late copy of it will be refused.
-func (s *Session) settle(seq uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unknown = slices.DeleteFunc(s.unknown, func(q uint64) bool { return q == seq })
-	s.settleLocked(seq)
-	for len(s.unknown) > 0 && s.seq-s.unknown[0] > memory { // else settled would grow without end
-		s.giveUp()
-	}
-}
-
-func (s *Session) settleLocked(seq uint64) {
-	if seq < s.floor {
-		return
-	}
-	s.settled[seq] = struct{}{}
-	if seq > s.floor {
-		s.untold = append(s.untold, seq)
-	}
-	for {
-		if _, ok := s.settled[s.floor]; !ok {
-			break
-		}
-		delete(s.settled, s.floor)
-		s.floor++
-	}
-	if len(s.settled) == 0 {
-		s.untold = s.untold[:0]
-	}
+// books say which commands of a session are settled: answered, or given up. The cluster keeps
+// the answer of every other one, so that a copy of it is not applied twice, and refuses late
+// copies of the settled ones. What is never settled is kept there until the session ends, and
+// 4096 of them are all that it keeps.
+//
+//	sequences   1 2 3 4   5        6 7       8        9
+//	            settled   at work  settled   unknown  at work
+//	            < floor            untold
+//
+// Most commands are answered in the order in which they were sent, and the floor says it
+// all. One without an answer, which its caller may still ask for, holds the floor back for
+// all that come after: those are named one by one.
+type books struct {
+	seq     uint64              // last sequence given
+	floor   uint64              // every sequence below it is settled
+	settled map[uint64]struct{} // settled sequences above floor
+	untold  []uint64            // those of them that the cluster may not know of yet
+	unknown []uint64            // outcomes that may still be asked for, oldest first
 }
 
 const (
-	retryable = 256     // unknown outcomes of a session that can still be asked for
-	memory    = 1 << 16 // commands after which an unknown outcome cannot be asked for any more
+	// lagging is how far the floor may fall behind before commands name the settled
+	// sequences above it. Below that the floor alone says enough, and a list would cost
+	// every command its bytes.
+	lagging = 512
+
+	// named is how many a command names at most; more go with the next ones.
+	named = 32
+
+	// retryable is how many unknown outcomes of a session can still be asked for: the
+	// answer to each is kept in the cluster.
+	retryable = 256
+
+	// memory is after how many commands an unknown outcome cannot be asked for any more.
+	// Without it one that nobody ever asks for would let settled grow without end.
+	memory = 1 << 16
 )
 
-// mayRetry keeps an unknown outcome open for Retry; the oldest beyond the bound is given up.
-func (s *Session) mayRetry(seq uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if seq >= s.floor && !slices.Contains(s.unknown, seq) {
-		s.unknown = append(s.unknown, seq)
+// newBooks are those of the boot'th process of a session.
+func newBooks(boot uint64) books {
+	last := machine.Sequences(boot)
+	return books{seq: last, floor: last + 1, settled: map[uint64]struct{}{}}
+}
+
+func (b *books) next() uint64 {
+	b.seq++
+	return b.seq
+}
+
+// acknowledge says which answers the cluster may forget: all below floor, and some above it.
+func (b *books) acknowledge() (floor uint64, done []uint64) {
+	if b.seq-b.floor < lagging {
+		return b.floor, nil
 	}
-	if len(s.unknown) > retryable {
-		s.giveUp()
+	b.untold = slices.DeleteFunc(b.untold, func(q uint64) bool { return q < b.floor })
+	return b.floor, slices.Clone(b.untold[:min(len(b.untold), named)])
+}
+
+// told takes note that the cluster knows of these: a command that named them was answered.
+func (b *books) told(done []uint64) {
+	if len(done) > 0 {
+		b.untold = slices.DeleteFunc(b.untold, func(q uint64) bool { return slices.Contains(done, q) })
 	}
 }
 
-// giveUp gives the oldest unknown outcome up. s.mu is held.
-func (s *Session) giveUp() {
-	oldest := s.unknown[0]
-	s.unknown = slices.Delete(s.unknown, 0, 1)
-	s.settleLocked(oldest)
+// settle marks a command as answered or given up: a late copy of it will be refused.
+func (b *books) settle(seq uint64) {
+	b.unknown = slices.DeleteFunc(b.unknown, func(q uint64) bool { return q == seq })
+	b.enter(seq)
+	for len(b.unknown) > 0 && b.seq-b.unknown[0] > memory {
+		b.giveUp()
+	}
+}
+
+// enter puts a settled sequence where it belongs, and moves the floor past all that are
+// settled without a gap.
+func (b *books) enter(seq uint64) {
+	if seq < b.floor {
+		return
+	}
+	b.settled[seq] = struct{}{}
+	if seq > b.floor {
+		b.untold = append(b.untold, seq)
+	}
+	for {
+		if _, ok := b.settled[b.floor]; !ok {
+			break
+		}
+		delete(b.settled, b.floor)
+		b.floor++
+	}
+	if len(b.settled) == 0 {
+		b.untold = b.untold[:0]
+	}
+}
+
+// mayRetry keeps an unknown outcome open for Retry; the oldest beyond the bound is given up.
+func (b *books) mayRetry(seq uint64) {
+	if seq >= b.floor && !slices.Contains(b.unknown, seq) {
+		b.unknown = append(b.unknown, seq)
+	}
+	if len(b.unknown) > retryable {
+		b.giveUp()
+	}
+}
+
+// giveUp gives the oldest unknown outcome up.
+func (b *books) giveUp() {
+	oldest := b.unknown[0]
+	b.unknown = slices.Delete(b.unknown, 0, 1)
+	b.enter(oldest)
 }

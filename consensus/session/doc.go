@@ -14,10 +14,9 @@
 // The session of an owner that is dead has ended, and what it held is free, after at
 // most 1.1 TTL from its last renewal, and where leaders changed since
 //
-//	1.1 TTL + g + the time without a leader + 1 s for each change of leader
+//	1.1 TTL + the time without a leader + 1 s for each change of leader
 //
-// where g = max(2 s, an election timeout + TTL/3) is added once, however often they
-// change, and the second is what a leader may not have written down of the time that
+// where the second is what a leader may not have written down of the time that
 // passed: half of its office if that was shorter than 2 s.
 //
 // # Processes that follow one another
@@ -41,8 +40,13 @@
 // wakes up is not valid, and its contexts end within 250 ms. A pause of a virtual
 // machine that is hidden from it counts nowhere: only fences protect then.
 //
-// A session that has ended for its owner is never renewed again, even if the
-// cluster would take the renewal (final is final); the cluster ends it by itself.
+// A session that is lost for its owner is never renewed again, even if the
+// cluster would take the renewal (final is final). The cluster ends it by itself, or is told
+// to by an owner that was cut off and is back: when the lease would have run out, and nothing
+// runs under it any more. One that can be resumed is left to expire.
+//
+// One that is closed or suspended in order is kept for as long as functions of Do and Run are
+// waited for, though nobody believes in it any more.
 //
 // # Limits
 //

@@ -35,7 +35,7 @@ func (s *Sleeper) Suspend(d time.Duration) { s.asleep.Add(int64(d)) }
 func (k *Keeper) Books() (n int) {
 	for _, s := range k.all() {
 		s.mu.Lock()
-		n += len(s.waits) + len(s.holds) + len(s.settled) + len(s.untold) + len(s.unknown)
+		n += len(s.waits) + len(s.holds) + len(s.books.settled) + len(s.books.untold) + len(s.books.unknown)
 		s.mu.Unlock()
 	}
 	return n
@@ -58,6 +58,11 @@ func (c *Scene) Mute() {
 	c.set(func() { c.notice = func(machine.Event) bool { return false } })
 }
 
+// Refuse answers the next command of a kind in place of the cluster, once.
+func (c *Scene) Refuse(op machine.Op, with machine.Result) {
+	c.set(func() { c.refuse[op] = with })
+}
+
 // State is the replicated state, as it stands in a snapshot.
 func (c *Scene) State() []byte {
 	c.mu.Lock()
@@ -75,8 +80,12 @@ func (c *Scene) Log() []byte {
 // Member is a node that can be cut off.
 type Member struct {
 	*Keeper
-	cut atomic.Bool
+	cut   atomic.Bool
+	delay atomic.Int64
 }
+
+// Delay is how long everything takes that the node sends from now on.
+func (m *Member) Delay(d time.Duration) { m.delay.Store(int64(d)) }
 
 // Cut loses what the node sends, and what it is told.
 func (m *Member) Cut(off bool) { m.cut.Store(off) }
@@ -101,6 +110,13 @@ func (w wire) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
 	if w.member.cut.Load() {
 		<-ctx.Done()
 		return machine.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
+	}
+	if d := time.Duration(w.member.delay.Load()); d > 0 {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+			return machine.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
+		}
 	}
 	return w.fake.Do(ctx, cmd)
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 // and its answer, and between an event and its owner.
 type fake struct {
 	began time.Time
+	away  atomic.Int64 // ns that each query takes
 
 	mu     sync.Mutex // guards what follows
 	m      *machine.Machine
@@ -26,6 +28,7 @@ type fake struct {
 	before func(ctx context.Context, cmd machine.Cmd) error // refuses or delays a command
 	after  func(ctx context.Context, cmd machine.Cmd) error // loses or delays an answer
 	notice func(machine.Event) bool                         // false loses an event
+	refuse map[machine.Op]machine.Result                    // answers that are not the machine's
 	routes map[machine.SessionID]func(machine.Event)
 	route  map[machine.SessionID]int // which of all it is
 	routed int
@@ -35,6 +38,7 @@ type fake struct {
 func newFake() *fake {
 	return &fake{
 		began: time.Now(), m: machine.New(), routes: map[machine.SessionID]func(machine.Event){}, sent: map[machine.Op]int{}, route: map[machine.SessionID]int{},
+		refuse: map[machine.Op]machine.Result{},
 		before: func(context.Context, machine.Cmd) error { return nil },
 		after:  func(context.Context, machine.Cmd) error { return nil },
 		notice: func(machine.Event) bool { return true },
@@ -52,11 +56,16 @@ func (f *fake) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) 
 	f.mu.Lock()
 	f.sent[cmd.Op]++
 	before, after := f.before, f.after
+	res, refused := f.refuse[cmd.Op]
+	delete(f.refuse, cmd.Op)
 	f.mu.Unlock()
+	if refused {
+		return res, nil
+	}
 	if err := before(ctx, cmd); err != nil {
 		return machine.Result{}, err
 	}
-	res := f.apply(cmd)
+	res = f.apply(cmd)
 	return res, after(ctx, cmd)
 }
 
@@ -90,10 +99,20 @@ func (f *fake) QueryStale(ctx context.Context, q *machine.Query, _ consensus.Sta
 }
 
 func (f *fake) Query(_ context.Context, q *machine.Query) (machine.Result, error) {
+	if d := f.away.Load(); d > 0 {
+		<-time.After(time.Duration(d))
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.m.Query(q), nil
 }
+
+func (f *fake) Unserved(ctx context.Context) error {
+	return consensus.NothingDone(context.Cause(ctx))
+}
+
+// Genesis is that of a cluster whose nodes nobody compares with those of another.
+func (f *fake) Genesis() uint64 { return 1 }
 
 func (f *fake) Watch(context.Context, machine.Topic, string, machine.Rev) iter.Seq2[consensus.Update, error] {
 	return nil

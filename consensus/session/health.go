@@ -24,14 +24,17 @@ type options struct{ health *health }
 // check runs on a goroutine of its own, one at a time, and holds up nobody. If it never
 // returns, that goroutine remains.
 func WithHealth(every time.Duration, check func(context.Context) error) Option {
+	every = min(every, MaxTTL) // a longer time could not be added to the clock
 	return func(o *options) { o.health = &health{every: every, check: check} }
 }
 
+// apply collects options, and refuses what could never work before anything is sent.
 func apply(opts []Option) (o options, err error) {
 	for _, opt := range opts {
-		if opt != nil {
-			opt(&o)
+		if opt == nil {
+			return o, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
 		}
+		opt(&o)
 	}
 	switch h := o.health; {
 	case h == nil:
@@ -54,7 +57,8 @@ type health struct {
 	err   error         // of the last one that has
 }
 
-// begin reports whether a check is to be started, and when to look again.
+// begin reports whether a check is to be started, and when to look again. Checks run one
+// at a time: a check that hangs must not pile up goroutines.
 func (h *health) begin(now time.Duration) (start bool, next time.Duration) {
 	if h == nil {
 		return false, never
@@ -83,7 +87,8 @@ func (h *health) ill(now time.Duration) error {
 	return nil
 }
 
-// run is one check.
+// run is one check. A panic in it is a failure and not the end of the process: it runs on
+// a goroutine that its author has not started.
 func (h *health) run(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, h.every)
 	defer cancel()
@@ -122,7 +127,7 @@ func (k *Keeper) admissible(ctx context.Context, h *health) error {
 	case <-late.C:
 		err = fmt.Errorf("it has not returned for %v", h.every)
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Cause(ctx))
+		return consensus.NothingDone(fmt.Errorf("%w, before its health check returned", context.Cause(ctx)))
 	case <-k.ctx.Done():
 		return consensus.ErrClosed
 	}

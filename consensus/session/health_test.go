@@ -83,6 +83,19 @@ func TestAnOwnerWhoRecoversInTimeKeepsItsSession(t *testing.T) {
 	})
 }
 
+func TestACheckThatIsMeantForTheOpeningAloneRunsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newFake().keeper(t, "a", ttl)
+		time.Sleep(time.Second) // no sum of the owner's clock and the longest time may wrap around
+		var checks atomic.Int64
+		s, err := k.Session(t.Context(), ttl, WithHealth(1<<63-1, func(context.Context) error { checks.Add(1); return nil }))
+		require.NoError(t, err)
+		time.Sleep(time.Minute)
+		require.True(t, s.Valid())
+		require.EqualValues(t, 1, checks.Load())
+	})
+}
+
 func TestTheSickOpenNoSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/clatter-go/clatter/internal/machine"
@@ -18,6 +19,7 @@ type Holder interface {
 // Revocation says that somebody wants a hold back.
 type Revocation struct {
 	Ending bool   // its owner must stop now; false: it is asked to
+	Gone   bool   // the cluster has taken it away: nothing is left to give back
 	Reason string // "" where only the fact has come through
 }
 
@@ -51,7 +53,7 @@ func (s *Session) Drop(seq uint64) {
 
 // heed acts on what the answer to a renewal says of single requests. It is called before
 // the renewal counts: a hold that is ending is free at the deadline that its session had,
-// so belief in it must not be renewed with the session (protocol 1).
+// so belief in it must not be renewed with the session.
 func (s *Session) heed(notes []machine.Note) {
 	var gone []uint64
 	for _, n := range notes {
@@ -61,7 +63,7 @@ func (s *Session) heed(notes []machine.Note) {
 		case machine.NoteTooMany:
 			s.tell(machine.Event{Kind: machine.EventTurnedAway, Seq: n.Seq, N: n.N})
 		case machine.NoteGone:
-			if s.revoked(n.Seq, Revocation{Ending: true}) {
+			if s.revoked(n.Seq, Revocation{Ending: true, Gone: true}) {
 				gone = append(gone, n.Seq)
 			}
 		}
@@ -75,6 +77,9 @@ func (s *Session) revoked(seq uint64, r Revocation) (known bool) {
 	s.mu.Lock()
 	h, w := s.holds[seq], s.waits[seq]
 	if w != nil {
+		if was := w.revoked; was != nil { // news come by several ways, and the last may be the oldest
+			r.Ending, r.Gone, r.Reason = r.Ending || was.Ending, r.Gone || was.Gone, cmp.Or(r.Reason, was.Reason)
+		}
 		w.revoked = &r
 	}
 	s.mu.Unlock()
@@ -103,6 +108,8 @@ func (s *Session) confirm(gone []uint64) {
 	s.keeper.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, s.ttl)
 		defer cancel()
+		// Without name and token, because there is no such hold any more: all that it takes away is
+		// the note.
 		for _, seq := range gone { // what is not confirmed now is in the next answer again
 			if _, err := s.Do(ctx, machine.OpRelease, &machine.Release{Target: seq}); err != nil {
 				break

@@ -24,9 +24,15 @@ type Cluster interface {
 	QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error)
 	Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[consensus.Update, error]
 	Route(id machine.SessionID, fn func(machine.Event)) (stop func())
+	Genesis() uint64
+	Unserved(ctx context.Context) error
 }
 
 // Keeper holds a node's sessions and renews them.
+//
+// One goroutine looks at the sessions that are due, and never waits for an answer:
+// renewals run beside it. A session belongs to one renewal at a time, so a command that
+// is stuck holds up no other session.
 type Keeper struct {
 	Cluster
 	node    string
@@ -49,12 +55,12 @@ type Keeper struct {
 
 	resuming turns
 
-	mu       sync.Mutex // guards what follows; no method of a Session is called under it
-	open     agenda
-	def      *Session
-	opening  chan struct{} // closed when the one who opens the default session is done
-	leaving  bool          // nothing is opened any more
-	insisted int           // see Session.Insist
+	mu      sync.Mutex // guards what follows; no method of a Session is called under it
+	open    agenda
+	running map[machine.SessionID]*tally // functions of Do and Run
+	def     *Session
+	opening chan struct{} // closed when the one who opens the default session is done
+	leaving bool          // nothing is opened any more
 }
 
 // NewKeeper starts the keeper of a node. origin names its data directory, 0 if there
@@ -71,7 +77,7 @@ func NewKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Dura
 func newKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Duration, log *slog.Logger) *Keeper {
 	k := &Keeper{
 		Cluster: c, node: node, boot: boot, origin: origin, ttl: ttl, least: least, log: log, base: time.Now(), process: random(),
-		asleep: suspended, wake: make(chan struct{}, 1),
+		asleep: suspended, wake: make(chan struct{}, 1), running: map[machine.SessionID]*tally{},
 	}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	return k
@@ -86,8 +92,8 @@ func (k *Keeper) now() time.Duration { return time.Since(k.base) + k.asleep() }
 func (k *Keeper) Default(ctx context.Context) (*Session, error) {
 	for {
 		k.mu.Lock()
-		// One caller opens and the others wait: a node that starts with a thousand goroutines at once
-		// must not open a thousand sessions.
+		// One caller opens and the others wait: a node that starts with a thousand
+		// goroutines at once must not open a thousand sessions.
 		s, wait := k.def, k.opening
 		if s == nil && wait == nil {
 			k.opening = make(chan struct{})
@@ -97,6 +103,7 @@ func (k *Keeper) Default(ctx context.Context) (*Session, error) {
 		case s != nil && s.Valid():
 			return s, nil
 		case s != nil:
+			// Whoever has ended it may not have forgotten it yet, and this loop would spin until then.
 			k.forget(s)
 		case wait == nil:
 			return k.openDefault(ctx)
@@ -104,6 +111,9 @@ func (k *Keeper) Default(ctx context.Context) (*Session, error) {
 			select {
 			case <-wait:
 			case <-ctx.Done():
+			}
+			// Also where both are over at one time: a try that begins too late cannot say what was missing.
+			if ctx.Err() != nil {
 				return nil, k.unopened(ctx, consensus.ErrUnknown)
 			}
 		}
@@ -121,23 +131,33 @@ func (k *Keeper) openDefault(ctx context.Context) (*Session, error) {
 	return k.start(ctx, terms{ttl: k.ttl}, true)
 }
 
+// MaxTTL is the longest TTL of a session. Who wants one that outlives everything renews a short
+// one, which is done for him.
+const MaxTTL = 10 * 365 * 24 * time.Hour
+
 // Open opens a session of its own with the given TTL, which ends with this process.
-// Errors: [consensus.ErrInvalid] for a TTL too short to outlive a change of leader, else as
-// Default.
+// Errors: [consensus.ErrInvalid] for a TTL too short to outlive a change of leader, or above
+// [MaxTTL], else as Default.
 func (k *Keeper) Open(ctx context.Context, ttl time.Duration) (*Session, error) {
-	if err := k.longEnough(ttl); err != nil {
+	if err := k.possible(ttl); err != nil {
 		return nil, fmt.Errorf("open a session of %s: %w", k.node, err)
 	}
 	return k.start(ctx, terms{ttl: ttl}, false)
 }
 
-func (k *Keeper) longEnough(ttl time.Duration) error {
-	if ttl < k.least {
+// possible refuses a TTL that a change of leader would outlast, since every such change would
+// end all sessions, and one of which no multiple can be counted in nanoseconds.
+func (k *Keeper) possible(ttl time.Duration) error {
+	switch {
+	case ttl < k.least:
 		return fmt.Errorf("%w: a TTL of %v, at least %v outlive a change of leader", consensus.ErrInvalid, ttl, k.least)
+	case ttl > MaxTTL:
+		return fmt.Errorf("%w: a TTL of %v, at most %v can be: a session is renewed for as long as its owner lives", consensus.ErrInvalid, ttl, MaxTTL)
 	}
 	return nil
 }
 
+// start opens a session, again if the cluster has ended it before its answer was here.
 func (k *Keeper) start(ctx context.Context, t terms, def bool) (*Session, error) {
 	for {
 		if err := k.over(); err != nil {
@@ -174,7 +194,7 @@ func (k *Keeper) unopened(ctx context.Context, err error) error {
 	if errors.Is(err, consensus.ErrUnknown) {
 		err = consensus.ErrClosed
 		if ctx.Err() != nil {
-			err = fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Cause(ctx))
+			err = k.Unserved(ctx)
 		}
 	}
 	return fmt.Errorf("open a session of %s: %w", k.node, err)
@@ -186,13 +206,20 @@ func random() uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
+// errReplaced is for a process on whose directory a later one has started: it was copied,
+// or its lock did not hold. The sessions of the earlier one have ended, and it gets no
+// new ones.
+var errReplaced = fmt.Errorf("%w: a later start of this node has taken its place", consensus.ErrClosed)
+
+// request sends one OpenSession. No copy of it can open a second session, because each
+// has a nonce.
 func (k *Keeper) request(ctx context.Context, t terms) (*Session, error) {
 	var first []byte
 	if t.secret != nil {
 		first = seal(t.secret, 1)
 	}
-	// Before the command leaves: a lease that is counted from the answer would outlast the one that
-	// the cluster counts.
+	// Before the command leaves: a lease that is counted from the answer would outlast the
+	// one that the cluster counts.
 	sent := k.now()
 	res, err := k.Do(ctx, machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{
 		TTL: uint64(t.ttl), Node: k.node, Boot: k.boot, Nonce: random(), Origin: k.origin, Seal: first,
@@ -201,7 +228,7 @@ func (k *Keeper) request(ctx context.Context, t terms) (*Session, error) {
 	case err != nil:
 		return nil, err
 	case res.Code == machine.Stale:
-		return nil, fmt.Errorf("%w: a later start of this node has taken its place", consensus.ErrClosed)
+		return nil, errReplaced
 	case res.Code != machine.OK:
 		return nil, Refused("refused", res)
 	}
@@ -224,6 +251,7 @@ func (k *Keeper) affirm(ctx context.Context, s *Session) (fresh bool, err error)
 	return true, nil
 }
 
+// admit enters a session in the agenda, from when on it is renewed.
 func (k *Keeper) admit(s *Session, def bool) error {
 	k.mu.Lock()
 	over := k.leaving || k.ctx.Err() != nil
@@ -256,16 +284,7 @@ func (k *Keeper) forget(s *Session) {
 	}
 }
 
-// Has reports whether a session of that id is open on this node.
-func (k *Keeper) Has(id ID) bool {
-	if k == nil {
-		return false
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return slices.ContainsFunc(k.open, func(s *Session) bool { return s.id == machine.SessionID(id) })
-}
-
+// all returns the sessions that are open at this moment.
 func (k *Keeper) all() []*Session {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -288,6 +307,7 @@ func (k *Keeper) Go(fn func(ctx context.Context)) {
 // answered is left to expire.
 func (k *Keeper) Leave(ctx context.Context) error {
 	k.mu.Lock()
+	// Before the list is made: a session that came behind it would be left open.
 	k.leaving = true
 	k.mu.Unlock()
 	all := k.all()
@@ -300,12 +320,13 @@ func (k *Keeper) Leave(ctx context.Context) error {
 		wg.Go(func() { errs[i] = s.leave(ctx) })
 	}
 	wg.Wait()
-	return errors.Join(errs...)
+	return errors.Join(append(errs, k.stopped(ctx))...)
 }
 
 // Close ends every session of the node for its owners, with [consensus.ErrClosed]
 // as the cause, and returns when nothing runs any more. The cluster is told nothing.
 func (k *Keeper) Close() {
+	// Under the lock, where Go looks: work that began later would not be waited for.
 	k.mu.Lock()
 	k.stop(consensus.ErrClosed)
 	k.mu.Unlock()

@@ -58,7 +58,7 @@ func InfoOf(s *machine.SessionInfo) Info {
 // list reads the sessions after one, a page at most.
 func (k *Keeper) list(ctx context.Context, after machine.SessionID, limit uint64) (page machine.SessionList, err error) {
 	res, err := k.Query(ctx, &machine.Query{Kind: machine.QuerySessions, Session: after, Limit: limit})
-	if err == nil && res.Code != machine.OK {
+	if err == nil {
 		err = Refused("refused", res)
 	}
 	if err == nil {
@@ -67,7 +67,8 @@ func (k *Keeper) list(ctx context.Context, after machine.SessionID, limit uint64
 	return page, err
 }
 
-// EndedError is why a session has ended that an operator closed. It Is [consensus.ErrSessionExpired].
+// EndedError is why a session has ended that an operator closed. It Is
+// [consensus.ErrSessionExpired].
 type EndedError struct{ Reason string }
 
 // Error says so, with the reason.
@@ -78,15 +79,18 @@ func (e *EndedError) Error() string {
 // Is makes the error an ErrSessionExpired.
 func (e *EndedError) Is(target error) bool { return target == consensus.ErrSessionExpired }
 
+// maxReason is that of the cluster, which repeats the reason in each answer to a renewal,
+// in bytes.
 const maxReason = 256
 
 // CloseSession ends a session of any node. Its owner is told, stops believing at once, and
 // finds an [EndedError] with the reason, 256 bytes at most, as the cause. What the session
-// holds is free when the functions that run under it have returned; if the owner cannot be
-// reached, when its lease has run out, because until then it may believe. Nil means that the
-// session will end, not that it has.
+// holds is free when the functions that run under it have returned, and in any case when its
+// lease has run out: an owner that cannot be reached may believe until then, and a function that
+// goes on for longer is not alone any more. Nil means that the session will end, not that it has.
 //
-// Errors: [ErrNotFound], [consensus.ErrInvalid], [consensus.ErrNoQuorum], [consensus.ErrUnknown].
+// Errors: [ErrNotFound], [consensus.ErrInvalid], [consensus.ErrNoQuorum],
+// [consensus.ErrUnknown].
 func (k *Keeper) CloseSession(ctx context.Context, id ID, reason string) error {
 	what := "close session " + id.String()
 	if id == 0 || len(reason) > maxReason {
@@ -97,21 +101,12 @@ func (k *Keeper) CloseSession(ctx context.Context, id ID, reason string) error {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	res, err := s.Do(ctx, machine.OpEndSession, &machine.EndSession{Session: machine.SessionID(id), Reason: cmp.Or(reason, "no reason given")})
-	judge := func(res machine.Result) (any, error) {
-		switch res.Code {
-		case machine.OK:
-			return nil, nil
-		case machine.NotFound:
-			return nil, fmt.Errorf("%s: %w", what, ErrNotFound)
+	return Outcome(what, res, err, func(res machine.Result) error {
+		if res.Code == machine.NotFound {
+			return fmt.Errorf("%s: %w", what, ErrNotFound)
 		}
-		return nil, Refused(what, res)
-	}
-	OnRetry(err, judge)
-	if err != nil {
-		return fmt.Errorf("%s: %w", what, err)
-	}
-	_, err = judge(res)
-	return err
+		return Refused(what, res)
+	})
 }
 
 // marked takes the news that an operator has ended the session: belief is over at once, and

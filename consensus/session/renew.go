@@ -13,14 +13,31 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-// Five tries in a lease, so that a change of leader, a second at most, costs one or two of them
-// (protocol 19).
-func (s *Session) interval() time.Duration { return min(s.ttl/5, 2*time.Second) }
+// The owner's side of a lease. What is counted here is counted from when something was
+// sent, on a clock that no other node sees; the cluster counts from when that was applied,
+// which is later, and adds a tenth where the owner takes one off. So the owner has stopped
+// before anybody else begins, unless clocks run more than a tenth apart.
+//
+// With a TTL of 10 s, and nobody who answers after the renewal at 0:
+//
+//	2 s        the next renewal is due, and again whenever one has failed
+//	8 s        the session has ended for its owner: its contexts end
+//	9 s        whoever was told to stop has had a second to do so
+//	11 s       the cluster may end it, and give what it held to the next
+//
+// All of it rests on looking at the clock often enough, and on never counting a renewal from its
+// answer: one that was under way for 5 s would make the owner believe 5 s too long.
 
-// life is how long the owner believes after the send of an acknowledged renewal.
-// A tenth is the margin for clocks that run at other rates, which the cluster adds on its side
-// as well; what is taken off beyond it is the time in which functions are told to stop.
-func (s *Session) life() time.Duration { return s.ttl*9/10 - min(s.ttl/10, time.Second) }
+// interval is the time between two renewals. The cluster counts on it.
+func (s *Session) interval() time.Duration { return time.Duration(machine.Interval(uint64(s.ttl))) }
+
+// life is how long the owner believes after the send of an acknowledged renewal. A tenth
+// is the margin for clocks that run at other rates, which the cluster adds on its side as
+// well; what is taken off beyond it is the time in which functions are told to stop.
+func (s *Session) life() time.Duration { return s.ttl*9/10 - s.grace() }
+
+// grace is what functions that are told to stop have for that at least.
+func (s *Session) grace() time.Duration { return min(s.ttl/10, time.Second) }
 
 // agenda has the open sessions of a node, the one to be looked at next first: a node may
 // have very many, of which few need anything at one time.
@@ -77,7 +94,8 @@ func (k *Keeper) look(all ...*Session) {
 }
 
 // wakeUp is how long after a suspend contexts may still live. Timers stand still in a
-// suspend, so nothing but looking at the clock tells that there was one.
+// suspend, so nothing but looking at the clock tells that there was one. A look costs two
+// system calls, so four a second are nothing.
 const wakeUp = 250 * time.Millisecond
 
 // pause is how long nothing is due.
@@ -85,7 +103,7 @@ func (k *Keeper) pause() time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.open) == 0 {
-		return time.Minute
+		return time.Minute // the first session wakes the loop
 	}
 	return min(max(k.open[0].due-k.now(), time.Millisecond), wakeUp)
 }
@@ -102,7 +120,8 @@ func (k *Keeper) renew() {
 		case <-k.wake:
 		case <-timer.C:
 		}
-		// In the background: the loop must go on looking at the clock while an answer is awaited.
+		// In the background: the loop must go on looking at the clock while an answer is
+		// awaited.
 		if due := k.round(); len(due) > 0 {
 			k.work.Go(func() { k.renewAll(due) })
 		}
@@ -128,31 +147,42 @@ func (k *Keeper) round() (due []*Session) {
 // attend does what a session needs now, and says whether to renew it and when to look again.
 func (s *Session) attend(now time.Duration) (renew bool, next time.Duration) {
 	s.mu.Lock()
-	if s.lost != nil {
-		s.mu.Unlock()
-		return false, never
-	}
-	ends := s.sent + s.life()
-	next = min(ends, s.warn(now, ends))
-	check, again := s.health.begin(now)
-	next = min(next, again)
-	at := s.renewal()
-	switch {
-	case s.renewing || s.health.ill(now) != nil:
-	case now < at:
-		next = min(next, at)
-	default:
-		s.renewing, s.tried, renew = true, now, true
-	}
+	n := s.needs(now)
 	s.mu.Unlock()
-	if check {
+	if n.check {
 		s.keeper.examine(s)
 	}
-	if now >= ends {
+	if n.end {
 		s.expire()
-		return false, never
 	}
-	return renew, next
+	return n.renewal, n.next
+}
+
+// needs is what is to be done for a session at one look.
+type needs struct {
+	end     bool          // its lease has run out
+	check   bool          // a health check is to begin
+	renewal bool          // it is to be renewed
+	next    time.Duration // owner's clock: when to look again
+}
+
+// needs decides what a session needs. A renewal or a check that it asks for counts as begun.
+// s.mu is held.
+func (s *Session) needs(now time.Duration) needs {
+	ends := s.sent + s.life()
+	if s.lost != nil || now >= ends {
+		return needs{end: s.lost == nil, next: never}
+	}
+	check, again := s.health.begin(now)
+	n := needs{check: check, next: min(ends, s.warn(now, ends), again)}
+	switch at := s.renewal(); {
+	case s.renewing || s.health.ill(now) != nil: // who is ill is not renewed, and loses what it has
+	case now < at:
+		n.next = min(n.next, at)
+	default:
+		s.renewing, s.tried, n.renewal = true, now, true
+	}
+	return n
 }
 
 // renewal is when to renew. It is on a tick that the sessions of one TTL have in common,
@@ -167,9 +197,9 @@ func (s *Session) renewal() time.Duration {
 	return at
 }
 
-// renewAll is one round. The new deadlines count from before the command is sent. A
-// round that is not answered within the shortest interval is given up: the next one
-// has a later send time.
+// renewAll is one round. The new deadlines count from before the command is sent. A round
+// that is not answered within the shortest interval is given up: the next one has a later
+// send time, and an answer to it is worth more.
 func (k *Keeper) renewAll(due []*Session) {
 	patience := 2 * time.Second
 	for _, s := range due {
@@ -177,8 +207,8 @@ func (k *Keeper) renewAll(due []*Session) {
 	}
 	ctx, cancel := context.WithTimeout(k.ctx, max(patience, 100*time.Millisecond))
 	defer cancel()
-	// The time of this attempt goes with it, so that a late answer to an earlier one is counted from
-	// that one's send (protocol 20).
+	// The time of this attempt goes with it, so that a late answer to an earlier one is
+	// counted from that one's send.
 	sent := k.now()
 	states, err := k.keepAlive(ctx, due...)
 	if err != nil && errors.Is(err, errMalformed) {
@@ -189,18 +219,22 @@ func (k *Keeper) renewAll(due []*Session) {
 		if err == nil {
 			s.renewed(sent, now, states[i])
 		}
-		// One renewal of a session at a time, or an answer could be taken for that of a later one.
+		// One renewal of a session at a time, or an answer could be taken for that of a
+		// later one.
 		s.rest() // without an answer the deadline stands, and a later round tries again
 	}
 	k.look(due...)
 }
 
+// rest says that no renewal of the session is under way any more.
 func (s *Session) rest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.renewing = false
 }
 
+// errMalformed is worth a line in the log; other errors of a renewal are those of a
+// network.
 var errMalformed = errors.New("malformed answer")
 
 // keepAlive sends one renewal of sessions and returns what the cluster says of each.
@@ -236,23 +270,33 @@ func (s *Session) renewed(sent, now time.Duration, st machine.SessionState) {
 		return
 	}
 	s.mu.Lock()
-	if !st.Open || s.lost != nil || now >= s.sent+s.life() { // the last two: too late, final is final
-		s.mu.Unlock()
-		s.end(consensus.ErrSessionExpired)
+	ok, missed := s.extend(sent, now, &st)
+	s.mu.Unlock()
+	if !ok {
+		s.lose(consensus.ErrSessionExpired)
 		return
 	}
-	// Counted from the send of this very renewal and never from its answer, which may have been
-	// under way for long (S1).
-	s.sent = max(s.sent, sent)
-	tasks := s.tasks
-	if tasks != nil && (st.Assigned > s.assigned || st.Cancels > s.cancels) { // the owner reads all it has: it knows of these then
-		s.assigned, s.cancels = max(s.assigned, st.Assigned), max(s.cancels, st.Cancels)
-	} else {
-		tasks = nil
-	}
-	s.mu.Unlock()
 	s.ask(&st.Grants)
-	if tasks != nil { // a notice was lost on the way (protocol 15): the owner reads what it has
-		tasks(machine.Event{Session: s.id})
+	if missed != nil {
+		missed(machine.Event{Session: s.id})
 	}
+}
+
+// extend counts a renewal, from when it was sent and never from when its answer came, which
+// may have been under way for long (S1). It reports false if that came too late: whoever
+// relied on the session has been told that it has ended, or is about to be, and final is
+// final.
+//
+// missed is who has to read all tasks anew, because a notice of some was lost. From then on
+// it knows of all that st counts. s.mu is held.
+func (s *Session) extend(sent, now time.Duration, st *machine.SessionState) (ok bool, missed func(machine.Event)) {
+	if !st.Open || s.lost != nil || now >= s.sent+s.life() {
+		return false, nil
+	}
+	s.sent = max(s.sent, sent)
+	if s.tasks == nil || st.Assigned <= s.assigned && st.Cancels <= s.cancels {
+		return true, nil
+	}
+	s.assigned, s.cancels = max(s.assigned, st.Assigned), max(s.cancels, st.Cancels)
+	return true, s.tasks
 }

@@ -33,6 +33,9 @@ func (s *Session) Format(w fmt.State, _ rune) { fmt.Fprintf(w, "session %s", s.I
 // like a password, where the program finds it again. It is nil for a session that cannot be
 // resumed, which is one that no program has opened itself.
 func (s *Session) Secret() []byte {
+	if s.missing() {
+		return nil
+	}
 	return append([]byte(nil), s.secret...)
 }
 
@@ -47,35 +50,32 @@ func (s *Session) Secret() []byte {
 // session without a secret, [consensus.ErrSessionExpired], [consensus.ErrNoQuorum],
 // [consensus.ErrUnknown].
 func (s *Session) Suspend(ctx context.Context) error {
+	if s.missing() {
+		return fmt.Errorf("suspend: %w", errMissing)
+	}
+	what := "suspend session " + s.ID().String()
 	if s.secret == nil {
-		return fmt.Errorf("suspend session %s: %w: it cannot be resumed", s.ID(), consensus.ErrInvalid)
+		return fmt.Errorf("%s: %w: it cannot be resumed", what, consensus.ErrInvalid)
 	}
-	if err := s.leaveBehind(ctx); err != nil {
-		return fmt.Errorf("suspend session %s: %w", s.ID(), err)
+	s.leaveBehind()
+	err := s.quiet(ctx)
+	if err == nil { // or the next process would have what this one has unlocked
+		err = s.settled(ctx)
 	}
-	res, err := s.DoAt(ctx, s.Sequence(), machine.OpSuspend, &machine.Suspend{})
-	judge := func(res machine.Result) (any, error) {
-		if res.Code != machine.OK {
-			return nil, Refused("suspend session "+s.ID().String(), res)
-		}
-		return nil, nil
-	}
-	OnRetry(err, judge)
 	if err != nil {
-		return fmt.Errorf("suspend session %s: %w", s.ID(), err)
+		return fmt.Errorf("%s: %w", what, err)
 	}
-	_, err = judge(res)
-	return err
+	res, err := s.Do(ctx, machine.OpSuspend, &machine.Suspend{})
+	return Outcome(what, res, err, nil)
 }
 
 // leaveBehind ends the belief in a session that another process will have, or this one anew.
-func (s *Session) leaveBehind(ctx context.Context) error {
+func (s *Session) leaveBehind() {
 	s.mu.Lock()
 	// Before the end: whoever is told of that gives back what it has, which is to stay.
 	s.left = true
 	s.mu.Unlock()
 	s.end(errSuspended)
-	return s.quiet(ctx)
 }
 
 // Session opens a session for a program: unlike those of Open it can be resumed, and may be
@@ -83,7 +83,7 @@ func (s *Session) leaveBehind(ctx context.Context) error {
 func (k *Keeper) Session(ctx context.Context, ttl time.Duration, opts ...Option) (*Session, error) {
 	o, err := apply(opts)
 	if err == nil {
-		err = k.longEnough(ttl)
+		err = k.possible(ttl)
 	}
 	if err == nil {
 		err = k.admissible(ctx, o.health)
@@ -104,7 +104,8 @@ func (k *Keeper) Session(ctx context.Context, ttl time.Duration, opts ...Option)
 // The process before may live and not know. All it still sends is refused from now on, and
 // Resume returns when it cannot believe in the session any more: at once if it has suspended
 // that or ran on the same data directory, else when its lease has run out, after 1.1 TTL at
-// most, and longer if leaders changed. The session is kept alive meanwhile.
+// most, and longer if leaders changed. If this process itself had it, functions that still run
+// under it are waited for. The session is kept alive meanwhile.
 //
 // Errors: [ErrNotFound] if the session has ended, or the id or the secret is not right: open
 // a new one. When ctx ends first, [consensus.ErrNoQuorum] if nothing has happened, else a
@@ -139,12 +140,16 @@ func (k *Keeper) Resume(ctx context.Context, id ID, secret []byte, opts ...Optio
 	return nil, fmt.Errorf("resume session %s: %w", id, err)
 }
 
+// resume takes the session over and returns when it may be relied on. This process is
+// told its boot by a look at the session; if another resumes it in between, the proof
+// opens nothing any more.
 func (k *Keeper) resume(ctx context.Context, id machine.SessionID, t terms) (*Session, error) {
 	was, err := k.session(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	if err := k.relinquish(ctx, id, t.secret); err != nil {
+	left, err := k.relinquish(ctx, id, t.secret)
+	if err != nil {
 		return nil, err
 	}
 	sent := k.now() // before the command leaves, as for a new session
@@ -154,10 +159,12 @@ func (k *Keeper) resume(ctx context.Context, id machine.SessionID, t terms) (*Se
 		Node: k.node, Boot: k.boot, Nonce: random(), Origin: k.origin, Process: k.process,
 	})})
 	switch {
+	case left && errors.Is(err, consensus.ErrNoQuorum):
+		return nil, unfinished(ctx, "nobody renews it")
 	case err != nil:
 		return nil, err
 	case res.Code == machine.Stale:
-		return nil, fmt.Errorf("%w: a later start of this node has taken its place", consensus.ErrClosed)
+		return nil, errReplaced
 	case res.Code == machine.NotFound:
 		return nil, ErrNotFound
 	case res.Code != machine.OK:
@@ -180,19 +187,22 @@ func (k *Keeper) resume(ctx context.Context, id machine.SessionID, t terms) (*Se
 
 // alone waits until the process before cannot believe in the session any more. Counted from
 // the answer, on whatever clock, that is not too early: its lease is a tenth longer than
-// its belief, and clocks run as evenly as that (S1).
+// its belief, and clocks run as evenly as that (S1). Where that is this process itself it
+// waits for the functions that still run there, however the session has ended for them.
 func (s *Session) alone(ctx context.Context, left time.Duration) error {
 	timer := time.NewTimer(left)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		return nil
+		if s.quiet(ctx) == nil {
+			return s.Err()
+		}
 	case <-s.ctx.Done():
 		return context.Cause(s.ctx)
 	case <-ctx.Done():
 	}
-	// Nobody has relied on the session yet. If that is said, others need not wait for this process
-	// either.
+	// Nobody has relied on the session yet. If that is said, others need not wait for this
+	// process either.
 	s.keeper.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, s.ttl)
 		defer cancel()
@@ -207,20 +217,22 @@ func unfinished(ctx context.Context, why string) error {
 }
 
 // relinquish ends the belief that this process itself has in a session that it resumes: it
-// does not wait for itself.
-func (k *Keeper) relinquish(ctx context.Context, id machine.SessionID, secret []byte) error {
+// does not wait for itself. left says that it had one: from then on something has happened.
+func (k *Keeper) relinquish(ctx context.Context, id machine.SessionID, secret []byte) (left bool, err error) {
 	for _, s := range k.all() {
 		if s.id != id {
 			continue
 		}
 		if s.secret == nil || !hmac.Equal(s.secret, secret) {
-			return ErrNotFound // and it goes on
+			return false, ErrNotFound // and it goes on
 		}
-		if err := s.leaveBehind(ctx); err != nil {
-			return err
+		s.leaveBehind()
+		left = true
+		if s.settled(ctx) != nil {
+			return true, unfinished(ctx, "what was given back before is not free yet")
 		}
 	}
-	return nil
+	return left, nil
 }
 
 // session looks a session up.
@@ -235,13 +247,14 @@ func (k *Keeper) session(ctx context.Context, id machine.SessionID) (machine.Ses
 	return list.Sessions[0], nil
 }
 
-// turns lets one Resume of a session at a time through: of two on one node the later one has to
-// find the session that the earlier one made, to take it over from there.
+// turns lets one Resume of a session at a time through: of two on one node the later one
+// has to find the session that the earlier one made, to take it over from there.
 type turns struct {
 	mu    sync.Mutex // guards taken
 	taken map[ID]chan struct{}
 }
 
+// turn waits until nobody else resumes the session here. done lets the next one through.
 func (t *turns) turn(ctx context.Context, id ID) (done func(), err error) {
 	for {
 		t.mu.Lock()
@@ -264,7 +277,7 @@ func (t *turns) turn(ctx context.Context, id ID) (done func(), err error) {
 		select {
 		case <-before:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%w: another Resume of it is under way: %w", consensus.ErrNoQuorum, context.Cause(ctx))
+			return nil, consensus.NothingDone(fmt.Errorf("%w, while another Resume of it was under way", context.Cause(ctx)))
 		}
 	}
 }

@@ -178,6 +178,71 @@ func TestResumeThatIsGivenUpDoesNotHoldUpTheNextOne(t *testing.T) {
 	})
 }
 
+func TestWhatWasUnlockedBeforeASuspendIsNotKeptForTheNextProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := session.NewScene(t)
+		a, b := c.Node("a", 1), c.Node("b", 1)
+		was := own(t, a, open(t, a))
+		other, err := lock.New(a.Keeper, "other").Lock(t.Context(), lock.WithSession(was.s))
+		require.NoError(t, err)
+		a.Delay(time.Second)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.ErrorIs(t, was.h.Unlock(ctx), consensus.ErrUnknown, "it goes on in the background")
+		waited := make(chan error, 1)
+		go func() { waited <- other.Unlock(t.Context()) }()
+		synctest.Wait()
+		require.NoError(t, was.s.Suspend(t.Context()))
+		require.NoError(t, <-waited)
+		for _, name := range []string{"m", "other"} {
+			_, err := lock.New(b.Keeper, name).TryLock(t.Context())
+			require.NoError(t, err)
+		}
+		s, err := b.Resume(t.Context(), was.s.ID(), was.s.Secret())
+		require.NoError(t, err)
+		l, err := election.New(b.Keeper, "e").Campaign(t.Context(), nil, election.WithSession(s))
+		require.NoError(t, err)
+		require.Equal(t, was.l.Epoch()+1, l.Epoch(), "and the rest is")
+	})
+}
+
+func TestALostSessionIsResumedOnlyWhenItsFunctionsHaveReturned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := session.NewScene(t)
+		a := c.Node("a", 1)
+		s := open(t, a)
+		require.NoError(t, s.Suspend(t.Context()))
+		s, err := a.Resume(t.Context(), s.ID(), s.Secret())
+		require.NoError(t, err)
+		var returned time.Time
+		running, done := make(chan struct{}), make(chan error, 1)
+		go func() {
+			done <- lock.New(a.Keeper, "m").Do(t.Context(), func(ctx context.Context, _ *lock.Hold) error {
+				close(running)
+				<-ctx.Done()
+				time.Sleep(ttl) // longer than the cluster would have kept the session
+				returned = time.Now()
+				return nil
+			}, lock.WithSession(s))
+		}()
+		<-running
+		a.Cut(true)
+		<-s.Context().Done()
+		a.Cut(false)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err = a.Resume(ctx, s.ID(), s.Secret())
+		require.ErrorIs(t, err, consensus.ErrUnknown)
+		s, err = a.Resume(t.Context(), s.ID(), s.Secret())
+		require.NoError(t, err)
+		require.ErrorIs(t, <-done, lock.ErrLost)
+		require.False(t, time.Now().Before(returned))
+		h, err := lock.New(a.Keeper, "m").TryLock(t.Context(), lock.WithSession(s))
+		require.NoError(t, err)
+		require.Equal(t, lock.Token(3), h.Token(), "it was the session's all the time")
+	})
+}
+
 func TestNobodyResumesWithoutTheSecretAndIsToldWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := session.NewScene(t)

@@ -28,7 +28,11 @@ func (id *ID) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Session is a lease that locks, leaderships, ephemeral keys and tasks hang on.
+// Session is a lease that locks, leaderships, ephemeral keys and tasks hang on. The package
+// comment says how long it lasts.
+//
+// It ends for its owner in one place, end, and for good: whoever was told of the end has
+// stopped, and nothing would start it again.
 type Session struct {
 	keeper *Keeper
 	id     machine.SessionID
@@ -40,30 +44,33 @@ type Session struct {
 	due   time.Duration // owner's clock: when to look at it next. With place it is guarded by Keeper.mu
 	place int           // in the keeper's agenda; -1 is none
 
-	mu       sync.Mutex    // guards what follows
+	mu sync.Mutex // guards what follows; no owner of anything is called under it
+
 	sent     time.Duration // owner's clock: send of the last acknowledged renewal
 	tried    time.Duration // owner's clock: begin of the last renewal
 	renewing bool          // a renewal is on its way
-	lost     error         // why it has ended; final
-	left     bool          // to the next process, so that nothing of it is given back
 	warnings []*warning
-	running  int                 // functions of Do and Run
-	idle     chan struct{}       // closed when running is 0 again
-	unroute  func()              // nil until there is a route
-	seq      uint64              // last sequence given
-	floor    uint64              // every sequence below it is settled
-	settled  map[uint64]struct{} // settled sequences above floor
-	untold   []uint64            // those of them that the cluster may not know of yet
-	unknown  []uint64            // outcomes that may still be asked for, oldest first
-	waits    map[uint64]*wait    // by the sequence of the Acquire
-	holds    map[uint64]Holder   // likewise
-	grants   uint64              // of SessionState: as of the last time all waits were asked for
-	asking   bool                // the waits are being asked for
-	assigned uint64              // task assignments that we know of
-	cancels  uint64              // cancellations of running tasks that we know of
+	lost     error // why it has ended; final
+	left     bool  // to the next process, so that nothing of it is given back
+
+	books   books
+	unroute func()            // ends the route of its events; nil until there is one
+	waits   map[uint64]*wait  // by the sequence of the Acquire
+	holds   map[uint64]Holder // likewise
+	asking  bool              // the waits are being asked for
+
+	// What the cluster counts in SessionState. An answer to a renewal that counts more says
+	// that a notice was lost.
+	grants   uint64 // as of the last time all waits were asked for
+	assigned uint64 // task assignments that we know of
+	cancels  uint64 // cancellations of running tasks that we know of
 	tasks    func(machine.Event)
 
 	confirming bool // holds that the cluster has taken away are being confirmed
+
+	undo    []func(context.Context) error // see Insist
+	undoers int                           // goroutines that work it off
+	owed    tally                         // what is being given back: all of undo, and see Owe
 }
 
 // terms are what a session is opened with.
@@ -73,32 +80,62 @@ type terms struct {
 	health *health // nil: it is not bound to any
 }
 
+// newSession returns a session that nobody renews yet; sent is when its opening or
+// resumption left.
 func newSession(k *Keeper, id machine.SessionID, boot uint64, t terms, sent time.Duration) *Session {
-	s := &Session{
-		keeper: k, id: id, boot: boot, terms: t, sent: sent, place: -1,
-		seq: machine.Sequences(boot), floor: machine.Sequences(boot) + 1, settled: map[uint64]struct{}{}, waits: map[uint64]*wait{},
-	}
+	s := &Session{keeper: k, id: id, boot: boot, terms: t, sent: sent, place: -1, books: newBooks(boot), waits: map[uint64]*wait{}}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	return s
 }
 
 // ID returns the session's id.
-func (s *Session) ID() ID { return ID(s.id) }
+func (s *Session) ID() ID {
+	if s.missing() {
+		return 0
+	}
+	return ID(s.id)
+}
+
+// errMissing is what the methods of a session say that nobody has opened: that of an Open whose
+// error was not looked at, or of a struct that was not filled in.
+var errMissing = fmt.Errorf("%w: there is no session", consensus.ErrInvalid)
+
+func (s *Session) missing() bool { return s == nil || s.keeper == nil }
 
 // Keeper is the one that has opened the session and renews it.
-func (s *Session) Keeper() *Keeper { return s.keeper }
+func (s *Session) Keeper() *Keeper {
+	if s.missing() {
+		return nil
+	}
+	return s.keeper
+}
 
 // Context ends when the session has ended for its owner, before anything that hangs
 // on it can be granted to another. Cause: [consensus.ErrSessionExpired], with an
 // [EndedError] or what a health check said if that was the reason, or [consensus.ErrClosed]
 // after Close or Suspend, and Close of the node.
-func (s *Session) Context() context.Context { return s.ctx }
+func (s *Session) Context() context.Context {
+	if s.missing() {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		cancel(errMissing)
+		return ctx
+	}
+	return s.ctx
+}
 
 // TTL returns the lease's length.
-func (s *Session) TTL() time.Duration { return s.ttl }
+func (s *Session) TTL() time.Duration {
+	if s.missing() {
+		return 0
+	}
+	return s.ttl
+}
 
 // Deadline returns when the session ends for its owner unless it is renewed before.
 func (s *Session) Deadline() time.Time {
+	if s.missing() {
+		return time.Time{}
+	}
 	s.mu.Lock()
 	ends := s.sent + s.life()
 	s.mu.Unlock()
@@ -107,6 +144,9 @@ func (s *Session) Deadline() time.Time {
 
 // Valid reports whether the owner may still rely on the session. It does no I/O; false is final.
 func (s *Session) Valid() bool {
+	if s.missing() {
+		return false
+	}
 	s.mu.Lock()
 	lost, over := s.lost != nil, s.overdue()
 	s.mu.Unlock()
@@ -118,20 +158,11 @@ func (s *Session) Valid() bool {
 	return !lost && !over
 }
 
-// expire ends a session whose lease has run out.
-func (s *Session) expire() {
-	s.mu.Lock()
-	why := s.health.ill(s.keeper.now())
-	s.mu.Unlock()
-	if why != nil {
-		s.end(fmt.Errorf("%w: %w", consensus.ErrSessionExpired, why))
-		return
-	}
-	s.end(consensus.ErrSessionExpired)
-}
-
 // Err returns why the session is not valid any more, or nil.
 func (s *Session) Err() error {
+	if s.missing() {
+		return errMissing
+	}
 	if s.Valid() {
 		return nil
 	}
@@ -142,36 +173,6 @@ func (s *Session) Err() error {
 
 // overdue reports whether the owner's lease has run out. s.mu is held.
 func (s *Session) overdue() bool { return s.keeper.now() >= s.sent+s.life() }
-
-// end ends the session for its owner. Only the first call counts, and is told so. When it
-// returns to that caller, all contexts that hang on the session have ended.
-func (s *Session) end(cause error) (first bool) {
-	s.mu.Lock()
-	if s.lost != nil {
-		s.mu.Unlock()
-		return false
-	}
-	// Set before anybody is told, so that nobody who is told finds it still valid.
-	s.lost = cause
-	for _, w := range s.warnings {
-		close(w.near) // a warning comes first, however late
-	}
-	s.warnings = nil
-	holds, unroute := s.holds, s.unroute
-	s.holds, s.unroute = nil, nil
-	s.mu.Unlock()
-	// Contexts first, the session's and those of the holds, and only then the books: nothing that
-	// believes may be left when the session is forgotten.
-	s.cancel(cause)
-	for _, h := range holds {
-		h.Lost(cause)
-	}
-	s.keeper.forget(s)
-	if unroute != nil {
-		unroute()
-	}
-	return true
-}
 
 // routed takes what ends the route of the session's events.
 func (s *Session) routed(stop func()) {
@@ -186,112 +187,6 @@ func (s *Session) routed(stop func()) {
 	}
 }
 
-// Running tells that a function runs that relies on the session, until done is
-// called. [Keeper.Leave] waits for it before it frees what the session holds.
-func (s *Session) Running() (done func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.running++; s.running == 1 {
-		s.idle = make(chan struct{})
-	}
-	return sync.OnceFunc(func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.running--; s.running == 0 {
-			close(s.idle)
-			s.idle = nil
-		}
-	})
-}
-
-// quiet waits until nothing runs under a session that has ended for its owner.
-func (s *Session) quiet(ctx context.Context) error {
-	s.mu.Lock()
-	idle := s.idle
-	s.mu.Unlock()
-	if idle != nil {
-		select {
-		case <-idle:
-		case <-ctx.Done():
-			return fmt.Errorf("%w: it is left to expire, functions of Do or Run have not returned", context.Cause(ctx))
-		}
-	}
-	return nil
-}
-
-// leave closes a session that has ended for its owner once nothing runs under it.
-func (s *Session) leave(ctx context.Context) error {
-	if err := s.quiet(ctx); err != nil {
-		return fmt.Errorf("close session %s: %w", s.ID(), err)
-	}
-	return s.Close(ctx)
-}
-
-// Close ends the session: first for its owner, then on the cluster, which frees at
-// once all that hangs on it. If ctx ends before the cluster has answered, the
-// session is left to expire; Close may be called again.
-func (s *Session) Close(ctx context.Context) error {
-	// First for its owner: the cluster frees what hangs on it as soon as it applies the command.
-	s.end(consensus.ErrClosed)
-	res, err := s.Do(ctx, machine.OpCloseSession, &machine.CloseSession{})
-	OnRetry(err, func(machine.Result) (any, error) { return nil, nil }) // open no more, whatever the answer
-	if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("close session %s: %w", s.ID(), err)
-	}
-	if res.Code != machine.OK {
-		return Refused("close session "+s.ID().String(), res)
-	}
-	return nil
-}
-
-// maxInsisted bounds what insists at one time.
-const maxInsisted = 4096
-
-// Insist runs fn in the background, again until it returns nil, until the session
-// has ended, or until the node is closed: nothing that hangs on a session that goes
-// on living may be forgotten. fn runs at least once, with a ctx of two TTL. Beyond
-// 4096 of them at one time on a node the session is ended instead, and with it,
-// by expiry, what fn would have undone.
-func (s *Session) Insist(fn func(ctx context.Context) error) {
-	k := s.keeper
-	k.mu.Lock()
-	full := k.insisted >= maxInsisted
-	if !full {
-		k.insisted++
-	}
-	k.mu.Unlock()
-	// Ending the session is the last resort, and safe: by its expiry everything is undone that fn
-	// was to undo.
-	if full {
-		s.end(consensus.ErrSessionExpired)
-		return
-	}
-	k.Go(func(ctx context.Context) {
-		defer func() {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			k.insisted--
-		}()
-		for s.attempt(ctx, fn) != nil && s.Valid() && ctx.Err() == nil {
-			pause := time.NewTimer(s.interval() / 4)
-			select {
-			case <-pause.C:
-			case <-ctx.Done():
-				pause.Stop()
-			}
-		}
-	})
-}
-
-func (s *Session) attempt(ctx context.Context, fn func(ctx context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*s.ttl)
-	defer cancel()
-	return fn(ctx)
-}
-
 // Do sends one command of the session and waits for its outcome. It is how the
 // primitives are built. The command is applied at most once, however often it is
 // sent. Errors: those of [consensus.Client.Do], and [consensus.ErrSessionExpired].
@@ -302,51 +197,72 @@ func (s *Session) Do(ctx context.Context, op machine.Op, body machine.Message) (
 
 // DoOnce is Do for a call that its caller has named, beyond this session.
 func (s *Session) DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error) {
-	cmd := machine.Cmd{Session: s.id, Seq: s.Sequence(), Op: op, Body: machine.Encode(body), Once: once}
-	cmd.Floor, cmd.Done = s.acknowledge(cmd.Seq)
-	return s.send(ctx, cmd)
+	return s.send(ctx, machine.Cmd{Seq: s.Sequence(), Op: op, Body: machine.Encode(body), Once: once}, false)
 }
 
-// Sequence reserves the number of a command. The command must be sent with DoAt.
+// GiveBack is Do for what frees something that nobody has any more, and had not when the
+// session ended. It is sent also while the session is being suspended, and waited for then.
+func (s *Session) GiveBack(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
+	return s.send(ctx, machine.Cmd{Seq: s.Sequence(), Op: op, Body: machine.Encode(body)}, true)
+}
+
+// Sequence reserves the number of a command. The command must be sent with DoAt, or its
+// sequence is never settled.
 func (s *Session) Sequence() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.seq++
-	return s.seq
+	return s.books.next()
 }
 
 // DoAt is Do for a reserved sequence.
 func (s *Session) DoAt(ctx context.Context, seq uint64, op machine.Op, body machine.Message) (machine.Result, error) {
-	cmd := machine.Cmd{Session: s.id, Seq: seq, Op: op, Body: machine.Encode(body)}
-	cmd.Floor, cmd.Done = s.acknowledge(seq)
-	return s.send(ctx, cmd)
+	return s.send(ctx, machine.Cmd{Seq: seq, Op: op, Body: machine.Encode(body)}, op == machine.OpSuspend)
 }
 
-func (s *Session) send(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
-	s.mu.Lock()
-	left := s.left
-	s.mu.Unlock()
+// send sends a command and enters in the books what became of it. Once the session is left to
+// the next process only what is due goes out.
+func (s *Session) send(ctx context.Context, cmd machine.Cmd, due bool) (machine.Result, error) {
+	cmd.Session = s.id
 	// What whoever is told of the end would give back now is the next process's.
-	if left && cmd.Op != machine.OpSuspend {
+	if left := s.sign(&cmd); left && !due {
 		return machine.Result{Code: machine.NoSession}, fmt.Errorf("session %s: %w: %w", s.ID(), consensus.ErrSessionExpired, errSuspended)
 	}
 	res, err := s.keeper.Do(ctx, cmd)
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		// The answer stays in the cluster for as long as the sequence is not settled.
-		s.mayRetry(cmd.Seq)
-		u.Settled(func() { s.settle(cmd.Seq) })
+		s.record(func(b *books) { b.mayRetry(cmd.Seq) })
+		u.Settled(func() { s.record(func(b *books) { b.settle(cmd.Seq) }) })
 		// What is in the error of a context that has ended may be of another session.
 		if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
 			s.end(consensus.ErrSessionExpired)
 		}
 		return res, err
 	}
-	// An answer proves that the command's list of settled sequences was applied with it.
-	s.told(cmd.Done, err == nil)
-	s.settle(cmd.Seq)
+	s.record(func(b *books) {
+		if err == nil { // an answer proves that the command's list of settled sequences was applied with it
+			b.told(cmd.Done)
+		}
+		b.settle(cmd.Seq)
+	})
+	// Another N is a session that the command names. Its end is not that of this one.
 	if err == nil && res.Code == machine.NoSession && (res.N == 0 || res.N == uint64(s.id)) {
 		s.end(consensus.ErrSessionExpired)
 		return res, fmt.Errorf("session %s: %w", s.ID(), consensus.ErrSessionExpired)
 	}
 	return res, err
+}
+
+// sign adds to a command what the cluster may forget. left says that the session is another
+// process's.
+func (s *Session) sign(cmd *machine.Cmd) (left bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	cmd.Floor, cmd.Done = s.books.acknowledge()
+	return s.left
+}
+
+func (s *Session) record(fn func(*books)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fn(&s.books)
 }

@@ -3,6 +3,8 @@ package session
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -165,6 +167,32 @@ func TestLostGrantsAreFoundWhateverCameBefore(t *testing.T) {
 	})
 }
 
+func TestALostGrantIsFoundBehindHundredsWhoStillWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		a, err := f.keeper(t, "a", ttl).Default(t.Context())
+		require.NoError(t, err)
+		b, err := f.keeper(t, "b", ttl).Default(t.Context())
+		require.NoError(t, err)
+		for _, s := range append([]*Session{a}, slices.Repeat([]*Session{b}, 300)...) {
+			seq := s.Sequence()
+			s.Await(seq, machine.SpaceLock, "busy")
+			_, err := s.DoAt(t.Context(), seq, machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: "busy"})
+			require.NoError(t, err)
+		}
+		f.set(func() { f.notice = func(machine.Event) bool { return false } })
+		f.away.Store(int64(100 * time.Millisecond)) // from site to site and back
+		first, _ := line(t, a)
+		_, granted := line(t, b)
+		release(t, a, first, 1)
+		select {
+		case <-granted:
+		case <-time.After(2 * b.interval()):
+			t.Error("it holds and does not know")
+		}
+	})
+}
+
 func TestWhoMissedItsGrantAndItsEndDoesNotWaitForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -238,7 +266,7 @@ func TestWhatIsInsistedOnIsRepeatedUntilItIsDone(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 5, times)
 		block := make(chan struct{})
-		for range maxInsisted + 1 {
+		for range maxInsisted + maxUndoers + 1 {
 			s.Insist(func(ctx context.Context) error {
 				select {
 				case <-ctx.Done():
@@ -272,16 +300,51 @@ func TestContextsHaveEndedWhenTheKeeperIsClosed(t *testing.T) {
 	})
 }
 
-func TestAnUnknownOutcomeDoesNotMakeTheBooksGrow(t *testing.T) {
+// Without it a node with many sessions would send as many commands for each renewal.
+func TestTheSessionsOfANodeShareTheirRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := newFake().keeper(t, "a", ttl)
-		s, err := k.Default(t.Context())
-		require.NoError(t, err)
-		s.mayRetry(s.Sequence())
-		for range 3 * memory {
-			s.settle(s.Sequence())
+		f := newFake()
+		k := f.keeper(t, "a", ttl)
+		var all []*Session
+		for range 1000 {
+			s, err := k.Session(t.Context(), ttl)
+			require.NoError(t, err)
+			all = append(all, s)
+			time.Sleep(time.Millisecond) // no two are opened at one time
 		}
-		require.Less(t, len(s.settled), memory+2)
-		require.Empty(t, s.unknown)
+		time.Sleep(ttl)
+		before := f.count(machine.OpKeepAlive)
+		time.Sleep(10 * ttl)
+		rounds := int(10 * ttl / all[0].interval())
+		require.LessOrEqual(t, f.count(machine.OpKeepAlive)-before, 4*rounds, "there are four ticks in an interval")
+		for _, s := range all {
+			require.True(t, s.Valid())
+		}
+	})
+}
+
+// Seen to fail: what is counted in tenths of a TTL ran over, and the session was renewed for as
+// long as its caller waited.
+func TestATTLThatIsMeantToLastForEverIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		f.before = func(context.Context, machine.Cmd) error {
+			if f.count(machine.OpKeepAlive) > 100 {
+				return errors.New("it is renewed again and again")
+			}
+			return nil
+		}
+		k := f.keeper(t, "a", ttl)
+		for _, forever := range []time.Duration{100 * 365 * 24 * time.Hour, math.MaxInt64, MaxTTL + 1} {
+			_, err := k.Open(t.Context(), forever)
+			require.ErrorIs(t, err, consensus.ErrInvalid)
+			_, err = k.Session(t.Context(), forever)
+			require.ErrorIs(t, err, consensus.ErrInvalid)
+		}
+		s, err := k.Open(t.Context(), MaxTTL)
+		require.NoError(t, err)
+		time.Sleep(time.Minute)
+		require.True(t, s.Valid() && f.open(s))
+		require.Greater(t, time.Until(s.Deadline()), MaxTTL/2)
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
@@ -93,5 +94,25 @@ func TestLK21_LocksUsedOnceLeaveNothingAtTheirClient(t *testing.T) {
 			require.NoError(t, h.Unlock(t.Context()))
 		}
 		require.Zero(t, k.Books())
+	})
+}
+
+// Its Lock has failed, so that the next process has no reason to ask for it.
+func TestWhatWasAskedForDuringASuspendIsLeftToNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := session.NewScene(t)
+		a, b := c.Node("a", 1), c.Node("b", 1)
+		s := open(t, a)
+		a.Delay(time.Second)
+		asked := make(chan error, 1)
+		go func() {
+			_, err := lock.New(a.Keeper, "m").Lock(t.Context(), lock.WithSession(s))
+			asked <- err
+		}()
+		time.Sleep(time.Second / 2)
+		require.NoError(t, s.Suspend(t.Context()))
+		require.ErrorIs(t, <-asked, consensus.ErrClosed)
+		_, err := lock.New(b.Keeper, "m").TryLock(t.Context())
+		require.NoError(t, err)
 	})
 }

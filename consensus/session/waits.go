@@ -4,6 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -34,6 +36,8 @@ func (s *Session) News(seq uint64) <-chan machine.Event {
 	return s.waits[seq].channel()
 }
 
+// channel makes the channel when somebody needs it: most locks are free, and their grant
+// is the answer. Session.mu is held.
 func (w *wait) channel() chan machine.Event {
 	if w.news == nil {
 		w.news = make(chan machine.Event, 1)
@@ -56,7 +60,8 @@ func (s *Session) Tasks(fn func(machine.Event)) {
 	s.tasks = fn
 }
 
-// event takes what the cluster pushes for this session. It must not block.
+// event takes what the cluster pushes for this session. It must not block: the events of
+// all sessions of the node come on one goroutine.
 func (s *Session) event(e machine.Event) {
 	switch e.Kind {
 	case machine.EventGranted, machine.EventTurnedAway:
@@ -73,12 +78,7 @@ func (s *Session) event(e machine.Event) {
 		s.notice(e, &s.cancels, max(e.Seq, 1)-1, e.Seq)
 	case 0: // another leader: whatever the old one had to tell may be lost
 		s.ask(nil)
-		s.mu.Lock()
-		fn := s.tasks
-		s.mu.Unlock()
-		if fn != nil {
-			fn(e)
-		}
+		s.notice(e, &s.assigned, 0, 0)
 	}
 }
 
@@ -111,29 +111,12 @@ func (s *Session) tell(e machine.Event) {
 	}
 }
 
-// ask asks again for the state of every wait: its grant may have been told to nobody
-// (protocol 15). grants, if it is known, is the cluster's count of the session's
-// grants: as long as that stands still nothing can have been missed. It is compared
-// with what it was at the last asking, never with notices counted here, which may
-// still be on their way.
+// ask asks again for the state of every wait that somebody may have been told of in vain.
 func (s *Session) ask(grants *uint64) {
 	s.mu.Lock()
-	waits := map[uint64]*wait{}
-	for seq, w := range s.waits {
-		if !w.told {
-			waits[seq] = w
-		}
-	}
-	idle := s.asking || grants != nil && *grants == s.grants
-	if grants != nil && len(waits) == 0 {
-		s.grants = *grants
-	}
-	if idle = idle || len(waits) == 0; !idle {
-		// One question at a time; what changes meanwhile shows in the next renewal's count.
-		s.asking = true
-	}
+	waits := s.unsure(grants)
 	s.mu.Unlock()
-	if idle {
+	if len(waits) == 0 {
 		return
 	}
 	s.keeper.Go(func(ctx context.Context) {
@@ -147,22 +130,66 @@ func (s *Session) ask(grants *uint64) {
 	})
 }
 
-// askFor reports whether all waits were answered for.
+// unsure returns the waits that are to be asked for now. The event of a grant goes through
+// one voter, which may be cut off from the leader while the renewals of this node take
+// another way: without asking, the lock would be held for ever by somebody who does not
+// know.
+//
+// grants, if it is known, is the cluster's count of the session's grants: as long as that
+// stands still nothing can have been missed. It is compared with what it was at the last
+// asking, never with notices counted here, which may still be on their way. s.mu is held.
+func (s *Session) unsure(grants *uint64) map[uint64]*wait {
+	waits := map[uint64]*wait{}
+	for seq, w := range s.waits {
+		if !w.told {
+			waits[seq] = w
+		}
+	}
+	if grants != nil && len(waits) == 0 {
+		s.grants = *grants
+	}
+	if s.asking || len(waits) == 0 || grants != nil && *grants == s.grants {
+		return nil
+	}
+	s.asking = true // one question at a time; what changes meanwhile shows in the next renewal's count
+	return waits
+}
+
+// together is how many waits are asked for at once, a fraction of the calls that a node can have under way.
+const together = 1000
+
+// askFor asks for waits, many at once: one by one, those behind hundreds who still wait would never
+// have their turn within a lease. It reports whether all were answered for; if not, the next
+// renewal that counts more grants than are known asks again.
 func (s *Session) askFor(ctx context.Context, waits map[uint64]*wait) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.ttl)
 	defer cancel()
-	for _, seq := range slices.Sorted(maps.Keys(waits)) {
-		w := waits[seq]
-		res, err := s.keeper.Query(ctx, &machine.Query{Kind: machine.QueryWait, Session: s.id, Seq: seq, Space: w.space, Name: w.name})
-		if err != nil {
-			return false
+	var failed atomic.Bool
+	for some := range slices.Chunk(slices.Sorted(maps.Keys(waits)), together) {
+		var wg sync.WaitGroup
+		for _, seq := range some {
+			wg.Go(func() {
+				if !s.askOne(ctx, seq, waits[seq]) {
+					failed.Store(true)
+				}
+			})
 		}
-		switch res.Code {
-		case machine.OK:
-			s.tell(machine.Event{Kind: machine.EventGranted, Session: s.id, Seq: seq, Token: res.Token, Body: res.Body})
-		case machine.TooMany:
-			s.tell(machine.Event{Kind: machine.EventTurnedAway, Session: s.id, Seq: seq, N: res.N})
-		}
+		wg.Wait()
+	}
+	return !failed.Load()
+}
+
+func (s *Session) askOne(ctx context.Context, seq uint64, w *wait) (answered bool) {
+	// Limit, because nobody wants to know its place: to count thousands of them would hold up the replica.
+	res, err := s.keeper.Query(ctx, &machine.Query{Kind: machine.QueryWait, Session: s.id, Seq: seq, Space: w.space, Name: w.name, Limit: 1})
+	if err != nil {
+		return false
+	}
+	switch res.Code {
+	case machine.OK:
+		s.tell(machine.Event{Kind: machine.EventGranted, Session: s.id, Seq: seq, Token: res.Token, Body: res.Body})
+	case machine.TooMany:
+		s.tell(machine.Event{Kind: machine.EventTurnedAway, Session: s.id, Seq: seq, N: res.N})
 	}
 	return true
 }

@@ -11,13 +11,17 @@ type warning struct {
 
 // NearExpiry returns a channel that is closed when less than lead is left of the session,
 // before anything has ended: renewals are not answered, and what is under way should be
-// brought to a safe place. It is closed once for each approach: to hear of the next one,
-// after the session was renewed after all, call it again. It is also closed when the session
-// ends in any other way, right before its Context is.
+// brought to a safe place. It is closed once for each approach; whoever calls after that is told of
+// the next one, if the session is renewed after all. So a loop keeps the channel until it is
+// closed: a call in each round would miss what was told between two of them. It is also
+// closed when the session ends in any other way, right before its Context is.
 //
 // With all well 0.6 TTL is left at least, so a longer lead warns of nothing. Leads are
 // rounded up to hundredths of the TTL. The channel costs no goroutine and needs no release.
 func (s *Session) NearExpiry(lead time.Duration) <-chan struct{} {
+	if s.missing() {
+		return s.Context().Done()
+	}
 	// Rounded, or a program that computes its lead would leave a channel for each value.
 	step := max(s.ttl/100, 1)
 	lead = (min(max(lead, 0), s.ttl) + step - 1).Truncate(step)
@@ -29,6 +33,7 @@ func (s *Session) NearExpiry(lead time.Duration) <-chan struct{} {
 		close(near)
 	}
 	s.mu.Unlock()
+	// The next look may be planned for after the lead has begun.
 	s.keeper.look(s)
 	return near
 }

@@ -66,6 +66,14 @@ func (ts *terminals) start(name string) *exec.Cmd {
 	return cmd
 }
 
+// kill returns when the process is gone, and with it its lock on the data directory.
+func (ts *terminals) kill(cmd *exec.Cmd) {
+	ts.t.Helper()
+	require.NoError(ts.t, cmd.Process.Kill())
+	_, err := cmd.Process.Wait()
+	require.NoError(ts.t, err)
+}
+
 func (ts *terminals) add(line string) {
 	_, text, _ := strings.Cut(line, "  ") // what follows the clock
 	ts.mu.Lock()
@@ -120,7 +128,7 @@ func TestAKilledProcessIsReplacedAndComesBack(t *testing.T) {
 	m, _ = ts.wait(0, `. ran step ([3-9])`)
 	before := number(t, m[1])
 
-	require.NoError(t, running[victim].Process.Kill())
+	ts.kill(running[victim])
 	killed := ts.now()
 	m, heir := ts.wait(killed, `([%s]) holds the lock pacemaker with token 2`, others)
 	ts.wait(killed, `[%s] %s failed`, others, victim)
@@ -147,7 +155,7 @@ func (ts *terminals) killAllAndRestart(running map[string]*exec.Cmd) {
 	ts.t.Helper()
 	m, _ := ts.wait(ts.now(), `. ran step (\d+)`)
 	for _, cmd := range running {
-		require.NoError(ts.t, cmd.Process.Kill())
+		ts.kill(cmd)
 	}
 	from := ts.now()
 	for name := range running {

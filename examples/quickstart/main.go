@@ -23,7 +23,7 @@ func main() {
 	serve := flag.Bool("serve", false, "stay up until Ctrl-C")
 	verbose := flag.Bool("v", false, "show the library's own log")
 	flag.Parse()
-	level := slog.LevelError + 4
+	level := slog.LevelError + 4 // above whatever is logged, so that only the story is seen
 	if *verbose {
 		level = slog.LevelInfo
 	}

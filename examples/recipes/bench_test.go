@@ -12,19 +12,44 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/node"
 )
 
 // BenchmarkLockUnlock is one client on a lock of its own: a step is a lock and an unlock.
-func BenchmarkLockUnlock(b *testing.B) { both(b, 1) }
+func BenchmarkLockUnlock(b *testing.B) { locks(b, 1) }
 
 // BenchmarkHandOver passes one lock around 32 clients: a step is one hand-over.
-func BenchmarkHandOver(b *testing.B) { both(b, 32) }
+func BenchmarkHandOver(b *testing.B) { locks(b, 32) }
 
-// both measures the recipe and the lock that is ready made, with clients on three voters.
-func both(b *testing.B, clients int) {
+// BenchmarkElection passes one leadership around 32 candidates: a step is one term of office.
+func BenchmarkElection(b *testing.B) {
+	b.Run("recipe", func(b *testing.B) {
+		nodes, sessions := voters(b)
+		share(b, 32, func(i int) error {
+			l, err := NewElection(nodes[i%3], "throne").Campaign(b.Context(), sessions[i%3], nodes[i%3].Name())
+			if err != nil {
+				return err
+			}
+			return l.Unlock(b.Context())
+		})
+	})
+	b.Run("ready", func(b *testing.B) {
+		nodes, sessions := voters(b)
+		share(b, 32, func(i int) error {
+			l, err := nodes[i%3].Election("throne").Campaign(b.Context(), []byte(nodes[i%3].Name()), election.WithSession(sessions[i%3]))
+			if err != nil {
+				return err
+			}
+			return l.Resign(b.Context())
+		})
+	})
+}
+
+// locks measures the recipe and the lock that is ready made, with clients on three voters.
+func locks(b *testing.B, clients int) {
 	b.Run("recipe", func(b *testing.B) {
 		nodes, sessions := voters(b)
 		share(b, clients, func(i int) error {

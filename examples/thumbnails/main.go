@@ -1,7 +1,15 @@
-// Thumbnails makes images, and small ones of them on all nodes of a cluster: tasks with
-// results, a bar that shows how far they are, and one that can never succeed.
+// Thumbnails makes images, and small ones of them on all nodes of a cluster: tasks with results,
+// one that can never succeed, and a node that leaves in the middle, whose work the others do.
 //
-//	go run ./examples/thumbnails     # ends by itself
+//	go run ./examples/thumbnails     # ends by itself, after some seconds
+//
+// While it works a terminal shows how far it is, and below that what each node has made (#) and
+// has before it (.):
+//
+//	[====================>             ]  59 %  72 of 121, 4 running, 36/s, 1s left
+//	n1  27 ###########################..
+//	n2  23 #######################..
+//	n3  22 ###################### has left
 package main
 
 import (
@@ -15,8 +23,10 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,8 +37,8 @@ import (
 
 const (
 	pictures = 120
-	side     = 256 // of a picture, in pixels
-	small    = 32  // of its thumbnail
+	side     = 64 // of a picture, in pixels
+	small    = 16 // of its thumbnail
 )
 
 func main() {
@@ -74,23 +84,29 @@ func run(ctx context.Context, out, bar io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var all []picture
-	for i := range pictures {
-		all = append(all, paint(i))
+	ids, err := q.SubmitAll(ctx, album)
+	if err != nil {
+		return err
 	}
-	all = append(all, picture{Name: "torn.png", PNG: []byte("this is no picture")})
-	var shown sync.WaitGroup
-	shown.Go(func() { progress.Show(bar, q.Progress(ctx)) })
-	var ids []workqueue.TaskID
-	for _, p := range all {
-		id, err := q.Submit(ctx, p)
+	made := &lanes{by: map[string]int{}}
+	shown := make(chan struct{})
+	workers.Go(func() {
+		defer close(shown)
+		progress.Show(bar, q.Progress(working), func(int) []string { return made.draw(working, q) })
+	})
+	for i, id := range ids {
+		if i == len(ids)/2 {
+			workers.Go(func() { _ = nodes[2].Leave(ctx) }) // what it has not begun goes to the others
+		}
+		res, err := q.Wait(ctx, id)
 		if err != nil {
 			return err
 		}
-		ids = append(ids, id)
+		var thumb []byte
+		made.add(res.Node, res.Into(&thumb))
 	}
-	shown.Wait()
-	return tell(ctx, out, q, ids)
+	<-shown
+	return made.tell(out)
 }
 
 // cluster starts nodes that find each other: the first one founds, the others join it.
@@ -111,6 +127,16 @@ func cluster(ctx context.Context, n int) (nodes []*node.Node, err error) {
 	return nodes, nil
 }
 
+// album yields the pictures, and one that is none.
+func album(yield func(picture, []workqueue.TaskOption) bool) {
+	for i := range pictures {
+		if !yield(paint(i), nil) {
+			return
+		}
+	}
+	yield(picture{Name: "torn.png", PNG: []byte("this is no picture")}, nil)
+}
+
 // paint makes a picture that is like no other.
 func paint(i int) picture {
 	img := image.NewRGBA(image.Rect(0, 0, side, side))
@@ -125,7 +151,12 @@ func paint(i int) picture {
 }
 
 // shrink is the handler. What it returns decides what becomes of the task.
-func shrink(_ context.Context, t *workqueue.Task[picture]) error {
+func shrink(ctx context.Context, t *workqueue.Task[picture]) error {
+	select {
+	case <-time.After(time.Duration(50+rand.IntN(200)) * time.Millisecond): // a photograph takes longer than these
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 	img, err := png.Decode(bytes.NewReader(t.Payload.PNG))
 	if err != nil {
 		return workqueue.Dead(fmt.Errorf("%s: %w", t.Payload.Name, err)) // no further attempt can help
@@ -144,28 +175,57 @@ func shrink(_ context.Context, t *workqueue.Task[picture]) error {
 	return t.SetResult(b.Bytes())
 }
 
+// lanes is what each node has made.
+type lanes struct {
+	mu     sync.Mutex // guards what follows
+	by     map[string]int
+	failed []error
+}
+
+func (l *lanes) add(node string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil {
+		l.failed = append(l.failed, err)
+		return
+	}
+	l.by[node]++
+}
+
+// draw returns a line for each node. What a node has before it the queue knows.
+func (l *lanes) draw(ctx context.Context, q *workqueue.Queue[picture]) (lines []string) {
+	stats, err := q.Stats(ctx)
+	if err != nil {
+		return nil
+	}
+	has := map[string]int{}
+	for _, n := range stats.Nodes {
+		has[n.Node] = n.Running
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(l.by)) {
+		line := fmt.Sprintf("%s %3d %s%s", name, l.by[name], strings.Repeat("#", l.by[name]), strings.Repeat(".", has[name]))
+		if _, here := has[name]; !here {
+			line += " has left"
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
 // tell sums up who did what.
-func tell(ctx context.Context, out io.Writer, q *workqueue.Queue[picture], ids []workqueue.TaskID) error {
-	by := map[string]int{}
-	done, bytes := 0, 0
-	for _, id := range ids {
-		res, err := q.Wait(ctx, id)
-		if err != nil {
-			return err
-		}
-		var thumb []byte
-		if err := res.Into(&thumb); err != nil {
-			fmt.Fprintln(out, err)
-			continue
-		}
-		done, bytes = done+1, bytes+len(thumb)
-		by[res.Node]++
+func (l *lanes) tell(out io.Writer) error {
+	for _, err := range l.failed {
+		fmt.Fprintln(out, err)
 	}
-	for _, name := range slices.Sorted(maps.Keys(by)) {
-		fmt.Fprintf(out, "%s made %d\n", name, by[name])
+	all := 0
+	for _, name := range slices.Sorted(maps.Keys(l.by)) {
+		fmt.Fprintf(out, "%s made %d\n", name, l.by[name])
+		all += l.by[name]
 	}
-	fmt.Fprintf(out, "%d thumbnails, %d KiB\n", done, bytes>>10)
-	if done != pictures {
+	fmt.Fprintln(out, all, "thumbnails")
+	if all != pictures {
 		return errors.New("a picture is missing")
 	}
 	return nil

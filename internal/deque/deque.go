@@ -143,6 +143,8 @@ func (r *Ring[T]) pushPublic(x T) bool {
 		r.publish(private - r.grain/2) // half of them, so that the next pushes and pops stay private
 	}
 	r.lim = t
+	// The slots that the next private elements go to are looked at now: Push fills them without a
+	// look at what thieves have written.
 	for end := r.split + r.grain; r.lim != end && r.free(r.lim); {
 		r.lim++
 	}
@@ -190,7 +192,8 @@ func (r *Ring[T]) reclaim() bool {
 	}
 }
 
-// Shift takes the oldest element.
+// Shift takes the oldest element. If that is private the swap moves split along with head, so
+// that the public part stays empty and thieves find nothing to claim in between.
 func (r *Ring[T]) Shift() (x T, ok bool) {
 	for {
 		w := r.state.Load()
@@ -211,7 +214,7 @@ func (r *Ring[T]) Shift() (x T, ok bool) {
 		}
 		s := &r.slots[uint64(h)&r.mask]
 		x, s.elem = s.elem, x
-		s.pos += r.mask + 1
+		s.pos += r.mask + 1 // for the next lap; no thief has to store a turn for it
 		return x, true
 	}
 }

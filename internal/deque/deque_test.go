@@ -151,6 +151,15 @@ func stress(t *testing.T, r *Ring[pair], owner string, elements int) {
 }
 
 func BenchmarkAlone(b *testing.B) {
+	// Whoever shares each element with thieves pays for a store and a swap that they see.
+	b.Run("atomics", func(b *testing.B) {
+		var word atomic.Uint64
+		b.ReportAllocs()
+		for b.Loop() {
+			word.Store(1)
+			word.CompareAndSwap(1, 2)
+		}
+	})
 	for _, grain := range []int{0, 16} {
 		b.Run(fmt.Sprintf("ring grain%d", grain), func(b *testing.B) {
 			r, x := New[*int](256, grain), new(int)

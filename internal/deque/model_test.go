@@ -14,8 +14,7 @@ import (
 // word wrap at twice the size, as they wrap at 2^32 in the ring.
 
 const (
-	size    = 2
-	wrap    = 2 * size // the word's positions are modulo this
+	largest = 4 // size
 	thieves = 2
 )
 
@@ -30,9 +29,10 @@ const (
 	shortTurn       = "steal tells the wrapped position as turn"
 	shiftKeepsPos   = "shift does not move the slot's position"
 	hideBeyondGrain = "reclaim leaves lim where it was"
+	exposeNothing   = "expose publishes nothing"
 )
 
-var mutants = []string{pushBlindly, popBlindly, swapHeadOnly, readFirst, returnFirst, shortTurn, shiftKeepsPos, hideBeyondGrain}
+var mutants = []string{pushBlindly, popBlindly, swapHeadOnly, readFirst, returnFirst, shortTurn, shiftKeepsPos, hideBeyondGrain, exposeNothing}
 
 type thief struct {
 	pc, left       uint8
@@ -50,9 +50,10 @@ const (
 )
 
 type state struct {
+	size        uint8
 	head, split uint8 // the word
-	elem        [size]uint8
-	turn, pos   [size]uint8
+	elem        [largest]uint8
+	turn, pos   [largest]uint8
 
 	tail, ownSplit, lim uint8
 	op, pc              uint8
@@ -71,9 +72,13 @@ const (
 	stuckFull
 )
 
+// wrap is what the word's positions are modulo.
+func (s *state) wrap() uint8 { return 2 * s.size }
+
 // program is what the owner does: u push, o pop, f shift, e expose.
 type program struct {
 	ops    string
+	size   uint8
 	grain  uint8
 	mutant string
 }
@@ -96,7 +101,7 @@ func (s *state) done(p *program) {
 }
 
 func (s *state) free(q uint8) bool {
-	i := q % size
+	i := q % s.size
 	if s.pos[i] != q && s.turn[i] == q {
 		s.pos[i] = q
 	}
@@ -112,9 +117,10 @@ func (s state) owner(p *program) state {
 	case 'f':
 		s.shift(p)
 	case 'e':
-		n := s.tail - s.ownSplit
-		s.ownSplit += n
-		s.split = (s.split + n) % wrap
+		if n := s.tail - s.ownSplit; p.mutant != exposeNothing {
+			s.ownSplit += n
+			s.split = (s.split + n) % s.wrap()
+		}
 		s.done(p)
 	}
 	return s
@@ -129,7 +135,7 @@ func (s *state) push(p *program) {
 			for _, t := range s.thieves {
 				busy = busy || t.pc > claim
 			}
-			if !busy && (s.tail-s.head)%wrap < size {
+			if !busy && (s.tail-s.head)%s.wrap() < s.size {
 				s.fault = stuckFull
 			}
 			s.done(p)
@@ -137,7 +143,7 @@ func (s *state) push(p *program) {
 		}
 		s.pc = 1
 	case 1: // fill
-		s.elem[s.tail%size] = s.next
+		s.elem[s.tail%s.size] = s.next
 		s.next++
 		s.tail++
 		if !s.slow {
@@ -149,7 +155,7 @@ func (s *state) push(p *program) {
 		if private := s.tail - s.ownSplit; private > p.grain {
 			n := private - p.grain/2
 			s.ownSplit += n
-			s.split = (s.split + n) % wrap
+			s.split = (s.split + n) % s.wrap()
 		}
 		s.lim = s.tail
 		s.pc = 3
@@ -170,7 +176,7 @@ func (s *state) pop(p *program) {
 			return
 		}
 		s.sawHead, s.sawSplit = s.head, s.split
-		if s.sawHead == s.ownSplit%wrap {
+		if s.sawHead == s.ownSplit%s.wrap() {
 			s.done(p)
 			return
 		}
@@ -181,8 +187,8 @@ func (s *state) pop(p *program) {
 			return
 		}
 		s.head = s.sawHead
-		n := max(1, min(((s.ownSplit-s.sawHead)%wrap+1)/2, (p.grain+1)/2))
-		s.split = (s.sawSplit + wrap - n) % wrap
+		n := max(1, min(((s.ownSplit-s.sawHead)%s.wrap()+1)/2, (p.grain+1)/2))
+		s.split = (s.sawSplit + s.wrap() - n) % s.wrap()
 		s.ownSplit -= n
 		if p.mutant != hideBeyondGrain {
 			s.lim = min(s.lim, s.ownSplit+p.grain)
@@ -190,7 +196,7 @@ func (s *state) pop(p *program) {
 		s.pc = 2
 	case 2:
 		s.tail--
-		i := s.tail % size
+		i := s.tail % s.size
 		v := s.elem[i]
 		s.elem[i] = 0
 		s.take(v)
@@ -202,7 +208,7 @@ func (s *state) shift(p *program) {
 	switch s.pc {
 	case 0:
 		s.sawHead, s.sawSplit = s.head, s.split
-		if s.sawHead == s.ownSplit%wrap && s.tail == s.ownSplit {
+		if s.sawHead == s.ownSplit%s.wrap() && s.tail == s.ownSplit {
 			s.done(p)
 			return
 		}
@@ -212,18 +218,18 @@ func (s *state) shift(p *program) {
 			s.pc = 0
 			return
 		}
-		s.head = (s.head + 1) % wrap
-		if s.sawHead == s.ownSplit%wrap {
+		s.head = (s.head + 1) % s.wrap()
+		if s.sawHead == s.ownSplit%s.wrap() {
 			s.ownSplit++
 			s.split = s.head
 		}
 		s.pc = 2
 	case 2:
-		i := s.sawHead % size
+		i := s.sawHead % s.size
 		v := s.elem[i]
 		s.elem[i] = 0
 		if p.mutant != shiftKeepsPos {
-			s.pos[i] += size
+			s.pos[i] += s.size
 		}
 		s.take(v)
 		s.done(p)
@@ -232,11 +238,11 @@ func (s *state) shift(p *program) {
 
 func (s state) thief(j int, p *program) state {
 	t := &s.thieves[j]
-	i := (t.head + t.i) % wrap % size
+	i := (t.head + t.i) % s.wrap() % s.size
 	switch t.pc {
 	case load:
 		t.head, t.split = s.head, s.split
-		public := (t.split - t.head) % wrap
+		public := (t.split - t.head) % s.wrap()
 		t.n = public - public/2
 		switch {
 		case t.n == 0:
@@ -251,7 +257,7 @@ func (s state) thief(j int, p *program) state {
 			t.end()
 			return s
 		}
-		s.head = (t.head + t.n) % wrap
+		s.head = (t.head + t.n) % s.wrap()
 		t.pc = read
 		if p.mutant == returnFirst {
 			t.pc = giveBack
@@ -271,9 +277,9 @@ func (s state) thief(j int, p *program) state {
 			t.step()
 		}
 	case giveBack:
-		s.turn[i] = s.pos[i] + size
+		s.turn[i] = s.pos[i] + s.size
 		if p.mutant == shortTurn {
-			s.turn[i] %= wrap
+			s.turn[i] %= s.wrap()
 		}
 		if p.mutant == returnFirst {
 			t.pc = read
@@ -294,10 +300,10 @@ func (t *thief) step() {
 
 func (t *thief) end() { *t = thief{left: t.left - 1} }
 
-// touched is the slot whose plain memory the next step of a thief accesses, or -1.
-func (t *thief) touched() int {
-	if t.pc >= read { // giveBack reads the slot's position
-		return int((t.head + t.i) % wrap % size)
+// thiefTouches is the slot whose plain memory the next step of a thief accesses, or -1.
+func (s *state) thiefTouches(j int) int {
+	if t := &s.thieves[j]; t.pc >= read { // giveBack reads the slot's position
+		return int((t.head + t.i) % s.size)
 	}
 	return -1
 }
@@ -309,25 +315,25 @@ func (s *state) ownerTouches(p *program) int {
 	}
 	switch op := p.ops[s.op]; {
 	case op == 'u' && s.pc == 1:
-		return int(s.tail % size)
+		return int(s.tail % s.size)
 	case op == 'o' && s.pc == 2:
-		return int((s.tail - 1) % size)
+		return int((s.tail - 1) % s.size)
 	case op == 'f' && s.pc == 2:
-		return int(s.sawHead % size)
+		return int(s.sawHead % s.size)
 	}
 	return -1
 }
 
 func (s *state) race(p *program) bool {
 	o := s.ownerTouches(p)
-	a, b := s.thieves[0].touched(), s.thieves[1].touched()
+	a, b := s.thiefTouches(0), s.thiefTouches(1)
 	return a >= 0 && (a == o || a == b) || b >= 0 && b == o
 }
 
 // explore returns how many states the program has, and what goes wrong in one of them.
 func explore(p program, steals uint8) (states int, err error) {
-	first := state{next: 1}
-	for i := range uint8(size) {
+	first := state{next: 1, size: p.size}
+	for i := range p.size {
 		first.turn[i], first.pos[i] = i, i
 	}
 	for j := range first.thieves {
@@ -349,6 +355,9 @@ func explore(p program, steals uint8) (states int, err error) {
 		if s.race(&p) {
 			return len(seen), fmt.Errorf("%+v: race in %+v", p, s)
 		}
+		if s.hides(&p) {
+			return len(seen), fmt.Errorf("%+v: nothing can be stolen after Expose: %+v", p, s)
+		}
 		over := true
 		if int(s.op) < len(p.ops) {
 			over = false
@@ -367,11 +376,29 @@ func explore(p program, steals uint8) (states int, err error) {
 	return len(seen), nil
 }
 
+// hides tells whether the owner has just exposed its elements, no thief is at work, and yet one
+// that comes now gets nothing.
+func (s state) hides(p *program) bool {
+	if s.op == 0 || s.pc != 0 || p.ops[s.op-1] != 'e' || (s.tail-s.head)%s.wrap() == 0 {
+		return false
+	}
+	for _, t := range s.thieves {
+		if t.pc != load {
+			return false
+		}
+	}
+	before := s.taken
+	for s.thieves[0] = (thief{left: 1}); s.thieves[0].left > 0; {
+		s = s.thief(0, p)
+	}
+	return s.taken == before
+}
+
 // complete tells whether every element pushed was taken or is still there (D1).
 func (s *state) complete() bool {
 	var left uint16
-	for q := s.tail - (s.tail-s.head)%wrap; q != s.tail; q++ {
-		left |= 1 << s.elem[q%size]
+	for q := s.tail - (s.tail-s.head)%s.wrap(); q != s.tail; q++ {
+		left |= 1 << s.elem[q%s.size]
 	}
 	return left&s.taken == 0 && left|s.taken == 1<<s.next-2
 }
@@ -394,6 +421,9 @@ func programs(n int, ops string, yield func(string) bool) bool {
 // lapping programs fill the ring over and over, so that the word wraps.
 var lapping = []string{"uuouuouou", "uuufuufuuo", "uufouuouufu", "uuuuoooouuuu", "ufufufufufuf", "ueueuofueuou"}
 
+// rings are those that are checked. Only a grain of 2 keeps one element private when it publishes.
+var rings = []struct{ size, grain uint8 }{{2, 0}, {2, 1}, {4, 2}}
+
 func check(mutant string, ops int, steals uint8) (count, states int, err error) {
 	one := func(p program, steals uint8) bool {
 		n := 0
@@ -402,19 +432,19 @@ func check(mutant string, ops int, steals uint8) (count, states int, err error) 
 		count++
 		return err == nil
 	}
-	for grain := range uint8(size/2 + 1) {
+	for _, ring := range rings {
 		kinds := "uof"
-		if grain > 0 {
+		if ring.grain > 0 {
 			kinds = "uofe"
 		}
-		if !programs(ops, kinds, func(s string) bool { return one(program{s, grain, mutant}, steals) }) {
+		if !programs(ops, kinds, func(s string) bool { return one(program{s, ring.size, ring.grain, mutant}, steals) }) {
 			return count, states, err
 		}
 		for _, s := range lapping {
-			if grain == 0 {
+			if ring.grain == 0 {
 				s = strings.ReplaceAll(s, "e", "")
 			}
-			if !one(program{s, grain, mutant}, steals) {
+			if !one(program{s, ring.size, ring.grain, mutant}, steals) {
 				return count, states, err
 			}
 		}

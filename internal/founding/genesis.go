@@ -29,6 +29,7 @@ type Genesis struct {
 // segment and snapshot of the cluster carries it.
 func (g *Genesis) Hash() [32]byte {
 	var b []byte
+	// With its length, or "ab", "c" and "a", "bc" would have one hash.
 	text := func(s string) {
 		b = binary.AppendUvarint(b, uint64(len(s)))
 		b = append(b, s...)
@@ -51,9 +52,9 @@ func (g *Genesis) Has(id uint64) bool {
 	return slices.ContainsFunc(g.Voters, func(v Identity) bool { return v.ID == id })
 }
 
-// seat chooses n voters: nodes with a directory first, then one zone after the
-// other, so that the loss of a zone costs as few of them as possible. The order of
-// the candidates does not matter.
+// seat chooses n voters: nodes with a directory first, then one zone after the other, so that the
+// loss of a zone costs as few of them as possible. The order of the candidates does not matter. It
+// is deterministic, so that two proposers who heard the same promises propose the same voters.
 func seat(candidates []Identity, n int) []Identity {
 	perZone := map[string]int{}
 	left := slices.SortedFunc(slices.Values(candidates), byID)

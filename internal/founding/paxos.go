@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// Ballot orders proposals.
+// Ballot orders proposals. The id keeps those of two proposers in one round apart: with
+// equal ballots an acceptor could promise to both.
 type Ballot struct {
 	Round uint64 `msgpack:"r"`
 	ID    uint64 `msgpack:"i"` // raft id of the proposer
@@ -55,7 +56,8 @@ type Reply struct {
 // on identities holds; the first one stands.
 var ErrConflict = errors.New("founding: another genesis was decided here before")
 
-// OnPrepare is the acceptor's phase 1b.
+// OnPrepare is the acceptor's phase 1b. It promises a ballot once, and votes for none
+// below it from then on.
 func (s State) OnPrepare(r *Rules, m Prepare) (State, Reply) {
 	if rep, done := s.refuse(r, m.Digest); done {
 		return s, rep
@@ -67,7 +69,9 @@ func (s State) OnPrepare(r *Rules, m Prepare) (State, Reply) {
 	return s, Reply{From: r.Self, Ok: true, Promised: m.Ballot, Voted: s.Voted, Accepted: s.Accepted}
 }
 
-// OnAccept is the acceptor's phase 2b.
+// OnAccept is the acceptor's phase 2b. It votes for a ballot that is equal to its promise, or
+// above: it may have missed the first phase. Below it a vote is never given, because the promise
+// said to the proposer of the higher ballot that no such vote will come any more.
 func (s State) OnAccept(r *Rules, m Accept) (State, Reply) {
 	if rep, done := s.refuse(r, m.Digest); done {
 		return s, rep
@@ -82,7 +86,9 @@ func (s State) OnAccept(r *Rules, m Accept) (State, Reply) {
 	return s, Reply{From: r.Self, Ok: true, Promised: m.Ballot}
 }
 
-// OnDecided learns the decision.
+// OnDecided learns the decision, from its proposer or from anybody who answered with it.
+// It is never replaced: a node that has joined one cluster would otherwise follow
+// another one with the same log.
 func (s State) OnDecided(g *Genesis) (State, error) {
 	if s.Decided != nil && s.Decided.Hash() != g.Hash() {
 		return s, ErrConflict
@@ -91,19 +97,25 @@ func (s State) OnDecided(g *Genesis) (State, error) {
 	return s, nil
 }
 
+// refuse answers what has nothing to do with ballots: that all is decided, or that this
+// node cannot take part. A node with other rules counts other quorums, which need not
+// meet ours.
 func (s State) refuse(r *Rules, digest uint32) (Reply, bool) {
 	switch {
+	// First, because who asks must learn of the cluster, also if it could not have founded with us.
 	case s.Decided != nil:
 		return Reply{From: r.Self, Decided: s.Decided}, true
 	case r.Expect == 0:
 		return Reply{From: r.Self, Why: fmt.Sprintf("%s only joins (Expect 0)", r.Self.Name)}, true
 	case digest != r.Digest():
-		return Reply{From: r.Self, Why: fmt.Sprintf("%s declares another Expect or Voters", r.Self.Name)}, true
+		return Reply{From: r.Self, Why: fmt.Sprintf("%s declares another Expect, Voters or Pace", r.Self.Name)}, true
 	}
 	return Reply{}, false
 }
 
-// Round is one proposal from its first to its last message.
+// Round is one proposal from its first to its last message. A proposer that hears too little begins
+// another one, above the ballots of the nacks; nothing of this one has to be taken back. Answers
+// are kept by raft id, because one that arrives twice must count once.
 type Round struct {
 	rules    *Rules
 	nonce    uint64
@@ -142,8 +154,11 @@ func (p *Round) OnPromise(rep Reply) *Accept {
 	return &Accept{Ballot: p.ballot, Digest: p.rules.Digest(), Value: p.value}
 }
 
-// choose returns the value that may already be chosen, which is that of the
-// highest vote among the promises, or a new one if nobody voted.
+// choose returns the value that may already be chosen, which is that of the highest vote
+// among the promises, or a new one if nobody voted.
+//
+// This is what makes a decision final. Where a quorum has voted for A, each quorum of
+// promises has one of them in it, so that every later proposal is A, too.
 func (p *Round) choose(ids []Identity) *Genesis {
 	var last Reply
 	for _, r := range p.promises {

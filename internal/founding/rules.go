@@ -7,18 +7,22 @@ import (
 	"time"
 )
 
-// Settle is how long a view that holds a quorum, but not all of the population,
-// must stand unchanged before its first node proposes.
+// Settle is how long a view that holds a quorum, but not all of the population, must
+// stand unchanged before its first node proposes. Nodes that are started together mostly
+// find each other before, and the one that comes last would have to join as a learner.
 const Settle = 5 * time.Second
 
 // Rules are the declared facts of one node's founding.
 type Rules struct {
-	Cluster    string
-	Expect     int      // the population that founds; 0: this node only joins
-	Voters     int      // wanted voters, odd
-	Self       Identity // this node
-	Seeds      []string // host:port of every address that Join and the discoverer name, our own included if named
-	FoundAlone bool     // waive the majority of the seeds
+	Cluster string
+	Expect  int      // the population that founds; 0: this node only joins
+	Voters  int      // wanted voters, odd
+	Pace    string   // names the timings, which voters must share to elect anybody
+	Self    Identity // this node
+	// Seeds are all addresses that Join and the discoverer name, as host:port, our
+	// own included if it is named.
+	Seeds      []string
+	FoundAlone bool // waive the majority of the seeds
 }
 
 // Candidate is a fresh node in sight: it takes part in foundings and belongs to no cluster.
@@ -27,7 +31,8 @@ type Candidate struct {
 	Digest uint32 // of its rules
 }
 
-// Quorum is floor(Expect/2)+1.
+// Quorum is floor(Expect/2)+1. Any two sets of that size share a node, which is what keeps two
+// foundings from deciding differently.
 func (r *Rules) Quorum() int { return r.Expect/2 + 1 }
 
 // Seats is the number of first voters: the largest odd number that is at most
@@ -37,11 +42,12 @@ func (r *Rules) Seats() int {
 	return n - (n+1)%2
 }
 
-// Digest is equal on nodes whose declared population is the same. Unequal ones
-// never found together: quorums of different sizes do not meet.
+// Digest is equal on nodes whose declared population and timings are the same. Unequal ones
+// never found together: quorums of different sizes do not meet, and voters that take one another
+// for dead elect nobody.
 func (r *Rules) Digest() uint32 {
 	h := fnv.New32a()
-	fmt.Fprintf(h, "%q %d %d", r.Cluster, r.Expect, r.Voters)
+	fmt.Fprintf(h, "%q %d %d %s", r.Cluster, r.Expect, r.Voters, r.Pace)
 	return h.Sum32()
 }
 
@@ -51,15 +57,15 @@ func (r *Rules) Digest() uint32 {
 // says what is missing, for people.
 func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
 	if r.Expect == 0 {
-		return fmt.Errorf("found %q: this node only joins (Expect 0): start a node that founds, or wait for a cluster to appear at the addresses in Join", r.Cluster)
+		return r.lacks("this node only joins (Expect 0), and %s", r.leads())
 	}
 	if n := len(seen) + 1; n > r.Expect {
-		return fmt.Errorf("found %q: %d nodes are in sight and Expect is %d: set Expect to the number of nodes that exist before the founding", r.Cluster, n, r.Expect)
+		return r.lacks("%d nodes are in sight and Expect is %d: set Expect to the number of nodes that exist before the founding", n, r.Expect)
 	}
 	ids := []Identity{r.Self}
 	for _, c := range seen {
 		if c.Digest != r.Digest() {
-			return fmt.Errorf("found %q: %s declares another Expect or Voters than ours (%d, %d): make them equal", r.Cluster, c.Name, r.Expect, r.Voters)
+			return r.lacks("%s declares another Expect, Voters or Pace than ours (%d, %d, %s): make them equal", c.Name, r.Expect, r.Voters, r.Pace)
 		}
 		ids = append(ids, c.Identity)
 	}
@@ -73,19 +79,23 @@ func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
 		wait += Settle
 	}
 	if unchanged < wait {
-		return fmt.Errorf("found %q: %d of %d nodes in sight, %v until this node proposes", r.Cluster, len(ids), r.Expect, wait-unchanged)
+		return r.lacks("%d of %d nodes in sight, %v until this node proposes", len(ids), r.Expect, wait-unchanged)
 	}
 	return nil
 }
 
-// enough reports whether these identities together may found.
+// enough reports whether these identities together may found: a quorum of the population, and as
+// many as there are seats, since the voters are chosen among them. With one that keeps nothing on
+// disk it takes all Expect, because such a node may have promised the same to others before it was
+// restarted. And they hold a majority of the addresses in Join, or nodes that came late to an old
+// cluster and cannot reach it would found a second one (protocol 7).
 func (r *Rules) enough(ids []Identity) error {
 	need := max(r.Quorum(), r.Seats())
 	if slices.ContainsFunc(ids, func(i Identity) bool { return !i.Durable }) {
 		need = r.Expect
 	}
 	if len(ids) < need {
-		return fmt.Errorf("found %q: %d of the %d nodes that founding needs (Expect %d)", r.Cluster, len(ids), need, r.Expect)
+		return r.lacks("%d of the %d nodes that founding needs (Expect %d), and %s", len(ids), need, r.Expect, r.leads())
 	}
 	if r.FoundAlone {
 		return nil
@@ -97,7 +107,22 @@ func (r *Rules) enough(ids []Identity) error {
 		}
 	}
 	if len(r.Seeds) > 0 && named <= len(r.Seeds)/2 {
-		return fmt.Errorf("found %q: %d of the %d addresses in Join answer, and founding needs a majority of them", r.Cluster, named, len(r.Seeds))
+		return r.lacks("%d of the %d addresses in Join answer, and founding needs a majority of them", named, len(r.Seeds))
 	}
 	return nil
+}
+
+// lacks is why there is no cluster yet, for people.
+func (r *Rules) lacks(format string, args ...any) error {
+	return fmt.Errorf("no cluster %q in sight: "+format, append([]any{r.Cluster}, args...)...)
+}
+
+// leads says where this node looks for others. A name that nobody can resolve is no error, since it
+// may come to be with the first node: without a word here a typing error in Join would never show.
+func (r *Rules) leads() string {
+	others := slices.DeleteFunc(slices.Clone(r.Seeds), func(s string) bool { return s == r.Self.Addr })
+	if len(others) == 0 {
+		return "Join leads to no other address: do its names resolve?"
+	}
+	return fmt.Sprintf("Join leads to %v", others[:min(len(others), 9)])
 }

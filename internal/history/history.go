@@ -51,6 +51,7 @@ type Log[C, R any] struct {
 	calls map[string][]*record[C, R]
 }
 
+// record is one call. begin and end are on the clock of its Log.
 type record[C, R any] struct {
 	call       C
 	got        *R // nil: not known
@@ -98,6 +99,7 @@ func (l *Log[C, R]) Do(object string, call C, fn func() (R, error)) (R, error) {
 // It belongs outside of a synctest bubble, where no time passes while it works. A search that
 // does not end is an error, as is a history without results.
 func Check[S comparable, C, R any](l *Log[C, R], first S, step func(now S, call C, got *R) (next S, can bool)) error {
+	// The clock of a synctest bubble begins in the year 2000.
 	if time.Now().Year() < 2020 {
 		return errors.New("history: call Check after synctest.Test has returned: in a bubble it could not give up")
 	}
@@ -125,6 +127,9 @@ func Check[S comparable, C, R any](l *Log[C, R], first S, step func(now S, call 
 	return nil
 }
 
+// check refuses histories that would pass for the wrong reason, or never end. If no outcome is
+// known every order explains them; and each unknown call may have happened at any later place or
+// not at all, so that the search grows exponentially with their number.
 func check[C, R any](calls []*record[C, R], model porcupine.Model) error {
 	var ops []porcupine.Operation
 	unknown := 0

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"testing"
@@ -14,6 +15,7 @@ type load struct {
 	m     *Machine
 	index uint64
 	clock uint64
+	wall  int64 // 0: as the clock
 	cmds  [][]byte
 }
 
@@ -26,7 +28,7 @@ func (l *load) add(c Cmd, body Message) {
 
 func (l *load) entry() []byte {
 	l.clock += 1_000_000
-	e := AppendEntry(nil, Stamp{Clock: l.clock, Wall: int64(l.clock)}, l.cmds)
+	e := AppendEntry(nil, Stamp{Clock: l.clock, Wall: cmp.Or(l.wall, int64(l.clock))}, l.cmds)
 	l.cmds = nil
 	return e
 }
@@ -46,6 +48,13 @@ func (l *load) open(n int) (ids []SessionID) {
 		ids = append(ids, SessionID(a.Result.N))
 	}
 	return ids
+}
+
+// renew has sessions renewed by the next entry if that begins a second, as their owners would.
+func (l *load) renew(ids []SessionID) {
+	if l.index%1000 == 0 {
+		l.add(Cmd{Op: OpKeepAlive}, &KeepAlive{Sessions: ids})
+	}
 }
 
 // BenchmarkApplyLock is one lock command: 64 callers, each on its own name, take
@@ -182,4 +191,41 @@ func TestHeldLocksAreSmall(t *testing.T) {
 	t.Logf("100 000 held locks with names of 16 bytes: %.1f MiB", float64(used)/(1<<20))
 	require.Less(t, used, uint64(80<<20)/3, "80 MiB on three nodes")
 	runtime.KeepAlive(l)
+}
+
+// BenchmarkBackup has 100 000 keys of 1 KiB. Nothing is applied while a state is encoded, nor
+// while the last piece of a backup is taken over.
+func BenchmarkBackup(b *testing.B) {
+	l := newLoad(b)
+	id := l.open(1)[0]
+	for i := range 1000 {
+		var ops []KeyOp
+		for j := range 100 {
+			ops = append(ops, KeyOp{Kind: KeyPut, Key: fmt.Sprintf("key/%06d", 100*i+j), Value: make([]byte, 1<<10)})
+		}
+		l.add(Cmd{Session: id, Seq: uint64(i) + 1, Floor: uint64(i) + 1, Op: OpTxn}, &Txn{Ops: ops})
+		l.apply(l.entry())
+	}
+	state := l.m.Encode()
+	backup, err := Backup(state)
+	require.NoError(b, err)
+	for name, do := range map[string]func(){
+		"encode":  func() { l.m.Encode() },
+		"prepare": func() { _, err = Backup(state) },
+		"take over": func() {
+			t := arrival{size: uint64(len(backup)), sum: mixBytes(0, backup), data: backup}
+			var old *Machine
+			if old, err = t.open(1); err == nil {
+				old.keys.renumber(l.m.anew)
+			}
+		},
+	} {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(state)))
+			for b.Loop() {
+				do()
+			}
+			require.NoError(b, err)
+		})
+	}
 }

@@ -1,35 +1,44 @@
 package machine
 
-// Bounds are what the tables of the machine hold at most. They are part of the
-// state and changed by this command alone, because a node that took them from a
-// configuration of its own would forget or refuse where another does not (protocol
-// 34). A 0 leaves a bound as it is. A lower one turns away what comes next; what is
-// there already stays, but for idle names and history, which are forgotten at once.
-// The answer's Body is the Bounds that hold from now on.
+// Bounds are what the tables of the machine hold at most, so that no caller, by mistake or
+// by malice, can fill the memory of every node. Beyond one a command is answered Full and
+// changes nothing; commands that only end something are let through at any time, because a
+// full table could not be emptied otherwise.
+//
+// They are part of the state and changed by this command alone. A node that took them from a
+// configuration of its own would forget or refuse where another does not, and the two would
+// have different states from one log.
+//
+// As a command a 0 leaves a bound as it is. A lower one turns away what comes next; what is
+// there already stays, but for idle names and history, which are forgotten at once. The
+// answer's Body is the Bounds that hold from now on.
 type Bounds struct {
 	Sessions    uint64 // open at one time
 	Outstanding uint64 // answers kept for a session that has not acknowledged them
 	Answers     uint64 // bytes of those answers, of one session
 	Waiters     uint64 // of one lock or election
-	Edges       uint64 // looked at in one search for a deadlock
+	Edges       uint64 // looked at in one search for a deadlock; beyond it the wait is let in
 	Idle        uint64 // names of locks, and as many of elections, that are not in use and keep their tokens
 	Events      uint64 // of history
 	EventBytes  uint64
-	Pending     uint64 // bytes of the unfinished tasks of a queue
-	Finished    uint64 // finished tasks kept by a queue
+	Pending     uint64 // bytes of the unfinished tasks of a queue: payloads and checkpoints
+	Finished    uint64 // finished tasks kept by a queue, however long they should be
 	Kept        uint64 // bytes of those
 	OnceKeys    uint64 // results of calls with a OnceKey
 	OnceBytes   uint64 // of those results
 
-	AllAnswers   uint64 // bytes of the answers kept for all sessions, and some for each; what ends something may take as much again
+	// AllAnswers bounds the bytes of the answers kept for all sessions, and some for each answer.
+	// What ends something may take as much again, see sessions.crammed.
+	AllAnswers uint64
+
 	Keys         uint64
-	KeyBytes     uint64 // of keys and values, and some for each
+	KeyBytes     uint64 // of keys and values, and keyRoom for each key and each directory
 	Dirs         uint64 // directories of keys that were ever numbered
 	Counters     uint64 // that are not 0
 	Blocks       uint64 // names from which ids were ever reserved
 	Requests     uint64 // holds, waits and lock delays of all names
 	RequestBytes uint64 // of their labels, values and lineages
-	Ledger       uint64 // bytes of the unfinished tasks of all queues, and some for each
+	Ledger       uint64 // as Pending, of all queues together, and taskRoom for each task
 	Queues       uint64
 	Uniques      uint64 // unique keys that are taken, of all queues
 	Workers      uint64 // sessions that want or have tasks, counted at each queue
@@ -37,6 +46,29 @@ type Bounds struct {
 	Crons        uint64 // schedules of all queues
 	Fences       uint64 // resources that ever had a token; never forgotten
 	Runs         uint64 // at fences, and waits for one
+	Backup       uint64 // bytes of one that is brought in
+
+	// Claimed is the weight of a worker's claims from which on it is given no more: its node is sent all
+	// of them, and has them in memory.
+	Claimed uint64
+
+	Limiters uint64 // names of limiters that were ever used
+	Buckets  uint64 // their keys of which something was taken that has not come back, and leases of such
+}
+
+// defaultBounds are far above what the programs that this is made for need. They stop mistakes,
+// and say nothing of what a node usually takes.
+var defaultBounds = Bounds{
+	Sessions: 100_000, Outstanding: 4096, Answers: 16 << 20, AllAnswers: 1 << 30,
+	Waiters: 10_000, Edges: 10_000, Idle: 10_000, Requests: 1_000_000, RequestBytes: 256 << 20,
+	Events: 10_000, EventBytes: 64 << 20,
+	Keys: 1_000_000, KeyBytes: 1 << 30, Dirs: 100_000,
+	Counters: 1_000_000, Blocks: 100_000,
+	OnceKeys: 100_000, OnceBytes: 64 << 20,
+	Fences: 1_000_000, Runs: 100_000,
+	Pending: 1 << 30, Finished: 100_000, Kept: 256 << 20, Claimed: 16 << 20,
+	Ledger: 4 << 30, Queues: 10_000, Uniques: 2_000_000, Workers: 1_000_000, Blames: 1_000, Crons: 10_000,
+	Backup: 8 << 30, Limiters: 10_000, Buckets: 1_000_000,
 }
 
 func (b *Bounds) fields(k *coder) {
@@ -52,51 +84,37 @@ func (b *Bounds) all() []*uint64 {
 		&b.Pending, &b.Finished, &b.Kept, &b.OnceKeys, &b.OnceBytes,
 		&b.AllAnswers, &b.Keys, &b.KeyBytes, &b.Dirs, &b.Counters, &b.Blocks, &b.Requests, &b.RequestBytes,
 		&b.Ledger, &b.Queues, &b.Uniques, &b.Workers, &b.Blames, &b.Crons,
-		&b.Fences, &b.Runs,
+		&b.Fences, &b.Runs, &b.Backup, &b.Claimed, &b.Limiters, &b.Buckets,
 	}
 }
 
-// bounds is where the machine has them, in the order of Bounds.all.
-func (m *Machine) bounds() []*uint64 {
-	k, c := &m.keys.limit, &m.counters.limit
-	s, l, h, t, o := &m.sessions.limit, &m.locks.limit, &m.history.limit, &m.tasks.limit, &m.onceKeys.limit
-	return []*uint64{
-		&s.Sessions, &s.Outstanding, &s.Answers, &l.Waiters, &l.Edges, &l.Idle, &h.Events, &h.Bytes,
-		&t.Pending, &t.Finished, &t.Kept, &o.Keys, &o.Bytes,
-		&s.All, &k.Keys, &k.Bytes, &k.Dirs, &c.Counters, &c.Blocks, &l.Requests, &l.Bytes,
-		&t.Ledger, &t.Queues, &t.Uniques, &t.Workers, &t.Blames, &t.Crons,
-		&m.fences.limit.Fences, &m.fences.limit.Runs,
-	}
-}
-
-// ownSection is how many of the bounds are in the sections of their parts.
-const ownSection = 13
-
-// boundFields codes the other bounds, at the end of a snapshot. A snapshot that is older
-// than one of them leaves it at its default, because a bound of 0 would refuse everything.
-func (m *Machine) boundFields(k *coder) {
-	for _, at := range m.bounds()[ownSection:] {
-		v := *at
-		if k.u64(&v); v != 0 {
-			*at = v
+// set takes over what c names.
+func (b *Bounds) set(c *Bounds) {
+	named := c.all()
+	for i, at := range b.all() {
+		if *named[i] != 0 {
+			*at = *named[i]
 		}
 	}
+}
+
+// kept codes the bounds of a snapshot. One that is older than a bound leaves it at its
+// default, because a bound of 0 would refuse everything.
+func (b *Bounds) kept(k *coder) {
+	c := *b
+	c.fields(k)
+	b.set(&c)
 }
 
 // bound changes the bounds.
 func (m *Machine) bound(c *Bounds) Result {
-	at := m.bounds()
-	for i, v := range c.all() {
-		if *v != 0 {
-			*at[i] = *v
-		}
-		*v = *at[i]
-	}
+	m.limit.set(c)
 	for i := range m.locks.names {
-		m.locks.names[i].trim(m.locks.limit.Idle)
+		m.locks.names[i].trim(m.limit.Idle)
 	}
 	m.history.trim()
-	return Result{Body: Encode(c)}
+	m.tasks.feedAll()
+	return Result{Body: Encode(&m.limit)}
 }
 
 // full refuses for want of room, and says where.

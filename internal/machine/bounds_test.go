@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -11,11 +12,12 @@ import (
 type rig struct {
 	*load
 	ids []SessionID
+	seq uint64 // of bring
 }
 
 func newRig(t *testing.T, sessions int) *rig {
 	l := newLoad(t)
-	return &rig{l, l.open(sessions)}
+	return &rig{load: l, ids: l.open(sessions)}
 }
 
 func (b *rig) do(c Cmd, body Message) (Result, []Event) {
@@ -100,7 +102,7 @@ func TestHolesInAWindowHaveABound(t *testing.T) {
 }
 
 func TestHistoryHasBothItsBounds(t *testing.T) {
-	h := history{limit: historyLimit{Events: 100, Bytes: 1 << 20}}
+	h := history{limit: &Bounds{Events: 100, EventBytes: 1 << 20}}
 	for rev := Rev(2); rev < 1000; rev++ {
 		h.add(Event{Kind: EventLeader, Name: "boss", Rev: rev})
 		require.LessOrEqual(t, len(h.events), 300, "what is forgotten is let go")
@@ -274,4 +276,33 @@ func TestSizesThatAreRefused(t *testing.T) {
 	require.Equal(t, Invalid, r.Code)
 	r, _ = b.do(Cmd{Session: 1, Seq: 10, Op: OpKeepAlive}, &CloseSession{})
 	require.Equal(t, OK, r.Code)
+}
+
+// Of n who wait for several locks each was looked at by all behind it: with 4000 of them the search
+// took seconds, in which no replica applied anything.
+func TestALongLineIsSearchedOnce(t *testing.T) {
+	b := newRig(t, 3)
+	names := []string{"m1", "m2", "m3", "m4", "m5", "m6", "m7", "m8", "m9"}
+	require.Equal(t, OK, b.acquire(0, 1, "m9").Code)
+	for seq := range uint64(4000) {
+		b.add(Cmd{Session: b.ids[1], Seq: seq + 1, Floor: seq + 1, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: "m0", More: names})
+	}
+	b.apply(b.entry())
+	require.Equal(t, OK, b.acquire(2, 1, "own").Code)
+	began := time.Now()
+	require.Equal(t, Queued, b.acquire(2, 2, "m9", HoldRef{b.ids[2], 1}).Code)
+	require.Less(t, time.Since(began), time.Second)
+}
+
+// Each Submit of a transaction is held against the bounds by itself, and a queue lives for ever.
+func TestATransactionMakesFewQueues(t *testing.T) {
+	b := newRig(t, 1)
+	b.m.limit.Queues = 10
+	c := &Txn{}
+	for i := range 1000 {
+		c.Submits = append(c.Submits, Submit{Queue: fmt.Sprint("q", i)})
+	}
+	r, _ := b.do(Cmd{Session: b.ids[0], Seq: 1, Op: OpTxn}, c)
+	require.Equal(t, Invalid, r.Code)
+	require.Empty(t, b.m.tasks.queues)
 }

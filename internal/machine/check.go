@@ -5,10 +5,18 @@ import (
 	"slices"
 )
 
-// Check returns the first invariant that the state breaks, or nil.
+// Check returns the first invariant that the state breaks, or nil. It looks at
+// everything, so it costs as much as a snapshot.
+//
+// Tests call it after every entry. A replica calls it for a snapshot before it takes that
+// over: a state that is damaged, and that its checksum did not betray, is refused and
+// fetched again, instead of being served.
 func (m *Machine) Check() error {
 	if err := m.seats.check(); err != nil {
 		return err
+	}
+	if m.ids>>counterBits != 0 {
+		return fmt.Errorf("%d ids do not fit beside an incarnation", m.ids)
 	}
 	last := m.numbered(m.ids)
 	if err := m.sessions.check(SessionID(last)); err != nil {
@@ -26,9 +34,17 @@ func (m *Machine) Check() error {
 	if err := m.fences.check(); err != nil {
 		return err
 	}
+	if err := m.limits.check(m.clock); err != nil {
+		return err
+	}
+	if err := m.arrival.check(&m.sessions); err != nil {
+		return err
+	}
 	return m.tasks.check(TaskID(last), m.clock)
 }
 
+// check verifies L3 and L4 as far as the sessions go. last is the last id that was
+// minted: one above it would be given to two.
 func (t *sessions) check(last SessionID) error {
 	if len(t.deadlines) != len(t.byID) || len(t.opened) != len(t.byID) {
 		return fmt.Errorf("L3: %d sessions, %d deadlines, %d openings", len(t.byID), len(t.deadlines), len(t.opened))
@@ -58,6 +74,7 @@ func (t *sessions) check(last SessionID) error {
 	return nil
 }
 
+// check verifies that no sequence is in two states at once.
 func (w *window) check() error {
 	from := w.floor
 	for _, d := range w.done {
@@ -74,6 +91,7 @@ func (w *window) check() error {
 	return nil
 }
 
+// check verifies L1 to L3, and the sums that commands rely on instead of counting.
 func (l *locks) check() error {
 	var tied, delays, together uint64
 	for i := range l.names {
@@ -132,8 +150,9 @@ func (k *lock) check(l *locks) (tied uint64, err error) {
 		return 0, fmt.Errorf("L1: %q has room for the first of %d who wait", k.name, k.waiting)
 	}
 	var last *request
+	given := map[uint64]bool{}
 	for h := k.holder; h != nil; last, h = h, h.next {
-		if why := k.checkHolder(h); why != "" {
+		if why := k.checkHolder(h, given); why != "" {
 			return 0, fmt.Errorf("%s: %q is held with token %d, the last one was %d", why, k.name, h.token, k.last)
 		}
 		if !h.tied(k, l) {
@@ -143,6 +162,9 @@ func (k *lock) check(l *locks) (tied uint64, err error) {
 	}
 	if tied != uint64(k.held) {
 		return 0, fmt.Errorf("L1: %q has %d holders and is counted as having %d", k.name, tied, k.held)
+	}
+	if len(given) != int(k.given) {
+		return 0, fmt.Errorf("L1: %d permits of %q are held and counted as %d", len(given), k.name, k.given)
 	}
 	if k.holder != nil && k.holder.prev != last {
 		return 0, fmt.Errorf("L1: the holders of %q end elsewhere", k.name)
@@ -163,8 +185,10 @@ func (k *lock) check(l *locks) (tied uint64, err error) {
 	return tied, nil
 }
 
-// checkHolder says what is wrong with one of those who have a lock beside the others.
-func (k *lock) checkHolder(h *request) string {
+// checkHolder says what is wrong with one of those who have a lock beside the others. The
+// holders of a lock have its last token, all of them or the one. Those of a semaphore have
+// one each, growing, and no number of a permit twice: given has those of the ones before.
+func (k *lock) checkHolder(h *request, given map[uint64]bool) string {
 	if k.space != SpaceSemaphore {
 		if h.token != k.last || h.token == 0 {
 			return "L2"
@@ -177,12 +201,11 @@ func (k *lock) checkHolder(h *request) string {
 	if h.token > k.last || h.token == 0 || h.next != nil && h.next.token <= h.token {
 		return "L2"
 	}
-	for o := h.next; o != nil; o = o.next {
-		for _, s := range o.more.slots {
-			if slices.Contains(h.more.slots, s) {
-				return "L1"
-			}
+	for _, s := range h.detail().slots {
+		if given[s] {
+			return "L1"
 		}
+		given[s] = true
 	}
 	return ""
 }

@@ -5,23 +5,40 @@ import (
 	"fmt"
 )
 
-// coder walks the fields of a message once, writing them or reading them: encode
-// and decode are the same lines of code and cannot drift apart.
+// The encoding, by an example: Release{SpaceLock, "m", 3, 300} is
 //
-// Integers are unsigned varints, strings and byte slices carry their length in
-// front. Fields are only ever appended to a message: a reader that finds the end
-// of an older message leaves the newer fields zero, and ignores what follows the
-// last field it knows. A malformed message sets err and leaves zeros; it never
-// panics and never allocates more than the message is long.
+//	01        Space
+//	01 6d     the length of Name, and Name
+//	03        Target
+//	ac 02     Token, seven bits to a byte and the lowest first
+//
+// In a list each element has its length in front, so that a reader finds the next one
+// behind fields that it does not know.
+
+// coder walks the fields of a message once, writing them or reading them: encode and
+// decode are the same lines of code and cannot drift apart.
+//
+// Integers are unsigned varints, strings and byte slices carry their length in front.
+// Fields are only ever appended to a message: a reader that finds the end of an older
+// message leaves the newer fields zero, and ignores what follows the last field it knows.
+// To remove a field, or to put one in between, would give every field behind it the value
+// of another.
+//
+// A malformed message sets err and leaves zeros; it never panics and never allocates more
+// than the message is long. What is read comes from peers and disks, and a length of 4
+// GiB in five bytes would otherwise take down every node that applies it.
 //
 // Writing leaves the message alone, down to storing back what was there: a message such
 // as the seats is shared by all who answer with it, and that would be a data race.
 type coder struct {
-	b       []byte // writing: what is written so far; reading: what is left
-	reading bool
-	err     error
+	b       []byte  // writing: what is written so far; reading: what is left
+	reading bool    // else writing
+	err     error   // the first thing that was wrong
+	moved   *clocks // of a backup that is read; nil for all else
 }
 
+// fail keeps the first thing that is wrong and makes all that follows read zeros, so that
+// callers look at err once, at the end.
 func (c *coder) fail(what string) {
 	if c.err == nil {
 		c.err = fmt.Errorf("machine: malformed message: %s", what)
@@ -29,6 +46,8 @@ func (c *coder) fail(what string) {
 	c.b = nil
 }
 
+// u64 codes an unsigned integer, seven bits to a byte. At the end of a message it reads
+// 0.
 func (c *coder) u64(v *uint64) {
 	if !c.reading {
 		c.b = binary.AppendUvarint(c.b, *v)
@@ -54,6 +73,8 @@ func (c *coder) i64(v *int64) {
 	}
 }
 
+// u32 and u8 refuse a number that does not fit: cut to size it would be one that nobody has
+// written.
 func (c *coder) u32(v *uint32) {
 	u := uint64(*v)
 	c.u64(&u)
@@ -107,6 +128,7 @@ func (c *coder) bytes(v *[]byte) {
 	}
 }
 
+// str writes without going through bytes, because the conversion would copy the string.
 func (c *coder) str(v *string) {
 	if !c.reading {
 		c.b = binary.AppendUvarint(c.b, uint64(len(*v)))
@@ -118,7 +140,8 @@ func (c *coder) str(v *string) {
 	*v = string(raw)
 }
 
-// count codes the length of a list whose elements take at least one byte each.
+// count codes the length of a list whose elements take at least one byte each. So a count
+// above the rest of the message is a lie, and nothing is allocated for it.
 func (c *coder) count(have int) int {
 	n := uint64(have)
 	c.u64(&n)
@@ -151,6 +174,7 @@ func list[T any, P interface {
 		}
 		return
 	}
+	// Not for all at once: in memory an element takes far more than the byte that count asks for.
 	all := make([]T, 0, min(n, 4096))
 	for range n {
 		var one []byte
@@ -183,6 +207,7 @@ func (c *coder) prefix(at int) {
 	copy(c.b[at:], head[:h])
 }
 
+// u64s codes a list of integers, which gain no fields and need no length each.
 func u64s[T ~uint64](c *coder, v *[]T) {
 	n := c.count(len(*v))
 	if c.reading {
@@ -200,6 +225,7 @@ func u64s[T ~uint64](c *coder, v *[]T) {
 	}
 }
 
+// strs codes a list of strings. Like integers they need no further length around each.
 func strs(c *coder, v *[]string) {
 	n := c.count(len(*v))
 	if c.reading {

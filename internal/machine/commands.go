@@ -3,17 +3,20 @@ package machine
 // OpenSession opens a session. The answer's N is its id. A copy with the nonce of
 // an open session of the same node and boot is answered with that session.
 type OpenSession struct {
-	TTL   uint64 // ns
-	Node  string
-	Boot  uint64
-	Nonce uint64
+	TTL   uint64 // ns of cluster time; the session may be ended 1.1 TTL after its last renewal
+	Node  string // for people, and to tell that a worker which was lost is back
+	Boot  uint64 // grows with every start of the node
+	Nonce uint64 // random: a copy of this command has the same
 
 	// Origin names the data directory that the node runs on, which one process at a
 	// time can have locked; 0 is none. A higher boot of the same origin proves that the
 	// process of the lower one is gone, so that all of its sessions end at once, those
 	// that claim tasks too. A name proves nothing: it may be in use twice.
 	Origin uint64
-	Seal   []byte // what a Resume has to open, see Proof; with none the session ends with its process. One that can be resumed takes no tasks
+
+	// Seal is what a Resume has to open, see Proof. With none the session ends with its process.
+	// One that can be resumed takes no tasks and runs at no fence.
+	Seal []byte
 }
 
 func (m *OpenSession) fields(k *coder) {
@@ -25,7 +28,9 @@ func (m *OpenSession) fields(k *coder) {
 	k.bytes(&m.Seal)
 }
 
-// KeepAlive renews sessions. The answer's Body is a KeepAliveAnswer.
+// KeepAlive renews sessions: all that a node has go in one command. The answer's Body is
+// a KeepAliveAnswer. A copy renews them once more, which only lengthens what the owner
+// does not count on.
 type KeepAlive struct {
 	Sessions []SessionID
 	Boots    []uint64 // of each session as its owner knows it; those that are missing are 0
@@ -38,8 +43,9 @@ type KeepAliveAnswer struct{ States []SessionState }
 
 func (m *KeepAliveAnswer) fields(k *coder) { list(k, &m.States) }
 
-// SessionState lets an owner see that notices were lost: it counts all grants of
-// waits, all task assignments and all cancellations of running tasks that the session ever had.
+// SessionState lets an owner see that notices were lost: it counts all grants of waits,
+// all task assignments and all cancellations of running tasks that the session ever had.
+// An owner that knows of fewer asks for what it has missed.
 type SessionState struct {
 	Open     bool
 	Grants   uint64
@@ -48,7 +54,7 @@ type SessionState struct {
 	Ended    string // why the session is ending, see EndSession: it is not open any more
 
 	// What the owner must know before it takes this answer for a renewal: a hold that is
-	// ending is not renewed with its session (protocol 1).
+	// ending is not renewed with its session.
 	Notes []Note
 }
 
@@ -81,31 +87,39 @@ const (
 	NoteGone    NoteKind = 3 // the hold was taken away, and others may have the name
 )
 
-// CloseSession ends the sender's session and all that hangs on it.
-type CloseSession struct{}
-
-func (m *CloseSession) fields(*coder) {}
-
-// Expire ends overdue sessions, at most Limit of them, in the order of their
-// deadlines. Only the leader proposes it; only it ends a session that did not
-// close itself. A session that is overdue in a term later than its last renewal
-// is graced once (protocol 18): its deadline moves by a time that follows from its
-// own TTL and from Election, so that every replica moves it alike (protocol 34).
-type Expire struct {
-	Limit    uint64
-	Election uint64 // ns an election timeout lasts at the leader, at least; 0 graces nobody
+// CloseSession ends the sender's session and all that hangs on it, in one step: its locks
+// go to the next in line in the same entry.
+type CloseSession struct {
+	// Lost: its owner was cut off and had to stop, which is no giving back. All is as if the
+	// session had expired: lock delays begin, and tasks count as lost.
+	Lost bool
 }
 
-func (m *Expire) fields(k *coder) { k.u64(&m.Limit); k.u64(&m.Election) }
+func (m *CloseSession) fields(k *coder) { k.flag(&m.Lost) }
 
-// Txn is the one command that changes keys: all conditions hold and all
-// operations are done, or nothing is. The answer's Rev is that of the last
-// change; its Body is a TxnAnswer.
+// Expire ends overdue sessions, at most Limit of them, in the order of their deadlines.
+// Only the leader proposes it; only it ends a session that did not close itself.
+//
+// Limit bounds how long one entry takes to apply. N of the answer is how many have ended.
+type Expire struct{ Limit uint64 }
+
+func (m *Expire) fields(k *coder) { k.u64(&m.Limit) }
+
+// Txn is the one command that changes keys: all conditions hold and all operations are
+// done, or nothing is. The answer's Rev is that of the last change; its Body is a
+// TxnAnswer.
+//
+// StaleToken: a guard is not current. Conflict: a check does not hold, N is which and Rev
+// what its key has. NoSession: N is that of an ephemeral key. Full, and Refused for its
+// tasks.
 type Txn struct {
-	Guards  []Guard
-	Checks  []Check
-	Ops     []KeyOp
-	Submits []Submit // tasks that are submitted in the same step; one that is a duplicate is no reason to refuse
+	Guards []Guard // holds that must be current
+	Checks []Check // revisions that keys must have
+	Ops    []KeyOp // at most 128, as many as of each kind of condition; with tasks 1 MiB in all
+
+	// Submits are tasks that are submitted in the same step, to at most 128 queues. One that is a
+	// duplicate is no reason to refuse the others.
+	Submits []Submit
 }
 
 func (m *Txn) fields(k *coder) {
@@ -115,7 +129,9 @@ func (m *Txn) fields(k *coder) {
 	list(k, &m.Submits)
 }
 
-// Check holds if the key's revision is Rev; 0 means that the key does not exist.
+// Check holds if the key's revision is Rev; 0 means that the key does not exist. A
+// revision is never given twice, so a key that was changed and changed back does not pass
+// for the same.
 type Check struct {
 	Key string
 	Rev Rev
@@ -163,9 +179,9 @@ func (m *TxnAnswer) fields(k *coder) { list(k, &m.Done); list(k, &m.Submitted) }
 // KeyDone answers one KeyOp.
 type KeyDone struct {
 	Key    string
-	Rev    Rev // 0: a delete of what was not there
-	HadOld bool
-	Old    KeyEntry
+	Rev    Rev      // 0: a delete of what was not there
+	HadOld bool     // with KeyOp.WantOld: there was an entry before
+	Old    KeyEntry // and this was it
 }
 
 func (m *KeyDone) fields(k *coder) {
@@ -179,8 +195,8 @@ func (m *KeyDone) fields(k *coder) {
 type KeyEntry struct {
 	Key          string
 	Value        []byte
-	Rev, Created Rev
-	Session      SessionID
+	Rev, Created Rev       // of the last change, and of the first after it did not exist
+	Session      SessionID // that it goes with; 0 for none
 }
 
 func (m *KeyEntry) fields(k *coder) {
@@ -191,7 +207,8 @@ func (m *KeyEntry) fields(k *coder) {
 	k.u64((*uint64)(&m.Session))
 }
 
-// Change is the Body of EventPut and EventDelete.
+// Change is the Body of EventPut and EventDelete. It has the entry before, too: whoever
+// keeps an index of its own need not keep the values.
 type Change struct {
 	Entry   KeyEntry // of a delete: key and revision of the delete
 	HadPrev bool
@@ -206,7 +223,8 @@ func (m *Change) fields(k *coder) {
 	k.flag(&m.Expired)
 }
 
-// Compact forgets history up to and with Rev.
+// Compact forgets history up to and with Rev. The answer's Rev is up to where it is
+// forgotten. Invalid: that has not happened yet.
 type Compact struct{ Rev Rev }
 
 func (m *Compact) fields(k *coder) { k.u64((*uint64)(&m.Rev)) }
@@ -235,15 +253,37 @@ type IDBlock struct {
 
 func (m *IDBlock) fields(k *coder) { k.str(&m.Name); k.u64(&m.Size) }
 
-// QueueSettings are replicated, because apply consults them (protocol 34).
+// The life of a task, by the commands that move it:
+//
+//	Submit       it is ready, or waits: for its time (Delay), for others (After), or for
+//	             the task before it that has the same OrderKey
+//	Want         a session is ready for work: an EventAssigned brings it the task, with a claim
+//	Finish       EndDone, EndDiscard and EndDead end it; EndRetry and EndRelease make it ready again
+//	CancelTask   ends it; a worker that has it is told to stop
+//	Expire       of its worker's session: it is ready again, as a suspect
+//	Sweep        makes a dead one ready again, or forgets it
+//
+// What a worker says counts under the claim that it has, and only as long as that is the
+// current one. So a worker that was cut off for so long that its task went to another can
+// neither end nor undo it.
+
+// QueueSettings are replicated, because apply consults them: where each node had its own, one
+// would refuse a task that another takes.
 type QueueSettings struct {
-	Queue      string
-	MaxReady   uint64 // tasks not started, delayed ones included: Submit beyond it is Full; 0 is 1 000 000
-	Retention  uint64 // ns of cluster time a finished task is kept, at most 100 000 of them; 0 is one hour
-	MaxRunning uint64 // cluster-wide; 0 is no cap
-	MaxCrashes uint64 // losses that point at a task, and make it dead (protocol 26); 0 is 3, 255 the most
-	Every      uint64 // ns of cluster time between two starts, on average and cluster-wide; 0 is no bound
-	Burst      uint64 // starts that may come at once after a pause; 0 is 1
+	Queue     string
+	MaxReady  uint64 // tasks not started, delayed ones included: Submit beyond it is Full; 0 is 1 000 000
+	Retention uint64 // ns of cluster time a finished task is kept, at most 100 000 of them; 0 is one hour
+
+	// MaxRunning is how many tasks run at a time, cluster-wide; 0 is no cap.
+	MaxRunning uint64
+
+	// MaxCrashes is after how many losses that followed another one a task is dead; 0 is 3, 255
+	// the most. With the second in a row it is a suspect, as all that were lost with it are: the one
+	// that kills its workers takes the others along. Suspects are tried again one at a time.
+	MaxCrashes uint64
+
+	Every uint64 // ns of cluster time between two starts, on average and cluster-wide; 0 is no bound
+	Burst uint64 // starts that may come at once after a pause; 0 is 1
 }
 
 func (m *QueueSettings) fields(k *coder) {
@@ -256,7 +296,8 @@ func (m *QueueSettings) fields(k *coder) {
 	k.u64(&m.Burst)
 }
 
-// Submit puts tasks in a queue. The answer's Body is a SubmitAnswer. All are taken or none is (Full).
+// Submit puts tasks in a queue. The answer's Body is a SubmitAnswer. All are taken or
+// none is: Full, or NotFound if one of them is to wait for a task that is forgotten.
 type Submit struct {
 	Queue string
 	Tasks []TaskSpec
@@ -266,16 +307,22 @@ func (m *Submit) fields(k *coder) { k.str(&m.Queue); list(k, &m.Tasks) }
 
 // TaskSpec is one task to submit.
 type TaskSpec struct {
-	Payload  []byte
-	Delay    uint64   // ns of cluster time until it is ready
-	Priority uint8    // 0 to 9; higher first
-	Deadline uint64   // ns of cluster time from the submit after which it is not started any more; 0 never
-	Unique   string   // "" is not unique
-	Window   uint64   // ns of cluster time for which Unique is taken; 0: until the task has ended. The dead and the cancelled free it at once
+	Payload  []byte // at most 1 MiB
+	Delay    uint64 // ns of cluster time until it is ready
+	Priority uint8  // 0 to 9; higher first
+	Deadline uint64 // ns of cluster time from the submit after which it is not started any more; 0 never
+
+	// Unique is a key that one task of the queue has at a time; "" is none. It is taken for
+	// Window, ns of cluster time, and with a Window of 0 until the task has ended. The dead
+	// and the cancelled free it at once, so that the work can be submitted again.
+	Unique string
+	Window uint64
+
 	OrderKey string   // tasks of one key run one at a time, in order
 	Needs    []string // labels, sorted, that the worker must have
 	Soft     bool     // or better has, if such a one is ready
 	After    []TaskID // it starts when all of these are done, and is dead if one of them is not to be
+	Own      Allowance
 }
 
 func (m *TaskSpec) fields(k *coder) {
@@ -289,6 +336,7 @@ func (m *TaskSpec) fields(k *coder) {
 	strs(k, &m.Needs)
 	k.flag(&m.Soft)
 	u64s(k, &m.After)
+	m.Own.fields(k)
 }
 
 // SubmitAnswer has the id of each task in order, and which of them are
@@ -300,10 +348,13 @@ type SubmitAnswer struct {
 
 func (m *SubmitAnswer) fields(k *coder) { u64s(k, &m.IDs); u64s(k, &m.Duplicates) }
 
-// Want says how many tasks of a queue the sender's session is ready to be given
-// beyond those that it has now. It replaces the earlier wish. Ready tasks are
-// assigned in the same apply, and later ones as they become ready, to the
-// hungry sessions in turn: an EventAssigned carries them.
+// Want says how many tasks of a queue the sender's session is ready to be given beyond
+// those that it has now. It replaces the earlier wish. Ready tasks are assigned in the
+// same apply, and later ones as they become ready, to the hungry sessions in turn, first to
+// those that have none: an EventAssigned carries them.
+//
+// So a worker that has nothing to do asks once and is told; nobody asks again and again
+// whether there is work. While its renewals stay away it is passed over, and its wish stands.
 type Want struct {
 	Queue  string
 	N      uint64
@@ -328,7 +379,8 @@ func (m *Assignment) fields(k *coder) {
 }
 
 // Assigned is a task with its current claim (T1). Claims grow with every
-// assignment in the ledger; they are not consecutive per task (protocol 39).
+// assignment in the ledger, also over the tasks of one OrderKey: their order fences what these
+// write. They are not consecutive for one task.
 type Assigned struct {
 	ID         TaskID
 	Claim      Token
@@ -341,6 +393,7 @@ type Assigned struct {
 	Payload    []byte
 	Lost       uint64 // attempts before this one that ended with their worker, not by it
 	Cancelled  bool   // the task was cancelled: whatever end is reported only says that the worker has stopped
+	Own        Allowance
 }
 
 func (m *Assigned) fields(k *coder) {
@@ -355,6 +408,7 @@ func (m *Assigned) fields(k *coder) {
 	k.bytes(&m.Payload)
 	k.u64(&m.Lost)
 	k.flag(&m.Cancelled)
+	m.Own.fields(k)
 }
 
 // TaskEnd says how an attempt ended.
@@ -371,8 +425,8 @@ const (
 	EndCheckpoint TaskEnd = 6 // no end: the attempt goes on, and the next one begins here if this one is lost
 )
 
-// Finish reports ends of attempts, each under the claim it had. The answer's
-// Body is a FinishAnswer: which of them changed something.
+// Finish reports ends of attempts, each under the claim it had. The answer's Body is a
+// FinishAnswer: which of them changed nothing.
 type Finish struct {
 	Queue string
 	Ends  []End
@@ -386,9 +440,9 @@ type End struct {
 	Claim      Token
 	How        TaskEnd
 	Delay      uint64 // ns of cluster time, for EndRetry and EndRelease
-	Err        string
-	Result     []byte
-	Checkpoint []byte
+	Err        string // what is beyond 4 KiB is cut
+	Result     []byte // at most 1 MiB
+	Checkpoint []byte // at most 256 KiB: the next attempt begins with it, if there is one
 }
 
 func (m *End) fields(k *coder) {
@@ -401,14 +455,16 @@ func (m *End) fields(k *coder) {
 	k.bytes(&m.Checkpoint)
 }
 
-// FinishAnswer lists the places in Ends whose claim was not current.
+// FinishAnswer lists the places in Ends whose claim was not current: what their handlers
+// did counts for nothing, and another attempt is under way or over.
 type FinishAnswer struct{ Refused []uint64 }
 
 func (m *FinishAnswer) fields(k *coder) { u64s(k, &m.Refused) }
 
 // CancelTask ends a task that is not finished. The session of a running one is told by
 // EventCancel: its Finish is refused, but until then its place is taken, in the lane of
-// an OrderKey and among MaxRunning, because its handler may still be at work. Conflict: it was finished before; Body is its TaskResult.
+// an OrderKey and among MaxRunning, because its handler may still be at work. Conflict: it was
+// finished before; Body is its TaskResult.
 type CancelTask struct {
 	ID     TaskID
 	Reason string
@@ -419,11 +475,11 @@ func (m *CancelTask) fields(k *coder) { k.u64((*uint64)(&m.ID)); k.str(&m.Reason
 // TaskResult is the Body of EventTask and of the answer of QueryTask.
 type TaskResult struct {
 	ID       TaskID
-	State    string // ready, scheduled, running, done, dead, discarded, cancelled
-	Attempts uint64
-	Node     string
-	Err      string
-	Value    []byte
+	State    string // ready, scheduled, waiting, running, done, dead, discarded, cancelled
+	Attempts uint64 // begun so far; those that were handed back do not count
+	Node     string // that has it, or had it last
+	Err      string // of the last attempt that failed
+	Value    []byte // what its handler returned
 }
 
 func (m *TaskResult) fields(k *coder) {

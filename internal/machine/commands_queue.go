@@ -1,6 +1,17 @@
 package machine
 
-// Pause stops the start of a queue's tasks, or lets it go on. Those that run are not touched.
+// Allowance is what a task has of its own. The ledger only hands it on: whoever runs the task keeps
+// to it, and to its own settings where that is 0.
+type Allowance struct {
+	Attempts uint32 // that may fail until the task is dead
+	Timeout  uint64 // ns for each
+}
+
+func (m *Allowance) fields(k *coder) { k.u32(&m.Attempts); k.u64(&m.Timeout) }
+
+// Pause stops the start of a queue's tasks, or lets it go on. Those that run are not
+// touched. It is part of the state, so that a queue stays paused over restarts of all
+// nodes.
 type Pause struct {
 	Queue  string
 	Paused bool
@@ -23,8 +34,9 @@ func (m *TaskFilter) fields(k *coder) {
 	u64s(k, &m.IDs)
 }
 
-// Sweep puts dead tasks back in line, or forgets tasks that no worker has. A command does a
-// part of them: the answer's Body is a SweepAnswer.
+// Sweep puts dead tasks back in line, or forgets tasks that no worker has. A command does
+// a part of them, because all replicas stand still for that long: the answer's Body is a
+// SweepAnswer.
 type Sweep struct {
 	Queue  string
 	Purge  bool
@@ -49,7 +61,8 @@ type SweepAnswer struct {
 
 func (m *SweepAnswer) fields(k *coder) { k.u64(&m.Done); k.u64((*uint64)(&m.Next)) }
 
-// Cron makes tasks of the ticks of a schedule, each tick once, whoever asks. With New and no
+// Cron makes tasks of the ticks of a schedule, each tick once, whoever asks. Where there is no
+// room for all, the first of them are taken, up to Last of the answer. With New and no
 // ticks it registers the schedule; else it is NotFound unless that has been done. The answer's
 // Body is a CronAnswer, also that of Conflict: a tick is not after the last one taken, or is
 // still to come by the leader's clock.

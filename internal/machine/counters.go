@@ -2,32 +2,24 @@ package machine
 
 import "fmt"
 
-// counters are numbers by name, and in a space of their own blocks of unique ids.
-// Both live for ever: a counter that were forgotten would count twice.
+// counters are numbers by name, and in a space of their own blocks of unique ids. Both
+// live for ever: a counter that were forgotten would count twice.
 type counters struct {
+	timeless
 	values map[string]uint64 // two's complement
 	blocks map[string]uint64 // the last id given, with its incarnation on top
-	limit  counterLimit
-}
-
-// counterLimit holds the bounds that apply consults; they are part of the state.
-type counterLimit struct {
-	Counters uint64 // that are not 0
-	Blocks   uint64 // names from which ids were ever reserved
+	limit  *Bounds
 }
 
 func newCounters() counters {
-	return counters{
-		values: map[string]uint64{}, blocks: map[string]uint64{},
-		limit: counterLimit{Counters: 1_000_000, Blocks: 100_000},
-	}
+	return counters{values: map[string]uint64{}, blocks: map[string]uint64{}}
 }
 
 // maxBlock lets some thousand blocks of the greatest size fit an incarnation.
 const maxBlock = 1 << 30
 
 // add wraps around at the ends of int64, as Go's own addition does.
-func (t *counters) add(_ *apply, _ *session, c *Add) Result {
+func (t *counters) add(c *Add) Result {
 	if why := checkName(c.Name); why != "" {
 		return invalid("counter " + why)
 	}
@@ -41,7 +33,7 @@ func (t *counters) add(_ *apply, _ *session, c *Add) Result {
 
 // swap compares before it looks for room: whoever holds a wrong idea of the value learns
 // the right one even where one more counter would be refused.
-func (t *counters) swap(_ *apply, _ *session, c *SwapCounter) Result {
+func (t *counters) swap(c *SwapCounter) Result {
 	if why := checkName(c.Name); why != "" {
 		return invalid("counter " + why)
 	}
@@ -70,8 +62,10 @@ func (t *counters) set(name string, v uint64) {
 	t.values[name] = v
 }
 
-// block reserves ids of one name: unique and growing for ever, also over recoveries.
-func (t *counters) block(a *apply, _ *session, c *IDBlock) Result {
+// block reserves ids of one name: unique and growing for ever, also over recoveries. What
+// a caller does not use of its block is lost, because nobody could say whether it was
+// used.
+func (t *counters) block(a *apply, c *IDBlock) Result {
 	if why := checkName(c.Name); why != "" {
 		return invalid("id block " + why)
 	}
@@ -84,6 +78,7 @@ func (t *counters) block(a *apply, _ *session, c *IDBlock) Result {
 	}
 	first := a.m.follow(t.blocks[c.Name])
 	last := first + c.Size - 1
+	// Behind the last id of an incarnation begin those of the next, which must not be given before it.
 	if last>>counterBits != a.m.incarnation {
 		return full("ids of one name", 1<<counterBits-1)
 	}
@@ -92,10 +87,6 @@ func (t *counters) block(a *apply, _ *session, c *IDBlock) Result {
 }
 
 func (t *counters) query(q *Query) Result { return Result{N: t.values[q.Name]} }
-
-func (t *counters) due(*apply) {}
-
-func (t *counters) next() (uint64, bool) { return 0, false }
 
 func (t *counters) ended(*apply, SessionID, bool) {}
 

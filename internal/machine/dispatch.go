@@ -1,5 +1,15 @@
 package machine
 
+// The way of a command through the machine:
+//
+//	command    decodes it
+//	once       finds out whether a copy of it was here before (L4)
+//	named      does the same for calls that have a name of their own, see OnceKey
+//	execute    decodes what it asks for and does it
+//
+// Nothing of that may fail halfway. A command is refused before it has changed anything, and one
+// that was carried out has its answer kept for its copies, down to the refusal.
+
 // command carries out one encoded command and fills its answer in.
 func (m *Machine) command(a *apply, raw []byte, answer *Answer) {
 	var c Cmd
@@ -16,10 +26,15 @@ func (m *Machine) command(a *apply, raw []byte, answer *Answer) {
 }
 
 // once lets a command of a session through if no copy of it was applied (L4).
+//
+// The order of the steps matters. A session that has ended answers nothing, not even what it has
+// answered before, because its window is gone. Acknowledgements are taken before the window is
+// looked at, since they may make room in it. And a copy is recognised before the command is
+// refused for want of room: it was carried out, whatever room there is now.
 func (m *Machine) once(a *apply, c *Cmd) Result {
 	in := &a.body
 	*in = coder{b: c.Body, reading: true}
-	if r, done := m.sessionless(a, c, in); done {
+	if r, done := m.sessionless(a, c.Op, in); done {
 		return r
 	}
 	s := m.sessions.open(c.Session)
@@ -53,214 +68,117 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 	return r
 }
 
-// sessionless carries out the commands that need no sequence: their copies do no harm.
-func (m *Machine) sessionless(a *apply, c *Cmd, in *coder) (r Result, done bool) {
-	switch c.Op {
+// sessionless carries out the commands that need no sequence, because a copy of one does no
+// harm: it finds the session that the first has opened, renewed, ended or resumed.
+func (m *Machine) sessionless(a *apply, op Op, in *coder) (r Result, done bool) {
+	switch op {
 	case OpTick:
+		return Result{}, true
 	case OpOpenSession:
-		var c OpenSession
-		if c.fields(in); in.err == nil {
-			r = m.sessions.begin(a, &c)
-		}
+		return with(in, func(c *OpenSession) Result { return m.sessions.begin(a, c) }), true
 	case OpKeepAlive:
-		var c KeepAlive
-		if c.fields(in); in.err == nil {
-			r = m.sessions.renew(a, &c)
-		}
+		return with(in, func(c *KeepAlive) Result { return m.sessions.renew(a, c) }), true
 	case OpExpire:
-		var c Expire
-		if c.fields(in); in.err == nil {
-			r = m.sessions.expire(a, &c)
-		}
+		return with(in, func(c *Expire) Result { return m.sessions.expire(a, c) }), true
 	case OpResume:
-		var c Resume
-		if c.fields(in); in.err == nil {
-			r = m.sessions.resume(a, &c)
-		}
-	default:
-		return r, false
+		return with(in, func(c *Resume) Result { return m.sessions.resume(a, c) }), true
 	}
-	if in.err != nil {
-		r = invalid(in.err.Error())
-	}
-	return r, true
+	return r, false
 }
 
 // execute carries out a command of an open session.
-func (m *Machine) execute(a *apply, s *session, op Op, in *coder) (r Result) {
-	switch {
-	case op == OpCloseSession:
-		m.sessions.close(a, s)
-	case op == OpEndSession:
-		var c EndSession
-		if c.fields(in); in.err == nil {
-			r = m.sessions.mark(a, &c)
-		}
-	case op == OpSuspend:
-		r = m.sessions.suspend(a, s)
-	case op >= OpAcquire && op <= OpResize:
-		r = m.executeLock(a, s, op, in)
-	case op >= OpTxn && op <= OpIDBlock:
-		r = m.executeStore(a, s, op, in)
-	case op >= OpQueue && op <= OpCron:
-		r = m.executeTasks(a, s, op, in)
-	case op == OpBounds:
-		var c Bounds
-		if c.fields(in); in.err == nil {
-			r = m.bound(&c)
-		}
-	default:
-		r.Code = Unknown
-	}
-	if in.err != nil {
-		return invalid(in.err.Error())
-	}
-	return r
-}
-
-func (m *Machine) executeLock(a *apply, s *session, op Op, in *coder) (r Result) {
+func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
 	switch op {
+	case OpCloseSession:
+		return with(in, func(c *CloseSession) Result { return m.sessions.close(a, s, c) })
+	case OpEndSession:
+		return with(in, func(c *EndSession) Result { return m.sessions.mark(a, c) })
+	case OpSuspend:
+		return m.sessions.suspend(a, s)
+
 	case OpAcquire:
-		var c Acquire
-		if c.fields(in); in.err == nil {
-			r = m.lines(c.Space).acquire(a, s, &c)
-		}
+		return with(in, func(c *Acquire) Result { return m.lines(c.Space).acquire(a, s, c) })
 	case OpCancelWait:
-		var c CancelWait
-		if c.fields(in); in.err == nil {
-			r = m.lines(c.Space).cancel(a, s, &c)
-		}
+		return with(in, func(c *CancelWait) Result { return m.lines(c.Space).cancel(a, s, c) })
 	case OpRelease:
-		var c Release
-		if c.fields(in); in.err == nil {
-			r = m.lines(c.Space).release(a, s, &c)
-		}
+		return with(in, func(c *Release) Result { return m.lines(c.Space).release(a, s, c) })
 	case OpAnnounce:
-		var c Announce
-		if c.fields(in); in.err == nil {
-			r = m.locks.announce(a, s, &c)
-		}
+		return with(in, func(c *Announce) Result { return m.locks.announce(a, s, c) })
 	case OpDowngrade:
-		var c Downgrade
-		if c.fields(in); in.err == nil {
-			r = m.locks.downgrade(a, s, &c)
-		}
-	default:
-		r = m.executeOrder(a, op, in)
-	}
-	return r
-}
-
-// executeOrder carries out what concerns the holds of others.
-func (m *Machine) executeOrder(a *apply, op Op, in *coder) (r Result) {
-	switch op {
+		return with(in, func(c *Downgrade) Result { return m.locks.downgrade(a, s, c) })
 	case OpRevoke:
-		var c Revoke
-		if c.fields(in); in.err == nil {
-			r = m.locks.revoke(a, &c)
-		}
+		return with(in, func(c *Revoke) Result { return m.locks.revoke(a, c) })
 	case OpTransfer:
-		var c Transfer
-		if c.fields(in); in.err == nil {
-			r = m.locks.transfer(a, &c)
-		}
+		return with(in, func(c *Transfer) Result { return m.locks.transfer(a, c) })
 	case OpResize:
-		var c Resize
-		if c.fields(in); in.err == nil {
-			r = m.locks.resize(a, &c)
-		}
-	}
-	return r
-}
-
-func (m *Machine) executeStore(a *apply, s *session, op Op, in *coder) (r Result) {
-	switch op {
-	case OpTxn:
-		var c Txn
-		if c.fields(in); in.err == nil {
-			r = m.keys.txn(a, s, &c)
-		}
-	case OpCompact:
-		var c Compact
-		if c.fields(in); in.err == nil {
-			r = m.history.compact(a, &c)
-		}
+		return with(in, func(c *Resize) Result { return m.locks.resize(a, c) })
 	case OpAdmit:
-		var c Admit
-		if c.fields(in); in.err == nil {
-			r = m.fences.admit(&c)
-		}
+		return with(in, m.fences.admit)
+
+	case OpTxn:
+		return with(in, func(c *Txn) Result { return m.keys.txn(a, c) })
+	case OpCompact:
+		return with(in, func(c *Compact) Result { return m.history.compact(a, c) })
 	case OpAdd:
-		var c Add
-		if c.fields(in); in.err == nil {
-			r = m.counters.add(a, s, &c)
-		}
+		return with(in, m.counters.add)
 	case OpSwapCounter:
-		var c SwapCounter
-		if c.fields(in); in.err == nil {
-			r = m.counters.swap(a, s, &c)
-		}
+		return with(in, m.counters.swap)
 	case OpIDBlock:
-		var c IDBlock
-		if c.fields(in); in.err == nil {
-			r = m.counters.block(a, s, &c)
-		}
-	default:
-		r.Code = Unknown
+		return with(in, func(c *IDBlock) Result { return m.counters.block(a, c) })
+	case OpTake:
+		return with(in, func(c *Take) Result { return m.limits.take(a, s, c) })
+	case OpSetLimit:
+		return with(in, func(c *SetLimit) Result { return m.limits.set(a, c) })
+	case OpBounds:
+		return with(in, m.bound)
+	case OpRestore:
+		return with(in, func(c *Restore) Result { return m.arrival.take(a, s, c) })
 	}
-	return r
+	return m.executeTask(a, s, op, in)
 }
 
-func (m *Machine) executeTasks(a *apply, s *session, op Op, in *coder) (r Result) {
+// executeTask is execute for the ledger.
+func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 	switch op {
 	case OpQueue:
-		var c QueueSettings
-		if c.fields(in); in.err == nil {
-			r = m.tasks.set(a, s, &c)
-		}
+		return with(in, func(c *QueueSettings) Result { return m.tasks.set(a, s, c) })
 	case OpSubmit:
-		var c Submit
-		if c.fields(in); in.err == nil {
-			r = m.tasks.submit(a, s, &c)
-		}
+		return with(in, func(c *Submit) Result { return m.tasks.submit(a, s, c) })
 	case OpWant:
-		var c Want
 		if s.seal != "" { // nobody could tell the claims of its processes apart
 			return invalid("want: a session that can be resumed takes no tasks")
 		}
-		if c.fields(in); in.err == nil {
-			r = m.tasks.wish(a, s, &c)
-		}
+		return with(in, func(c *Want) Result { return m.tasks.wish(a, s, c) })
 	case OpFinish:
-		var c Finish
-		if c.fields(in); in.err == nil {
-			r = m.tasks.finish(a, s, &c)
-		}
+		return with(in, func(c *Finish) Result { return m.tasks.finish(a, s, c) })
 	case OpCancelTask:
-		var c CancelTask
-		if c.fields(in); in.err == nil {
-			r = m.tasks.cancel(a, s, &c)
-		}
+		return with(in, func(c *CancelTask) Result { return m.tasks.cancel(a, s, c) })
 	case OpPause:
-		var c Pause
-		if c.fields(in); in.err == nil {
-			r = m.tasks.pause(&c)
-		}
+		return with(in, m.tasks.pause)
 	case OpSweep:
-		var c Sweep
-		if c.fields(in); in.err == nil {
-			r = m.tasks.sweep(a, &c)
-		}
+		return with(in, func(c *Sweep) Result { return m.tasks.sweep(a, c) })
 	case OpCron:
-		var c Cron
-		if c.fields(in); in.err == nil {
-			r = m.tasks.tick(a, &c)
-		}
+		return with(in, func(c *Cron) Result { return m.tasks.tick(a, c) })
 	}
-	return r
+	return Result{Code: Unknown}
 }
 
-// Query reads the state as of [Machine.Applied].
+// with reads the body of a command and does what it asks for. Nothing is done for a
+// malformed one, whatever could be read of it.
+func with[T any, P interface {
+	*T
+	Message
+}](in *coder, do func(P) Result) Result {
+	c := P(new(T))
+	if c.fields(in); in.err != nil {
+		return invalid(in.err.Error())
+	}
+	return do(c)
+}
+
+// Query reads the state as of [Machine.Applied]. That the state is new enough for a
+// linearizable answer is for the caller to know; a Kind that this version does not know
+// is answered Unknown.
 func (m *Machine) Query(q *Query) Result {
 	switch q.Kind {
 	case QueryLock:

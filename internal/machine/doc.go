@@ -4,11 +4,43 @@
 // [Machine.Apply] carries out the commands of one committed raft entry, in order,
 // and answers with results and events; package consensus acts on them. Every
 // command names its session and a sequence, so that whatever copies of it the
-// network makes, one is carried out (thesis of D. Ongaro, section 6.3). Time is the
-// cluster clock: the leader stamps it into entries, it never goes back, and it
-// stands while nobody leads. What falls due (lock delays, key lifetimes, delayed
-// tasks) is done by the next entry before its own commands; sessions end by
-// committed Expire commands only.
+// network makes, one is carried out (thesis of D. Ongaro, section 6.3).
+//
+// # Time
+//
+// Time is the cluster clock: the leader stamps it into entries, it never goes back, and
+// it stands while nobody leads. What falls due (lock delays, key lifetimes, delayed
+// tasks) is done by the next entry before its own commands, each at its own time and not
+// at that of the entry: so the outcome does not depend on when entries happen to come.
+//
+// Sessions are the exception. They end by committed Expire commands only, because their
+// owners may have renewed them in an entry that is still on its way. Wall clocks are
+// kept for people and for schedules of tasks; no lease depends on one.
+//
+// # Reading it
+//
+// One noun is one part of [Machine], with its state, its rules and its checks in files of
+// one name:
+//
+//	machine, dispatch            the way of an entry, and of one command, through the parts
+//	types, *commands*, queries   what is asked and answered; coder turns it into bytes
+//	sessions*, window            who is there, and which of their commands were carried out
+//	locks*, line, names          locks, elections and semaphores; then revoke and waitgraph
+//	fences, keys*, counters, limits*, oncekeys
+//	tasks*                       the ledger: begin with the types in tasks and with tasks_assign
+//	seats                        who sits in the raft group
+//	bounds, *_room               how much of everything there may be
+//	snapshot, backup, restore    the whole state as bytes, and its way into another cluster
+//
+// Commands and queries are messages: each type has a method fields, by which it is written
+// and read. The scripts in testdata show what each command does, and are the place to try a
+// new rule first.
+//
+// Whoever adds a command gives it an Op that was never used, a message, a case in
+// Machine.execute and in [Op.Known], and a verb for the scripts. State that it adds must
+// be in the fields of its part, or a replica that starts from a snapshot has another
+// state than one that applied the log; the tests restore a twin after every entry of
+// every script and compare.
 //
 // # Invariants
 //
@@ -23,7 +55,8 @@
 //     never gets one again.
 //   - R1: equal applied index, equal [Machine.Hash], on every replica.
 //   - A fence admits no token below one that it has seen, and tokens of two holders never
-//     run at it at once (protocol 13).
+//     run at it at once.
+//   - P9: what is leased of a limit counts as taken until the lease is over.
 //   - T1: a task has one current claim. T2: an unfinished task is in exactly one place.
 //
 // # Concurrency

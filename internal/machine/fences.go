@@ -27,6 +27,8 @@ type lines interface {
 	queryWait(*Query) Result
 }
 
+// lines returns where the names of a space are. So whoever asks what became of a wait,
+// cancels or releases it need not know of which kind it is.
 func (m *Machine) lines(space Space) lines {
 	if space == SpaceFence {
 		return &m.fences
@@ -35,19 +37,26 @@ func (m *Machine) lines(space Space) lines {
 }
 
 // fences remember the largest token for resources that cannot. A record is never
-// forgotten: it would let in every token that it has refused so far (protocol 13).
+// forgotten: it would let in every token that it has refused so far.
+//
+// To show a token and then to write are two steps, and between them the writer may be paused:
+//
+//	A shows 5, is let in and paused; B shows 6, is let in and writes; A goes on and writes
+//
+// So there are runs. While two of A go on under 5, B asks for one under 6: it waits for
+// both, and from then on A begins nothing more (StaleToken). Whoever shows 8 meanwhile is
+// admitted and told to wait (Locked).
+//
+// A run has a place at the fence from when its token is shown until what it does is over,
+// and one under a larger token waits until those under smaller ones have ended. Runs under
+// one token go beside each other: they are of one holder, or of readers.
 type fences struct {
+	timeless
 	byName map[string]*fence
 	runs   map[SessionID]map[uint64]*run // and waits, by the sequence of their Acquire
 	inLine uint64                        // how many these are
 	locks  *locks
-	limit  fenceLimit
-}
-
-// fenceLimit holds the bounds that apply consults; they are part of the state.
-type fenceLimit struct {
-	Fences uint64
-	Runs   uint64 // and waits, of all fences
+	limit  *Bounds
 }
 
 // fence is one resource. Its line has only tokens that were the largest when they came,
@@ -58,19 +67,18 @@ type fence struct {
 	line    []*run
 }
 
+// run is one run at a fence, or a wait for one.
 type run struct {
 	fence *fence
 	ref   HoldRef
 	token Token
 }
 
+// begun reports whether the run goes on, and is no wait any more.
 func (r *run) begun() bool { return r.token == r.fence.line[0].token }
 
 func newFences() fences {
-	return fences{
-		byName: map[string]*fence{}, runs: map[SessionID]map[uint64]*run{},
-		limit: fenceLimit{Fences: 1_000_000, Runs: 100_000},
-	}
+	return fences{byName: map[string]*fence{}, runs: map[SessionID]map[uint64]*run{}}
 }
 
 // raise shows a token to a fence. Without a fence the Result says why it was refused.
@@ -95,6 +103,7 @@ func (t *fences) raise(name string, token Token) (*fence, Result) {
 	return f, Result{}
 }
 
+// admit shows a token without a run, for a resource that looks at tokens itself.
 func (t *fences) admit(c *Admit) Result {
 	f, r := t.raise(c.Name, c.Token)
 	if f != nil && len(f.line) > 0 && f.line[0].token < c.Token {
@@ -104,7 +113,13 @@ func (t *fences) admit(c *Admit) Result {
 }
 
 // acquire lets a run begin, or wait until those under smaller tokens are over.
+//
+// The token counts as seen from then on, also while the run waits: the holder before must
+// not begin anything more, or the wait would never end.
 func (t *fences) acquire(a *apply, s *session, c *Acquire) Result {
+	if s.seal != "" { // the next process would not know of the run, and nobody would end it
+		return invalid("fence: a session that can be resumed runs at none")
+	}
 	if f := t.byName[c.Name]; f != nil && uint64(len(f.line)) >= t.locks.limit.Waiters {
 		return full("runs at one fence", t.locks.limit.Waiters)
 	}
@@ -143,7 +158,7 @@ func (t *fences) leave(a *apply, r *run) {
 	}
 	t.inLine--
 	if len(f.line) == 0 || f.line[0].token == first {
-		return
+		return // others run under the same token, and the rest waits on
 	}
 	for _, next := range f.line {
 		if !next.begun() {
@@ -154,6 +169,7 @@ func (t *fences) leave(a *apply, r *run) {
 	}
 }
 
+// find returns the run or wait that an Acquire of a session became.
 func (t *fences) find(s SessionID, seq uint64, name string) *run {
 	if r := t.runs[s][seq]; r != nil && r.fence.name == name {
 		return r
@@ -176,6 +192,7 @@ func (t *fences) cancel(a *apply, s *session, c *CancelWait) Result {
 	return Result{Code: Cancelled}
 }
 
+// release ends a run. A wait for one is NotFound here, as at a lock: CancelWait ends that.
 func (t *fences) release(a *apply, s *session, c *Release) Result {
 	r := t.find(s.id, c.Target, c.Name)
 	switch {
@@ -188,6 +205,7 @@ func (t *fences) release(a *apply, s *session, c *Release) Result {
 	return Result{Token: r.token}
 }
 
+// queryWait says what became of an Acquire at a fence, as that of locks does.
 func (t *fences) queryWait(q *Query) Result {
 	r := t.find(q.Session, q.Seq, q.Name)
 	switch {
@@ -198,10 +216,6 @@ func (t *fences) queryWait(q *Query) Result {
 	}
 	return Result{Code: Queued, N: uint64(slices.Index(r.fence.line, r))}
 }
-
-func (t *fences) due(*apply) {}
-
-func (t *fences) next() (uint64, bool) { return 0, false }
 
 // ended takes the waits of a session out first, so that none of them begins when its
 // runs are over.
@@ -215,6 +229,8 @@ func (t *fences) ended(a *apply, id SessionID, _ bool) {
 	}
 }
 
+// check verifies that each line is in the order of its tokens and belongs to sessions
+// that are open.
 func (t *fences) check() error {
 	var inLine, runs uint64
 	for _, name := range sortedKeys(t.byName) {
@@ -243,6 +259,7 @@ func (t *fences) check() error {
 	return nil
 }
 
+// fields codes the fences by name, each with its line.
 func (t *fences) fields(k *coder) {
 	names := sortedKeys(t.byName)
 	n := k.count(len(names))
@@ -263,6 +280,8 @@ func (t *fences) fields(k *coder) {
 	}
 }
 
+// lineFields codes a line in its order. The runs of each session follow from the lines, so they
+// are filed by join and not written.
 func (t *fences) lineFields(k *coder, f *fence) {
 	n := k.count(len(f.line))
 	for i := 0; i < n && k.err == nil; i++ {

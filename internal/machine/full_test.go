@@ -89,22 +89,13 @@ func TestBoundsOutliveASnapshot(t *testing.T) {
 		*v = uint64(1000 + i)
 	}
 	m.bound(&set)
-	for _, v := range m.bounds() {
-		require.GreaterOrEqual(t, *v, uint64(1000), "a bound that the command does not reach")
-	}
 	copied := New()
 	require.NoError(t, copied.Restore(m.Encode()))
-	var none Bounds
-	copied.bound(&none)
-	require.Equal(t, set, none)
+	require.Equal(t, set, copied.limit)
 
-	var tail coder
-	m.boundFields(&tail)
 	older := New()
-	short := m.Encode()
-	short = short[:len(short)-len(tail.b)-1]
-	require.NoError(t, older.Restore(short))
-	require.Equal(t, New().keys.limit, older.keys.limit)
+	older.limit.kept(&coder{reading: true})
+	require.Equal(t, defaultBounds, older.limit)
 }
 
 // Losses that nobody takes back are forgotten from the oldest on, and stay with their tasks.
@@ -114,18 +105,18 @@ func TestBlamesHaveABound(t *testing.T) {
 	d.do(OpQueue, &QueueSettings{Queue: "q", MaxCrashes: 9})
 	d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}}})
 	for i := range 4 {
-		d.add(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1, Node: fmt.Sprint("worker ", i)})
+		d.add(Cmd{Op: OpOpenSession}, &OpenSession{TTL: second, Node: fmt.Sprint("worker ", i)})
 		s := SessionID(d.apply(d.entry()).Answers[0].Result.N)
 		d.add(Cmd{Session: s, Seq: 1, Op: OpWant}, &Want{Queue: "q", N: 1})
 		d.apply(d.entry())
-		d.clock += 1 << 20
+		d.clock += 2 * second
 		d.add(Cmd{Op: OpExpire}, &Expire{Limit: 1})
 		d.apply(d.entry())
 		require.NoError(t, d.m.Check())
 	}
 	require.Len(t, d.m.tasks.blames, 2)
 	require.Equal(t, "worker 3", d.m.tasks.blames[1].node)
-	for _, x := range d.m.tasks.byID {
+	for x := range d.m.tasks.byID.all() {
 		require.EqualValues(t, 3, x.crashes, "the first loss made it a suspect")
 	}
 }

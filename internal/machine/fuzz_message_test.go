@@ -24,8 +24,8 @@ var travelling = []Message{
 	&Query{}, &Owner{}, &LockInfo{}, &LeaderInfo{}, &Edge{}, &Cycle{}, &KeyList{}, &EventList{}, &QueueStats{},
 	&Note{}, &Grants{}, &Grant{}, &Downgrade{}, &Revoke{}, &Transfer{}, &Resize{}, &LockList{}, &Usage{},
 	&Pause{}, &Sweep{}, &SweepAnswer{}, &Cron{}, &CronAnswer{}, &CronState{}, &TaskFilter{}, &TaskList{}, &TaskInfo{}, &WorkerLoad{},
-	&Seat{}, &SeatRecord{}, &Bounds{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
-	&Summary{}, &NameSummary{}, &QueueSummary{},
+	&Seat{}, &SeatRecord{}, &Bounds{}, &Restore{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
+	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{},
 }
 
 func TestEveryMessageIsFuzzed(t *testing.T) {

@@ -67,7 +67,7 @@ func fuzzedEntry(m *Machine, chunk []byte, term *uint64) (entry []byte, raw bool
 }
 
 // recordedLogs are the entries of the scripts.
-func recordedLogs(f *testing.F) (logs [][]byte) {
+func recordedLogs(f testing.TB) (logs [][]byte) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	require.NoError(f, err)
 	for _, path := range paths {
@@ -106,6 +106,9 @@ func FuzzRestore(f *testing.F) {
 	hold(l, 5)
 	f.Add(l.m.Encode())
 	f.Add(New().Encode())
+	for _, state := range scripted(f) {
+		f.Add(state)
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := New()
 		fresh := m.Digest()

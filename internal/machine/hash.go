@@ -2,7 +2,9 @@ package machine
 
 import "encoding/binary"
 
-// chain adds an entry and what came of it to the hash.
+// chain adds an entry and what came of it to the hash. Answers and events are in it
+// because the entries alone are equal by the rules of raft: what must be compared is what
+// the replicas made of them.
 func (m *Machine) chain(entry []byte, out *Outcome) {
 	h := mixBytes(mix(m.hash, m.applied), entry)
 	for i := range out.Answers {
@@ -20,10 +22,12 @@ func (m *Machine) chain(entry []byte, out *Outcome) {
 // mix is one step of the hash: for a given v a bijection of h, so that no
 // difference is ever lost.
 func mix(h, v uint64) uint64 {
+	// The factor must be odd: times an even one, two different h could give the same.
 	h = (h ^ v) * 0x9e3779b97f4a7c15
 	return h ^ h>>32
 }
 
+// mixBytes hashes bytes and how many they are, so that the same bytes cut elsewhere differ.
 func mixBytes(h uint64, b []byte) uint64 {
 	h = mix(h, uint64(len(b)))
 	for ; len(b) >= 8; b = b[8:] {

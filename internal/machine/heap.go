@@ -8,9 +8,12 @@ type timed[T any] interface {
 	placed(i int) // called whenever the element comes to lie at i
 }
 
-// heap is a binary min-heap whose elements know their places, so that one can be
-// moved or removed in O(log n). Its order is total by before, so equal contents
-// come out in equal order whatever the history.
+// heap is a binary min-heap whose elements know their places, so that one can be moved or
+// removed in O(log n). Its order is total by before, so equal contents come out in equal
+// order whatever the history.
+//
+// Were two elements equal, they would come out as they went in, which differs between a
+// replica that applied the log and one that has read a snapshot.
 type heap[T timed[T]] []T
 
 func (h *heap[T]) push(x T) {
@@ -60,6 +63,7 @@ func (h *heap[T]) remove(i int) T {
 	return x
 }
 
+// up moves the element at i towards the front, to behind one that is less.
 func (h *heap[T]) up(i int) {
 	a := *h
 	x := a[i]
@@ -72,6 +76,7 @@ func (h *heap[T]) up(i int) {
 	x.placed(i)
 }
 
+// down moves the element at i towards the end, and returns where it came to lie.
 func (h *heap[T]) down(i int) int {
 	a := *h
 	x := a[i]

@@ -2,21 +2,26 @@ package machine
 
 import "sort"
 
-// history keeps the last observable events, so that a watcher that lost its stream
-// goes on where it was. Its bounds are replicated with it: a voter that kept less
-// than another would answer Compacted where the other does not.
+// history keeps the last observable events, so that a watcher that lost its stream goes
+// on where it was. Its bounds are replicated with it: a voter that kept less than another
+// would answer Compacted where the other does not.
+//
+//	events 12 13 15 16 17, floor 11: whoever has seen 11 or more misses nothing
+//
+// Revisions that are missing in between were given to events that nobody can watch again.
 type history struct {
 	events []Event // by Rev, from start on
 	start  int
 	bytes  uint64 // of names and bodies
 	floor  Rev    // everything up to and with it may be gone
-	limit  historyLimit
+	limit  *Bounds
 }
 
-type historyLimit struct{ Events, Bytes uint64 }
+// historyPage bounds the bytes of events in one answer. One event more may go beyond it,
+// so that an answer always brings its reader on.
+const historyPage = 1 << 20
 
-const historyPage = 1 << 20 // bytes of events in one answer
-
+// kept returns the events that are there, the oldest first.
 func (h *history) kept() []Event { return h.events[h.start:] }
 
 // after returns the kept events that are later than rev.
@@ -31,12 +36,15 @@ func (h *history) add(e Event) {
 	h.trim()
 }
 
+// trim forgets the oldest events until what is left is within the bounds.
 func (h *history) trim() {
-	for uint64(len(h.kept())) > h.limit.Events || h.bytes > h.limit.Bytes {
+	for uint64(len(h.kept())) > h.limit.Events || h.bytes > h.limit.EventBytes {
 		h.forgetOldest()
 	}
 }
 
+// forgetOldest drops one event. The slice is moved to the front of its array now and
+// then, or it would grow for as long as the cluster lives.
 func (h *history) forgetOldest() {
 	e := &h.events[h.start]
 	h.floor = e.Rev
@@ -50,7 +58,8 @@ func (h *history) forgetOldest() {
 	}
 }
 
-// compact forgets everything up to and with rev.
+// compact forgets everything up to and with rev, for an operator who needs the memory:
+// watchers that are further behind have to read everything anew.
 func (h *history) compact(a *apply, c *Compact) Result {
 	if c.Rev > a.m.rev {
 		return invalid("compact beyond the current revision")
@@ -62,12 +71,14 @@ func (h *history) compact(a *apply, c *Compact) Result {
 	return Result{Rev: h.floor}
 }
 
-// query answers a QueryHistory: Rev of the answer is how far the list is complete.
+// query answers a QueryHistory: Rev of the answer is how far the list is complete. Events
+// that do not match count as read, so that a watcher of a quiet prefix does not fall
+// behind the floor.
 func (h *history) query(q *Query, now Rev) Result {
 	if q.Topic == TopicTasks {
 		return Result{Code: Compacted} // it keeps none: an empty list would be a lie
 	}
-	if q.Rev < h.floor {
+	if q.Rev < h.floor || q.Rev > now { // a revision to come is of another cluster, or of a state that is lost
 		return Result{Code: Compacted, Rev: h.floor}
 	}
 	later := h.after(q.Rev)
@@ -81,15 +92,17 @@ func (h *history) query(q *Query, now Rev) Result {
 		if size > historyPage || q.Limit > 0 && uint64(len(list.Events)) >= q.Limit {
 			return Result{Rev: list.Events[len(list.Events)-1].Rev, N: 1, Body: Encode(&list)}
 		}
-		list.Events = append(list.Events, *e)
+		one := *e
+		one.Last = q.Topic == TopicKeys && EndOf(q.Name, later[i:])
+		list.Events = append(list.Events, one)
 		size += len(e.Name) + len(e.Body)
 	}
 	return Result{Rev: now, Body: Encode(&list)}
 }
 
+// fields copies the bodies that it reads: each of them would keep the whole snapshot in memory for
+// as long as the event is kept.
 func (h *history) fields(k *coder) {
-	k.u64(&h.limit.Events)
-	k.u64(&h.limit.Bytes)
 	k.u64((*uint64)(&h.floor))
 	kept := h.kept()
 	list(k, &kept)

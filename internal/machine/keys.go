@@ -7,14 +7,26 @@ import (
 )
 
 // keys is the ordered store. Every change of a key has a revision of its own and an
-// event; those of one transaction are consecutive, and the last is marked Last.
+// event; those of one transaction are consecutive, and the last is marked Last. With one
+// revision for all of them, a watcher that lost its stream in the middle could go on neither
+// from it nor from the next without a gap or a change twice.
+//
+//	put a 1, put b 2, delete a      at revision 7
+//	events: put a at 8, put b at 9, delete a at 10, Last
+//
+// There is one command that changes keys, Txn, and it either does all that it says or nothing.
+// No old versions are kept: who needs them watches, or reads the history.
 type keys struct {
-	byName   *btree.BTreeG[*record]
-	owned    *btree.BTreeG[*record] // ephemeral ones, by (session, key)
-	mortal   heap[*record]          // those with a lifetime
-	appended map[string]uint64      // the last number given in a directory; it survives its keys
-	bytes    uint64                 // of all keys, and of the names in appended
-	limit    keyLimit
+	byName *btree.BTreeG[*record]
+	owned  *btree.BTreeG[*record] // ephemeral ones, by (session, key)
+	mortal heap[*record]          // those with a lifetime, the next to go first
+
+	// appended has the last number given in a directory. It survives its keys, or a number would
+	// be given to two of them.
+	appended map[string]uint64
+
+	bytes uint64 // of all keys, and of the names in appended, see keySize and dirSize
+	limit *Bounds
 
 	// Of the transaction in hand, kept for the next one: nothing of it is state.
 	made []keyChange
@@ -24,8 +36,8 @@ type keys struct {
 // record is a key and what ends it.
 type record struct {
 	KeyEntry
-	due   uint64 // cluster time at which it goes; 0 stays
-	place int    // in mortal
+	due   uint64 // cluster time at which it goes, ns; 0 stays
+	place int    // in keys.mortal
 }
 
 func (r *record) before(o *record) bool { return r.due < o.due || r.due == o.due && r.Key < o.Key }
@@ -33,11 +45,11 @@ func (r *record) before(o *record) bool { return r.due < o.due || r.due == o.due
 func (r *record) placed(i int) { r.place = i }
 
 const (
-	maxKey    = 1 << 10
+	maxKey    = 1 << 10 // bytes
 	maxBytes  = 1 << 20 // of one value, and of all values of a transaction
 	maxKeyOps = 128     // likewise conditions of each kind
 	keyDigits = 20      // of a number made by KeyAppend: the longest uint64
-	keyDegree = 32
+	keyDegree = 32      // of the trees
 )
 
 func newKeys() keys {
@@ -47,7 +59,6 @@ func newKeys() keys {
 			return a.Session < b.Session || a.Session == b.Session && a.Key < b.Key
 		}),
 		appended: map[string]uint64{},
-		limit:    keyLimit{Keys: 1_000_000, Bytes: 1 << 30, Dirs: 100_000},
 	}
 }
 
@@ -56,8 +67,36 @@ func (t *keys) get(key string) *record {
 	return r
 }
 
-// txn carries a transaction out. Whatever can fail is looked at before anything is changed.
-func (t *keys) txn(a *apply, _ *session, c *Txn) Result {
+// txn carries a transaction out.
+func (t *keys) txn(a *apply, c *Txn) Result {
+	if r := t.refuse(a, c); r.Code != OK {
+		return r
+	}
+	answer := TxnAnswer{Done: t.done[:0]}
+	made := changes{next: a.m.rev + 1, all: t.made[:0]}
+	size := 0
+	for i := range c.Ops {
+		done := t.operate(a, &c.Ops[i], &made)
+		size += entryBytes + len(done.Key) + len(done.Old.Key) + len(done.Old.Value)
+		answer.Done = append(answer.Done, done)
+	}
+	rev := made.tell(a) // before the tasks: one that is dead at once takes a revision, too
+	for i := range c.Submits {
+		answer.Submitted = append(answer.Submitted, a.m.tasks.put(a, &c.Submits[i]))
+	}
+	r := Result{Rev: rev, Body: Append(make([]byte, 0, size), &answer)}
+	clear(answer.Done) // what they point to is not kept alive
+	clear(made.all)
+	t.done, t.made = answer.Done, made.all
+	return r
+}
+
+// refuse looks at whatever can speak against a transaction, before anything is changed:
+// nothing is ever taken back.
+//
+// The order of the checks is part of the answer. A caller whose lock is gone is told that,
+// and not that a key has changed, which the next holder may have done.
+func (t *keys) refuse(a *apply, c *Txn) Result {
 	if why := c.wrong(); why != "" {
 		return invalid(why)
 	}
@@ -84,32 +123,18 @@ func (t *keys) txn(a *apply, _ *session, c *Txn) Result {
 			return Result{Code: Refused, N: uint64(i), Body: Encode(&r)}
 		}
 	}
-	answer := TxnAnswer{Done: t.done[:0]}
-	made := changes{next: a.m.rev + 1, all: t.made[:0]}
-	size := 0
-	for i := range c.Ops {
-		done := t.operate(a, &c.Ops[i], &made)
-		size += entryBytes + len(done.Key) + len(done.Old.Key) + len(done.Old.Value)
-		answer.Done = append(answer.Done, done)
-	}
-	rev := made.tell(a) // before the tasks: one that is dead at once takes a revision, too
-	for i := range c.Submits {
-		answer.Submitted = append(answer.Submitted, a.m.tasks.put(a, &c.Submits[i]))
-	}
-	r := Result{Rev: rev, Body: Append(make([]byte, 0, size), &answer)}
-	clear(answer.Done) // what they point to is not kept alive
-	clear(made.all)
-	t.done, t.made = answer.Done, made.all
-	return r
+	return Result{}
 }
 
-// entryBytes is what an encoded entry takes beside its key and value, mostly.
+// entryBytes is what an encoded entry takes beside its key and value, mostly. The buffer
+// is made that large at once, because a value of 1 MiB would else be copied again and
+// again as it grows.
 const entryBytes = 32
 
 // wrong says what is wrong with a transaction, whatever the state is.
 func (c *Txn) wrong() string {
-	if len(c.Ops) > maxKeyOps || len(c.Checks) > maxKeyOps || len(c.Guards) > maxKeyOps {
-		return fmt.Sprintf("a transaction has at most %d operations, checks and guards each", maxKeyOps)
+	if max(len(c.Ops), len(c.Checks), len(c.Guards), len(c.Submits)) > maxKeyOps {
+		return fmt.Sprintf("a transaction has at most %d operations, checks, guards and queues each", maxKeyOps)
 	}
 	size := 0
 	for i := range c.Ops {
@@ -174,10 +199,11 @@ func (c *changes) tell(a *apply) (last Rev) {
 	return last
 }
 
+// operate does one operation. Those before it in the transaction have happened for it.
 func (t *keys) operate(a *apply, op *KeyOp, made *changes) KeyDone {
 	key := op.Key
 	if op.Kind == KeyAppend {
-		key = t.number(op.Key)
+		key = t.number(a.m, op.Key)
 	}
 	done := KeyDone{Key: key}
 	old := t.get(key)
@@ -197,18 +223,20 @@ func (t *keys) operate(a *apply, op *KeyOp, made *changes) KeyDone {
 
 // number returns the next free key of a directory. A number that somebody put there
 // by hand is passed over, once, because an append never replaces.
-func (t *keys) number(dir string) string {
+func (t *keys) number(m *Machine, dir string) string {
 	if t.appended[dir] == 0 {
 		t.bytes += dirSize(dir)
 	}
 	for {
-		t.appended[dir]++
+		t.appended[dir] = m.follow(t.appended[dir])
 		if key := fmt.Sprintf("%s%0*d", dir, keyDigits, t.appended[dir]); t.get(key) == nil {
 			return key
 		}
 	}
 }
 
+// put replaces a record and never changes one: events and answers of the transaction
+// share the value of the old one.
 func (t *keys) put(a *apply, key string, op *KeyOp, old *record, made *changes) {
 	r := &record{KeyEntry: KeyEntry{Key: key, Value: cloned(op.Value), Rev: made.next, Created: made.next, Session: op.Session}}
 	if op.TTL != 0 {
@@ -225,6 +253,7 @@ func (t *keys) put(a *apply, key string, op *KeyOp, old *record, made *changes) 
 	made.add(EventPut, change)
 }
 
+// remove deletes a key; expired says that a session or a lifetime ended it.
 func (t *keys) remove(r *record, expired bool, made *changes) {
 	t.unlink(r)
 	made.add(EventDelete, Change{Entry: KeyEntry{Key: r.Key, Rev: made.next}, HadPrev: true, Prev: r.KeyEntry, Expired: expired})
@@ -299,6 +328,7 @@ func (t *keys) of(s SessionID) (all []*record) {
 	return all
 }
 
+// fields codes the records by key; the other trees follow from them.
 func (t *keys) fields(k *coder) {
 	n := k.count(t.byName.Len())
 	if k.reading {
@@ -318,9 +348,11 @@ func (t *keys) fields(k *coder) {
 
 func (r *record) fields(k *coder) {
 	r.KeyEntry.fields(k)
-	k.u64(&r.due)
+	k.instant(&r.due)
 }
 
+// restore reads one record. A second one of the same key must be refused: link would replace the
+// first in the tree only, and the end of its lifetime would delete the second.
 func (t *keys) restore(k *coder) {
 	r := &record{}
 	if r.fields(k); k.err != nil {
@@ -334,7 +366,9 @@ func (t *keys) restore(k *coder) {
 	t.link(r)
 }
 
-// check looks for keys that nothing would ever end, or that end twice (L3).
+// check looks for keys that nothing would ever end, or that end twice (L3), and for a sum
+// that has drifted from what it counts: a store that is thought to be full refuses
+// everybody.
 func (t *keys) check(open func(SessionID) bool) error {
 	owned, mortal := 0, 0
 	var bytes uint64

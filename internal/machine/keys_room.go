@@ -1,12 +1,5 @@
 package machine
 
-// keyLimit holds the bounds that apply consults; they are part of the state.
-type keyLimit struct {
-	Keys  uint64
-	Bytes uint64 // of keys and values, and keyRoom for each key and each directory
-	Dirs  uint64 // directories in which KeyAppend has ever numbered
-}
-
 // keyRoom is charged for a key beside its bytes, about what its record and its places
 // in the trees take. Without it a million keys of one byte would be free.
 const keyRoom = 128
@@ -19,13 +12,16 @@ func keySize(key, value int) uint64 { return uint64(key) + uint64(value) + keyRo
 // ever: a directory that started again would give a number to two keys.
 func dirSize(dir string) uint64 { return uint64(len(dir)) + keyRoom }
 
-// lacks refuses the transaction that would break a bound. One that makes the store
-// larger in nothing is never refused, or a full store could not be emptied: neither by
-// deletes, nor by a put that shortens a value.
+// lacks refuses the transaction that would break a bound. One that makes the store larger
+// in nothing is never refused, or a full store could not be emptied: neither by deletes,
+// nor by a put that shortens a value.
+//
+// First it looks at the transaction alone, as if all keys were new. That is nearly always
+// enough, and saves a look-up for each key; growth counts exactly.
 func (t *keys) lacks(c *Txn) Result {
 	var most size
 	for i := range c.Ops {
-		most.add(&c.Ops[i]) // as if all of it were new: mostly it fits even so, without a look-up
+		most.add(&c.Ops[i])
 	}
 	now := size{keys: int64(t.byName.Len()), bytes: int64(t.bytes), dirs: int64(len(t.appended))}
 	if t.limit.lets(now, most) == nil {
@@ -54,14 +50,14 @@ func (s *size) add(op *KeyOp) {
 }
 
 // lets returns the answer that says which bound forbids more, or nil.
-func (l *keyLimit) lets(now, more size) *Result {
+func (l *Bounds) lets(now, more size) *Result {
 	for _, one := range []struct {
 		now, more int64
 		most      uint64
 		what      string
 	}{
 		{now.keys, more.keys, l.Keys, "keys"},
-		{now.bytes, more.bytes, l.Bytes, "bytes of keys and values"},
+		{now.bytes, more.bytes, l.KeyBytes, "bytes of keys and values"},
 		{now.dirs, more.dirs, l.Dirs, "directories with numbered keys"},
 	} {
 		if one.more > 0 && uint64(one.now+one.more) > one.most {
@@ -72,8 +68,8 @@ func (l *keyLimit) lets(now, more size) *Result {
 	return nil
 }
 
-// growth is by how much a transaction makes the store larger. A key counts as its
-// last operation leaves it, less what it was before.
+// growth is by how much a transaction makes the store larger. A key counts as its last
+// operation leaves it, less what it was before.
 func (t *keys) growth(c *Txn) (g size) {
 	last, numbered := map[string]*KeyOp{}, map[string]bool{}
 	for i := range c.Ops {
@@ -89,6 +85,7 @@ func (t *keys) growth(c *Txn) (g size) {
 		}
 		numbered[op.Key] = true
 	}
+	// The order of a map does no harm here, because sums do not depend on it (R1).
 	for key, op := range last {
 		g.add(op)
 		if old := t.get(key); old != nil {

@@ -2,7 +2,20 @@ package machine
 
 import "cmp"
 
+// A line in action, with the tokens that are given:
+//
+//	a and b read                    1, both: readers who are together are one generation
+//	C asks to write                 and waits
+//	d asks to read                  and waits behind C, or readers who come and go would keep C out
+//	a and b let go                  C writes under 2
+//	e asks to read, F to write      and wait
+//	C lets go                       d and e read under 3; F waits
+//
+// A resource that compares tokens refuses a and b from the moment at which C has written to it.
+
 // join puts r in line, behind all that are not of a lower score, and returns its place.
+// Only candidates of elections have scores, so for all others that is the end, and costs
+// one look.
 func (k *lock) join(r *request) uint64 {
 	place, behind := uint64(k.waiting)+1, k.tail
 	for behind != nil && behind.detail().score < r.detail().score {
@@ -45,9 +58,18 @@ func (k *lock) leave(r *request) {
 	k.waiting--
 }
 
+// permits is how many of a semaphore a request is for.
+func (r *request) permits() uint16 {
+	if r.more == nil {
+		return 0
+	}
+	return uint16(len(r.more.slots))
+}
+
 // seat puts r behind those who have the lock.
 func (k *lock) seat(r *request) {
 	k.held++
+	k.given += r.permits()
 	if k.holder == nil {
 		k.holder, r.prev = r, r
 		return
@@ -56,9 +78,11 @@ func (k *lock) seat(r *request) {
 	last.next, r.prev, k.holder.prev = r, last, r
 }
 
-// unseat takes r from among those who have the lock.
+// unseat takes r from among those who have the lock. The first of them keeps the way to
+// the last.
 func (k *lock) unseat(r *request) {
 	k.held--
+	k.given -= r.permits()
 	if r.next != nil {
 		r.next.prev = r.prev
 	} else if k.holder != r {
@@ -72,7 +96,8 @@ func (k *lock) unseat(r *request) {
 	r.prev, r.next = nil, nil
 }
 
-// fits reports whether there is room for r beside those who have the lock.
+// fits reports whether there is room for r beside those who have the lock. Nobody fits in
+// while a lock delay runs.
 func (k *lock) fits(r *request) bool {
 	switch {
 	case k.delay != nil:
@@ -80,13 +105,14 @@ func (k *lock) fits(r *request) bool {
 	case k.holder == nil:
 		return true
 	case k.space == SpaceSemaphore:
-		return k.inHand()+len(r.more.slots) <= int(k.permits)
+		return int(k.given)+len(r.more.slots) <= int(k.permits)
 	}
 	return r.shared && k.holder.shared
 }
 
 // ready reports whether r is first in every line that it stands in, and fits in
-// everywhere: several locks are taken in one step or not at all.
+// everywhere: several locks are taken in one step or not at all. Whoever took them one by
+// one could meet another who does so in another order, and both would wait for ever.
 func (r *request) ready() bool {
 	for p := range r.places() {
 		if p.lock.first != p || !p.lock.fits(p) {
@@ -97,13 +123,20 @@ func (r *request) ready() bool {
 }
 
 // grant gives a lock to the first in line for as long as there is room for them. It is
-// the only place where a lock changes hands, so L1 and L2 are kept here or nowhere. A
-// session that is overdue but open is granted as any other: it looks at its own deadline
-// (protocol 23). asking is the request that has the answer of this command for its
-// news, if any.
+// the only place where a lock changes hands, so L1 and L2 are kept here or nowhere.
+//
+// A session that is overdue but open is granted as any other: it looks at its own
+// deadline before it believes. Were it passed over, it could renew a moment later, and
+// would wait in no line for ever.
+//
+// asking is the request that has the answer of this command for its news, if any.
 func (k *lock) grant(a *apply, asking *request) {
+	var free numbering
 	for k.first != nil && k.first.ready() {
 		r := k.first.whole()
+		if k.space == SpaceSemaphore {
+			free.choose(k, r.more.slots)
+		}
 		for p := range r.places() {
 			p.lock.admit(a, p, r != asking)
 		}
@@ -117,8 +150,9 @@ func (k *lock) grant(a *apply, asking *request) {
 	}
 }
 
-// admit makes a hold of a wait. Readers who are together have one token, which is that
-// of their generation; everybody else takes the next one.
+// admit makes a hold of a wait. Readers who are together have one token, which is that of
+// their generation; everybody else takes the next one. A writer after them has a larger
+// one than each of them, which is all that a fence asks for.
 func (k *lock) admit(a *apply, r *request, waited bool) {
 	k.leave(r)
 	if waited {
@@ -129,13 +163,17 @@ func (k *lock) admit(a *apply, r *request, waited bool) {
 		k.use.occupied(a, k)
 	}
 	if k.holder == nil || k.space == SpaceSemaphore {
-		k.last = Token(a.m.follow(uint64(k.last)))
-	}
-	if k.space == SpaceSemaphore {
-		k.choose(r.more.slots)
+		k.draw(a)
 	}
 	r.token, r.since, r.from = k.last, a.wall, a.clock
 	k.seat(r)
+}
+
+// draw gives the lock its next token: consecutive within an incarnation, and above all of
+// the incarnations before (L2).
+func (k *lock) draw(a *apply) Token {
+	k.last = Token(a.m.follow(uint64(k.last)))
+	return k.last
 }
 
 // begin does what is done once for a hold, however many locks it has.
@@ -155,7 +193,8 @@ func (l *locks) begin(a *apply, r *request) {
 	}
 }
 
-// observed tells those who watch an election how it stands.
+// observed tells those who watch an election how it stands. Locks and semaphores change
+// too often for that.
 func (k *lock) observed(a *apply) Rev {
 	if k.space != SpaceElection {
 		return 0
@@ -167,37 +206,52 @@ func (k *lock) observed(a *apply) Rev {
 	return a.change(Event{Kind: EventLeader, Name: k.name, Token: k.last, Last: true, Body: Encode(&info)})
 }
 
-// inHand counts the permits that are held.
-func (k *lock) inHand() (n int) {
-	for h := k.holder; h != nil; h = h.next {
-		n += len(h.more.slots)
-	}
-	return n
+// Permits of a semaphore have numbers. With three of them:
+//
+//	a takes 2                       0 and 1, under token 1
+//	b takes 1                       2, under token 2
+//	c asks for 2, d for 1           and wait
+//	b lets go                       d waits all the same: c is first, and would never get two
+//	a lets go                       c has 0 and 1 under 3, d has 2 under 4
+//
+// So a resource that is used under a permit compares the tokens of that number alone.
+
+// numbering knows which numbers of permits are taken while others are given out. That is looked up
+// once for all who are granted by one command, who may be ten thousand.
+type numbering struct {
+	taken []uint64 // a bit for each
+	next  uint64   // all below it are taken
+}
+
+func (n *numbering) has(slot uint64) bool {
+	return slot/64 < uint64(len(n.taken)) && n.taken[slot/64]>>(slot%64)&1 == 1
 }
 
 // choose fills slots with the lowest numbers that nobody has. A number is what a resource
 // can tell the holders of one semaphore apart by, so it belongs to one hold at a time.
-func (k *lock) choose(slots []uint64) {
-	taken := make([]bool, k.inHand()+len(slots)) // a lowest free one is always below that
-	for h := k.holder; h != nil; h = h.next {
-		for _, s := range h.more.slots {
-			if s < uint64(len(taken)) {
-				taken[s] = true
+func (n *numbering) choose(k *lock, slots []uint64) {
+	if n.taken == nil {
+		n.taken = make([]uint64, k.permits/64+1)
+		for h := k.holder; h != nil; h = h.next {
+			for _, s := range h.more.slots {
+				if s < uint64(k.permits) { // after a Resize there may be others, which nobody gets
+					n.taken[s/64] |= 1 << (s % 64)
+				}
 			}
 		}
 	}
-	next := uint64(0)
 	for i := range slots {
-		for taken[next] {
-			next++
+		for n.has(n.next) {
+			n.next++
 		}
-		slots[i] = next
-		next++
+		slots[i] = n.next
+		n.next++
 	}
 }
 
 // resize changes how many permits a semaphore has. Waits for more than that would stop
-// the line for ever, so they are turned away (protocol 35). What is held stays held.
+// the line for ever, so they are turned away. What is held stays held: where that is more
+// than there are now, nobody is granted until enough were given back.
 func (l *locks) resize(a *apply, c *Resize) Result {
 	if why := checkName(c.Name); why != "" {
 		return invalid("resize: " + why)
@@ -211,6 +265,7 @@ func (l *locks) resize(a *apply, c *Resize) Result {
 	}
 	k.permits = uint16(c.Permits)
 	for r := k.first; r != nil; {
+		// Read first, because withdraw cuts it.
 		next := r.next
 		if uint64(len(r.more.slots)) > c.Permits {
 			l.withdraw(r)

@@ -10,16 +10,21 @@ import (
 // answered, so an answer looks at little more than it tells, however large the state is.
 
 const (
-	listPage  = 1000    // of a LockList at most
-	listBytes = 1 << 20 // about; what is beyond goes to the next page
+	// listPage and listBytes bound a LockList, the latter about: what is beyond goes to the
+	// next page. It takes a millisecond or so, in which this replica applies nothing.
+	listPage  = 1000
+	listBytes = 1 << 20
 
-	someNames  = 100 // of each kind in a Summary at most
-	someOwners = 8   // holders, and waiters, of each of them
-	someBytes  = 512 << 10
+	// A Summary may be asked for every second, by each page and collector that somebody has
+	// open.
+	someNames  = 100       // of each kind at most
+	someOwners = 8         // holders, and waiters, of each of them
+	someBytes  = 512 << 10 // of each kind, about
 )
 
 // list returns a page of the names that are held or waited for, and of all elections that
-// are remembered: one without a leader is what somebody may be looking for.
+// are remembered: one without a leader is what somebody may be looking for. It goes on by
+// name and not by number, because names come and go between two pages.
 func (l *locks) list(q *Query, now uint64) Result {
 	n := l.of(q.Space)
 	if n == nil {
@@ -115,6 +120,8 @@ func (m *Machine) summary(q *Query) Result {
 	return Result{Rev: m.rev, Body: Encode(&all)}
 }
 
+// summary describes the names of a space. Values of leaders may have 64 KiB each, so they
+// are left out.
 func (n *names) summary(now uint64, most int) NameSummary {
 	s := NameSummary{Used: uint64(len(n.byName)) - n.idle.n, Idle: n.idle.n}
 	size := 0
@@ -132,8 +139,11 @@ func (n *names) summary(now uint64, most int) NameSummary {
 }
 
 // notable returns the names that are worth a look: those with the longest lines, those
-// that were waited for the most, others in use, and then those used last.
+// that were waited for the most, others in use, and then those used last. It looks at few
+// more than it returns: each of the four is sorted already.
 func (n *names) notable(most int) (some []*lock) {
+	// The ranked are in this order as they are; among them are names that nobody ever
+	// waited for, which have their places further down.
 	for _, k := range n.ranked.first(most) {
 		if k.contended() {
 			some = append(some, k)
@@ -141,6 +151,7 @@ func (n *names) notable(most int) (some []*lock) {
 	}
 	used := uint64(len(n.byName)) - n.idle.n
 	for k := range n.from("") {
+		// All names in use were seen: there may be very many behind them that are idle.
 		if len(some) == most || used == 0 {
 			break
 		}
@@ -151,7 +162,7 @@ func (n *names) notable(most int) (some []*lock) {
 			some = append(some, k)
 		}
 	}
-	for k := n.idle.last; k != nil && len(some) < most; k = k.use.older {
+	for k := n.idle.last; k != nil && len(some) < most; k = k.use.idle.prev {
 		if !k.contended() {
 			some = append(some, k)
 		}

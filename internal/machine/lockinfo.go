@@ -4,9 +4,11 @@ package machine
 // who wait.
 const tryInfo = 16
 
+// everybody is more than any lock has holders or waiters.
 const everybody = 1<<32 - 1
 
-// info describes a lock at a cluster time, with at most as many holders and as many waiters.
+// info describes a lock at a cluster time, with at most as many holders and as many
+// waiters.
 func (k *lock) info(now uint64, most uint32) LockInfo {
 	info := LockInfo{
 		Name: k.name, Last: k.last, Permits: uint64(k.permits), Held: uint64(k.held), Waiting: uint64(k.waiting),
@@ -64,8 +66,8 @@ func (l *locks) query(q *Query, now uint64) Result {
 	return Result{Token: k.last, N: uint64(k.waiting), Body: Encode(&info)}
 }
 
-// queryWait says what an Acquire has become. It is asked instead of sending the
-// Acquire again, whose answer stays Queued for ever (protocol 25).
+// queryWait says what an Acquire has become. It is asked instead of sending the Acquire
+// again: a copy is answered with what the first one was, which stays Queued for ever.
 func (l *locks) queryWait(q *Query) Result {
 	s := l.sessions.open(q.Session)
 	if s == nil {
@@ -85,20 +87,29 @@ func (l *locks) queryWait(q *Query) Result {
 		return r.taken()
 	}
 	place := uint64(1)
-	for p := r.prev; p != nil; p = p.prev {
+	for p := r.prev; p != nil && place != q.Limit; p = p.prev {
 		place++
 	}
 	return Result{Code: Queued, N: place}
 }
 
-// fields codes the names, each with those who have it and those in line.
+// In a snapshot a lock stands with its holders and its line, and a request refers to its
+// session by id. So sessions are read first. A request for several locks stands at each of
+// them, and what is read of it at the second is joined to what was read at the first:
+//
+//	a: held by s1/7 (together)        -> a new request, tied to s1
+//	b: held by s1/7 (together)        -> one more place of it
+//
+// What follows from the rest is not written: the wait graph, the timers and their order, who is
+// idle, and all sums. So it cannot be wrong in a snapshot that is read.
+
+// fields codes the names, each with those who have it and those in line. Requests are
+// coded here and not with their sessions, because their order in the line is part of the
+// state.
 func (l *locks) fields(k *coder) {
-	k.u64(&l.limit.Waiters)
-	k.u64(&l.limit.Edges)
 	for i := range l.names {
 		l.names[i].fields(k, l, Space(i+1))
 	}
-	k.u64(&l.limit.Idle)
 	for i := range l.names {
 		k.u64((*uint64)(&l.names[i].floor))
 	}
@@ -118,6 +129,7 @@ func (l *locks) hangAll() {
 	}
 }
 
+// write codes a lock, then those who have it and those in line, in their order.
 func (k *lock) write(c *coder) {
 	k.header(c)
 	var holders []*request
@@ -165,7 +177,7 @@ func (k *lock) header(c *coder) {
 	}
 }
 
-// read reads one lock and ties it to the sessions.
+// read reads one lock and ties it to the sessions, which are read before the locks.
 func (l *locks) read(c *coder, space Space) {
 	var head lock
 	head.header(c)
@@ -182,7 +194,7 @@ func (l *locks) read(c *coder, space Space) {
 	if head.delay != nil {
 		l.postpone(k, head.delay.at)
 	}
-	for range c.count(0) {
+	for range c.count(0) { // a request in the wrong list stands nowhere, and Check refuses the state
 		if r := l.readRequest(c, k); r != nil && r.held() {
 			k.seat(r)
 		}
@@ -256,6 +268,8 @@ func (r *request) fields(c *coder, l *locks) (together bool) {
 	c.u64(&d.maxHold)
 	u64s(c, &d.slots)
 	c.u64(&due)
+	c.u64(&d.wanted)
+	c.str(&d.reason)
 	c.flag(&d.ending)
 	c.flag(&together)
 	if c.reading {
@@ -265,7 +279,8 @@ func (r *request) fields(c *coder, l *locks) (together bool) {
 	return together
 }
 
-// restore keeps the details that were read, if there are any.
+// restore keeps the details that were read, if there are any, and sets the timer of a
+// hold again.
 func (r *request) restore(l *locks, d *details, due uint64) {
 	d.value = cloned(d.value)
 	plain := d.label == "" && d.value == nil && d.lineage == nil && d.slots == nil

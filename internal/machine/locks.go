@@ -2,85 +2,104 @@ package machine
 
 import "iter"
 
+// The life of an Acquire. It is let in as a request, which waits in the line of each name that
+// it is for. Once it is first everywhere, and there is room, it gets a token and is a hold. It
+// ends by Release, by CancelWait, with its session, or because time or an operator ended it:
+//
+//	acquire -> join -> grant -> (release | take | end of the session) -> free -> grant of the next
+//
+// A release and the grant that it makes possible are one entry of the log, so that there is no
+// moment at which the name is free and somebody waits. Only the next in line is told.
+//
+// What is refused is refused before anything is changed, and a name is not even remembered for
+// it. What ends is never refused for want of room.
+
 // locks has the locks and, in spaces of their own, the elections and the semaphores. An
 // election is a lock whose holder announces a value and whose changes can be observed;
 // a semaphore is one that several may hold, up to a number.
 type locks struct {
 	names    [3]names     // by Space
 	timers   heap[*timer] // what time does to locks and holds
-	delays   uint64       // how many of them are lock delays
-	together uint64       // waits for several locks at once
 	sessions *sessions
+	limit    *Bounds
+
+	// Sums, so that nothing has to be counted for a command.
+	delays   uint64 // timers that are lock delays
+	together uint64 // waits for several locks at once
 	requests uint64 // places of holds and waits, of all sessions
 	bytes    uint64 // of their details
-	limit    lockLimit
-}
-
-// lockLimit holds the bounds that apply consults; they are part of the state.
-type lockLimit struct {
-	Waiters uint64 // of one lock
-	Edges   uint64 // looked at in one search for a deadlock; beyond it the wait is let in
-	Idle    uint64 // names of a space that are not in use and keep their records
-
-	Requests uint64 // holds, waits and running delays, of all names of all spaces
-	Bytes    uint64 // of the labels, values and lineages of holds and waits
 }
 
 const (
-	maxLabel   = 1 << 10
-	maxValue   = 64 << 10
-	maxLineage = 64
-	maxMore    = 127    // further names of one Acquire
-	maxPermits = 10_000 // of a semaphore: to grant one costs a look at all that are held
+	maxLabel   = 1 << 10  // bytes; shown in each answer that says who is in the way
+	maxValue   = 64 << 10 // bytes that a leader announces; they go to everybody who watches
+	maxLineage = 64       // holds in whose context a call is made
+	maxMore    = 127      // further names of one Acquire
+	maxPermits = 10_000   // of a semaphore: to grant one costs a look at all that are held
 )
 
 // lock is one name. Its record outlives its holders, because last does (L2), until
 // it has been idle for longer than many others.
 type lock struct {
-	name    string
-	last    Token    // the last one given
-	delay   *timer   // until it rings nobody is granted; nil if none runs
-	holder  *request // the first of those who have it, linked by next; nil while free. Its prev is the last one
-	first   *request // the line
+	name  string
+	last  Token  // the last one given; draw alone raises it
+	delay *timer // until it rings nobody is granted; nil if none runs
+
+	// holder is the first of those who have it, linked by next; nil while it is free. Its
+	// prev is the last of them, because a new one goes to the end.
+	holder *request
+
+	first   *request // the line, likewise linked
 	tail    *request
 	use     *usage // nil until somebody has waited or let go
 	waiting uint32 // length of the line
 	held    uint32 // how many have it
-	permits uint16 // of a semaphore
+	permits uint16 // of a semaphore; 0 before its first use
+	given   uint16 // permits that are held
 	space   Space
-	listed  bool
+	listed  bool // among the idle, see names
 }
 
 // request is an Acquire that was let in: a wait, and once it has a token, a hold.
-// (session, seq) is its identity for ever (protocol 12). One for several locks has a
-// place, which is a request too, in the line of each; they share their details.
+// (session, seq) is its identity for ever. Its token is none: readers who are together
+// share one, and a late release of a reader who is gone would take the lock from the same
+// reader, who has it again.
+//
+// One for several locks has a place, which is a request too, in the line of each; they
+// share their details.
 type request struct {
 	lock       *lock
 	session    *session
-	seq        uint64
-	token      Token
-	since      int64  // wall clock, for people
-	from       uint64 // cluster clock, of the wait and then of the hold
-	prev, next *request
+	seq        uint64   // of its Acquire
+	token      Token    // 0 while it waits
+	since      int64    // wall clock, for people
+	from       uint64   // cluster clock, of the wait and then of the hold
+	prev, next *request // in the line, or among the holders
 	shared     bool     // a reader
 	more       *details // nil if all of it is zero, as it mostly is
 }
 
 // details is what few requests have, kept apart because there may be very many holds.
 type details struct {
+	// As in Acquire.
 	label     string
 	value     []byte
 	lineage   []HoldRef
-	lockDelay uint64
+	lockDelay uint64 // ns
 	score     uint64
-	maxHold   uint64
-	slots     []uint64   // of a semaphore, as many as it asks for
-	places    []*request // of one for several locks, by name
-	under     []*request // waits made in the context of this hold, by (session, seq)
-	timer     *timer     // nil, or when time will do something to this hold
-	ending    bool       // the owner was told to let go; the timer frees it
+	maxHold   uint64 // ns
+
+	slots  []uint64   // of a semaphore, as many as it asks for; their numbers once it is a hold
+	places []*request // of one for several locks, by name
+	under  []*request // waits made in the context of this hold, by (session, seq)
+	timer  *timer     // nil, or when time will do something to this hold
+	wanted uint64     // cluster time until which it was asked back; 0 if it was not
+	reason string     // and why
+	ending bool       // the owner was told to let go; the timer frees it
 }
 
+// detail returns the details for reading. What it returns may belong to nobody: a change
+// of it would be lost.
 func (r *request) detail() *details {
 	if r.more == nil {
 		return &details{}
@@ -115,7 +134,8 @@ func (r *request) places() iter.Seq[*request] {
 	}
 }
 
-// whole returns the place by which the session knows the request.
+// whole returns the place by which the session knows the request: the first, since there
+// is one entry for all places in session.requests.
 func (r *request) whole() *request {
 	if r.more == nil || r.more.places == nil {
 		return r
@@ -124,6 +144,9 @@ func (r *request) whole() *request {
 }
 
 // acquire grants what is free, or lets the request into the line.
+//
+// Whoever is granted at once has that as the answer; who is queued hears of it by an
+// event. A wait that could never end is taken out again and answered Deadlock.
 func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
 	if why := c.check(); why != "" {
 		return invalid("acquire: " + why)
@@ -134,6 +157,7 @@ func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
 	if r := l.refuse(a.clock, c); r.Code != OK {
 		return r
 	}
+	c.Lineage = l.known(c.Lineage)
 	r := &request{session: s, seq: a.seq, since: a.wall, from: a.clock, shared: c.Shared, more: c.details()}
 	place := l.stand(r, c)
 	l.tie(r)
@@ -174,6 +198,9 @@ func (l *locks) stand(r *request, c *Acquire) (place uint64) {
 	return place
 }
 
+// check says what is wrong with an Acquire, whatever the state is. The names must be in
+// order, because places and snapshots are, and unique, because a request that stands
+// behind itself is never granted.
 func (c *Acquire) check() string {
 	switch {
 	case c.Space < SpaceLock || c.Space > SpaceSemaphore:
@@ -248,8 +275,9 @@ func (s *session) request(space Space, name string, seq uint64) *request {
 	return nil
 }
 
-// holds reports whether a hold is current: the check of guards, in the same apply
-// as the write that they guard (P5).
+// holds reports whether a hold is current: the check of guards. It is made in the same
+// apply as the write that they guard, so that no clock matters: between check and write
+// there is nothing in which the hold could be lost.
 func (l *locks) holds(g *Guard) bool {
 	s := l.sessions.open(g.Hold.Session)
 	if s == nil {
@@ -259,10 +287,10 @@ func (l *locks) holds(g *Guard) bool {
 	return r != nil && r.held() && r.token == g.Token
 }
 
-// cancel ends a wait whose caller does not wait any more. Whatever the order in
-// which it and copies of its target arrive, the target does not hold or wait
-// afterwards (protocol 11). OK with a token: the target had been granted and is
-// released now. Cancelled: it never held. NotFound: it had ended before.
+// cancel ends a wait whose caller does not wait any more. Whatever the order in which it
+// and copies of its target arrive, the target does not hold or wait afterwards. OK with a
+// token: the target had been granted and is released now. Cancelled: it never held.
+// NotFound: it had ended before.
 func (l *locks) cancel(a *apply, s *session, c *CancelWait) Result {
 	if c.Target == 0 {
 		return invalid("cancel: the target is no sequence")
@@ -282,7 +310,13 @@ func (l *locks) cancel(a *apply, s *session, c *CancelWait) Result {
 	return Result{Code: Cancelled}
 }
 
-// cancelUnseen makes every copy of the target that is still to come find itself cancelled.
+// cancelUnseen makes every copy of the target that is still to come find itself
+// cancelled. An Acquire and its CancelWait may take different ways, and the Acquire come
+// last: it would be granted to a caller who has gone, under a session that lives on, and
+// the name would be taken until that process ends.
+//
+// Such an answer is kept until the sender acknowledges it, as all others, and may take as
+// much room again as they: a sender whose window is full has to be able to cancel.
 func (l *locks) cancelUnseen(s *session, c *CancelWait) Result {
 	if s.asked(c.Target) != nil {
 		return invalid("cancel: the target is for another name")
@@ -323,6 +357,9 @@ func (l *locks) settle(a *apply, r *request) {
 }
 
 // release frees a hold. The name goes to the next in line in the same entry.
+//
+// It names the hold and its token. So a copy that comes late, when the same session has
+// the lock again, frees nothing.
 func (l *locks) release(a *apply, s *session, c *Release) Result {
 	r := s.request(c.Space, c.Name, c.Target)
 	if r != nil && r.held() && r.token != c.Token {
@@ -337,7 +374,8 @@ func (l *locks) release(a *apply, s *session, c *Release) Result {
 }
 
 // free takes a hold away and hands over. lost says that its owner did not give it back:
-// its lock delay keeps the name taken first.
+// its lock delay keeps the name taken first, for what the owner may have begun and nobody
+// can stop, such as a request to another system.
 func (l *locks) free(a *apply, r *request, lost bool) {
 	l.untie(r)
 	var delay uint64
@@ -347,7 +385,9 @@ func (l *locks) free(a *apply, r *request, lost bool) {
 			delay = more.lockDelay
 		}
 	}
-	for p := range r.places() { // all of them before any is granted
+	// All of them are free before any is granted: the next in line may want several of
+	// them, and would be found not to fit at the first.
+	for p := range r.places() {
 		p.lock.unseat(p)
 		l.used(p.lock).ended(a, p, lost)
 		if delay > 0 {
@@ -374,16 +414,16 @@ func (l *locks) announce(a *apply, s *session, c *Announce) Result {
 	}
 	more := r.fill()
 	was, will := uint64(len(more.value)), uint64(len(c.Value))
-	if will > was && l.bytes-was+will > l.limit.Bytes {
-		return full(requestBytes, l.limit.Bytes)
+	if will > was && l.bytes-was+will > l.limit.RequestBytes {
+		return full(requestBytes, l.limit.RequestBytes)
 	}
 	l.bytes += will - was
 	more.value = cloned(c.Value)
 	return Result{Token: r.token, Rev: r.lock.observed(a)}
 }
 
-// downgrade makes a reader of a writer, under the next token: the old one stays that of
-// a writer, and a late release by it frees nothing (protocol 12).
+// downgrade makes a reader of a writer, under the next token: the old one stays that of a
+// writer, and a late release by it frees nothing.
 func (l *locks) downgrade(a *apply, s *session, c *Downgrade) Result {
 	r := s.request(SpaceLock, c.Name, c.Target)
 	if r == nil || !r.held() || r.token != c.Token {
@@ -392,8 +432,7 @@ func (l *locks) downgrade(a *apply, s *session, c *Downgrade) Result {
 	if r.shared || r.detail().places != nil {
 		return invalid("downgrade: only a single lock held for writing can be")
 	}
-	r.lock.last = Token(a.m.follow(uint64(r.lock.last)))
-	r.shared, r.token = true, r.lock.last
+	r.shared, r.token = true, r.lock.draw(a)
 	r.lock.grant(a, nil)
 	return Result{Token: r.token}
 }
@@ -403,7 +442,7 @@ func (l *locks) downgrade(a *apply, s *session, c *Downgrade) Result {
 func (l *locks) ended(a *apply, id SessionID, crashed bool) {
 	s := l.sessions.byID[id]
 	left := l.withdrawAll(s)
-	for _, seq := range sortedKeys(s.requests) {
+	for _, seq := range sortedKeys(s.requests) { // its holds are all that is left
 		l.free(a, s.requests[seq], crashed)
 	}
 	for _, r := range left {

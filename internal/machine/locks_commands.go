@@ -10,8 +10,8 @@ const (
 	SpaceSemaphore Space = 3
 )
 
-// HoldRef names a hold: the session and the sequence of the Acquire that made it
-// (protocol 12). A token alone is no identity.
+// HoldRef names a hold: the session and the sequence of the Acquire that made it. A token
+// alone is no identity: readers who are together have the same.
 type HoldRef struct {
 	Session SessionID
 	Seq     uint64
@@ -19,22 +19,34 @@ type HoldRef struct {
 
 func (m *HoldRef) fields(k *coder) { k.u64((*uint64)(&m.Session)); k.u64(&m.Seq) }
 
-// Acquire asks for a lock, a leadership or permits of a semaphore. The answer to one for
-// several locks, or for permits, has Grants as its Body.
+// Acquire asks for a lock, a leadership or permits of a semaphore.
+//
+// OK: it is held, with Token; for several locks, or for permits, Body is a Grants.
+// Queued: it is in line, and an EventGranted follows. All else leaves nothing behind:
+// Locked with Try, Deadlock with Lineage, TooMany and Mismatch of semaphores, Full beyond
+// a bound.
 type Acquire struct {
-	Space     Space
-	Name      string
-	Try       bool      // do not stand in line
-	Label     string    // shown to those it blocks
-	Value     []byte    // elections: what the leader announces
-	Lineage   []HoldRef // holds in whose context the call is made: the edges of the wait graph (protocol 21)
-	LockDelay uint64    // ns the name stays taken after an expiry of this hold
-	Score     uint64    // elections: preference; higher goes first, then first come
-	Shared    bool      // locks: a reader, who holds it together with others
-	More      []string  // locks: further ones, taken with Name or not at all; each after the one before, and after Name
-	MaxHold   uint64    // ns after which the hold is marked as ending; 0 never
-	Permits   uint64    // semaphores: how many are asked for
-	Limit     uint64    // semaphores: how many there are; the first use of a name decides
+	Space Space
+	Name  string
+	Try   bool   // do not stand in line
+	Label string // shown to those it blocks; at most 1 KiB
+	Value []byte // elections: what the leader announces; at most 64 KiB
+
+	// Lineage are the holds in whose context the call is made: the edges of the wait graph, by
+	// which a deadlock is found. Without it none ever is.
+	Lineage []HoldRef
+
+	LockDelay uint64 // ns the name stays taken after this hold was lost, and not given back
+	Score     uint64 // elections: preference; higher goes first, then first come
+	Shared    bool   // locks: a reader, who holds it together with others
+
+	// More are further locks, taken with Name or not at all; each is after the one before, and
+	// after Name. At most 127.
+	More []string
+
+	MaxHold uint64 // ns after which the hold is marked as ending; 0 never
+	Permits uint64 // semaphores: how many are asked for
+	Limit   uint64 // semaphores: how many there are; the first use of a name decides
 }
 
 func (m *Acquire) fields(k *coder) {
@@ -68,10 +80,10 @@ type Grant struct {
 
 func (m *Grant) fields(k *coder) { k.str(&m.Name); k.u64(&m.Slot); k.u64((*uint64)(&m.Token)) }
 
-// CancelWait ends the wait of the sender's Acquire with sequence Target. If that
-// was granted it is released; if it was not applied yet, every late copy of it
-// finds itself cancelled (protocol 11). Cancelled: it never held; OK: it held with
-// Token and is released; NotFound: it had ended before.
+// CancelWait ends the wait of the sender's Acquire with sequence Target. If that was
+// granted it is released; if it was not applied yet, every late copy of it finds itself
+// cancelled. Cancelled: it never held; OK: it held with Token and is released; NotFound:
+// it had ended before.
 type CancelWait struct {
 	Space  Space
 	Name   string
@@ -84,8 +96,9 @@ func (m *CancelWait) fields(k *coder) {
 	k.u64(&m.Target)
 }
 
-// Release frees the sender's hold Target if its token is still Token. NotFound:
-// there is no such hold any more, as for a repeated Release beyond the window.
+// Release frees the sender's hold Target if its token is still Token. NotFound: there is
+// no such hold any more, as for a repeated Release beyond the window. StaleToken: it has
+// another token by now.
 type Release struct {
 	Space  Space
 	Name   string
@@ -151,7 +164,8 @@ type Resize struct {
 
 func (m *Resize) fields(k *coder) { k.str(&m.Name); k.u64(&m.First); k.u64(&m.Permits) }
 
-// Announce changes the value of a leadership that is still current.
+// Announce changes the value of a leadership that is still current. The answer's Rev is
+// that of the EventLeader; StaleToken: the sender leads no more.
 type Announce struct {
 	Name   string
 	Target uint64
@@ -166,8 +180,9 @@ func (m *Announce) fields(k *coder) {
 	k.bytes(&m.Value)
 }
 
-// Guard makes a transaction depend on a hold or leadership: checked in the same
-// apply as the write, so that it needs no clock (P5).
+// Guard makes a transaction depend on a hold or leadership: checked in the same apply as
+// the write. It is what protects keys of the cluster from a holder that was paused, and
+// still believes in a lock that others have by now.
 type Guard struct {
 	Space Space
 	Name  string

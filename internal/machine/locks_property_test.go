@@ -28,7 +28,7 @@ func TestAnyMixOfHoldsKeepsTheLaw(t *testing.T) {
 			"resize": func(t *rapid.T) {
 				w.order(t, OpResize, &Resize{Name: "x", Permits: uint64(rapid.IntRange(1, 3).Draw(t, "permits"))})
 			},
-			"open":  w.open,
+			"open":  func(t *rapid.T) { w.openBy(t, w.apply) },
 			"close": func(t *rapid.T) { w.order(t, OpCloseSession, &CloseSession{}) },
 			"renew": func(t *rapid.T) { w.apply(t, Cmd{Op: OpKeepAlive, Body: Encode(&KeepAlive{Sessions: w.sessions})}) },
 			"expire": func(t *rapid.T) {
@@ -64,7 +64,7 @@ func (w *mixer) sendBy(t *rapid.T, s SessionID, op Op, body Message) {
 }
 
 // apply is that of a machine; what the witness makes of single holds does not fit here.
-func (w *mixer) apply(t *rapid.T, c Cmd) {
+func (w *mixer) apply(t *rapid.T, c Cmd) Result {
 	before := map[SessionID]uint64{} // what falls due is done before the command, which may be a renewal
 	for id, s := range w.m.sessions.byID {
 		before[id] = s.deadline
@@ -77,6 +77,7 @@ func (w *mixer) apply(t *rapid.T, c Cmd) {
 			w.ends[ref] = before[e.Session]
 		}
 	}
+	return out.Answers[0].Result
 }
 
 func (w *mixer) acquire(t *rapid.T) {

@@ -37,8 +37,8 @@ func (l *locks) refuse(now uint64, c *Acquire) Result {
 		return full("holds and waits of locks and elections", l.limit.Requests)
 	}
 	more := uint64(len(c.Label)+len(c.Value)) + 8*c.Permits + refSize*uint64(len(c.Lineage))
-	if more > 0 && l.bytes+more > l.limit.Bytes {
-		return full(requestBytes, l.limit.Bytes)
+	if more > 0 && l.bytes+more > l.limit.RequestBytes {
+		return full(requestBytes, l.limit.RequestBytes)
 	}
 	return Result{}
 }
@@ -75,8 +75,8 @@ func (k *lock) takes(c *Acquire) bool {
 	return k.first == nil && k.fits(&asks)
 }
 
-// tie makes a request one of its session's, which ends it with itself (L3). It and
-// untie are the only ones that change a session's requests, so that the sums are right.
+// tie makes a request one of its session's, which ends it with itself (L3). It and untie
+// are the only ones that change a session's requests, so that the sums are right.
 func (l *locks) tie(r *request) {
 	if r.session.requests == nil {
 		r.session.requests = map[uint64]*request{}
@@ -89,6 +89,7 @@ func (l *locks) tie(r *request) {
 	l.bytes += r.size()
 }
 
+// untie undoes tie, before anything that the sums count has changed.
 func (l *locks) untie(r *request) {
 	delete(r.session.requests, r.seq)
 	if !r.held() {

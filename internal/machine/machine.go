@@ -11,15 +11,27 @@ import (
 
 // Machine is the replicated state: sessions and all that hangs on them.
 type Machine struct {
-	applied     uint64 // raft index of the last entry
-	term        uint64 // and its term
-	clock       uint64 // cluster time of the last entry, ns
-	wall        int64
-	hash        uint64 // chain over all entries, answers and events so far
-	rev         Rev    // last revision given
-	incarnation uint64 // on top of every token, id and revision (protocol 6)
-	ids         uint64 // ids minted in this incarnation
+	// Of the last entry: its raft index and term, its cluster time and the wall clock of
+	// the leader that wrote it, both in ns.
+	applied uint64
+	term    uint64
+	clock   uint64
+	wall    int64
 
+	// hash chains all entries, answers and events so far, and not the state: comparing it
+	// costs nothing, and a replica that differs in state differs in an answer sooner or later.
+	hash uint64
+
+	rev Rev    // last revision given
+	ids uint64 // ids minted so far, whatever the incarnation
+
+	// incarnation is on top of every token, id and revision. It is raised when a backup is
+	// restored, because the cluster has forgotten what it gave out since the backup: a lock
+	// whose token was 150 would get 101 again, and the holder of 150, who was cut off all the
+	// while, would pass for the newer one at every fence.
+	incarnation uint64
+
+	limit    Bounds // of all parts, each of which points to it
 	history  history
 	sessions sessions
 	locks    locks
@@ -29,24 +41,23 @@ type Machine struct {
 	seats    seats
 	onceKeys onceKeys
 	fences   fences
+	limits   limits
+	arrival  arrival
 
-	parts []part // of this machine, in the order in which they act at one instant
+	// parts are those to which time or the end of a session does something, in the order in
+	// which they act at one instant. The order is part of the rules: to change it is to make
+	// replicas of two versions differ.
+	parts []part
 }
 
 // New returns the state before the first entry.
 func New() *Machine {
-	m := &Machine{rev: 1} // of the empty state: to watchers 0 means now
-	m.history.limit = historyLimit{Events: 10_000, Bytes: 64 << 20}
-	m.sessions = sessions{
-		byID:    map[SessionID]*session{},
-		opened:  map[opening]*session{},
-		origins: map[uint64]*origin{},
-		limit:   sessionLimit{Sessions: 100_000, Outstanding: 4096, Answers: 16 << 20, All: 1 << 30},
+	m := &Machine{
+		rev:      1, // of the empty state: to watchers 0 means now
+		limit:    defaultBounds,
+		sessions: newSessions(), keys: newKeys(), counters: newCounters(), tasks: newTasks(),
+		seats: newSeats(), onceKeys: newOnceKeys(), fences: newFences(), limits: newLimits(),
 	}
-	m.locks = locks{limit: lockLimit{Waiters: 10_000, Edges: 10_000, Idle: 10_000, Requests: 1_000_000, Bytes: 256 << 20}}
-	m.keys, m.counters, m.tasks, m.seats = newKeys(), newCounters(), newTasks(), newSeats()
-	m.fences = newFences()
-	m.onceKeys = onceKeys{byKey: map[string]*onceResult{}, limit: onceLimit{Keys: 100_000, Bytes: 64 << 20}}
 	m.wire()
 	return m
 }
@@ -54,11 +65,16 @@ func New() *Machine {
 // Rev is the revision of the newest observable event.
 func (m *Machine) Rev() Rev { return m.rev }
 
-// wire sets the pointers between the parts.
+// wire sets the pointers between the parts. Whoever puts a part of another machine in the
+// place of one of this must call it again, or the part goes on reading the sessions and
+// bounds of the other.
 func (m *Machine) wire() {
+	l := &m.limit
+	m.history.limit, m.sessions.limit, m.locks.limit, m.keys.limit = l, l, l, l
+	m.counters.limit, m.tasks.limit, m.onceKeys.limit, m.fences.limit, m.limits.limit, m.arrival.limit = l, l, l, l, l, l
 	m.locks.sessions, m.tasks.sessions = &m.sessions, &m.sessions
 	m.fences.locks = &m.locks
-	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, &m.tasks, &m.fences}
+	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, &m.tasks, &m.fences, &m.limits, &m.arrival}
 	m.sessions.parts = m.parts
 }
 
@@ -67,11 +83,10 @@ func (m *Machine) wire() {
 // states (R1).
 type apply struct {
 	m     *Machine
-	index uint64
-	term  uint64
-	clock uint64
-	wall  int64
-	seq   uint64 // of the command
+	index uint64 // of the entry
+	clock uint64 // cluster time, ns: of the entry, or of what falls due before it
+	wall  int64  // the leader's wall clock, Unix ns: for people and schedules only
+	seq   uint64 // of the command in hand
 	out   *Outcome
 
 	// Readers of the command in hand and of its body: one pair for the whole entry,
@@ -79,7 +94,7 @@ type apply struct {
 	cmd, body coder
 }
 
-// part is one noun of the machine: sessions, locks, keys, counters, tasks, fences.
+// part is one noun of the machine: sessions, locks, keys, counters, tasks, fences, limits.
 type part interface {
 	// due does, in the order (time, name), all that is due at a.clock.
 	due(a *apply)
@@ -91,6 +106,13 @@ type part interface {
 	fields(k *coder)
 }
 
+// timeless is embedded by the parts to which time does nothing.
+type timeless struct{}
+
+func (timeless) due(*apply) {}
+
+func (timeless) next() (clock uint64, some bool) { return 0, false }
+
 // tell records an event.
 func (a *apply) tell(e Event) {
 	if a.out.Events == nil { // where one command has news the others mostly have, too
@@ -99,7 +121,9 @@ func (a *apply) tell(e Event) {
 	a.out.Events = append(a.out.Events, e)
 }
 
-// change records an observable event under the next revision and returns that.
+// change records an observable event under the next revision and returns that. Events of
+// finished tasks are told to those who watch now and not kept: they are as many as the
+// tasks, and whoever missed one asks for its task.
 func (a *apply) change(e Event) Rev {
 	a.m.rev++
 	e.Rev = a.m.rev
@@ -119,7 +143,8 @@ func (m *Machine) mint() uint64 {
 // numbered puts the incarnation on top of a counter of the machine.
 func (m *Machine) numbered(counter uint64) uint64 { return m.incarnation<<counterBits | counter }
 
-// follow returns the number after last: consecutive within an incarnation.
+// follow returns the number after last: consecutive within an incarnation, and the first
+// of the present one after a number of an earlier.
 func (m *Machine) follow(last uint64) uint64 {
 	return max(last+1, m.numbered(1))
 }
@@ -150,7 +175,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Outcome, error) {
 		return Outcome{}, err
 	}
 	out := Outcome{Stamp: stamp, Answers: make([]Answer, len(cmds))}
-	a := &apply{m: m, index: index, term: term, clock: m.clock, wall: stamp.Wall, out: &out}
+	a := &apply{m: m, index: index, clock: m.clock, wall: stamp.Wall, out: &out}
 	m.runDue(a, stamp.Clock)
 	a.clock = stamp.Clock
 	for i, raw := range cmds {
@@ -163,7 +188,11 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Outcome, error) {
 }
 
 // runDue does all that falls due up to clock, each at its own time and in the order
-// (time, part, name), as if an entry had come at that time (protocol 22).
+// (time, part, name), as if an entry had come at that time.
+//
+// Without this a lock whose delay is over would be free and have waiters, until somebody
+// else happened to touch it. And were all of it done at the time of the entry, a hold of
+// 10 s at most, granted by a delay that was over 3 s ago, would last 13 s.
 func (m *Machine) runDue(a *apply, clock uint64) {
 	for {
 		var first part
@@ -176,6 +205,7 @@ func (m *Machine) runDue(a *apply, clock uint64) {
 		if first == nil {
 			return
 		}
+		// Never back: a queue's shorter Retention, say, sets alarms for times that have passed.
 		a.clock = max(a.clock, at)
 		first.due(a)
 	}
@@ -194,8 +224,9 @@ func (m *Machine) Clock() uint64 { return m.clock }
 // the same index and differ in it have diverged (R1).
 func (m *Machine) Hash() uint64 { return m.hash }
 
-// NextDue returns the earliest cluster time at which an entry would do something
-// by itself. The leader stamps a Tick by then.
+// NextDue returns the earliest cluster time at which an entry would do something by
+// itself. The leader stamps a Tick by then: on an idle cluster no other entry comes, and
+// a waiter would wait for ever behind a lock delay.
 func (m *Machine) NextDue() (clock uint64, some bool) {
 	for _, p := range m.parts {
 		if t, ok := p.next(); ok && (!some || t < clock) {
@@ -206,7 +237,8 @@ func (m *Machine) NextDue() (clock uint64, some bool) {
 }
 
 // Expirable returns when a session may be overdue: from then on the leader proposes
-// Expire. It is the earliest deadline, or a little before that.
+// Expire. It is the earliest deadline, or a little before that; an Expire that comes too
+// early finds nobody and does no harm.
 func (m *Machine) Expirable() (clock uint64, some bool) {
 	if len(m.sessions.deadlines) == 0 {
 		return 0, false
@@ -217,6 +249,7 @@ func (m *Machine) Expirable() (clock uint64, some bool) {
 func invalid(why string) Result { return Result{Code: Invalid, Body: []byte(why)} }
 
 // checkName says what is wrong with a name of a lock, an election, a node or a queue.
+// Names are shown in logs and on terminals, which control characters would forge.
 func checkName(name string) string {
 	if len(name) == 0 || len(name) > 256 {
 		return "name must have 1 to 256 bytes"
@@ -227,7 +260,8 @@ func checkName(name string) string {
 	return ""
 }
 
-// later adds a duration to a cluster time; the end of time is the latest.
+// later adds a duration to a cluster time; the end of time is the latest. Durations come
+// from callers: a TTL of 1<<64-1 ns would otherwise have been over before it began.
 func later(clock, ns uint64) uint64 {
 	if clock+ns < clock {
 		return 1<<64 - 1
@@ -235,6 +269,8 @@ func later(clock, ns uint64) uint64 {
 	return clock + ns
 }
 
+// cloned copies what is kept of a message, whose bytes belong to raft's entry and would
+// keep all of that alive.
 func cloned(b []byte) []byte { return append([]byte(nil), b...) }
 
 // sortedKeys gives a map the one order that every replica sees.

@@ -15,46 +15,37 @@ import (
 // once and never again, at the price of a gap in the tokens of names that come back.
 type names struct {
 	byName map[string]*lock
-	sorted *btree.BTreeG[*lock] // the same, for lists: only a name that is made or forgotten costs anything here
-	ranked heap[*lock]          // those with a use, the longest line first
+
+	// sorted has the same, for lists. Only a name that is made or forgotten costs anything here.
+	sorted *btree.BTreeG[*lock]
+
+	ranked heap[*lock] // those with a use, the longest line first
 	idle   idleList
 	floor  Token // no token of a forgotten name is above it
 }
 
-// idleList links idle locks through their use, the longest idle first.
+// idleList has the idle locks, the longest idle first.
 type idleList struct {
-	first, last *lock
-	n           uint64
+	chain[lock]
+	n uint64
 }
 
 func (l *idleList) push(k *lock) {
-	k.use.older, k.listed = l.last, true
-	if l.last == nil {
-		l.first = k
-	} else {
-		l.last.use.newer = k
-	}
-	l.last = k
+	l.chain.push(k, inIdle)
+	k.listed = true
 	l.n++
 }
 
 func (l *idleList) remove(k *lock) {
-	u := k.use
-	if u.older == nil {
-		l.first = u.newer
-	} else {
-		u.older.use.newer = u.newer
-	}
-	if u.newer == nil {
-		l.last = u.older
-	} else {
-		u.newer.use.older = u.older
-	}
-	u.older, u.newer, k.listed = nil, nil, false
+	l.chain.remove(k, inIdle)
+	k.listed = false
 	l.n--
 }
 
-// of returns the names of a space, or nil if there is no such space.
+func inIdle(k *lock) *links[lock] { return &k.use.idle }
+
+// of returns the names of a space, or nil if there is no such space: the number comes
+// from a sender.
 func (l *locks) of(space Space) *names {
 	if space < SpaceLock || space > SpaceSemaphore {
 		return nil
@@ -94,7 +85,8 @@ func (l *locks) lookup(space Space, name string) *lock {
 	return nil
 }
 
-// inUse returns the record of a name that is about to be used.
+// inUse returns the record of a name that is about to be used. It cannot be forgotten
+// from then on until rest is called for it.
 func (l *locks) inUse(space Space, name string) *lock {
 	k := l.named(space, name)
 	if k.listed {
@@ -106,9 +98,11 @@ func (l *locks) inUse(space Space, name string) *lock {
 // unused reports whether nothing but its record is left of a name.
 func (k *lock) unused() bool { return k.holder == nil && k.first == nil && k.delay == nil }
 
-// rest files a lock among the idle if it has become so, and forgets the one that was
-// idle the longest if that is one too many. Whatever may leave a lock unused ends
-// with it, so that a name is forgotten by commands alone (protocol 34).
+// rest files a lock among the idle if it has become so, and forgets the one that was idle
+// the longest if that is one too many. Whatever may leave a lock unused ends with it. So
+// a name is forgotten by commands alone, at the same entry on every replica: by a timer
+// of its own, one replica would still know the last token where another continues above
+// all that were forgotten.
 func (l *locks) rest(k *lock) {
 	if k.listed || !k.unused() || l.lookup(k.space, k.name) != k { // the last: it was forgotten a moment ago
 		return
@@ -119,7 +113,9 @@ func (l *locks) rest(k *lock) {
 	n.trim(l.limit.Idle)
 }
 
-// trim forgets the names that were idle the longest until no more than most are idle.
+// trim forgets the names that were idle the longest until no more than most are idle. The
+// floor rises with them: a lock m whose last token was 90 and that is forgotten begins
+// with 91 at least when it comes back, and so does every name that is new.
 func (n *names) trim(most uint64) {
 	for n.idle.n > most {
 		k := n.idle.first
@@ -131,8 +127,10 @@ func (n *names) trim(most uint64) {
 	}
 }
 
-// fields codes the names in use by name, then the idle ones in the order in which
-// they will be forgotten, so that it survives a snapshot.
+// fields codes the names in use by name, then the idle ones in the order in which they
+// will be forgotten, so that it survives a snapshot. In another order a replica that
+// began with the snapshot would forget another name than the others, and give it other
+// tokens.
 func (n *names) fields(k *coder, l *locks, space Space) {
 	if k.reading {
 		count := k.count(0)
@@ -147,16 +145,16 @@ func (n *names) fields(k *coder, l *locks, space Space) {
 			one.write(k)
 		}
 	}
-	for one := n.idle.first; one != nil; one = one.use.newer {
+	for one := n.idle.first; one != nil; one = one.use.idle.next {
 		one.write(k)
 	}
 }
 
 // check verifies that exactly the unused names are idle, and that the records are where
-// lists look for them.
+// lists look for them. An unused name that is not idle would never be forgotten.
 func (n *names) check(most uint64) error {
 	var seen uint64
-	for one := n.idle.first; one != nil; one = one.use.newer {
+	for one := n.idle.first; one != nil; one = one.use.idle.next {
 		if !one.listed || !one.unused() || n.byName[one.name] != one {
 			return fmt.Errorf("L2: %q is filed as idle and is not", one.name)
 		}
@@ -173,6 +171,7 @@ func (n *names) check(most uint64) error {
 	return n.checkPlaces()
 }
 
+// checkPlaces verifies that lists and summaries find each name where it belongs.
 func (n *names) checkPlaces() error {
 	var sorted, ranked int
 	for k := range n.from("") {

@@ -2,10 +2,14 @@ package machine
 
 import "fmt"
 
-// OnceKey names a call for the whole cluster, beyond any session: of all commands
-// with one Key the first that succeeds is carried out, and each later one is answered
-// with its result, whoever sends it. Digest is of what was asked for: a command with
-// the key of another call is refused (KeyTaken).
+// OnceKey names a call for the whole cluster, beyond any session: of all commands with
+// one Key the first that succeeds is carried out, and each later one is answered with its
+// result, whoever sends it. Digest is of what was asked for: a command with the key of
+// another call is refused (KeyTaken).
+//
+// Session and sequence recognise the copies that the network makes, for as long as a
+// session lives. A program that crashed and begins again has another session: only a name
+// that follows from its work, such as that of an invoice, keeps it from doing that twice.
 type OnceKey struct {
 	Key    string
 	Digest []byte
@@ -13,6 +17,7 @@ type OnceKey struct {
 
 func (m *OnceKey) fields(k *coder) { k.str(&m.Key); k.bytes(&m.Digest) }
 
+// maxDigest is the length of a SHA-256, in bytes.
 const maxDigest = 32
 
 // onceKeys are the results of the calls that were named, in the order in which they
@@ -24,19 +29,17 @@ type onceKeys struct {
 	byKey map[string]*onceResult
 	line  []*onceResult // the oldest first
 	bytes uint64
-	limit onceLimit
+	limit *Bounds
 }
 
-// onceLimit holds the bounds that apply consults; they are part of the state.
-type onceLimit struct {
-	Keys  uint64
-	Bytes uint64
-}
-
+// Cluster time, ns. A program that repeats a call after a crash does so within minutes;
+// what is not repeated within an hour was given up.
 const (
 	onceKept  = uint64(3600e9)
 	onceLeast = uint64(60e9)
 )
+
+func newOnceKeys() onceKeys { return onceKeys{byKey: map[string]*onceResult{}} }
 
 // onceResult is what the first call of a key was answered with.
 type onceResult struct {
@@ -45,6 +48,8 @@ type onceResult struct {
 	result Result
 }
 
+// size is about what a result takes; 128 bytes are for its places in the map and in the
+// line.
 func (r *onceResult) size() uint64 {
 	return uint64(len(r.Key) + len(r.Digest) + len(r.result.Body) + 128)
 }
@@ -58,16 +63,16 @@ func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
 	if why := c.unnamable(); why != "" {
 		return invalid("once key: " + why)
 	}
-	t.trim(a.clock, onceKept, 0)
+	t.trim(a.clock, onceKept, 0) // before the look: a result that is too old is not to be found
 	if r := t.byKey[c.Once.Key]; r != nil {
 		if string(r.Digest) != string(c.Once.Digest) {
 			return Result{Code: KeyTaken}
 		}
 		return r.result
 	}
-	t.trim(a.clock, onceLeast, 1)
-	if uint64(len(t.byKey)) >= t.limit.Keys || t.bytes >= t.limit.Bytes {
-		return Result{Code: KeysFull, N: t.limit.Keys}
+	t.trim(a.clock, onceLeast, 1) // room for one more, at the cost of the oldest that may go
+	if uint64(len(t.byKey)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceBytes {
+		return Result{Code: KeysFull, N: t.limit.OnceKeys}
 	}
 	r := execute()
 	if r.Code == OK {
@@ -80,7 +85,7 @@ func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
 // and sequence (a hold, a wait, an end) would get the answer of another's.
 func (c *Cmd) unnamable() string {
 	switch {
-	case c.Op != OpTxn && c.Op != OpAdd && c.Op != OpSwapCounter && c.Op != OpSubmit:
+	case c.Op != OpTxn && c.Op != OpAdd && c.Op != OpSwapCounter && c.Op != OpTake && c.Op != OpSubmit:
 		return "this command takes none"
 	case len(c.Once.Digest) > maxDigest:
 		return "a digest has at most 32 bytes"
@@ -93,7 +98,7 @@ func (c *Cmd) unnamable() string {
 func (t *onceKeys) trim(clock, age uint64, more int) {
 	n := 0
 	for _, r := range t.line {
-		room := uint64(len(t.byKey)+more) <= t.limit.Keys && t.bytes < t.limit.Bytes
+		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceBytes
 		if clock-r.clock < age || more > 0 && room {
 			break
 		}
@@ -105,12 +110,15 @@ func (t *onceKeys) trim(clock, age uint64, more int) {
 	t.line = t.line[n:]
 }
 
+// keep enters a result. Results come in the order of the cluster clock, so the line is
+// sorted by age without a search.
 func (t *onceKeys) keep(r *onceResult) {
 	t.byKey[r.Key] = r
 	t.line = append(t.line, r)
 	t.bytes += r.size()
 }
 
+// check verifies that each result is in the line once, in the order of time.
 func (t *onceKeys) check(clock uint64) error {
 	var bytes, last uint64
 	for _, r := range t.line {
@@ -127,11 +135,6 @@ func (t *onceKeys) check(clock uint64) error {
 }
 
 func (t *onceKeys) fields(k *coder) {
-	if k.reading && len(k.b) == 0 {
-		return // of a snapshot that knew none
-	}
-	k.u64(&t.limit.Keys)
-	k.u64(&t.limit.Bytes)
 	n := k.count(len(t.line))
 	for i := 0; i < n && k.err == nil; i++ {
 		r := &onceResult{}
@@ -139,7 +142,7 @@ func (t *onceKeys) fields(k *coder) {
 			r = t.line[i]
 		}
 		r.OnceKey.fields(k)
-		k.u64(&r.clock)
+		k.instant(&r.clock)
 		r.result.fields(k)
 		if !k.reading {
 			continue

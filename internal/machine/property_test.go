@@ -26,14 +26,12 @@ func TestAnyHistoryKeepsTheLaw(t *testing.T) {
 			"release": w.release,
 			"close":   func(t *rapid.T) { w.send(t, OpCloseSession, &CloseSession{}) },
 			"renew":   w.renew,
-			"expire": func(t *rapid.T) {
-				w.apply(t, Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 10, Election: uint64(rapid.IntRange(0, 1).Draw(t, "election"))})})
-			},
-			"copy": w.copy,
-			"time": func(t *rapid.T) { w.clock += uint64(rapid.IntRange(0, 8).Draw(t, "ns")) },
-			"leap": func(*rapid.T) { w.clock += leastGrace },
-			"term": func(*rapid.T) { w.term++ },
-			"":     func(t *rapid.T) { require.NoError(t, w.m.Check()) },
+			"expire":  func(t *rapid.T) { w.apply(t, Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 10})}) },
+			"copy":    w.copy,
+			"time":    func(t *rapid.T) { w.clock += uint64(rapid.IntRange(0, 8).Draw(t, "ns")) },
+			"leap":    func(*rapid.T) { w.clock += 2 * second },
+			"term":    func(*rapid.T) { w.term++ },
+			"":        func(t *rapid.T) { require.NoError(t, w.m.Check()) },
 		})
 	})
 }
@@ -65,12 +63,14 @@ func newWitness(t *rapid.T) *witness {
 	return w
 }
 
-func (w *witness) open(t *rapid.T) {
+func (w *witness) open(t *rapid.T) { w.openBy(t, w.apply) }
+
+func (w *witness) openBy(t *rapid.T, apply func(*rapid.T, Cmd) Result) {
 	w.nonce++
 	if len(w.sessions) > 8 {
 		t.Skip("enough")
 	}
-	r := w.apply(t, Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 20, Node: "n", Nonce: w.nonce})})
+	r := apply(t, Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 20, Node: "n", Nonce: w.nonce})})
 	w.sessions = append(w.sessions, SessionID(r.N))
 }
 

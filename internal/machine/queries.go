@@ -5,24 +5,72 @@ import "strings"
 // QueryKind says what a Query asks for.
 type QueryKind uint8
 
-// The queries, with what they need and what the answer carries.
+// The queries, with the fields of Query that they need and what the answer carries. A Limit of 0
+// is the most there is.
 const (
-	QueryLock     QueryKind = 1 // Space, Name: Body is a LockInfo, N counts the waiters, Rev is the store's; NotFound for a name never used or forgotten, no token of which is above Token
-	QueryWait     QueryKind = 2 // Session, Seq, Space, Name: OK with Token if granted, Queued with N the place, Cancelled, NotFound (released, or never applied), NoSession
-	QuerySession  QueryKind = 3 // Session: Body is a SessionState; NoSession
-	QuerySessions QueryKind = 4 // Session is the one to go on after, Limit sessions and 1000 at most: Body is a SessionList
-	QueryLocks    QueryKind = 5 // Space, Name is a prefix, After the name to go on after, Limit 1000 at most: Body is a LockList of those held or waited for, and of all elections
+	// QueryLock describes the name of a Space. Body is a LockInfo, N counts the waiters, Rev is
+	// from where to watch on. NotFound: it was never used, or is forgotten; then no token that
+	// it ever had is above Token.
+	QueryLock QueryKind = 1
 
-	QueryKey      QueryKind = 10 // Name: Body is a KeyEntry; Rev is the store's; NotFound
-	QueryScan     QueryKind = 11 // Name is a prefix: Body is a page of KeyList, Limit entries and 1 MiB at most; Rev is the store's. The next page is asked for with After and Rev of this one; Compacted: begin again
-	QueryHistory  QueryKind = 12 // Name is a topic's prefix, Rev: Body is an EventList of what came after Rev (Topic says of which kind), Limit events and about 1 MiB at most; the answer's Rev is how far it is complete, N is 1 if more follows; Compacted
-	QueryChildren QueryKind = 13 // as QueryScan, of what is directly below the directory Name, which ends with a "/". For all keys further down there is one entry: their path up to its "/", without a revision
-	QueryCounter  QueryKind = 20 // Name: N is the value (two's complement); 0 for an unused name
-	QueryTask     QueryKind = 30 // N is the id: Body is a TaskResult; NotFound
-	QueryStats    QueryKind = 31 // Name is a queue: Body is a QueueStats
-	QueryClaims   QueryKind = 32 // Session, Name is a queue: Body is an Assignment of all that the session has claimed
-	QueryTasks    QueryKind = 33 // Name is a queue, Filter, Seq the id of the first task to look at, Limit: Body is a TaskList
-	QuerySummary  QueryKind = 40 // Limit names and queues of each kind, 100 at most: Body is a Summary
+	// QueryWait says what the Acquire Seq of Session for Name has become: OK with Token if it was
+	// granted, Queued with its place in N, Cancelled, TooMany, NotFound if it was released or never
+	// applied, NoSession. Of a place behind Limit it says that, since it takes a walk along the line.
+	QueryWait QueryKind = 2
+
+	// QuerySession asks for the SessionState of Session. It renews nothing.
+	QuerySession QueryKind = 3
+
+	// QuerySessions lists sessions by id, those after Session, Limit of them and 1000 at most.
+	// Body is a SessionList.
+	QuerySessions QueryKind = 4
+
+	// QueryLocks lists the names of a Space that begin with Name and come after After, Limit of
+	// them and 1000 at most: those held or waited for, and all elections. Body is a LockList.
+	QueryLocks QueryKind = 5
+
+	// QueryKey reads the key Name. Body is a KeyEntry, Rev that of the whole state, also if it is
+	// NotFound.
+	QueryKey QueryKind = 10
+
+	// QueryScan reads the keys that begin with Name. Body is a page of KeyList, Limit entries and
+	// 1 MiB at most. The next page is asked for with After and Rev of this one. Compacted: what
+	// has changed since the page before is forgotten, so the reader begins again.
+	QueryScan QueryKind = 11
+
+	// QueryHistory reads what came after Rev of a Topic and Name. Body is an EventList, Limit events
+	// and about 1 MiB at most; the answer's Rev is how far it is complete, N is 1 if more follows.
+	// Compacted: some of it is forgotten, or Rev has not happened. Rev of the answer is the oldest
+	// to go on from.
+	QueryHistory QueryKind = 12
+
+	// QueryChildren is as QueryScan, of what is directly below the directory Name, which ends with
+	// a "/". For all keys further down there is one entry: their path up to its "/", without a
+	// revision.
+	QueryChildren QueryKind = 13
+
+	// QueryCounter reads the counter Name. N is its value in two's complement, 0 if it was never
+	// used.
+	QueryCounter QueryKind = 20
+
+	// QueryTask asks what became of the task N of the queue Name, or of any without one. Body is a
+	// TaskResult; NotFound also once it is finished for longer than its queue keeps it.
+	QueryTask QueryKind = 30
+
+	// QueryStats counts the tasks of the queue Name. Body is a QueueStats.
+	QueryStats QueryKind = 31
+
+	// QueryClaims lists what Session has claimed of the queue Name. Body is an Assignment without
+	// payloads and checkpoints.
+	QueryClaims QueryKind = 32
+
+	// QueryTasks lists the tasks of the queue Name that Filter names, from the id Seq on, Limit of
+	// them. Body is a TaskList.
+	QueryTasks QueryKind = 33
+
+	// QuerySummary describes everything in little. Body is a Summary, with Limit names and queues
+	// of each kind and 100 at most.
+	QuerySummary QueryKind = 40
 )
 
 // Query is a read of the state. It changes nothing and needs no session.
@@ -33,9 +81,9 @@ type Query struct {
 	Seq     uint64
 	Rev     Rev
 	N       uint64
-	Limit   uint64
+	Limit   uint64 // elements of the answer at most
 	Name    string
-	After   string
+	After   string // the last name of the page before
 	Topic   Topic
 	Filter  TaskFilter
 }
@@ -85,6 +133,21 @@ func (t Topic) Matches(name string, e *Event) bool {
 		return false
 	}
 	return e.Name == name || t == TopicKeys && strings.HasPrefix(e.Name, name)
+}
+
+// EndOf reports whether events, which begin with one below the prefix, have no other one of its
+// transaction there: to who watches the prefix it is the last. What a transaction changes stands
+// together.
+func EndOf(prefix string, events []Event) bool {
+	for i := range events {
+		if i > 0 && strings.HasPrefix(events[i].Name, prefix) {
+			return false
+		}
+		if events[i].Last {
+			break
+		}
+	}
+	return true
 }
 
 // Owner is who holds or waits.
@@ -237,6 +300,7 @@ type TaskInfo struct {
 	Unique    string
 	Submitted int64  // by the leader's wall clock, Unix ns
 	Payload   []byte // while it is not finished, or dead
+	Own       Allowance
 }
 
 func (m *TaskInfo) fields(k *coder) {
@@ -249,6 +313,7 @@ func (m *TaskInfo) fields(k *coder) {
 	k.str(&m.Unique)
 	k.i64(&m.Submitted)
 	k.bytes(&m.Payload)
+	m.Own.fields(k)
 }
 
 func (m *QueueStats) fields(k *coder) {

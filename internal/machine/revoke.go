@@ -5,18 +5,25 @@ import "cmp"
 // Only the holder frees a name early. Whoever else wants it free marks the hold as
 // ending: its owner is told, by an event and by every answer to a renewal, and it is
 // free when the owner gives it back, or when the cluster clock passes the session's
-// deadline as it stood at the mark, because no belief of the owner outlasts that
-// (protocol 1). Later renewals do not move it.
+// deadline as it stood at the mark, because no belief of the owner outlasts that. Later
+// renewals do not move it.
+//
+// To free it by force after a second would be no order but a hope. A is renewed at 0 and cut
+// off at 1; an operator revokes, and B is granted at 2; A, who has heard of nothing, believes
+// and writes until its own deadline, 7 s later. Whoever wants that all the same has
+// Revoke.Unsafe, and only fences protect.
 
-// timer is what time will do: end a lock's delay, mark a hold as ending, or free one
-// that is marked.
+// timer is what time will do: end a lock's delay, mark a hold as ending, or free one that
+// is marked.
 type timer struct {
-	at    uint64
-	lock  *lock
+	at    uint64   // cluster time, ns
+	lock  *lock    // of a hold of several, the first
 	hold  *request // nil for a delay
-	place int
+	place int      // in locks.timers
 }
 
+// before orders timers that ring at one instant by what they are for, since the order in
+// which they were set does not survive a snapshot.
 func (x *timer) before(y *timer) bool {
 	return cmp.Or(
 		cmp.Compare(x.at, y.at), cmp.Compare(x.lock.space, y.lock.space), cmp.Compare(x.lock.name, y.lock.name),
@@ -26,6 +33,7 @@ func (x *timer) before(y *timer) bool {
 
 func (x *timer) placed(i int) { x.place = i }
 
+// session and seq name the hold of a timer; 0 for a delay.
 func (x *timer) session() SessionID {
 	if x.hold == nil {
 		return 0
@@ -55,7 +63,8 @@ func (l *locks) disarm(more *details) {
 	}
 }
 
-// postpone keeps a name taken until then at least.
+// postpone keeps a name taken until then at least. Permits of a semaphore are lost one by
+// one, and the latest delay is for all.
 func (l *locks) postpone(k *lock, until uint64) {
 	switch {
 	case k.delay == nil:
@@ -75,22 +84,24 @@ func (l *locks) next() (uint64, bool) {
 	return l.timers[0].at, true
 }
 
+// due does what time does to locks and holds. An orphan is freed without a note, whether it was
+// ending or not: the process that would have to confirm that is gone.
 func (l *locks) due(a *apply) {
 	for len(l.timers) > 0 && l.timers[0].at <= a.clock {
 		switch x := l.timers[0]; {
-		case x.hold == nil:
+		case x.hold == nil: // a lock delay is over
 			l.timers.remove(0)
 			x.lock.delay = nil
 			l.delays--
 			x.lock.grant(a, nil)
 			l.rest(x.lock)
-		case x.hold.orphaned():
+		case x.hold.orphaned(): // of a process before, and the present one has not asked for it
 			delete(x.hold.session.notes, x.hold.seq) // nobody would confirm them
 			l.free(a, x.hold, true)
-		case x.hold.more.ending:
+		case x.hold.more.ending: // its owner had its time
 			l.take(a, x.hold)
-		default:
-			l.mark(a, x.hold, "")
+		default: // it has lasted for its MaxHold, or was asked back so long ago
+			l.mark(a, x.hold, x.hold.more.reason)
 		}
 	}
 }
@@ -102,7 +113,8 @@ const (
 	second   = 1_000_000_000
 )
 
-// mark makes a hold end. Where its owner has been told of very many already it waits its turn.
+// mark makes a hold end: at the deadline that its session has now, if its owner does not
+// give it back before. Where that has been told of very many already it waits its turn.
 func (l *locks) mark(a *apply, r *request, reason string) {
 	if len(r.session.notes) >= maxNotes {
 		l.arm(r, later(a.clock, second))
@@ -115,7 +127,8 @@ func (l *locks) mark(a *apply, r *request, reason string) {
 }
 
 // take frees a hold without its owner, who may not know yet: a notice of its grant can be
-// on the way for longer than any deadline.
+// on the way for longer than any deadline. So a note stays until it confirms, or it would
+// believe to have what is gone when the grant reaches it at last.
 func (l *locks) take(a *apply, r *request) {
 	l.free(a, r, true)
 	r.session.note(r.seq, Note{What: NoteGone})
@@ -141,7 +154,8 @@ func (s *session) noted() (all []Note) {
 	return all
 }
 
-// revoke asks for a name back, or takes it.
+// revoke asks for a name back, or takes it. It is refused as a whole where it would give
+// one session more notes than a renewal can carry.
 func (l *locks) revoke(a *apply, c *Revoke) Result {
 	if len(c.Reason) > maxLabel {
 		return invalid("revoke: reason is longer than 1 KiB")
@@ -158,8 +172,13 @@ func (l *locks) revoke(a *apply, c *Revoke) Result {
 	if len(holds) == 0 {
 		return Result{Code: NotFound}
 	}
+	more := map[SessionID]int{} // notes: of a lock with many readers a session has some
 	for _, r := range holds {
-		if len(r.session.notes)+len(holds) > maxNotes {
+		s := r.session
+		if _, noted := s.notes[r.seq]; noted {
+			continue
+		}
+		if more[s.id]++; len(s.notes)+more[s.id] > maxNotes {
 			return full("holds of one session that are being revoked", maxNotes)
 		}
 	}
@@ -180,16 +199,28 @@ func (l *locks) demand(a *apply, r *request, c *Revoke) {
 	case c.Grace == 0:
 		l.mark(a, r, c.Reason)
 	default:
-		// An orphan is free then, so the process before must have stopped.
-		at := max(later(a.clock, c.Grace), r.session.alone)
-		if x := r.detail().timer; x == nil || x.at > at { // its longest time may be over sooner
-			l.arm(r, at)
+		more, at := r.fill(), later(a.clock, c.Grace)
+		if more.wanted == 0 || more.wanted > at {
+			more.wanted, more.reason = at, c.Reason
 		}
-		a.tell(Event{Kind: EventRevoked, Session: r.session.id, Seq: r.seq, Body: cloned([]byte(c.Reason))})
+		l.remind(a, r)
 	}
 }
 
-// transfer makes a candidate the next leader and ends the hold of the present one.
+// remind tells the owner of a hold that it is wanted back, and marks it as ending then.
+func (l *locks) remind(a *apply, r *request) {
+	at := r.more.wanted
+	if r.orphaned() { // it is free then, so the process before must have stopped
+		at = max(at, r.session.alone)
+	}
+	if x := r.more.timer; x == nil || x.at > at { // its longest time may be over sooner
+		l.arm(r, at)
+	}
+	a.tell(Event{Kind: EventRevoked, Session: r.session.id, Seq: r.seq, Body: []byte(r.more.reason)})
+}
+
+// transfer makes a candidate the next leader and ends the hold of the present one. The
+// change of place comes first: when the hold ends, the first in line is the one.
 func (l *locks) transfer(a *apply, c *Transfer) Result {
 	k := l.lookup(SpaceElection, c.Name)
 	if k == nil {

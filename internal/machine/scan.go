@@ -10,6 +10,15 @@ import (
 // A scan is read page by page, at different moments, and is to be one revision. So each page
 // begins with what has changed, since the page before, among what its reader has already:
 // then all that the reader has is as of this page. The state keeps no old versions for that.
+//
+//	keys a b c d, two to a page
+//	page 1 at revision 10:  a b             the reader has a b       as of 10
+//	b is deleted, c is changed              at 11 and 12
+//	page 2 at revision 12:  (gone b) c      the reader has a c       as of 12
+//	page 3 at revision 12:  d               the reader has a c d     as of 12
+//
+// What has changed is in the history. Where that does not reach back to the page before, the
+// answer is Compacted and the reader begins again.
 
 // KeyList is a page of a scan. With the pages before it the reader knows how everything up
 // to and with After stands at the revision of the answer.
@@ -71,12 +80,12 @@ func (t *keys) query(q *Query, now Rev) Result {
 func (t *keys) scan(q *Query, h *history, now Rev) Result {
 	p := page{limit: q.Limit}
 	from := q.first()
-	if q.After != "" {
+	if q.After != "" { // a page that follows others: first what has changed among what they had
 		if q.Rev < h.floor || q.Rev > now {
 			return Result{Code: Compacted, Rev: h.floor}
 		}
 		for _, name := range h.touched(q) {
-			if e, there := t.found(q, name); !p.add(e, there) {
+			if e, there := t.found(q, name); !p.add(e, there) { // so much has changed that it fills a page
 				return Result{Rev: now, Body: Encode(&p.KeyList)}
 			}
 		}
@@ -88,8 +97,9 @@ func (t *keys) scan(q *Query, h *history, now Rev) Result {
 	return Result{Rev: now, Body: Encode(&p.KeyList)}
 }
 
-// read adds what there is from a key on. Behind a directory it stops, and says where to go
-// on: where the directory ends.
+// read adds what there is from a key on. Behind a directory it stops, and says where to
+// go on: where the directory ends. So a directory of a million keys costs one look, and
+// not a million.
 func (t *keys) read(q *Query, from string, p *page) (behind string, on bool) {
 	t.byName.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Key: from}}, func(r *record) bool {
 		if !strings.HasPrefix(r.Key, q.Name) {
@@ -120,8 +130,8 @@ func (t *keys) found(q *Query, name string) (e KeyEntry, there bool) {
 	return KeyEntry{Key: name}, there
 }
 
-// touched lists, in order, the entries up to and with q.After whose keys have changed since
-// q.Rev.
+// touched lists, in order, the entries up to and with q.After whose keys have changed
+// since q.Rev: those that the reader has, and has wrong.
 func (h *history) touched(q *Query) (names []string) {
 	for _, e := range h.after(q.Rev) {
 		if !TopicKeys.Matches(q.Name, &e) {
@@ -156,7 +166,8 @@ func (q *Query) first() string {
 	return q.Name
 }
 
-// behind is the first key that can follow an entry.
+// behind is the first key that can follow an entry: for a directory that of the byte
+// after "/".
 func (q *Query) behind(name string) string {
 	if q.dir(name) {
 		return name[:len(name)-1] + string('/'+1)

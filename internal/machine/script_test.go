@@ -52,6 +52,7 @@ type script struct {
 	boots    map[string]uint64 // of those that were resumed
 	sent     map[string]Cmd    // by "session/seq"
 	log      [][]byte          // all entries
+	saved    []byte            // a backup
 	out      strings.Builder
 }
 
@@ -117,7 +118,7 @@ var verbs = map[string]func(s *script, a args) (Op, Message){
 		return OpBounds, b
 	},
 	"compact": func(_ *script, a args) (Op, Message) { return OpCompact, &Compact{Rev: Rev(a.number(a.word(0)))} },
-	"close":   func(*script, args) (Op, Message) { return OpCloseSession, &CloseSession{} },
+	"close":   func(_ *script, a args) (Op, Message) { return OpCloseSession, &CloseSession{Lost: a.has("lost")} },
 	"op":      func(_ *script, a args) (Op, Message) { return Op(a.number(a.word(0))), &CloseSession{} },
 }
 
@@ -149,9 +150,9 @@ func init() {
 		var b Bounds
 		require.NoError(s.t, Decode(r.Body, &b))
 		var parts []string // only what is not as it was at first: there are many
-		first := New().bounds()
+		first := defaultBounds
 		for i, v := range b.all() {
-			if *v != *first[i] {
+			if *v != *first.all()[i] {
 				parts = append(parts, fmt.Sprintf("%s=%d", reflect.TypeFor[Bounds]().Field(i).Name, *v))
 			}
 		}
@@ -188,7 +189,7 @@ func (s *script) run(words []string) {
 	case "tick":
 		s.apply(Cmd{Op: OpTick})
 	case "expire":
-		s.apply(Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: a.number(a.option("limit", "1000")), Election: a.duration("election")})})
+		s.apply(Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: a.number(a.option("limit", "1000"))})})
 	case "keepalive":
 		var k KeepAlive
 		for _, name := range a.words {
@@ -249,10 +250,14 @@ func (s *script) bySession(name string, a args) {
 	s.apply(c)
 }
 
-// apply applies an entry of one command and prints what came of it.
-func (s *script) apply(c Cmd) Result {
+// apply applies an entry of one command, or of more like it, and prints what came of the first.
+func (s *script) apply(c Cmd, more ...Cmd) Result {
 	s.index++
-	entry := AppendEntry(nil, Stamp{Clock: uint64(s.clock), Wall: int64(s.clock)}, [][]byte{Encode(&c)})
+	cmds := [][]byte{Encode(&c)}
+	for i := range more {
+		cmds = append(cmds, Encode(&more[i]))
+	}
+	entry := AppendEntry(nil, Stamp{Clock: uint64(s.clock), Wall: int64(s.clock)}, cmds)
 	out, err := s.m.Apply(s.index, s.term, entry)
 	if err != nil { // it stops the replica, so the script goes on as if it had not come
 		s.index--
@@ -270,8 +275,12 @@ func (s *script) apply(c Cmd) Result {
 	s.twin = copied // so that it also plays on from every snapshot
 	r := out.Answers[0].Result
 	s.printResult(c, r)
-	for i := range out.Events {
+	const most = 40 // of a crowd
+	for i := range out.Events[:min(len(out.Events), most)] {
 		s.printEvent(&out.Events[i])
+	}
+	if left := len(out.Events) - most; left > 0 {
+		s.printf("and %d more events", left)
 	}
 	return r
 }
@@ -326,8 +335,8 @@ func (s *script) printEvent(e *Event) {
 var codeNames = map[Code]string{
 	OK: "ok", Queued: "queued", Locked: "locked", Deadlock: "deadlock", NoSession: "no session", Stale: "stale",
 	Conflict: "conflict", NotFound: "not found", StaleToken: "stale token", Full: "full", Invalid: "invalid",
-	Duplicate: "duplicate", Compacted: "compacted", Unknown: "unknown", Cancelled: "cancelled", WindowFull: "window full",
-	KeyTaken: "key taken", KeysFull: "keys full", TooMany: "too many", Mismatch: "mismatch", Refused: "refused",
+	Compacted: "compacted", Unknown: "unknown", Cancelled: "cancelled", WindowFull: "window full",
+	KeyTaken: "key taken", KeysFull: "keys full", TooMany: "too many", Mismatch: "mismatch", Refused: "refused", Limited: "limited",
 }
 
 var eventNames = map[EventKind]string{

@@ -6,6 +6,19 @@ import (
 	"slices"
 )
 
+// A voter is replaced in three changes, while a majority votes at any moment:
+//
+//	1. the newcomer follows the log as a learner    {a b c}  + d
+//	2. it gets the vote of the one that is gone     {a b d}  + c
+//	3. whose seat is removed                        {a b d}
+//
+// The second changes two votes at once, which is safe as a joint change only: until it is
+// over, an entry needs a majority of the old voters and one of the new (thesis of D.
+// Ongaro, section 4.3).
+//
+// Which changes to make, and when, is decided in package voters. What must hold for any of them,
+// whoever asks for it, is here.
+
 // Seat is a place in the raft group and the node that it belongs to. Learners follow
 // the log without a vote.
 type Seat struct {
@@ -64,17 +77,24 @@ type SeatChange struct {
 }
 
 // seats knows who sits in the raft group and whose place is gone for ever.
+//
+// Raft has the ids and votes itself. The machine has the names, and decides whether a
+// change may be: the proposer has looked at a state that may be old by the time the entry
+// is committed, and on all replicas the answer must be the same.
 type seats struct {
 	byID    map[uint64]Seat
-	removed []uint64 // ids that had a seat, oldest first
+	removed []uint64 // ids that had a seat, oldest first; none of them ever gets one again
 	change  uint64   // SeatRecord.Change of the last one carried out
 	limit   seatLimit
 }
 
 // seatLimit is part of the state: what apply consults is equal on all replicas (R1).
 type seatLimit struct {
-	Seats   uint64
-	Removed uint64 // beyond it the oldest are forgotten; only ids that never spoke get a seat, so that none comes back by that
+	Seats uint64 // voters and learners
+
+	// Removed bounds the ids that had a seat: beyond it the oldest are forgotten. None
+	// comes back by that, because only an id that never spoke is given a seat.
+	Removed uint64
 }
 
 func newSeats() seats {
@@ -108,7 +128,8 @@ func (t *seats) sorted() []Seat {
 	return all
 }
 
-// Found seats the first voters, on every replica before its first entry.
+// Found seats the first voters, on every replica before its first entry. They are decided
+// by the founding of the cluster, which is before there is a log.
 func (m *Machine) Found(first []Seat) {
 	for _, s := range first {
 		s.Voter, s.Since = true, 1
@@ -168,7 +189,8 @@ func (t *seats) step(next map[uint64]Seat, c *SeatChange, step SeatStep) error {
 	case SeatRemove:
 		if !seated || s.Voter {
 			// Who is removed with its vote may never learn that it is out, and stands
-			// for election for ever (protocol 29, "demote, then remove").
+			// for election for ever. So the vote is taken first, and the seat in a
+			// later change, once it follows the log as a learner.
 			return fmt.Errorf("%x is to be removed and is no learner", step.ID)
 		}
 		delete(next, step.ID)
@@ -180,6 +202,8 @@ func (t *seats) step(next map[uint64]Seat, c *SeatChange, step SeatStep) error {
 	return nil
 }
 
+// newcomer returns the seat that a change brings for an id without one, or why it gets
+// none.
 func (t *seats) newcomer(c *SeatChange, id uint64) (Seat, error) {
 	i := slices.IndexFunc(c.Seats, func(s Seat) bool { return s.ID == id })
 	if i < 0 || id == 0 {
@@ -194,7 +218,7 @@ func (t *seats) newcomer(c *SeatChange, id uint64) (Seat, error) {
 	}
 	if !s.Durable && t.durable() {
 		// A cluster that was founded on disks promises that an acknowledged write is on
-		// disks (protocol 30, P2): a seat in memory would make that untrue.
+		// disks: a seat in memory would make that untrue.
 		return s, fmt.Errorf("%q has no directory and all voters have one", s.Name)
 	}
 	return s, nil
@@ -259,6 +283,8 @@ func (m *Machine) Reconfigure(index, term uint64, c *SeatChange) (refused, err e
 	return nil, nil
 }
 
+// bury remembers an id that has lost its seat. Its directory may hold an old log and old
+// votes: let in again, it could vote a second time in a term in which it has voted.
 func (t *seats) bury(id uint64) {
 	t.removed = append(t.removed, id)
 	if n := len(t.removed); uint64(n) > t.limit.Removed {

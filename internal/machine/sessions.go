@@ -1,26 +1,47 @@
 package machine
 
+// How long a session lasts
+//
+// An owner counts its lease from when it sent its last acknowledged renewal and stops
+// believing after 0.9 TTL. The cluster counts from when that renewal was applied, which is
+// later, and lets the session end after 1.1 TTL. So what an owner believes to have is
+// nobody else's, as long as no clock runs more than a tenth faster or slower than another:
+//
+//	owner    send |-------- 0.9 TTL --------| stops
+//	cluster      apply |------------- 1.1 TTL -------------| may be ended
+//
+// The way from "may be" to the end is an Expire in the log. It looks at the deadline again,
+// because a renewal may have come into the log before it:
+//
+//	leader sees A overdue -> A's renewal is packed -> Expire is packed -> A stays
+//
+// Nothing else ends the session of an owner that is alive. An operator, or a restored backup,
+// marks it as ending: then nothing extends it any more, its owner hears that with every
+// renewal, and what it holds is free when the owner closes it or at the deadline as it stood.
+// To end it at once would give its locks to others while the owner, cut off and unaware,
+// believes in them for up to 0.9 TTL.
+
 // sessions is the table of the open sessions: who is there, until when, and which
 // of its commands were answered.
 type sessions struct {
+	timeless // a session's end waits for an Expire
+
 	byID      map[SessionID]*session
 	opened    map[opening]*session
 	origins   map[uint64]*origin
 	deadlines heap[*session] // see order
-	parts     []part         // what hangs on sessions
-	answers   uint64         // weight of all windows
-	limit     sessionLimit
+	parts     []part         // what hangs on sessions, in the order in which it is taken down
+	answers   uint64         // weight of all windows, as sum of session.counted
+	limit     *Bounds
 }
 
-// sessionLimit holds the bounds that apply consults; they are part of the state.
-type sessionLimit struct {
-	Sessions    uint64
-	Outstanding uint64 // commands of one session whose answers are kept
-	Answers     uint64 // bytes of those answers
-	All         uint64 // weight of what all sessions remember of their commands
+func newSessions() sessions {
+	return sessions{byID: map[SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}}
 }
 
-// opening names the OpenSession that made a session, so that its copies find it.
+// opening names the OpenSession that made a session, so that its copies find it. Without
+// that an answer that got lost would leave a session behind that nobody knows of, and
+// that holds nothing but a place in the table until it expires.
 type opening struct {
 	node        string
 	boot, nonce uint64
@@ -35,27 +56,34 @@ type origin struct {
 
 // session is one open session.
 type session struct {
-	id       SessionID
-	opening  opening // or the Resume that it was resumed by last
-	ttl      uint64
-	origin   uint64 // the directory of its node; 0 is none
-	since    int64  // wall clock, for people
-	deadline uint64 // from here on an Expire may end it
-	renewed  uint64 // raft term of its last renewal
-	graced   bool   // its deadline was moved since, once
-	ended    bool   // being taken down: not open any more
-	ending   string // why nothing extends it any more; "" if something does
+	id      SessionID
+	opening opening // or the Resume that it was resumed by last
+	ttl     uint64  // ns
+	origin  uint64  // the directory of its node; 0 is none
+	since   int64   // wall clock, for people
 	heir            // who may resume it
+
+	deadline uint64 // cluster time: from here on an Expire may end it
+	ending   string // why nothing extends it any more; "" if something does
+	ended    bool   // being taken down: not open any more. Never true between commands
+
+	// Counts of what its owner was told by events, which may be lost. They are in the answer
+	// to every renewal: an owner that knows of less asks for what it has missed.
 	grants   uint64 // waits that became holds
-	assigned uint64 // tasks it was ever given; kept by tasks
-	cancels  uint64 // of tasks that it ran; kept by tasks
-	place    int    // in deadlines
-	due      uint64 // where it stands there: its deadline, or an earlier one
-	window   window
-	counted  uint64              // weight of window in sessions.answers
-	requests map[uint64]*request // its holds and waits by the sequence of their Acquire
-	waits    int                 // how many of them are not held yet
-	notes    map[uint64]Note     // likewise: what its owner must be told until it confirms
+	assigned uint64 // tasks it was ever given; counted by tasks
+	cancels  uint64 // of tasks that it ran; counted by tasks
+
+	window  window
+	counted uint64 // weight of window in sessions.answers
+
+	// By the sequence of an Acquire: holds and waits, which tie and untie alone change, and
+	// what its owner must be told until it confirms.
+	requests map[uint64]*request
+	waits    int // how many of the requests are not held yet
+	notes    map[uint64]Note
+
+	place int    // in sessions.deadlines
+	due   uint64 // where it stands there: its deadline, or an earlier one
 }
 
 func (s *session) before(t *session) bool {
@@ -72,7 +100,8 @@ func (t *sessions) open(id SessionID) *session {
 	return nil
 }
 
-// begin opens a session. A copy finds the session that the first one opened.
+// begin opens a session. A copy finds the session that the first one opened, also where
+// the table is full by now.
 func (t *sessions) begin(a *apply, c *OpenSession) Result {
 	if why := checkName(c.Node); why != "" {
 		return invalid("open session: node " + why)
@@ -101,9 +130,13 @@ func (t *sessions) begin(a *apply, c *OpenSession) Result {
 	return Result{N: uint64(s.id)}
 }
 
-// replace ends the sessions of the process that a newer one has replaced: what they
-// hold is free before its TTL is over, since nobody is left who could believe in it.
-// Those that can be resumed wait for that. It reports false if the newer one was here before.
+// replace ends the sessions of the process that a newer one has replaced: what they hold
+// is free before its TTL is over, since nobody is left who could believe in it. A process
+// has its directory locked for as long as it lives, so a later boot on it proves that.
+//
+// Those that can be resumed wait for that. It reports false if the newer one was here
+// before: then the sender is a late copy of a process that is gone, and must not open
+// anything.
 func (t *sessions) replace(a *apply, from, boot uint64) bool {
 	o := t.origins[from]
 	if o == nil || o.boot >= boot {
@@ -122,6 +155,7 @@ func (t *sessions) replace(a *apply, from, boot uint64) bool {
 	return true
 }
 
+// insert enters a session in all places where something looks for it; remove undoes it.
 func (t *sessions) insert(s *session) {
 	t.byID[s.id] = s
 	t.opened[s.opening] = s
@@ -139,7 +173,9 @@ func (t *sessions) insert(s *session) {
 	o.sessions[s.id] = s
 }
 
-// remove takes a session out of the table, which still has to be told of its end.
+// remove takes a session out of the table. Unless it is inserted again at once, as by a
+// Resume, all that hangs on it must have been told of its end before: it would be held,
+// waited for or claimed by nobody (L3).
 func (t *sessions) remove(s *session) {
 	t.answers -= s.counted
 	s.counted = 0
@@ -174,27 +210,31 @@ func (t *sessions) detach(s *session) {
 }
 
 // lease is how long a renewal at clock lasts: a tenth longer than the holder
-// believes, who on its side stops a tenth earlier (S1).
+// believes, who on its side stops a tenth earlier.
 func (s *session) lease(clock uint64) uint64 { return later(clock, later(s.ttl, s.ttl/10)) }
 
-// begins begins the lease of a session anew, unless it is ending (protocol 1).
+// begins begins the lease of a session anew, unless it is ending: whoever ended it waits
+// for the deadline as it stood then.
 func (s *session) begins(a *apply) {
 	if s.ending == "" {
-		s.deadline, s.renewed, s.graced = s.lease(a.clock), a.term, false
+		s.deadline = s.lease(a.clock)
 	}
 }
 
-// extend is begins for a session that is in the table. What it had by grace may have been
-// longer than its lease.
-func (t *sessions) extend(a *apply, s *session) {
-	if s.begins(a); s.deadline < s.due {
-		s.due = s.deadline
-		t.deadlines.fix(s.place)
-	}
+// Interval is how long an owner waits between two renewals of a session, ns. Five of them fit in a
+// lease, so that a change of leader, a second at most, costs one or two.
+func Interval(ttl uint64) uint64 { return min(ttl/5, 2*second) }
+
+// silent reports whether the next renewal is late by half an interval. The owner may live and go on with
+// what it has, but is given nothing more: what goes to a dead one waits for the end of its lease.
+func (s *session) silent(clock uint64) bool {
+	return s.deadline < s.lease(clock-min(clock, Interval(s.ttl)*3/2))
 }
 
-// renew answers a KeepAlive. It is answered here, at apply, and nowhere else: an
-// answer says that the renewal is in the log, before any Expire that could end it.
+// renew answers a KeepAlive. It is answered here, at apply, and nowhere else: an answer
+// says that the renewal is in the log, before any Expire that could end it. A leader that
+// answered from memory might have been replaced without knowing, by one that never heard
+// of the renewal and ends the session while its owner counts on it.
 func (t *sessions) renew(a *apply, c *KeepAlive) Result {
 	answer := KeepAliveAnswer{States: make([]SessionState, len(c.Sessions))}
 	for i, id := range c.Sessions {
@@ -202,13 +242,18 @@ func (t *sessions) renew(a *apply, c *KeepAlive) Result {
 		if s == nil || s.suspended || s.boot != c.boot(i) {
 			continue // ended, for this owner at least
 		}
-		t.extend(a, s)
+		late := s.silent(a.clock)
+		s.begins(a)
+		if late {
+			a.m.tasks.heard(id)
+		}
 		answer.States[i] = s.state()
 	}
 	t.order(a.clock)
 	return Result{Body: Encode(&answer)}
 }
 
+// state is what the owner of a session learns with each renewal.
 func (s *session) state() SessionState {
 	return SessionState{
 		Open: s.ending == "", Grants: s.grants, Assigned: s.assigned, Cancels: s.cancels, Ended: s.ending, Notes: s.noted(),
@@ -216,8 +261,9 @@ func (s *session) state() SessionState {
 }
 
 // expire ends overdue sessions. It looks at the deadlines again, because a renewal
-// may have come into the log before it, and it graces once per change of leader:
-// owners could not renew while nobody led (protocol 18). Nobody renews one that is ending.
+// may have come into the log before it. A change of leader adds nothing to them: the
+// cluster clock stood still while nobody led, so an owner that could not renew has always
+// stopped before its deadline (S1), and renews no session in which it does not believe.
 func (t *sessions) expire(a *apply, c *Expire) Result {
 	var n uint64
 	for range c.Limit {
@@ -225,30 +271,15 @@ func (t *sessions) expire(a *apply, c *Expire) Result {
 		if len(t.deadlines) == 0 || t.deadlines[0].due > a.clock {
 			break
 		}
-		s := t.deadlines[0]
-		if a.term > s.renewed && !s.graced && s.ending == "" && c.Election > 0 {
-			s.graced, s.deadline = true, later(s.deadline, s.grace(c.Election))
-			continue
-		}
-		t.end(a, s, true)
+		t.end(a, t.deadlines[0], true)
 		n++
 	}
 	return Result{N: n}
 }
 
-// leastGrace is that of the shortest sessions: a client that lost its way to the
-// leader asks around for about as long, whatever its TTL.
-const leastGrace = 2 * 1_000_000_000
-
-// grace is what a change of leader adds to a session's deadline, once: an election,
-// and a third of the TTL in which its owner finds the new leader. With a constant
-// for all, names of short sessions would stay taken as long as those of long ones.
-func (s *session) grace(election uint64) uint64 {
-	return max(leastGrace, later(election, s.ttl/3))
-}
-
-// end closes a session and takes all that hangs on it down. crashed says that its
-// owner did not ask for it.
+// end closes a session and takes all that hangs on it down. crashed says that its owner
+// did not ask for it: its lock delays begin, and its tasks count as lost and not as
+// handed back.
 func (t *sessions) end(a *apply, s *session, crashed bool) {
 	s.ended = true
 	a.tell(Event{Kind: EventClosed, Session: s.id})
@@ -267,17 +298,12 @@ func (t *sessions) query(q *Query) Result {
 	return Result{Body: Encode(&state)}
 }
 
-// due does nothing: a session's end waits for an Expire (protocol 22).
-func (t *sessions) due(*apply) {}
-
-func (t *sessions) next() (uint64, bool) { return 0, false }
-
 func (t *sessions) ended(*apply, SessionID, bool) {}
 
+// fields does not code where a session stands among the deadlines. That depends on when it was
+// moved last and differs between replicas; order brings the front of them to the same place before
+// any session is ended.
 func (t *sessions) fields(k *coder) {
-	k.u64(&t.limit.Sessions)
-	k.u64(&t.limit.Outstanding)
-	k.u64(&t.limit.Answers)
 	ids := sortedKeys(t.byID)
 	n := k.count(len(ids))
 	for i := 0; i < n && k.err == nil; i++ {
@@ -305,8 +331,6 @@ func (s *session) fields(k *coder) {
 	k.u64(&s.origin)
 	k.i64(&s.since)
 	k.u64(&s.deadline)
-	k.u64(&s.renewed)
-	k.flag(&s.graced)
 	k.str(&s.ending)
 	s.heir.fields(k)
 	k.u64(&s.grants)
@@ -323,11 +347,11 @@ func (s *session) fields(k *coder) {
 }
 
 // close ends a session for its owner. While the process before that may still believe in what
-// it had, the session is left to expire then (protocol 2).
-func (t *sessions) close(a *apply, s *session) {
+// it had, the session is left to expire then.
+func (t *sessions) close(a *apply, s *session, c *CloseSession) Result {
 	if s.alone <= a.clock {
-		t.end(a, s, false)
-		return
+		t.end(a, s, c.Lost)
+		return Result{}
 	}
 	if s.ending == "" {
 		s.ending = "closed"
@@ -335,4 +359,5 @@ func (t *sessions) close(a *apply, s *session) {
 	s.deadline = s.alone
 	s.due = s.deadline
 	t.deadlines.fix(s.place)
+	return Result{}
 }

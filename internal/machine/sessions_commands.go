@@ -1,9 +1,9 @@
 package machine
 
-// EndSession marks a session as ending, which is not its sender's (protocol 1): from
-// then on nothing extends it, and the answers to its renewals say so. What it holds is
-// free when its owner closes it, or when the cluster clock passes its deadline as it
-// stands now, because until then the owner may believe. NotFound: there is no such session.
+// EndSession marks a session as ending, which is not its sender's: from then on nothing
+// extends it, and the answers to its renewals say so. What it holds is free when its
+// owner closes it, or when the cluster clock passes its deadline as it stands now,
+// because until then the owner may believe. NotFound: there is no such session.
 type EndSession struct {
 	Session SessionID
 	Reason  string // for its owner; 1 to 256 bytes
@@ -17,15 +17,22 @@ type Suspend struct{}
 
 func (m *Suspend) fields(*coder) {}
 
-// Resume gives a session to the process that sends it (protocol 2). It is a change of
-// holder: the session's boot rises by one, its dedup cache is emptied, every hold has its
-// next token, the waits end, and whatever the process before still sends is refused. An
-// Acquire of what the session holds is answered with that hold; what is not asked for
-// within a TTL, from when it may be believed in, is free.
+// Resume gives a session to the process that sends it. It is a change of holder: the
+// session's boot rises by one, its dedup cache is emptied, every hold has its next token,
+// the waits end, and whatever the process before still sends is refused. An Acquire of
+// what the session holds is answered with that hold; what is not asked for within a TTL,
+// from when it may be believed in, is free.
+//
+// All of that is for the process that was only thought to be dead. P1 holds a lock under
+// token 7 and is paused; P2 resumes the session on another machine and writes. When P1
+// goes on, both would write under token 7, and a resource could not tell them apart: so
+// P2 has 8. And P2 knows none of P1's sequences: without a boot in them, its first
+// command would be taken for a copy of P1's first and be answered with that one's result.
 //
 // The answer's Body is a SessionInfo; N is for how many ns from now on the process before
 // may still believe. A copy, with the Nonce of the last Resume, changes nothing and is
-// answered anew. NotFound: there is no such session, or it is ending, or Proof does not open it.
+// answered anew. NotFound: there is no such session, or it is ending, or Proof does not
+// open it.
 type Resume struct {
 	Session SessionID
 	Proof   []byte // opens the seal, see Proof

@@ -3,7 +3,7 @@ package machine
 import "slices"
 
 // asked returns what Acquire seq became, if it still holds or waits and is one of the
-// process that has the session now: that before has lost all it had (protocol 2).
+// process that has the session now: that before has lost all it had.
 func (s *session) asked(seq uint64) *request {
 	if bootOf(seq) != s.boot {
 		return nil
@@ -11,26 +11,33 @@ func (s *session) asked(seq uint64) *request {
 	return s.requests[seq]
 }
 
-// inherit hands the holds of a session to its next process, each with its next token:
-// it is a change of holder. They keep the names that the process before gave them. That is
-// how they are told from what this one has asked for. What it does not ask for within a
-// TTL, from when it may, is free: it may not know of it.
+// inherit hands the holds of a session to its next process, each with its next token: it
+// is a change of holder. They keep the names that the process before gave them. That is
+// how they are told from what this one has asked for.
+//
+// What it does not ask for within a TTL, from when it may, is free: it may not know of
+// it, and would keep it for as long as it lives.
 func (l *locks) inherit(a *apply, s *session) {
 	l.abandon(a, s)
 	for _, seq := range sortedKeys(s.requests) {
 		r := s.requests[seq]
 		more := r.fill()
 		more.under = nil // what was asked for in its context was asked for by nobody who is left
+		// It is free when nobody has asked for it in time, or sooner if somebody wanted it
+		// back. One that is ending has its timer already.
 		if !more.ending {
-			l.arm(r, later(max(s.alone, a.clock), s.ttl))
+			at := later(max(s.alone, a.clock), s.ttl)
+			if more.wanted != 0 {
+				at = min(at, max(s.alone, more.wanted))
+			}
+			l.arm(r, at)
 		}
 		for p := range r.places() {
 			k := p.lock
 			if p.shared && k.holder.next != nil {
 				continue // readers who are together have one token
 			}
-			k.last = Token(a.m.follow(uint64(k.last)))
-			p.token, p.since = k.last, a.wall
+			p.token, p.since = k.draw(a), a.wall
 			k.unseat(p)
 			k.seat(p) // behind those with lower tokens
 			k.observed(a)
@@ -57,7 +64,8 @@ func (l *locks) inherited(s *session, c *Acquire) *request {
 	return nil
 }
 
-// answers reports whether a hold is what c asks for.
+// answers reports whether a hold is what c asks for: the same names and permits, in the
+// same way.
 func (r *request) answers(c *Acquire) bool {
 	more := r.detail()
 	var others []string
@@ -75,8 +83,8 @@ func (l *locks) reclaim(a *apply, r *request, c *Acquire) Result {
 	more := r.detail()
 	was := uint64(len(more.label) + len(more.value))
 	will := uint64(len(c.Label) + len(c.Value))
-	if will > was && l.bytes-was+will > l.limit.Bytes {
-		return full(requestBytes, l.limit.Bytes)
+	if will > was && l.bytes-was+will > l.limit.RequestBytes {
+		return full(requestBytes, l.limit.RequestBytes)
 	}
 	l.untie(r)
 	l.disarm(more)
@@ -87,6 +95,9 @@ func (l *locks) reclaim(a *apply, r *request, c *Acquire) Result {
 	l.tie(r)
 	if c.MaxHold > 0 {
 		l.arm(r, later(a.clock, c.MaxHold))
+	}
+	if more.wanted != 0 { // the process before was asked, and this one has to know
+		l.remind(a, r)
 	}
 	r.lock.observed(a)
 	return r.taken()

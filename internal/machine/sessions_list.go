@@ -2,10 +2,12 @@ package machine
 
 import "slices"
 
+// maxReason bounds the text that is in each answer to a renewal of the session that it
+// ended.
 const maxReason = 256
 
-// mark makes a session end for a third party. Its owner may still believe in it, so it
-// is not ended here: it is only not renewed any more (protocol 1).
+// mark makes a session end for a third party. Its owner may still believe in it, so it is
+// not ended here: it is only not renewed any more. The first reason stays.
 func (t *sessions) mark(a *apply, c *EndSession) Result {
 	if len(c.Reason) == 0 || len(c.Reason) > maxReason {
 		return invalid("end session: the reason must have 1 to 256 bytes")
@@ -16,12 +18,14 @@ func (t *sessions) mark(a *apply, c *EndSession) Result {
 		return Result{Code: NotFound}
 	case s.ending == "":
 		s.ending = c.Reason
+		a.m.tasks.retire(s.id)
 		a.tell(Event{Kind: EventEnding, Session: s.id, Body: []byte(c.Reason)})
 	}
 	return Result{}
 }
 
-// list answers QuerySessions.
+// list answers QuerySessions. It goes on by id: ids only grow, so whoever opens a session
+// meanwhile is on a later page.
 func (t *sessions) list(q *Query, clock uint64) Result {
 	limit := listPage
 	if q.Limit > 0 && q.Limit < listPage {

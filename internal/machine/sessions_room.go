@@ -1,8 +1,8 @@
 package machine
 
-// weigh brings the sum of all windows up to date after the window of s has changed.
-// A window is changed by the commands of its own session, which once calls it for, and by
-// a Resume.
+// weigh brings the sum of all windows up to date after the window of s has changed. A
+// window is changed by the commands of its own session, which once calls it for, and by a
+// Resume.
 func (t *sessions) weigh(s *session) {
 	if s.ended {
 		return // its weight went with it
@@ -37,14 +37,14 @@ func (t *sessions) crammed(s *session, c *Cmd) (full bool, refused Result) {
 // bound answers WindowFull if so many times the bounds are used up. The answer says
 // which of them it is, because only one of them is the sender's own.
 func (t *sessions) bound(s *session, times uint64) Result {
-	l, w := &t.limit, &s.window
+	l, w := t.limit, &s.window
 	switch {
 	case uint64(len(w.answers)) >= times*l.Outstanding:
 		return Result{Code: WindowFull, N: l.Outstanding, Body: []byte("answers of the session are not acknowledged")}
 	case w.bytes >= times*l.Answers:
 		return Result{Code: WindowFull, N: l.Answers, Body: []byte("bytes of answers of the session are not acknowledged")}
-	case t.answers >= times*l.All:
-		return Result{Code: WindowFull, N: l.All, Body: []byte("bytes of answers of all sessions are not acknowledged")}
+	case t.answers >= times*l.AllAnswers:
+		return Result{Code: WindowFull, N: l.AllAnswers, Body: []byte("bytes of answers of all sessions are not acknowledged")}
 	}
 	return Result{}
 }

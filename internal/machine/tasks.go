@@ -4,13 +4,13 @@ package machine
 //
 // A task is in exactly one place (T2) and changes it in [tasks.move] only. While it
 // runs it has a claim, a number that no other assignment in the ledger ever had
-// (T1); an attempt ends under its own claim or not at all. A task whose worker was
-// lost is a suspect: it may be what killed it. A session has one suspect at a time,
-// so that a second loss points at one task, and the innocent are cleared by ending
+// (T1); an attempt ends under its own claim or not at all. A task that has lost two
+// workers in a row is a suspect: it may be what killed them. A session has one suspect at a time,
+// so that the next loss points at one task, and the innocent are cleared by ending
 // their next attempt (protocol 26).
 type tasks struct {
 	queues   map[string]*queue
-	byID     map[TaskID]*task
+	byID     roll
 	owners   map[SessionID]*owner
 	alarms   heap[alarm]   // at most one for a task
 	paced    heap[*queue]  // that wait for the time of their next start
@@ -21,65 +21,47 @@ type tasks struct {
 	uniques  uint64 // keys that are taken, of all queues
 	workers  uint64 // sessions at queues: one session at two queues counts twice
 	crons    uint64 // schedules, of all queues
-	limit    taskLimit
+	limit    *Bounds
 	sessions *sessions
 
 	// These are empty between commands.
-	dirty []*queue  // something may have become assignable
-	given []*worker // were given tasks and not told yet
-	over  []outcome // finished tasks that others wait for
-	batch []Assigned
-}
-
-// taskLimit holds the bounds that apply consults; they are part of the state.
-type taskLimit struct {
-	Pending  uint64 // bytes of unfinished tasks of a queue, payloads and checkpoints: Full beyond it
-	Finished uint64 // finished tasks that a queue keeps, however long they should be
-	Kept     uint64 // and their bytes
-	Claimed  uint64 // weight of claims from which on a worker is given no more: with one task beyond it all fit one message
-
-	Ledger  uint64 // as Pending, of all queues together, and taskRoom for each task
-	Queues  uint64
-	Uniques uint64 // unique keys that are taken, of all queues
-	Workers uint64 // sessions that want or have tasks, counted at each queue
-	Blames  uint64 // losses that may still turn out to have been none
-	Crons   uint64 // schedules, of all queues
+	dirty []*queue   // something may have become assignable
+	given []*worker  // were given tasks and not told yet
+	over  []outcome  // finished tasks that others wait for
+	batch []Assigned // room for what tell sends
 }
 
 func newTasks() tasks {
-	return tasks{
-		queues: map[string]*queue{}, byID: map[TaskID]*task{}, owners: map[SessionID]*owner{},
-		limit: taskLimit{Pending: 1 << 30, Finished: 100_000, Kept: 256 << 20, Claimed: 2 << 20,
-			Ledger: 4 << 30, Queues: 10_000, Uniques: 2_000_000, Workers: 1_000_000, Blames: 1_000, Crons: 10_000},
-	}
+	return tasks{queues: map[string]*queue{}, byID: newRoll(), owners: map[SessionID]*owner{}}
 }
 
 // queue is one name. It lives for ever, as its settings do.
 type queue struct {
-	settings    QueueSettings
-	count       [places]uint64     // of tasks by place
-	open        line               // the ready tasks that any worker may have
-	choosy      []*line            // those that ask for certain workers, by what they ask for
-	passed      [priorities]uint8  // how often higher priorities went before this one
-	standing    [priorities]uint32 // ready tasks by priority
-	scheduled   taskList
-	retrying    taskList
-	waiting     taskList
-	finished    taskList // the oldest first
-	lanes       map[string]*lane
-	uniques     map[string]*unique
-	hungry      workerRing
-	crons       map[string]*cron
-	paused      bool
-	onTime      uint64 // cluster time at which the next start would be as Every demands
-	opens       uint64 // until then no task is started; 0 if nothing waits for that
-	place       int    // in paced
-	first, last *task  // all tasks, in the order of their submits
-	pending     uint64 // bytes of unfinished tasks: payloads and checkpoints
-	kept        uint64 // bytes of finished tasks
-	succeeded   uint64 // tasks that ever ended so, a redriven one each time
-	failed      uint64
-	dirty       bool
+	settings  QueueSettings
+	count     [places]uint64     // of tasks by place
+	open      line               // the ready tasks that any worker may have
+	choosy    []*line            // those that ask for certain workers, by what they ask for
+	passed    [priorities]uint8  // how often higher priorities went before this one
+	standing  [priorities]uint32 // ready tasks by priority
+	scheduled taskList
+	retrying  taskList
+	waiting   taskList
+	finished  taskList // the oldest first
+	lanes     map[string]*lane
+	uniques   map[string]*unique
+	hungry    workerRing
+	crons     map[string]*cron
+	paused    bool
+	onTime    uint64      // cluster time at which the next start would be as Every demands
+	still     uint64      // until then those who worked here before a restore may believe that they do
+	opens     uint64      // until then no task is started; 0 if nothing waits for that
+	place     int         // in paced
+	all       chain[task] // in the order of their submits
+	pending   uint64      // bytes of unfinished tasks: payloads and checkpoints
+	kept      uint64      // bytes of finished tasks
+	succeeded uint64      // tasks that ever ended so, a redriven one each time
+	failed    uint64
+	dirty     bool // it is in tasks.dirty
 }
 
 const (
@@ -119,11 +101,13 @@ func (p place) busy() bool { return p == running || p == stopping }
 
 var placeNames = [places]string{"", "ready", "ready", "scheduled", "scheduled", "waiting", "running", "cancelled", "done", "dead", "discarded", "cancelled"}
 
-// rank orders the ready tasks of one priority.
+// rank orders the ready tasks of one priority. Whoever had a worker before goes first: it has
+// waited for its turn already.
 type rank uint8
 
 const (
-	suspects rank = iota // whose worker was lost
+	suspects rank = iota // whose worker was lost, and the next one, too
+	lost                 // whose worker was lost
 	returned             // handed back without an attempt
 	fresh
 	ranks
@@ -131,24 +115,23 @@ const (
 
 // task is one task. There may be a million of them: what few have is in more.
 type task struct {
-	id         TaskID
-	queue      *queue
-	lane       *lane   // nil without an OrderKey
-	owner      *worker // while running or stopping
-	prev, next *task   // in the list of its place
-	older      *task   // in the queue, likewise newer
-	newer      *task
-	claim      Token   // the last one
-	payload    []byte  // dropped with the end, unless it is dead
-	submitted  int64   // wall clock
-	more       *extras // nil if all of it is zero
-	attempt    uint32  // the last one given out
-	lost       uint32  // attempts that ended with their worker
-	alarm      int32   // 1 + place in alarms; 0 is none
-	priority   uint8
-	rank       rank
-	place      place
-	crashes    uint8 // losses that point at this task
+	id        TaskID
+	queue     *queue
+	lane      *lane       // nil without an OrderKey
+	owner     *worker     // while running or stopping
+	mates     links[task] // in the list of its place
+	peers     links[task] // in queue.all
+	claim     Token       // the last one
+	payload   []byte      // dropped with the end, unless it is dead
+	submitted int64       // wall clock
+	more      *extras     // nil if all of it is zero
+	attempt   uint32      // the last one given out
+	lost      uint32      // attempts that ended with their worker
+	alarm     int32       // 1 + place in alarms; 0 is none
+	priority  uint8
+	rank      rank
+	place     place
+	crashes   uint8 // losses that point at this task
 }
 
 // extras is what few tasks have, and the outcome of finished ones.
@@ -258,6 +241,7 @@ func (x *task) wakes() uint64 {
 			return 0
 		}
 		return later(x.more.at, x.queue.settings.Retention)
+	// In line nothing but the deadline is left to wake it; a delayed one wakes by what comes first.
 	case x.place == ready || x.place == blocked || x.place == waiting || x.more.deadline != 0 && x.more.deadline < x.more.at:
 		return x.more.deadline
 	}
@@ -279,6 +263,8 @@ func (t *tasks) setAlarm(x *task) {
 	}
 }
 
+// due does all that is due before anything is assigned: of the tasks that become ready at one
+// instant the one with the highest priority goes first, and not the one whose alarm rang first.
 func (t *tasks) due(a *apply) {
 	for len(t.paced) > 0 && t.paced[0].opens <= a.clock {
 		t.touch(t.paced[0])

@@ -13,20 +13,21 @@ type owner struct {
 	boot     uint64
 	suspects int       // among its claims, of all queues: 0 or 1
 	workers  []*worker // one for each queue, by name
-	gone     bool      // its session has ended
+	gone     bool      // its session has ended: feed must not put it in line for work again
 }
 
 // worker is a session at one queue.
 type worker struct {
-	owner      *owner
-	queue      *queue
-	want       uint64
-	labels     []string // of its node, sorted
-	bytes      uint64   // weight of its claims
-	claims     taskList // in the order of their claims
-	untold     *task    // the first of its claims that it was not told of
-	prev, next *worker  // in the ring of the hungry
-	hungry     bool
+	owner  *owner
+	queue  *queue
+	want   uint64        // tasks that it is ready to be given beyond its claims
+	labels []string      // of its node, sorted
+	bytes  uint64        // weight of its claims
+	claims taskList      // in the order of their claims
+	untold *task         // the first of its claims that it was not told of
+	ring   links[worker] // among the hungry
+	hungry bool
+	busy   bool // it had claims when it came among the hungry
 }
 
 // weight is about what a task takes in an Assignment. It does not change while the task runs.
@@ -43,6 +44,9 @@ func (x *task) weight() uint64 {
 
 // wish sets how many tasks a session is ready to be given.
 func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
+	if s.ending != "" {
+		return Result{} // see retire
+	}
 	if why := checkName(c.Queue); why != "" {
 		return invalid("queue " + why)
 	}
@@ -62,8 +66,31 @@ func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
 		w = t.hire(s, t.queue(c.Queue))
 	}
 	w.want, w.labels = c.N, c.Labels
+	w.queue.welcome(w)
 	t.feed(w)
 	return Result{}
+}
+
+// retire gives a session no more tasks, because it is ending: its owner begins nothing any more, and
+// what it was given would wait until it has closed it, or for its deadline.
+func (t *tasks) retire(id SessionID) {
+	if o := t.owners[id]; o != nil {
+		for _, w := range slices.Clone(o.workers) { // feed drops those without claims
+			w.want = 0
+			t.feed(w)
+		}
+	}
+}
+
+// heard has a session given tasks again that was passed over while it was silent.
+func (t *tasks) heard(id SessionID) {
+	if o := t.owners[id]; o != nil {
+		for _, w := range o.workers {
+			if w.want > 0 { // the others are not hungry, and feed may drop them
+				t.feed(w)
+			}
+		}
+	}
 }
 
 // hire makes a session a worker of a queue. Its record goes when it neither has nor
@@ -102,8 +129,12 @@ func (t *tasks) feed(w *worker) {
 	switch {
 	case hungry && !w.hungry:
 		w.queue.hungry.push(w)
+		w.queue.welcome(w)
 	case !hungry && w.hungry:
 		w.queue.hungry.remove(w)
+	case w.hungry && w.busy && w.claims.first == nil:
+		w.queue.hungry.remove(w)
+		w.queue.hungry.push(w)
 	}
 	t.touch(w.queue)
 	if w.want > 0 || w.claims.first != nil {
@@ -116,6 +147,15 @@ func (t *tasks) feed(w *worker) {
 	}
 	if len(o.workers) == 0 {
 		delete(t.owners, o.id)
+	}
+}
+
+// feedAll looks at all workers again, because the bound that makes one of them full has changed.
+func (t *tasks) feedAll() {
+	for _, id := range sortedKeys(t.owners) { // their order is that of their turns (R1)
+		for _, w := range t.owners[id].workers {
+			t.feed(w)
+		}
 	}
 }
 
@@ -136,8 +176,11 @@ func (t *tasks) settle(a *apply) {
 	}
 	clear(t.over)
 	t.over = t.over[:0]
+	// Nothing in here may touch a queue: added to the list while that is walked, it would be dropped
+	// with it, and never be looked at again.
 	for _, q := range t.dirty {
 		q.dirty = false
+		t.trim(q)
 		t.assign(a, q)
 	}
 	for _, w := range t.given {
@@ -152,10 +195,14 @@ func (t *tasks) settle(a *apply) {
 // time, so that the load spreads.
 func (t *tasks) assign(a *apply, q *queue) {
 	refused := false // all hungry sessions have a suspect: none will be free before the end of this
-	for q.hungry.first != nil && !q.capped() {
+	for q.hungry.first() != nil && !q.capped() {
 		x, w := q.match(&refused)
 		if x == nil {
 			return
+		}
+		if t.sessions.open(w.owner.id).silent(a.clock) {
+			q.hungry.remove(w) // until it is heard
+			continue
 		}
 		if at := q.nextStart(); at > a.clock {
 			t.pace(q, at)
@@ -210,25 +257,30 @@ func (t *tasks) leave(x *task) {
 	t.feed(w)
 }
 
+// toldBytes is the weight of tasks from which on a message tells of no more. With one task beyond it
+// the message still gets through.
+const toldBytes = 2 << 20
+
 // tell sends a worker what it was given since it was told last.
 func (t *tasks) tell(a *apply, w *worker) {
 	s := t.sessions.open(w.owner.id)
-	size := 64
-	t.batch = t.batch[:0]
-	for x := w.untold; x != nil; x = x.next {
-		t.batch = append(t.batch, x.assigned())
-		size += int(x.weight())
+	for w.untold != nil {
+		size := 64
+		t.batch = t.batch[:0]
+		for ; w.untold != nil && size < toldBytes; w.untold = w.untold.mates.next {
+			t.batch = append(t.batch, w.untold.assigned())
+			size += int(w.untold.weight())
+		}
+		before := s.assigned
+		s.assigned += uint64(len(t.batch))
+		all := Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.assigned}
+		a.tell(Event{Kind: EventAssigned, Session: s.id, Seq: before, N: s.assigned, Name: all.Queue, Body: Append(make([]byte, 0, size), &all)})
+		clear(t.batch)
 	}
-	w.untold = nil
-	before := s.assigned
-	s.assigned += uint64(len(t.batch))
-	all := Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.assigned}
-	a.tell(Event{Kind: EventAssigned, Session: s.id, Seq: before, N: s.assigned, Name: all.Queue, Body: Append(make([]byte, 0, size), &all)})
-	clear(t.batch)
 }
 
 func (x *task) assigned() Assigned {
-	g := Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == stopping}
+	g := Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == stopping, Own: x.own()}
 	if x.lane != nil {
 		g.OrderKey = x.lane.key
 	}

@@ -3,6 +3,9 @@ package machine
 import (
 	"runtime"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // BenchmarkApplyTasks is one task from submit to end: a batch of 100 in one command
@@ -20,6 +23,7 @@ func BenchmarkApplyTasks(b *testing.B) {
 	var seq uint64
 	send := func(s SessionID, op Op, body Message) Outcome {
 		seq++
+		l.renew(ids)
 		l.add(Cmd{Session: s, Seq: seq, Floor: seq, Op: op}, body)
 		return l.apply(l.entry())
 	}
@@ -63,6 +67,7 @@ func BenchmarkApplySingleTasks(b *testing.B) {
 		if n%64 != 0 {
 			continue
 		}
+		l.renew(ids)
 		for range 64 {
 			seq++
 			l.add(Cmd{Session: ids[0], Seq: seq, Floor: seq, Op: OpSubmit}, submit)
@@ -81,28 +86,36 @@ func BenchmarkApplySingleTasks(b *testing.B) {
 	}
 }
 
-// BenchmarkMemoryOfReadyTasks holds 200 000 ready tasks of 64 bytes payload and
-// reports what one takes, its payload included, and how long a snapshot of one is.
-func BenchmarkMemoryOfReadyTasks(b *testing.B) {
-	const tasks, batch = 200_000, 1000
+// BenchmarkReadyTasks holds a million ready tasks of 100 bytes payload and reports what one takes,
+// its payload included, how long a snapshot of one is, and for how long nothing is applied while
+// the snapshot is made. Run it once: it has no ops.
+func BenchmarkReadyTasks(b *testing.B) {
+	const tasks, batch = 1_000_000, 1000
 	spec := make([]TaskSpec, batch)
 	for i := range spec {
-		spec[i].Payload = make([]byte, 64)
+		spec[i].Payload = make([]byte, 100)
 	}
-	for b.Loop() {
-		l := newLoad(b)
-		ids := l.open(1)
-		var before, after runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&before)
-		for i := range uint64(tasks / batch) {
-			l.add(Cmd{Session: ids[0], Seq: i + 1, Floor: i + 1, Op: OpSubmit}, &Submit{Queue: "jobs", Tasks: spec})
-			l.apply(l.entry())
-		}
-		runtime.GC()
-		runtime.ReadMemStats(&after)
-		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/tasks, "B/task")
-		b.ReportMetric(float64(len(l.m.Encode()))/tasks, "snapshot-B/task")
-		runtime.KeepAlive(l)
+	l := newLoad(b)
+	ids := l.open(1)
+	before := heapInUse()
+	for i := range uint64(tasks / batch) {
+		l.add(Cmd{Session: ids[0], Seq: i + 1, Floor: i + 1, Op: OpSubmit}, &Submit{Queue: "jobs", Tasks: spec})
+		l.apply(l.entry())
 	}
+	b.ReportMetric(float64(heapInUse()-before)/tasks, "B/task")
+	began := time.Now()
+	snapshot := l.m.Encode()
+	b.ReportMetric(time.Since(began).Seconds()*1000, "ms-encode")
+	b.ReportMetric(float64(len(snapshot))/tasks, "snapshot-B/task")
+	began = time.Now()
+	require.NoError(b, New().Restore(snapshot))
+	b.ReportMetric(time.Since(began).Seconds()*1000, "ms-restore")
+	runtime.KeepAlive(l)
+}
+
+func heapInUse() uint64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return m.HeapAlloc
 }

@@ -34,21 +34,40 @@ func (d *desk) claims() (a Assignment) {
 	return a
 }
 
-// Claims must fit one message, or a worker that lost the news of them could never ask.
-func TestAWorkerIsGivenWhatFitsOneMessage(t *testing.T) {
+// What a worker is given at a time is as much as it asks for, up to the bound. It is told in
+// messages that get through: a larger one would be lost whenever it was sent again.
+func TestAWorkerIsGivenLargeTasksInSeveralMessages(t *testing.T) {
 	d := newDesk(t)
-	for range 6 {
+	for range 20 {
 		r := d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: make([]byte, 1<<20)}}}).Answers[0].Result
 		require.Equal(t, OK, r.Code)
 	}
 	out := d.do(OpWant, &Want{Queue: "q", N: 100})
-	require.Less(t, len(out.Events[0].Body), 4<<20)
+	told := uint64(0)
+	for _, e := range out.Events {
+		require.Less(t, len(e.Body), 3<<20+1<<19)
+		require.Equal(t, told, e.Seq, "who counts misses none")
+		told = e.N
+	}
+	require.EqualValues(t, 16, told)
 	given := d.claims()
-	require.Len(t, given.Tasks, 2)
-	require.EqualValues(t, 98, given.Want)
+	require.Len(t, given.Tasks, 16)
+	require.EqualValues(t, 84, given.Want)
 	first := given.Tasks[0]
 	d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: first.ID, Claim: first.Claim, How: EndDone}}})
-	require.Len(t, d.claims().Tasks, 2, "an end makes room for the next")
+	require.Len(t, d.claims().Tasks, 16, "an end makes room for the next")
+}
+
+// Checkpoints grow while the tasks run, and no bound holds a worker back that has them already.
+func TestClaimsFitOneMessageWhateverTheirCheckpoints(t *testing.T) {
+	d := newDesk(t)
+	d.do(OpSubmit, &Submit{Queue: "q", Tasks: make([]TaskSpec, 20)})
+	d.do(OpWant, &Want{Queue: "q", N: 20})
+	for _, g := range d.claims().Tasks {
+		d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: g.ID, Claim: g.Claim, How: EndCheckpoint, Checkpoint: make([]byte, maxCheckpoint)}}})
+	}
+	require.Len(t, d.claims().Tasks, 20)
+	require.Less(t, len(d.m.Query(&Query{Kind: QueryClaims, Session: d.s, Name: "q"}).Body), 3<<20)
 }
 
 func TestAQueueHasBounds(t *testing.T) {
@@ -69,8 +88,8 @@ func TestAQueueHasBounds(t *testing.T) {
 		good := TaskSpec{Payload: []byte("good")}
 		r := d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{good, c.spec}}).Answers[0].Result
 		require.Equal(t, c.ok, r.Code == OK, "%s: %s", name, r.Body)
-		require.Equal(t, c.ok, len(d.m.tasks.byID) == 2, name)
-		require.Equal(t, c.ok, len(d.m.tasks.byID) != 0, "%s: all or none", name)
+		require.Equal(t, c.ok, d.m.tasks.byID.n == 2, name)
+		require.Equal(t, c.ok, d.m.tasks.byID.n != 0, "%s: all or none", name)
 	}
 	d := newDesk(t)
 	d.m.tasks.limit.Pending = 10
@@ -116,4 +135,56 @@ func TestResultsAndCheckpointsAreBounded(t *testing.T) {
 		require.Equal(t, Invalid, d.do(OpFinish, &Finish{Queue: "q", Ends: []End{e}}).Answers[0].Result.Code)
 		require.Equal(t, g, d.claims().Tasks[0])
 	}
+}
+
+// A task that is to follow a dead one is dead at once. Its end must not forget what the next task of
+// the same submit is to follow: the log would stop every replica that reads it.
+func TestASubmitForgetsNothingThatItNames(t *testing.T) {
+	d := newDesk(t)
+	d.m.bound(&Bounds{Finished: 1})
+	d.do(OpWant, &Want{Queue: "q", N: 1})
+	d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}}})
+	g := d.claims().Tasks[0]
+	d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: g.ID, Claim: g.Claim, How: EndDead}}})
+	next := TaskSpec{After: []TaskID{g.ID}}
+	r := d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{next, next, next}}).Answers[0].Result
+	require.Equal(t, OK, r.Code)
+	require.Equal(t, NotFound, d.m.Query(&Query{Kind: QueryTask, N: uint64(g.ID)}).Code)
+	require.NoError(t, d.m.Check())
+}
+
+// Results are in the list as well. A page that has too many of them fits no message, and nobody would
+// get beyond it.
+func TestAPageOfFinishedTasksFitsOneMessage(t *testing.T) {
+	d := newDesk(t)
+	d.do(OpSubmit, &Submit{Queue: "q", Tasks: make([]TaskSpec, 8)})
+	d.do(OpWant, &Want{Queue: "q", N: 8})
+	for _, g := range d.claims().Tasks {
+		d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: g.ID, Claim: g.Claim, How: EndDone, Result: make([]byte, 1<<20)}}})
+	}
+	listed, q := 0, Query{Kind: QueryTasks, Name: "q", Filter: TaskFilter{States: 1 << done}}
+	for more := true; more; more = q.Seq != 0 {
+		r := d.m.Query(&q)
+		require.Less(t, len(r.Body), 3<<20)
+		var page TaskList
+		require.NoError(t, Decode(r.Body, &page))
+		listed, q.Seq = listed+len(page.Tasks), uint64(page.Next)
+	}
+	require.Equal(t, 8, listed)
+}
+
+// Many tasks of one submit may ask for the same, which is one demand.
+func TestADemandCountsOnce(t *testing.T) {
+	d := newDesk(t)
+	specs := make([]TaskSpec, maxChoosy+1)
+	for i := range specs {
+		specs[i].Needs = []string{"gpu"}
+	}
+	require.Equal(t, OK, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs}).Answers[0].Result.Code)
+	for i := range specs {
+		specs[i].Needs = []string{fmt.Sprint("node ", i)}
+	}
+	require.Equal(t, Full, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs}).Answers[0].Result.Code)
+	require.Equal(t, Full, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs[1:]}).Answers[0].Result.Code)
+	require.Equal(t, OK, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs[2:]}).Answers[0].Result.Code)
 }

@@ -26,6 +26,11 @@ func (t *tasks) check(last TaskID, now uint64) error {
 		}
 	}
 	for _, q := range t.queues {
+		for _, u := range q.uniques {
+			if u.id > last {
+				return fmt.Errorf("T2: a unique key of %q is that of task %x, which was never minted", q.settings.Queue, uint64(u.id))
+			}
+		}
 		bytes, kept = bytes-q.pending, kept-q.kept
 		if err := q.check(now); err != nil {
 			return err
@@ -47,18 +52,18 @@ func (t *tasks) check(last TaskID, now uint64) error {
 	for i := range t.blames {
 		id := t.blames[i].task
 		charged[id]++
-		if x := t.byID[id]; x == nil || x.place >= done || x.crashes < charged[id] {
+		if x := t.byID.at(id); x == nil || x.place >= done || x.crashes < charged[id] {
 			return fmt.Errorf("T2: task %x is charged with a loss and is not there", uint64(id))
 		}
 	}
-	return t.checkOwners()
+	return t.checkOwners(now)
 }
 
 // checkTask verifies that a task is where it says, with a claim of its own.
 func (t *tasks) checkTask(x *task, claims map[Token]bool) error {
 	at, i := x.wakes(), int(x.alarm)-1
 	switch {
-	case t.byID[x.id] != x:
+	case t.byID.at(x.id) != x:
 		return fmt.Errorf("T2: task %x is in two places or in none", uint64(x.id))
 	case (x.owner != nil) != x.place.busy():
 		return fmt.Errorf("T1: task %x is %s and its owner does not fit", uint64(x.id), placeNames[x.place])
@@ -76,7 +81,7 @@ func (t *tasks) checkTask(x *task, claims map[Token]bool) error {
 // check verifies that nothing that may be started is left while somebody is hungry.
 func (q *queue) check(now uint64) error {
 	refused := false
-	if w := q.hungry.first; w != nil && !q.capped() && q.nextStart() <= now {
+	if w := q.hungry.first(); w != nil && !q.capped() && q.nextStart() <= now {
 		if x, _ := q.match(&refused); x != nil {
 			return fmt.Errorf("T2: task %x of %q is ready while session %x is hungry", uint64(x.id), q.settings.Queue, uint64(w.owner.id))
 		}
@@ -103,9 +108,9 @@ func (q *queue) checkOrder() error {
 	asks := map[*line]int{}
 	var standing [priorities]uint32
 	var prev *task
-	for x := q.first; x != nil; prev, x = x, x.newer {
+	for x := q.all.first; x != nil; prev, x = x, x.peers.next {
 		n++
-		if x.older != prev || prev != nil && prev.id >= x.id {
+		if x.peers.prev != prev || prev != nil && prev.id >= x.id {
 			return fmt.Errorf("T2: task %x is out of the order of the submits to %q", uint64(x.id), q.settings.Queue)
 		}
 		if x.held() != (x.place == waiting) && x.place != blocked && x.place != dead {
@@ -126,8 +131,11 @@ func (q *queue) checkOrder() error {
 		if l.tasks == 0 || l.tasks != asks[l] {
 			return fmt.Errorf("tasks: %d ask for %q, not %d", asks[l], l.needs, l.tasks)
 		}
+		if l.vain && q.pick(l, false) != nil {
+			return fmt.Errorf("tasks: somebody is hungry who has %q, and is passed over", l.needs)
+		}
 	}
-	if n != 0 || q.last != prev {
+	if n != 0 || q.all.last != prev {
 		return fmt.Errorf("T2: the order of the submits to %q lacks %d tasks", q.settings.Queue, -int64(n))
 	}
 	return nil
@@ -156,7 +164,9 @@ func (t *tasks) checkSums(pending uint64) error {
 	return nil
 }
 
-func (t *tasks) checkOwners() error {
+// checkOwners verifies that only open sessions work (L3) and that none has two suspects: its loss
+// could not be charged to one of them.
+func (t *tasks) checkOwners(now uint64) error {
 	for _, id := range sortedKeys(t.owners) {
 		o := t.owners[id]
 		if t.sessions.open(id) == nil || o.gone || o.id != id || len(o.workers) == 0 {
@@ -165,13 +175,17 @@ func (t *tasks) checkOwners() error {
 		suspicious := 0
 		for _, w := range o.workers {
 			var bytes uint64
-			for x := w.claims.first; x != nil; x = x.next {
+			for x := w.claims.first; x != nil; x = x.mates.next {
 				bytes += x.weight()
 				if x.rank == suspects {
 					suspicious++
 				}
 			}
-			if bytes != w.bytes || w.hungry != (w.want > 0 && bytes < t.limit.Claimed) || w.untold != nil {
+			hungry := w.want > 0 && bytes < t.limit.Claimed
+			if hungry && !w.hungry {
+				hungry = !t.sessions.open(id).silent(now)
+			}
+			if bytes != w.bytes || w.hungry != hungry || hungry && w.busy != (w.claims.first != nil) || w.untold != nil {
 				return fmt.Errorf("T1: session %x has %d bytes of %q, not %d, or is hungry wrongly", uint64(id), bytes, w.queue.settings.Queue, w.bytes)
 			}
 		}

@@ -10,7 +10,7 @@ type cron struct {
 
 const maxTicks = 1000 // of one command
 
-// tick submits the tasks of a schedule, all or none.
+// tick submits the tasks of a schedule, or the first of them if there is no room for all.
 func (t *tasks) tick(a *apply, c *Cron) Result {
 	if why := c.wrong(); why != "" {
 		return invalid(why)
@@ -39,10 +39,16 @@ func (t *tasks) tick(a *apply, c *Cron) Result {
 		return Result{Code: Conflict, Body: Encode(&answer)}
 	}
 	submit := &Submit{Queue: c.Queue, Tasks: c.Tasks}
-	if r := t.refuse(submit); r.Code != OK {
+	r := t.refuse(submit)
+	// Who has missed more ticks than the queue may hold would never get them in at once.
+	for r.Code == Full && len(submit.Tasks) > 1 {
+		submit.Tasks = submit.Tasks[:len(submit.Tasks)/2]
+		r = t.refuse(submit)
+	}
+	if r.Code != OK {
 		return r
 	}
-	e.last = int64(c.Ticks[len(c.Ticks)-1])
+	e.last = int64(c.Ticks[len(submit.Tasks)-1])
 	answer.Last, answer.IDs = e.last, t.put(a, submit).IDs
 	return Result{Body: Encode(&answer)}
 }
@@ -66,6 +72,8 @@ func (t *tasks) schedule(a *apply, c *Cron) Result {
 	return Result{Body: Encode(&CronAnswer{Last: e.last, Now: a.wall})}
 }
 
+// wrong says what is wrong with a command, whatever the state is. The ticks must be in order,
+// because of those taken only the last is remembered.
 func (c *Cron) wrong() string {
 	if why := checkName(c.Queue); why != "" {
 		return "queue " + why
@@ -76,8 +84,8 @@ func (c *Cron) wrong() string {
 	if len(c.Schedule) > maxOrderKey || len(c.Ticks) > maxTicks || len(c.Ticks) != len(c.Tasks) {
 		return "a schedule has a description of 256 bytes, and 1000 ticks with a task each, at most"
 	}
-	for i := 1; i < len(c.Ticks); i++ {
-		if c.Ticks[i] <= c.Ticks[i-1] {
+	for i := range c.Ticks {
+		if i > 0 && c.Ticks[i] <= c.Ticks[i-1] || c.Ticks[i]>>63 != 0 { // the latter is before 1970 as a wall clock has it
 			return "the ticks are not in order"
 		}
 	}

@@ -17,13 +17,15 @@ func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
 	var answer FinishAnswer
 	for i := range c.Ends {
 		e := &c.Ends[i]
-		x := t.byID[e.ID]
+		x := t.byID.at(e.ID)
 		switch {
 		case x == nil || x.owner == nil || x.claim != e.Claim || x.owner.owner.id != s.id || x.queue.settings.Queue != c.Queue:
 			answer.Refused = append(answer.Refused, uint64(i))
 		case x.place == stopping:
 			answer.Refused = append(answer.Refused, uint64(i))
-			t.stopped(a, x)
+			if e.How != EndCheckpoint { // its handler is still at it
+				t.stopped(a, x)
+			}
 		default:
 			t.end(a, x, e)
 		}
@@ -51,6 +53,9 @@ func (t *tasks) end(a *apply, x *task, e *End) {
 	case EndDiscard:
 		t.conclude(a, x, discarded, cut(e.Err), nil)
 	case EndDead:
+		if len(e.Checkpoint) > 0 { // for when it is redriven
+			t.checkpoint(x, e.Checkpoint)
+		}
 		t.conclude(a, x, dead, cut(e.Err), e.Result)
 	case EndRetry:
 		t.again(a, x, fresh, e)
@@ -72,15 +77,18 @@ func (t *tasks) checkpoint(x *task, b []byte) {
 	t.feed(w)
 }
 
-// again puts a running task back in line. Whatever ends an attempt in order is
-// cleared of having killed its worker; what is handed back has not been tried.
+// again puts a running task back in line. Whatever ends an attempt in order is cleared of having killed
+// its workers, a snooze as well, which asks for a delay; what is handed back has not been tried.
 func (t *tasks) again(a *apply, x *task, r rank, e *End) {
 	delayed := scheduled
 	if r == fresh {
 		delayed = retrying
 	}
 	t.move(x, nowhere, nil) // its weight leaves the worker before it changes
-	if r == fresh || x.rank != suspects {
+	if r == fresh || e.Delay != 0 {
+		t.acquit(x)
+		x.crashes, x.rank = 0, r
+	} else if x.rank > lost {
 		x.rank = r
 	}
 	more := x.extra()
@@ -140,9 +148,7 @@ func (t *tasks) settled(x *task, how place, err string, value []byte) {
 	if u := more.unique; u != nil && (u.until == 0 || how == dead || how == cancelled) {
 		t.free(u)
 	}
-	if x.crashes > 0 {
-		t.blames = slices.DeleteFunc(t.blames, func(b blame) bool { return b.task == x.id })
-	}
+	t.acquit(x)
 }
 
 // announce tells those who wait for a task how it has ended.
@@ -165,6 +171,12 @@ func (t *tasks) bury(a *apply, x *task, how place) {
 		t.over = append(t.over, outcome{x, how})
 	}
 	q.kept += x.keeps()
+	t.touch(q)
+}
+
+// trim forgets the oldest finished tasks of which there are too many. It waits until the command
+// is through, because the rest of that may name them: as predecessors, or to be redriven.
+func (t *tasks) trim(q *queue) {
 	for q.count[done]+q.count[dead]+q.count[discarded]+q.count[cancelled] > t.limit.Finished || q.kept > t.limit.Kept {
 		t.forget(q.finished.first)
 	}
@@ -179,8 +191,8 @@ func (x *task) keeps() uint64 {
 func (t *tasks) forget(x *task) {
 	t.exhume(x)
 	x.queue.unchoose(x)
-	x.queue.expel(x)
-	delete(t.byID, x.id)
+	x.queue.all.remove(x, inQueue)
+	t.byID.remove(x)
 }
 
 // exhume takes a task from among the finished ones.
@@ -195,7 +207,7 @@ func (t *tasks) exhume(x *task) {
 
 // cancel ends a task that is not finished, wherever it is.
 func (t *tasks) cancel(a *apply, _ *session, c *CancelTask) Result {
-	x := t.byID[c.ID]
+	x := t.byID.at(c.ID)
 	if x == nil {
 		return Result{Code: NotFound}
 	}
@@ -247,6 +259,13 @@ func (b *blame) fields(k *coder) {
 	k.u64((*uint64)(&b.task))
 }
 
+// acquit forgets which losses were counted against a task.
+func (t *tasks) acquit(x *task) {
+	if x.crashes > 0 {
+		t.blames = slices.DeleteFunc(t.blames, func(b blame) bool { return b.task == x.id })
+	}
+}
+
 // ended puts the tasks of a session back: handed back by one that closed itself,
 // lost with one that did not.
 func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
@@ -277,12 +296,13 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 }
 
 // lose takes a task from a worker that is gone. The attempt may have been started,
-// so its number is spent. Only a suspect is charged with the loss: it was the only
-// one of its session.
+// so its number is spent. It is charged with a loss that follows another: machines die, and to run
+// all that one had alone, one after the other, would take hours.
 func (t *tasks) lose(a *apply, x *task) {
 	o := x.owner.owner
 	x.lost++
-	if x.rank == suspects {
+	again := x.rank <= lost
+	if again {
 		x.crashes++
 		t.blames = append(t.blames, blame{o.node, o.boot, x.id})
 		t.trimBlames()
@@ -292,7 +312,9 @@ func (t *tasks) lose(a *apply, x *task) {
 		return
 	}
 	t.move(x, nowhere, nil)
-	x.rank = suspects
+	if x.rank = lost; again {
+		x.rank = suspects
+	}
 	if x.late(a) {
 		t.conclude(a, x, dead, "deadline", nil)
 		return
@@ -309,7 +331,7 @@ func (t *tasks) opened(node string, boot uint64) {
 			return false
 		}
 		if b.boot == boot {
-			t.byID[b.task].crashes--
+			t.byID.at(b.task).crashes--
 		}
 		return true
 	})

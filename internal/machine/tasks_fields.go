@@ -2,13 +2,13 @@ package machine
 
 import (
 	"iter"
+	"slices"
 )
 
 // fields codes the ledger: queues, then workers, then tasks in the order of their
 // places, which put themselves at the end of theirs when they are read.
 func (t *tasks) fields(k *coder) {
 	k.u64((*uint64)(&t.claims))
-	t.limit.fields(k)
 	list(k, &t.blames)
 	names := sortedKeys(t.queues)
 	n := k.count(len(names))
@@ -32,13 +32,6 @@ func (t *tasks) fields(k *coder) {
 	t.turns(k)
 }
 
-func (l *taskLimit) fields(k *coder) {
-	k.u64(&l.Pending)
-	k.u64(&l.Finished)
-	k.u64(&l.Kept)
-	k.u64(&l.Claimed)
-}
-
 func (q *queue) fields(k *coder) {
 	q.settings.fields(k)
 	keys := sortedKeys(q.uniques)
@@ -53,13 +46,14 @@ func (q *queue) fields(k *coder) {
 		q.crons[name].fields(k)
 	}
 	q.state(k)
-	k.u64(&q.opens)
+	k.instant(&q.opens)
 }
 
 // state codes what a queue is beside its tasks.
 func (q *queue) state(k *coder) {
 	k.flag(&q.paused)
-	k.u64(&q.onTime)
+	k.instant(&q.onTime)
+	k.instant(&q.still)
 	k.u64(&q.succeeded)
 	k.u64(&q.failed)
 	for i := range q.passed {
@@ -67,6 +61,8 @@ func (q *queue) state(k *coder) {
 	}
 }
 
+// readQueue reads what queue.fields has written and must change with it. They are two functions,
+// unlike those of messages, because what is read goes through take and pace, which keep the sums.
 func (t *tasks) readQueue(k *coder) {
 	var s QueueSettings
 	s.fields(k)
@@ -92,7 +88,7 @@ func (t *tasks) readQueue(k *coder) {
 	t.crons += uint64(len(q.crons))
 	q.state(k)
 	opens := uint64(0)
-	if k.u64(&opens); opens != 0 {
+	if k.instant(&opens); opens != 0 {
 		t.pace(q, opens)
 	}
 }
@@ -100,7 +96,7 @@ func (t *tasks) readQueue(k *coder) {
 func (u *unique) fields(k *coder) {
 	k.str(&u.key)
 	k.u64((*uint64)(&u.id))
-	k.u64(&u.until)
+	k.instant(&u.until)
 }
 
 func (o *owner) fields(k *coder) {
@@ -115,6 +111,8 @@ func (o *owner) fields(k *coder) {
 	}
 }
 
+// readOwner reads what owner.fields has written and must change with it. Claims, their weight and
+// suspects come with the tasks.
 func (t *tasks) readOwner(k *coder) {
 	o := &owner{}
 	k.u64((*uint64)(&o.id))
@@ -142,7 +140,7 @@ func (t *tasks) turns(k *coder) {
 	for _, name := range sortedKeys(t.queues) {
 		q := t.queues[name]
 		var ids []SessionID
-		for w := q.hungry.first; w != nil; w = w.next {
+		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
 			ids = append(ids, w.owner.id)
 		}
 		u64s(k, &ids)
@@ -176,7 +174,7 @@ func (t *tasks) worker(id SessionID, queue string) *worker {
 func (t *tasks) all() iter.Seq[*task] {
 	return func(yield func(*task) bool) {
 		for l := range t.lists() {
-			for x := l.first; x != nil; x = x.next {
+			for x := l.first; x != nil; x = x.mates.next {
 				if !yield(x) {
 					return
 				}
@@ -235,10 +233,11 @@ type stored struct {
 	needs       []string
 	soft        bool
 	after       []TaskID
+	own         Allowance
 }
 
 func (x *task) stored() stored {
-	s := stored{task: *x, queue: x.queue.settings.Queue}
+	s := stored{task: *x, queue: x.queue.settings.Queue, own: x.own()}
 	if x.more != nil {
 		s.extras = *x.more
 	}
@@ -271,8 +270,8 @@ func (s *stored) fields(k *coder) {
 	k.u8((*uint8)(&s.rank))
 	k.u8((*uint8)(&s.place))
 	k.u8(&s.crashes)
-	k.u64(&s.deadline)
-	k.u64(&s.at)
+	k.instant(&s.deadline)
+	k.instant(&s.at)
 	k.bytes(&s.checkpoint)
 	k.bytes(&s.value)
 	k.str(&s.err)
@@ -280,11 +279,17 @@ func (s *stored) fields(k *coder) {
 	strs(k, &s.needs)
 	k.flag(&s.soft)
 	u64s(k, &s.after)
+	s.own.fields(k)
 }
 
+// taskFields codes the tasks in the order of lists: each is read to the end of its place, so that
+// the order there outlives a snapshot. A unique key comes with its queue, since it may outlive its
+// task, and is tied to that at the end.
 func (t *tasks) taskFields(k *coder) {
-	n := k.count(len(t.byID))
+	n := k.count(t.byID.n)
 	if !k.reading {
+		// Nothing is applied meanwhile, and a buffer that grows is copied again and again.
+		k.b = slices.Grow(k.b, t.storedSize())
 		var one coder // each with its length in front, so that a task can gain fields
 		for x := range t.all() {
 			s := x.stored()
@@ -295,7 +300,7 @@ func (t *tasks) taskFields(k *coder) {
 		return
 	}
 	for i := 0; i < n && k.err == nil; i++ {
-		one := coder{reading: true}
+		one := coder{reading: true, moved: k.moved}
 		k.bytes(&one.b)
 		var s stored
 		if s.fields(&one); one.err != nil {
@@ -307,7 +312,7 @@ func (t *tasks) taskFields(k *coder) {
 	t.rejoin(k)
 	for _, q := range t.queues {
 		for _, u := range q.uniques {
-			if x := t.byID[u.id]; x != nil && x.queue == q && x.extra().unique == nil {
+			if x := t.byID.at(u.id); x != nil && x.queue == q && x.extra().unique == nil {
 				x.more.unique = u
 			} else if x != nil {
 				k.fail("unique key of another task")
@@ -316,16 +321,26 @@ func (t *tasks) taskFields(k *coder) {
 	}
 }
 
+// storedSize is about how many bytes the tasks take in a snapshot.
+func (t *tasks) storedSize() int {
+	n := uint64(t.byID.n) * storedRoom
+	for _, q := range t.queues {
+		n += q.pending + q.kept
+	}
+	return int(n)
+}
+
+const storedRoom = 64 // of a task beside its payload
+
 // rejoin ties the tasks that were read to one another, in the order of their submits.
 func (t *tasks) rejoin(k *coder) {
-	for _, id := range sortedKeys(t.byID) {
-		x := t.byID[id]
-		x.queue.enroll(x)
+	for x := range t.byID.all() {
+		x.queue.all.push(x, inQueue)
 		if !x.held() || x.place == dead {
 			continue
 		}
 		for _, after := range x.more.ties.after {
-			y := t.byID[after]
+			y := t.byID.at(after)
 			if y == nil || y.place >= done {
 				k.fail("task that waits for nothing")
 				return
@@ -342,7 +357,7 @@ func (t *tasks) restore(s *stored) bool {
 	if to == stopping && len(s.payload)+len(s.checkpoint) > 0 {
 		return false // given back when it was cancelled
 	}
-	if q == nil || to == nowhere || to >= places || s.priority >= priorities || s.rank >= ranks || t.byID[s.id] != nil || (w != nil) != to.busy() {
+	if q == nil || to == nowhere || to >= places || s.priority >= priorities || s.rank >= ranks || t.byID.at(s.id) != nil || (w != nil) != to.busy() {
 		return false
 	}
 	x := &task{id: s.id, queue: q, claim: s.claim, submitted: s.submitted, attempt: s.attempt, lost: s.lost, priority: s.priority, rank: s.rank, crashes: s.crashes}
@@ -358,10 +373,11 @@ func (t *tasks) restore(s *stored) bool {
 		return false
 	}
 	q.choose(x, s.needs, s.soft)
+	x.allow(s.own)
 	if len(s.after) > 0 {
 		x.tie().after = s.after
 	}
-	t.byID[x.id] = x
+	t.byID.add(x)
 	t.move(x, to, w)
 	switch {
 	case to >= done:

@@ -1,60 +1,45 @@
 package machine
 
-// taskList is a queue of tasks, linked through the tasks themselves: a task is in
-// one list at a time, and leaves it from anywhere in one step.
-type taskList struct {
-	first, last *task
-}
+import "cmp"
 
-func (l *taskList) push(x *task) {
-	x.prev, x.next = l.last, nil
-	if l.last == nil {
-		l.first = x
-	} else {
-		l.last.next = x
-	}
-	l.last = x
-}
+// taskList has the tasks of one place, in the order in which they came there. A task is in
+// one of them at a time.
+type taskList struct{ chain[task] }
 
-func (l *taskList) remove(x *task) {
-	if x.prev == nil {
-		l.first = x.next
-	} else {
-		x.prev.next = x.next
-	}
-	if x.next == nil {
-		l.last = x.prev
-	} else {
-		x.next.prev = x.prev
-	}
-	x.prev, x.next = nil, nil
-}
+func (l *taskList) push(x *task)   { l.chain.push(x, inPlace) }
+func (l *taskList) remove(x *task) { l.chain.remove(x, inPlace) }
 
-// workerRing is the hungry workers of a queue in the order of their turns.
-type workerRing struct {
-	first, last *worker
+func inPlace(x *task) *links[task] { return &x.mates }
+func inQueue(x *task) *links[task] { return &x.peers }
+
+// workerRing is the hungry workers of a queue in the order of their turns. Those who have nothing go
+// first: they begin at once, while a dead one, which ends nothing, stands behind all who do.
+type workerRing struct{ free, busy chain[worker] }
+
+func (r *workerRing) first() *worker { return cmp.Or(r.free.first, r.busy.first) }
+
+func (r *workerRing) next(w *worker) *worker {
+	if w.ring.next == nil && !w.busy {
+		return r.busy.first
+	}
+	return w.ring.next
 }
 
 func (r *workerRing) push(w *worker) {
-	w.prev, w.next, w.hungry = r.last, nil, true
-	if r.last == nil {
-		r.first = w
-	} else {
-		r.last.next = w
-	}
-	r.last = w
+	w.hungry, w.busy = true, w.claims.first != nil
+	r.among(w).push(w, inRing)
 }
 
 func (r *workerRing) remove(w *worker) {
-	if w.prev == nil {
-		r.first = w.next
-	} else {
-		w.prev.next = w.next
-	}
-	if w.next == nil {
-		r.last = w.prev
-	} else {
-		w.next.prev = w.prev
-	}
-	w.prev, w.next, w.hungry = nil, nil, false
+	r.among(w).remove(w, inRing)
+	w.hungry = false
 }
+
+func (r *workerRing) among(w *worker) *chain[worker] {
+	if w.busy {
+		return &r.busy
+	}
+	return &r.free
+}
+
+func inRing(w *worker) *links[worker] { return &w.ring }

@@ -11,13 +11,17 @@ type line struct {
 	soft  bool     // or better has
 	tasks int      // unfinished and dead ones that ask for it
 	ready [priorities][ranks]taskList
+
+	// vain: none of the hungry workers has the labels. It follows from the rest, and spares each start
+	// a look at all workers for each demand that nobody meets.
+	vain bool
 }
 
 // patience is how many tasks of higher priority may be started before one of a lower
 // priority that is ready goes: so that none waits for ever (aging, counted in starts).
 const patience = 32
 
-// maxChoosy is how many different demands the ready tasks of a queue may have.
+// maxChoosy is how many different demands the tasks of a queue may have: each start looks at all.
 const maxChoosy = 1000
 
 // match returns the task whose turn it is among those that may be started, and its worker.
@@ -68,7 +72,7 @@ func (q *queue) matchAt(priority int, refused *bool) (best *task, who *worker) {
 		for i := range len(q.choosy) + 1 {
 			l := q.lineAt(i)
 			x := l.ready[priority][r].first
-			if x == nil || best != nil && best.id < x.id || r == suspects && *refused {
+			if x == nil || l.vain || best != nil && best.id < x.id || r == suspects && *refused {
 				continue
 			}
 			w := q.pick(l, r == suspects)
@@ -88,18 +92,29 @@ func (q *queue) matchAt(priority int, refused *bool) (best *task, who *worker) {
 // pick returns the hungry worker whose turn it is among those that a line may have. A
 // suspect needs one whose session has no other.
 func (q *queue) pick(l *line, suspect bool) (other *worker) {
-	for w := q.hungry.first; w != nil; w = w.next {
+	met := l.soft
+	for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
+		has := w.has(l.needs)
+		met = met || has
 		if suspect && w.owner.suspects > 0 {
 			continue
 		}
-		if len(l.needs) == 0 || w.has(l.needs) {
+		if has {
 			return w
 		}
 		if l.soft && other == nil {
 			other = w
 		}
 	}
+	l.vain = !met
 	return other
+}
+
+// welcome has the lines looked at again that a worker can serve, which is hungry or about to be.
+func (q *queue) welcome(w *worker) {
+	for _, l := range q.choosy {
+		l.vain = l.vain && !w.has(l.needs)
+	}
 }
 
 // has reports whether the worker's node has all labels.
@@ -150,6 +165,8 @@ func (q *queue) unchoose(x *task) {
 	}
 }
 
+// compareLines is the order in which a queue keeps its demands, so that one is found again. Whose
+// turn it is does not depend on it: see matchAt.
 func compareLines(a, b *line) int {
 	if a.soft != b.soft {
 		if a.soft {

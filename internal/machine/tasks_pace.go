@@ -1,17 +1,31 @@
 package machine
 
+import "math/bits"
+
 // A queue may have a pace: one start every so often on average, and a burst of them that
 // may come early. It is the virtual scheduling algorithm of ITU-T I.371, annex A: onTime is
 // when the next start would be as the average demands, and how much earlier it may be is
 // the burst. So one number is the whole state, and no start is ever forgotten.
 
-// nextStart returns the cluster time from which the next task may be started; 0 is now.
+// nextStart returns the cluster time from which the next task may be started; what has
+// passed is now.
 func (q *queue) nextStart() uint64 {
-	early := later(0, q.settings.Every*(max(q.settings.Burst, 1)-1))
-	if q.settings.Every == 0 || q.onTime <= early {
-		return 0
+	over, early := bits.Mul64(q.settings.Every, max(q.settings.Burst, 1)-1)
+	if over > 0 { // the burst is longer than time
+		early = 1<<64 - 1
 	}
-	return q.onTime - early
+	if q.settings.Every == 0 || q.onTime <= early {
+		return q.still
+	}
+	return max(q.still, q.onTime-early)
+}
+
+// repace forgets what was started under another pace, as far as it would keep the next start
+// waiting for longer than the present one ever does.
+func (q *queue) repace(clock uint64) {
+	if over, all := bits.Mul64(q.settings.Every, max(q.settings.Burst, 1)); over == 0 {
+		q.onTime = min(q.onTime, later(clock, all))
+	}
 }
 
 // pace makes the clock look at the queue again at a time; 0 is not needed any more.

@@ -4,8 +4,8 @@ package machine
 func (t *tasks) query(q *Query, wall int64) Result {
 	switch q.Kind {
 	case QueryTask:
-		x := t.byID[TaskID(q.N)]
-		if x == nil {
+		x := t.byID.at(TaskID(q.N))
+		if x == nil || q.Name != "" && q.Name != x.queue.settings.Queue {
 			return Result{Code: NotFound}
 		}
 		result := x.result()
@@ -80,13 +80,14 @@ func (q *queue) stats(wall int64) QueueStats {
 
 func (w *worker) load() WorkerLoad {
 	l := WorkerLoad{Node: w.owner.node, Want: w.want}
-	for x := w.claims.first; x != nil; x = x.next {
+	for x := w.claims.first; x != nil; x = x.mates.next {
 		l.Running++
 	}
 	return l
 }
 
-// claimed is all that a session has of a queue. It fits one message, by maxClaimed.
+// claimed is all that a session has of a queue. Payloads and checkpoints are left out, because nobody
+// starts a task from it, and checkpoints that were saved meanwhile might not fit one message.
 func (t *tasks) claimed(s *session, queue string) Assignment {
 	all := Assignment{Queue: queue, Total: s.assigned}
 	o := t.owners[s.id]
@@ -96,8 +97,10 @@ func (t *tasks) claimed(s *session, queue string) Assignment {
 	if i, found := o.find(queue); found {
 		w := o.workers[i]
 		all.Want = w.want
-		for x := w.claims.first; x != nil; x = x.next {
-			all.Tasks = append(all.Tasks, x.assigned())
+		for x := w.claims.first; x != nil; x = x.mates.next {
+			one := x.assigned()
+			one.Payload, one.Checkpoint = nil, nil
+			all.Tasks = append(all.Tasks, one)
 		}
 	}
 	return all

@@ -1,10 +1,13 @@
 package machine
 
+import "slices"
+
 // taskRoom is charged for an unfinished task beside its bytes, about what its record
 // and its places take. Without it any number of empty tasks would be free.
 const taskRoom = 256
 
-// burden is the bytes of an unfinished task. What it is done with it has given back.
+// burden is what a task takes of the bounds while it is not finished. What is left of it
+// afterwards is counted by keeps.
 func (x *task) burden() uint64 {
 	n := len(x.payload)
 	if x.more != nil {
@@ -59,16 +62,20 @@ func (t *tasks) lacks(c *Submit) Result {
 	return Result{}
 }
 
-// newDemands counts the tasks that ask for workers as none in the queue does.
-func (q *queue) newDemands(c *Submit) (n int) {
-	for i := range c.Tasks {
-		if s := &c.Tasks[i]; len(s.Needs) > 0 {
-			if _, found := q.demand(s.Needs, s.Soft); !found {
-				n++
-			}
+// newDemands counts what the tasks ask of workers as none in the queue does, up to one too many.
+func (q *queue) newDemands(c *Submit) int {
+	var fresh []*line // in the order of compareLines
+	for i := 0; i < len(c.Tasks) && len(fresh) <= maxChoosy; i++ {
+		s := &c.Tasks[i]
+		if _, found := q.demand(s.Needs, s.Soft); found || len(s.Needs) == 0 {
+			continue
+		}
+		l := &line{needs: s.Needs, soft: s.Soft}
+		if at, found := slices.BinarySearchFunc(fresh, l, compareLines); !found {
+			fresh = slices.Insert(fresh, at, l)
 		}
 	}
-	return n
+	return len(fresh)
 }
 
 // adds counts the tasks that a submit would make, their bytes and their unique keys.

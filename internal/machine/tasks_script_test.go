@@ -26,6 +26,7 @@ func init() {
 				Payload: []byte(w), Delay: a.duration("delay"), Priority: uint8(a.number(a.option("priority", "0"))), Deadline: a.duration("deadline"),
 				Unique: a.option("unique", ""), Window: a.duration("window"), OrderKey: a.option("order", ""),
 				Needs: a.list("needs"), Soft: a.has("soft"), After: a.ids("after"),
+				Own: Allowance{Attempts: uint32(a.number(a.option("attempts", "0"))), Timeout: a.duration("timeout")},
 			})
 		}
 		return OpSubmit, c
@@ -114,7 +115,7 @@ func init() {
 			require.NoError(s.t, Decode(b, &l))
 			text := fmt.Sprintf("next %d", l.Next)
 			for _, x := range l.Tasks {
-				text += fmt.Sprintf("\n    %d %s %s attempts %d", x.ID, x.State, x.Payload, x.Attempts)
+				text += fmt.Sprintf("\n    %d %s %s attempts %d", x.ID, x.State, x.Payload, x.Attempts) + x.Own.text()
 			}
 			return text
 		})
@@ -134,6 +135,13 @@ func (m *QueueStats) text() string {
 		s += " paused"
 	}
 	return s
+}
+
+func (m *Allowance) text() string {
+	if *m == (Allowance{}) {
+		return ""
+	}
+	return fmt.Sprintf(" of its own %d attempts, %v", m.Attempts, time.Duration(m.Timeout))
 }
 
 func (a args) list(name string) []string {
@@ -204,6 +212,7 @@ func (s *script) assignment(b []byte) string {
 		if x.Cancelled {
 			text += " cancelled"
 		}
+		text += x.Own.text()
 	}
 	return text
 }

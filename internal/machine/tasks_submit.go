@@ -13,6 +13,9 @@ func (t *tasks) queue(name string) *queue {
 	return q
 }
 
+// withDefaults fills in what a 0 stands for. MaxCrashes is 255 at most because a task counts its
+// losses in a byte: a larger bound would never be reached, and a task that kills its workers would
+// go on doing so.
 func withDefaults(s QueueSettings) QueueSettings {
 	if s.MaxReady == 0 {
 		s.MaxReady = defaultReady
@@ -29,7 +32,7 @@ func withDefaults(s QueueSettings) QueueSettings {
 
 // set changes the settings of a queue. They bind from now on: nothing that is in
 // the queue already is turned away.
-func (t *tasks) set(_ *apply, _ *session, c *QueueSettings) Result {
+func (t *tasks) set(a *apply, _ *session, c *QueueSettings) Result {
 	if why := checkName(c.Queue); why != "" {
 		return invalid("queue " + why)
 	}
@@ -38,6 +41,7 @@ func (t *tasks) set(_ *apply, _ *session, c *QueueSettings) Result {
 	}
 	q := t.queue(c.Queue)
 	q.settings = withDefaults(*c)
+	q.repace(a.clock)
 	if x := q.finished.first; x != nil {
 		t.setAlarm(x)
 	}
@@ -59,9 +63,13 @@ func (t *tasks) refuse(c *Submit) Result {
 	if why := c.wrong(); why != "" {
 		return invalid(why)
 	}
+	q := t.queues[c.Queue]
 	for i := range c.Tasks {
+		if q != nil && q.uniques[c.Tasks[i].Unique] != nil {
+			continue // a duplicate waits for nothing
+		}
 		for _, id := range c.Tasks[i].After {
-			if t.byID[id] == nil { // nobody knows whether it has succeeded
+			if t.byID.at(id) == nil { // nobody knows whether it has succeeded
 				return Result{Code: NotFound, N: uint64(id)}
 			}
 		}
@@ -121,10 +129,12 @@ func labels(all []string) bool {
 	return len(all) <= maxLabels
 }
 
+// add makes a task. One that is to run after a task that has failed is dead at once. It is put
+// in a place first all the same, because it ends as any other: counted, announced and kept.
 func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 	x := &task{id: TaskID(a.m.mint()), queue: q, payload: cloned(spec.Payload), submitted: a.wall, priority: spec.Priority, rank: fresh}
-	t.byID[x.id] = x
-	q.enroll(x)
+	t.byID.add(x)
+	q.all.push(x, inQueue)
 	t.load(x)
 	if spec.Delay != 0 {
 		x.extra().at = later(a.clock, spec.Delay)
@@ -141,6 +151,7 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 		t.take(u)
 	}
 	q.choose(x, spec.Needs, spec.Soft)
+	x.allow(spec.Own)
 	broken := t.follow(x, spec.After)
 	if spec.OrderKey != "" && !q.lane(spec.OrderKey).join(x) {
 		t.move(x, blocked, nil)
@@ -151,32 +162,6 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 		t.orphan(a, x, broken, broken.place)
 	}
 	return x
-}
-
-// enroll puts a task at the end of all tasks of its queue.
-func (q *queue) enroll(x *task) {
-	x.older = q.last
-	if q.last == nil {
-		q.first = x
-	} else {
-		q.last.newer = x
-	}
-	q.last = x
-}
-
-// expel takes a task from all tasks of its queue.
-func (q *queue) expel(x *task) {
-	if x.older == nil {
-		q.first = x.newer
-	} else {
-		x.older.newer = x.newer
-	}
-	if x.newer == nil {
-		q.last = x.older
-	} else {
-		x.newer.older = x.older
-	}
-	x.older, x.newer = nil, nil
 }
 
 // enter puts an unfinished task in line, or at first where it waits or is delayed.
@@ -241,7 +226,7 @@ func (t *tasks) free(u *unique) {
 	if u.until != 0 {
 		t.windows.remove(u.place)
 	}
-	if x := t.byID[u.id]; x != nil {
+	if x := t.byID.at(u.id); x != nil && x.more != nil {
 		x.more.unique = nil
 	}
 }

@@ -41,21 +41,24 @@ func (t *tasks) search(q *queue, f *TaskFilter, from TaskID, wall int64, take fu
 // named by their ids.
 func (t *tasks) candidates(q *queue, f *TaskFilter, from TaskID) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
-		for _, id := range f.IDs {
-			if x := t.byID[id]; x != nil && x.queue == q && id >= from && !yield(x) {
+		for i, id := range f.IDs {
+			if i > 0 && id == f.IDs[i-1] {
+				continue // named twice: a task that is redriven is not dead any more
+			}
+			if x := t.byID.at(id); x != nil && x.queue == q && id >= from && !yield(x) {
 				return
 			}
 		}
 		if len(f.IDs) > 0 {
 			return
 		}
-		x := t.byID[from]
+		x := t.byID.at(from)
 		if x == nil || x.queue != q { // forgotten meanwhile: those before it have to be passed
-			for x = q.first; x != nil && x.id < from; {
-				x = x.newer
+			for x = q.all.first; x != nil && x.id < from; {
+				x = x.peers.next
 			}
 		}
-		for ; x != nil && yield(x); x = x.newer {
+		for ; x != nil && yield(x); x = x.peers.next {
 		}
 	}
 }
@@ -85,20 +88,26 @@ func (t *tasks) list(q *Query, wall int64) Result {
 	}
 	size := 0
 	page.Next = t.search(queue, &q.Filter, TaskID(q.Seq), wall, func(x *task) bool {
-		size += int(x.weight())
+		one := x.info()
+		size += one.size()
 		if n := len(page.Tasks); n > 0 && (size > maxPayload || q.Limit > 0 && uint64(n) >= q.Limit) {
 			return false
 		}
-		page.Tasks = append(page.Tasks, x.info())
+		page.Tasks = append(page.Tasks, one)
 		return true
 	})
 	return Result{Body: Encode(&page)}
 }
 
+// size is about what the task takes in a message.
+func (i *TaskInfo) size() int {
+	return taskWeight + len(i.Payload) + len(i.Value) + len(i.Err) + len(i.Node) + len(i.OrderKey) + len(i.Unique)
+}
+
 func (x *task) info() TaskInfo {
 	i := TaskInfo{
 		TaskResult: x.result(), Lost: uint64(x.lost), Crashes: uint64(x.crashes), Claim: x.claim,
-		Priority: x.priority, Submitted: x.submitted, Payload: x.payload,
+		Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Own: x.own(),
 	}
 	if x.lane != nil {
 		i.OrderKey = x.lane.key
@@ -156,7 +165,7 @@ func (t *tasks) purge(a *apply, x *task) {
 	if x.place != nowhere && x.place < done {
 		t.conclude(a, x, cancelled, "purged", nil)
 	}
-	if t.byID[x.id] == x {
+	if t.byID.at(x.id) == x {
 		t.forget(x)
 	}
 }

@@ -6,11 +6,12 @@ import (
 	"slices"
 )
 
-// ties is what connects a task with others, and with workers.
+// ties is what connects a task with others, and with workers, and what it asks of these.
 type ties struct {
-	line  *line    // of those who ask for the same labels; nil if it asks for none
-	after []TaskID // tasks that it waits for, or did when it died
-	next  []*task  // those that wait for it, in the order of their submits
+	line  *line      // of those who ask for the same labels; nil if it asks for none
+	after []TaskID   // tasks that it waits for, or did when it died
+	next  []*task    // those that wait for it, in the order of their submits
+	own   *Allowance // nil if it has none
 }
 
 func (x *task) tie() *ties {
@@ -21,6 +22,21 @@ func (x *task) tie() *ties {
 	return more.ties
 }
 
+// own returns what the task has of its own.
+func (x *task) own() Allowance {
+	if x.more == nil || x.more.ties == nil || x.more.ties.own == nil {
+		return Allowance{}
+	}
+	return *x.more.ties.own
+}
+
+// allow keeps it. Tasks that have nothing of their own take no room for it.
+func (x *task) allow(own Allowance) {
+	if own != (Allowance{}) {
+		x.tie().own = new(own)
+	}
+}
+
 // maxAfter is how many tasks one may wait for.
 const maxAfter = 100
 
@@ -28,7 +44,7 @@ const maxAfter = 100
 // too, as if that had happened a moment later.
 func (t *tasks) follow(x *task, after []TaskID) (broken *task) {
 	for _, id := range after {
-		y := t.byID[id]
+		y := t.byID.at(id)
 		switch {
 		case y.place == done || y.place == discarded || slices.Contains(x.tie().after, id):
 			continue
@@ -59,7 +75,7 @@ func (t *tasks) wait(x *task) {
 	}
 	after := x.more.ties.after
 	x.more.ties.after = nil
-	t.follow(x, slices.DeleteFunc(after, func(id TaskID) bool { return t.byID[id] == nil || t.byID[id].place >= stopping }))
+	t.follow(x, slices.DeleteFunc(after, func(id TaskID) bool { return t.byID.at(id) == nil || t.byID.at(id).place >= stopping }))
 }
 
 // held reports whether the task waits for others, or did when it died.
@@ -76,8 +92,9 @@ func (t *tasks) followed(a *apply, x *task, how place) {
 	next := x.more.ties.next
 	x.more.ties.next = nil
 	for _, y := range next {
-		if y.place != waiting && y.place != blocked || !y.held() {
-			continue // it has ended meanwhile
+		// It has ended meanwhile, or was redriven since and waits for others alone.
+		if y.place != waiting && y.place != blocked || !slices.Contains(y.more.ties.after, x.id) {
+			continue
 		}
 		if how != done && how != discarded {
 			t.orphan(a, y, x, how)
@@ -92,5 +109,6 @@ func (t *tasks) followed(a *apply, x *task, how place) {
 
 // orphan ends a task that waited for one that has not succeeded.
 func (t *tasks) orphan(a *apply, x, broken *task, how place) {
+	// With the d that package workqueue puts before an id, so that people can look for it.
 	t.conclude(a, x, dead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken.id), placeNames[how]), nil)
 }

@@ -72,8 +72,11 @@ func (u *user) open(t *rapid.T) {
 
 // task draws the id of a task, mostly one that is there.
 func (u *user) task(t *rapid.T) TaskID {
-	ids := sortedKeys(u.m.tasks.byID)
-	return rapid.SampledFrom(append(ids, 1)).Draw(t, "task")
+	ids := []TaskID{1}
+	for x := range u.m.tasks.byID.all() {
+		ids = append(ids, x.id)
+	}
+	return rapid.SampledFrom(ids).Draw(t, "task")
 }
 
 func (u *user) specs(t *rapid.T) (all []TaskSpec) {
@@ -85,7 +88,7 @@ func (u *user) specs(t *rapid.T) (all []TaskSpec) {
 			Needs: rapid.SampledFrom([][]string{nil, nil, {"x"}, {"x", "y"}}).Draw(t, "needs"), Soft: rapid.Bool().Draw(t, "soft"),
 		}
 		for range rapid.IntRange(0, 2).Draw(t, "after") {
-			if id := u.task(t); u.m.tasks.byID[id] != nil {
+			if id := u.task(t); u.m.tasks.byID.at(id) != nil {
 				s.After = append(s.After, id)
 			}
 		}
@@ -106,8 +109,8 @@ func (u *user) want(t *rapid.T) {
 // end ends an attempt as its worker would.
 func (u *user) end(t *rapid.T) {
 	var running []*task
-	for _, id := range sortedKeys(u.m.tasks.byID) {
-		if x := u.m.tasks.byID[id]; x.owner != nil {
+	for x := range u.m.tasks.byID.all() {
+		if x.owner != nil {
 			running = append(running, x)
 		}
 	}

@@ -1,22 +1,27 @@
 package machine
 
-import (
-	"encoding/binary"
-	"fmt"
-)
+import "encoding/binary"
 
 type (
-	// SessionID names a session for ever: incarnation (20 bits) | counter (43 bits). 0 is no session.
+	// SessionID names a session for ever: incarnation (20 bits) | counter (43 bits). 0 is
+	// no session.
 	SessionID uint64
+
 	// Token is a fencing token: 0 | incarnation (20 bits) | counter (43 bits). Within one
 	// incarnation the tokens of one lock name are consecutive; see L2.
 	Token uint64
-	// Rev is a revision of the observable state: each change has its own. The incarnation is on top, as in Token.
+
+	// Rev is a revision of the observable state: each change has its own. The incarnation is on
+	// top, as in Token.
 	Rev uint64
+
 	// TaskID names a task for ever, laid out as a Token.
 	TaskID uint64
 )
 
+// counterBits are the lower bits of a token, an id or a revision. 43 bits last 279 years at
+// 1000 a second; the 20 above them are the incarnation, and the highest is 0, so that a
+// database without unsigned integers can store and compare a token.
 const counterBits = 43
 
 // Op says what a command does.
@@ -46,6 +51,8 @@ const (
 	OpAdd          Op = 30 // body Add
 	OpSwapCounter  Op = 31 // body SwapCounter
 	OpIDBlock      Op = 32 // body IDBlock
+	OpTake         Op = 33 // body Take
+	OpSetLimit     Op = 34 // body SetLimit
 	OpQueue        Op = 40 // body QueueSettings
 	OpSubmit       Op = 41 // body Submit
 	OpWant         Op = 42 // body Want
@@ -55,6 +62,7 @@ const (
 	OpSweep        Op = 46 // body Sweep
 	OpCron         Op = 47 // body Cron
 	OpBounds       Op = 50 // body Bounds
+	OpRestore      Op = 51 // body Restore
 )
 
 // Cmd is one command. Session, Seq make it unique: whatever copies of it are
@@ -62,12 +70,17 @@ const (
 // has: they are forgotten, and late copies of those commands are refused.
 type Cmd struct {
 	Session SessionID
-	Seq     uint64   // from Sequences(boot of the session) + 1; 0 for commands of no session
-	Floor   uint64   // every sequence below it was answered or given up
-	Done    []uint64 // sequences from Floor on that were answered or given up
-	Op      Op
-	Body    []byte
-	Once    OnceKey // its Key is "" for a command that no caller has named
+	Seq     uint64 // from Sequences(boot of the session) + 1; 0 for commands of no session
+
+	// Floor and Done are acknowledgements: every sequence below Floor, and each one in Done,
+	// which are above it, was answered or given up. One call without an answer holds Floor back
+	// and not the room of all that came after it.
+	Floor uint64
+	Done  []uint64
+
+	Op   Op
+	Body []byte
+	Once OnceKey // its Key is "" for a command that no caller has named
 }
 
 func (c *Cmd) fields(k *coder) {
@@ -85,10 +98,20 @@ func (c *Cmd) fields(k *coder) {
 
 // Stamp is what the leader adds to the commands of one entry.
 type Stamp struct {
-	Proposer uint64 // who packed the entry: a raft id mixed with a boot, so that an answer finds its waiters
-	Number   uint64 // the proposer's count of entries
-	Clock    uint64 // cluster time, ns: monotonic over terms, standing while nobody leads
-	Wall     int64  // the leader's wall clock, Unix ns: for schedules only, never for leases
+	// Proposer and Number name the entry, so that the node that packed it finds those who wait
+	// for its answers: a raft id mixed with a boot, and that process's count of entries. An
+	// index would not do, because another leader's entry may come to stand at it.
+	Proposer uint64
+	Number   uint64
+
+	// Clock is cluster time, ns: monotonic over terms, standing while nobody leads. It is read
+	// after the last command of the entry was taken from the queue: a stamp older than a
+	// renewal in its own entry would let the session end while its owner still believes in it.
+	Clock uint64
+
+	// Wall is the leader's wall clock, Unix ns: for schedules only, never for leases, because
+	// it may be set to any time at any moment.
+	Wall int64
 }
 
 // AppendEntry appends the payload of one raft entry: the stamp, then each encoded
@@ -105,6 +128,8 @@ func AppendEntry(b []byte, s Stamp, cmds [][]byte) []byte {
 	return b
 }
 
+// entryVersion is the first byte of an entry. A replica that does not know it stops,
+// since it could not say what the entry does.
 const entryVersion = 1
 
 func (s *Stamp) fields(k *coder) {
@@ -114,10 +139,12 @@ func (s *Stamp) fields(k *coder) {
 	k.i64(&s.Wall)
 }
 
-// DecodeEntry reads what AppendEntry wrote. The commands alias b.
+// DecodeEntry reads what AppendEntry wrote. The commands alias b. That a command can be
+// read is not checked here: whoever sent a malformed one is answered, and the others of
+// its entry are carried out.
 func DecodeEntry(b []byte) (s Stamp, cmds [][]byte, err error) {
-	if len(b) == 0 || b[0] != entryVersion {
-		return s, nil, fmt.Errorf("machine: entry of %d bytes has no known version", len(b))
+	if err := written(b, entryVersion); err != nil {
+		return s, nil, err
 	}
 	c := coder{b: b[1:], reading: true}
 	s.fields(&c)
@@ -134,38 +161,84 @@ func DecodeEntry(b []byte) (s Stamp, cmds [][]byte, err error) {
 // Code is the outcome of a command or a query, as the machine sees it.
 type Code uint8
 
-// The codes; they travel and are kept in snapshots.
+// The codes; they travel and are kept in snapshots, so a number is never reused. All but OK and
+// Queued say that nothing has changed, unless their comment says more.
 const (
-	OK         Code = 0
-	Queued     Code = 1 // in line; N is the place, 1 is next. An EventGranted follows
-	Locked     Code = 2 // not to be had at once and Try was set; Body is a LockInfo with the first 16 waiters, N counts them all
-	Deadlock   Code = 3 // waiting would never end; Body is a Cycle
-	NoSession  Code = 4 // the session has ended: the sender's, or N if that is another
-	Stale      Code = 5 // a late copy: its answer was acknowledged or given up before
-	Conflict   Code = 6 // a condition did not hold: N is its place, Rev the current revision of its key
-	NotFound   Code = 7
-	StaleToken Code = 8  // the guard's hold is not current
-	Full       Code = 9  // a bound was reached: N is the bound, Body what it bounds
-	Invalid    Code = 10 // the command makes no sense; Body says why
-	Duplicate  Code = 11 // the unique key is taken; ID-bearing bodies name the task that has it
-	Compacted  Code = 12 // history is gone; Rev is the oldest from which it can be resumed
-	Unknown    Code = 13 // an op or query this version does not know
-	Cancelled  Code = 14 // the wait was cancelled before it was granted
-	WindowFull Code = 15 // too many answers are not acknowledged (N is the bound, Body says of whom): not applied, and copies of it are Stale
-	KeyTaken   Code = 16 // the OnceKey names a call that asked for something else
-	KeysFull   Code = 17 // too many OnceKeys are too young to be forgotten; N is the bound
-	TooMany    Code = 18 // more permits than the semaphore has: N
-	Mismatch   Code = 19 // the name is in use with another setting: N
-	Refused    Code = 20 // a Submit of a Txn was refused: N is its place, Body its Result
+	OK Code = 0
+
+	// Queued: in line; N is the place, 1 is next. An EventGranted follows, or an
+	// EventTurnedAway.
+	Queued Code = 1
+
+	// Locked: not to be had at once, and Try was set. Body is a LockInfo with the first 16
+	// holders and waiters, N counts all who wait.
+	Locked Code = 2
+
+	// Deadlock: waiting would never end. Body is a Cycle.
+	Deadlock Code = 3
+
+	// NoSession: the session has ended: the sender's, or N if that is another.
+	NoSession Code = 4
+
+	// Stale: a late copy, whose answer was acknowledged or given up before. Nobody waits for it.
+	Stale Code = 5
+
+	// Conflict: a condition did not hold. N is its place, Rev the current revision of its key.
+	Conflict Code = 6
+
+	NotFound Code = 7
+
+	// StaleToken: the hold that was named, as a guard or to change it, is not current.
+	StaleToken Code = 8
+
+	// Full: a bound was reached. N is the bound, Body what it bounds. See Bounds.
+	Full Code = 9
+
+	// Invalid: the command makes no sense, in whatever state. Body says why.
+	Invalid Code = 10
+
+	// Compacted: there is no history after the revision that was asked for. Rev is the oldest from
+	// which there is.
+	Compacted Code = 12
+
+	// Unknown: an op or query that this version does not know.
+	Unknown Code = 13
+
+	// Cancelled: the wait was cancelled before it was granted.
+	Cancelled Code = 14
+
+	// WindowFull: too many answers are not acknowledged. N is the bound, Body says of whom. The
+	// command was not applied, and copies of it are Stale.
+	WindowFull Code = 15
+
+	// KeyTaken: the OnceKey names a call that asked for something else.
+	KeyTaken Code = 16
+
+	// KeysFull: too many OnceKeys are too young to be forgotten. N is the bound.
+	KeysFull Code = 17
+
+	// TooMany: more permits than the semaphore has, which is N.
+	TooMany Code = 18
+
+	// Mismatch: the name is in use with another setting, N; of a limiter it is the Body, a Limit.
+	Mismatch Code = 19
+
+	// Refused: a Submit of a Txn was refused. N is its place, Body its Result.
+	Refused Code = 20
+
+	// Limited: the key has fewer tokens left. N is after how many ns there may be enough.
+	Limited Code = 21
 )
 
 // Result answers a command or a query.
 type Result struct {
-	Code  Code
+	Code Code
+
+	// What these have is said at each command, query and code; they are 0 otherwise.
 	Token Token  // of a grant
 	Rev   Rev    // of the last change made, or read
 	N     uint64 // counters, places, session ids
-	Body  []byte // more, by op
+	Body  []byte // an encoded Message, or a text for people
 }
 
 func (r *Result) fields(k *coder) {
@@ -179,34 +252,63 @@ func (r *Result) fields(k *coder) {
 // EventKind says what happened.
 type EventKind uint8
 
-// The kinds of events, with what their fields mean.
+// The kinds of events, with what their fields mean. Those below 10 and EventCancel are to the
+// Session that they name.
 const (
-	EventGranted    EventKind = 1  // to Session: the wait Seq became a hold with Token; Body as in the answer to an Acquire
-	EventAssigned   EventKind = 2  // to Session: Body is an Assignment, N its Total, Seq what that was before
-	EventClosed     EventKind = 3  // to Session: it has ended
-	EventRevoked    EventKind = 4  // to Session: somebody wants the hold Seq back; N is 1 if it is ending. Body is the reason
-	EventTurnedAway EventKind = 5  // to Session: the wait Seq asked for more permits than there are now: N
-	EventEnding     EventKind = 6  // to Session: it is ending; Body says why
-	EventPut        EventKind = 10 // Name is the key, Body a Change
-	EventDelete     EventKind = 11 // Name is the key, Body a Change
-	EventLeader     EventKind = 12 // Name is the election, Body a LeaderInfo
-	EventTask       EventKind = 13 // Name is the queue, N the task, Body a TaskResult: it is finished
-	EventCancel     EventKind = 14 // to Session: the running task N is to be cancelled; Seq is SessionState.Cancels after this
+	// EventGranted: the wait Seq became a hold with Token. Body is as in the answer to an
+	// Acquire.
+	EventGranted EventKind = 1
+
+	// EventAssigned: Body is an Assignment, N its Total, Seq what that was before: who knows of
+	// another number has missed one.
+	EventAssigned EventKind = 2
+
+	// EventClosed: it has ended.
+	EventClosed EventKind = 3
+
+	// EventRevoked: somebody wants the hold Seq back. N is 1 if it is ending. Body is the
+	// reason.
+	EventRevoked EventKind = 4
+
+	// EventTurnedAway: the wait Seq asked for more permits than there are now, N, and has ended.
+	EventTurnedAway EventKind = 5
+
+	// EventEnding: it is ending, and nothing renews it any more. Body says why.
+	EventEnding EventKind = 6
+
+	EventPut    EventKind = 10 // Name is the key, Body a Change
+	EventDelete EventKind = 11 // Name is the key, Body a Change
+	EventLeader EventKind = 12 // Name is the election, Body a LeaderInfo
+	EventTask   EventKind = 13 // Name is the queue, N the task, Body a TaskResult: it is finished
+
+	// EventCancel: the running task N is to be cancelled. Seq is SessionState.Cancels after
+	// this.
+	EventCancel EventKind = 14
+
+	// EventRestored: a backup has replaced the state. No change leads from what a watcher
+	// knows to what there is, so it reads everything anew.
+	EventRestored EventKind = 15
 )
 
-// Event tells what a command changed. Events with a Session go to that session
-// only and may be lost: its owner asks again (QueryWait, QueryClaims) when the
-// counters in its keepalive answers, or a new leader, say so. Events without one
-// are observable: each has its own Rev, and Last marks the end of a transaction.
+// Event tells what a command changed.
+//
+// Events with a Session go to that session only and may be lost: the voter that would
+// tell it may be cut off, or gone. Its owner asks again (QueryWait, QueryClaims) when the
+// counters in its keepalive answers, or a new leader, say so. Without that, a grant that
+// got lost would leave a lock taken by somebody who does not know.
+//
+// Events without one are observable: each has its own Rev, and Last marks the end of a
+// transaction, so that a watcher can go on from any of them and knows when it has seen a
+// whole.
 type Event struct {
 	Kind    EventKind
-	Session SessionID
-	Seq     uint64
+	Session SessionID // whom it is for; 0 for everybody who watches
+	Seq     uint64    // of the Acquire that it is about, mostly
 	Token   Token
-	Rev     Rev
-	Last    bool
-	N       uint64
-	Name    string
+	Rev     Rev    // its own, if it is observable
+	Last    bool   // the last change of its transaction
+	N       uint64 // by Kind, as the Body
+	Name    string // of the lock, election, key or queue
 	Body    []byte
 }
 

@@ -1,16 +1,18 @@
 package machine
 
 // usage is what became of a name so far, in cluster time, mostly for people and their
-// graphs. It goes with the record.
+// graphs. It goes with the record. As part of the state it is the same wherever one asks,
+// and outlives a change of leader; a count in each node would begin anew with each of
+// them.
 type usage struct {
 	Usage
 	vacant uint64 // since when nobody has it; 0 while somebody does
 	first  uint64 // of a semaphore that was resized: how many permits it had
 
 	// Places, which follow from the rest.
-	older, newer *lock  // among the idle, if the lock is listed
-	rank         int    // in names.ranked
-	line         uint32 // how many waited when it was ranked last
+	idle links[lock] // among the idle, if the lock is listed
+	rank int         // in names.ranked
+	line uint32      // how many waited when it was ranked last
 }
 
 func (u *usage) fields(k *coder) {
@@ -55,6 +57,7 @@ func (l *locks) rank(k *lock) {
 }
 
 // before puts the longest line first, then the one that was waited for the most so far.
+// The last difference is the name, or two replicas could show another order.
 func (k *lock) before(o *lock) bool {
 	a, b := k.use, o.use
 	if a.line != b.line {

@@ -11,12 +11,27 @@ func (op Op) Known() bool {
 	switch op {
 	case OpTick, OpOpenSession, OpKeepAlive, OpCloseSession, OpExpire, OpEndSession, OpResume, OpSuspend,
 		OpAcquire, OpCancelWait, OpRelease, OpAnnounce, OpDowngrade, OpRevoke, OpTransfer, OpResize,
-		OpTxn, OpCompact, OpAdmit, OpAdd, OpSwapCounter, OpIDBlock,
-		OpQueue, OpSubmit, OpWant, OpFinish, OpCancelTask, OpPause, OpSweep, OpCron, OpBounds:
+		OpTxn, OpCompact, OpAdmit, OpAdd, OpSwapCounter, OpIDBlock, OpTake, OpSetLimit,
+		OpQueue, OpSubmit, OpWant, OpFinish, OpCancelTask, OpPause, OpSweep, OpCron, OpBounds, OpRestore:
 		return true
 	}
 	return false
 }
+
+// written reports what is wrong with the first byte of an entry or a snapshot, which is the version of
+// its form.
+func written(b []byte, known byte) error {
+	switch {
+	case len(b) == 0 || b[0] == 0:
+		return fmt.Errorf("%d bytes have no version", len(b))
+	case b[0] != known:
+		return fmt.Errorf("%d bytes are of version %d, and this program knows %d: a newer one wrote them; update this node", len(b), b[0], known)
+	}
+	return nil
+}
+
+// Ledger reports whether a command is about tasks and their queues.
+func (op Op) Ledger() bool { return op >= OpQueue && op <= OpCron }
 
 // foreign returns an error if a command is of a newer version. To skip it would be to
 // diverge from the replicas that know it without a word (R1), so the replica stops before

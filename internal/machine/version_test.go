@@ -18,15 +18,16 @@ func TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped(t *testing
 	}
 	require.NoError(t, do(OpTick))
 	before := m.Digest()
-	require.ErrorContains(t, do(OpTick, OpBounds+1), "entry 2 has command 51, which this version does not know")
+	require.ErrorContains(t, do(OpTick, OpRestore+1), "entry 2 has command 52, which this version does not know")
 	require.Equal(t, before, m.Digest(), "nothing of the entry is done")
+	const newer = "version 2, and this program knows 1: a newer one wrote them; update this node"
 	entry := AppendEntry(nil, Stamp{Clock: 9}, [][]byte{Encode(&Cmd{Op: OpTick})})
 	entry[0]++
 	_, err := m.Apply(2, 1, entry)
-	require.ErrorContains(t, err, "no known version")
+	require.ErrorContains(t, err, newer)
 	snapshot := m.Encode()
 	snapshot[0]++
-	require.ErrorContains(t, m.Restore(snapshot), "no known version")
+	require.ErrorContains(t, m.Restore(snapshot), newer)
 	require.Equal(t, before, m.Digest())
 	require.NoError(t, do(OpTick), "what it knows it goes on doing")
 	cmd := Encode(&Cmd{Session: 1 << 50, Seq: 7, Floor: 3, Done: []uint64{5, 6}, Op: 77, Body: []byte("b")})

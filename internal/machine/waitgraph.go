@@ -2,22 +2,34 @@ package machine
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 )
 
 // The wait graph. A wait ends when those who have its lock have let go. A hold ends only
 // when the calls made in its context have returned, so it depends on the waits that name
 // it in their lineage, and on nothing else: without lineage nothing ever looks like a
-// deadlock (protocol 21). Those ahead in the line wait for the same holds and add nothing,
-// but for one that waits for other locks as well. A wait that becomes a hold has nothing
-// under it yet. So a cycle can only come into being when a wait does, and goes through it.
+// deadlock. Whoever took all waits of a session for waits of all its holds would refuse two
+// goroutines of one node that want the same lock, each after the other.
+//
+// Those ahead in the line wait for the same holds and add nothing, but for one that waits for
+// other locks as well. A wait that becomes a hold has nothing under it yet. So a cycle can only
+// come into being when a wait does, and goes through it.
+//
+//	one has a, and waits for b in the context of that
+//	two has b, and asks for a in the context of that: this is the goal of the search
+//
+// The search starts from who has a. One does not let go before its wait for b has ended,
+// and that ends when two lets go. But two waits for the goal: the circle is closed.
 
-// deadlock returns the cycle that the wait r has closed, or nil.
+// deadlock returns the cycle that the wait r has closed, or nil. It gives up after
+// Bounds.Edges steps and lets the wait in: a deadlock among so many is left to the
+// deadlines of the callers, because every replica stands still while one searches.
 func (l *locks) deadlock(r *request) *Cycle {
 	if len(r.detail().lineage) == 0 {
 		return nil
 	}
-	s := search{goal: r, seen: map[*request][]Edge{r: nil}, left: l.limit.Edges, together: l.together > 0}
+	s := search{goal: r, seen: map[*request][]Edge{r: nil}, free: map[*lock]bool{}, left: l.limit.Edges, together: l.together > 0}
 	edges := s.wait(r)
 	if edges == nil {
 		return nil
@@ -29,10 +41,11 @@ func (l *locks) deadlock(r *request) *Cycle {
 // search is one walk along the wait graph. Its methods return the way to a hold that the
 // goal was made under, last step first, or nil if there is none.
 type search struct {
-	goal     *request
+	goal     *request            // the wait that is new
 	seen     map[*request][]Edge // holds, and waits for several locks, with what was found
-	left     uint64              // edges that may still be looked at
-	together bool                // there are waits for several locks
+	free     map[*lock]bool      // locks all of whose holders may let go at any time
+	left     uint64              // edges and holders that may still be looked at
+	together bool                // there are waits for several locks, so those ahead in a line matter
 }
 
 // wait follows a wait over all that it waits for.
@@ -49,11 +62,17 @@ func (s *search) wait(w *request) []Edge {
 	return nil
 }
 
+// passed marks a wait for several locks from which no way was found. Nor is there one from those
+// ahead of it, whom it waits for as well: to look at them again, from each who stands behind, would
+// take seconds in a line of thousands.
+var passed = []Edge{}
+
 // place follows a wait over those who have a lock, and over those ahead who wait for
 // others besides it.
 func (s *search) place(p *request) []Edge {
-	for h := p.lock.holder; h != nil; h = h.next {
+	for h := range s.holders(p.lock) {
 		if edges, stuck := s.hold(h.whole()); stuck {
+			// Clipped, since seen keeps this way: another append to it would write over this one.
 			return append(slices.Clip(edges), step(p, h))
 		}
 	}
@@ -62,25 +81,30 @@ func (s *search) place(p *request) []Edge {
 	}
 	for ahead := p.prev; ahead != nil; ahead = ahead.prev {
 		w := ahead.whole()
-		if _, seen := s.seen[w]; seen || w.detail().places == nil {
+		way, seen := s.seen[w]
+		if way != nil {
+			return nil
+		}
+		if seen || w.detail().places == nil {
 			continue
 		}
 		s.seen[w] = nil
 		if edges := s.wait(w); edges != nil {
 			return append(slices.Clip(edges), step(p, ahead))
 		}
+		s.seen[w] = passed
+		return nil
 	}
 	return nil
 }
 
-// permits follows a wait for permits. It is stuck only if those whose holders are not
-// stuck do not suffice for it, or for somebody ahead of it.
+// permits follows a wait for permits. It is stuck only if those whose holders are not stuck
+// do not suffice for it, or for somebody ahead of it. Of three permits, two are held by
+// somebody who is stuck and one by somebody who is not: who waits for one gets it, who
+// waits for two never does.
 func (s *search) permits(p *request) (way []Edge) {
-	need, room := 0, int(p.lock.permits)
-	for w := p; w != nil; w = w.prev {
-		need = max(need, len(w.more.slots))
-	}
-	for h := p.lock.holder; h != nil; h = h.next {
+	room := int(p.lock.permits)
+	for h := range s.holders(p.lock) {
 		if edges, stuck := s.hold(h); stuck {
 			room -= len(h.more.slots)
 			if way == nil {
@@ -88,13 +112,38 @@ func (s *search) permits(p *request) (way []Edge) {
 			}
 		}
 	}
-	if need <= room {
-		return nil
+	for w := p; w != nil && way != nil; w = w.prev {
+		if len(w.more.slots) > room {
+			return way
+		}
 	}
-	return way
+	return nil
 }
 
-// hold reports whether a hold cannot end before the goal does.
+// holders yields those who have a lock and may be stuck. Mostly that is nobody, however many they
+// are, and then nobody else who waits for that lock looks at them again.
+func (s *search) holders(k *lock) iter.Seq[*request] {
+	return func(yield func(*request) bool) {
+		free := true
+		for h := k.holder; h != nil && !s.free[k]; h = h.next {
+			if s.left == 0 {
+				return
+			}
+			s.left--
+			if len(h.detail().under) == 0 && !slices.Contains(s.goal.more.lineage, h.ref()) {
+				continue
+			}
+			if free = false; !yield(h) {
+				return
+			}
+		}
+		s.free[k] = free
+	}
+}
+
+// hold reports whether a hold cannot end before the goal does. A hold that was looked at
+// before is not looked at again, or a graph with many ways to one hold would cost more
+// than the bound.
 func (s *search) hold(h *request) (way []Edge, stuck bool) {
 	if slices.Contains(s.goal.more.lineage, h.ref()) {
 		return nil, true
@@ -121,7 +170,13 @@ func step(w, other *request) Edge {
 	return Edge{Lock: w.lock.name, Waiter: w.owner(), Holder: other.owner()}
 }
 
-// hang enters a wait under each hold of its lineage that is one.
+// known leaves out of a lineage what is not held. It could be held later: a snapshot of then would
+// have the wait under that hold, and the replica that applied the log would not (R1).
+func (l *locks) known(lineage []HoldRef) []HoldRef {
+	return slices.DeleteFunc(lineage, func(ref HoldRef) bool { return l.hold(ref) == nil })
+}
+
+// hang enters a wait under those holds of its lineage that are still held.
 func (l *locks) hang(r *request) {
 	for _, ref := range r.detail().lineage {
 		h := l.hold(ref)

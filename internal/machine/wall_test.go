@@ -40,7 +40,7 @@ func TestEL08_WallClocksEndNoLeadership(t *testing.T) {
 			alive = []SessionID{a, b}
 		}
 		do(at, 0, OpKeepAlive, &KeepAlive{Sessions: alive})
-		for _, e := range do(at, 0, OpExpire, &Expire{Limit: 10, Election: second}).Events {
+		for _, e := range do(at, 0, OpExpire, &Expire{Limit: 10}).Events {
 			if e.Kind != EventGranted {
 				continue
 			}

@@ -5,14 +5,26 @@ import (
 	"sort"
 )
 
-// window is what a session remembers of its commands, so that none is applied
-// twice (L4). A sequence is in one of three states: forgotten (below floor, or in
-// done), answered (in answers), or not seen yet.
+// window is what a session remembers of its commands, so that none is applied twice (L4).
+// A sequence is in one of three states: forgotten (below floor, or in done), answered (in
+// answers), or not seen yet.
+//
+// A copy of an answered one gets its answer again, and a copy of a forgotten one is
+// refused: its sender has acknowledged it, so nobody waits. This is the table of clients
+// of the thesis of D. Ongaro, section 6.3, for clients with many commands under way at a
+// time.
+//
+// With floor 5, done 7-8 and an answer to 6:
+//
+//	1 2 3 4     5          6          7 8         9 ...
+//	forgotten   not seen   answered   forgotten   not seen
+//
+// When 5 and 6 are acknowledged the floor goes to 9, and nothing is left to remember.
 type window struct {
 	floor   uint64
-	done    []span // forgotten from floor on: sorted, disjoint, not touching, above floor
-	answers map[uint64]Result
-	bytes   uint64 // of the bodies of answers
+	done    []span            // forgotten from floor on: sorted, disjoint, not touching, above floor
+	answers map[uint64]Result // by sequence
+	bytes   uint64            // of the bodies of answers
 }
 
 // span is the sequences from, from+1, ... to-1.
@@ -20,18 +32,26 @@ type span struct{ from, to uint64 }
 
 func (s *span) fields(k *coder) { k.u64(&s.from); k.u64(&s.to) }
 
+// maxDone is how many of Cmd.Done are looked at. Each may move all that are remembered, and all
+// replicas stand still for that long: with 300 000 of them, which fit one command, for minutes.
+const maxDone = 4096
+
 // acknowledge forgets the answers that the sender has or does not want any more.
 func (w *window) acknowledge(floor uint64, done []uint64, most uint64) {
-	for _, seq := range done {
+	for _, seq := range done[:min(len(done), maxDone)] {
 		w.forget(seq)
 	}
-	for uint64(len(w.done)) > most { // more holes than commands may be outstanding: refusing the oldest is safe
+	// A sender that acknowledges every other command would leave holes without end. There
+	// are more than it may have commands outstanding, so the oldest hole is of one that it
+	// has given up: to refuse that is safe.
+	for uint64(len(w.done)) > most {
 		floor = max(floor, w.done[0].to)
 		w.raise(floor)
 	}
 	w.raise(floor)
 }
 
+// raise moves the floor up, and on over what was forgotten just above it.
 func (w *window) raise(floor uint64) {
 	if floor > w.floor {
 		w.drop(w.floor, floor)
@@ -76,6 +96,7 @@ func (w *window) refuse(seq uint64) {
 
 // forget puts seq into done. The floor is raised when the last one has come.
 func (w *window) forget(seq uint64) {
+	// The largest number has none after it, where its span would have to end. No sender gets there.
 	if seq == 1<<64-1 || w.forgotten(seq) {
 		return
 	}

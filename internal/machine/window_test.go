@@ -23,3 +23,14 @@ func TestARefusedCommandAtTheFloorLeavesAStateThatASnapshotRestores(t *testing.T
 	require.Equal(t, Stale, do(Cmd{Session: s, Seq: 3, Floor: 3, Op: OpAdd, Body: add}).Code, "its sender was told that nothing happened")
 	require.NoError(t, New().Restore(m.Encode()))
 }
+
+func TestOneCommandAcknowledgesSoManyOthersOnly(t *testing.T) {
+	w := window{floor: 1}
+	var done []uint64
+	for seq := uint64(100_000); seq > 1; seq -= 2 {
+		done = append(done, seq)
+	}
+	w.acknowledge(1, done, 1<<20)
+	require.Len(t, w.done, 4096)
+	require.NoError(t, w.check())
+}

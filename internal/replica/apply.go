@@ -56,7 +56,9 @@ func (r *Replica) ApplyEntries(m *raftpb.Message) (outs []machine.Outcome, resp 
 	return outs, resp, nil
 }
 
-// stepApplied takes the news that entries are applied.
+// stepApplied takes the news that entries are applied. The machine is not looked at
+// here, since another goroutine may be applying the next entries: what the loop must
+// know of it comes with the response.
 func (r *Replica) stepApplied(m *raftpb.Message) error {
 	t, verdicts, ok := decodeTimers(m.GetContext())
 	if !ok || len(m.GetEntries()) == 0 {
@@ -64,6 +66,10 @@ func (r *Replica) stepApplied(m *raftpb.Message) error {
 	}
 	for _, e := range m.GetEntries() {
 		if e.GetType() == raftpb.EntryNormal {
+			// Of this office: those of an earlier one are not in the load.
+			if e.GetTerm() == r.term {
+				r.load.applied += uint64(len(e.GetData()))
+			}
 			continue
 		}
 		if len(verdicts) == 0 {
@@ -71,6 +77,7 @@ func (r *Replica) stepApplied(m *raftpb.Message) error {
 		}
 		accepted := verdicts[0] != 0
 		verdicts, r.changing = verdicts[1:], false
+		// Otherwise a snapshot has brought its group with it, and this change is in that.
 		if accepted && e.GetIndex() > r.restored {
 			r.follow(e)
 		}
@@ -96,6 +103,7 @@ func (r *Replica) enter(t timers) {
 		return // lost meanwhile; the next Ready says so
 	}
 	r.office = office{serving: true, clock0: t.clock, last: t.clock}
+	r.load = load{}
 	for _, m := range r.early {
 		_ = r.raw.Step(m) // a round that raft does not take is one that got lost
 	}
@@ -109,9 +117,16 @@ func (r *Replica) follow(e *raftpb.Entry) {
 		r.err = r.fatal(fmt.Sprintf("change the voters at %d", e.GetIndex()), err)
 		return
 	}
-	r.conf = r.raw.ApplyConfChange(cc)
+	r.regroup(r.raw.ApplyConfChange(cc))
 }
 
+// regroup notes the configuration that raft has now.
+func (r *Replica) regroup(conf *raftpb.ConfState) { r.conf, r.joint = conf, isJoint(conf) }
+
+func isJoint(conf *raftpb.ConfState) bool { return len(conf.GetVotersOutgoing()) > 0 }
+
+// verdict is what the loop hears of one change of the group. It cannot judge for itself: the
+// machine has gone on by then.
 func verdict(accepted bool) byte {
 	if accepted {
 		return 1

@@ -81,7 +81,8 @@ func (r *Replica) Change(now Now, cc *raftpb.ConfChangeV2) (err error) {
 	return nil
 }
 
-// try carries a change out on a copy, as raft will (raft.go, applyConfChange).
+// try carries a change out on a copy, as raft will (raft.go, applyConfChange). LastIndex only says
+// where a new follower's log is tried first, which does not matter to whether the change is lawful.
 func try(t tracker.ProgressTracker, cc *raftpb.ConfChangeV2) (tracker.ProgressTracker, error) {
 	changer := confchange.Changer{Tracker: t, LastIndex: 1}
 	var err error
@@ -128,9 +129,7 @@ func (g *Group) Reconfigure(m *machine.Machine, e *raftpb.Entry) (accepted bool,
 
 // followed returns the configuration that follows conf.
 func followed(conf *raftpb.ConfState, cc *raftpb.ConfChangeV2) (*raftpb.ConfState, error) {
-	t := tracker.MakeProgressTracker(1, 0)
-	var err error
-	t.Config, t.Progress, err = confchange.Restore(confchange.Changer{Tracker: t, LastIndex: 1}, conf)
+	t, err := tracked(conf)
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +137,24 @@ func followed(conf *raftpb.ConfState, cc *raftpb.ConfChangeV2) (*raftpb.ConfStat
 		return nil, err
 	}
 	return t.ConfState(), nil
+}
+
+// tracked makes of a configuration what raft makes of it.
+func tracked(conf *raftpb.ConfState) (t tracker.ProgressTracker, err error) {
+	// How much may be in flight is no part of a configuration, so any numbers do.
+	t = tracker.MakeProgressTracker(1, 0)
+	t.Config, t.Progress, err = confchange.Restore(confchange.Changer{Tracker: t, LastIndex: 1}, conf)
+	return t, err
+}
+
+// possible says why there is no group of that configuration. Raft would panic then.
+func possible(conf *raftpb.ConfState) error {
+	conf = raftpb.EnsureConfState(conf)
+	t, err := tracked(conf)
+	if err != nil {
+		return err
+	}
+	return conf.Equivalent(t.ConfState())
 }
 
 // decodeChange reads a change as raft and as the machine see it.

@@ -169,3 +169,121 @@ func TestALeaderThatStoodStillChangesNothingUntilItKnowsWhoAnswers(t *testing.T)
 	}
 	require.NoError(t, leader.Change(planned))
 }
+
+// P10: a voter that gives its seat away is the first to hear that the change is over, and of
+// an entry after it; then the leader dies. The others still believe to need its vote, and
+// it refuses theirs, having more of the log, and cannot stand itself any more
+// (etcd-io/etcd#12359). Its refusal tells them that the change is over.
+func TestADeadLeaderAfterASwapDoesNotLeaveTheGroupWithoutOne(t *testing.T) {
+	c := newCluster(t, 3)
+	leader := c.elect(1)
+	c.join(4)
+	require.NoError(t, leader.Change(change(named(7, four), learner(4))))
+	c.settle()
+	joint := leader.m.Applied() + 1
+	c.lose = func(m *raftpb.Message) bool {
+		beyond := m.GetCommit() > joint || len(m.GetEntries()) > 0 && m.GetEntries()[len(m.GetEntries())-1].GetIndex() > joint+1
+		return m.GetFrom() == 1 && m.GetTo() != 3 && beyond
+	}
+	require.NoError(t, leader.Change(change(after(7, 9), vote(4), learner(3))))
+	c.settle()
+	leader.enqueue(machine.OpOpenSession, machine.Cmd{}, &machine.OpenSession{TTL: 1 << 40, Node: "a", Boot: 1, Nonce: 1})
+	c.settle()
+	require.Equal(t, []uint64{3}, c.nodes[3].Configuration().GetLearners())
+	require.NotEmpty(t, c.nodes[2].Configuration().GetVotersOutgoing())
+	require.NotEmpty(t, c.nodes[4].Configuration().GetVotersOutgoing())
+	c.cut[1], c.lose = true, nil
+	c.pass(5 * second)
+	require.True(t, c.nodes[2].Serving() || c.nodes[4].Serving(), "one of three voters is gone, and nobody leads")
+	require.Equal(t, c.nodes[2].m.Hash(), c.nodes[4].m.Hash(), "R1")
+}
+
+// W1: 1 and 2 have an entry that was never committed, and 2 is about to write another one in
+// its place when it refuses 1 its vote. What 2 tells is not about that entry.
+func TestARefusalDoesNotCommitWhatIsAboutToBeOverwritten(t *testing.T) {
+	c := newCluster(t, 5)
+	old := c.elect(1)
+	s := old.open("a", 1<<40)
+	c.pass(200 * ms)
+	apart := func(m *raftpb.Message) bool { return m.GetFrom() <= 2 != (m.GetTo() <= 2) }
+	c.lose = apart
+	before := old.m.Applied()
+	for i := range 10 {
+		add(old, s, uint64(i+1))
+		c.settle()
+	}
+	c.pass(3 * second)
+	two := c.nodes[2]
+	c.lose = func(m *raftpb.Message) bool { return apart(m) && m.GetFrom() != 2 && m.GetTo() != 2 }
+	two.stuck = true
+	for two.raw.BasicStatus().GetCommit() <= before {
+		c.pass(20 * ms)
+	}
+	c.nodes[1].Campaign()
+	c.settle()
+	two.stuck = false
+	for _, m := range two.own(two.write()) {
+		if !c.lose(m) {
+			c.bring(m)
+		}
+	}
+	c.pass(2 * second)
+	require.Zero(t, c.nodes[1].m.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N)
+	c.lose = nil
+	c.pass(2 * second)
+	for _, id := range c.ids {
+		require.Equal(t, c.nodes[3].m.Hash(), c.nodes[id].m.Hash(), "R1: %d", id)
+	}
+}
+
+// One of five refuses its vote and tells what is committed; the others elect the candidate.
+func TestARefusalDoesNotEndAnElectionThatIsWon(t *testing.T) {
+	c := newCluster(t, 5)
+	old := c.elect(1)
+	s := old.open("a", 1<<40)
+	c.pass(200 * ms)
+	at := old.m.Applied()
+	c.lose = func(m *raftpb.Message) bool { // 3, 4 and 5 get the next entry, and not that it is committed
+		last := m.GetIndex() + uint64(len(m.GetEntries()))
+		return m.GetFrom() == 1 && m.GetTo() > 2 && (m.GetCommit() > at || m.GetType() == raftpb.MsgApp && last > at+1)
+	}
+	add(old, s, 1)
+	c.settle()
+	add(old, s, 2) // only 2 gets this one
+	c.settle()
+	c.cut[1], c.lose = true, nil
+	for range 16 { // the lease of the dead leader ends
+		c.now += 20 * ms
+		for _, id := range c.ids {
+			c.nodes[id].Tick()
+		}
+	}
+	c.nodes[3].Campaign()
+	c.settle()
+	require.True(t, c.nodes[3].Serving())
+}
+
+// Raft proposes the end of a joint group when an entry is applied, and drops that while the
+// leadership is being handed on. If nobody takes it over there may be no next entry.
+func TestAJointGroupEndsAlthoughTheLeadershipWasToBeHandedOn(t *testing.T) {
+	c := newCluster(t, 3)
+	leader := c.elect(1)
+	c.join(4)
+	require.NoError(t, leader.Change(change(named(7, four), learner(4))))
+	c.settle()
+	leader.busy = true
+	require.NoError(t, leader.Change(change(after(7, 9), vote(4), learner(3))))
+	c.settle()
+	c.cut[2] = true
+	leader.Transfer(2)
+	leader.busy = false
+	for _, m := range leader.apply() {
+		c.bring(m)
+	}
+	c.settle()
+	require.NotEmpty(t, leader.Configuration().GetVotersOutgoing())
+	c.pass(5 * second)
+	require.True(t, leader.Serving())
+	require.Empty(t, leader.Configuration().GetVotersOutgoing())
+	require.Equal(t, []uint64{1, 2, 4}, leader.Configuration().GetVoters())
+}

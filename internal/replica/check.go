@@ -30,8 +30,9 @@ func acknowledges(t raftpb.MessageType) bool {
 	return t == raftpb.MsgAppResp || t == raftpb.MsgVoteResp || t == raftpb.MsgPreVoteResp
 }
 
-// travels reports whether peers send such messages to each other, or the shell does for
-// them, as with a snapshot that it has received. Proposals are not forwarded.
+// travels reports whether peers send such messages to each other, or the shell does for them, as
+// with a snapshot that it has received. Proposals are not forwarded, because the leader that
+// packs a command stamps it.
 func travels(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
@@ -42,6 +43,9 @@ func travels(t raftpb.MessageType) bool {
 	return false
 }
 
+// checkEntries looks at what raft takes on trust. A read round without its id, or with half of its
+// number, would make it panic; entries with a gap, or with terms that go back, would be written and
+// break the log of this replica (Raft, section 5.3, Log Matching).
 func checkEntries(m *raftpb.Message) error {
 	entries := m.GetEntries()
 	switch m.GetType() {
@@ -49,9 +53,17 @@ func checkEntries(m *raftpb.Message) error {
 		if len(entries) != 1 || entries[0] == nil {
 			return fmt.Errorf("%w: %v from %x has %d ids", ErrRefused, m.GetType(), m.GetFrom(), len(entries))
 		}
+	// It names read rounds by a number, as the heartbeat did that it answers.
+	case raftpb.MsgHeartbeatResp:
+		if n := len(m.GetContext()); n != 0 && n != 8 {
+			return fmt.Errorf("%w: %v from %x names read rounds in %d bytes", ErrRefused, m.GetType(), m.GetFrom(), n)
+		}
 	case raftpb.MsgSnap:
 		if meta := m.GetSnapshot().GetMetadata(); meta.GetIndex() == 0 || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm() {
 			return fmt.Errorf("%w: a snapshot of entry %d in term %d from %x in term %d", ErrRefused, meta.GetIndex(), meta.GetTerm(), m.GetFrom(), m.GetTerm())
+		}
+		if err := possible(m.GetSnapshot().GetMetadata().GetConfState()); err != nil {
+			return fmt.Errorf("%w: a snapshot from %x of no possible group: %w", ErrRefused, m.GetFrom(), err)
 		}
 	case raftpb.MsgApp:
 		index, term := m.GetIndex(), m.GetLogTerm()

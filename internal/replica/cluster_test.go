@@ -24,6 +24,7 @@ type cluster struct {
 	ids   []uint64
 	now   uint64
 	cut   map[uint64]bool
+	lose  func(*raftpb.Message) bool // if set, of single messages
 }
 
 type node struct {
@@ -223,7 +224,7 @@ func (c *cluster) settle() {
 		for _, id := range c.ids {
 			for _, m := range c.nodes[id].turn() {
 				quiet = false
-				if !c.cut[m.GetFrom()] && !c.cut[m.GetTo()] {
+				if !c.cut[m.GetFrom()] && !c.cut[m.GetTo()] && (c.lose == nil || !c.lose(m)) {
 					c.bring(m)
 				}
 			}
@@ -263,7 +264,7 @@ func (c *cluster) elect(id uint64) *node {
 
 func (n *node) enqueue(op machine.Op, c machine.Cmd, body machine.Message) {
 	c.Op, c.Body = op, machine.Encode(body)
-	require.True(n.cluster.t, n.Enqueue(machine.Encode(&c)))
+	require.True(n.cluster.t, n.Enqueue(Prompt, machine.Encode(&c)))
 }
 
 // open opens a session and returns its id.

@@ -31,35 +31,19 @@ func (c *cluster) ends(ttl, office uint64) (lasted uint64, changes int) {
 	return c.now - began, changes
 }
 
-// The bound that package session states: 1.1 TTL, g once, and a second for each
+// The bound that package session states: 1.1 TTL, and a second for each
 // change of leader, the stamps of which may be that old.
 func TestADeadSessionEndsWithinItsBoundHoweverOftenLeadersChange(t *testing.T) {
 	for _, ttl := range []uint64{3 * second, 10 * second} {
 		for _, changes := range []uint64{1, 3, 20} {
 			t.Run(fmt.Sprintf("TTL %d s, %d changes", ttl/second, changes), func(t *testing.T) {
-				g := max(2*second, 320*ms+ttl/3)
-				lasts := ttl + ttl/10 + g
+				lasts := ttl + ttl/10
 				lasted, seen := newCluster(t, 3).ends(ttl, lasts/(changes+1))
 				t.Logf("%d ms after %d changes", lasted/ms, seen)
 				require.GreaterOrEqual(t, uint64(seen), changes)
 				require.LessOrEqual(t, lasted, lasts+uint64(seen)*second+40*ms)
-				require.GreaterOrEqual(t, lasted, ttl+ttl/10)
+				require.GreaterOrEqual(t, lasted, lasts)
 			})
 		}
 	}
-}
-
-// A change of leader that the owner had no part in must not make the end of a short
-// session later than a short session's grace.
-func TestTheGraceOfAShortSessionIsShort(t *testing.T) {
-	c := newCluster(t, 3)
-	leader := c.elect(1)
-	s, began := leader.open("dead", 3*second), c.now
-	c.pass(second)
-	leader.Transfer(2)
-	c.settle()
-	for c.nodes[2].isOpen(s) {
-		c.pass(20 * ms)
-	}
-	require.InDelta(t, 5300*ms, c.now-began, 1100*ms, "3.3 s, the grace of 2 s, and at most a second of the old leader's last stamp")
 }

@@ -24,8 +24,10 @@
 //     the cluster clock advances by no more than one clock did (protocol 18-20).
 //   - A snapshot is installed only if raft takes it, and the machine is swapped in the
 //     order of the entries around it: see snapshot.go (protocol 17).
-//   - Only a committed Expire ends a session, and every command that was queued
+//   - Only a committed Expire ends a session, and every prompt command that was queued
 //     when it was packed, a renewal perhaps, stands before it in the log.
+//   - Tasks wait for locks, never locks for tasks: see load.go. Commands of one [Line] stand
+//     in the log in the order in which they were queued.
 //
 // # Concurrency
 //

@@ -33,6 +33,7 @@ func (r *Replica) contain(doing string) {
 	}
 }
 
+// fatal makes the error of what recover returned, which need not be one.
 func (r *Replica) fatal(doing string, cause any) error {
 	err, ok := cause.(error)
 	if !ok {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"strings"
 
 	"go.etcd.io/raft/v3"
 )
@@ -31,10 +32,18 @@ type logger struct {
 	panics raft.Logger
 }
 
-func (l *logger) Debug(...any)                {}
-func (l *logger) Debugf(string, ...any)       {}
-func (l *logger) Info(v ...any)               { l.to.Debug("raft: " + fmt.Sprint(v...)) }
-func (l *logger) Infof(f string, v ...any)    { l.to.Debug("raft: " + fmt.Sprintf(f, v...)) }
+func (l *logger) Debug(...any)          {}
+func (l *logger) Debugf(string, ...any) {}
+func (l *logger) Info(v ...any)         { l.to.Debug("raft: " + fmt.Sprint(v...)) }
+
+// Infof leaves out what raft says of each write whose entries it has let go of already: under load
+// that is dozens of lines a second, in which the elections were not to be found.
+func (l *logger) Infof(f string, v ...any) {
+	if !strings.Contains(f, "missing from unstable log") {
+		l.to.Debug("raft: " + fmt.Sprintf(f, v...))
+	}
+}
+
 func (l *logger) Warning(v ...any)            { l.to.Debug("raft: " + fmt.Sprint(v...)) }
 func (l *logger) Warningf(f string, v ...any) { l.to.Debug("raft: " + fmt.Sprintf(f, v...)) }
 func (l *logger) Error(v ...any)              { l.to.Warn("raft: " + fmt.Sprint(v...)) }

@@ -8,7 +8,7 @@ import (
 
 const (
 	second      = 1_000_000_000
-	expireLimit = 1000 // sessions that one Expire ends
+	expireLimit = 1000 // sessions that one Expire ends, or its entry would hold up all others
 )
 
 // office is the time during which this replica serves as the leader of one term,
@@ -33,6 +33,8 @@ func (o *office) clock(mono uint64) uint64 {
 	return max(o.last, o.clock0+mono-o.mono0)
 }
 
+// stamped remembers an Expire until it is applied. Until then the machine still shows the same
+// sessions as overdue, and every entry would carry another one for them.
 func (o *office) stamped(clock uint64, expires bool) {
 	o.last = clock
 	if expires {
@@ -42,20 +44,19 @@ func (o *office) stamped(clock uint64, expires bool) {
 
 // pass notes a reading of the monotonic clock. If the loop stood still for longer
 // than an election takes, another may have led meanwhile, and owners could not
-// renew: the clock goes on from the last stamp as it would after an election. It
-// has thereby given every session the whole gap, so that no other grace is due.
+// renew: the clock goes on from the last stamp as it would after an election.
 func (r *Replica) pass(mono uint64) {
 	o := &r.office
 	if o.based && (mono < r.mono || mono-r.mono > r.election) {
 		o.clock0, o.mono0 = o.last, mono
-		r.blind = mono + 3*r.election
+		r.blind = mono + 3*r.election // see Change
 	}
 	r.mono = mono
 }
 
 // prepare encodes the commands of the leader itself.
 func (r *Replica) prepare() {
-	expire := machine.Expire{Limit: expireLimit, Election: r.election}
+	expire := machine.Expire{Limit: expireLimit}
 	r.expire = machine.Encode(&machine.Cmd{Op: machine.OpExpire, Body: machine.Encode(&expire)})
 	r.tick = machine.Encode(&machine.Cmd{Op: machine.OpTick})
 }
@@ -69,16 +70,40 @@ func (r *Replica) chore(clock uint64) (cmd []byte, expires bool) {
 	if t.expiry <= clock && o.expires == 0 {
 		return r.expire, true
 	}
-	if len(r.queue.cmds) > 0 {
+	if len(r.queues[Prompt].cmds) > 0 {
 		return nil, false // their entry is a stamp, too
 	}
 	stale := t.clock < o.last // an entry under way will do what is due until o.last
 	due := t.due <= clock && (t.due > o.last || !stale)
-	armed := t.due != never || t.expiry != never
-	if due || armed && clock-o.last >= o.unwritten() {
+	if due || r.armed() && clock-o.last >= o.unwritten() {
 		return r.tick, false
 	}
 	return nil, false
+}
+
+// armed reports whether the leader has to write something now and then: while a timer runs, and
+// while the group is joint. Raft looks whether it can end that when an entry is applied, and not
+// again if the leadership was being handed on at that moment.
+func (r *Replica) armed() bool {
+	return r.timers.due != never || r.timers.expiry != never || r.joint
+}
+
+// Rest returns for how many ns from the last Ready on this replica has no reason of its own to
+// write, if it leads: no session is overdue before then, and nothing else is due. A shell that
+// hears nothing either may sleep as long, where it would otherwise look again at each tick.
+func (r *Replica) Rest() uint64 {
+	o, t := &r.office, &r.timers
+	if !o.based || r.held || len(r.queues[Prompt].cmds)+len(r.queues[Bulk].cmds) > 0 {
+		return 0
+	}
+	next := t.due
+	if o.expires == 0 {
+		next = min(next, t.expiry)
+	}
+	if r.armed() {
+		next = min(next, o.last+o.unwritten())
+	}
+	return next - min(next, o.clock(r.mono))
 }
 
 const (
@@ -104,6 +129,8 @@ type timers struct {
 
 const never = 1<<64 - 1
 
+// timersOf is for the goroutine that applies. The loop never asks the machine itself: it would
+// have to wait for its lock.
 func timersOf(m *machine.Machine) timers {
 	t := timers{clock: m.Clock(), due: never, expiry: never}
 	if due, some := m.NextDue(); some {

@@ -81,19 +81,20 @@ func TestTheClockStandsWhileNobodyLeadsAndOnANodeThatLedBefore(t *testing.T) {
 	require.IsNonDecreasing(t, stamps)
 }
 
-func TestASessionThatIsOverdueAfterALeaderChangeIsGracedOnce(t *testing.T) {
+func TestAChangeOfLeaderAddsOnlyWhatTheLastStampMissesToASession(t *testing.T) {
 	c := newCluster(t, 3)
 	first := c.elect(1)
-	s := first.open("a", 3*second)
+	s, began := first.open("a", 3*second), c.now
 	c.pass(3000 * ms)
 	first.Transfer(2)
 	c.settle()
 	heir := c.nodes[2]
 	require.True(t, heir.Serving())
-	c.pass(2 * second)
-	require.True(t, heir.isOpen(s), "the owner could not renew for a while")
-	c.pass(1500 * ms)
-	require.False(t, heir.isOpen(s))
+	for heir.isOpen(s) {
+		c.pass(20 * ms)
+	}
+	require.GreaterOrEqual(t, c.now-began, uint64(3300*ms))
+	require.Less(t, c.now-began, uint64(4320*ms))
 }
 
 func TestAStallOfTheLoopDoesNotCountAgainstTheSessions(t *testing.T) {

@@ -19,11 +19,11 @@ type queue struct {
 	bytes int
 }
 
-// Enqueue queues an encoded command for the next entry. It refuses, and nothing
-// happens, if this replica does not serve or the queue is full. cmd must not change
+// Enqueue queues an encoded command in a line, see [LineOf]. It refuses, and nothing
+// happens, if this replica does not serve or the line is full. cmd must not change
 // any more. What is still queued when leadership is lost is dropped: see Work.Lost.
-func (r *Replica) Enqueue(cmd []byte) (accepted bool) {
-	q := &r.queue
+func (r *Replica) Enqueue(line Line, cmd []byte) (accepted bool) {
+	q := &r.queues[line]
 	full := len(q.cmds) >= maxQueued || q.bytes+len(cmd) > maxQueuedBytes && len(q.cmds) > 0
 	if !r.Serving() || full {
 		return false
@@ -36,24 +36,32 @@ func (r *Replica) Enqueue(cmd []byte) (accepted bool) {
 // DropQueued forgets the commands that are queued and not packed, and returns how
 // many they were: for a shell that tells their callers that nothing happened.
 func (r *Replica) DropQueued() int {
-	n := len(r.queue.cmds)
-	r.queue = queue{}
+	n := len(r.queues[Prompt].cmds) + len(r.queues[Bulk].cmds)
+	r.queues = [Lines]queue{}
 	return n
 }
 
-// pack proposes all that is queued. There is no timer: what queues up while Depth
-// appends are under way is the next batch.
+// pack proposes all that is queued, of the bulk line as much as the load allows. There
+// is no timer: what queues up while Depth appends are under way is the next batch.
 func (r *Replica) pack(now Now) []Packed {
 	if !r.office.serving || r.flight.entries >= r.depth || r.held {
 		return nil
 	}
 	clock := r.office.clock(now.Mono)
 	own, expires := r.chore(clock)
-	if len(r.queue.cmds) == 0 && own == nil {
+	prompt, bulk := &r.queues[Prompt], &r.queues[Bulk]
+	more, bytes := r.load.admit(bulk.cmds, now.Mono)
+	if len(prompt.cmds) == 0 && more == 0 && own == nil {
 		return nil
 	}
+	ahead := len(prompt.cmds)
+	if ahead > 0 {
+		r.load.accompany(now.Mono)
+	}
+	// It may write into the array of prompt behind its end, which harms nothing if raft refuses.
+	cmds := append(prompt.cmds, bulk.cmds[:more]...)
 	stamp := machine.Stamp{Proposer: r.proposer, Number: r.number, Clock: clock, Wall: now.Wall}
-	entries, packed := compose(stamp, r.queue.cmds, own)
+	entries, packed := compose(stamp, cmds, own)
 	err := r.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(r.id), Entries: entries})
 	if err != nil { // not appended: a transfer is under way, or too much is not committed
 		r.held = true
@@ -61,7 +69,31 @@ func (r *Replica) pack(now Now) []Packed {
 	}
 	r.number += uint64(len(entries))
 	r.office.stamped(clock, expires)
-	r.queue = queue{}
+	size := 0
+	for _, e := range entries {
+		size += len(e.GetData())
+	}
+	r.load.depart(size, bytes, now.Mono)
+	*prompt = queue{}
+	bulk.leave(more, bytes)
+	return divide(packed, ahead)
+}
+
+// leave takes the first commands out.
+func (q *queue) leave(n, bytes int) {
+	if q.cmds, q.bytes = q.cmds[n:], q.bytes-bytes; len(q.cmds) == 0 {
+		q.cmds = nil // the array with all that has left
+	}
+}
+
+// divide says of which line the commands of entries are: the first ones are prompt.
+func divide(packed []Packed, prompt int) []Packed {
+	for i := range packed {
+		p := &packed[i]
+		n := min(p.Commands[Prompt], prompt)
+		p.Commands = [Lines]int{n, p.Commands[Prompt] - n}
+		prompt -= n
+	}
 	return packed
 }
 
@@ -74,11 +106,12 @@ func compose(stamp machine.Stamp, cmds [][]byte, own []byte) (entries []*raftpb.
 		cmds = cmds[n:]
 		stamp.Number++
 		if n > 0 {
-			packed = append(packed, Packed{Number: stamp.Number, Commands: n})
+			packed = append(packed, Packed{Number: stamp.Number, Commands: [Lines]int{n}})
 		}
 		if len(cmds) == 0 && own != nil {
 			part, own = append(part, own), nil
 		}
+		// Allocated once: 4 bytes for the length of each command, 64 for the stamp.
 		data := machine.AppendEntry(make([]byte, 0, bytes+4*len(part)+64), stamp, part)
 		entries = append(entries, &raftpb.Entry{Data: data})
 	}

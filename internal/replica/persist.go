@@ -17,11 +17,13 @@ type Log interface {
 	Install(meta *raftpb.SnapshotMetadata, hs *raftpb.HardState) error
 }
 
-// Persist carries out messages of Work.Append, all that queued up while the last
-// write ran: one write, at most one fsync. It returns the responses, which the
-// shell delivers in order: to Step if they are for this replica, behind what is queued
-// to be applied if [Swaps] says so, else to the peer. After an error nothing of this call may be acknowledged; the same messages can be
-// given again if the log says that nothing was written.
+// Persist carries out messages of Work.Append, all that queued up while the last write ran:
+// one write, at most one fsync. It returns the responses, which the shell delivers in
+// order: to Step if they are for this replica, behind what is queued to be applied if
+// [Swaps] says so, else to the peer.
+//
+// After an error nothing of this call may be acknowledged; the same messages can be given again if
+// the log says that nothing was written.
 func Persist(log Log, msgs []*raftpb.Message) ([]*raftpb.Message, error) {
 	var hs *raftpb.HardState
 	var ents []*raftpb.Entry
@@ -37,10 +39,10 @@ func Persist(log Log, msgs []*raftpb.Message) ([]*raftpb.Message, error) {
 			order, rest := swap(m)
 			installed, ents, responses = s.GetMetadata(), nil, append(responses, rest...)
 			responses = append(responses, order)
-			continue
+		} else {
+			responses = append(responses, m.GetResponses()...)
 		}
 		ents = overwrite(ents, m.GetEntries())
-		responses = append(responses, m.GetResponses()...)
 	}
 	if installed != nil {
 		if err := log.Install(installed, hs); err != nil {

@@ -15,23 +15,40 @@ type Now struct {
 
 // Work is what one turn asks the shell to do. Its slices are the shell's.
 type Work struct {
-	Send   []*raftpb.Message // to peers, at once; a lost one is sent again. A MsgSnap has no data: see ReportSnapshot
-	Append []*raftpb.Message // for Persist, in order, none lost. One with a Snapshot says that raft takes a MsgSnap
-	Apply  []*raftpb.Message // for ApplyEntries, in order, none lost
-	Reads  []raft.ReadState  // rounds that are confirmed; ids of other callers may be among them
+	// Send goes to peers, at once. What gets lost is sent again. A MsgSnap has no data: see
+	// [Replica.ReportSnapshot].
+	Send []*raftpb.Message
 
-	Soft *raft.SoftState   // if the leader or the own role changed
-	Conf *raftpb.ConfState // if the voters changed: the state after the entries, or the snapshot, acknowledged by the last Step
+	// Append is for [Persist], in order, and none may get lost. A message with a Snapshot says
+	// that raft takes the MsgSnap that it was given.
+	Append []*raftpb.Message
 
-	Packed []Packed // entries that now hold queued commands, in the order of the queue
-	Lost   bool     // leadership was lost: the outcome of every packed command is unknown, every queued one is dropped and did not happen
+	// Apply is for [Replica.ApplyEntries], in order, and none may get lost.
+	Apply []*raftpb.Message
+
+	// Reads are rounds that are confirmed. Ids of other callers may be among them.
+	Reads []raft.ReadState
+
+	// Soft is there if the leader or the own role changed.
+	Soft *raft.SoftState
+
+	// Conf is there if the voters changed. It is the state after the entries, or the snapshot,
+	// that the last Step acknowledged.
+	Conf *raftpb.ConfState
+
+	// Packed are the entries that now hold queued commands, in their order.
+	Packed []Packed
+
+	// Lost says that leadership was lost. The outcome of every packed command is unknown then;
+	// every queued one is dropped and did not happen.
+	Lost bool
 }
 
-// Packed says that the next Commands of the queue are in the entry with Stamp.Number
-// Number. Outcome.Answers of that entry begins with theirs, in their order.
+// Packed says that the next Commands of each line are in the entry with Stamp.Number
+// Number. Outcome.Answers of that entry begins with theirs, in the order of the lines.
 type Packed struct {
 	Number   uint64
-	Commands int
+	Commands [Lines]int
 }
 
 // Ready packs queued commands if that is due, and returns what is to be done. It
@@ -74,20 +91,28 @@ func (r *Replica) observe(rd *raft.Ready) (lost bool) {
 	}
 	if lost = led && (r.state != raft.StateLeader || r.term != term); lost {
 		r.office = office{}
-		r.queue = queue{}
+		// What is queued has not happened, and its callers hear so: see Work.Lost.
+		r.queues, r.load = [Lines]queue{}, load{}
 		r.held, r.early, r.changing = false, nil, false
 	}
 	return lost
 }
 
+// dispatch gives each message to whom raft means it for. Answers to votes are found in the
+// responses of a write and not in Send, because a vote must be durable before anybody counts it.
 func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 	switch {
 	case m.GetTo() == raft.LocalAppendThread:
 		r.flight.launch(m)
+		r.explain(m.GetResponses())
 		r.restored = max(r.restored, m.GetSnapshot().GetMetadata().GetIndex())
 		w.Append = append(w.Append, m)
 	case m.GetTo() == raft.LocalApplyThread:
 		w.Apply = append(w.Apply, m)
+	case m.GetTo() == raft.None: // the answer to adopt's heartbeat
+	// A follower that is taken for the leader would pass a read round on in the name of who asked. Peers
+	// believe nobody who speaks for another, and who asked asks again.
+	case m.GetFrom() != r.id:
 	default:
 		w.Send = append(w.Send, m)
 	}

@@ -12,16 +12,39 @@ import (
 
 // Config says which replica this is and how it behaves.
 type Config struct {
-	ID             uint64           // raft id: not 0, never used for another log
-	Proposer       uint64           // Stamp.Proposer of the entries packed here: the raft id mixed with a boot
-	Storage        raft.Storage     // the log; it may be written by Persist meanwhile
-	Machine        *machine.Machine // only ApplyEntries touches it, under whatever lock the shell has
-	Applied        uint64           // index of the snapshot from which Machine was restored
-	ElectionTicks  int              // an election begins after ElectionTicks to 2*ElectionTicks-1 ticks of silence
+	// ID is the raft id: not 0, and never used for another log.
+	ID uint64
+
+	// Proposer marks the entries that are packed here, as Stamp.Proposer: the raft id mixed with
+	// a boot, so that no process takes the answers of the one before for its own.
+	Proposer uint64
+
+	// Storage is the log. Persist may write to it meanwhile.
+	Storage raft.Storage
+
+	// Machine is touched by ApplyEntries alone, under whatever lock the shell has.
+	Machine *machine.Machine
+
+	// Applied is the index of the snapshot from which Machine was restored.
+	Applied uint64
+
+	// ElectionTicks of silence, up to 2*ElectionTicks-1 of them, are followed by an election. The
+	// number is drawn anew each time, so that two seldom stand at once.
+	ElectionTicks int
+
+	// HeartbeatTicks are between two heartbeats of a leader.
 	HeartbeatTicks int
-	Tick           uint64      // ns between two ticks; default 20 ms. Now is compared with it, see Ready
-	Depth          int         // appends in flight from which on the leader packs no more; default 2
-	Logger         raft.Logger // required; its Panic must not return, see NewLogger
+
+	// Tick is the time between two ticks in ns, default 20 ms. Now is compared with it: see
+	// [Replica.Ready].
+	Tick uint64
+
+	// Depth is the number of appends in flight from which on the leader packs no more. Default 2:
+	// one is written while the next one fills.
+	Depth int
+
+	// Logger is required. Its Panic must not return: see [NewLogger].
+	Logger raft.Logger
 }
 
 const (
@@ -42,21 +65,25 @@ type Replica struct {
 	id       uint64
 	proposer uint64
 	machine  *machine.Machine // ApplyEntries only
-	err      error
+	log      raft.Storage
+	err      error // what ended the replica; nil while it lives
 
 	state raft.StateType // as of the last Ready
 	term  uint64
 
 	election uint64 // ns an election timeout lasts at least
+	patience int    // the same in ticks
+	hint     hint
 	depth    int
 	flight   flight
-	queue    queue
+	queues   [Lines]queue
+	load     load
 	number   uint64            // of the last entry packed
 	held     bool              // raft took no proposal; the next tick tries again
 	early    []*raftpb.Message // read rounds that wait until this leader serves
 
 	office office
-	timers timers
+	timers timers // of the machine, as of the last response of ApplyEntries
 	mono   uint64 // of the last turn
 	blind  uint64 // until then raft may take who is gone for live: the loop stood still
 	expire []byte // the commands of the leader itself
@@ -65,7 +92,8 @@ type Replica struct {
 
 	restored uint64 // of the newest snapshot received: raft took its group when it came, before what was queued
 	changing bool   // a change of the group is proposed and not applied
-	group    Group  // ApplyEntries only
+	joint    bool   // the group has old and new voters, and raft is to end that
+	group    Group  // ApplyEntries only: the configuration as of the last entry applied
 }
 
 // New returns a replica that continues what is in cfg.Storage.
@@ -83,13 +111,15 @@ func New(cfg Config) (r *Replica, err error) {
 		cfg.Depth = defaultDepth
 	}
 	r = &Replica{
-		id: cfg.ID, proposer: cfg.Proposer, machine: cfg.Machine, depth: cfg.Depth,
-		election: uint64(cfg.ElectionTicks) * cfg.Tick, state: raft.StateFollower,
+		id: cfg.ID, proposer: cfg.Proposer, machine: cfg.Machine, log: cfg.Storage, depth: cfg.Depth,
+		election: uint64(cfg.ElectionTicks) * cfg.Tick, patience: cfg.ElectionTicks, state: raft.StateFollower,
 	}
 	r.prepare()
 	if _, r.group.conf, err = cfg.Storage.InitialState(); err != nil {
 		return nil, fmt.Errorf("replica %x: %w", cfg.ID, err)
 	}
+	r.joint = isJoint(r.group.conf)
+	// Raft panics on a log or a configuration that makes no sense.
 	defer func() {
 		if p := recover(); p != nil {
 			r, err = nil, r.fatal("open", p)
@@ -103,10 +133,11 @@ func New(cfg Config) (r *Replica, err error) {
 	return r, nil
 }
 
-// raft is the configuration of the library. PreVote and CheckQuorum keep a returning
-// node from disturbing a leader and a cut off leader from going on for ever; reads
-// by lease are unsafe in the library (consensus.md 5.3); followers do not forward
-// proposals, because the leader stamps them.
+// raft is the configuration of the library. PreVote and CheckQuorum keep a returning node from
+// disturbing a leader and a cut off leader from going on for ever. Reads by lease are not used: the
+// library's leader looks for its quorum once in an election timeout only, and until then answers
+// from its state although another one may have been elected. Followers do not forward proposals,
+// because the leader stamps them.
 func (c *Config) raft() *raft.Config {
 	return &raft.Config{
 		ID: c.ID, Storage: c.Storage, Applied: c.Applied, Logger: c.Logger,
@@ -143,12 +174,14 @@ func (r *Replica) Status() (s raft.Status) {
 // them are refused meanwhile.
 func (r *Replica) Changing() bool { return r.changing }
 
-// Tick lets Config.Tick of time pass. After a stall the shell ticks once, whatever
-// was missed: a burst would make the election timer run faster than time does.
+// Tick lets Config.Tick of time pass. After a stall the shell ticks no more often than it had
+// planned before, whatever was missed: a burst would make the election timer run faster than
+// time does, and call a leader lost whose messages wait to be taken.
 func (r *Replica) Tick() {
 	defer r.contain("tick")
 	if r.err == nil {
 		r.held = false
+		r.adopt()
 		r.raw.Tick()
 	}
 }
@@ -166,6 +199,7 @@ func (r *Replica) Campaign() {
 // the office goes on. Elsewhere than at the leader it does nothing.
 func (r *Replica) Transfer(to uint64) {
 	defer r.contain("transfer the leadership")
+	// Or raft would pass the wish of a follower on to the leader.
 	if r.err == nil && r.state == raft.StateLeader {
 		r.raw.TransferLeader(to)
 	}
@@ -240,5 +274,6 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 			return nil
 		}
 	}
+	r.heed(m)
 	return r.raw.Step(m)
 }

@@ -22,7 +22,7 @@ func TestCommandsOfOneTurnAreOneEntryAndAnsweredByPlace(t *testing.T) {
 	before := len(leader.outs)
 	c.settle()
 	require.Len(t, leader.outs, before+1)
-	require.Equal(t, Packed{Number: 2, Commands: 5}, leader.packed[1])
+	require.Equal(t, Packed{Number: 2, Commands: [Lines]int{5}}, leader.packed[1])
 	out := leader.outs[before]
 	require.Equal(t, leader.proposer, out.Stamp.Proposer)
 	require.EqualValues(t, 2, out.Stamp.Number)
@@ -54,7 +54,7 @@ func TestNoMoreIsPackedThanDepthAppendsUnderWay(t *testing.T) {
 	leader.stuck = false
 	leader.own(leader.write())
 	c.settle()
-	require.Equal(t, Packed{Number: leader.number, Commands: 4}, leader.packed[len(leader.packed)-1])
+	require.Equal(t, Packed{Number: leader.number, Commands: [Lines]int{4}}, leader.packed[len(leader.packed)-1])
 	require.Equal(t, 6, int(leader.m.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N))
 }
 
@@ -69,7 +69,7 @@ func TestABatchBeyondTheBoundsOfAnEntryIsSeveralEntries(t *testing.T) {
 	c.settle()
 	var sizes []int
 	for _, p := range leader.packed[before:] {
-		sizes = append(sizes, p.Commands)
+		sizes = append(sizes, p.Commands[Prompt])
 	}
 	require.Equal(t, []int{512, 512, 76}, sizes)
 	n, _ := fit([][]byte{make([]byte, 1<<20), {1}})
@@ -82,13 +82,13 @@ func TestTheQueueIsBoundedAndEmptiedOnDemand(t *testing.T) {
 	c := newCluster(t, 3)
 	leader := c.elect(1)
 	for range maxQueued {
-		require.True(t, leader.Enqueue([]byte{1}))
+		require.True(t, leader.Enqueue(Prompt, []byte{1}))
 	}
-	require.False(t, leader.Enqueue([]byte{1}))
+	require.False(t, leader.Enqueue(Prompt, []byte{1}))
 	require.Equal(t, maxQueued, leader.DropQueued())
-	require.True(t, leader.Enqueue(make([]byte, maxQueuedBytes+1)), "one that is larger than the bound passes alone")
-	require.False(t, leader.Enqueue([]byte{1}))
-	require.False(t, c.nodes[2].Enqueue([]byte{1}), "only the leader takes commands")
+	require.True(t, leader.Enqueue(Prompt, make([]byte, maxQueuedBytes+1)), "one that is larger than the bound passes alone")
+	require.False(t, leader.Enqueue(Prompt, []byte{1}))
+	require.False(t, c.nodes[2].Enqueue(Prompt, []byte{1}), "only the leader takes commands")
 }
 
 func TestALeaderThatIsCutOffLosesItsOfficeAndWhatItHadQueued(t *testing.T) {
@@ -105,7 +105,7 @@ func TestALeaderThatIsCutOffLosesItsOfficeAndWhatItHadQueued(t *testing.T) {
 	require.Equal(t, 1, leader.lost)
 	require.False(t, leader.Serving())
 	require.Zero(t, leader.DropQueued())
-	require.False(t, leader.Enqueue([]byte{1}))
+	require.False(t, leader.Enqueue(Prompt, []byte{1}))
 	serving := 0
 	for _, id := range c.ids {
 		if c.nodes[id].Serving() {
@@ -179,6 +179,7 @@ func TestMessagesThatNoCorrectPeerSendsAreRefused(t *testing.T) {
 		"from the disk":   {Type: raftpb.MsgApp.Enum(), From: new(raft.LocalAppendThread), To: to},
 		"no read id":      {Type: raftpb.MsgReadIndex.Enum(), From: id, To: to},
 		"nil read id":     {Type: raftpb.MsgReadIndex.Enum(), From: id, To: to, Entries: []*raftpb.Entry{nil}},
+		"half a round":    {Type: raftpb.MsgHeartbeatResp.Enum(), From: id, To: to, Term: new(n.Term()), Context: []byte("abc")},
 		"a hole":          {Type: raftpb.MsgApp.Enum(), From: id, To: to, Term: new(uint64(9)), Index: new(uint64(1)), Entries: entriesOf(1, 3)},
 		"a nil entry":     {Type: raftpb.MsgApp.Enum(), From: id, To: to, Term: new(uint64(9)), Index: new(uint64(1)), Entries: []*raftpb.Entry{nil}},
 		"a future term":   {Type: raftpb.MsgApp.Enum(), From: id, To: to, Term: new(uint64(9)), Index: new(uint64(1)), Entries: entriesOf(10, 2)},
@@ -201,7 +202,7 @@ func TestAPanicOfRaftEndsTheReplicaAndNothingElse(t *testing.T) {
 	require.Equal(t, err, n.Err())
 	_, ok := n.Ready(n.now())
 	require.False(t, ok)
-	require.False(t, n.Enqueue([]byte{1}))
+	require.False(t, n.Enqueue(Prompt, []byte{1}))
 	require.Equal(t, err, n.Step(&raftpb.Message{}))
 	n.Tick()
 	n.Campaign()
@@ -322,4 +323,39 @@ func FuzzStep(f *testing.F) {
 		_, _ = n.Ready(n.now())
 		n.Tick()
 	})
+}
+
+func TestAReadRoundIsNotPassedOnInTheNameOfWhoAsked(t *testing.T) {
+	c := newCluster(t, 3)
+	c.elect(1)
+	was := c.nodes[2] // voter 3 still believes that it leads
+	ask := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: new(uint64(3)), To: new(uint64(2)), Entries: []*raftpb.Entry{{Data: []byte("x")}}}
+	require.NoError(t, was.Step(ask))
+	for _, m := range was.turn() {
+		require.EqualValues(t, 2, m.GetFrom(), "%v: its receiver ends the stream over it", m.GetType())
+	}
+}
+
+type said []string
+
+func (s *said) Debug(msg string, _ ...any) { *s = append(*s, msg) }
+func (s *said) Warn(msg string, _ ...any)  { *s = append(*s, msg) }
+func (s *said) Error(msg string, _ ...any) { *s = append(*s, msg) }
+
+func TestTheLogHasNoLineForEachWrite(t *testing.T) {
+	c := newCluster(t, 3)
+	var log said
+	d, m := newDisk(t, c.ids...), founded(c.ids...)
+	rep, err := New(Config{ID: 2, Proposer: 2 << 8, Storage: d, Machine: m, Applied: 1, ElectionTicks: 16, HeartbeatTicks: 2, Logger: NewLogger(&log, quiet())})
+	require.NoError(t, err)
+	c.nodes[2] = &node{Replica: rep, cluster: c, disk: d, m: m}
+	leader := c.elect(1)
+	s := leader.open("a", 1<<40)
+	before := len(log)
+	for i := range 50 {
+		c.nodes[2].stuck = i%5 > 0 // so that the next write begins before the last one has ended
+		add(leader, s, 1)
+		c.settle()
+	}
+	require.Empty(t, log[before:])
 }

@@ -113,6 +113,8 @@ func (r *Replica) stepWritten(m *raftpb.Message) error {
 	return nil
 }
 
+// written tells raft. The news of a snapshot came through [Replica.Swap], with the timers of the
+// new machine: those of the old one would have the leader wait for sessions that are gone.
 func (r *Replica) written(m *raftpb.Message) error {
 	r.flight.land()
 	s := m.GetSnapshot()
@@ -123,7 +125,8 @@ func (r *Replica) written(m *raftpb.Message) error {
 	if !ok {
 		return r.fail("take a snapshot's response", errors.New("it is not one of Swap"))
 	}
-	r.timers, r.conf = t, s.GetMetadata().GetConfState()
+	r.timers = t
+	r.regroup(s.GetMetadata().GetConfState())
 	return r.raw.Step(m)
 }
 
@@ -147,6 +150,8 @@ type write struct {
 	snapshot uint64 // its index, 0 for none
 }
 
+// launch counts by the responses that raft expects. A write that it does not ask about has none,
+// and would otherwise be under way for ever.
 func (f *flight) launch(m *raftpb.Message) {
 	for _, resp := range m.GetResponses() {
 		if resp.GetType() != raftpb.MsgStorageAppendResp {
@@ -165,6 +170,7 @@ func (f *flight) next(m *raftpb.Message) bool {
 	return len(f.expected) == 0 || f.expected[0].snapshot == m.GetSnapshot().GetMetadata().GetIndex()
 }
 
+// land takes the oldest write out. With it the leader may pack again: see [Replica.pack].
 func (f *flight) land() {
 	if len(f.expected) == 0 {
 		return

@@ -104,6 +104,22 @@ func TestASnapshotThatNoPeerSendsIsRefused(t *testing.T) {
 	}
 }
 
+// Raft would find that out by a panic, and the replica that is to be helped would end.
+func TestASnapshotOfNoPossibleGroupIsRefused(t *testing.T) {
+	for _, conf := range []*raftpb.ConfState{
+		{Voters: []uint64{1, 3}, Learners: []uint64{3}},
+		{Voters: []uint64{1, 3, 3}},
+		{Voters: []uint64{0, 3}},
+	} {
+		n := newCluster(t, 3).nodes[3]
+		s := snapshotOf(9, 2)
+		s.Metadata.ConfState = conf
+		m := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), From: new(uint64(1)), To: new(uint64(3)), Term: new(uint64(7)), Snapshot: s}
+		require.ErrorIs(t, n.Step(m), ErrRefused, "%v", conf)
+		require.NoError(t, n.Err())
+	}
+}
+
 func TestAnotherStateThanTheSnapshotsEndsTheReplica(t *testing.T) {
 	c := newCluster(t, 1)
 	order := &raftpb.Message{To: new(uint64(raft.LocalApplyThread)), Snapshot: snapshotOf(9, 2)}
@@ -150,4 +166,23 @@ func TestASnapshotInTheMiddleOfAWriteBeginsTheLogAnew(t *testing.T) {
 	hs, _, err := d.InitialState()
 	require.NoError(t, err)
 	require.EqualValues(t, 9, hs.GetCommit())
+}
+
+// Raft gives both in one message if the shell has stepped them in one turn.
+func TestEntriesThatComeWithASnapshotAreWrittenBehindIt(t *testing.T) {
+	c := newCluster(t, 3)
+	n := c.nodes[3]
+	from := func(m *raftpb.Message) {
+		m.From, m.To, m.Term = new(uint64(1)), new(n.id), new(uint64(2))
+		require.NoError(t, n.Step(m))
+	}
+	from(&raftpb.Message{Type: raftpb.MsgSnap.Enum(), Snapshot: snapshotOf(9, 2)})
+	from(&raftpb.Message{Type: raftpb.MsgApp.Enum(), Index: new(uint64(9)), LogTerm: new(uint64(2)), Entries: entriesOf(2, 10, 11)})
+	w, ok := n.Ready(n.now())
+	require.True(t, ok)
+	_, err := Persist(n.disk, w.Append)
+	require.NoError(t, err)
+	last, err := n.disk.LastIndex()
+	require.NoError(t, err)
+	require.EqualValues(t, 11, last, "they are acknowledged")
 }

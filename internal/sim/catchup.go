@@ -12,10 +12,13 @@ import (
 	"github.com/clatter-go/clatter/internal/wal"
 )
 
-// How a node that the logs of the others do not reach catches up (protocol 17), by
-// messages that get lost, doubled and late, between nodes that crash in the middle: the
-// sender offers its snapshot, the receiver says how much of it it has, and gets the next
-// chunk, until it has all and gives it to raft.
+// How a node that the logs of the others do not reach catches up (protocol 17), by messages that
+// get lost, doubled and late, between nodes that crash in the middle:
+//
+//	offered   the receiver hears what there is. Said again while nothing gets on
+//	has       the sender hears how much of it is there
+//	chunk     the receiver gets the next part
+//	done      the sender hears that all is there, or that nobody needs it
 const (
 	snapshotChunk = 64 // small, so that there are many moments to crash in
 	carryAgain    = 40 * millisecond
@@ -33,8 +36,8 @@ type carry struct {
 	order  *raftpb.Message
 	offer  *wal.Offer
 	body   []byte
-	have   int64
-	tries  int
+	have   int64 // what the receiver said last; -1 before it said a word
+	tries  int   // offers since the transfer got on last
 }
 
 // arrival is a snapshot on its way to this node.
@@ -90,12 +93,14 @@ func (n *node) includes(id uint64) bool {
 	return err == nil && slices.Contains(slices.Concat(conf.GetVoters(), conf.GetLearners(), conf.GetVotersOutgoing()), id)
 }
 
+// reported follows every MsgSnap, whatever became of it: raft sends that peer nothing more before.
 func (n *node) reported(to uint64, ok bool) {
 	n.rep.ReportSnapshot(to, ok)
 	n.wake()
 }
 
-// offer says what there is, and says it again while nothing gets on.
+// offer says what there is, and says it again while nothing gets on. Silence may be a loss or a
+// node that is down: after fifteen offers raft is told, and asks again when the node answers.
 func (n *node) offer(c *carry) {
 	id := c.order.GetTo()
 	to := n.w.place(id)
@@ -117,6 +122,8 @@ func (n *node) offer(c *carry) {
 
 // has hears how much the receiver has, and sends the next chunk.
 func (n *node) has(c *carry, from *node, have int64) {
+	// A word that comes twice asks for nothing new. After a new offer it does,
+	// since the chunk may be lost.
 	if !n.up() || n.frozen || n.carries[from.id] != c || have <= c.have && c.tries == 0 {
 		return
 	}
@@ -142,8 +149,10 @@ func (n *node) hears() bool {
 	return n.up() && !n.frozen && !n.hung && !n.quiet && !n.poisoned && !n.arrival.deciding && !n.arrival.taken
 }
 
-// offered is the arrival of an offer.
+// offered is the arrival of an offer. Who has applied as much by now needs no transfer, and says
+// so: otherwise raft would have it offered for ever.
 func (n *node) offered(from *node, c *carry) {
+	// A lower number is of an earlier transfer, and comes late.
 	if !n.hears() || c.number < n.arrival.number {
 		return
 	}
@@ -172,6 +181,7 @@ func (n *node) chunk(from *node, c *carry, at int64, data []byte) {
 		return
 	}
 	a := &n.arrival
+	// Chunks come twice, late and in any order: only the next one is written.
 	if at == a.in.Offset() && len(data) > 0 {
 		if n.spoiled(a.in.Write(data)) {
 			return
@@ -243,8 +253,8 @@ func (n *node) installed(writes []*raftpb.Message) {
 	}
 }
 
-// swap puts the state of the installed snapshot in the place of the machine. Whoever
-// waits for an entry in the jump learns that nobody knows.
+// swap puts the state of the installed snapshot in the place of the machine. Whoever waits for an
+// entry in the jump learns that nobody knows: this node never sees it applied.
 func (n *node) swap(m *raftpb.Message) {
 	meta, fresh, err := n.restored(n.log)
 	var resp []*raftpb.Message

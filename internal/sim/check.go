@@ -13,8 +13,9 @@ import (
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
-// checker is the judge: a reference machine that applies the log once more, and
-// small models of what the promises mean.
+// checker is the judge: a reference machine that applies the log once more, and small models
+// of what the promises mean. The models know nothing of how the machine works, or one
+// mistake would be in both.
 type checker struct {
 	w       *world
 	machine *machine.Machine
@@ -34,9 +35,12 @@ type checker struct {
 	issued, counted uint64          // additions begun; the highest value answered
 	sums            map[uint64]bool // what additions were answered with
 	boots           map[machine.SessionID]uint64
-	swapped         map[string]machine.Rev
-	newest          machine.Rev     // that was acknowledged to anybody
-	history         []machine.Event // all that can be observed, in order
+	// sole is the cluster time from which on only the process that has a
+	// session now can believe in it.
+	sole    map[machine.SessionID]uint64
+	swapped map[string]machine.Rev
+	newest  machine.Rev     // that was acknowledged to anybody
+	history []machine.Event // all that can be observed, in order
 }
 
 // print tells entries and states apart.
@@ -48,6 +52,7 @@ type command struct {
 	seq     uint64
 }
 
+// taskModel is what must be true of a task (T1, T2).
 type taskModel struct {
 	claim machine.Token     // the last one
 	owner machine.SessionID // whose it is; 0 if nobody works on the task
@@ -56,9 +61,11 @@ type taskModel struct {
 
 func newChecker(w *world) *checker {
 	return &checker{w: w, machine: machine.New(), applied: 1, answers: map[command]machine.Result{},
-		tokens: map[string]machine.Token{}, locks: newHoldings(), revs: map[string]machine.Rev{}, tasks: map[machine.TaskID]*taskModel{}, swapped: map[string]machine.Rev{}, sums: map[uint64]bool{}, boots: map[machine.SessionID]uint64{}}
+		tokens: map[string]machine.Token{}, locks: newHoldings(), revs: map[string]machine.Rev{}, tasks: map[machine.TaskID]*taskModel{}, swapped: map[string]machine.Rev{}, sums: map[uint64]bool{}, boots: map[machine.SessionID]uint64{}, sole: map[machine.SessionID]uint64{}}
 }
 
+// founded takes the first genesis that any node learns for the truth. Every other node must learn
+// the same one, whatever got lost or crashed during the founding (F1).
 func (c *checker) founded(g *founding.Genesis) {
 	if c.genesis == nil {
 		c.genesis = g
@@ -82,6 +89,8 @@ func (c *checker) applies(n *node, entries []*raftpb.Entry) {
 	if got, want := n.machine.Hash(), c.prints[at-2].hash; got != want {
 		c.w.fail("R1: node %d has hash %x at %d, not %x", n.id, got, at, want)
 	}
+	// The hash follows entries, answers and events. A difference that has not shown in any of them
+	// yet is only in the digest, which goes over the whole state and is too dear for every entry.
 	if at == c.applied && c.w.chance(20) && n.machine.Digest() != c.machine.Digest() {
 		c.w.fail("R1: node %d has another state than the reference at %d, and the same hash", n.id, at)
 	}
@@ -92,6 +101,7 @@ func (c *checker) applies(n *node, entries []*raftpb.Entry) {
 func (c *checker) entry(n *node, e *raftpb.Entry) {
 	index := e.GetIndex()
 	p := print{term: e.GetTerm(), entry: hashOf(e.GetData())}
+	// Another replica was the first to apply it.
 	if index <= c.applied {
 		if was := c.prints[index-2]; was.term != p.term || was.entry != p.entry {
 			c.w.fail("W1: node %d applies another entry at %d (term %d) than the one of term %d that was applied before", n.id, index, p.term, was.term)
@@ -124,6 +134,7 @@ func (c *checker) entry(n *node, e *raftpb.Entry) {
 	}
 }
 
+// hashOf is FNV-1a.
 func hashOf(b []byte) uint64 {
 	h := uint64(14695981039346656037)
 	for _, c := range b {
@@ -170,9 +181,12 @@ func (c *checker) outcome(data []byte, out *machine.Outcome) {
 			c.revoked(e)
 		}
 	}
+	// At last who took a session over: it has what is still held in it after all the rest.
 	for i := range resumed {
 		grants = append(grants, c.inherited(&resumed[i])...)
 	}
+	// By token: within one entry a name can go from hand to hand, and L2
+	// is about the order of that.
 	slices.SortFunc(grants, func(a, b grant) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.token, b.token))
 	})
@@ -189,6 +203,7 @@ func (c *checker) first(cmd *machine.Cmd, r *machine.Result) bool {
 	if cmd.Session == 0 || cmd.Seq == 0 {
 		return false
 	}
+	// These say nothing about the command but that its answer is gone.
 	if r.Code == machine.Stale || r.Code == machine.NoSession || r.Code == machine.WindowFull {
 		return false
 	}
@@ -204,6 +219,7 @@ func (c *checker) first(cmd *machine.Cmd, r *machine.Result) bool {
 	return false
 }
 
+// same compares all that a caller sees of an answer.
 func same(a, b *machine.Result) bool {
 	return a.Code == b.Code && a.Token == b.Token && a.Rev == b.Rev && a.N == b.N && string(a.Body) == string(b.Body)
 }
@@ -240,7 +256,8 @@ func (c *checker) acknowledged(id machine.SessionID, seq uint64, r *machine.Resu
 	}
 }
 
-// effect follows the first copy of a command.
+// effect follows the first copy of a command. The models never see the others, which
+// must change nothing (L4).
 func (c *checker) effect(cmd *machine.Cmd, r *machine.Result) []grant {
 	if cmd.Op >= machine.OpAcquire && cmd.Op <= machine.OpResize {
 		return c.lockEffect(cmd, r)
@@ -296,7 +313,8 @@ func (c *checker) changed(m *machine.Txn, rev machine.Rev) {
 	c.revs[key] = rev
 }
 
-// assigned judges claims: numbers that grow (T1), and nobody else at work (S1).
+// assigned judges claims: numbers that grow (T1), and nobody else at work (S1). With a number that
+// was used before, the end of an earlier attempt could end this one.
 func (c *checker) assigned(e *machine.Event) {
 	var a machine.Assignment
 	if err := machine.Decode(e.Body, &a); err != nil {
@@ -372,7 +390,8 @@ func (c *checker) undone() (n int) {
 	return n
 }
 
-// end judges the last state, in which everything has come to rest.
+// end judges the last state, in which everything has come to rest: all replicas are at one index,
+// so that whole states can be compared.
 func (c *checker) end() {
 	digest := c.machine.Digest()
 	for _, n := range c.w.nodes {
@@ -381,6 +400,7 @@ func (c *checker) end() {
 		}
 	}
 	n := c.machine.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N
+	// Additions that were given up may have happened or not, so that only the bounds are known.
 	if n < c.counted || n > c.issued {
 		c.w.fail("L4: the counter ends at %d: %d was acknowledged, %d additions were begun", n, c.counted, c.issued)
 	}

@@ -90,6 +90,8 @@ func (c *client) begin() {
 	}
 }
 
+// callIDs are in order. What follows from the order of a map would be another
+// one in each run of a seed.
 func (c *client) callIDs() (ids []uint64) {
 	for id := range c.calls {
 		ids = append(ids, id)
@@ -126,7 +128,8 @@ func (c *client) drop(k *call) {
 	}
 }
 
-// try sends one copy, and another one later if no answer comes.
+// try sends one copy, and another one later if no answer comes. Copies go to other nodes, too, and
+// are not taken back: the log may get several of them, in any order (L4).
 func (c *client) try(k *call) {
 	if c.calls[k.id] != k {
 		return
@@ -150,9 +153,18 @@ func (c *client) try(k *call) {
 			c.w.stats.Steps--
 			return
 		}
-		c.lead = c.w.rnd.IntN(len(c.w.nodes))
+		c.lead = c.another(to)
 		c.try(k)
 	})
+}
+
+// another returns a node that did not just leave a call unanswered, if there is one.
+func (c *client) another(silent int) int {
+	n := len(c.w.nodes)
+	if n == 1 {
+		return silent
+	}
+	return (silent + 1 + c.w.rnd.IntN(n-1)) % n
 }
 
 // hear takes an answer, now or when the client thaws.
@@ -164,6 +176,8 @@ func (c *client) hear(r reply) {
 	c.settle(r)
 }
 
+// settle acts on an answer, of whichever copy. Who was not taken asks the node that was named, or
+// anybody: a name may be old, and two nodes may name each other.
 func (c *client) settle(r reply) {
 	c.meet(r.office)
 	k := c.calls[r.call]
@@ -195,7 +209,8 @@ func (c *client) meet(o office) {
 	}
 }
 
-// busy names something that the client has not ended yet.
+// busy names something that the client has not ended yet. It is what a run reports
+// that does not come to rest.
 func (c *client) busy() string {
 	for _, id := range c.callIDs() {
 		if k := c.calls[id]; k.patience == 0 && !k.background() {

@@ -22,7 +22,8 @@ type kept struct {
 	loose          bool   // a write failed in the middle: it may have replaced the last entries
 }
 
-// start opens the log and begins to run.
+// start opens the log and begins to run. The log is held against all that it has acknowledged (W1).
+// Only one whose files were changed may refuse to open, and then its node is gone.
 func (n *node) start() {
 	if n.up() || n.lost || n.blank {
 		return
@@ -52,6 +53,8 @@ func (n *node) start() {
 	n.wake()
 }
 
+// open is the start of a process: it knows nothing but what is in its files. Its boot is in the
+// mark of its entries, so that an answer to the process before finds nobody here.
 func (n *node) open() error {
 	log, err := wal.Open(n.options())
 	if err != nil {
@@ -101,7 +104,8 @@ func (k *kept) check(log *wal.Log) error {
 	return nil
 }
 
-// keep notes what is durable after a write.
+// keep notes what is durable after a write. The next start is held to it, and to no more: what was
+// written and not acknowledged may be there or not.
 func (n *node) keep(msgs []*raftpb.Message) {
 	hard, _, err := n.log.InitialState()
 	last, lastErr := n.log.LastIndex()
@@ -116,7 +120,8 @@ func (n *node) keep(msgs []*raftpb.Message) {
 	n.kept = kept{term: hard.GetTerm(), vote: hard.GetVote(), last: last, lastTerm: t, commit: commit}
 }
 
-// lose ends the process and takes the power: what was not synced is gone, or torn.
+// lose ends the process and takes the power: what was not synced is gone, or torn. Both are tried,
+// because a log that copes with a clean loss may still take half a frame for damage.
 func (n *node) lose() {
 	n.kill()
 	n.w.note("power", n.at, 0, 0)
@@ -238,7 +243,8 @@ func (n *node) tick() {
 		n.w.note("silent", n.at, 0, 0)
 		n.w.stats.Silences++
 		n.quiet = true
-		n.rep.DropQueued() // or an entry would hold commands whose callers were told that it does not
+		// Or an entry would hold commands whose callers were told that it does not.
+		n.rep.DropQueued()
 		n.abandon()
 	}
 	if !n.quiet {
@@ -294,14 +300,14 @@ func (n *node) save() {
 
 // needless returns the index up to which no voter needs the log.
 func (n *node) needless() uint64 {
-	if n.w.short {
-		return n.snapshot
-	}
 	s := n.rep.Status()
+	least := min(n.snapshot, s.Applied) // raft still looks at what it does not know to be applied
+	if n.w.short {
+		return least
+	}
 	if s.RaftState != raft.StateLeader {
 		return 0
 	}
-	least := n.snapshot
 	for _, p := range s.Progress {
 		least = min(least, p.Match)
 	}

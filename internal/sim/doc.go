@@ -17,6 +17,15 @@
 // rest; or with [Config.Alive] most nodes and some clients are chosen, all other
 // trouble stays for ever, and these must suffice.
 //
+// # Where things are
+//
+//	the world     world.go, time.go, net.go
+//	a node        node.go, disk.go, serve.go, catchup.go, found.go, seats.go
+//	a client      client.go, lease.go, resume.go; work.go and what it begins: locks.go, kinds.go,
+//	              keys.go, tasks.go
+//	trouble       faults.go and its neighbours; mutant.go for rules that are broken on purpose
+//	the judge     check.go and what ends in _check.go; live.go for what must go on
+//
 // # Invariants
 //
 // Everything that is committed is applied a second time by a reference machine, one

@@ -37,10 +37,10 @@ const (
 
 // What only happens where votes change hands.
 const (
-	wipeNode     fault = faultKinds + iota // a directory is lost, and its node comes back as a newcomer
+	wipeNode     fault = faultKinds + iota // a directory is lost: its node comes back as a newcomer
 	loseNode                               // a node never comes back
-	leaveNode                              // a node gives its vote away and goes, for a while or for ever
-	foolishOrder                           // a leader proposes what must be refused when it is applied
+	leaveNode                              // a node gives its vote away and goes
+	foolishOrder                           // a leader proposes what must be refused
 	allFaults
 )
 
@@ -55,6 +55,9 @@ type faults struct {
 	acts   [allFaults]func() bool
 }
 
+// newFaults draws what this run has to bear, before anything moves. Some runs have clients
+// in trouble and nothing else: an election gives sessions time, and would hide an owner
+// who believes for too long.
 func newFaults(w *world) faults {
 	f := faults{w: w, ttl: []uint64{600 * millisecond, second, 2 * second}[w.rnd.IntN(3)], stalls: 1 << 30, pause: w.between(200*millisecond, 1500*millisecond)}
 	if w.cfg.quiet {
@@ -67,7 +70,8 @@ func newFaults(w *world) faults {
 		f.kinds, f.pause = w.cfg.kinds, 500*millisecond
 		return f
 	}
-	if w.cfg.narrow || !w.cfg.Seats && w.chance(3) { // nothing but clients in trouble: their sessions end without an election between
+	// Nothing but clients in trouble: their sessions end without an election between.
+	if w.cfg.narrow || !w.cfg.Seats && w.chance(3) {
 		f.kinds = []fault{silenceClient, silenceClient, lagClient, lagClient, freezeClient, suspendClient}
 		f.pause = f.ttl
 		return f
@@ -109,7 +113,8 @@ func (f *faults) strike() {
 
 func (f *faults) node() *node { return f.w.nodes[f.w.rnd.IntN(len(f.w.nodes))] }
 
-// leader prefers a node that leads, because that is where faults hurt.
+// leader prefers a node that leads, because that is where faults hurt. Not always: a follower that
+// fails at the wrong moment costs a quorum.
 func (f *faults) leader() *node {
 	for _, n := range f.w.nodes {
 		if n.up() && n.rep.Serving() && !f.w.chance(3) {
@@ -169,6 +174,7 @@ func (f *faults) stop(n *node, asleep bool, d uint64) bool {
 	n.frozen = true
 	p, from := n.process, n.clock.read(f.w.now)
 	f.w.after(d, func() {
+		// It has been killed meanwhile, or all faults have ended.
 		if n.process != p || !n.frozen {
 			return
 		}
@@ -180,6 +186,8 @@ func (f *faults) stop(n *node, asleep bool, d uint64) bool {
 	return true
 }
 
+// resume lets all that came meanwhile happen at once, and in its order: what a stopped process
+// finds when it goes on is a full socket.
 func (n *node) resume() {
 	if !n.frozen {
 		return
@@ -193,6 +201,8 @@ func (n *node) resume() {
 	}
 }
 
+// mend opens all links after a while, whoever has cut them. So cuts
+// overlap, and none lasts for ever.
 func (f *faults) mend(after uint64) {
 	f.w.after(after, func() {
 		if !f.w.calm {
@@ -209,6 +219,8 @@ func (f *faults) cut() bool {
 	return true
 }
 
+// split puts clients on the sides as well, so that some go on to talk to a leader
+// that has lost its majority.
 func (f *faults) split() bool {
 	side := make([]bool, len(f.w.net.links))
 	for i := range side {
@@ -220,6 +232,8 @@ func (f *faults) split() bool {
 	return true
 }
 
+// oneWay makes leaders that are heard and hear nobody. Their heartbeats would keep everybody from
+// an election: they must notice by themselves that no answers come (CheckQuorum).
 func (f *faults) oneWay() bool {
 	from, to := f.leader(), f.node()
 	if from == to {
@@ -236,6 +250,8 @@ func (f *faults) oneWay() bool {
 
 const usualWrite = 2 * millisecond
 
+// slow is slower than usual, and faster than what the watchdog takes for a disk that hangs:
+// leaders keep their office.
 func (f *faults) slow() bool {
 	n := f.leader()
 	n.slow = f.w.between(5*millisecond, 400*millisecond)
@@ -252,6 +268,8 @@ func (f *faults) later(d uint64, mend func()) {
 	})
 }
 
+// hang is often longer than the watchdog waits. Whoever leads must then be replaced,
+// although it answers (protocol 8).
 func (f *faults) hang() bool {
 	n := f.leader()
 	f.w.note("hang", n.at, 0, 0)
@@ -278,7 +296,8 @@ func (f *faults) fill() bool {
 	return true
 }
 
-// damage lets one of the next operations of a disk fail.
+// damage lets one of the next operations of a disk fail. The log must take no more writes after it,
+// although the next operation would succeed: nobody knows what the first one has left.
 func (f *faults) damage() bool {
 	n := f.leader()
 	if !n.up() {
@@ -316,7 +335,7 @@ func (f *faults) rot() bool {
 	return f.flip(n.disk)
 }
 
-// flip changes one byte of the log's files.
+// flip changes one bit of the log's files: there is no smaller damage, and it must be noticed.
 func (f *faults) flip(disk *vfs.Mem) bool {
 	names, err := disk.List(logDir)
 	if err != nil || len(names) == 0 {
@@ -341,6 +360,8 @@ func (f *faults) flip(disk *vfs.Mem) bool {
 	return err == nil && file.Sync() == nil
 }
 
+// transfer names anybody, also a node that is down or lacks most of the log: raft
+// must give that up by itself.
 func (f *faults) transfer() bool {
 	n := f.leader()
 	if !n.up() || n.frozen {
@@ -351,7 +372,7 @@ func (f *faults) transfer() bool {
 	return true
 }
 
-// storm changes the leader in series, faster than a grace lasts.
+// storm changes the leader in series, faster than its clock is written down.
 func (f *faults) storm() bool {
 	pause := f.w.between(50*millisecond, 4*second)
 	left := 3 + f.w.rnd.IntN(8)

@@ -19,6 +19,8 @@ func (f *faults) silenceClient() bool {
 	return true
 }
 
+// silence lasts for up to three sessions, so that some end by it and others are
+// renewed at the last moment.
 func (f *faults) silence(c *client) {
 	if f.w.calm {
 		return
@@ -57,6 +59,8 @@ func (f *faults) freezeClient() bool { return f.stopClient(f.holder(), false, f.
 // count that time shows it a session that ended long ago as current (protocol 3).
 func (f *faults) suspendClient() bool { return f.stopClient(f.holder(), true, f.w.upTo(5*f.ttl)) }
 
+// stopClient stops a process, and with asleep its machine: then a monotonic
+// clock stands still as well.
 func (f *faults) stopClient(c *client, asleep bool, d uint64) bool {
 	if c.frozen {
 		return false
@@ -70,6 +74,8 @@ func (f *faults) stopClient(c *client, asleep bool, d uint64) bool {
 	return true
 }
 
+// resume lets the client see at once all that came meanwhile. It must look at its clock before it
+// believes any of it: an answer to a renewal may be older than the session.
 func (c *client) resume() {
 	if c.asleep > 0 {
 		c.slept += c.clock.read(c.w.now) - c.asleep

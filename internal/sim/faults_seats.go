@@ -34,9 +34,11 @@ func (f *faults) member() *node {
 	return n
 }
 
+// seatless is true before the founding, too: there are no seats to trouble.
 func (f *faults) seatless() bool { return f.w.seats == nil || f.w.check.genesis == nil }
 
-// wipe takes a node's disk away, if the others can do without it.
+// wipe takes a node's disk away, if the others can do without it. It comes back under its name and
+// another raft id: what the old one has promised is forgotten (protocol 14).
 func (f *faults) wipe() bool {
 	if f.seatless() {
 		return false
@@ -88,6 +90,8 @@ func (f *faults) leave() bool {
 	return true
 }
 
+// depart waits until the autopilot has taken the vote, as consensus.Engine.Leave does. Who finds
+// nobody to take it stays; who has given it away is free to go for ever.
 func (n *node) depart(patience int) {
 	f := &n.w.faults
 	votes := slices.ContainsFunc(n.machine.Seats(), func(s machine.Seat) bool { return s.ID == n.id && s.Voter })
@@ -146,7 +150,8 @@ func (f *faults) order() bool {
 	return n.propose([]machine.SeatStep{step}, r)
 }
 
-// disturb troubles a leader that has begun a change.
+// disturb troubles a leader that has begun a change. In the middle of one a majority of two groups
+// is needed, so that a group is never weaker than then.
 func (f *faults) disturb(n *node) {
 	if f.w.calm || !n.up() {
 		return

@@ -42,6 +42,7 @@ func (w *world) conf() *raftpb.ConfState {
 	return conf
 }
 
+// rules are the same on all nodes but for who they are: other ones must not found together at all.
 func (n *node) rules() *founding.Rules {
 	size, voters := len(n.w.nodes), len(n.w.nodes)
 	if s := n.w.seats; s != nil {
@@ -73,6 +74,9 @@ func (n *node) found() {
 	n.w.after(n.w.between(10*millisecond, 120*millisecond), n.found)
 }
 
+// promised counts a promise, and sends the second phase with the last one that was
+// missing. Promises and votes are kept through every crash, rounds are not: only the
+// former are what F1 rests on.
 func (n *node) promised(r founding.Reply) {
 	f := &n.founder
 	if n.learn(r) || f.round == nil {

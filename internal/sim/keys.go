@@ -9,6 +9,8 @@ import (
 // swap reads a key and changes it if nobody else has.
 func (c *client) swap(key string) {
 	c.pending++
+	// Before the question leaves: what is acknowledged from now on may be in the
+	// answer, and need not (P1).
 	least := c.w.check.swapped[key]
 	c.ask(&machine.Query{Kind: machine.QueryKey, Name: key}, func(r machine.Result) {
 		var e machine.KeyEntry
@@ -38,6 +40,8 @@ func (c *client) swap(key string) {
 	})
 }
 
+// add is the command that shows whether it was applied twice: no value may be
+// answered to two callers (L4).
 func (c *client) add() {
 	c.pending++
 	c.w.check.issued++
@@ -76,6 +80,8 @@ func (c *client) follow() {
 	c.wait(c.w.between(c.w.pace, 3*c.w.pace), c.follow)
 }
 
+// page asks any node for the next few changes. Pages must join without a gap, although each may
+// come from another replica, one that lags perhaps (P7).
 func (c *client) page(t *watch) {
 	t.asked = true
 	least := c.w.check.newest

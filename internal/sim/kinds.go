@@ -208,6 +208,8 @@ func (c *client) heed(notes []machine.Note) {
 	}
 }
 
+// noted acts on one word about a hold or a wait. A belief ends here, before the renewal counts
+// whose answer brought the word: else it would last for another TTL (protocol 1).
 func (c *client) noted(n machine.Note) {
 	h := c.session.request(n.Seq)
 	switch {

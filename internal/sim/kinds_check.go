@@ -17,15 +17,19 @@ type holdings struct {
 	wanted  []*machine.Revoke           // by this entry
 	taken   map[command]bool            // holds that their owners did not give back
 	readers map[string]machine.Token    // of the last generation
-	permits uint64                      // that the semaphore may have given out by the end of this entry
-	resized uint64                      // and by that of the next one
-	term    uint64
-	elected uint64 // cluster time of the last change of leader
+	unseen  map[string]machine.Token    // how many tokens came and went within one entry
+	// permits may have been given out by the semaphore by the end of this entry.
+	permits uint64
+	resized uint64 // and by that of the next one
 }
 
 const never = math.MaxUint64
 
-// tenure is one hold.
+// tenure is one hold. Its times are those of a revocation (protocol 1):
+//
+//	a Revoke is applied   its owner is asked to give the hold back
+//	wanted, end           the grace is over, or the longest hold: its owner is told to stop
+//	free                  a lease later nobody can believe in it any more: it must be over
 type tenure struct {
 	who     command
 	space   machine.Space
@@ -35,12 +39,13 @@ type tenure struct {
 	since   uint64 // index of the entry
 	end     uint64 // cluster time from which on its owner is told to stop
 	free    uint64 // and from which on it must be over
+	wanted  uint64 // until then its owner was asked to give it back, whichever process that is
 }
 
 func newHoldings() holdings {
 	return holdings{
 		asked: map[command]machine.Acquire{}, orders: map[command]*machine.Revoke{}, taken: map[command]bool{},
-		readers: map[string]machine.Token{}, permits: poolSize, resized: poolSize,
+		readers: map[string]machine.Token{}, unseen: map[string]machine.Token{}, permits: poolSize, resized: poolSize,
 	}
 }
 
@@ -107,7 +112,7 @@ func (c *checker) acquires(cmd *machine.Cmd, r *machine.Result) []grant {
 // holds notes a grant: one lock, or all that were taken in one step.
 func (c *checker) holds(who command, token machine.Token, body []byte) []grant {
 	m := c.locks.asked[who]
-	t := &tenure{who: who, space: m.Space, name: m.Name, token: token, permits: m.Permits, since: c.applied, end: never, free: never}
+	t := &tenure{who: who, space: m.Space, name: m.Name, token: token, permits: m.Permits, since: c.applied, end: never, free: never, wanted: never}
 	if m.MaxHold > 0 {
 		t.end = c.machine.Clock() + m.MaxHold
 	}
@@ -127,6 +132,7 @@ func (c *checker) holds(who command, token machine.Token, body []byte) []grant {
 	return grants
 }
 
+// count lets a test see that a run had something of each kind, and did not pass for want of it.
 func (k *kindStats) count(m *machine.Acquire) {
 	switch {
 	case m.Shared:
@@ -141,10 +147,14 @@ func (k *kindStats) count(m *machine.Acquire) {
 // granted judges a change of hands: tokens are consecutive (L2) but for readers who come to
 // others, and nobody else believes to hold the lock (S1).
 func (c *checker) granted(g grant) {
-	last := c.tokens[g.name]
+	last, unseen := c.tokens[g.name], c.locks.unseen[g.name]
 	joins := g.shared && g.token == last && c.locks.readers[g.name] == last
-	if g.token != last+1 && !joins {
+	switch {
+	case joins:
+	case g.token <= last || g.token > last+1+unseen:
 		c.w.fail("L2: %q is granted with token %d after %d", g.name, g.token, last)
+	default:
+		c.locks.unseen[g.name] -= g.token - last - 1
 	}
 	c.tokens[g.name] = g.token
 	if g.shared {
@@ -168,6 +178,8 @@ func (c *checker) alone(g grant) {
 	}
 }
 
+// freed is for holds that their owners give back: what else takes one must have
+// had a reason (see lasts).
 func (c *checker) freed(who command) {
 	c.locks.held = slices.DeleteFunc(c.locks.held, func(t *tenure) bool { return t.who == who })
 }
@@ -203,10 +215,12 @@ func (c *checker) revoked(e *machine.Event) {
 		}
 	}
 	if some { // or it has lasted for as long as it may
-		t.end = min(t.end, c.machine.Clock()+grace)
+		t.wanted = min(t.wanted, c.machine.Clock()+grace)
+		t.end = min(t.end, t.wanted)
 	}
-	if c.orphaned(t.who) { // once it is marked it lasts as long as its session, which has a new lease
-		t.free = max(t.free, c.machine.Clock()+c.lease(c.machine.Clock()))
+	// Once it is marked it lasts as long as its session, which has a new lease.
+	if c.orphaned(t.who) {
+		t.free = max(t.free, c.machine.Clock()+c.w.lease())
 	}
 }
 
@@ -215,9 +229,6 @@ func (c *checker) revoked(e *machine.Event) {
 // however often its session is renewed (protocol 1).
 func (c *checker) settle() {
 	l, now, permits, more := &c.locks, c.machine.Clock(), uint64(0), false
-	if l.term != c.term {
-		l.term, l.elected = c.term, now
-	}
 	l.held = slices.DeleteFunc(l.held, func(t *tenure) bool {
 		if !c.lasts(t, now) {
 			l.taken[t.who] = true
@@ -244,20 +255,10 @@ func (c *checker) lasts(t *tenure, now uint64) bool {
 		c.w.fail("protocol 1: %q with token %d was revoked, and session %x still has it %d ms after it must be free",
 			t.name, t.token, uint64(t.who.session), (now-t.free)/millisecond)
 	case there && now >= t.end && t.free == never:
-		t.free = now + c.lease(now)
+		t.free = now + c.w.lease()
 		c.w.stats.Kinds.Marked++
 	}
 	return there
-}
-
-// lease is how long after now the deadline of a session can be, if nothing renews it: it
-// is graced once after a change of leader (protocol 18).
-func (c *checker) lease(now uint64) uint64 {
-	lease, grace := c.w.faults.ttl*11/10, c.w.grace()
-	if now-c.locks.elected > lease+grace {
-		return lease
-	}
-	return max(lease, grace)
 }
 
 // begins judges a belief that begins.

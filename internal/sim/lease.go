@@ -8,7 +8,14 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-// session is what the owner knows of its session.
+// session is what the owner knows of its session. Who believes for how long rests on
+// three times (protocol 19):
+//
+//	sent          a renewal leaves. If it is answered, the answer counts from here
+//	until         0.9 TTL later: the owner believes nothing any more
+//	world.lease   1.1 TTL after it was applied: the session is over, and others are granted
+//
+// The clocks of both run at rates of their own, up to a tenth off.
 type session struct {
 	id       machine.SessionID
 	boot     uint64 // how often it was resumed
@@ -52,6 +59,8 @@ func (c *client) valid() bool {
 	return s.id != 0 && !s.over && c.now() < s.until()
 }
 
+// openSession asks for a session, half of the time with a secret by which another process can take
+// it over (protocol 2). The nonce makes copies of the request one session.
 func (c *client) openSession() {
 	c.opening = true
 	m := &machine.OpenSession{TTL: c.w.faults.ttl, Node: fmt.Sprint("c", c.at), Boot: 1, Nonce: c.w.rnd.Uint64()}
@@ -113,7 +122,8 @@ func (c *client) trusted(sent uint64) uint64 {
 	return sent
 }
 
-// beat renews the session in time, and notices when it was too late.
+// beat notices when the session is lost, and else renews it in time. It looks in this order,
+// because a client that stood still must not renew what it has lost (protocol 24).
 func (c *client) beat() {
 	s := &c.session
 	if s.id != 0 && !c.valid() && !(c.w.cfg.mutant.is(renewAfterLoss) && c.now() < s.until()+s.ttl) {
@@ -136,11 +146,16 @@ func (c *client) beat() {
 	}
 	next := max(due, c.now()+s.interval()/8)
 	if c.valid() {
+		// The end of the belief is noticed when it comes, and not at the next renewal.
 		next = min(next, s.until())
 	}
 	c.wait(next-c.now()+microsecond, c.beat)
 }
 
+// renew is where most of the rules about belief are kept, in the same order as in package session.
+// An answer counts from the send of its request (S1); what it says of holds is heeded before it
+// counts (protocol 1); it never brings a belief back that has ended (protocol 24); and its counters
+// tell of notices that got lost (protocol 15).
 func (c *client) renew() {
 	s := &c.session
 	id := s.id
@@ -183,6 +198,7 @@ func (c *client) renew() {
 	c.send(k)
 }
 
+// state takes an answer apart that is about this session alone.
 func (c *client) state(r machine.Result) (s machine.SessionState, ok bool) {
 	var a machine.KeepAliveAnswer
 	if err := machine.Decode(r.Body, &a); r.Code != machine.OK || err != nil || len(a.States) != 1 {
@@ -195,7 +211,9 @@ func (c *client) state(r machine.Result) (s machine.SessionState, ok bool) {
 	return a.States[0], true
 }
 
-// lose ends everything that hung on the session. It is never renewed again.
+// lose ends everything that hung on the session. It is never renewed again. What it had is kept as
+// ghosts and zombies: a process that does not know yet goes on to write and to report under them,
+// and must be refused (P5, T1).
 func (c *client) lose() {
 	c.w.note("lost", c.at, uint64(c.session.id), 0)
 	c.w.stats.Losses++
@@ -222,6 +240,8 @@ func (c *client) do(op machine.Op, body machine.Message, done func(machine.Resul
 	return c.doAt(c.sequence(), op, body, done)
 }
 
+// sequence begins a command. As long as it is open the cluster keeps its
+// answer for the next copy (L4).
 func (c *client) sequence() uint64 {
 	s := &c.session
 	s.seq++

@@ -81,11 +81,13 @@ func (w *world) demand(nodes []*node, clients []*client) {
 		c.hush()
 		c.prove()
 	}
+	// First new work, although the sessions of the dead still hold names.
 	w.until(healed+w.slowest(patience), func() string { return unproved(clients) })
 	if w.err != nil {
 		w.err = fmt.Errorf("P10, %v s after the last fault: %w", patience/second, w.err)
 		return
 	}
+	// Then all that was begun must end, whoever has died in it.
 	w.until(healed+w.slowest(patience+w.mourning(5)+w.leftovers()+w.reseating()), func() string { return w.unsettled(nodes, clients) })
 	if w.err != nil {
 		return
@@ -93,6 +95,7 @@ func (w *world) demand(nodes []*node, clients []*client) {
 	for _, c := range clients {
 		c.prove()
 	}
+	// And new work once more: what has ended must have left nothing behind.
 	deadline := w.now + w.slowest(patience)
 	w.until(deadline, func() string { return unproved(clients) })
 	for _, c := range clients {
@@ -107,11 +110,11 @@ func (w *world) slowest(d uint64) uint64 { return d * 10 / 9 }
 // mourning is how much cluster time the end of a dead session may take, with that
 // many changes of leader (protocol 18): the time without a leader comes on top.
 func (w *world) mourning(changes uint64) uint64 {
-	return w.faults.ttl*11/10 + w.grace() + changes*second
+	return w.lease() + changes*second
 }
 
-// grace is what a session is given after a change of leader.
-func (w *world) grace() uint64 { return max(2*second, electionTicks*w.tick+w.faults.ttl/3) }
+// lease is how long a session lasts in cluster time unless it is renewed.
+func (w *world) lease() uint64 { return w.faults.ttl * 11 / 10 }
 
 // leftovers is how long the work takes that was begun: tasks that wait for another
 // attempt, and those that are carried out in order.
@@ -164,7 +167,7 @@ type probe struct {
 // prove begins it, under the session that there is.
 func (c *client) prove() {
 	c.probe = probe{}
-	if !c.valid() {
+	if !c.valid() || c.session.second { // who resumes a session does nothing before it has it alone
 		return // unproved begins it again
 	}
 	c.probe.session = c.session.id

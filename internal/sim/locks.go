@@ -44,6 +44,7 @@ func spaceOf(name string) machine.Space {
 	return machine.SpaceLock
 }
 
+// acquire draws the options of a request, so that all ways to wait for a name meet one another.
 func (c *client) acquire(name string) {
 	m := &machine.Acquire{Space: spaceOf(name), Name: name, Try: c.w.chance(4), MaxHold: c.longest()}
 	if c.w.chance(8) {
@@ -90,7 +91,8 @@ func (c *client) enter(m *machine.Acquire) *hold {
 	return h
 }
 
-// granted begins the belief, and plans its end.
+// granted begins the belief, and plans its end. A grant may be told three times, by the answer, a
+// notice and the reply to a question: only the first counts.
 func (c *client) granted(h *hold, r machine.Result) {
 	if c.session.holds[h.name] != h || h.token != 0 || h.ending {
 		return
@@ -146,6 +148,7 @@ func (c *client) releaseAgain(h *hold, m *machine.Release) {
 	})
 }
 
+// freed forgets a hold or a wait. Its names may have gone to a later request of this client.
 func (c *client) freed(h *hold) {
 	for _, name := range h.names {
 		if c.session.holds[name] == h {

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/replica"
 )
 
 // mutant is a rule that a run breaks on purpose: the tests demand that some seed
@@ -13,47 +14,47 @@ type mutant uint8
 
 const (
 	sound                mutant = iota
-	ackBeforeSync               // responses go to peers before the write that they depend on is durable
+	ackBeforeSync               // acknowledgements leave before their write is durable
 	staleNow                    // the stamp is read before the commands are taken (protocol 20 a)
-	expireUnchecked             // sessions are ended as the leader saw them when it proposed that (QU-07)
-	renewInMemory               // a renewal is answered from the leader's memory and not logged (protocol 16)
+	expireUnchecked             // sessions end as the leader saw them when it proposed that
+	renewInMemory               // renewals are answered from memory and not logged (protocol 16)
 	noDedup                     // a repeated command gets a new sequence
 	beliefFromAnswer            // the owner believes from the answer on, not from the send
 	beliefFromLastSend          // an answer counts for the latest renewal sent (protocol 20 c)
-	believeUntilReleased        // the belief ends with the answer to the release, not before its send (protocol 12)
+	believeUntilReleased        // the belief ends with the answer to the release (protocol 12)
 	readLocally                 // queries are answered without a round of confirmation
 	alterEntry                  // one replica applies something else than the others
 	forgetSnapshot              // a restart goes on from a snapshot without its state
-	noWatchdog                  // a leader whose disk hangs goes on with its heartbeats (protocol 8)
-	quietTicksOnly              // and with the reads of others, although it has stopped its own ticks
+	noWatchdog                  // a leader whose disk hangs keeps its office (protocol 8)
+	quietTicksOnly              // and answers the reads of others, although its ticks stand still
 	clockStopsInSuspend         // the owner's clock does not count suspend (protocol 3)
 	thinMargin                  // the owner believes for 98 % of the TTL (protocol 19)
 	renewAfterLoss              // a session is renewed after its end was noticed (protocol 24)
-	deafToCounters              // the owner does not ask again when the counters in the answer to a renewal say so (protocol 15)
+	deafToCounters              // the counters in answers are no reason to ask (protocol 15)
 	cancelForgets               // a cancel that finds no wait leaves no trace (protocol 11)
 	restartLeases               // a new leader renews all sessions (protocol 18, LS-03)
 	watchSkips                  // a watch goes on behind the change after the last one
 	shiftAnswers                // the answers of an entry go to the wrong ones of its commands
 	fullAcks                    // what a full disk refuses is acknowledged
 	brokenAcks                  // and what a broken one does
-	installAtReceipt            // a snapshot is installed as soon as it is there, whether raft wants it or not (protocol 17)
-	answerBeforeSwap            // raft hears that a snapshot is written before the machine has its state
-	swapByAppender              // the machine is swapped by the append thread, and what is queued is applied to it once more
+	installAtReceipt            // a snapshot is installed before raft wants it (protocol 17)
+	answerBeforeSwap            // raft hears of a snapshot before the machine has its state
+	swapByAppender              // a snapshot overtakes what is queued, which is applied after it
 	staleSnapshot               // a newcomer is sent a snapshot from before it had its seat
 	promoteEarly                // a learner gets a vote before it has the log (V1)
 	deafToQuorum                // the votes change whoever answers (V1)
 	removeFirst                 // a voter is removed without being demoted first
-	reuseID                     // a directory that was lost comes back under its raft id (protocol 14)
+	reuseID                     // a lost directory comes back under its raft id (protocol 14)
 	acceptRefused               // one replica carries out a change that the others refuse
 	swapLeader                  // a leader gives its own seat away before its office
-	resumeAtOnce                // who resumes a session believes in its holds while the process before may (protocol 2)
-	resumeAsBefore              // who resumes a session goes on as the process before: same boot, tokens and answers
-	deafToEnd                   // the owner of a session that is ending takes the answers for renewals (protocol 1)
-	renewWithoutNotes           // answers to renewals do not say which holds are ending (protocol 1)
-	heedLate                    // an answer counts as a renewal before the owner looks at what it says of its holds
-	freeAtMark                  // a hold that is revoked is free at once, whatever its owner believes
-	endWithSession              // a hold that is revoked ends with its session, which later renewals prolong
-	mixReaders                  // who writes is taken for a reader, and readers are let in beside it
+	resumeAtOnce                // who resumes believes while the process before may (protocol 2)
+	resumeAsBefore              // who resumes goes on with the boot and the tokens of before
+	deafToEnd                   // an ending session is renewed all the same (protocol 1)
+	renewWithoutNotes           // answers do not say which holds are ending (protocol 1)
+	heedLate                    // a renewal counts before its owner looks at what it says
+	freeAtMark                  // a revoked hold is free at once, whatever its owner believes
+	endWithSession              // a revoked hold ends with its session, which is renewed on
+	mixReaders                  // writers are taken for readers, and readers let in beside them
 	mutants
 )
 
@@ -94,8 +95,8 @@ func (m mutant) overrule(n *node) {
 		} else if n.office() == n.entered {
 			continue
 		}
-		n.rep.Enqueue(cmd)
-		n.queued = append(n.queued, request{client: c})
+		n.rep.Enqueue(replica.Prompt, cmd)
+		n.queued[replica.Prompt] = append(n.queued[replica.Prompt], request{client: c})
 	}
 	n.entered = n.office()
 }

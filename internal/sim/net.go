@@ -23,10 +23,13 @@ type link struct {
 	late    uint64
 }
 
+// newNetwork draws how bad the network is for the whole run. In a third of them no message gets
+// lost by chance, but for notices: what breaks there has another cause, and is found sooner.
 func newNetwork(w *world, places int) network {
 	n := network{w: w, links: make([][]link, places)}
 	lost, doubled, slow := w.rnd.IntN(60), w.rnd.IntN(40), w.rnd.IntN(30)
-	late := []uint64{100 * millisecond, 3 * second}[w.rnd.IntN(2)] // the latter is later than any attempt is waited for
+	// The latter is later than any attempt is waited for.
+	late := []uint64{100 * millisecond, 3 * second}[w.rnd.IntN(2)]
 	if w.chance(3) || w.cfg.quiet {
 		lost, doubled, slow = 0, 0, 0
 	}
@@ -71,7 +74,8 @@ type fate struct {
 	delay uint64 // that long on top
 }
 
-// send delivers a message some time, or not, or twice.
+// send delivers a message some time, or not, or twice. Each copy has a delay of its own, so that
+// nobody can count on coming behind another.
 func (n *network) send(from, to int, c class, deliver func()) {
 	l, t := &n.links[from][to], &n.w.stats.Traffic[c]
 	t.Sent++

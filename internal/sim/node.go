@@ -3,7 +3,6 @@ package sim
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -22,8 +21,18 @@ const (
 	electionTicks = 16
 )
 
-// node is a machine with a disk, a clock and, while it is up, one process: the
-// shell that drives a replica.
+// node is a machine with a disk, a clock and, while it is up, one process: the shell that drives a
+// replica. It has the parts of a voter in package consensus, without goroutines:
+//
+//	work, take, do       the loop
+//	write, persist       the persister
+//	apply, carryOut      the applier
+//	reads                the reader
+//	tick                 the watchdog of the disk
+//	bring, offered, swap the carrier and the receiver of snapshots
+//	steer, mind          the autopilot, and who looks after the own seat
+//
+// Whoever changes a rule there has to change it here: only what both do alike is tested.
 type node struct {
 	w     *world
 	at    int // place in the network
@@ -57,11 +66,11 @@ type process struct {
 
 	waking, ticked    bool
 	acks, inbox       []*raftpb.Message
-	asked             []request
+	asked             []request // taken up by the next turn, as are acks and inbox
 	appends, applies  []*raftpb.Message
 	writing, applying bool
 	applied           bool // something, since the start
-	queued            []request
+	queued            [replica.Lines][]request
 	waiting           map[uint64][]request // by number of the entry
 	entered           office               // noted by a mutant
 	lead              uint64
@@ -86,6 +95,8 @@ func newNode(w *world, at int) *node {
 
 func (n *node) up() bool { return n.process != nil }
 
+// now lacks the time that the machine slept, as CLOCK_MONOTONIC does. A leader may be slow: it then
+// ends sessions late and never early.
 func (n *node) now() replica.Now {
 	return replica.Now{Mono: n.clock.read(n.w.now) - n.slept, Wall: int64(n.w.now)}
 }
@@ -169,6 +180,9 @@ func (n *node) turn() {
 	n.work(early)
 }
 
+// work is one turn: what has arrived first, then all that the replica asks for. The clock is
+// read anew for each part, and after the commands were taken (protocol 20); early is what it
+// was before, for a mutant.
 func (n *node) work(early replica.Now) {
 	n.waking = false
 	n.take()
@@ -228,10 +242,14 @@ func (n *node) take() {
 	n.w.cfg.mutant.overrule(n)
 }
 
+// do carries out one part. Who waits for an entry is noted before anything can apply it, and
+// messages leave before the own write begins.
 func (n *node) do(work *replica.Work) {
 	for _, p := range work.Packed {
-		n.waiting[p.Number] = slices.Clone(n.queued[:p.Commands])
-		n.queued = n.queued[p.Commands:]
+		for line, k := range p.Commands {
+			n.waiting[p.Number] = append(n.waiting[p.Number], n.queued[line][:k]...)
+			n.queued[line] = n.queued[line][k:]
+		}
 	}
 	if work.Soft != nil {
 		n.lead, n.role = work.Soft.Lead, work.Soft.RaftState
@@ -257,6 +275,7 @@ func (n *node) do(work *replica.Work) {
 	n.answerReads()
 }
 
+// send has every vote judged that leaves a node, also one that then gets lost (V1).
 func (n *node) send(m *raftpb.Message) {
 	switch {
 	case m.GetType() == raftpb.MsgSnap && n.quiet:
@@ -274,6 +293,8 @@ func (n *node) send(m *raftpb.Message) {
 	n.w.net.send(n.at, to.at, ofRaft, func() { to.receive(m) })
 }
 
+// receive does not hear who was removed from the group: its id is dead, though
+// its process may not know.
 func (n *node) receive(m *raftpb.Message) {
 	if n.up() && !(n.w.seats != nil && n.machine.Removed(m.GetFrom())) {
 		n.heard = n.heard || m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat
@@ -282,6 +303,8 @@ func (n *node) receive(m *raftpb.Message) {
 	}
 }
 
+// deliver brings the responses of a write or of applied entries to whom they are for. That is the
+// only way on which an acknowledgement leaves a node (W1).
 func (n *node) deliver(responses []*raftpb.Message) {
 	for _, m := range responses {
 		if replica.Swaps(m) {
@@ -337,6 +360,8 @@ func (n *node) apply() {
 	})
 }
 
+// carryOut applies entries, and has them judged before anybody is told: a run must end at the first
+// wrong state, and not at what somebody makes of it.
 func (n *node) carryOut(m *raftpb.Message) {
 	m = n.w.cfg.mutant.alter(n, m)
 	n.w.cfg.mutant.again(n, m.GetEntries())

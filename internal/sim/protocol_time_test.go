@@ -43,7 +43,7 @@ func TestProtocol18DeadSessionEndsWithinItsBound(t *testing.T) {
 	for _, changes := range []uint64{1, 3, 20} {
 		t.Run(fmt.Sprint(changes, " changes of leader"), func(t *testing.T) {
 			play(t, 2, func(s *script) {
-				taken, leaderless, left := s.mourn(20*second, int(changes), min(20*second, 28*second/changes))
+				taken, leaderless, left := s.mourn(20*second, int(changes), min(20*second, 21*second/changes))
 				s.need(left == 0, "%d of %d changes came too late", left, changes)
 				bound := s.mourning(changes) + leaderless
 				s.need(taken <= bound, "a dead holder keeps its name for %d ms with %d changes of leader: the bound is %d ms, of which nobody led for %d",
@@ -152,32 +152,11 @@ func TestProtocol22DelayOfALockEndsByItself(t *testing.T) {
 	})
 }
 
-func TestProtocol23OverdueWaiterStaysInLine(t *testing.T) {
-	play(t, 3, func(s *script) {
-		a, w, last := s.clients[0], s.clients[1], s.clients[2]
-		held := s.hold(a, "l0")
-		wait := s.line(w, "l0")
-		next := s.line(last, "l0")
-		s.renewal(w)
-		s.net.isolate(w.at, true)
-		old := w.session.id
-		s.elect()
-		// Overdue by the cluster clock, and graced for the change of leader.
-		s.pass(s.faults.ttl*11/10 + second/2)
-		a.release(held)
-		s.waitFor(second, "the grant to an overdue session", func() bool { return s.holder("l0") == old })
-		s.net.heal(false)
-		s.pass(second)
-		s.need(wait.token == 0 && w.believes("l0") == nil, "the owner of an overdue session believes")
-		s.waitFor(s.mourning(1), "the grant to the one behind", func() bool { return next.token != 0 })
-	})
-}
-
 func TestProtocol23WaiterThatIsOverdueAtItsTurnIsGranted(t *testing.T) {
 	play(t, 3, func(s *script) {
 		a, w, last := s.clients[0], s.clients[1], s.clients[2]
 		held := s.hold(a, "l0")
-		s.line(w, "l0")
+		wait := s.line(w, "l0")
 		next := s.line(last, "l0")
 		s.renewal(w)
 		s.net.isolate(w.at, true)
@@ -189,6 +168,7 @@ func TestProtocol23WaiterThatIsOverdueAtItsTurnIsGranted(t *testing.T) {
 		a.release(held)
 		s.waitFor(s.mourning(0), "the grant to the one behind", func() bool { return next.token != 0 })
 		s.need(next.token == 3, "the overdue waiter was passed over: the one behind it has token %d", next.token)
+		s.need(wait.token == 0 && w.believes("l0") == nil, "the owner of an overdue session believes")
 	})
 }
 

@@ -12,7 +12,7 @@ func (c *checker) resumed(all []machine.SessionInfo, r *machine.Result) []machin
 	if r.Code != machine.OK || machine.Decode(r.Body, &s) != nil || s.Boot <= c.boots[s.ID] {
 		return all // refused, or a copy
 	}
-	c.boots[s.ID] = s.Boot
+	c.boots[s.ID], c.sole[s.ID] = s.Boot, c.machine.Clock()+r.N
 	return append(all, s)
 }
 
@@ -28,12 +28,14 @@ func (c *checker) inherited(s *machine.SessionInfo) (grants []grant) {
 		for _, name := range c.locks.names(t) {
 			if o := c.owner(t, name); o != nil {
 				grants = append(grants, grant{name, o.Token, command{session: s.ID}, o.Shared})
+			} else {
+				c.locks.unseen[name]++ // a later command of this entry has freed it
 			}
 		}
 		if o := c.owner(t, t.name); o != nil {
 			t.token = o.Token
 			if !o.Ending {
-				t.free = now + c.lease(now) + c.w.faults.ttl
+				t.free = now + c.w.lease() + c.w.faults.ttl
 				t.end = t.free
 			}
 		}
@@ -92,8 +94,11 @@ func (c *checker) left(who command, token machine.Token) *tenure {
 func (c *checker) reclaimed(t *tenure, who command) {
 	m := c.locks.asked[who]
 	t.who, t.end, t.free = who, never, never
+	if t.wanted != never { // but not while the process before may believe
+		t.end = max(t.wanted, c.sole[who.session])
+	}
 	if m.MaxHold > 0 {
-		t.end = c.machine.Clock() + m.MaxHold
+		t.end = min(t.end, c.machine.Clock()+m.MaxHold)
 	}
 	for _, name := range c.locks.names(t) {
 		c.alone(grant{name, t.token, who, m.Shared})

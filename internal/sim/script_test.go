@@ -18,20 +18,26 @@ import (
 type script struct{ *world }
 
 // play plays a script on a sound cluster, where nothing may break, and with each
-// mutant, where something must: or else the script shows nothing.
+// mutant, where something must: or else the script shows nothing. Some need a chance beside
+// the script, so there are a few seeds; where a mutant breaks, the sound cluster does not.
 func play(t *testing.T, clients int, act func(s *script), broken ...mutant) {
-	require.NoError(t, stage(t, clients, act, sound))
+	require.NoError(t, stage(t, clients, act, sound, 0))
 	for _, m := range broken {
-		err := stage(t, clients, act, m)
+		var err error
+		seed := uint64(0)
+		for err = stage(t, clients, act, m, seed); err == nil && seed < 16; err = stage(t, clients, act, m, seed) {
+			seed++
+		}
 		require.Error(t, err, "with the mutant: %s", mutantNames[m])
 		t.Logf("%s: %v", mutantNames[m], err)
+		require.NoError(t, stage(t, clients, act, sound, seed))
 	}
 }
 
-func stage(t *testing.T, clients int, act func(s *script), m mutant) error {
+func stage(t *testing.T, clients int, act func(s *script), m mutant, seed uint64) error {
 	cryptotest.SetGlobalRandom(t, 1)
 	logger := replica.NewLogger(nil, &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)})
-	s := &script{newWorld(Config{Logger: logger, mutant: m, quiet: true, nodes: 3, people: clients})}
+	s := &script{newWorld(Config{Seed: seed, Logger: logger, mutant: m, quiet: true, nodes: 3, people: clients})}
 	s.tick, s.faults.ttl = 20*millisecond, 2*second
 	for _, n := range s.nodes {
 		n.clock.rate = 1000

@@ -141,7 +141,8 @@ func (n *node) steer() {
 	n.invite(v)
 }
 
-// outlook is what the leader knows of seats and nodes.
+// outlook is what the leader knows of seats and nodes, as that of package consensus: a tick
+// old, and as wrong as gossip.
 func (n *node) outlook() (*voters.View, uint64) {
 	v := n.view
 	v.Now, v.Seats = time.Duration(n.now().Mono), nil
@@ -195,7 +196,8 @@ func (n *network) rumour(a, b int) bool {
 	return false
 }
 
-// carryStep proposes a step, as far as that is this replica's to do.
+// carryStep proposes a step, as far as that is this replica's to do: see do of the
+// autopilot in package consensus.
 func (n *node) carryStep(step voters.Step, last uint64) {
 	stats := &n.w.stats.Seats
 	record := machine.SeatRecord{Change: n.w.rnd.Uint64() | 1, After: last}

@@ -42,6 +42,7 @@ func (c *checker) reconfigured(e *raftpb.Entry) error {
 	if err != nil || s == nil {
 		return err
 	}
+	// Raft leaves a joint group by a change without a name.
 	r, named := recordOf(e)
 	switch {
 	case !accepted:

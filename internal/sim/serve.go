@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/replica"
 )
 
 // request is a command or a query of a client.
@@ -17,6 +18,13 @@ type request struct {
 	call   uint64
 	cmd    []byte
 	query  *machine.Query
+}
+
+// line is where the replica has the command wait.
+func (r *request) line() replica.Line {
+	var c machine.Cmd
+	_ = machine.Decode(r.cmd, &c) // our own
+	return replica.LineOf(c.Op)
 }
 
 // verdict says what became of a request.
@@ -40,6 +48,7 @@ type reply struct {
 // office is one term of one process as the leader: a link to it ends with it.
 type office struct{ id, boot, term uint64 }
 
+// office is zero unless this node serves as the leader.
 func (n *node) office() office {
 	if !n.rep.Serving() {
 		return office{}
@@ -69,8 +78,8 @@ func (n *node) hear(r request) {
 	case r.query != nil:
 		n.reads.join(n, r)
 	case n.w.cfg.mutant.shortcut(n, r):
-	case n.rep.Enqueue(n.w.cfg.mutant.rewrite(r.cmd)):
-		n.queued = append(n.queued, r)
+	case n.rep.Enqueue(r.line(), n.w.cfg.mutant.rewrite(r.cmd)):
+		n.queued[r.line()] = append(n.queued[r.line()], r)
 	default:
 		n.reply(r, notTaken, machine.Result{})
 	}
@@ -82,7 +91,8 @@ func (n *node) reply(r request, v verdict, result machine.Result) {
 	n.w.net.send(n.at, r.client.at, ofAnswer, func() { r.client.hear(one) })
 }
 
-// abandon tells everybody that the office is lost.
+// abandon tells everybody that the office is lost. Of what is in an entry nobody knows what becomes
+// of it; what was still queued has certainly not happened (protocol 25).
 func (n *node) abandon() {
 	for _, number := range slices.Sorted(maps.Keys(n.waiting)) {
 		for _, r := range n.waiting[number] {
@@ -90,10 +100,10 @@ func (n *node) abandon() {
 			n.reply(r, uncertain, machine.Result{})
 		}
 	}
-	for _, r := range n.queued {
+	for _, r := range slices.Concat(n.queued[:]...) {
 		n.reply(r, notTaken, machine.Result{})
 	}
-	n.queued = nil
+	n.queued = [replica.Lines][]request{}
 	clear(n.waiting)
 	clear(n.routes)
 }
@@ -144,6 +154,7 @@ type confirmed struct {
 	batch []request
 }
 
+// join waits for the next round. The one under way may have been confirmed before this query came.
 func (q *reads) join(n *node, r request) {
 	q.next = append(q.next, r)
 	if !q.running {
@@ -151,6 +162,9 @@ func (q *reads) join(n *node, r request) {
 	}
 }
 
+// begin starts a round for all who wait, those of a round that got lost included. Each
+// has a number of its own: an answer to a former one may be from before a write that
+// was acknowledged since (P1).
 func (q *reads) begin(n *node) {
 	q.batch, q.next = append(q.batch, q.next...), nil
 	q.running = len(q.batch) > 0

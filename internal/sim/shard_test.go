@@ -122,7 +122,7 @@ func (s *Stats) requireEach(t *testing.T) {
 		case "Stats.Reported", fmt.Sprint("Stats.Faults[", rottenDisk, "]"):
 			least = 1 // it costs a node for ever
 		case "Stats.Kinds.TurnedAway":
-			least = 1 // somebody must wait for several permits when all but one are taken away
+			least = int64(*seeds) / 1000 // somebody must wait for several permits when all but one are taken away
 		}
 		require.GreaterOrEqual(t, n.Int(), least, path)
 	})

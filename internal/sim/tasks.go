@@ -22,6 +22,8 @@ func (c *client) works(id machine.TaskID) machine.Token {
 	return 0
 }
 
+// submit draws tasks that have to wait, for their time or for their turn: each is in one
+// place all the while (T2).
 func (c *client) submit() {
 	c.pending++
 	tasks := make([]machine.TaskSpec, 1+c.w.rnd.IntN(3))
@@ -62,7 +64,8 @@ func (c *client) askClaims() {
 	})
 }
 
-// assigned begins the tasks that are news, and counts them.
+// assigned begins the tasks that are news, and counts them. One assignment may be told by a notice
+// and by the reply to a question: claims tell copies apart.
 func (c *client) assigned(a *machine.Assignment) (news uint64) {
 	if a.Total >= c.session.newest { // an older notice that came late says nothing about now
 		c.session.newest, c.session.wanted = a.Total, a.Want > 0
@@ -85,7 +88,8 @@ func (c *client) assigned(a *machine.Assignment) (news uint64) {
 	return news
 }
 
-// finish ends the belief in a claim and reports how it went.
+// finish ends the belief in a claim, and then reports how it went: while the report is on its way
+// the task may be somebody else's already (protocol 12).
 func (c *client) finish(j *job) {
 	if c.session.jobs[j.id] != j || !c.valid() {
 		return

@@ -1,6 +1,7 @@
 package sim
 
-// clock is a monotonic clock with a rate of its own, in thousandths of real time.
+// clock is a monotonic clock with a rate of its own, in thousandths of real time. Only differences
+// are comparable: each has begun at another time.
 type clock struct{ rate, offset uint64 }
 
 // newClock prefers the ends of what the promises allow: there nothing is to spare.
@@ -18,12 +19,15 @@ func (c clock) read(now uint64) uint64 { return c.offset + now/1000*c.rate + now
 // real returns how much real time passes while the clock advances by d, at least.
 func (c clock) real(d uint64) uint64 { return (d*1000 + c.rate - 1) / c.rate }
 
-// schedule is the heap of events to come, by time and then by age.
+// schedule is the heap of events to come, by time and then by age: two at one time come in the
+// order in which they were planned, or a seed would not repeat. It is made by hand, because
+// container/heap allocates for each event.
 type schedule struct {
 	heap []event
 	seq  uint64
 }
 
+// event is something that will happen. seq tells the age of those of one time.
 type event struct {
 	at, seq uint64
 	act     func()
@@ -40,6 +44,8 @@ func (s *schedule) push(at uint64, act func()) {
 	s.heap = h
 }
 
+// pop clears the place that becomes free, or the heap would keep everything alive
+// that its event refers to.
 func (s *schedule) pop() (event, bool) {
 	h := s.heap
 	if len(h) == 0 {

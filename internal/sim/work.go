@@ -23,6 +23,8 @@ func (c *client) act() {
 	c.wait(c.w.between(c.w.pace/8, c.w.pace), c.act)
 }
 
+// something begins a piece of the work that every program does. Once in a while it is a change of
+// processes: that costs all that the session holds, and often would leave nothing to fight for.
 func (c *client) something() {
 	if c.w.chance(60) {
 		c.restart()

@@ -25,7 +25,9 @@ type Config struct {
 	Seats bool // there are more nodes than voters, and votes change hands: see seats.go
 
 	mutant mutant
-	narrow bool    // only what brings holders in trouble: clients without connection, clocks at their limits, loops that stall
+	// narrow has only what brings holders in trouble: clients without connection, clocks at their
+	// limits, loops that stall.
+	narrow bool
 	mixed  bool    // clients are busy with what kinds.go has
 	kinds  []fault // only these kinds of faults, and often
 	quiet  bool    // a network without losses and no faults: for scripts, which make their own
@@ -75,11 +77,12 @@ type world struct {
 	net     network
 	check   *checker
 	faults  faults
-	tick    uint64
-	pace    uint64   // between two pieces of a client's work, up to
-	calm    bool     // the faults have ended
-	short   bool     // logs are short: see catchup.go
-	force   bool     // holds are taken away by force: only fences protect, and no belief in a lock is judged
+	tick    uint64 // of all replicas, ns
+	pace    uint64 // between two pieces of a client's work, up to
+	calm    bool   // the faults have ended
+	short   bool   // logs are short: see catchup.go
+	// force lets holds be taken away: only fences protect then, and no belief in a lock is judged.
+	force   bool
 	carried uint64   // transfers of snapshots that began
 	seats   *seating // nil where the voters never change
 }
@@ -87,6 +90,7 @@ type world struct {
 // Run runs a seed to its end, or until an invariant is broken.
 func Run(cfg Config) Report {
 	w := newWorld(cfg)
+	// Trouble first; then one of two ends, as the package comment says.
 	for w.err == nil && w.stats.Steps < cfg.Steps && w.step() {
 	}
 	switch {
@@ -103,6 +107,8 @@ func Run(cfg Config) Report {
 	return Report{Seed: cfg.Seed, Hash: w.hash, Err: w.err, Stats: w.stats}
 }
 
+// newWorld draws the kind of run from the seed, in a fixed order: one draw more makes
+// another run of every seed.
 func newWorld(cfg Config) *world {
 	w := &world{cfg: cfg, rnd: rand.New(rand.NewPCG(cfg.Seed, 0x636c6174746572))}
 	n, people := []int{1, 3, 3, 3, 5}[w.rnd.IntN(5)], 3+w.rnd.IntN(3)
@@ -157,7 +163,8 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// note adds an event to the trace.
+// note adds an event to the trace, and to the hash by which two runs of one seed are compared:
+// whatever may differ between them has to be noted somewhere.
 func (w *world) note(what string, who int, a, b uint64) {
 	h := w.hash
 	for i := range len(what) {
@@ -173,6 +180,8 @@ func (w *world) note(what string, who int, a, b uint64) {
 	}
 }
 
+// after is the only way in which anything happens later. Events run one at a time and to their end,
+// so that there is no other order than that of the schedule.
 func (w *world) after(delay uint64, act func()) { w.events.push(w.now+delay, act) }
 
 func (w *world) upTo(ns uint64) uint64 { return w.rnd.Uint64N(ns + 1) }

@@ -21,11 +21,13 @@ var decoding = []string{
 
 // fuzzed says which fuzz targets try what a file reads: "room Target".
 var fuzzed = map[string][]string{
+	"internal/wire/canonical.go":              {"internal/wire FuzzCheck"},
 	"internal/wire/check.go":                  {"internal/wire FuzzCheck"},
 	"internal/wire/frame.go":                  {"internal/wire FuzzFrame"},
 	"internal/wire/msgpack.go":                {"internal/wire FuzzCheck"},
 	"internal/wire/rpc.go":                    {"internal/wire FuzzRPCHeader"},
 	"internal/machine/coder.go":               {"internal/machine FuzzMessage", "internal/machine FuzzEntry", "internal/machine FuzzApply", "internal/machine FuzzRestore"},
+	"internal/machine/snapshot.go":            {"internal/machine FuzzRestore"},
 	"internal/machine/machine.go":             {"internal/machine FuzzApply", "internal/machine FuzzEntry"},
 	"internal/replica/apply.go":               {"internal/replica FuzzChange"},
 	"internal/replica/change.go":              {"internal/replica FuzzChange"},
@@ -42,6 +44,7 @@ var fuzzed = map[string][]string{
 	"transport/rpc.go":                        {"internal/wire FuzzRPCHeader"},
 	"transport/demux.go":                      {"transport FuzzPacket", "transport/internal/seal FuzzOpenSeal"},
 	"transport/internal/identity/identity.go": {"transport/internal/identity FuzzCertificate"},
+	"transport/internal/identity/pki.go":      {"transport/internal/identity FuzzCertificate"},
 	"membership/meta.go":                      {"membership FuzzDecodeMeta"},
 	"membership/discover.go":                  {"membership FuzzSeed", "membership FuzzSeedFile"},
 	"consensus/protocol.go":                   {"consensus FuzzFrames"},
@@ -57,6 +60,7 @@ var fuzzed = map[string][]string{
 	"consensus/founder.go":                    {"consensus FuzzFounding"},
 	"consensus/seats.go":                      {"consensus FuzzSeats"},
 	"consensus/internal/hold/request.go":      {"internal/machine FuzzMessage"},
+	"consensus/limit/limiter.go":              {"internal/machine FuzzMessage"},
 	"consensus/lock/lock.go":                  {"internal/machine FuzzMessage"},
 	"consensus/session/keeper.go":             {"internal/machine FuzzMessage"},
 	"consensus/session/operator.go":           {"internal/machine FuzzMessage"},
@@ -77,6 +81,7 @@ var fuzzed = map[string][]string{
 	"workqueue/hand.go":                       {"internal/machine FuzzMessage"},
 	"workqueue/payload.go":                    {"internal/wire FuzzCheck"},
 	"workqueue/control.go":                    {"internal/machine FuzzMessage", "internal/wire FuzzCheck"},
+	"node/backup.go":                          {"node FuzzBackup", "internal/machine FuzzBackup"},
 	"node/admin.go":                           {"internal/machine FuzzMessage"},
 	"node/identity.go":                        {"node FuzzIdentity"},
 }

@@ -120,6 +120,7 @@ func TestEveryMutexSaysWhatItGuards(t *testing.T) {
 var wide = map[string]string{
 	"consensus":      "the engine is for package node and the client for who builds primitives; the errors are everybody's",
 	"consensus/lock": "locks, locks for readers, semaphores and fences share one kind of hold, its options and its errors",
+	"node":           "the front door has a method for each thing that there is",
 	"workqueue":      "who handles a task needs the queue, its settings, the task's options and the ends that a handler can ask for",
 }
 
@@ -180,11 +181,11 @@ var below = []struct {
 	why       string
 	is        func(files []*source, set *token.FileSet) int
 }{
-	{"comment lines for each line of code", 30, 18, "a comment gives a reason or a danger; what a name says is not said again, and the rules of a room stand once, in its package comment", func(files []*source, _ *token.FileSet) int {
+	{"comment lines for each line of code", 30, 22, "a comment gives a reason or a danger; what a name says is not said again, and the rules of a room stand once, in its package comment", func(files []*source, _ *token.FileSet) int {
 		words, code := comments(files)
 		return 100 * len(words) / code
 	}},
-	{"lines that give a reason, in a thousand of code", 30, 15, "the same: functions of nine lines rarely need one of their own", func(files []*source, _ *token.FileSet) int {
+	{"lines that give a reason, in a thousand of code", 30, 18, "the same: functions of nine lines rarely need one of their own", func(files []*source, _ *token.FileSet) int {
 		words, code := comments(files)
 		reasons := 0
 		for _, line := range words {
@@ -194,7 +195,7 @@ var below = []struct {
 		}
 		return 1000 * reasons / code
 	}},
-	{"code in cores", 25, 20, "the rooms speak to disks, sockets and members, and a decision that can be taken without them is in a core already", func(files []*source, _ *token.FileSet) int {
+	{"code in cores", 25, 22, "the rooms speak to disks, sockets and members, and a decision that can be taken without them is in a core already", func(files []*source, _ *token.FileSet) int {
 		inside, all := 0, 0
 		for _, f := range files {
 			if !f.test && f.text.Name.Name != "main" {
@@ -206,7 +207,7 @@ var below = []struct {
 		}
 		return 100 * inside / all
 	}},
-	{"lines of functions without an effect of their own", 75, 60, "most methods of a room take the mutex that guards what they touch, which is an effect", func(files []*source, set *token.FileSet) int {
+	{"lines of functions without an effect of their own", 75, 67, "most methods of a room take the mutex that guards what they touch, which is an effect", func(files []*source, set *token.FileSet) int {
 		all, _ := functions(files)
 		calm, lines := 0, 0
 		for _, fn := range all {

@@ -3,6 +3,8 @@ package tidy
 import (
 	"go/ast"
 	"go/token"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,12 +39,15 @@ var floors = map[string][]string{
 	"consensus/election":     {"internal/machine", "consensus", "consensus/session", "consensus/internal/hold", "consensus/lock"},
 	"consensus/kv":           {"internal/machine", "internal/wire", "consensus", "consensus/session", "consensus/lock"},
 	"consensus/counter":      {"internal/machine", "consensus", "consensus/session"},
+	"consensus/barrier":      {"consensus", "consensus/session", "consensus/kv"},
+	"consensus/limit":        {"internal/machine", "consensus", "consensus/session"},
+	"consensus/once":         {"internal/wire", "consensus", "consensus/kv", "consensus/lock"},
 	"workqueue":              {"internal/machine", "internal/wire", "internal/deque", "consensus", "consensus/session", "consensus/lock", "consensus/kv"},
 	"workqueue/forkjoin":     {"internal/deque"},
 	"workqueue/progress":     {"workqueue"},
 	"node":                   {"internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue"},
 	"node/nodetest":          {"internal/seam", "internal/vfs", "transport/memnet", "node"},
-	"node/nodetest/testnode": {"node", "consensus", "workqueue"},
+	"node/nodetest/testnode": {"internal/seam", "node", "consensus", "workqueue"},
 	"examples":               {"node", "membership", "consensus", "workqueue"},
 }
 
@@ -79,7 +84,7 @@ var homes = map[string][]string{
 	"google.golang.org/protobuf":        {"internal/replica", "internal/wal", "internal/sim", "consensus"},
 	"github.com/google/btree":           {"internal/machine"},
 	"golang.org/x/crypto":               {"transport"},
-	"golang.org/x/net":                  {"transport"},
+	"golang.org/x/net":                  {"transport", "membership"},
 	"golang.org/x/sys":                  {"internal/vfs", "consensus/session", "workqueue/progress"},
 	"github.com/stretchr/testify":       nil, // tests only
 	"go.uber.org/goleak":                nil,
@@ -229,6 +234,11 @@ var unwinds = map[string]string{
 	"workqueue/forkjoin/future.go": "whoever calls Join is unwound up to Run, which returns an error",
 }
 
+// bent lists files that do what is banned, with the reason.
+var bent = map[string]string{
+	"transport/demux.go": "a variable before main begins, without which quic-go prints to the host's log",
+}
+
 func TestTheHostIsNeverHarmed(t *testing.T) {
 	files, set := tree(t)
 	for _, f := range files {
@@ -244,7 +254,8 @@ func TestTheHostIsNeverHarmed(t *testing.T) {
 				require.Fail(t, "the library never panics the host", "%s", set.Position(call.Pos()))
 			}
 			if sel, ok := call.Fun.(*ast.SelectorExpr); ok {
-				if x, ok := sel.X.(*ast.Ident); ok && slices.Contains(banned[x.Name], sel.Sel.Name) {
+				require.NotEqual(t, "MethodByName", sel.Sel.Name, "%s: the linker then keeps every exported method of the host's program", set.Position(call.Pos()))
+				if x, ok := sel.X.(*ast.Ident); ok && slices.Contains(banned[x.Name], sel.Sel.Name) && bent[f.path] == "" {
 					require.Fail(t, "the library never does that to its host", "%s: %s.%s", set.Position(call.Pos()), x.Name, sel.Sel.Name)
 				}
 			}
@@ -257,6 +268,7 @@ func TestTheHostIsNeverHarmed(t *testing.T) {
 var realTime = map[string]string{
 	"node/process_test.go": "processes of their own are killed and stopped for real",
 	"node/kill_test.go":    "the same",
+	"node/history_test.go": "the same",
 }
 
 func TestTestsDoNotSleepOnRealTime(t *testing.T) {
@@ -283,6 +295,21 @@ func TestNothingIsLeftForLater(t *testing.T) {
 		for _, group := range f.text.Comments {
 			for _, w := range words {
 				require.NotContains(t, group.Text(), w, "%s", set.Position(token.Pos(group.Pos())))
+			}
+		}
+	}
+}
+
+// A rule that a comment names by its number can be looked up.
+func TestRulesThatAreNamedAreWrittenDown(t *testing.T) {
+	page, err := os.ReadFile("../../consensus/PROTOCOL.md")
+	require.NoError(t, err)
+	files, set := tree(t)
+	named := regexp.MustCompile(`\bprotocol (\d+)`)
+	for _, f := range files {
+		for _, group := range f.text.Comments {
+			for _, m := range named.FindAllStringSubmatch(group.Text(), -1) {
+				require.Contains(t, string(page), "\n"+m[1]+". **", "%s", set.Position(group.Pos()))
 			}
 		}
 	}

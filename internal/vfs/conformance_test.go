@@ -231,7 +231,7 @@ func writeFileReplacesAsAWhole(t *testing.T, fsys vfs.FS, dir string) {
 	require.Equal(t, "short", read(t, fsys, name))
 	names, err := fsys.List(dir)
 	require.NoError(t, err)
-	require.Equal(t, []string{"a"}, names)
+	require.Equal(t, []string{"a", "a.tmp"}, names, "the room of the next version")
 }
 
 func aClosedFileRefuses(t *testing.T, fsys vfs.FS, dir string) {

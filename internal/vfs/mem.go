@@ -53,12 +53,12 @@ type Mem struct {
 	mu    sync.Mutex // guards what follows, and all inodes and directories
 	dirs  map[string]*memDir
 	locks map[string]bool
-	life  uint64 // from 1 on, grows at each crash; what was opened in an earlier life is dead
-	count uint64 // operations that changed the disk, or tried to
-	halt  uint64 // the count at which the power goes off
-	room  int64  // bytes that all files together may have
-	fault func(Op) error
-	lies  bool
+	life  uint64         // from 1 on, grows at each crash: what was opened before it is dead
+	count uint64         // operations that changed the disk, or tried to
+	halt  uint64         // the count at which the power goes off
+	room  int64          // bytes that all files together may have
+	fault func(Op) error // asked before each operation; nil asks nobody
+	lies  bool           // syncs succeed and make nothing durable
 }
 
 // NewMem returns an empty disk without limits and faults.
@@ -82,7 +82,7 @@ func (m *Mem) HaltAt(count uint64) {
 	m.halt = count
 }
 
-// Room limits the bytes of all files together; less than they have now is full.
+// Room limits what all files together take, each in whole sectors; less than they take now is full.
 // Operations beyond it fail as on a full disk, a write after what still fits.
 func (m *Mem) Room(bytes int64) {
 	m.mu.Lock()
@@ -90,7 +90,7 @@ func (m *Mem) Room(bytes int64) {
 	m.room = bytes
 }
 
-// Used returns the bytes of all files.
+// Used returns what all files take.
 func (m *Mem) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -102,7 +102,7 @@ func (m *Mem) Used() int64 {
 func (m *Mem) used() (n int64) {
 	for _, d := range m.dirs {
 		for _, ino := range d.names {
-			n += ino.size
+			n += taken(ino.size)
 		}
 	}
 	return n
@@ -125,7 +125,9 @@ func (m *Mem) Lie(on bool) {
 	m.lies = on
 }
 
-// do runs one operation of a caller that lives in the given life; 0 is any.
+// do runs one operation of a caller that lives in the given life; 0 is any. The life is looked at
+// again under the lock, because a fault may have held the operation until after a crash: it must
+// not change the disk that the next process has found.
 func (m *Mem) do(kind OpKind, name string, life uint64, act func() error) error {
 	err := m.ask(kind, name, life)
 	if err == nil {
@@ -162,7 +164,8 @@ func (m *Mem) ask(kind OpKind, name string, life uint64) error {
 	return nil
 }
 
-// Create makes or empties a file.
+// Create makes or empties a file. Until the new bytes are synced a loss of power leaves any mixture
+// of them and the old ones, which is why [WriteFile] never writes in place.
 func (m *Mem) Create(name string) (File, error) {
 	name = filepath.Clean(name)
 	f := &memFile{mem: m, name: name}
@@ -200,13 +203,14 @@ func (m *Mem) Rename(from, to string) error {
 	}
 	from, to = filepath.Clean(from), filepath.Clean(to)
 	return m.do(OpRename, from, 0, func() error {
-		if _, err := m.find(from); err != nil {
+		ino, err := m.find(from)
+		if err != nil {
 			return err
 		}
 		if m.dirs[to] != nil {
 			return syscall.EISDIR
 		}
-		m.dirs[filepath.Dir(from)].change(rename(filepath.Base(from), filepath.Base(to)))
+		m.dirs[filepath.Dir(from)].change(rename(filepath.Base(from), filepath.Base(to), ino))
 		return nil
 	})
 }
@@ -243,6 +247,8 @@ func (m *Mem) List(dir string) (names []string, err error) {
 	return names, err
 }
 
+// list finds directories among all paths. They are no entries of their parent, because those can be
+// lost and a directory that MkdirAll has made cannot.
 func (m *Mem) list(dir string) []string {
 	names := slices.Collect(maps.Keys(m.dirs[dir].names))
 	for d := range m.dirs {
@@ -328,6 +334,8 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 	return &memLock{mem: m, name: name, life: life}, nil
 }
 
+// memLock knows its life, so that a process that outlived the crash of its disk cannot free the
+// lock of the one that came after it.
 type memLock struct {
 	mem  *Mem
 	name string
@@ -376,10 +384,15 @@ func (m *Mem) missing(dir string) error {
 	return fs.ErrNotExist
 }
 
-// grow asks for room.
-func (m *Mem) grow(bytes int64) error {
-	if free := m.room - m.used(); bytes > free {
-		return fmt.Errorf("%d bytes wanted, %d free: %w", bytes, max(free, 0), syscall.ENOSPC)
+// taken is the room of a file: disks give it out in units, so a file may grow a little on a full one.
+func taken(size int64) int64 {
+	return (size + SectorBytes - 1) / SectorBytes * SectorBytes
+}
+
+// grow asks for the room that a file of the size from needs to have the size to.
+func (m *Mem) grow(from, to int64) error {
+	if more, free := taken(to)-taken(from), m.room-m.used(); more > 0 && more > free {
+		return fmt.Errorf("%d bytes wanted, %d free: %w", more, max(free, 0), syscall.ENOSPC)
 	}
 	return nil
 }

@@ -7,16 +7,24 @@ import (
 	"slices"
 )
 
-// memDir is the names of one directory: those that everybody sees, those that would
-// survive, and how the one became the other.
+// memDir is the names of one directory: those that everybody sees, those that would survive, and
+// how the one became the other. When WriteFile has replaced a file and the power goes before
+// SyncDir, there are two changes:
+//
+//	names     state is the new file
+//	safe      state is the old file
+//	changes   name.tmp is made; name.tmp becomes state
+//
+// Each of the two may survive without the other, so that there are four outcomes. In all of them
+// state is one of the files.
 type memDir struct {
 	names   map[string]*inode
 	safe    map[string]*inode
 	changes []change
 }
 
-// change alters the names of a directory, as a whole or not at all. On names that it
-// does not find, because the change that made them was lost, it does nothing.
+// change alters the names of a directory, as a whole or not at all, also where the change
+// before it was lost.
 type change func(names map[string]*inode)
 
 func link(name string, ino *inode) change {
@@ -27,12 +35,14 @@ func unlink(name string) change {
 	return func(names map[string]*inode) { delete(names, name) }
 }
 
-func rename(from, to string) change {
+// rename moves a file, whatever else had its old name before: a name that was removed in
+// between and is back after a loss of power is not what was renamed.
+func rename(from, to string, ino *inode) change {
 	return func(names map[string]*inode) {
-		if ino := names[from]; ino != nil {
+		if names[from] == ino {
 			delete(names, from)
-			names[to] = ino
 		}
+		names[to] = ino
 	}
 }
 
@@ -40,6 +50,7 @@ func newMemDir() *memDir {
 	return &memDir{names: map[string]*inode{}, safe: map[string]*inode{}}
 }
 
+// change keeps what it does: a loss of power plays any part of the changes again on the safe names.
 func (d *memDir) change(c change) {
 	c(d.names)
 	d.changes = append(d.changes, c)

@@ -14,7 +14,7 @@ type inode struct {
 	bytes []byte
 	dirty map[int64]bool // sectors of bytes that differ from safe, or may
 
-	safeSize int64
+	safeSize int64 // what a loss of power leaves, unless a sector beyond it survives
 	safe     []byte
 }
 
@@ -86,6 +86,7 @@ type memFile struct {
 	closed atomic.Bool
 }
 
+// opened returns a nil File with an error: a nil *memFile in it would not be equal to nil.
 func (f *memFile) opened(err error) (File, error) {
 	if err != nil {
 		return nil, err
@@ -100,6 +101,8 @@ func (f *memFile) do(kind OpKind, act func() error) error {
 	return f.mem.do(kind, f.name, f.life, act)
 }
 
+// ReadAt gives zeros where bytes were reserved and never written. They take no memory, so that a
+// simulation can afford whole clusters with segments of their real size.
 func (f *memFile) ReadAt(b []byte, at int64) (n int, err error) {
 	if at < 0 {
 		return 0, &fs.PathError{Op: "read", Path: f.name, Err: syscall.EINVAL}
@@ -125,13 +128,11 @@ func (f *memFile) WriteAt(b []byte, at int64) (n int, err error) {
 		return 0, &fs.PathError{Op: "write", Path: f.name, Err: syscall.EINVAL}
 	}
 	err = f.do(OpWrite, func() error {
-		if more := at + int64(len(b)) - f.ino.size; more > 0 {
-			if full := f.mem.grow(more); full != nil {
-				end := f.ino.size + max(f.mem.room-f.mem.used(), 0)
-				n = int(max(end/SectorBytes*SectorBytes-at, 0))
-				f.ino.write(b[:n], at)
-				return full
-			}
+		if full := f.mem.grow(f.ino.size, at+int64(len(b))); full != nil {
+			end := taken(f.ino.size) + max(f.mem.room-f.mem.used(), 0)
+			n = int(max(end/SectorBytes*SectorBytes-at, 0))
+			f.ino.write(b[:n], at)
+			return full
 		}
 		f.ino.write(b, at)
 		n = len(b)
@@ -154,6 +155,7 @@ func (f *memFile) Sync() error {
 	f.mem.mu.Lock()
 	defer f.mem.mu.Unlock()
 	alive := f.life == f.mem.life && f.mem.count < f.mem.halt
+	// Only a fault has this effect: without power, or on a closed file, nothing was tried.
 	if err != nil && !reached && alive && !f.closed.Load() {
 		clear(f.ino.dirty)
 	}
@@ -168,12 +170,13 @@ func (f *memFile) Preallocate(bytes int64) error {
 	return f.do(OpResize, func() error { return f.resize(max(bytes, f.ino.size)) })
 }
 
-// resize is both Truncate and Preallocate: a disk in memory has no holes to tell apart.
+// resize is both Truncate and Preallocate: a disk in memory has no holes to tell apart. Room is
+// asked for only what is new: a full disk must still be able to shorten a file.
 func (f *memFile) resize(bytes int64) error {
 	if bytes < 0 {
 		return syscall.EINVAL
 	}
-	if err := f.mem.grow(bytes - f.ino.size); bytes > f.ino.size && err != nil {
+	if err := f.mem.grow(f.ino.size, bytes); err != nil {
 		return err
 	}
 	f.ino.resize(bytes)

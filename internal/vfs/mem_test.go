@@ -202,3 +202,28 @@ func TestACrashFreesLocks(t *testing.T) {
 	require.ErrorIs(t, err, vfs.ErrLocked)
 	require.NoError(t, after.Close())
 }
+
+// A node writes who it is at each start, and must start on a full disk, too.
+func TestAFileIsReplacedOnAFullDiskWheneverThePowerWentBefore(t *testing.T) {
+	full := func(t *testing.T) *vfs.Mem {
+		m := disk(t)
+		require.NoError(t, vfs.WriteFile(m, "d/a", []byte("old")))
+		m.Room(m.Used())
+		return m
+	}
+	m := full(t)
+	start := m.Count()
+	require.NoError(t, vfs.WriteFile(m, "d/a", []byte("newer")))
+	for at := start + 1; at <= m.Count()+1; at++ {
+		for seed := range uint64(20) {
+			m := full(t)
+			m.HaltAt(at)
+			err := vfs.WriteFile(m, "d/a", []byte("newer"))
+			m.Tear(rand.New(rand.NewPCG(seed, at)))
+			is := read(t, m, "d/a")
+			require.True(t, is == "newer" || err != nil && is == "old", "%q after %v at %d, seed %d", is, err, at, seed)
+			require.NoError(t, vfs.WriteFile(m, "d/a", []byte("last")), "at %d, seed %d", at, seed)
+			require.Equal(t, "last", read(t, m, "d/a"))
+		}
+	}
+}

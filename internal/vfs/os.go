@@ -31,7 +31,7 @@ func (osFS) Create(name string) (File, error) {
 func (osFS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 
 func openOS(name string, flags int) (File, error) {
-	f, err := os.OpenFile(name, flags, fileMode)
+	f, err := openFile(name, flags)
 	if err != nil {
 		return nil, err // a nil *os.File must not become a File that is not nil
 	}
@@ -47,6 +47,7 @@ func (osFS) Rename(from, to string) error {
 
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
+// List returns the names in order, because os.ReadDir does: the log reads its segments so.
 func (osFS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -75,6 +76,7 @@ func (o osFS) MkdirAll(dir string) error {
 			return err
 		}
 	}
+	// Another node of this machine may have made it a moment ago.
 	if err := os.Mkdir(dir, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -91,6 +93,8 @@ func (osFS) Stat(name string) (Info, error) {
 
 func (osFS) Lock(name string) (io.Closer, error) { return lockFile(name) }
 
+// osFile takes ReadAt, WriteAt, Truncate and Close as they are. Sync and
+// Preallocate differ by system.
 type osFile struct{ *os.File }
 
 func (f osFile) Size() (int64, error) {
@@ -108,8 +112,8 @@ func (f osFile) pathError(op string, err error) error {
 	return &fs.PathError{Op: op, Path: f.Name(), Err: err}
 }
 
-// fill extends the file by writing zeros: slower than a reservation, understood by
-// every file system.
+// fill extends the file by writing zeros: slower than a reservation, and understood by every file
+// system. It goes on from the end, so that what was written before is never touched.
 func (f osFile) fill(bytes int64) error {
 	at, err := f.Size()
 	if err != nil {

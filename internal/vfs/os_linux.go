@@ -6,7 +6,8 @@ import (
 	"syscall"
 )
 
-// Sync is fdatasync: the size is made durable with the bytes, the times are not.
+// Sync is fdatasync: the size is made durable with the bytes, the times are not. As the log writes
+// into space that was reserved, most syncs so spare the journal of the file system.
 func (f osFile) Sync() error {
 	return f.pathError("fdatasync", f.retry(syscall.Fdatasync))
 }
@@ -28,6 +29,8 @@ func (f osFile) retry(call func(fd int) error) error {
 	for {
 		err := call(int(f.Fd()))
 		if !errors.Is(err, syscall.EINTR) {
+			// A number does not keep the file: it could be collected and closed during the call, and the
+			// number be that of another one.
 			runtime.KeepAlive(f.File)
 			return err
 		}

@@ -11,6 +11,8 @@ import (
 // isFullNative adds nothing: ENOSPC and EDQUOT are the native errors.
 func isFullNative(error) bool { return false }
 
+func openFile(name string, flags int) (*os.File, error) { return os.OpenFile(name, flags, fileMode) }
+
 // SyncDir makes names durable: a directory is a file that can be synced.
 func (osFS) SyncDir(dir string) (err error) {
 	d, err := os.Open(dir)
@@ -21,6 +23,8 @@ func (osFS) SyncDir(dir string) (err error) {
 	return d.Sync()
 }
 
+// lockFile leaves the file behind when the lock goes. If it were removed, a second process could
+// still lock the old file while a third one makes and locks a new one of that name.
 func lockFile(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {

@@ -18,21 +18,47 @@ func isFullNative(err error) bool {
 	return errors.Is(err, errDiskFull) || errors.Is(err, errHandleDiskFull)
 }
 
-// SyncDir has nothing to do: NTFS journals names, and directories cannot be flushed.
-func (osFS) SyncDir(string) error { return nil }
+// SyncDir has nothing to do where there is a directory: NTFS journals names, and directories cannot be
+// flushed.
+func (osFS) SyncDir(dir string) error {
+	_, err := os.Stat(dir)
+	return err
+}
+
+// openFile lets the name of an open file be changed and removed, which os.OpenFile does not: the log
+// could not even be made.
+func openFile(name string, flags int) (*os.File, error) {
+	how := uint32(syscall.OPEN_EXISTING)
+	if flags&os.O_CREATE != 0 {
+		how = syscall.CREATE_ALWAYS
+	}
+	f, err := createFile(name, syscall.FILE_SHARE_READ|syscall.FILE_SHARE_WRITE|syscall.FILE_SHARE_DELETE, how)
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+	}
+	return f, nil
+}
 
 // lockFile opens the file without sharing it.
 func lockFile(name string) (io.Closer, error) {
-	path, err := syscall.UTF16PtrFromString(name)
-	if err != nil {
-		return nil, &fs.PathError{Op: "lock", Path: name, Err: err}
-	}
-	h, err := syscall.CreateFile(path, syscall.GENERIC_READ|syscall.GENERIC_WRITE, 0, nil, syscall.OPEN_ALWAYS, syscall.FILE_ATTRIBUTE_NORMAL, 0)
+	f, err := createFile(name, 0, syscall.OPEN_ALWAYS)
 	if errors.Is(err, errSharing) {
 		err = ErrLocked
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "lock", Path: name, Err: err}
+	}
+	return f, nil
+}
+
+func createFile(name string, share, how uint32) (*os.File, error) {
+	path, err := syscall.UTF16PtrFromString(name)
+	if err != nil {
+		return nil, err
+	}
+	h, err := syscall.CreateFile(path, syscall.GENERIC_READ|syscall.GENERIC_WRITE, share, nil, how, syscall.FILE_ATTRIBUTE_NORMAL, 0)
+	if err != nil {
+		return nil, err
 	}
 	return os.NewFile(uintptr(h), name), nil
 }

@@ -28,6 +28,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 )
 
@@ -99,6 +100,7 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 	}
 	b := make([]byte, n)
 	read, err := f.ReadAt(b, 0)
+	// A ReaderAt may report the end together with the last bytes.
 	if errors.Is(err, io.EOF) && int64(read) == n {
 		err = nil
 	}
@@ -108,6 +110,9 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 // WriteFile replaces the file by data, durably and as a whole: after a crash at any
 // moment the name stands for the old bytes or for the new ones. It writes name.tmp,
 // so one caller at a time may write a name.
+//
+// It leaves a name.tmp of the same size behind, which nobody reads: the next call has its
+// room there, and succeeds on a full disk.
 func WriteFile(fsys FS, name string, data []byte) error {
 	tmp := name + ".tmp"
 	if err := writeSynced(fsys, tmp, data); err != nil {
@@ -117,16 +122,37 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	if err := fsys.Rename(tmp, name); err != nil {
 		return err
 	}
+	// Best effort, in the room that the old file has just left. The sync of the directory comes
+	// last, so that one commit of a journal is enough for both.
+	_ = reserve(fsys, tmp, int64(len(data)))
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
-func writeSynced(fsys FS, name string, data []byte) (err error) {
+// reserve makes a file of zeros that keeps its room when the power goes.
+func reserve(fsys FS, name string, bytes int64) error {
 	f, err := fsys.Create(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Preallocate(bytes), f.Sync(), f.Close())
+}
+
+// writeSynced returns only when the bytes are on the disk. It comes before the rename, because a
+// file system may make the new name durable first, and the name would stand for an empty file.
+// What the file had before is overwritten in place: emptied first, it would lose its room.
+func writeSynced(fsys FS, name string, data []byte) (err error) {
+	f, err := fsys.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = fsys.Create(name)
+	}
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if _, err := f.WriteAt(data, 0); err != nil {
+		return err
+	}
+	if err := f.Truncate(int64(len(data))); err != nil {
 		return err
 	}
 	return f.Sync()

@@ -85,7 +85,8 @@ func (p *Pilot) appoint(v *View, to Seat) Step {
 	return Step{Kind: Transfer, In: []uint64{to.ID}, Why: ordered}
 }
 
-// relieve gives the vote of a node to a standby.
+// relieve gives the vote of a node to a standby. It is never simply taken away: Next
+// would see a voter too few, and give it back.
 func (p *Pilot) relieve(v *View, out Seat) Step {
 	others := slices.DeleteFunc(p.standbys(v), func(s Seat) bool { return s.Name == out.Name })
 	return p.exchange(v, out, others, ordered)
@@ -115,7 +116,8 @@ func (p *Pilot) elevate(v *View, name string) Step {
 	return p.exchange(v, out, in, ordered)
 }
 
-// dismiss takes the seats of a dead node away. A living one would be given a new one.
+// dismiss takes the seats of a dead node away. A living one would be given a new one. Of
+// several seats under its name it takes one at a time, as every change.
 func (p *Pilot) dismiss(v *View, seats []Seat) Step {
 	for _, s := range seats {
 		if n, known := v.node(s.ID); s.Active || known && n.Alive && !n.Sick {

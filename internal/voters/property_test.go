@@ -135,7 +135,11 @@ func (w *world) judge(step Step, twice map[uint64]int) {
 			require.NotEqual(w.t, v.Self, step.Out, "the leader moves first")
 			require.True(w.t, voters[step.Out])
 			delete(voters, step.Out)
-			require.Len(w.t, voters, n)
+			if len(step.In) == 0 {
+				require.GreaterOrEqual(w.t, len(voters), w.pilot.set.Voters, "only who is too many")
+			} else {
+				require.Len(w.t, voters, n)
+			}
 		} else {
 			require.Equal(w.t, 1, len(voters)%2, "an odd number of voters")
 		}

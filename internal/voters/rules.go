@@ -6,7 +6,40 @@ import (
 	"slices"
 )
 
-// replace gives the seat of a voter that is gone to a standby.
+// How a dead voter is replaced, with a, b and c as voters and d as standby:
+//
+//	 0 s   c dies. Two of three go on, and the next failure would be one too many
+//	30 s   swap: d votes, c follows the log; both in one change
+//	31 s   remove: c has no seat any more, and its id never gets one again
+//	37 s   add: e follows the log, as the next standby
+//
+// Each line is one step of Next, and is begun when the one before is applied. The scripts in
+// testdata play this and other cases.
+
+// shrink takes the vote of one who is more than the wish. Nodes that were taken away for good count
+// in the quorum until then, with no standby to replace them. One at a time will do: four voters
+// survive as many failures as three.
+func (p *Pilot) shrink(v *View) Step {
+	old := v.voters()
+	if len(old) <= p.set.Voters {
+		return Step{}
+	}
+	rest := slices.DeleteFunc(slices.Clone(old), func(s Seat) bool { return s.ID == v.Self })
+	out := slices.MinFunc(rest, func(a, b Seat) int {
+		whyA, _ := p.gone(v, &a)
+		whyB, _ := p.gone(v, &b)
+		return cmp.Or(side(a.Active)-side(b.Active), side(whyA == "")-side(whyB == ""),
+			cmp.Compare(zoned(old, b.Zone), zoned(old, a.Zone)), cmp.Compare(b.ID, a.ID))
+	})
+	why := fmt.Sprintf("%d voters for a wish of %d", len(old), p.set.Voters)
+	if !safe(old, slices.DeleteFunc(slices.Clone(old), func(s Seat) bool { return s.ID == out.ID })) {
+		return Step{Why: why + ": too few of the voters answer for a change"}
+	}
+	return Step{Kind: Swap, Out: out.ID, Why: fmt.Sprintf("%s: %s gives its vote up", why, out.Name)}
+}
+
+// replace gives the seat of a voter that is gone to a standby. Of several it takes the one that is
+// gone for certain before one that may come back.
 func (p *Pilot) replace(v *View) Step {
 	voters := v.voters()
 	var out Seat
@@ -30,6 +63,10 @@ func (p *Pilot) swap(v *View, out Seat, why string) Step {
 }
 
 // exchange puts the best of those who are ready in the place of out.
+//
+// One joint change does both. To remove first would leave two voters, who lose their
+// quorum with the next failure; to add first would make four, of whom three are needed
+// and one is dead.
 func (p *Pilot) exchange(v *View, out Seat, ready []Seat, why string) Step {
 	old := v.voters()
 	rest := slices.DeleteFunc(slices.Clone(old), func(s Seat) bool { return s.ID == out.ID })
@@ -58,6 +95,7 @@ func (p *Pilot) transfer(v *View, rest []Seat, why string) Step {
 	if p.handingOn(v) {
 		return Step{Soon: true, Why: why + ": the leadership is being handed on"}
 	}
+	// One that has nearly all of the log, because the office stands still until it has the rest.
 	rest = slices.DeleteFunc(slices.Clone(rest), func(s Seat) bool {
 		reason, _ := p.gone(v, &s)
 		return reason != "" || p.seats[s.ID].caught < 2
@@ -66,7 +104,7 @@ func (p *Pilot) transfer(v *View, rest []Seat, why string) Step {
 		return Step{Why: why + ": nobody can take the leadership over"}
 	}
 	to := slices.MaxFunc(rest, func(a, b Seat) int { return cmp.Or(cmp.Compare(a.Match, b.Match), cmp.Compare(b.ID, a.ID)) })
-	p.handed = max(v.Now, 1)
+	p.handed = max(v.Now, 1) // 0 says that it never was
 	return Step{Kind: Transfer, In: []uint64{to.ID}, Why: why + ": the leadership goes first"}
 }
 
@@ -99,8 +137,8 @@ func (p *Pilot) grow(v *View) Step {
 	return Step{Kind: Promote, In: in, Why: fmt.Sprintf("%s: %d more", why, len(in))}
 }
 
-// prune removes learners that are of no use any more. While a voter is to be
-// replaced the living ones stay.
+// prune removes learners that are of no use any more. While a voter is to be replaced the
+// living ones stay. A learner has no vote, so no quorum is looked at.
 func (p *Pilot) prune(v *View) Step {
 	var live []Seat
 	for _, s := range v.where(func(s *Seat) bool { return !s.Voter }) {
@@ -122,7 +160,9 @@ func (p *Pilot) prune(v *View) Step {
 	return Step{Kind: Remove, Out: live[0].ID, Why: fmt.Sprintf("%d standbys, and %d are wanted", len(live), p.want(v))}
 }
 
-// want is the number of learners wished for.
+// want is the number of learners wished for: the standbys, one for each vote that is
+// missing, and as many at least as voters are lost, or there would be nobody to put in
+// their place.
 func (p *Pilot) want(v *View) int {
 	voters := v.voters()
 	n := p.set.Standbys + max(0, p.set.Voters-len(voters))
@@ -135,14 +175,17 @@ func (p *Pilot) want(v *View) int {
 	return max(n, lost)
 }
 
-// invite gives a newcomer a seat as a learner.
+// invite gives a newcomer a seat as a learner. Learners that are dead, out of the leader's reach, or
+// that never get the state, do not count: they would keep others away and never be ready.
 func (p *Pilot) invite(v *View) Step {
 	have := 0
 	for _, s := range v.where(func(s *Seat) bool { return !s.Voter }) {
 		n, known := v.node(s.ID)
 		r := p.seats[s.ID]
-		mute := r.silent >= 0 && v.Now-r.silent >= p.set.ReplaceAfter // alive for gossip, perhaps, and out of the leader's reach
-		if r.dead < 0 && !mute && !(known && (n.Leaving || n.NonVoter)) {
+		// Alive for gossip, perhaps, and out of the leader's reach.
+		mute := r.silent >= 0 && v.Now-r.silent >= p.set.ReplaceAfter
+		vain := r.empty >= 0 && v.Now-r.empty >= arrival*p.set.ReplaceAfter
+		if r.dead < 0 && !mute && !vain && !(known && (n.Leaving || n.NonVoter)) {
 			have++
 		}
 	}
@@ -209,7 +252,10 @@ func (p *Pilot) even(v *View) Step {
 		return Step{}
 	}
 	for _, in := range p.standbys(v) {
+		// Two more than the other zone has. With one more the swap would only change sides, and the
+		// next look would change them back.
 		outs := slices.DeleteFunc(slices.Clone(voters), func(s Seat) bool { return zoned(voters, s.Zone) < zoned(voters, in.Zone)+2 })
+		// A standby that names no zone may stand in the very one that is crowded.
 		if len(outs) == 0 || in.Zone == "" {
 			continue
 		}
@@ -225,6 +271,7 @@ func (p *Pilot) even(v *View) Step {
 	return Step{}
 }
 
+// side is 1 or 0, to sort by something that is true or not.
 func side(b bool) int {
 	if b {
 		return 1
@@ -232,8 +279,8 @@ func side(b bool) int {
 	return 0
 }
 
-// pick takes the learner out of ready that fits best beside rest: of the name that is
-// replaced, else of the zone with the fewest.
+// pick takes the learner out of ready that fits best beside rest: the one of the name that is
+// replaced, because it stands where that one stood, else one of the zone with the fewest.
 func pick(ready, rest []Seat, name string) (best Seat, left []Seat) {
 	best = slices.MinFunc(ready, func(a, b Seat) int {
 		return cmp.Or(side(b.Name == name)-side(a.Name == name), cmp.Compare(zoned(rest, a.Zone), zoned(rest, b.Zone)), cmp.Compare(a.ID, b.ID))

@@ -120,6 +120,8 @@ func (s *script) node(f []string) {
 			n.Durable, seat.Durable = false, false
 		case "silent":
 			seat.Active = false
+		case "empty": // the state is on its way
+			seat.Match, seat.Active, seat.Heard = 0, false, true
 		case "dead":
 			n.Alive, seat.Active = false, false
 		case "match":

@@ -19,7 +19,8 @@
 //     succeed the swap waits.
 //   - Who gets a seat can be dialed. One that dials the leader answers it too, but two of
 //     those do not hear each other, and as voters could not elect anybody.
-//   - In a group of voters with directories nobody without one gets a seat (protocol 30).
+//   - In a group of voters with directories nobody without one gets a seat: that an
+//     acknowledged write is on the disks of a majority would not be true any more.
 //   - Gossip decides nothing that is unsafe: it only says who might be replaced.
 //
 // # Concurrency
@@ -42,15 +43,36 @@ import (
 )
 
 const (
-	usualSlack  = 1000             // less than a second's work
-	supplanted  = 3 * time.Second  // a name came back with another id, and the old one is silent so long
-	handing     = 10 * time.Second // until a transfer counts as failed and may be tried again
-	settle      = 5 * time.Second  // a newcomer that is not needed at once is in sight so long
-	settleSoon  = 500 * time.Millisecond
-	spreadEvery = 10 * time.Minute // a swap for the sake of zones costs, and mends nothing that is broken
+	// usualSlack is less than a second's work of a busy group: whoever lacks no more than
+	// that is in step, and counts for the next entries as soon as it has a vote.
+	usualSlack = 1000
+
+	// supplanted is how long a voter is silent before another id under its name takes its
+	// seat. One that answers keeps it: then two nodes use one name, and the newcomer is the
+	// mistake.
+	supplanted = 3 * time.Second
+
+	// handing is how long a transfer of the leadership may take before it counts as failed
+	// and may be tried again. Until then the leader goes on and keeps its seat.
+	handing = 10 * time.Second
+
+	// settle is how long a newcomer that is not needed at once is in sight before it gets a
+	// seat, and settleSoon one that is: a process that starts, fails and starts again would
+	// leave a dead seat each time.
+	settle     = 5 * time.Second
+	settleSoon = 500 * time.Millisecond
+
+	// arrival times ReplaceAfter is how long the state may be on its way to a learner that answers,
+	// before somebody else is invited beside it: the next one would need all of it, too.
+	arrival = 20
+
+	// spreadEvery is the time between two swaps for the sake of zones. They cost, and mend
+	// nothing that is broken.
+	spreadEvery = 10 * time.Minute
 )
 
-// Settings are wishes.
+// Settings are wishes. The number of voters is odd, because a fourth one would cost each entry
+// more and survive no more failures than three.
 type Settings struct {
 	Voters       int           // odd
 	Standbys     int           // learners that are kept warm
@@ -65,8 +87,11 @@ type Seat struct {
 	Zone    string
 	Durable bool // has a directory
 	Voter   bool
-	Match   uint64 // its log agrees with the leader's up to here; 0 before it has said so in this office
-	Active  bool   // it has answered within an election timeout; true of the leader
+	// Match is up to where its log agrees with the leader's; 0 before it
+	// has said so in this office.
+	Match  uint64
+	Active bool // it has answered within an election timeout; true of the leader
+	Heard  bool // it answers, but what it has of the log is not known: the state may be on its way
 }
 
 // Node is a node as gossip shows it, the leader's own included.
@@ -83,7 +108,9 @@ type Node struct {
 	Hidden   bool // nobody answers at the address that it advertises, as far as is known
 }
 
-// View is what the leader knows at one moment.
+// View is what the leader knows at one moment. It may be wrong about anybody who is not
+// in reach: what would be unsafe then is refused by raft and by the machine when the
+// change is applied.
 type View struct {
 	Now    time.Duration // on a monotonic clock
 	Self   uint64        // raft id of the leader
@@ -101,7 +128,7 @@ const (
 	Wait     Kind = iota // nothing is to be done, or cannot be done now
 	Add                  // Node gets a seat as a learner
 	Promote              // the learners In become voters, in one joint change
-	Swap                 // the learner In becomes a voter, the voter Out a learner, in one joint change
+	Swap                 // the voter Out is a learner, and the learner In, if there is one, votes; by one change
 	Remove               // the learner Out loses its seat
 	Transfer             // the leadership goes to the voter In
 )
@@ -121,21 +148,25 @@ type Step struct {
 	Soon bool     // Wait: something is under way that will be over soon
 }
 
-// Pilot is the memory of one office.
+// Pilot is the memory of one office. A new leader begins with an empty one, and waits as
+// long as the one before: it has not seen for itself how long somebody is dead.
 type Pilot struct {
 	set    Settings
-	seats  map[uint64]*record
-	sights map[uint64]time.Duration // newcomers: in sight since
-	handed time.Duration            // the leadership was to be handed on; 0 never
-	spread time.Duration            // the last swap for the sake of zones, or the first look
-	looked bool
+	seats  map[uint64]*record       // by raft id; whoever loses its seat is forgotten
+	sights map[uint64]time.Duration // nodes alive for gossip, by raft id: in sight since
+
+	// Times on the clock of View.Now.
+	handed time.Duration // the leadership was to be handed on; 0 never
+	spread time.Duration // the last swap for the sake of zones or by an order, or the first look
 	began  time.Duration // the first look
+	looked bool          // there was one
 }
 
 // record is what was seen of a seat.
 type record struct {
 	silent time.Duration // out of raft's touch since; -1 while it answers
 	dead   time.Duration // silent and failed in gossip since; -1 while it is not
+	empty  time.Duration // without anything of the log since; -1 once it has some
 	caught int           // looks in a row at which it had nearly all of the log
 	at     time.Duration // of the last of them
 }
@@ -148,14 +179,17 @@ func New(set Settings) *Pilot {
 	return &Pilot{set: set, seats: map[uint64]*record{}, sights: map[uint64]time.Duration{}}
 }
 
-// Next returns the next step.
+// Next returns the next step. The rules are asked in the order of what is most urgent,
+// and the first that has a step wins: a dead voter is replaced before anybody is added,
+// and zones are evened when there is nothing else. Where none has one, the first that was
+// hindered says why.
 func (p *Pilot) Next(v *View) Step {
 	p.look(v)
 	if v.Busy {
 		return Step{Soon: true, Why: "a change is under way"}
 	}
 	var hindered Step
-	for _, rule := range []func(*View) Step{p.replace, p.grow, p.prune, p.invite, p.even} {
+	for _, rule := range []func(*View) Step{p.shrink, p.replace, p.grow, p.prune, p.invite, p.even} {
 		s := rule(v)
 		if s.Kind != Wait {
 			return s
@@ -177,7 +211,7 @@ func (p *Pilot) look(v *View) {
 		s := &v.Seats[i]
 		r := p.seats[s.ID]
 		if r == nil {
-			r = &record{silent: -1, dead: -1}
+			r = &record{silent: -1, dead: -1, empty: -1}
 		}
 		r.note(v, s, p.set.Slack)
 		seats[s.ID] = r
@@ -185,6 +219,7 @@ func (p *Pilot) look(v *View) {
 	p.seats = seats
 	sights := map[uint64]time.Duration{}
 	for _, n := range v.Nodes {
+		// Who comes back has to settle anew: see settle.
 		if !n.Alive {
 			continue
 		}
@@ -197,18 +232,25 @@ func (p *Pilot) look(v *View) {
 	p.sights = sights
 }
 
+// note brings a record up to date with one look. Two looks in a row must find the log
+// nearly whole: a learner that falls behind as fast as it catches up is there for a
+// moment only.
 func (r *record) note(v *View, s *Seat, slack uint64) {
 	n, known := v.node(s.ID)
-	since(&r.silent, !s.Active, v.Now)
+	since(&r.silent, !s.Active && !s.Heard, v.Now)
+	since(&r.empty, s.Match == 0, v.Now)
 	since(&r.dead, !s.Active && (!known || !n.Alive || n.Sick), v.Now)
 	switch {
-	case !s.Active || s.Match == 0 || s.Match+slack < v.Commit: // raft takes a newcomer for active before it said a word
+	// Raft takes a newcomer for active before it said a word.
+	case !s.Active || s.Match == 0 || s.Match+slack < v.Commit:
 		r.caught = 0
+	// Two looks at one moment, for an order and for Next, are one.
 	case r.caught == 0 || v.Now > r.at:
 		r.caught, r.at = r.caught+1, v.Now
 	}
 }
 
+// since keeps the time from which on something is true, and -1 while it is not.
 func since(at *time.Duration, is bool, now time.Duration) {
 	if !is {
 		*at = -1
@@ -229,6 +271,7 @@ func (v *View) node(id uint64) (Node, bool) {
 // voters returns the seats that vote, by id.
 func (v *View) voters() []Seat { return v.where(func(s *Seat) bool { return s.Voter }) }
 
+// where returns the seats that are so, by id: equal views give equal steps.
 func (v *View) where(is func(*Seat) bool) (some []Seat) {
 	for i := range v.Seats {
 		if is(&v.Seats[i]) {
@@ -244,8 +287,9 @@ func (v *View) durable() bool {
 	return !slices.ContainsFunc(v.Seats, func(s Seat) bool { return s.Voter && !s.Durable })
 }
 
-// gone says why a seat is to be given to another, or nothing. rank orders what is
-// most certain first.
+// gone says why a seat is to be given to another, or nothing. rank orders what is most
+// certain first: a directory that is gone never comes back, a node that is silent may,
+// and one that leaves still votes.
 func (p *Pilot) gone(v *View, s *Seat) (why string, rank int) {
 	r := p.seats[s.ID]
 	heir := slices.IndexFunc(v.Nodes, func(n Node) bool { return n.Name == s.Name && n.ID != s.ID && n.Alive })
@@ -279,12 +323,17 @@ func (p *Pilot) standbys(v *View) []Seat {
 	return v.where(func(s *Seat) bool { return p.ready(v, s) })
 }
 
-// safe is V1: the live ones of both sets meet the quorum of their set. A learner that
-// is ready is live.
+// safe is V1: the live ones of both sets meet the quorum of their set. A learner that is
+// ready is live.
+//
+// A joint change is over only when a majority of the old and one of the new voters have
+// it. With {a b c} and a alone alive, {a d e} would have a majority and {a b c} none: the
+// group would stand still in the middle of the change, and could not even take it back.
 func safe(old, next []Seat) bool {
 	return met(old) && met(next)
 }
 
+// met reports whether those who answer are a majority.
 func met(voters []Seat) bool {
 	live := 0
 	for _, s := range voters {

@@ -20,12 +20,19 @@ func (l *Log) Compact(to uint64) error {
 	if err != nil {
 		return err
 	}
+	return l.letGo(gone)
+}
+
+// letGo disposes of segments, oldest first and each durably before the next. After an error the
+// others keep their names: the next Open finds them in front of the log, whole, and they can be
+// compacted then. Until that nothing more may go, or there would be a gap behind them.
+func (l *Log) letGo(gone []*segment) error {
 	for i, s := range gone {
 		if err := l.dispose(s); err != nil {
 			for _, s := range gone[i+1:] {
 				err = errors.Join(err, s.file.Close())
 			}
-			return fmt.Errorf("compact the log to %d: %w", to, err)
+			return l.poison("let go of", s.path, err)
 		}
 	}
 	return nil
@@ -63,6 +70,7 @@ func (l *Log) retire(to uint64) ([]*segment, error) {
 		n++
 	}
 	gone := l.segs[:n:n]
+	// A copy, or its array would keep those that go in memory.
 	l.segs = append([]*segment(nil), l.segs[n:]...)
 	l.index.compact(l.segs[0].first-1, gone)
 	return gone, nil
@@ -71,30 +79,39 @@ func (l *Log) retire(to uint64) ([]*segment, error) {
 // dispose takes the segment's name away, durably before the next one's: a log with a
 // gap would be damage. Only then its bytes may go.
 func (l *Log) dispose(s *segment) error {
-	fsys := l.opts.FS
-	if !l.wanted(s) {
-		return errors.Join(s.file.Close(), fsys.Remove(s.path), fsys.SyncDir(l.opts.Dir))
+	if l.wanted(s) {
+		err := l.recycle(s)
+		if err == nil {
+			return nil
+		}
+		// Where nothing is overwritten in place a full disk has no room for the zeros either: then
+		// the segment goes, which makes some.
+		if !vfs.IsFull(err) {
+			return errors.Join(err, s.file.Close())
+		}
+	}
+	return errors.Join(s.file.Close(), l.opts.FS.Remove(s.path), l.opts.FS.SyncDir(l.opts.Dir))
+}
+
+// recycle keeps a segment for the next one that is needed, under a name that says so.
+func (l *Log) recycle(s *segment) error {
+	if err := l.dropOld(); err != nil {
+		return err
 	}
 	path := l.opts.path(fmt.Sprintf("%016x%s", s.seq, spareSuffix))
-	err := fsys.Rename(s.path, path)
-	if err == nil {
-		err = fsys.SyncDir(l.opts.Dir)
+	if err := l.opts.FS.Rename(s.path, path); err != nil {
+		return err
 	}
-	if err == nil {
-		err = blank(s.file, 0, s.end)
+	s.path = path
+	if err := l.opts.FS.SyncDir(l.opts.Dir); err != nil {
+		return err
 	}
-	if err == nil {
-		err = blank(s.file, s.room(), s.size)
-	}
-	if err == nil {
-		err = s.file.Sync() // or the append that uses it would wait for all these zeros
-	}
-	if err != nil {
-		return errors.Join(err, s.file.Close())
+	if err := s.empty(); err != nil {
+		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spares = append(l.spares, spare{path, s.file})
+	l.spares = append(l.spares, spare{path: path, file: s.file})
 	return nil
 }
 
@@ -102,7 +119,37 @@ func (l *Log) dispose(s *segment) error {
 func (l *Log) wanted(s *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return s.size == l.opts.SegmentBytes && len(l.spares) < maxSpares
+	return s.size == l.opts.SegmentBytes && (len(l.spares) < maxSpares || l.spares[0].old)
+}
+
+// inherit keeps a segment that was retired before the log was opened, and reports whether it could.
+// On a full disk others would take its room at once.
+func (l *Log) inherit(name string) bool {
+	path := l.opts.path(name)
+	info, err := l.opts.FS.Stat(path)
+	if err != nil || info.Bytes != l.opts.SegmentBytes || len(l.spares) == maxSpares {
+		return false
+	}
+	file, err := l.opts.FS.Open(path)
+	if err != nil {
+		return false
+	}
+	// Emptying it may have been cut short, or its sync have failed, so nothing is known of its bytes.
+	l.spares = append(l.spares, spare{path: path, file: file, old: true})
+	return true
+}
+
+// dropOld makes a place for a spare that is better: it will be all zero.
+func (l *Log) dropOld() error {
+	l.mu.Lock()
+	if len(l.spares) < maxSpares {
+		l.mu.Unlock()
+		return nil
+	}
+	old := l.spares[0]
+	l.spares = append([]spare(nil), l.spares[1:]...)
+	l.mu.Unlock()
+	return errors.Join(old.file.Close(), l.opts.FS.Remove(old.path))
 }
 
 // blank fills a part of a file with zeros.

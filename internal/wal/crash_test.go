@@ -148,16 +148,19 @@ func TestPowerLostAtAnyOperationLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
+// First the process was killed, or the power went; then it goes while the log is opened.
 func TestPowerLostWhileOpeningLosesNothingEither(t *testing.T) {
 	states, counts := reference(t)
-	for at := counts[0] + 3; at < counts[len(counts)-1]; at += 3 {
+	for at := counts[0] + 1; at < counts[len(counts)-1]; at++ {
 		for again := uint64(1); again < 12; again++ {
 			mem := vfs.NewMem()
 			mem.HaltAt(at)
 			reached, _, err := play(scripted(mem))
 			require.ErrorIs(t, err, vfs.ErrPowerLost)
 			rng := rand.New(rand.NewPCG(at, again))
-			mem.Tear(rng)
+			if at%3 == 0 {
+				mem.Tear(rng)
+			}
 			mem.HaltAt(mem.Count() + again)
 			_, err = Open(scripted(mem))
 			mem.Tear(rng)
@@ -210,20 +213,20 @@ func TestAFailedOperationPoisonsAndOpeningAgainIsSafe(t *testing.T) {
 }
 
 func TestTheFirstErrorOfAWriteOrASyncPoisons(t *testing.T) {
-	for _, kind := range []vfs.OpKind{vfs.OpWrite, vfs.OpSync} {
+	for kind, cause := range map[vfs.OpKind]error{vfs.OpWrite: errIO, vfs.OpSync: syscall.ENOSPC} { // nobody knows what a sync has lost
 		mem := vfs.NewMem()
 		l := created(t, options(mem))
 		once := true
 		mem.Fault(func(op vfs.Op) error {
 			if op.Kind == kind && once {
 				once = false
-				return syscall.ENOSPC // even that: reserved room must not run out
+				return cause
 			}
 			return nil
 		})
 		err := l.Append(nil, entries(2, 2, 1, 10), true)
 		require.ErrorIs(t, err, ErrPoisoned)
-		require.ErrorIs(t, err, syscall.ENOSPC)
+		require.ErrorIs(t, err, cause)
 		require.ErrorContains(t, err, segmentName(1))
 		require.Equal(t, err, l.Append(nil, entries(2, 2, 1, 10), true))
 		last, err := l.LastIndex()

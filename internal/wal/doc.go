@@ -11,6 +11,9 @@
 //	frame     head 16 bytes | payload | 0xa5 padding, 2 to 17 bytes, to a multiple of 16
 //	snapshot  head | chunk | chunk | ... | footer
 //
+// The form of the files is in frame.go, record.go, segment.go and snapshot.go, what a
+// start makes of them in open.go, and what raft reads in index.go and storage.go.
+//
 // # Invariants
 //
 // W1: what was acknowledged survives the loss of power, and damage is reported, never
@@ -49,7 +52,8 @@
 //
 // The first error of a write or a sync poisons the log: every later append returns
 // [ErrPoisoned], because after a failed fsync nobody knows what the disk holds. Only
-// opening the log again, which reads everything back, ends that. A full disk is met
-// while a segment is reserved, before anything of the append is written: that is a
-// [FullError], not poison, and the same append succeeds once there is room.
+// opening the log again, which reads everything back, ends that. A full disk is a
+// [FullError], not poison: it is met while a segment is reserved or, where nothing is
+// overwritten in place, while a frame is written. Nothing of the append counts then, and
+// the same one succeeds once there is room.
 package wal

@@ -29,13 +29,14 @@ type CorruptError struct {
 	Reason string
 }
 
-// Error names the file, the place and what can be done.
+// Error names the file, the place and what to do. A copy of the directory is no help: it may be
+// older than what the replica has promised.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("%s is damaged at byte %d: %s: restore the directory from a copy taken while the node was down, or empty it so that the node comes back as a new voter", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("%s is damaged at byte %d: %s: start the node with an empty directory, and it comes back as a new voter", e.File, e.Offset, e.Reason)
 }
 
-// FullError reports that the disk has no room for the next segment or for a snapshot.
-// Nothing was written, and the same call succeeds once there is room.
+// FullError reports that the disk has no room for the next segment, frame or snapshot.
+// Nothing has changed, and the same call succeeds once there is room.
 type FullError struct {
 	File  string // that was to be made
 	Bytes int64  // that it needs; 0 if unknown
@@ -44,7 +45,11 @@ type FullError struct {
 
 // Error says what is needed.
 func (e *FullError) Error() string {
-	return fmt.Sprintf("no room for %s (%d bytes): %v: the log goes on once there is", e.File, e.Bytes, e.Err)
+	size := ""
+	if e.Bytes > 0 {
+		size = fmt.Sprintf(" (%d bytes)", e.Bytes)
+	}
+	return fmt.Sprintf("no room for %s%s: %v: the log goes on once there is", e.File, size, e.Err)
 }
 
 // Unwrap returns the error of the operating system.

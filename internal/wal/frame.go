@@ -30,6 +30,8 @@ const (
 	heavy = 8
 )
 
+// CRC32C and not the checksum of zip files: processors have an instruction for it, so that reading
+// a whole log back costs little more than the disk.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // frameBytes is what a frame takes on disk.
@@ -177,6 +179,8 @@ func tear(b []byte, off int, salt uint32) (end int, reason string) {
 
 var zeros [4096]byte
 
+// allZero compares whole blocks, because Open asks it about all the reserved
+// space behind the last frame.
 func allZero(b []byte) bool {
 	for len(b) > len(zeros) {
 		if !bytes.Equal(b[:len(zeros)], zeros[:]) {

@@ -22,9 +22,14 @@ type index struct {
 	tailBytes int64
 }
 
-// run is entries of one term, from first on. By the Log Matching property (Raft thesis,
-// section 3.5) index and term name an entry, so runs tell current entries on disk from
-// replaced ones.
+// run is entries of one term, from first on. By the Log Matching property (Raft thesis, section
+// 3.5) index and term name an entry, so runs tell current entries on disk from replaced ones. After
+// a change of leader the files may hold
+//
+//	entries 1 to 6 of term 1 | entries 5 to 9 of term 2
+//
+// The runs are then {1, 1} and {5, 2}. Whoever reads entry 5 back meets that of term 1
+// first, and passes it over.
 type run struct{ first, term uint64 }
 
 // point is the place of a frame with entries. There is one for the first in each
@@ -37,10 +42,12 @@ type point struct {
 }
 
 const (
-	pointStride  = 64 << 10
-	entryInsides = 128 // bytes of an entry in memory beside its data, roughly
+	pointStride  = 64 << 10 // about so much is read in vain, at most, to find an entry
+	entryInsides = 128      // bytes of an entry in memory beside its data, roughly
 )
 
+// term knows that of the entry before the first one, too: a leader sends it along with the first,
+// and a follower takes that only if it has the same (Raft, section 5.3).
 func (x *index) term(i uint64) (uint64, error) {
 	switch {
 	case i < x.base:
@@ -102,8 +109,8 @@ func (x *index) add(i, term uint64) {
 	}
 }
 
-// keep puts the entry, which was added last, into the tail, and lets older ones go
-// beyond limit bytes.
+// keep puts the entry, which was added last, into the tail, and lets older ones go beyond limit
+// bytes. That one stays however large it is, because every follower is about to be sent it.
 func (x *index) keep(e *raftpb.Entry, limit int64) {
 	x.tail = append(x.tail, e)
 	x.tailBytes += weight(e)
@@ -112,6 +119,8 @@ func (x *index) keep(e *raftpb.Entry, limit int64) {
 	}
 }
 
+// dropOldest lets one entry go. Its slot is cleared at once, or the array would keep its data in
+// memory, and the room in front is closed only when it is half of all.
 func (x *index) dropOldest() {
 	x.tailBytes -= weight(x.tail[x.dropped])
 	x.tail[x.dropped] = nil
@@ -155,7 +164,9 @@ func (x *index) compact(base uint64, gone []*segment) {
 		return
 	}
 	n := sort.Search(len(x.runs), func(k int) bool { return x.runs[k].first > base })
-	x.runs = slices.Clone(x.runs[n-1:]) // a copy, or the old ones would stay in memory; base > x.base: it is in one of them
+	// A copy, or the old ones would stay in memory. base is above x.base, so
+	// that it is in one of them.
+	x.runs = slices.Clone(x.runs[n-1:])
 	x.runs[0].first = base + 1
 	if base == x.last || len(x.runs) > 1 && x.runs[1].first == base+1 {
 		x.runs = x.runs[1:]

@@ -8,15 +8,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Install makes the received snapshot of meta the beginning of the log, which goes on
-// with the entry behind it; hs is the HardState to go with it, nil for no change. The
-// order of the disk is: the file has its name and that is durable; a new segment says
-// that the log begins anew behind it; only then the files before it go (protocol 17,
-// B13). A crash in between leaves the log before or the log after, never less.
+// Install makes the received snapshot of meta the beginning of the log, which goes on with the
+// entry behind it; hs is the HardState to go with it, nil for no change. The order of the disk is:
+// the file has its name and that is durable; a new segment says that the log begins anew behind
+// it; only then the files before it go (protocol 17). A crash in between leaves the log before or
+// the log after, never less.
 //
-// A snapshot that is not newer than the log's own is installed already: nothing happens.
-// One that was not received whole is [ErrInvalid]. A [FullError] changes nothing, and
-// the same call succeeds once there is room. All else poisons the log.
+// A snapshot that is not newer than the log's own is installed already: nothing happens. One that
+// was not received whole is [ErrInvalid]. A [FullError] changes nothing, and the same call succeeds
+// once there is room. All else poisons the log.
 func (l *Log) Install(meta *raftpb.SnapshotMetadata, hs *raftpb.HardState) error {
 	l.upkeep.Lock()
 	defer l.upkeep.Unlock()
@@ -50,7 +50,7 @@ func (l *Log) adopt(meta *raftpb.SnapshotMetadata) (*marker, error) {
 		return nil, fmt.Errorf("%w: the snapshot at %d was not received", ErrInvalid, meta.GetIndex())
 	}
 	if in.named {
-		return &in.mark, nil // and then there was no room for the segment
+		return &in.mark, nil // by an earlier call, which then found no room for the segment
 	}
 	path := l.opts.path(snapshotName(in.mark.index))
 	if err := l.opts.FS.Rename(l.opts.path(receiptTmp), path); err != nil {
@@ -70,6 +70,9 @@ func (l *Log) beginAnew(mark *marker, hs *raftpb.HardState) ([]*segment, error) 
 	l.write.Lock()
 	defer l.write.Unlock()
 	if err := l.usable(); err != nil {
+		return nil, err
+	}
+	if err := l.wipe(); err != nil {
 		return nil, err
 	}
 	hard := l.hard
@@ -97,8 +100,8 @@ func (l *Log) beginAnew(mark *marker, hs *raftpb.HardState) ([]*segment, error) 
 	return gone, nil
 }
 
-// release removes what was before the installed snapshot: the segments, oldest first
-// and each durably before the next, then the snapshot that the log began with.
+// release removes what was before the installed snapshot: the segments, then the snapshot that the
+// log began with.
 func (l *Log) release(gone []*segment, before uint64) error {
 	l.receipt.mu.Lock()
 	if in := l.receipt.in; in != nil && in.named {
@@ -106,13 +109,8 @@ func (l *Log) release(gone []*segment, before uint64) error {
 		in.discard()
 	}
 	l.receipt.mu.Unlock()
-	for i, s := range gone {
-		if err := l.dispose(s); err != nil {
-			for _, s := range gone[i+1:] {
-				err = errors.Join(err, s.file.Close())
-			}
-			return l.poison("let go of", s.path, err)
-		}
+	if err := l.letGo(gone); err != nil {
+		return err
 	}
 	l.files.Lock() // nobody is between reading the mark and opening its file
 	defer l.files.Unlock()

@@ -43,6 +43,9 @@ const (
 	keepBuffer          = 1 << 20 // a rare large frame must not hold its memory for ever
 )
 
+// complete sets the defaults. A log can be opened with other sizes than it was made with, because
+// each segment and each chunk says its own. Only chunks above the default are never written:
+// readers refuse them before they make memory for them.
 func (o *Options) complete() error {
 	if o.Dir == "" || o.RaftID == 0 {
 		return fmt.Errorf("open a log in %q for raft id %d: both must be given", o.Dir, o.RaftID)
@@ -81,9 +84,9 @@ type Log struct {
 	upkeep sync.Mutex // held by SaveSnapshot, Install and Compact: one at a time
 
 	write   sync.Mutex // guards what follows; held while a frame is written and synced
-	buf     []byte
-	chain   uint32 // behind the last frame
-	lagging bool   // hard is newer than what is on disk
+	buf     []byte     // the last frame: the next one is made in its place
+	chain   uint32     // behind the last frame
+	lagging bool       // hard is newer than what is on disk
 
 	// Read-held while entries or a snapshot are looked for on disk. Whoever takes a file
 	// away holds it first: a reader must never meet the zeros of a recycled segment,
@@ -93,8 +96,8 @@ type Log struct {
 	// Guards what follows, never held during I/O. Writers hold write as well, so whoever
 	// holds write may read all of it but spares, broken and closed without mu.
 	mu     sync.Mutex
-	hard   hardState
-	mark   marker
+	hard   hardState // as of the last frame, or newer if lagging
+	mark   marker    // the newest snapshot that is complete
 	index  index
 	segs   []*segment // ascending, at least one
 	spares []spare
@@ -106,10 +109,12 @@ type Log struct {
 	receipt receipt
 }
 
-// spare is a retired segment, all zero, for the next one that is needed.
+// spare is a retired segment for the next one that is needed. It is all zero, unless it is old:
+// retired by a process before this one. Those come first in Log.spares.
 type spare struct {
 	path string
 	file vfs.File
+	old  bool
 }
 
 // Append makes hs and ents durable in one frame: when it returns nil they survive the
@@ -119,7 +124,7 @@ type spare struct {
 // hs may be nil or empty for no change. If it comes without entries and sync is false,
 // it waits in memory for the next frame: a commit index may be lost, a vote may not.
 //
-// After [FullError] nothing was written and the same call can be repeated; [ErrInvalid]
+// After [FullError] nothing has changed and the same call can be repeated; [ErrInvalid]
 // is a mistake of the caller; all else poisons the log.
 func (l *Log) Append(hs *raftpb.HardState, ents []*raftpb.Entry, sync bool) error {
 	l.write.Lock()
@@ -170,6 +175,7 @@ func (l *Log) admit(hs *raftpb.HardState, ents []*raftpb.Entry) (hardState, erro
 	last := l.index.last
 	for i, e := range ents {
 		at := e.GetIndex()
+		// What the snapshot holds was committed, and is never replaced.
 		if i == 0 && (at <= l.index.base || at > last+1) || i > 0 && at != last+1 {
 			return hard, fmt.Errorf("%w: entry %d to a log of %d to %d", ErrInvalid, at, l.index.base+1, last)
 		}
@@ -204,6 +210,9 @@ func (l *Log) put(hard *hardState, mark *marker, ents []*raftpb.Entry) (point, e
 	if len(b)-frameHead > maxPayload {
 		return point{}, fmt.Errorf("%w: %d bytes in one frame, %d are the most", ErrInvalid, len(b)-frameHead, maxPayload)
 	}
+	if err := l.wipe(); err != nil {
+		return point{}, err
+	}
 	s := l.segs[len(l.segs)-1]
 	if need := frameBytes(len(b) - frameHead); s.end+int64(need) > s.room() {
 		var err error
@@ -215,7 +224,7 @@ func (l *Log) put(hard *hardState, mark *marker, ents []*raftpb.Entry) (point, e
 	b, chain := seal(b, s.end, l.chain, s.salt)
 	l.buf = b
 	if _, err := s.file.WriteAt(b, s.end); err != nil {
-		return point{}, l.poison("write", s.path, err)
+		return point{}, l.unwritten(s, s.end+int64(len(b)), err)
 	}
 	if err := s.file.Sync(); err != nil {
 		return point{}, l.poison("sync", s.path, err)
@@ -258,7 +267,7 @@ func (l *Log) roll(need int) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.chain, l.lagging = chain, false
+	l.chain, l.lagging = chain, false // hard went to disk with the first frame
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.segs = append(l.segs, s)
@@ -271,6 +280,7 @@ func (l *Log) roll(need int) (*segment, error) {
 // the chain behind the first frame.
 func (l *Log) makeSegment(s *segment, hard *hardState, mark *marker, need int) (uint32, error) {
 	first := appendRecord(zeroHead(), hard, mark, nil)
+	// A frame that is larger than a segment gets one of its own size.
 	if least := int64(segmentHead + frameBytes(len(first)-frameHead) + need + segmentTail); s.size < least {
 		s.size = (least + vfs.SectorBytes - 1) / vfs.SectorBytes * vfs.SectorBytes
 	}
@@ -305,13 +315,13 @@ func (l *Log) makeSegment(s *segment, hard *hardState, mark *marker, need int) (
 // endLast notes in the segment that was the last one that another follows. That one is
 // durable under its name already, or else a loss of power in between would look as if it
 // had been removed; and nothing in it is acknowledged yet, or else its removal would cost
-// that in silence.
+// that in silence. Where there is no room to write that down the next start does it.
 func (l *Log) endLast() error {
 	if len(l.segs) == 0 {
 		return nil
 	}
 	s := l.segs[len(l.segs)-1]
-	if err := s.finish(); err != nil {
+	if err := s.finish(); err != nil && (s.ended || !vfs.IsFull(err)) {
 		return l.poison("end", s.path, err)
 	}
 	l.opts.Progress()
@@ -323,26 +333,35 @@ func zeroHead() []byte { return make([]byte, frameHead, 256) }
 
 // reserve opens a file of the size of s, all zero, and returns its name for now.
 func (l *Log) reserve(s *segment) (string, error) {
-	if sp, ok := l.takeSpare(s.size); ok {
+	if sp, ok := l.takeSpare(s.size, false); ok {
 		s.file = sp.file
 		return sp.path, nil
 	}
 	tmp := l.opts.path(segmentTmp)
 	file, err := l.opts.FS.Create(tmp)
-	if err != nil {
+	if err == nil {
+		s.file, err = file, file.Preallocate(s.size)
+	}
+	if !vfs.IsFull(err) {
 		return tmp, err
 	}
-	s.file = file
-	return tmp, file.Preallocate(s.size)
+	// An append waits while this is filled with zeros, and so it comes last.
+	sp, ok := l.takeSpare(s.size, true)
+	if !ok {
+		return tmp, err
+	}
+	l.discard(s, tmp)
+	s.file = sp.file
+	return sp.path, blank(sp.file, 0, s.size)
 }
 
 // takeSpare hands out a recycled segment: it has its blocks already, so beginning the
 // next segment neither allocates nor can meet a full disk.
-func (l *Log) takeSpare(size int64) (spare, bool) {
+func (l *Log) takeSpare(size int64, old bool) (spare, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := len(l.spares)
-	if n == 0 || size != l.opts.SegmentBytes {
+	if n == 0 || size != l.opts.SegmentBytes || l.spares[n-1].old != old {
 		return spare{}, false
 	}
 	last := l.spares[n-1]
@@ -353,14 +372,19 @@ func (l *Log) takeSpare(size int64) (spare, bool) {
 // unmade cleans up after a segment that has no name yet. A full disk is no poison:
 // nothing of the log was touched.
 func (l *Log) unmade(s *segment, tmp string, cause error) error {
-	if s.file != nil {
-		_ = s.file.Close() // the first error is the one that matters
-		_ = l.opts.FS.Remove(tmp)
-	}
+	l.discard(s, tmp)
 	if vfs.IsFull(cause) {
 		return &FullError{File: s.path, Bytes: s.size, Err: cause}
 	}
 	return l.poison("begin", s.path, cause)
+}
+
+// discard removes the file of s, if there is one. Whoever calls it has an error that matters more.
+func (l *Log) discard(s *segment, tmp string) {
+	if s.file != nil {
+		_ = s.file.Close()
+		_ = l.opts.FS.Remove(tmp)
+	}
 }
 
 // Written returns how many bytes of frames were written since the log was opened. Unlike

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -32,10 +33,8 @@ func Create(opts Options, conf *raftpb.ConfState) (*Log, error) {
 	if err != nil {
 		return nil, l.uncreated(err)
 	}
-	for _, name := range names {
-		if strings.HasSuffix(name, segmentSuffix) {
-			return nil, l.uncreated(fs.ErrExist)
-		}
+	if slices.ContainsFunc(names, isSegment) {
+		return nil, l.uncreated(fs.ErrExist)
 	}
 	l.mark = marker{index: firstIndex, term: firstTerm}
 	if l.mark.conf, err = proto.Marshal(conf); err != nil {
@@ -46,6 +45,7 @@ func Create(opts Options, conf *raftpb.ConfState) (*Log, error) {
 	}
 	l.hard = hardState{term: firstTerm, commit: firstIndex}
 	l.index = index{base: firstIndex, baseTerm: firstTerm, last: firstIndex}
+	// The segment comes last, because with it there is a log: see [Exists].
 	s := &segment{seq: 1, first: firstIndex + 1, term: firstTerm, size: opts.SegmentBytes}
 	if l.chain, err = l.makeSegment(s, &l.hard, &l.mark, 0); err != nil {
 		return nil, l.uncreated(err)
@@ -53,6 +53,18 @@ func Create(opts Options, conf *raftpb.ConfState) (*Log, error) {
 	l.segs = []*segment{s}
 	return l, nil
 }
+
+// Exists reports whether there is any part of a log in a directory. A snapshot alone is none: the
+// votes of its voter, and what it acknowledged later, are gone.
+func Exists(fsys vfs.FS, dir string) (bool, error) {
+	names, err := fsys.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return slices.ContainsFunc(names, isSegment), err
+}
+
+func isSegment(name string) bool { return strings.HasSuffix(name, segmentSuffix) }
 
 func (l *Log) uncreated(err error) error {
 	return fmt.Errorf("create a log in %s: %w", l.opts.Dir, err)
@@ -70,13 +82,27 @@ func Open(opts Options) (*Log, error) {
 		for _, s := range append(l.past, l.segs...) {
 			_ = s.file.Close() // nothing was written
 		}
+		for _, s := range l.spares {
+			_ = s.file.Close()
+		}
 		return nil, fmt.Errorf("open the log: %w", err)
 	}
 	return l, nil
 }
 
 // load verifies everything before it changes anything: whoever has a damaged log must
-// still find all of it, to restore what can be restored.
+// still find all of it, to restore what can be restored. This is what a crash can
+// leave, and what becomes of it:
+//
+//	a part of the last frame           filled with zeros: it was never acknowledged
+//	the last frame, whole              written again and synced: it may have been acknowledged
+//	*.tmp                              removed: files in the making
+//	*.spare                            kept, as far as they fit: retired segments
+//	a snapshot that nothing names      removed: its marker had to follow, or a newer one did
+//	a segment without its tail         gets it, if another one follows
+//	segments before an installation    removed: the name of the new segment has completed it
+//
+// All else is damage.
 func (l *Log) load() error {
 	names, err := l.opts.FS.List(l.opts.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -321,22 +347,27 @@ func (l *Log) settle(end *lastFrame) error {
 	if err := s.file.Sync(); err != nil {
 		return fmt.Errorf("sync %s: %w", s.path, err)
 	}
+	// A process may have been killed before the name of the next segment was durable: that
+	// comes first here, too, or a loss of power would look as if the file had been removed.
+	if err := l.opts.FS.SyncDir(l.opts.Dir); err != nil {
+		return err
+	}
 	for _, s := range l.segs[:len(l.segs)-1] {
-		if !s.ended { // the power went between the name of the next one and this
+		if !s.ended {
 			if err := s.finish(); err != nil {
 				return fmt.Errorf("end %s: %w", s.path, err)
 			}
 		}
 	}
-	return l.opts.FS.SyncDir(l.opts.Dir)
+	return nil
 }
 
 // tidy removes what a crash left behind: files that nothing refers to.
 func (l *Log) tidy(names []string) error {
 	for _, name := range names {
 		n, isSnapshot := numbered(name, snapshotSuffix)
-		stale := isSnapshot && n != l.mark.index
-		if !stale && !strings.HasSuffix(name, tmpSuffix) && !strings.HasSuffix(name, spareSuffix) {
+		stale := isSnapshot && n != l.mark.index || strings.HasSuffix(name, tmpSuffix)
+		if !stale && (!strings.HasSuffix(name, spareSuffix) || l.inherit(name)) {
 			continue
 		}
 		if err := l.opts.FS.Remove(l.opts.path(name)); err != nil {

@@ -53,6 +53,8 @@ type receipt struct {
 	in *Incoming
 }
 
+// close leaves the file to the next Open, which removes it: what of it reached the disk is
+// not known after a restart.
 func (r *receipt) close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,9 +80,9 @@ type Incoming struct {
 	named bool   // Install has renamed it
 }
 
-// Receive goes on with the snapshot of that offer where it was left, or begins it and
-// drops any other that was not finished. It is [ErrInvalid]
-// if the log has a snapshot as new, and a [FullError] on a full disk.
+// Receive goes on with the snapshot of that offer where it was left, or begins it and drops any
+// other that was not finished. It is [ErrInvalid] if the log has a snapshot as new, and a
+// [FullError] on a full disk.
 func (l *Log) Receive(offer *Offer) (*Incoming, error) {
 	if err := l.usable(); err != nil {
 		return nil, err
@@ -122,6 +124,8 @@ func markOf(meta *raftpb.SnapshotMetadata) (marker, error) {
 // an error nobody knows what it holds.
 func (in *Incoming) sound() bool { return in.whole || in.w.err == nil && in.sync() == nil }
 
+// sync gives the file up after an error. A second sync could succeed without the
+// bytes that the first one lost.
 func (in *Incoming) sync() error {
 	if in.safe == in.w.total {
 		return nil
@@ -134,6 +138,7 @@ func (in *Incoming) sync() error {
 	return nil
 }
 
+// full tells a full disk, which passes, from any other error.
 func (in *Incoming) full(err error) error {
 	if vfs.IsFull(err) {
 		return &FullError{File: in.log.opts.path(receiptTmp), Bytes: in.offer.Bytes, Err: err}
@@ -150,12 +155,22 @@ func (in *Incoming) Safe() int64 { return int64(in.safe) }
 // Whole reports whether all of it is here, verified and durable.
 func (in *Incoming) Whole() bool { return in.whole }
 
-// Write takes the next chunk: Options.ChunkBytes of it, or less if it is the last.
+// Write takes the next chunk: Options.ChunkBytes of it, or less if it is the last. After an error
+// of the disk the snapshot is dropped: nobody could go on with it, and it would take the room of
+// the log.
 func (in *Incoming) Write(chunk []byte) error {
 	left := in.offer.Bytes - in.Offset()
 	if in.whole || len(chunk) == 0 || int64(len(chunk)) != min(left, int64(in.w.chunk)) {
 		return fmt.Errorf("%w: a chunk of %d bytes, %d are left of the snapshot at %d", ErrInvalid, len(chunk), left, in.mark.index)
 	}
+	err := in.add(chunk)
+	if err != nil {
+		in.Drop()
+	}
+	return err
+}
+
+func (in *Incoming) add(chunk []byte) error {
 	if _, err := in.w.Write(chunk); err != nil {
 		return in.full(err)
 	}
@@ -185,6 +200,9 @@ func (in *Incoming) Finish() error {
 	return err
 }
 
+// finish checks the sum of what came, makes the file durable, and reads it back as a restart would.
+// All of that must be over before raft hears of the snapshot, because the log that it replaces goes
+// as soon as raft takes it.
 func (in *Incoming) finish() error {
 	if in.Offset() != in.offer.Bytes || !bytes.Equal(in.sum.Sum(nil), in.offer.Sum[:]) {
 		return fmt.Errorf("%w: the snapshot at %d is not the one that was offered", ErrInvalid, in.mark.index)
@@ -225,6 +243,17 @@ func (in *Incoming) Drop() {
 	if r.in == in {
 		r.in = nil
 		in.discard()
+	}
+}
+
+// DropIncoming gives up whatever was left of a snapshot for somebody to go on with. Nobody may be
+// at work on it.
+func (l *Log) DropIncoming() {
+	l.receipt.mu.Lock()
+	in := l.receipt.in
+	l.receipt.mu.Unlock()
+	if in != nil {
+		in.Drop()
 	}
 }
 

@@ -188,6 +188,21 @@ func TestAReceiptGoesOnWhereItWasCutAndARestartDropsIt(t *testing.T) {
 	require.EqualValues(t, "31/2/[7 8]", contentOf(t, l).snapshot)
 }
 
+// What is left of it would be of no use, and would keep the room from the log.
+func TestASnapshotThatFindsNoRoomLeavesNothingOnTheDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	l := created(t, receiving(mem))
+	used := mem.Used()
+	mem.Room(used + 1000)
+	offer, body := offered(30, 2, 2000)
+	var full *FullError
+	require.ErrorAs(t, receive(l, offer, body), &full)
+	require.Equal(t, used, mem.Used())
+	mem.Room(used + 8000)
+	require.NoError(t, receive(l, offer, body), "and can be received again")
+	require.NoError(t, l.Install(offer.Meta, nil))
+}
+
 // Each single byte that the disk changes before the file is complete is found.
 func TestNoDamagedSnapshotIsInstalled(t *testing.T) {
 	offer, body := offered(30, 2, 500)

@@ -21,6 +21,8 @@ const (
 	hasEntries
 )
 
+// hardState is what raft must find again after a restart (Raft, figure 2): as a protobuf message
+// it could not be compared.
 type hardState struct{ term, vote, commit uint64 }
 
 // marker names a snapshot that is complete on disk.
@@ -139,6 +141,8 @@ type input struct {
 	bad bool
 }
 
+// number is 0 for ever after the first error, so that a whole record can be read before
+// anybody asks whether it was one.
 func (in *input) number() uint64 {
 	v, n := binary.Uvarint(in.b)
 	if n <= 0 {
@@ -149,6 +153,7 @@ func (in *input) number() uint64 {
 	return v
 }
 
+// take compares before it slices, because n is whatever the disk says.
 func (in *input) take(n uint64) []byte {
 	if n > uint64(len(in.b)) {
 		in.bad, in.b = true, nil

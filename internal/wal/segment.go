@@ -46,11 +46,12 @@ type segment struct {
 	first uint64
 	term  uint64 // of the entry before first
 	chain uint32 // at its start
-	salt  uint32
-	fresh bool // nothing before it is part of the log any more
-	ended bool // its tail says that there is a next one
+	salt  uint32 // sum of its head: what a file held before it was recycled never verifies in it
+	fresh bool   // nothing before it is part of the log any more
+	ended bool   // its tail says that there is a next one
 
-	end int64 // where the next frame goes; the log's mu guards it
+	end    int64 // where the next frame goes; the log's mu guards it
+	soiled int64 // a write that found no room may have left something between end and there; 0 if none has
 }
 
 // room is where the frames of s must end.
@@ -65,12 +66,26 @@ func (s *segment) tail() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Update(s.salt, castagnoli, b))
 }
 
-// finish makes the tail durable.
+// finish makes the tail durable. After an error ended says whether it was written.
 func (s *segment) finish() error {
 	if _, err := s.file.WriteAt(s.tail(), s.room()); err != nil {
 		return err
 	}
 	s.ended = true
+	return s.file.Sync()
+}
+
+// empty fills the file with zeros. It is synced here, or the append that uses it would wait for all
+// of them.
+func (s *segment) empty() error {
+	if err := blank(s.file, 0, s.end); err != nil {
+		return err
+	}
+	// The tail, which says that a segment follows. Between the frames and the tail nothing was
+	// ever written.
+	if err := blank(s.file, s.room(), s.size); err != nil {
+		return err
+	}
 	return s.file.Sync()
 }
 
@@ -130,6 +145,7 @@ func parseSegmentHead(b []byte, path string, o *Options) (*segment, error) {
 	if crc32.Checksum(b[:92], castagnoli) != s.salt {
 		return nil, damaged("the head of the segment fails its checksum")
 	}
+	// Behind the checksum: a damaged number must send nobody to look for another program.
 	if v := binary.LittleEndian.Uint32(b[8:]); v != formatVersion {
 		return nil, fmt.Errorf("%s has format %d, this program knows %d: use the program that wrote it", path, v, formatVersion)
 	}

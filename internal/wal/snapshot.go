@@ -68,6 +68,8 @@ func (l *Log) SaveSnapshot(index uint64, conf *raftpb.ConfState, write func(io.W
 	return nil
 }
 
+// nextMark takes the term from the log: raft goes on behind a snapshot only if the leader's log has
+// the same term there. It also returns the index of the snapshot that is to go.
 func (l *Log) nextMark(index uint64, conf *raftpb.ConfState) (*marker, uint64, error) {
 	if err := l.usable(); err != nil {
 		return nil, 0, err
@@ -94,6 +96,7 @@ func (l *Log) setMark(mark *marker) error {
 		return err
 	}
 	hard := l.hard
+	// A commit index may be behind on the disk, and raft does not start behind its own snapshot.
 	hard.commit = max(hard.commit, mark.index)
 	if _, err := l.put(&hard, mark, nil); err != nil {
 		return err
@@ -122,6 +125,8 @@ func (l *Log) writeSnapshot(mark *marker, write func(io.Writer) error) error {
 	return l.opts.FS.SyncDir(l.opts.Dir)
 }
 
+// fillSnapshot writes under a temporary name, so that whatever an error or a loss of power
+// leaves of it never counts.
 func (l *Log) fillSnapshot(tmp string, mark *marker, write func(io.Writer) error) (err error) {
 	file, err := l.opts.FS.Create(tmp)
 	if err != nil {
@@ -139,6 +144,8 @@ func (l *Log) fillSnapshot(tmp string, mark *marker, write func(io.Writer) error
 	return file.Sync()
 }
 
+// appendHead has one form for one marker: a reader makes the head that it
+// expects and compares all of it.
 func (m *marker) appendHead(b []byte, o *Options) []byte {
 	at := len(b)
 	b = append(b, snapshotMagic...)
@@ -156,11 +163,11 @@ func (m *marker) appendHead(b []byte, o *Options) []byte {
 // in it the chunk that is being filled begins at start.
 type snapshotWriter struct {
 	file   vfs.File
-	chunk  int // bytes of a whole one
-	off    int64
+	chunk  int   // bytes of a whole one
+	off    int64 // where buf goes in the file
 	buf    []byte
 	start  int
-	sum    uint32
+	sum    uint32 // the chain behind the last chunk
 	chunks uint64
 	total  uint64
 	err    error

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"sort"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -18,27 +19,35 @@ import (
 // verified. It is for one goroutine. Its file stays readable when a newer snapshot takes
 // its place meanwhile.
 type SnapshotReader struct {
-	meta   *raftpb.SnapshotMetadata
-	file   vfs.File
-	path   string
-	size   int64
-	off    int64
-	sum    uint32
-	chunks uint64
-	total  uint64
-	buf    []byte // for one chunk
-	ready  []byte // of it: verified, not yet handed out
-	err    error  // what Read returns once ready is empty
+	meta *raftpb.SnapshotMetadata
+	file vfs.File
+	path string
+	size int64
+	bookmark
+	buf   []byte // for one chunk
+	ready []byte // of it: verified, not yet handed out
+	err   error  // what Read returns once ready is empty
 
-	bodyOff int64  // where the chunks begin
-	bodySum uint32 // the chain before them
+	marks []bookmark // the first chunk, and one every markStride bytes as far as it has read
 }
+
+// bookmark is where a chunk begins, with all that is needed to go on from there.
+type bookmark struct {
+	off    int64
+	sum    uint32 // the chain before it
+	chunks uint64 // before it
+	total  uint64 // bytes of the body before it
+}
+
+const markStride = 4 << 20 // about so much is read in vain, at most, to find a byte again
 
 // openSnapshot opens the file that mark names and verifies its head.
 func (o *Options) openSnapshot(mark *marker) (*SnapshotReader, error) {
 	return o.openSnapshotFile(snapshotName(mark.index), mark)
 }
 
+// openSnapshotFile takes a missing file for damage. The log never names a snapshot before its file
+// is durable, so somebody has removed it.
 func (o *Options) openSnapshotFile(name string, mark *marker) (*SnapshotReader, error) {
 	path := o.path(name)
 	file, err := o.FS.Open(path)
@@ -92,19 +101,21 @@ func (r *SnapshotReader) head(mark *marker, o *Options) error {
 	if !bytes.Equal(mark.appendHead(nil, o), append(b, rest...)) {
 		return r.damaged("it is not the snapshot that the log was written with")
 	}
-	r.bodyOff, r.bodySum = r.off, r.sum
+	r.marks = []bookmark{r.bookmark}
 	return nil
 }
 
 // rewind goes back to the first byte of the body.
-func (r *SnapshotReader) rewind() {
-	r.off, r.sum, r.chunks, r.total, r.ready, r.err = r.bodyOff, r.bodySum, 0, 0, nil, nil
-}
+func (r *SnapshotReader) rewind() { r.turnTo(r.marks[0]) }
 
-// SeekTo goes to a byte of the body. What lies before it is read and verified again.
+func (r *SnapshotReader) turnTo(b bookmark) { r.bookmark, r.ready, r.err = b, nil, nil }
+
+// SeekTo goes to a byte of the body. What lies before it is read and verified only where this
+// reader has not done that yet: somebody may wait for the first byte behind it.
 func (r *SnapshotReader) SeekTo(at int64) error {
-	r.rewind()
-	if _, err := io.CopyN(io.Discard, r, at); err != nil {
+	n := sort.Search(len(r.marks), func(k int) bool { return r.marks[k].total > uint64(at) })
+	r.turnTo(r.marks[max(n, 1)-1])
+	if _, err := io.CopyN(io.Discard, r, at-int64(r.total)); err != nil {
 		return fmt.Errorf("seek to %d in %s: %w", at, r.path, err)
 	}
 	return nil
@@ -113,13 +124,14 @@ func (r *SnapshotReader) SeekTo(at int64) error {
 // Bytes returns how long the body says it is. Only io.EOF proves it.
 func (r *SnapshotReader) Bytes() (int64, error) {
 	var b [8]byte
-	if r.size < r.bodyOff+footer {
+	if r.size < r.marks[0].off+footer {
 		return 0, r.damaged("the snapshot is cut short")
 	}
 	if _, err := r.file.ReadAt(b[:], r.size-8); err != nil {
 		return 0, fmt.Errorf("read %s at %d: %w", r.path, r.size-8, err)
 	}
-	if n := binary.LittleEndian.Uint64(b[:]); n < uint64(r.size) { // or it would ask for memory that nothing fills
+	// Or it would ask for memory that nothing fills.
+	if n := binary.LittleEndian.Uint64(b[:]); n < uint64(r.size) {
 		return int64(n), nil
 	}
 	return 0, r.damaged("the footer counts more bytes than there are")
@@ -170,6 +182,9 @@ func (r *SnapshotReader) Read(p []byte) (int, error) {
 
 // chunk verifies the next chunk, or the footer and the end, which is io.EOF.
 func (r *SnapshotReader) chunk() error {
+	if r.total >= r.marks[len(r.marks)-1].total+markStride {
+		r.marks = append(r.marks, r.bookmark)
+	}
 	b, err := r.take(chunkHead)
 	if err != nil {
 		return err
@@ -180,6 +195,7 @@ func (r *SnapshotReader) chunk() error {
 	}
 	size := binary.LittleEndian.AppendUint32(nil, n)
 	data := int(n)
+	// No chunk is empty: this is the footer.
 	if n == 0 {
 		data = footer - chunkHead
 	}

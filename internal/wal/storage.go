@@ -122,6 +122,8 @@ type batch struct {
 	full       bool
 }
 
+// add takes the first entry whatever its size: an entry above the limit of a message must still
+// reach the followers (raft.Storage asks for that).
 func (b *batch) add(e *raftpb.Entry) {
 	b.bytes += entryBytes(e)
 	b.full = b.full || len(b.ents) > 0 && b.bytes > b.max
@@ -139,7 +141,8 @@ func (b *batch) fill(ents []*raftpb.Entry) {
 	}
 }
 
-// entryBytes is proto.Size of an entry, without its reflection.
+// entryBytes is proto.Size of an entry, without its reflection. It must be the same, because raft
+// counts by it how much of the log goes into a message.
 func entryBytes(e *raftpb.Entry) (n uint64) {
 	varint := func(v uint64) uint64 { return uint64(bits.Len64(v|1)+6) / 7 }
 	if e.Type != nil {

@@ -45,6 +45,8 @@ type walk struct {
 	open   [MaxDepth + 1]uint64 // values still expected at each level
 }
 
+// end refuses bytes behind the value: a decoder would stop before them, and whoever puts two
+// messages into one frame must hear of it.
 func (w *walk) end() error {
 	if len(w.rest) > 0 {
 		return fmt.Errorf("msgpack: %d bytes after the value: %w", len(w.rest), ErrMalformed)
@@ -87,6 +89,8 @@ func (w *walk) value() error {
 	return fmt.Errorf("msgpack: byte 0x%02x begins no value: %w", c, ErrMalformed)
 }
 
+// length reads a length of 1, 2 or 4 bytes. The format has no longer ones, so neither doubling it
+// for a map nor adding the fixed bytes can overflow 64 bits.
 func (w *walk) length(size int) (uint64, error) {
 	if len(w.rest) < size {
 		return 0, fmt.Errorf("msgpack: length missing: %w", ErrMalformed)
@@ -131,6 +135,7 @@ func (w *walk) enter(n uint64) error {
 	return nil
 }
 
+// form says what the length behind a first byte counts.
 type form uint8
 
 const (

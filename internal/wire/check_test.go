@@ -122,6 +122,8 @@ func FuzzCheck(f *testing.F) {
 		if Check(b, MaxElements) != nil {
 			return
 		}
+		require.Equal(t, Canonical(b), Canonical(Canonical(b)))
+		require.Len(t, Canonical(b), len(b))
 		hostile.Bounded(t, len(b), func() {
 			var open any
 			_ = Unmarshal(b, &open)

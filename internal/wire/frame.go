@@ -66,6 +66,7 @@ func ReadFrame(r *bufio.Reader, buf []byte, max int) (typ byte, payload []byte, 
 	if uint64(claim)-1 > uint64(max) {
 		return 0, buf[:0], fmt.Errorf("frame of %d bytes, limit %d: %w", claim-1, max, ErrTooLarge)
 	}
+	// It cannot fail: these bytes are in the buffer since Peek.
 	_, _ = r.Discard(frameLength)
 	if typ, err = r.ReadByte(); err != nil {
 		return 0, buf[:0], inside(err)
@@ -77,6 +78,8 @@ func ReadFrame(r *bufio.Reader, buf []byte, max int) (typ byte, payload []byte, 
 // readGrowing reads n bytes to the end of the empty buf.
 func readGrowing(r io.Reader, buf []byte, n int) ([]byte, error) {
 	for len(buf) < n {
+		// A length is believed only as far as bytes have come: a peer that claims a large frame and
+		// sends nothing must not cost its memory.
 		if cap(buf) == len(buf) {
 			grown := make([]byte, len(buf), min(n, max(growStep, 2*len(buf))))
 			copy(grown, buf)

@@ -2,23 +2,105 @@ package wire
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"reflect"
+	"sync"
 
 	"github.com/vmihailenco/msgpack/v5"
 )
 
+// writers and readers are used again, because there is one for each task of a queue. One
+// that has failed is not: msgpack leaves it in the middle of what it did, which may be to
+// record all that it reads.
+var (
+	writers = sync.Pool{New: func() any { return &writer{enc: msgpack.NewEncoder(nil)} }}
+	readers = sync.Pool{New: func() any { return &reader{dec: msgpack.NewDecoder(nil)} }}
+)
+
+// writer is an encoder with the buffer that it writes to.
+type writer struct {
+	out limited
+	enc *msgpack.Encoder
+}
+
+// limited looks now and then whether anybody could decode what was written. A value that contains
+// itself has no end: the encoder would follow it until the stack is full, which ends the process.
+type limited struct {
+	bytes.Buffer
+	looked int // how much there was at the last look
+}
+
+const lookEvery = 128 << 10
+
+func (l *limited) look() error {
+	if l.Len()-l.looked <= lookEvery {
+		return nil
+	}
+	l.looked = l.Len()
+	// It is cut short in any case; that is no fault.
+	if err := Check(l.Bytes(), MaxElements); errors.Is(err, ErrTooLarge) {
+		return err
+	}
+	return nil
+}
+
+// Write and WriteByte are all that the encoder calls.
+func (l *limited) Write(b []byte) (int, error) {
+	if err := l.look(); err != nil {
+		return 0, err
+	}
+	return l.Buffer.Write(b)
+}
+
+func (l *limited) WriteByte(b byte) error {
+	if err := l.look(); err != nil {
+		return err
+	}
+	return l.Buffer.WriteByte(b)
+}
+
+// Reset empties it.
+func (l *limited) Reset() {
+	l.Buffer.Reset()
+	l.looked = 0
+}
+
+type reader struct {
+	in  bytes.Reader
+	dec *msgpack.Decoder
+}
+
+const keptBytes = 64 << 10 // a larger buffer is not worth keeping
+
 // Marshal encodes v, a struct or a pointer to one, as a msgpack map with the
 // shortest form of every integer. Fields are named by their msgpack tag.
 func Marshal(v any) ([]byte, error) {
-	var out bytes.Buffer
-	e := msgpack.GetEncoder()
-	defer msgpack.PutEncoder(e)
-	e.Reset(&out)
-	e.UseCompactInts(true)
-	if err := e.Encode(v); err != nil {
+	// What is in it may encode itself by pointer, and needs an address.
+	if t := reflect.TypeOf(v); t != nil && t.Kind() == reflect.Struct {
+		p := reflect.New(t)
+		p.Elem().Set(reflect.ValueOf(v))
+		v = p.Interface()
+	}
+	if v != nil {
+		if err := (&search{maxVisits}).value(reflect.ValueOf(v), 0); err != nil {
+			return nil, fmt.Errorf("encode %T: %w", v, err)
+		}
+	}
+	w := writers.Get().(*writer)
+	w.out.Reset()
+	w.enc.Reset(&w.out)
+	// Each time, because Reset has taken it back.
+	w.enc.UseCompactInts(true)
+	err := w.enc.Encode(v)
+	b := bytes.Clone(w.out.Bytes())
+	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", v, err)
 	}
-	return out.Bytes(), nil
+	if w.out.Cap() <= keptBytes {
+		writers.Put(w)
+	}
+	return b, nil
 }
 
 // Unmarshal decodes b, which must be exactly one msgpack value within the limits of
@@ -28,15 +110,18 @@ func Unmarshal(b []byte, v any) error {
 	if err := Check(b, MaxElements); err != nil {
 		return fmt.Errorf("decode %T: %w", v, err)
 	}
-	d := msgpack.GetDecoder()
-	defer msgpack.PutDecoder(d)
-	r := bytes.NewReader(b)
-	d.Reset(r)
-	if err := d.Decode(v); err != nil {
+	r := readers.Get().(*reader)
+	r.in.Reset(b)
+	r.dec.Reset(&r.in)
+	err := r.dec.Decode(v)
+	left := r.in.Len()
+	if err != nil {
 		return fmt.Errorf("decode %T: %w: %w", v, ErrMalformed, err)
 	}
-	if r.Len() > 0 {
-		return fmt.Errorf("decode %T: %d bytes after the value: %w", v, r.Len(), ErrMalformed)
+	r.in.Reset(nil) // or b would live on
+	readers.Put(r)
+	if left > 0 {
+		return fmt.Errorf("decode %T: %d bytes after the value: %w", v, left, ErrMalformed)
 	}
 	return nil
 }

@@ -57,6 +57,8 @@ func ParseRequest(b []byte) (q Request, body []byte, err error) {
 // AppendResponse appends the head of an answer to b. Text beyond [MaxStatusText] is cut.
 func AppendResponse(b []byte, a Response) []byte {
 	b = binary.AppendUvarint(b, a.Code)
+	// A bit of its own and not a code, because whether the handler ran is independent of what went
+	// wrong, and a caller may try again only if it did not.
 	flags := byte(0)
 	if a.Refused {
 		flags |= flagRefused
@@ -98,6 +100,8 @@ func uvarint(b []byte, what string) (uint64, []byte, error) {
 	return v, b[n:], nil
 }
 
+// text splits off a text behind its length. Its capacity ends with it, because an append to it
+// would otherwise write over the body that follows in the same buffer.
 func text(b []byte, limit int, what string) (t, rest []byte, err error) {
 	n, b, err := uvarint(b, what)
 	if err != nil {

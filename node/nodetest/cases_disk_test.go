@@ -110,6 +110,71 @@ func TestRF20_ReadersAndHoldersAreNotMisledByFullDisks(t *testing.T) {
 	})
 }
 
+// A service whose disks are all full must come back, or nobody can make space in it.
+func TestRF20_NodesStartOnFullDisksAndGoOnOnceThereIsRoom(t *testing.T) {
+	for what, end := range map[string]func(*nodetest.Cluster, int){
+		"killed":        (*nodetest.Cluster).Kill,
+		"without power": func(c *nodetest.Cluster, i int) { c.Crash(i) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := nodetest.New(t, 3)
+			put(t, c.Node(0), "k", "old")
+			require.ErrorIs(t, fillUp(t, c, 0, 0, 1, 2), context.DeadlineExceeded)
+			for round := range 3 {
+				for i := range 3 {
+					end(c, i)
+				}
+				for i := range 3 {
+					c.Disk(i).Room(c.Disk(i).Used())
+					require.NoError(t, c.Begin(t.Context(), i), "%s, round %d", what, round)
+				}
+				require.Equal(t, "old", get(t, c.Node(round), "k"), "what is left of the segments is enough for an election")
+			}
+			require.ErrorIs(t, fillUp(t, c, 0, 0, 1, 2), context.DeadlineExceeded, "writes wait")
+			for i := range 3 {
+				c.Disk(i).Room(1 << 40)
+			}
+			put(t, c.Node(0), "k", "new")
+			sameState(t, c, 0, 1, 2)
+		})
+	}
+}
+
+// The segments have not even room for a vote: nobody leads until there is some.
+func TestRF20_NodesStartWithLogsThatAreFullToTheLastByte(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, nodetest.Retain(0, 0, 0, 1<<20)) // small segments
+		for i := range 3 {
+			c.Disk(i).Room(c.Disk(i).Used())
+		}
+		for err := error(nil); err == nil; {
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+			_, err = c.Node(0).KV("").Put(ctx, "k", []byte("v"))
+			cancel()
+		}
+		for range 10 {
+			for i := range 3 {
+				c.Kill(i)
+				require.NoError(t, c.Begin(t.Context(), i))
+			}
+			time.Sleep(10 * time.Second)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := c.Node(0).KV("").Get(ctx, "k")
+		require.ErrorIs(t, err, consensus.ErrNoQuorum)
+		require.ErrorContains(t, err, "the disk of this node is full")
+		require.True(t, status(t, c.Node(0)).DiskFull)
+		for i := range 3 {
+			c.Disk(i).Room(1 << 40)
+		}
+		put(t, c.Node(0), "k", "new")
+		time.Sleep(5 * time.Second)
+		require.False(t, status(t, c.Node(0)).DiskFull)
+		sameState(t, c, 0, 1, 2)
+	})
+}
+
 func TestRF26_LocksThroughANodeWithAHungDiskAreTakenAndKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -134,5 +199,24 @@ func TestRF26_LocksThroughANodeWithAHungDiskAreTakenAndKept(t *testing.T) {
 			release()
 			time.Sleep(5 * time.Second)
 		}
+	})
+}
+
+// What is kept of the log for voters that lag is no reason to stand still.
+func TestRF20_ALogThatHasFilledTheDiskMakesRoomForItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, nodetest.Retain(60, 1<<20, 16<<20, 16<<20))
+		for i := range 3 {
+			c.Disk(i).Room(c.Disk(i).Used() + 12<<20)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for i := range 500 {
+			store := c.Node(i % 3).KV("")
+			rev, err := store.Put(ctx, "k", make([]byte, 64<<10))
+			require.NoError(t, err, "after %d values", i)
+			require.NoError(t, store.Compact(ctx, rev)) // the state stays small, and only the log grows
+		}
+		sameState(t, c, 0, 1, 2)
 	})
 }

@@ -175,12 +175,23 @@ func TestEL06_AFailedRenewalStopsTheWork(t *testing.T) {
 		wg.Go(func() { _ = c.Node(3).Election("e").Run(ctx, r.lead("A")) })
 		for round := range 10 {
 			until(t, 5*time.Second, "A leads", func() bool { return r.last() == lock.Token(2*round+1) })
-			all, err := c.Node(0).Election("e").Candidates(t.Context())
-			require.NoError(t, err)
+			next := make(chan *election.Leadership, 1)
+			go func() {
+				l, err := c.Node(0).Election("e").Campaign(t.Context(), nil)
+				if err != nil {
+					t.Error(err)
+				}
+				next <- l
+			}()
+			var all []lock.Owner // in line before A is: it campaigns again as soon as it knows
+			until(t, 5*time.Second, "another one is in line", func() bool {
+				var err error
+				all, err = c.Node(0).Election("e").Candidates(t.Context())
+				return err == nil && len(all) == 2
+			})
 			erase(t, c.Node(0), all[0].Session)
 			// Whoever leads now writes at once: a write of A after that is an error in r.
-			l, err := c.Node(0).Election("e").Campaign(t.Context(), nil)
-			require.NoError(t, err)
+			l := <-next
 			time.Sleep(2 * time.Second) // one interval of the renewals
 			require.NoError(t, r.store.Admit(t.Context(), "R", l.Epoch()))
 			time.Sleep(time.Second)

@@ -266,6 +266,6 @@ func TestLK10_TheHolderIsGoneAndTheLockLivesOn(t *testing.T) {
 		require.InDelta(t, 5, time.Since(began).Seconds(), 0.1)
 		free(t, rival, 12*time.Second, "free at the deadline that the session had, though the function never returned")
 		close(leave)
-		require.NoError(t, <-done)
+		require.ErrorIs(t, <-done, lock.ErrLost, "it was not alone")
 	})
 }

@@ -152,9 +152,9 @@ func TestLS03_ARestartOfAllVotersRestartsNoLease(t *testing.T) {
 			next, err := c.Node(0).Mutex("m").Lock(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, h.Token()+1, next.Token())
-			// Protocol 18: 1.1 TTL, a grace of TTL/3 and an election, and for each leader what its
-			// last stamp may miss and its own election.
-			bound := ttl*11/10 + ttl/3 + 320*time.Millisecond + time.Duration(restarts+1)*1600*time.Millisecond
+			// Protocol 18: 1.1 TTL, and for each leader what its last stamp may miss and its own
+			// election.
+			bound := ttl*11/10 + time.Duration(restarts+1)*1600*time.Millisecond
 			require.Less(t, time.Since(died), bound, "%d restarts", restarts)
 			require.NoError(t, next.Unlock(t.Context()))
 			c.Restart(3)

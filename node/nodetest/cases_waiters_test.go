@@ -48,7 +48,7 @@ func TestLK12_ACutHolderStopsBelievingBeforeTheNextIsGranted(t *testing.T) {
 			require.False(t, h.Valid())
 			require.LessOrEqual(t, lost.Sub(cut), 3*time.Second, "within the TTL")
 			require.True(t, lost.Before(granted), "lost %v after the cut, granted %v", lost.Sub(cut), granted.Sub(cut))
-			require.Less(t, granted.Sub(cut), 9*time.Second, "1.1 TTL, one grace, one election")
+			require.Less(t, granted.Sub(cut), 9*time.Second, "1.1 TTL, what a leader has not written down, one election")
 			require.Equal(t, h.Token()+1, next.Token())
 			cancel()
 			wg.Wait()
@@ -340,7 +340,7 @@ func TestSB01_ACancelledAcquireLosesNoPermit(t *testing.T) {
 }
 
 // The bound is that of a session whose owner dies when the leader changes (package session):
-// 1.1 TTL, a grace of 2 s or more, and the time without a leader.
+// 1.1 TTL, a second, and the time without a leader.
 func TestSB03_ADeadHoldersPermitsComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients), nodetest.Configure(short))

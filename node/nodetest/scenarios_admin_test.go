@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -204,5 +206,25 @@ func TestAReportSumsUpANodeAndItsCluster(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrNoQuorum)
 		require.Nil(t, r.State)
 		require.Equal(t, 4, r.Members.Total)
+
+		code, body := served(t, c.Node(3), "/livez")
+		require.Equal(t, http.StatusOK, code, "whoever restarts it loses what it still knows: %s", body)
+		code, body = served(t, c.Node(3), "/readyz")
+		require.Equal(t, http.StatusServiceUnavailable, code)
+		require.Contains(t, body, "no quorum")
+		code, body = served(t, c.Node(3), "/metrics")
+		require.Equal(t, http.StatusOK, code)
+		require.Contains(t, body, "clatter_members{")
+		require.NotContains(t, body, "clatter_locks")
+		code, body = served(t, c.Node(1), "/metrics")
+		require.Equal(t, http.StatusOK, code)
+		require.Contains(t, body, "\nclatter_state_stale 1\n")
 	})
+}
+
+func served(t *testing.T, n *node.Node, path string) (int, string) {
+	t.Helper()
+	w := httptest.NewRecorder()
+	n.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
+	return w.Code, w.Body.String()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // breakage is one kind of operation on files of one kind that fails from now on.
@@ -222,5 +223,25 @@ func TestSlowDisksCauseNoElections(t *testing.T) {
 			c.Disk(i).Fault(nil)
 		}
 		sameState(t, c, 0, 1, 2)
+	})
+}
+
+// Nothing but the speed hangs on how far the nodes are from each other: here as far as
+// Europe from Australia, at the pace for one site.
+func TestNodesThatAreFarFromEachOtherReadAndLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 4, nodetest.Configure(expect3))
+		c.Network().SetAll(memnet.Rule{Delay: 150 * time.Millisecond})
+		time.Sleep(5 * time.Second)
+		for i := range 4 {
+			put(t, c.Node(i), "k", fmt.Sprint(i))
+			require.Equal(t, fmt.Sprint(i), get(t, c.Node((i+1)%4), "k"))
+			began := time.Now()
+			require.Equal(t, fmt.Sprint(i), get(t, c.Node(i), "k"))
+			require.Less(t, time.Since(began), 2*time.Second)
+			h, err := c.Node(i).Mutex("m").Lock(t.Context())
+			require.NoError(t, err)
+			require.NoError(t, h.Unlock(t.Context()))
+		}
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -162,5 +165,45 @@ func TestAWipedVoterComesBackWithoutItsVote(t *testing.T) {
 		c.Heal()
 		_, err = c.Node(0).KV("").Put(t.Context(), "k", nil)
 		require.NoError(t, err)
+	})
+}
+
+// A node of one cluster that is told to join another one says so, and does not wait for ever.
+func TestADirectoryOfAnotherClusterIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 6, nodetest.Configure(func(i int, cfg *node.Config) {
+			cfg.Expect, cfg.Join = 3, slices.Clone(cfg.Join[i/3*3:i/3*3+3])
+		}))
+		there := c.Node(0).Addr()
+		for i := range 3 {
+			c.Crash(3 + i)
+		}
+		c.Reconfigure(3, func(cfg *node.Config) { cfg.Join = []string{there} })
+		require.NoError(t, c.Begin(t.Context(), 3))
+		err := c.Node(3).Ready(limited(t))
+		require.ErrorIs(t, err, node.ErrClusterConflict)
+		require.ErrorContains(t, err, "n0, n1, n2")
+		put(t, c.Node(0), "k", "the others do not care")
+	})
+}
+
+// A node that is misconfigured stands in the Join of all others. While they have no quorum that is no
+// reason for theirs to be refused.
+func TestWhoIsInTheClusterIsNotRefusedByAStranger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {
+			if cfg.Expect = 3; i == 3 {
+				cfg.Secret = strings.Repeat("x", 32)
+			}
+		}))
+		for i := range 4 {
+			require.NoError(t, c.Begin(t.Context(), i))
+		}
+		require.ErrorIs(t, c.Node(3).Ready(limited(t)), node.ErrRefused)
+		put(t, c.Node(0), "k", "v")
+		c.Partition([]int{0, 3}, []int{1, 2})
+		_, err := c.Node(0).KV("").Get(limited(t), "k")
+		require.ErrorIs(t, err, consensus.ErrNoQuorum)
+		require.NotErrorIs(t, err, node.ErrRefused)
 	})
 }

@@ -101,9 +101,10 @@ func TestADeadNodeLosesItsPlaceAtOnceAndALivingOneNever(t *testing.T) {
 			return c.Node(3).Admin().Remove(limited(t), name) == nil
 		})
 		require.Less(t, time.Since(died), 20*time.Second, "it is replaced by itself after 30 s")
-		s := status(t, c.Node(3))
-		require.Len(t, s.Voters, 3)
-		require.NotContains(t, append(s.Voters, s.Standbys...), name)
+		until(t, 5*time.Second, "n3 has heard of it, too", func() bool {
+			s := status(t, c.Node(3))
+			return len(s.Voters) == 3 && !slices.Contains(append(s.Voters, s.Standbys...), name)
+		})
 		put(t, c.Node(3), "k", "v")
 		c.Restart(dead)
 		until(t, time.Minute, "it comes back as a newcomer", func() bool {

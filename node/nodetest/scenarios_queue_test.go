@@ -284,3 +284,41 @@ func TestAWatchSurvivesLeadersAndSlowReaders(t *testing.T) {
 		wg.Wait()
 	})
 }
+
+// The lease of a lost node may be long. Only what it has waits for that, and not what is submitted later.
+func TestNewTasksDoNotWaitForALostWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		var saw diary
+		queues := make([]*workqueue.Queue[string], 3)
+		for i := range 3 {
+			queues[i] = handle(t, c.Node(i), workqueue.Config{Lease: time.Minute}, workqueue.Workers{N: 4}, func(context.Context, *workqueue.Task[string]) error {
+				saw.add(fmt.Sprint("n", i), run{})
+				return nil
+			})
+		}
+		submit := func() (late int) {
+			for range 9 {
+				id, err := queues[0].Submit(t.Context(), "x")
+				require.NoError(t, err)
+				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+				if _, err = queues[0].Wait(ctx, id); err != nil {
+					late++
+				}
+				cancel()
+			}
+			return late
+		}
+		time.Sleep(time.Second)
+		require.Zero(t, submit())
+		require.Len(t, saw.of("n2"), 3, "all are given some in turn")
+		c.Isolate(2)
+		require.Equal(t, 1, submit(), "nobody knows yet, but it does not end what it has, and the others do")
+		time.Sleep(4 * time.Second)
+		require.Zero(t, submit())
+		c.Heal()
+		time.Sleep(4 * time.Second)
+		require.Zero(t, submit())
+		require.Greater(t, len(saw.of("n2")), 4, "it was not lost after all, and is given tasks again")
+	})
+}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -218,5 +219,40 @@ func TestATransferSurvivesTheRestartOfEitherEnd(t *testing.T) {
 		names, err := c.Disk(late).List("/data/consensus/raft")
 		require.NoError(t, err)
 		require.NotContains(t, strings.Join(names, " "), "incoming")
+	})
+}
+
+// RF-23 at the last moment: the receiver loses its power once the snapshot is installed, and
+// before the leader has heard of it.
+func TestAVoterThatDiesRightAfterAnInstallFollowsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3, shortLogs())
+		lead := index(c, 3, c.WaitLeader(t.Context()))
+		late, other := (lead+1)%3, (lead+2)%3
+		c.Isolate(late)
+		fill(t, c.Node(lead), 24, 256<<10)
+		time.Sleep(15 * time.Second)
+		var received, dead atomic.Bool
+		c.Disk(late).Fault(func(op vfs.Op) error {
+			if op.Kind == vfs.OpRename && strings.Contains(op.Name, "incoming") {
+				received.Store(true)
+			}
+			// The new segment has its name: the log begins with the snapshot. The old ones go next.
+			if received.Load() && (op.Kind == vfs.OpRemove || op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".wal")) {
+				dead.Store(true)
+			}
+			if dead.Load() {
+				return vfs.ErrPowerLost
+			}
+			return nil
+		})
+		c.Heal()
+		await(t, "the snapshot is installed", dead.Load)
+		c.PowerLoss(late, rand.New(rand.NewPCG(1, 1)))
+		c.Disk(late).Fault(nil)
+		require.NoError(t, c.Begin(t.Context(), late))
+		sameState(t, c, lead, late)
+		c.Crash(other)
+		put(t, c.Node(lead), "k", "two of three are there")
 	})
 }

@@ -254,3 +254,101 @@ func TestDelayedTasksStartWithin20ms(t *testing.T) {
 		}
 	})
 }
+
+// Whatever a lost worker had starts elsewhere within 1.1 leases and a second, also if it led the
+// cluster: the rest of the second is for an election then.
+func TestALostWorkersTaskStartsElsewhereWhenItsLeaseIsOver(t *testing.T) {
+	for _, led := range []bool{false, true} {
+		t.Run(fmt.Sprint("led=", led), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := nodetest.New(t, 3, nodetest.Configure(short))
+				lead := c.Index(c.WaitLeader(t.Context()))
+				lost, heir := (lead+1)%3, (lead+2)%3
+				cfg := workqueue.Config{Lease: 4 * time.Second}
+				most := cfg.Lease*11/10 + time.Second
+				if led {
+					lost = lead
+				}
+				started := make(chan time.Time, 1)
+				hold := func(ctx context.Context, _ *workqueue.Task[string]) error {
+					started <- time.Now()
+					<-ctx.Done()
+					return ctx.Err()
+				}
+				q := handle(t, c.Node(lost), cfg, workqueue.Workers{N: 1}, hold)
+				_, err := q.Submit(t.Context(), "x")
+				require.NoError(t, err)
+				<-started
+				handle(t, c.Node(heir), cfg, workqueue.Workers{N: 1}, hold)
+				time.Sleep(10 * time.Second) // somewhere between two renewals
+				c.Kill(lost)
+				died := time.Now()
+				require.LessOrEqual(t, (<-started).Sub(died), most)
+			})
+		})
+	}
+}
+
+// Who waits for a task hears of its end by a watch, which may be late: the news of a death that
+// an operator has mended is no result any more.
+func TestWaitAfterARedriveTellsTheNewEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		fail := make(chan struct{}) // only then, so that Wait hears of it by the watch
+		q := handle(t, c.Node(0), workqueue.Config{MaxAttempts: 1}, workqueue.Workers{N: 1}, func(ctx context.Context, _ *workqueue.Task[int]) error {
+			select {
+			case <-fail:
+			case <-ctx.Done():
+			}
+			return errors.New("no such table")
+		})
+		id, err := q.Submit(t.Context(), 0)
+		require.NoError(t, err)
+		for range 5 {
+			ended := make(chan string, 1)
+			go func() {
+				r, err := q.Wait(t.Context(), id)
+				ended <- fmt.Sprint(r.State, " ", err)
+			}()
+			time.Sleep(100 * time.Millisecond)
+			require.Empty(t, ended, "it is running")
+			fail <- struct{}{}
+			require.Equal(t, "dead <nil>", <-ended)
+			_, err = q.Redrive(t.Context(), workqueue.Filter{})
+			require.NoError(t, err)
+		}
+	})
+}
+
+// A durable one pays with one attempt at most, a volatile one that snoozes with none.
+func TestTasksThatNeedTheClusterOutliveALossOfItsQuorum(t *testing.T) {
+	for mode, attempts := range map[workqueue.Mode]int{workqueue.Durable: 2, workqueue.Volatile: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			c := nodetest.New(t, 3)
+			n, failed := c.Node(0), 0
+			q := handle(t, n, workqueue.Config{Mode: mode, MaxAttempts: attempts}, workqueue.Workers{N: 1}, func(ctx context.Context, _ *workqueue.Task[string]) error {
+				time.Sleep(5 * time.Second)
+				ctx, cancel := context.WithTimeout(ctx, time.Second)
+				defer cancel()
+				_, err := n.KV("").Put(ctx, "k", nil)
+				if errors.Is(err, consensus.ErrNoQuorum) {
+					failed++
+					if mode == workqueue.Volatile {
+						return workqueue.Snooze(10 * time.Second)
+					}
+				}
+				return err
+			})
+			id, err := q.Submit(t.Context(), "")
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+			c.Partition([]int{0}, []int{1}, []int{2})
+			time.Sleep(3 * time.Minute)
+			c.Heal()
+			r, err := q.Wait(t.Context(), id)
+			require.NoError(t, err)
+			require.Equal(t, "done", r.State, r.Err)
+			require.Positive(t, failed)
+		})
+	}
+}

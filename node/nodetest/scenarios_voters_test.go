@@ -3,8 +3,10 @@ package nodetest_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -105,6 +108,18 @@ func TestFourNodesDieOneAfterTheOtherAndTheClusterMendsItself(t *testing.T) {
 	}
 }
 
+// remove removes the files of a directory whose names end so.
+func remove(t *testing.T, disk *vfs.Mem, dir, suffix string) {
+	t.Helper()
+	names, err := disk.List(dir)
+	require.NoError(t, err)
+	for _, name := range names {
+		if strings.HasSuffix(name, suffix) {
+			require.NoError(t, disk.Remove(dir+"/"+name))
+		}
+	}
+}
+
 // 9.4, protocol 14: a wiped directory comes back under a new raft id, and votes again.
 func TestAWipedVoterVotesAgainUnderANewId(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -112,7 +127,11 @@ func TestAWipedVoterVotesAgainUnderANewId(t *testing.T) {
 		put(t, c.Node(1), "k", "v")
 		for _, i := range []int{0, 1, 2} {
 			c.Crash(i)
-			c.Wipe(i)
+			if i < 2 {
+				c.Wipe(i)
+			} else { // its snapshot is left, and says nothing of its votes
+				remove(t, c.Disk(i), "/data/consensus/raft", ".wal")
+			}
 			c.Restart(i)
 			name := fmt.Sprint("n", i)
 			until(t, time.Minute, name+" votes again", func() bool {
@@ -158,7 +177,7 @@ func TestLK03_ALockOutlivesAllDisksThatItWasTakenOn(t *testing.T) {
 }
 
 // LS-02: the voters change, the leader among them, and no session notices.
-func TestSessionsOutliveTheReplacementOfVotersAndLeader(t *testing.T) {
+func TestLS02_SessionsOutliveTheReplacementOfVotersAndLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 6, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.NonVoter, cfg.ReplaceAfter = i == 5, 5*time.Second
@@ -240,6 +259,24 @@ func TestWhoLeavesHandsItsSeatToAStandby(t *testing.T) {
 	})
 }
 
+// Five voters of which two were taken away cannot lose another one, until the rest wishes for three.
+func TestAClusterIsScaledDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 5, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Voters = 5 }))
+		for _, i := range []int{3, 4} {
+			require.NoError(t, c.Node(i).Leave(t.Context()))
+		}
+		for i := range 3 {
+			c.Crash(i)
+			c.Reconfigure(i, func(cfg *node.Config) { cfg.Voters = 3 })
+			c.Restart(i)
+		}
+		until(t, time.Minute, "three voters", func() bool { return len(status(t, c.Node(0)).Voters) == 3 })
+		c.Crash(c.Index(status(t, c.Node(0)).Leader))
+		put(t, c.Node(slices.IndexFunc([]int{0, 1, 2}, func(i int) bool { return c.Node(i) != nil })), "k", "v")
+	})
+}
+
 // Protocol 30: where acknowledged means on disks, a node without one gets no seat.
 func TestANodeWithoutADirectoryGetsNoSeatBesideDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -281,27 +318,41 @@ func TestVotersInMemoryRestartOneByOne(t *testing.T) {
 // RF-01: removed while it was cut off, a voter comes back, is told, and joins as a
 // newcomer without knocking the leader over.
 func TestAVoterThatWasRemovedBehindItsBackComesBackAsANewcomer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Standbys = 1 }))
-		warm(t, c, 1, 0, 1, 2, 3)
-		s := status(t, c.Node(0))
-		i := c.Index(s.Voters[slices.IndexFunc(s.Voters, func(n string) bool { return n != s.Leader })])
-		c.Isolate(i)
-		other := (i + 1) % 4
-		until(t, 2*time.Minute, "it is replaced and removed", func() bool {
-			s := status(t, c.Node(other))
-			return !slices.Contains(s.Voters, fmt.Sprint("n", i)) && len(s.Standbys) == 0
-		})
-		time.Sleep(time.Minute)
-		term := status(t, c.Node(other)).Term
-		c.Heal()
-		until(t, 2*time.Minute, "it is a standby", func() bool {
-			return slices.Contains(status(t, c.Node(other)).Standbys, fmt.Sprint("n", i))
-		})
-		put(t, c.Node(i), "k", "v")
-		require.LessOrEqual(t, status(t, c.Node(other)).Term, term+1, "leader changes after the heal")
-		sameState(t, c, 0, 1, 2, 3)
+	for _, full := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) { removedBehindItsBack(t, full) })
+	}
+}
+
+// removedBehindItsBack may fill the disk of the voter until a minute after it is back.
+func removedBehindItsBack(t *testing.T, full bool) {
+	var log notes
+	c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(_ int, cfg *node.Config) {
+		cfg.Standbys, cfg.Logger = 1, slog.New(slog.NewTextHandler(&log, nil))
+	}))
+	warm(t, c, 1, 0, 1, 2, 3)
+	s := status(t, c.Node(0))
+	i := c.Index(s.Voters[slices.IndexFunc(s.Voters, func(n string) bool { return n != s.Leader })])
+	c.Isolate(i)
+	other := (i + 1) % 4
+	until(t, 2*time.Minute, "it is replaced and removed", func() bool {
+		s := status(t, c.Node(other))
+		return !slices.Contains(s.Voters, fmt.Sprint("n", i)) && len(s.Standbys) == 0
 	})
+	time.Sleep(time.Minute)
+	term := status(t, c.Node(other)).Term
+	if full {
+		c.Disk(i).Room(c.Disk(i).Used())
+	}
+	c.Heal()
+	time.Sleep(time.Minute)
+	c.Disk(i).Room(1 << 40)
+	until(t, 2*time.Minute, "it is a standby", func() bool {
+		return slices.Contains(status(t, c.Node(other)).Standbys, fmt.Sprint("n", i))
+	})
+	put(t, c.Node(i), "k", "v")
+	require.LessOrEqual(t, status(t, c.Node(other)).Term, term+1, "leader changes after the heal")
+	require.NotContains(t, log.String(), "raft id", "that it lost its seat is no fault")
+	sameState(t, c, 0, 1, 2, 3)
 }
 
 // RF-11, RF-31: an address is an attribute. One voter and one standby move while the

@@ -157,11 +157,6 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 // SetWriteDeadline does nothing: a write never waits.
 func (c *conn) SetWriteDeadline(time.Time) error { return nil }
 
-// SetReadBuffer and SetWriteBuffer exist because quic-go warns about a socket whose
-// buffers it cannot set.
-func (c *conn) SetReadBuffer(int) error  { return nil }
-func (c *conn) SetWriteBuffer(int) error { return nil }
-
 func (c *conn) fault(op string, err error) error {
 	return &net.OpError{Op: op, Net: "udp", Source: c.LocalAddr(), Err: err}
 }

@@ -115,6 +115,7 @@ func (n *Net) Listen(addr string) (net.PacketConn, error) {
 		if free := netip.AddrPortFrom(at.Addr(), n.port); n.socks[free] == nil {
 			at = free
 		}
+		// After the last port the sum is 0, and the range begins again.
 		n.port = max(n.port+1, firstPort)
 	}
 	if n.socks[at] != nil {
@@ -212,8 +213,6 @@ func (n *Net) send(l link, b []byte) {
 		n.stats.Lost++
 		return
 	}
-	// Chance is drawn also where the outcome does not matter only if the rule asks for it; see
-	// chance.
 	copies := 1
 	if n.chance(r.Dup) {
 		copies = 2

@@ -139,6 +139,8 @@ func (f *field) span(text string, stepped bool) (from, to int, err error) {
 	return from, to, err
 }
 
+// value reads a number or a name. All names stand in one text, so a match counts only where one
+// begins: "anf" is in there, too.
 func (f *field) value(text string) (int, error) {
 	if i := strings.Index(f.names, text); len(text) == 3 && i >= 0 && i%3 == 0 {
 		return f.from + i/3, nil
@@ -164,13 +166,30 @@ func (s *Spec) Next(t time.Time) time.Time {
 		if s.ticks(t) {
 			return t
 		}
-		if c := civil(t); s.today(c) && s.hours>>c.Hour()&1 != 0 {
+		switch c := civil(t); {
+		case !s.today(c):
+			t = s.nextDay(t, c)
+		case s.hours>>c.Hour()&1 != 0:
 			t = t.Add(time.Minute)
-		} else {
+		default:
 			t = t.Truncate(quarter).Add(quarter)
 		}
 	}
 	return time.Time{}
+}
+
+// nextDay is the beginning of the next day, or month if this one has no tick, for a clock that shows c
+// at t. It goes no further than to the next change of the clocks, which may be a tick.
+func (s *Spec) nextDay(t, c time.Time) time.Time {
+	day := time.Date(c.Year(), c.Month(), c.Day()+1, 0, 0, 0, 0, time.UTC)
+	if s.months>>c.Month()&1 == 0 {
+		day = time.Date(c.Year(), c.Month()+1, 1, 0, 0, 0, 0, time.UTC)
+	}
+	next := t.Add(day.Sub(c))
+	if _, change := t.ZoneBounds(); !change.IsZero() && change.Before(next) {
+		return change
+	}
+	return next
 }
 
 // civil is what the clock on the wall shows, as if it were UTC: there every minute exists, once.
@@ -179,6 +198,7 @@ func civil(t time.Time) time.Time {
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }
 
+// today reports whether the day fits. A field of * fits every day, so that the other one decides.
 func (s *Spec) today(c time.Time) bool {
 	day, weekday := s.days>>c.Day()&1 != 0, s.wds>>c.Weekday()&1 != 0
 	return s.months>>c.Month()&1 != 0 && (day && weekday || s.either && (day || weekday))

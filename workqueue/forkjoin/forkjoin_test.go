@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -187,4 +188,88 @@ func TestAClosedPoolRunsNothing(t *testing.T) {
 	p.Close()
 	p.Close()
 	require.ErrorIs(t, p.Run(t.Context(), func(*forkjoin.Worker) {}), forkjoin.ErrClosed)
+}
+
+// The function that joins one that has panicked may be unwound before the run knows of the panic.
+func TestManyPanicsOfOneRunEndItOnly(t *testing.T) {
+	p := pool(t, 2)
+	for range 3000 {
+		err := p.Run(t.Context(), func(w *forkjoin.Worker) {
+			var begun atomic.Bool
+			first := forkjoin.Fork(w, func(*forkjoin.Worker, int) int { begun.Store(true); panic(errBoom) }, 0)
+			for end := time.Now().Add(time.Millisecond); !begun.Load() && time.Now().Before(end); {
+				runtime.Gosched()
+			}
+			for range 3 {
+				w.Spawn(func(*forkjoin.Worker) { panic(errBoom) })
+			}
+			first.Join(w)
+		})
+		require.ErrorIs(t, err, errBoom)
+	}
+}
+
+// A worker that waits in one run helps another, whose function ends its goroutine.
+func TestARunThatIsCutOffByAnotherSaysSo(t *testing.T) {
+	p := pool(t, 3)
+	stolen, release, cut := make(chan bool), make(chan bool), make(chan error)
+	go func() {
+		cut <- p.Run(context.Background(), func(w *forkjoin.Worker) {
+			x := forkjoin.Fork(w, func(*forkjoin.Worker, int) int { close(stolen); <-release; return 0 }, 0)
+			<-stolen
+			x.Join(w)
+		})
+	}()
+	<-stolen
+	err := p.Run(t.Context(), func(w *forkjoin.Worker) {
+		begun := make(chan bool)
+		w.Spawn(func(*forkjoin.Worker) { close(begun); runtime.Goexit() })
+		<-begun
+	})
+	close(release)
+	for _, err := range []error{err, <-cut} {
+		_, ok := errors.AsType[*forkjoin.PanicError](err)
+		require.True(t, ok, "%v", err)
+	}
+}
+
+func TestWhatWaitsIsNotStartedAfterTheEndOfTheContext(t *testing.T) {
+	p := pool(t, 1)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	var n atomic.Int64
+	err := p.Run(ctx, func(w *forkjoin.Worker) {
+		first := forkjoin.Fork(w, fib, 1)
+		for range 100 {
+			w.Spawn(func(*forkjoin.Worker) { n.Add(1) })
+		}
+		cancel(errBoom)
+		for range 1000 { // until the run has heard of it
+			runtime.Gosched()
+		}
+		for range 5000 { // more than the ring has room for
+			w.Spawn(func(*forkjoin.Worker) { n.Add(1) })
+		}
+		first.Join(w)
+	})
+	require.ErrorIs(t, err, errBoom)
+	require.Zero(t, n.Load())
+}
+
+func TestARunThatHasNotBegunEndsWithItsContext(t *testing.T) {
+	p := pool(t, 1)
+	begun, release, first := make(chan bool), make(chan bool), make(chan error)
+	go func() { first <- p.Run(context.Background(), func(*forkjoin.Worker) { close(begun); <-release }) }()
+	<-begun
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	second := make(chan error, 1)
+	go func() { second <- p.Run(ctx, func(*forkjoin.Worker) { t.Error("it was started") }) }()
+	select {
+	case err := <-second:
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+	case <-time.After(30 * time.Second):
+		t.Error("it waits for a worker")
+	}
+	close(release)
+	require.NoError(t, <-first)
 }

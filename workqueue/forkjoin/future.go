@@ -81,7 +81,7 @@ func (f Future[A, R]) Join(w *Worker) R {
 			break
 		}
 		if t != task(x) { // forked later, and not joined yet
-			t.call(w)
+			w.start(t)
 			continue
 		}
 		if w.run.stopped.Load() {

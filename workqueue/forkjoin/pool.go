@@ -73,6 +73,7 @@ func (p *Pool) Close() {
 	p.idle = nil
 	p.parked.Add(-int32(len(idle)))
 	p.mu.Unlock()
+	// Not those who rest: they wait for a function of a run that goes on, and are needed for it.
 	for _, w := range idle {
 		w.wakeup <- false
 	}
@@ -119,10 +120,16 @@ func (p *Pool) Run(ctx context.Context, f func(*Worker)) error {
 	}
 	r := &run{ctx: ctx, over: make(chan struct{})}
 	r.pending.Store(1)
-	if !p.begin(&spawned{run: r, f: f}) {
+	t := &spawned{run: r, f: f}
+	if !p.begin(t) {
 		return ErrClosed
 	}
-	defer context.AfterFunc(ctx, func() { r.fail(context.Cause(ctx)) })()
+	defer context.AfterFunc(ctx, func() {
+		r.fail(context.Cause(ctx))
+		if p.withdraw(t) {
+			r.settle()
+		}
+	})()
 	<-r.over
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -139,6 +146,17 @@ func (p *Pool) begin(t task) bool {
 	p.mu.Unlock()
 	p.wake()
 	return true
+}
+
+// withdraw takes back the beginning of a run; false: a worker has it.
+func (p *Pool) withdraw(t task) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.Index(p.inbox, t)
+	if i >= 0 {
+		p.inbox = slices.Delete(p.inbox, i, i+1)
+	}
+	return i >= 0
 }
 
 // first takes the beginning of the oldest run that waits; over says that none will come.
@@ -163,17 +181,17 @@ func (p *Pool) wake() {
 	if len(*from) == 0 {
 		from = &p.resting
 	}
-	var w *Worker
-	if n := len(*from); n > 0 {
-		w = (*from)[n-1]
-		*from = (*from)[:n-1]
-		p.parked.Add(-1)
-	}
-	p.mu.Unlock()
-	if w == nil {
+	n := len(*from)
+	if n == 0 {
+		// Under the lock: who parks next must not find a searcher that does not search.
 		p.searching.Add(-1)
+		p.mu.Unlock()
 		return
 	}
+	w := (*from)[n-1]
+	*from = (*from)[:n-1]
+	p.parked.Add(-1)
+	p.mu.Unlock()
 	w.wakeup <- true
 }
 

@@ -61,11 +61,20 @@ func (w *Worker) Spawn(f func(*Worker)) { w.push(&spawned{run: w.run, f: f}) }
 // push makes t available to thieves; with a full ring it is run at once.
 func (w *Worker) push(t task) {
 	if !w.ring.Push(t) {
-		t.call(w)
+		w.start(t)
 		return
 	}
 	if w.pool.parked.Load() != 0 {
 		w.pool.wake()
+	}
+}
+
+// start runs t here, unless its run has stopped.
+func (w *Worker) start(t task) {
+	if w.run.stopped.Load() {
+		t.drop(w)
+	} else {
+		t.call(w)
 	}
 }
 
@@ -137,12 +146,15 @@ func (w *Worker) rest(x joined) (t task) {
 	p.resting = append(p.resting, w)
 	p.parked.Add(1)
 	p.mu.Unlock()
+	// Looked at once more, now that others can see it here. If it cannot be lifted somebody else has
+	// done so, and the token that is on its way must be taken.
 	if (x.over() || p.stealable()) && p.lift(w) {
 		return nil
 	}
 	if <-w.wakeup {
 		t = w.steal()
-		if p.searching.Add(-1) == 0 && t != nil {
+		// There may be more, or a run that came meanwhile and that this worker cannot begin.
+		if p.searching.Add(-1) == 0 && (t != nil || p.begun()) {
 			p.wake()
 		}
 	}
@@ -174,15 +186,16 @@ func (p *Pool) stealable() bool {
 	return slices.ContainsFunc(p.workers, func(w *Worker) bool { return w.ring.Len() > 0 })
 }
 
-// begun reports whether a run waits for its first worker.
+// begun reports whether a run waits for its first worker, and one is idle.
 func (p *Pool) begun() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.inbox) > 0
+	return len(p.inbox) > 0 && len(p.idle) > 0
 }
 
 // steal takes half of what waits at another worker, and returns the oldest of it.
 func (w *Worker) steal() task {
+	// The generator of Numerical Recipes. Its low bits repeat soon, so that they are shifted out below.
 	w.dice = w.dice*1664525 + 1013904223
 	all := w.pool.workers
 	from := int(w.dice>>8) % len(all)
@@ -211,7 +224,11 @@ func (w *Worker) rob(victim *Worker) task {
 	t := w.loot[0]
 	t.of().pending.Add(1)
 	for _, more := range w.loot[1:n] { // they are over with the first, as if that had forked them
-		w.ring.Push(more)
+		// Our ring is empty and twice as large, so that only thieves who are still copying out of it
+		// can be in the way; they wait for nobody.
+		for !w.ring.Push(more) {
+			runtime.Gosched()
+		}
 	}
 	clear(w.loot[:n])
 	return t
@@ -219,9 +236,9 @@ func (w *Worker) rob(victim *Worker) task {
 
 // do runs a function that was stolen or begins a run, and all that it leaves behind.
 func (w *Worker) do(t task) {
-	outer := w.run
-	w.run = t.of()
-	defer w.run.settle()
+	outer, r := w.run, t.of()
+	w.run = r
+	defer r.settle()
 	returned := false
 	defer func() {
 		if returned {
@@ -230,19 +247,19 @@ func (w *Worker) do(t task) {
 		}
 		// A panic, or the end of the goroutine: recover tells them apart.
 		value := recover()
+		w.run = r // the end of the goroutine may have begun in a function of another run
 		if err := caught(value); err != nil {
-			w.run.fail(err)
+			r.fail(err)
 		}
+		// Who was unwound may be here before the run knows why, and nothing that is left may be run in
+		// here: nobody would recover its panic.
+		r.stopped.Store(true)
 		w.drain()
 		if value != nil {
 			w.run = outer
 		}
 	}()
-	if w.run.stopped.Load() {
-		t.drop(w)
-	} else {
-		t.call(w)
-	}
+	w.start(t)
 	w.drain()
 	returned = true
 }
@@ -256,10 +273,8 @@ func (w *Worker) drain() {
 			return
 		case !ok:
 			runtime.Gosched()
-		case w.run.stopped.Load():
-			t.drop(w)
 		default:
-			t.call(w)
+			w.start(t)
 		}
 	}
 }

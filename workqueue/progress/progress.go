@@ -16,16 +16,24 @@ import (
 
 // Show writes all progress to out until that ends. It writes only to out; what others write to
 // the same terminal meanwhile stands above the bar, or in it. Errors of out are of no account.
-func Show(out io.Writer, all iter.Seq[workqueue.Progress]) {
+//
+// On a terminal the lines that under returns are drawn anew below each bar, as far as they fit
+// the width that it is given. Nobody else should write there then.
+func Show(out io.Writer, all iter.Seq[workqueue.Progress], under ...func(width int) []string) {
 	terminal, _ := out.(*os.File)
 	told := -1
 	var last workqueue.Progress
-	drawn := false
+	drawn, below := false, 0
 	for p := range all {
 		last = p
 		if width, ok := columns(terminal); ok {
-			fmt.Fprint(out, "\r", Bar(p, width-1), "\x1b[K") // in the last column some terminals begin a new line
-			drawn = true
+			width-- // in the last column some terminals begin a new line
+			lines := []string{Bar(p, width)}
+			for _, f := range under {
+				lines = append(lines, f(width)...)
+			}
+			fmt.Fprint(out, over(below), frame(lines, width))
+			drawn, below = true, len(lines)-1
 			continue
 		}
 		if tenth := share(p) / 10; p.Total > 0 && tenth > told && p.Left() > 0 {
@@ -39,6 +47,24 @@ func Show(out io.Writer, all iter.Seq[workqueue.Progress]) {
 	case last.Total > 0:
 		fmt.Fprintln(out, last)
 	}
+}
+
+// over goes back to the line of the bar from so many lines below it.
+func over(below int) string {
+	if below == 0 {
+		return "\r"
+	}
+	return fmt.Sprintf("\r\x1b[%dA", below)
+}
+
+// frame is lines that leave nothing of what was drawn there, and below, before.
+func frame(lines []string, width int) string {
+	for i, l := range lines {
+		if r := []rune(l); len(r) > width {
+			lines[i] = string(r[:max(width, 0)])
+		}
+	}
+	return strings.Join(lines, "\x1b[K\n") + "\x1b[J"
 }
 
 // share is how many percent are finished; 100 only if all is.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,5 +38,25 @@ func TestOnATerminalTheBarIsDrawnOverItself(t *testing.T) {
 	progress.Show(program, slices.Values([]workqueue.Progress{{Total: 4}, {Total: 4, Done: 2}, {Total: 4, Done: 4}}))
 	text, err := bufio.NewReader(screen).ReadString('\n')
 	require.NoError(t, err)
-	require.Equal(t, "\r[>         ]   0 %  0 of 4\x1b[K\r[=====>    ]  50 %  2 of 4\x1b[K\r[==========] 100 %  4 of 4\x1b[K\r\n", text)
+	require.Equal(t, "\r[>         ]   0 %  0 of 4\x1b[J\r[=====>    ]  50 %  2 of 4\x1b[J\r[==========] 100 %  4 of 4\x1b[J\r\n", text)
+}
+
+func TestWhatStandsUnderTheBarIsDrawnOverItselfToo(t *testing.T) {
+	screen, program := terminal(t, 20)
+	frames := [][]string{{"n1 #", "n2 ################################"}, {"n1 ##"}, nil}
+	progress.Show(program, slices.Values([]workqueue.Progress{{Total: 4}, {Total: 4, Done: 2}, {Total: 4, Done: 4}}), func(width int) []string {
+		require.Equal(t, 19, width)
+		defer func() { frames = frames[1:] }()
+		return frames[0]
+	})
+	program.WriteString("end\n")
+	var text string
+	for in := bufio.NewReader(screen); !strings.HasSuffix(text, "end\r\n"); {
+		line, err := in.ReadString('\n')
+		require.NoError(t, err)
+		text += line
+	}
+	require.Equal(t, "\r[>          ]   0 %\x1b[K\r\nn1 #\x1b[K\r\nn2 ################\x1b[J"+
+		"\r\x1b[2A[=====>     ]  50 %\x1b[K\r\nn1 ##\x1b[J"+
+		"\r\x1b[1A[===========] 100 %\x1b[J\r\nend\r\n", text)
 }

@@ -1,5 +1,22 @@
 // Package hold is what a lock and a leadership have in common: standing in line,
 // the hold as a value whose context ends in time, and giving it back.
+//
+// # What must never happen
+//
+//   - Somebody holds and does not know. An Acquire whose caller has gone, whose answer was
+//     lost or whose node was cut off may be granted all the same, under a session that
+//     lives on. So whatever may have become of it is undone in the background, again until
+//     the cluster has answered or the session ends.
+//   - Somebody believes and does not hold. Belief ends before the command that frees a name
+//     is sent: the name may be another's as soon as that is applied, which is before its
+//     answer is here.
+//   - A late copy of a command frees a hold that came later. Each names the session and the
+//     sequence of the Acquire; a token alone would not do, because readers who are together
+//     share one.
+//
+// # Concurrency
+//
+// Everything here may be called from any goroutine.
 package hold
 
 import (
@@ -16,7 +33,7 @@ import (
 
 // Causes of the end of a hold's context.
 var (
-	ErrLost     = errors.New("the hold is lost: its session could not be renewed in time")
+	ErrLost     = errors.New("the hold is lost")
 	ErrReleased = errors.New("the hold was given back")
 	ErrRevoked  = errors.New("the hold was revoked: others get it when it is given back, or at its deadline")
 )
@@ -24,9 +41,9 @@ var (
 // Hold is an acquisition that was granted. There may be very many, so its context is made
 // only for those who ask for it.
 type Hold struct {
-	name   string
-	sess   *session.Session
-	seq    uint64 // of its Acquire
+	name   string           // of several locks, the first
+	sess   *session.Session // that it hangs on, and ends with
+	seq    uint64           // of its Acquire
 	token  machine.Token
 	grants []machine.Grant // of several locks, or of permits; else nil
 	outer  *Hold           // the hold in whose context this one was asked for
@@ -45,24 +62,58 @@ type Hold struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	wanted chan struct{} // made by whoever wants to know that it is
-	reason string        // of that
+	news   session.Revocation
+	until  time.Time // of one that was revoked: when others may have it, given back or not
+	heir   *Hold     // what Downgrade has made of it
 }
 
+// errMissing is what a nil Hold says: that of a Lock or Campaign whose error was not looked at.
+var errMissing = fmt.Errorf("%w: there is no hold", consensus.ErrInvalid)
+
+// within is the key by which a context knows the innermost hold that it is in.
 type within struct{}
 
-// Around returns the innermost hold of the same lock in whose context ctx is, or nil.
-func Around(ctx context.Context, space machine.Space, name string) *Hold {
+func innermost(ctx context.Context) *Hold {
 	h, _ := ctx.Value(within{}).(*Hold)
-	for ; h != nil; h = h.outer {
-		if h.space == space && h.name == name && h.Valid() {
+	return h
+}
+
+// Around returns the innermost hold of the same lock in whose context ctx is, or nil. k is who
+// asks: the lock of that name in another cluster is another lock.
+func Around(ctx context.Context, k *session.Keeper, space machine.Space, name string) *Hold {
+	for h := innermost(ctx); h != nil; h = h.outer {
+		if h.space == space && h.TokenOf(name) != 0 && h.Valid() && h.in(k) {
 			return h
 		}
 	}
 	return nil
 }
 
+// mark makes a context one inside of the hold. Where holds are nested it is that already,
+// and must not forget those in between: a wait under it keeps them all from being given back.
+func (h *Hold) mark(ctx context.Context) context.Context {
+	for o := innermost(ctx); o != nil; o = o.outer {
+		if o == h {
+			return ctx
+		}
+	}
+	return context.WithValue(ctx, within{}, h)
+}
+
+// in reports whether the hold is one in the cluster of a node. Elsewhere the same id is another
+// session, and the same name another lock.
+func (h *Hold) in(k *session.Keeper) bool {
+	own := h.sess.Keeper()
+	return own == k || own.Genesis() != 0 && own.Genesis() == k.Genesis()
+}
+
 // Context ends before anyone else can be granted the name, or with the hold.
 func (h *Hold) Context() context.Context {
+	if h == nil {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		cancel(errMissing)
+		return ctx
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.ctx == nil {
@@ -90,14 +141,37 @@ func (h *Hold) end(cause error) {
 }
 
 // Lost ends the hold with its session. It is told by that and has no timer of its own:
-// belief in the hold never outlives belief in the session (S1).
+// belief in the hold never outlives belief in the session.
 func (h *Hold) Lost(cause error) { h.end(fmt.Errorf("%w: %w", ErrLost, cause)) }
 
 // Token is the fencing token: of one lock or leadership.
-func (h *Hold) Token() machine.Token { return h.token }
+func (h *Hold) Token() machine.Token {
+	if h == nil {
+		return 0
+	}
+	return h.token
+}
+
+// TokenOf is the fencing token of one of the locks that the hold has; 0 if it has no such lock.
+func (h *Hold) TokenOf(name string) machine.Token {
+	if h.grants == nil && h.name == name {
+		return h.token
+	}
+	for _, g := range h.grants {
+		if g.Name == name {
+			return g.Token
+		}
+	}
+	return 0
+}
 
 // Grants lists what the hold has of each, if it is one of several locks or of permits.
-func (h *Hold) Grants() []machine.Grant { return h.grants }
+func (h *Hold) Grants() []machine.Grant {
+	if h == nil {
+		return nil
+	}
+	return h.grants
+}
 
 // Name is what the hold is of; of several locks, the first.
 func (h *Hold) Name() string { return h.name }
@@ -111,7 +185,7 @@ func (h *Hold) Permits() bool { return h.space == machine.SpaceSemaphore }
 // Shared reports whether it is for reading.
 func (h *Hold) Shared() bool { return h.shared }
 
-// Ref names the hold (protocol: session and sequence, a token alone is no identity).
+// Ref names the hold for ever, by session and sequence.
 func (h *Hold) Ref() machine.HoldRef {
 	return machine.HoldRef{Session: machine.SessionID(h.sess.ID()), Seq: h.seq}
 }
@@ -120,13 +194,21 @@ func (h *Hold) Ref() machine.HoldRef {
 func (h *Hold) Session() *session.Session { return h.sess }
 
 // Deadline is when belief ends unless the session is renewed before.
-func (h *Hold) Deadline() time.Time { return h.sess.Deadline() }
+func (h *Hold) Deadline() time.Time {
+	if h == nil {
+		return time.Time{}
+	}
+	return h.sess.Deadline()
+}
 
 // Valid reports whether the holder may believe. It does no I/O; false is final.
 func (h *Hold) Valid() bool { return h.Err() == nil }
 
 // Err returns why the hold is not valid any more, or nil.
 func (h *Hold) Err() error {
+	if h == nil {
+		return errMissing
+	}
 	h.mu.Lock()
 	cause := h.cause
 	h.mu.Unlock()
@@ -140,18 +222,31 @@ func (h *Hold) Err() error {
 }
 
 // Guard names the hold inside a transaction. That of a hold that is not valid any
-// more never holds, even if the cluster has not ended it yet: false is final.
-func (h *Hold) Guard() machine.Guard {
-	g := machine.Guard{Space: h.space, Name: h.name, Hold: h.Ref()}
+// more never holds, even if the cluster has not ended it yet: false is final. But who is being
+// waited for, because its session is closed in order, can still write down what it has done.
+// That of no hold is empty.
+func (h *Hold) Guard() consensus.Guard {
+	if h == nil {
+		return consensus.Guard{}
+	}
+	g := consensus.Guard{Guard: machine.Guard{Space: h.space, Name: h.name, Hold: h.Ref()}, Session: h.sess}
 	// Token 0 is no hold's: a transaction that is guarded by it is refused.
-	if h.Valid() {
+	if err := h.Err(); err == nil || errors.Is(err, ErrLost) && Closing(h.sess) {
 		g.Token = h.token
 	}
 	return g
 }
 
+// Closing reports whether a session was closed in order: for as long as functions run under it the
+// cluster has it, and takes what they still have to say. One that was suspended has a longer error, and
+// is another process's.
+func Closing(s *session.Session) bool { return s.Err() == consensus.ErrClosed }
+
 // Verify asks a quorum whether the hold is current.
 func (h *Hold) Verify(ctx context.Context) error {
+	if h == nil {
+		return errMissing
+	}
 	if err := h.Err(); err != nil {
 		return fmt.Errorf("verify %q: %w", h.name, err)
 	}
@@ -161,17 +256,26 @@ func (h *Hold) Verify(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("verify %q: %w", h.name, err)
 	}
-	// The cluster says that it is over; false is final, so the hold must end here too.
 	if res.Code != machine.OK || res.Token != h.token {
+		// Given back since the question was asked: what Downgrade has made of it has its sequence, and
+		// must go on hearing of the session.
+		if err := h.Err(); err != nil {
+			return fmt.Errorf("verify %q: %w", h.name, err)
+		}
+		// The cluster says that it is over; false is final, so the hold must end here too.
 		h.sess.Drop(h.seq)
 		h.end(ErrLost)
+		h.vacate()
 		return fmt.Errorf("verify %q: %w", h.name, ErrLost)
 	}
 	return nil
 }
 
-// Nest adds a nested hold; it reports false if the hold has ended meanwhile.
+// Nest adds a nested hold; it reports false if the hold has ended meanwhile. The cluster
+// knows of one hold only and is told when the last of them is given back: counted there,
+// a repeated Unlock of one would free what the others rely on.
 func (h *Hold) Nest() bool {
+	// Before the lock, which Valid takes itself.
 	valid := h.Valid()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -191,6 +295,9 @@ func (h *Hold) Unnest() {
 
 // GiveBack marks the hold itself as given back; nested ones go on.
 func (h *Hold) GiveBack() {
+	if h == nil {
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.given = true
@@ -201,17 +308,22 @@ func (h *Hold) GiveBack() {
 // and can never free a later one. If ctx ends before the cluster has answered,
 // freeing goes on in the background. Releasing a lost hold is nil.
 func (h *Hold) Release(ctx context.Context) error {
-	h.mu.Lock()
-	over := h.given && h.nests == 0 && !h.freed
-	h.mu.Unlock()
-	if !over {
+	if h == nil {
+		return errMissing
+	}
+	if !h.unused() {
 		return nil
 	}
+	h.sess.Owe(1)
+	defer h.sess.Owe(-1)
 	// Belief ends before anything is sent: the name may be another's as soon as the command is
-	// applied, which is before its answer is here (protocol 12).
+	// applied, which is before its answer is here.
 	h.sess.Drop(h.seq)
 	h.end(ErrReleased)
-	lost := errors.Is(h.Err(), ErrLost)
+	if errors.Is(h.Err(), ErrLost) { // its caller has nothing to wait for, perhaps on a node that is cut off
+		h.sess.Insist(h.free)
+		return nil
+	}
 	err := h.free(ctx)
 	if err == nil {
 		return nil
@@ -219,11 +331,15 @@ func (h *Hold) Release(ctx context.Context) error {
 	// The caller may not come back. A hold whose session goes on living would otherwise be held
 	// by nobody for ever.
 	h.sess.Insist(h.free)
-	if lost { // it is free at the end of its session, if not before
-		return nil
-	}
 	err = pending(ctx, err, h.free)
 	return fmt.Errorf("release %q (token %d), which goes on in the background: %w", h.name, h.token, err)
+}
+
+// unused reports whether nobody needs the hold any more and the cluster still has it.
+func (h *Hold) unused() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.given && h.nests == 0 && !h.freed
 }
 
 // pending is the error of a call that goes on in the background. If nothing was sent in time
@@ -235,9 +351,11 @@ func pending(ctx context.Context, err error, again func(context.Context) error) 
 	return consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) { return nil, again(ctx) })
 }
 
+// free has the cluster free the name. It may be repeated until it returns nil.
 func (h *Hold) free(ctx context.Context) error {
 	err := h.giveBack(ctx)
-	// Nothing is left to free: unless ctx has ended, whose cause may be the loss of another hold.
+	// Nothing is left to free: unless ctx has ended, whose cause may be the loss of another
+	// hold.
 	if ctx.Err() == nil && (errors.Is(err, consensus.ErrSessionExpired) || errors.Is(err, consensus.ErrClosed)) {
 		err = nil
 	}
@@ -249,40 +367,54 @@ func (h *Hold) free(ctx context.Context) error {
 	return err
 }
 
+// giveBack sends what frees the name: of a session that the hold has to itself, its end.
 func (h *Hold) giveBack(ctx context.Context) error {
 	if h.own {
-		return h.sess.Close(ctx)
+		return h.sess.Discard(ctx)
 	}
-	h.mu.Lock()
-	vague := h.vague
-	h.mu.Unlock()
-	op, m := machine.OpRelease, machine.Message(&machine.Release{Space: h.space, Name: h.name, Target: h.seq, Token: h.token})
-	if vague {
-		op, m = machine.OpCancelWait, &machine.CancelWait{Space: h.space, Name: h.name, Target: h.seq}
+	send := h.sess.GiveBack
+	op, m := h.farewell()
+	if errors.Is(h.Err(), ErrLost) && op == machine.OpRelease { // else nobody ever had it
+		send = h.sess.Do // not of a session that was suspended: the next process is to have it
 	}
-	judge := func(res machine.Result) (any, error) {
-		switch res.Code {
-		case machine.OK, machine.NotFound, machine.Cancelled:
-			return nil, nil
+	res, err := send(ctx, op, m)
+	return outcome(res, err, func(res machine.Result) error {
+		if res.Code == machine.NotFound || res.Code == machine.Cancelled { // there is nothing left to free
+			return nil
 		}
-		return nil, session.Refused("release", res)
-	}
-	res, err := h.sess.Do(ctx, op, m)
-	session.OnRetry(err, judge)
-	if err == nil {
-		_, err = judge(res)
-	}
-	return err
+		return session.Refused("release", res)
+	})
 }
 
-// Run calls fn with a context that ends with ctx and with the hold, and calls
-// release after fn has returned, also by a panic. The context that release is given
-// ends with ctx, but not before a second has passed: who is told to stop still
-// gives back what it has.
+// outcome returns what judge makes of an answer. If that is unknown, Retry returns the same.
+func outcome(res machine.Result, err error, judge func(machine.Result) error) error {
+	if err != nil {
+		session.OnRetry(err, func(res machine.Result) (any, error) { return nil, judge(res) })
+		return err
+	}
+	return judge(res)
+}
+
+// farewell is the command that frees the hold. A Release names the token, so that it can
+// free no later hold; whoever does not know the token cancels what it has asked for, which
+// has the same effect.
+func (h *Hold) farewell() (machine.Op, machine.Message) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.vague {
+		return machine.OpCancelWait, &machine.CancelWait{Space: h.space, Name: h.name, Target: h.seq}
+	}
+	return machine.OpRelease, &machine.Release{Space: h.space, Name: h.name, Target: h.seq, Token: h.token}
+}
+
+// Run calls fn, unless the hold is lost already, with a context that ends with ctx and with
+// the hold, and calls release after fn has returned, also by a panic. The context that release
+// is given ends with ctx, but not before a second has passed: who is told to stop still gives
+// back what it has.
 func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error) (err error) {
 	// From here on the session is closed only after fn has returned, whatever happens to belief.
 	defer h.sess.Running()()
-	inner, cancel := context.WithCancelCause(context.WithValue(ctx, within{}, h))
+	inner, cancel := context.WithCancelCause(h.mark(ctx))
 	defer cancel(nil)
 	stop := context.AfterFunc(h.Context(), func() { cancel(h.Err()) })
 	defer stop()
@@ -291,6 +423,11 @@ func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error)
 		defer done()
 		err = errors.Join(err, release(late))
 	}()
+	// Lost since it was granted: who looked before Running was called has found that nothing
+	// runs, and gives the session to others.
+	if lost := h.Err(); lost != nil {
+		return lost
+	}
 	return fn(inner)
 }
 

@@ -22,8 +22,8 @@ type Request struct {
 
 // Under hangs the hold on s.
 func (r *Request) Under(s *session.Session) {
-	if s == nil {
-		r.Refuse("the session is nil")
+	if s.Keeper() == nil {
+		r.Refuse("there is no session")
 	}
 	r.session = s
 }
@@ -75,14 +75,18 @@ func CheckValue(value []byte) error {
 	return nil
 }
 
-func lineage(ctx context.Context) (outer *Hold, refs []machine.HoldRef) {
-	outer, _ = ctx.Value(within{}).(*Hold)
-	for h := outer; h != nil; h = h.outer {
-		if h.Valid() {
+// lineage returns the holds of this cluster in whose context ctx is, by which the cluster
+// finds a deadlock: a wait that is made under a hold keeps that from being given back.
+func lineage(ctx context.Context, k *session.Keeper) (refs []machine.HoldRef, err error) {
+	for h := innermost(ctx); h != nil; h = h.outer {
+		if h.Valid() && h.in(k) {
 			refs = append(refs, h.Ref())
 		}
 	}
-	return outer, refs
+	if len(refs) > maxNested {
+		return nil, fmt.Errorf("%w: asked for inside of %d holds, at most %d can be nested", consensus.ErrInvalid, len(refs), maxNested)
+	}
+	return refs, nil
 }
 
 // Acquire asks, and stands in line if need be. It returns a hold; or none and the
@@ -97,25 +101,19 @@ func Acquire(ctx context.Context, k *session.Keeper, r Request) (*Hold, machine.
 	if r.session != nil && r.session.Keeper() != k {
 		return nil, machine.Result{}, fmt.Errorf("%w: session %s is of another node", consensus.ErrInvalid, r.session.ID())
 	}
-	outer, refs := lineage(ctx)
-	if len(refs) > maxNested {
-		return nil, machine.Result{}, fmt.Errorf("%w: asked for inside of %d holds, at most %d can be nested", consensus.ErrInvalid, len(refs), maxNested)
-	}
-	r.Lineage = refs
 	for {
 		s, own, err := r.open(ctx, k)
 		if err != nil {
 			return nil, machine.Result{}, err
 		}
-		h, res, err := acquire(ctx, s, r)
+		h, res, err := acquire(ctx, s, own, r)
 		if h != nil {
-			h.own, h.outer = own, outer
 			return h, res, nil
 		}
-		// A session that was opened for this hold alone has no use without it, and would keep nothing
-		// but itself alive.
+		// A session that was opened for this hold alone has no use without it, and would
+		// keep nothing but itself alive.
 		if own {
-			s.Insist(s.Close)
+			s.Insist(s.Discard)
 		}
 		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, errWaited) && r.session == nil && ctx.Err() == nil {
 			// The node's session was lost unnoticed. If some copy of the request was
@@ -142,15 +140,24 @@ func (r *Request) open(ctx context.Context, k *session.Keeper) (s *session.Sessi
 // errWaited marks a session lost while its request stood in line: that is told to the caller.
 var errWaited = errors.New("lost while waiting")
 
-func acquire(ctx context.Context, s *session.Session, r Request) (*Hold, machine.Result, error) {
+// errUndone is what Retry finds.
+var errUndone = fmt.Errorf("%w: what became of the request was undone when its call ended: ask anew", ErrReleased)
+
+// acquire is one try under one session; own says that it is for this hold alone.
+func acquire(ctx context.Context, s *session.Session, own bool, r Request) (_ *Hold, res machine.Result, err error) {
+	// Now that there is a session this node knows which cluster it belongs to.
+	if r.Lineage, err = lineage(ctx, s.Keeper()); err != nil {
+		return nil, res, err
+	}
+	// Whoever suspends the session waits until nothing is left of what fails for that.
+	s.Owe(1)
+	defer s.Owe(-1)
 	seq := s.Sequence()
 	// Before the command is sent: the grant may come before its answer.
 	s.Await(seq, r.Space, r.Name)
-	res, err := s.DoAt(ctx, seq, machine.OpAcquire, &r.Acquire)
+	res, err = s.DoAt(ctx, seq, machine.OpAcquire, &r.Acquire)
 	undo := err != nil && sent(err)
-	session.OnRetry(err, func(machine.Result) (any, error) {
-		return nil, fmt.Errorf("%w: what became of the request was undone when its call ended: ask anew", ErrReleased)
-	})
+	session.OnRetry(err, func(machine.Result) (any, error) { return nil, errUndone })
 	if err == nil && res.Code == machine.Queued {
 		res, err = queue(ctx, s, seq, res.N)
 		undo = err != nil || res.Code != machine.OK
@@ -162,7 +169,7 @@ func acquire(ctx context.Context, s *session.Session, r Request) (*Hold, machine
 		}
 		return nil, res, err
 	}
-	h := &Hold{space: r.Space, name: r.Name, sess: s, seq: seq, token: res.Token, shared: r.Shared, values: ctx}
+	h := &Hold{space: r.Space, name: r.Name, sess: s, own: own, seq: seq, token: res.Token, shared: r.Shared, values: ctx, outer: innermost(ctx)}
 	s.Hold(seq, h)
 	if len(res.Body) > 0 {
 		var all machine.Grants
@@ -171,7 +178,9 @@ func acquire(ctx context.Context, s *session.Session, r Request) (*Hold, machine
 		}
 		h.grants = all.Each
 	}
-	if lost := h.Err(); lost != nil { // an overdue session may still be granted: it is for its owner to look (protocol 23)
+	// The cluster grants also to a session that is overdue and open, since it may be
+	// renewed yet. So it is for the owner to look.
+	if lost := h.Err(); lost != nil {
 		err = fmt.Errorf("%w: %w", errWaited, lost)
 	}
 	if err != nil {
@@ -182,7 +191,7 @@ func acquire(ctx context.Context, s *session.Session, r Request) (*Hold, machine
 }
 
 // sent reports whether some copy of a request may still be on its way, and would stand in
-// line for nobody (protocol 11). ErrUnknown says it, whatever else is in the error: it also
+// line for nobody. ErrUnknown says it, whatever else is in the error: it also
 // has the cause for which the caller's context ended.
 func sent(err error) bool {
 	return errors.Is(err, consensus.ErrUnknown) || !errors.Is(err, consensus.ErrNoQuorum) && !errors.Is(err, consensus.ErrOverloaded)
@@ -200,7 +209,8 @@ func queue(ctx context.Context, s *session.Session, seq, place uint64) (machine.
 		}
 		return machine.Result{Token: e.Token, Body: e.Body}, nil
 	case <-ctx.Done():
-		return machine.Result{}, fmt.Errorf("%w, in line behind %d others", context.Cause(ctx), max(place, 1)-1)
+		// It is in line until that is cancelled, and may be granted before.
+		return machine.Result{}, consensus.Undone(fmt.Errorf("%w, in line behind the holder and %d others", context.Cause(ctx), max(place, 1)-1), errUndone)
 	case <-s.Context().Done():
 		return machine.Result{}, fmt.Errorf("%w: %w", errWaited, context.Cause(s.Context()))
 	}
@@ -210,7 +220,10 @@ func queue(ctx context.Context, s *session.Session, seq, place uint64) (machine.
 // background: it is sent again until it is answered or the session has ended.
 func cancelWait(s *session.Session, space machine.Space, name string, seq uint64) {
 	s.Insist(func(ctx context.Context) error {
-		_, err := s.Do(ctx, machine.OpCancelWait, &machine.CancelWait{Space: space, Name: name, Target: seq})
+		res, err := s.GiveBack(ctx, machine.OpCancelWait, &machine.CancelWait{Space: space, Name: name, Target: seq})
+		if err == nil && res.Code == machine.WindowFull { // nothing was cancelled
+			err = session.Refused("cancel", res)
+		}
 		return err
 	})
 }

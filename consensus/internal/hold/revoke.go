@@ -1,9 +1,11 @@
 package hold
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
@@ -12,21 +14,67 @@ import (
 
 // Wanted takes the news that somebody wants the hold back.
 func (h *Hold) Wanted(r session.Revocation) {
+	// Of the last renewal that was applied before the mark: one after it tells of the mark first.
+	until := h.sess.Deadline()
 	h.mu.Lock()
-	if r.Reason != "" {
-		h.reason = r.Reason
+	switch {
+	case r.Gone && !h.news.Gone:
+		h.until = time.Now()
+	case r.Ending && !h.news.Ending:
+		h.until = until
 	}
+	r.Ending, r.Gone, r.Reason = r.Ending || h.news.Ending, r.Gone || h.news.Gone, cmp.Or(r.Reason, h.news.Reason)
+	h.news = r
 	if !h.asked && h.wanted != nil {
 		close(h.wanted)
 	}
 	h.asked = true
-	reason := h.reason
+	heir := h.heir
 	h.mu.Unlock()
 	if r.Ending {
-		h.end(revoked(reason))
+		h.end(revoked(r.Reason))
+	}
+	if r.Gone {
+		h.vacate()
+	}
+	if heir != nil { // the news was for it, and on the way to who had its sequence before
+		heir.Wanted(r)
 	}
 }
 
+// Overstayed reports whether others may have the name already, because the hold was revoked or lost, and
+// was not given back in time.
+func (h *Hold) Overstayed() bool {
+	lost, until := errors.Is(h.Err(), ErrLost), h.sess.Deadline()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.until.IsZero() {
+		lost, until = true, h.until
+	}
+	return lost && !time.Now().Before(until)
+}
+
+// bequeath tells the hold that has the sequence from now on whatever was said, or is being said,
+// of this one: the cluster says it once, and goes on counting.
+func (h *Hold) bequeath(heir *Hold) {
+	h.mu.Lock()
+	h.heir = heir
+	asked, news := h.asked, h.news
+	h.mu.Unlock()
+	if asked {
+		heir.Wanted(news)
+	}
+}
+
+// vacate ends the session of a hold that the cluster has taken away, if it is for that alone. Its
+// holder mostly sees no reason to give the hold back, and the session would be renewed for ever.
+func (h *Hold) vacate() {
+	if h.own {
+		h.sess.Insist(h.sess.Discard)
+	}
+}
+
+// revoked is the cause of a hold that somebody has taken back.
 func revoked(reason string) error {
 	if reason == "" {
 		return ErrRevoked
@@ -36,6 +84,9 @@ func revoked(reason string) error {
 
 // Requested is closed when somebody has asked for the hold back.
 func (h *Hold) Requested() <-chan struct{} {
+	if h == nil {
+		return h.Context().Done()
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.wanted == nil {
@@ -54,11 +105,7 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 	if err := h.Err(); err != nil {
 		return nil, err
 	}
-	h.mu.Lock()
-	busy := h.given || h.nests > 0
-	h.given, h.freed = !busy, !busy
-	h.mu.Unlock()
-	if busy {
+	if !h.cede() {
 		return nil, fmt.Errorf("%w: nested holds of it are in use", consensus.ErrInvalid)
 	}
 	h.sess.Await(h.seq, h.space, h.name) // or a revocation meanwhile would find nobody
@@ -72,6 +119,7 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 	read := &Hold{
 		space: h.space, name: h.name, sess: h.sess, own: h.own, seq: h.seq, token: res.Token, shared: true, values: h.values, outer: h.outer,
 	}
+	h.bequeath(read)
 	h.sess.Hold(h.seq, read)
 	if err == nil {
 		err = read.Err() // revoked or lost meanwhile
@@ -81,6 +129,18 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 		return nil, pending(ctx, err, func(context.Context) error { return ErrReleased })
 	}
 	return read, nil
+}
+
+// cede marks the hold as given back, and as free, for it is a reader's from now on. It
+// reports false if nested holds rely on it.
+func (h *Hold) cede() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.given || h.nests > 0 {
+		return false
+	}
+	h.given, h.freed = true, true
+	return true
 }
 
 // drop frees in the background what is left of a hold, whatever its token is by now. To
@@ -107,7 +167,7 @@ func Revoke(ctx context.Context, k *session.Keeper, m *machine.Revoke) (n int, e
 		if res.Code == machine.NotFound {
 			return nil
 		}
-		return accepted(res)
+		return session.Refused("refused", res)
 	})
 	return int(res.N), err
 }
@@ -122,15 +182,8 @@ func Transfer(ctx context.Context, k *session.Keeper, election, node string) (ma
 		if res.Code == machine.NotFound {
 			return ErrNoCandidate
 		}
-		return accepted(res)
-	})
-}
-
-func accepted(res machine.Result) error {
-	if res.Code != machine.OK {
 		return session.Refused("refused", res)
-	}
-	return nil
+	})
 }
 
 // order sends a command that concerns the holds of others, under the node's own session.
@@ -141,9 +194,5 @@ func order(ctx context.Context, k *session.Keeper, op machine.Op, m machine.Mess
 		return machine.Result{}, err
 	}
 	res, err := s.Do(ctx, op, m)
-	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, judge(res) })
-	if err == nil {
-		err = judge(res)
-	}
-	return res, err
+	return res, outcome(res, err, judge)
 }

@@ -7,12 +7,16 @@
 //	add NAME          ok VALUE | unknown | fail TEXT
 //	get KEY           ok VALUE | ok, if there is no such key | fail TEXT
 //	counter NAME      ok VALUE | fail TEXT
-//	submit QUEUE      ok TASK | unknown | fail TEXT
+//	submit QUEUE TIME ok TASK, whose first attempt takes so long | unknown | fail TEXT
 //	tasks QUEUE       ok NUMBER: of those that wait for a worker | fail TEXT
+//	ended QUEUE       ok NUMBER NUMBER NUMBER: not ended, done, failed | fail TEXT
+//	result QUEUE TASK ok STATE CLAIM, once it has ended: the claim that it was done under | fail TEXT
+//	work QUEUE        ok LEADER: a task has started here, and will not end | fail TEXT
+//	run QUEUE FILE    ok: tasks are run here from now on, and FILE tells of each attempt | fail TEXT
 //	lock NAME         ok TOKEN | fail TEXT
 //	believe           yes | no: whether the last lock is still held
 //	unlock            ok | fail TEXT
-//	health            ok | fail TEXT: why the replica has ended
+//	health            ok LEADER | fail TEXT: why the replica has ended
 package main
 
 import (
@@ -29,8 +33,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/workqueue"
 )
 
 // patience bounds a start and each command: a test learns what became of it.
@@ -48,7 +52,9 @@ func run(args []string) error {
 	if len(args) < 3 {
 		return errors.New("usage: testnode NAME DIR ADDRESS [PEER...]")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	// Logs are short, so that who is killed is in the midst of a snapshot now and then, or needs one.
+	short := seam.Env{Retain: seam.Retention{Entries: 300, Snapshot: 64 << 10, Trail: 16 << 10, Keep: 64 << 10}}
+	ctx, cancel := context.WithTimeout(seam.With(context.Background(), short), patience)
 	defer cancel()
 	n, err := node.Start(ctx, node.Config{
 		Name: args[0], Dir: args[1], Listen: args[2], Join: args[2:], Expect: len(args) - 2,
@@ -100,8 +106,8 @@ func (c *console) do(ctx context.Context, args []string) string {
 		}
 	case "counter":
 		value, err = c.node.Counter(args[1]).Get(ctx)
-	case "submit", "tasks":
-		value, err = c.queue(ctx, args[0], args[1])
+	case "submit", "tasks", "ended", "result", "work", "run":
+		value, err = c.tasks(ctx, args[0], args[1], args[2])
 	case "lock":
 		if c.hold, err = c.node.Mutex(args[1]).Lock(ctx); err == nil {
 			value = c.hold.Token()
@@ -116,7 +122,7 @@ func (c *console) do(ctx context.Context, args []string) string {
 	case "health":
 		var s node.Status
 		if s, err = c.node.Status(ctx); err == nil {
-			err = s.Err
+			value, err = s.Leader, s.Err
 		}
 	default:
 		err = errors.New("no such command")
@@ -128,16 +134,4 @@ func (c *console) do(ctx context.Context, args []string) string {
 		return "fail " + strings.ReplaceAll(err.Error(), "\n", " ")
 	}
 	return strings.TrimSpace(fmt.Sprint("ok ", value))
-}
-
-func (c *console) queue(ctx context.Context, what, name string) (any, error) {
-	q, err := workqueue.Open[string](c.node, name, workqueue.Config{})
-	if err != nil {
-		return nil, err
-	}
-	if what == "submit" {
-		return q.Submit(ctx, "task")
-	}
-	s, err := q.Stats(ctx)
-	return s.Ready, err
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Measures clatter, etcd and dragonboat in interleaved rounds, all in process, each with
-# fsync on and three members: ./beside.sh HARNESS ROUNDS OUT.jsonl
+# Measures clatter, etcd, dragonboat and, for durable queues, NATS JetStream in interleaved
+# rounds, all in process, each with fsync on and three members: ./beside.sh HARNESS ROUNDS OUT.jsonl
 #
 # HARNESS is a checkout of the harness, a module named peerbench with packages bench and
 # peers; it is copied and not changed. Every line of OUT is one measurement, with the
@@ -18,8 +18,10 @@ export GOFLAGS=-mod=mod
 go mod edit -require github.com/clatter-go/clatter@v0.0.0 -replace "github.com/clatter-go/clatter=$tree"
 go build -o bin/peerbench .
 for round in $(seq "$rounds"); do
-	for peer in clatter etcd-embed dragonboat; do
-		bin/peerbench run -peer "$peer" -round "$round" -workloads ABCDG -dur 2s -out "$out" || echo "$peer: round $round failed"
+	for peer in clatter etcd-embed dragonboat nats-sync; do
+		workloads=ABCDGH # each does what it can
+		[ "$peer" = nats-sync ] && workloads=H
+		bin/peerbench run -peer "$peer" -round "$round" -workloads "$workloads" -dur 2s -out "$out" || echo "$peer: round $round failed"
 	done
 done
 [ -f "$out" ] && bin/peerbench report -out "$out" -json report.json

@@ -10,9 +10,9 @@ import (
 // FuzzCertificate: of any certificate, whoever signed it, Of reads a node or refuses;
 // a node that it reads is named the same in a certificate of ours.
 func FuzzCertificate(f *testing.F) {
-	id, err := New("c", Node{"n", 7}, [][]byte{[]byte("0123456789abcdef")})
+	id, err := New("c", Node{"n", 7}, [][]byte{[]byte("0123456789abcdef")}, nil)
 	require.NoError(f, err)
-	other, err := New("d", Node{"n", 7}, [][]byte{[]byte("0123456789abcdef")})
+	other, err := New("d", Node{"n", 7}, [][]byte{[]byte("0123456789abcdef")}, nil)
 	require.NoError(f, err)
 	f.Add(id.leaf.Certificate[0])
 	f.Add(other.leaf.Certificate[0])
@@ -20,6 +20,10 @@ func FuzzCertificate(f *testing.F) {
 		leaf, err := x509.ParseCertificate(der)
 		if err != nil {
 			return
+		}
+		if name, err := SPIFFE(leaf); err == nil {
+			require.NotEmpty(t, name)
+			require.NotContains(t, name, "/")
 		}
 		n, err := id.Of(leaf)
 		if err != nil {

@@ -50,6 +50,21 @@ import (
 // cluster, or not of the node that was dialed.
 var ErrRefused = errors.New("identity refused")
 
+// otherError is the answer of a client to a member of this cluster that is another one than it has
+// dialed.
+type otherError struct{ want, met string }
+
+// Error names both.
+func (e *otherError) Error() string {
+	return fmt.Sprintf("dialed node %q, met %q: %v", e.want, e.met, ErrRefused)
+}
+
+// Unwrap is ErrRefused.
+func (e *otherError) Unwrap() error { return ErrRefused }
+
+// Met returns the name of the member that was met: what is refused here is no stranger.
+func (e *otherError) Met() string { return e.met }
+
 const scheme = "clatter"
 
 // All certificates live from first to last; any moment between does for verifying.
@@ -59,11 +74,15 @@ var (
 	last   = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// Node is who a certificate says its owner is.
+// Node is who a certificate says its owner is. Those of a [PKI] say nothing of a boot: it is
+// Unsaid, and the word of who has proved its name is taken for it.
 type Node struct {
 	Name string
 	Boot uint64
 }
+
+// Unsaid is the boot in certificates without one.
+const Unsaid = ^uint64(0)
 
 // Identity is a node's own certificate and what it accepts from others.
 type Identity struct {
@@ -72,12 +91,13 @@ type Identity struct {
 	roots   *x509.CertPool
 	leaf    tls.Certificate
 	tags    []string // server names by which members ask; one per secret
+	pki     *PKI     // nil: the certificates are of the secret
 }
 
 // New makes the identity of one start of a node. The first secret signs, all are
-// accepted.
-func New(cluster string, self Node, secrets [][]byte) (*Identity, error) {
-	i := &Identity{self: self, cluster: cluster, roots: x509.NewCertPool()}
+// accepted. With a PKI they sign nothing.
+func New(cluster string, self Node, secrets [][]byte, pki *PKI) (*Identity, error) {
+	i := &Identity{self: self, cluster: cluster, roots: x509.NewCertPool(), pki: pki}
 	for n, secret := range secrets {
 		ca, err := newAuthority(cluster, secret)
 		if err != nil {
@@ -190,6 +210,10 @@ func uri(cluster string, n Node) *url.URL {
 // Of reads the node out of a certificate, which must name exactly one node and that
 // of this cluster. It does not verify who signed it.
 func (i *Identity) Of(leaf *x509.Certificate) (Node, error) {
+	if i.pki != nil {
+		name, err := i.pki.Name(leaf)
+		return Node{name, Unsaid}, err
+	}
 	// Exactly one, or two rooms could read two different names out of one certificate.
 	if len(leaf.URIs) != 1 || leaf.URIs[0].Scheme != scheme {
 		return Node{}, fmt.Errorf("certificate names no node: %w", ErrRefused)
@@ -209,21 +233,21 @@ func (i *Identity) Of(leaf *x509.Certificate) (Node, error) {
 // Server is the TLS side that accepts members of the cluster. refused is told, on a
 // goroutine of the handshake, of everybody else; it must not block.
 func (i *Identity) Server(protocol string, refused func(error)) *tls.Config {
-	config := &tls.Config{
-		MinVersion:   tls.VersionTLS13,
-		NextProtos:   []string{protocol},
-		Certificates: []tls.Certificate{i.leaf},
-		// The chain is verified in VerifyConnection, because the standard way compares dates with
-		// the clock.
-		ClientAuth:             tls.RequireAnyClientCert,
-		SessionTicketsDisabled: true,
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			err := i.verify(cs, x509.ExtKeyUsageClientAuth, "")
-			if err != nil {
-				refused(err)
-			}
-			return err
-		},
+	config := i.side(protocol)
+	// The chain is verified in VerifyConnection, because the standard way compares dates with
+	// the clock.
+	config.ClientAuth = tls.RequireAnyClientCert
+	config.SessionTicketsDisabled = true
+	judge := config.VerifyConnection
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		err := i.verify(cs, x509.ExtKeyUsageClientAuth, "")
+		if err == nil && judge != nil {
+			err = judge(cs)
+		}
+		if err != nil {
+			refused(err)
+		}
+		return err
 	}
 	// The server name is no secret once used, so it authenticates nobody. It keeps
 	// the price of a stray client low: 0.19 ms instead of 0.79 ms of this node.
@@ -240,29 +264,44 @@ func (i *Identity) Server(protocol string, refused func(error)) *tls.Config {
 
 // Client is the TLS side that dials the node called want, or any member if want is "".
 func (i *Identity) Client(protocol, want string) *tls.Config {
-	return &tls.Config{
-		MinVersion:         tls.VersionTLS13,
-		NextProtos:         []string{protocol},
-		Certificates:       []tls.Certificate{i.leaf},
-		ServerName:         i.tags[0],
-		InsecureSkipVerify: true, // of DNS names: VerifyConnection checks the chain and the node
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			return i.verify(cs, x509.ExtKeyUsageServerAuth, want)
-		},
+	config := i.side(protocol)
+	config.ServerName = i.tags[0]
+	config.InsecureSkipVerify = true // of DNS names: VerifyConnection checks the chain and the node
+	config.ClientSessionCache = nil
+	judge := config.VerifyConnection
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		if err := i.verify(cs, x509.ExtKeyUsageServerAuth, want); err != nil || judge == nil {
+			return err
+		}
+		return judge(cs)
 	}
+	return config
 }
 
+// side returns what both ends have in common.
+func (i *Identity) side(protocol string) *tls.Config {
+	config := &tls.Config{Certificates: []tls.Certificate{i.leaf}}
+	if i.pki != nil {
+		config = i.pki.side()
+	}
+	config.MinVersion, config.NextProtos = tls.VersionTLS13, []string{protocol}
+	return config
+}
+
+// verify accepts members of the cluster, and of these only the one called want unless that is "".
+// Certificates that the secret has made are judged as of a fixed day, since a node's clock may be
+// anywhere.
 func (i *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, want string) error {
 	if len(cs.PeerCertificates) == 0 {
 		return fmt.Errorf("no certificate: %w", ErrRefused)
 	}
 	leaf := cs.PeerCertificates[0]
-	if _, err := leaf.Verify(x509.VerifyOptions{
-		// Only the authorities of the accepted secrets, never those of the system.
-		Roots:       i.roots,
-		CurrentTime: within,
-		KeyUsages:   []x509.ExtKeyUsage{usage},
-	}); err != nil {
+	// Only the authorities of the accepted secrets, never those of the system.
+	options := x509.VerifyOptions{Roots: i.roots, CurrentTime: within, KeyUsages: []x509.ExtKeyUsage{usage}}
+	if i.pki != nil {
+		options = i.pki.options(cs.PeerCertificates, usage)
+	}
+	if _, err := leaf.Verify(options); err != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	n, err := i.Of(leaf)
@@ -270,7 +309,7 @@ func (i *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, want s
 		return err
 	}
 	if want != "" && n.Name != want {
-		return fmt.Errorf("dialed node %q, met %q: %w", want, n.Name, ErrRefused)
+		return &otherError{want, n.Name}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ var (
 )
 
 func make1(t testing.TB, cluster, name string, secrets ...[]byte) *Identity {
-	i, err := New(cluster, Node{name, 7}, secrets)
+	i, err := New(cluster, Node{name, 7}, secrets, nil)
 	require.NoError(t, err)
 	return i
 }
@@ -177,7 +177,7 @@ func TestAuthorityIsTheSameOnEveryNode(t *testing.T) {
 func BenchmarkNew(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := New("c", Node{"a", 1}, [][]byte{one}); err != nil {
+		if _, err := New("c", Node{"a", 1}, [][]byte{one}, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

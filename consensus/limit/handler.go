@@ -1,0 +1,48 @@
+package limit
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+)
+
+// patience is how long a request waits for a cluster without a quorum.
+const patience = 5 * time.Second
+
+// Handler lets a request through to next if there is a token of its key, such as the account
+// that it comes from, and answers by itself. (RemoteAddr is no good key as it stands: it ends
+// with a port, which is another one each time.)
+//
+//   - 429 if there is none, with the seconds after which to try again in the header Retry-After,
+//   - 400 if the key cannot be one,
+//   - 500 if the limiter was made with another limit than the cluster keeps: see [Limiter.Set],
+//   - 503 if it could not be decided, for want of a quorum for 5 s, say.
+func Handler(l *Limiter, key func(*http.Request) string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if l == nil || l.check() != nil || key == nil || next == nil {
+			http.Error(w, "limit.Handler was made without a limiter that can be, a function for keys or a handler", http.StatusInternalServerError)
+			return
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		res, err := l.Allow(ctx, key(r), 1)
+		cancel()
+		switch {
+		case errors.Is(err, consensus.ErrInvalid): // the texts are for strangers, who must not learn names
+			http.Error(w, "no limit can be kept for this request", http.StatusBadRequest)
+		case errors.As(err, new(*MismatchError)): // not 503, or a wrong program would pass for a lost quorum
+			http.Error(w, "this limit is not the one that the cluster keeps: a program with a new one calls Limiter.Set first", http.StatusInternalServerError)
+		case err != nil:
+			http.Error(w, "it cannot be decided whether this is one request too many", http.StatusServiceUnavailable)
+		case !res.OK:
+			w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(res.RetryAfter.Seconds()))))
+			http.Error(w, "too many requests: "+ErrLimited.Error(), http.StatusTooManyRequests)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}

@@ -1,0 +1,182 @@
+package limit
+
+import (
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+const (
+	// life is how long tokens are leased for. What a dead node has is missing for that long, and a
+	// key that is used less often costs a command each time.
+	life = 5 * time.Second
+
+	maxKeys = 100_000 // of which a node remembers something, twice; the others are asked for one by one
+)
+
+// lease is what a node knows of one key. It decides, and neither waits nor reads a clock.
+type lease struct {
+	limit machine.Limit
+	left  uint64 // leased tokens that nobody has taken yet
+	until time.Time
+	rest  uint64 // tokens that the cluster had left
+
+	sent  time.Time // when the cluster was asked last
+	taken uint64    // tokens since then
+	crowd uint64    // tokens that callers wait for while it is being asked
+
+	short uint64    // so many tokens there are not before ready; 0: nothing is known
+	ready time.Time // by this node's clock
+	again time.Time // when to ask again all the same: others may give tokens back, or the limit may change
+
+	asking chan struct{} // closed once the one who asks the cluster is done; nil: nobody does
+}
+
+// over reports whether a time has come. The monotonic clock stands while the machine is
+// suspended and the wall clock does not: whichever is further decides. So a wall clock that
+// is set can end a lease too early, which harms nobody.
+func over(at, now time.Time) bool { return !now.Before(at) || now.UnixNano() >= at.UnixNano() }
+
+// take decides if it can.
+func (e *lease) take(limit *machine.Limit, n uint64, now time.Time) (r Result, decided bool) {
+	switch {
+	case e.limit != *limit || n > limit.Burst: // the cluster is to say whether that is right
+		return r, false
+	case n <= e.left && !over(e.until, now):
+		e.left -= n
+		e.taken += n
+		return Result{OK: true, Remaining: int(e.left + e.rest)}, true
+	case e.short > 0 && n >= e.short && now.Before(e.again):
+		return Result{Remaining: int(e.rest), RetryAfter: e.ready.Sub(now)}, true
+	}
+	return r, false
+}
+
+// request gives back what is left, so that the answer alone says what there is from now on:
+// whatever becomes of the command, nothing is taken twice.
+func (e *lease) request(n uint64, now time.Time) machine.Take {
+	c := machine.Take{N: n, Lease: uint64(life), Unused: e.left, Want: max(e.want(now), e.crowd)}
+	e.left, e.crowd, e.sent, e.taken = 0, 0, now, 0
+	return c
+}
+
+// want is what half a lease needs at the present pace, and no more than twice what was just
+// used: what a key leases and does not use is lost to all.
+func (e *lease) want(now time.Time) uint64 {
+	passed := max(now.Sub(e.sent), 1)
+	return uint64(min(2, float64(life/2)/float64(passed)) * float64(e.taken))
+}
+
+// decision is an answer of the cluster.
+type decision struct {
+	Result
+	leased uint64 // tokens beyond those that were asked for
+}
+
+// answered takes in what the cluster has said, and returns what the caller is told.
+func (e *lease) answered(c *machine.Take, d decision, now time.Time) Result {
+	e.limit, e.left, e.rest, e.short = c.Limit, d.leased, uint64(d.Remaining)-d.leased, 0
+	if d.OK {
+		e.taken += c.N
+		e.until = e.sent.Add(life * 9 / 10) // the cluster adds a tenth on its side
+		return d.Result
+	}
+	d.RetryAfter = max(d.RetryAfter, pause(&c.Limit))
+	e.short, e.ready, e.again = c.N, now.Add(d.RetryAfter), now.Add(min(d.RetryAfter, time.Second))
+	return d.Result
+}
+
+// pause is how long an empty bucket is left alone. A key that is asked for far more often than
+// its limit allows would otherwise cost a command for every token that comes back. It is never
+// longer than a quarter of the time in which the bucket fills, or tokens would run over.
+func pause(l *machine.Limit) time.Duration {
+	return time.Duration(min(uint64(20*time.Millisecond), l.Burst*l.Span/l.Tokens/4))
+}
+
+// Leases are what a node has leased of all limiters. All that are made on a node share them,
+// so that a [Limiter] for each call costs nothing more. The zero value has none.
+type Leases struct {
+	mu         sync.Mutex // guards what follows, and each lease
+	young, old map[bucket]*lease
+	turned     time.Time // when old was young
+	lines      map[bucket]*line
+}
+
+// bucket names one.
+type bucket struct{ name, key string }
+
+// find returns what there is of a key, or begins with nothing. s.mu is held.
+//
+// What was not used for a whole life is forgotten: by then the lease is over, and so is one
+// that is still being asked for, because it counts from the send.
+func (s *Leases) find(at bucket, now time.Time) *lease {
+	if s.young == nil || now.Sub(s.turned) >= life {
+		s.young, s.old, s.turned = map[bucket]*lease{}, s.young, now
+	}
+	e := s.young[at]
+	if e != nil {
+		return e
+	}
+	if e = s.old[at]; e == nil {
+		e = &lease{}
+	}
+	// One that was known stays so beyond the bound: what it has left would be lost to all.
+	if len(s.young) < maxKeys || s.old[at] != nil {
+		s.young[at] = e
+	}
+	return e
+}
+
+// take decides by what there is. Else it says whom to wait for, or, to the first who finds
+// too little, of which lease: that caller is to ask the cluster. With a decision the lease
+// means that these were its last tokens.
+func (s *Leases) take(at bucket, limit *machine.Limit, n uint64, now time.Time) (r Result, e *lease, asked <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e = s.find(at, now)
+	r, decided := e.take(limit, n, now)
+	switch {
+	case decided && r.OK && e.left == 0 && e.asking == nil:
+		return r, e, nil
+	case decided:
+		return r, nil, nil
+	case e.asking != nil:
+		e.crowd += n
+		return r, nil, e.asking
+	}
+	e.asking = make(chan struct{})
+	return r, e, nil
+}
+
+// renew returns the lease of a key if it is spent and nobody asks for the next one yet: the
+// caller is to do it.
+func (s *Leases) renew(at bucket, now time.Time) *lease {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.find(at, now)
+	if e.left > 0 || e.asking != nil {
+		return nil
+	}
+	e.asking = make(chan struct{})
+	return e
+}
+
+// request begins the command by which the cluster is asked.
+func (s *Leases) request(e *lease, n uint64) machine.Take {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return e.request(n, time.Now())
+}
+
+// answered ends it.
+func (s *Leases) answered(e *lease, c *machine.Take, d decision, err error) Result {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(e.asking)
+	e.asking = nil
+	if err != nil {
+		return Result{}
+	}
+	return e.answered(c, d, time.Now())
+}

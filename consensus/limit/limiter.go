@@ -1,0 +1,214 @@
+package limit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Limiter gives out the tokens of one limit, which the cluster knows by its name.
+type Limiter struct {
+	keeper *session.Keeper
+	leases *Leases
+	name   string
+	limit  Limit
+	terms  machine.Limit
+	wrong  error // with the name or the limit
+}
+
+// New returns the limiter of that name: UTF-8 without control characters, 1 to 256 bytes.
+// leases are those of its node. The first use in the cluster decides what its limit is; after
+// that a Limiter must say the same, or what [Limiter.Set] has made of it: else it lets nothing
+// through. So a program whose next version may have another limit calls Set with it at each
+// start. Nothing is sent until it is used.
+func New(k *session.Keeper, leases *Leases, name string, l Limit) *Limiter {
+	m := &Limiter{keeper: k, leases: leases, name: name, limit: l.withDefaults()}
+	if m.terms, m.wrong = m.limit.terms(); m.wrong == nil {
+		m.wrong = session.CheckName("limiter", name)
+	}
+	if m.limit.Burst < minShare {
+		m.limit.Mode = Strict
+	}
+	return m
+}
+
+// Option is an option of Allow.
+type Option func(*request)
+
+type request struct {
+	once  string
+	named bool
+}
+
+// OnceKey names the call for the whole cluster: however often it is made with this id, from
+// whatever node or process, its tokens are taken once. That is kept for an hour, as with
+// counters; a refusal is not kept. Such a call is decided as in [Strict]. The id, 1 to 256
+// bytes of text, must not name another call: [consensus.ErrKeyTaken].
+func OnceKey(id string) Option { return func(r *request) { r.once, r.named = id, true } }
+
+// Allow takes n tokens of a key if there are so many, and none otherwise: it never waits for
+// tokens. A key is UTF-8 without control characters, up to 256 bytes; "" is one, too. Errors:
+// [*MismatchError], [consensus.ErrInvalid] for an n that is not 1 to Burst, and those of the
+// package comment. Allow decides nothing then: the Result is not OK.
+func (l *Limiter) Allow(ctx context.Context, key string, n int, opts ...Option) (Result, error) {
+	wrong := l.check()
+	switch {
+	case wrong != nil:
+		return Result{}, l.failed("take of", key, wrong)
+	case n < 1:
+		return Result{}, l.failed("take of", key, fmt.Errorf("%w: %d tokens", consensus.ErrInvalid, n))
+	case l.limit.Mode == Leased && len(opts) == 0:
+		return l.share(ctx, key, uint64(n))
+	}
+	var r request
+	for _, o := range opts {
+		if o == nil {
+			return Result{}, l.failed("take of", key, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid))
+		}
+		o(&r)
+	}
+	if r.named {
+		if err := session.CheckName("once key", r.once); err != nil {
+			return Result{}, l.failed("take of", key, err)
+		}
+	}
+	d, err := l.send(ctx, &machine.Take{Key: key, N: uint64(n)}, r.once)
+	return d.Result, err
+}
+
+// check says why the limiter can never work. One that New has not made has no name.
+func (l *Limiter) check() error {
+	if l.wrong == nil && l.name == "" {
+		return session.CheckName("limiter", l.name)
+	}
+	return l.wrong
+}
+
+func (l *Limiter) failed(what, key string, err error) error {
+	return fmt.Errorf("%s limiter %q, key %q: %w", what, l.name, key, err)
+}
+
+// share decides by what this node has leased, or asks for more.
+func (l *Limiter) share(ctx context.Context, key string, n uint64) (Result, error) {
+	for {
+		r, e, asked := l.leases.take(bucket{l.name, key}, &l.terms, n, time.Now())
+		switch {
+		case e != nil && r.OK:
+			// Tokens come back from the moment on at which the cluster knows that they are spent.
+			l.keeper.Go(func(ctx context.Context) { l.renew(ctx, key) })
+			return r, nil
+		case e != nil:
+			return l.ask(ctx, e, key, n)
+		case asked == nil:
+			return r, nil
+		}
+		select {
+		case <-asked:
+		case <-ctx.Done():
+			return Result{}, l.failed("take of", key, l.keeper.Unserved(ctx))
+		}
+	}
+}
+
+// renew asks for the next lease of a key.
+func (l *Limiter) renew(ctx context.Context, key string) {
+	ctx, cancel := context.WithTimeout(ctx, life)
+	defer cancel()
+	if e := l.leases.renew(bucket{l.name, key}, time.Now()); e != nil {
+		_, _ = l.ask(ctx, e, key, 0) // whoever needs tokens asks again, and is told what is wrong
+	}
+}
+
+// ask is run by one caller at a time for each key: the one whom [Leases] has told to.
+func (l *Limiter) ask(ctx context.Context, e *lease, key string, n uint64) (Result, error) {
+	c := l.leases.request(e, n)
+	c.Key = key
+	d, err := l.send(ctx, &c, "")
+	r := l.leases.answered(e, &c, d, err)
+	return r, err
+}
+
+// send has the cluster decide.
+func (l *Limiter) send(ctx context.Context, c *machine.Take, once string) (decision, error) {
+	if c.Key != "" {
+		if err := session.CheckName("key", c.Key); err != nil {
+			return decision{}, l.failed("take of", c.Key, err)
+		}
+	}
+	c.Name, c.Limit = l.name, l.terms
+	key := session.Once(once, machine.OpTake, machine.Encode(c))
+	for {
+		s, err := l.keeper.Default(ctx)
+		if err != nil {
+			return decision{}, l.failed("take of", c.Key, err)
+		}
+		res, err := s.DoOnce(ctx, key, machine.OpTake, c)
+		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) && ctx.Err() == nil {
+			continue // it had ended unnoticed, so that nothing has happened: the next one is new
+		}
+		session.OnRetry(err, func(res machine.Result) (Result, error) {
+			d, err := l.judge(c, res)
+			return d.Result, err
+		})
+		if err != nil {
+			return decision{}, l.failed("take of", c.Key, err)
+		}
+		return l.judge(c, res)
+	}
+}
+
+// judge turns an answer into a decision.
+func (l *Limiter) judge(c *machine.Take, res machine.Result) (d decision, err error) {
+	var has machine.Taken
+	var other machine.Limit
+	switch res.Code {
+	case machine.OK, machine.Limited:
+		err = machine.Decode(res.Body, &has)
+		d.leased = has.Leased
+		d.Result = Result{OK: res.Code == machine.OK, Remaining: int(has.Left + has.Leased)}
+		if !d.OK {
+			d.RetryAfter = time.Duration(res.N)
+		}
+		if c.Lease == 0 {
+			d.Mode = Strict
+		}
+	case machine.TooMany:
+		err = fmt.Errorf("%w: %d tokens of a Burst of %d", consensus.ErrInvalid, c.N, res.N)
+	case machine.Mismatch:
+		if err = machine.Decode(res.Body, &other); err == nil {
+			err = &MismatchError{Want: l.limit, Have: l.limit.like(&other)}
+		}
+	default:
+		err = session.Refused("refused", res)
+	}
+	if err != nil {
+		return decision{}, l.failed("take of", c.Key, err)
+	}
+	return d, nil
+}
+
+// Set changes the limit for the whole cluster: at once for what is free, and within 6 s for
+// what nodes have leased. Every Limiter goes on working, also those that were made
+// with one of the 16 limits before. Mode is not changed: each Limiter keeps its own.
+func (l *Limiter) Set(ctx context.Context, to Limit) error {
+	to = to.withDefaults()
+	what := fmt.Sprintf("set the limit of %q to %v", l.name, to)
+	terms, err := to.terms()
+	if err == nil {
+		err = l.check()
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	s, err := l.keeper.Default(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	res, err := s.Do(ctx, machine.OpSetLimit, &machine.SetLimit{Name: l.name, First: l.terms, Limit: terms})
+	return session.Outcome(what, res, err, nil)
+}

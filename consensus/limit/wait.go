@@ -1,0 +1,75 @@
+package limit
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+)
+
+// line is where those of one node wait who want tokens of one key. The first of them asks and
+// the others do not: a thousand would otherwise wake up for each token.
+type line struct {
+	head    chan struct{} // has room for one
+	waiting int
+}
+
+// Wait takes n tokens of a key as soon as there are so many. On one node those who came first
+// are first. If ctx has a deadline before which there will not be enough, it does not wait for
+// that. Errors: [ErrLimited], and those of [Limiter.Allow].
+func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
+	if wrong := l.check(); wrong != nil {
+		return l.failed("wait for", key, wrong)
+	}
+	at := bucket{l.name, key}
+	line := l.leases.join(at)
+	defer l.leases.leave(at, line)
+	select {
+	case line.head <- struct{}{}:
+		defer func() { <-line.head }()
+	case <-ctx.Done():
+		return l.limited(key, context.Cause(ctx))
+	}
+	for {
+		r, err := l.Allow(ctx, key, n)
+		if err != nil || r.OK {
+			return err
+		}
+		if end, some := ctx.Deadline(); some && time.Until(end) < r.RetryAfter {
+			return l.limited(key, fmt.Errorf("%w before %d tokens are there, in %v", context.DeadlineExceeded, n, r.RetryAfter))
+		}
+		pause := time.NewTimer(min(r.RetryAfter, time.Second)) // the limit may be raised meanwhile
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+			pause.Stop()
+			return l.limited(key, context.Cause(ctx))
+		}
+	}
+}
+
+func (l *Limiter) limited(key string, why error) error {
+	return l.failed("wait for", key, consensus.NothingDone(fmt.Errorf("%w: %w", ErrLimited, why)))
+}
+
+func (s *Leases) join(at bucket) *line {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lines == nil {
+		s.lines = map[bucket]*line{}
+	}
+	if s.lines[at] == nil {
+		s.lines[at] = &line{head: make(chan struct{}, 1)}
+	}
+	s.lines[at].waiting++
+	return s.lines[at]
+}
+
+func (s *Leases) leave(at bucket, l *line) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.waiting--; l.waiting == 0 {
+		delete(s.lines, at)
+	}
+}

@@ -1,0 +1,239 @@
+// Package once runs a function once for a key and keeps what it returned: whoever asks again,
+// on whatever node, gets the result of the first. It is for requests that may come twice, such
+// as payments and webhooks.
+//
+//	receipt, replayed, err := once.Do(ctx, n, "payment/"+id, func(ctx context.Context, t lock.Token) (Receipt, error) {
+//		return charge(ctx, id, t)
+//	})
+//
+// # What is once
+//
+// One result is kept for a key, and at most one function runs for it at a time. If its node
+// dies before the result is kept, the next caller runs the function again, with a larger
+// token: so what it does outside may happen twice, unless that side refuses the smaller token
+// ([lock.Fence]) or knows the key itself. A late result of the first run is refused.
+//
+// # Limits
+//
+// Results are keys below [Prefix] in the store, and count among its bounds: 1 MiB each, for
+// 24 hours unless [Retain] says otherwise. Keys are UTF-8 without control characters, 1 to 240 bytes.
+//
+// # Failure
+//
+// Calls wait for a quorum until their ctx ends: [consensus.ErrNoQuorum] means that nothing has
+// run.
+package once
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/wire"
+)
+
+// Prefix is where results are kept in the store, and what the names of their locks begin with.
+const Prefix = "clatter.once/"
+
+// Errors to test for.
+var (
+	ErrInProgress = errors.New("it is being run by another")
+	ErrKeyReused  = errors.New("the key was used with other input")
+)
+
+// Client is what Do needs of a node; *node.Node is one.
+type Client interface {
+	Mutex(name string) *lock.Mutex
+	KV(prefix string) *kv.KV
+}
+
+// Option is an option of Do.
+type Option func(*options)
+
+type options struct {
+	retain time.Duration
+	input  []byte // SHA-256 of it, nil if none was given
+	noWait bool
+	final  func(error) bool
+}
+
+// Retain keeps the result for d; a later call runs the function again. Default 24 h.
+func Retain(d time.Duration) Option { return func(o *options) { o.retain = d } }
+
+// Input binds the key to what is asked for: the same key with other input is [ErrKeyReused],
+// not the result of another request.
+func Input(b []byte) Option {
+	return func(o *options) { sum := sha256.Sum256(b); o.input = sum[:] }
+}
+
+// NoWait ends the call with [ErrInProgress] while the function runs elsewhere. Default: wait
+// for its result.
+func NoWait() Option { return func(o *options) { o.noWait = true } }
+
+// CacheErrors keeps those errors of the function that final reports as results, such as "card
+// refused": they come back as a [*ResultError]. Default: no error is kept, and the next caller
+// runs the function again.
+func CacheErrors(final func(error) bool) Option { return func(o *options) { o.final = final } }
+
+// ResultError is an error that was kept as the result.
+type ResultError struct{ Text string }
+
+// Error is the text of the error that the function returned.
+func (e *ResultError) Error() string { return e.Text }
+
+// record is what is kept of a run.
+type record[T any] struct {
+	Value  T      `msgpack:"v"`
+	Failed string `msgpack:"e,omitempty"`
+	Input  []byte `msgpack:"i,omitempty"`
+}
+
+// Do returns the result for key, and runs fn if there is none yet. replayed is true for every
+// caller whose fn did not run. The ctx of fn ends with ctx, and before anyone else may run for
+// the same key; the token is larger than that of every run before.
+//
+// Errors: that of fn; [ErrKeyReused]; [ErrInProgress] with [NoWait]; [consensus.ErrInvalid]
+// for a key, a type or an option that cannot work, before anything is sent;
+// [consensus.ErrNoQuorum] when ctx ends first and fn did not run. If fn returned and its
+// result could not be kept, v is what it returned and the error says why: the next caller may
+// run again.
+func Do[T any](ctx context.Context, c Client, key string, fn func(context.Context, lock.Token) (T, error), opts ...Option) (v T, replayed bool, err error) {
+	o, err := collect(opts)
+	switch {
+	case err != nil:
+	case missing(c) || fn == nil:
+		err = fmt.Errorf("%w: the client or the function is nil", consensus.ErrInvalid)
+	// Its lock is called by Prefix and key, and a name has at most 256 bytes.
+	case key == "" || len(key) > 240:
+		err = fmt.Errorf("%w: a key has 1 to 240 bytes, not %d", consensus.ErrInvalid, len(key))
+	default:
+		if bad := wire.Travels(reflect.TypeFor[T]()); bad != nil {
+			err = fmt.Errorf("%w: its result cannot be kept: %w", consensus.ErrInvalid, bad)
+		} else {
+			err = session.CheckName("the lock of", Prefix+key)
+		}
+	}
+	if err != nil {
+		return v, false, fmt.Errorf("once %.80q: %w", key, err)
+	}
+	k := call[T]{key: key, fn: fn, options: o, results: kv.MapOf[record[T]](c.KV(Prefix))}
+	if err = k.known(ctx); !k.replayed && err == nil {
+		err = k.inTurn(ctx, c.Mutex(Prefix+key))
+	}
+	return k.v, k.replayed, err
+}
+
+// call is one Do, and what comes of it.
+type call[T any] struct {
+	options
+	key     string
+	fn      func(context.Context, lock.Token) (T, error)
+	results kv.Map[record[T]]
+
+	granted  bool // it had its turn
+	v        T
+	replayed bool
+}
+
+// inTurn runs the function once nobody else does. Whoever finds that somebody does waits for that one as a
+// reader. Those are let in together: one after the other, the last of a thousand would hear of the result
+// long after the first.
+func (k *call[T]) inTurn(ctx context.Context, m *lock.Mutex) error {
+	err := m.Do(ctx, k.run, lock.NoWait())
+	if !k.granted && !k.noWait && errors.Is(err, lock.ErrLocked) {
+		var beside *lock.Hold
+		if beside, err = (&lock.RWMutex{Mutex: *m}).RLock(ctx); err == nil {
+			err = k.known(ctx)
+			_ = beside.Unlock(ctx) // goes on in the background if it has to
+		}
+		if !k.replayed && err == nil { // that one has failed
+			err = m.Do(ctx, k.run)
+		}
+	}
+	switch {
+	case k.granted || k.replayed:
+	case errors.Is(err, lock.ErrLocked):
+		err = fmt.Errorf("once %.80q: %w: %w", k.key, ErrInProgress, err)
+	case errors.Is(err, consensus.ErrUnknown): // to stand in line was all that it did
+		err = consensus.NothingDone(fmt.Errorf("once %.80q: %w, while it waited for its turn", k.key, cmp.Or(context.Cause(ctx), consensus.ErrClosed)))
+	}
+	return err
+}
+
+// run is what is done under the lock of the key.
+func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
+	k.granted = true
+	if err = k.known(ctx); k.replayed || err != nil {
+		return err // the one before us in line has run
+	}
+	k.v, err = k.fn(ctx, h.Token())
+	r := record[T]{Value: k.v, Input: k.input}
+	if err != nil {
+		if k.final == nil || !k.final(err) {
+			return err
+		}
+		r.Failed = cmp.Or(err.Error(), "an error without a text") // "" is a success
+	}
+	// What has run is kept also when the caller is in a hurry, or the node leaves: as long as the lock is ours.
+	ours, cancel := context.WithDeadlineCause(context.WithoutCancel(ctx), h.Deadline(), lock.ErrLost)
+	defer cancel()
+	return errors.Join(err, k.keep(ours, r, kv.Guard(h), kv.TTL(k.retain)))
+}
+
+// missing reports whether there is no client: a nil *node.Node is a Client that is not nil.
+func missing(c Client) bool {
+	v := reflect.ValueOf(c)
+	return c == nil || v.Kind() == reflect.Pointer && v.IsNil()
+}
+
+func collect(opts []Option) (options, error) {
+	o := options{retain: 24 * time.Hour}
+	for _, opt := range opts {
+		if opt == nil {
+			return o, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
+		}
+		opt(&o)
+	}
+	if o.retain <= 0 {
+		return o, fmt.Errorf("%w: results are kept for %v", consensus.ErrInvalid, o.retain)
+	}
+	return o, nil
+}
+
+// known takes the result that is kept, if there is one.
+func (k *call[T]) known(ctx context.Context) error {
+	r, _, err := k.results.Get(ctx, k.key)
+	switch {
+	case errors.Is(err, kv.ErrNotFound):
+		return nil
+	case err != nil:
+		return fmt.Errorf("once %.80q: %w", k.key, err)
+	case k.input != nil && r.Input != nil && string(r.Input) != string(k.input):
+		return fmt.Errorf("once %.80q: %w", k.key, ErrKeyReused)
+	}
+	k.v, k.replayed = r.Value, true
+	if r.Failed != "" {
+		return &ResultError{r.Failed}
+	}
+	return nil
+}
+
+// keep writes a result until it is known that it is there.
+func (k *call[T]) keep(ctx context.Context, r record[T], opts ...kv.PutOption) error {
+	_, err := k.results.Put(ctx, k.key, r, opts...)
+	if errors.Is(err, consensus.ErrNoQuorum) { // of the call that would say that nothing has run
+		err = fmt.Errorf("there was no quorum for that until %w", cmp.Or(context.Cause(ctx), consensus.ErrClosed))
+	}
+	if err != nil {
+		return fmt.Errorf("once %.80q: it has run, and its result is not kept: %w", k.key, err)
+	}
+	return nil
+}

@@ -1,0 +1,231 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// expire ends a session whose lease has run out, and says if a health check has kept it
+// from being renewed.
+func (s *Session) expire() {
+	s.mu.Lock()
+	why := s.health.ill(s.keeper.now())
+	s.mu.Unlock()
+	if why != nil {
+		s.lose(fmt.Errorf("%w: %w", consensus.ErrSessionExpired, why))
+		return
+	}
+	s.lose(consensus.ErrSessionExpired)
+}
+
+// lose ends a session that the cluster may still have. The clock there stands while nobody
+// leads: what hangs on the session would be taken by nobody for a lease after that is over.
+// So the cluster is told, as soon as it can be and
+//
+//   - not before it could have ended the session by itself: whoever is told to stop keeps the
+//     time that it has for that;
+//   - not while functions of Do and Run are under way;
+//   - not of a session that can be resumed: its program may want it back.
+func (s *Session) lose(cause error) {
+	if !s.end(cause) || s.secret != nil {
+		return
+	}
+	s.mu.Lock()
+	over := s.sent + s.ttl*11/10
+	s.mu.Unlock()
+	s.keeper.Go(func(ctx context.Context) {
+		timer := time.NewTimer(max(over-s.keeper.now(), s.grace()))
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+		if s.quiet(ctx) == nil {
+			_ = s.close(ctx, machine.CloseSession{Lost: true})
+		}
+	})
+}
+
+// end ends the session for its owner. Only the first call counts, and is told so. When it
+// returns to that caller, all contexts that hang on the session have ended.
+func (s *Session) end(cause error) (first bool) {
+	s.mu.Lock()
+	if s.lost != nil {
+		s.mu.Unlock()
+		return false
+	}
+	// Set before anybody is told, so that nobody who is told finds it still valid.
+	s.lost = cause
+	for _, w := range s.warnings {
+		close(w.near) // a warning comes first, however late
+	}
+	s.warnings = nil
+	holds, unroute := s.holds, s.unroute
+	s.holds, s.unroute = nil, nil
+	s.mu.Unlock()
+	// Contexts first, the session's and those of the holds, and only then the books:
+	// nothing that believes may be left when the session is forgotten.
+	s.cancel(cause)
+	for _, h := range holds {
+		h.Lost(cause)
+	}
+	s.keeper.forget(s)
+	if unroute != nil {
+		unroute()
+	}
+	return true
+}
+
+// Running tells that a function runs that relies on the session, until done is
+// called. [Keeper.Leave] waits for it before it frees what the session holds.
+func (s *Session) Running() (done func()) {
+	s.keeper.run(s.id, 1)
+	return sync.OnceFunc(func() { s.keeper.run(s.id, -1) })
+}
+
+// run counts functions by the id of their session, and not by the Session: one that was lost
+// and resumed is another one here, and its functions may still be stopping.
+func (k *Keeper) run(id machine.SessionID, n int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	t := k.running[id]
+	if t == nil {
+		t = &tally{}
+		k.running[id] = t
+	}
+	if t.add(n); t.n == 0 {
+		delete(k.running, id)
+	}
+}
+
+// idle is closed when no function runs under a session of that id; nil if none does.
+func (k *Keeper) idle(id machine.SessionID) <-chan struct{} {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if t := k.running[id]; t != nil {
+		return t.over()
+	}
+	return nil
+}
+
+// stopped waits until no function runs under any session: one that was lost a moment ago is not
+// among those that are left, and its functions may still be stopping.
+func (k *Keeper) stopped(ctx context.Context) error {
+	for {
+		var idle <-chan struct{}
+		k.mu.Lock()
+		for _, t := range k.running {
+			idle = t.over()
+		}
+		k.mu.Unlock()
+		if idle == nil {
+			return nil
+		}
+		select {
+		case <-idle:
+		case <-ctx.Done():
+			return consensus.NothingDone(fmt.Errorf("%w: functions of Do or Run have not returned", context.Cause(ctx)))
+		}
+	}
+}
+
+// quiet waits until nothing runs under a session that has ended for its owner. What such
+// a function holds must not be free before it has returned: it may ignore its ctx, and
+// would work beside the next holder.
+func (s *Session) quiet(ctx context.Context) error {
+	idle := s.keeper.idle(s.id)
+	if idle == nil {
+		return nil
+	}
+	again := time.NewTicker(s.interval())
+	defer again.Stop()
+	for {
+		select {
+		case <-idle:
+			return nil
+		case <-ctx.Done():
+			return consensus.NothingDone(fmt.Errorf("%w: it is left to expire, functions of Do or Run have not returned", context.Cause(ctx)))
+		case <-again.C:
+			s.retain(ctx)
+		}
+	}
+}
+
+// retain has the cluster keep a session for another lease that its owner has closed in order: to stop may
+// take a function longer than one. Nobody believes in the session any more, and no answer changes that. One
+// that was lost is not kept (protocol 24).
+func (s *Session) retain(ctx context.Context) {
+	s.mu.Lock()
+	closed := errors.Is(s.lost, consensus.ErrClosed)
+	s.mu.Unlock()
+	if !closed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.interval())
+	defer cancel()
+	sent := s.keeper.now()
+	if states, err := s.keeper.keepAlive(ctx, s); err == nil && states[0].Open { // else the next one may be answered
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.sent = max(s.sent, sent)
+	}
+}
+
+// leave closes a session that has ended for its owner once nothing runs under it.
+func (s *Session) leave(ctx context.Context) error {
+	if err := s.quiet(ctx); err != nil {
+		return fmt.Errorf("close session %s: %w", s.ID(), err)
+	}
+	// Whoever leaves last has nobody to agree with: what hangs on the session ends without a
+	// word when its lease is over, and a ctx may last for ever.
+	limited, cancel := context.WithTimeout(ctx, s.ttl)
+	defer cancel()
+	err := s.Discard(limited)
+	if ctx.Err() == nil && limited.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// Close ends the session: first for its owner, then on the cluster, which frees at
+// once all that hangs on it. In between functions that run under Do and Run are waited for; so
+// one of them may call it only with a ctx that ends. If ctx ends before the cluster has
+// answered, the session is left to expire; Close may be called again.
+func (s *Session) Close(ctx context.Context) error {
+	if s.missing() {
+		return fmt.Errorf("close: %w", errMissing)
+	}
+	// First for its owner: the cluster frees what hangs on it as soon as it applies the command.
+	s.end(consensus.ErrClosed)
+	if err := s.quiet(ctx); err != nil {
+		return fmt.Errorf("close session %s: %w", s.ID(), err)
+	}
+	return s.Discard(ctx)
+}
+
+// Discard is a Close that waits for no function. It is for who has the session for one hold
+// alone, and may give that back in the very function that runs under it.
+func (s *Session) Discard(ctx context.Context) error {
+	s.end(consensus.ErrClosed)
+	return s.close(ctx, machine.CloseSession{})
+}
+
+// close tells the cluster that a session has ended for its owner.
+func (s *Session) close(ctx context.Context, m machine.CloseSession) error {
+	res, err := s.Do(ctx, machine.OpCloseSession, &m)
+	OnRetry(err, func(machine.Result) (any, error) { return nil, nil }) // open no more, whatever the answer
+	if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("close session %s: %w", s.ID(), err)
+	}
+	return Refused("close session "+s.ID().String(), res)
+}

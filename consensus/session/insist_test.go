@@ -1,0 +1,33 @@
+package session_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+func TestACancelThatIsRefusedIsSentAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := session.NewScene(t)
+		a, b := c.Node("a", 1), c.Node("b", 1)
+		h, err := lock.New(a.Keeper, "m").Lock(t.Context())
+		require.NoError(t, err)
+		c.Refuse(machine.OpCancelWait, machine.Result{Code: machine.WindowFull})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err = lock.New(b.Keeper, "m").Lock(ctx)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		time.Sleep(time.Second)
+		require.NoError(t, h.Unlock(t.Context()))
+		h, err = lock.New(a.Keeper, "m").TryLock(t.Context())
+		require.NoError(t, err, "nobody has got it who has gone")
+		require.NoError(t, h.Unlock(t.Context()))
+	})
+}

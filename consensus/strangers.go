@@ -1,0 +1,29 @@
+package consensus
+
+import "slices"
+
+// Strangers returns the living nodes in sight, by name, that belong to another cluster than this
+// one, although name and secret are the same: both were founded, perhaps because a node was
+// started alone at first. Two founded clusters never become one.
+func (e *Engine) Strangers() (names []string) {
+	g := e.founder.genesis()
+	if g == nil {
+		return nil
+	}
+	for _, p := range e.cfg.Roster.Peers() {
+		if p.Phase == PhaseFormed && p.Cluster != clusterTag(g.Hash()) && !p.Dead && !p.Leaving {
+			names = append(names, p.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// warnOfStrangers logs whom Strangers has, each time that these are others.
+func (e *Engine) warnOfStrangers(told []string) []string {
+	now := e.Strangers()
+	if len(now) > 0 && !slices.Equal(now, told) {
+		e.cfg.Logger.Warn("consensus: nodes in sight belong to another cluster of the same name and secret, and never join this one: start those of one of the two with empty directories", "nodes", now)
+	}
+	return now
+}

@@ -1,0 +1,153 @@
+package machine
+
+// bucket is what was taken of one key and has not come back yet.
+//
+// Tokens that are leased may be taken at any moment until their lease is over. So they never
+// come back before that: all that time the bucket owes them at least. Then
+// whatever was taken between two moments was leased at the first, or was free then, or has
+// come back since: never more than Burst and what the time between them gives.
+type bucket struct {
+	of  *limiter
+	key string
+
+	owed   uint64 // in Span-th parts of a token: each ns pays Tokens of them, and nothing is rounded
+	at     uint64 // cluster time of owed
+	leases []lease
+
+	due   uint64 // when to look whether it is full
+	place int
+}
+
+// lease is tokens that a node may give out by itself. One session has one of a key.
+type lease struct {
+	session SessionID // 0: of a limit that was changed since, so that none of it is given back
+	seq     uint64    // of its Take
+	tokens  uint64
+	end     uint64 // cluster time
+}
+
+func (b *bucket) leased() (tokens uint64) {
+	for _, l := range b.leases {
+		tokens += l.tokens
+	}
+	return tokens
+}
+
+// free is how many tokens can be taken now.
+func (b *bucket) free() uint64 {
+	l := &b.of.now
+	return (l.Burst*l.Span - b.owed) / l.Span
+}
+
+// wait is how long it takes until n tokens may be free.
+func (b *bucket) wait(n uint64) uint64 {
+	l := &b.of.now
+	ns := (b.owed-(l.Burst-n)*l.Span-1)/l.Tokens + 1
+	if leased := b.leased(); leased > l.Burst-n { // time alone does not bring them
+		first := b.leases[b.soonest()].end - b.at
+		ns = max(ns, first)
+	}
+	return ns
+}
+
+func (b *bucket) soonest() (at int) {
+	for i, l := range b.leases {
+		if l.end < b.leases[at].end {
+			at = i
+		}
+	}
+	return at
+}
+
+// settle brings a bucket to the present. Leases that ended meanwhile count as spent at the
+// last moment.
+func (t *limits) settle(b *bucket, clock uint64) {
+	for len(b.leases) > 0 {
+		i := b.soonest()
+		end := b.leases[i].end
+		if end > clock {
+			break
+		}
+		b.pay(end)
+		t.end(b, i)
+	}
+	b.pay(clock)
+}
+
+// pay takes off what has come back until then.
+func (b *bucket) pay(clock uint64) {
+	l := &b.of.now
+	if passed := clock - b.at; passed > b.owed/l.Tokens {
+		b.owed = 0
+	} else {
+		b.owed -= passed * l.Tokens
+	}
+	b.owed, b.at = max(b.owed, b.leased()*l.Span), clock
+}
+
+// convert brings what a bucket owes under another limit. It is counted in parts of a token whose
+// size depends on the limit, and rounded up, so that a change never gives a token away. Leases are
+// cut to what the new burst can hold.
+func (t *limits) convert(b *bucket, from, to Limit) {
+	left := to.Burst
+	for i := 0; i < len(b.leases); i++ {
+		l := &b.leases[i]
+		l.session, l.tokens = 0, min(l.tokens, left)
+		if left -= l.tokens; l.tokens == 0 {
+			t.end(b, i)
+			i--
+		}
+	}
+	b.owed = max(scaled(b.owed, to.Span, from.Span, to.Burst*to.Span), b.leased()*to.Span)
+}
+
+// file forgets a bucket that is full, or puts it where it belongs among the others. It is
+// looked at again at the first whole second at which it may be full: a moment for each would
+// cost the log an entry for each.
+func (t *limits) file(b *bucket) {
+	if b.owed == 0 && len(b.leases) == 0 {
+		delete(b.of.buckets, b.key)
+		t.used.remove(b.place)
+		return
+	}
+	due := later(b.at, b.owed/b.of.now.Tokens+1)
+	for _, l := range b.leases {
+		due = max(due, l.end)
+	}
+	b.due = later(due, second-1) / second * second
+	t.used.fix(b.place)
+}
+
+func (b *bucket) before(o *bucket) bool {
+	switch {
+	case b.due != o.due:
+		return b.due < o.due
+	case b.of != o.of:
+		return b.of.name < o.of.name
+	}
+	return b.key < o.key
+}
+
+func (b *bucket) placed(i int) { b.place = i }
+
+// fields codes times as they are and not by instant, because a backup has no buckets: see fill.
+func (b *bucket) fields(k *coder) {
+	k.str(&b.key)
+	k.u64(&b.owed)
+	k.u64(&b.at)
+	k.u64(&b.due)
+	n := k.count(len(b.leases))
+	if k.reading && n > 0 {
+		b.leases = make([]lease, 0, min(n, 64))
+	}
+	for i := 0; i < n && k.err == nil; i++ {
+		if k.reading {
+			b.leases = append(b.leases, lease{})
+		}
+		l := &b.leases[i]
+		k.u64((*uint64)(&l.session))
+		k.u64(&l.seq)
+		k.u64(&l.tokens)
+		k.u64(&l.end)
+	}
+}

@@ -1,0 +1,223 @@
+package machine
+
+import (
+	"errors"
+	"fmt"
+)
+
+// What a restore replaces, and what stays. At one entry of the log, on all replicas:
+//
+//	from the backup     keys, counters, tasks, results of OnceKeys, bounds
+//	the larger of both  last tokens of names, tokens at fences
+//	as it was           seats, index, cluster clock, settings of queues
+//	gone                history, and all sessions but the one that brings the backup
+//
+// Numbers that were given since the backup was made are not known to it. A fence would take
+// the next holder of a lock for an older one, and a caller's IfRev would match another
+// value than it has read. So tokens, revisions and ids all go on in a new incarnation,
+// above whatever anybody has seen.
+
+// arrival is the backup that is on its way in. It goes with the session that brings it,
+// so that what a node left half done does not stay in the state for ever.
+type arrival struct {
+	timeless
+	from  SessionID // 0: there is none
+	sum   uint64    // of the whole, as its sender says
+	size  uint64    // likewise
+	data  []byte    // the pieces so far
+	limit *Bounds
+}
+
+// take adds a piece, and with the last one replaces the state.
+func (t *arrival) take(a *apply, s *session, c *Restore) Result {
+	if c.At == 0 {
+		t.drop()
+		if c.Size > t.limit.Backup {
+			return full("bytes of a backup", t.limit.Backup)
+		}
+		t.from, t.sum, t.size = s.id, c.Sum, c.Size
+	}
+	have := uint64(len(t.data))
+	if t.from != s.id || t.sum != c.Sum || t.size != c.Size || have != c.At {
+		return Result{Code: Conflict, N: have}
+	}
+	t.data = append(t.data, c.Data...)
+	if have += uint64(len(c.Data)); have < t.size {
+		return Result{N: have}
+	}
+	// Let go before it is looked at: whatever is wrong with it, nothing of it stays in the state.
+	whole := *t
+	t.drop()
+	old, err := whole.open(a.clock)
+	if err != nil { // whose words may differ from replica to replica; who sends it has looked before
+		return invalid("restore: it is no backup")
+	}
+	return a.m.inherit(a, s, old)
+}
+
+func (t *arrival) drop() { *t = arrival{limit: t.limit} }
+
+// open reads a backup that is complete, and finds whatever is wrong with it.
+func (t *arrival) open(clock uint64) (*Machine, error) {
+	if t.size != uint64(len(t.data)) || t.sum != mixBytes(0, t.data) {
+		return nil, errors.New("the backup fails its checksum")
+	}
+	old, err := decoded(t.data, &clocks{now: clock})
+	if err == nil && len(old.sessions.byID) > 0 {
+		err = errors.New("the backup has sessions")
+	}
+	return old, err
+}
+
+const (
+	maxIncarnation = 1<<(63-counterBits) - 1 // by the hour it lasts for 119 years
+	firstHour      = 1_767_225_600           // 2026-01-01, Unix s
+)
+
+// nextIncarnation is above those of the cluster and of the backup, or 0 if there is none
+// left. It is the hour at least: one backup may be restored in two clusters one after the
+// other, and neither knows what the first has given out. Both would give the same tokens,
+// and a fence that both use could not tell their holders apart.
+func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
+	next := max(m.incarnation, old.incarnation) + 1
+	if next > maxIncarnation {
+		return 0
+	}
+	if hour := (wall/second - firstHour) / 3600; hour > int64(next) && hour <= maxIncarnation {
+		return uint64(hour)
+	}
+	return next
+}
+
+// inherit puts the keys, counters, tasks, results of OnceKeys and bounds of a backup in the
+// place of the present ones, and keeps the larger of what both know of names, fences and
+// queues. Seats, clock and index stay as they are, and so does what was taken of limits.
+//
+// The sessions are marked as ending, but for the one that brings the backup. So what they
+// hold stays taken until their owners have stopped to believe in it, and those
+// begin anew on the state that there is now. Watchers find their history gone.
+func (m *Machine) inherit(a *apply, by *session, old *Machine) Result {
+	next := m.nextIncarnation(old, a.wall)
+	if next == 0 {
+		return full("incarnations", maxIncarnation)
+	}
+	// First of all, because the revisions below are numbered in it.
+	m.incarnation = next
+	m.locks.recall(&old.locks)
+	m.fences.recall(&old.fences)
+	m.limits.recall(&old.limits)
+	old.tasks.retain(&m.tasks, a.clock)
+	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
+	m.wire()
+	m.bound(&old.limit)
+	m.keys.renumber(m.anew)
+	m.rev = m.anew(old.rev) + 1
+	m.history.restart(m.rev)
+	a.tell(Event{Kind: EventRestored, Rev: m.rev})
+	for _, id := range sortedKeys(m.sessions.byID) {
+		if id != by.id {
+			m.sessions.mark(a, &EndSession{Session: id, Reason: "a backup was restored"})
+		}
+	}
+	return Result{Rev: m.rev}
+}
+
+// anew moves a revision of a backup into the present incarnation. They keep their order, and
+// none is equal to one that somebody has read before.
+func (m *Machine) anew(r Rev) Rev { return Rev(m.numbered(uint64(r) & (1<<counterBits - 1))) }
+
+// renumber gives each key a revision of the present incarnation. It does not touch the
+// order of the tree.
+func (t *keys) renumber(anew func(Rev) Rev) {
+	t.byName.Ascend(func(r *record) bool {
+		r.Rev, r.Created = anew(r.Rev), anew(r.Created)
+		return true
+	})
+}
+
+// restart forgets all there was up to and with rev.
+func (h *history) restart(rev Rev) { *h = history{limit: h.limit, floor: rev} }
+
+// recall takes over the names that only the backup knows, with their last tokens (L2). All of them
+// are idle, because a backup has no sessions that could hold them.
+func (l *locks) recall(old *locks) {
+	for i := range old.names {
+		mine, theirs := &l.names[i], &old.names[i]
+		mine.floor = max(mine.floor, theirs.floor)
+		for k := theirs.idle.first; k != nil; k = k.use.idle.next {
+			if mine.byName[k.name] != nil {
+				continue
+			}
+			one := l.named(k.space, k.name)
+			one.last, one.permits = k.last, k.permits
+			l.used(one).first = k.use.first
+			l.rest(one)
+		}
+	}
+}
+
+// recall keeps the larger token of each resource.
+func (t *fences) recall(old *fences) {
+	for name, f := range old.byName {
+		if t.byName[name] == nil {
+			t.byName[name] = &fence{name: name}
+		}
+		t.byName[name].highest = max(t.byName[name].highest, f.highest)
+	}
+}
+
+// retain keeps the present settings of queues, and the schedules that are younger than the
+// backup: the programs that made them do so once, and rely on them. Who works at a queue may
+// go on believing that it does until its lease is over: nothing is started there before.
+func (t *tasks) retain(present *tasks, clock uint64) {
+	// In any order: no queue depends on another, and heaps are ordered by what is in them (R1).
+	for name, q := range present.queues {
+		mine := t.queue(name)
+		mine.settings, mine.paused, mine.still = q.settings, mine.paused || q.paused, max(q.still, present.lastBelief(q))
+		mine.repace(clock)
+		if x := mine.finished.first; x != nil {
+			t.setAlarm(x)
+		}
+		for name, e := range q.crons {
+			if mine.crons[name] == nil {
+				mine.crons[name] = e
+				t.crons++
+			}
+		}
+	}
+}
+
+// lastBelief is when the lease of the last session is over that has claims of a queue.
+func (t *tasks) lastBelief(q *queue) (until uint64) {
+	for _, o := range t.owners {
+		if i, found := o.find(q.settings.Queue); found && o.workers[i].claims.first != nil {
+			until = max(until, t.sessions.open(o.id).deadline)
+		}
+	}
+	return until
+}
+
+func (t *arrival) ended(_ *apply, s SessionID, _ bool) {
+	if t.from == s {
+		t.drop()
+	}
+}
+
+// fields codes the pieces, too: a replica that starts from a snapshot in the middle of a restore
+// must have the whole backup when the last piece comes.
+func (t *arrival) fields(k *coder) {
+	k.u64((*uint64)(&t.from))
+	k.u64(&t.sum)
+	k.u64(&t.size)
+	k.bytes(&t.data)
+	if k.reading {
+		t.data = cloned(t.data)
+	}
+}
+
+func (t *arrival) check(all *sessions) error {
+	if t.from != 0 && all.open(t.from) == nil || uint64(len(t.data)) > t.size {
+		return fmt.Errorf("L3: session %x brings %d of %d bytes of a backup and is not open", uint64(t.from), len(t.data), t.size)
+	}
+	return nil
+}

@@ -1,0 +1,367 @@
+package machine
+
+import (
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestASnapshotForgetsNothing lets a machine and one that was restored from its snapshot go on under
+// the same commands, of every kind and with whatever in their fields. They give the same answers and
+// events, and have the same state in the end. A snapshot that encodes to the same bytes again may
+// still have lost what a later command depends on.
+//
+// Seen to fail: a snapshot that forgets whose turn it is, or when a queue may start its next task.
+func TestASnapshotForgetsNothing(t *testing.T) {
+	done := map[Op]bool{}
+	for seed := range uint64(30) {
+		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[SessionID]uint64{}, done: done}
+		twin := New()
+		for step := range 300 {
+			entry := c.entry()
+			out, err := twin.Apply(twin.applied+1, 1, entry)
+			require.NoError(t, err)
+			require.Equal(t, c.apply(entry), out, "seed %d, step %d", seed, step)
+			require.Equal(t, c.m.Digest(), twin.Digest(), "seed %d, step %d", seed, step)
+			require.NoError(t, c.m.Check(), "seed %d, step %d", seed, step)
+			if c.IntN(40) == 0 {
+				twin = New()
+				require.NoError(t, twin.Restore(c.m.Encode()), "seed %d, step %d", seed, step)
+			}
+		}
+	}
+	for op := range bodies {
+		require.True(t, done[op], "vacuous: no command %d was carried out", op)
+	}
+}
+
+// chance draws commands that have something to do with the state.
+type chance struct {
+	*rand.Rand
+	t      *testing.T
+	m      *Machine
+	clock  uint64
+	seqs   map[SessionID]uint64
+	nonce  uint64
+	backup []byte
+	done   map[Op]bool
+}
+
+func (c *chance) entry() []byte {
+	c.clock += c.duration() / 4
+	var cmds [][]byte
+	for range 1 + c.IntN(3) {
+		cmds = append(cmds, Encode(c.command()))
+	}
+	return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds)
+}
+
+func (c *chance) apply(entry []byte) Outcome {
+	out, err := c.m.Apply(c.m.applied+1, 1, entry)
+	require.NoError(c.t, err)
+	_, cmds, err := DecodeEntry(entry)
+	require.NoError(c.t, err)
+	for i := range cmds {
+		if op, _ := opOf(cmds[i]); out.Answers[i].Result.Code == OK {
+			c.done[op] = true
+		}
+	}
+	return out
+}
+
+var bodies = map[Op]Message{
+	OpOpenSession: &OpenSession{}, OpKeepAlive: &KeepAlive{}, OpCloseSession: &CloseSession{}, OpExpire: &Expire{}, OpEndSession: &EndSession{},
+	OpResume: &Resume{}, OpSuspend: &Suspend{}, OpAcquire: &Acquire{}, OpCancelWait: &CancelWait{}, OpRelease: &Release{}, OpAnnounce: &Announce{},
+	OpDowngrade: &Downgrade{}, OpRevoke: &Revoke{}, OpTransfer: &Transfer{}, OpResize: &Resize{}, OpTxn: &Txn{}, OpCompact: &Compact{},
+	OpAdmit: &Admit{}, OpAdd: &Add{}, OpSwapCounter: &SwapCounter{}, OpIDBlock: &IDBlock{}, OpTake: &Take{}, OpSetLimit: &SetLimit{},
+	OpQueue: &QueueSettings{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
+	OpSweep: &Sweep{}, OpCron: &Cron{}, OpBounds: &Bounds{}, OpRestore: &Restore{},
+}
+
+var (
+	// often are the commands without which the others find nothing, and seldom those that leave nothing.
+	often  = []Op{OpAcquire, OpAcquire, OpAcquire, OpSubmit, OpSubmit, OpWant, OpWant, OpFinish, OpFinish, OpKeepAlive, OpKeepAlive, OpKeepAlive, OpOpenSession, OpTxn, OpTake}
+	seldom = []Op{OpCloseSession, OpExpire, OpBounds, OpEndSession, OpRestore}
+)
+
+func (c *chance) command() *Cmd {
+	ops := append(sortedOps(), often...)
+	op := ops[c.IntN(len(ops))]
+	cmd := &Cmd{Session: c.session(), Op: op}
+	if slices.Contains(seldom, op) && c.IntN(4) > 0 {
+		return &Cmd{Op: OpTick}
+	}
+	body := reflect.New(reflect.TypeOf(bodies[op]).Elem())
+	c.fill(body.Elem(), "")
+	c.fit(cmd, body.Interface())
+	cmd.Body = Encode(body.Interface().(Message))
+	if cmd.unnamable() == checkName("") && c.IntN(6) == 0 {
+		cmd.Once = OnceKey{Key: c.name(), Digest: []byte{byte(op)}}
+	}
+	s := c.m.sessions.open(cmd.Session)
+	if s == nil {
+		return cmd
+	}
+	next := max(c.seqs[s.id], Sequences(s.boot)) + 1
+	c.seqs[s.id], cmd.Seq = next, next
+	if c.IntN(10) == 0 { // a copy, or what looks like one
+		cmd.Seq -= min(next-1, c.Uint64N(5))
+	}
+	if c.IntN(3) == 0 {
+		cmd.Floor, cmd.Done = next-min(next, c.Uint64N(9)), []uint64{next - min(next, 1+c.Uint64N(9))}
+	}
+	return cmd
+}
+
+func sortedOps() (all []Op) {
+	for op := range bodies {
+		all = append(all, op)
+	}
+	slices.Sort(all)
+	return all
+}
+
+func (c *chance) session() SessionID {
+	ids := sortedKeys(c.m.sessions.byID)
+	if len(ids) == 0 || c.IntN(30) == 0 {
+		return SessionID(c.IntN(9))
+	}
+	return ids[c.IntN(len(ids))]
+}
+
+// name is mostly the same, so that they get in each other's way.
+func (c *chance) name() string { return []string{"a", "a", "a", "b", "c"}[c.IntN(5)] }
+
+func (c *chance) duration() uint64 {
+	return []uint64{0, 1, second / 2, second, 3 * second, 7 * second}[c.IntN(6)]
+}
+
+// request draws one that is there.
+func (c *chance) request() *request {
+	s := c.m.sessions.open(c.session())
+	if s == nil || len(s.requests) == 0 {
+		return nil
+	}
+	seqs := sortedKeys(s.requests)
+	return s.requests[seqs[c.IntN(len(seqs))]]
+}
+
+func (c *chance) task() *task {
+	if c.m.tasks.byID.n == 0 {
+		return nil
+	}
+	n := c.IntN(c.m.tasks.byID.n)
+	for x := range c.m.tasks.byID.all() {
+		if n--; n < 0 {
+			return x
+		}
+	}
+	return nil
+}
+
+// fit makes a command fit what there is, mostly: drawn by chance alone, hardly any would be carried out.
+func (c *chance) fit(cmd *Cmd, body any) {
+	c.nonce++
+	switch b := body.(type) {
+	case *OpenSession:
+		b.Nonce, b.TTL, b.Boot, b.Origin, b.Seal = c.nonce, 10*second, c.nonce/200, c.Uint64N(4), nil
+		if c.IntN(3) == 0 {
+			b.Seal = Seal(Proof(nil, 1))
+		}
+	case *Resume:
+		if s := c.m.sessions.open(b.Session); s != nil {
+			b.Proof, b.Seal = Proof(nil, s.boot+1), Seal(Proof(nil, s.boot+2))
+		}
+		b.Nonce, b.Boot, b.Origin = c.nonce, c.nonce/200, c.Uint64N(4)
+	case *KeepAlive:
+		*b = KeepAlive{}
+		for _, id := range sortedKeys(c.m.sessions.byID) {
+			if c.IntN(5) > 0 {
+				b.Sessions, b.Boots = append(b.Sessions, id), append(b.Boots, c.m.sessions.byID[id].boot)
+			}
+		}
+	case *Txn:
+		b.Checks, b.Guards = nil, nil
+		if c.IntN(3) == 0 {
+			b.Checks = []Check{{"a", c.m.keys.revision("a")}}
+		}
+	case *Compact:
+		b.Rev = c.m.rev - min(c.m.rev, 20)
+	case *Take:
+		b.Limit = Limit{3, second, 20}
+	case *SetLimit:
+		b.First = Limit{3, second, 20}
+	case *Bounds:
+		*b = defaultBounds
+		if all := b.all(); c.IntN(3) == 0 {
+			*all[c.IntN(len(all))] = 10 + c.Uint64N(40)
+		}
+	case *Restore:
+		c.fitRestore(b)
+	case *Finish, *Cron, *Sweep:
+		c.fitTasks(cmd, b)
+	default:
+		c.fitHold(cmd, b)
+	}
+}
+
+// fitRestore brings an older state of this machine, or the present one.
+func (c *chance) fitRestore(b *Restore) {
+	if c.backup == nil || c.IntN(3) == 0 {
+		backup, err := Backup(c.m.Encode())
+		require.NoError(c.t, err)
+		c.backup = backup
+	}
+	for piece := range Pieces(c.backup) { // it is one
+		*b = *piece
+	}
+}
+
+func (c *chance) fitTasks(cmd *Cmd, body any) {
+	switch b := body.(type) {
+	case *Finish:
+		b.Ends = b.Ends[:0]
+		for _, id := range sortedKeys(c.m.tasks.owners) {
+			for _, w := range c.m.tasks.owners[id].workers {
+				if x := w.claims.first; x != nil && (len(b.Ends) == 0 || c.IntN(2) == 0) {
+					cmd.Session, b.Queue = id, w.queue.settings.Queue
+					e := End{}
+					c.fill(reflect.ValueOf(&e).Elem(), "")
+					e.ID, e.Claim = x.id, x.claim
+					b.Ends = []End{e}
+				}
+			}
+		}
+	case *Cron:
+		n := min(len(b.Tasks), len(b.Ticks))
+		b.Tasks, b.Ticks, b.New = b.Tasks[:n], b.Ticks[:n], c.IntN(2) == 0
+		for i := range b.Ticks {
+			b.Ticks[i] = c.m.clock - min(c.m.clock, uint64(9-i))
+		}
+	case *Sweep:
+		b.Filter.States, b.Filter.IDs = c.Uint64(), nil
+	}
+}
+
+// fitHold names a hold or a wait that is there.
+func (c *chance) fitHold(cmd *Cmd, body any) {
+	if b, ok := body.(*Acquire); ok {
+		c.fitAcquire(b)
+		return
+	}
+	r := c.request()
+	if r == nil {
+		return
+	}
+	switch b := body.(type) {
+	case *CancelWait:
+		cmd.Session, *b = r.session.id, CancelWait{r.lock.space, r.lock.name, r.seq}
+	case *Release:
+		cmd.Session, *b = r.session.id, Release{r.lock.space, r.lock.name, r.seq, r.token}
+		for _, seq := range sortedKeys(c.m.fences.runs[cmd.Session]) {
+			run := c.m.fences.runs[cmd.Session][seq]
+			*b = Release{SpaceFence, run.fence.name, seq, run.token}
+		}
+	case *Announce:
+		cmd.Session, b.Name, b.Target, b.Token = r.session.id, r.lock.name, r.seq, r.token
+	case *Downgrade:
+		cmd.Session, *b = r.session.id, Downgrade{r.lock.name, r.seq, r.token}
+	case *Revoke:
+		b.Space, b.Name, b.Token, b.Unsafe = r.lock.space, r.lock.name, 0, c.IntN(5) == 0
+	}
+}
+
+func (c *chance) fitAcquire(b *Acquire) {
+	b.Lineage = nil
+	if r := c.request(); r != nil && c.IntN(2) == 0 {
+		b.Lineage = []HoldRef{r.ref()}
+	}
+	if c.IntN(5) > 0 {
+		b.Label = ""
+	}
+	b.Permits, b.Limit = 0, 0
+	switch b.Space {
+	case SpaceSemaphore:
+		b.Shared, b.More = false, nil
+		b.Limit, b.Permits = 3, 1+c.Uint64N(3)
+	case SpaceLock:
+		if c.IntN(3) > 0 || b.Shared {
+			b.More = nil
+		}
+		b.More = slices.DeleteFunc(b.More, func(s string) bool { return s <= b.Name })
+		slices.Sort(b.More)
+		b.More = slices.Compact(b.More)
+	case SpaceFence:
+		b.Score = 1 + c.Uint64N(6)
+	default:
+		b.Shared, b.More = false, nil
+	}
+}
+
+// fill draws the fields of a message by their types and names.
+func (c *chance) fill(v reflect.Value, field string) {
+	switch v.Interface().(type) {
+	case Space:
+		v.SetUint([]uint64{1, 1, 2, 3, 10}[c.IntN(5)])
+		return
+	case SessionID:
+		if field != "Session" || c.IntN(3) == 0 {
+			v.SetUint(uint64(c.session()))
+		}
+		return
+	case TaskID:
+		if x := c.task(); x != nil && field != "From" {
+			v.SetUint(uint64(x.id))
+		}
+		return
+	case TaskEnd:
+		v.SetUint(1 + c.Uint64N(6))
+		return
+	case KeyOpKind:
+		v.SetUint(1 + c.Uint64N(3))
+		return
+	case Token:
+		v.SetUint(c.Uint64N(9))
+		return
+	}
+	switch v.Kind() {
+	case reflect.Struct:
+		for i := range v.NumField() {
+			c.fill(v.Field(i), v.Type().Field(i).Name)
+		}
+	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Uint8 {
+			v.SetBytes(slices.Repeat([]byte{'v'}, c.IntN(4)))
+			return
+		}
+		v.Set(reflect.MakeSlice(v.Type(), c.IntN(3), 3))
+		for i := range v.Len() {
+			c.fill(v.Index(i), field)
+		}
+		if labels, ok := v.Interface().([]string); ok {
+			slices.Sort(labels)
+			v.Set(reflect.ValueOf(slices.Compact(labels)))
+		}
+	case reflect.String:
+		optional := field == "Unique" || field == "OrderKey" || field == "Label" || field == "Err"
+		if !optional || c.IntN(2) == 0 {
+			v.SetString(c.name())
+		}
+	case reflect.Bool:
+		v.SetBool(c.IntN(4) == 0)
+	case reflect.Int64:
+		v.SetInt(int64(c.IntN(3)))
+	default:
+		switch field {
+		case "TTL", "Delay", "Deadline", "Window", "Every", "Retention", "Grace", "LockDelay", "MaxHold", "Lease", "Span", "Timeout":
+			v.SetUint(c.duration())
+		case "MaxReady":
+			v.SetUint(0)
+		default:
+			v.SetUint(c.Uint64N(4))
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package wire
+
+import (
+	"cmp"
+	"encoding"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/vmihailenco/msgpack/v5"
+)
+
+// judged has what Travels has said: a program has few types, and some ask for each value.
+var judged sync.Map // by reflect.Type
+
+// Travels says why values of a type would not come back from Marshal and Unmarshal; nil if
+// they do. It is asked before anything depends on it: else the first value would find out.
+func Travels(t reflect.Type) error {
+	said, known := judged.Load(t)
+	if !known {
+		said, _ = judged.LoadOrStore(t, travelling{}.check(t, t.String(), false))
+	}
+	err, _ := said.(error)
+	return err
+}
+
+// travelling are the types that were seen on the way, outside and inside of maps: they may contain
+// themselves.
+type travelling map[place]bool
+
+type place struct {
+	reflect.Type
+	fixed bool // without an address, as what a map has
+}
+
+// check goes through a type as the encoder would, and at is the path to it for the message. An
+// interface without methods passes: msgpack decodes numbers, texts, lists and maps into it by
+// itself. So does error, which it sends as its text.
+func (seen travelling) check(t reflect.Type, at string, fixed bool) error {
+	if fixed && encodesItself(t) && !slices.ContainsFunc(pairs, func(p [2]reflect.Type) bool { return t.Implements(p[0]) }) {
+		return fmt.Errorf("%s is a %v, which encodes itself by pointer only: a map must have pointers to it", at, t)
+	}
+	// A text can be read as the string that it is.
+	if way(t, 0) != way(t, 1) && t.Kind() != reflect.String {
+		return fmt.Errorf("%s is a %v, which writes itself in one way and reads itself in another, or not: it needs both methods of a pair, such as MarshalText and UnmarshalText", at, t)
+	}
+	if encodesItself(t) && borrowed(t) {
+		return fmt.Errorf("%s is a %v, which is written as what it embeds alone: give that field a name, or the type its own methods", at, t)
+	}
+	if seen[place{t, fixed}] || encodesItself(t) {
+		return nil
+	}
+	seen[place{t, fixed}] = true
+	switch t.Kind() {
+	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.Uintptr, reflect.UnsafePointer:
+		return fmt.Errorf("%s is a %v, which cannot be encoded", at, t.Kind())
+	case reflect.Interface:
+		if t.NumMethod() > 0 && t != reflect.TypeFor[error]() {
+			return fmt.Errorf("%s is a %v: nobody would know what to decode it into", at, t)
+		}
+	case reflect.Map:
+		if err := seen.check(t.Key(), "the key of "+at, true); err != nil {
+			return err
+		}
+		return seen.check(t.Elem(), at, true)
+	case reflect.Pointer, reflect.Slice:
+		return seen.check(t.Elem(), at, false)
+	case reflect.Array:
+		return seen.check(t.Elem(), at, fixed)
+	case reflect.Struct:
+		if t.NumField() > 0 && hidden(t) {
+			return fmt.Errorf("%s is a %v, which has no exported field: it would travel empty", at, t)
+		}
+		if endless(t) {
+			return fmt.Errorf("%s is a %v, whose embedded structs come round in a circle: a field with a name of its own can close it", at, t)
+		}
+		if name := twice(names(t)); name != "" {
+			return fmt.Errorf("%s has two fields that are encoded as %q: one would be lost, unless a msgpack tag gives it another name", at, name)
+		}
+		for f := range exported(t) {
+			if in := embedded(f); in != nil && hidden(in) { // a mutex, mostly
+				continue
+			}
+			if !f.IsExported() && (f.Type.Kind() != reflect.Struct || encodesItself(f.Type)) {
+				return fmt.Errorf("%s.%s is embedded and unexported: no decoder can set it, unless it is a plain struct", at, f.Name)
+			}
+			if err := seen.check(f.Type, at+"."+f.Name, fixed); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// exported yields the fields that are encoded.
+func exported(t reflect.Type) func(yield func(reflect.StructField) bool) {
+	return func(yield func(reflect.StructField) bool) {
+		for i := range t.NumField() {
+			f := t.Field(i)
+			tag, _, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
+			if (f.IsExported() || f.Anonymous) && tag != "-" && !yield(f) {
+				return
+			}
+		}
+	}
+}
+
+// embedded returns the struct whose fields stand among those of the one that embeds it; nil if f is a
+// field like others.
+func embedded(f reflect.StructField) reflect.Type {
+	in := f.Type
+	if in.Kind() == reflect.Pointer {
+		in = in.Elem()
+	}
+	_, options, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
+	if !f.Anonymous || in.Kind() != reflect.Struct || encodesItself(in) || strings.Contains(options, "noinline") {
+		return nil
+	}
+	return in
+}
+
+// endless reports whether a struct embeds itself, by whatever others. msgpack would collect its fields
+// until the stack is full, which ends the process.
+func endless(t reflect.Type, outer ...reflect.Type) bool {
+	if slices.Contains(outer, t) {
+		return true
+	}
+	for f := range exported(t) {
+		if in := embedded(f); in != nil && endless(in, append(outer, t)...) {
+			return true
+		}
+	}
+	return false
+}
+
+// names lists what the fields are called when they are encoded, as msgpack does it: those of an
+// embedded struct stand among the others, unless one of them is there already and no tag demands it.
+func names(t reflect.Type) (all []string) {
+	for f := range exported(t) {
+		tag, options, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
+		if in := embedded(f); in != nil {
+			within := names(in)
+			if strings.Contains(options, "inline") || twice(append(slices.Clone(all), within...)) == "" {
+				all = append(all, within...)
+				continue
+			}
+		}
+		all = append(all, cmp.Or(tag, f.Name))
+	}
+	return all
+}
+
+// twice returns the first name that is there before, or "".
+func twice(names []string) string {
+	for i, name := range names {
+		if slices.Contains(names[:i], name) {
+			return name
+		}
+	}
+	return ""
+}
+
+func hidden(t reflect.Type) bool {
+	for range exported(t) {
+		return false
+	}
+	return true
+}
+
+// pairs are the ways in which a type can bring its own encoding. They are interfaces, not
+// names to look up: a program that asks for methods by name must keep every exported method
+// of every type, which adds 3 MB to a small one.
+var pairs = [][2]reflect.Type{
+	{reflect.TypeFor[msgpack.CustomEncoder](), reflect.TypeFor[msgpack.CustomDecoder]()},
+	{reflect.TypeFor[msgpack.Marshaler](), reflect.TypeFor[msgpack.Unmarshaler]()},
+	{reflect.TypeFor[encoding.BinaryMarshaler](), reflect.TypeFor[encoding.BinaryUnmarshaler]()},
+	{reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler]()},
+}
+
+// encodesItself reports whether a type brings its own encoding, and its own decoding with it.
+func encodesItself(t reflect.Type) bool {
+	return way(t, 0) >= 0 && way(t, 0) == way(t, 1)
+}
+
+// way returns which of the pairs msgpack uses to encode a type (side 0), or to decode it (1); -1 is
+// none.
+func way(t reflect.Type, side int) int {
+	switch t.Kind() {
+	case reflect.Interface:
+		return -1
+	case reflect.Pointer:
+	default:
+		t = reflect.PointerTo(t)
+	}
+	return slices.IndexFunc(pairs, func(p [2]reflect.Type) bool { return t.Implements(p[side]) })
+}

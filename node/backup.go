@@ -1,0 +1,261 @@
+package node
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// A backup is one line of text for people and programs, the state, and the SHA-256 of both.
+//
+//	clatter backup 1 {"cluster":"orders","index":812,"revision":355,"time":"2026-03-01T04:00:00Z","bytes":70312}
+const backupMagic = "clatter backup 1 "
+
+// backupHead is the JSON of the first line.
+type backupHead struct {
+	Cluster  string    `json:"cluster"`
+	Index    uint64    `json:"index"` // of the last entry of the log that is in it
+	Revision uint64    `json:"revision"`
+	Time     time.Time `json:"time"`
+	Bytes    int64     `json:"bytes"` // of the state
+}
+
+const (
+	maxBackupHead = 4 << 10  // bytes of the first line
+	maxBackup     = 16 << 30 // bytes of the state; the cluster takes 8 GiB unless its bound was raised
+	backupChunk   = 1 << 20  // bytes between two looks at ctx
+
+	// restoreLease is the TTL of the session that a backup is brought in under. What has
+	// come of it so far goes with that, and a change of leader must not cost the whole way.
+	restoreLease = time.Minute
+)
+
+// BackupError says why something is no backup that can be restored: it is cut off, damaged,
+// of another format, or no backup at all. Nothing was sent. It Is [consensus.ErrInvalid].
+type BackupError struct{ Reason string }
+
+// Error says what is wrong.
+func (e *BackupError) Error() string { return "no backup that can be restored: " + e.Reason }
+
+// Is makes the error an ErrInvalid.
+func (e *BackupError) Is(target error) bool { return target == consensus.ErrInvalid }
+
+// ErrOvertaken reports a restore during which another one has begun. Nothing of it has happened.
+var ErrOvertaken = errors.New("another restore has begun")
+
+// Snapshot writes a backup of the whole cluster to w, for [Admin.Restore]: keys, counters,
+// ids, queues with their tasks, bounds, and the last token of every name, as they were at
+// one moment during the call. Every write that was answered before it is in it. Any node
+// can make one. Whoever can read a backup reads all values in it.
+//
+// The state is copied in memory, on this node and on the voter that it comes from, which
+// applies nothing while it encodes, as for each snapshot of its own: 3 s for 1 GiB in values of
+// 1 KiB. Only then is w written, at its own speed. After an error what was written is of no use.
+//
+// It needs a quorum: [consensus.ErrNoQuorum] when ctx ends first. So backups are made while
+// all is well, and kept elsewhere. Other errors are those of w.
+func (a *Admin) Snapshot(ctx context.Context, w io.Writer) error {
+	if w == nil {
+		return fmt.Errorf("snapshot: %w: there is nothing to write to", consensus.ErrInvalid)
+	}
+	c, err := a.node.engine.Client().Copy(ctx)
+	if err != nil {
+		return fmt.Errorf("snapshot: %w", err)
+	}
+	head := backupHead{Cluster: a.node.cluster, Index: c.Index, Revision: uint64(c.Rev), Time: time.Now().UTC(), Bytes: int64(len(c.State))}
+	if err := writeBackup(ctx, w, head, c.State); err != nil {
+		return fmt.Errorf("snapshot: %w", err)
+	}
+	return nil
+}
+
+// writeBackup writes the first line, the state and the checksum. It looks at ctx between
+// parts, because w may be slow.
+func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte) error {
+	line, err := json.Marshal(head)
+	if err != nil {
+		return err
+	}
+	sum := sha256.New()
+	both := io.MultiWriter(w, sum)
+	if _, err := fmt.Fprintf(both, "%s%s\n", backupMagic, line); err != nil {
+		return err
+	}
+	for part := range slices.Chunk(state, backupChunk) {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if _, err := both.Write(part); err != nil {
+			return err
+		}
+	}
+	_, err = w.Write(sum.Sum(nil))
+	return err
+}
+
+// readBackup returns the state in a backup. What is wrong with the backup is a *BackupError,
+// other errors are those of r.
+func readBackup(r io.Reader) ([]byte, error) {
+	in := bufio.NewReaderSize(r, maxBackupHead)
+	// A first line that is cut off or too long is no error yet: what there is of it shows better
+	// whether this is a backup at all.
+	line, err := in.ReadSlice('\n')
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, bufio.ErrBufferFull) {
+		return nil, err
+	}
+	text, ours := bytes.CutPrefix(line, []byte(backupMagic))
+	if !ours {
+		return nil, &BackupError{fmt.Sprintf("it begins with %.40q and not with %q", line, backupMagic)}
+	}
+	var head backupHead
+	if err := json.Unmarshal(text, &head); err != nil || head.Bytes <= 0 || head.Bytes > maxBackup {
+		return nil, &BackupError{fmt.Sprintf("its first line is damaged, or it has more than %d bytes: %.200q", int64(maxBackup), text)}
+	}
+	sum := sha256.New()
+	sum.Write(line)
+	var state bytes.Buffer // grows with what comes: the length is only a claim
+	n, err := io.CopyN(io.MultiWriter(&state, sum), in, head.Bytes)
+	want := make([]byte, sha256.Size)
+	if err == nil {
+		_, err = io.ReadFull(in, want)
+	}
+	switch {
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		return nil, &BackupError{fmt.Sprintf("it ends after %d of %d bytes, or in its checksum", n, head.Bytes)}
+	case err != nil:
+		return nil, err
+	case !bytes.Equal(want, sum.Sum(nil)):
+		return nil, &BackupError{fmt.Sprintf("the checksum of its %d bytes is another", head.Bytes)}
+	}
+	return state.Bytes(), nil
+}
+
+// Restore brings what [Admin.Snapshot] has written to r into this cluster, which may be the
+// same or another one, in the place of what there is: all at one moment, on all nodes. What
+// was written since the backup is gone, keys that are younger are deleted.
+//
+//   - Keys, counters, queues and tasks, results of OnceKeys, and bounds are those of the
+//     backup. Tasks that ran when it was made are ready again, and that attempt does not
+//     count; where tasks run now, nothing is started before the lease of their nodes is over.
+//     What was to happen in an hour does so an hour after the restore.
+//   - Not in it are sessions and what hangs on them: holds, waits, leaderships, ephemeral keys.
+//     The voters and members of this cluster stay who they are. Queues keep the settings that
+//     they have now, and stay paused; those and schedules that the backup does not know stay,
+//     without tasks.
+//   - Tasks keep their ids. Before it works for others, a new cluster is to be restored: else
+//     somebody may wait for a task of its own that has the id of one in the backup.
+//   - All sessions of this cluster end, with a [*session.EndedError], and are opened anew as
+//     after any loss. What they hold is free when their functions have returned, or their
+//     lease is over: nobody is given what another still believes to have.
+//   - Tokens, revisions and ids go on above all that this cluster or that of the backup ever
+//     gave, by a gap. An IfRev with a revision read before is a conflict, and watches of
+//     before, those of elections too, end with [consensus.ErrCompacted].
+//     Two new clusters, one restored within an hour of the other, may give the same numbers.
+//
+// Other clusters are not asked. Stop the one that the backup is of before this one takes over
+// its work: its locks would be given twice.
+//
+// The backup is checked first, whole, which takes about four times its size in memory here.
+// Then it goes through the log, and until the last piece has come nothing has changed: a
+// change of leader costs a moment, a longer cut makes it begin again. With the last piece each
+// voter applies nothing else while it reads the state, for about as long as Snapshot does.
+//
+// Errors: a [*BackupError]; [ErrOvertaken]; [consensus.ErrOverloaded] for one beyond the
+// cluster's bound, 8 GiB; [consensus.ErrNoQuorum] when ctx ends first, and nothing has happened;
+// [consensus.ErrUnknown] if that is while the last piece is under way: Retry it at once, or look
+// at the keys; those of r.
+func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
+	if r == nil {
+		return fmt.Errorf("restore: %w: there is nothing to read from", consensus.ErrInvalid)
+	}
+	state, err := readBackup(&upload{ctx, r})
+	if err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	backup, err := machine.Backup(state)
+	if err != nil {
+		return fmt.Errorf("restore: %w", &BackupError{err.Error()})
+	}
+	for {
+		err := a.bring(ctx, backup)
+		if !errors.Is(err, consensus.ErrSessionExpired) || errors.Is(err, consensus.ErrUnknown) {
+			return err
+		}
+	}
+}
+
+// upload is a reader that may be slow, as one from the network is, and ends with ctx.
+type upload struct {
+	ctx context.Context
+	io.Reader
+}
+
+func (u *upload) Read(b []byte) (int, error) {
+	if u.ctx.Err() != nil {
+		return 0, consensus.NothingDone(fmt.Errorf("%w, while the backup was read", context.Cause(u.ctx)))
+	}
+	return u.Reader.Read(b)
+}
+
+// bring sends a backup under a session of its own. With that goes what the cluster has of it
+// if this is not all.
+func (a *Admin) bring(ctx context.Context, backup []byte) error {
+	s, err := a.node.sessions.Open(ctx, restoreLease)
+	if err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	defer s.Insist(s.Close)
+	for piece := range machine.Pieces(backup) {
+		res, err := s.Do(ctx, machine.OpRestore, piece)
+		last := piece.At+uint64(len(piece.Data)) == piece.Size
+		switch {
+		case err != nil && last:
+			session.OnRetry(err, func(res machine.Result) (any, error) { return nil, restored(res) })
+			return fmt.Errorf("restore: %w", err)
+		case err != nil:
+			return unrestored(ctx, err, piece)
+		}
+		if err := restored(res); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unrestored is the error of a piece that is not the last: whatever became of it goes with
+// its session, so that nothing has happened.
+func unrestored(ctx context.Context, err error, piece *machine.Restore) error {
+	kind, why := consensus.ErrNoQuorum, context.Cause(ctx)
+	switch {
+	case ctx.Err() != nil:
+	case errors.Is(err, consensus.ErrSessionExpired):
+		return consensus.ErrSessionExpired
+	case errors.Is(err, consensus.ErrClosed):
+		kind, why = consensus.ErrClosed, errors.New("the node was closed")
+	default:
+		return fmt.Errorf("restore: %w", err)
+	}
+	return fmt.Errorf("restore: %w: %d of %d bytes were sent, and nothing has changed: %w", kind, piece.At, piece.Size, why)
+}
+
+// restored says what the answer to a piece means.
+func restored(res machine.Result) error {
+	switch res.Code {
+	case machine.OK:
+		return nil
+	case machine.Conflict:
+		return fmt.Errorf("restore: %w: nothing of this one has happened", ErrOvertaken)
+	}
+	return session.Refused("restore", res)
+}

@@ -1,0 +1,121 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+)
+
+// probeTime is how long a probe waits for an answer: Kubernetes gives up after a second
+// unless it is told otherwise, and would then not show the reason.
+const probeTime = 900 * time.Millisecond
+
+// Handler serves what this node knows, read-only, to probes, to Prometheus and to pages. It
+// is mounted below any path of a server of yours:
+//
+//	mux.Handle("/clatter/", http.StripPrefix("/clatter", n.Handler()))
+//
+// It serves, by GET:
+//
+//	/livez    200 until Close. Without a quorum, too: a restart would only lose what lives.
+//	/readyz   200 while [Node.Ready] is nil within 0.9 s, else 503 with the reason. It is for
+//	          services that cannot do anything without the cluster: when the quorum is lost,
+//	          none of them is ready.
+//	          A voter or standby that has to catch up with the log is not ready either,
+//	          though calls there work: a rolling update must not go on before it is.
+//	/metrics  numbers in the text format of Prometheus 0.0.4; see below
+//	/report   [Report] as JSON, also without a quorum: then state is null or stale
+//	/events   [Node.Events] as server-sent events: event is the kind, data the member as JSON.
+//	          It ends with the request or the node, so http.Server.Shutdown waits for it in vain
+//
+// What the cluster shares is the same number on every node: graph the max of them, not the
+// sum. Queues are labels, 100 at most; locks and elections are counted, since their names may
+// be without end, and told by name in /report.
+//
+// Whoever may ask learns names, addresses and labels, no keys, values or secrets. There is
+// no check of who asks: put yours in front.
+func (n *Node) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /livez", n.serveLive)
+	mux.HandleFunc("GET /readyz", n.serveReady)
+	mux.HandleFunc("GET /metrics", n.serveMetrics)
+	mux.HandleFunc("GET /report", n.serveReport)
+	mux.HandleFunc("GET /events", n.serveEvents)
+	return mux
+}
+
+func (n *Node) serveLive(w http.ResponseWriter, r *http.Request) {
+	_, err := n.Status(r.Context())
+	answerProbe(w, err)
+}
+
+func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), probeTime)
+	defer cancel()
+	answerProbe(w, n.Ready(ctx))
+}
+
+func answerProbe(w http.ResponseWriter, err error) {
+	w.Header().Set("Cache-Control", "no-store")
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ok")
+}
+
+// reported makes a report, and answers itself if there is none at all.
+func (n *Node) reported(w http.ResponseWriter, r *http.Request) (Report, bool) {
+	report, err := n.Admin().Report(r.Context())
+	if err != nil && !errors.Is(err, consensus.ErrNoQuorum) { // without a quorum it has all that is known here
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return report, false
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	return report, true
+}
+
+func (n *Node) serveReport(w http.ResponseWriter, r *http.Request) {
+	if report, ok := n.reported(w, r); ok {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(report) // who has gone away needs no error
+	}
+}
+
+func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	if report, ok := n.reported(w, r); ok {
+		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+		_, _ = w.Write(report.metrics())
+	}
+}
+
+// takenWithin is how long a page has for one event. One that does not read would otherwise keep a
+// goroutine for ever, also after Close.
+const takenWithin = 30 * time.Second
+
+// serveEvents ends with the request, or when the node closes. A browser then asks again, and
+// begins with what there is.
+func (n *Node) serveEvents(w http.ResponseWriter, r *http.Request) {
+	out := http.NewResponseController(w)
+	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("Cache-Control", "no-store")
+	for e, err := range n.Events(r.Context()) {
+		if err != nil {
+			return
+		}
+		data, err := json.Marshal(e.Member)
+		if err != nil {
+			return
+		}
+		_ = out.SetWriteDeadline(time.Now().Add(takenWithin))
+		if _, err := fmt.Fprintf(w, "event: %v\ndata: %s\n\n", e.Kind, data); err != nil || out.Flush() != nil {
+			return
+		}
+		_ = out.SetWriteDeadline(time.Time{}) // the server's own is for answers that end
+	}
+}

@@ -1,0 +1,76 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/vfs"
+)
+
+// Recovered says how far the directory of a lost cluster goes.
+type Recovered struct {
+	Cluster string // the name of the cluster
+	Term    uint64 // of the last entry of its log
+	Index   uint64 // of that entry
+}
+
+// Recover writes a backup of what one directory has ([Config].Dir), for when the others are
+// gone: a majority of the voters has lost its disks for good, and what is left of the cluster
+// can decide nothing any more. As long as a majority may come back, wait for it, or move its
+// disks to other machines: then nothing is lost.
+//
+//  1. Stop every node that is left, and keep the directories.
+//  2. Recover each directory of a voter or standby. Use the backup with the largest Term, and
+//     among those the one with the largest Index: it has all that the others have (Raft 5.4.1).
+//  3. Start the nodes with empty directories, which founds a new cluster, and give the
+//     backup to [Admin.Restore] there.
+//
+// What only lost voters had is lost: those of the last writes that no survivor was sent yet.
+// Writes that ended with [consensus.ErrUnknown] may turn out to have happened.
+//
+// dir is not changed but for a write that was cut off in the middle, as at any start. Errors:
+// [ErrDirInUse] while a node runs on it; one that Is fs.ErrNotExist where no node ever ran; a
+// [*consensus.DamagedError] with file and offset; those of w. After an error what was written is
+// of no use.
+func Recover(ctx context.Context, dir string, w io.Writer) (Recovered, error) {
+	if w == nil {
+		return Recovered{}, fmt.Errorf("recover %s: %w: there is nothing to write to", dir, consensus.ErrInvalid)
+	}
+	files := seam.From(ctx).FS
+	if files == nil {
+		files = vfs.OS()
+	}
+	state, err := salvage(ctx, files, dir)
+	if err != nil {
+		return Recovered{}, fmt.Errorf("recover %s: %w", dir, err)
+	}
+	head := backupHead{Cluster: state.Cluster, Index: state.Index, Revision: uint64(state.Rev), Time: time.Now().UTC(), Bytes: int64(len(state.State))}
+	if err := writeBackup(ctx, w, head, state.State); err != nil {
+		return Recovered{}, fmt.Errorf("recover %s: %w", dir, err)
+	}
+	return Recovered{Cluster: state.Cluster, Term: state.Term, Index: state.Index}, nil
+}
+
+// salvage reads a directory that no node uses meanwhile, and makes none.
+func salvage(ctx context.Context, files vfs.FS, dir string) (*consensus.Salvaged, error) {
+	// Before the lock, which would leave a file of its own in any directory.
+	if _, err := files.Stat(filepath.Join(dir, identityFile)); err != nil {
+		return nil, fmt.Errorf("no node has run there: %w", err)
+	}
+	lock, err := files.Lock(filepath.Join(dir, "LOCK"))
+	if errors.Is(err, vfs.ErrLocked) {
+		return nil, fmt.Errorf("%w: stop it first", ErrDirInUse)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	return consensus.Salvage(ctx, files, filepath.Join(dir, consensusDir), slog.New(slog.DiscardHandler))
+}

@@ -1,0 +1,59 @@
+package workqueue
+
+import "time"
+
+// lapse ends a task whose deadline has passed before its next attempt. The shard is locked.
+func (v *volatile) lapse(sh *shard, r *record) {
+	v.finish(sh, r, isDead, Result{State: "dead", Err: textDeadline, Attempts: int(r.job.attempt) - 1})
+}
+
+// expire ends a task that nobody has taken by its deadline.
+func (v *volatile) expire(j *job) {
+	r, sh := j.record, v.shard(j.number)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if r.job != j || r.state != isReady {
+		return
+	}
+	v.after(r, time.Duration(j.deadline-time.Now().UnixNano()), func() {
+		sh.mu.Lock()
+		due := r.job == j && r.state == isReady && v.engine.ctx.Err() == nil
+		if due {
+			v.lapse(sh, r)
+		}
+		sh.mu.Unlock()
+		if due {
+			v.outdated()
+		}
+	})
+}
+
+const sweepAfter = 1024
+
+// outdated counts a task that ended while it was ready, and sweeps now and then: so that it costs
+// each no more than a look at a few jobs.
+func (v *volatile) outdated() {
+	if n := v.spent.Add(1); n >= sweepAfter && 2*n >= v.own.Load() && v.spent.CompareAndSwap(n, 0) {
+		v.sweep()
+	}
+}
+
+// sweep drops the jobs of tasks that have ended, which otherwise stay until a worker or a thief comes.
+func (v *volatile) sweep() {
+	all := make([]*job, max(v.ready.Load(), 0))
+	for _, j := range all[:v.pull(all)] {
+		if j.record == nil {
+			v.addForeign(j)
+			continue
+		}
+		sh := v.shard(j.number)
+		sh.mu.Lock()
+		current := j.record.job == j && j.record.state == isReady
+		sh.mu.Unlock()
+		if current {
+			v.add(j)
+		} else {
+			v.own.Add(-1)
+		}
+	}
+}

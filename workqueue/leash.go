@@ -1,0 +1,197 @@
+package workqueue
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// leash is the ctx of one attempt at a volatile task, by which a cancellation finds its handler.
+//
+// It is the pool's until somebody looks whether it has ended, or ends it: short handlers never
+// look, and a context of its own would cost as much as the rest of their task.
+type leash struct {
+	pool *pool // and not its ctx, which takes twice the room in every task
+	own  atomic.Pointer[ownCtx]
+}
+
+type ownCtx struct {
+	context.Context
+	cancel context.CancelCauseFunc
+}
+
+// over is the own ctx of attempts that have ended and never needed one.
+var over = func() *ownCtx {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	cancel(nil)
+	return &ownCtx{ctx, cancel}
+}()
+
+// ctx returns the ctx of its own, made by whoever needs it first: the handler, or somebody who
+// cancels the task at the same time.
+func (l *leash) ctx() *ownCtx {
+	if c := l.own.Load(); c != nil {
+		return c
+	}
+	ctx, cancel := context.WithCancelCause(l.pool.ctx)
+	if !l.own.CompareAndSwap(nil, &ownCtx{ctx, cancel}) {
+		cancel(nil) // somebody was quicker
+	}
+	return l.own.Load()
+}
+
+// Deadline is the pool's.
+func (l *leash) Deadline() (time.Time, bool) { return l.pool.ctx.Deadline() }
+
+// Done is that of a ctx of its own.
+func (l *leash) Done() <-chan struct{} { return l.ctx().Done() }
+
+// Err does not need one.
+func (l *leash) Err() error {
+	if c := l.own.Load(); c != nil {
+		return c.Err()
+	}
+	return l.pool.ctx.Err()
+}
+
+// Value asks its own ctx first, which is where [context.Cause] finds the cause.
+func (l *leash) Value(key any) any {
+	if c := l.own.Load(); c != nil {
+		if v := c.Value(key); v != nil {
+			return v
+		}
+	}
+	return l.pool.ctx.Value(key) // of an attempt that is over: values outlive it
+}
+
+// end ends the ctx when the handler has returned.
+func (l *leash) end() {
+	if !l.own.CompareAndSwap(nil, over) {
+		l.own.Load().cancel(nil)
+	}
+}
+
+const leashes = 64 // made at once
+
+// tie makes j the worker's current job and returns the ctx of the attempt.
+func (w *worker) tie(j *job) context.Context {
+	ctx := w.pool.ctx
+	if j.hand == nil { // claims of the ledger have their own
+		if len(w.leashes) == 0 {
+			w.leashes = make([]leash, leashes)
+		}
+		l := &w.leashes[0]
+		w.leashes = w.leashes[1:]
+		l.pool = w.pool
+		w.leash.Store(l)
+		ctx = l
+	}
+	w.current.Store(j) // after its leash: who finds the one finds the other
+	return ctx
+}
+
+// untie ends what tie began, and returns the job.
+func (w *worker) untie() *job {
+	j := w.current.Swap(nil)
+	if l := w.leash.Load(); l != nil {
+		l.end()
+	}
+	return j
+}
+
+// recall ends the ctx of those attempts here whose tasks were cancelled.
+func (x *executor) recall(cancelled func(*job) bool) {
+	x.mu.Lock()
+	staff := slices.Clone(x.staff)
+	x.mu.Unlock()
+	for _, w := range staff {
+		j := w.current.Load()
+		if j == nil || !cancelled(j) {
+			continue
+		}
+		// Looked at again, since the leash may be the next job's by now.
+		if l := w.leash.Load(); w.current.Load() == j {
+			l.ctx().cancel(ErrCancelled)
+		}
+	}
+}
+
+// recall tells the thief that tasks which it has were cancelled: by their claims, many at once.
+func (v *volatile) recall(l *lane, claim uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.gone {
+		return
+	}
+	l.recalls = append(l.recalls, claim)
+	if !l.recalling {
+		l.recalling = v.engine.run(func() { v.sendRecalls(l) })
+	}
+}
+
+// sendRecalls goes on until the thief has heard all, or is dead.
+func (v *volatile) sendRecalls(l *lane) {
+	for pause := settleAfter; ; {
+		l.mu.Lock()
+		claims := slices.Clone(l.recalls[:min(len(l.recalls), maxRecalls)])
+		if l.gone || len(claims) == 0 {
+			l.recalls, l.recalling = nil, false
+			l.mu.Unlock()
+			return
+		}
+		l.mu.Unlock()
+		ctx, cancel := context.WithTimeout(v.engine.ctx, askTimeout)
+		_, err := v.engine.peers.Call(ctx, l.peer, methodRecall, pack(&recall{queue: v.queue, start: v.engine.start, claims: claims}))
+		cancel()
+		if err != nil {
+			if !v.engine.sleep(pause) {
+				return
+			}
+			pause = min(2*pause, time.Second)
+			continue
+		}
+		pause = settleAfter
+		l.mu.Lock()
+		l.recalls = l.recalls[len(claims):]
+		l.mu.Unlock()
+	}
+}
+
+// maxRecalls bounds what a thief remembers of cancelled tasks that it has not started. What is
+// beyond is started, and its result ignored.
+const maxRecalls = 4096
+
+// recalled takes the news that an origin's tasks were cancelled.
+func (v *volatile) recalled(from string, m *recall) {
+	t := &v.thief
+	t.mu.Lock()
+	o := t.origins[from]
+	t.mu.Unlock()
+	if o == nil {
+		return
+	}
+	claims := make(map[uint64]struct{}, len(m.claims))
+	for _, c := range m.claims {
+		claims[c] = struct{}{}
+	}
+	// Noted before the workers are looked at: who starts one of them now sees it in begin.
+	o.mu.Lock()
+	if o.start != 0 && o.start != m.start { // 0: this overtook the first answer
+		claims = nil
+	}
+	if len(o.recalled)+len(claims) > maxRecalls {
+		o.recalled = nil // nearly all are of tasks that ended at the same time
+	}
+	if o.recalled == nil {
+		o.recalled = map[uint64]struct{}{}
+	}
+	for c := range claims {
+		o.recalled[c] = struct{}{}
+	}
+	o.mu.Unlock()
+	v.executor.recall(func(j *job) bool {
+		_, cancelled := claims[uint64(j.claim)]
+		return cancelled && j.from == o
+	})
+}

@@ -1,0 +1,136 @@
+package workqueue
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// A lock for every task would cost memory, and one for all would be met by every worker at
+	// every start and end.
+	shards   = 32
+	pageSize = 128
+)
+
+// shard has what is known of every 32nd task. Their numbers are consecutive, so they lie in
+// pages: a map of all would take longer than all the rest that is done for a task.
+type shard struct {
+	mu       sync.Mutex // guards the shard and its records
+	pages    map[uint64]*page
+	latest   *page // the one looked at last, mostly the next as well
+	finished fifo[finished]
+	count    [states]int
+	ended    [states]int // how many ever ended so
+	kept     int         // bytes of results
+}
+
+type page struct {
+	number  uint64
+	known   int // entries that are not empty
+	entries [pageSize]entry
+}
+
+// entry is a task: its record, or how it ended. There may be very many of the latter, which
+// the garbage collector need not look at one by one.
+type entry struct {
+	record   *record // until it has finished
+	result   *Result // nil if the rest says all: done by whom, without a value
+	by       *lane   // nil is this node
+	attempts uint32
+	state    state // 0 until it has finished
+}
+
+type finished struct {
+	number uint64
+	at     time.Duration // since the queue was opened
+}
+
+func (s *shard) page(number uint64) *page {
+	n := number / shards / pageSize
+	if p := s.latest; p != nil && p.number == n {
+		return p
+	}
+	p := s.pages[n]
+	if p != nil {
+		s.latest = p
+	}
+	return p
+}
+
+// entry returns that of a task which is known, or nil.
+func (s *shard) entry(number uint64) *entry {
+	p := s.page(number)
+	if p == nil {
+		return nil
+	}
+	if e := &p.entries[number/shards%pageSize]; e.record != nil || e.state != 0 {
+		return e
+	}
+	return nil
+}
+
+// enter keeps the record of a new task.
+func (s *shard) enter(r *record) {
+	p := s.page(r.number)
+	if p == nil {
+		p = &page{number: r.number / shards / pageSize}
+		s.pages[p.number], s.latest = p, p
+	}
+	p.known++
+	p.entries[r.number/shards%pageSize].record = r
+	s.count[r.state]++
+}
+
+// records yields those that there are.
+func (s *shard) records(yield func(*record) bool) {
+	for _, p := range s.pages {
+		for i := range p.entries {
+			if r := p.entries[i].record; r != nil && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// move puts a record into another state. The shard is locked.
+func (s *shard) move(r *record, to state) {
+	s.count[r.state]--
+	s.count[to]++
+	r.state = to
+}
+
+// forget drops what is known of tasks that finished before then, and of the oldest of too
+// many. The shard is locked.
+func (s *shard) forget(then time.Duration) {
+	// Number and bytes are bounds as well as the age, or short tasks would fill the memory long before
+	// their hour is over.
+	for {
+		n := s.finished.len()
+		if n == 0 || n <= maxDone/shards && s.kept <= maxKept/shards && s.finished.list()[0].at >= then {
+			return
+		}
+		f := s.finished.list()[0]
+		p := s.page(f.number)
+		e := &p.entries[f.number/shards%pageSize]
+		s.count[e.state]--
+		s.kept -= e.result.size()
+		*e = entry{}
+		if p.known--; p.known == 0 {
+			delete(s.pages, p.number)
+			s.latest = nil
+		}
+		s.finished.drop(1)
+	}
+}
+
+// forget drops from all shards what is too old. Whoever submits to a shard or asks it does that, too,
+// but a queue that has become idle would keep all its results until then.
+func (v *volatile) forget() {
+	then := time.Since(v.opened) - v.cfg.Retention
+	for i := range v.shards {
+		s := &v.shards[i]
+		s.mu.Lock()
+		s.forget(then)
+		s.mu.Unlock()
+	}
+}

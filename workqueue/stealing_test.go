@@ -1,0 +1,223 @@
+package workqueue
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A node has died and nobody knows it yet.
+func TestAnAskWithoutAnAnswerHoldsUpNobody(t *testing.T) {
+	for range 10 {
+		bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
+			w.set(func() { nodes[4].peer.down = true })
+			runs := newRuns()
+			qs, stop := serve(t, nodes[:4], Config{Mode: Volatile}, 4, func(n string) Handler[load] { return runs.handler(n, 5*time.Millisecond) })
+			defer stop()
+			for _, id := range submitAll(t, qs[0], 500) {
+				_, err := qs[0].Wait(t.Context(), id)
+				require.NoError(t, err)
+			}
+			for _, n := range nodes[:4] {
+				require.Greater(t, runs.startedOn(n.peer.name), 50, n.peer.name)
+			}
+			w.set(func() { nodes[4].peer.down = false })
+		})
+	}
+}
+
+// The submitter stands still for a while: others take it for dead, and it does not take them for dead.
+func TestAnOriginThatWasTakenForDeadLosesNothing(t *testing.T) {
+	for _, c := range []struct {
+		dead     time.Duration
+		attempts int
+	}{{3 * time.Second, 1}, {10 * time.Minute, 2}} {
+		t.Run(c.dead.String(), func(t *testing.T) {
+			bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+				runs := newRuns()
+				_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 4, func(n string) Handler[load] { return runs.handler(n, 2*time.Second) })
+				defer stop()
+				q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+				require.NoError(t, err)
+				ids := submitAll(t, q, 8)
+				pass(time.Second)
+				w.bury(nodes[0])
+				pass(c.dead)
+				w.set(func() { nodes[0].peer.alive = true })
+				w.change()
+				most := 0
+				for _, id := range ids {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					r, err := q.Wait(ctx, id)
+					cancel()
+					require.NoError(t, err)
+					require.Equal(t, "done", r.State)
+					most = max(most, r.Attempts)
+				}
+				require.Equal(t, c.attempts, most, "what ended meanwhile is told for a while, and then forgotten")
+				runs.noAttemptTwice(t)
+			})
+		})
+	}
+}
+
+// One node works, another one submits, three others do neither.
+func TestWhoWorksFindsWhoSubmits(t *testing.T) {
+	for range 10 {
+		bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
+			runs := newRuns()
+			_, stop := serve(t, nodes[1:2], Config{Mode: Volatile}, 2, func(n string) Handler[load] { return runs.handler(n, 0) })
+			defer stop()
+			pass(time.Second)
+			q, err := Open[load](nodes[4], "jobs", Config{Mode: Volatile})
+			require.NoError(t, err)
+			id, err := q.Submit(t.Context(), load{1})
+			require.NoError(t, err)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			_, err = q.Wait(ctx, id)
+			require.NoError(t, err)
+		})
+	}
+}
+
+// The news of a task goes to a node that has no room any more, or is gone, while another is idle.
+func TestNewsOfATaskReachWhoIsIdle(t *testing.T) {
+	for range 10 {
+		bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
+			runs := newRuns()
+			qs, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, time.Minute) })
+			defer stop()
+			q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+			require.NoError(t, err)
+			pass(time.Second)
+			_, err = qs[0].Submit(t.Context(), load{1}) // n1 is busy with a task of its own
+			require.NoError(t, err)
+			pass(time.Second)
+			_, err = q.Submit(t.Context(), load{2})
+			require.NoError(t, err)
+			pass(100 * time.Millisecond)
+			require.Equal(t, 1, runs.startedOn("n2"))
+		})
+	}
+}
+
+// Who submits has told everybody before anybody worked.
+func TestWhoComesToWorkFindsWhatHasWaited(t *testing.T) {
+	for range 5 {
+		bubble(t, 16, func(t *testing.T, w *world, nodes []*node) {
+			q, err := Open[load](nodes[7], "jobs", Config{Mode: Volatile})
+			require.NoError(t, err)
+			_, err = q.Submit(t.Context(), load{1})
+			require.NoError(t, err)
+			pass(time.Minute)
+			runs := newRuns()
+			_, stop := serve(t, nodes[:1], Config{Mode: Volatile}, 2, func(n string) Handler[load] { return runs.handler(n, 0) })
+			defer stop()
+			pass(100 * time.Millisecond)
+			require.Equal(t, 1, runs.count())
+		})
+	}
+}
+
+func TestThievesAskInTheirZoneFirstAndOnlyThereIfTold(t *testing.T) {
+	for _, only := range []bool{false, true} {
+		t.Run(fmt.Sprint(only), func(t *testing.T) {
+			bubble(t, 6, func(t *testing.T, w *world, nodes []*node) {
+				w.set(func() {
+					for i, n := range nodes {
+						n.zone = []string{"a", "b"}[i%2]
+						n.peer.zone = n.zone
+					}
+				})
+				cfg := Config{Mode: Volatile, Steal: Steal{SameZone: only}}
+				var qs []*Queue[load]
+				for _, n := range nodes[1:] {
+					q, err := Open[load](n, "jobs", cfg)
+					require.NoError(t, err)
+					submitAll(t, q, 40)
+					qs = append(qs, q)
+				}
+				runs := newRuns()
+				_, stop := serve(t, nodes[:1], cfg, 4, func(n string) Handler[load] { return runs.handler(n, 100*time.Millisecond) })
+				defer stop()
+				left := func(k int) int {
+					st, err := qs[k-1].Stats(t.Context())
+					require.NoError(t, err)
+					return 40 - st.Done
+				}
+				pass(1900 * time.Millisecond)
+				require.Less(t, left(2)+left(4), 20)
+				require.Greater(t, left(1)+left(3)+left(5), 110, "but for what was taken before the first answers")
+				pass(time.Minute)
+				require.Zero(t, left(2)+left(4))
+				require.Equal(t, only, left(1)+left(3)+left(5) == 120)
+			})
+		})
+	}
+}
+
+func TestCancelledTasksHideNoneBehindThem(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		for range sweepAfter / 2 {
+			id, err := q.Submit(t.Context(), load{})
+			require.NoError(t, err)
+			require.NoError(t, q.Cancel(t.Context(), id, "no"))
+		}
+		id, err := q.Submit(t.Context(), load{})
+		require.NoError(t, err)
+		runs := newRuns()
+		_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, 0) })
+		defer stop()
+		began := time.Now()
+		_, err = q.Wait(t.Context(), id)
+		require.NoError(t, err)
+		require.Less(t, time.Since(began), time.Second)
+	})
+}
+
+// A node dies with many tasks, as machines do: another one runs all of them. When that dies, too, each
+// of them may have killed it, and they are given out one by one.
+func TestSuspectsHideNoOtherTaskBehindThem(t *testing.T) {
+	bubble(t, 4, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		runs := newRuns()
+		long := func(n string) Handler[load] {
+			return func(ctx context.Context, task *Task[load]) error {
+				return runs.handler(n, time.Duration(task.Payload.N)*time.Hour)(ctx, task)
+			}
+		}
+		_, stop := serve(t, nodes[1:2], Config{Mode: Volatile}, 200, long)
+		defer stop()
+		for range 200 {
+			_, err := q.Submit(t.Context(), load{1})
+			require.NoError(t, err)
+		}
+		pass(10 * time.Second)
+		require.Equal(t, 200, runs.runningOn("n1"))
+		nodes[1].kill()
+		w.bury(nodes[1])
+		_, stop = serve(t, nodes[2:3], Config{Mode: Volatile}, 200, long)
+		defer stop()
+		pass(10 * time.Second)
+		require.Equal(t, 200, runs.runningOn("n2"))
+		nodes[2].kill()
+		w.bury(nodes[2])
+		_, stop = serve(t, nodes[3:], Config{Mode: Volatile}, 2, long)
+		defer stop()
+		pass(10 * time.Second)
+		require.Equal(t, 1, runs.runningOn("n3"))
+		began := time.Now()
+		id, err := q.Submit(t.Context(), load{0})
+		require.NoError(t, err)
+		_, err = q.Wait(t.Context(), id)
+		require.NoError(t, err)
+		require.Less(t, time.Since(began), 10*time.Second)
+	})
+}

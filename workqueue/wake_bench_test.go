@@ -1,0 +1,105 @@
+package workqueue
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// nobody keeps no records: what is left is the executor.
+type nobody struct {
+	keeper
+	parked atomic.Int64 // how often a worker ran out of work, among others
+}
+
+func (*nobody) begin(ctx context.Context, _ *job) (context.Context, context.CancelFunc, bool) {
+	return ctx, func() {}, true
+}
+func (*nobody) end(*job, verdict) {}
+func (*nobody) release(*job)      {}
+func (k *nobody) hungry()         { k.parked.Add(1) }
+
+// bare runs so many workers of an executor alone until the returned function is called.
+func bare(e *Engine, workers int, run func()) (x *executor, stop func()) {
+	x = newExecutor("bare", Config{})
+	x.keeper = &nobody{}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		_ = x.serve(ctx, e, Workers{N: workers, Drain: time.Minute}, func(context.Context, *job) verdict { run(); return verdict{end: done} })
+	})
+	return x, func() { cancel(); wg.Wait() }
+}
+
+func TestWorkersWithoutWorkDoNotWakeUp(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		ran := make(chan struct{})
+		x, stop := bare(nodes[0].Engine, 8, func() { ran <- struct{}{} })
+		defer stop()
+		parked := &x.keeper.(*nobody).parked
+		x.add(&job{})
+		<-ran
+		pass(time.Second)
+		before := parked.Load()
+		require.Positive(t, before)
+		pass(time.Hour)
+		require.Equal(t, before, parked.Load(), "who wakes up without work parks again")
+	})
+}
+
+// BenchmarkExecutor is the executor of a queue without its records, beside a goroutine for each
+// task; one op is one task that does nothing. It looks at the clock before and after each, to know
+// how many tasks are worth keeping ahead; forkjoin does not, and is for tasks as short as that. A
+// goroutine is the most that one may cost here.
+func BenchmarkExecutor(b *testing.B) {
+	b.Run("workers", func(b *testing.B) {
+		var left sync.WaitGroup
+		x, stop := bare(fast(b, 1)[0].Engine, runtime.GOMAXPROCS(0), left.Done)
+		defer stop()
+		b.ReportAllocs()
+		b.ResetTimer()
+		left.Add(b.N)
+		for range b.N {
+			x.add(&job{})
+		}
+		left.Wait()
+	})
+	b.Run("goroutines", func(b *testing.B) {
+		var left sync.WaitGroup
+		b.ReportAllocs()
+		for range b.N {
+			left.Go(func() {})
+		}
+		left.Wait()
+	})
+}
+
+// BenchmarkWake is how long a function waits to be started on an idle executor, and as a goroutine
+// of its own. Twice the p50 of that is the most that it may be. One op is one of each.
+func BenchmarkWake(b *testing.B) {
+	started := make(chan time.Time, 1)
+	x, stop := bare(fast(b, 1)[0].Engine, runtime.GOMAXPROCS(0), func() { started <- time.Now() })
+	defer stop()
+	var woken, made []time.Duration
+	for b.Loop() {
+		<-time.After(200 * time.Microsecond) // all workers are parked again
+		began := time.Now()
+		x.add(&job{})
+		woken = append(woken, (<-started).Sub(began))
+		<-time.After(200 * time.Microsecond)
+		began = time.Now()
+		go func() { started <- time.Now() }() // the next line waits for it
+		made = append(made, (<-started).Sub(began))
+	}
+	slices.Sort(woken)
+	slices.Sort(made)
+	b.ReportMetric(float64(woken[len(woken)/2]), "ns-p50-worker")
+	b.ReportMetric(float64(made[len(made)/2]), "ns-p50-goroutine")
+	b.ReportMetric(float64(woken[len(woken)/2])/float64(made[len(made)/2]), "x-of-goroutine")
+}
