@@ -1,21 +1,10 @@
 package workqueue
 
 import (
-	"fmt"
 	"reflect"
 
 	"github.com/clatter-go/clatter/internal/wire"
 )
-
-// decode reads a payload. What a type does to decode itself must not harm the host.
-func decode(b []byte, into any) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("decode %T: it panicked: %v", into, p)
-		}
-	}()
-	return wire.Unmarshal(b, into)
-}
 
 // checkType says why values of a type cannot be payloads, results or checkpoints; nil if they can. Of
 // payloads it is asked when a queue is opened: later the first task would find out, and then every

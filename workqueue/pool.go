@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/deque"
+	"github.com/clatter-go/clatter/internal/wire"
 )
 
 // pool is the workers of one Handle call.
@@ -220,7 +221,7 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) verdict {
 		}()
 		// A payload that does not decode is a failed attempt and not a lost task: another version of
 		// the service may know how to read it.
-		err := decode(j.payload, &t.Payload)
+		err := wire.Unmarshal(j.payload, &t.Payload)
 		unread := err != nil
 		if !unread {
 			err = q.call(ctx, h, t)

@@ -18,8 +18,8 @@ type Host interface{ Queues() *Engine }
 // that is nil comes back as one to a struct of zeros, since its fields stand among the others.
 //
 // T may change between versions of a program that run side by side: unknown fields are skipped,
-// missing ones are zero, and a number may get wider. It must not get narrower: what does not
-// fit loses its upper bits without an error.
+// missing ones are zero, and an integer may change its kind. A value for which the reader's kind has
+// no room is never cut: the attempt fails with the name of the field, and no handler sees it.
 type Queue[T any] struct {
 	name     string
 	cfg      Config

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/wire"
 )
 
 // Reservation is a task that the caller of [Queue.Reserve] has until Ack, Nack, or the end of
@@ -87,7 +88,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	}
 	select {
 	case r := <-got:
-		if err := decode(r.job.payload, &r.Payload); err != nil {
+		if err := wire.Unmarshal(r.job.payload, &r.Payload); err != nil {
 			return nil, q.failed("reserve from", errors.Join(err, r.Nack(ctx, err)))
 		}
 		return r, nil

@@ -12,8 +12,8 @@ import (
 
 // Map is a KV whose values are of type T, encoded as msgpack with field names, so
 // that programs of different versions may read one another's: unknown fields are
-// skipped, missing ones are zero. A number may get wider and must not get narrower: what does
-// not fit loses its upper bits without an error.
+// skipped, missing ones are zero. An integer may change its kind: a value for which the reader's
+// kind has no room is an error that names the field.
 //
 // All lists and maps of a value have at most 65536 elements together, and are nested at most 32
 // deep: more is [consensus.ErrInvalid].

@@ -23,6 +23,7 @@ var decoding = []string{
 var fuzzed = map[string][]string{
 	"internal/wire/canonical.go":              {"internal/wire FuzzCheck"},
 	"internal/wire/check.go":                  {"internal/wire FuzzCheck"},
+	"internal/wire/fits.go":                   {"internal/wire FuzzFits"},
 	"internal/wire/frame.go":                  {"internal/wire FuzzFrame"},
 	"internal/wire/msgpack.go":                {"internal/wire FuzzCheck"},
 	"internal/wire/rpc.go":                    {"internal/wire FuzzRPCHeader"},
@@ -79,7 +80,8 @@ var fuzzed = map[string][]string{
 	"workqueue/durable.go":                    {"internal/machine FuzzMessage"},
 	"workqueue/cron.go":                       {"internal/machine FuzzMessage"},
 	"workqueue/hand.go":                       {"internal/machine FuzzMessage"},
-	"workqueue/payload.go":                    {"internal/wire FuzzCheck"},
+	"workqueue/pool.go":                       {"internal/wire FuzzCheck"},
+	"workqueue/reserve.go":                    {"internal/wire FuzzCheck"},
 	"workqueue/control.go":                    {"internal/machine FuzzMessage", "internal/wire FuzzCheck"},
 	"node/backup.go":                          {"node FuzzBackup", "internal/machine FuzzBackup"},
 	"node/admin.go":                           {"internal/machine FuzzMessage"},

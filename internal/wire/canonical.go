@@ -18,15 +18,15 @@ func Canonical(b []byte) []byte {
 // canonical appends the first value of b, which was checked, and returns what is behind it.
 func canonical(out, b []byte) (all, rest []byte) {
 	w := walk{rest: b, budget: MaxElements}
-	_ = w.value() // it steps over the head of a list or a map, and notes how many values that has
-	out, rest = append(out, b[:len(b)-len(w.rest)]...), w.rest
-	if first := b[0]; first&0xf0 != 0x80 && first != 0xde && first != 0xdf {
-		for range w.open[1] {
+	head, values := w.next()
+	out, rest = append(out, head...), w.rest
+	if !isMap(head[0]) {
+		for range values {
 			out, rest = canonical(out, rest)
 		}
 		return out, rest
 	}
-	entries := make([][]byte, w.open[1]/2)
+	entries := make([][]byte, values/2)
 	for i := range entries {
 		entries[i], rest = canonical(nil, rest)
 		entries[i], rest = canonical(entries[i], rest)

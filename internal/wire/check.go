@@ -89,6 +89,17 @@ func (w *walk) value() error {
 	return fmt.Errorf("msgpack: byte 0x%02x begins no value: %w", c, ErrMalformed)
 }
 
+// next is value for who recurses through what was checked. It returns what it has stepped over, which
+// of a list or a map is the head, and how many values follow inside of that.
+func (w *walk) next() (head []byte, values int) {
+	from := w.rest
+	w.depth, w.open[1] = 0, 0
+	_ = w.value() // Check has found no fault
+	return from[:len(from)-len(w.rest)], int(w.open[1])
+}
+
+func isMap(first byte) bool { return first&0xf0 == 0x80 || first == 0xde || first == 0xdf }
+
 // length reads a length of 1, 2 or 4 bytes. The format has no longer ones, so neither doubling it
 // for a map nor adding the fixed bytes can overflow 64 bits.
 func (w *walk) length(size int) (uint64, error) {

@@ -105,15 +105,26 @@ func Marshal(v any) ([]byte, error) {
 
 // Unmarshal decodes b, which must be exactly one msgpack value within the limits of
 // [Check], into v. Fields that v does not have are skipped, fields that b does not
-// have stay as they are. Every error Is [ErrMalformed] or [ErrTooLarge].
-func Unmarshal(b []byte, v any) error {
+// have stay as they are, an integer for which v has no room is an error. Every error Is
+// [ErrMalformed] or [ErrTooLarge].
+func Unmarshal(b []byte, v any) (err error) {
+	// Types that decode themselves may panic, and msgpack does at a list as the key of a map. Bytes
+	// that another node has written must not end this one.
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("decode %T: %w: it panicked: %v", v, ErrMalformed, p)
+		}
+	}()
 	if err := Check(b, MaxElements); err != nil {
 		return fmt.Errorf("decode %T: %w", v, err)
+	}
+	if err := fits(b, reflect.TypeOf(v)); err != nil {
+		return fmt.Errorf("decode %T: %w: %w", v, ErrMalformed, err)
 	}
 	r := readers.Get().(*reader)
 	r.in.Reset(b)
 	r.dec.Reset(&r.in)
-	err := r.dec.Decode(v)
+	err = r.dec.Decode(v)
 	left := r.in.Len()
 	if err != nil {
 		return fmt.Errorf("decode %T: %w: %w", v, ErrMalformed, err)

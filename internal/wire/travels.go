@@ -76,7 +76,7 @@ func (seen travelling) check(t reflect.Type, at string, fixed bool) error {
 		if endless(t) {
 			return fmt.Errorf("%s is a %v, whose embedded structs come round in a circle: a field with a name of its own can close it", at, t)
 		}
-		if name := twice(names(t)); name != "" {
+		if name := twice(fields(t)); name != "" {
 			return fmt.Errorf("%s has two fields that are encoded as %q: one would be lost, unless a msgpack tag gives it another name", at, name)
 		}
 		for f := range exported(t) {
@@ -135,29 +135,39 @@ func endless(t reflect.Type, outer ...reflect.Type) bool {
 	return false
 }
 
-// names lists what the fields are called when they are encoded, as msgpack does it: those of an
-// embedded struct stand among the others, unless one of them is there already and no tag demands it.
-func names(t reflect.Type) (all []string) {
+// fields lists what is encoded of a struct, as msgpack does it: the fields of an embedded struct stand
+// among the others, unless one of their names is there already and no tag demands it.
+func fields(t reflect.Type) (all []reflect.StructField) {
 	for f := range exported(t) {
-		tag, options, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
 		if in := embedded(f); in != nil {
-			within := names(in)
-			if strings.Contains(options, "inline") || twice(append(slices.Clone(all), within...)) == "" {
-				all = append(all, within...)
+			_, options, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
+			if both := slices.Concat(all, fields(in)); strings.Contains(options, "inline") || twice(both) == "" {
+				all = both
 				continue
 			}
 		}
-		all = append(all, cmp.Or(tag, f.Name))
+		all = append(all, f)
 	}
 	return all
 }
 
+// name is what a field is called when it is encoded.
+func name(f reflect.StructField) string {
+	tag, _, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
+	if strings.HasPrefix(tag, "alias:") { // an option, which may stand first
+		tag = ""
+	}
+	return cmp.Or(tag, f.Name)
+}
+
 // twice returns the first name that is there before, or "".
-func twice(names []string) string {
-	for i, name := range names {
-		if slices.Contains(names[:i], name) {
-			return name
+func twice(fields []reflect.StructField) string {
+	seen := map[string]bool{}
+	for _, f := range fields {
+		if seen[name(f)] {
+			return name(f)
 		}
+		seen[name(f)] = true
 	}
 	return ""
 }

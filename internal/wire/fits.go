@@ -1,0 +1,167 @@
+package wire
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
+)
+
+// fits refuses an integer of b for which its place in a t has no room. msgpack would store its low bits
+// and say nothing: once a program has made a field wider, its version before would read 300 as 44, and
+// work with that. b must have passed Check, which bounds the recursion.
+func fits(b []byte, t reflect.Type) error {
+	w := walk{rest: b, budget: MaxElements}
+	return w.fit(shapeOf(t))
+}
+
+// shape says where a type has integers, so that no value has to ask reflect for fields and methods.
+// Whatever is nil has room for everything.
+type shape struct {
+	integer   reflect.Type      // the type itself, if it is one
+	signed    bool              // and whether it may be negative
+	key, elem *shape            // of a map, a slice or an array
+	named     map[string]*shape // fields of a struct
+	ordered   []*shape          // the same, for a struct that comes as a list
+}
+
+var shapes sync.Map // by reflect.Type
+
+func shapeOf(t reflect.Type) *shape {
+	s, known := shapes.Load(t)
+	if !known {
+		s, _ = shapes.LoadOrStore(t, shaping{}.of(t))
+	}
+	return s.(*shape)
+}
+
+// shaping has the shapes that were begun, because a type may contain itself.
+type shaping map[reflect.Type]*shape
+
+func (seen shaping) of(t reflect.Type) *shape {
+	// Bounded, since a pointer type may point to itself.
+	for i := 0; i < MaxDepth && t != nil && t.Kind() == reflect.Pointer; i++ {
+		t = t.Elem()
+	}
+	// What decodes itself gives numbers a meaning of its own.
+	if s, begun := seen[t]; begun || t == nil || way(t, 1) >= 0 {
+		return s
+	}
+	s := &shape{}
+	seen[t] = s
+	switch kind := t.Kind(); {
+	case kind >= reflect.Int && kind <= reflect.Uint64:
+		s.integer, s.signed = t, kind <= reflect.Int64
+	case kind == reflect.Slice || kind == reflect.Array:
+		s.elem = seen.of(t.Elem())
+	case kind == reflect.Map:
+		s.key, s.elem = seen.of(t.Key()), seen.of(t.Elem())
+	case kind == reflect.Struct && !endless(t):
+		seen.fill(s, t)
+	}
+	return s
+}
+
+// fill notes the fields of a struct under all names that the decoder takes for them.
+func (seen shaping) fill(s *shape, t reflect.Type) {
+	s.named = map[string]*shape{}
+	for f := range exported(t) {
+		if embedded(f) != nil {
+			s.named[name(f)] = seen.of(f.Type)
+		}
+		if _, alias, has := strings.Cut(f.Tag.Get("msgpack"), "alias:"); has {
+			alias, _, _ = strings.Cut(alias, ",")
+			s.named[alias] = seen.of(f.Type)
+		}
+	}
+	for _, f := range fields(t) {
+		s.named[name(f)] = seen.of(f.Type)
+		s.ordered = append(s.ordered, seen.of(f.Type))
+	}
+}
+
+// fit steps over the next value. One of another kind than its place is left to the decoder, which
+// refuses it.
+func (w *walk) fit(s *shape) error {
+	if s == nil {
+		s = &shape{}
+	}
+	head, values := w.next()
+	if isMap(head[0]) {
+		return w.fitEntries(s, values/2)
+	}
+	for i := range values {
+		elem := s.elem
+		if i < len(s.ordered) {
+			elem = s.ordered[i]
+		}
+		if err := w.fit(elem); err != nil {
+			return err
+		}
+	}
+	if s.integer == nil {
+		return nil
+	}
+	return s.holds(head)
+}
+
+// fitEntries names the fields on the way to a fault, and no keys of maps: those are the user's data.
+func (w *walk) fitEntries(s *shape, n int) error {
+	for range n {
+		from := w.rest
+		if err := w.fit(s.key); err != nil {
+			return err
+		}
+		key := content(from[:len(from)-len(w.rest)])
+		if field := s.named[string(key)]; field != nil {
+			if err := w.fit(field); err != nil {
+				return fmt.Errorf("%s: %w", key, err)
+			}
+		} else if err := w.fit(s.elem); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// holds compares an encoded value with the range of an integer type.
+func (s *shape) holds(value []byte) error {
+	n, negative := integer(value)
+	bits := s.integer.Bits()
+	if s.signed {
+		bits--
+	}
+	switch {
+	case negative && (!s.signed || ^n>>bits != 0):
+		return fmt.Errorf("%d overflows %v", int64(n), s.integer)
+	case !negative && n>>bits != 0:
+		return fmt.Errorf("%d overflows %v", n, s.integer)
+	}
+	return nil
+}
+
+// integer reads an encoded value in two's complement; what is no integer is 0.
+func integer(value []byte) (n uint64, negative bool) {
+	switch c := value[0]; {
+	case msgpcode.IsFixedNum(c):
+		return uint64(int8(c)), int8(c) < 0
+	case c < msgpcode.Uint8 || c > msgpcode.Int64:
+		return 0, false
+	case c >= msgpcode.Int8 && int8(value[1]) < 0:
+		n, negative = ^n, true
+	}
+	for _, b := range value[1:] {
+		n = n<<8 | uint64(b)
+	}
+	return n, negative
+}
+
+// content returns an encoded value without its first byte and its length.
+func content(value []byte) []byte {
+	if i := int(value[0] - 0xc0); i < len(heads) {
+		return value[1+heads[i].size:]
+	}
+	return value[1:]
+}
