@@ -39,7 +39,7 @@
 // # Where things are
 //
 //	the public face   queue.go, task.go, options.go, config.go; control.go for who looks after it
-//	a node's work     engine.go has the queues, executor.go the jobs of one, pool.go its handlers
+//	a node's work     engine.go has the queues, executor.go the jobs of one, worker.go finds them, pool.go runs them
 //	durable tasks     durable.go submits, lease.go and hand.go have the claims, want.go asks for more
 //	volatile tasks    volatile.go, shard.go and expire.go at their origin, lane.go what it gave to others
 //	stealing          thief.go asks, report.go tells how it ended, lifeline.go who waits for work

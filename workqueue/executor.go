@@ -3,7 +3,6 @@ package workqueue
 import (
 	"bytes"
 	"context"
-	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
@@ -95,8 +94,8 @@ type keeper interface {
 // Who finds nothing parks. Who adds a job wakes one worker, unless one is searching
 // already; who finds a job while it searches wakes the next. Adding counts the job
 // before it looks for parked workers, and parking is announced before the count is
-// looked at: one of the two sees the other. How many search at once has no bound of its own:
-// who runs out of work looks once more before it parks, and the parked come one by one.
+// looked at: one of the two sees the other. Only who searches steals, and those are few
+// however many workers there are: see [deque.Searchers].
 type executor struct {
 	queue  string
 	cfg    Config
@@ -110,7 +109,7 @@ type executor struct {
 	ready     atomic.Int64 // jobs in the inbox and the rings, or about to be
 	own       atomic.Int64 // those of them whose records are here; the others were given to this node
 	parked    atomic.Int32
-	searching atomic.Int32
+	searching deque.Searchers
 	running   atomic.Int32
 	lent      atomic.Int32              // workers of the crew that run one task
 	stuck     atomic.Int32              // workers that take nothing more: their handler was given up, or they had one task
@@ -132,6 +131,7 @@ func newExecutor(queue string, cfg Config) *executor {
 	// The timer is made stopped: only watch may start it, or an executor that never had a job
 	// would wake up for ever.
 	x := &executor{queue: queue, cfg: cfg}
+	x.searching.Processors = runtime.GOMAXPROCS(0)
 	x.inbox.init()
 	x.workers.Store(new([]*worker))
 	x.shedder = time.AfterFunc(time.Hour, x.shed)
@@ -244,7 +244,7 @@ func (x *executor) wake() {
 	// The first look is one load, because nearly always nobody is parked. One searcher is enough:
 	// who finds work while it searches wakes the next, so that the crew wakes up one by one and
 	// as fast as there is work, and never all at once for one job.
-	if x.parked.Load() == 0 || x.searching.Load() != 0 || !x.searching.CompareAndSwap(0, 1) {
+	if x.parked.Load() == 0 || !x.searching.First() {
 		return
 	}
 	x.mu.Lock()
@@ -252,7 +252,7 @@ func (x *executor) wake() {
 	if n == 0 {
 		// Under the lock: who parks next must not find a searcher that does not search, or nobody would
 		// wake it for what comes then.
-		x.searching.Add(-1)
+		x.searching.Leave()
 		x.mu.Unlock()
 		return
 	}
@@ -339,153 +339,4 @@ func youngest(crew []*worker) int64 {
 		last = max(last, began)
 	}
 	return time.Now().UnixNano() - last // a rough measure: a step of the clock does no harm
-}
-
-const (
-	ringSize = 256
-	refill   = 64 // most jobs moved from the inbox at once
-)
-
-// worker runs one job at a time.
-type worker struct {
-	executor *executor
-	pool     *pool
-	ring     *deque.Ring[*job]
-	wakeup   chan struct{} // 1: token of whoever took it off the idle list
-	// An array of its own, since a worker that steals must not allocate; half a ring is the most
-	// that a steal can yield.
-	loot     [ringSize / 2]*job
-	finished bool // its loop returned
-	current  atomic.Pointer[job]
-	leash    atomic.Pointer[leash] // of the current job, if it is volatile
-	leashes  []leash               // to be used
-	began    atomic.Int64          // the running attempt, Unix ns; 0 while there is none
-}
-
-// next returns the job to run, or nil when the pool stops.
-func (w *worker) next() *job {
-	x := w.executor
-	for looking := false; ; {
-		if w.pool.stopped() {
-			// Whoever added a job meanwhile saw this worker searching and woke nobody.
-			if looking {
-				x.searching.Add(-1)
-				x.wake()
-			}
-			return nil
-		}
-		if j := w.take(); j != nil {
-			// Looked at again with the job in hand: a pool that was dismissed in between must not start
-			// it, because its Handle call has promised to start nothing more.
-			if w.pool.stopped() {
-				x.inbox.push(j)
-				continue
-			}
-			x.ready.Add(-1)
-			// The last searcher to find something wakes the next one, because whoever added jobs
-			// meanwhile saw it searching and woke nobody.
-			if looking && x.searching.Add(-1) == 0 && x.ready.Load() > 0 {
-				x.wake()
-			}
-			return j
-		}
-		if !looking {
-			x.searching.Add(1)
-			looking = true
-			continue
-		}
-		looking = w.park()
-	}
-}
-
-// park waits until there may be work; true: and counts as searching.
-func (w *worker) park() bool {
-	x := w.executor
-	x.mu.Lock()
-	x.idle = append(x.idle, w)
-	x.parked.Add(1)
-	x.mu.Unlock()
-	// Parked first and only then no longer searching: in the other order a job could be added
-	// between the two by somebody who sees neither a searcher nor a sleeper.
-	x.searching.Add(-1)
-	// Now the keeper may be asked for more, since nothing is here. It does not block.
-	x.keeper.hungry()
-	if x.ready.Load() > 0 && x.unpark(w) { // it came in between, or is being moved
-		x.searching.Add(1)
-		runtime.Gosched()
-		return true
-	}
-	select {
-	case <-w.wakeup:
-		return true
-	case <-w.pool.stopping:
-		if x.unpark(w) {
-			return false
-		}
-		// Who took us off the list is about to send: not taking it would leave a token for a worker
-		// that is gone.
-		<-w.wakeup // on its way
-		return true
-	}
-}
-
-// take looks for a job where that costs the least and disturbs nobody: in the own ring, then in
-// the inbox, and in the rings of others last.
-func (w *worker) take() *job {
-	if j, ok := w.ring.Shift(); ok {
-		return j
-	}
-	first := w.executor.inbox.take()
-	if first == nil {
-		return w.steal()
-	}
-	// A fair share and no more: a worker that took all of the inbox would have to be stolen from
-	// at once.
-	share := min(w.executor.ready.Load()/int64(max(1, len(w.executor.crew()))), refill)
-	for range share - 1 {
-		j := w.executor.inbox.take()
-		if j == nil {
-			break
-		}
-		w.keep(j)
-	}
-	return first
-}
-
-// keep puts j in the ring, or where anybody finds it.
-func (w *worker) keep(j *job) {
-	if !w.ring.Push(j) {
-		w.executor.inbox.push(j)
-	}
-}
-
-// steal takes half of another worker's ring.
-func (w *worker) steal() *job {
-	crew := w.executor.crew()
-	if len(crew) == 0 {
-		return nil
-	}
-	// From a random place on, or all thieves would rob the first worker.
-	from := rand.IntN(len(crew))
-	for i := range crew {
-		victim := crew[(from+i)%len(crew)]
-		if victim == w {
-			continue
-		}
-		n, again := victim.ring.Steal(w.loot[:])
-		for again {
-			n, again = victim.ring.Steal(w.loot[:])
-		}
-		if n == 0 {
-			continue
-		}
-		for _, j := range w.loot[1:n] {
-			w.keep(j)
-		}
-		first := w.loot[0]
-		// Or the array would keep the jobs, and all they hold, until the next steal.
-		clear(w.loot[:n])
-		return first
-	}
-	return nil
 }

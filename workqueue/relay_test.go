@@ -66,8 +66,7 @@ func TestAJobThatMeetsAVainWakeUpIsStarted(t *testing.T) {
 	x.parked.Store(1) // somebody who takes itself off the list before wake has the lock
 	relay(&x.mu, func() { x.parked.Store(1); x.wake() }, func() {
 		x.parked.Store(0)
-		x.searching.Add(1)
-		w.park()
+		w.park(x.searching.Enter())
 		woken <- true
 	}, func() {
 		x.add(&job{})

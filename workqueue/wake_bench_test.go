@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
@@ -102,4 +103,23 @@ func BenchmarkWake(b *testing.B) {
 	b.ReportMetric(float64(woken[len(woken)/2]), "ns-p50-worker")
 	b.ReportMetric(float64(made[len(made)/2]), "ns-p50-goroutine")
 	b.ReportMetric(float64(woken[len(woken)/2])/float64(made[len(made)/2]), "x-of-goroutine")
+}
+
+// BenchmarkTrickle is one task at a time for many workers, as handlers that mostly wait for others have
+// them. What a task costs must not grow with those that are idle.
+func BenchmarkTrickle(b *testing.B) {
+	for _, workers := range []int{2, 64, 2048} {
+		b.Run(fmt.Sprintf("workers=%d", workers), func(b *testing.B) {
+			ran := make(chan struct{}, 1)
+			x, stop := bare(fast(b, 1)[0].Engine, workers, func() { ran <- struct{}{} })
+			defer stop()
+			for int(x.parked.Load()) < workers {
+				runtime.Gosched()
+			}
+			for b.Loop() {
+				x.add(&job{})
+				<-ran
+			}
+		})
+	}
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/clatter-go/clatter/internal/deque"
 )
 
 // ErrClosed is returned by Run on a pool that was closed.
@@ -39,7 +41,7 @@ type Pool struct {
 	workers []*Worker
 	done    sync.WaitGroup
 
-	searching atomic.Int32 // workers that look for work
+	searching deque.Searchers
 	parked    atomic.Int32 // workers on the two lists
 
 	mu      sync.Mutex // guards what follows
@@ -56,6 +58,7 @@ func New(workers int) *Pool {
 		workers = runtime.GOMAXPROCS(0)
 	}
 	p := &Pool{workers: make([]*Worker, workers)}
+	p.searching.Processors = min(workers, runtime.GOMAXPROCS(0))
 	for i := range p.workers {
 		p.workers[i] = newWorker(p, uint32(i))
 	}
@@ -173,7 +176,7 @@ func (p *Pool) first() (t task, over bool) {
 
 // wake wakes a parked worker if nobody is looking for work: who finds some wakes the next.
 func (p *Pool) wake() {
-	if p.parked.Load() == 0 || p.searching.Load() != 0 || !p.searching.CompareAndSwap(0, 1) {
+	if p.parked.Load() == 0 || !p.searching.First() {
 		return
 	}
 	p.mu.Lock()
@@ -184,7 +187,7 @@ func (p *Pool) wake() {
 	n := len(*from)
 	if n == 0 {
 		// Under the lock: who parks next must not find a searcher that does not search.
-		p.searching.Add(-1)
+		p.searching.Leave()
 		p.mu.Unlock()
 		return
 	}

@@ -28,14 +28,13 @@ func TestABeginningWakesWhoIsIdleAlsoWhileSomebodySteals(t *testing.T) {
 	p.workers = []*Worker{waits, idle}
 	go waits.rest(endless{})
 	parked := func(n int32) {
-		require.Eventually(t, func() bool { return p.parked.Load() == n && p.searching.Load() < 2 }, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool { return p.parked.Load() == n }, time.Minute, time.Millisecond)
 	}
 	parked(1)
-	p.searching.Add(1) // as wake does it, up to where it sends the token
+	require.True(t, p.searching.First()) // as wake does it, up to where it sends the token
 	require.True(t, p.lift(waits))
-	p.searching.Add(1)
 	woken := make(chan bool)
-	go func() { idle.park(); close(woken) }()
+	go func() { idle.park(false); close(woken) }()
 	parked(1)
 	require.True(t, p.begin(&spawned{}))
 	waits.wakeup <- true
@@ -61,8 +60,7 @@ func TestABeginningThatMeetsAVainWakeUpIsRun(t *testing.T) {
 	go p.wake()
 	starve()
 	p.parked.Store(0)
-	p.searching.Add(1)
-	go func() { idle.park(); woken <- true }()
+	go func() { idle.park(false); woken <- true }()
 	starve()
 	p.mu.Unlock()
 	p.mu.Lock() // before wake, which finds that it has waited too long

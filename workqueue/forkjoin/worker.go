@@ -98,45 +98,41 @@ func (w *Worker) loop() {
 // find waits for something to do; nil when the pool is closed.
 func (w *Worker) find() task {
 	p := w.pool
-	p.searching.Add(1)
-	for {
+	for looking := p.searching.Enter(); ; looking = w.park(looking) {
 		t, over := p.first()
-		if t == nil {
+		if t == nil && looking {
 			t = w.steal()
 		}
-		if t != nil {
-			if p.searching.Add(-1) == 0 {
-				p.wake() // there may be more
-			}
-			return t
+		if t == nil && !over {
+			continue
 		}
-		if over {
-			p.searching.Add(-1)
-			return nil
+		if looking && p.searching.Leave() {
+			p.wake() // there may be more
 		}
-		w.park()
+		return t
 	}
 }
 
-// park waits until somebody has work, or the pool is closed.
-func (w *Worker) park() {
+// park waits until somebody has work, or the pool is closed. It is told whether the worker counts as
+// searching, and returns whether it does then.
+func (w *Worker) park(looking bool) bool {
 	p := w.pool
 	p.mu.Lock()
 	if p.closed {
 		p.mu.Unlock()
-		return
+		return looking
 	}
 	p.idle = append(p.idle, w)
 	p.parked.Add(1)
 	p.mu.Unlock()
 	// Announced before it looks once more: whoever adds work looks for the parked after that.
-	p.searching.Add(-1)
+	if looking {
+		p.searching.Leave()
+	}
 	if p.stealable() || p.begun() {
 		p.wake()
 	}
-	if !<-w.wakeup {
-		p.searching.Add(1)
-	}
+	return <-w.wakeup || p.searching.Enter()
 }
 
 // rest sleeps until x has ended or there is something to steal, which it returns.
@@ -154,7 +150,7 @@ func (w *Worker) rest(x joined) (t task) {
 	if <-w.wakeup {
 		t = w.steal()
 		// There may be more, or a run that came meanwhile and that this worker cannot begin.
-		if p.searching.Add(-1) == 0 && (t != nil || p.begun()) {
+		if p.searching.Leave() && (t != nil || p.begun() || p.stealable()) {
 			p.wake()
 		}
 	}
