@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -194,7 +195,12 @@ func (d *durable) submitIn(ctx context.Context, s *spec) error {
 	if s.named {
 		return invalid("OnceKey", "cannot be beside InTx: give kv.OnceKey to Txn, which names the whole transaction")
 	}
-	if err := d.settings(ctx, false); err != nil {
+	err := d.settings(ctx, false)
+	// Txn returns this error, and a Retry that brings the settings through would pass for its commit.
+	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil {
+		return d.engine.ledger.Unserved(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	ids := s.demands.ids

@@ -1,0 +1,51 @@
+package nodetest_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/transport/memnet"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// answeredLate returns a node with a session, and a ctx that ends before its next command is answered.
+func answeredLate(t *testing.T) (*node.Node, context.Context) {
+	c := nodetest.New(t, 3)
+	lead := c.Index(c.WaitLeader(t.Context()))
+	at := (lead + 1) % 3
+	_, err := c.Node(at).KV("").Put(t.Context(), "first", nil)
+	require.NoError(t, err)
+	c.SetLink(lead, at, memnet.Rule{Delay: 100 * time.Millisecond})
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	t.Cleanup(cancel)
+	return c.Node(at), ctx
+}
+
+// The first Submit sends the queue's settings. That those were applied says nothing of the transaction.
+func TestATransactionThatWasNeverSentIsNotCommittedByItsRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := answeredLate(t)
+		q, err := workqueue.Open[string](n, "mails", workqueue.Config{Concurrency: 2})
+		require.NoError(t, err)
+		_, err = n.KV("").Txn(ctx, func(tx *kv.Tx) error {
+			tx.Put("order", []byte("paid"))
+			_, err := q.Submit(ctx, "receipt", workqueue.InTx(tx))
+			return err
+		})
+		if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+			err = u.Retry(t.Context())
+		}
+		_, missing := n.KV("").Get(t.Context(), "order")
+		require.ErrorIs(t, missing, kv.ErrNotFound)
+		require.ErrorIs(t, err, consensus.ErrNoQuorum)
+	})
+}
