@@ -45,10 +45,14 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 			return s, err
 		},
 	}
-	if err := d.settings(ctx, false); err != nil {
-		return q.failed(fmt.Sprintf("cron %q of", name), err)
+	if err = d.settings(ctx, false); err == nil {
+		err = t.register(ctx)
 	}
-	if err := t.register(ctx); err != nil {
+	// To ask for that one command would leave a schedule that nobody runs.
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		err = consensus.NewUnknownError(u.Unwrap(), func(ctx context.Context) (any, error) { return nil, q.Cron(ctx, name, s, mk, c, opts...) })
+	}
+	if err != nil {
 		return q.failed(fmt.Sprintf("cron %q of", name), err)
 	}
 	if !d.run(t) {

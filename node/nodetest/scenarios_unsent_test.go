@@ -49,3 +49,19 @@ func TestATransactionThatWasNeverSentIsNotCommittedByItsRetry(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrNoQuorum)
 	})
 }
+
+func TestAScheduleRunsOnceTheRetryOfItsRegistrationHasSucceeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := answeredLate(t)
+		q, err := workqueue.Open[string](n, "mails", workqueue.Config{})
+		require.NoError(t, err)
+		err = q.Cron(ctx, "digest", workqueue.Every(time.Second), time.Time.String, workqueue.RunOnce)
+		var u *consensus.UnknownError
+		require.ErrorAs(t, err, &u)
+		require.NoError(t, u.Retry(t.Context()))
+		time.Sleep(5 * time.Second)
+		s, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		require.Positive(t, s.Ready)
+	})
+}
