@@ -159,6 +159,10 @@ func (b *Barrier) agree(ctx context.Context) error {
 		}
 		return err
 	})
+	// There is no place yet, and a Retry that brings the state through would pass for having entered.
+	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil {
+		return b.keeper.Unserved(ctx)
+	}
 	return err
 }
 

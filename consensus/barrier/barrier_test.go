@@ -367,3 +367,23 @@ func TestWhoAsksAgainWhetherAllHaveLeftTakesNobodyElseOut(t *testing.T) {
 		require.ErrorIs(t, b.Leave(t.Context()), consensus.ErrInvalid, "nobody is left")
 	})
 }
+
+// The first Enter of a name writes the number of parties down. That this was done lets nobody in.
+func TestNobodyEntersAloneByARetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		lead := c.Index(c.WaitLeader(t.Context()))
+		at := (lead + 1) % 3
+		c.SetLink(lead, at, memnet.Rule{Delay: 100 * time.Millisecond})
+		for d := 50 * time.Millisecond; d < time.Second; d += 50 * time.Millisecond {
+			_, err := c.Node(at).Barrier(d.String(), 2).Enter(within(t, d))
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+				require.Error(t, u.Retry(t.Context()), "given up after %v", d)
+			} else {
+				require.ErrorIs(t, err, consensus.ErrNoQuorum)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
