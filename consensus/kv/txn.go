@@ -34,8 +34,8 @@ type TxnOption interface{ txn(*request) }
 // Txn runs fn and commits what it wrote if nothing that it read has changed
 // meanwhile; if something has, fn runs again: it must not have other effects. An
 // error of fn ends the transaction without a trace. Whether it writes or not, what a run
-// that is not repeated has read was all there at one moment. The revision is that of the last
-// change, 0 if there was none.
+// that is not repeated has read was all there at one moment; so it is for one that fails, unless
+// the cluster cannot be asked any more. The revision is that of the last change, 0 if there was none.
 //
 // Tasks can be submitted with it, all or none: see workqueue.InTx.
 //
@@ -59,6 +59,10 @@ func (k *KV) Txn(ctx context.Context, fn func(*Tx) error, opts ...TxnOption) (Re
 		began := time.Now()
 		tx := &Tx{ctx: ctx, kv: k, reads: map[string]seen{}}
 		txn, err := tx.run(fn, &r)
+		if err != nil && tx.outdated() {
+			giveWay(ctx, conflicts, time.Since(began))
+			continue
+		}
 		if err != nil {
 			return k.earlier(ctx, r, err)
 		}
@@ -101,11 +105,28 @@ func (tx *Tx) run(fn func(*Tx) error, r *request) (*machine.Txn, error) {
 	if r.tasks = tx.tasks; err != nil {
 		return nil, err
 	}
-	r.reads = make([]machine.Check, 0, len(tx.reads))
-	for key, was := range tx.reads {
-		r.reads = append(r.reads, machine.Check{Key: key, Rev: machine.Rev(was.entry.Rev)})
-	}
+	r.reads = tx.checks()
 	return build(r, tx.writes)
+}
+
+// checks are the conditions that all is still as it was read.
+func (tx *Tx) checks() []machine.Check {
+	all := make([]machine.Check, 0, len(tx.reads))
+	for key, was := range tx.reads {
+		all = append(all, machine.Check{Key: key, Rev: machine.Rev(was.entry.Rev)})
+	}
+	return all
+}
+
+// outdated asks whether one of several keys has changed since a run that failed has read it: its
+// error may then be about a state that never was. Without an answer the error stands.
+func (tx *Tx) outdated() bool {
+	if len(tx.reads) < 2 || len(tx.reads) > MaxOps || tx.unread != nil {
+		return false
+	}
+	_, err := send(tx.ctx, tx.kv, request{what: "transaction", free: true}, &machine.Txn{Checks: tx.checks()}, last)
+	_, changed := errors.AsType[*conflict](err)
+	return changed && tx.ctx.Err() == nil
 }
 
 // earlier is the outcome of a transaction that cannot be made. With a OnceKey that may be so
