@@ -53,7 +53,10 @@ const ledgerOnly = "needs a durable queue: only the ledger can keep it"
 
 // Snooze, returned by a handler, hands the task back: it is ready again after d, and
 // the attempt does not count.
-func Snooze(d time.Duration) error { return &outcome{end: snooze, delay: d} }
+func Snooze(d time.Duration) error {
+	// By its delay a snooze is told from a task that is handed back untried, which ends no row of losses.
+	return &outcome{end: snooze, delay: max(d, time.Nanosecond)}
+}
 
 // RetryAfter, returned by a handler, is a failed attempt whose next one follows
 // after d instead of [Config].Backoff.
