@@ -180,3 +180,22 @@ func TestAHandlerHasItsLeaseFromTheEndOfItsCtxOn(t *testing.T) {
 		require.Zero(t, x.stuck.Load())
 	})
 }
+
+func TestAResultIsItsCallersOwn(t *testing.T) {
+	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
+		qs, stop := serve(t, nodes, Config{Mode: mode}, 1, func(string) Handler[load] {
+			return func(_ context.Context, task *Task[load]) error {
+				pass(time.Second)
+				return task.SetResult("secret")
+			}
+		})
+		defer stop()
+		id := submitAll(t, qs[0], 1)[0]
+		for range 3 {
+			r, err := qs[0].Wait(t.Context(), id)
+			require.NoError(t, err)
+			require.Contains(t, string(r.Value), "secret")
+			clear(r.Value)
+		}
+	})
+}

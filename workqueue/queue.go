@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -219,6 +220,7 @@ func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 	if err != nil {
 		err = fmt.Errorf("wait for %s in %q: %w", id, q.name, err)
 	}
+	r.Value = bytes.Clone(r.Value) // the keeper has one for all who wait
 	// By an empty one callers know that the task has succeeded, and an error or a reason may be empty.
 	if r.Err == "" && r.State != "done" {
 		r.Err = r.State
