@@ -181,10 +181,11 @@ func (v *volatile) putBack(jobs []*job) {
 	}
 }
 
-// suspects reports whether the thief has a suspect: one is enough. The lane is locked.
+// suspects reports whether the thief has a suspect: one is enough, also one that was cancelled and may
+// still run. The lane is locked, without which nobody changes suspect of a task that is out.
 func (l *lane) suspects() bool {
 	for _, r := range l.out {
-		if r.lane == l && r.suspect {
+		if r.suspect {
 			return true
 		}
 	}

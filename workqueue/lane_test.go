@@ -214,3 +214,19 @@ func TestNodesThatAreGoneLeaveNothingBehind(t *testing.T) {
 		require.Empty(t, v.thief.origins)
 	})
 }
+
+// For the race detector: a cancellation has the lock of the task's shard, and not that of its lane.
+func TestASuspectIsCancelledWhileItsThiefAsksForAnother(t *testing.T) {
+	hands(t, func(v *volatile, ids []TaskID, ask func(ask, ack uint64, want int) *stealAnswer) {
+		for number := uint64(1); number <= 4; number++ {
+			v.shard(number).entry(number).record.suspect = true
+		}
+		require.Equal(t, []uint64{1}, numbers(ask(1, 0, 1)))
+		cancelled := make(chan error)
+		go func() { cancelled <- v.cancel(t.Context(), ids[0], "") }()
+		a := ask(2, 1, 1)
+		require.NoError(t, <-cancelled)
+		require.Empty(t, a.tasks)
+		require.Empty(t, ask(3, 1, 1).tasks, "its handler may still be at it")
+	})
+}
