@@ -116,13 +116,19 @@ func BenchmarkSessions(b *testing.B) {
 	}
 }
 
-// memory is the live heap and the stacks of this process in MiB.
+// memory is the heap in use and the stacks of this process in MiB.
 func memory() float64 {
+	inUse, _ := heap()
+	return inUse
+}
+
+// heap is memory, and the same without the holes between what lives, which later objects fill.
+func heap() (inUse, live float64) {
 	runtime.GC()
 	runtime.GC() // what finalizers let go in the first
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return float64(m.HeapInuse+m.StackInuse) / (1 << 20)
+	return float64(m.HeapInuse+m.StackInuse) / (1 << 20), float64(m.HeapAlloc+m.StackInuse) / (1 << 20)
 }
 
 // BenchmarkIdleMemory is the memory of one of three nodes that hold nothing. It has no ops.
@@ -155,16 +161,19 @@ func BenchmarkHeldLocks(b *testing.B) {
 		return holds
 	}
 	warm := take(100_000, 110_000) // buffers and logs have their size
-	empty, goroutines := memory(), runtime.NumGoroutine()
+	empty, emptyLive := heap()
+	goroutines := runtime.NumGoroutine()
 	holds := take(0, 100_000)
-	all := memory()
+	all, allLive := heap()
 	b.ReportMetric(float64(runtime.NumGoroutine()-goroutines), "more-goroutines")
 	runtime.KeepAlive(holds)
 	runtime.KeepAlive(warm)
 	holds, warm = nil, nil
 	require.NoError(b, nodes[3].Close())
 	nodes[3] = nil
-	own := (all - memory()) / 1.1 // the cluster has all of it until the session expires
+	rest, restLive := heap() // the cluster has all of it until the session expires
+	own, ownLive := (all-rest)/1.1, (allLive-restLive)/1.1
 	b.ReportMetric(own, "MiB-of-holder")
 	b.ReportMetric(all-empty-own, "MiB-of-3-voters")
+	b.ReportMetric(allLive-emptyLive-ownLive, "MiB-live-of-3-voters")
 }

@@ -34,7 +34,7 @@ func (l *locks) list(q *Query, now uint64) Result {
 	if q.Limit > 0 && q.Limit < listPage {
 		most = int(q.Limit)
 	}
-	page := LockList{Locks: make([]LockInfo, 0, min(most, len(n.byName)))}
+	page := LockList{Locks: make([]LockInfo, 0, min(most, n.len()))}
 	size := 0
 	for k := range n.from(max(q.Name, q.After)) {
 		if !strings.HasPrefix(k.name, q.Name) {
@@ -123,7 +123,7 @@ func (m *Machine) summary(q *Query) Result {
 // summary describes the names of a space. Values of leaders may have 64 KiB each, so they
 // are left out.
 func (n *names) summary(now uint64, most int) NameSummary {
-	s := NameSummary{Used: uint64(len(n.byName)) - n.idle.n, Idle: n.idle.n}
+	s := NameSummary{Used: uint64(n.len()) - n.idle.n, Idle: n.idle.n}
 	size := 0
 	for _, k := range n.notable(most) {
 		info := k.info(now, someOwners)
@@ -149,7 +149,7 @@ func (n *names) notable(most int) (some []*lock) {
 			some = append(some, k)
 		}
 	}
-	used := uint64(len(n.byName)) - n.idle.n
+	used := uint64(n.len()) - n.idle.n
 	for k := range n.from("") {
 		// All names in use were seen: there may be very many behind them that are idle.
 		if len(some) == most || used == 0 {

@@ -58,6 +58,7 @@ type lock struct {
 	given   uint16 // permits that are held
 	space   Space
 	listed  bool // among the idle, see names
+	gone    bool // forgotten, by a command that may still have it in hand
 }
 
 // request is an Acquire that was let in: a wait, and once it has a token, a hold.

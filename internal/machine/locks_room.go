@@ -45,7 +45,7 @@ func (l *locks) refuse(now uint64, c *Acquire) Result {
 
 // refuseAt looks at one of the names that are asked for.
 func (l *locks) refuseAt(now uint64, c *Acquire, name string) Result {
-	k := l.lookup(c.Space, name)
+	k := l.of(c.Space).find(name)
 	if k == nil {
 		return Result{}
 	}

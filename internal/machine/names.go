@@ -14,10 +14,9 @@ import (
 // was ever forgotten, and so does one never seen (L2). So programs may use a name
 // once and never again, at the price of a gap in the tokens of names that come back.
 type names struct {
-	byName map[string]*lock
-
-	// sorted has the same, for lists. Only a name that is made or forgotten costs anything here.
-	sorted *btree.BTreeG[*lock]
+	// A tree alone, which lists need: a map beside it would be a seventh of what a held lock takes.
+	byName *btree.BTreeG[*lock] // nil before the first name
+	probe  lock                 // what find asks the tree with
 
 	ranked heap[*lock] // those with a use, the longest line first
 	idle   idleList
@@ -56,31 +55,53 @@ func (l *locks) of(space Space) *names {
 // named returns the record of a name and makes one for a name that has none.
 func (l *locks) named(space Space, name string) *lock {
 	n := l.of(space)
-	k := n.byName[name]
+	k := n.find(name)
 	if k == nil {
 		k = &lock{name: name, space: space, last: n.floor}
 		if n.byName == nil {
-			n.byName = map[string]*lock{}
-			n.sorted = btree.NewG(keyDegree, func(a, b *lock) bool { return a.name < b.name })
+			n.byName = btree.NewG(keyDegree, func(a, b *lock) bool { return a.name < b.name })
 		}
-		n.byName[name] = k
-		n.sorted.ReplaceOrInsert(k)
+		n.byName.ReplaceOrInsert(k)
 	}
 	return k
+}
+
+// get returns the record of a name, or nil.
+func (n *names) get(name string) *lock { return n.like(&lock{name: name}) }
+
+// find is get for commands, beside which no query runs. It allocates nothing: garbage of the size of
+// a record would leave holes between those that stay.
+func (n *names) find(name string) *lock {
+	n.probe.name = name
+	return n.like(&n.probe)
+}
+
+func (n *names) like(probe *lock) (k *lock) {
+	if n.byName != nil {
+		k, _ = n.byName.Get(probe)
+	}
+	return k
+}
+
+func (n *names) len() int {
+	if n.byName == nil {
+		return 0
+	}
+	return n.byName.Len()
 }
 
 // from yields the records in the order of their names, from one on.
 func (n *names) from(name string) iter.Seq[*lock] {
 	return func(yield func(*lock) bool) {
-		if n.sorted != nil {
-			n.sorted.AscendGreaterOrEqual(&lock{name: name}, yield)
+		if n.byName != nil {
+			n.byName.AscendGreaterOrEqual(&lock{name: name}, yield)
 		}
 	}
 }
 
 func (l *locks) lookup(space Space, name string) *lock {
 	if n := l.of(space); n != nil {
-		return n.byName[name]
+		return n.get(name)
 	}
 	return nil
 }
@@ -104,7 +125,7 @@ func (k *lock) unused() bool { return k.holder == nil && k.first == nil && k.del
 // of its own, one replica would still know the last token where another continues above
 // all that were forgotten.
 func (l *locks) rest(k *lock) {
-	if k.listed || !k.unused() || l.lookup(k.space, k.name) != k { // the last: it was forgotten a moment ago
+	if k.listed || k.gone || !k.unused() {
 		return
 	}
 	l.used(k)
@@ -122,8 +143,8 @@ func (n *names) trim(most uint64) {
 		n.idle.remove(k)
 		n.floor = max(n.floor, k.last)
 		n.ranked.remove(k.use.rank)
-		n.sorted.Delete(k)
-		delete(n.byName, k.name)
+		n.byName.Delete(k)
+		k.gone = true
 	}
 }
 
@@ -139,7 +160,7 @@ func (n *names) fields(k *coder, l *locks, space Space) {
 		}
 		return
 	}
-	k.count(len(n.byName))
+	k.count(n.len())
 	for one := range n.from("") {
 		if !one.listed {
 			one.write(k)
@@ -155,12 +176,12 @@ func (n *names) fields(k *coder, l *locks, space Space) {
 func (n *names) check(most uint64) error {
 	var seen uint64
 	for one := n.idle.first; one != nil; one = one.use.idle.next {
-		if !one.listed || !one.unused() || n.byName[one.name] != one {
+		if !one.listed || !one.unused() || n.get(one.name) != one {
 			return fmt.Errorf("L2: %q is filed as idle and is not", one.name)
 		}
 		seen++
 	}
-	for _, one := range n.byName {
+	for one := range n.from("") {
 		if one.unused() != one.listed {
 			return fmt.Errorf("L2: %q is unused: %v, and filed as idle: %v", one.name, one.unused(), one.listed)
 		}
@@ -173,11 +194,10 @@ func (n *names) check(most uint64) error {
 
 // checkPlaces verifies that lists and summaries find each name where it belongs.
 func (n *names) checkPlaces() error {
-	var sorted, ranked int
+	var ranked int
 	for k := range n.from("") {
-		sorted++
 		switch {
-		case n.byName[k.name] != k:
+		case k.gone:
 			return fmt.Errorf("names: %q is sorted and forgotten", k.name)
 		case k.use == nil && k.waiting == 0:
 			continue
@@ -188,8 +208,8 @@ func (n *names) checkPlaces() error {
 		}
 		ranked++
 	}
-	if sorted != len(n.byName) || ranked != len(n.ranked) {
-		return fmt.Errorf("names: %d of %d are sorted, %d of %d are ranked", sorted, len(n.byName), len(n.ranked), ranked)
+	if ranked != len(n.ranked) {
+		return fmt.Errorf("names: %d of %d are ranked", len(n.ranked), ranked)
 	}
 	return nil
 }

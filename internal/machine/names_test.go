@@ -36,7 +36,7 @@ func TestNamesUsedOnceLeaveNothingBehind(t *testing.T) {
 	first := use(10_000)
 	last := use(100_000)
 	require.InEpsilon(t, first, last, 0.1, "bytes of a snapshot")
-	require.Len(t, l.m.locks.names[0].byName, 10_000)
+	require.Equal(t, 10_000, l.m.locks.names[0].len())
 }
 
 // tokens is what a resource remembers of a name: the largest token that it has seen.

@@ -145,7 +145,7 @@ func (l *locks) recall(old *locks) {
 		mine, theirs := &l.names[i], &old.names[i]
 		mine.floor = max(mine.floor, theirs.floor)
 		for k := theirs.idle.first; k != nil; k = k.use.idle.next {
-			if mine.byName[k.name] != nil {
+			if mine.get(k.name) != nil {
 				continue
 			}
 			one := l.named(k.space, k.name)

@@ -52,8 +52,11 @@ func (r *request) orphaned() bool { return bootOf(r.seq) != r.session.boot }
 // in the same way, unless it was asked for since: then, as ever, who asks again stands in
 // line behind himself. One that is ending is nobody's any more.
 func (l *locks) inherited(s *session, c *Acquire) *request {
+	if s.boot == 0 {
+		return nil
+	}
 	k := l.lookup(c.Space, c.Name)
-	if s.boot == 0 || k == nil {
+	if k == nil {
 		return nil
 	}
 	for r := k.holder; r != nil; r = r.next {
