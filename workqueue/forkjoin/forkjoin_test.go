@@ -243,9 +243,6 @@ func TestWhatWaitsIsNotStartedAfterTheEndOfTheContext(t *testing.T) {
 			w.Spawn(func(*forkjoin.Worker) { n.Add(1) })
 		}
 		cancel(errBoom)
-		for range 1000 { // until the run has heard of it
-			runtime.Gosched()
-		}
 		for range 5000 { // more than the ring has room for
 			w.Spawn(func(*forkjoin.Worker) { n.Add(1) })
 		}

@@ -84,7 +84,7 @@ func (f Future[A, R]) Join(w *Worker) R {
 			w.start(t)
 			continue
 		}
-		if w.run.stopped.Load() {
+		if w.run.halted() {
 			panic(unwinding{})
 		}
 		r := x.f(w, x.arg)

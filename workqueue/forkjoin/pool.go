@@ -94,6 +94,19 @@ type run struct {
 	err error
 }
 
+// halted reports whether nothing more is to be started. It asks ctx itself: an AfterFunc has to wait
+// for a processor, of which the workers may have all.
+func (r *run) halted() bool {
+	if r.stopped.Load() {
+		return true
+	}
+	if r.ctx.Err() == nil {
+		return false
+	}
+	r.fail(context.Cause(r.ctx))
+	return true
+}
+
 // fail keeps the first reason and stops the run.
 func (r *run) fail(err error) {
 	r.mu.Lock()
@@ -121,6 +134,9 @@ func (p *Pool) Run(ctx context.Context, f func(*Worker)) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	// One of its own answers halted with one load, whatever the caller's is made of.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	r := &run{ctx: ctx, over: make(chan struct{})}
 	r.pending.Store(1)
 	t := &spawned{run: r, f: f}

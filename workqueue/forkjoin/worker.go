@@ -52,7 +52,7 @@ func newWorker(p *Pool, place uint32) *Worker {
 }
 
 // Context is that of the run, for functions that take long: once it has ended nothing more
-// is started, and what runs is waited for.
+// is started, and what runs is waited for. It ends with the run at the latest.
 func (w *Worker) Context() context.Context { return w.run.ctx }
 
 // Spawn runs f some time before the run ends, on whichever worker. Nobody joins it.
@@ -71,7 +71,7 @@ func (w *Worker) push(t task) {
 
 // start runs t here, unless its run has stopped.
 func (w *Worker) start(t task) {
-	if w.run.stopped.Load() {
+	if w.run.halted() {
 		t.drop(w)
 	} else {
 		t.call(w)
