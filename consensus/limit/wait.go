@@ -2,6 +2,7 @@ package limit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,7 +18,8 @@ type line struct {
 
 // Wait takes n tokens of a key as soon as there are so many. On one node those who came first
 // are first. If ctx has a deadline before which there will not be enough, it does not wait for
-// that. Errors: [ErrLimited], and those of [Limiter.Allow].
+// that. Errors: [ErrLimited], and those of [Limiter.Allow]. The Retry of an unknown outcome is nil
+// if the tokens were taken, and ErrLimited if there were none: it does not wait for them.
 func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
 	if wrong := l.check(); wrong != nil {
 		return l.failed("wait for", key, wrong)
@@ -34,7 +36,7 @@ func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
 	for {
 		r, err := l.Allow(ctx, key, n)
 		if err != nil || r.OK {
-			return err
+			return l.waited(key, err)
 		}
 		if end, some := ctx.Deadline(); some && time.Until(end) < r.RetryAfter {
 			return l.limited(key, fmt.Errorf("%w before %d tokens are there, in %v", context.DeadlineExceeded, n, r.RetryAfter))
@@ -47,6 +49,21 @@ func (l *Limiter) Wait(ctx context.Context, key string, n int) error {
 			return l.limited(key, context.Cause(ctx))
 		}
 	}
+}
+
+// waited makes the error of an Allow that of a Wait. To the Retry of an Allow a refusal is no error.
+func (l *Limiter) waited(key string, err error) error {
+	u, ok := errors.AsType[*consensus.UnknownError](err)
+	if !ok {
+		return err
+	}
+	return l.failed("wait for", key, consensus.NewUnknownError(u.Unwrap(), func(ctx context.Context) (any, error) {
+		r, err := consensus.Retry[Result](ctx, u)
+		if err == nil && !r.OK {
+			return nil, l.limited(key, u.Unwrap())
+		}
+		return nil, l.waited(key, err)
+	}))
 }
 
 func (l *Limiter) limited(key string, why error) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -63,5 +64,28 @@ func TestAScheduleRunsOnceTheRetryOfItsRegistrationHasSucceeded(t *testing.T) {
 		s, err := q.Stats(t.Context())
 		require.NoError(t, err)
 		require.Positive(t, s.Ready)
+	})
+}
+
+// briefly returns another ctx like that of answeredLate.
+func briefly(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func unanswered(t *testing.T, err error) (u *consensus.UnknownError) {
+	t.Helper()
+	require.ErrorAs(t, err, &u)
+	return u
+}
+
+func TestNobodyPassesAnEmptyBucketByARetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := answeredLate(t)
+		l := n.Limiter("mails", limit.Limit{Rate: 1, Per: time.Hour})
+		require.NoError(t, unanswered(t, l.Wait(ctx, "", 1)).Retry(t.Context()))
+		err := unanswered(t, l.Wait(briefly(t), "", 1)).Retry(briefly(t))
+		require.ErrorIs(t, unanswered(t, err).Retry(t.Context()), limit.ErrLimited)
 	})
 }
