@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -87,5 +88,22 @@ func TestNobodyPassesAnEmptyBucketByARetry(t *testing.T) {
 		require.NoError(t, unanswered(t, l.Wait(ctx, "", 1)).Retry(t.Context()))
 		err := unanswered(t, l.Wait(briefly(t), "", 1)).Retry(briefly(t))
 		require.ErrorIs(t, unanswered(t, err).Retry(t.Context()), limit.ErrLimited)
+	})
+}
+
+func TestAFunctionThatHasFailedDoesNotSucceedByARetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		at := (c.Index(c.WaitLeader(t.Context())) + 1) % 3
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		failed := errors.New("not paid")
+		err := c.Node(at).Mutex("order").Do(ctx, func(context.Context, *lock.Hold) error {
+			c.Isolate(at)
+			cancel()
+			return failed
+		})
+		c.Heal()
+		require.ErrorIs(t, unanswered(t, err).Retry(t.Context()), failed)
 	})
 }

@@ -421,7 +421,12 @@ func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error)
 	defer func() {
 		late, done := outlast(ctx, time.Second)
 		defer done()
-		err = errors.Join(err, release(late))
+		freeing := release(late)
+		// A Retry that brings the release through would pass for the success of fn.
+		if u, ok := errors.AsType[*consensus.UnknownError](freeing); ok && err != nil {
+			freeing = fmt.Errorf("the hold of %q (token %d): %w", h.name, h.token, consensus.Undone(u.Unwrap(), err))
+		}
+		err = errors.Join(err, freeing)
 	}()
 	// Lost since it was granted: who looked before Running was called has found that nothing
 	// runs, and gives the session to others.
