@@ -2,12 +2,14 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -196,33 +198,60 @@ func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, purge bool)
 	if err != nil {
 		return 0, q.failed(what, err)
 	}
-	for from := machine.TaskID(0); ; {
-		// Without a Limit it stays 0, which is all. With one the loop has ended before it gets there.
-		all := machine.Sweep{Queue: q.name, Purge: purge, Filter: filter, From: from, Limit: uint64(max(f.Limit-n, 0))}
-		answer, err := d.sweep(ctx, &all)
-		n += int(answer.Done)
-		if err != nil {
-			return n, q.failed(what, fmt.Errorf("after %d tasks: %w", n, err))
-		}
-		if from = answer.Next; from == 0 || f.Limit > 0 && n >= f.Limit {
-			return n, nil
-		}
+	s := &sweeping{durable: d, next: machine.Sweep{Queue: q.name, Purge: purge, Filter: filter}, limit: f.Limit}
+	if n, err = s.run(ctx); err != nil {
+		err = q.failed(what, fmt.Errorf("after %d tasks: %w", n, err))
 	}
+	return n, err
 }
 
-func (d *durable) sweep(ctx context.Context, c *machine.Sweep) (a machine.SweepAnswer, err error) {
-	judge := func(res machine.Result) (int, error) {
-		if err := refused(res); err != nil {
-			return 0, err
-		}
-		return int(res.N), machine.Decode(res.Body, &a)
+// sweeping is how far a Redrive or a Purge has come, so that each Retry goes on from there.
+type sweeping struct {
+	durable     *durable
+	next        machine.Sweep
+	unknown     error // of next, if that was sent and not answered
+	done, limit int
+	over        bool
+}
+
+// run does the parts that are left. The outcome of one of them is not that of the call.
+func (s *sweeping) run(ctx context.Context) (n int, err error) {
+	for !s.over && err == nil {
+		err = s.part(ctx)
 	}
-	res, err := d.engine.ledger.Do(ctx, machine.OpSweep, c)
-	session.OnRetry(err, judge)
+	rest := func(ctx context.Context) (any, error) { return s.run(ctx) }
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		s.unknown, err = u, consensus.NewUnknownError(u.Unwrap(), rest)
+	} else if s.done > 0 && errors.Is(err, consensus.ErrNoQuorum) {
+		err = consensus.NewUnknownError(context.Cause(ctx), rest)
+	}
+	return s.done, err
+}
+
+// part sends the next command, or asks what has become of it.
+func (s *sweeping) part(ctx context.Context) (err error) {
+	var res machine.Result
+	if s.unknown != nil {
+		res, err = consensus.Retry[machine.Result](ctx, s.unknown)
+		s.unknown = nil
+	} else {
+		// Without a Limit it stays 0, which is all. With one it is over before it gets there.
+		s.next.Limit = uint64(max(s.limit-s.done, 0))
+		res, err = s.durable.engine.ledger.Do(ctx, machine.OpSweep, &s.next)
+	}
 	if err == nil {
-		_, err = judge(res)
+		err = refused(res)
 	}
-	return a, err
+	var a machine.SweepAnswer
+	if err == nil {
+		err = machine.Decode(res.Body, &a)
+	}
+	if err != nil {
+		return err
+	}
+	s.done, s.next.From = s.done+int(a.Done), a.Next
+	s.over = a.Next == 0 || s.limit > 0 && s.done >= s.limit
+	return nil
 }
 
 // Stats counts the tasks of a queue by state.

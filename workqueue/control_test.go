@@ -175,3 +175,27 @@ func TestOnlyDurableQueuesCanBeLookedAfter(t *testing.T) {
 		require.Zero(t, w.commands(machine.OpSweep)+w.commands(machine.OpPause))
 	})
 }
+
+func TestAPurgeThatIsHalfDoneDoesNotSayThatNothingHappened(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[load](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		_, err = q.SubmitAll(t.Context(), loads(10_010))
+		require.NoError(t, err)
+		cut := func(off bool) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.noQuorum = off
+		}
+		time.AfterFunc(w.commit*3/2, func() { cut(true) })
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		n, err := q.Purge(ctx, Filter{States: []string{"ready"}})
+		cut(false)
+		require.Equal(t, 10_000, n)
+		require.NotErrorIs(t, err, consensus.ErrNoQuorum)
+		n, err = consensus.Retry[int](t.Context(), err)
+		require.NoError(t, err)
+		require.Equal(t, 10_010, n)
+	})
+}

@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -105,5 +106,25 @@ func TestAFunctionThatHasFailedDoesNotSucceedByARetry(t *testing.T) {
 		})
 		c.Heal()
 		require.ErrorIs(t, unanswered(t, err).Retry(t.Context()), failed)
+	})
+}
+
+func TestTheRetryOfAPurgeDoesTheRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _ := answeredLate(t)
+		q, err := workqueue.Open[int](n, "mails", workqueue.Config{})
+		require.NoError(t, err)
+		_, err = q.SubmitAll(t.Context(), slices.All(make([][]workqueue.TaskOption, 10_010)))
+		require.NoError(t, err)
+		_, err = q.Purge(briefly(t), workqueue.Filter{States: []string{"ready"}, Limit: 10_005})
+		u := unanswered(t, err)
+		for range 2 {
+			purged, err := consensus.Retry[int](t.Context(), u)
+			require.NoError(t, err)
+			require.Equal(t, 10_005, purged)
+		}
+		s, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, 5, s.Ready)
 	})
 }
