@@ -3,7 +3,6 @@ package workqueue
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -89,7 +88,8 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	select {
 	case r := <-got:
 		if err := wire.Unmarshal(r.job.payload, &r.Payload); err != nil {
-			return nil, q.failed("reserve from", errors.Join(err, r.Nack(ctx, err)))
+			_ = r.Nack(ctx, err) // goes on in the background if it has to; its Retry would pass for a reservation
+			return nil, q.failed("reserve from", err)
 		}
 		return r, nil
 	case err := <-ended: // nil: ctx has ended as well

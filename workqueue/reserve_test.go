@@ -287,3 +287,20 @@ func TestAReserveThatFindsOutLateSaysWhy(t *testing.T) {
 		}
 	})
 }
+
+func TestNothingIsReservedByARetry(t *testing.T) {
+	for d := time.Millisecond / 2; d < 20*time.Millisecond; d += time.Millisecond {
+		bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+			q, err := Open[load](nodes[0], "jobs", Config{})
+			require.NoError(t, err)
+			submitAll(t, q, 1)
+			other, err := Open[int](nodes[0], "jobs", Config{})
+			require.NoError(t, err)
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			_, err = other.Reserve(ctx, time.Minute)
+			require.Error(t, err)
+			require.NotErrorIs(t, err, consensus.ErrUnknown)
+		})
+	}
+}
