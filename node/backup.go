@@ -189,7 +189,9 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
 	}
 	for {
 		err := a.bring(ctx, backup)
-		if !errors.Is(err, consensus.ErrSessionExpired) || errors.Is(err, consensus.ErrUnknown) {
+		// The error of a ctx that has ended has its cause, which may be the loss of another session.
+		ended := errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, consensus.ErrUnknown)
+		if ended || !errors.Is(err, consensus.ErrSessionExpired) {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package nodetest_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -126,5 +127,29 @@ func TestTheRetryOfAPurgeDoesTheRest(t *testing.T) {
 		s, err := q.Stats(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, 5, s.Ready)
+	})
+}
+
+// impatient ends a test in which a call goes round and round: fake time would stand for ever.
+type impatient struct {
+	context.Context
+	t     *testing.T
+	asked int
+}
+
+func (c *impatient) Err() error {
+	c.asked++
+	require.Less(c.t, c.asked, 1000, "the call does not end")
+	return c.Context.Err()
+}
+
+func TestARestoreEndsWithTheHoldThatItRunsUnder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _ := answeredLate(t)
+		var backup bytes.Buffer
+		require.NoError(t, n.Admin().Snapshot(t.Context(), &backup))
+		ctx, cancel := context.WithTimeoutCause(t.Context(), 50*time.Millisecond, consensus.ErrSessionExpired)
+		defer cancel()
+		require.ErrorIs(t, n.Admin().Restore(&impatient{Context: ctx, t: t}, &backup), consensus.ErrNoQuorum)
 	})
 }
