@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -111,6 +112,7 @@ func (k *Keeper) Session(ctx context.Context, ttl time.Duration, opts ...Option)
 // a new one. When ctx ends first, [consensus.ErrNoQuorum] if nothing has happened, else a
 // [consensus.UnknownError] whose Retry resumes the session again.
 func (k *Keeper) Resume(ctx context.Context, id ID, secret []byte, opts ...Option) (*Session, error) {
+	secret, opts = slices.Clone(secret), slices.Clone(opts) // the session and a Retry outlive the call
 	o, err := apply(opts)
 	switch {
 	case err != nil:
@@ -130,7 +132,7 @@ func (k *Keeper) Resume(ctx context.Context, id ID, secret []byte, opts ...Optio
 	}
 	if err == nil {
 		var s *Session
-		if s, err = k.resume(ctx, machine.SessionID(id), terms{secret: append([]byte(nil), secret...), health: o.health}); err == nil {
+		if s, err = k.resume(ctx, machine.SessionID(id), terms{secret: secret, health: o.health}); err == nil {
 			return s, nil
 		}
 	}

@@ -153,3 +153,16 @@ func TestARestoreEndsWithTheHoldThatItRunsUnder(t *testing.T) {
 		require.ErrorIs(t, n.Admin().Restore(&impatient{Context: ctx, t: t}, &backup), consensus.ErrNoQuorum)
 	})
 }
+
+func TestASecretMayBeWipedOnceResumeHasReturned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		s, err := c.Node(0).Session(t.Context(), 5*time.Second)
+		require.NoError(t, err)
+		secret := s.Secret()
+		_, err = c.Node(1).Resume(briefly(t), s.ID(), secret)
+		clear(secret)
+		time.Sleep(time.Second)
+		require.NoError(t, unanswered(t, err).Retry(t.Context()))
+	})
+}
