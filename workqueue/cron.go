@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -36,6 +37,7 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 	if err := q.checkCron(name, s, mk == nil, c, opts); err != nil {
 		return q.failed(fmt.Sprintf("cron %q of", name), err)
 	}
+	opts = slices.Clone(opts) // they outlive the call
 	t := &timetable{
 		durable: d, name: name, schedule: sane{s}, catchUp: c,
 		make: func(tick time.Time) (s spec, err error) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,6 +52,7 @@ func (d *demands) named() string {
 // Without, another one that is ready gets it if no such node is. Keys and values have 64 bytes
 // at most, and a queue's unfinished tasks 1000 different demands ([ErrFull]). Durable queues only.
 func Affinity(labels map[string]string, hard bool) TaskOption {
+	labels = maps.Clone(labels) // a schedule reads them at each tick
 	return func(s *spec) {
 		d := s.demand()
 		d.labels, d.choosy, d.soft = labels, true, !hard

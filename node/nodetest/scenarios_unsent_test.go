@@ -166,3 +166,21 @@ func TestASecretMayBeWipedOnceResumeHasReturned(t *testing.T) {
 		require.NoError(t, unanswered(t, err).Retry(t.Context()))
 	})
 }
+
+func TestAScheduleKeepsTheOptionsThatItWasGiven(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		q, err := workqueue.Open[string](n, "mails", workqueue.Config{})
+		require.NoError(t, err)
+		labels := map[string]string{"node": n.Name()}
+		opts := []workqueue.TaskOption{workqueue.OrderKey("digest"), workqueue.Affinity(labels, true)}
+		require.NoError(t, q.Cron(t.Context(), "digest", workqueue.Every(time.Second), time.Time.String, workqueue.RunOnce, opts...))
+		labels["node"], opts[0] = "other", workqueue.OrderKey("other")
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		r, err := q.Reserve(ctx, time.Second)
+		require.NoError(t, err)
+		require.NoError(t, r.Ack(ctx))
+		require.Equal(t, "digest", r.OrderKey)
+	})
+}
