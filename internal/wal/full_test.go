@@ -130,3 +130,25 @@ func (f notedFile) WriteAt(b []byte, at int64) (int, error) {
 	}
 	return f.File.WriteAt(b, at)
 }
+
+// cramped is full until a file is removed.
+type cramped struct{ *copying }
+
+func (c cramped) Remove(name string) error {
+	c.full = false
+	return c.Mem.Remove(name)
+}
+
+func TestAStartFreesUnfinishedFilesBeforeItWrites(t *testing.T) {
+	for name, goes := range map[string]bool{snapshotTmp: true, snapshotName(firstIndex + 1): true, snapshotName(firstIndex - 1): false} {
+		disk := cramped{&copying{Mem: vfs.NewMem()}}
+		o := options(disk)
+		require.NoError(t, created(t, o).Close())
+		f, err := disk.Create(o.path(name))
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+		disk.full = true
+		_, err = Open(o)
+		require.Equal(t, goes, err == nil, "%s: %v", name, err)
+	}
+}

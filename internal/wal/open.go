@@ -132,6 +132,9 @@ func (l *Log) load() error {
 	if err := l.verifySnapshot(); err != nil {
 		return err
 	}
+	if err := l.dropUnfinished(names); err != nil {
+		return err
+	}
 	if err := l.settle(&end); err != nil {
 		return err
 	}
@@ -362,11 +365,25 @@ func (l *Log) settle(end *lastFrame) error {
 	return nil
 }
 
-// tidy removes what a crash left behind: files that nothing refers to.
+// dropUnfinished removes what never became part of the log. It comes before settle, whose writes need
+// room where nothing is overwritten in place. An older snapshot has to stay until then: the frame that
+// names the next one may not be durable yet.
+func (l *Log) dropUnfinished(names []string) error {
+	for _, name := range names {
+		if n, ok := numbered(name, snapshotSuffix); ok && n > l.mark.index || strings.HasSuffix(name, tmpSuffix) {
+			if err := l.opts.FS.Remove(l.opts.path(name)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// tidy removes what else a crash left behind: files that nothing refers to.
 func (l *Log) tidy(names []string) error {
 	for _, name := range names {
 		n, isSnapshot := numbered(name, snapshotSuffix)
-		stale := isSnapshot && n != l.mark.index || strings.HasSuffix(name, tmpSuffix)
+		stale := isSnapshot && n < l.mark.index
 		if !stale && (!strings.HasSuffix(name, spareSuffix) || l.inherit(name)) {
 			continue
 		}
