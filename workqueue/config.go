@@ -110,7 +110,7 @@ const (
 	maxText    = 4 << 10   // of an error or a reason; what is longer is cut
 	maxDone    = 100_000   // finished tasks that a volatile queue remembers
 	maxKept    = 256 << 20 // bytes of their results, as in the ledger
-	maxPending = 1 << 30   // bytes of unfinished volatile tasks of a node, likewise
+	maxPending = 1 << 30   // bytes of its unfinished tasks on one node, likewise
 	maxWorkers = 1 << 16
 	maxBurst   = 1_000_000
 	stealBatch = 512       // tasks that a thief gets at once

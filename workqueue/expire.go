@@ -23,17 +23,23 @@ func (v *volatile) expire(j *job) {
 		}
 		sh.mu.Unlock()
 		if due {
-			v.outdated()
+			v.outdated(j)
 		}
 	})
 }
 
-const sweepAfter = 1024
+const (
+	sweepAfter = 1024
+	sweepBytes = 64 << 20 // or after so many bytes, which maxPending counts no more
+)
 
 // outdated counts a task that ended while it was ready, and sweeps now and then: so that it costs
 // each no more than a look at a few jobs.
-func (v *volatile) outdated() {
-	if n := v.spent.Add(1); n >= sweepAfter && 2*n >= v.own.Load() && v.spent.CompareAndSwap(n, 0) {
+func (v *volatile) outdated(j *job) {
+	n, size := v.spent.Add(1), v.spentBytes.Add(int64(len(j.payload)+len(j.checkpoint)))
+	due := n >= sweepAfter && 2*n >= v.own.Load() || size >= sweepBytes
+	if due && v.spent.CompareAndSwap(n, 0) {
+		v.spentBytes.Store(0)
 		v.sweep()
 	}
 }

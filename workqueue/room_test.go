@@ -98,3 +98,17 @@ func TestABatchWithoutAnEndIsRefusedWhileItComes(t *testing.T) {
 		require.Equal(t, maxTasks, came)
 	})
 }
+
+func TestPayloadsOfCancelledTasksTakeABoundedRoom(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		q, err := Open[[]byte](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		payload := make([]byte, maxPayload-10)
+		for range 70 {
+			id, err := q.Submit(t.Context(), payload)
+			require.NoError(t, err)
+			require.NoError(t, q.Cancel(t.Context(), id, "no"))
+		}
+		require.LessOrEqual(t, nodes[0].volatile("jobs").ready.Load(), int64(64))
+	})
+}

@@ -27,6 +27,7 @@ type volatile struct {
 	pending    atomic.Int64 // bytes of their payloads and checkpoints
 	offering   atomic.Bool  // offer runs
 	spent      atomic.Int64 // tasks that ended while they were ready, since sweep: the executor may have their jobs
+	spentBytes atomic.Int64 // of their payloads and checkpoints
 	shards     [shards]shard
 
 	thief thief
@@ -442,7 +443,7 @@ func (v *volatile) cancel(_ context.Context, id TaskID, reason string) error {
 	sh.mu.Unlock()
 	switch was {
 	case isReady:
-		v.outdated()
+		v.outdated(begun)
 	case isRunning:
 		v.executor.recall(func(j *job) bool { return j == begun })
 	case isAway:
