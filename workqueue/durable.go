@@ -51,7 +51,7 @@ func (d *durable) settings(ctx context.Context, worker bool) error {
 	case d.settling <- struct{}{}:
 		defer func() { <-d.settling }()
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return d.engine.ledger.Unserved(ctx)
 	}
 	// Once an engine and not once a call: the last node to open the queue decides, and nodes of
 	// one service open it alike.

@@ -104,7 +104,7 @@ type record[T any] struct {
 // for a key, a type or an option that cannot work, before anything is sent;
 // [consensus.ErrNoQuorum] when ctx ends first and fn did not run. If fn returned and its
 // result could not be kept, v is what it returned and the error says why: the next caller may
-// run again.
+// run again. The Retry of an unknown outcome returns what fn has, and never runs it.
 func Do[T any](ctx context.Context, c Client, key string, fn func(context.Context, lock.Token) (T, error), opts ...Option) (v T, replayed bool, err error) {
 	o, err := collect(opts)
 	switch {
@@ -128,7 +128,7 @@ func Do[T any](ctx context.Context, c Client, key string, fn func(context.Contex
 	if err = k.known(ctx); !k.replayed && err == nil {
 		err = k.inTurn(ctx, c.Mutex(Prefix+key))
 	}
-	return k.v, k.replayed, err
+	return k.v, k.replayed, k.answerable(err)
 }
 
 // call is one Do, and what comes of it.
@@ -140,7 +140,24 @@ type call[T any] struct {
 
 	granted  bool // it had its turn
 	v        T
+	failed   error // of fn
 	replayed bool
+}
+
+// answerable makes the Retry of an unknown outcome tell what fn has returned. That of the write or
+// the release which was not answered would be nil, also after fn has failed.
+func (k *call[T]) answerable(err error) error {
+	u, ok := errors.AsType[*consensus.UnknownError](err)
+	if !ok || errors.Is(k.failed, u) { // one of fn's own is about a call of its own
+		return err
+	}
+	return consensus.NewUnknownError(err, func(ctx context.Context) (any, error) {
+		err := u.Retry(ctx)
+		if !errors.Is(err, k.failed) {
+			err = errors.Join(k.failed, err)
+		}
+		return k.v, k.answerable(err)
+	})
 }
 
 // inTurn runs the function once nobody else does. Whoever finds that somebody does waits for that one as a
@@ -175,6 +192,7 @@ func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 		return err // the one before us in line has run
 	}
 	k.v, err = k.fn(ctx, h.Token())
+	k.failed = err
 	r := record[T]{Value: k.v, Input: k.input}
 	if err != nil {
 		if k.final == nil || !k.final(err) {

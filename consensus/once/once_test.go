@@ -332,3 +332,29 @@ func TestWhatRunsWhileItsNodeLeavesIsKept(t *testing.T) {
 		require.NoError(t, <-left)
 	})
 }
+
+// That a refusal was written down, or its lock given back, is not that the card was charged.
+func TestARetryTellsWhatTheFunctionHasReturned(t *testing.T) {
+	for _, refused := range []error{nil, errors.New("card refused")} {
+		synctest.Test(t, func(t *testing.T) {
+			c := nodetest.New(t, 3)
+			lead := c.Index(c.WaitLeader(t.Context()))
+			at := (lead + 1) % 3
+			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second) // the release may wait for a quorum
+			defer cancel()
+			_, _, err := once.Do(ctx, c.Node(at), "k", func(context.Context, lock.Token) (string, error) {
+				c.OneWay(lead, at)
+				c.OneWay((lead+2)%3, at)
+				return "receipt", refused
+			}, once.CacheErrors(func(error) bool { return true }))
+			require.ErrorIs(t, err, consensus.ErrUnknown)
+			c.Heal()
+			v, err := consensus.Retry[string](t.Context(), err)
+			require.Equal(t, "receipt", v)
+			require.NotErrorIs(t, err, consensus.ErrInvalid)
+			if refused != nil {
+				require.ErrorIs(t, err, refused)
+			}
+		})
+	}
+}

@@ -184,3 +184,19 @@ func TestAScheduleKeepsTheOptionsThatItWasGiven(t *testing.T) {
 		require.Equal(t, "digest", r.OrderKey)
 	})
 }
+
+func TestWhoWaitsBehindTheSettingsOfAnotherHearsThatNothingHappened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx := answeredLate(t)
+		q, err := workqueue.Open[string](n, "mails", workqueue.Config{Concurrency: 2})
+		require.NoError(t, err)
+		cron := func(ctx context.Context, name string) error {
+			return q.Cron(ctx, name, workqueue.Every(time.Hour), time.Time.String, workqueue.RunOnce)
+		}
+		first := make(chan error, 1)
+		go func() { first <- cron(t.Context(), "first") }()
+		synctest.Wait()
+		require.ErrorIs(t, cron(ctx, "second"), consensus.ErrNoQuorum)
+		require.NoError(t, <-first)
+	})
+}
