@@ -20,7 +20,8 @@ type Host interface{ Queues() *Engine }
 //
 // T may change between versions of a program that run side by side: unknown fields are skipped,
 // missing ones are zero, and an integer may change its kind. A value for which the reader's kind has
-// no room is never cut: the attempt fails with the name of the field, and no handler sees it.
+// no room is never cut: the attempt fails with the name of the field, and no handler sees it. Lists of
+// bytes are not read as lists of other integers, nor those as bytes.
 type Queue[T any] struct {
 	name     string
 	cfg      Config

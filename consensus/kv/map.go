@@ -13,7 +13,8 @@ import (
 // Map is a KV whose values are of type T, encoded as msgpack with field names, so
 // that programs of different versions may read one another's: unknown fields are
 // skipped, missing ones are zero. An integer may change its kind: a value for which the reader's
-// kind has no room is an error that names the field.
+// kind has no room is an error that names the field. Lists of bytes are not read as lists of other
+// integers, nor those as bytes.
 //
 // All lists and maps of a value have at most 65536 elements together, and are nested at most 32
 // deep: more is [consensus.ErrInvalid].

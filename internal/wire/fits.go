@@ -17,11 +17,12 @@ func fits(b []byte, t reflect.Type) error {
 	return w.fit(shapeOf(t))
 }
 
-// shape says where a type has integers, so that no value has to ask reflect for fields and methods.
+// shape says where a type has numbers, so that no value has to ask reflect for fields and methods.
 // Whatever is nil has room for everything.
 type shape struct {
-	integer   reflect.Type      // the type itself, if it is one
-	signed    bool              // and whether it may be negative
+	number    reflect.Type      // the type itself, if it is one
+	least     int64             // from here
+	most      uint64            // to here it has every integer
 	key, elem *shape            // of a map, a slice or an array
 	named     map[string]*shape // fields of a struct
 	ordered   []*shape          // the same, for a struct that comes as a list
@@ -52,8 +53,14 @@ func (seen shaping) of(t reflect.Type) *shape {
 	s := &shape{}
 	seen[t] = s
 	switch kind := t.Kind(); {
-	case kind >= reflect.Int && kind <= reflect.Uint64:
-		s.integer, s.signed = t, kind <= reflect.Int64
+	case kind >= reflect.Int && kind <= reflect.Int64:
+		s.number, s.least, s.most = t, -1<<(t.Bits()-1), 1<<(t.Bits()-1)-1
+	case kind >= reflect.Uint && kind <= reflect.Uint64:
+		s.number, s.most = t, 1<<t.Bits()-1
+	case kind == reflect.Float32:
+		s.number, s.least, s.most = t, -1<<24, 1<<24
+	case kind == reflect.Float64:
+		s.number, s.least, s.most = t, -1<<53, 1<<53
 	case kind == reflect.Slice || kind == reflect.Array:
 		s.elem = seen.of(t.Elem())
 	case kind == reflect.Map:
@@ -101,7 +108,7 @@ func (w *walk) fit(s *shape) error {
 			return err
 		}
 	}
-	if s.integer == nil {
+	if s.number == nil {
 		return nil
 	}
 	return s.holds(head)
@@ -126,18 +133,14 @@ func (w *walk) fitEntries(s *shape, n int) error {
 	return nil
 }
 
-// holds compares an encoded value with the range of an integer type.
+// holds compares an encoded value with the range of a number.
 func (s *shape) holds(value []byte) error {
 	n, negative := integer(value)
-	bits := s.integer.Bits()
-	if s.signed {
-		bits--
-	}
 	switch {
-	case negative && (!s.signed || ^n>>bits != 0):
-		return fmt.Errorf("%d overflows %v", int64(n), s.integer)
-	case !negative && n>>bits != 0:
-		return fmt.Errorf("%d overflows %v", n, s.integer)
+	case negative && int64(n) < s.least:
+		return fmt.Errorf("%d overflows %v", int64(n), s.number)
+	case !negative && n > s.most:
+		return fmt.Errorf("%d overflows %v", n, s.number)
 	}
 	return nil
 }

@@ -126,3 +126,21 @@ func BenchmarkUnmarshal(b *testing.B) {
 	}
 	require.NoError(b, err)
 }
+
+func TestAnIntegerIsNotRoundedToAFloat(t *testing.T) {
+	for _, c := range []struct {
+		n, into any
+		fits    bool
+	}{
+		{1 << 24, new(float32), true},
+		{-1<<24 - 1, new(float32), false},
+		{int64(-1 << 53), new(float64), true},
+		{int64(1<<53 + 1), new(float64), false},
+		{uint64(math.MaxUint64), new(float64), false},
+		{1e300, new(float64), true},
+	} {
+		b, err := Marshal(c.n)
+		require.NoError(t, err)
+		require.Equal(t, c.fits, Unmarshal(b, c.into) == nil, "%v as %T", c.n, c.into)
+	}
+}

@@ -76,7 +76,7 @@ func (seen travelling) check(t reflect.Type, at string, fixed bool) error {
 		if endless(t) {
 			return fmt.Errorf("%s is a %v, whose embedded structs come round in a circle: a field with a name of its own can close it", at, t)
 		}
-		if name := twice(fields(t)); name != "" {
+		if name := cmp.Or(twice(fields(t)), eclipsed(t)); name != "" {
 			return fmt.Errorf("%s has two fields that are encoded as %q: one would be lost, unless a msgpack tag gives it another name", at, name)
 		}
 		for f := range exported(t) {
@@ -168,6 +168,18 @@ func twice(fields []reflect.StructField) string {
 			return name(f)
 		}
 		seen[name(f)] = true
+	}
+	return ""
+}
+
+// eclipsed returns the name of a field that is called as an embedded struct is, or "". The decoder would
+// read the one into the other.
+func eclipsed(t reflect.Type) string {
+	for f := range exported(t) {
+		other := func(g reflect.StructField) bool { return name(g) == name(f) && g.Type != f.Type }
+		if embedded(f) != nil && slices.ContainsFunc(fields(t), other) {
+			return name(f)
+		}
 	}
 	return ""
 }

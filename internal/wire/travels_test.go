@@ -279,3 +279,12 @@ func TestAStructThatIsWrittenAsWhatItEmbedsDoesNotTravel(t *testing.T) {
 		require.Equal(t, good, back.Elem().Interface())
 	}
 }
+
+// The decoder takes the name of an embedded struct for all of it.
+func TestAFieldWithTheNameOfItsEmbeddedStructDoesNotTravel(t *testing.T) {
+	type ID struct{ ID int }
+	require.ErrorContains(t, Travels(reflect.TypeFor[struct{ ID }]()), `"ID"`)
+	require.NoError(t, Travels(reflect.TypeFor[struct {
+		ID `msgpack:"whole"`
+	}]()))
+}
