@@ -210,13 +210,14 @@ type sweeping struct {
 	durable     *durable
 	next        machine.Sweep
 	unknown     error // of next, if that was sent and not answered
+	refusal     error // of next: it is the answer to every Retry
 	done, limit int
 	over        bool
 }
 
 // run does the parts that are left. The outcome of one of them is not that of the call.
 func (s *sweeping) run(ctx context.Context) (n int, err error) {
-	for !s.over && err == nil {
+	for err = s.refusal; !s.over && err == nil; {
 		err = s.part(ctx)
 	}
 	rest := func(ctx context.Context) (any, error) { return s.run(ctx) }
@@ -240,7 +241,8 @@ func (s *sweeping) part(ctx context.Context) (err error) {
 		res, err = s.durable.engine.ledger.Do(ctx, machine.OpSweep, &s.next)
 	}
 	if err == nil {
-		err = refused(res)
+		s.refusal = refused(res)
+		err = s.refusal
 	}
 	var a machine.SweepAnswer
 	if err == nil {

@@ -200,3 +200,27 @@ func TestWhoWaitsBehindTheSettingsOfAnotherHearsThatNothingHappened(t *testing.T
 		require.NoError(t, <-first)
 	})
 }
+
+func TestARedriveThatWasRefusedStaysRefusedForEveryRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _ := answeredLate(t)
+		q, err := workqueue.Open[int](n, "full", workqueue.Config{MaxReady: 1})
+		require.NoError(t, err)
+		_, err = q.Submit(t.Context(), 1)
+		require.NoError(t, err)
+		r, err := q.Reserve(t.Context(), time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, r.Nack(t.Context(), workqueue.Dead(errors.New("torn"))))
+		filler, err := q.Submit(t.Context(), 2, workqueue.Delay(time.Hour))
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		_, unknown := q.Redrive(ctx, workqueue.Filter{})
+		require.ErrorIs(t, unknown, consensus.ErrUnknown)
+		_, err = consensus.Retry[int](t.Context(), unknown)
+		require.ErrorIs(t, err, workqueue.ErrFull)
+		require.NoError(t, q.Cancel(t.Context(), filler, "to make room"))
+		_, err = consensus.Retry[int](t.Context(), unknown)
+		require.ErrorIs(t, err, workqueue.ErrFull)
+	})
+}
