@@ -262,7 +262,8 @@ func (n *Node) barred(in bool, strangers []string) error {
 // but for what those functions write with the kv.Guard of their hold.
 //
 // When ctx ends first it behaves as Close, and says so: what was not handed over is left to
-// expire. After Close it is nil.
+// expire. The last node of a cluster has no quorum left to hand anything to, and waits for one up to
+// [Config].SessionTTL: Close is enough there. After Close it is nil.
 func (n *Node) Leave(ctx context.Context) error {
 	select {
 	case <-n.closed:

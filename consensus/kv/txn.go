@@ -35,7 +35,8 @@ type TxnOption interface{ txn(*request) }
 // meanwhile; if something has, fn runs again: it must not have other effects. An
 // error of fn ends the transaction without a trace. Whether it writes or not, what a run
 // that is not repeated has read was all there at one moment; so it is for one that fails, unless
-// the cluster cannot be asked any more. The revision is that of the last change, 0 if there was none.
+// the cluster cannot be asked any more or it has read more than [MaxOps] keys.
+// The revision is that of the last change, 0 if there was none.
 //
 // Tasks can be submitted with it, all or none: see workqueue.InTx.
 //

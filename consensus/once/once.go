@@ -104,7 +104,9 @@ type record[T any] struct {
 // for a key, a type or an option that cannot work, before anything is sent;
 // [consensus.ErrNoQuorum] when ctx ends first and fn did not run. If fn returned and its
 // result could not be kept, v is what it returned and the error says why: the next caller may
-// run again. The Retry of an unknown outcome returns what fn has, and never runs it.
+// run again. The Retry of an unknown outcome returns what fn has, and never runs it. But one that fn
+// returns itself comes back as it is, and its Retry is about fn's own call alone: let fn settle those,
+// or call Do again.
 func Do[T any](ctx context.Context, c Client, key string, fn func(context.Context, lock.Token) (T, error), opts ...Option) (v T, replayed bool, err error) {
 	o, err := collect(opts)
 	switch {
