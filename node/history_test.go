@@ -68,9 +68,10 @@ func attempts(t *testing.T, worker int, file string) (all []attempt) {
 // has looked at its clock is what the claim is to fence.
 func (a *attempt) stopped(faults []fault) int64 {
 	for _, f := range faults {
-		within := f.worker == a.worker && f.from >= a.begin && (a.end == 0 || f.from <= a.end)
+		// A signal takes its time, in which the process may still begin a task.
+		within := f.worker == a.worker && f.to >= a.begin && (a.end == 0 || f.from <= a.end)
 		if within && (f.killed || f.to-f.from > int64(lease)) {
-			return f.from
+			return max(f.from, a.begin)
 		}
 	}
 	return a.end
@@ -114,7 +115,9 @@ func TestAHistoryWithTwoWorkersAtOneTaskIsSeen(t *testing.T) {
 		{lost, []fault{{1, true, 25, 26}}, 1},
 		{late, []fault{{0, false, 15, 15 + long}}, 0},
 		{late, []fault{{0, false, 15, 32}}, 1},
-		{late, []fault{{0, false, 5, 5 + long}}, 1},
+		{late, []fault{{0, false, 5 - long, 5}}, 1},
+		{lost, []fault{{0, true, 8, 9}}, 1},
+		{lost, []fault{{0, true, 9, 11}, {0, false, 50, 50 + long}}, 0},
 	} {
 		_, wrong := histories([]attempt{second, x.first}, x.faults)
 		require.Len(t, wrong, x.wrong, "%+v", x)
