@@ -226,6 +226,9 @@ func (l *Log) put(hard *hardState, mark *marker, ents []*raftpb.Entry) (point, e
 	if _, err := s.file.WriteAt(b, s.end); err != nil {
 		return point{}, l.unwritten(s, s.end+int64(len(b)), err)
 	}
+	if err := s.prime(len(b)); err != nil && !vfs.IsFull(err) { // the frame has found room
+		return point{}, l.poison("write", s.path, err)
+	}
 	if err := s.file.Sync(); err != nil {
 		return point{}, l.poison("sync", s.path, err)
 	}
@@ -334,7 +337,7 @@ func zeroHead() []byte { return make([]byte, frameHead, 256) }
 // reserve opens a file of the size of s, all zero, and returns its name for now.
 func (l *Log) reserve(s *segment) (string, error) {
 	if sp, ok := l.takeSpare(s.size, false); ok {
-		s.file = sp.file
+		s.file, s.primed = sp.file, s.size
 		return sp.path, nil
 	}
 	tmp := l.opts.path(segmentTmp)

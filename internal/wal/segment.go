@@ -51,6 +51,7 @@ type segment struct {
 	ended bool   // its tail says that there is a next one
 
 	end    int64 // where the next frame goes; the log's mu guards it
+	primed int64 // up to there the file needs no zeros: see prime
 	soiled int64 // a write that found no room may have left something between end and there; 0 if none has
 }
 
@@ -73,6 +74,32 @@ func (s *segment) finish() error {
 	}
 	s.ended = true
 	return s.file.Sync()
+}
+
+const (
+	primeBytes = 256 << 10
+	// Behind larger frames the zeros would cost more than they save: all is written twice.
+	primeBelow = primeBytes / 4
+)
+
+// prime writes zeros over the zeros behind a frame of n bytes at the end, to be synced with it. The
+// first write to a block that is only reserved changes the file's extents, and its sync waits for the
+// journal: twice as long for frames of 8 KB on ext4. So one sync pays that for many.
+func (s *segment) prime(n int) error {
+	from := s.end + int64(n)
+	if from <= s.primed || n >= primeBelow {
+		return nil
+	}
+	s.primed = min(from+primeBytes, s.room())
+	// Page by page, or Linux caches them in large folios, and each small write walks all of one.
+	for page := int64(len(zeros)); from < s.primed; {
+		to := min((from/page+1)*page, s.primed)
+		if _, err := s.file.WriteAt(zeros[:to-from], from); err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
 }
 
 // empty fills the file with zeros. It is synced here, or the append that uses it would wait for all
