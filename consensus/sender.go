@@ -284,14 +284,13 @@ func (e *Engine) serveRaft(ctx context.Context, from transport.Peer, st *transpo
 	}
 }
 
-// remoteType reports whether a message of this type may come on a raft stream. Two are missing. A
+// remoteType reports whether a message of this type may come on a raft stream. Some are missing. A
 // snapshot comes on a stream of its own, and raft hears of it when all of it is here (protocol 17);
-// and proposals are not forwarded, because the leader stamps them.
+// proposals are not forwarded, because the leader stamps them; and only a leader hands its office on.
 func remoteType(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
-		raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp, raftpb.MsgTimeoutNow,
-		raftpb.MsgTransferLeader:
+		raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp, raftpb.MsgTimeoutNow:
 		return true
 	}
 	return false

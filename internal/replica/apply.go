@@ -121,7 +121,9 @@ func (r *Replica) follow(e *raftpb.Entry) {
 }
 
 // regroup notes the configuration that raft has now.
-func (r *Replica) regroup(conf *raftpb.ConfState) { r.conf, r.joint = conf, isJoint(conf) }
+func (r *Replica) regroup(conf *raftpb.ConfState) {
+	r.conf, r.voters, r.joint = conf, conf.GetVoters(), isJoint(conf)
+}
 
 func isJoint(conf *raftpb.ConfState) bool { return len(conf.GetVotersOutgoing()) > 0 }
 

@@ -21,6 +21,9 @@ func (r *Replica) check(m *raftpb.Message) error {
 		return fmt.Errorf("%w: type %v from %x", ErrRefused, t, from)
 	case from == raft.None || from == r.id || raft.IsLocalMsgTarget(from):
 		return fmt.Errorf("%w: %v claims to be from %x", ErrRefused, t, from)
+	// Raft takes a message without a term for its own, and panics when it passes on one that has a term.
+	case (m.GetTerm() == 0) != (t == raftpb.MsgReadIndex):
+		return fmt.Errorf("%w: %v from %x has term %d", ErrRefused, t, from, m.GetTerm())
 	}
 	return checkEntries(m)
 }
@@ -32,12 +35,12 @@ func acknowledges(t raftpb.MessageType) bool {
 
 // travels reports whether peers send such messages to each other, or the shell does for them, as
 // with a snapshot that it has received. Proposals are not forwarded, because the leader that
-// packs a command stamps it.
+// packs a command stamps it; nor are wishes for another leader, which only a leader has.
 func travels(t raftpb.MessageType) bool {
 	switch t {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
 		raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp,
-		raftpb.MsgTimeoutNow, raftpb.MsgTransferLeader, raftpb.MsgSnap:
+		raftpb.MsgTimeoutNow, raftpb.MsgSnap:
 		return true
 	}
 	return false

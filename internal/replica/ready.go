@@ -68,8 +68,9 @@ func (r *Replica) Ready(now Now) (w Work, ok bool) {
 	r.pass(now.Mono)
 	w.Packed = r.pack(now)
 	w.Conf, r.conf = r.conf, nil
+	w.Send, r.answers = r.answers, nil
 	if !r.raw.HasReady() {
-		return w, w.Conf != nil
+		return w, w.Conf != nil || w.Send != nil
 	}
 	rd := r.raw.Ready()
 	w.Reads, w.Soft = rd.ReadStates, rd.SoftState
@@ -113,6 +114,9 @@ func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 	// A follower that is taken for the leader would pass a read round on in the name of who asked. Peers
 	// believe nobody who speaks for another, and who asked asks again.
 	case m.GetFrom() != r.id:
+	case m.GetType() == raftpb.MsgReadIndex:
+		r.testify(m)
+		w.Send = append(w.Send, m)
 	default:
 		w.Send = append(w.Send, m)
 	}

@@ -81,6 +81,7 @@ type Replica struct {
 	number   uint64            // of the last entry packed
 	held     bool              // raft took no proposal; the next tick tries again
 	early    []*raftpb.Message // read rounds that wait until this leader serves
+	answers  []*raftpb.Message // to read rounds that raft was not asked for; they go with the next Ready
 
 	office office
 	timers timers // of the machine, as of the last response of ApplyEntries
@@ -90,10 +91,11 @@ type Replica struct {
 	tick   []byte
 	conf   *raftpb.ConfState // changed and not handed out yet
 
-	restored uint64 // of the newest snapshot received: raft took its group when it came, before what was queued
-	changing bool   // a change of the group is proposed and not applied
-	joint    bool   // the group has old and new voters, and raft is to end that
-	group    Group  // ApplyEntries only: the configuration as of the last entry applied
+	restored uint64   // of the newest snapshot received: raft took its group when it came, before what was queued
+	changing bool     // a change of the group is proposed and not applied
+	voters   []uint64 // as raft has them; the new ones of a joint group
+	joint    bool     // the group has old and new voters, and raft is to end that
+	group    Group    // ApplyEntries only: the configuration as of the last entry applied
 }
 
 // New returns a replica that continues what is in cfg.Storage.
@@ -118,7 +120,7 @@ func New(cfg Config) (r *Replica, err error) {
 	if _, r.group.conf, err = cfg.Storage.InitialState(); err != nil {
 		return nil, fmt.Errorf("replica %x: %w", cfg.ID, err)
 	}
-	r.joint = isJoint(r.group.conf)
+	r.voters, r.joint = r.group.conf.GetVoters(), isJoint(r.group.conf)
 	// Raft panics on a log or a configuration that makes no sense.
 	defer func() {
 		if p := recover(); p != nil {
@@ -200,7 +202,7 @@ func (r *Replica) Campaign() {
 func (r *Replica) Transfer(to uint64) {
 	defer r.contain("transfer the leadership")
 	// Or raft would pass the wish of a follower on to the leader.
-	if r.err == nil && r.state == raft.StateLeader {
+	if r.err == nil && r.raw.BasicStatus().RaftState == raft.StateLeader {
 		r.raw.TransferLeader(to)
 	}
 }
@@ -212,37 +214,6 @@ func (r *Replica) Unreachable(id uint64) {
 	if r.err == nil {
 		r.raw.ReportUnreachable(id)
 	}
-}
-
-// ReadIndex starts a round of confirmation: if Work.Reads brings id back with an
-// index, a read of a machine that has applied that index sees everything that was
-// acknowledged before this call. Rounds get lost without notice, with a message or
-// a leader. The shell tries again with an id that it never used: the answer to an
-// old one would be stale (etcd-io/etcd#20418).
-func (r *Replica) ReadIndex(id []byte) {
-	defer r.contain("start a read round")
-	switch {
-	case r.err != nil:
-	case r.fresh():
-		r.hold(&raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: new(r.id), To: new(r.id), Entries: []*raftpb.Entry{{Data: id}}})
-	default:
-		r.raw.ReadIndex(id)
-	}
-}
-
-// hold keeps a read round until this leader serves, or drops it if there are many.
-func (r *Replica) hold(m *raftpb.Message) {
-	if len(r.early) < maxEarlyReads {
-		r.early = append(r.early, m)
-	}
-}
-
-// fresh reports whether this replica leads and has not applied the first entry of
-// its term. It does not know then how far the log is committed, and a single voter
-// would still answer a read at once, from before the writes that it acknowledged
-// until it was restarted.
-func (r *Replica) fresh() bool {
-	return !r.office.serving && r.raw.BasicStatus().RaftState == raft.StateLeader
 }
 
 // Step takes a message of a peer, or a response of the own storage that came from
@@ -271,6 +242,10 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 	case raftpb.MsgReadIndex:
 		if r.fresh() {
 			r.hold(m) // raft would keep any number of them
+			return nil
+		}
+		if answer := r.witnessed(m); answer != nil {
+			r.answers = append(r.answers, answer)
 			return nil
 		}
 	}
