@@ -77,7 +77,7 @@ func NewKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Dura
 func newKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Duration, log *slog.Logger) *Keeper {
 	k := &Keeper{
 		Cluster: c, node: node, boot: boot, origin: origin, ttl: ttl, least: least, log: log, base: time.Now(), process: random(),
-		asleep: suspended, wake: make(chan struct{}, 1), running: map[machine.SessionID]*tally{},
+		asleep: metered(), wake: make(chan struct{}, 1), running: map[machine.SessionID]*tally{},
 	}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	return k

@@ -1,0 +1,46 @@
+package session
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// recall is for how long an answer of the system about suspend is used again.
+const recall = time.Millisecond
+
+// sleepMeter says for how long the machine has been suspended. To ask the system takes two system calls,
+// which were a twelfth of what a task costs, and every command and every task asks.
+//
+// The wall clock is read without one, and a suspend moves it on as well. So while it has hardly moved
+// there was none. It decides only whether the system is asked: set forth or back, it costs a question.
+type sleepMeter struct {
+	ask  func() time.Duration
+	last atomic.Pointer[sleepReading]
+}
+
+type sleepReading struct {
+	at    instant // before the system was asked, so that a suspend in between is seen by the next one
+	slept time.Duration
+}
+
+// instant is what both clocks say at one time.
+type instant struct{ wall, mono time.Duration }
+
+// metered returns a cheap suspended.
+func metered() func() time.Duration {
+	m, base := &sleepMeter{ask: suspended}, time.Now()
+	return func() time.Duration {
+		now := time.Now()
+		return m.read(instant{wall: time.Duration(now.UnixNano()), mono: now.Sub(base)})
+	}
+}
+
+func (m *sleepMeter) read(now instant) time.Duration {
+	r := m.last.Load()
+	// The monotonic clock as well, for a wall clock that was set back by as much as the suspend took.
+	if r == nil || (now.wall-r.at.wall).Abs() >= recall || (now.mono-r.at.mono).Abs() >= recall {
+		r = &sleepReading{at: now, slept: m.ask()}
+		m.last.Store(r)
+	}
+	return r.slept
+}
