@@ -17,7 +17,7 @@
 //	a watch        watch.go, feed.go; hub.go, serve_watch.go at the voter
 //	the replica    voter.go, loop.go, office.go; persist.go and apply.go beside the loop
 //	snapshots      snapshot.go, retention.go; carrier.go, receiver.go on the way to a peer
-//	peers          peers.go, sender.go
+//	peers          peers.go, sender.go; herald.go for when they hear of a commit
 //	who votes      autopilot.go, orders.go for operators, seats.go
 //	the founding   founder.go, store.go
 //

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"sync"
+	"sync/atomic"
 
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -30,6 +31,8 @@ var errMoved = errors.New("consensus: the subscription ended")
 // while the applier holds the machine, add while a reader does: so a subscription
 // misses nothing between the state it began with and its first event.
 type hub struct {
+	watched atomic.Bool // there are subs; for who must not wait for the lock
+
 	mu       sync.Mutex // guards what follows
 	subs     map[place]map[*subscription]struct{}
 	prefixes map[int]int // how many of the places of keys have a name of that length
@@ -63,6 +66,7 @@ func (h *hub) add(s *subscription) {
 		}
 	}
 	h.subs[at][s] = struct{}{}
+	h.watched.Store(true)
 }
 
 // drop takes a subscription out, with all that was kept for its place. Users make up the names of
@@ -78,6 +82,7 @@ func (h *hub) drop(s *subscription) {
 		return
 	}
 	delete(h.subs, at)
+	h.watched.Store(len(h.subs) > 0)
 	if n := len(at.name); at.topic == machine.TopicKeys {
 		if h.prefixes[n]--; h.prefixes[n] == 0 {
 			delete(h.prefixes, n)
@@ -181,6 +186,7 @@ func (h *hub) endAll() {
 		}
 	}
 	h.subs, h.prefixes = nil, nil
+	h.watched.Store(false)
 }
 
 // subscription is one watcher's place in the stream of events. It is in one of two states:

@@ -17,7 +17,7 @@ type loop struct {
 	queued  [replica.Lines][]proposal // taken by the replica and not packed yet, in order
 	lead    uint64                    // raft id of the leader, 0 for none
 	role    raft.StateType
-	sent    map[uint64]uint64 // index of the last entry that was sent to each peer
+	herald  herald
 	ticks   uint64
 	elected uint64            // tick at which this replica was first seen to lead
 	active  map[uint64]uint64 // at the leader: tick at which each follower was last known active
@@ -63,7 +63,7 @@ func (v *voter) run(ctx context.Context) {
 		}
 		v.loop.rest = v.restful()
 		// One that fires too early does no harm, so it is only set when it would be too late.
-		next := v.loop.ticked.Add(time.Duration(v.loop.rest) * v.pace.Tick)
+		next := v.loop.herald.next(v.loop.ticked.Add(time.Duration(v.loop.rest) * v.pace.Tick))
 		// What is due between two ticks, a delayed task perhaps, is not to wait for the second.
 		if due := v.loop.rep.Rest(); v.loop.role == raft.StateLeader && due > 0 && due < uint64(v.pace.Tick) {
 			if at := time.Now().Add(time.Duration(due)); at.Before(next) {
@@ -94,6 +94,7 @@ func (v *voter) take() {
 			}
 		}
 		if !v.quiet.Load() {
+			v.loop.herald.hear(m)
 			v.step(m)
 		}
 	}
@@ -141,7 +142,7 @@ func (v *voter) work() {
 		// Before our own write is begun, so that the disks of the followers work at the
 		// same time as ours (thesis of D. Ongaro, section 10.2.1). What must not leave
 		// before it is not in Send.
-		v.send(v.spare(w.Send)...)
+		v.announce(&w)
 		v.landed(w.Append, false)
 		if len(w.Append) > 0 {
 			v.stall.begin(len(w.Append))
@@ -157,6 +158,7 @@ func (v *voter) work() {
 			}
 		}
 	}
+	v.send(v.loop.herald.release(time.Now())...)
 	v.landed(nil, true)
 	v.settle()
 }
@@ -186,21 +188,13 @@ func (l *loop) leave(heads [replica.Lines]int) (batch []proposal) {
 	return batch
 }
 
-// spare leaves out appends without entries to followers that have been sent all of
-// the log, while more commands are queued: the entry of those brings the commit
-// index, too, as soon as the disk is free, or else the next heartbeat does.
-func (v *voter) spare(msgs []*raftpb.Message) []*raftpb.Message {
-	l := &v.loop
-	return slices.DeleteFunc(msgs, func(m *raftpb.Message) bool {
-		if m.GetType() != raftpb.MsgApp {
-			return false
-		}
-		if n := len(m.GetEntries()); n > 0 {
-			l.sent[m.GetTo()] = m.GetIndex() + uint64(n)
-			return false
-		}
-		return len(l.queued[replica.Prompt]) > 0 && m.GetIndex() == l.sent[m.GetTo()]
-	})
+// announce sends the messages of w, but for news of commits that can wait.
+func (v *voter) announce(w *replica.Work) {
+	l, now := &v.loop, time.Now()
+	v.send(l.herald.sift(w.Send, len(l.queued[replica.Prompt]) > 0, now)...)
+	if slices.ContainsFunc(w.Apply, regroups) {
+		v.send(l.herald.reset(now)...)
+	}
 }
 
 // confirm hands a finished read round to the reader, which may have given it up. The loop must not

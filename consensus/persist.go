@@ -77,6 +77,9 @@ func (v *voter) deliver(responses []*raftpb.Message) {
 		case m.GetTo() == v.id:
 			v.acks.put(m)
 		default:
+			if isAck(m) && !v.hub.watched.Load() {
+				m.Context = []byte(unwatched)
+			}
 			v.send(m)
 		}
 	}

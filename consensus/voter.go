@@ -185,7 +185,7 @@ func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
 		_ = v.log.Close()
 		return nil, err
 	}
-	v.loop.rep, v.loop.sent = rep, map[uint64]uint64{}
+	v.loop.rep = rep
 	v.view.Store(&view{})
 	// One bell for all that the loop takes, so that it can sleep on a single channel.
 	v.bell = newBell()
