@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -299,10 +300,11 @@ func (d *durable) board() *flight {
 // fly sends submissions as one command and tells each its part of the answer. A
 // full queue refuses the whole command: halves of it may still fit.
 func (d *durable) fly(f *flight, subs []*submission) {
-	all := machine.Submit{Queue: d.queue}
-	for _, s := range subs {
-		all.Tasks = append(all.Tasks, s.tasks...)
+	parts := make([][]machine.TaskSpec, len(subs))
+	for i, s := range subs {
+		parts[i] = s.tasks
 	}
+	all := machine.Submit{Queue: d.queue, Tasks: slices.Concat(parts...)}
 	err := d.settings(f.ctx, false)
 	var res machine.Result
 	if err == nil {

@@ -113,6 +113,9 @@ func (timeless) due(*apply) {}
 
 func (timeless) next() (clock uint64, some bool) { return 0, false }
 
+// expect makes room for n events of the command in hand, and one of each other command.
+func (a *apply) expect(n int) { a.out.Events = slices.Grow(a.out.Events, n+len(a.out.Answers)) }
+
 // tell records an event.
 func (a *apply) tell(e Event) {
 	if a.out.Events == nil { // where one command has news the others mostly have, too

@@ -72,7 +72,7 @@ func (t *keys) query(q *Query, now Rev) Result {
 	if r == nil {
 		return Result{Code: NotFound, Rev: now}
 	}
-	return Result{Rev: now, Body: Encode(&r.KeyEntry)}
+	return Result{Rev: now, Body: Append(make([]byte, 0, entryBytes+len(r.Key)+len(r.Value)), &r.KeyEntry)}
 }
 
 // scan returns one page. It costs what it returns, wherever it starts and however much there

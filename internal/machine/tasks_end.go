@@ -14,6 +14,7 @@ func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
 			return invalid(fmt.Sprintf("end %d: %s", i, why))
 		}
 	}
+	a.expect(len(c.Ends))
 	var answer FinishAnswer
 	for i := range c.Ends {
 		e := &c.Ends[i]

@@ -67,7 +67,10 @@ func (q *queue) newDemands(c *Submit) int {
 	var fresh []*line // in the order of compareLines
 	for i := 0; i < len(c.Tasks) && len(fresh) <= maxChoosy; i++ {
 		s := &c.Tasks[i]
-		if _, found := q.demand(s.Needs, s.Soft); found || len(s.Needs) == 0 {
+		if len(s.Needs) == 0 {
+			continue
+		}
+		if _, found := q.demand(s.Needs, s.Soft); found {
 			continue
 		}
 		l := &line{needs: s.Needs, soft: s.Soft}
