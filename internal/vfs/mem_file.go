@@ -22,7 +22,7 @@ func newInode() *inode { return &inode{dirty: map[int64]bool{}} }
 
 func (i *inode) write(b []byte, at int64) {
 	i.size = max(i.size, at+int64(len(b)))
-	i.bytes = extend(i.bytes, at+int64(len(b)))
+	i.bytes = i.extend(i.bytes, at+int64(len(b)))
 	copy(i.bytes[at:], b)
 	i.touch(at, at+int64(len(b)))
 }
@@ -61,7 +61,7 @@ func (i *inode) keep(sector int64) {
 		return
 	}
 	i.safeSize = max(i.safeSize, to)
-	i.safe = extend(i.safe, to)
+	i.safe = i.extend(i.safe, to)
 	n := 0
 	if from < int64(len(i.bytes)) {
 		n = copy(i.safe[from:to], i.bytes[from:])
@@ -69,8 +69,12 @@ func (i *inode) keep(sector int64) {
 	clear(i.safe[from+int64(n) : to])
 }
 
-// extend grows b with zeros, by doubling.
-func extend(b []byte, size int64) []byte {
+// extend grows b with zeros. Into space that is reserved it doubles: append adds a quarter, and would
+// copy the log of a node without a disk four times over.
+func (i *inode) extend(b []byte, size int64) []byte {
+	if have := int64(cap(b)); size > have && i.size > size+size/4 {
+		b = append(make([]byte, 0, min(max(2*have, size), i.size)), b...)
+	}
 	if n := size - int64(len(b)); n > 0 {
 		return append(b, make([]byte, n)...)
 	}
