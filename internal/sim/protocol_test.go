@@ -33,12 +33,12 @@ func TestProtocol08HungDiskOfALeaderThatIsReadFromCostsItTheOffice(t *testing.T)
 		s.clients[0].add()
 		s.pass(s.stalled() - 40*millisecond)
 		// The one to whom the leader would hand over hears nothing from it; the other
-		// one is asked by readers, and asks the leader.
+		// one is asked by readers, and asks the leader. So is the leader, whose own rounds are heartbeats.
 		s.net.block(old.at, transferee.at, true)
 		var read func()
 		read = func() {
-			if reader.up() {
-				reader.ask(request{client: s.clients[0], call: 1 << 40, query: &machine.Query{Kind: machine.QueryCounter, Name: "n"}})
+			for _, n := range []*node{reader, old} {
+				n.ask(request{client: s.clients[0], call: 1 << 40, query: &machine.Query{Kind: machine.QueryCounter, Name: "n"}})
 			}
 			s.after(100*millisecond, read)
 		}
