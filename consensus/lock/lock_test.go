@@ -168,6 +168,7 @@ func TestACircleOfWaitingIsNamed(t *testing.T) {
 		d, ok := errors.AsType[*lock.DeadlockError](err)
 		require.True(t, ok)
 		require.Len(t, d.Cycle, 2, "%v", err)
+		require.ErrorContains(t, err, `n1 waits for "a", held by n0; n0 waits for "b", held by n1`)
 		require.NoError(t, b.Unlock(t.Context()))
 		require.NoError(t, <-done)
 		require.NoError(t, a.Unlock(t.Context()))
