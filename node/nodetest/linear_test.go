@@ -72,6 +72,11 @@ func (x *contest) call(object string, a ask, fn func() (told, error)) error {
 	return err
 }
 
+// dawdle lets up to so many milliseconds of the contest's fake time pass.
+func (*contest) dawdle(rng *rand.Rand, most int) {
+	time.Sleep(time.Duration(rng.IntN(most)) * time.Millisecond)
+}
+
 // held is what a lock, a semaphore and an election have in common.
 type held struct {
 	token    lock.Token
@@ -108,7 +113,7 @@ func (x *contest) take(object string, a ask, rng *rand.Rand, get func(context.Co
 		}
 		for i := range looks {
 			x.call(object, ask{"has", a.id}, func() (told, error) { return told{ok: h.believes()}, nil })
-			time.Sleep(time.Duration(rng.IntN(longest)) * time.Millisecond)
+			x.dawdle(rng, longest)
 			if i == 0 && h.during != nil {
 				ctx, cancel := context.WithTimeout(x.Context(), 2*time.Second)
 				h.during(ctx)
@@ -135,7 +140,7 @@ func contend(t *testing.T, seed uint64, rounds int, turn func(x *contest, n *nod
 			wg.Go(func() {
 				for range rounds {
 					turn(x, n, rng)
-					time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
+					x.dawdle(rng, 100)
 				}
 			})
 		}
