@@ -165,18 +165,18 @@ func TestARestartSkipsWhatTheMachineHasApplied(t *testing.T) {
 func TestMessagesThatNoCorrectPeerSendsAreRefused(t *testing.T) {
 	c := newCluster(t, 3)
 	n := c.elect(1)
-	id, to := new(uint64(2)), new(uint64(1))
+	id, to, term := new(uint64(2)), new(uint64(1)), new(n.Term()) // without a term they would be refused for that
 	for name, m := range map[string]*raftpb.Message{
-		"a proposal":      {Type: raftpb.MsgProp.Enum(), From: id, To: to, Entries: entriesOf(1, 2)},
-		"a snapshot":      {Type: raftpb.MsgSnap.Enum(), From: id, To: to},
-		"a local one":     {Type: raftpb.MsgHup.Enum(), From: id, To: to},
-		"an ack":          {Type: raftpb.MsgStorageAppendResp.Enum(), From: id, To: to},
-		"a write":         {Type: raftpb.MsgStorageAppend.Enum(), From: id, To: to},
-		"forget":          {Type: raftpb.MsgForgetLeader.Enum(), From: id, To: to},
-		"for another":     {Type: raftpb.MsgHeartbeat.Enum(), From: id, To: new(uint64(3))},
-		"from nobody":     {Type: raftpb.MsgHeartbeat.Enum(), To: to},
-		"from myself":     {Type: raftpb.MsgHeartbeat.Enum(), From: to, To: to},
-		"from the disk":   {Type: raftpb.MsgApp.Enum(), From: new(raft.LocalAppendThread), To: to},
+		"a proposal":      {Type: raftpb.MsgProp.Enum(), Term: term, From: id, To: to, Entries: entriesOf(1, 2)},
+		"a snapshot":      {Type: raftpb.MsgSnap.Enum(), Term: term, From: id, To: to},
+		"a local one":     {Type: raftpb.MsgHup.Enum(), Term: term, From: id, To: to},
+		"an ack":          {Type: raftpb.MsgStorageAppendResp.Enum(), Term: term, From: id, To: to},
+		"a write":         {Type: raftpb.MsgStorageAppend.Enum(), Term: term, From: id, To: to},
+		"forget":          {Type: raftpb.MsgForgetLeader.Enum(), Term: term, From: id, To: to},
+		"for another":     {Type: raftpb.MsgHeartbeat.Enum(), Term: term, From: id, To: new(uint64(3))},
+		"from nobody":     {Type: raftpb.MsgHeartbeat.Enum(), Term: term, To: to},
+		"from myself":     {Type: raftpb.MsgHeartbeat.Enum(), Term: term, From: to, To: to},
+		"from the disk":   {Type: raftpb.MsgApp.Enum(), Term: term, From: new(raft.LocalAppendThread), To: to},
 		"no read id":      {Type: raftpb.MsgReadIndex.Enum(), From: id, To: to},
 		"nil read id":     {Type: raftpb.MsgReadIndex.Enum(), From: id, To: to, Entries: []*raftpb.Entry{nil}},
 		"half a round":    {Type: raftpb.MsgHeartbeatResp.Enum(), From: id, To: to, Term: new(n.Term()), Context: []byte("abc")},
