@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/suspend"
 )
 
 // Cluster is what sessions need of the consensus room: *consensus.Client is one.
@@ -77,7 +78,7 @@ func NewKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Dura
 func newKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Duration, log *slog.Logger) *Keeper {
 	k := &Keeper{
 		Cluster: c, node: node, boot: boot, origin: origin, ttl: ttl, least: least, log: log, base: time.Now(), process: random(),
-		asleep: metered(), wake: make(chan struct{}, 1), running: map[machine.SessionID]*tally{},
+		asleep: suspend.Meter(), wake: make(chan struct{}, 1), running: map[machine.SessionID]*tally{},
 	}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	return k

@@ -1,4 +1,4 @@
-package session
+package suspend
 
 import (
 	"os"
@@ -13,7 +13,7 @@ import (
 // that has been suspended for an hour.
 func TestTheSystemSaysHowLongItWasSuspended(t *testing.T) {
 	if os.Getenv("SUSPENDED") != "" {
-		require.Greater(t, metered()(), 59*time.Minute)
+		require.Greater(t, Meter()(), 59*time.Minute)
 		return
 	}
 	inside := []string{"--time", "--boottime", "3600"}

@@ -1,4 +1,7 @@
-package session
+// Package suspend says for how long the machine has been suspended, which the clock of package time
+// leaves out (golang/go#24595). Whoever believes in a lease adds it, or would wake up believing in one
+// that ran out meanwhile (protocol 3). Linux and macOS can tell; elsewhere it is 0.
+package suspend
 
 import (
 	"sync/atomic"
@@ -26,8 +29,9 @@ type sleepReading struct {
 // instant is what both clocks say at one time.
 type instant struct{ wall, mono time.Duration }
 
-// metered returns a cheap suspended.
-func metered() func() time.Duration {
+// Meter returns a function that tells the time of all suspends so far. It mostly makes no system call, and
+// any goroutine may call it.
+func Meter() func() time.Duration {
 	m, base := &sleepMeter{ask: suspended}, time.Now()
 	return func() time.Duration {
 		now := time.Now()
