@@ -394,6 +394,7 @@ type Assigned struct {
 	Lost       uint64 // attempts before this one that ended with their worker, not by it
 	Cancelled  bool   // the task was cancelled: whatever end is reported only says that the worker has stopped
 	Own        Allowance
+	Lendable   bool // any node may run it, see Lend: it asks for no labels, and its last worker was not lost
 }
 
 func (m *Assigned) fields(k *coder) {
@@ -409,57 +410,8 @@ func (m *Assigned) fields(k *coder) {
 	k.u64(&m.Lost)
 	k.flag(&m.Cancelled)
 	m.Own.fields(k)
+	k.flag(&m.Lendable)
 }
-
-// TaskEnd says how an attempt ended.
-type TaskEnd uint8
-
-// The ends of an attempt; stored in logs.
-const (
-	EndDone    TaskEnd = 1
-	EndRetry   TaskEnd = 2 // ready again after Delay; the attempt counts
-	EndDead    TaskEnd = 3 // to the dead letters
-	EndDiscard TaskEnd = 4 // done and dropped
-	EndRelease TaskEnd = 5 // handed back unstarted or snoozed; the attempt does not count
-
-	EndCheckpoint TaskEnd = 6 // no end: the attempt goes on, and the next one begins here if this one is lost
-)
-
-// Finish reports ends of attempts, each under the claim it had. The answer's Body is a
-// FinishAnswer: which of them changed nothing.
-type Finish struct {
-	Queue string
-	Ends  []End
-}
-
-func (m *Finish) fields(k *coder) { k.str(&m.Queue); list(k, &m.Ends) }
-
-// End is one entry of Finish. Under another claim than the current one it changes nothing (T1).
-type End struct {
-	ID         TaskID
-	Claim      Token
-	How        TaskEnd
-	Delay      uint64 // ns of cluster time, for EndRetry and EndRelease
-	Err        string // what is beyond 4 KiB is cut
-	Result     []byte // at most 1 MiB
-	Checkpoint []byte // at most 256 KiB: the next attempt begins with it, if there is one
-}
-
-func (m *End) fields(k *coder) {
-	k.u64((*uint64)(&m.ID))
-	k.u64((*uint64)(&m.Claim))
-	k.u8((*uint8)(&m.How))
-	k.u64(&m.Delay)
-	k.str(&m.Err)
-	k.bytes(&m.Result)
-	k.bytes(&m.Checkpoint)
-}
-
-// FinishAnswer lists the places in Ends whose claim was not current: what their handlers
-// did counts for nothing, and another attempt is under way or over.
-type FinishAnswer struct{ Refused []uint64 }
-
-func (m *FinishAnswer) fields(k *coder) { u64s(k, &m.Refused) }
 
 // CancelTask ends a task that is not finished. The session of a running one is told by
 // EventCancel: its Finish is refused, but until then its place is taken, in the lane of

@@ -149,6 +149,8 @@ func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 			return invalid("want: a session that can be resumed takes no tasks")
 		}
 		return with(in, func(c *Want) Result { return m.tasks.wish(a, s, c) })
+	case OpLend:
+		return m.sessions.lend(a, s)
 	case OpFinish:
 		return with(in, func(c *Finish) Result { return m.tasks.finish(a, s, c) })
 	case OpCancelTask:

@@ -117,6 +117,6 @@ func TestBlamesHaveABound(t *testing.T) {
 	require.Len(t, d.m.tasks.blames, 2)
 	require.Equal(t, "worker 3", d.m.tasks.blames[1].node)
 	for x := range d.m.tasks.byID.all() {
-		require.EqualValues(t, 3, x.crashes, "the first loss made it a suspect")
+		require.EqualValues(t, 4, x.crashes, "it was alone each time")
 	}
 }

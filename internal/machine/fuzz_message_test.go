@@ -25,7 +25,7 @@ var travelling = []Message{
 	&Note{}, &Grants{}, &Grant{}, &Downgrade{}, &Revoke{}, &Transfer{}, &Resize{}, &LockList{}, &Usage{},
 	&Pause{}, &Sweep{}, &SweepAnswer{}, &Cron{}, &CronAnswer{}, &CronState{}, &TaskFilter{}, &TaskList{}, &TaskInfo{}, &WorkerLoad{},
 	&Seat{}, &SeatRecord{}, &Bounds{}, &Restore{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
-	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{},
+	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{}, &Lend{},
 }
 
 func TestEveryMessageIsFuzzed(t *testing.T) {

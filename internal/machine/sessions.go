@@ -144,12 +144,11 @@ func (t *sessions) replace(a *apply, from, boot uint64) bool {
 	}
 	for _, id := range sortedKeys(o.sessions) { // in one order on all replicas (R1)
 		s := o.sessions[id]
-		if s.seal == "" {
-			t.end(a, s, true)
+		t.detach(s)
+		if s.origin = 0; s.seal == "" {
+			t.close(a, s, &CloseSession{Lost: true})
 			continue
 		}
-		t.detach(s)
-		s.origin = 0
 		s.vacate(a)
 	}
 	return true
@@ -242,15 +241,20 @@ func (t *sessions) renew(a *apply, c *KeepAlive) Result {
 		if s == nil || s.suspended || s.boot != c.boot(i) {
 			continue // ended, for this owner at least
 		}
-		late := s.silent(a.clock)
-		s.begins(a)
-		if late {
-			a.m.tasks.heard(id)
-		}
+		t.extend(a, s)
 		answer.States[i] = s.state()
 	}
 	t.order(a.clock)
 	return Result{Body: Encode(&answer)}
+}
+
+// extend counts a sign of life of a session's owner.
+func (t *sessions) extend(a *apply, s *session) {
+	late := s.silent(a.clock)
+	s.begins(a)
+	if late {
+		a.m.tasks.heard(s.id)
+	}
 }
 
 // state is what the owner of a session learns with each renewal.
@@ -346,16 +350,17 @@ func (s *session) fields(k *coder) {
 	}
 }
 
-// close ends a session for its owner. While the process before that may still believe in what
-// it had, the session is left to expire then.
+// close ends a session for its owner. While others may still believe in what it has, the process
+// before or nodes that it has lent tasks to, the session is left to expire then.
 func (t *sessions) close(a *apply, s *session, c *CloseSession) Result {
-	if s.alone <= a.clock {
+	if s.alone <= a.clock || s.seal == "" && !a.m.tasks.claiming(s.id) {
 		t.end(a, s, c.Lost)
 		return Result{}
 	}
 	if s.ending == "" {
 		s.ending = "closed"
 	}
+	a.m.tasks.retire(s.id)
 	s.deadline = s.alone
 	s.due = s.deadline
 	t.deadlines.fix(s.place)

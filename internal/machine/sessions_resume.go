@@ -57,8 +57,8 @@ type heir struct {
 	suspended bool   // nobody believes in it until it is resumed
 	process   uint64 // that has resumed it, see Resume
 
-	// alone is the cluster time from which on no process before this one believes in it.
-	// Nothing that the session holds may be free, or be believed in, before.
+	// alone is the cluster time from which on no process before this one believes in it, nor one
+	// that has borrowed its tasks. Nothing that the session holds may be free, or be believed in, before.
 	alone uint64
 }
 

@@ -111,6 +111,17 @@ func (o *owner) find(queue string) (int, bool) {
 	})
 }
 
+// single reports whether the session has exactly one claim.
+func (o *owner) single() bool {
+	n := 0
+	for _, w := range o.workers {
+		for x := w.claims.first; x != nil && n < 2; x = x.mates.next {
+			n++
+		}
+	}
+	return n == 1
+}
+
 func (o *owner) worker(q *queue) *worker {
 	i, found := o.find(q.settings.Queue)
 	if !found {
@@ -281,6 +292,7 @@ func (t *tasks) tell(a *apply, w *worker) {
 
 func (x *task) assigned() Assigned {
 	g := Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == stopping, Own: x.own()}
+	g.Lendable = x.lendable()
 	if x.lane != nil {
 		g.OrderKey = x.lane.key
 	}

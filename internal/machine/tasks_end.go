@@ -36,18 +36,29 @@ func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
 
 func (e *End) wrong() string {
 	switch {
-	case e.How < EndDone || e.How > EndCheckpoint:
+	case e.How < EndDone || e.How > EndTransfer:
 		return fmt.Sprintf("how %d is not known", e.How)
 	case len(e.Result) > maxPayload:
 		return fmt.Sprintf("a result has at most %d bytes, not %d", maxPayload, len(e.Result))
 	case len(e.Checkpoint) > maxCheckpoint:
 		return fmt.Sprintf("a checkpoint has at most %d bytes, not %d", maxCheckpoint, len(e.Checkpoint))
+	case e.Node != "" && checkName(e.Node) != "":
+		return "node " + checkName(e.Node)
 	}
 	return ""
 }
 
 // end carries out the end of an attempt under the current claim.
 func (t *tasks) end(a *apply, x *task, e *End) {
+	if e.How == EndCheckpoint {
+		t.checkpoint(x, e.Checkpoint)
+		return
+	}
+	from := x.owner.owner
+	t.move(x, nowhere, nil) // its weight leaves the worker before it changes
+	if e.Node != "" {
+		x.more.node = e.Node
+	}
 	switch e.How {
 	case EndDone:
 		t.conclude(a, x, done, "", e.Result)
@@ -55,7 +66,7 @@ func (t *tasks) end(a *apply, x *task, e *End) {
 		t.conclude(a, x, discarded, cut(e.Err), nil)
 	case EndDead:
 		if len(e.Checkpoint) > 0 { // for when it is redriven
-			t.checkpoint(x, e.Checkpoint)
+			t.save(x, e.Checkpoint)
 		}
 		t.conclude(a, x, dead, cut(e.Err), e.Result)
 	case EndRetry:
@@ -63,8 +74,10 @@ func (t *tasks) end(a *apply, x *task, e *End) {
 	case EndRelease:
 		x.attempt--
 		t.again(a, x, returned, e)
-	case EndCheckpoint:
-		t.checkpoint(x, e.Checkpoint)
+	case EndLost:
+		t.lose(a, x, &owner{node: x.more.node}, false)
+	case EndTransfer:
+		t.transfer(a, x, from, e)
 	}
 }
 
@@ -78,14 +91,13 @@ func (t *tasks) checkpoint(x *task, b []byte) {
 	t.feed(w)
 }
 
-// again puts a running task back in line. Whatever ends an attempt in order is cleared of having killed
+// again puts a task back in line that has left its worker. Whatever ends an attempt in order is cleared of having killed
 // its workers, a snooze as well, which asks for a delay; what is handed back has not been tried.
 func (t *tasks) again(a *apply, x *task, r rank, e *End) {
 	delayed := scheduled
 	if r == fresh {
 		delayed = retrying
 	}
-	t.move(x, nowhere, nil) // its weight leaves the worker before it changes
 	if r == fresh || e.Delay != 0 {
 		t.acquit(x)
 		x.crashes, x.rank = 0, r
@@ -274,6 +286,7 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 	if o == nil {
 		return
 	}
+	alone := o.single()
 	o.gone = true
 	delete(t.owners, id)
 	t.workers -= uint64(len(o.workers))
@@ -288,7 +301,7 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 			case x.place == stopping:
 				t.stopped(a, x)
 			case crashed:
-				t.lose(a, x)
+				t.lose(a, x, o, alone)
 			default:
 				t.end(a, x, &End{How: EndRelease})
 			}
@@ -297,13 +310,12 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 }
 
 // lose takes a task from a worker that is gone. The attempt may have been started,
-// so its number is spent. It is charged with a loss that follows another: machines die, and to run
-// all that one had alone, one after the other, would take hours.
-func (t *tasks) lose(a *apply, x *task) {
-	o := x.owner.owner
+// so its number is spent. It is charged with the loss if it was alone there, or has lost the one before,
+// too: machines die, and to run all that one had, one after the other, would take hours.
+func (t *tasks) lose(a *apply, x *task, o *owner, alone bool) {
 	x.lost++
 	again := x.rank <= lost
-	if again {
+	if again || alone {
 		x.crashes++
 		t.blames = append(t.blames, blame{o.node, o.boot, x.id})
 		t.trimBlames()

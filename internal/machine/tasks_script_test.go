@@ -34,7 +34,8 @@ func init() {
 	verbs["want"] = func(_ *script, a args) (Op, Message) {
 		return OpWant, &Want{Queue: a.word(0), N: a.number(a.word(1)), Labels: a.list("labels")}
 	}
-	verbs["finish"] = func(_ *script, a args) (Op, Message) {
+	verbs["lend"] = func(*script, args) (Op, Message) { return OpLend, &Lend{} }
+	verbs["finish"] = func(s *script, a args) (Op, Message) {
 		c := &Finish{Queue: a.word(0)}
 		for _, w := range a.words[2:] {
 			if strings.Contains(w, "=") {
@@ -44,6 +45,7 @@ func init() {
 			c.Ends = append(c.Ends, End{
 				ID: TaskID(a.number(id)), Claim: Token(a.number(claim)), How: ends[a.word(1)], Delay: a.duration("delay"),
 				Err: a.option("err", ""), Result: []byte(a.option("result", "")), Checkpoint: []byte(a.option("checkpoint", "")),
+				Node: a.option("node", ""), To: s.sessions[a.option("to", "")],
 			})
 		}
 		return OpFinish, c
@@ -164,7 +166,7 @@ func (a args) ids(name string) (all []TaskID) {
 	return all
 }
 
-var ends = map[string]TaskEnd{"done": EndDone, "retry": EndRetry, "dead": EndDead, "discard": EndDiscard, "release": EndRelease, "checkpoint": EndCheckpoint, "bad": 9}
+var ends = map[string]TaskEnd{"done": EndDone, "retry": EndRetry, "dead": EndDead, "discard": EndDiscard, "release": EndRelease, "checkpoint": EndCheckpoint, "lost": EndLost, "transfer": EndTransfer, "bad": 9}
 
 // show prints the answer to a query, its body through text.
 func (s *script) show(q *Query, text func([]byte) string) {
@@ -211,6 +213,12 @@ func (s *script) assignment(b []byte) string {
 		}
 		if x.Cancelled {
 			text += " cancelled"
+		}
+		if !x.Lendable && x.Lost == 0 && !x.Cancelled {
+			text += " not to lend"
+		}
+		if x.Lendable && x.Lost > 0 {
+			text += " cleared"
 		}
 		text += x.Own.text()
 	}

@@ -78,7 +78,7 @@ var bodies = map[Op]Message{
 	OpDowngrade: &Downgrade{}, OpRevoke: &Revoke{}, OpTransfer: &Transfer{}, OpResize: &Resize{}, OpTxn: &Txn{}, OpCompact: &Compact{},
 	OpAdmit: &Admit{}, OpAdd: &Add{}, OpSwapCounter: &SwapCounter{}, OpIDBlock: &IDBlock{}, OpTake: &Take{}, OpSetLimit: &SetLimit{},
 	OpQueue: &QueueSettings{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
-	OpSweep: &Sweep{}, OpCron: &Cron{}, OpBounds: &Bounds{}, OpRestore: &Restore{},
+	OpSweep: &Sweep{}, OpCron: &Cron{}, OpLend: &Lend{}, OpBounds: &Bounds{}, OpRestore: &Restore{},
 }
 
 var (
@@ -230,7 +230,7 @@ func (c *chance) fitTasks(cmd *Cmd, body any) {
 					cmd.Session, b.Queue = id, w.queue.settings.Queue
 					e := End{}
 					c.fill(reflect.ValueOf(&e).Elem(), "")
-					e.ID, e.Claim = x.id, x.claim
+					e.ID, e.Claim, e.How, e.To = x.id, x.claim, 1+TaskEnd(c.IntN(int(EndTransfer))), c.session()
 					b.Ends = []End{e}
 				}
 			}

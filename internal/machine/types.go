@@ -61,6 +61,7 @@ const (
 	OpPause        Op = 45 // body Pause
 	OpSweep        Op = 46 // body Sweep
 	OpCron         Op = 47 // body Cron
+	OpLend         Op = 48 // body Lend
 	OpBounds       Op = 50 // body Bounds
 	OpRestore      Op = 51 // body Restore
 )

@@ -12,7 +12,7 @@ func (op Op) Known() bool {
 	case OpTick, OpOpenSession, OpKeepAlive, OpCloseSession, OpExpire, OpEndSession, OpResume, OpSuspend,
 		OpAcquire, OpCancelWait, OpRelease, OpAnnounce, OpDowngrade, OpRevoke, OpTransfer, OpResize,
 		OpTxn, OpCompact, OpAdmit, OpAdd, OpSwapCounter, OpIDBlock, OpTake, OpSetLimit,
-		OpQueue, OpSubmit, OpWant, OpFinish, OpCancelTask, OpPause, OpSweep, OpCron, OpBounds, OpRestore:
+		OpQueue, OpSubmit, OpWant, OpFinish, OpCancelTask, OpPause, OpSweep, OpCron, OpLend, OpBounds, OpRestore:
 		return true
 	}
 	return false
@@ -31,7 +31,7 @@ func written(b []byte, known byte) error {
 }
 
 // Ledger reports whether a command is about tasks and their queues.
-func (op Op) Ledger() bool { return op >= OpQueue && op <= OpCron }
+func (op Op) Ledger() bool { return op >= OpQueue && op <= OpLend }
 
 // foreign returns an error if a command is of a newer version. To skip it would be to
 // diverge from the replicas that know it without a word (R1), so the replica stops before
