@@ -152,7 +152,7 @@ func gossipConfig(name string, t tuning, p *port, g *gossip, l *logs) *memberlis
 	// What does not fit memberlist drops, and the next exchange of whole states may be far away.
 	c.HandoffQueueDepth = 4096
 	c.DeadNodeReclaimTime = 0 // names are unique to a start: nothing to reclaim
-	c.Delegate, c.Events, c.Alive, c.Conflict = g, g, g, g
+	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = g, g, g, g, g
 	c.Logger = log.New(l, "", 0)
 	return c
 }

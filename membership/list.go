@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -39,6 +40,8 @@ type List struct {
 	tasks  sync.WaitGroup // goroutines that use ml
 	writer sync.WaitGroup // the one that writes the log, which memberlist needs to its very end
 	news   chan struct{}  // holds a token when own was changed
+
+	rumours atomic.Pointer[rumours] // see Piggyback
 
 	// announcing and ending are held by whoever has sent into them. They are no mutexes
 	// because their holders wait on time, which stands still in a synctest bubble while
