@@ -13,8 +13,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
-func TestEachTickIsOneTaskThoughTheLeaderDies(t *testing.T) {
+func TestEachTickIsOneTaskThoughLeadersDie(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), &out), "%s", &out)
-	require.Equal(t, "the leader is killed\n20 ticks, one task each\n", out.String())
+	require.Equal(t, "the leader is killed\nthe leader is killed\n21 ticks, one task each\n", out.String())
 }

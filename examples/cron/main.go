@@ -1,4 +1,4 @@
-// Cron runs a schedule on three nodes and takes the leader away in the middle: each tick
+// Cron runs a schedule on five nodes and takes one leader after the other away: each tick
 // becomes one task.
 //
 //	go run ./examples/cron     # ends by itself
@@ -22,7 +22,8 @@ import (
 
 const (
 	every = 200 * time.Millisecond // a real one is cron.Parse("*/5 * * * *", time.UTC)
-	ticks = 20
+	ticks = 21
+	kills = 2 // five voters bear the loss of two
 )
 
 func main() {
@@ -43,7 +44,7 @@ type report struct {
 }
 
 func run(ctx context.Context, out io.Writer) error {
-	nodes, err := cluster(ctx, 3)
+	nodes, err := cluster(ctx, 2*kills+1)
 	defer func() {
 		for _, n := range nodes {
 			n.Close()
@@ -58,7 +59,7 @@ func run(ctx context.Context, out io.Writer) error {
 	defer workers.Wait()
 	defer stop()
 	for _, n := range nodes {
-		q, err := workqueue.Open[time.Time](n, "reports", workqueue.Config{})
+		q, err := workqueue.Open[time.Time](n, "reports", workqueue.Config{Lease: 3 * time.Second})
 		if err != nil {
 			return err
 		}
@@ -75,6 +76,7 @@ func run(ctx context.Context, out io.Writer) error {
 		}
 	}
 	var all []report
+	living := slices.Clone(nodes)
 	for row(all) < ticks {
 		select {
 		case r := <-seen:
@@ -84,8 +86,8 @@ func run(ctx context.Context, out io.Writer) error {
 				}
 				continue // its node was killed before it could say that it was done
 			}
-			if all = append(all, r); len(all) == ticks/2 {
-				if err := kill(ctx, out, nodes); err != nil {
+			if all = append(all, r); len(all)%(ticks/(kills+1)) == 0 && len(living) > kills+1 {
+				if living, err = kill(ctx, out, living); err != nil {
 					return err
 				}
 			}
@@ -107,19 +109,18 @@ func row(all []report) (n int) {
 	return n
 }
 
-// kill ends the node that leads the raft, without a word to the others.
-func kill(ctx context.Context, out io.Writer, nodes []*node.Node) error {
-	s, err := nodes[0].Status(ctx)
-	if err != nil {
-		return err
-	}
-	for _, n := range nodes {
-		if n.Name() == s.Leader {
-			fmt.Fprintln(out, "the leader is killed")
-			return n.Close()
+// kill ends the node that leads the raft, without a word to the others, and returns those.
+func kill(ctx context.Context, out io.Writer, nodes []*node.Node) ([]*node.Node, error) {
+	for ctx.Err() == nil {
+		for i, n := range nodes {
+			if s, err := n.Status(ctx); err == nil && s.Leader == n.Name() {
+				fmt.Fprintln(out, "the leader is killed")
+				return slices.Delete(nodes, i, i+1), n.Close()
+			}
 		}
+		time.Sleep(10 * time.Millisecond) // they are electing one
 	}
-	return errors.New("nobody leads")
+	return nil, errors.New("nobody leads")
 }
 
 // cluster starts nodes that know one another's addresses and found a cluster together.
@@ -129,7 +130,7 @@ func cluster(ctx context.Context, n int) (nodes []*node.Node, err error) {
 		return nil, err
 	}
 	for i, addr := range addrs {
-		one, err := node.Start(ctx, node.Config{Name: fmt.Sprintf("n%d", i+1), Listen: addr, Join: addrs, Expect: n})
+		one, err := node.Start(ctx, node.Config{Name: fmt.Sprintf("n%d", i+1), Listen: addr, Join: addrs, Expect: n, Voters: n})
 		if err != nil {
 			return nodes, err
 		}
