@@ -132,6 +132,10 @@ func (p peers) List() []workqueue.Peer {
 	return all
 }
 
+func (p peers) Gossip(tell func() []byte, hear func(from string, rumour []byte)) {
+	p.list.Piggyback(tell, hear)
+}
+
 func (p peers) Call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
 	return p.wire.Call(ctx, to, method, req)
 }

@@ -73,3 +73,60 @@ func errands(b *testing.B, nodes []*node.Node, workers int) (took sample) {
 	<-all
 	return took
 }
+
+// BenchmarkBurstBehindALongTask is how long 300 durable tasks of 1 ms take on three nodes of two workers,
+// where a burst begins with six that keep their workers for 200 ms at the first node and for no time at the
+// others: with stealing, and without. One op is one burst.
+func BenchmarkBurstBehindALongTask(b *testing.B) {
+	for name, steal := range map[string]workqueue.Steal{"stealing": {}, "off": {Off: true}} {
+		b.Run(name, func(b *testing.B) {
+			cfg := quick
+			cfg.Steal = steal
+			queues := open(b, cluster(b), "bursts", cfg)
+			done := make(chan struct{}, 300)
+			ctx, cancel := context.WithCancel(b.Context())
+			var wg sync.WaitGroup
+			defer wg.Wait()
+			defer cancel()
+			for i, q := range queues {
+				wg.Go(func() {
+					_ = q.Handle(ctx, func(_ context.Context, t *workqueue.Task[[]byte]) error {
+						if len(t.Payload) == 0 {
+							<-time.After(time.Millisecond)
+							done <- struct{}{}
+						} else if i == 0 {
+							<-time.After(200 * time.Millisecond)
+						}
+						return nil
+					}, workqueue.Workers{N: 2})
+				})
+			}
+			var took sample
+			for b.Loop() {
+				took = append(took, burst(b, queues[1], done))
+			}
+			took.report(b, "burst")
+		})
+	}
+}
+
+// burst times the brief tasks of one, after as many that let the nodes forget the long ones of the last.
+func burst(b *testing.B, q *workqueue.Queue[[]byte], done chan struct{}) (took time.Duration) {
+	for _, long := range []int{0, 6} {
+		began := time.Now()
+		ids, err := q.SubmitAll(b.Context(), func(yield func([]byte, []workqueue.TaskOption) bool) {
+			for i := 0; i < long+cap(done) && yield(make([]byte, max(long-i, 0)), nil); i++ {
+			}
+		})
+		require.NoError(b, err)
+		for range cap(done) {
+			<-done
+		}
+		took = time.Since(began)
+		for _, id := range ids {
+			_, err := q.Wait(b.Context(), id)
+			require.NoError(b, err)
+		}
+	}
+	return took
+}

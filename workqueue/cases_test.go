@@ -24,7 +24,7 @@ func TestWS02_NobodyStealsFromItself(t *testing.T) {
 		defer stop()
 		v := qs[0].executor.keeper.(*volatile)
 		for _, id := range submitAll(t, qs[0], 100) {
-			require.False(t, v.fed("n0"))
+			require.False(t, v.thief.fed("n0", 0))
 			_, err := qs[0].Wait(t.Context(), id)
 			require.NoError(t, err)
 		}

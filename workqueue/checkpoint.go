@@ -16,9 +16,13 @@ const saveEvery = 100 * time.Millisecond
 func (h *hand) save(j *job, checkpoint []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if c := h.current(j); c == nil || c.ended {
-		return
+	if c := h.current(j); c != nil && c.stage != closed {
+		h.note(j, checkpoint)
 	}
+}
+
+// note is save for a claim that is open. h.mu is held.
+func (h *hand) note(j *job, checkpoint []byte) {
 	if h.saves == nil {
 		h.saves = map[machine.TaskID]machine.End{}
 	}
@@ -60,7 +64,7 @@ func (h *hand) unsaved() (batch []machine.End) {
 		}
 		delete(h.saves, id)
 		// Otherwise the end of the attempt has brought it along, or somebody else has the task.
-		if c := h.claims[id]; c != nil && c.job.claim == e.Claim && !c.ended {
+		if c := h.claims[id]; c != nil && c.job.claim == e.Claim && c.stage != closed {
 			batch = append(batch, e)
 		}
 	}

@@ -54,7 +54,7 @@ type Config struct {
 	Concurrency int                                        // durable: most tasks that nodes have claimed at once in the cluster; default no bound
 	Rate        Rate                                       // durable: most tasks that are started in the cluster per time; default no bound
 	Retention   time.Duration                              // finished tasks and their results are kept, at most 100 000 of them and 256 MiB; default 1 h
-	Steal       Steal                                      // volatile: how this node takes tasks from others
+	Steal       Steal                                      // how this node takes tasks from others
 	AtMostOnce  bool                                       // volatile: a task whose worker was lost is dead, since it may have run; MaxAttempts is 1 then unless it is set
 }
 
@@ -86,11 +86,11 @@ func (r Rate) withDefaults() Rate {
 	return r
 }
 
-// Steal says how a node takes tasks of a volatile queue from other nodes. It asks those of its
-// own zone first.
+// Steal says how a node takes tasks from other nodes: volatile ones that were submitted there, durable
+// ones that were claimed there and not started. It asks those of its own zone first.
 type Steal struct {
-	Off      bool // this node's workers run only what was submitted here
-	SameZone bool // they run only what was submitted in their zone
+	Off      bool // this node's workers run only what was submitted here, or what the ledger gives them
+	SameZone bool // they take only from nodes of their zone
 	Batch    int  // most tasks taken at once; default and limit 512
 }
 

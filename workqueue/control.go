@@ -286,7 +286,7 @@ type NodeLoad struct {
 	Node    string
 	Running int // claimed, started or not
 	Wants   int // durable: tasks that it would take now
-	Taken   int // volatile: tasks that it has ever taken from this node
+	Taken   int // tasks that it has ever taken from this node; durable: in Steals only
 }
 
 // CronInfo is a schedule as it stands.

@@ -3,7 +3,7 @@
 // A queue is durable or volatile. A durable queue's tasks are in the ledger, a part
 // of the replicated state: Submit returns when a majority of the voters has the task
 // on disk, the ledger gives tasks to the nodes that want some, and a node's claims
-// live on a session that it renews. A volatile queue's tasks stay with the node
+// live on a session that it renews; idle nodes steal what another has claimed and not started. A volatile queue's tasks stay with the node
 // where they were submitted; nodes that run out of work steal from it, and it runs
 // again what a dead thief had. Nothing of a volatile queue passes through consensus.
 //
@@ -14,8 +14,8 @@
 //
 // A task of a durable queue is never lost once Submit has returned, and runs at least once. It
 // runs again after an error, up to [Config].MaxAttempts, and after the loss of its node, which
-// is counted apart: a task that has lost four nodes in a row, the last two of them alone, is dead,
-// because it may be what kills them. [Snooze] and a node that leaves cost nothing.
+// is counted apart: a task that has lost three nodes in a row is dead, because it may be what kills
+// them. A first loss that it shared with other tasks is not counted. [Snooze] and a node that leaves cost nothing.
 //
 // A task of a volatile queue runs at least once while the node lives that it was submitted on,
 // or, with [Config].AtMostOnce, at most once: it is dead if its worker was lost.
@@ -40,9 +40,11 @@
 //
 //	the public face   queue.go, task.go, options.go, config.go; control.go for who looks after it
 //	a node's work     engine.go has the queues, executor.go the jobs of one, worker.go finds them, pool.go runs them
-//	durable tasks     durable.go submits, lease.go and hand.go have the claims, want.go asks for more
+//	durable tasks     durable.go submits, lease.go and hand.go have the claims, want.go asks for more, ack.go reports
 //	volatile tasks    volatile.go, shard.go and expire.go at their origin, lane.go what it gave to others
-//	stealing          thief.go asks, report.go tells how it ended, lifeline.go who waits for work
+//	stealing          thief.go chooses whom to ask, by hints.go and lifeline.go
+//	  volatile        steal.go asks, report.go tells how it ended
+//	  durable         lend.go gives, loan.go is what was lent and debt.go what was borrowed
 //	schedules         cron.go, schedule.go
 //
 // # Invariants
@@ -53,14 +55,20 @@
 // and the first report of the current attempt counts. The same attempt is started
 // twice only after Snooze or a leave, which do not count as attempts.
 //
-// # Why nodes do not steal durable tasks
+// # How durable tasks are stolen
 //
-// A thief would run a task under the lease of the node it took it from, and could not know when
-// that ends: if the two lose sight of each other, both may run the task and believe that they may.
-// Here nobody works under the claim of another. The ledger gives tasks only to nodes that want
-// some, and one that finds its tasks behind long ones hands back what it has not started; whoever
-// is free gets that from the ledger, with a claim and a lease of its own. It costs a commit,
-// shared with others.
+// A node claims what its workers run in 50 ms, and may find that waiting behind a long task while another
+// node has a free worker. That one asks it, and gets half. Brief tasks, of a mean up to 10 ms, are lent:
+// the claims stay the lender's, the thief runs them under a lease that it pulls from there, and no commit
+// lies between the ask and their start but for the first loan in half a [Config].Lease. Others are
+// transferred: one commit gives them claims of the thief's own. What asks for labels, or has just lost a
+// node, is never stolen. What waits for 250 ms goes back to the ledger.
+//
+// A borrowed task depends on two nodes. When the thief does not hear from the lender for about 0.6 Lease its
+// ctx ends, before anybody else can start it, and it runs again as after the loss of its node. A lender that
+// leaves waits for its thieves as for its own handlers. One that crashes and is back within a Lease of its
+// last loan has its claims freed when that has passed, and not at once. [Steal].Off keeps a node from
+// stealing.
 //
 // # Limits
 //

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -20,6 +21,16 @@ type durable struct {
 	engine  *Engine
 	lease   *lease
 	awaited awaited
+	thief   thief
+
+	borrowed atomic.Int64              // tasks of other nodes' claims that wait or run here
+	supplied atomic.Pointer[time.Time] // when the node was last given tasks
+	debts    atomic.Uint64             // that were asked for
+	drain    atomic.Int64              // Workers.Drain of the last Handle call
+
+	// The thief's own: see prospects.
+	colleagues map[string]bool
+	counted    time.Time
 
 	mu      sync.Mutex // guards what follows
 	outbox  []*submission
@@ -28,6 +39,7 @@ type durable struct {
 	aloft   int // tasks in them
 	hand    *hand
 	crons   map[string]*timetable
+	taken   map[string]int // by node: tasks that it was ever lent or transferred
 
 	settling chan struct{} // 1: whoever puts a token in sends the settings
 	settled  bool          // under that token
@@ -36,6 +48,8 @@ type durable struct {
 func newDurable(e *Engine, x *executor) *durable {
 	d := &durable{executor: x, engine: e, lease: e.lease(x.cfg.Lease), settling: make(chan struct{}, 1)}
 	d.awaited.init(d)
+	d.thief.init(e, x, d)
+	d.taken = map[string]int{}
 	d.lease.queues = append(d.lease.queues, d)
 	return d
 }

@@ -66,8 +66,8 @@ func TestWhatWaitsToBeSubmittedIsBoundedInBytes(t *testing.T) {
 					full.Add(1)
 				}
 			})
+			synctest.Wait() // or the outbox may be full before the first flights have left it
 		}
-		synctest.Wait()
 		require.EqualValues(t, 100-64-flights, full.Load())
 		cancel()
 		wg.Wait()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/suspend"
 )
 
 // Ledger is what durable queues need of the consensus room.
@@ -48,7 +49,7 @@ type Claimer interface {
 	Close(ctx context.Context) error
 }
 
-// Peers is what volatile queues need of the membership and transport rooms.
+// Peers is what stealing needs of the membership and transport rooms.
 type Peers interface {
 	// Self returns the name of this node.
 	Self() string
@@ -58,6 +59,9 @@ type Peers interface {
 	Call(ctx context.Context, to, method string, req []byte) ([]byte, error)
 	// Answer says who answers a method of this node.
 	Answer(method string, h func(ctx context.Context, from string, boot uint64, req []byte) ([]byte, error))
+	// Gossip has a few bytes of this node, at most 256, travel with membership's own messages, and says who
+	// hears those of others. Neither function blocks. They may be lost, and come in no order.
+	Gossip(tell func() []byte, hear func(from string, rumour []byte))
 	// Changed is closed at the next change of List.
 	Changed() <-chan struct{}
 }
@@ -80,6 +84,8 @@ type EngineConfig struct {
 
 	// LeastLease is the shortest TTL that Ledger opens a session with; default none.
 	LeastLease time.Duration
+
+	clock func() time.Duration // of loans: time since any moment; default package time's and that of suspends
 }
 
 // Engine runs the queues of one node.
@@ -93,6 +99,7 @@ type Engine struct {
 	start  uint64 // random: names the volatile tasks of this engine for ever
 
 	leastLease time.Duration
+	clock      func() time.Duration
 
 	ctx      context.Context // ends with Close
 	stop     context.CancelCauseFunc
@@ -105,8 +112,10 @@ type Engine struct {
 	leases    map[time.Duration]*lease
 	closed    bool
 	drained   bool
+	leftAt    time.Time // when it began to drain
 
-	lifelines lifelines
+	lifelines lifelines // of volatile queues
+	borrowers lifelines // of durable ones
 }
 
 // NewEngine starts the engine of a node. Close ends it.
@@ -114,20 +123,25 @@ func NewEngine(cfg EngineConfig) *Engine {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
+	if cfg.clock == nil {
+		base, asleep := time.Now(), suspend.Meter()
+		cfg.clock = func() time.Duration { return time.Since(base) + asleep() }
+	}
 	var start [8]byte
 	// Random, and not the node's boot: a queue's ids must stay unique also where a host opens
 	// two engines.
 	rand.Read(start[:])
 	e := &Engine{
 		ledger: cfg.Ledger, peers: cfg.Peers, log: cfg.Logger, self: cfg.Peers.Self(),
-		labels: sortedLabels(cfg.Labels), leastLease: cfg.LeastLease,
+		labels: sortedLabels(cfg.Labels), leastLease: cfg.LeastLease, clock: cfg.clock,
 		zone:      cfg.Zone,
 		start:     binary.BigEndian.Uint64(start[:]),
 		draining:  make(chan struct{}),
 		executors: map[string]*executor{}, leases: map[time.Duration]*lease{},
 	}
 	e.ctx, e.stop = context.WithCancelCause(context.Background())
-	e.lifelines.askers = map[string]map[string]struct{}{}
+	e.lifelines.method, e.lifelines.askers = methodFeed, map[string]map[string]struct{}{}
+	e.borrowers.method, e.borrowers.askers = methodSpare, map[string]map[string]struct{}{}
 	// Registered before any queue is open: a thief that asks early is remembered.
 	e.answer()
 	return e
@@ -162,15 +176,36 @@ func (e *Engine) open(name string, cfg Config) (*executor, error) {
 	return x, nil
 }
 
-// volatile returns the volatile queue of that name; nil if it is not open here.
-func (e *Engine) volatile(name string) *volatile {
+// keeper returns that of a queue; nil if it is not open here.
+func (e *Engine) keeper(queue string) keeper {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if x, ok := e.executors[name]; ok {
-		v, _ := x.keeper.(*volatile)
-		return v
+	if x, ok := e.executors[queue]; ok {
+		return x.keeper
 	}
 	return nil
+}
+
+// volatile returns the volatile queue of that name, or nil.
+func (e *Engine) volatile(name string) *volatile {
+	v, _ := e.keeper(name).(*volatile)
+	return v
+}
+
+// durable returns the durable queue of that name, or nil.
+func (e *Engine) durable(name string) *durable {
+	d, _ := e.keeper(name).(*durable)
+	return d
+}
+
+// thieves returns those of all queues.
+func (e *Engine) thieves() (all []*thief) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, x := range e.executors {
+		all = append(all, x.keeper.hunter())
+	}
+	return all
 }
 
 // askedFor is volatile for a node that has opened the queue as such. Where it is durable here the log
@@ -247,7 +282,7 @@ func (e *Engine) isDraining() bool {
 func (e *Engine) Drain(ctx context.Context) error {
 	e.mu.Lock()
 	if !e.drained {
-		e.drained = true
+		e.drained, e.leftAt = true, time.Now()
 		// Handle calls see it and start nothing more; then they are waited for.
 		close(e.draining)
 	}
@@ -280,8 +315,8 @@ func (e *Engine) reported(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, v := range e.volatiles() {
-		if err := v.reported(ctx); err != nil {
+	for _, t := range e.thieves() {
+		if err := t.reported(ctx); err != nil {
 			return err
 		}
 	}

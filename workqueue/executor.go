@@ -85,6 +85,8 @@ type keeper interface {
 	release(j *job)
 	// hungry is told that the executor runs low, or that its workers changed. It does not block.
 	hungry()
+	// hunter returns who takes tasks from other nodes.
+	hunter() *thief
 }
 
 // executor has the jobs of one queue that are ready on this node, and the workers who

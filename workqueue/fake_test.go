@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"iter"
 	"log/slog"
@@ -36,7 +37,8 @@ type world struct {
 	sessions map[machine.SessionID]*fakeSession
 	watchers map[*watcher]struct{}
 	applied  map[machine.Op]int
-	deaf     bool // events to sessions are lost
+	dirs     uint64 // 1: nodes have directories, so that a restart is known to be one
+	deaf     bool   // events to sessions are lost
 	noQuorum bool
 	skew     time.Duration // of the leader's time of day
 	late     time.Duration // answers come so much later than events
@@ -47,6 +49,9 @@ type world struct {
 	jitter   time.Duration
 	calls    int
 	slow     string // this method takes a second
+
+	// meddle says whether a request, or its answer, is lost, and how much later it comes if not.
+	meddle func(from, to, method string, answer bool) (lost bool, late time.Duration)
 
 	stop chan struct{}
 	work sync.WaitGroup
@@ -200,7 +205,7 @@ func (w *world) node(name string, boot uint64) *node {
 	w.peers[name] = n.peer
 	w.mu.Unlock()
 	n.def = w.open(name, boot, time.Minute)
-	n.Engine = NewEngine(EngineConfig{Ledger: n.ledger(), Peers: n.peer, Logger: slog.New(slog.NewTextHandler(logs(w.t), nil))})
+	n.Engine = NewEngine(EngineConfig{Ledger: n.ledger(), Peers: n.peer, clock: n.peer.clock, Logger: slog.New(slog.NewTextHandler(logs(w.t), nil))})
 	w.change()
 	return n
 }
@@ -243,7 +248,7 @@ func (w *world) open(node string, boot uint64, ttl time.Duration) *fakeSession {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seq++
-	res := w.apply(machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: uint64(ttl), Node: node, Boot: boot, Nonce: w.seq})})
+	res := w.apply(machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: uint64(ttl), Node: node, Boot: boot, Nonce: w.seq, Origin: uint64(crc32.ChecksumIEEE([]byte(node))) * w.dirs})})
 	require.Equal(w.t, machine.OK, res.Code)
 	s := &fakeSession{world: w, id: machine.SessionID(res.N), node: node, ttl: ttl, events: make(chan machine.Event, 10000)}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
@@ -407,6 +412,24 @@ type fakePeer struct {
 	down     bool // nothing passes
 	handlers map[string]handler
 	changed  chan struct{}
+	tell     func() []byte
+	hear     func(from string, rumour []byte)
+	slept    atomic.Int64 // ns in which its machine was suspended
+	rate     atomic.Int64 // per cent that its clock of leases gains
+}
+
+// Gossip only notes who tells and hears: see probe.
+func (p *fakePeer) Gossip(tell func() []byte, hear func(string, []byte)) { p.tell, p.hear = tell, hear }
+
+// probe is one probe of membership, with what travels in its answer.
+func (p *fakePeer) probe(other *fakePeer) {
+	if b := other.tell(); len(b) > 0 {
+		p.hear(other.name, b)
+	}
+}
+
+func (p *fakePeer) clock() time.Duration {
+	return time.Since(p.world.base)*time.Duration(100+p.rate.Load())/100 + time.Duration(p.slept.Load())
 }
 
 // change wakes all who watch the members.
@@ -472,6 +495,15 @@ func (w *world) fate() (lost, twice bool, delay time.Duration) {
 	return w.random.Float64() < w.lossy, w.random.Float64() < w.doubled, delay
 }
 
+// meddled adds what the test does to a message. w.mu is held.
+func (w *world) meddled(lost bool, delay time.Duration, from, to, method string, answer bool) (bool, time.Duration) {
+	if w.meddle == nil {
+		return lost, delay
+	}
+	gone, late := w.meddle(from, to, method, answer)
+	return lost || gone, delay + late
+}
+
 func (p *fakePeer) Call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
 	w := p.world
 	w.mu.Lock()
@@ -484,6 +516,7 @@ func (p *fakePeer) Call(ctx context.Context, to, method string, req []byte) ([]b
 	if method == w.slow {
 		delay += time.Second
 	}
+	lost, delay = w.meddled(lost, delay, p.name, to, method, false)
 	w.mu.Unlock()
 	if blocked || lost {
 		<-ctx.Done()
@@ -502,7 +535,7 @@ func (p *fakePeer) Call(ctx context.Context, to, method string, req []byte) ([]b
 		b, err := dest.serve(served, method, p.name, p.boot, slices.Clone(req))
 		lost, _, delay := w.fate()
 		w.mu.Lock()
-		lost = lost || dest.down || p.down
+		lost, delay = w.meddled(lost || dest.down || p.down, delay, p.name, to, method, true)
 		w.mu.Unlock()
 		if !lost {
 			time.Sleep(delay)

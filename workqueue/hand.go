@@ -3,15 +3,11 @@ package workqueue
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"runtime"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -19,18 +15,21 @@ import (
 // acknowledged yet, and what the ledger believes that we want.
 //
 // A hand never outlives its session: with a new session there is a new hand, and whatever
-// still belongs to the old one can change nothing (T1).
+// still belongs to the old one can change nothing (T1). What a node has borrowed of another is a hand,
+// too, whose session is the loan and whose ledger is the lender: see debt.
 type hand struct {
 	durable *durable
-	claimer Claimer
-	ctx     context.Context // ends with the session, or when the hand is dropped
+	claimer tenure
+	session machine.SessionID // 0: it is borrowed
+	ctx     context.Context   // ends with the session, or when the hand is dropped
 	cancel  context.CancelCauseFunc
 
 	mu       sync.Mutex // guards what follows
 	claims   map[machine.TaskID]*claim
 	refused  map[machine.Token]struct{} // handed back before we were told of them: late news of them is no news
 	newest   machine.Token              // of the claims that we were told of: they grow, so an older one is no news
-	open     int                        // claims without an end
+	open     int                        // claims that wait or run here
+	spare    int                        // those of them that wait and may be lent
 	ends     []machine.End
 	sending  bool          // ends are on their way
 	total    uint64        // tasks that the session was ever given, by the newest word of the ledger
@@ -46,18 +45,64 @@ type hand struct {
 
 	saves  map[machine.TaskID]machine.End // checkpoints that the ledger has not got yet
 	saving bool                           // they are on their way
+
+	credit
+}
+
+// tenure is what claims hang on: a session, or a loan. Its methods are those of [Claimer].
+type tenure interface {
+	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
+	Context() context.Context
+	Valid() bool
 }
 
 // claim is a task that the ledger has given us, until the ledger has its end.
 type claim struct {
-	job    *job
-	ended  bool
-	cancel context.CancelCauseFunc // of its handler; nil while it has not started
+	job      *job
+	cancel   context.CancelCauseFunc // of its handler, once it has started
+	loan     *loan                   // once it is lent
+	stage    stage
+	lendable bool
+	revoked  bool // the thief is told that its task was cancelled
+	settled  bool // the ledger has the end that the thief has reported
+	refused  bool // and it changed nothing
 }
 
-func newHand(d *durable, c Claimer) *hand {
+// stage is how far a claim has come. It only moves on.
+type stage uint8
+
+const (
+	unseen  stage = iota
+	queued        // on the executor
+	started       // a handler here has it
+	onLoan        // another node has it
+	closed        // its end is on the way to the ledger
+)
+
+// move takes a claim to its next stage, and keeps the counts. h.mu is held.
+func (h *hand) move(c *claim, to stage) {
+	h.count(c, -1)
+	c.stage = to
+	h.count(c, 1)
+}
+
+func (h *hand) count(c *claim, n int) {
+	if c.stage != queued && c.stage != started {
+		return
+	}
+	h.open += n
+	if h.borrowed() {
+		h.durable.borrowed.Add(int64(n))
+	} else if c.stage == queued && c.lendable {
+		h.spare += n
+	}
+}
+
+func (h *hand) borrowed() bool { return h.session == 0 }
+
+func newHand(d *durable, c tenure, session machine.SessionID) *hand {
 	h := &hand{
-		durable: d, claimer: c,
+		durable: d, claimer: c, session: session,
 		claims: map[machine.TaskID]*claim{}, refused: map[machine.Token]struct{}{}, heard: map[machine.Token]func(bool){},
 	}
 	// The handlers' contexts hang on this one, and the session's ends for its owner before
@@ -95,9 +140,15 @@ func (h *hand) drop() {
 	d.mu.Unlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	for _, c := range h.claims {
+		h.move(c, closed)
+	}
+	for _, l := range h.loans {
+		h.strike(l)
+	}
 	clear(h.claims)
 	clear(h.heard)
-	h.ends, h.open = nil, 0
+	h.ends = nil
 	h.gone()
 }
 
@@ -129,20 +180,22 @@ func (h *hand) assigned(a machine.Assignment) {
 		if _, no := h.refused[t.Claim]; no || h.ctx.Err() != nil {
 			continue
 		}
-		j := h.job(t)
-		// An open claim of the same task is replaced by this one, and is counted already.
-		if c := h.claims[t.ID]; c == nil || c.ended {
-			h.open++
+		if old := h.claims[t.ID]; old != nil {
+			h.move(old, closed)
 		}
-		h.claims[t.ID] = &claim{job: j}
-		fresh = append(fresh, j)
+		c := &claim{job: h.job(t), lendable: t.Lendable}
+		h.move(c, queued)
+		h.claims[t.ID] = c
+		fresh = append(fresh, c.job)
 	}
 	h.newest = newest
+	h.advertise()
 	h.mu.Unlock()
 	for _, j := range fresh {
 		// Outside of the lock, because a worker that ends its job at once takes it.
 		h.durable.addForeign(j)
 	}
+	h.durable.supplied.Store(new(time.Now()))
 	h.adjust()
 }
 
@@ -171,10 +224,11 @@ func (d *durable) begin(ctx context.Context, j *job) (context.Context, context.C
 	defer h.mu.Unlock()
 	c := h.current(j)
 	// Nothing is started under a session that a suspend has ended unnoticed: ctx ends a moment later.
-	if c == nil || c.ended || !h.claimer.Valid() {
+	if c == nil || c.stage != queued || !h.claimer.Valid() {
 		return nil, nil, false
 	}
 	// Under the lock, so that a cancellation finds either no attempt or its ctx.
+	h.move(c, started)
 	ctx, c.cancel = context.WithCancelCause(ctx)
 	cancel := c.cancel
 	unhook := context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })
@@ -207,6 +261,7 @@ func (d *durable) release(j *job) {
 func (d *durable) hungry() {
 	if h := d.holding(); h != nil {
 		h.adjust()
+		d.prowl()
 		return
 	}
 	if len(d.crew()) > 0 {
@@ -222,168 +277,42 @@ func (h *hand) confirm(j *job, e machine.End, heard func(current bool)) bool {
 	h.mu.Lock()
 	c := h.current(j)
 	// T1: whatever a handler says after its claim was lost is said to nobody.
-	if c == nil || c.ended {
+	if c == nil || c.stage == closed {
 		h.mu.Unlock()
 		return false // lost, cancelled, or given to somebody else: nothing is acknowledged
 	}
-	c.ended = true
+	h.move(c, closed)
 	if heard != nil {
 		h.heard[j.claim] = heard
 	}
-	h.open--
 	h.report(e)
 	h.mu.Unlock()
 	h.adjust()
 	return true
 }
 
-// report queues an end. h.mu is held.
-func (h *hand) report(e machine.End) {
-	h.ends = append(h.ends, e)
-	if !h.sending {
-		h.sending = true
-		h.engineRun(h.send)
-	}
-}
-
-func (h *hand) engineRun(fn func()) { h.durable.engine.run(fn) }
-
-const (
-	batchEnds  = 1024
-	batchBytes = 256 << 10
-	maxBehind  = 4096 // ends that the ledger has not got yet: with more, nothing more is wanted
-)
-
-// send reports ends, one command after the other, until there are no more: what
-// ends while one is on its way goes with the next.
-func (h *hand) send() {
-	for {
-		runtime.Gosched() // tasks that came together end together: one command for them
-		batch := h.batch()
-		if batch == nil || !h.finish(batch) {
-			return
-		}
-	}
-}
-
-// batch takes the ends that go next.
-func (h *hand) batch() []machine.End {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	n, size := 0, 0
-	for ; n < min(len(h.ends), batchEnds); n++ {
-		e := &h.ends[n]
-		// One end always fits: a result has 64 KiB at most.
-		if size += len(e.Result) + len(e.Checkpoint) + len(e.Err) + 32; size > batchBytes && n > 0 {
-			break
-		}
-	}
-	if n == 0 || h.ctx.Err() != nil {
-		h.sending = false
-		return nil
-	}
-	batch := h.ends[:n:n]
-	h.ends = h.ends[n:]
-	return batch
-}
-
-// finish reports the batch until the ledger has it. False: the session has ended,
-// and its claims with it.
-func (h *hand) finish(batch []machine.End) bool {
-	for pause, said := 10*time.Millisecond, (time.Time{}); ; {
-		var answer machine.FinishAnswer
-		err := h.do(machine.OpFinish, &machine.Finish{Queue: h.durable.queue, Ends: batch}, &answer)
-		if err == nil {
-			h.acknowledged(batch, answer.Refused)
-			return true
-		}
-		if h.ctx.Err() != nil {
-			return false
-		}
-		h.durable.engine.retries(&said, "ends of attempts could not be reported", err, "queue", h.durable.queue, "ends", len(batch), "again", pause)
-		if !h.durable.engine.sleep(pause) {
-			return false
-		}
-		pause = min(2*pause, time.Second)
-	}
-}
-
-// answerTime is how long an answer is waited for before the same command is sent again:
-// longer than a change of leader takes.
-const answerTime = 5 * time.Second
-
-// do sends a command and insists on its answer. A hand has one command of a kind on its way
-// at a time, so an answer that got lost would hold up all that follow until the session ends.
-// The answer's Body goes to answer, unless that is nil.
-func (h *hand) do(op machine.Op, body, answer machine.Message) error {
-	judge := func(res machine.Result) (any, error) {
-		if err := refused(res); err != nil || answer == nil {
-			return nil, err
-		}
-		return nil, machine.Decode(res.Body, answer)
-	}
-	send := func(ctx context.Context) error {
-		res, err := h.claimer.Do(ctx, op, body)
-		session.OnRetry(err, judge)
-		if err == nil {
-			_, err = judge(res)
-		}
-		return err
-	}
-	for {
-		ctx, cancel := context.WithTimeout(h.ctx, answerTime)
-		err := send(ctx)
-		cancel()
-		unknown, ok := errors.AsType[*consensus.UnknownError](err)
-		if !ok || h.ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
-			return err
-		}
-		send = unknown.Retry
-	}
-}
-
-// acknowledged notes that the ledger has the ends of a batch; refused are the places of those
-// whose task was no longer ours.
-func (h *hand) acknowledged(batch []machine.End, refused []uint64) {
-	h.mu.Lock()
-	if h.ctx.Err() == nil {
-		for i := range batch {
-			token := batch[i].Claim
-			if c := h.claims[batch[i].ID]; c != nil && c.job.claim == token {
-				delete(h.claims, batch[i].ID)
-			}
-			if heard := h.heard[token]; heard != nil {
-				delete(h.heard, token)
-				heard(!slices.Contains(refused, uint64(i)))
-			}
-		}
-		h.gone()
-	}
-	h.mu.Unlock()
-	h.adjust()
-}
-
-// revoke stops the handler of a task that was cancelled. Its claim goes on until the
+// revoke stops the handler of a task, as a rule because it was cancelled. Its claim goes on until the
 // ledger has heard that the handler has returned, because the next of its lane waits
 // for that; what has not been started has stopped already.
-func (h *hand) revoke(id machine.TaskID, token machine.Token) {
+func (h *hand) revoke(id machine.TaskID, token machine.Token, cause error) {
 	h.mu.Lock()
 	c := h.claims[id]
 	var cancel context.CancelCauseFunc
 	switch {
 	case c == nil || c.job.claim != token:
 		h.disown(id, token)
-	case c.ended: // its end is on the way, and stops it as well
-	case c.cancel != nil:
+	case c.stage == closed: // its end is on the way, and stops it as well
+	case c.stage == started:
 		cancel = c.cancel
+	case c.stage == onLoan:
+		c.loan.revoke(c)
 	default:
-		c.ended = true
-		h.open--
+		h.move(c, closed)
 		h.report(machine.End{ID: id, Claim: token, How: machine.EndRelease})
 	}
 	h.mu.Unlock()
 	if cancel != nil {
-		cancel(ErrCancelled)
+		cancel(cause)
 	}
 	h.adjust()
 }
@@ -404,20 +333,22 @@ func (d *durable) reported(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
-	h.mu.Lock()
-	if len(h.claims) == 0 {
-		h.mu.Unlock()
-		return nil
-	}
-	if h.empty == nil {
-		h.empty = make(chan struct{})
-	}
-	empty := h.empty
-	h.mu.Unlock()
 	select {
-	case <-empty:
+	case <-h.emptied():
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("not all ends are reported: %w", context.Cause(ctx))
 	}
+}
+
+// emptied is closed when there are no claims.
+func (h *hand) emptied() <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.empty == nil {
+		h.empty = make(chan struct{})
+	}
+	empty := h.empty
+	h.gone()
+	return empty
 }

@@ -248,13 +248,14 @@ func (v *volatile) takeBack(l *lane) {
 // lost runs again what a thief had, as the next attempt, because it crashed or has forgotten it.
 // The lane is locked.
 func (v *volatile) lost(l *lane, crashed bool) {
+	alone := len(l.out) == 1
 	for number, r := range l.out {
 		delete(l.out, number)
 		sh := v.shard(number)
 		sh.mu.Lock()
 		var next *job
 		if r.lane == l {
-			next = v.blame(sh, r, l.peer, crashed)
+			next = v.blame(sh, r, l.peer, crashed, alone)
 		}
 		sh.mu.Unlock()
 		if next != nil {
@@ -264,17 +265,17 @@ func (v *volatile) lost(l *lane, crashed bool) {
 	l.chunk, l.answer, l.jobs, l.parcels = nil, nil, nil, nil
 }
 
-// blame decides what becomes of a task whose worker was lost. One loss says nothing, since machines
-// die; from the second in a row on it is charged, and given out alone (protocol 26). The shard is locked.
-func (v *volatile) blame(sh *shard, r *record, peer string, crashed bool) *job {
+// blame decides what becomes of a task whose worker was lost. One loss among others says nothing, since
+// machines die; from the second in a row on it is charged, and given out alone (protocol 26). The shard is locked.
+func (v *volatile) blame(sh *shard, r *record, peer string, crashed, alone bool) *job {
 	lost := Result{State: "dead", Err: "its worker was lost", Attempts: int(r.job.attempt), Node: peer}
 	if v.cfg.AtMostOnce {
 		lost.Err += ": it may have run, and is not to run twice"
 		v.finish(sh, r, isDead, lost)
 		return nil
 	}
-	if crashed && r.lost {
-		r.suspect = true
+	if crashed && (r.lost || alone) {
+		r.suspect = r.lost
 		r.crashes++
 	}
 	r.lost = r.lost || crashed

@@ -136,7 +136,7 @@ func TestNewsThatOvertakeAnEmptyAnswerAreNotForgotten(t *testing.T) {
 		o.mu.Lock()
 		o.asking, o.fed = true, false
 		o.mu.Unlock()
-		o.thief.queue.fed("n0")
+		o.thief.fed("n0", 0)
 		o.answered(&stealAnswer{}, nil, 1, time.Now())
 		standing, wait := o.look(time.Now())
 		require.Equal(t, wealthy, standing)

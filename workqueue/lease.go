@@ -51,7 +51,7 @@ func (l *lease) join(d *durable) {
 		l.mu.Unlock()
 		return
 	}
-	h := newHand(d, l.current)
+	h := newHand(d, l.current, l.current.ID())
 	l.hands[d.queue] = h
 	l.mu.Unlock()
 	// Outside of the lock, because it asks for tasks.
@@ -159,7 +159,7 @@ func (l *lease) notice(ev machine.Event) {
 		h.recheck()
 	}
 	// A notice for an earlier session of ours. Its claims were given back when it ended.
-	if h == nil || ev.Session != 0 && ev.Session != h.claimer.ID() {
+	if h == nil || ev.Session != 0 && ev.Session != h.session {
 		return
 	}
 	switch ev.Kind {
@@ -172,7 +172,7 @@ func (l *lease) notice(ev machine.Event) {
 		}
 		h.assigned(a)
 	case machine.EventCancel:
-		h.revoke(machine.TaskID(ev.N), ev.Token)
+		h.revoke(machine.TaskID(ev.N), ev.Token, ErrCancelled)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 // lifelines are the nodes that asked for tasks of a queue and got none. Each is
 // told once when there are some.
 type lifelines struct {
+	method string // by which they are told
+
 	// A submit looks at it every time, without the lock: nearly always nobody waits.
 	count atomic.Int64 // of askers
 	trip  atomic.Int64 // ns from news to its answer, of late
@@ -78,14 +80,14 @@ func (l *lifelines) purge(peers map[string]Peer) {
 }
 
 // tellOf tells up to n of those who wait for it that an origin has tasks, and returns how many.
-func (e *Engine) tellOf(queue, origin string, n int) int {
-	peers := e.lifelines.take(queue, origin, n)
+func (e *Engine) tellOf(l *lifelines, queue, origin string, n int) int {
+	peers := l.take(queue, origin, n)
 	for _, peer := range peers {
 		e.run(func() {
 			// Whoever has become busy, or has died, must not be the only one to know.
-			next := sync.OnceFunc(func() { e.tellOf(queue, origin, 1) })
-			defer time.AfterFunc(e.lifelines.patience(), next).Stop()
-			if !e.feed(peer, queue, origin) {
+			next := sync.OnceFunc(func() { e.tellOf(l, queue, origin, 1) })
+			defer time.AfterFunc(l.patience(), next).Stop()
+			if !e.feed(l, peer, queue, origin) {
 				next()
 			}
 		})
@@ -100,15 +102,15 @@ func (l *lifelines) patience() time.Duration {
 }
 
 // feed tells a node that an origin has tasks. False: it has no room for any, or did not hear.
-func (e *Engine) feed(peer, queue, origin string) bool {
+func (e *Engine) feed(l *lifelines, peer, queue, origin string) bool {
 	ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
 	defer cancel()
 	// News, and not tasks: a pushed task would need an owner while it is on its way.
 	began := time.Now()
-	raw, err := e.peers.Call(ctx, peer, methodFeed, pack(&feed{queue: queue, origin: origin}))
+	raw, err := e.peers.Call(ctx, peer, l.method, pack(&feed{queue: queue, origin: origin}))
 	if err == nil {
-		was := e.lifelines.trip.Load()
-		e.lifelines.trip.Store(was + (int64(time.Since(began))-was)/4)
+		was := l.trip.Load()
+		l.trip.Store(was + (int64(time.Since(began))-was)/4)
 	}
 	var a feedAnswer
 	return err == nil && unpack(raw, &a) == nil && !a.full
@@ -123,7 +125,7 @@ func (v *volatile) surplus() {
 	if n <= 0 {
 		return
 	}
-	told := v.engine.tellOf(v.queue, v.engine.self, n)
+	told := v.engine.tellOf(&v.engine.lifelines, v.queue, v.engine.self, n)
 	if !v.offering.Load() && v.offering.CompareAndSwap(false, true) {
 		v.engine.run(func() { v.offer(told > 0) })
 	}
@@ -160,7 +162,7 @@ func (v *volatile) offerAll() {
 	for _, p := range peers {
 		if p.Alive && p.Name != e.self && n < maxOffers {
 			n++
-			e.run(func() { e.feed(p.Name, v.queue, e.self) })
+			e.run(func() { e.feed(&e.lifelines, p.Name, v.queue, e.self) })
 		}
 	}
 }

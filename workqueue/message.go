@@ -20,6 +20,11 @@ const (
 
 	methodRecall = "workqueue/recall" // recall -> nothing
 	methodRow    = "workqueue/row"    // rowRequest -> rowAnswer
+
+	methodBorrow = "workqueue/borrow" // borrowRequest -> borrowAnswer
+	methodRenew  = "workqueue/renew"  // renewRequest -> renewAnswer
+	methodRepay  = "workqueue/repay"  // repayment -> machine.FinishAnswer
+	methodSpare  = "workqueue/spare"  // feed -> feedAnswer
 )
 
 var errMalformed = errors.New("workqueue: malformed message")
@@ -321,6 +326,72 @@ func (m *waitAnswer) fields(s *scribe) {
 	s.int(&m.Attempts)
 	s.str(&m.Node)
 }
+
+// borrowRequest asks a node for durable tasks that it has claimed and not started.
+type borrowRequest struct {
+	queue   string
+	loan    uint64 // the thief's name for it, which it never uses again
+	session uint64 // of the thief, for a transfer
+	want    int
+}
+
+func (m *borrowRequest) fields(s *scribe) {
+	s.str(&m.queue)
+	s.num(&m.loan)
+	s.num(&m.session)
+	s.int(&m.want)
+}
+
+// borrowAnswer lends tasks, or says that some are on their way through the ledger.
+type borrowAnswer struct {
+	term        time.Duration // of the lease, from when the request came
+	left        int           // tasks that the lender can still spare
+	transferred int
+	tasks       []byte // a machine.Assignment, or nothing
+}
+
+func (m *borrowAnswer) fields(s *scribe) {
+	s.dur(&m.term)
+	s.int(&m.left)
+	s.int(&m.transferred)
+	s.bytes(&m.tasks)
+}
+
+// renewRequest pulls the lease of a loan. It is answered when there is news, or it is time for the next.
+type renewRequest struct {
+	queue   string
+	loan    uint64
+	revoked int // how many cancellations the thief has heard of
+}
+
+func (m *renewRequest) fields(s *scribe) {
+	s.str(&m.queue)
+	s.num(&m.loan)
+	s.int(&m.revoked)
+}
+
+type renewAnswer struct {
+	term     time.Duration // as in borrowAnswer
+	over     bool          // the loan is repaid, or has run out
+	recalled bool          // the lender leaves, and has waited long enough
+	revoked  []uint64      // further tasks that were cancelled
+}
+
+func (m *renewAnswer) fields(s *scribe) {
+	s.dur(&m.term)
+	s.flag(&m.over)
+	s.flag(&m.recalled)
+	array(s, &m.revoked, s.num)
+}
+
+// repayment tells a lender what the ledger is to be told of its tasks.
+type repayment struct {
+	queue string
+	loan  uint64
+	ends  []byte // a machine.Finish
+}
+
+func (m *repayment) fields(s *scribe) { s.str(&m.queue); s.num(&m.loan); s.bytes(&m.ends) }
 
 func (s *scribe) flag(v *bool) {
 	var u uint64

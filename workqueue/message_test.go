@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"bytes"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,32 +34,16 @@ func samples() []message {
 		&rowAnswer{by: []NodeLoad{{Node: "a", Running: 1, Taken: 1 << 40}, {Node: "b"}}},
 		&waitRequest{queue: "q", start: 1, number: 2},
 		&waitAnswer{finished: true, Result: Result{State: "done", Value: []byte("v"), Attempts: 2, Node: "n"}},
+		&borrowRequest{queue: "q", loan: 1 << 63, session: 7, want: 12},
+		&borrowAnswer{term: time.Second, left: 3, transferred: 1, tasks: []byte("tasks")},
+		&renewRequest{queue: "q", loan: 5, revoked: 2},
+		&renewAnswer{term: time.Minute, over: true, recalled: true, revoked: []uint64{1, 1 << 50}},
+		&repayment{queue: "q", loan: 5, ends: []byte("ends")},
+		&rumour{hints: []hint{{1 << 31, 1000}, {2, 1}}},
 	}
 }
 
-func empty(m message) message {
-	switch m.(type) {
-	case *stealRequest:
-		return new(stealRequest)
-	case *stealAnswer:
-		return new(stealAnswer)
-	case *report:
-		return new(report)
-	case *feed:
-		return new(feed)
-	case *rowRequest:
-		return new(rowRequest)
-	case *rowAnswer:
-		return new(rowAnswer)
-	case *recall:
-		return new(recall)
-	case *feedAnswer:
-		return new(feedAnswer)
-	case *waitRequest:
-		return new(waitRequest)
-	}
-	return new(waitAnswer)
-}
+func empty(m message) message { return reflect.New(reflect.TypeOf(m).Elem()).Interface().(message) }
 
 func TestMessagesComeOutAsTheyWentIn(t *testing.T) {
 	for _, m := range samples() {

@@ -18,6 +18,11 @@ func (e *Engine) answer() {
 	e.peers.Answer(methodWait, e.onWait)
 	e.peers.Answer(methodRecall, e.onRecall)
 	e.peers.Answer(methodRow, e.onRow)
+	e.peers.Answer(methodBorrow, e.onBorrow)
+	e.peers.Answer(methodRenew, e.onRenew)
+	e.peers.Answer(methodRepay, e.onRepay)
+	e.peers.Answer(methodSpare, e.onSpare)
+	e.peers.Gossip(e.hints, e.hinted)
 	e.run(e.watchPeers)
 }
 
@@ -70,7 +75,7 @@ func (e *Engine) onFeed(_ context.Context, from string, _ uint64, req []byte) ([
 		return nil, err
 	}
 	v := e.askedFor(m.queue, from)
-	return pack(&feedAnswer{full: v == nil || !v.fed(m.origin)}), nil
+	return pack(&feedAnswer{full: v == nil || !v.thief.fed(m.origin, 0)}), nil
 }
 
 func (e *Engine) onRecall(_ context.Context, from string, _ uint64, req []byte) ([]byte, error) {
@@ -161,7 +166,7 @@ func (e *Engine) alive(node string) bool {
 	return false
 }
 
-// watchPeers tells every volatile queue what became of other nodes.
+// watchPeers tells every queue what became of other nodes.
 func (e *Engine) watchPeers() {
 	again := time.NewTimer(lookAgain)
 	defer again.Stop()
@@ -173,10 +178,10 @@ func (e *Engine) watchPeers() {
 			peers[p.Name] = p
 		}
 		e.lifelines.purge(peers)
+		e.borrowers.purge(peers)
 		wait := lookAgain
-		for _, v := range e.volatiles() {
-			wait = min(wait, v.judgeAll(peers, time.Now()))
-			v.forget()
+		for _, t := range e.thieves() {
+			wait = min(wait, t.quarry.judgeAll(peers, time.Now()), t.judgeAll(peers, time.Now()))
 		}
 		again.Reset(wait)
 		select {
@@ -202,8 +207,8 @@ func (e *Engine) volatiles() (all []*volatile) {
 // lookAgain is how long until nodes are judged again although membership has not changed.
 const lookAgain = time.Minute
 
-// judgeAll returns how long until it is to be called again although nothing changes.
 func (v *volatile) judgeAll(peers map[string]Peer, now time.Time) time.Duration {
+	v.forget()
 	wait := lookAgain
 	v.mu.Lock()
 	lanes := slices.Collect(maps.Values(v.lanes))
@@ -212,12 +217,17 @@ func (v *volatile) judgeAll(peers map[string]Peer, now time.Time) time.Duration 
 		p, known := peers[l.peer]
 		wait = min(wait, v.judge(l, p, known, now))
 	}
-	v.thief.mu.Lock()
-	origins := slices.Collect(maps.Values(v.thief.origins))
-	v.thief.mu.Unlock()
+	return wait
+}
+
+func (t *thief) judgeAll(peers map[string]Peer, now time.Time) time.Duration {
+	wait := lookAgain
+	t.mu.Lock()
+	origins := slices.Collect(maps.Values(t.origins))
+	t.mu.Unlock()
 	for _, o := range origins {
 		p, known := peers[o.name]
-		wait = min(wait, v.thief.judge(o, p, known, now))
+		wait = min(wait, t.judge(o, p, known, now))
 	}
 	return wait
 }

@@ -255,7 +255,7 @@ func newTask[T any](j *job) *Task[T] {
 		Stolen: j.from != nil, Submitted: time.Unix(0, j.submitted), job: j, checkpoint: j.checkpoint,
 	}
 	if j.hand != nil {
-		t.Claim = lock.Token(j.claim)
+		t.Claim, t.Stolen = lock.Token(j.claim), j.hand.borrowed()
 	}
 	return t
 }

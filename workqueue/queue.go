@@ -210,6 +210,9 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	if err != nil {
 		return q.failed("handle", err)
 	}
+	if d, ok := q.executor.keeper.(*durable); ok {
+		d.drain.Store(int64(w.Drain))
+	}
 	return q.executor.serve(ctx, q.engine, w, q.run(h))
 }
 

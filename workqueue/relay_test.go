@@ -44,7 +44,7 @@ func TestAQueueThatIsOpenedWithTheSessionGetsItsHand(t *testing.T) {
 	e.ctx, e.stop = context.WithCancelCause(t.Context())
 	l := &lease{engine: e, running: true}
 	d := &durable{executor: newExecutor("late", Config{}), engine: e, lease: l}
-	relay(&e.mu, func() { l.bind(&fakeSession{world: &world{}, ctx: t.Context()}) }, func() {
+	relay(&e.mu, func() { l.bind(&fakeSession{id: 1, world: &world{}, ctx: t.Context()}) }, func() {
 		e.mu.Lock()
 		l.queues = append(l.queues, d)
 		e.mu.Unlock()
@@ -85,7 +85,7 @@ func TestAQueueTakesNoHandOfASessionThatHasEnded(t *testing.T) {
 	e := &Engine{draining: make(chan struct{})}
 	e.ctx, e.stop = context.WithCancelCause(t.Context())
 	d := &durable{executor: newExecutor("jobs", Config{}), engine: e}
-	late, next := newHand(d, &fakeSession{ctx: t.Context()}), newHand(d, &fakeSession{ctx: t.Context()})
+	late, next := newHand(d, &fakeSession{ctx: t.Context()}, 1), newHand(d, &fakeSession{ctx: t.Context()}, 1)
 	late.drop()
 	d.take(next)
 	d.take(late)
@@ -97,10 +97,10 @@ func TestWhatCloseInterruptsIsNoFailedAttempt(t *testing.T) {
 	e := &Engine{draining: make(chan struct{})}
 	e.ctx, e.stop = context.WithCancelCause(t.Context())
 	d := &durable{executor: newExecutor("jobs", Config{MaxAttempts: 1}), engine: e}
-	h := newHand(d, &fakeSession{ctx: t.Context()})
+	h := newHand(d, &fakeSession{ctx: t.Context()}, 1)
 	h.sending = true
 	j := h.job(&machine.Assigned{ID: 1, Claim: 1, Attempt: 1})
-	h.claims[1], h.open = &claim{job: j}, 1
+	h.claims[1], h.open = &claim{job: j, stage: started}, 1
 	e.stop(consensus.ErrClosed)
 	d.end(j, judge(e.ctx, d.cfg, j, consensus.ErrClosed))
 	require.Empty(t, h.ends, "its last attempt would have failed, and the task be dead")
@@ -111,14 +111,14 @@ func TestOldNewsOfAWishDoNotHideALaterOne(t *testing.T) {
 	e := &Engine{draining: make(chan struct{}), closed: true}
 	e.ctx, e.stop = context.WithCancelCause(t.Context())
 	d := &durable{executor: newExecutor("jobs", Config{}), engine: e}
-	h := newHand(d, &fakeSession{ctx: t.Context()})
+	h := newHand(d, &fakeSession{ctx: t.Context()}, 1)
 	crew := make([]*worker, 8)
 	d.workers.Store(&crew)
 	h.hunger, h.wish = 0, 0 // all were busy, and it has told the ledger so
 	h.assigned(machine.Assignment{Want: 8, Total: 3})
 	require.True(t, h.asking, "all are free now")
 
-	h = newHand(d, &fakeSession{ctx: t.Context()})
+	h = newHand(d, &fakeSession{ctx: t.Context()}, 1)
 	h.compare(machine.Assignment{Want: 8, Total: 3}, nil)
 	require.Zero(t, h.hunger)
 }

@@ -31,7 +31,7 @@ func (o *origin) end(j *job, d verdict) {
 // report sees to it that the outbox is sent. The origin is locked.
 func (o *origin) report() {
 	if !o.sending && o.outbox.len() > 0 {
-		o.sending = o.thief.queue.engine.run(o.send)
+		o.sending = o.thief.engine.run(o.send)
 	}
 }
 
@@ -43,22 +43,22 @@ const (
 // send reports ends, one message after the other, until there are no more: what
 // ends while one is on its way goes with the next. An origin that is dead is told nothing.
 func (o *origin) send() {
-	v := o.thief.queue
-	m := report{queue: v.queue}
+	e := o.thief.engine
+	m := report{queue: o.thief.queue.queue}
 	for pause := settleAfter; ; {
 		if !o.batch(&m) {
 			return
 		}
 		// Sent again until it is acknowledged: the origin counts the first copy and ignores the rest.
-		ctx, cancel := context.WithTimeout(v.engine.ctx, askTimeout)
-		_, err := v.engine.peers.Call(ctx, o.name, methodDone, pack(&m))
+		ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
+		_, err := e.peers.Call(ctx, o.name, methodDone, pack(&m))
 		cancel()
 		if err == nil {
 			o.told(len(m.ends))
 			pause = settleAfter
 			continue
 		}
-		if !v.engine.sleep(pause) {
+		if !e.sleep(pause) {
 			return
 		}
 		pause = min(2*pause, time.Second)
@@ -194,8 +194,7 @@ func (t *thief) judge(o *origin, p Peer, known bool, now time.Time) time.Duratio
 }
 
 // reported waits until every origin knows what became of the tasks that we stole.
-func (v *volatile) reported(ctx context.Context) error {
-	t := &v.thief
+func (t *thief) reported(ctx context.Context) error {
 	t.mu.Lock()
 	if t.unsent.Load() == 0 {
 		t.mu.Unlock()
@@ -209,7 +208,7 @@ func (v *volatile) reported(ctx context.Context) error {
 	select {
 	case <-sent:
 		return nil
-	case <-v.engine.ctx.Done(): // nobody reports any more
+	case <-t.engine.ctx.Done(): // nobody reports any more
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -5,30 +5,31 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/clatter-go/clatter/consensus"
 )
 
-// Steals is a row of the matrix of who took volatile tasks from whom.
+// Steals is a row of the matrix of who took tasks from whom.
 type Steals struct {
-	From string     // the node that the tasks were submitted on
+	From string     // the node that the tasks were submitted on, or durable, that had claimed them
 	By   []NodeLoad // who took some, by name
 	Err  error      // not nil: From has not answered, and By is unknown
 }
 
-// Steals asks all living nodes who has taken how many tasks of a volatile queue from them, and
+// Steals asks all living nodes who has taken how many tasks of the queue from them, and
 // returns a row for each, by name. It waits for 2 s at most: the rows of nodes that have not
-// answered then, or when ctx ends, say so. Nothing is stolen from a durable queue: that is an
-// [*InvalidError].
+// answered then, or when ctx ends, say so. Of a durable queue those are counted that went from
+// one node to another, and not those that the ledger gave: see Stats. Errors: [consensus.ErrClosed].
 func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
-	v, ok := q.executor.keeper.(*volatile)
-	if !ok {
-		return nil, q.failed("steals of", invalid("Steals", "needs a volatile queue: the ledger gives durable tasks to who wants some, see Stats"))
+	if q.engine.ctx.Err() != nil {
+		return nil, q.failed("steals of", consensus.ErrClosed)
 	}
-	return v.steals(ctx), nil
+	return q.executor.keeper.hunter().steals(ctx), nil
 }
 
-func (v *volatile) steals(ctx context.Context) []Steals {
-	e := v.engine
-	rows := []Steals{{From: e.self, By: v.thieves()}}
+func (t *thief) steals(ctx context.Context) []Steals {
+	e := t.engine
+	rows := []Steals{{From: e.self, By: t.quarry.thieves()}}
 	for _, p := range e.peers.List() {
 		if p.Alive && p.Name != e.self {
 			rows = append(rows, Steals{From: p.Name})
@@ -41,7 +42,7 @@ func (v *volatile) steals(ctx context.Context) []Steals {
 		r := &rows[1+i]
 		asked.Go(func() {
 			var a rowAnswer
-			raw, err := e.peers.Call(ctx, r.From, methodRow, pack(&rowRequest{queue: v.queue}))
+			raw, err := e.peers.Call(ctx, r.From, methodRow, pack(&rowRequest{queue: t.queue.queue}))
 			if err == nil {
 				err = unpack(raw, &a)
 			}
@@ -59,8 +60,8 @@ func (e *Engine) onRow(_ context.Context, _ string, _ uint64, req []byte) ([]byt
 		return nil, err
 	}
 	var a rowAnswer
-	if v := e.volatile(m.queue); v != nil {
-		a.by = v.thieves()
+	if k := e.keeper(m.queue); k != nil {
+		a.by = k.hunter().quarry.thieves()
 	}
 	return pack(&a), nil
 }

@@ -34,10 +34,8 @@ func TestStealsHasARowForEachNodeAndMarksTheSilent(t *testing.T) {
 				require.Positive(t, by.Taken)
 			}
 		}
-		w.set(func() { nodes[3].peer.down = false })
-		q, err := Open[load](nodes[0], "ledger", Config{})
-		require.NoError(t, err)
-		_, err = q.Steals(t.Context())
-		require.ErrorIs(t, err, consensus.ErrInvalid)
+		require.NoError(t, nodes[2].Close())
+		_, err = qs[2].Steals(t.Context())
+		require.ErrorIs(t, err, consensus.ErrClosed)
 	})
 }

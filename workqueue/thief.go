@@ -1,15 +1,13 @@
 package workqueue
 
 import (
-	"context"
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // thief fetches tasks for a node that has too few of its own.
@@ -21,9 +19,14 @@ import (
 // tells it when work comes (Saraswat et al., "Lifeline-based Global Load Balancing",
 // 2011): an idle cluster is silent, and nobody waits for a poll. Who has work that
 // nobody comes for tells everybody (offer).
+//
+// What it knows of others comes with their answers and news, and by gossip: see hints.
 type thief struct {
-	queue *volatile
-	kick  chan struct{} // 1: look again
+	queue  *executor
+	engine *Engine
+	quarry quarry
+	kick   chan struct{} // 1: look again
+	calm   atomic.Bool   // it has room, and all whom it would ask will tell it when they have work
 
 	mu      sync.Mutex // guards what follows
 	running bool
@@ -37,6 +40,24 @@ type thief struct {
 	sent    chan struct{} // closed when unsent is 0; nil if nobody waits
 
 	unsent atomic.Int64 // ends that are not reported yet, of all origins, and asks on their way
+}
+
+// quarry is the kind of tasks that a thief is after.
+type quarry interface {
+	// room is how many more the node wants.
+	room() int
+	// prospects returns those of the peers that are worth asking when nothing is known of them. False: that
+	// is not the time for it.
+	prospects(peers []*origin) ([]*origin, bool)
+	// steal asks a node for some and puts them on the executor.
+	steal(o *origin, want int)
+	// waiting is how many there are here for other thieves.
+	waiting() int
+	// thieves says who has taken some from this node, by name.
+	thieves() []NodeLoad
+	// judgeAll is told what became of those, and returns how long until it is to be told again although nothing
+	// changes.
+	judgeAll(peers map[string]Peer, now time.Time) time.Duration
 }
 
 const (
@@ -56,8 +77,8 @@ const (
 	maxOutbox    = 4096 // ends that an origin has not heard of: with more it is not asked for tasks
 )
 
-func (t *thief) init(v *volatile) {
-	t.queue, t.kick = v, make(chan struct{}, 1)
+func (t *thief) init(e *Engine, x *executor, q quarry) {
+	t.engine, t.queue, t.quarry, t.kick = e, x, q, make(chan struct{}, 1)
 	t.origins = map[string]*origin{}
 }
 
@@ -66,27 +87,6 @@ func (t *thief) wake() {
 	case t.kick <- struct{}{}:
 	default:
 	}
-}
-
-// hungry is told that the executor runs low, or that the workers changed.
-func (v *volatile) hungry() {
-	t := &v.thief
-	v.low.Store(int64(v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch) / 2))
-	v.surplus()
-	if v.cfg.Steal.Off {
-		return
-	}
-	manned := len(v.crew()) > 0
-	t.mu.Lock()
-	if manned && !t.manned {
-		t.probes = welcomeAsks
-	}
-	t.manned = manned
-	if manned && !t.running {
-		t.running = v.engine.run(t.hunt)
-	}
-	t.mu.Unlock()
-	t.wake()
 }
 
 // origin is what a thief knows of one node that may have tasks. One that was forgotten is
@@ -131,22 +131,9 @@ func (t *thief) at(name string) *origin {
 	return o
 }
 
-// awaits reports whether the origin is there and waits for the task.
-func (o *origin) awaits(j *job) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.recalled) > 0 {
-		if _, cancelled := o.recalled[uint64(j.claim)]; cancelled {
-			delete(o.recalled, uint64(j.claim))
-			return false
-		}
-	}
-	return o.start == j.start && !o.gone && !o.over
-}
-
 // hunt asks origins while there is room for more tasks.
 func (t *thief) hunt() {
-	e := t.queue.engine
+	e := t.engine
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -176,7 +163,7 @@ func (t *thief) ask(o *origin, want int) {
 	// Who leaves waits for the answer: the tasks in it would be taken for lost with this node. Counted
 	// before the look, so that one of the two sees the other.
 	t.unsent.Add(1)
-	if t.queue.engine.isDraining() {
+	if t.engine.isDraining() {
 		want = 0
 	}
 	count := min(want, 1)
@@ -191,38 +178,21 @@ func (t *thief) ask(o *origin, want int) {
 		t.mu.Unlock()
 		t.wake()
 	})
-	t.queue.engine.run(func() {
+	t.engine.run(func() {
 		defer time.AfterFunc(countAsk, uncount).Stop()
-		t.steal(o, want)
+		t.quarry.steal(o, want)
 		t.settled(1, false)
 		uncount()
 		t.wake() // also for an answer that came late: there may be something to settle
 	})
 }
 
-// room is how many more tasks the node wants.
-func (t *thief) room() int {
-	v := t.queue
-	workers := len(v.crew())
-	if workers == 0 || v.engine.isDraining() {
-		return 0
-	}
-	ahead := v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch)
-	ready := int(v.ready.Load())
-	t.mu.Lock()
-	ready += t.wanted
-	t.mu.Unlock()
-	free := workers + v.former() - int(v.running.Load()) - ready
-	if free <= 0 && ready > ahead/2 {
-		return 0
-	}
-	return min(free+ahead, v.cfg.Steal.Batch)
-}
-
 // choose returns whom to ask and for how much, or how long there is nobody to ask.
 func (t *thief) choose(now time.Time) (o *origin, want int, next time.Duration) {
+	t.calm.Store(false) // before room is asked: who makes some after that wakes us
 	peers := t.peers()
-	want = max(t.room(), 0)
+	prospects, curious := t.quarry.prospects(peers)
+	want = max(t.quarry.room(), 0)
 	next = time.Hour
 	var rich, poor []*origin
 	for _, p := range peers {
@@ -237,7 +207,7 @@ func (t *thief) choose(now time.Time) (o *origin, want int, next time.Duration) 
 			return p, 0, 0
 		case kind == wealthy:
 			rich = append(rich, p)
-		case kind == unknown:
+		case kind == unknown && among(prospects, p):
 			poor = append(poor, p)
 		}
 	}
@@ -262,13 +232,26 @@ func (t *thief) choose(now time.Time) (o *origin, want int, next time.Duration) 
 		poor = nearest(poor)
 		return poor[rand.IntN(len(poor))], want, 0
 	}
-	near := neighbours(peers, t.queue.engine.self)
+	near := neighbours(prospects, t.engine.self)
 	for _, p := range poor {
 		if slices.Contains(near, p) {
 			return p, want, 0
 		}
 	}
+	if t.calm.Store(curious); curious {
+		next = min(next, renewAfter) // there may be other prospects by then
+	}
 	return nil, 0, next
+}
+
+// among looks in a list that is sorted by name.
+func among(all []*origin, o *origin) bool {
+	_, found := place(all, o.name)
+	return found
+}
+
+func place(all []*origin, name string) (int, bool) {
+	return slices.BinarySearchFunc(all, name, func(o *origin, name string) int { return strings.Compare(o.name, name) })
 }
 
 // nearest returns those of our zone, or all if there is none.
@@ -287,7 +270,7 @@ func nearest(all []*origin) []*origin {
 
 // peers returns the nodes that can be asked, by name.
 func (t *thief) peers() []*origin {
-	e := t.queue.engine
+	e := t.engine
 	list := e.peers.List()
 	all := make([]*origin, 0, len(list))
 	for _, p := range list {
@@ -305,7 +288,7 @@ func (t *thief) peers() []*origin {
 // neighbours returns those at distance 1, 2, 4, ... after self in the ring of names:
 // so everybody is remembered by about as many as it remembers.
 func neighbours(peers []*origin, self string) (near []*origin) {
-	first, _ := slices.BinarySearchFunc(peers, self, func(p *origin, name string) int { return strings.Compare(p.name, name) })
+	first, _ := place(peers, self)
 	for d := 1; d <= len(peers); d *= 2 {
 		near = append(near, peers[(first+d-1)%len(peers)])
 	}
@@ -348,65 +331,11 @@ func (o *origin) tasks() int {
 	return o.left
 }
 
-// steal asks an origin for tasks and puts them on the executor.
-func (t *thief) steal(o *origin, want int) {
-	v := t.queue
-	o.mu.Lock()
-	o.ask++
-	m := stealRequest{queue: v.queue, era: o.era, ask: o.ask, ack: o.seq, want: want}
-	o.mu.Unlock()
-	ctx, cancel := context.WithTimeout(v.engine.ctx, askTimeout)
-	raw, err := v.engine.peers.Call(ctx, o.name, methodSteal, pack(&m))
-	cancel()
-	a := answers.Get().(*stealAnswer)
-	if err == nil {
-		err = unpack(raw, a)
-	}
-	jobs := o.answered(a, err, want, time.Now())
-	left := a.left
-	clear(a.tasks)
-	answers.Put(a)
-	if len(jobs) > 0 {
-		t.mu.Lock()
-		t.probes = randomAsks
-		t.mu.Unlock()
-	}
-	for i := range jobs {
-		v.addForeign(&jobs[i])
-	}
-	if len(jobs) > 0 && left > 0 { // the rumour goes on to those who wait for us to have work
-		v.engine.tellOf(v.queue, o.name, left)
-	}
-}
-
-// answered takes the answer to an ask.
-func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (jobs []job) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.asking = false
-	if err != nil {
-		o.unclear, o.left, o.line = true, 0, time.Time{}
-		o.pause = min(max(2*o.pause, settleAfter), time.Second)
-		o.rest = now.Add(o.pause)
-		return nil
-	}
-	if o.start != 0 && o.start != a.start {
-		o.recalled = nil // its claims count from 1 again
-	}
-	o.start, o.seq = a.start, a.seq
-	if o.unclear {
-		o.unclear, o.pause = false, 0
-	}
-	o.left = a.left
-	// One piece of memory for all of a chunk: they end soon after each other.
-	jobs = make([]job, len(a.tasks))
-	names := newNamer(o.name, o.start)
-	for i := range a.tasks {
-		jobs[i] = o.job(&a.tasks[i], now)
-		jobs[i].id = names.id(jobs[i].number)
-	}
+// heard notes what an answer says of an origin: it gave so many tasks, and has left. The origin is locked.
+func (o *origin) heard(got, left, want int, now time.Time) {
+	o.left = left
 	switch {
-	case len(jobs) > 0:
+	case got > 0:
 		o.pause, o.line = 0, time.Time{}
 	case want > 0: // it remembers us; but let it not be asked and fed in circles
 		o.left, o.line = 0, now
@@ -416,37 +345,30 @@ func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (j
 		o.pause = min(max(2*o.pause, minPause), maxPause)
 	}
 	o.rest = now.Add(o.pause)
-	return jobs
 }
 
-// job counts the deadline from now: the time that was left has travelled, because the clocks of
-// two nodes differ.
-func (o *origin) job(p *parcel, now time.Time) job {
-	j := job{
-		number: p.number, claim: machine.Token(p.claim), attempt: int32(p.attempt), failed: int32(p.failed),
-		submitted: int64(p.submitted), payload: p.payload, checkpoint: p.checkpoint,
-		from: o, start: o.start, own: p.own.kept(),
-	}
-	if p.left > 0 {
-		j.deadline = later(now, p.left)
-	}
-	return j
+// lucky lets a thief that has found tasks ask at random again when it runs out.
+func (t *thief) lucky() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.probes = randomAsks
 }
 
-// fed is told that there is work at an origin. False: there is no room for it now.
-func (v *volatile) fed(name string) bool {
-	if name == v.engine.self {
+// fed is told that there is work at an origin, and how much if that is known. False: there is no
+// room for it now.
+func (t *thief) fed(name string, tasks int) bool {
+	if name == t.engine.self {
 		return false
 	}
-	o := v.thief.at(name)
+	o := t.at(name)
 	o.mu.Lock()
-	o.left = max(o.left, 1)
+	o.left = cmp.Or(tasks, max(o.left, 1))
 	o.line = time.Time{}
 	o.fed = true
 	o.mu.Unlock()
-	v.thief.wake()
-	if v.cfg.Steal.Off || v.cfg.Steal.SameZone && !slices.Contains(v.thief.peers(), o) {
+	t.wake()
+	if how := t.queue.cfg.Steal; how.Off || how.SameZone && !slices.Contains(t.peers(), o) {
 		return false
 	}
-	return v.thief.room() > 0
+	return t.quarry.room() > 0
 }

@@ -36,7 +36,7 @@ type volatile struct {
 	lanes map[string]*lane
 }
 
-const maxCrashes = 3 // that followed another, after which a task is dead: as in the ledger
+const maxCrashes = 3 // that were charged, after which a task is dead: as in the ledger
 
 // record is what the origin knows of a task. Its shard's mu guards it.
 //
@@ -53,7 +53,7 @@ type record struct {
 	state   state
 	lost    bool  // the last attempt was, with its worker
 	suspect bool  // and the one before: it is given out alone
-	crashes uint8 // losses that followed another
+	crashes uint8 // losses that point at this task
 }
 
 // state is where a task is (T2).
@@ -76,7 +76,7 @@ func newVolatile(e *Engine, x *executor) *volatile {
 	for i := range v.shards {
 		v.shards[i].pages = map[uint64]*page{}
 	}
-	v.thief.init(v)
+	v.thief.init(e, x, v)
 	return v
 }
 

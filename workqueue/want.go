@@ -19,13 +19,20 @@ func (h *hand) desired() (n, target int) {
 	if h.durable.engine.isDraining() || len(h.claims)-h.open > maxBehind {
 		return 0, target
 	}
-	return max(target-h.open, 0), target
+	return max(target-h.busy(), 0), target
 }
+
+// busy is how many tasks wait or run on this node, borrowed ones included. h.mu is held.
+func (h *hand) busy() int { return h.open + int(h.durable.borrowed.Load()) }
 
 // adjust tells the ledger what we want if that differs from what it believes. One
 // command is on its way at a time. A small wish waits while there is work here: it
 // costs a command.
 func (h *hand) adjust() {
+	if h.borrowed() { // wishes are those of the node's own session
+		h.durable.hungry()
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	// Two wishes on their way could overtake each other, and the ledger would believe the older.
@@ -54,7 +61,7 @@ func (h *hand) differs() bool {
 	// Where a worker has nothing to do the ledger has nothing for us either, as long as it knows a
 	// wish: a task that came would be ours at once. So half a wish is good enough then, too. What has
 	// just come may still be ready, and will not keep all of the workers busy.
-	return h.hunger <= n/2 && (h.durable.ready.Load() == 0 || h.open < h.durable.hands())
+	return h.hunger <= n/2 && (h.durable.ready.Load() == 0 || h.busy() < h.durable.hands())
 }
 
 // ask sends wishes until the ledger believes what we want.
@@ -65,6 +72,7 @@ func (h *hand) ask() {
 		if h.ctx.Err() != nil || !h.differs() {
 			h.asking = false
 			h.mu.Unlock()
+			h.durable.prowl() // the ledger knows our wish now, and may have had nothing
 			return
 		}
 		n, _ := h.desired()
@@ -126,7 +134,7 @@ func (h *hand) check() {
 		h.mu.Unlock()
 		ctx, cancel := context.WithTimeout(h.ctx, h.durable.cfg.Lease)
 		res, err := h.durable.engine.ledger.Query(ctx, &machine.Query{
-			Kind: machine.QueryClaims, Session: h.claimer.ID(), Name: h.durable.queue,
+			Kind: machine.QueryClaims, Session: h.session, Name: h.durable.queue,
 		})
 		cancel()
 		if err == nil {
@@ -170,18 +178,18 @@ func (h *hand) compare(a machine.Assignment, before map[machine.Token]struct{}) 
 		// Known and current: nothing was lost, but perhaps the news that it was cancelled.
 		if c := h.claims[t.ID]; c == nil || c.job.claim != t.Claim {
 			h.disown(t.ID, t.Claim)
-		} else if t.Cancelled && !c.ended {
+		} else if t.Cancelled && c.stage != closed {
 			gone = append(gone, c)
 		}
 	}
 	for _, c := range h.claims {
 		_, was := before[c.job.claim]
-		if _, is := listed[c.job.claim]; was && !is && !c.ended {
+		if _, is := listed[c.job.claim]; was && !is && c.stage != closed {
 			gone = append(gone, c)
 		}
 	}
 	h.mu.Unlock()
 	for _, c := range gone {
-		h.revoke(machine.TaskID(c.job.number), c.job.claim)
+		h.revoke(machine.TaskID(c.job.number), c.job.claim, ErrCancelled)
 	}
 }

@@ -1,0 +1,232 @@
+package workqueue
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// debt is a loan as its thief has it. It stands in for a session, so that borrowed tasks begin, end and
+// are lost by the same code as claimed ones. loan.go says how long it lasts.
+type debt struct {
+	durable *durable
+	lender  string
+	number  uint64
+	hand    *hand
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	until   atomic.Int64 // by the engine's clock
+}
+
+// wakeUp is how long after a suspend a debt's ctx may still live, as a session's: timers stand still then.
+const wakeUp = 250 * time.Millisecond
+
+func (d *durable) hunter() *thief { return &d.thief }
+
+// prospects are the nodes that work at the queue, as the ledger says: those may be few among many. Idle
+// nodes stay silent, and so do those whose tasks are too long for anybody to take some ahead.
+func (d *durable) prospects(peers []*origin) (some []*origin, curious bool) {
+	if last := d.supplied.Load(); last == nil || time.Since(*last) >= renewAfter || d.target() <= d.hands() {
+		return nil, false
+	}
+	if time.Since(d.counted) >= renewAfter {
+		ctx, cancel := context.WithTimeout(d.engine.ctx, askTimeout)
+		defer cancel()
+		if s, err := d.stats(ctx); err == nil { // else the last ones will do
+			d.colleagues = map[string]bool{}
+			for _, n := range s.Nodes {
+				d.colleagues[n.Node] = true
+			}
+		}
+		d.counted = time.Now()
+	}
+	return slices.DeleteFunc(slices.Clone(peers), func(o *origin) bool { return !d.colleagues[o.name] }), true
+}
+
+// prowl has the thief look around, unless that is in vain: workers run out of tasks thousands of times a second.
+func (d *durable) prowl() {
+	t := &d.thief
+	if d.cfg.Steal.Off || t.calm.Load() || d.room() == 0 {
+		return
+	}
+	t.mu.Lock()
+	if !t.running {
+		t.running = d.engine.run(t.hunt)
+	}
+	t.mu.Unlock()
+	t.wake()
+}
+
+// room is none unless a worker is free although the ledger knows that: then it has nothing for us.
+func (d *durable) room() int {
+	h := d.holding()
+	if h == nil || len(d.crew()) == 0 || d.engine.isDraining() {
+		return 0
+	}
+	d.thief.mu.Lock()
+	coming := d.thief.wanted
+	d.thief.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.hunger <= 0 || h.asking || h.busy()+coming >= d.hands() {
+		return 0
+	}
+	return min(d.target()-h.busy()-coming, d.cfg.Steal.Batch)
+}
+
+func (d *durable) steal(o *origin, want int) {
+	e := d.engine
+	// The engine's start is random: no other start of this node gives a loan the same name.
+	m := borrowRequest{queue: d.queue, loan: e.start + d.debts.Add(1), want: want}
+	var a borrowAnswer
+	var tasks machine.Assignment
+	sent := e.clock()
+	if h := d.holding(); h != nil && want > 0 {
+		m.session = uint64(h.session)
+		// Without an answer it is as with an empty one. What was lent in vain goes back by itself.
+		if e.call(e.ctx, askTimeout, o.name, methodBorrow, &m, &a) != nil || machine.Decode(a.tasks, &tasks) != nil {
+			a, tasks = borrowAnswer{}, machine.Assignment{}
+		}
+	}
+	if len(tasks.Tasks) > 0 {
+		d.thief.lucky()
+		d.borrow(o.name, m.loan, sent+a.term/10*9, tasks)
+	}
+	now := time.Now()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.asking, o.unclear = false, false
+	o.heard(len(tasks.Tasks)+a.transferred, a.left, want, now)
+	if a.transferred > 0 { // they are a commit away, and until then it looks as if we had room
+		o.rest = now.Add(countAsk)
+	}
+}
+
+// call calls a method of another node, and waits so long at most.
+func (e *Engine) call(ctx context.Context, wait time.Duration, to, method string, req, answer message) error {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	raw, err := e.peers.Call(ctx, to, method, pack(req))
+	if err != nil {
+		return err
+	}
+	return unpack(raw, answer)
+}
+
+// borrow puts the tasks of a loan on the executor.
+func (d *durable) borrow(lender string, number uint64, until time.Duration, tasks machine.Assignment) {
+	t := &debt{durable: d, lender: lender, number: number}
+	t.until.Store(int64(until))
+	t.ctx, t.cancel = context.WithCancelCause(d.engine.ctx)
+	t.hand = newHand(d, t, 0)
+	t.hand.assigned(tasks)
+	d.thief.unsent.Add(1) // who leaves waits for it
+	if !d.engine.run(t.keep) {
+		t.cancel(consensus.ErrClosed)
+	}
+	d.engine.run(t.renew)
+}
+
+// keep ends the debt when it is repaid or its time has passed. It waits for nobody else, so that it is on time.
+func (t *debt) keep() {
+	d := t.durable
+	timer := time.NewTimer(wakeUp)
+	defer timer.Stop()
+	for repaid := t.hand.emptied(); t.Valid(); {
+		timer.Reset(min(t.left(), wakeUp))
+		select {
+		case <-repaid:
+			t.cancel(nil)
+		case <-t.ctx.Done():
+		case <-timer.C:
+		}
+	}
+	t.hand.drop()
+	d.thief.settled(1, false)
+	d.hungry()
+}
+
+func (t *debt) left() time.Duration {
+	return time.Duration(t.until.Load()) - t.durable.engine.clock()
+}
+
+// renew pulls the lease, one request at a time, for as long as the debt lasts.
+func (t *debt) renew() {
+	e := t.durable.engine
+	m := renewRequest{queue: t.durable.queue, loan: t.number}
+	for t.Valid() {
+		var a renewAnswer
+		sent := e.clock()
+		// Half of what is left, so that a request that got lost is not the last one.
+		if e.call(t.ctx, max(t.left()/2, countAsk), t.lender, methodRenew, &m, &a) != nil {
+			e.sleep(countAsk)
+			continue
+		}
+		if a.over {
+			t.foreclose()
+			return
+		}
+		// From the send and never from the answer, which may have been under way for long. One that
+		// comes too late is none: handlers have been told to stop, and final is final.
+		if t.Valid() {
+			t.until.Store(max(t.until.Load(), int64(sent+a.term/10*9)))
+		}
+		m.revoked += len(a.revoked)
+		t.heed(&a)
+	}
+}
+
+// foreclose takes the news that the lender knows the loan no more. Mostly that is because it is repaid, and
+// the last answer of the ledger is still on its way to us.
+func (t *debt) foreclose() {
+	t.hand.mu.Lock()
+	open := t.hand.open
+	t.hand.mu.Unlock()
+	if open > 0 {
+		t.lose()
+	}
+}
+
+// heed stops the tasks that were cancelled, and all if the lender cannot wait for them.
+func (t *debt) heed(a *renewAnswer) {
+	h := t.hand
+	h.mu.Lock()
+	claims := slices.Collect(maps.Values(h.claims))
+	h.mu.Unlock()
+	for _, c := range claims {
+		switch j := c.job; {
+		case slices.Contains(a.revoked, j.number):
+			h.revoke(machine.TaskID(j.number), j.claim, ErrCancelled)
+		case a.recalled:
+			h.revoke(machine.TaskID(j.number), j.claim, ErrDraining)
+		}
+	}
+}
+
+func (t *debt) lose() {
+	t.cancel(fmt.Errorf("%w: the task was borrowed from %s, which has not renewed the loan", consensus.ErrSessionExpired, t.lender))
+}
+
+// Context ends before the lender or the ledger can give the tasks to anybody else.
+func (t *debt) Context() context.Context { return t.ctx }
+
+// Valid ends the debt if its time has passed: whoever looks finds that first.
+func (t *debt) Valid() bool {
+	if t.left() <= 0 {
+		t.lose()
+	}
+	return t.ctx.Err() == nil
+}
+
+// Do takes a Finish to the lender. It may be sent twice, because only the first end of a claim counts.
+func (t *debt) Do(ctx context.Context, _ machine.Op, ends machine.Message) (machine.Result, error) {
+	d := t.durable
+	answer, err := d.engine.peers.Call(ctx, t.lender, methodRepay, pack(&repayment{queue: d.queue, loan: t.number, ends: machine.Encode(ends)}))
+	return machine.Result{Body: answer}, err
+}

@@ -1,0 +1,73 @@
+package workqueue
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// noNews loses all news of work, so that gossip is the only way to learn of it.
+func noNews(_, _, method string, _ bool) (bool, time.Duration) {
+	return method == methodFeed || method == methodSpare, 0
+}
+
+func TestVictimsThatWereNeverAskedAreComparedByGossip(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
+		w.set(func() { w.meddle = noNews })
+		// Off, so that nobody but the test chooses.
+		_, stop := serve(t, nodes[:1], Config{Mode: Volatile, Steal: Steal{Off: true}}, 1, func(n string) Handler[load] { return newRuns().handler(n, 0) })
+		defer stop()
+		for i, tasks := range []int{10, 1000} {
+			q, err := Open[load](nodes[i+1], "jobs", Config{Mode: Volatile})
+			require.NoError(t, err)
+			submitAll(t, q, tasks)
+			nodes[0].peer.probe(nodes[i+1].peer)
+		}
+		asked := map[string]int{}
+		for range 4000 {
+			o, _, _ := nodes[0].volatile("jobs").thief.choose(time.Now())
+			asked[o.name]++
+		}
+		require.InDelta(t, 3000, asked["n2"], 300)
+	})
+}
+
+func TestGossipMakesUpForLostNewsOfWork(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		runs := newRuns()
+		_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, 0) })
+		defer stop()
+		w.set(func() { w.meddle = noNews })
+		pass(time.Second)
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		submitAll(t, q, 10)
+		pass(time.Second)
+		require.Zero(t, runs.count())
+		nodes[1].peer.probe(nodes[0].peer)
+		pass(100 * time.Millisecond)
+		require.Equal(t, 10, runs.count())
+		require.Empty(t, nodes[0].hints(), "an idle node says nothing")
+	})
+}
+
+func TestHintsOfAnyNumberOfQueuesFitARumour(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		for i := range 100 {
+			q, err := Open[load](nodes[0], fmt.Sprint(strings.Repeat("q", 200), i), Config{Mode: Volatile})
+			require.NoError(t, err)
+			submitAll(t, q, i+1)
+		}
+		var m rumour
+		require.NoError(t, unpack(nodes[0].hints(), &m))
+		require.Len(t, m.hints, maxHints)
+		for i := range m.hints {
+			require.Equal(t, 100-i, m.hints[i].tasks)
+			m.hints[i] = hint{1<<32 - 1, 1 << 30}
+		}
+		require.LessOrEqual(t, len(pack(&m)), 256)
+	})
+}

@@ -1,0 +1,242 @@
+package workqueue
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// A node takes brief tasks ahead, and may find them waiting behind a long one while others are idle.
+// Only it knows that they have not been started, so a thief asks it and not the ledger. It gives half:
+// brief ones by delegation (loan.go, debt.go), and others by transfer, where a commit is little
+// beside the task.
+
+const (
+	briefTask = 10 * time.Millisecond // some ten commits: a queue whose mean is longer transfers
+	lendAfter = 5 * time.Millisecond  // a backlog of less is worked off before a thief has reported its part
+)
+
+// credit is what a hand has as a lender. hand.mu guards it.
+type credit struct {
+	loans       map[loanKey]*loan
+	advertising bool
+	licensed    time.Duration // by the engine's clock: when the last Lend that counts was sent
+	entitled    bool          // there was one
+	licensing   chan struct{} // closed when the Lend that is on its way has its answer; nil if none is
+}
+
+// waiting counts only tasks that would wait for long enough: without a margin nodes that all keep up
+// would pass them around (dask/distributed#9262).
+func (d *durable) waiting() int {
+	h := d.holding()
+	if h == nil {
+		return 0
+	}
+	h.mu.Lock()
+	spare := h.spare
+	h.mu.Unlock()
+	if spare == 0 || d.parked.Load() > 0 || d.service.Load() == 0 || int(d.ready.Load()) <= d.ahead(lendAfter, targetMax) {
+		return 0
+	}
+	return spare
+}
+
+// advertise sees to it that idle nodes are told while there is something to spare. h.mu is held.
+func (h *hand) advertise() {
+	if h.spare == 0 || h.advertising {
+		return
+	}
+	d, e := h.durable, h.durable.engine
+	// By the clock, because nothing happens at a node whose workers are all stuck.
+	h.advertising = e.run(func() {
+		for again := true; again && e.sleep(lendAfter); {
+			if n := d.waiting(); n > 0 {
+				e.tellOf(&e.borrowers, d.queue, e.self, n)
+			}
+			h.mu.Lock()
+			again = h.spare > 0
+			h.advertising = again
+			h.mu.Unlock()
+		}
+	})
+}
+
+func (e *Engine) onSpare(_ context.Context, _ string, _ uint64, req []byte) ([]byte, error) {
+	var m feed
+	if err := unpack(req, &m); err != nil {
+		return nil, err
+	}
+	d := e.durable(m.queue)
+	return pack(&feedAnswer{full: d == nil || !d.thief.fed(m.origin, 0)}), nil
+}
+
+func (e *Engine) onBorrow(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
+	came := e.clock()
+	var m borrowRequest
+	if err := unpack(req, &m); err != nil {
+		return nil, err
+	}
+	var a borrowAnswer
+	if h := e.lender(m.queue); h != nil && h.durable.waiting() > 0 && h.license(ctx) {
+		a = h.give(loanKey{from, m.loan}, &m, came)
+	}
+	if len(a.tasks) == 0 && a.transferred == 0 {
+		e.borrowers.remember(m.queue, from)
+	}
+	return pack(&a), nil
+}
+
+// lender returns the hand that has the node's own claims of a queue, or nil.
+func (e *Engine) lender(queue string) *hand {
+	if d := e.durable(queue); d != nil {
+		return d.holding()
+	}
+	return nil
+}
+
+// license reports whether the ledger keeps the claims for long enough to lend them, and waits for
+// that if it has to. It takes a commit in a fifth of a lease, however many loans there are, and none
+// while there are no thieves.
+func (h *hand) license(ctx context.Context) bool {
+	h.mu.Lock()
+	h.relicense()
+	enough, answered := h.lendable(), h.licensing
+	h.mu.Unlock()
+	if enough || answered == nil {
+		return enough
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout/4) // the rest is for the thief's first renewal
+	defer cancel()
+	select {
+	case <-answered:
+	case <-ctx.Done():
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.lendable()
+}
+
+// lendable reports whether the licence has so much left that a new loan is likely to be renewed. h.mu is held.
+func (h *hand) lendable() bool {
+	return h.licence()-h.durable.engine.clock() > h.durable.cfg.Lease/2
+}
+
+// licence is until when others may believe in the hand's claims, by the engine's clock. It is counted
+// as a session is, from the send of a command and less a tenth. h.mu is held.
+func (h *hand) licence() time.Duration {
+	if !h.entitled {
+		return 0
+	}
+	return h.licensed + h.durable.cfg.Lease/10*9
+}
+
+// relicense sends a Lend if one is due. h.mu is held.
+func (h *hand) relicense() {
+	d := h.durable
+	sent := d.engine.clock()
+	if h.licensing != nil || h.entitled && sent-h.licensed < d.cfg.Lease/5 || h.ctx.Err() != nil {
+		return
+	}
+	answered := make(chan struct{})
+	send := func() {
+		defer close(answered)
+		err := h.do(machine.OpLend, &machine.Lend{}, nil)
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.licensing = nil; err == nil {
+			h.licensed, h.entitled = sent, true
+		}
+	}
+	if d.engine.run(send) {
+		h.licensing = answered
+	}
+}
+
+// give answers a thief whose request came at a time.
+func (h *hand) give(key loanKey, m *borrowRequest, came time.Duration) (a borrowAnswer) {
+	d := h.durable
+	h.mu.Lock()
+	n := min(m.want, h.spare-h.spare/2, stealBatch)
+	h.mu.Unlock()
+	// Whoever has pulled a job is the only one who could start it: here it changes hands.
+	jobs := make([]*job, n)
+	jobs = jobs[:d.pull(jobs)]
+	h.mu.Lock()
+	claims, rest := h.sift(jobs, key)
+	switch {
+	case len(claims) == 0:
+	case time.Duration(d.service.Load()) > briefTask:
+		a.transferred = len(claims)
+		h.transfer(claims, machine.SessionID(m.session))
+	default:
+		h.delegate(key, claims)
+	}
+	if l := h.loans[key]; l != nil { // also for a copy of the request, since either answer may be the one that arrives
+		a.term, a.tasks = h.grant(l, came, askTimeout), l.parcel()
+	}
+	h.mu.Unlock()
+	for _, j := range rest {
+		d.addForeign(j)
+	}
+	if len(claims) > 0 {
+		d.mu.Lock()
+		d.taken[key.thief] += len(claims)
+		d.mu.Unlock()
+		h.adjust()
+	}
+	a.left = d.waiting()
+	return a
+}
+
+// sift returns the claims of those jobs that go to a thief, and the jobs that stay. h.mu is held.
+func (h *hand) sift(jobs []*job, key loanKey) (claims []*claim, rest []*job) {
+	size := 0
+	for _, j := range jobs {
+		c := h.current(j) // nil also for what is borrowed itself: a lease on a lease on a lease would be short
+		size += len(j.payload) + len(j.checkpoint)
+		if c == nil || c.stage != queued || !c.lendable || h.loans[key] != nil || size > stealBytes && len(claims) > 0 {
+			rest = append(rest, j)
+			continue
+		}
+		claims = append(claims, c)
+	}
+	return claims, rest
+}
+
+// transfer ends claims in favour of another session, which hears of its new ones from the ledger. h.mu is held.
+func (h *hand) transfer(claims []*claim, to machine.SessionID) {
+	for _, c := range claims {
+		h.move(c, closed)
+		h.report(machine.End{ID: machine.TaskID(c.job.number), Claim: c.job.claim, How: machine.EndTransfer, To: to})
+	}
+}
+
+func (d *durable) thieves() (all []NodeLoad) {
+	running := map[string]int{}
+	if h := d.holding(); h != nil {
+		h.mu.Lock()
+		for key, l := range h.loans {
+			running[key.thief] += l.owed
+		}
+		h.mu.Unlock()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for node, n := range d.taken {
+		all = append(all, NodeLoad{Node: node, Running: running[node], Taken: n})
+	}
+	slices.SortFunc(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	return all
+}
+
+// judgeAll only forgets counts. Gossip decides nothing about a loan: that ends by its lease.
+func (d *durable) judgeAll(peers map[string]Peer, _ time.Time) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.taken, func(node string, _ int) bool { _, known := peers[node]; return !known })
+	return lookAgain
+}

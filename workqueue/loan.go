@@ -1,0 +1,240 @@
+package workqueue
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Delegation (protocol 5): a thief runs tasks under claims that stay the lender's, and reports to it.
+// Three leases lie inside one another, each counted from before its request was sent, so that no delay
+// of a message makes one longer:
+//
+//	ledger   keeps the claims    from the apply of a Lend, for 1.1 Lease
+//	lender   may grant           from the send of that Lend, for 0.9 Lease: its licence
+//	thief    believes            from the send of its request, for 0.9 of what was left of the licence
+//
+// The lender gives a loan up 1.1 of that rest after the request came. What was not reported by then
+// goes back to the ledger as lost, and never to a worker here: it needs a new claim, or a fence could
+// not tell the next attempt from a thief that has only stood still.
+
+// loanKey names a loan for ever.
+type loanKey struct {
+	thief  string
+	number uint64
+}
+
+// loan is the claims that one request of a thief has got. hand.mu guards it.
+type loan struct {
+	key     loanKey
+	claims  map[machine.Token]*claim
+	order   []*claim
+	owed    int           // claims whose ends the ledger has not got
+	revoked []uint64      // tasks that were cancelled
+	lapses  time.Duration // by the engine's clock
+	timer   *time.Timer   // for that
+	over    bool
+	news    chan struct{} // closed when any of this changes; nil if nobody waits
+}
+
+var errNoLoan = errors.New("workqueue: the loan is repaid, or has run out")
+
+// delegate makes a loan of claims whose jobs are off the executor. h.mu is held.
+func (h *hand) delegate(key loanKey, claims []*claim) {
+	l := &loan{key: key, claims: make(map[machine.Token]*claim, len(claims)), order: claims, owed: len(claims)}
+	l.timer = time.AfterFunc(askTimeout, func() { h.lapse(l) })
+	for _, c := range claims {
+		h.move(c, onLoan)
+		c.loan, l.claims[c.job.claim] = l, c
+	}
+	if h.loans == nil {
+		h.loans = map[loanKey]*loan{}
+	}
+	h.loans[key] = l
+}
+
+// parcel is the tasks of a loan as the ledger would give them.
+func (l *loan) parcel() []byte {
+	a := machine.Assignment{Tasks: make([]machine.Assigned, len(l.order))}
+	for i, c := range l.order {
+		j, own := c.job, c.job.allowance()
+		a.Tasks[i] = machine.Assigned{
+			ID: machine.TaskID(j.number), Claim: j.claim, Attempt: uint64(j.attempt), Lost: uint64(j.attempt - 1 - j.failed),
+			OrderKey: j.orderKey, Submitted: j.submitted, Payload: j.payload, Checkpoint: j.checkpoint,
+			Own: machine.Allowance{Attempts: uint32(own.attempts), Timeout: uint64(own.timeout)},
+		}
+	}
+	return machine.Encode(&a)
+}
+
+// grant returns the term for a request that came at a time. The first one is short: the answer may
+// get lost, and then the tasks wait for nobody. h.mu is held.
+func (h *hand) grant(l *loan, came, most time.Duration) time.Duration {
+	term := min(max(h.licence()-came, 0), most)
+	l.lapses = max(l.lapses, came+term+term/10)
+	l.timer.Reset(l.lapses - h.durable.engine.clock())
+	return term
+}
+
+// lapse ends a loan whose thief believes in it no more.
+func (h *hand) lapse(l *loan) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if l.over {
+		return
+	}
+	if left := l.lapses - h.durable.engine.clock(); left > 0 { // it was renewed while the timer rang
+		l.timer.Reset(left)
+		return
+	}
+	for _, c := range l.order {
+		if c.stage == onLoan {
+			h.move(c, closed)
+			h.report(machine.End{ID: machine.TaskID(c.job.number), Claim: c.job.claim, How: machine.EndLost, Node: l.key.thief})
+		}
+	}
+	h.strike(l)
+}
+
+// strike forgets a loan. h.mu is held.
+func (h *hand) strike(l *loan) {
+	l.over = true
+	l.timer.Stop()
+	delete(h.loans, l.key)
+	l.tell()
+}
+
+func (l *loan) revoke(c *claim) {
+	if !c.revoked {
+		c.revoked, l.revoked = true, append(l.revoked, c.job.number)
+		l.tell()
+	}
+}
+
+func (l *loan) tell() {
+	if l.news != nil {
+		close(l.news)
+		l.news = nil
+	}
+}
+
+// await returns when something is so of a loan, or ctx has ended. h.mu is held, but not meanwhile.
+func (h *hand) await(ctx context.Context, l *loan, so func() bool) {
+	for !so() && ctx.Err() == nil && h.ctx.Err() == nil {
+		if l.news == nil {
+			l.news = make(chan struct{})
+		}
+		news := l.news
+		h.mu.Unlock()
+		select {
+		case <-news:
+		case <-ctx.Done():
+		case <-h.ctx.Done():
+		}
+		h.mu.Lock()
+	}
+}
+
+// onRenew holds its answer back until it has news or the next renewal is due: so a cancellation
+// reaches the thief at once, and one that is lost is made up for by the same means.
+func (e *Engine) onRenew(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
+	came := e.clock()
+	var m renewRequest
+	if err := unpack(req, &m); err != nil {
+		return nil, err
+	}
+	h := e.lender(m.queue)
+	if h == nil {
+		return pack(&renewAnswer{over: true}), nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	l := h.loans[loanKey{from, m.loan}]
+	if l == nil {
+		return pack(&renewAnswer{over: true}), nil
+	}
+	h.relicense()
+	ctx, cancel := context.WithTimeout(ctx, min(max((l.lapses-came)/10, lendAfter), time.Second))
+	defer cancel()
+	h.await(ctx, l, func() bool { return l.over || len(l.revoked) > m.revoked })
+	if l.over || h.ctx.Err() != nil {
+		return pack(&renewAnswer{over: true}), nil
+	}
+	term := h.grant(l, came, h.durable.cfg.Lease+time.Second)
+	return pack(&renewAnswer{term: term, recalled: h.durable.impatient(), revoked: l.revoked[min(m.revoked, len(l.revoked)):]}), nil
+}
+
+// impatient reports whether the node leaves, and has waited for its thieves as long as for its own handlers.
+func (d *durable) impatient() bool {
+	e := d.engine
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.drained && time.Since(e.leftAt) >= time.Duration(d.drain.Load())
+}
+
+// onRepay answers when the ledger has, so that the thief knows as much as if it had asked there.
+func (e *Engine) onRepay(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
+	var m repayment
+	var f machine.Finish
+	if err := unpack(req, &m); err != nil {
+		return nil, err
+	}
+	if err := machine.Decode(m.ends, &f); err != nil {
+		return nil, err
+	}
+	h := e.lender(m.queue)
+	if h == nil {
+		return nil, errNoLoan
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	l := h.loans[loanKey{from, m.loan}]
+	if l == nil {
+		return nil, errNoLoan
+	}
+	var a machine.FinishAnswer
+	for i := range f.Ends {
+		h.repaid(l, &f.Ends[i])
+	}
+	for i := range f.Ends {
+		c := l.claims[f.Ends[i].Claim]
+		if c == nil || f.Ends[i].How == machine.EndCheckpoint {
+			continue
+		}
+		if h.await(ctx, l, func() bool { return c.settled || l.over }); !c.settled {
+			return nil, errNoLoan
+		}
+		if c.refused {
+			a.Refused = append(a.Refused, uint64(i))
+		}
+	}
+	return machine.Encode(&a), nil
+}
+
+// repaid passes on what a thief says of a task; a copy changes nothing. It is made anew from what a
+// handler can have caused, since one end that the ledger finds wrong would keep all of the node's from it.
+// h.mu is held.
+func (h *hand) repaid(l *loan, said *machine.End) {
+	c := l.claims[said.Claim]
+	if c == nil || c.stage != onLoan || said.How < machine.EndDone || said.How > machine.EndCheckpoint || max(len(said.Result), len(said.Checkpoint)) > maxResult {
+		return
+	}
+	v := verdict{end: ending(said.How), delay: time.Duration(said.Delay), err: clip(said.Err, maxText), result: said.Result, checkpoint: said.Checkpoint}.cloned()
+	if said.How == machine.EndCheckpoint {
+		h.note(c.job, v.checkpoint)
+		return
+	}
+	h.move(c, closed)
+	h.heard[said.Claim] = func(current bool) {
+		c.settled, c.refused = true, !current
+		if l.owed--; l.owed == 0 {
+			h.strike(l)
+		}
+		l.tell()
+	}
+	end := c.job.ended(v)
+	end.Node = l.key.thief
+	h.report(end)
+}
