@@ -56,6 +56,7 @@ func (h *hand) advertise() {
 		for again := true; again && e.sleep(lendAfter); {
 			if n := d.waiting(); n > 0 {
 				e.tellOf(&e.borrowers, d.queue, e.self, n)
+				h.adjust() // nor has it said that it wants less by now
 			}
 			h.mu.Lock()
 			again = h.spare > 0

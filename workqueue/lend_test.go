@@ -243,6 +243,16 @@ func between(a, b string) func(from, to, _ string, _ bool) (bool, time.Duration)
 	}
 }
 
+// late delays the answers of a method.
+func late(slow string, by time.Duration) func(_, _, method string, answer bool) (bool, time.Duration) {
+	return func(_, _, method string, answer bool) (bool, time.Duration) {
+		if method == slow && answer {
+			return false, by
+		}
+		return false, 0
+	}
+}
+
 // mishaps befall a loan of n0 to n1.
 var mishaps = map[string]func(s *workshop){
 	"the two are cut apart": func(s *workshop) { s.meddle(between("n0", "n1")) },
@@ -346,23 +356,18 @@ func TestNothingIsLentBeforeTheLedgerKnows(t *testing.T) {
 }
 
 func TestACancellationReachesTheThiefAndTheNextOfTheKeyWaitsForIt(t *testing.T) {
-	for _, late := range []time.Duration{0, time.Second} {
+	for _, delay := range []time.Duration{0, time.Second} {
 		inWorkshop(t, func(s *workshop) {
 			id := s.lent(chore{"long", forEver}, OrderKey("k"))
 			next := s.submit(chore{"next", time.Millisecond}, OrderKey("k"))
 			pass(3 * time.Second)
-			s.meddle(func(_, _, method string, answer bool) (bool, time.Duration) {
-				if method == methodRenew && answer {
-					return false, late
-				}
-				return false, 0
-			})
+			s.meddle(late(methodRenew, delay))
 			require.NoError(s, s.queue.Cancel(s.Context(), id, "enough"))
 			cancelled := time.Now()
 			s.result(next)
 			first := s.attempts(id)[0]
 			require.ErrorIs(s, first.cause, ErrCancelled)
-			require.Less(s, first.ended.Sub(cancelled), late+5*time.Millisecond)
+			require.Less(s, first.ended.Sub(cancelled), delay+5*time.Millisecond)
 			require.True(s, s.attempts(next)[0].began.After(first.ended))
 		})
 	}
@@ -376,9 +381,11 @@ func TestWhoLeavesWaitsForALoanAsForItsOwnHandlers(t *testing.T) {
 					s.drain = 5 * time.Second
 					id := s.lent(chore{"long", takes})
 					s.staff(2)
+					s.meddle(late(methodRepay, 50*time.Millisecond))
 					began := time.Now()
 					require.NoError(s, s.nodes[leaver].Drain(s.Context()))
 					require.InDelta(s, min(takes, s.drain), time.Since(began), float64(time.Second))
+					require.Zero(s, s.nodes[leaver].durable("chores").thief.unsent.Load())
 					require.NoError(s, s.nodes[leaver].Close())
 					pass(100 * time.Millisecond)
 					all := s.inTurn(id)
@@ -450,6 +457,29 @@ func TestWhatMayNotBeStolenStays(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWhatAsksForLabelsStaysBesideWhatIsLent(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		picky := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"picky", time.Millisecond}, Affinity(map[string]string{"gpu": "yes"}, false))
+		plain := s.submit(chore{"plain", time.Millisecond})
+		s.tip()
+		require.Equal(s, "n1", s.result(plain).Node)
+		require.Equal(s, "n0", s.result(picky).Node)
+	})
+}
+
+// The ledger would give a task to the one, or the other, while a third node is idle.
+func TestNeitherAThiefThatIsBusyNorALenderThatIsStuckWantsMore(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		s.stuck(time.Millisecond, forEver, chore{"long", forEver})
+		s.submit(chore{"long", forEver})
+		s.tip()
+		pass(100 * time.Millisecond)
+		stats, err := s.queue.Stats(s.Context())
+		require.NoError(s, err)
+		require.Equal(s, []NodeLoad{{Node: "n0", Running: 3}}, stats.Nodes)
+	})
 }
 
 // One end that the ledger finds wrong has it refuse all that come with it, again and again.
