@@ -67,8 +67,8 @@
 // A borrowed task depends on two nodes. When the thief does not hear from the lender for about 0.6 Lease its
 // ctx ends, before anybody else can start it, and it runs again as after the loss of its node. A lender that
 // leaves waits for its thieves as for its own handlers. One that crashes and is back within a Lease of its
-// last loan has its claims freed when that has passed, and not at once. [Steal].Off keeps a node from
-// stealing.
+// last loan has its claims freed when that has passed, and not at once. In all of this a Lease counts as 15 s
+// at most. [Steal].Off keeps a node from stealing.
 //
 // # Limits
 //

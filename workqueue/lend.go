@@ -18,7 +18,13 @@ import (
 const (
 	briefTask = 10 * time.Millisecond // some ten commits: a queue whose mean is longer transfers
 	lendAfter = 5 * time.Millisecond  // a backlog of less is worked off before a thief has reported its part
+
+	// Who has a long Lease counts on restarts and leaves to free claims at once, and a loan hears of neither.
+	longestLoan = 15 * time.Second // the shortest Lease at WAN pace: it outlives a change of leader
 )
+
+// loanLease is the lease that all of a loan is counted in.
+func (d *durable) loanLease() time.Duration { return min(d.cfg.Lease, longestLoan) }
 
 // credit is what a hand has as a lender. hand.mu guards it.
 type credit struct {
@@ -123,7 +129,7 @@ func (h *hand) license(ctx context.Context) bool {
 
 // lendable reports whether the licence has so much left that a new loan is likely to be renewed. h.mu is held.
 func (h *hand) lendable() bool {
-	return h.licence()-h.durable.engine.clock() > h.durable.cfg.Lease/2
+	return h.licence()-h.durable.engine.clock() > h.durable.loanLease()/2
 }
 
 // licence is until when others may believe in the hand's claims, by the engine's clock. It is counted
@@ -132,20 +138,20 @@ func (h *hand) licence() time.Duration {
 	if !h.entitled {
 		return 0
 	}
-	return h.licensed + h.durable.cfg.Lease/10*9
+	return h.licensed + h.durable.loanLease()/10*9
 }
 
 // relicense sends a Lend if one is due. h.mu is held.
 func (h *hand) relicense() {
 	d := h.durable
 	sent := d.engine.clock()
-	if h.licensing != nil || h.entitled && sent-h.licensed < d.cfg.Lease/5 || h.ctx.Err() != nil {
+	if h.licensing != nil || h.entitled && sent-h.licensed < d.loanLease()/5 || h.ctx.Err() != nil {
 		return
 	}
 	answered := make(chan struct{})
 	send := func() {
 		defer close(answered)
-		err := h.do(machine.OpLend, &machine.Lend{}, nil)
+		err := h.do(machine.OpLend, &machine.Lend{For: uint64(d.loanLease())}, nil)
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.licensing = nil; err == nil {

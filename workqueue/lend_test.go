@@ -566,3 +566,29 @@ func TestLoansOverABadNetworkLoseNothingAndNeverOverlap(t *testing.T) {
 	}
 	require.True(t, stolen > 100 && again > 10, "vacuous: %d were stolen, %d attempts lost", stolen, again)
 }
+
+// Without a loan a restart frees a node's claims at once, and a leave waits for nobody who is dead.
+func TestALongLeaseIsNotThatOfItsLoans(t *testing.T) {
+	for name, befall := range map[string]func(s *workshop){
+		"the thief restarts":  func(s *workshop) { s.nodes[1].kill(); s.nodes[1] = s.world.node("n1", 2) },
+		"the lender restarts": mishaps["the lender restarts unseen"],
+		"the thief dies, and the lender leaves": func(s *workshop) {
+			s.nodes[1].kill()
+			require.NoError(s, s.nodes[0].Drain(s.Context()))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(s *workshop) {
+				s.cfg.Lease = 100 * time.Second
+				id := s.lent(chore{"long", forEver})
+				s.staff(2)
+				pass(30 * time.Second)
+				befallen := time.Now()
+				befall(s)
+				require.Equal(s, 2, s.result(id).Attempts)
+				require.Len(s, s.inTurn(id), 2)
+				require.Less(s, time.Since(befallen), 18*time.Second)
+			})
+		})
+	}
+}

@@ -16,6 +16,8 @@ import (
 //	lender   may grant           from the send of that Lend, for 0.9 Lease: its licence
 //	thief    believes            from the send of its request, for 0.9 of what was left of the licence
 //
+// Lease is longestLoan at most here.
+//
 // The lender gives a loan up 1.1 of that rest after the request came. What was not reported by then
 // goes back to the ledger as lost, and never to a worker here: it needs a new claim, or a fence could
 // not tell the next attempt from a thief that has only stood still.
@@ -162,7 +164,7 @@ func (e *Engine) onRenew(ctx context.Context, from string, _ uint64, req []byte)
 	if l.over || h.ctx.Err() != nil {
 		return pack(&renewAnswer{over: true}), nil
 	}
-	term := h.grant(l, came, h.durable.cfg.Lease+time.Second)
+	term := h.grant(l, came, h.durable.loanLease()+time.Second)
 	return pack(&renewAnswer{term: term, recalled: h.durable.impatient(), revoked: l.revoked[min(m.revoked, len(l.revoked)):]}), nil
 }
 

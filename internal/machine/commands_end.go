@@ -59,12 +59,14 @@ type FinishAnswer struct{ Refused []uint64 }
 func (m *FinishAnswer) fields(k *coder) { u64s(k, &m.Refused) }
 
 // Lend renews its session and says that other nodes may run tasks under its claims, for as long as
-// that renewal lasts (protocol 5). Until then the claims are not free, whatever becomes of the
+// that renewal lasts or less (protocol 5). Until then the claims are not free, whatever becomes of the
 // sender: it may close the session or restart, and those nodes would not know. Conflict: the session
 // is ending.
 //
 // It comes before any End with a Node or a To, so that a version which knows neither has stopped by
 // then, and does not apply half of one (R1).
-type Lend struct{}
+type Lend struct {
+	For uint64 // ns, counted as a TTL is; it takes the place of what was said before
+}
 
-func (m *Lend) fields(*coder) {}
+func (m *Lend) fields(k *coder) { k.u64(&m.For) }

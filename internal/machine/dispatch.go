@@ -150,7 +150,7 @@ func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 		}
 		return with(in, func(c *Want) Result { return m.tasks.wish(a, s, c) })
 	case OpLend:
-		return m.sessions.lend(a, s)
+		return with(in, func(c *Lend) Result { return m.sessions.lend(a, s, c) })
 	case OpFinish:
 		return with(in, func(c *Finish) Result { return m.tasks.finish(a, s, c) })
 	case OpCancelTask:

@@ -12,7 +12,7 @@ package machine
 
 // lend answers a Lend. The session's heir has a time before which nothing may be free because
 // others believe in it, and who borrows is one of those.
-func (t *sessions) lend(a *apply, s *session) Result {
+func (t *sessions) lend(a *apply, s *session, c *Lend) Result {
 	switch {
 	case s.seal != "":
 		return invalid("lend: a session that can be resumed takes no tasks")
@@ -20,7 +20,7 @@ func (t *sessions) lend(a *apply, s *session) Result {
 		return Result{Code: Conflict}
 	}
 	t.extend(a, s)
-	s.alone = s.deadline
+	s.alone = min(s.deadline, later(a.clock, later(c.For, c.For/10)))
 	return Result{}
 }
 

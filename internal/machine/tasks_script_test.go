@@ -34,7 +34,7 @@ func init() {
 	verbs["want"] = func(_ *script, a args) (Op, Message) {
 		return OpWant, &Want{Queue: a.word(0), N: a.number(a.word(1)), Labels: a.list("labels")}
 	}
-	verbs["lend"] = func(*script, args) (Op, Message) { return OpLend, &Lend{} }
+	verbs["lend"] = func(_ *script, a args) (Op, Message) { return OpLend, &Lend{For: a.duration("for")} }
 	verbs["finish"] = func(s *script, a args) (Op, Message) {
 		c := &Finish{Queue: a.word(0)}
 		for _, w := range a.words[2:] {
