@@ -199,6 +199,10 @@ func (l *lease) close(ctx context.Context) error {
 	// Whoever leaves last has nobody to agree with. Once the lease is over nothing is left to hand back.
 	limited, cancel := context.WithTimeout(ctx, l.ttl)
 	defer cancel()
+	l.mu.Lock()
+	hands := slices.Collect(maps.Values(l.hands))
+	l.mu.Unlock()
+	unlicense(limited, c, hands)
 	if err := c.Close(limited); err != nil && (ctx.Err() != nil || limited.Err() == nil) {
 		return err
 	}

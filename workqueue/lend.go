@@ -163,6 +163,25 @@ func (h *hand) relicense() {
 	}
 }
 
+// unlicense tells the ledger that nothing is lent any more, before a node that leaves closes its session. Else a
+// task that it was given in that moment would wait until the last Lend has run out, and count as lost.
+func unlicense(ctx context.Context, c Claimer, hands []*hand) {
+	licensed := false
+	for _, h := range hands {
+		h.mu.Lock()
+		// A hand that was dropped has forgotten its loans, and their thieves may go on.
+		lending := len(h.loans) > 0 || h.ctx.Err() != nil
+		licensed = licensed || h.entitled || h.licensing != nil
+		h.mu.Unlock()
+		if lending {
+			return
+		}
+	}
+	if licensed {
+		_, _ = c.Do(ctx, machine.OpLend, &machine.Lend{}) // if it fails, it only takes longer
+	}
+}
+
 // give answers a thief whose request came at a time.
 func (h *hand) give(key loanKey, m *borrowRequest, came time.Duration) (a borrowAnswer) {
 	d := h.durable
@@ -176,7 +195,7 @@ func (h *hand) give(key loanKey, m *borrowRequest, came time.Duration) (a borrow
 	claims, rest := h.sift(jobs, key)
 	switch {
 	case len(claims) == 0:
-	case time.Duration(d.service.Load()) > briefTask:
+	case !h.delegates():
 		a.transferred = len(claims)
 		h.transfer(claims, machine.SessionID(m.session))
 	default:
@@ -197,6 +216,13 @@ func (h *hand) give(key loanKey, m *borrowRequest, came time.Duration) (a borrow
 	}
 	a.left = d.waiting()
 	return a
+}
+
+// delegates reports whether a thief is lent tasks; else they are transferred. Who leaves lends no more, since
+// it is about to tell the ledger so. h.mu is held.
+func (h *hand) delegates() bool {
+	d := h.durable
+	return time.Duration(d.service.Load()) <= briefTask && !d.engine.isDraining()
 }
 
 // sift returns the claims of those jobs that go to a thief, and the jobs that stay. h.mu is held.

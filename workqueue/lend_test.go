@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -275,6 +276,14 @@ var mishaps = map[string]func(s *workshop){
 	"the lender closes its session unseen": func(s *workshop) {
 		s.meddle(between("n0", "n1"))
 		require.NoError(s, s.nodes[0].durable("chores").lease.current.Close(s.Context()))
+	},
+	"the lender loses its session while it leaves, unseen": func(s *workshop) {
+		s.meddle(between("n0", "n1"))
+		lender := s.nodes[0]
+		c := lender.durable("chores").lease.current.(*fakeSession)
+		s.world.work.Go(func() { _ = lender.Drain(s.Context()) })
+		pass(300 * time.Millisecond)
+		c.cancel(consensus.ErrSessionExpired)
 	},
 	"the lender is cut from the ledger": func(s *workshop) {
 		c := s.nodes[0].durable("chores").lease.current.(*fakeSession)
@@ -591,4 +600,21 @@ func TestALongLeaseIsNotThatOfItsLoans(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The ledger gives it a task in the moment of its leave, before it has heard that no more are wanted.
+func TestWhoHasLentLeavesNoClaimBehind(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		s.result(s.lent(chore{"brief", time.Millisecond}))
+		require.NoError(s, s.nodes[1].Drain(s.Context()))
+		pass(time.Second)
+		s.world.set(func() { s.world.deaf = true })
+		id := s.submit(chore{"unheard of", time.Millisecond})
+		require.NoError(s, s.nodes[0].Drain(s.Context()))
+		s.world.set(func() { s.world.deaf = false })
+		left := time.Now()
+		s.staff(2)
+		require.Equal(s, 1, s.result(id).Attempts, "leaving costs nothing")
+		require.Less(s, time.Since(left), time.Second)
+	})
 }

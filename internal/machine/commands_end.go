@@ -66,7 +66,7 @@ func (m *FinishAnswer) fields(k *coder) { u64s(k, &m.Refused) }
 // It comes before any End with a Node or a To, so that a version which knows neither has stopped by
 // then, and does not apply half of one (R1).
 type Lend struct {
-	For uint64 // ns, counted as a TTL is; it takes the place of what was said before
+	For uint64 // ns, counted as a TTL is; it takes the place of what was said before, so 0 says that nothing is lent
 }
 
 func (m *Lend) fields(k *coder) { k.u64(&m.For) }
