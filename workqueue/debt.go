@@ -183,7 +183,7 @@ func (t *debt) renew() {
 }
 
 // foreclose takes the news that the lender knows the loan no more. Mostly that is because it is repaid, and
-// the last answer of the ledger is still on its way to us.
+// the last answer of the ledger is still on its way to us. If that was lost there will be no other.
 func (t *debt) foreclose() {
 	t.hand.mu.Lock()
 	open := t.hand.open
@@ -191,6 +191,7 @@ func (t *debt) foreclose() {
 	if open > 0 {
 		t.lose()
 	}
+	t.until.Store(min(t.until.Load(), int64(t.durable.engine.clock()+askTimeout)))
 }
 
 // heed stops the tasks that were cancelled, and all if the lender cannot wait for them.

@@ -618,3 +618,17 @@ func TestWhoHasLentLeavesNoClaimBehind(t *testing.T) {
 		require.Less(s, time.Since(left), time.Second)
 	})
 }
+
+// The lender has forgotten the loan by then, and can only say so.
+func TestAThiefDoesNotWaitForALastAnswerThatGotLost(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		id := s.lent(chore{"long", time.Second})
+		s.meddle(func(_, _, method string, answer bool) (bool, time.Duration) {
+			return method == methodRepay && answer, 0
+		})
+		s.result(id)
+		began := time.Now()
+		require.NoError(s, s.nodes[1].Drain(s.Context()))
+		require.LessOrEqual(s, time.Since(began), askTimeout+wakeUp)
+	})
+}
