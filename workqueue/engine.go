@@ -9,6 +9,7 @@ import (
 	"iter"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -116,6 +117,8 @@ type Engine struct {
 
 	lifelines lifelines // of volatile queues
 	borrowers lifelines // of durable ones
+
+	loans atomic.Int64 // that its hands have open
 }
 
 // NewEngine starts the engine of a node. Close ends it.

@@ -21,6 +21,10 @@ const (
 
 	// Who has a long Lease counts on restarts and leaves to free claims at once, and a loan hears of neither.
 	longestLoan = 15 * time.Second // the shortest Lease at WAN pace: it outlives a change of leader
+
+	// A loan has a renewal on its way all the time, and may have a report and a checkpoint. All may be to one
+	// thief, who has 256 calls to us at once for all that it does.
+	maxLoans = 64 // of a node
 )
 
 // loanLease is the lease that all of a loan is counted in.
@@ -222,7 +226,7 @@ func (h *hand) give(key loanKey, m *borrowRequest, came time.Duration) (a borrow
 // it is about to tell the ledger so. h.mu is held.
 func (h *hand) delegates() bool {
 	d := h.durable
-	return time.Duration(d.service.Load()) <= briefTask && !d.engine.isDraining()
+	return time.Duration(d.service.Load()) <= briefTask && d.engine.loans.Load() < maxLoans && !d.engine.isDraining()
 }
 
 // sift returns the claims of those jobs that go to a thief, and the jobs that stay. h.mu is held.

@@ -570,6 +570,7 @@ func TestLoansOverABadNetworkLoseNothingAndNeverOverlap(t *testing.T) {
 				require.Zero(s, len(h.loans)+len(h.claims)+len(h.heard)+h.spare+h.busy(), "n%d", i)
 				h.mu.Unlock()
 				require.Zero(s, d.thief.unsent.Load())
+				require.Zero(s, d.engine.loans.Load())
 			}
 		})
 	}
@@ -630,5 +631,40 @@ func TestAThiefDoesNotWaitForALastAnswerThatGotLost(t *testing.T) {
 		began := time.Now()
 		require.NoError(s, s.nodes[1].Drain(s.Context()))
 		require.LessOrEqual(s, time.Since(began), askTimeout+wakeUp)
+	})
+}
+
+// Each has a call on its way for as long as it lasts, and a node has 256 to another one, for all that it does.
+func TestBeyondSoManyLoansTasksAreTransferred(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		work := func(ctx context.Context, t *Task[chore]) error { return s.work(ctx, "", t) }
+		staff := func(i int, queue string) *Queue[chore] {
+			q, err := Open[chore](s.nodes[i], queue, s.cfg)
+			require.NoError(s, err)
+			s.world.work.Go(func() { _ = q.Handle(context.Background(), work, Workers{N: 1}) })
+			pass(10 * time.Millisecond)
+			return q
+		}
+		lend := func(queue string) (TaskID, shift) {
+			s.queue = staff(0, queue)
+			s.result(s.submit(chore{"warm", time.Millisecond}))
+			id := s.submitAll(chore{"first", forEver}, chore{"long", forEver})[1]
+			staff(1, queue)
+			s.nodes[1].peer.probe(s.nodes[0].peer)
+			pass(20 * time.Millisecond)
+			require.Len(s, s.attempts(id), 1, queue)
+			return id, s.attempts(id)[0]
+		}
+		for i := range maxLoans {
+			_, began := lend(fmt.Sprint("q", i))
+			require.True(s, began.Stolen)
+		}
+		lent := s.queue
+		_, began := lend("one more")
+		require.False(s, began.Stolen, "it has a claim of the thief's own")
+		require.NoError(s, lent.Cancel(s.Context(), s.shifts[len(s.shifts)-4].ID, ""))
+		pass(100 * time.Millisecond)
+		_, began = lend("after one was repaid")
+		require.True(s, began.Stolen)
 	})
 }

@@ -55,6 +55,7 @@ func (h *hand) delegate(key loanKey, claims []*claim) {
 		h.loans = map[loanKey]*loan{}
 	}
 	h.loans[key] = l
+	h.durable.engine.loans.Add(1)
 }
 
 // parcel is the tasks of a loan as the ledger would give them.
@@ -102,6 +103,10 @@ func (h *hand) lapse(l *loan) {
 
 // strike forgets a loan. h.mu is held.
 func (h *hand) strike(l *loan) {
+	if l.over { // it has lapsed, and only now the ledger has the last of what was repaid before
+		return
+	}
+	h.durable.engine.loans.Add(-1)
 	l.over = true
 	l.timer.Stop()
 	delete(h.loans, l.key)
