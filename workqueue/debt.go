@@ -21,7 +21,8 @@ type debt struct {
 	hand    *hand
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	until   atomic.Int64 // by the engine's clock
+	until   atomic.Int64  // by the engine's clock
+	trip    time.Duration // that the request for it took
 }
 
 // wakeUp is how long after a suspend a debt's ctx may still live, as a session's: timers stand still then.
@@ -96,7 +97,7 @@ func (d *durable) steal(o *origin, want int) {
 	}
 	if len(tasks.Tasks) > 0 {
 		d.thief.lucky()
-		d.borrow(o.name, m.loan, sent+a.term/10*9, tasks)
+		d.borrow(o.name, m.loan, sent, a.term, tasks)
 	}
 	now := time.Now()
 	o.mu.Lock()
@@ -119,10 +120,10 @@ func (e *Engine) call(ctx context.Context, wait time.Duration, to, method string
 	return unpack(raw, answer)
 }
 
-// borrow puts the tasks of a loan on the executor.
-func (d *durable) borrow(lender string, number uint64, until time.Duration, tasks machine.Assignment) {
-	t := &debt{durable: d, lender: lender, number: number}
-	t.until.Store(int64(until))
+// borrow puts the tasks of a loan on the executor, which was asked for at a time.
+func (d *durable) borrow(lender string, number uint64, sent, term time.Duration, tasks machine.Assignment) {
+	t := &debt{durable: d, lender: lender, number: number, trip: d.engine.clock() - sent}
+	t.until.Store(int64(sent + term/10*9))
 	t.ctx, t.cancel = context.WithCancelCause(d.engine.ctx)
 	t.hand = newHand(d, t, 0)
 	t.hand.assigned(tasks)
@@ -163,8 +164,9 @@ func (t *debt) renew() {
 	for t.Valid() {
 		var a renewAnswer
 		sent := e.clock()
-		// Half of what is left, so that a request that got lost is not the last one.
-		if e.call(t.ctx, max(t.left()/2, countAsk), t.lender, methodRenew, &m, &a) != nil {
+		// Half of what is left, so that a request that got lost is not the last one. But not less than an
+		// answer takes: each next request would be given up still sooner.
+		if e.call(t.ctx, max(t.left()/2, 2*t.trip, countAsk), t.lender, methodRenew, &m, &a) != nil {
 			e.sleep(countAsk)
 			continue
 		}

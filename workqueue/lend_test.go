@@ -668,3 +668,18 @@ func TestBeyondSoManyLoansTasksAreTransferred(t *testing.T) {
 		require.True(s, began.Stolen)
 	})
 }
+
+func TestALoanOverASlowLinkIsRenewed(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"long", 5 * time.Second})
+		s.meddle(func(_, _, _ string, answer bool) (bool, time.Duration) {
+			if answer {
+				return false, 600 * time.Millisecond
+			}
+			return false, 0
+		})
+		s.tip()
+		r := s.result(id)
+		require.Equal(s, Result{State: "done", Value: r.Value, Attempts: 1, Node: "n1"}, r)
+	})
+}
