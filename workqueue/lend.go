@@ -92,7 +92,8 @@ func (e *Engine) onBorrow(ctx context.Context, from string, _ uint64, req []byte
 		return nil, err
 	}
 	var a borrowAnswer
-	if h := e.lender(m.queue); h != nil && h.durable.waiting() > 0 && h.license(ctx) {
+	// What is lent to a thief that waits no more would come back as lost.
+	if h := e.lender(m.queue); h != nil && h.durable.waiting() > 0 && h.license(ctx) && ctx.Err() == nil {
 		a = h.give(loanKey{from, m.loan}, &m, came)
 	}
 	if len(a.tasks) == 0 && a.transferred == 0 {

@@ -683,3 +683,15 @@ func TestALoanOverASlowLinkIsRenewed(t *testing.T) {
 		require.Equal(s, Result{State: "done", Value: r.Value, Attempts: 1, Node: "n1"}, r)
 	})
 }
+
+// As at a lender that has stood still: the tasks would wait for the loan to run out, and count as lost.
+func TestNothingIsLentToAThiefThatHasStoppedWaiting(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond})
+		require.True(s, s.nodes[0].lender("chores").license(s.Context()))
+		ctx, cancel := context.WithCancel(s.Context())
+		cancel()
+		_, _ = s.nodes[0].onBorrow(ctx, "n1", 1, pack(&borrowRequest{queue: "chores", loan: 1, want: 1}))
+		require.Equal(s, 1, s.result(id).Attempts)
+	})
+}
