@@ -56,7 +56,7 @@ func (s *scribe) num(v *uint64) {
 func (s *scribe) int(v *int) {
 	u := uint64(*v)
 	s.num(&u)
-	if u > 1<<31 {
+	if u >= 1<<31 {
 		s.bad, u = true, 0
 	}
 	*v = int(u)

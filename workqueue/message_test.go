@@ -137,3 +137,12 @@ func idOf(node string, start, number uint64) TaskID {
 	n := newNamer(node, start)
 	return n.id(number)
 }
+
+// Where an int has 32 bits it would be negative, and so would be a length or a place in a list.
+func TestACountOfAPeerFitsEveryInt(t *testing.T) {
+	s := scribe{}
+	s.str(new("q"))
+	s.num(new(uint64(1)))
+	s.num(new(uint64(1 << 31)))
+	require.ErrorIs(t, unpack(s.b, &renewRequest{}), errMalformed)
+}
