@@ -3,9 +3,10 @@
 // A queue is durable or volatile. A durable queue's tasks are in the ledger, a part
 // of the replicated state: Submit returns when a majority of the voters has the task
 // on disk, the ledger gives tasks to the nodes that want some, and a node's claims
-// live on a session that it renews; idle nodes steal what another has claimed and not started. A volatile queue's tasks stay with the node
-// where they were submitted; nodes that run out of work steal from it, and it runs
-// again what a dead thief had. Nothing of a volatile queue passes through consensus.
+// live on a session that it renews; idle nodes steal what another has claimed and not started.
+// A volatile queue's tasks stay with the node where they were submitted; nodes that run out of
+// work steal from it, and it runs again what a dead thief had. Nothing of a volatile queue passes
+// through consensus.
 //
 // On a node both kinds feed the same executor: a lock-free inbox, and a work-stealing
 // ring per worker.
@@ -15,7 +16,8 @@
 // A task of a durable queue is never lost once Submit has returned, and runs at least once. It
 // runs again after an error, up to [Config].MaxAttempts, and after the loss of its node, which
 // is counted apart: a task that has lost three nodes in a row is dead, because it may be what kills
-// them. A first loss that it shared with other tasks is not counted. [Snooze] and a node that leaves cost nothing.
+// them. A first loss that it shared with other tasks, or that befell its thief, is not counted.
+// [Snooze] and a node that leaves cost nothing.
 //
 // A task of a volatile queue runs at least once while the node lives that it was submitted on,
 // or, with [Config].AtMostOnce, at most once: it is dead if its worker was lost.
@@ -60,15 +62,16 @@
 // A node claims what its workers run in 50 ms, and may find that waiting behind a long task while another
 // node has a free worker. That one asks it, and gets half. Brief tasks, of a mean up to 10 ms, are lent:
 // the claims stay the lender's, the thief runs them under a lease that it pulls from there, and no commit
-// lies between the ask and their start but for the first loan in half a [Config].Lease. Others are
+// lies between the ask and their start but for the first loan in 0.4 [Config].Lease. Others are
 // transferred: one commit gives them claims of the thief's own. What asks for labels, or has just lost a
 // node, is never stolen. What waits for 250 ms goes back to the ledger.
 //
-// A borrowed task depends on two nodes. When the thief does not hear from the lender for about 0.6 Lease its
-// ctx ends, before anybody else can start it, and it runs again as after the loss of its node. A lender that
-// leaves waits for its thieves as for its own handlers. One that crashes and is back within a Lease of its
-// last loan has its claims freed when that has passed, and not at once. In all of this a Lease counts as 15 s
-// at most. [Steal].Off keeps a node from stealing.
+// A borrowed task depends on two nodes. When the thief does not hear from the lender for about 0.6 Lease, or
+// for 1.8 s at the beginning of a loan, its ctx ends, before anybody else can start it, and it runs again as
+// after the loss of its node. A lender that leaves waits for its thieves as for its own handlers. Loans hear
+// of no restart: what a thief had borrowed is free when its loan has run out, and all claims of a lender that
+// has crashed or lost its session 1.1 Lease after its last loan, not counting time without a quorum. In all
+// of this a Lease counts as 15 s at most. [Steal].Off keeps a node from stealing, and not from being asked.
 //
 // # Limits
 //

@@ -157,8 +157,9 @@ func (r *Reservation[T]) wait() verdict {
 }
 
 // Context ends when the caller has to stop, before anybody else can be given the task. Its cause
-// is [ErrTimeout], [ErrCancelled], [consensus.ErrSessionExpired] or [consensus.ErrClosed]. It has
-// the values of Reserve's ctx, and not its end.
+// is [ErrTimeout], [ErrCancelled], [consensus.ErrSessionExpired] or [consensus.ErrClosed], and
+// [ErrDraining] if the task is borrowed from a node that leaves. It has the values of Reserve's ctx,
+// and not its end.
 func (r *Reservation[T]) Context() context.Context { return r.ctx }
 
 // Extend gives the caller the task for d from now on. It asks nobody. The error says why the

@@ -76,7 +76,7 @@ type Task[T any] struct {
 	Attempt   int        // 1 is the first
 	Claim     lock.Token // durable: grows with every assignment in the cluster, not by one; 0 in volatile queues
 	OrderKey  string     // durable: tasks of one key run one at a time, in order
-	Stolen    bool       // it was taken from another node: that of its submit, or durable, of its claim
+	Stolen    bool       // volatile: it was submitted on another node; durable: it is borrowed, under the claim of another. False after a transfer
 	Submitted time.Time  // by the clock of the leader, or of the submitter's node
 
 	job        *job
