@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/turns"
 )
 
 // nobody keeps no records: what is left is the executor.
@@ -54,31 +56,38 @@ func TestWorkersWithoutWorkDoNotWakeUp(t *testing.T) {
 	})
 }
 
-// BenchmarkExecutor is the executor of a queue without its records, beside a goroutine for each
-// task; one op is one task that does nothing. It looks at the clock before and after each, to know
-// how many tasks are worth keeping ahead; forkjoin does not, and is for tasks as short as that. A
-// goroutine is the most that one may cost here.
+// BenchmarkExecutor is the executor of a queue without its records, beside a goroutine for each task,
+// which has to cost five times as much, and beside workers at a channel. One goroutine hands out
+// tasks that only tell a WaitGroup. The jobs are there beforehand, as they are in the records.
 func BenchmarkExecutor(b *testing.B) {
-	b.Run("workers", func(b *testing.B) {
-		var left sync.WaitGroup
-		x, stop := bare(fast(b, 1)[0].Engine, runtime.GOMAXPROCS(0), left.Done)
-		defer stop()
-		b.ReportAllocs()
-		b.ResetTimer()
-		left.Add(b.N)
-		for range b.N {
-			x.add(&job{})
-		}
-		left.Wait()
-	})
-	b.Run("goroutines", func(b *testing.B) {
-		var left sync.WaitGroup
-		b.ReportAllocs()
-		for range b.N {
-			left.Go(func() {})
-		}
-		left.Wait()
-	})
+	jobs := make([]job, 10_000)
+	var left, crew sync.WaitGroup
+	task := left.Done
+	x, stop := bare(fast(b, 1)[0].Engine, runtime.GOMAXPROCS(0), task)
+	defer stop()
+	c := make(chan *job, 1024)
+	defer crew.Wait()
+	defer close(c)
+	for range runtime.GOMAXPROCS(0) {
+		crew.Go(func() {
+			for range c {
+				task()
+			}
+		})
+	}
+	way := func(name string, start func(*job)) turns.Way {
+		return turns.Way{Name: name, Turn: func() {
+			left.Add(len(jobs))
+			for i := range jobs {
+				start(&jobs[i])
+			}
+			left.Wait()
+		}}
+	}
+	turns.Compare(b, len(jobs),
+		way("workers", func(j *job) { x.add(j) }),
+		way("go", func(*job) { go task() }),
+		way("chan", func(j *job) { c <- j }))
 }
 
 // BenchmarkWake is how long a function waits to be started on an idle executor, and as a goroutine
