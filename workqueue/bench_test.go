@@ -174,12 +174,11 @@ func BenchmarkDurableOverAMachineInProcess(b *testing.B) {
 
 func BenchmarkInbox(b *testing.B) {
 	var q inbox
-	q.init()
-	j := &job{}
+	j, buf := &job{}, make([]*job, 1)
 	b.ReportAllocs()
 	for b.Loop() {
 		q.push(j)
-		q.take()
+		q.take(buf)
 	}
 }
 

@@ -16,6 +16,7 @@ func TestWS02_NobodyStealsFromItself(t *testing.T) {
 	alone := &worker{executor: x, ring: deque.New[*job](ringSize, 0)}
 	x.workers.Store(&[]*worker{alone})
 	require.True(t, alone.ring.Push(&job{}))
+	alone.stock(true)
 	require.Nil(t, alone.steal(), "its own ring is no victim")
 
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {

@@ -90,14 +90,15 @@ type keeper interface {
 }
 
 // executor has the jobs of one queue that are ready on this node, and the workers who
-// run them. Jobs come in through the inbox; a worker moves some to its ring, from
-// which idle workers steal.
+// run them. Jobs come in through the inbox. Where they are brief a worker moves some to its
+// ring, from which idle workers steal, and runs them in a [stint]: so it writes nothing for a
+// single job that others write, too.
 //
-// Who finds nothing parks. Who adds a job wakes one worker, unless one is searching
-// already; who finds a job while it searches wakes the next. Adding counts the job
-// before it looks for parked workers, and parking is announced before the count is
-// looked at: one of the two sees the other. Only who searches steals, and those are few
-// however many workers there are: see [deque.Searchers].
+// Who finds nothing parks. Who adds a job, to the inbox or to a ring, wakes one worker, unless
+// one is searching already; who finds a job while it searches wakes the next. A job can be found
+// before its adder looks for parked workers, and parking is announced before the last look for
+// jobs: one of the two sees the other. Only who searches steals, and those are few however many
+// workers there are: see [deque.Searchers].
 type executor struct {
 	queue  string
 	cfg    Config
@@ -108,11 +109,11 @@ type executor struct {
 	atOdds bool     // the log has said that another node has the other Mode; guarded by Engine.mu
 	vain   bool     // the log has said that a later Config does not count; guarded by Engine.mu
 
-	ready     atomic.Int64 // jobs in the inbox and the rings, or about to be
-	own       atomic.Int64 // those of them whose records are here; the others were given to this node
+	own       atomic.Int64 // ready jobs whose records are here; the others were given to this node
+	stocked   atomic.Int32 // workers that may have jobs in their rings, or on the way there
 	parked    atomic.Int32
 	searching deque.Searchers
-	running   atomic.Int32
+	running   atomic.Int32              // workers in a stint
 	lent      atomic.Int32              // workers of the crew that run one task
 	stuck     atomic.Int32              // workers that take nothing more: their handler was given up, or they had one task
 	ending    atomic.Int32              // Handle calls that have ended, and wait for their handlers
@@ -134,7 +135,6 @@ func newExecutor(queue string, cfg Config) *executor {
 	// would wake up for ever.
 	x := &executor{queue: queue, cfg: cfg}
 	x.searching.Processors = runtime.GOMAXPROCS(0)
-	x.inbox.init()
 	x.workers.Store(new([]*worker))
 	x.shedder = time.AfterFunc(time.Hour, x.shed)
 	x.shedder.Stop()
@@ -143,23 +143,46 @@ func newExecutor(queue string, cfg Config) *executor {
 
 func (x *executor) crew() []*worker { return *x.workers.Load() }
 
-func (x *executor) add(j *job) {
-	// Counted before it can be taken: a worker that parks looks at the count, and one too many
-	// costs it a look, while one too few would let it sleep beside a job.
-	x.ready.Add(1)
-	x.inbox.push(j)
+// ready is how many jobs wait to be started, but for those that a worker is moving just now.
+func (x *executor) ready() int {
+	n := x.inbox.len()
+	if x.stocked.Load() == 0 { // one look, for what may be thousands of rings
+		return n
+	}
+	for _, w := range x.crew() {
+		n += w.ring.Len()
+	}
+	return n
+}
+
+// empty reports whether no job waits, nor is being moved to a ring.
+func (x *executor) empty() bool { return x.inbox.len() == 0 && x.stocked.Load() == 0 }
+
+func (x *executor) add(jobs ...*job) {
+	x.inbox.push(jobs...)
 	x.wake()
 }
 
 // addForeign adds what was given to this node, or hands it back if nobody works here any more.
-func (x *executor) addForeign(j *job) {
-	x.add(j)
+func (x *executor) addForeign(jobs ...*job) {
+	x.add(jobs...)
 	// Looked at after the job was added: dismiss takes the crew away before it unloads, so one
 	// of the two sees the other, and no job is left where nobody works.
 	if len(x.crew()) == 0 {
 		x.unload()
 	}
 	x.watch()
+}
+
+// addChunk is addForeign for jobs that lie side by side.
+func (x *executor) addChunk(jobs []job) {
+	var buf [refill]*job
+	for part := range slices.Chunk(jobs, refill) {
+		for i := range part {
+			buf[i] = &part[i]
+		}
+		x.addForeign(buf[:len(part)]...)
+	}
 }
 
 const (
@@ -171,7 +194,7 @@ const (
 // watch sees to it that shed looks at what waits here.
 func (x *executor) watch() {
 	// One timer a queue and not one a job: tasks come by the hundred thousand a second.
-	if !x.watching.Load() && x.ready.Load() > 0 && x.watching.CompareAndSwap(false, true) {
+	if !x.watching.Load() && !x.empty() && x.watching.CompareAndSwap(false, true) {
 		x.shedder.Reset(shedAfter)
 		if x.closed.Load() { // which may have stopped the timer just before
 			x.shedder.Stop()
@@ -187,7 +210,7 @@ func (x *executor) close() {
 
 // shed hands back what was taken when tasks were short, and now waits behind long ones.
 func (x *executor) shed() {
-	ready := x.ready.Load()
+	ready := int64(x.ready())
 	// Never more than what others gave us: our own tasks have nowhere else to go, since this
 	// node keeps their records.
 	surplus := min(ready-int64(x.target())+int64(x.running.Load()), ready-x.own.Load())
@@ -282,14 +305,7 @@ func (x *executor) unpark(w *worker) bool {
 // pull takes up to len(buf) ready jobs, from the inbox and then from the rings.
 func (x *executor) pull(buf []*job) int {
 	// The inbox first: what lies in a ring will be run soon by the ring's own worker.
-	n := 0
-	for ; n < len(buf); n++ {
-		j := x.inbox.take()
-		if j == nil {
-			break
-		}
-		buf[n] = j
-	}
+	n := x.inbox.take(buf)
 	for _, w := range x.crew() {
 		for n < len(buf) {
 			// again says that another thief was quicker, not that the ring is empty.
@@ -299,19 +315,7 @@ func (x *executor) pull(buf []*job) int {
 			}
 		}
 	}
-	x.ready.Add(-int64(n))
 	return n
-}
-
-// observe measures the service time: a mean over about the last 16 attempts.
-func (x *executor) observe(d time.Duration) {
-	// Without a lock: this runs after every attempt of every worker, and is only a measure.
-	old := x.service.Load()
-	mean := old + (int64(d)-old)/16
-	if old == 0 {
-		mean = int64(d)
-	}
-	x.service.Store(max(mean, 1)) // a lost race loses one measurement
 }
 
 // ahead is how many jobs the workers finish within d: the measure of prefetching.
@@ -330,7 +334,7 @@ func (x *executor) ahead(d time.Duration, limit int) int {
 	return int(min(int64(max(hands, 0))*int64(d)/mean, int64(limit)))
 }
 
-// youngest returns for how long the attempt that began last has been running.
+// youngest returns for how long the stint that began last has lasted.
 func youngest(crew []*worker) int64 {
 	last := int64(0)
 	for _, w := range crew {

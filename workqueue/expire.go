@@ -46,7 +46,7 @@ func (v *volatile) outdated(j *job) {
 
 // sweep drops the jobs of tasks that have ended, which otherwise stay until a worker or a thief comes.
 func (v *volatile) sweep() {
-	all := make([]*job, max(v.ready.Load(), 0))
+	all := make([]*job, v.ready())
 	for _, j := range all[:v.pull(all)] {
 		if j.record == nil {
 			v.addForeign(j)

@@ -1,66 +1,69 @@
 package workqueue
 
-import "sync/atomic"
+import (
+	"sync"
+	"sync/atomic"
+)
 
-// inbox is a lock-free queue that anybody pushes to and takes from, oldest first:
-// Michael and Scott, "Simple, Fast, and Practical Non-Blocking and Blocking
-// Concurrent Queue Algorithms" (1996). Nodes are never reused, so the garbage
-// collector keeps the swaps free of ABA. The node at head is spent: its job was
-// taken by whoever moved head to it, and stays reachable until the next take.
+// inbox is a queue without a bound that anybody pushes to and takes from, oldest first.
+//
+// It has two parts, so that those who push and those who take seldom meet: jobs are pushed to
+// fresh and taken from the backlog, and who finds that empty exchanges the two. A lock-free list
+// would cost an allocation for each job, and a swap for each one that is taken.
 type inbox struct {
-	_    [64]byte // pushers write tail, takers write head
-	head atomic.Pointer[letter]
-	_    [56]byte
-	tail atomic.Pointer[letter]
-	_    [56]byte
+	_     [64]byte
+	in    sync.Mutex // guards fresh
+	fresh []*job
+	count atomic.Int64 // of both parts
+	_     [64]byte
+
+	out     sync.Mutex // guards what follows; taken before in
+	backlog []*job
+	taken   int // of backlog, at its front
+	_       [64]byte
 }
 
-type letter struct {
-	job  *job
-	next atomic.Pointer[letter]
-}
+// maxSpare is the most room for jobs that an empty part keeps: one burst must not cost memory for ever.
+const maxSpare = 16 << 10
 
-func (q *inbox) init() {
-	spent := new(letter)
-	q.head.Store(spent)
-	q.tail.Store(spent)
-}
+func (q *inbox) len() int { return int(q.count.Load()) }
 
-func (q *inbox) push(j *job) {
-	l := &letter{job: j}
-	for {
-		tail := q.tail.Load()
-		next := tail.next.Load()
-		// Helping is what makes it lock-free: a pusher that is put to sleep between its two swaps
-		// holds up nobody.
-		if next != nil { // another push is half done: help it
-			q.tail.CompareAndSwap(tail, next)
-			continue
-		}
-		if tail.next.CompareAndSwap(nil, l) {
-			// It may fail, when somebody has helped. The job is in the queue since the first swap.
-			q.tail.CompareAndSwap(tail, l)
-			return
-		}
+func (q *inbox) push(jobs ...*job) {
+	q.in.Lock()
+	for _, j := range jobs { // mostly one, for which a copy of the slice takes longer
+		q.fresh = append(q.fresh, j)
 	}
+	// Under the lock, so that the count is never below zero, nor above it without a job to take.
+	q.count.Add(int64(len(jobs)))
+	q.in.Unlock()
 }
 
-func (q *inbox) take() *job {
-	for {
-		head, tail := q.head.Load(), q.tail.Load()
-		next := head.next.Load()
-		if next == nil {
-			return nil
-		}
-		// The tail lags behind: taking now would let head overtake it, and pushes would go to a
-		// letter that was taken.
-		if head == tail {
-			q.tail.CompareAndSwap(tail, next)
-			continue
-		}
-		if q.head.CompareAndSwap(head, next) {
-			// Read after the swap: nobody writes it again, and next stays reachable as the new spent one.
-			return next.job
-		}
+// take moves the oldest jobs to buf, and returns how many.
+func (q *inbox) take(buf []*job) (n int) {
+	if q.len() == 0 {
+		return 0
 	}
+	q.out.Lock()
+	defer q.out.Unlock()
+	if n = q.shift(buf); n < len(buf) {
+		q.in.Lock()
+		q.backlog, q.fresh = q.fresh, q.backlog
+		q.in.Unlock()
+		n += q.shift(buf[n:])
+	}
+	q.count.Add(-int64(n))
+	return n
+}
+
+// shift is take for the backlog alone. out is held.
+func (q *inbox) shift(buf []*job) int {
+	n := copy(buf, q.backlog[q.taken:])
+	clear(q.backlog[q.taken:][:n])
+	if q.taken += n; q.taken < len(q.backlog) {
+		return n
+	}
+	if q.backlog, q.taken = q.backlog[:0], 0; cap(q.backlog) > maxSpare {
+		q.backlog = nil
+	}
+	return n
 }

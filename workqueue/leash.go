@@ -76,28 +76,25 @@ const leashes = 64 // made at once
 
 // tie makes j the worker's current job and returns the ctx of the attempt.
 func (w *worker) tie(j *job) context.Context {
-	ctx := w.pool.ctx
-	if j.hand == nil { // claims of the ledger have their own
-		if len(w.leashes) == 0 {
-			w.leashes = make([]leash, leashes)
-		}
-		l := &w.leashes[0]
-		w.leashes = w.leashes[1:]
-		l.pool = w.pool
-		w.leash.Store(l)
-		ctx = l
+	w.current.Store(j) // before its leash: see recall
+	if j.hand != nil { // claims of the ledger have their own
+		return w.pool.ctx
 	}
-	w.current.Store(j) // after its leash: who finds the one finds the other
-	return ctx
+	if len(w.leashes) == 0 {
+		w.leashes = make([]leash, leashes)
+	}
+	l := &w.leashes[0]
+	w.leashes = w.leashes[1:]
+	l.pool = w.pool
+	w.leash.Store(l)
+	return l
 }
 
-// untie ends what tie began, and returns the job.
-func (w *worker) untie() *job {
-	j := w.current.Swap(nil)
+// untie ends the ctx that tie returned.
+func (w *worker) untie() {
 	if l := w.leash.Load(); l != nil {
 		l.end()
 	}
-	return j
 }
 
 // recall ends the ctx of those attempts here whose tasks were cancelled.
@@ -106,12 +103,10 @@ func (x *executor) recall(cancelled func(*job) bool) {
 	staff := slices.Clone(x.staff)
 	x.mu.Unlock()
 	for _, w := range staff {
-		j := w.current.Load()
-		if j == nil || !cancelled(j) {
-			continue
-		}
-		// Looked at again, since the leash may be the next job's by now.
-		if l := w.leash.Load(); w.current.Load() == j {
+		// The leash first: if the job is a later one then the leash has ended, so that no other task is
+		// hit, and that job is still to ask its keeper whether it may begin.
+		l := w.leash.Load()
+		if j := w.current.Load(); l != nil && j != nil && cancelled(j) {
 			l.ctx().cancel(ErrCancelled)
 		}
 	}

@@ -49,7 +49,7 @@ func (d *durable) waiting() int {
 	h.mu.Lock()
 	spare := h.spare
 	h.mu.Unlock()
-	if spare == 0 || d.parked.Load() > 0 || d.service.Load() == 0 || int(d.ready.Load()) <= d.ahead(lendAfter, targetMax) {
+	if spare == 0 || d.parked.Load() > 0 || d.service.Load() == 0 || d.ready() <= d.ahead(lendAfter, targetMax) {
 		return 0
 	}
 	return spare

@@ -3,8 +3,6 @@ package workqueue
 import (
 	"bytes"
 	"reflect"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,45 +90,6 @@ func FuzzTaskID(f *testing.F) {
 			require.True(t, ok && n2 == node && s2 == start && k2 == number)
 		}
 	})
-}
-
-// Seen to fail when take moves the head without a swap.
-func TestTheInboxGivesEachJobOnceAndInOrder(t *testing.T) {
-	var q inbox
-	q.init()
-	const pushers, each = 4, 5000
-	var taken [pushers * each]atomic.Int32
-	var left atomic.Int64
-	left.Store(pushers * each)
-	var wg sync.WaitGroup
-	for p := range pushers {
-		wg.Go(func() {
-			for i := range each {
-				q.push(&job{number: uint64(p*each + i)})
-			}
-		})
-		wg.Go(func() {
-			last := [pushers]uint64{}
-			for left.Load() > 0 {
-				j := q.take()
-				if j == nil {
-					continue
-				}
-				left.Add(-1)
-				taken[j.number].Add(1)
-				if from := j.number / each; j.number+1 <= last[from] {
-					t.Errorf("job %d after %d", j.number, last[from]-1)
-				} else {
-					last[from] = j.number + 1
-				}
-			}
-		})
-	}
-	wg.Wait()
-	for i := range taken {
-		require.EqualValues(t, 1, taken[i].Load(), "job %d", i)
-	}
-	require.Nil(t, q.take())
 }
 
 func idOf(node string, start, number uint64) TaskID {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/internal/deque"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -56,7 +55,7 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	}
 	crew := make([]*worker, w.N)
 	for i := range crew {
-		crew[i] = &worker{executor: x, pool: p, ring: deque.New[*job](ringSize, 0), wakeup: make(chan struct{}, 1)}
+		crew[i] = newWorker(p)
 	}
 	// The crew is replaced as a whole, since thieves walk through it without the lock.
 	x.mu.Lock()
@@ -110,9 +109,7 @@ func (x *executor) dismiss(p *pool) {
 	for _, w := range crew { // a worker in its handler does not look at its ring for long
 		for n, again := 1, false; w.pool == p && (n > 0 || again); {
 			n, again = w.ring.Steal(buf)
-			for _, j := range buf[:n] {
-				x.inbox.push(j)
-			}
+			x.inbox.push(buf[:n]...)
 		}
 	}
 	// The jobs from the rings are in the inbox now, and may be for somebody who sleeps.
@@ -155,18 +152,18 @@ func (w *worker) loop() {
 // ended puts back what the ring has. A handler that called runtime.Goexit has ended
 // the loop: its attempt failed, and another goroutine takes the worker's place.
 func (w *worker) ended() {
+	w.clockOut()
 	if w.finished {
 		for j, ok := w.ring.Shift(); ok; j, ok = w.ring.Shift() {
 			w.executor.inbox.push(j)
 		}
+		w.stock(false)
 		if len(w.executor.crew()) == 0 {
 			w.executor.unload()
 		}
 		w.executor.wake()
 		return
 	}
-	w.executor.running.Add(-1)
-	w.began.Store(0)
 	w.untie()
 	// The ring stays: its owner is whoever runs the loop, and the old goroutine has ended.
 	w.pool.start(w)
@@ -182,19 +179,16 @@ func (w *worker) attempt(ctx context.Context, j *job) bool {
 		return false
 	}
 	defer cancel()
-	x.running.Add(1)
-	started := time.Now()
-	w.began.Store(started.UnixNano())
+	w.clockIn()
 	v := w.pool.run(ctx, j)
-	// How long a reservation takes is up to its owner, and says nothing of the handlers' pace.
-	if !w.pool.single {
-		x.observe(time.Since(started))
+	// Before the keeper hears of the end, so that it finds the worker free.
+	last := !w.stocked || w.stint.made >= w.stint.most
+	if last {
+		w.clockOut()
 	}
-	w.began.Store(0)
-	x.running.Add(-1)
 	x.keeper.end(j, v)
 	// Asked for before the last one is gone, because an answer takes a commit or a round trip.
-	if x.ready.Load() <= x.low.Load() {
+	if low := int(x.low.Load()); last && x.inbox.len() <= low && x.ready() <= low {
 		x.keeper.hungry()
 	}
 	return true

@@ -109,6 +109,6 @@ func TestPayloadsOfCancelledTasksTakeABoundedRoom(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, q.Cancel(t.Context(), id, "no"))
 		}
-		require.LessOrEqual(t, nodes[0].volatile("jobs").ready.Load(), int64(64))
+		require.LessOrEqual(t, nodes[0].volatile("jobs").ready(), 64)
 	})
 }

@@ -52,7 +52,7 @@ func (v *volatile) room() int {
 		return 0
 	}
 	ahead := v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch)
-	ready := int(v.ready.Load())
+	ready := v.ready()
 	t.mu.Lock()
 	ready += t.wanted
 	t.mu.Unlock()
@@ -82,9 +82,7 @@ func (v *volatile) steal(o *origin, want int) {
 	if len(jobs) > 0 {
 		v.thief.lucky()
 	}
-	for i := range jobs {
-		v.addForeign(&jobs[i])
-	}
+	v.addChunk(jobs)
 	if len(jobs) > 0 && left > 0 { // the rumour goes on to those who wait for us to have work
 		v.engine.tellOf(&v.engine.lifelines, v.queue, o.name, left)
 	}

@@ -410,8 +410,8 @@ func TestCancelledTasksAreNotKeptUntilAWorkerComes(t *testing.T) {
 			require.NoError(t, q.Cancel(t.Context(), id, "no"))
 		}
 		v := nodes[0].volatile("jobs")
-		require.Less(t, v.ready.Load(), int64(2*sweepAfter))
-		require.Equal(t, v.ready.Load(), v.own.Load())
+		require.Less(t, v.ready(), 2*sweepAfter)
+		require.Equal(t, v.ready(), int(v.own.Load()))
 		runs := newRuns()
 		_, stop := serve(t, nodes, Config{Mode: Volatile}, 2, func(n string) Handler[load] { return runs.handler(n, time.Millisecond) })
 		defer stop()

@@ -61,7 +61,7 @@ func (h *hand) differs() bool {
 	// Where a worker has nothing to do the ledger has nothing for us either, as long as it knows a
 	// wish: a task that came would be ours at once. So half a wish is good enough then, too. What has
 	// just come may still be ready, and will not keep all of the workers busy.
-	return h.hunger <= n/2 && (h.durable.ready.Load() == 0 || h.busy() < h.durable.hands())
+	return h.hunger <= n/2 && (h.durable.ready() == 0 || h.busy() < h.durable.hands())
 }
 
 // ask sends wishes until the ledger believes what we want.

@@ -2,15 +2,14 @@ package workqueue
 
 import (
 	"math/rand/v2"
-	"runtime"
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/internal/deque"
 )
 
 const (
-	ringSize = 256
-	refill   = 64 // most jobs moved from the inbox at once
+	refill   = 64         // most jobs moved at once
+	ringSize = 2 * refill // a ring is filled only when it is empty, while a thief may still be copying
 )
 
 // worker runs one job at a time.
@@ -19,42 +18,62 @@ type worker struct {
 	pool     *pool
 	ring     *deque.Ring[*job]
 	wakeup   chan struct{} // 1: token of whoever took it off the idle list
-	// An array of its own, since a worker that steals must not allocate; half a ring is the most
-	// that a steal can yield.
-	loot     [ringSize / 2]*job
-	finished bool // its loop returned
+	loot     [refill]*job  // an array of its own, since a worker that takes jobs must not allocate
+	stocked  bool          // it counts among the executor's
+	finished bool          // its loop returned
+	stint    stint
 	current  atomic.Pointer[job]
 	leash    atomic.Pointer[leash] // of the current job, if it is volatile
 	leashes  []leash               // to be used
-	began    atomic.Int64          // the running attempt, Unix ns; 0 while there is none
+	began    atomic.Int64          // the stint, Unix ns; 0 while there is none
+}
+
+func newWorker(p *pool) *worker {
+	// With a private part, so that the jobs of one refill are published by one atomic operation.
+	return &worker{executor: p.executor, pool: p, ring: deque.New[*job](ringSize, refill), wakeup: make(chan struct{}, 1)}
 }
 
 // next returns the job to run, or nil when the pool stops.
 func (w *worker) next() *job {
+	j, ok := w.ring.Shift()
+	if w.ring.Len() == 0 {
+		w.stock(false)
+	}
+	if !ok {
+		w.clockOut()
+		w.current.Store(nil) // or a worker that sleeps would keep its last payload
+		j = w.find()
+	}
+	// Looked at with the job in hand: a pool that was dismissed meanwhile must not start it, because
+	// its Handle call has promised to start nothing more.
+	if j != nil && w.pool.stopped() {
+		w.executor.inbox.push(j)
+		return nil
+	}
+	return j
+}
+
+// stock says whether the ring may have jobs.
+func (w *worker) stock(some bool) {
+	switch {
+	case some && !w.stocked:
+		w.executor.stocked.Add(1)
+	case !some && w.stocked:
+		w.executor.stocked.Add(-1)
+	}
+	w.stocked = some
+}
+
+// find waits for a job from elsewhere than the own ring; nil when the pool stops.
+func (w *worker) find() (j *job) {
 	x := w.executor
-	for looking := false; ; {
-		if w.pool.stopped() {
-			// Whoever added a job meanwhile saw this worker searching and woke nobody.
-			if looking {
-				x.searching.Leave()
-				x.wake()
-			}
-			return nil
+	looking := false
+	for !w.pool.stopped() {
+		if j = w.take(); j == nil && looking {
+			j = w.steal()
 		}
-		if j := w.take(looking); j != nil {
-			// Looked at again with the job in hand: a pool that was dismissed in between must not start
-			// it, because its Handle call has promised to start nothing more.
-			if w.pool.stopped() {
-				x.inbox.push(j)
-				continue
-			}
-			x.ready.Add(-1)
-			// The last searcher to find something wakes the next one, because whoever added jobs
-			// meanwhile saw it searching and woke nobody.
-			if looking && x.searching.Leave() && x.ready.Load() > 0 {
-				x.wake()
-			}
-			return j
+		if j != nil {
+			break
 		}
 		if !looking && x.searching.Enter() {
 			looking = true
@@ -62,6 +81,15 @@ func (w *worker) next() *job {
 		}
 		looking = w.park(looking)
 	}
+	if looking {
+		x.searching.Leave()
+	}
+	// Whoever added jobs while this worker searched woke nobody, and whoever looked for jobs while it
+	// moved some to its ring has not seen those.
+	if x.parked.Load() > 0 && x.ready() > 0 {
+		x.wake()
+	}
+	return j
 }
 
 // park waits until there may be work; true: and counts as searching.
@@ -78,9 +106,8 @@ func (w *worker) park(looking bool) bool {
 	}
 	// Now the keeper may be asked for more, since nothing is here. It does not block.
 	x.keeper.hungry()
-	if x.ready.Load() > 0 { // it came in between, or is being moved
+	if x.ready() > 0 { // it came in between
 		x.wake() // mostly this worker, which parked last
-		runtime.Gosched()
 	}
 	select {
 	case <-w.wakeup:
@@ -96,66 +123,54 @@ func (w *worker) park(looking bool) bool {
 	}
 }
 
-// take looks for a job where that costs the least and disturbs nobody: in the own ring, then in
-// the inbox, and in the rings of others last, if it counts as searching.
-func (w *worker) take(looking bool) *job {
-	if j, ok := w.ring.Shift(); ok {
-		return j
-	}
-	first := w.executor.inbox.take()
-	if first == nil && looking {
-		return w.steal()
-	}
-	if first == nil {
+// take takes jobs from the inbox, and returns the oldest.
+func (w *worker) take() *job {
+	x := w.executor
+	waiting := x.inbox.len()
+	if waiting == 0 {
 		return nil
 	}
 	// A fair share and no more: a worker that took all of the inbox would have to be stolen from
 	// at once.
-	share := min(w.executor.ready.Load()/int64(max(1, len(w.executor.crew()))), refill)
-	for range share - 1 {
-		j := w.executor.inbox.take()
-		if j == nil {
+	share := max(1, min(waiting/max(1, len(x.crew())), w.pace()))
+	w.stock(share > 1)
+	return w.keep(x.inbox.take(w.loot[:share]))
+}
+
+// keep returns the first of n jobs in loot, and puts the others in the ring, which is empty.
+func (w *worker) keep(n int) *job {
+	first := w.loot[0]
+	for i := 1; i < n; i++ {
+		if !w.ring.Push(w.loot[i]) {
+			w.executor.inbox.push(w.loot[i:n]...)
 			break
 		}
-		w.keep(j)
 	}
+	// Nothing stays private: the first one's handler may never return.
+	w.ring.Expose()
+	w.stock(n > 1)
+	// Or the array would keep the jobs, and all they hold, until the next time.
+	clear(w.loot[:n])
 	return first
 }
 
-// keep puts j in the ring, or where anybody finds it.
-func (w *worker) keep(j *job) {
-	if !w.ring.Push(j) {
-		w.executor.inbox.push(j)
-	}
-}
-
-// steal takes half of another worker's ring.
+// steal takes half of another worker's ring, and returns the oldest of it.
 func (w *worker) steal() *job {
 	crew := w.executor.crew()
-	if len(crew) == 0 || w.executor.ready.Load() == 0 { // one look, for what may be thousands of rings
+	if len(crew) == 0 || w.executor.stocked.Load() == 0 {
 		return nil
 	}
 	// From a random place on, or all thieves would rob the first worker.
 	from := rand.IntN(len(crew))
 	for i := range crew {
 		victim := crew[(from+i)%len(crew)]
-		if victim == w {
-			continue
+		for victim != w && victim.ring.Len() > 0 {
+			w.stock(true)
+			n, _ := victim.ring.Steal(w.loot[:])
+			if j := w.keep(n); j != nil {
+				return j
+			}
 		}
-		n, again := victim.ring.Steal(w.loot[:])
-		for again {
-			n, again = victim.ring.Steal(w.loot[:])
-		}
-		if n == 0 {
-			continue
-		}
-		for _, j := range w.loot[1:n] {
-			w.keep(j)
-		}
-		first := w.loot[0]
-		// Or the array would keep the jobs, and all they hold, until the next steal.
-		clear(w.loot[:n])
-		return first
 	}
 	return nil
 }

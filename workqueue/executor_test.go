@@ -1,0 +1,218 @@
+package workqueue
+
+import (
+	"context"
+	"math/rand/v2"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Seen to fail when take exchanges the parts without the lock of those who push.
+func TestTheInboxGivesEachJobOnceAndInOrder(t *testing.T) {
+	var q inbox
+	const pushers, each = 4, 5000
+	var taken [pushers * each]atomic.Int32
+	var left atomic.Int64
+	left.Store(pushers * each)
+	var wg sync.WaitGroup
+	for p := range pushers {
+		wg.Go(func() {
+			for i := range each {
+				q.push(&job{number: uint64(p*each + i)})
+			}
+		})
+		wg.Go(func() {
+			last, buf := [pushers]uint64{}, make([]*job, 1+5*p)
+			for left.Load() > 0 {
+				for _, j := range buf[:q.take(buf)] {
+					left.Add(-1)
+					taken[j.number].Add(1)
+					if from := j.number / each; j.number+1 <= last[from] {
+						t.Errorf("job %d after %d", j.number, last[from]-1)
+					} else {
+						last[from] = j.number + 1
+					}
+				}
+			}
+		})
+	}
+	wg.Wait()
+	for i := range taken {
+		require.EqualValues(t, 1, taken[i].Load(), "job %d", i)
+	}
+	require.Zero(t, q.take(make([]*job, 1)))
+	require.Zero(t, q.len())
+}
+
+func TestTheInboxKeepsNoRoomForABurstThatIsOver(t *testing.T) {
+	var q inbox
+	burst := make([]*job, 4*maxSpare)
+	q.push(burst...)
+	require.Equal(t, len(burst), q.take(burst))
+	require.LessOrEqual(t, cap(q.fresh)+cap(q.backlog), 2*maxSpare)
+}
+
+// alone is an executor without records and without a node, for tests on real processors.
+func alone(t *testing.T, k keeper) (x *executor, hire func(workers int, run func(context.Context, *job)) (stop func())) {
+	was := runtime.GOMAXPROCS(max(4, runtime.GOMAXPROCS(0)))
+	t.Cleanup(func() { runtime.GOMAXPROCS(was) })
+	e := &Engine{draining: make(chan struct{})}
+	e.ctx, e.stop = context.WithCancelCause(t.Context())
+	x = newExecutor("alone", Config{})
+	x.keeper = k
+	return x, func(workers int, run func(context.Context, *job)) func() {
+		ctx, cancel := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			_ = x.serve(ctx, e, Workers{N: workers}, func(ctx context.Context, j *job) verdict { run(ctx, j); return verdict{end: done} })
+		})
+		return func() { cancel(); wg.Wait() }
+	}
+}
+
+// burst is jobs of which one does not return before all others have.
+type burst struct {
+	runs    []atomic.Int32
+	blocker uint64
+	left    atomic.Int64
+	others  chan struct{} // closed: they have returned
+	over    chan struct{}
+}
+
+func (b *burst) run(ctx context.Context, j *job) {
+	b.runs[j.number].Add(1)
+	switch {
+	case j.number == b.blocker:
+		select {
+		case <-b.others:
+		case <-ctx.Done(): // its Handle call is over, or the test
+		}
+		close(b.over)
+	case b.left.Add(-1) == 0:
+		close(b.others)
+	}
+}
+
+// Seen to fail when keep exposes nothing, when ready or steal do not look at the rings, when find wakes
+// nobody, when park does not look once more, and when next drops the job of a pool that has stopped.
+func TestEachJobRunsOnceAlsoBehindAHandlerThatBlocks(t *testing.T) {
+	for _, workers := range []int{2, 3, 16} {
+		x, hire := alone(t, &nobody{})
+		var current atomic.Pointer[burst]
+		run := func(ctx context.Context, j *job) { current.Load().run(ctx, j) }
+		defer hire(workers, run)()
+		for round := range 3000 {
+			jobs := make([]*job, 2+rand.IntN(1<<rand.IntN(9)))
+			for i := range jobs {
+				jobs[i] = &job{number: uint64(i), record: &record{}}
+			}
+			b := &burst{runs: make([]atomic.Int32, len(jobs)), blocker: rand.Uint64N(uint64(len(jobs))), others: make(chan struct{}), over: make(chan struct{})}
+			b.left.Store(int64(len(jobs) - 1))
+			current.Store(b)
+			x.service.Store(1) // brief, whatever the blocker has taught it
+			disturb(x, round, jobs, func() func() { return hire(2, run) })
+			for _, ended := range []chan struct{}{b.others, b.over} {
+				select {
+				case <-ended:
+				case <-time.After(time.Minute):
+					require.FailNow(t, "jobs wait beside idle workers", "%d of %d, %d workers", b.left.Load(), len(jobs), workers)
+				}
+			}
+			for i := range b.runs {
+				require.EqualValues(t, 1, b.runs[i].Load())
+			}
+		}
+		require.Eventually(t, func() bool { return int(x.parked.Load()) == workers }, time.Minute, time.Millisecond)
+		require.True(t, x.empty())
+		require.Zero(t, x.running.Load())
+	}
+}
+
+// disturb adds the jobs in one of the ways in which they come.
+func disturb(x *executor, round int, jobs []*job, hire func() (stop func())) {
+	switch round % 4 {
+	case 0:
+		x.add(jobs...)
+	case 1:
+		for _, j := range jobs {
+			x.add(j)
+		}
+	case 2: // a thief comes, and leaves what it has looked at
+		x.add(jobs...)
+		runtime.Gosched()
+		x.add(jobs[:x.pull(jobs)]...)
+	case 3: // another Handle call comes and goes
+		stop := hire()
+		runtime.Gosched()
+		x.add(jobs...)
+		stop()
+	}
+}
+
+// The long one begins in the middle of a stint. Seen to fail when began is not set, and when a stint
+// is taken for one attempt.
+func TestALongTaskAmongBriefOnesIsNoticed(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		var ran atomic.Int64
+		x, stop := bare(nodes[0].Engine, 1, func() {
+			if ran.Add(1) == 1000 {
+				<-time.After(time.Minute)
+			}
+		})
+		defer stop()
+		jobs := make([]*job, 1010)
+		for i := range jobs {
+			jobs[i] = &job{}
+		}
+		x.add(jobs...)
+		pass(time.Second)
+		require.Greater(t, x.crew()[0].ring.Len(), 0, "vacuous")
+		require.Equal(t, 10, x.ready())
+		require.EqualValues(t, 1, x.running.Load())
+		require.Equal(t, 1, x.target(), "while it runs")
+		pass(time.Minute)
+		require.Equal(t, 1, x.target(), "and afterwards")
+		require.InDelta(t, time.Minute/32, x.service.Load(), float64(time.Minute/32), "shared with those of its stint")
+		require.Zero(t, x.running.Load())
+	})
+}
+
+// Seen to fail when recall looks at the job first and at the leash afterwards, and when tie stores them
+// the other way round.
+func TestARecallEndsTheCtxOfItsTaskAndOfNoOther(t *testing.T) {
+	x, hire := alone(t, &nobody{})
+	var left sync.WaitGroup
+	var wrong atomic.Int64
+	defer hire(2, func(ctx context.Context, j *job) {
+		defer left.Done()
+		switch {
+		case j.number%1024 == 1:
+			<-ctx.Done()
+		case j.number%2 == 0 && ctx.Err() != nil:
+			wrong.Add(1)
+		}
+	})()
+	var over atomic.Bool
+	var recalls sync.WaitGroup
+	recalls.Go(func() {
+		for !over.Load() {
+			x.recall(func(j *job) bool { return j.number%2 == 1 })
+		}
+	})
+	jobs := make([]job, 200_000)
+	left.Add(len(jobs))
+	for i := range jobs {
+		jobs[i].number = uint64(i)
+		x.service.Store(1)
+		x.add(&jobs[i])
+	}
+	left.Wait()
+	over.Store(true)
+	recalls.Wait()
+	require.Zero(t, wrong.Load())
+}
