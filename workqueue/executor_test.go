@@ -69,7 +69,7 @@ func alone(t *testing.T, k keeper) (x *executor, hire func(workers int, run func
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			_ = x.serve(ctx, e, Workers{N: workers}, func(ctx context.Context, j *job) verdict { run(ctx, j); return verdict{end: done} })
+			_ = x.serve(ctx, e, Workers{N: workers}, func(ctx context.Context, j *job) *verdict { run(ctx, j); return succeeded })
 		})
 		return func() { cancel(); wg.Wait() }
 	}

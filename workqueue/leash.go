@@ -72,7 +72,7 @@ func (l *leash) end() {
 	}
 }
 
-const leashes = 64 // made at once
+const leashes = 127 // made at once: 2 KiB with the header of the allocation
 
 // tie makes j the worker's current job and returns the ctx of the attempt.
 func (w *worker) tie(j *job) context.Context {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -21,25 +22,19 @@ import (
 // differ only in what they run and when they stop.
 type pool struct {
 	executor *executor
-	run      func(ctx context.Context, j *job) verdict
+	run      func(ctx context.Context, j *job) *verdict
 	ctx      context.Context // of the handlers
 	stopping chan struct{}   // closed: nothing more is started
+	over     atomic.Bool     // the same, for who looks before every job
 	single   bool            // its worker runs one task
 	work     sync.WaitGroup
 }
 
-func (p *pool) stopped() bool {
-	select {
-	case <-p.stopping:
-		return true
-	default:
-		return false
-	}
-}
+func (p *pool) stopped() bool { return p.over.Load() }
 
 // serve runs workers until ctx ends or the engine stops, hands back what was not
 // started, and returns when the handlers have returned.
-func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx context.Context, j *job) verdict) error {
+func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx context.Context, j *job) *verdict) error {
 	// The handlers' ctx keeps ctx's values and not its end: when ctx ends, running handlers have
 	// [Workers].Drain to finish what they have begun.
 	handlers, end := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -77,6 +72,7 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 		err = fmt.Errorf("handle %q: %w", x.queue, consensus.ErrClosed)
 	}
 	x.ending.Add(1)
+	p.over.Store(true)
 	close(p.stopping)
 	// Stopping is announced before the crew is taken away: a worker that finds itself off the
 	// executor must already know why.
@@ -186,7 +182,7 @@ func (w *worker) attempt(ctx context.Context, j *job) bool {
 	if last {
 		w.clockOut()
 	}
-	x.keeper.end(j, v)
+	x.keeper.end(j, *v)
 	// Asked for before the last one is gone, because an answer takes a commit or a round trip.
 	if low := int(x.low.Load()); last && x.inbox.len() <= low && x.ready() <= low {
 		x.keeper.hungry()
@@ -194,9 +190,13 @@ func (w *worker) attempt(ctx context.Context, j *job) bool {
 	return true
 }
 
+// succeeded is the verdict of most attempts, and is never changed. To hand a new one from call to call
+// would take a sixth of the time that the executor needs for a task.
+var succeeded = &verdict{end: done}
+
 // run makes a typed handler one that runs jobs.
-func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) verdict {
-	return func(ctx context.Context, j *job) verdict {
+func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict {
+	return func(ctx context.Context, j *job) *verdict {
 		// The cause tells the handler why, and judge whose fault it was.
 		if timeout := j.allowed(&q.cfg).timeout; timeout > 0 {
 			limited, cancel := context.WithTimeoutCause(ctx, timeout, ErrTimeout)
@@ -220,9 +220,12 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) verdict {
 		if !unread {
 			err = q.call(ctx, h, t)
 		}
-		v := verdict{end: done, result: t.result}
-		if err != nil {
-			v = q.failure(ctx, t, err, unread) // its Error method may end the goroutine, too
+		v := succeeded
+		switch {
+		case err != nil:
+			v = new(q.failure(ctx, t, err, unread)) // its Error method may end the goroutine, too
+		case t.result != nil:
+			v = &verdict{end: done, result: t.result}
 		}
 		returned = true
 		return v

@@ -117,9 +117,9 @@ func (x *executor) lend(ctx context.Context, e *Engine, run func(ctx context.Con
 	ok = e.run(func() {
 		defer back()
 		// It has no time of its own to drain: that of the reservation ends it.
-		over <- x.serve(serving, e, Workers{N: 1, Drain: math.MaxInt64, single: true}, func(ctx context.Context, j *job) verdict {
+		over <- x.serve(serving, e, Workers{N: 1, Drain: math.MaxInt64, single: true}, func(ctx context.Context, j *job) *verdict {
 			defer stop()
-			return run(ctx, j, part)
+			return new(run(ctx, j, part))
 		})
 	})
 	if !ok {

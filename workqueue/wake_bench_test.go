@@ -35,7 +35,7 @@ func bare(e *Engine, workers int, run func()) (x *executor, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		_ = x.serve(ctx, e, Workers{N: workers, Drain: time.Minute}, func(context.Context, *job) verdict { run(); return verdict{end: done} })
+		_ = x.serve(ctx, e, Workers{N: workers, Drain: time.Minute}, func(context.Context, *job) *verdict { run(); return succeeded })
 	})
 	return x, func() { cancel(); wg.Wait() }
 }
