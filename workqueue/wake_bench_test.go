@@ -56,9 +56,10 @@ func TestWorkersWithoutWorkDoNotWakeUp(t *testing.T) {
 	})
 }
 
-// BenchmarkExecutor is the executor of a queue without its records, beside a goroutine for each task,
-// which has to cost five times as much, and beside workers at a channel. One goroutine hands out
-// tasks that only tell a WaitGroup. The jobs are there beforehand, as they are in the records.
+// BenchmarkExecutor is the executor of a queue without its records: one goroutine hands out tasks
+// that only tell a WaitGroup. WaitGroup.Go has to cost five times as much. Beside it are what cannot
+// be cancelled either: goroutines that are not even told their job, and workers at a channel. The
+// jobs are there beforehand, as they are in the records.
 func BenchmarkExecutor(b *testing.B) {
 	jobs := make([]job, 10_000)
 	var left, crew sync.WaitGroup
@@ -86,6 +87,12 @@ func BenchmarkExecutor(b *testing.B) {
 	}
 	turns.Compare(b, len(jobs),
 		way("workers", func(j *job) { x.add(j) }),
+		turns.Way{Name: "waitgroup", Turn: func() {
+			for range jobs {
+				left.Go(func() {})
+			}
+			left.Wait()
+		}},
 		way("go", func(*job) { go task() }),
 		way("chan", func(j *job) { c <- j }))
 }
