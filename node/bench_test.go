@@ -198,15 +198,9 @@ func loseLeader(b *testing.B, nodes []*node.Node, cfgs []node.Config) time.Durat
 
 // BenchmarkVolatileTasks has all tasks submitted on one node and run on another, with as
 // many results sent back; one op is one task.
-func BenchmarkVolatileTasks(b *testing.B) { away(b, 0) }
-
-// BenchmarkVolatileTasksOneByOne is the same with a request for each: a tenth of the rate is the
-// most that it may have, or batches are not worth their while.
-func BenchmarkVolatileTasksOneByOne(b *testing.B) { away(b, 1) }
-
-func away(b *testing.B, batch int) {
+func BenchmarkVolatileTasks(b *testing.B) {
 	nodes := cluster(b)
-	cfg := workqueue.Config{Mode: workqueue.Volatile, MaxReady: 1 << 30, Steal: workqueue.Steal{Batch: batch}}
+	cfg := workqueue.Config{Mode: workqueue.Volatile, MaxReady: 1 << 30}
 	var done atomic.Int64
 	all := make(chan struct{})
 	ctx, cancel := context.WithCancel(b.Context())

@@ -17,6 +17,7 @@ import (
 type Way struct {
 	Name string
 	Turn func()
+	Less int // it does a turn with so many times fewer pieces, because it is that slow; default 1
 }
 
 // Times is what a piece of work took in each turn of one way, in ns, the shortest first.
@@ -36,7 +37,7 @@ func Take(b *testing.B, pieces int, ways ...Way) []Times {
 		for _, i := range rand.Perm(len(ways)) {
 			began := time.Now()
 			ways[i].Turn()
-			took[i] = append(took[i], float64(time.Since(began))/float64(pieces))
+			took[i] = append(took[i], float64(time.Since(began))/float64(pieces/max(1, ways[i].Less)))
 		}
 	}
 	for i, way := range ways {
@@ -49,10 +50,11 @@ func Take(b *testing.B, pieces int, ways ...Way) []Times {
 
 // Compare is Take, and reports how many times as fast as each of the others the first way is: by
 // p10, and by the median.
-func Compare(b *testing.B, pieces int, ways ...Way) {
+func Compare(b *testing.B, pieces int, ways ...Way) []Times {
 	took := Take(b, pieces, ways...)
 	for i := 1; i < len(ways); i++ {
 		b.ReportMetric(took[i].P10()/took[0].P10(), "x-"+ways[i].Name)
 		b.ReportMetric(took[i].Median()/took[0].Median(), "x-p50-"+ways[i].Name)
 	}
+	return took
 }
