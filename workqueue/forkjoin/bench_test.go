@@ -1,13 +1,11 @@
 package forkjoin_test
 
 import (
-	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
+	"github.com/clatter-go/clatter/internal/turns"
 	"github.com/clatter-go/clatter/workqueue/forkjoin"
 )
 
@@ -19,61 +17,33 @@ func forks(n int) int {
 	return 1 + forks(n-1) + forks(n-2)
 }
 
+// BenchmarkFork is fib(21) with a fork for each call, beside a goroutine and a channel for each, which
+// have to cost ten times as much.
 func BenchmarkFork(b *testing.B) {
-	for _, workers := range []int{1, 2} {
-		b.Run(fmt.Sprintf("workers=%d", workers), func(b *testing.B) {
-			p := pool(b, workers)
-			n := forks(21)
-			b.ReportAllocs()
-			rounds := 0
-			for b.Loop() {
-				if err := p.Run(b.Context(), func(w *forkjoin.Worker) { fib(w, 21) }); err != nil {
-					b.Fatal(err)
-				}
-				rounds++
-			}
-			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(rounds*n), "ns/fork")
-		})
-	}
-}
-
-// BenchmarkForkGoroutine is the same with a goroutine and a channel for each fork.
-func BenchmarkForkGoroutine(b *testing.B) {
-	var fib func(n int) int
-	fib = func(n int) int {
+	var apart func(n int) int
+	apart = func(n int) int {
 		if n < 2 {
 			return n
 		}
 		left := make(chan int, 1)
-		go func() { left <- fib(n - 1) }()
-		right := fib(n - 2)
+		go func() { left <- apart(n - 1) }()
+		right := apart(n - 2)
 		return <-left + right
 	}
-	n := forks(21)
-	b.ReportAllocs()
-	rounds := 0
-	for b.Loop() {
-		fib(21)
-		rounds++
+	forked := func(p *forkjoin.Pool) func() {
+		return func() {
+			if err := p.Run(b.Context(), func(w *forkjoin.Worker) { fib(w, 21) }); err != nil {
+				b.Fatal(err)
+			}
+		}
 	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(rounds*n), "ns/fork")
+	turns.Compare(b, forks(21),
+		turns.Way{Name: "two-workers", Turn: forked(pool(b, 2))},
+		turns.Way{Name: "one-worker", Turn: forked(pool(b, 1))},
+		turns.Way{Name: "go", Turn: func() { apart(21) }})
 }
 
 const crowd = 10_000
-
-// least returns the shortest time that each way took. They are gone in turn, and only the
-// fastest rounds count, since others use the machine too. One op is a round.
-func least(b *testing.B, ways ...func()) []time.Duration {
-	best := slices.Repeat([]time.Duration{time.Hour}, len(ways))
-	for b.Loop() {
-		for i, way := range ways {
-			began := time.Now()
-			way()
-			best[i] = min(best[i], time.Since(began))
-		}
-	}
-	return best
-}
 
 // spawn runs f crowd times in the pool.
 func spawn(b *testing.B, p *forkjoin.Pool, f func(*forkjoin.Worker)) {
@@ -87,32 +57,48 @@ func spawn(b *testing.B, p *forkjoin.Pool, f func(*forkjoin.Worker)) {
 	}
 }
 
+// channel runs f crowd times on two workers at a channel.
+func channel(f func()) {
+	c := make(chan func(), 1024)
+	var crew sync.WaitGroup
+	for range 2 {
+		crew.Go(func() {
+			for f := range c {
+				f()
+			}
+		})
+	}
+	for range crowd {
+		c <- f
+	}
+	close(c)
+	crew.Wait()
+}
+
 // BenchmarkSpawn runs functions that do nothing, beside a goroutine for each and a WaitGroup,
-// which has to cost five times as much.
+// which has to cost five times as much, and workers at a channel, 1.2 times.
 func BenchmarkSpawn(b *testing.B) {
 	p := pool(b, 2)
-	took := least(b,
-		func() { spawn(b, p, func(*forkjoin.Worker) {}) },
-		func() {
+	turns.Compare(b, crowd,
+		turns.Way{Name: "spawn", Turn: func() { spawn(b, p, func(*forkjoin.Worker) {}) }},
+		turns.Way{Name: "chan", Turn: func() { channel(func() {}) }},
+		turns.Way{Name: "go", Turn: func() {
 			var all sync.WaitGroup
 			for range crowd {
 				all.Go(func() {})
 			}
 			all.Wait()
-		})
-	b.ReportMetric(float64(took[0].Nanoseconds())/crowd, "ns-spawn")
-	b.ReportMetric(float64(took[1].Nanoseconds())/crowd, "ns-goroutine")
-	b.ReportMetric(took[1].Seconds()/took[0].Seconds(), "x")
+		}})
 }
 
 // BenchmarkShort runs functions that compute for 1 µs: split in halves beforehand, which is the
 // least that two processors need, in a pool, and by two workers at a channel. Of the time of the
 // pool 88 % has to be left for the functions, and no less than with the channel.
 func BenchmarkShort(b *testing.B) {
-	const rounds = 1600 // about that
+	const rounds = 1600 // about that: twice ns-halves
 	p := pool(b, 2)
-	took := least(b,
-		func() {
+	took := turns.Take(b, crowd,
+		turns.Way{Name: "halves", Turn: func() {
 			var crew sync.WaitGroup
 			for range 2 {
 				crew.Go(func() {
@@ -122,31 +108,18 @@ func BenchmarkShort(b *testing.B) {
 				})
 			}
 			crew.Wait()
-		},
-		func() { spawn(b, p, func(*forkjoin.Worker) { spin(rounds) }) },
-		func() {
-			c := make(chan func(), 1024)
-			var crew sync.WaitGroup
-			for range 2 {
-				crew.Go(func() {
-					for f := range c {
-						f()
-					}
-				})
-			}
-			for range crowd {
-				c <- func() { spin(rounds) }
-			}
-			close(c)
-			crew.Wait()
-		})
-	b.ReportMetric(2*float64(took[0].Nanoseconds())/crowd, "ns-function")
-	b.ReportMetric(100*took[0].Seconds()/took[1].Seconds(), "%-left-pool")
-	b.ReportMetric(100*took[0].Seconds()/took[2].Seconds(), "%-left-channel")
+		}},
+		turns.Way{Name: "pool", Turn: func() { spawn(b, p, func(*forkjoin.Worker) { spin(rounds) }) }},
+		turns.Way{Name: "chan", Turn: func() { channel(func() { spin(rounds) }) }})
+	b.ReportMetric(100*took[0].P10()/took[1].P10(), "%-left-pool")
+	b.ReportMetric(100*took[0].P10()/took[2].P10(), "%-left-chan")
 }
 
 var spun atomic.Int64
 
+// spin is one piece of code for all ways: copies of a loop differ in speed by where they lie.
+//
+//go:noinline
 func spin(rounds int) {
 	n := 1
 	for i := range rounds {
