@@ -20,8 +20,8 @@
 //
 // D1: every element pushed is taken exactly once. Ownership of a slot: whoever
 // moves head from i to i+n, or split from i+n to i, by compare-and-swap owns the
-// elements [i, i+n). A thief gives a slot back by storing its turn; until then Push
-// sees it as full. At most grain elements are private.
+// elements [i, i+n). A thief gives all its slots back by storing one receipt; until
+// then Push sees them as full. At most grain elements are private.
 //
 // # Concurrency
 //
@@ -29,7 +29,7 @@
 // goroutines if something orders its calls. Steal and Len are for anybody. Push and
 // Expose are wait-free. Pop, Shift and Steal are lock-free: a swap fails only
 // because another one succeeded. A thief that is descheduled while it copies delays
-// only the slots it has claimed: one lap later Push sees them as full.
+// nobody until one lap later, when Push comes to the slots it has claimed.
 //
 // # Failure
 //
@@ -49,12 +49,6 @@ const (
 // MaxSize is the largest number of elements of a ring.
 const MaxSize = 1 << 30
 
-type slot[T any] struct {
-	turn atomic.Uint64 // the position that the slot is free for; stored by the thief that emptied it
-	pos  uint64        // the position that the slot serves; written by the owner while the slot is its own
-	elem T
-}
-
 // Ring is a work-stealing ring of elements of any type. Make one with New.
 type Ring[T any] struct {
 	_     [64]byte // thieves write the word: nothing else shares its cache line
@@ -65,12 +59,15 @@ type Ring[T any] struct {
 	tail  uint64 // where the next element goes
 	split uint64 // the word's split in full: only the owner moves it
 	lim   uint64 // slots [tail, lim) are known to be free, and lim-split <= grain
-	_     [40]byte
+	freed uint64 // all elements below it are known to have left their slots
+	_     [32]byte
 
 	grain uint64
 	mask  uint64
-	slots []slot[T]
-	_     [24]byte
+	slots []T
+	// How many elements somebody has copied out, at the slot of the first of them; 0 while there is no
+	// such news. One for each steal and not for each slot, because a store costs as much as a swap.
+	receipts []atomic.Uint32
 }
 
 // New returns an empty ring of at least size elements: the next power of two,
@@ -79,16 +76,12 @@ type Ring[T any] struct {
 // them from thieves. With grain 0 all elements are public.
 func New[T any](size, grain int) *Ring[T] {
 	n := uint64(1) << bits.Len64(uint64(max(2, min(size, MaxSize)))-1)
-	r := &Ring[T]{
-		mask:  n - 1,
-		grain: min(uint64(max(grain, 0)), n/2),
-		slots: make([]slot[T], n),
+	return &Ring[T]{
+		mask:     n - 1,
+		grain:    min(uint64(max(grain, 0)), n/2),
+		slots:    make([]T, n),
+		receipts: make([]atomic.Uint32, n),
 	}
-	for i := range r.slots {
-		r.slots[i].pos = uint64(i)
-		r.slots[i].turn.Store(uint64(i))
-	}
-	return r
 }
 
 // Cap returns how many elements fit.
@@ -105,33 +98,35 @@ func (r *Ring[T]) Len() int {
 // being emptied by a thief; nothing has changed.
 func (r *Ring[T]) Push(x T) bool {
 	if t := r.tail; t != r.lim {
-		r.slots[t&r.mask].elem = x
+		r.slots[t&r.mask] = x
 		r.tail = t + 1
 		return true
 	}
 	return r.pushPublic(x)
 }
 
-// free reports whether the owner may fill the slot of position p, and makes it so.
-func (r *Ring[T]) free(p uint64) bool {
-	s := &r.slots[p&r.mask]
-	if s.pos == p {
-		return true
+// collect takes the receipts that are there, in their order, until all positions below p are freed.
+func (r *Ring[T]) collect(p uint64) {
+	for r.freed < p {
+		receipt := &r.receipts[r.freed&r.mask]
+		n := receipt.Load()
+		if n == 0 { // a thief has not emptied the slot yet, or it holds the oldest element
+			return
+		}
+		receipt.Store(0) // or it would count again in the next lap
+		r.freed += uint64(n)
 	}
-	if s.turn.Load() != p { // a thief has not emptied it yet, or it holds the oldest element
-		return false
-	}
-	s.pos = p
-	return true
 }
 
 // pushPublic adds x where the private part is at its bound, and publishes.
 func (r *Ring[T]) pushPublic(x T) bool {
 	t := r.tail
-	if !r.free(t) {
-		return false
+	if t-r.freed > r.mask {
+		if r.collect(r.freed + 1); t-r.freed > r.mask {
+			return false
+		}
 	}
-	r.slots[t&r.mask].elem = x
+	r.slots[t&r.mask] = x
 	t++
 	r.tail = t
 	if r.grain == 0 {
@@ -142,12 +137,8 @@ func (r *Ring[T]) pushPublic(x T) bool {
 	if private := t - r.split; private > r.grain {
 		r.publish(private - r.grain/2) // half of them, so that the next pushes and pops stay private
 	}
-	r.lim = t
-	// The slots that the next private elements go to are looked at now: Push fills them without a
-	// look at what thieves have written.
-	for end := r.split + r.grain; r.lim != end && r.free(r.lim); {
-		r.lim++
-	}
+	// Push fills the slots up to lim without a look at what thieves have written.
+	r.lim = min(r.split+r.grain, r.freed+r.mask+1)
 	return true
 }
 
@@ -170,7 +161,7 @@ func (r *Ring[T]) Pop() (x T, ok bool) {
 	}
 	r.tail--
 	s := &r.slots[r.tail&r.mask]
-	x, s.elem = s.elem, x // a zero element keeps nothing alive
+	x, *s = *s, x // a zero element keeps nothing alive
 	return x, true
 }
 
@@ -213,10 +204,19 @@ func (r *Ring[T]) Shift() (x T, ok bool) {
 			r.split++
 		}
 		s := &r.slots[uint64(h)&r.mask]
-		x, s.elem = s.elem, x
-		s.pos += r.mask + 1 // for the next lap; no thief has to store a turn for it
+		x, *s = *s, x
+		r.vacate(r.split - uint64(uint32(r.split)-h))
 		return x, true
 	}
+}
+
+// vacate frees the slot of position p, which the owner has emptied.
+func (r *Ring[T]) vacate(p uint64) {
+	if r.collect(p); r.freed == p {
+		r.freed++
+		return
+	}
+	r.receipts[p&r.mask].Store(1) // it has to wait for a thief that is still copying older ones
 }
 
 // Steal takes the older half of the public elements, at most len(buf), in their
@@ -235,8 +235,8 @@ func (r *Ring[T]) Steal(buf []T) (n int, retry bool) {
 	var zero T
 	for i := range claim {
 		s := &r.slots[uint64(h+i)&r.mask]
-		buf[i], s.elem = s.elem, zero
-		s.turn.Store(s.pos + r.mask + 1) // from here on the slot is the owner's
+		buf[i], *s = *s, zero
 	}
+	r.receipts[uint64(h)&r.mask].Store(claim) // from here on the slots are the owner's
 	return int(claim), false
 }

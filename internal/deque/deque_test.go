@@ -65,7 +65,7 @@ func TestWhatIsTakenIsNotKeptAlive(t *testing.T) {
 	r.Steal(make([]*int, 4))
 	r.Pop()
 	for i := range r.slots {
-		require.Nil(t, r.slots[i].elem)
+		require.Nil(t, r.slots[i])
 	}
 }
 
@@ -78,7 +78,7 @@ func TestSizesAreRoundedUp(t *testing.T) {
 // pair is wider than a word: a torn copy would show.
 type pair struct{ a, b int }
 
-// D1 under real threads. Seen to fail when Push does not ask for the turn and when
+// D1 under real threads. Seen to fail when Push does not ask for a receipt and when
 // reclaim stores instead of swapping; under the race detector also when Steal reads
 // before its swap.
 func TestNothingIsLostOrTakenTwice(t *testing.T) {
@@ -150,125 +150,9 @@ func stress(t *testing.T, r *Ring[pair], owner string, elements int) {
 	}
 }
 
-func BenchmarkAlone(b *testing.B) {
-	// Whoever shares each element with thieves pays for a store and a swap that they see.
-	b.Run("atomics", func(b *testing.B) {
-		var word atomic.Uint64
-		b.ReportAllocs()
-		for b.Loop() {
-			word.Store(1)
-			word.CompareAndSwap(1, 2)
-		}
-	})
-	for _, grain := range []int{0, 16} {
-		b.Run(fmt.Sprintf("ring grain%d", grain), func(b *testing.B) {
-			r, x := New[*int](256, grain), new(int)
-			b.ReportAllocs()
-			for b.Loop() {
-				r.Push(x)
-				r.Pop()
-			}
-		})
-		b.Run(fmt.Sprintf("ring grain%d shift", grain), func(b *testing.B) {
-			r, x := New[*int](256, grain), new(int)
-			b.ReportAllocs()
-			for b.Loop() {
-				r.Push(x)
-				r.Shift()
-			}
-		})
-	}
-	b.Run("channel", func(b *testing.B) {
-		c, x := make(chan *int, 256), new(int)
-		b.ReportAllocs()
-		for b.Loop() {
-			c <- x
-			<-c
-		}
-	})
-}
-
-var sink atomic.Int64
-
-// work is what a thief does with a task: about 0.3 us.
-func work(x *int) {
-	n := *x
-	for i := range 600 {
-		n ^= n<<1 + i
-	}
-	sink.Store(int64(n))
-}
-
-// BenchmarkWithWorkingThief is the owner's cost of a push and a pop, in bursts of
-// 32, while a thief steals and works.
-func BenchmarkWithWorkingThief(b *testing.B) {
-	type end struct {
-		push  func(*int) bool
-		pop   func() bool
-		steal func(buf []*int) int
-	}
-	ring := func(grain int) end {
-		r := New[*int](4096, grain)
-		return end{r.Push, func() bool { _, ok := r.Pop(); return ok }, func(buf []*int) int { n, _ := r.Steal(buf); return n }}
-	}
-	c := make(chan *int, 4096)
-	kinds := map[string]end{"ring grain0": ring(0), "ring grain16": ring(16), "channel": {
-		func(x *int) bool {
-			select {
-			case c <- x:
-				return true
-			default:
-				return false
-			}
-		},
-		func() bool {
-			select {
-			case <-c:
-				return true
-			default:
-				return false
-			}
-		},
-		func(buf []*int) int {
-			select {
-			case buf[0] = <-c:
-				return 1
-			default:
-				return 0
-			}
-		},
-	}}
-	for name, k := range kinds {
-		b.Run(name, func(b *testing.B) {
-			var over atomic.Bool
-			var stolen int
-			var wg sync.WaitGroup
-			wg.Go(func() {
-				buf := make([]*int, 64)
-				for !over.Load() {
-					n := k.steal(buf)
-					stolen += n
-					for _, x := range buf[:n] {
-						work(x)
-					}
-				}
-			})
-			x := new(int)
-			b.ReportAllocs()
-			for b.Loop() {
-				for range 32 {
-					k.push(x)
-				}
-				for range 32 {
-					k.pop()
-				}
-			}
-			over.Store(true)
-			wg.Wait()
-			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/32, "ns/pair")
-			b.ReportMetric(float64(stolen)/b.Elapsed().Seconds()/1e6, "Mstolen/s")
-		})
-	}
+func TestPushAndPopAllocateNothing(t *testing.T) {
+	r, x := New[*int](256, 0), new(int)
+	require.Zero(t, testing.AllocsPerRun(1000, func() { r.Push(x); r.Pop() }))
 }
 
 func ExampleRing() {

@@ -25,14 +25,16 @@ const (
 	popBlindly      = "pop stores the word instead of swapping it"
 	swapHeadOnly    = "steal compares only the head"
 	readFirst       = "steal reads the slots before it claims them"
-	returnFirst     = "steal gives the slot back before it reads it"
-	shortTurn       = "steal tells the wrapped position as turn"
-	shiftKeepsPos   = "shift does not move the slot's position"
+	returnFirst     = "steal gives the slots back before it reads them"
+	keepReceipt     = "a receipt that was collected stays"
+	shiftBlindly    = "shift frees the slots of thieves with its own"
+	shiftSilently   = "shift leaves no receipt behind a thief"
+	limBlindly      = "the private part reaches into slots that are not free"
 	hideBeyondGrain = "reclaim leaves lim where it was"
 	exposeNothing   = "expose publishes nothing"
 )
 
-var mutants = []string{pushBlindly, popBlindly, swapHeadOnly, readFirst, returnFirst, shortTurn, shiftKeepsPos, hideBeyondGrain, exposeNothing}
+var mutants = []string{pushBlindly, popBlindly, swapHeadOnly, readFirst, returnFirst, keepReceipt, shiftBlindly, shiftSilently, limBlindly, hideBeyondGrain, exposeNothing}
 
 type thief struct {
 	pc, left       uint8
@@ -53,9 +55,10 @@ type state struct {
 	size        uint8
 	head, split uint8 // the word
 	elem        [largest]uint8
-	turn, pos   [largest]uint8
+	receipts    [largest]uint8
 
 	tail, ownSplit, lim uint8
+	freed               uint8
 	op, pc              uint8
 	sawHead, sawSplit   uint8
 	slow                bool
@@ -100,12 +103,16 @@ func (s *state) done(p *program) {
 	}
 }
 
-func (s *state) free(q uint8) bool {
-	i := q % s.size
-	if s.pos[i] != q && s.turn[i] == q {
-		s.pos[i] = q
+// collect takes one receipt. Its load and its store are one step here: no thief writes a receipt that
+// is not 0 unless it has read a slot that was not free, which is found as well.
+func (s *state) collect(p *program) bool {
+	i := s.freed % s.size
+	n := s.receipts[i]
+	if p.mutant != keepReceipt {
+		s.receipts[i] = 0
 	}
-	return s.pos[i] == q
+	s.freed += n
+	return n > 0
 }
 
 func (s state) owner(p *program) state {
@@ -130,7 +137,7 @@ func (s *state) push(p *program) {
 	switch s.pc {
 	case 0: // is there room
 		s.slow = s.tail == s.lim
-		if s.slow && !s.free(s.tail) && p.mutant != pushBlindly {
+		if s.slow && s.tail-s.freed >= s.size && !s.collect(p) && p.mutant != pushBlindly {
 			busy := false
 			for _, t := range s.thieves {
 				busy = busy || t.pc > claim
@@ -157,14 +164,10 @@ func (s *state) push(p *program) {
 			s.ownSplit += n
 			s.split = (s.split + n) % s.wrap()
 		}
-		s.lim = s.tail
-		s.pc = 3
-	case 3: // look for free slots
-		if s.lim == s.ownSplit+p.grain || !s.free(s.lim) {
-			s.done(p)
-			return
+		if s.lim = s.ownSplit + p.grain; p.mutant != limBlindly {
+			s.lim = min(s.lim, s.freed+s.size)
 		}
-		s.lim++
+		s.done(p)
 	}
 }
 
@@ -228,10 +231,18 @@ func (s *state) shift(p *program) {
 		i := s.sawHead % s.size
 		v := s.elem[i]
 		s.elem[i] = 0
-		if p.mutant != shiftKeepsPos {
-			s.pos[i] += s.size
-		}
 		s.take(v)
+		s.pc = 3
+	case 3: // vacate
+		at := s.ownSplit - (s.ownSplit-s.sawHead)%s.wrap()
+		switch {
+		case s.freed < at && s.collect(p):
+			return
+		case s.freed == at || p.mutant == shiftBlindly:
+			s.freed = at + 1
+		case p.mutant != shiftSilently:
+			s.receipts[at%s.size] = 1
+		}
 		s.done(p)
 	}
 }
@@ -272,37 +283,27 @@ func (s state) thief(j int, p *program) state {
 	case clear:
 		s.elem[i] = 0
 		s.take(t.elem)
-		t.elem, t.pc = 0, giveBack
-		if p.mutant == returnFirst {
-			t.step()
+		t.elem, t.i, t.pc = 0, t.i+1, read
+		switch {
+		case t.i == t.n && p.mutant == returnFirst:
+			t.end()
+		case t.i == t.n:
+			t.pc = giveBack
 		}
 	case giveBack:
-		s.turn[i] = s.pos[i] + s.size
-		if p.mutant == shortTurn {
-			s.turn[i] %= s.wrap()
+		s.receipts[t.head%s.size] = t.n
+		if t.pc = read; p.mutant != returnFirst {
+			t.end()
 		}
-		if p.mutant == returnFirst {
-			t.pc = read
-			return s
-		}
-		t.step()
 	}
 	return s
-}
-
-func (t *thief) step() {
-	t.i++
-	t.pc = read
-	if t.i == t.n {
-		t.end()
-	}
 }
 
 func (t *thief) end() { *t = thief{left: t.left - 1} }
 
 // thiefTouches is the slot whose plain memory the next step of a thief accesses, or -1.
 func (s *state) thiefTouches(j int) int {
-	if t := &s.thieves[j]; t.pc >= read { // giveBack reads the slot's position
+	if t := &s.thieves[j]; t.pc == read || t.pc == clear {
 		return int((t.head + t.i) % s.size)
 	}
 	return -1
@@ -333,9 +334,6 @@ func (s *state) race(p *program) bool {
 // explore returns how many states the program has, and what goes wrong in one of them.
 func explore(p program, steals uint8) (states int, err error) {
 	first := state{next: 1, size: p.size}
-	for i := range p.size {
-		first.turn[i], first.pos[i] = i, i
-	}
 	for j := range first.thieves {
 		first.thieves[j].left = steals
 	}
