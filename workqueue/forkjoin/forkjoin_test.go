@@ -270,3 +270,14 @@ func TestARunThatHasNotBegunEndsWithItsContext(t *testing.T) {
 	close(release)
 	require.NoError(t, <-first)
 }
+
+func TestNeitherForkNorSpawnAllocates(t *testing.T) {
+	var allocations float64
+	require.NoError(t, pool(t, 1).Run(t.Context(), func(w *forkjoin.Worker) {
+		allocations = testing.AllocsPerRun(100, func() {
+			w.Spawn(func(*forkjoin.Worker) {})
+			fib(w, 5)
+		})
+	}))
+	require.Zero(t, allocations)
+}

@@ -16,7 +16,6 @@ type Future[A, R any] struct {
 // it was joined: turn tells a Future of an earlier use.
 type frame[A, R any] struct {
 	f     func(*Worker, A) R
-	run   *run
 	turn  uint64
 	next  *frame[A, R]  // in a free list
 	state atomic.Uint32 // once it has ended the frame may be in use again
@@ -61,7 +60,7 @@ func Fork[A, R any](w *Worker, f func(*Worker, A) R, arg A) Future[A, R] {
 	} else {
 		l.first, x.next = x.next, nil
 	}
-	x.f, x.run, x.arg = f, w.run, arg
+	x.f, x.arg = f, arg
 	w.push(x)
 	return Future[A, R]{x, x.turn}
 }
@@ -80,8 +79,8 @@ func (f Future[A, R]) Join(w *Worker) R {
 			w.await(x)
 			break
 		}
-		if t != task(x) { // forked later, and not joined yet
-			w.start(t)
+		if t.function != function(x) { // forked later, and not joined yet
+			w.start(t.function)
 			continue
 		}
 		if w.run.halted() {
@@ -103,7 +102,7 @@ func (f Future[A, R]) Join(w *Worker) R {
 func (x *frame[A, R]) recycle(w *Worker) {
 	var arg A
 	var value R
-	x.f, x.run, x.arg, x.value = nil, nil, arg, value
+	x.f, x.arg, x.value = nil, arg, value
 	x.state.Store(waiting)
 	x.turn++
 	l := framesOf[A, R](w)
@@ -118,8 +117,6 @@ func (x *frame[A, R]) call(w *Worker) {
 }
 
 func (x *frame[A, R]) drop(w *Worker) { x.end(w, dropped) }
-
-func (x *frame[A, R]) of() *run { return x.run }
 
 func (x *frame[A, R]) over() bool {
 	s := x.state.Load()
@@ -149,7 +146,7 @@ type joined interface {
 // stolen with it or run.
 func (w *Worker) await(x joined) {
 	for idle := 0; !x.over(); {
-		if t := w.steal(); t != nil {
+		if t := w.steal(); t.run != nil {
 			w.do(t)
 			idle = 0
 			continue
@@ -161,7 +158,7 @@ func (w *Worker) await(x joined) {
 		if !x.announce(w) {
 			return
 		}
-		if t := w.rest(x); t != nil {
+		if t := w.rest(x); t.run != nil {
 			w.do(t)
 		}
 	}

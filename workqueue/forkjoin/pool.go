@@ -139,13 +139,12 @@ func (p *Pool) Run(ctx context.Context, f func(*Worker)) error {
 	defer cancel()
 	r := &run{ctx: ctx, over: make(chan struct{})}
 	r.pending.Store(1)
-	t := &spawned{run: r, f: f}
-	if !p.begin(t) {
+	if !p.begin(task{spawned(f), r}) {
 		return ErrClosed
 	}
 	defer context.AfterFunc(ctx, func() {
 		r.fail(context.Cause(ctx))
-		if p.withdraw(t) {
+		if p.withdraw(r) {
 			r.settle()
 		}
 	})()
@@ -168,10 +167,10 @@ func (p *Pool) begin(t task) bool {
 }
 
 // withdraw takes back the beginning of a run; false: a worker has it.
-func (p *Pool) withdraw(t task) bool {
+func (p *Pool) withdraw(r *run) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := slices.Index(p.inbox, t)
+	i := slices.IndexFunc(p.inbox, func(t task) bool { return t.run == r })
 	if i >= 0 {
 		p.inbox = slices.Delete(p.inbox, i, i+1)
 	}
@@ -183,7 +182,7 @@ func (p *Pool) first() (t task, over bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.inbox) == 0 {
-		return nil, p.closed
+		return t, p.closed
 	}
 	t = p.inbox[0]
 	p.inbox = slices.Delete(p.inbox, 0, 1)

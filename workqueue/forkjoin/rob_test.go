@@ -15,7 +15,7 @@ func TestWhatWasStolenIsKeptWhileAThiefEmptiesTheRing(t *testing.T) {
 	run := &run{}
 	fill := func(w *Worker) {
 		for range all {
-			require.True(t, w.ring.Push(&spawned{run: run}))
+			require.True(t, w.ring.Push(task{run: run}))
 		}
 	}
 	for range 300 {
@@ -29,7 +29,7 @@ func TestWhatWasStolenIsKeptWhileAThiefEmptiesTheRing(t *testing.T) {
 		for poor.ring.Len() > 0 {
 			poor.ring.Steal(poor.loot[:])
 		}
-		require.NotNil(t, poor.rob(rich))
+		require.NotNil(t, poor.rob(rich).run)
 		copying.Wait()
 		kept := 1
 		for _, ok := poor.ring.Pop(); ok; _, ok = poor.ring.Pop() {

@@ -36,7 +36,7 @@ func TestABeginningWakesWhoIsIdleAlsoWhileSomebodySteals(t *testing.T) {
 	woken := make(chan bool)
 	go func() { idle.park(false); close(woken) }()
 	parked(1)
-	require.True(t, p.begin(&spawned{}))
+	require.True(t, p.begin(task{run: &run{}}))
 	waits.wakeup <- true
 	select {
 	case <-woken:
@@ -66,7 +66,7 @@ func TestABeginningThatMeetsAVainWakeUpIsRun(t *testing.T) {
 	p.mu.Lock() // before wake, which finds that it has waited too long
 	starve()
 	p.mu.Unlock()
-	p.begin(&spawned{})
+	p.begin(task{run: &run{}})
 	select {
 	case <-woken:
 	case <-time.After(30 * time.Second):

@@ -9,22 +9,24 @@ import (
 	"github.com/clatter-go/clatter/internal/deque"
 )
 
-// task is a function that waits to be run, or to be joined.
-type task interface {
+// function is what waits to be run, or to be joined.
+type function interface {
 	call(*Worker) // runs it and tells those who wait; a panic goes through
 	drop(*Worker) // tells those who wait that it will never be
-	of() *run
 }
 
-// spawned is the beginning of a run, or what Spawn was given.
-type spawned struct {
+// task is a function with its run, which a thief has to know. The zero value is none.
+type task struct {
+	function
 	run *run
-	f   func(*Worker)
 }
 
-func (s *spawned) call(w *Worker) { s.f(w) }
-func (s *spawned) drop(*Worker)   {}
-func (s *spawned) of() *run       { return s.run }
+// spawned is the beginning of a run, or what Spawn was given. It is one word, so that it becomes a
+// function without an allocation.
+type spawned func(*Worker)
+
+func (f spawned) call(w *Worker) { f(w) }
+func (spawned) drop(*Worker)     {}
 
 const ringSize = 1024
 
@@ -56,12 +58,12 @@ func newWorker(p *Pool, place uint32) *Worker {
 func (w *Worker) Context() context.Context { return w.run.ctx }
 
 // Spawn runs f some time before the run ends, on whichever worker. Nobody joins it.
-func (w *Worker) Spawn(f func(*Worker)) { w.push(&spawned{run: w.run, f: f}) }
+func (w *Worker) Spawn(f func(*Worker)) { w.push(spawned(f)) }
 
-// push makes t available to thieves; with a full ring it is run at once.
-func (w *Worker) push(t task) {
-	if !w.ring.Push(t) {
-		w.start(t)
+// push makes f available to thieves; with a full ring it is run at once.
+func (w *Worker) push(f function) {
+	if !w.ring.Push(task{f, w.run}) {
+		w.start(f)
 		return
 	}
 	if w.pool.parked.Load() != 0 {
@@ -69,12 +71,12 @@ func (w *Worker) push(t task) {
 	}
 }
 
-// start runs t here, unless its run has stopped.
-func (w *Worker) start(t task) {
+// start runs f here, unless its run has stopped.
+func (w *Worker) start(f function) {
 	if w.run.halted() {
-		t.drop(w)
+		f.drop(w)
 	} else {
-		t.call(w)
+		f.call(w)
 	}
 }
 
@@ -88,22 +90,22 @@ func (w *Worker) loop() {
 	}()
 	for {
 		t := w.find()
-		if t == nil {
+		if t.run == nil {
 			return
 		}
 		w.do(t)
 	}
 }
 
-// find waits for something to do; nil when the pool is closed.
+// find waits for something to do; none when the pool is closed.
 func (w *Worker) find() task {
 	p := w.pool
 	for looking := p.searching.Enter(); ; looking = w.park(looking) {
 		t, over := p.first()
-		if t == nil && looking {
+		if t.run == nil && looking {
 			t = w.steal()
 		}
-		if t == nil && !over {
+		if t.run == nil && !over {
 			continue
 		}
 		if looking && p.searching.Leave() {
@@ -145,12 +147,12 @@ func (w *Worker) rest(x joined) (t task) {
 	// Looked at once more, now that others can see it here. If it cannot be lifted somebody else has
 	// done so, and the token that is on its way must be taken.
 	if (x.over() || p.stealable()) && p.lift(w) {
-		return nil
+		return task{}
 	}
 	if <-w.wakeup {
 		t = w.steal()
 		// There may be more, or a run that came meanwhile and that this worker cannot begin.
-		if p.searching.Leave() && (t != nil || p.begun() || p.stealable()) {
+		if p.searching.Leave() && (t.run != nil || p.begun() || p.stealable()) {
 			p.wake()
 		}
 	}
@@ -197,12 +199,12 @@ func (w *Worker) steal() task {
 	from := int(w.dice>>8) % len(all)
 	for i := range all {
 		if victim := all[(from+i)%len(all)]; victim != w && victim.ring.Len() > 0 {
-			if t := w.rob(victim); t != nil {
+			if t := w.rob(victim); t.run != nil {
 				return t
 			}
 		}
 	}
-	return nil
+	return task{}
 }
 
 // rob takes what belongs to one function of the victim's: all of it is of one run. It is
@@ -215,10 +217,10 @@ func (w *Worker) rob(victim *Worker) task {
 		n, again = victim.ring.Steal(w.loot[:])
 	}
 	if n == 0 {
-		return nil
+		return task{}
 	}
 	t := w.loot[0]
-	t.of().pending.Add(1)
+	t.run.pending.Add(1)
 	for _, more := range w.loot[1:n] { // they are over with the first, as if that had forked them
 		// Our ring is empty and twice as large, so that only thieves who are still copying out of it
 		// can be in the way; they wait for nobody.
@@ -232,7 +234,7 @@ func (w *Worker) rob(victim *Worker) task {
 
 // do runs a function that was stolen or begins a run, and all that it leaves behind.
 func (w *Worker) do(t task) {
-	outer, r := w.run, t.of()
+	outer, r := w.run, t.run
 	w.run = r
 	defer r.settle()
 	returned := false
@@ -255,7 +257,7 @@ func (w *Worker) do(t task) {
 			w.run = outer
 		}
 	}()
-	w.start(t)
+	w.start(t.function)
 	w.drain()
 	returned = true
 }
@@ -270,7 +272,7 @@ func (w *Worker) drain() {
 		case !ok:
 			runtime.Gosched()
 		default:
-			w.start(t)
+			w.start(t.function)
 		}
 	}
 }
