@@ -98,7 +98,7 @@ func (b *burst) run(ctx context.Context, j *job) {
 	}
 }
 
-// Seen to fail when keep exposes nothing, when ready or steal do not look at the rings, when find wakes
+// Seen to fail when keep exposes nothing, when it does not count as stocked, when find wakes
 // nobody, when park does not look once more, and when next drops the job of a pool that has stopped.
 func TestEachJobRunsOnceAlsoBehindAHandlerThatBlocks(t *testing.T) {
 	for _, workers := range []int{2, 3, 16} {
@@ -154,8 +154,34 @@ func disturb(x *executor, round int, jobs []*job, hire func() (stop func())) {
 	}
 }
 
-// The long one begins in the middle of a stint. Seen to fail when began is not set, and when a stint
-// is taken for one attempt.
+// The job was on its way to that ring when the worker looked, and who moved it saw nobody parked.
+func TestWhoParksLooksAtTheRingsOfOthers(t *testing.T) {
+	bubble(t, 0, func(t *testing.T, _ *world, _ []*node) {
+		p := &pool{executor: newExecutor("jobs", Config{}), stopping: make(chan struct{})}
+		p.executor.keeper = noKeeper{}
+		busy, idle := newWorker(p), newWorker(p)
+		p.executor.workers.Store(&[]*worker{busy, idle})
+		second := &job{}
+		busy.keep(copy(busy.loot[:], []*job{{}, second}))
+		require.True(t, idle.park(false))
+		require.Same(t, second, idle.steal())
+	})
+}
+
+func TestTheTimeOfAStintIsSharedAmongItsAttempts(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		x, stop := bare(nodes[0].Engine, 1, func() { <-time.After(time.Microsecond) })
+		defer stop()
+		for range 1000 {
+			x.add(&job{})
+		}
+		pass(time.Second)
+		require.EqualValues(t, time.Microsecond, x.service.Load())
+		require.Greater(t, x.crew()[0].pace(), 1, "vacuous")
+	})
+}
+
+// The long one begins in the middle of a stint. Seen to fail when began is not set.
 func TestALongTaskAmongBriefOnesIsNoticed(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
 		var ran atomic.Int64
@@ -182,7 +208,7 @@ func TestALongTaskAmongBriefOnesIsNoticed(t *testing.T) {
 	})
 }
 
-// Seen to fail when recall looks at the job first and at the leash afterwards, and when tie stores them
+// Seen to fail when recall loads the leash after it has judged the job, and when tie stores the two
 // the other way round.
 func TestARecallEndsTheCtxOfItsTaskAndOfNoOther(t *testing.T) {
 	x, hire := alone(t, &nobody{})
@@ -201,7 +227,7 @@ func TestARecallEndsTheCtxOfItsTaskAndOfNoOther(t *testing.T) {
 	var recalls sync.WaitGroup
 	recalls.Go(func() {
 		for !over.Load() {
-			x.recall(func(j *job) bool { return j.number%2 == 1 })
+			x.recall(func(j *job) bool { runtime.Gosched(); return j.number%2 == 1 })
 		}
 	})
 	jobs := make([]job, 200_000)
