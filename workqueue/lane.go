@@ -308,13 +308,12 @@ func (v *volatile) settle(from string, m *report) {
 		sh.mu.Lock()
 		var next *job
 		if r.lane == l && r.claim == e.claim {
-			delete(l.out, e.number)
 			next = v.conclude(sh, r, e.verdict.cloned(), from)
 		}
 		gone := r.lane != l
 		sh.mu.Unlock()
 		if gone {
-			delete(l.out, e.number) // cancelled meanwhile
+			delete(l.out, e.number) // by this end, or cancelled meanwhile
 		}
 		if next != nil {
 			v.place(next)
