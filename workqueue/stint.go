@@ -4,7 +4,7 @@ import "time"
 
 // stint is attempts that a worker makes in a row, and that are timed and counted as one: two looks at
 // the clock and the counts that all workers share cost several times as much as a brief task.
-// Tasks that are not brief have a stint each.
+// Tasks that are not brief have a stint each, from the end of the one in which they ceased to be.
 type stint struct {
 	began time.Time
 	made  int // attempts; 0: there is no stint
