@@ -29,8 +29,9 @@ type keys struct {
 	limit *Bounds
 
 	// Of the transaction in hand, kept for the next one: nothing of it is state.
-	made []keyChange
-	done []KeyDone
+	made   []keyChange
+	answer TxnAnswer
+	probe  record // what find asks the tree with
 }
 
 // record is a key and what ends it.
@@ -67,12 +68,19 @@ func (t *keys) get(key string) *record {
 	return r
 }
 
+// find is get for commands, beside which no query runs. It allocates nothing.
+func (t *keys) find(key string) *record {
+	t.probe.Key = key
+	r, _ := t.byName.Get(&t.probe)
+	return r
+}
+
 // txn carries a transaction out.
 func (t *keys) txn(a *apply, c *Txn) Result {
 	if r := t.refuse(a, c); r.Code != OK {
 		return r
 	}
-	answer := TxnAnswer{Done: t.done[:0]}
+	answer := &t.answer
 	made := changes{next: a.m.rev + 1, all: t.made[:0]}
 	size := 0
 	for i := range c.Ops {
@@ -84,10 +92,10 @@ func (t *keys) txn(a *apply, c *Txn) Result {
 	for i := range c.Submits {
 		answer.Submitted = append(answer.Submitted, a.m.tasks.put(a, &c.Submits[i]))
 	}
-	r := Result{Rev: rev, Body: Append(make([]byte, 0, size), &answer)}
+	r := Result{Rev: rev, Body: a.encode(answer, size)}
 	clear(answer.Done) // what they point to is not kept alive
 	clear(made.all)
-	t.done, t.made = answer.Done, made.all
+	t.answer, t.made = TxnAnswer{Done: answer.Done[:0]}, made.all
 	return r
 }
 
@@ -166,7 +174,7 @@ func (c *Txn) wrong() string {
 
 // revision returns 0 for a key that does not exist.
 func (t *keys) revision(key string) Rev {
-	if r := t.get(key); r != nil {
+	if r := t.find(key); r != nil {
 		return r.Rev
 	}
 	return 0
@@ -193,7 +201,7 @@ func (c *changes) tell(a *apply) (last Rev) {
 	for i := range c.all {
 		one := &c.all[i]
 		size := 2*(len(one.Entry.Key)+entryBytes) + len(one.Entry.Value) + len(one.Prev.Value)
-		body := Append(make([]byte, 0, size), &one.Change)
+		body := a.encode(&one.Change, size)
 		last = a.change(Event{Kind: one.kind, Name: one.Entry.Key, Body: body, Last: i == len(c.all)-1})
 	}
 	return last
@@ -206,7 +214,7 @@ func (t *keys) operate(a *apply, op *KeyOp, made *changes) KeyDone {
 		key = t.number(a.m, op.Key)
 	}
 	done := KeyDone{Key: key}
-	old := t.get(key)
+	old := t.find(key)
 	if old != nil && op.WantOld {
 		done.HadOld, done.Old = true, old.KeyEntry
 	}
@@ -235,34 +243,42 @@ func (t *keys) number(m *Machine, dir string) string {
 	}
 }
 
-// put replaces a record and never changes one: events and answers of the transaction
-// share the value of the old one.
-func (t *keys) put(a *apply, key string, op *KeyOp, old *record, made *changes) {
-	r := &record{KeyEntry: KeyEntry{Key: key, Value: cloned(op.Value), Rev: made.next, Created: made.next, Session: op.Session}}
+// put changes the record of a key, or makes one if r is nil. It replaces the value and never writes
+// into it: events and answers of the transaction share the old one.
+func (t *keys) put(a *apply, key string, op *KeyOp, r *record, made *changes) {
+	var change Change
+	if r == nil {
+		r = &record{KeyEntry: KeyEntry{Key: key, Created: made.next}}
+		t.byName.ReplaceOrInsert(r)
+	} else {
+		change.HadPrev, change.Prev = true, r.KeyEntry
+		t.detach(r) // before its session and its time change, by which it is filed
+	}
+	r.Value, r.Rev, r.Session, r.due = cloned(op.Value), made.next, op.Session, 0
 	if op.TTL != 0 {
 		r.due = later(a.clock, op.TTL)
 	}
-	change := Change{}
-	if old != nil {
-		r.Created = old.Created
-		change.HadPrev, change.Prev = true, old.KeyEntry
-		t.detach(old) // its place in byName is taken over
-	}
+	t.attach(r)
 	change.Entry = r.KeyEntry
-	t.link(r)
 	made.add(EventPut, change)
 }
 
 // remove deletes a key; expired says that a session or a lifetime ended it.
 func (t *keys) remove(r *record, expired bool, made *changes) {
-	t.unlink(r)
+	t.byName.Delete(r)
+	t.detach(r)
 	made.add(EventDelete, Change{Entry: KeyEntry{Key: r.Key, Rev: made.next}, HadPrev: true, Prev: r.KeyEntry, Expired: expired})
 }
 
-// link files a record in all places where something looks for it, so that a key can
-// neither outlive its session (L3) nor its lifetime.
+// link files a record in all places where something looks for it.
 func (t *keys) link(r *record) {
 	t.byName.ReplaceOrInsert(r)
+	t.attach(r)
+}
+
+// attach files a record with what ends it, so that a key can neither outlive its session (L3) nor
+// its lifetime.
+func (t *keys) attach(r *record) {
 	t.bytes += r.size()
 	if r.Session != 0 {
 		t.owned.ReplaceOrInsert(r)
@@ -272,13 +288,8 @@ func (t *keys) link(r *record) {
 	}
 }
 
-func (t *keys) unlink(r *record) {
-	t.byName.Delete(r)
-	t.detach(r)
-}
-
 // detach takes r away from what would end it, and its bytes from the sum: whoever calls
-// it drops the record or puts another in its place.
+// it drops the record or attaches it again.
 func (t *keys) detach(r *record) {
 	t.bytes -= r.size()
 	if r.Session != 0 {

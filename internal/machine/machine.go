@@ -89,9 +89,16 @@ type apply struct {
 	seq   uint64 // of the command in hand
 	out   *Outcome
 
-	// Readers of the command in hand and of its body: one pair for the whole entry,
+	// Readers of the command in hand and of its body, and a writer: the same for the whole entry,
 	// because each would otherwise be on the heap.
-	cmd, body coder
+	cmd, body, writer coder
+}
+
+// encode is [Encode] for a message of about size bytes.
+func (a *apply) encode(m Message, size int) []byte {
+	a.writer = coder{b: make([]byte, 0, size)}
+	m.fields(&a.writer)
+	return a.writer.b
 }
 
 // part is one noun of the machine: sessions, locks, keys, counters, tasks, fences, limits.
