@@ -30,23 +30,25 @@ func (o Once) put(w *write)   { w.once = &o }
 func (o Once) swap(w *write)  { w.once = &o }
 func (o Once) txn(r *request) { r.once = &o }
 
-// of names a transaction. asked is what a repeat must ask for as well.
-func (o *Once) of(asked ...any) (machine.OnceKey, error) {
-	if o == nil {
+// name returns the OnceKey of a transaction, if it has one. The cluster compares what is asked for
+// with the first call of that name. Of a call it is the whole command. Of a function it is the prefix
+// alone: what it writes may depend on what it has read.
+func (r *request) name(prefix string, txn *machine.Txn) (machine.OnceKey, error) {
+	if r.once == nil {
 		return machine.OnceKey{}, nil
 	}
-	if err := session.CheckName("once key", o.id); err != nil {
+	if err := session.CheckName("once key", r.once.id); err != nil {
 		return machine.OnceKey{}, err
 	}
-	return session.Once(o.id, asked...), nil
+	if r.free {
+		return session.Once(r.once.id, "txn", prefix), nil
+	}
+	return session.Once(r.once.id, "write", digested(txn)), nil
 }
 
 // digested is a transaction as a repeat of it looks, too: values that [MapOf] has encoded differ each
 // time if there is a map in them.
-func (o *Once) digested(txn *machine.Txn) []byte {
-	if o == nil {
-		return nil
-	}
+func digested(txn *machine.Txn) []byte {
 	same := *txn
 	same.Ops = slices.Clone(txn.Ops)
 	for i := range same.Ops {

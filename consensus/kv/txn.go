@@ -43,7 +43,7 @@ type TxnOption interface{ txn(*request) }
 // With a [OnceKey] it is committed once, and whatever a repeat of fn reads, writes or returns,
 // the result is that of the first. An error of fn is returned if there was none before.
 func (k *KV) Txn(ctx context.Context, fn func(*Tx) error, opts ...TxnOption) (Rev, error) {
-	r := request{what: "transaction", free: true}
+	r := request{free: true}
 	if err := k.check(); err != nil {
 		return 0, fmt.Errorf("transaction: %w", err)
 	}
@@ -125,7 +125,7 @@ func (tx *Tx) outdated() bool {
 	if len(tx.reads) < 2 || len(tx.reads) > MaxOps || tx.unread != nil {
 		return false
 	}
-	_, err := send(tx.ctx, tx.kv, request{what: "transaction", free: true}, &machine.Txn{Checks: tx.checks()}, last)
+	_, err := send(tx.ctx, tx.kv, request{free: true}, &machine.Txn{Checks: tx.checks()}, last)
 	_, changed := errors.AsType[*conflict](err)
 	return changed && tx.ctx.Err() == nil
 }

@@ -141,14 +141,14 @@ const number = "00000000000000000000"
 // the limits, [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx ends first.
 func (k *KV) Put(ctx context.Context, key string, val []byte, opts ...PutOption) (Rev, error) {
 	w := k.write(machine.KeyPut, key, val, opts)
-	return commit(ctx, k, request{what: fmt.Sprintf("put %q", key), once: w.once}, last, w)
+	return commit(ctx, k, request{verb: "put", key: key, once: w.once}, last, w)
 }
 
 // Delete removes a key and returns the revision of that; 0 if there was nothing to
 // remove. With IfRev a missing key is [ErrNotFound].
 func (k *KV) Delete(ctx context.Context, key string, opts ...PutOption) (Rev, error) {
 	w := k.write(machine.KeyDelete, key, nil, opts)
-	return commit(ctx, k, request{what: fmt.Sprintf("delete %q", key), once: w.once}, func(done []machine.KeyDone, rev Rev) Rev {
+	return commit(ctx, k, request{verb: "delete", key: key, once: w.once}, func(done []machine.KeyDone, rev Rev) Rev {
 		if done[0].Rev == 0 {
 			return 0
 		}
@@ -163,7 +163,7 @@ func (k *KV) Delete(ctx context.Context, key string, opts ...PutOption) (Rev, er
 func (k *KV) Append(ctx context.Context, dir string, val []byte, opts ...PutOption) (Entry, error) {
 	val = bytes.Clone(val) // the outcome may be asked for much later
 	w := k.write(machine.KeyAppend, dir, val, opts)
-	return commit(ctx, k, request{what: fmt.Sprintf("append to %q", dir), once: w.once}, func(done []machine.KeyDone, rev Rev) Entry {
+	return commit(ctx, k, request{verb: "append to", key: dir, once: w.once}, func(done []machine.KeyDone, rev Rev) Entry {
 		return Entry{Key: k.relative(done[0].Key), Value: val, Rev: rev, Created: rev}
 	}, w)
 }
@@ -183,7 +183,7 @@ func (k *KV) Swap(ctx context.Context, key string, val []byte, opts ...SwapOptio
 		}
 		o.swap(&w)
 	}
-	return commit(ctx, k, request{what: fmt.Sprintf("swap %q", key), once: w.once}, func(done []machine.KeyDone, _ Rev) Entry {
+	return commit(ctx, k, request{verb: "swap", key: key, once: w.once}, func(done []machine.KeyDone, _ Rev) Entry {
 		if !done[0].HadOld {
 			return Entry{}
 		}
@@ -212,7 +212,8 @@ func (e *conflict) Is(target error) bool { return target == ErrConflict }
 
 // request is one transaction for the cluster.
 type request struct {
-	what  string
+	verb  string // with key what a single write is called in errors
+	key   string
 	reads []machine.Check // it depends on these
 	once  *Once
 	free  bool // made by a function: a repeat may write something else
@@ -220,6 +221,14 @@ type request struct {
 	under *session.Session // of a hold that it depends on
 
 	failed error // with it nothing is written: only an earlier call of the OnceKey counts
+}
+
+// what names the call in an error. It is put together only then: most calls have none.
+func (r *request) what() string {
+	if r.free {
+		return "transaction"
+	}
+	return fmt.Sprintf("%s %q", r.verb, r.key)
 }
 
 // last is the revision of a transaction.
@@ -236,62 +245,52 @@ func commit[T any](ctx context.Context, k *KV, r request, give func([]machine.Ke
 
 // send brings a transaction to the cluster. give makes of the answer what the call returns, at
 // once or by Retry.
-//
-// With a OnceKey the cluster compares what is asked for with the first call of that name.
-// Of a call it is the whole command. Of a function it is the prefix alone: what it writes
-// may depend on what it has read.
 func send[T any](ctx context.Context, k *KV, r request, txn *machine.Txn, give func([]machine.KeyDone, Rev) T) (v T, err error) {
-	asked := []any{"txn", k.prefix}
-	if !r.free {
-		asked = []any{"write", r.once.digested(txn)}
-	}
-	key, err := r.once.of(asked...)
+	key, err := r.name(k.prefix, txn)
 	if err != nil {
-		return v, fmt.Errorf("%s: %w", r.what, err)
+		return v, fmt.Errorf("%s: %w", r.what(), err)
 	}
 	s, err := k.keeper.Default(ctx)
 	if errors.Is(err, consensus.ErrClosed) && hold.Closing(r.under) { // the node leaves, and waits for the holder
 		s, err = r.under, nil
 	}
 	if err != nil {
-		return v, fmt.Errorf("%s: %w", r.what, err)
-	}
-	missing := ErrConflict
-	if !r.free && txn.Ops[0].Kind == machine.KeyDelete {
-		missing = ErrNotFound
-	}
-	judge := func(res machine.Result) (v T, err error) {
-		switch {
-		case r.failed != nil && (res.Code == machine.Conflict || res.Code == machine.KeysFull): // the key is not taken
-			return v, r.failed
-		case res.Code == machine.Refused:
-			return v, r.tasks.refusal(r.what, res)
-		}
-		if err := refusal(r.what, missing, res); err != nil {
-			return v, err
-		}
-		var ans machine.TxnAnswer
-		if err := machine.Decode(res.Body, &ans); err != nil || !r.free && len(ans.Done) != len(txn.Ops) {
-			why := errors.Join(fmt.Errorf("the answer has %d results for %d writes", len(ans.Done), len(txn.Ops)), err)
-			return v, fmt.Errorf("%s: %w", r.what, consensus.OutcomeLost(why))
-		}
-		r.tasks.taken(ans.Submitted)
-		return give(ans.Done, Rev(res.Rev)), nil
+		return v, fmt.Errorf("%s: %w", r.what(), err)
 	}
 	res, err := s.DoOnce(ctx, key, machine.OpTxn, txn)
-	session.OnRetry(err, judge)
 	if err != nil {
-		return v, fmt.Errorf("%s: %w", r.what, err)
+		kept := r // or every request would be on the heap for the few that are asked for again
+		session.OnRetry(err, func(res machine.Result) (T, error) { return judge(&kept, txn, res, give) })
+		return v, fmt.Errorf("%s: %w", r.what(), err)
 	}
-	return judge(res)
+	return judge(&r, txn, res, give)
 }
 
-// refusal is the error of a transaction that changed nothing; nil if it did what it
-// was to do. missing is what a condition on a key that does not exist is refused with.
+// judge makes of the answer to a transaction what its call returns.
+func judge[T any](r *request, txn *machine.Txn, res machine.Result, give func([]machine.KeyDone, Rev) T) (v T, err error) {
+	switch {
+	case r.failed != nil && (res.Code == machine.Conflict || res.Code == machine.KeysFull): // the key is not taken
+		return v, r.failed
+	case res.Code == machine.Refused:
+		return v, r.tasks.refusal(r.what(), res)
+	case res.Code != machine.OK && !r.free && txn.Ops[0].Kind == machine.KeyDelete:
+		return v, refusal(r.what(), ErrNotFound, res)
+	case res.Code != machine.OK:
+		return v, refusal(r.what(), ErrConflict, res)
+	}
+	var ans machine.TxnAnswer
+	if err := machine.Decode(res.Body, &ans); err != nil || !r.free && len(ans.Done) != len(txn.Ops) {
+		why := errors.Join(fmt.Errorf("the answer has %d results for %d writes", len(ans.Done), len(txn.Ops)), err)
+		return v, fmt.Errorf("%s: %w", r.what(), consensus.OutcomeLost(why))
+	}
+	r.tasks.taken(ans.Submitted)
+	return give(ans.Done, Rev(res.Rev)), nil
+}
+
+// refusal is the error of a transaction that changed nothing. missing is what a condition on a key
+// that does not exist is refused with.
 func refusal(what string, missing error, res machine.Result) error {
 	switch {
-	case res.Code == machine.OK:
-		return nil
 	case res.Code == machine.Conflict && res.Rev == 0 && missing != ErrConflict:
 		return fmt.Errorf("%s: %w", what, missing)
 	case res.Code == machine.Conflict:
@@ -311,7 +310,7 @@ func build(r *request, ws []write) (*machine.Txn, error) {
 			w.refuse(consensus.ErrInvalid, "a value has at most %d bytes, this one %d", MaxValue, n)
 		}
 		if w.bad != nil {
-			return nil, fmt.Errorf("%s: %w", r.what, w.bad)
+			return nil, fmt.Errorf("%s: %w", r.what(), w.bad)
 		}
 		size += len(w.op.Value)
 		txn.Checks = append(txn.Checks, w.checks...)
@@ -321,7 +320,7 @@ func build(r *request, ws []write) (*machine.Txn, error) {
 	}
 	if most := max(len(txn.Ops), len(txn.Checks), len(txn.Guards)); most > MaxOps || size > MaxValue {
 		return nil, fmt.Errorf("%s: %w: a transaction has at most %d operations, conditions and guards each and %d bytes of values and tasks, this one %d, %d, %d and %d",
-			r.what, consensus.ErrInvalid, MaxOps, MaxValue, len(txn.Ops), len(txn.Checks), len(txn.Guards), size)
+			r.what(), consensus.ErrInvalid, MaxOps, MaxValue, len(txn.Ops), len(txn.Checks), len(txn.Guards), size)
 	}
 	return txn, nil
 }
