@@ -122,9 +122,8 @@ func (c *Client) Genesis() uint64 {
 // calls or 64 MiB of them (commands that renew or give back are taken all the same), ErrInvalid for
 // a command above 2 MiB, ErrClosed.
 func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
-	const head = 48 // the numbers before the body, mostly: the command is copied once
 	// Encoded once and before anything else, so that every attempt sends the very same bytes.
-	b := machine.Append(make([]byte, 0, head+len(cmd.Body)), &cmd)
+	b := cmd.Encode()
 	if len(b) > maxCommand {
 		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", ErrInvalid, len(b), maxCommand)
 	}

@@ -413,12 +413,11 @@ func (p *parser) replies(into []reply) ([]reply, error) {
 		if p.bad {
 			break
 		}
-		if r.verdict == answered {
-			if err := machine.Decode(body, &r.result); err != nil {
+		if into = append(into, r); r.verdict == answered {
+			if err := machine.Decode(body, &into[len(into)-1].result); err != nil {
 				return into, err
 			}
 		}
-		into = append(into, r)
 	}
 	return into, p.err()
 }

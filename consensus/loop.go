@@ -102,9 +102,10 @@ func (v *voter) take() {
 		fn()
 	}
 	var refused []proposal
-	for _, p := range v.props.take() {
+	props := v.props.take()
+	for i, p := range props {
 		if !v.quiet.Load() && rep.Enqueue(p.line, p.cmd) {
-			v.loop.queued[p.line] = append(v.loop.queued[p.line], p)
+			v.loop.queued[p.line] = append(slices.Grow(v.loop.queued[p.line], len(props)-i), p)
 			continue
 		}
 		refused = append(refused, p)

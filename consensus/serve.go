@@ -280,7 +280,7 @@ func (c *caller) queries(ctx context.Context, p *parser) error {
 // in which the command waits.
 func lawful(cmd []byte) (replica.Line, error) {
 	var c machine.Cmd
-	if err := machine.Decode(cmd, &c); err != nil {
+	if err := c.Decode(cmd); err != nil {
 		return 0, err
 	}
 	if !c.Op.Known() {

@@ -230,8 +230,9 @@ func (s *Session) send(ctx context.Context, cmd machine.Cmd, due bool) (machine.
 	res, err := s.keeper.Do(ctx, cmd)
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		// The answer stays in the cluster for as long as the sequence is not settled.
-		s.record(func(b *books) { b.mayRetry(cmd.Seq) })
-		u.Settled(func() { s.record(func(b *books) { b.settle(cmd.Seq) }) })
+		seq := cmd.Seq // or every command would be on the heap for the few that get here
+		s.record(func(b *books) { b.mayRetry(seq) })
+		u.Settled(func() { s.record(func(b *books) { b.settle(seq) }) })
 		// What is in the error of a context that has ended may be of another session.
 		if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
 			s.end(consensus.ErrSessionExpired)

@@ -97,6 +97,22 @@ func (c *Cmd) fields(k *coder) {
 	c.Once.fields(k)
 }
 
+// Encode is [Encode] with one allocation and one copy of the body. Every command takes this way, and
+// behind a Message it would be on the heap, and its coder too.
+func (c *Cmd) Encode() []byte {
+	const head = 32 // the numbers before the body, mostly
+	k := coder{b: make([]byte, 0, head+4*len(c.Done)+len(c.Body))}
+	c.fields(&k)
+	return k.b
+}
+
+// Decode is [Decode], likewise.
+func (c *Cmd) Decode(b []byte) error {
+	k := coder{b: b, reading: true}
+	c.fields(&k)
+	return k.err
+}
+
 // Stamp is what the leader adds to the commands of one entry.
 type Stamp struct {
 	// Proposer and Number name the entry, so that the node that packed it finds those who wait
