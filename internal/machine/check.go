@@ -101,7 +101,7 @@ func (l *locks) check() error {
 				return err
 			}
 			tied += n
-			if one.delay != nil {
+			if one.delay() != nil {
 				delays++
 			}
 		}
@@ -171,7 +171,7 @@ func (k *lock) check(l *locks) (tied uint64, err error) {
 	}
 	var prev *request
 	for r := k.first; r != nil; prev, r = r, r.next {
-		if r.prev != prev || r.held() || prev != nil && prev.detail().score < r.detail().score {
+		if r.ahead() != prev || r.held() || prev != nil && prev.detail().score < r.detail().score {
 			return 0, fmt.Errorf("L1: the line of %q is out of order", k.name)
 		}
 		if !r.tied(k, l) {
@@ -179,7 +179,7 @@ func (k *lock) check(l *locks) (tied uint64, err error) {
 		}
 		tied++
 	}
-	if k.tail != prev {
+	if k.tail() != prev {
 		return 0, fmt.Errorf("L1: the line of %q ends elsewhere", k.name)
 	}
 	return tied, nil

@@ -17,45 +17,69 @@ import "cmp"
 // Only candidates of elections have scores, so for all others that is the end, and costs
 // one look.
 func (k *lock) join(r *request) uint64 {
-	place, behind := uint64(k.waiting)+1, k.tail
-	for behind != nil && behind.detail().score < r.detail().score {
-		behind = behind.prev
+	place := uint64(k.waiting) + 1
+	var next *request
+	for w := k.tail(); w != nil && w.detail().score < r.detail().score; w = w.ahead() {
+		next = w
 		place--
 	}
-	k.insert(r, behind)
+	k.insert(r, next)
 	return place
 }
 
-// insert puts r in line behind another one, or first if that is nil.
-func (k *lock) insert(r, behind *request) {
-	r.prev = behind
-	if behind == nil {
-		r.next, k.first = k.first, r
-	} else {
-		r.next, behind.next = behind.next, r
-	}
-	if r.next == nil {
-		k.tail = r
-	} else {
-		r.next.prev = r
-	}
+// insert puts r in line before another one, or last if that is nil.
+func (k *lock) insert(r, next *request) {
+	r.link(&k.first, next)
 	k.waiting++
 }
 
 // leave takes r out of the line.
 func (k *lock) leave(r *request) {
-	if r.prev == nil {
-		k.first = r.next
+	r.unlink(&k.first)
+	k.waiting--
+}
+
+// tail returns the last in line, or nil.
+func (k *lock) tail() *request {
+	if k.first == nil {
+		return nil
+	}
+	return k.first.prev
+}
+
+// ahead returns the wait that stands before r, or nil.
+func (r *request) ahead() *request {
+	if r == r.lock.first {
+		return nil
+	}
+	return r.prev
+}
+
+// link puts r into a line, or among holders: before next, or last if that is nil. The first of
+// them keeps the way to the last.
+func (r *request) link(first **request, next *request) {
+	if r.next = next; *first == nil {
+		*first, r.prev = r, r
+		return
+	}
+	after := cmp.Or(next, *first)
+	r.prev, after.prev = after.prev, r
+	if next == *first {
+		*first = r
+	} else {
+		r.prev.next = r
+	}
+}
+
+// unlink undoes link.
+func (r *request) unlink(first **request) {
+	cmp.Or(r.next, *first).prev = r.prev
+	if r == *first {
+		*first = r.next
 	} else {
 		r.prev.next = r.next
 	}
-	if r.next == nil {
-		k.tail = r.prev
-	} else {
-		r.next.prev = r.prev
-	}
 	r.prev, r.next = nil, nil
-	k.waiting--
 }
 
 // permits is how many of a semaphore a request is for.
@@ -70,37 +94,21 @@ func (r *request) permits() uint16 {
 func (k *lock) seat(r *request) {
 	k.held++
 	k.given += r.permits()
-	if k.holder == nil {
-		k.holder, r.prev = r, r
-		return
-	}
-	last := k.holder.prev
-	last.next, r.prev, k.holder.prev = r, last, r
+	r.link(&k.holder, nil)
 }
 
-// unseat takes r from among those who have the lock. The first of them keeps the way to
-// the last.
+// unseat takes r from among those who have the lock.
 func (k *lock) unseat(r *request) {
 	k.held--
 	k.given -= r.permits()
-	if r.next != nil {
-		r.next.prev = r.prev
-	} else if k.holder != r {
-		k.holder.prev = r.prev
-	}
-	if k.holder == r {
-		k.holder = r.next
-	} else {
-		r.prev.next = r.next
-	}
-	r.prev, r.next = nil, nil
+	r.unlink(&k.holder)
 }
 
 // fits reports whether there is room for r beside those who have the lock. Nobody fits in
 // while a lock delay runs.
 func (k *lock) fits(r *request) bool {
 	switch {
-	case k.delay != nil:
+	case k.delay() != nil:
 		return false
 	case k.holder == nil:
 		return true

@@ -20,8 +20,8 @@ func (k *lock) info(now uint64, most uint32) LockInfo {
 			info.Free = now - k.use.vacant
 		}
 	}
-	if k.delay != nil {
-		info.Delay = max(k.delay.at, now) - now
+	if delay := k.delay(); delay != nil {
+		info.Delay = max(delay.at, now) - now
 	}
 	return info
 }
@@ -87,7 +87,7 @@ func (l *locks) queryWait(q *Query) Result {
 		return r.taken()
 	}
 	place := uint64(1)
-	for p := r.prev; p != nil && place != q.Limit; p = p.prev {
+	for p := r.ahead(); p != nil && place != q.Limit; p = p.ahead() {
 		place++
 	}
 	return Result{Code: Queued, N: place}
@@ -146,12 +146,12 @@ func (k *lock) write(c *coder) {
 	}
 }
 
-// header codes what a lock is without its holders and its line.
-func (k *lock) header(c *coder) {
-	var freeAt, permits uint64
+// header codes what a lock is without its holders and its line, and returns when its delay ends, or 0.
+func (k *lock) header(c *coder) (freeAt uint64) {
+	var permits uint64
 	var use usage
-	if k.delay != nil {
-		freeAt = k.delay.at
+	if delay := k.delay(); delay != nil {
+		freeAt = delay.at
 	}
 	permits = uint64(k.permits)
 	if k.use != nil {
@@ -163,24 +163,22 @@ func (k *lock) header(c *coder) {
 	c.u64(&permits)
 	use.fields(c)
 	if !c.reading {
-		return
+		return freeAt
 	}
 	if permits > maxPermits {
 		c.fail("permits")
 	}
 	k.permits = uint16(permits)
-	if freeAt != 0 {
-		k.delay = &timer{at: freeAt}
-	}
 	if use != (usage{}) {
 		k.use = &use
 	}
+	return freeAt
 }
 
 // read reads one lock and ties it to the sessions, which are read before the locks.
 func (l *locks) read(c *coder, space Space) {
 	var head lock
-	head.header(c)
+	freeAt := head.header(c)
 	if c.err != nil || l.lookup(space, head.name) != nil {
 		c.fail("lock")
 		return
@@ -191,8 +189,8 @@ func (l *locks) read(c *coder, space Space) {
 		k.use = head.use
 		l.of(space).ranked.push(k)
 	}
-	if head.delay != nil {
-		l.postpone(k, head.delay.at)
+	if freeAt != 0 {
+		l.postpone(k, freeAt)
 	}
 	for range c.count(0) { // a request in the wrong list stands nowhere, and Check refuses the state
 		if r := l.readRequest(c, k); r != nil && r.held() {

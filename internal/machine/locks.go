@@ -39,26 +39,33 @@ const (
 )
 
 // lock is one name. Its record outlives its holders, because last does (L2), until
-// it has been idle for longer than many others.
+// it has been idle for longer than many others. It has 64 bytes, and the next size that the
+// allocator knows is 80: what a name that was taken once does without belongs in its usage.
 type lock struct {
-	name  string
-	last  Token  // the last one given; draw alone raises it
-	delay *timer // until it rings nobody is granted; nil if none runs
+	name string
+	last Token // the last one given; draw alone raises it
 
 	// holder is the first of those who have it, linked by next; nil while it is free. Its
 	// prev is the last of them, because a new one goes to the end.
 	holder *request
 
 	first   *request // the line, likewise linked
-	tail    *request
-	use     *usage // nil until somebody has waited or let go
-	waiting uint32 // length of the line
-	held    uint32 // how many have it
-	permits uint16 // of a semaphore; 0 before its first use
-	given   uint16 // permits that are held
+	use     *usage   // nil until somebody has waited or let go
+	waiting uint32   // length of the line
+	held    uint32   // how many have it
+	permits uint16   // of a semaphore; 0 before its first use
+	given   uint16   // permits that are held
 	space   Space
 	listed  bool // among the idle, see names
 	gone    bool // forgotten, by a command that may still have it in hand
+}
+
+// delay returns the timer before whose end nobody is granted, or nil if none runs.
+func (k *lock) delay() *timer {
+	if k.use == nil {
+		return nil
+	}
+	return k.use.delay
 }
 
 // request is an Acquire that was let in: a wait, and once it has a token, a hold.

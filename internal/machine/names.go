@@ -117,7 +117,7 @@ func (l *locks) inUse(space Space, name string) *lock {
 }
 
 // unused reports whether nothing but its record is left of a name.
-func (k *lock) unused() bool { return k.holder == nil && k.first == nil && k.delay == nil }
+func (k *lock) unused() bool { return k.holder == nil && k.first == nil && k.delay() == nil }
 
 // rest files a lock among the idle if it has become so, and forgets the one that was idle
 // the longest if that is one too many. Whatever may leave a lock unused ends with it. So

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -98,4 +99,11 @@ func TestForgettingNeverReusesAToken(t *testing.T) {
 			"": func(t *rapid.T) { require.NoError(t, m.Check()) },
 		})
 	})
+}
+
+// TestAHeldLockIsTwoSmallRecords keeps them within their sizes of the allocator: a field more in
+// either is 16 bytes for each of very many, on each replica.
+func TestAHeldLockIsTwoSmallRecords(t *testing.T) {
+	require.LessOrEqual(t, int(reflect.TypeFor[lock]().Size()), 64)
+	require.LessOrEqual(t, int(reflect.TypeFor[request]().Size()), 80)
 }

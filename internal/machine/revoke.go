@@ -66,14 +66,14 @@ func (l *locks) disarm(more *details) {
 // postpone keeps a name taken until then at least. Permits of a semaphore are lost one by
 // one, and the latest delay is for all.
 func (l *locks) postpone(k *lock, until uint64) {
-	switch {
-	case k.delay == nil:
-		k.delay = &timer{at: until, lock: k}
-		l.timers.push(k.delay)
+	switch u := l.used(k); {
+	case u.delay == nil:
+		u.delay = &timer{at: until, lock: k}
+		l.timers.push(u.delay)
 		l.delays++
-	case k.delay.at < until:
-		k.delay.at = until
-		l.timers.fix(k.delay.place)
+	case u.delay.at < until:
+		u.delay.at = until
+		l.timers.fix(u.delay.place)
 	}
 }
 
@@ -91,7 +91,7 @@ func (l *locks) due(a *apply) {
 		switch x := l.timers[0]; {
 		case x.hold == nil: // a lock delay is over
 			l.timers.remove(0)
-			x.lock.delay = nil
+			x.lock.use.delay = nil
 			l.delays--
 			x.lock.grant(a, nil)
 			l.rest(x.lock)
@@ -238,7 +238,7 @@ func (l *locks) transfer(a *apply, c *Transfer) Result {
 	}
 	k.leave(r)
 	r.fill().score = 1<<64 - 1 // nobody who comes later overtakes it
-	k.insert(r, nil)           // nor does whoever an earlier transfer was for
+	k.insert(r, k.first)       // nor does whoever an earlier transfer was for
 	if h := k.holder; h != nil && !h.detail().ending {
 		l.mark(a, h, "leadership goes to "+c.Node)
 	}

@@ -8,6 +8,7 @@ type usage struct {
 	Usage
 	vacant uint64 // since when nobody has it; 0 while somebody does
 	first  uint64 // of a semaphore that was resized: how many permits it had
+	delay  *timer // see lock.delay; it follows a hold that has ended, so the name has a usage
 
 	// Places, which follow from the rest.
 	idle links[lock] // among the idle, if the lock is listed

@@ -79,7 +79,7 @@ func (s *search) place(p *request) []Edge {
 	if !s.together {
 		return nil
 	}
-	for ahead := p.prev; ahead != nil; ahead = ahead.prev {
+	for ahead := p.ahead(); ahead != nil; ahead = ahead.ahead() {
 		w := ahead.whole()
 		way, seen := s.seen[w]
 		if way != nil {
@@ -112,7 +112,7 @@ func (s *search) permits(p *request) (way []Edge) {
 			}
 		}
 	}
-	for w := p; w != nil && way != nil; w = w.prev {
+	for w := p; w != nil && way != nil; w = w.ahead() {
 		if len(w.more.slots) > room {
 			return way
 		}
