@@ -13,10 +13,13 @@ import (
 
 // Hold is a lock that was granted.
 type Hold struct {
-	root *hold.Hold
-	done atomic.Bool // Unlock was called
+	root  *hold.Hold
+	done  atomic.Bool // Unlock was called
+	inner *inner      // nil unless it is nested
+}
 
-	// Of a nested hold only; nil in others.
+// inner is what only a nested hold has, kept apart because there may be very many others.
+type inner struct {
 	ctx  context.Context
 	end  context.CancelCauseFunc
 	name string // which of the locks of root
@@ -30,17 +33,16 @@ func (h *Hold) granted() *hold.Hold {
 	return h.root
 }
 
-func (h *Hold) nested() bool { return h != nil && h.ctx != nil }
+func (h *Hold) nested() bool { return h != nil && h.inner != nil }
 
 func (h *Hold) unlocked() bool { return h != nil && h.done.Load() }
 
 // nest makes a hold inside root, under the ctx of its Lock.
 func nest(ctx context.Context, root *hold.Hold, name string) *Hold {
-	h := &Hold{root: root, name: name}
-	inner, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(root.Context(), func() { cancel(context.Cause(root.Context())) })
-	h.ctx, h.end = inner, func(cause error) { stop(); cancel(cause) }
-	return h
+	end := func(cause error) { stop(); cancel(cause) }
+	return &Hold{root: root, inner: &inner{ctx: ctx, end: end, name: name}}
 }
 
 // Context ends before a successor can exist, and with the hold. Its cause says
@@ -48,7 +50,7 @@ func nest(ctx context.Context, root *hold.Hold, name string) *Hold {
 // and marks calls made under it as made by this holder.
 func (h *Hold) Context() context.Context {
 	if h.nested() {
-		return h.ctx
+		return h.inner.ctx
 	}
 	return h.granted().Context()
 }
@@ -57,7 +59,7 @@ func (h *Hold) Context() context.Context {
 // its lock. A hold of several locks, or of permits, has several: it is 0 then, see [Hold.Tokens].
 func (h *Hold) Token() Token {
 	if h.nested() {
-		return Token(h.granted().TokenOf(h.name))
+		return Token(h.granted().TokenOf(h.inner.name))
 	}
 	if h.granted().Grants() != nil {
 		return 0
@@ -74,7 +76,7 @@ func (h *Hold) Tokens() iter.Seq2[string, Token] {
 		case h.granted() == nil:
 			return
 		case h.nested():
-			yield(h.name, h.Token())
+			yield(h.inner.name, h.Token())
 			return
 		case h.granted().Grants() == nil:
 			yield(h.granted().Name(), h.Token())
@@ -133,7 +135,7 @@ func (h *Hold) Guard() consensus.Guard {
 func (h *Hold) Unlock(ctx context.Context) error {
 	if h.granted() != nil && h.done.CompareAndSwap(false, true) {
 		if h.nested() {
-			h.end(ErrReleased)
+			h.inner.end(ErrReleased)
 			h.granted().Unnest()
 		} else {
 			h.granted().GiveBack()
