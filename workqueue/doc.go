@@ -8,8 +8,8 @@
 // work steal from it, and it runs again what a dead thief had. Nothing of a volatile queue passes
 // through consensus.
 //
-// On a node both kinds feed the same executor: a lock-free inbox, and a work-stealing
-// ring per worker.
+// On a node both kinds feed the same executor: an inbox, from which workers take brief tasks
+// by the dozen, and for those a lock-free work-stealing ring per worker.
 //
 // # Guarantees
 //
@@ -41,7 +41,7 @@
 // # Where things are
 //
 //	the public face   queue.go, task.go, options.go, config.go; control.go for who looks after it
-//	a node's work     engine.go has the queues, executor.go the jobs of one, worker.go finds them, pool.go runs them
+//	a node's work     engine.go has the queues, executor.go the jobs of one, worker.go finds them, pool.go runs them, stint.go times them
 //	durable tasks     durable.go submits, lease.go and hand.go have the claims, want.go asks for more, ack.go reports
 //	volatile tasks    volatile.go, shard.go and expire.go at their origin, lane.go what it gave to others
 //	stealing          thief.go chooses whom to ask, by hints.go and lifeline.go

@@ -8,8 +8,8 @@ import (
 // inbox is a queue without a bound that anybody pushes to and takes from, oldest first.
 //
 // It has two parts, so that those who push and those who take seldom meet: jobs are pushed to
-// fresh and taken from the backlog, and who finds that empty exchanges the two. A lock-free list
-// would cost an allocation for each job, and a swap for each one that is taken.
+// fresh and taken from the backlog, and who finds that empty exchanges the two. A lock-free stack
+// that is linked through the jobs has to be turned around, and makes BenchmarkExecutor a sixth slower.
 type inbox struct {
 	_     [64]byte
 	in    sync.Mutex // guards fresh
