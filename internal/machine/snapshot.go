@@ -20,9 +20,18 @@ const snapshotVersion = 1
 
 // Encode returns the whole state. Equal states give equal bytes.
 func (m *Machine) Encode() []byte {
-	k := &coder{b: []byte{snapshotVersion}}
+	k := &coder{b: append(make([]byte, 0, m.storedSize()), snapshotVersion)}
 	m.fields(k)
 	return k.b
+}
+
+// storedSize is a little more than a snapshot takes, as far as that is known without a look at everything.
+// Nothing is applied while one is encoded, and a buffer that grows is cleared and copied again and again.
+func (m *Machine) storedSize() int {
+	const beside = 32 // of a key or an event
+	keys := int(m.keys.bytes) - (keyRoom-beside)*m.keys.byName.Len()
+	n := keys + int(m.history.bytes) + beside*len(m.history.kept()) + m.tasks.storedSize()
+	return n + n/16 + 1<<10
 }
 
 // Restore replaces the state by one that Encode returned. After an error the state

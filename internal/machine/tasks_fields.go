@@ -288,8 +288,7 @@ func (s *stored) fields(k *coder) {
 func (t *tasks) taskFields(k *coder) {
 	n := k.count(t.byID.n)
 	if !k.reading {
-		// Nothing is applied meanwhile, and a buffer that grows is copied again and again.
-		k.b = slices.Grow(k.b, t.storedSize())
+		k.b = slices.Grow(k.b, t.storedSize()) // where locks and sessions have taken the room that Encode made
 		var one coder // each with its length in front, so that a task can gain fields
 		for x := range t.all() {
 			s := x.stored()

@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -78,4 +81,19 @@ func live(t *testing.T, snapshot []byte) bool {
 	require.NoError(t, err)
 	require.NoError(t, m.Check())
 	return true
+}
+
+// Nothing is applied while a snapshot is encoded, and to make room again and again took two thirds of that time.
+func TestALargeSnapshotIsWrittenIntoOneBuffer(t *testing.T) {
+	d := newDesk(t)
+	for i := range 100 {
+		d.do(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: fmt.Sprint("k", i), Value: make([]byte, 50<<10)}}})
+		d.do(OpSubmit, &Submit{Queue: "q", Tasks: slices.Repeat([]TaskSpec{{Payload: make([]byte, 500)}}, 100)})
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	size := len(d.m.Encode())
+	runtime.ReadMemStats(&after)
+	require.Greater(t, size, 14<<20)
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(size+size/4))
 }
