@@ -242,3 +242,24 @@ func TestARecallEndsTheCtxOfItsTaskAndOfNoOther(t *testing.T) {
 	recalls.Wait()
 	require.Zero(t, wrong.Load())
 }
+
+// listener tells what an executor says to its keeper.
+type listener struct {
+	nobody
+	ended    func(*job)
+	released chan *job
+}
+
+func (k *listener) end(j *job, _ verdict) { k.ended(j) }
+func (k *listener) release(j *job)        { k.released <- j }
+
+// Else a durable queue asks the ledger for a task in the name of a worker that has been dismissed.
+func TestAStintEndsWithTheLastJobThatThievesHaveLeft(t *testing.T) {
+	k, running := &listener{}, make(chan int32, 1)
+	x, hire := alone(t, k)
+	k.ended = func(*job) { running <- x.running.Load() }
+	x.service.Store(1)
+	x.add(&job{}, &job{})
+	defer hire(1, func(context.Context, *job) { x.pull(make([]*job, 1)) })()
+	require.Zero(t, <-running)
+}

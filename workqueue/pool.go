@@ -178,7 +178,7 @@ func (w *worker) attempt(ctx context.Context, j *job) bool {
 	w.clockIn()
 	v := w.pool.run(ctx, j)
 	// Before the keeper hears of the end, so that it finds the worker free.
-	last := !w.stocked || w.stint.made >= w.stint.most
+	last := w.ring.Len() == 0 || w.stint.made >= w.stint.most
 	if last {
 		w.clockOut()
 	}
