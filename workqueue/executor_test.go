@@ -263,3 +263,17 @@ func TestAStintEndsWithTheLastJobThatThievesHaveLeft(t *testing.T) {
 	defer hire(1, func(context.Context, *job) { x.pull(make([]*job, 1)) })()
 	require.Zero(t, <-running)
 }
+
+// The worker had the job in hand when its adder looked whether anything waits.
+func TestAJobThatADismissedWorkerPutsBackIsShed(t *testing.T) {
+	k, busy := &listener{ended: func(*job) {}, released: make(chan *job, 1)}, make(chan struct{})
+	x, hire := alone(t, k)
+	defer hire(1, func(ctx context.Context, _ *job) { close(busy); <-ctx.Done() })()
+	x.add(&job{})
+	<-busy
+	dismissed := newWorker(&pool{executor: x})
+	dismissed.pool.over.Store(true)
+	require.True(t, dismissed.ring.Push(&job{}))
+	dismissed.loop()
+	require.Eventually(t, func() bool { return len(k.released) == 1 }, 40*shedAfter, time.Millisecond)
+}

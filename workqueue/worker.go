@@ -48,6 +48,7 @@ func (w *worker) next() *job {
 	// its Handle call has promised to start nothing more.
 	if j != nil && w.pool.stopped() {
 		w.executor.inbox.push(j)
+		w.executor.watch() // its adder may have seen nothing wait
 		return nil
 	}
 	return j
