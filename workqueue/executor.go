@@ -97,8 +97,8 @@ type keeper interface {
 // Who finds nothing parks. Who adds a job, to the inbox or to a ring, wakes one worker, unless
 // one is searching already; who finds a job while it searches wakes the next. A job can be found
 // before its adder looks for parked workers, and parking is announced before the last look for
-// jobs: one of the two sees the other. Only who searches steals, and those are few however many
-// workers there are: see [deque.Searchers].
+// jobs: one of the two sees the other. Who searches steals, and those are few however many
+// workers there are: see [deque.Searchers]. The others steal once in [rounds].
 type executor struct {
 	queue  string
 	cfg    Config

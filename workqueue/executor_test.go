@@ -277,3 +277,26 @@ func TestAJobThatADismissedWorkerPutsBackIsShed(t *testing.T) {
 	dismissed.loop()
 	require.Eventually(t, func() bool { return len(k.released) == 1 }, 40*shedAfter, time.Millisecond)
 }
+
+// Each job that ends brings another one, so that nobody ever has to search.
+func TestJobsBehindAHandlerThatBlocksDoNotWaitForTheInboxToRunEmpty(t *testing.T) {
+	x, hire := alone(t, &nobody{})
+	first := make([]*job, 1000)
+	for i := range first {
+		first[i] = &job{number: uint64(1 + i)}
+	}
+	var left atomic.Int64
+	left.Store(int64(len(first) - 1))
+	x.service.Store(1)
+	x.add(first...)
+	defer hire(2, func(ctx context.Context, j *job) {
+		switch {
+		case j == first[0]:
+			<-ctx.Done()
+		case j.number > 0:
+			left.Add(-1)
+		}
+		x.add(&job{})
+	})()
+	require.Eventually(t, func() bool { return left.Load() == 0 }, 10*time.Second, time.Millisecond)
+}

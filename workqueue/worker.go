@@ -10,6 +10,7 @@ import (
 const (
 	refill   = 64         // most jobs moved at once
 	ringSize = 2 * refill // a ring is filled only when it is empty, while a thief may still be copying
+	rounds   = 32         // of taking from the inbox, in one of which a worker steals first
 )
 
 // worker runs one job at a time.
@@ -20,6 +21,7 @@ type worker struct {
 	wakeup   chan struct{} // 1: token of whoever took it off the idle list
 	loot     [refill]*job  // an array of its own, since a worker that takes jobs must not allocate
 	stocked  bool          // it counts among the executor's
+	round    uint32        // see rounds
 	finished bool          // its loop returned
 	stint    stint
 	current  atomic.Pointer[job]
@@ -124,12 +126,18 @@ func (w *worker) park(looking bool) bool {
 	}
 }
 
-// take takes jobs from the inbox, and returns the oldest.
+// take takes jobs from the inbox, or now and then from a ring, and returns the oldest.
 func (w *worker) take() *job {
 	x := w.executor
 	waiting := x.inbox.len()
 	if waiting == 0 {
 		return nil
+	}
+	// Nobody searches while the inbox has jobs, and older ones may lie behind a handler that blocks.
+	if w.round++; w.round%rounds == 0 {
+		if j := w.steal(); j != nil {
+			return j
+		}
 	}
 	// A fair share and no more: a worker that took all of the inbox would have to be stolen from
 	// at once.
