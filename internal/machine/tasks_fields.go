@@ -289,7 +289,7 @@ func (t *tasks) taskFields(k *coder) {
 	n := k.count(t.byID.n)
 	if !k.reading {
 		k.b = slices.Grow(k.b, t.storedSize()) // where locks and sessions have taken the room that Encode made
-		var one coder // each with its length in front, so that a task can gain fields
+		var one coder                          // each with its length in front, so that a task can gain fields
 		for x := range t.all() {
 			s := x.stored()
 			one.b = one.b[:0]
