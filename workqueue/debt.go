@@ -109,17 +109,6 @@ func (d *durable) steal(o *origin, want int) {
 	}
 }
 
-// call calls a method of another node, and waits so long at most.
-func (e *Engine) call(ctx context.Context, wait time.Duration, to, method string, req, answer message) error {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	raw, err := e.peers.Call(ctx, to, method, pack(req))
-	if err != nil {
-		return err
-	}
-	return unpack(raw, answer)
-}
-
 // borrow puts the tasks of a loan on the executor, which was asked for at a time.
 func (d *durable) borrow(lender string, number uint64, sent, term time.Duration, tasks machine.Assignment) {
 	t := &debt{durable: d, lender: lender, number: number, trip: d.engine.clock() - sent}

@@ -191,9 +191,9 @@ func (h *hand) assigned(a machine.Assignment) {
 	h.newest = newest
 	h.advertise()
 	h.mu.Unlock()
-	for _, j := range fresh {
-		// Outside of the lock, because a worker that ends its job at once takes it.
-		h.durable.addForeign(j)
+	// Outside of the lock, because a worker that ends its job at once takes it.
+	if len(fresh) > 0 {
+		h.durable.addForeign(fresh...)
 	}
 	h.durable.supplied.Store(new(time.Now()))
 	h.adjust()

@@ -26,6 +26,17 @@ func (e *Engine) answer() {
 	e.run(e.watchPeers)
 }
 
+// call calls a method of another node, and waits so long at most.
+func (e *Engine) call(ctx context.Context, wait time.Duration, to, method string, req, answer message) error {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	raw, err := e.peers.Call(ctx, to, method, pack(req))
+	if err != nil {
+		return err
+	}
+	return unpack(raw, answer)
+}
+
 func (e *Engine) onSteal(_ context.Context, from string, boot uint64, req []byte) ([]byte, error) {
 	var m stealRequest
 	if err := unpack(req, &m); err != nil {
@@ -120,13 +131,8 @@ func (e *Engine) waitAt(ctx context.Context, node string, m *waitRequest) (Resul
 			return Result{}, fmt.Errorf("%w: its node %s is gone", ErrNotFound, node)
 		}
 		// Longer than the origin holds the call, or its answer would come when nobody waits.
-		call, cancel := context.WithTimeout(ctx, holdWait+askTimeout)
-		raw, err := e.peers.Call(call, node, methodWait, pack(m))
-		cancel()
 		var a waitAnswer
-		if err == nil {
-			err = unpack(raw, &a)
-		}
+		err := e.call(ctx, holdWait+askTimeout, node, methodWait, m, &a)
 		if err == nil {
 			pause = settleAfter
 			switch {

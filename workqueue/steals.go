@@ -35,17 +35,12 @@ func (t *thief) steals(ctx context.Context) []Steals {
 			rows = append(rows, Steals{From: p.Name})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	var asked sync.WaitGroup
 	for i := range rows[1:] {
 		r := &rows[1+i]
 		asked.Go(func() {
 			var a rowAnswer
-			raw, err := e.peers.Call(ctx, r.From, methodRow, pack(&rowRequest{queue: t.queue.queue}))
-			if err == nil {
-				err = unpack(raw, &a)
-			}
+			err := e.call(ctx, askTimeout, r.From, methodRow, &rowRequest{queue: t.queue.queue}, &a)
 			r.By, r.Err = a.by, err
 		})
 	}

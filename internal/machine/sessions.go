@@ -353,7 +353,7 @@ func (s *session) fields(k *coder) {
 // close ends a session for its owner. While others may still believe in what it has, the process
 // before or nodes that it has lent tasks to, the session is left to expire then.
 func (t *sessions) close(a *apply, s *session, c *CloseSession) Result {
-	if s.alone <= a.clock || s.seal == "" && !a.m.tasks.claiming(s.id) {
+	if s.alone <= a.clock || s.seal == "" && a.m.tasks.claimsOf(s.id, 1) == 0 {
 		t.end(a, s, c.Lost)
 		return Result{}
 	}

@@ -111,15 +111,16 @@ func (o *owner) find(queue string) (int, bool) {
 	})
 }
 
-// single reports whether the session has exactly one claim.
-func (o *owner) single() bool {
-	n := 0
-	for _, w := range o.workers {
-		for x := w.claims.first; x != nil && n < 2; x = x.mates.next {
-			n++
+// claimsOf counts the claims of a session, up to most.
+func (t *tasks) claimsOf(id SessionID, most int) (n int) {
+	if o := t.owners[id]; o != nil {
+		for _, w := range o.workers {
+			for x := w.claims.first; x != nil && n < most; x = x.mates.next {
+				n++
+			}
 		}
 	}
-	return n == 1
+	return n
 }
 
 func (o *owner) worker(q *queue) *worker {

@@ -286,7 +286,7 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 	if o == nil {
 		return
 	}
-	alone := o.single()
+	alone := t.claimsOf(id, 2) == 1
 	o.gone = true
 	delete(t.owners, id)
 	t.workers -= uint64(len(o.workers))

@@ -24,18 +24,6 @@ func (t *sessions) lend(a *apply, s *session, c *Lend) Result {
 	return Result{}
 }
 
-// claiming reports whether a session has a task.
-func (t *tasks) claiming(id SessionID) bool {
-	if o := t.owners[id]; o != nil {
-		for _, w := range o.workers {
-			if w.claims.first != nil {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // lendable reports whether the task may run on another node than that of its claim. One that was
 // lost may not: its next loss has to point at it, and at the process that it has killed.
 func (x *task) lendable() bool { return x.rank > lost && x.line() == &x.queue.open }
