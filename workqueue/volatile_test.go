@@ -235,6 +235,25 @@ func TestOnlyLossesInARowAreHeldAgainstATask(t *testing.T) {
 	})
 }
 
+// Each new boot of the thief says that the one before has crashed.
+func TestAThirdLossIsTheEndOfATaskUnlessItSharedTheFirst(t *testing.T) {
+	for company, losses := range []int{3, 4} {
+		hands(t, func(v *volatile, ids []TaskID, _ func(ask, ack uint64, want int) *stealAnswer) {
+			steal := func(boot, want int) { v.give("thief", uint64(boot), &stealRequest{queue: "jobs", ask: 1, want: want}) }
+			steal(1, 1+company)
+			for _, id := range ids[1:] {
+				require.NoError(t, v.cancel(t.Context(), id, ""))
+			}
+			for lost := 1; lost <= losses; lost++ {
+				steal(1+lost, 1)
+				s, err := v.stats(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, lost == losses, s.Dead == 1, "after %d losses", lost)
+			}
+		})
+	}
+}
+
 func TestTasksOfAnOriginThatIsGoneAreGone(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
