@@ -1,6 +1,6 @@
-// Package tidy holds the plan of the house as a test: which room may stand on which,
-// what the cores may not touch, where each library is used, and how long things are.
+// Package tidy tests the structure of the module: which package may import which, where
+// each library is used, that the deterministic cores have no side effects, and that the
+// library never panics or exits its host.
 //
-// It has no code of its own for users; `go test ./internal/tidy` fails when a change
-// breaks the plan. An exception is a line in its tables with the reason beside it.
+// It exports nothing. An exception to a rule is an entry in that rule's table, with the reason.
 package tidy

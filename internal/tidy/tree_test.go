@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,11 +19,10 @@ const module = "github.com/clatter-go/clatter/"
 
 // source is one parsed file.
 type source struct {
-	path  string // from the root of the module, with slashes
-	room  string // its folder
-	test  bool
-	text  *ast.File
-	lines int
+	path string // from the root of the module, with slashes
+	room string // its folder
+	test bool
+	text *ast.File
 }
 
 func (s *source) imports() (all []string) {
@@ -56,7 +56,7 @@ func parse() (files []*source, err error) {
 			return err
 		}
 		name := d.Name()
-		if d.IsDir() && path != root && (strings.HasPrefix(name, ".") || name == "testdata") {
+		if d.IsDir() && path != root && (strings.HasPrefix(name, ".") || name == "testdata" || isModule(path)) {
 			return filepath.SkipDir
 		}
 		if d.IsDir() || !strings.HasSuffix(name, ".go") {
@@ -73,11 +73,17 @@ func parse() (files []*source, err error) {
 		rel = filepath.ToSlash(rel)
 		files = append(files, &source{
 			path: rel, room: filepath.ToSlash(filepath.Dir(rel)), test: strings.HasSuffix(name, "_test.go"),
-			text: f, lines: positions.File(f.Pos()).LineCount(),
+			text: f,
 		})
 		return nil
 	})
 	return files, err
+}
+
+// isModule reports whether dir is the root of a module. A nested module has its own dependencies.
+func isModule(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "go.mod"))
+	return err == nil
 }
 
 // under reports whether room is one of the folders or below one of them.
