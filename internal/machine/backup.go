@@ -49,7 +49,8 @@ func Pieces(backup []byte) iter.Seq[*Restore] {
 
 // Backup makes a backup of what [Machine.Encode] returned. Whatever hung on sessions is free
 // in it, and tasks that were running are ready again, as if handed back: the attempt does
-// not count. It fails for bytes that are no state, or one that breaks an invariant.
+// not count. The backup has the cluster version of the state. It fails for bytes that are no
+// state, or one that breaks an invariant.
 func Backup(state []byte) ([]byte, error) {
 	m, err := decoded(state, nil)
 	if err != nil {

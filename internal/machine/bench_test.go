@@ -215,7 +215,7 @@ func BenchmarkBackup(b *testing.B) {
 		"take over": func() {
 			t := arrival{size: uint64(len(backup)), sum: mixBytes(0, backup), data: backup}
 			var old *Machine
-			if old, err = t.open(1); err == nil {
+			if old, err = t.open(1, l.m.version); err == nil {
 				old.keys.renumber(l.m.anew)
 			}
 		},

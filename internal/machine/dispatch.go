@@ -69,7 +69,8 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 }
 
 // sessionless carries out the commands that need no sequence, because a copy of one does no
-// harm: it finds the session that the first has opened, renewed, ended or resumed.
+// harm: it finds the session that the first has opened, renewed, ended or resumed, or the
+// cluster version that it has set.
 func (m *Machine) sessionless(a *apply, op Op, in *coder) (r Result, done bool) {
 	switch op {
 	case OpTick:
@@ -82,6 +83,8 @@ func (m *Machine) sessionless(a *apply, op Op, in *coder) (r Result, done bool) 
 		return with(in, func(c *Expire) Result { return m.sessions.expire(a, c) }), true
 	case OpResume:
 		return with(in, func(c *Resume) Result { return m.sessions.resume(a, c) }), true
+	case OpVersion:
+		return with(in, m.setVersion), true
 	}
 	return r, false
 }
@@ -207,6 +210,8 @@ func (m *Machine) Query(q *Query) Result {
 		return m.history.query(q, m.rev)
 	case QuerySummary:
 		return m.summary(q)
+	case QueryVersion:
+		return Result{N: uint64(m.version)}
 	}
 	return Result{Code: Unknown}
 }

@@ -29,12 +29,16 @@
 //	fences, keys*, counters, limits*, oncekeys
 //	tasks*                       the ledger: begin with the types in tasks and with tasks_assign
 //	seats                        who sits in the raft group
+//	upgrade, sections            the cluster version, and the snapshot layout of each version
 //	bounds, *_room               how much of everything there may be
 //	snapshot, backup, restore    the whole state as bytes, and its way into another cluster
 //
 // Commands and queries are messages: each type has a method fields, by which it is written
 // and read. The scripts in testdata show what each command does, and are the place to try a
 // new rule first.
+//
+// Every change to what Apply does or answers must depend on the cluster version in the state (see
+// package version), because replicas of different builds apply the same log.
 //
 // Whoever adds a command gives it an Op that was never used, a message, a case in
 // Machine.execute and in [Op.Known], and a verb for the scripts. State that it adds must

@@ -25,7 +25,7 @@ var travelling = []Message{
 	&Note{}, &Grants{}, &Grant{}, &Downgrade{}, &Revoke{}, &Transfer{}, &Resize{}, &LockList{}, &Usage{},
 	&Pause{}, &Sweep{}, &SweepAnswer{}, &Cron{}, &CronAnswer{}, &CronState{}, &TaskFilter{}, &TaskList{}, &TaskInfo{}, &WorkerLoad{},
 	&Seat{}, &SeatRecord{}, &Bounds{}, &Restore{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
-	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{}, &Lend{},
+	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{}, &Lend{}, &SetVersion{},
 }
 
 func TestEveryMessageIsFuzzed(t *testing.T) {
@@ -127,7 +127,7 @@ func FuzzMessage(f *testing.F) {
 // entry again, and costs memory in proportion.
 func FuzzEntry(f *testing.F) {
 	f.Add(AppendEntry(nil, Stamp{Proposer: 1, Number: 2, Clock: 3, Wall: -4}, [][]byte{[]byte("a"), {}, []byte("ccc")}))
-	f.Add([]byte{entryVersion, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
+	f.Add([]byte{1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var s Stamp
 		var cmds [][]byte

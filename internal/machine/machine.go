@@ -7,10 +7,16 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Machine is the replicated state: sessions and all that hangs on them.
 type Machine struct {
+	// version is the cluster version. Only OpVersion raises it, and nothing lowers it. A rule that
+	// differs between versions tests this field, never the build.
+	version uint8
+
 	// Of the last entry: its raft index and term, its cluster time and the wall clock of
 	// the leader that wrote it, both in ns.
 	applied uint64
@@ -53,6 +59,7 @@ type Machine struct {
 // New returns the state before the first entry.
 func New() *Machine {
 	m := &Machine{
+		version:  version.First,
 		rev:      1, // of the empty state: to watchers 0 means now
 		limit:    defaultBounds,
 		sessions: newSessions(), keys: newKeys(), counters: newCounters(), tasks: newTasks(),
@@ -180,6 +187,9 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Outcome, error) {
 	}
 	if stamp.Clock < m.clock {
 		return Outcome{}, fmt.Errorf("machine: entry %d: the cluster clock goes back from %d to %d ns", index, m.clock, stamp.Clock)
+	}
+	if stamp.Version > m.version {
+		return Outcome{}, fmt.Errorf("machine: entry %d is of cluster version %d, but the state is at version %d", index, stamp.Version, m.version)
 	}
 	if err := foreign(index, cmds); err != nil {
 		return Outcome{}, err

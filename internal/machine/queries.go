@@ -71,6 +71,9 @@ const (
 	// QuerySummary describes everything in little. Body is a Summary, with Limit names and queues
 	// of each kind and 100 at most.
 	QuerySummary QueryKind = 40
+
+	// QueryVersion reads the cluster version into N. A build of level 1 answers Unknown.
+	QueryVersion QueryKind = 41
 )
 
 // Query is a read of the state. It changes nothing and needs no session.

@@ -9,7 +9,7 @@ import (
 //
 //	from the backup     keys, counters, tasks, results of OnceKeys, bounds
 //	the larger of both  last tokens of names, tokens at fences
-//	as it was           seats, index, cluster clock, settings of queues
+//	as it was           seats, index, cluster clock and version, settings of queues
 //	gone                history, and all sessions but the one that brings the backup
 //
 // Numbers that were given since the backup was made are not known to it. A fence would take
@@ -48,7 +48,7 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 	// Let go before it is looked at: whatever is wrong with it, nothing of it stays in the state.
 	whole := *t
 	t.drop()
-	old, err := whole.open(a.clock)
+	old, err := whole.open(a.clock, a.m.version)
 	if err != nil { // whose words may differ from replica to replica; who sends it has looked before
 		return invalid("restore: it is no backup")
 	}
@@ -57,10 +57,14 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 
 func (t *arrival) drop() { *t = arrival{limit: t.limit} }
 
-// open reads a backup that is complete, and finds whatever is wrong with it.
-func (t *arrival) open(clock uint64) (*Machine, error) {
+// open reads a backup that is complete, and finds whatever is wrong with it. A backup of a
+// version above the cluster's is refused, because some replica may be unable to read it.
+func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
 	if t.size != uint64(len(t.data)) || t.sum != mixBytes(0, t.data) {
 		return nil, errors.New("the backup fails its checksum")
+	}
+	if len(t.data) > 0 && t.data[0] > cluster {
+		return nil, errors.New("the backup is of a newer version than the cluster")
 	}
 	old, err := decoded(t.data, &clocks{now: clock})
 	if err == nil && len(old.sessions.byID) > 0 {

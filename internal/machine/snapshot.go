@@ -1,26 +1,17 @@
 package machine
 
-import (
-	"encoding/binary"
-	"fmt"
-)
-
-const snapshotVersion = 1
+import "fmt"
 
 // A snapshot is the state of a replica as bytes. Others start from it in place of the log
 // that made it, and go on with the same log: so whatever a command can ever depend on must
 // be in it. What follows from the rest (indexes, sums, places in heaps) is made anew, and
 // is not in it.
 //
-//	version | clocks and counters | bounds | history | the parts in their order | seats | once keys
-//
-// Each part stands behind its length, and its fields behind one another as in a message. A
-// part or a field that a newer version adds goes to the end of where it belongs; an older
-// snapshot leaves it zero.
+// It begins with the cluster version, which selects the layout; see sections.go.
 
 // Encode returns the whole state. Equal states give equal bytes.
 func (m *Machine) Encode() []byte {
-	k := &coder{b: append(make([]byte, 0, m.storedSize()), snapshotVersion)}
+	k := &coder{b: append(make([]byte, 0, m.storedSize()), m.version)}
 	m.fields(k)
 	return k.b
 }
@@ -47,10 +38,12 @@ func (m *Machine) Restore(b []byte) error {
 
 // decoded returns a state that Encode returned, if it holds the invariants.
 func decoded(b []byte, moved *clocks) (*Machine, error) {
-	if err := written(b, snapshotVersion); err != nil {
+	v, err := VersionOf(b)
+	if err != nil {
 		return nil, err
 	}
 	m := New()
+	m.version = v
 	k := &coder{b: b[1:], reading: true, moved: moved}
 	if m.fields(k); k.err != nil {
 		return nil, k.err
@@ -67,49 +60,3 @@ func (m *Machine) Become(other *Machine) {
 
 // Digest hashes the whole state, also what no answer and no event has shown yet.
 func (m *Machine) Digest() uint64 { return mixBytes(0, m.Encode()) }
-
-// fields reads first what the others refer to: the bounds, then the sessions, which are the first
-// part.
-func (m *Machine) fields(k *coder) {
-	k.u64(&m.applied)
-	k.u64(&m.term)
-	k.u64(&m.clock)
-	k.moved.from(&m.clock)
-	k.i64(&m.wall)
-	k.u64(&m.hash)
-	k.u64((*uint64)(&m.rev))
-	k.u64(&m.incarnation)
-	k.u64(&m.ids)
-	section(k, m.limit.kept) // before the parts, which are read under them
-	section(k, m.history.fields)
-	for _, p := range m.parts {
-		section(k, p.fields)
-	}
-	section(k, m.seats.fields)
-	section(k, m.onceKeys.fields)
-}
-
-// section codes a part with its length in front, so that each can gain fields at its end.
-func section(k *coder, fields func(*coder)) {
-	const prefix = 8 // of a fixed size: the part is written in its place, and none of it is copied
-	if !k.reading {
-		at := len(k.b)
-		k.b = append(k.b, make([]byte, prefix)...)
-		fields(k)
-		binary.BigEndian.PutUint64(k.b[at:], uint64(len(k.b)-at-prefix))
-		return
-	}
-	one := &coder{reading: true, moved: k.moved}
-	if len(k.b) > 0 { // else the snapshot is from before there was this part
-		if len(k.b) < prefix || binary.BigEndian.Uint64(k.b) > uint64(len(k.b)-prefix) {
-			k.fail("length beyond the snapshot")
-			return
-		}
-		n := prefix + int(binary.BigEndian.Uint64(k.b))
-		one.b, k.b = k.b[prefix:n:n], k.b[n:]
-	}
-	if k.err == nil {
-		fields(one)
-		k.err = one.err
-	}
-}

@@ -78,13 +78,13 @@ var bodies = map[Op]Message{
 	OpDowngrade: &Downgrade{}, OpRevoke: &Revoke{}, OpTransfer: &Transfer{}, OpResize: &Resize{}, OpTxn: &Txn{}, OpCompact: &Compact{},
 	OpAdmit: &Admit{}, OpAdd: &Add{}, OpSwapCounter: &SwapCounter{}, OpIDBlock: &IDBlock{}, OpTake: &Take{}, OpSetLimit: &SetLimit{},
 	OpQueue: &QueueSettings{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
-	OpSweep: &Sweep{}, OpCron: &Cron{}, OpLend: &Lend{}, OpBounds: &Bounds{}, OpRestore: &Restore{},
+	OpSweep: &Sweep{}, OpCron: &Cron{}, OpLend: &Lend{}, OpBounds: &Bounds{}, OpRestore: &Restore{}, OpVersion: &SetVersion{},
 }
 
 var (
 	// often are the commands without which the others find nothing, and seldom those that leave nothing.
 	often  = []Op{OpAcquire, OpAcquire, OpAcquire, OpSubmit, OpSubmit, OpWant, OpWant, OpFinish, OpFinish, OpKeepAlive, OpKeepAlive, OpKeepAlive, OpOpenSession, OpTxn, OpTake}
-	seldom = []Op{OpCloseSession, OpExpire, OpBounds, OpEndSession, OpRestore}
+	seldom = []Op{OpCloseSession, OpExpire, OpBounds, OpEndSession, OpRestore, OpVersion}
 )
 
 func (c *chance) command() *Cmd {
@@ -199,6 +199,8 @@ func (c *chance) fit(cmd *Cmd, body any) {
 		if all := b.all(); c.IntN(3) == 0 {
 			*all[c.IntN(len(all))] = 10 + c.Uint64N(40)
 		}
+	case *SetVersion:
+		b.To = c.Uint64N(3)
 	case *Restore:
 		c.fitRestore(b)
 	case *Finish, *Cron, *Sweep:

@@ -1,6 +1,10 @@
 package machine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 type (
 	// SessionID names a session for ever: incarnation (20 bits) | counter (43 bits). 0 is
@@ -64,6 +68,7 @@ const (
 	OpLend         Op = 48 // body Lend
 	OpBounds       Op = 50 // body Bounds
 	OpRestore      Op = 51 // body Restore
+	OpVersion      Op = 60 // body SetVersion
 )
 
 // Cmd is one command. Session, Seq make it unique: whatever copies of it are
@@ -129,12 +134,17 @@ type Stamp struct {
 	// Wall is the leader's wall clock, Unix ns: for schedules only, never for leases, because
 	// it may be set to any time at any moment.
 	Wall int64
+
+	// Version is the cluster version that the leader had applied when it wrote the entry; 0 is
+	// written as 1. It is the first byte of the entry, so a build that is too old stops there.
+	// It does not select the rules: the version in the state does.
+	Version uint8
 }
 
 // AppendEntry appends the payload of one raft entry: the stamp, then each encoded
 // command with its length in front.
 func AppendEntry(b []byte, s Stamp, cmds [][]byte) []byte {
-	b = append(b, entryVersion)
+	b = append(b, max(s.Version, version.First))
 	c := coder{b: b}
 	s.fields(&c)
 	b = binary.AppendUvarint(c.b, uint64(len(cmds)))
@@ -144,10 +154,6 @@ func AppendEntry(b []byte, s Stamp, cmds [][]byte) []byte {
 	}
 	return b
 }
-
-// entryVersion is the first byte of an entry. A replica that does not know it stops,
-// since it could not say what the entry does.
-const entryVersion = 1
 
 func (s *Stamp) fields(k *coder) {
 	k.u64(&s.Proposer)
@@ -160,7 +166,7 @@ func (s *Stamp) fields(k *coder) {
 // read is not checked here: whoever sent a malformed one is answered, and the others of
 // its entry are carried out.
 func DecodeEntry(b []byte) (s Stamp, cmds [][]byte, err error) {
-	if err := written(b, entryVersion); err != nil {
+	if s.Version, err = VersionOf(b); err != nil {
 		return s, nil, err
 	}
 	c := coder{b: b[1:], reading: true}

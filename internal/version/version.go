@@ -1,0 +1,20 @@
+// Package version lists the cluster versions.
+//
+// The cluster version is one number in the replicated state. It selects the rules of the state
+// machine and the formats of log entries, snapshots and backups. A build can run every version
+// from [First] to [Newest], and Newest is called its build level. The rules and readers of a
+// released version are never changed or removed.
+package version
+
+const (
+	// First is the version of the first release, and of any state that names no version.
+	First = 1
+
+	// TaggedSnapshots gives each section of a snapshot a tag, and starts log entries and snapshots
+	// with the cluster version. Builds of level 1 cannot read either and cannot connect.
+	// This version is unreleased, so changes to the state machine are still added to it.
+	TaggedSnapshots = 2
+
+	// Newest is the highest cluster version that this build can run.
+	Newest = TaggedSnapshots
+)
