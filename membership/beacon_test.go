@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/netns"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -139,8 +140,9 @@ func TestOnlyWhatANodeOfThisClusterSaysIsABeacon(t *testing.T) {
 	})
 }
 
-// The real thing, where the machine has a network that hears its own multicast.
-func TestBeaconsAreHeardOnARealNetwork(t *testing.T) {
+func TestBeaconsAreHeardOnARealNetwork(t *testing.T) { netns.Run(t, beaconsAreHeard) }
+
+func beaconsAreHeard(t *testing.T) {
 	a, b := newMulticast(), newMulticast()
 	defer a.Close()
 	heard := make(chan string, 100)
@@ -156,10 +158,8 @@ func TestBeaconsAreHeardOnARealNetwork(t *testing.T) {
 			heard <- string(buf[:n])
 		}
 	})
-	if err := b.Send([]byte("b")); err != nil {
-		t.Skipf("there is no network here that hears its own multicast: %v", err)
-	}
-	timeout := time.After(5 * time.Second)
+	require.NoError(t, b.Send([]byte("b")))
+	timeout := time.After(time.Minute)
 	for {
 		require.NoError(t, a.Send([]byte("a")))
 		select {
@@ -167,12 +167,12 @@ func TestBeaconsAreHeardOnARealNetwork(t *testing.T) {
 			if one == "a" {
 				addr, err := LANAddr()
 				require.NoError(t, err)
-				require.False(t, addr.IsLoopback())
+				require.Equal(t, netns.Addr, addr)
 				return
 			}
 		case <-time.After(50 * time.Millisecond):
 		case <-timeout:
-			t.Skip("this machine does not hear what it multicasts")
+			t.Fatal("no beacon was heard")
 		}
 	}
 }

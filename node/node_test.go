@@ -20,6 +20,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/netns"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
@@ -255,41 +256,13 @@ func TestAClosedNodeAnswersEveryCallAtOnce(t *testing.T) {
 
 // Nothing but a secret in common, as on the laptops of a workshop.
 func TestNodesOnOneNetworkNeedNoAddresses(t *testing.T) {
-	if err := multicasts(); err != nil {
-		t.Skipf("there is no network here that hears its own multicast: %v", err)
-	}
-	secret := fmt.Sprint("a secret of this run alone ", rand.Uint64()) // others may run this test on the same network
-	nodes, _ := real(t, 3, func(_ int, c *node.Config) {
-		c.Listen, c.Join, c.Secret = "0.0.0.0:0", []string{"lan://"}, secret
+	netns.Run(t, func(t *testing.T) {
+		nodes, _ := real(t, 3, func(_ int, c *node.Config) {
+			c.Listen, c.Join = "0.0.0.0:0", []string{"lan://"}
+		})
+		_, err := nodes[1].KV("").Put(t.Context(), "k", []byte("v"))
+		require.NoError(t, err)
 	})
-	_, err := nodes[1].KV("").Put(t.Context(), "k", []byte("v"))
-	require.NoError(t, err)
-}
-
-// multicasts says why this machine does not hear what it multicasts, as in some containers.
-func multicasts() error {
-	if _, err := membership.LANAddr(); err != nil {
-		return err
-	}
-	group := &net.UDPAddr{IP: net.IPv4(239, 77, 66, 2), Port: 10_000 + rand.IntN(20_000)}
-	in, err := net.ListenMulticastUDP("udp4", nil, group)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := net.DialUDP("udp4", nil, group)
-	if err != nil {
-		return err
-	}
-	defer out.Close()
-	if _, err := out.Write([]byte("x")); err != nil {
-		return err
-	}
-	if err := in.SetReadDeadline(time.Now().Add(2 * time.Second)); err != nil {
-		return err
-	}
-	_, _, err = in.ReadFromUDPAddrPort(make([]byte, 1))
-	return err
 }
 
 func TestANodeThatLeavesAtOnceBlamesNoStartBefore(t *testing.T) {

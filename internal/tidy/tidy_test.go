@@ -24,6 +24,7 @@ var floors = map[string][]string{
 	"internal/wire":     {},
 	"internal/seam":     {"internal/vfs"},
 	"internal/hostile":  {},
+	"internal/netns":    {},
 	"internal/turns":    {},
 	"internal/history":  {"consensus"}, // and nothing stands on it but tests
 	"internal/wal":      {"internal/vfs"},
