@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -104,13 +106,13 @@ func (r *Replica) observe(rd *raft.Ready) (lost bool) {
 func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 	switch {
 	case m.GetTo() == raft.LocalAppendThread:
+		m.Responses = slices.DeleteFunc(m.Responses, forNobody)
 		r.flight.launch(m)
 		r.explain(m.GetResponses())
 		r.restored = max(r.restored, m.GetSnapshot().GetMetadata().GetIndex())
 		w.Append = append(w.Append, m)
 	case m.GetTo() == raft.LocalApplyThread:
 		w.Apply = append(w.Apply, m)
-	case m.GetTo() == raft.None: // the answer to adopt's heartbeat
 	// A follower that is taken for the leader would pass a read round on in the name of who asked. Peers
 	// believe nobody who speaks for another, and who asked asks again.
 	case m.GetFrom() != r.id:

@@ -13,10 +13,10 @@ import (
 // has one index and one term wherever it is (Raft, section 5.3), so who has that entry
 // knows that its own log is committed up to there, too.
 
-// hint is what refusals have told since there was a leader.
+// hint is the highest committed entry that refusals have named since there was a leader.
 type hint struct {
-	commit uint64
-	ticks  int // without a leader since the first
+	index, term uint64
+	ticks       int // without a leader since the first refusal
 }
 
 // explain adds to the refusals among responses up to where the log is committed here. That
@@ -39,33 +39,45 @@ func refuses(m *raftpb.Message) bool {
 	return m.GetReject() && (t == raftpb.MsgVoteResp || t == raftpb.MsgPreVoteResp)
 }
 
-// heed notes what a refusal tells, if this replica has that entry. If it lacks it, others
-// have more of the log, and it is for them to be elected.
+// heed records the entry that a refusal names, if it is on the disk. A replica that lacks it leaves
+// the election to those with a longer log. The disk only selects among hints: raft may have replaced
+// the entry in memory already, so adopt has raft compare it again.
+//
+// Raft must have accepted m. This replica's term is then at least the one in which the entry was
+// committed, so every leader that it still answers has the entry.
 func (r *Replica) heed(m *raftpb.Message) {
-	if !refuses(m) || m.GetCommit() <= r.hint.commit {
+	if !refuses(m) || m.GetCommit() <= r.hint.index {
 		return
 	}
 	if term, err := r.log.Term(m.GetCommit()); err == nil && term == m.GetLogTerm() {
-		r.hint.commit = m.GetCommit()
+		r.hint.index, r.hint.term = m.GetCommit(), term
 	}
 }
 
-// adopt takes a hint after an election timeout without a leader: before, whoever stands may
-// still be elected in spite of a refusal, and this would end its candidacy. Raft learns what
-// is committed only by the heartbeat of a leader: this one is from nobody.
+// adopt commits up to the hint after an election timeout without a leader. Doing so earlier could end
+// a candidacy that would succeed despite the refusal.
+//
+// The hint reaches raft as an empty append from nobody, because raft commits on an append only if its
+// own log has that index and term. A heartbeat would commit whatever entry is at the index.
 func (r *Replica) adopt() {
-	if r.hint.commit == 0 {
+	if r.hint.index == 0 {
 		return
 	}
 	s := r.raw.BasicStatus()
-	if s.Lead != raft.None || r.hint.commit <= s.GetCommit() {
+	if s.Lead != raft.None || r.hint.index <= s.GetCommit() {
 		r.hint = hint{}
 		return
 	}
 	if r.hint.ticks++; r.hint.ticks < r.patience {
 		return
 	}
-	// Of the own term: it is taken.
-	_ = r.raw.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: new(r.id), Term: new(s.GetTerm()), Commit: new(r.hint.commit)})
+	// Raft returns no error for an append of its own term. dispatch drops the response.
+	_ = r.raw.Step(&raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), To: new(r.id), Term: new(s.GetTerm()),
+		Index: new(r.hint.index), LogTerm: new(r.hint.term), Commit: new(r.hint.index),
+	})
 	r.hint = hint{}
 }
+
+// forNobody reports whether m answers a message that was stepped without a sender.
+func forNobody(m *raftpb.Message) bool { return m.GetTo() == raft.None }

@@ -249,6 +249,9 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 			return nil
 		}
 	}
+	if err := r.raw.Step(m); err != nil {
+		return err
+	}
 	r.heed(m)
-	return r.raw.Step(m)
+	return nil
 }
