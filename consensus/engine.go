@@ -33,6 +33,8 @@ type Engine struct {
 
 	told atomic.Pointer[seating] // the seats, as a voter told a node outside the group; nil before
 
+	reported atomic.Pointer[quorumReport] // the last answer to the health check; nil before
+
 	entry sync.Mutex // held while the replica is opened
 
 	mu      sync.Mutex    // guards what follows
@@ -82,6 +84,7 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	e.wg.Go(func() { e.live(e.ctx) })
 	e.wg.Go(func() { e.client.run(e.ctx) })
 	e.wg.Go(func() { e.mind(e.ctx) })
+	e.wg.Go(func() { e.checkHealth(e.ctx) })
 	return e, nil
 }
 
@@ -110,6 +113,7 @@ func (e *Engine) handle() {
 	e.founder.handle(t)
 	e.handleSeats(t)
 	t.Answer(methodLeader, e.answerLeader)
+	t.Answer(methodHealth, e.answerHealth)
 	t.Answer(methodGlance, e.answerGlance)
 	t.Handle(transport.ClassRaftCtl, e.serveRaft)
 	t.Handle(transport.ClassRaftLog, e.serveRaft)
@@ -323,7 +327,10 @@ func (e *Engine) unready(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	return noQuorum(ctx, "ready", e.why())
+	if why := e.why(); why != nil {
+		return noQuorum(ctx, "ready", why)
+	}
+	return &endedError{what: "ready", instead: e.unreadyReason(), cause: context.Cause(ctx), ctx: ctx.Err()}
 }
 
 // Resign hands the raft leadership to the most current other voter and returns when

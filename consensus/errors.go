@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,15 +70,16 @@ func (e *CompactedError) Is(target error) bool { return target == ErrCompacted }
 // the cause that the caller gave to the context, and the context's own error: callers test for any
 // of them, and none may hide another.
 type endedError struct {
-	what  string
-	why   error
-	cause error
-	ctx   error
+	what    string
+	why     error
+	instead string // what was waited for, if it was not a quorum; may be ""
+	cause   error
+	ctx     error
 }
 
 // Error leaves out the context's own error, of which the cause says the same or more.
 func (e *endedError) Error() string {
-	s := "nothing has happened" // and no quorum was missing
+	s := cmp.Or(e.instead, "nothing has happened") // and no quorum was missing
 	if e.why != nil {
 		s = fmt.Sprintf("%v (%s)", ErrNoQuorum, e.why)
 	}

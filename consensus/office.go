@@ -217,6 +217,7 @@ func (v *voter) leaveOffice() {
 func (v *voter) publish() {
 	l := &v.loop
 	now := &view{leader: l.lead, term: l.rep.Term(), elected: l.role == raft.StateLeader}
+	now.leaderSilent = !now.elected && l.silent >= 2*v.pace.Election
 	v.followers(now)
 	v.view.Store(now)
 }

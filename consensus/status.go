@@ -1,9 +1,15 @@
 package consensus
 
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
 // Status is what a node knows without asking anybody.
 type Status struct {
-	Leader  string // "" while none is known
-	Term    uint64 // of that leader
+	Leader  string // "" while this node is in touch with none, directly or through another voter
+	Term    uint64 // of that leader; without one, the highest term that this node knows
 	Founder string // who proposed the cluster; "" before the founding
 
 	// Voters are in the order of their raft ids. While one is replaced the old and the new one
@@ -13,8 +19,9 @@ type Status struct {
 	// Standbys follow the log without a vote, ready to replace a voter.
 	Standbys []string
 
-	// Tolerates is how many voters may fail before calls wait: at the leader of those that run
-	// now, as far as it sees, elsewhere of all.
+	// Tolerates is how many more voters may fail before calls wait, and 0 without a Leader. The
+	// leader counts the voters that follow it. Other nodes repeat its count, which is a few seconds
+	// old at most; until they have it they count the voters that gossip shows as running.
 	Tolerates int
 
 	Applied uint64            // index of the last entry applied here; 0 without a replica
@@ -31,24 +38,79 @@ type Status struct {
 // Status returns this node's view of the consensus. It does not block on anything
 // remote.
 func (e *Engine) Status() Status {
-	s := Status{Voters: e.voterNames(), Standbys: e.standbyNames(), DiskFull: e.diskFull(), Err: e.Err()}
+	s := e.quorumStatus()
+	s.DiskFull, s.Err = e.diskFull(), e.Err()
 	if g := e.founder.genesis(); g != nil {
 		s.Founder = nameOf(g, g.Founder)
 	}
-	s.Term, s.Leader, _ = e.client.compass.read()
-	halves := [][]string{s.Voters}
 	if v := e.replica(); v != nil {
-		v.status(&s)
+		v.mu.RLock()
+		defer v.mu.RUnlock()
+		s.Applied, s.Hash = v.machine.Applied(), v.machine.Hash()
 	}
-	if v := e.member(); v != nil {
-		halves = v.halves()
+	return s
+}
+
+// quorumStatus returns the fields of Status that describe the leader and the voters. It does not
+// wait for the state machine.
+func (e *Engine) quorumStatus() Status {
+	s := Status{Voters: e.voterNames(), Standbys: e.standbyNames()}
+	s.Term, _, _ = e.client.compass.read()
+	follows := false
+	if v := e.replica(); v != nil {
+		follows = v.leadership(&s)
+	}
+	member := e.member()
+	// A working replica notices the loss of its leader before a direct link to that leader does.
+	if l := e.client.remoteLink(); !follows && l != nil && (l.relayed || member == nil || member.quiet.Load()) {
+		if term, leader := l.leader(); leader != "" {
+			s.Term, s.Leader = term, leader
+		}
+	}
+	if s.Leader == "" || e.ctx.Err() != nil {
+		s.Leader, s.Lag = "", nil
+		return s
+	}
+	if r := e.reported.Load(); r.describes(&s) {
+		s.Tolerates = r.tolerates
+		if member == nil || !follows {
+			s.Voters, s.Standbys = slices.Clone(r.voters), slices.Clone(r.standbys)
+		}
+		return s
+	}
+	halves := [][]string{s.Voters}
+	if member != nil {
+		halves = member.halves()
+	}
+	counted := s
+	if s.Lag == nil {
+		counted.Lag = e.runningVoters()
 	}
 	s.Tolerates = len(s.Voters)
 	// While voters are replaced a majority of each half is needed, so that the weaker one counts.
 	for _, half := range halves {
-		s.Tolerates = min(s.Tolerates, s.spare(half))
+		s.Tolerates = min(s.Tolerates, counted.spare(half))
 	}
 	return s
+}
+
+// runningVoters returns, in the form of Status.Lag, the nodes that gossip shows with a running
+// replica under the raft id of their seat.
+func (e *Engine) runningVoters() map[string]uint64 {
+	running := map[string]uint64{}
+	if v := e.replica(); v != nil && !v.quiet.Load() {
+		running[e.cfg.Name] = 0
+	}
+	cluster, seats := clusterTag(e.hash()), e.voterSeats()
+	for _, p := range e.cfg.Roster.Peers() {
+		// A node that has just bootstrapped may not have announced its cluster yet.
+		foreign := p.Phase == PhaseFormed && p.Cluster != cluster
+		wiped := p.RaftID != 0 && slices.ContainsFunc(seats, func(s machine.Seat) bool { return s.Name == p.Name && s.ID != p.RaftID })
+		if !p.Dead && !p.Sick && !foreign && !wiped {
+			running[p.Name] = 0
+		}
+	}
+	return running
 }
 
 // spare returns how many of these voters may fail and leave a majority of them running.
@@ -62,21 +124,42 @@ func (s *Status) spare(voters []string) int {
 	return max(0, up-len(voters)/2-1)
 }
 
-// status fills in what the replica knows. Its word on the leader replaces that of the compass,
-// which keeps the last name until there is another one: raft knows when nobody leads.
-func (v *voter) status(s *Status) {
+// leadership fills in the term, and the leader if this replica leads or follows one, which it
+// reports. Raft's own answer is not enough: a learner never campaigns and a silenced replica gets no
+// ticks, so both keep their last leader forever.
+func (v *voter) leadership(s *Status) bool {
 	view := v.view.Load()
-	s.Term, s.Leader = view.term, ""
+	s.Term = max(s.Term, view.term)
+	// Heartbeats may arrive while nothing that this node sends gets through.
+	unheard := !view.elected && v.deaf.Load() && !v.behind.Load() && !v.engine.client.linked()
+	if v.quiet.Load() || view.leaderSilent || unheard {
+		return false
+	}
 	if s.Leader = v.peers.name(view.leader); view.leader == v.id {
 		s.Leader = v.engine.cfg.Name
 	}
-	if view.elected || len(view.lag) > 0 {
+	if s.Leader == "" {
+		return false
+	}
+	s.Term = view.term
+	if view.elected {
 		s.Lag = map[string]uint64{}
+		for id, lag := range view.lag {
+			s.Lag[v.peers.name(id)] = lag
+		}
 	}
-	for id, lag := range view.lag {
-		s.Lag[v.peers.name(id)] = lag
+	return true
+}
+
+// unreadyReason says why the replica of this node is not current although a leader takes its calls.
+func (e *Engine) unreadyReason() string {
+	switch v := e.replica(); {
+	case e.diskFull():
+		return "the disk of this node is full"
+	case v != nil && v.quiet.Load():
+		return "the disk of this node does not respond"
+	case v != nil && v.deaf.Load() && !v.behind.Load():
+		return "the replica of this node does not reach the leader"
 	}
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	s.Applied, s.Hash = v.machine.Applied(), v.machine.Hash()
+	return "the replica of this node has not caught up with the leader"
 }

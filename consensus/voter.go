@@ -131,6 +131,8 @@ type view struct {
 	commit  uint64
 	busy    bool   // a change of the group is under way
 	match   uint64 // all voters have the log up to here; at the leader
+
+	leaderSilent bool // at a follower: nothing came from a leader for the longest election timeout
 }
 
 // standing is how far a member of the group follows its leader.

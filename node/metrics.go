@@ -18,19 +18,18 @@ type metric[T any] struct {
 }
 
 var nodeMetrics = []metric[*Report]{
-	{"gauge", "clatter_raft_leader_known", "1 while this node knows a raft leader.", func(r *Report) float64 { return truth(r.Raft.Leader != "") }},
+	{"gauge", "clatter_raft_leader_known", "1 while this node is in touch with a raft leader.", func(r *Report) float64 { return truth(r.Raft.Leader != "") }},
 	{"gauge", "clatter_raft_leads", "1 on the node that leads the raft.", func(r *Report) float64 { return truth(r.Raft.Leader == r.Node) }},
 	{"counter", "clatter_raft_term_total", "Raft's term, which grows with every election.", func(r *Report) float64 { return float64(r.Raft.Term) }},
 	{"gauge", "clatter_raft_voters", "Nodes that vote.", func(r *Report) float64 { return float64(len(r.Raft.Voters)) }},
-	{"gauge", "clatter_raft_standbys", "Nodes that are ready to take the seat of a voter.", func(r *Report) float64 { return float64(len(r.Raft.Standbys)) }},
-	{"gauge", "clatter_raft_tolerates", "Voters that may fail before calls wait. The leader alone counts those that have failed already.", func(r *Report) float64 { return float64(r.Raft.Tolerates) }},
+	{"gauge", "clatter_raft_standbys", "Nodes that hold a standby slot, running or not.", func(r *Report) float64 { return float64(len(r.Raft.Standbys)) }},
+	{"gauge", "clatter_raft_tolerates", "Further voters that may fail before calls wait; 0 while no leader is known.", func(r *Report) float64 { return float64(r.Raft.Tolerates) }},
 	{"counter", "clatter_raft_applied_total", "Log entries applied by the replica of this node, which may have none.", func(r *Report) float64 { return float64(r.Raft.Applied) }},
 	{"gauge", "clatter_raft_replica_failed", "1 when the replica of this node has ended for good, as on a damaged disk.", func(r *Report) float64 { return truth(r.Err != "") }},
 	{"gauge", "clatter_raft_disk_full", "1 while the log, or a snapshot, finds no space on the disk of this node.", func(r *Report) float64 { return truth(r.Raft.DiskFull) }},
 }
 
 var stateMetrics = []metric[*State]{
-	{"gauge", "clatter_state_stale", "1 while no quorum is in reach: what the cluster shares was so before.", func(s *State) float64 { return truth(s.Stale) }},
 	{"counter", "clatter_clock_seconds_total", "Cluster time, which stands while there is no quorum.", func(s *State) float64 { return s.Clock.Seconds() }},
 	{"gauge", "clatter_locks", "Locks that somebody has or waits for.", func(s *State) float64 { return float64(s.Locks.Used) }},
 	{"gauge", "clatter_semaphores", "Semaphores that somebody has permits of or waits for.", func(s *State) float64 { return float64(s.Semaphores.Used) }},
@@ -66,6 +65,8 @@ func (r *Report) metrics() []byte {
 	for _, name := range slices.Sorted(maps.Keys(r.Raft.Lag)) {
 		t.sample(float64(r.Raft.Lag[name]), "follower", name)
 	}
+	t.family("gauge", "clatter_state_stale", "1 while no quorum is in reach: the metrics of the shared state are old or absent.")
+	t.sample(truth(r.State == nil || r.State.Stale))
 	if r.State != nil {
 		r.State.metrics(&t)
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -76,36 +77,64 @@ const (
 )
 
 // Report sums everything up. Its State is at most a second old, unless it says that it is
-// stale. It takes less than a millisecond of this node's replica, or of a voter if there is
-// none here. When nobody answers for two seconds the error Is [consensus.ErrNoQuorum] and the
-// report is complete but for its State. After Close the error is [consensus.ErrClosed].
+// stale. It takes less than a millisecond of this node's replica, or of the leader's if this node
+// has no current one. When nobody answers for two seconds the error Is [consensus.ErrNoQuorum] and
+// the report is complete but for its State. After Close the error is [consensus.ErrClosed].
 func (a *Admin) Report(ctx context.Context) (Report, error) {
 	n := a.node
 	status, err := n.Status(ctx)
 	if err != nil {
 		return Report{}, err
 	}
+	state, err := n.currentState(ctx, status)
+	if err != nil && ctx.Err() == nil {
+		state, err = n.lastState(ctx) // old news is better than none
+	}
+	// Reading the state takes seconds during an outage, which the status may show by now.
+	if later, err := n.Status(ctx); err == nil {
+		status = later
+	}
 	// Copies that are never nil: a list without elements must not be null in JSON.
 	status.Voters, status.Standbys = append([]string{}, status.Voters...), append([]string{}, status.Standbys...)
-	r := Report{Time: time.Now(), Cluster: n.cluster, Node: n.name, Addr: n.Addr(), Raft: status}
+	r := Report{Time: time.Now(), Cluster: n.cluster, Node: n.name, Addr: n.Addr(), Raft: status, State: state}
 	if status.Err != nil {
 		r.Err = status.Err.Error()
 	}
 	members := slices.Collect(n.Members())
 	r.Members = Excerpt[membership.Member]{len(members), len(members), members[:min(len(members), maxMembers)]}
-	if r.State, err = n.state(ctx, reportWait); err != nil && ctx.Err() == nil {
-		r.State, err = n.state(ctx, consensus.AnyAge) // old news is better than none
-	}
 	if err != nil {
 		return r, fmt.Errorf("report of %s: %w", n.name, err)
 	}
 	return r, nil
 }
 
-// state reads what is at most so old.
-func (n *Node) state(ctx context.Context, age time.Duration) (*State, error) {
+// currentState reads a state that is at most reportWait old. A node that has a leader but no
+// current replica asks that leader: the state is stale only when no quorum is in reach.
+func (n *Node) currentState(ctx context.Context, status Status) (*State, error) {
 	ctx, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
+	if status.Leader == "" || status.Applied > 0 {
+		s, err := n.state(ctx, reportWait)
+		if status.Leader == "" || !errors.Is(err, consensus.ErrStale) {
+			return s, err
+		}
+	}
+	return n.state(ctx, 0)
+}
+
+// lastState reads a state of any age, and marks it as stale.
+func (n *Node) lastState(ctx context.Context) (*State, error) {
+	ctx, cancel := context.WithTimeout(ctx, reportWait)
+	defer cancel()
+	s, err := n.state(ctx, consensus.AnyAge)
+	if err == nil {
+		s.Stale = true
+	}
+	return s, err
+}
+
+// state reads what is at most so old. An age of 0 makes the read linearizable.
+func (n *Node) state(ctx context.Context, age time.Duration) (*State, error) {
 	res, err := n.engine.Client().QueryStale(ctx, &machine.Query{Kind: machine.QuerySummary}, consensus.Staleness{MaxAge: age})
 	if err != nil {
 		return nil, err
@@ -114,9 +143,7 @@ func (n *Node) state(ctx context.Context, age time.Duration) (*State, error) {
 	if err := decoded(res, &all); err != nil {
 		return nil, err
 	}
-	s := stateOf(&all)
-	s.Stale = age > reportWait
-	return s, nil
+	return stateOf(&all), nil
 }
 
 // stateOf knows which names are those of locks by their place: they come in the order of the

@@ -1,0 +1,140 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/clatter-go/clatter/transport"
+)
+
+const (
+	// methodHealth takes the genesis hash, as a seat request for id 0, and answers a quorumReport.
+	// A build that lacks the method refuses it, which still shows that the node is there.
+	methodHealth = "consensus/health"
+
+	healthEvery = 2 * time.Second
+	// healthValid is how long an answer is used. It outlasts one failed check.
+	healthValid = 3 * healthEvery
+)
+
+// quorumReport is the leader's view of the voters, as a node that does not lead has received it.
+type quorumReport struct {
+	received  time.Time
+	term      uint64
+	leader    string // "" if the sender is in touch with none
+	tolerates int
+	voters    []string
+	standbys  []string
+}
+
+// describes reports whether r is a recent report about the leader that s names. r may be nil.
+func (r *quorumReport) describes(s *Status) bool {
+	return r != nil && r.term == s.Term && r.leader == s.Leader && time.Since(r.received) < healthValid
+}
+
+// checkHealth keeps Status true on a node that does not lead, until ctx ends. It sends one small
+// request over the client's route to the leader every healthEvery, which touches neither the log
+// nor the disk. Without it an idle link would outlive its leader until the connection times out.
+func (e *Engine) checkHealth(ctx context.Context) {
+	for {
+		_, _, hintChanged := e.client.compass.read()
+		if await(ctx, healthEvery, hintChanged, nil) {
+			// A new leader needs a moment to hear from its followers.
+			_ = pause(ctx, e.cfg.Pace.election())
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		// If the replica stops, these are the last seats that this node knows.
+		if v := e.member(); v != nil && !v.quiet.Load() && !v.deaf.Load() {
+			e.told.Store(v.seats.Load())
+		}
+		if l := e.client.remoteLink(); l != nil {
+			e.checkLink(ctx, l)
+		}
+	}
+}
+
+// checkLink asks the node at the other end of l for a report. If that node is silent, l is examined
+// like a link that owes answers, and ends unless the node responds.
+func (e *Engine) checkLink(ctx context.Context, l *remote) {
+	ask, cancel := context.WithTimeout(ctx, max(askTimeout, e.cfg.Pace.election()))
+	defer cancel()
+	b, err := e.cfg.Transport.Call(ask, l.name, methodHealth, e.seatRequest(0))
+	if err != nil {
+		if _, answered := errors.AsType[*transport.RemoteError](err); !answered && ctx.Err() == nil {
+			e.client.doubt(ctx, l)
+		}
+		return
+	}
+	if r, err := readQuorumReport(b); err == nil {
+		r.received = time.Now()
+		e.client.compass.learn(r.term, r.leader)
+		e.reported.Store(r)
+	}
+}
+
+// answerHealth is asked of the leader, or of the voter that relays the caller's link.
+func (e *Engine) answerHealth(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	if _, err := e.seatRequested(req); err != nil {
+		return nil, err
+	}
+	s := e.quorumStatus()
+	return appendQuorumReport(nil, &quorumReport{term: s.Term, leader: s.Leader, tolerates: s.Tolerates, voters: s.Voters, standbys: s.Standbys}), nil
+}
+
+// appendQuorumReport writes term | tolerates | leader | voters | standbys. A name and a list have
+// their length in front. Readers ignore appended bytes.
+func appendQuorumReport(b []byte, r *quorumReport) []byte {
+	b = binary.AppendUvarint(b, r.term)
+	b = binary.AppendUvarint(b, uint64(r.tolerates))
+	b = append(binary.AppendUvarint(b, uint64(len(r.leader))), r.leader...)
+	for _, names := range [][]string{r.voters, r.standbys} {
+		b = binary.AppendUvarint(b, uint64(len(names)))
+		for _, name := range names {
+			b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
+		}
+	}
+	return b
+}
+
+func readQuorumReport(b []byte) (*quorumReport, error) {
+	p := parser{b: b}
+	term, tolerates := p.number(), p.number()
+	r := &quorumReport{term: term, leader: string(p.body())}
+	for _, names := range []*[]string{&r.voters, &r.standbys} {
+		for n := p.number(); n > 0 && !p.bad; n-- {
+			name := p.body()
+			p.bad = p.bad || len(name) == 0
+			*names = append(*names, string(name))
+		}
+	}
+	if p.bad || tolerates > uint64(len(r.voters)) {
+		return nil, errMalformed
+	}
+	r.tolerates = int(tolerates)
+	return r, nil
+}
+
+// remoteLink returns the link to a leader on another node, or nil.
+func (c *Client) remoteLink() *remote {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l, _ := c.link.(*remote)
+	return l
+}
+
+// leader returns the leader that has welcomed l. The welcome of a relayed link has only the term, so
+// the name is "" until a hint about that term has arrived.
+func (l *remote) leader() (term uint64, name string) {
+	term = l.term.Load()
+	if !l.relayed {
+		return term, l.name
+	}
+	if hinted, name, _ := l.client.compass.read(); hinted == term && name != l.client.engine.cfg.Name {
+		return term, name
+	}
+	return term, ""
+}
