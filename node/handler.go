@@ -20,7 +20,7 @@ const probeTime = 900 * time.Millisecond
 //
 //	mux.Handle("/clatter/", http.StripPrefix("/clatter", n.Handler()))
 //
-// It serves, by GET:
+// It serves, by GET and HEAD:
 //
 //	/livez    200 until Close. Without a quorum, too: a restart would only lose what lives.
 //	/readyz   200 while [Node.Ready] is nil within 0.9 s, else 503 with the reason. It is for
@@ -31,6 +31,7 @@ const probeTime = 900 * time.Millisecond
 //	/metrics  numbers in the text format of Prometheus 0.0.4; see below
 //	/report   [Report] as JSON, also without a quorum: then state is null or stale
 //	/events   [Node.Events] as server-sent events: event is the kind, data the member as JSON.
+//	          A comment line every 15 s keeps an idle stream open through proxies.
 //	          It ends with the request or the node, so http.Server.Shutdown waits for it in vain
 //
 // What the cluster shares is the same number on every node: graph the max of them, not the
@@ -72,7 +73,8 @@ func answerProbe(w http.ResponseWriter, err error) {
 // reported makes a report, and answers itself if there is none at all.
 func (n *Node) reported(w http.ResponseWriter, r *http.Request) (Report, bool) {
 	report, err := n.Admin().Report(r.Context())
-	if err != nil && !errors.Is(err, consensus.ErrNoQuorum) { // without a quorum it has all that is known here
+	// A report without a state has all that is known here.
+	if err != nil && (report.Node == "" || errors.Is(err, consensus.ErrClosed)) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return report, false
 	}
@@ -91,31 +93,5 @@ func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	if report, ok := n.reported(w, r); ok {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		_, _ = w.Write(report.metrics())
-	}
-}
-
-// takenWithin is how long a page has for one event. One that does not read would otherwise keep a
-// goroutine for ever, also after Close.
-const takenWithin = 30 * time.Second
-
-// serveEvents ends with the request, or when the node closes. A browser then asks again, and
-// begins with what there is.
-func (n *Node) serveEvents(w http.ResponseWriter, r *http.Request) {
-	out := http.NewResponseController(w)
-	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("Cache-Control", "no-store")
-	for e, err := range n.Events(r.Context()) {
-		if err != nil {
-			return
-		}
-		data, err := json.Marshal(e.Member)
-		if err != nil {
-			return
-		}
-		_ = out.SetWriteDeadline(time.Now().Add(takenWithin))
-		if _, err := fmt.Fprintf(w, "event: %v\ndata: %s\n\n", e.Kind, data); err != nil || out.Flush() != nil {
-			return
-		}
-		_ = out.SetWriteDeadline(time.Time{}) // the server's own is for answers that end
 	}
 }
