@@ -99,6 +99,10 @@ const exchangeTimeout = 3 * time.Second
 // six, until the next exchange of states; with 8 one in 100 000.
 const retransmit = 8
 
+// uncounted is the most that memberlist adds to a packet that it has filled to UDPBufferSize:
+// 5 bytes of checksum on gossip, or 2 bytes of length on a probe that carries gossip.
+const uncounted = 5
+
 // check finds all that is wrong at once and returns the sources that Join and
 // Discover name.
 func (c *Config) check() ([]*source, error) {
@@ -144,8 +148,7 @@ func gossipConfig(name string, t tuning, p *port, g *gossip, l *logs) *memberlis
 	// cluster it costs next to nothing.
 	c.PushPullInterval /= 2
 	c.TCPTimeout = exchangeTimeout
-	// memberlist fills packets up to this, so the seal must be counted off.
-	c.UDPBufferSize = transport.MaxPacket
+	c.UDPBufferSize = transport.MaxPacket - uncounted
 	// Compressed and encrypted together leak what is said through its length, and the packets
 	// are small.
 	c.EnableCompression = false
