@@ -35,6 +35,10 @@ var claims = map[string]func(t *testing.T, fsys vfs.FS, dir string){
 func TestFileSystemsConform(t *testing.T) {
 	for name, claim := range claims {
 		t.Run("OS/"+name, func(t *testing.T) { claim(t, vfs.OS(), t.TempDir()) })
+		t.Run("Confined/"+name, func(t *testing.T) {
+			dir := t.TempDir()
+			claim(t, confine(t, dir), dir)
+		})
 		t.Run("Mem/"+name, func(t *testing.T) {
 			mem := vfs.NewMem()
 			require.NoError(t, mem.MkdirAll("/tmp/test"))

@@ -14,7 +14,7 @@ const (
 	dirMode  = 0o700
 )
 
-// OS returns the file system of the operating system.
+// OS returns the file system of the operating system. It follows links: see [Confine].
 func OS() FS { return osFS{} }
 
 // IsFull reports whether err says that the disk or the user's share of it is full.

@@ -1,5 +1,6 @@
 // Package vfs is the file system as clatter's storage sees it: [OS] is the real one,
 // [Mem] is one in memory that loses power, tears writes, fills up, fails and hangs.
+// [Confine] restricts the real one to a directory; all storage goes through that.
 //
 // The interface is small on purpose: whatever is not here need not be simulated, and
 // whatever storage does can be crashed at each single operation.
@@ -89,7 +90,7 @@ type File interface {
 
 // ReadFile returns the whole file.
 func ReadFile(fsys FS, name string) ([]byte, error) {
-	f, err := fsys.Open(name)
+	f, err := OpenToRead(fsys, name)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func reserve(fsys FS, name string, bytes int64) error {
 // What the file had before is overwritten in place: emptied first, it would lose its room.
 func writeSynced(fsys FS, name string, data []byte) (err error) {
 	f, err := fsys.Open(name)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrIrregular) {
 		f, err = fsys.Create(name)
 	}
 	if err != nil {

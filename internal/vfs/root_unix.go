@@ -1,0 +1,25 @@
+//go:build unix
+
+package vfs
+
+import (
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// cautiousOpen keeps open from blocking on a pipe, or adopting a terminal, that has replaced a file
+// since it was checked. Regular files ignore both flags.
+const cautiousOpen = syscall.O_NONBLOCK | syscall.O_NOCTTY
+
+func hardLinks(_ *os.File, info fs.FileInfo) (uint64, error) {
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+		return uint64(stat.Nlink), nil // its width differs by platform
+	}
+	return 1, nil
+}
+
+// heldElsewhere is false: a lock does not keep others from opening the file.
+func heldElsewhere(error) bool { return false }
+
+func syncNames(dir *os.File) error { return dir.Sync() }

@@ -1,0 +1,34 @@
+package vfs
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/windows"
+)
+
+// cautiousOpen is empty: a directory holds no pipes, and os.Root refuses the names of devices.
+const cautiousOpen = 0
+
+func hardLinks(f *os.File, _ fs.FileInfo) (uint64, error) {
+	var info windows.ByHandleFileInformation
+	err := windows.GetFileInformationByHandle(windows.Handle(f.Fd()), &info)
+	return uint64(info.NumberOfLinks), err
+}
+
+// heldElsewhere recognizes a holder that has opened the file without sharing it, as lockFile does.
+func heldElsewhere(err error) bool { return errors.Is(err, errSharing) }
+
+// flock locks the first byte until the file is closed. os.Root cannot open a file without sharing it.
+func flock(f *os.File) error {
+	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
+	err := windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, 1, 0, new(windows.Overlapped))
+	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
+		err = ErrLocked
+	}
+	return withPath("lock", f.Name(), err)
+}
+
+// syncNames has nothing to do: NTFS journals names, and directories cannot be flushed.
+func syncNames(*os.File) error { return nil }
