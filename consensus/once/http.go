@@ -41,6 +41,23 @@ func passes(status int) bool {
 // method, path or body, 413 for a body of more than 1 MiB, 503 without a quorum. What next
 // answers with 408, 409, 412, 425, 429 or from 500 on is passed on and not kept, and so is an answer of
 // more than 1 MiB: the request is served anew when it comes again.
+//
+// # Interrupted requests
+//
+// The context that next sees ends with the request's, and also when the lock of the key is lost
+// or the node stops. If it ends before next returns, the request counts as interrupted: nothing
+// is stored, a status below 400 is replaced by 503, and a retry runs next again. There are two
+// exceptions, in which next has evidently finished and its response is stored:
+//
+//   - It wrote a response and never watched its context (Done, Deadline, or an Err that was not nil).
+//   - It chose a status from 201 to 299 after the context had ended.
+//
+// To let requests finish after their clients have gone, pass Handler a request whose context
+// comes from [context.WithoutCancel].
+//
+// A panic of next reaches the server, and nothing is stored. A body shorter than its
+// Content-Length counts as interrupted. The response is buffered until next returns, and the
+// connection cannot be hijacked: 501, unless next then writes a response of its own.
 func Handler(c Client, caller func(*http.Request) string, next http.Handler, opts ...Option) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c == nil || next == nil {
@@ -53,8 +70,12 @@ func Handler(c Client, caller func(*http.Request) string, next http.Handler, opt
 			return
 		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
-		if err != nil {
+		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 			http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
+			return
+		}
+		if err != nil {
+			http.Error(w, "the request body could not be read", http.StatusBadRequest)
 			return
 		}
 		who := ""
@@ -62,12 +83,18 @@ func Handler(c Client, caller func(*http.Request) string, next http.Handler, opt
 			who = caller(r)
 		}
 		all := append([]Option{NoWait(), Input(fmt.Appendf(nil, "%s %q %s", r.Method, r.URL, body))}, opts...)
+		late := false // the context ended before next returned
 		a, _, err := Do(r.Context(), c, requestKey(who, name), func(ctx context.Context, _ lock.Token) (answer, error) {
-			return serve(ctx, next, r, body)
+			a, err := serve(ctx, next, r, body)
+			late = ended(ctx)
+			return a, err
 		}, all...)
 		if a.Status == 0 {
 			refuse(w, err)
 			return
+		}
+		if late && err != nil && a.Status < 400 { // another caller may have taken the key over
+			a = interruptedAnswer()
 		}
 		a.write(w)
 	})
@@ -91,36 +118,19 @@ func refuse(w http.ResponseWriter, err error) {
 }
 
 func serve(ctx context.Context, next http.Handler, r *http.Request, body []byte) (answer, error) {
-	r = r.Clone(ctx)
+	rec := recorder{answer: answer{Fields: http.Header{}}, ctx: &watchedContext{Context: ctx}}
+	method := r.Method
+	r = r.Clone(rec.ctx)
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	a := answer{Fields: http.Header{}}
-	next.ServeHTTP(&a, r)
-	a.WriteHeader(http.StatusOK) // unless it has said something else
-	if passes(a.Status) {
-		return a, errPassing
-	}
-	return a, nil
+	next.ServeHTTP(&rec, r)
+	return rec.result(method)
 }
 
-// answer is what next has said; it is a ResponseWriter that keeps.
+// answer is a response as it is stored. Nodes of every release read these fields.
 type answer struct {
 	Status int         `msgpack:"s"`
 	Fields http.Header `msgpack:"h"`
 	Body   []byte      `msgpack:"b"`
-}
-
-func (a *answer) Header() http.Header { return a.Fields }
-
-func (a *answer) WriteHeader(status int) {
-	if a.Status == 0 && status >= 200 { // what comes before is no answer yet
-		a.Status = status
-	}
-}
-
-func (a *answer) Write(b []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	a.Body = append(a.Body, b...)
-	return len(b), nil
 }
 
 func (a *answer) write(w http.ResponseWriter) {

@@ -80,7 +80,8 @@ func NoWait() Option { return func(o *options) { o.noWait = true } }
 
 // CacheErrors keeps those errors of the function that final reports as results, such as "card
 // refused": they come back as a [*ResultError]. Default: no error is kept, and the next caller
-// runs the function again.
+// runs the function again. An error returned after the function's ctx has ended is never kept,
+// because it may describe the interruption and not the request.
 func CacheErrors(final func(error) bool) Option { return func(o *options) { o.final = final } }
 
 // ResultError is an error that was kept as the result.
@@ -98,7 +99,9 @@ type record[T any] struct {
 
 // Do returns the result for key, and runs fn if there is none yet. replayed is true for every
 // caller whose fn did not run. The ctx of fn ends with ctx, and before anyone else may run for
-// the same key; the token is larger than that of every run before.
+// the same key; the token is larger than that of every run before. A nil error from fn means
+// that the work is complete, so its result is kept even if its ctx has ended: an fn that stops
+// early must return an error.
 //
 // Errors: that of fn; [ErrKeyReused]; [ErrInProgress] with [NoWait]; [consensus.ErrInvalid]
 // for a key, a type or an option that cannot work, before anything is sent;
@@ -197,7 +200,7 @@ func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 	k.failed = err
 	r := record[T]{Value: k.v, Input: k.input}
 	if err != nil {
-		if k.final == nil || !k.final(err) {
+		if k.final == nil || ended(ctx) || errors.Is(err, errIncomplete) || !k.final(err) {
 			return err
 		}
 		r.Failed = cmp.Or(err.Error(), "an error without a text") // "" is a success
@@ -206,6 +209,13 @@ func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 	ours, cancel := context.WithDeadlineCause(context.WithoutCancel(ctx), h.Deadline(), lock.ErrLost)
 	defer cancel()
 	return errors.Join(err, k.keep(ours, r, kv.Guard(h), kv.TTL(k.retain)))
+}
+
+// ended reports whether ctx is done or past its deadline. I/O that uses the deadline can time
+// out just before the context's own timer fires.
+func ended(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
 }
 
 // missing reports whether there is no client: a nil *node.Node is a Client that is not nil.
