@@ -156,7 +156,7 @@ func (s *Spec) String() string { return s.text + " " + s.zone.String() }
 
 const (
 	quarter = 15 * time.Minute // whole hours of all zones begin with one
-	horizon = 9 * 366          // days; eight years may lie between two 29ths of February
+	horizon = 41 * 366         // days; 29 February can take 40 years to fall on the same weekday again
 )
 
 // Next returns the first tick after t.
@@ -179,7 +179,8 @@ func (s *Spec) Next(t time.Time) time.Time {
 }
 
 // nextDay is the beginning of the next day, or month if this one has no tick, for a clock that shows c
-// at t. It goes no further than to the next change of the clocks, which may be a tick.
+// at t. It goes no further than to the next change of the clocks, which may be a tick. The result is
+// always after t.
 func (s *Spec) nextDay(t, c time.Time) time.Time {
 	day := time.Date(c.Year(), c.Month(), c.Day()+1, 0, 0, 0, 0, time.UTC)
 	if s.months>>c.Month()&1 == 0 {
@@ -187,9 +188,14 @@ func (s *Spec) nextDay(t, c time.Time) time.Time {
 	}
 	next := t.Add(day.Sub(c))
 	if _, change := t.ZoneBounds(); !change.IsZero() && change.Before(next) {
-		return change
+		next = change
 	}
-	return next
+	if next.After(t) {
+		return next
+	}
+	// On the last day of a leap year ZoneBounds can report an end that is not after t
+	// (golang/go#81583). The next change is then unknown, so only a short step is safe.
+	return t.Truncate(quarter).Add(quarter)
 }
 
 // civil is what the clock on the wall shows, as if it were UTC: there every minute exists, once.
