@@ -40,7 +40,7 @@ func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (*S
 	if g == nil || !id.Started {
 		return nil, fmt.Errorf("%s has no replica: only voters and standbys have one", dir)
 	}
-	l, err := wal.Open(wal.Options{FS: fsys, Dir: s.logDir(), Cluster: g.Hash(), RaftID: id.RaftID, Logger: log})
+	l, err := wal.Open(wal.Options{FS: s.fs, Dir: s.logDir(), Cluster: g.Hash(), RaftID: id.RaftID, Logger: log})
 	if err != nil {
 		return nil, damaged(err)
 	}

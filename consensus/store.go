@@ -65,12 +65,13 @@ func (e *DamagedError) Error() string {
 }
 
 // openStore takes the directory for one process alone. Two that answer under one raft id would each
-// vote in the same term, and two leaders could be elected.
+// vote in the same term, and two leaders could be elected. All further access goes through the
+// store's fs, which cannot leave the directory.
 func openStore(fsys vfs.FS, dir string) (*store, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
-	lock, err := fsys.Lock(filepath.Join(dir, "lock"))
+	fsys, lock, err := vfs.LockDir(fsys, dir, "lock")
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}

@@ -37,6 +37,10 @@ type Config struct {
 	// its directory could vote twice in one term. The others refuse it only while they
 	// remember its later start, which they do until they start again themselves. A node
 	// whose directory is lost starts with an empty one; see [Admin.Snapshot] for backups.
+	//
+	// Dir may be a symbolic link or contain mount points. The node follows no link inside it: Start
+	// fails if one of its files is a symbolic link or a special file, or if a file that it writes
+	// in place has a second hard link.
 	Dir string
 
 	// Listen is the one UDP address for gossip, consensus and calls.
@@ -99,13 +103,19 @@ type Config struct {
 	// Secret is the cluster's shared secret, 16 bytes or more; 32 random ones are
 	// right. Mutual TLS identities and the seal on gossip are derived from it: who has
 	// it can be any node. "" is refused unless Listen, Advertise and Join are all
-	// loopback. Default "".
+	// loopback. Every byte counts, surrounding white space too, of which the log warns.
+	// Default "".
 	Secret string
 
 	// SecretFile names a file with the secret instead. It is made with 32 random
-	// bytes in hex, mode 0600, where it is missing, and the log says so. Default none.
+	// bytes in hex, mode 0600, where it is missing, and the log says so; but if Dir holds a
+	// cluster, a missing file is an error. Default none.
 	//
-	// Each line is a secret: the node uses the first and accepts all. So a secret is changed
+	// Blank lines, lines that begin with # and padding around a line are ignored. The file may
+	// be UTF-8 or UTF-16, with a byte order mark or without, and have any line endings. A line
+	// in quotes, with a trailing comment or with an unfilled placeholder is an error.
+	//
+	// Each other line is a secret: the node uses the first and accepts all. So a secret is changed
 	// while the cluster works, in three rounds of restarts, one node after another: the new
 	// one is added as second line on every node, becomes the first on every node, and then
 	// the old one is removed.
@@ -117,6 +127,10 @@ type Config struct {
 	// is in there can be a node, and only the one that its certificate names. Secret is still
 	// needed: it seals gossip and keeps clusters apart. All nodes of a cluster have TLS or none.
 	// Default nil: certificates are derived from Secret.
+	//
+	// VerifyPeerCertificate and VerifyConnection get the verified chains, on both sides.
+	// GetConfigForClient is called for accepted and for dialed connections, so authorities can
+	// change without a restart. [transport.Config] describes the remaining fields.
 	TLS *tls.Config
 
 	// PeerName returns the name of the node that a certificate is of; Name must be that of this

@@ -11,8 +11,6 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -41,11 +39,14 @@ type identity struct {
 
 	fresh bool // there is no cluster in the directory, and none was begun
 	again bool // a node of this name may have run before
-	lock  io.Closer
+
+	files vfs.FS    // confined to the directory; nil without one
+	lock  io.Closer // releases the directory
 }
 
 const (
 	identityFile = "node.json"
+	lockFile     = "LOCK"
 	consensusDir = "consensus" // what package consensus keeps
 )
 
@@ -68,7 +69,7 @@ func claim(files vfs.FS, dir, name string) (identity, error) {
 	if err := files.MkdirAll(dir); err != nil {
 		return identity{}, fmt.Errorf("make the data directory %s: %w", dir, err)
 	}
-	lock, err := files.Lock(filepath.Join(dir, "LOCK"))
+	files, lock, err := vfs.LockDir(files, dir, lockFile)
 	if errors.Is(err, vfs.ErrLocked) {
 		return identity{}, fmt.Errorf("data directory %s: %w: give each node its own", dir, ErrDirInUse)
 	}
@@ -80,7 +81,7 @@ func claim(files vfs.FS, dir, name string) (identity, error) {
 		lock.Close()
 		return identity{}, err
 	}
-	id.lock = lock
+	id.files, id.lock = files, lock
 	return id, nil
 }
 
@@ -107,8 +108,11 @@ func count(files vfs.FS, dir, name, random string) (identity, error) {
 	case name != "" && name != id.Name:
 		return id, fmt.Errorf("data directory %s belongs to %s and Name is %s: %w: use another directory", dir, id.Name, name, ErrNameTaken)
 	}
-	_, err := files.Stat(filepath.Join(dir, consensusDir, "identity"))
-	id.fresh = errors.Is(err, fs.ErrNotExist)
+	member, err := holdsCluster(files, dir)
+	if err != nil {
+		return id, fmt.Errorf("data directory %s: %w", dir, err)
+	}
+	id.fresh = !member
 	// Not by the clock alone: it may have gone back since the last start, and a boot must grow.
 	id.Boot = max(id.Boot+1, freshBoot())
 	for id.Origin == 0 {
@@ -152,61 +156,13 @@ func (id *identity) sum() uint32 {
 	return crc32.Checksum(fmt.Appendf(nil, "%q %d %d", id.Name, id.Boot, id.Origin), crc32.MakeTable(crc32.Castagnoli))
 }
 
-// secrets returns those that this node accepts, first the one that it uses itself, and makes
-// the file for them where that is missing.
-func (c *Config) secrets() ([][]byte, error) {
-	if c.SecretFile == "" {
-		if c.Secret == "" {
-			// Everybody can know it. check allows that only where nothing leaves this machine.
-			return [][]byte{[]byte("loopback only, no secret was set")}, nil
-		}
-		return [][]byte{[]byte(c.Secret)}, nil
-	}
-	b, err := os.ReadFile(c.SecretFile)
+// holdsCluster reports whether dir belongs to a cluster, or to one that is being bootstrapped.
+func holdsCluster(files vfs.FS, dir string) (bool, error) {
+	_, err := files.Stat(filepath.Join(dir, consensusDir, "identity"))
 	if errors.Is(err, fs.ErrNotExist) {
-		if b, err = makeSecret(c.SecretFile, c.Logger); err != nil {
-			err = fmt.Errorf("%s is missing, and cannot be made: %w", c.SecretFile, err)
-		}
+		return false, nil
 	}
-	if err != nil {
-		return nil, &ConfigError{Field: "SecretFile", Reason: err.Error()}
-	}
-	var all [][]byte
-	for line := range bytes.Lines(b) {
-		if line = bytes.TrimSpace(line); len(line) >= 16 {
-			all = append(all, line)
-		} else if len(line) > 0 {
-			return nil, &ConfigError{Field: "SecretFile", Reason: fmt.Sprintf("%s has a line of %d bytes: each is a secret of 16 or more", c.SecretFile, len(line))}
-		}
-	}
-	if len(all) == 0 {
-		return nil, &ConfigError{Field: "SecretFile", Reason: c.SecretFile + " is empty: remove it and it is made, or copy that of another node"}
-	}
-	return all, nil
-}
-
-// makeSecret makes the file whole or not at all: of several nodes that find it
-// missing at one moment the first wins, and the others read what it wrote.
-func makeSecret(path string, log *slog.Logger) ([]byte, error) {
-	var raw [32]byte
-	rand.Read(raw[:])
-	f, err := os.CreateTemp(filepath.Dir(path), ".secret-*") // mode 0600
-	if err != nil {
-		return nil, err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.WriteString(hex.EncodeToString(raw[:]) + "\n")
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return nil, err
-	}
-	switch err := os.Link(f.Name(), path); {
-	case err == nil:
-		// With a mistyped path the others refuse this node, and nothing else would point to the file.
-		log.Info("a new secret was made: every other node needs a copy of this file", "file", path)
-	case !errors.Is(err, fs.ErrExist):
-		return nil, err
-	}
-	return os.ReadFile(path)
+	return err == nil, err
 }
 
 // freshBoot is above the boot of every earlier start of a node that keeps nothing,

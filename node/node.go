@@ -65,16 +65,19 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	secrets, err := cfg.secrets()
-	if err != nil {
-		return nil, err
-	}
 	env := seam.From(ctx)
 	if env.FS == nil {
 		env.FS = vfs.OS()
 	}
 	if env.Listen == nil {
 		env.Listen = func(addr string) (net.PacketConn, error) { return net.ListenPacket("udp", addr) }
+	}
+	if err := cfg.checkSecretKept(env.FS); err != nil {
+		return nil, err
+	}
+	secrets, err := cfg.secrets()
+	if err != nil {
+		return nil, err
 	}
 	id, err := claim(env.FS, cfg.Dir, cfg.Name)
 	if err != nil {
@@ -146,7 +149,7 @@ func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config 
 		dir = filepath.Join(cfg.Dir, consensusDir)
 	}
 	return consensus.Config{
-		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: env.FS, Dir: dir,
+		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: dir,
 		Transport: n.wire, Roster: roster{n.members}, Barred: n.barred, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain),

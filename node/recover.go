@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"time"
@@ -37,8 +38,8 @@ type Recovered struct {
 //
 // dir is not changed but for a write that was cut off in the middle, as at any start. Errors:
 // [ErrDirInUse] while a node runs on it; one that Is fs.ErrNotExist where no node ever ran; a
-// [*consensus.DamagedError] with file and offset; those of w. After an error what was written is
-// of no use.
+// [*consensus.DamagedError] with file and offset; one that names a link or special file in dir, which
+// is refused as by [Start]; those of w. After an error what was written is of no use.
 func Recover(ctx context.Context, dir string, w io.Writer) (Recovered, error) {
 	if w == nil {
 		return Recovered{}, fmt.Errorf("recover %s: %w: there is nothing to write to", dir, consensus.ErrInvalid)
@@ -60,11 +61,21 @@ func Recover(ctx context.Context, dir string, w io.Writer) (Recovered, error) {
 
 // salvage reads a directory that no node uses meanwhile, and makes none.
 func salvage(ctx context.Context, files vfs.FS, dir string) (*consensus.Salvaged, error) {
-	// Before the lock, which would leave a file of its own in any directory.
-	if _, err := files.Stat(filepath.Join(dir, identityFile)); err != nil {
+	files, root, err := vfs.Confine(files, dir)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("no node has run there: %w", err)
 	}
-	lock, err := files.Lock(filepath.Join(dir, "LOCK"))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = root.Close() }()
+	// Before the lock, which would leave a file of its own in any directory.
+	if _, err := files.Stat(filepath.Join(dir, identityFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("no node has run there: %w", err)
+	} else if err != nil {
+		return nil, err
+	}
+	lock, err := files.Lock(filepath.Join(dir, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("%w: stop it first", ErrDirInUse)
 	}

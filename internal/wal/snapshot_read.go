@@ -50,7 +50,7 @@ func (o *Options) openSnapshot(mark *marker) (*SnapshotReader, error) {
 // is durable, so somebody has removed it.
 func (o *Options) openSnapshotFile(name string, mark *marker) (*SnapshotReader, error) {
 	path := o.path(name)
-	file, err := o.FS.Open(path)
+	file, err := vfs.OpenToRead(o.FS, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &CorruptError{File: path, Reason: "the snapshot that the log begins with is missing"}
 	}

@@ -1,0 +1,153 @@
+package node
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/internal/vfs"
+)
+
+// maxSecretFile ends the reading of a path such as /dev/urandom.
+const maxSecretFile = 1 << 20
+
+// secrets returns those that this node accepts, first the one that it uses itself. It creates a
+// missing SecretFile: call checkSecretKept first.
+func (c *Config) secrets() ([][]byte, error) {
+	switch {
+	case c.SecretFile != "":
+		secrets, err := loadSecrets(c.SecretFile, c.Logger)
+		if err != nil {
+			return nil, &ConfigError{Field: "SecretFile", Reason: err.Error()}
+		}
+		return secrets, nil
+	case c.Secret == "":
+		// Everybody can know it. check allows that only where nothing leaves this machine.
+		return [][]byte{[]byte("loopback only, no secret was set")}, nil
+	case trimSecretPadding(c.Secret) != c.Secret:
+		c.Logger.Warn("Secret begins or ends with white space or an invisible character, which is part of the secret: " +
+			"nodes that have it without, or read it from a SecretFile, will refuse this node")
+	}
+	return [][]byte{[]byte(c.Secret)}, nil
+}
+
+// checkSecretKept refuses a missing SecretFile if Dir holds a cluster. With a new secret the node would
+// be locked out of its cluster, and the file that it made would hide the cause.
+func (c *Config) checkSecretKept(files vfs.FS) error {
+	if c.SecretFile == "" || c.Dir == "" {
+		return nil
+	}
+	if _, err := os.Stat(c.SecretFile); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	member := false
+	confined, root, err := vfs.Confine(files, c.Dir)
+	if err == nil {
+		member, err = holdsCluster(confined, c.Dir)
+		err = errors.Join(err, root.Close())
+	}
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("data directory %s: %w", c.Dir, err)
+	case member:
+		return &ConfigError{Field: "SecretFile", Reason: fmt.Sprintf("%s is missing, and %s holds a cluster: correct the path, or copy the file from another node; "+
+			"if no copy is left, write one new secret of %d bytes or more to that file on every node", c.SecretFile, c.Dir, minSecretBytes)}
+	}
+	return nil
+}
+
+func loadSecrets(path string, log *slog.Logger) ([][]byte, error) {
+	file, err := readSecretFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if file, err = makeSecret(path, log); err != nil {
+			err = fmt.Errorf("%s is missing, and cannot be made: %w", path, err)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	lines, err := parseSecrets(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	warnOfSecrets(lines, log.With("file", path))
+	if first, _, _ := bytes.Cut(bytes.TrimSpace(file), []byte("\n")); !bytes.Equal(bytes.TrimSpace(first), lines[0].secret) {
+		log.Info("the secret is not the literal first line of its file: a node of the first release, which skips no comments and decodes nothing, reads this file differently",
+			"file", path, "line", lines[0].number)
+	}
+	secrets := make([][]byte, len(lines))
+	for i, l := range lines {
+		secrets[i] = l.secret
+	}
+	return secrets, nil
+}
+
+// warnOfSecrets points out lines that are valid secrets and may not be meant as they are read.
+func warnOfSecrets(lines []secretLine, log *slog.Logger) {
+	prose := func(l secretLine) bool { return utf8.Valid(l.secret) && bytes.ContainsFunc(l.secret, unicode.IsSpace) }
+	mixed := slices.ContainsFunc(lines, func(l secretLine) bool { return !prose(l) })
+	for _, l := range lines {
+		switch {
+		case mixed && prose(l):
+			log.Warn("a line of words is accepted as a secret: if it is a heading, begin it with #", "line", l.number)
+		case !utf8.Valid(l.secret) && !strings.ContainsFunc(string(l.secret), unicode.IsControl):
+			log.Warn("a secret is not UTF-8 and is used byte for byte: the same text in another encoding is a different secret", "line", l.number)
+		}
+	}
+}
+
+// readSecretFile follows links and reads pipes: secret volumes and shells provide the file that way.
+func readSecretFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	file, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	if len(file) > maxSecretFile {
+		return nil, fmt.Errorf("%s is larger than %d bytes: check the path", path, maxSecretFile)
+	}
+	return file, nil
+}
+
+// makeSecret makes the file whole or not at all: of several nodes that find it
+// missing at one moment the first wins, and the others read what it wrote.
+func makeSecret(path string, log *slog.Logger) ([]byte, error) {
+	var raw [32]byte
+	_, _ = rand.Read(raw[:]) // never fails
+
+	f, err := os.CreateTemp(filepath.Dir(path), ".secret-*") // mode 0600
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = f.WriteString(hex.EncodeToString(raw[:]) + "\n")
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return nil, err
+	}
+	switch err := os.Link(f.Name(), path); {
+	case err == nil:
+		// With a mistyped path the others refuse this node, and nothing else would point to the file.
+		log.Info("a new secret was made: every other node needs a copy of this file", "file", path)
+	case !errors.Is(err, fs.ErrExist):
+		return nil, err
+	}
+	// A node that has a cluster does not start without the file, so its name must survive a power loss.
+	if err := vfs.OS().SyncDir(filepath.Dir(path)); err != nil {
+		log.Warn("the new secret file may not survive a power loss: keep a copy", "file", path, "err", err)
+	}
+	return readSecretFile(path)
+}
