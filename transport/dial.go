@@ -402,6 +402,7 @@ func (t *Transport) dial(ctx context.Context, to target, p purpose) (*link, erro
 	l, err := t.greet(ctx, conn, to, p)
 	if err != nil {
 		t.noteNamesake(err)
+		t.noteVersionRefusal(err)
 		_ = conn.CloseWithError(reason(err), explanation(err))
 		t.windows.release(conn)
 		t.mu.Lock()

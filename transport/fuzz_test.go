@@ -48,22 +48,22 @@ func FuzzHello(f *testing.F) {
 	f.Add([]byte{0x81, 0xa1, 'i', 0xa1, 'n'})
 	f.Add([]byte{0xdd, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var who Peer
-		var p purpose
+		var got greeting
 		var err error
-		hostile.Bounded(t, len(b), func() { who, p, err = parseHello(b, identity.Node{Name: "n", Boot: 7}) })
+		hostile.Bounded(t, len(b), func() { got, err = parseHello(b, identity.Node{Name: "n", Boot: 7}) })
 		if err != nil {
 			return
 		}
+		who, p := got.peer, got.purpose
 		require.Equal(t, "n", who.Name)
 		require.Equal(t, uint64(7), who.Boot)
 		require.True(t, who.Addr.IsValid())
 		require.Less(t, p, purposes)
 		again, err := marshal(&hello{Oldest: 1, Newest: 1, Name: who.Name, Boot: who.Boot, Addr: who.Addr.String(), Purpose: uint8(p)})
 		require.NoError(t, err)
-		same, purp, err := parseHello(again, identity.Node{Name: "n", Boot: 7})
+		same, err := parseHello(again, identity.Node{Name: "n", Boot: 7})
 		require.NoError(t, err)
-		require.Equal(t, who, same)
-		require.Equal(t, p, purp)
+		require.Equal(t, who, same.peer)
+		require.Equal(t, p, same.purpose)
 	})
 }

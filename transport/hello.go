@@ -16,11 +16,8 @@ import (
 )
 
 const (
-	// A node speaks a range of versions, so that a cluster can be upgraded node by node.
-	oldestVersion = 1
-	newestVersion = 1
-	maxHello      = 4 << 10
-	firstByte     = 5 * time.Second // patience for the first byte of a stream
+	maxHello  = 4 << 10
+	firstByte = 5 * time.Second // patience for the first byte of a stream
 )
 
 // Frames of the control stream.
@@ -34,7 +31,7 @@ const (
 // hello is the first message of each end on a connection. Fields may be added; a
 // reader skips those it does not know.
 type hello struct {
-	Oldest  uint16 `msgpack:"o"` // versions of this protocol that the sender speaks
+	Oldest  uint16 `msgpack:"o"` // cluster versions that the sender accepts; see versionRange
 	Newest  uint16 `msgpack:"n"`
 	Name    string `msgpack:"i"`
 	Boot    uint64 `msgpack:"b"`
@@ -43,9 +40,10 @@ type hello struct {
 }
 
 func (t *Transport) hello(p purpose) ([]byte, error) {
+	oldest, newest := t.Versions()
 	body, err := wire.Marshal(&hello{
-		Oldest:  oldestVersion,
-		Newest:  newestVersion,
+		Oldest:  uint16(oldest),
+		Newest:  uint16(newest),
 		Name:    t.cfg.Name,
 		Boot:    t.cfg.Boot,
 		Addr:    t.cfg.Advertise.String(),
@@ -54,30 +52,34 @@ func (t *Transport) hello(p purpose) ([]byte, error) {
 	return wire.AppendFrame(nil, frameHello, body), err
 }
 
+// greeting is what a peer's Hello says about it.
+type greeting struct {
+	peer     Peer
+	purpose  purpose
+	versions versionRange
+}
+
 // parseHello checks a Hello against the certificate it came with.
-func parseHello(body []byte, cert identity.Node) (Peer, purpose, error) {
+func parseHello(body []byte, cert identity.Node) (greeting, error) {
 	var h hello
 	if err := wire.Unmarshal(body, &h); err != nil {
-		return Peer{}, 0, err
+		return greeting{}, err
 	}
 	addr, err := netip.ParseAddrPort(h.Addr)
 	switch {
-	case h.Oldest > newestVersion || h.Newest < oldestVersion:
-		return Peer{}, 0, fmt.Errorf("peer speaks versions %d to %d, we %d to %d: %w",
-			h.Oldest, h.Newest, oldestVersion, newestVersion, errVersion)
 	// The certificate is what the peer has proved; a Hello that says something else is a
 	// mistake or a lie, and rooms are only ever told what was proved.
 	case h.Name != cert.Name || h.Boot != cert.Boot && cert.Boot != identity.Unsaid:
-		return Peer{}, 0, fmt.Errorf("hello of %q boot %d under the certificate of %q boot %d: %w",
+		return greeting{}, fmt.Errorf("hello of %q boot %d under the certificate of %q boot %d: %w",
 			h.Name, h.Boot, cert.Name, cert.Boot, ErrIdentity)
 	case err != nil:
-		return Peer{}, 0, fmt.Errorf("advertised address %q: %w", h.Addr, errMalformed)
+		return greeting{}, fmt.Errorf("advertised address %q: %w", h.Addr, errMalformed)
 	// A newer version may know more purposes than we do; it must not be taken for one of ours.
 	case h.Purpose >= uint8(purposes):
-		return Peer{}, 0, fmt.Errorf("connection for purpose %d: %w", h.Purpose, errVersion)
+		return greeting{}, fmt.Errorf("connection for purpose %d: %w", h.Purpose, errVersion)
 	}
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
-	return Peer{Name: h.Name, Boot: h.Boot, Addr: addr}, purpose(h.Purpose), nil
+	return greeting{Peer{Name: h.Name, Boot: h.Boot, Addr: addr}, purpose(h.Purpose), versionRange{h.Oldest, h.Newest}}, nil
 }
 
 // greet is the dialer's half: it says Hello and waits for the answer. Only that shows
@@ -109,7 +111,7 @@ func (t *Transport) greet(ctx context.Context, conn *quic.Conn, to target, p pur
 		return nil, err
 	}
 	l := newLink(t, conn, control, true)
-	if l.peer, l.purpose, err = l.readHello(cert); err != nil {
+	if err := l.readHello(cert); err != nil {
 		return nil, err
 	}
 	// The address still leads to the process that was there before: a restart that has not
@@ -157,15 +159,19 @@ func (t *Transport) certificate(conn *quic.Conn) (identity.Node, error) {
 	return n, nil
 }
 
-func (l *link) readHello(cert identity.Node) (Peer, purpose, error) {
+// readHello fills in l.greeting, and refuses a peer that has no version in common with this node.
+func (l *link) readHello(cert identity.Node) error {
 	typ, body, err := wire.ReadFrame(l.r, nil, maxHello)
 	if err != nil {
-		return Peer{}, 0, err
+		return err
 	}
 	if typ != frameHello {
-		return Peer{}, 0, fmt.Errorf("frame %d before hello: %w", typ, errMalformed)
+		return fmt.Errorf("frame %d before hello: %w", typ, errMalformed)
 	}
-	return parseHello(body, cert)
+	if l.greeting, err = parseHello(body, cert); err != nil {
+		return err
+	}
+	return l.t.checkVersions(l)
 }
 
 // welcome is the acceptor's half. Nothing of the peer runs before its Hello is good.
@@ -204,7 +210,7 @@ func (t *Transport) answerHello(conn *quic.Conn) error {
 		return fmt.Errorf("first stream is %v: %w", Class(class[0]), errMalformed)
 	}
 	l := newLink(t, conn, control, false)
-	if l.peer, l.purpose, err = l.readHello(cert); err != nil {
+	if err := l.readHello(cert); err != nil {
 		return err
 	}
 	ours, err := t.hello(l.purpose)

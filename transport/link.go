@@ -33,12 +33,11 @@ type link struct {
 	conn    *quic.Conn
 	control *quic.Stream
 	r       *bufio.Reader // of control
-	peer    Peer
-	purpose purpose
-	dialed  bool // by us
-	since   time.Time
-	calls   chan struct{} // a slot for each call in flight on it
-	spoke   atomic.Bool   // a frame of the peer was read on a stream
+	greeting
+	dialed bool // by us
+	since  time.Time
+	calls  chan struct{} // a slot for each call in flight on it
+	spoke  atomic.Bool   // a frame of the peer was read on a stream
 
 	// mu guards the count of streams and the way to the end.
 	mu      sync.Mutex
@@ -128,6 +127,7 @@ func (l *link) accept() {
 	// AcceptStream also ends with the Transport's ctx, a moment before Close ends the connection.
 	<-l.conn.Context().Done()
 	l.t.noteNamesake(context.Cause(l.conn.Context())) // superseded by another process, which may be no restart of ours
+	l.t.noteVersionRefusal(context.Cause(l.conn.Context()))
 	// Streams of a retired connection end with it as planned: that is no news about the peer.
 	cause := meaning(context.Cause(l.conn.Context()))
 	l.mu.Lock()

@@ -140,29 +140,36 @@ func (t *Transport) meetNamesake(addr string) {
 	t.warn(t.Self(), addr)
 }
 
-// maxWarned bounds the pairs that are remembered as logged; then they are told again.
+// maxWarned bounds the refusals that are remembered as logged; beyond it they are logged again.
 const maxWarned = 64
 
 // warn logs, once for each pair of addresses, that two nodes have one name: dials repeat, and a
 // line for each would hide everything else.
 func (t *Transport) warn(refused Peer, addr string) {
-	line := fmt.Sprint(refused.Name, refused.Addr, addr)
+	if t.firstWarning(fmt.Sprint(refused.Name, refused.Addr, addr)) {
+		t.log.Warn("two nodes have one name: give each a name of its own", "name", refused.Name, "goes on", addr, "is not let in", refused.Addr.String())
+	}
+}
+
+// firstWarning records a warning and reports whether it has not been logged yet.
+func (t *Transport) firstWarning(key string) bool {
 	t.mu.Lock()
-	known := t.warned[line]
+	defer t.mu.Unlock()
+	known := t.warned[key]
 	if !known && len(t.warned) == maxWarned {
 		clear(t.warned)
 	}
-	t.warned[line] = true
-	t.mu.Unlock()
-	if !known {
-		t.log.Warn("two nodes have one name: give each a name of its own", "name", refused.Name, "goes on", addr, "is not let in", refused.Addr.String())
-	}
+	t.warned[key] = true
+	return !known
 }
 
 // explanation is what a peer is told beside the code.
 func explanation(err error) string {
 	if e, ok := errors.AsType[*namesakeError](err); ok {
 		return e.Addr
+	}
+	if e, ok := errors.AsType[*tooOldError](err); ok {
+		return e.Error()
 	}
 	return ""
 }

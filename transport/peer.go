@@ -64,9 +64,12 @@ func (t *Transport) install(l *link) error {
 // place enters l in the tables. The caller holds t.mu.
 func (t *Transport) place(l *link) (doomed []*quic.Conn, retired *link, err error) {
 	p := t.peer(l.peer.Name)
-	switch {
+	switch old := t.tooOld(l); {
 	case t.closing:
 		return nil, nil, ErrClosed
+	// The cluster version may have risen since the Hello was read.
+	case old != nil:
+		return nil, nil, old
 	// Were it accepted beside a newer start, two processes would answer to one name. That one
 	// may have come between the question of outlives and this moment.
 	case t.newer(l.peer) != nil:

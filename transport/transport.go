@@ -56,6 +56,7 @@ type Transport struct {
 
 	book     atomic.Pointer[AddressBook]
 	namesake atomic.Pointer[namesakeError] // what the last refusal of our name said; nil once somebody lets us in
+	outdated atomic.Pointer[tooOldError]   // set once a peer has refused this build as too old
 
 	// roles guards what the rooms register.
 	roles    sync.RWMutex
@@ -73,7 +74,9 @@ type Transport struct {
 	open    map[Class]int               // streams of peers that run here
 	news    map[string]struct{}         // peers whose watchers may have to be told
 	newsy   chan struct{}
-	warned  map[string]bool // the pairs of nodes of one name that were logged
+	warned  map[string]bool // the refusals that were logged
+
+	versions versionRange
 }
 
 type (
@@ -129,6 +132,7 @@ func build(cfg Config) (*Transport, error) {
 		news:     map[string]struct{}{},
 		newsy:    make(chan struct{}, 1),
 		warned:   map[string]bool{},
+		versions: allVersions,
 		calls:    make(chan struct{}, maxCalls),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())

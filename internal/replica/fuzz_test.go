@@ -43,11 +43,11 @@ func FuzzChange(f *testing.F) {
 
 // FuzzTimers: what the goroutine that applies tells the loop comes back whole.
 func FuzzTimers(f *testing.F) {
-	f.Add((&timers{1, never, 3}).encode())
+	f.Add((&timers{1, never, 3, 2}).encode())
 	f.Add([]byte("short"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		got, verdicts, ok := decodeTimers(b)
-		require.Equal(t, len(b) >= 24, ok)
+		require.Equal(t, len(b) >= 25, ok)
 		if ok {
 			require.Equal(t, b, append(got.encode(), verdicts...))
 		}

@@ -125,6 +125,8 @@ type timers struct {
 	clock  uint64 // cluster time of the machine
 	due    uint64 // when an entry would do something by itself
 	expiry uint64 // the earliest deadline of a session
+
+	version uint8 // cluster version of the machine; new entries begin with it
 }
 
 const never = 1<<64 - 1
@@ -132,7 +134,7 @@ const never = 1<<64 - 1
 // timersOf is for the goroutine that applies. The loop never asks the machine itself: it would
 // have to wait for its lock.
 func timersOf(m *machine.Machine) timers {
-	t := timers{clock: m.Clock(), due: never, expiry: never}
+	t := timers{clock: m.Clock(), due: never, expiry: never, version: uint8(m.Version())}
 	if due, some := m.NextDue(); some {
 		t.due = due
 	}
@@ -143,16 +145,16 @@ func timersOf(m *machine.Machine) timers {
 }
 
 func (t *timers) encode() []byte {
-	b := make([]byte, 0, 24)
+	b := make([]byte, 0, 25)
 	b = binary.BigEndian.AppendUint64(b, t.clock)
 	b = binary.BigEndian.AppendUint64(b, t.due)
-	return binary.BigEndian.AppendUint64(b, t.expiry)
+	return append(binary.BigEndian.AppendUint64(b, t.expiry), t.version)
 }
 
 // decodeTimers also returns what follows them: one verdict for each change of the group.
 func decodeTimers(b []byte) (t timers, verdicts []byte, ok bool) {
-	if len(b) < 24 {
+	if len(b) < 25 {
 		return timers{}, nil, false
 	}
-	return timers{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}, b[24:], true
+	return timers{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:]), b[24]}, b[25:], true
 }

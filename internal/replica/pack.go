@@ -60,7 +60,7 @@ func (r *Replica) pack(now Now) []Packed {
 	}
 	// It may write into the array of prompt behind its end, which harms nothing if raft refuses.
 	cmds := append(prompt.cmds, bulk.cmds[:more]...)
-	stamp := machine.Stamp{Proposer: r.proposer, Number: r.number, Clock: clock, Wall: now.Wall}
+	stamp := machine.Stamp{Proposer: r.proposer, Number: r.number, Clock: clock, Wall: now.Wall, Version: r.timers.version}
 	entries, packed := compose(stamp, cmds, own)
 	err := r.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(r.id), Entries: entries})
 	if err != nil { // not appended: a transfer is under way, or too much is not committed
