@@ -39,7 +39,7 @@ func TestTheNamesOfMetricsAreKept(t *testing.T) {
 }
 
 func TestAlertsAreOfMetricsThatThereAre(t *testing.T) {
-	text, err := os.ReadFile("OPERATING.md")
+	text, err := os.ReadFile("../docs/operations.md")
 	require.NoError(t, err)
 	metrics, err := os.ReadFile("testdata/metrics.txt")
 	require.NoError(t, err)
