@@ -48,6 +48,22 @@ type Config struct {
 	Secrets [][]byte
 	// TLS has certificates of the user's own authority, for connections; nil makes them from
 	// the first secret. It needs RootCAs, and a certificate that is of Name by PeerName.
+	//
+	// A node uses it both as client and as server. Its fields work as in crypto/tls with TLS 1.3,
+	// and New refuses values with which no two nodes could connect. In particular:
+	//
+	//   - VerifyPeerCertificate and VerifyConnection get the verified chains on both sides.
+	//   - GetConfigForClient is also called before each dial, with an empty ServerName. The dial
+	//     takes RootCAs and the certificate from the result, and runs its verification hooks after
+	//     those of TLS. GetClientCertificate of TLS takes precedence over that certificate.
+	//   - Without Certificates, either of GetCertificate and GetClientCertificate serves both sides.
+	//   - ServerName, if set, must be in the certificate of every node. It is not sent: the server
+	//     name on the wire identifies the cluster.
+	//   - A hook that panics fails its handshake.
+	//
+	// Four rules take precedence, and New logs a warning for a field that they override: chains are
+	// always verified (InsecureSkipVerify skips only ServerName), clients always need a certificate
+	// (ClientAuth), the protocol is the cluster's own (NextProtos), and sessions are never resumed.
 	TLS *tls.Config
 	// PeerName returns the name of the node that a certificate is of. Default, with TLS:
 	// the last part of its one URI, which is spiffe://.../node/<name>.
@@ -124,7 +140,7 @@ func (c *Config) pki() *identity.PKI {
 	if c.PeerName == nil {
 		c.PeerName = identity.SPIFFE
 	}
-	return &identity.PKI{Config: c.TLS, Name: c.PeerName}
+	return &identity.PKI{Config: c.TLS, Name: c.PeerName, Addr: c.Advertise, Protocol: protocol, Logger: c.Logger}
 }
 
 // checkTLS finds out here what the peers would otherwise only say by refusing every connection.
@@ -139,18 +155,11 @@ func (c *Config) checkTLS() error {
 	return nil
 }
 
-// Certified returns the name in the certificate of this node, or "" without TLS.
+// Certified returns the name in the certificate of this node, or "" without TLS. It returns an
+// error if nodes could not connect with TLS as it is set.
 func (c *Config) Certified() (string, error) {
 	if c.TLS == nil {
 		return "", nil
 	}
-	// The authorities of the system would let in whoever has a certificate for a web site.
-	if c.TLS.RootCAs == nil {
-		return "", errors.New("it has no RootCAs: want the authorities that sign the certificates of nodes")
-	}
-	name, err := c.pki().Own()
-	if err != nil {
-		return "", fmt.Errorf("the certificate of this node: %w", err)
-	}
-	return name, nil
+	return c.pki().Own()
 }

@@ -106,7 +106,7 @@ func (t *Transport) Probe(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	// The handshake proves the name. Without a Hello the peer sees a connection that came to nothing.
-	conn, err := t.quic.Dial(ctx, net.UDPAddrFromAddrPort(to.addr), t.clientTLS(name), t.quicConfig(ctl))
+	conn, err := t.handshake(ctx, to.addr, name, ctl)
 	if err != nil {
 		return fmt.Errorf("probe %q at %v: %w", name, to.addr, &peerDownError{Name: name, Cause: t.refusal(err)})
 	}
@@ -381,14 +381,22 @@ func (a *attempt) finish(l *link, err error) {
 	close(a.done)
 }
 
+// handshake connects to the node called want, or to any member if want is "".
+func (t *Transport) handshake(ctx context.Context, addr netip.AddrPort, want string, p purpose) (*quic.Conn, error) {
+	config, err := t.id.ClientFor(ctx, protocol, want, addr)
+	if err != nil {
+		return nil, err
+	}
+	return t.quic.Dial(ctx, net.UDPAddrFromAddrPort(addr), config, t.quicConfig(p))
+}
+
 // dial makes one connection and exchanges Hellos over it.
 func (t *Transport) dial(ctx context.Context, to target, p purpose) (*link, error) {
 	// One limit for handshake and Hello together, so that a peer which answers one but not the
 	// other costs no more than one which answers nothing.
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	addr := net.UDPAddrFromAddrPort(to.addr)
-	conn, err := t.quic.Dial(ctx, addr, t.clientTLS(to.name), t.quicConfig(p))
+	conn, err := t.handshake(ctx, to.addr, to.name, p)
 	if err != nil {
 		return nil, fmt.Errorf("dial %v: %w", to.addr, t.refusal(err))
 	}

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -328,8 +327,6 @@ func (t *Transport) accept() {
 		}
 	}
 }
-
-func (t *Transport) clientTLS(want string) *tls.Config { return t.id.Client(protocol, want) }
 
 // addrPort is a as membership and the address book write it: IPv4 never mapped.
 func addrPort(a net.Addr) netip.AddrPort {

@@ -28,6 +28,7 @@
 package identity
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/hkdf"
 	"crypto/rand"
@@ -39,6 +40,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -118,6 +120,9 @@ func New(cluster string, self Node, secrets [][]byte, pki *PKI) (*Identity, erro
 	}
 	if len(i.tags) == 0 {
 		return nil, errors.New("identity without a secret")
+	}
+	if pki != nil {
+		pki.warnOfOverrides()
 	}
 	return i, nil
 }
@@ -211,7 +216,7 @@ func uri(cluster string, n Node) *url.URL {
 // of this cluster. It does not verify who signed it.
 func (i *Identity) Of(leaf *x509.Certificate) (Node, error) {
 	if i.pki != nil {
-		name, err := i.pki.Name(leaf)
+		name, err := i.pki.name(leaf)
 		return Node{name, Unsaid}, err
 	}
 	// Exactly one, or two rooms could read two different names out of one certificate.
@@ -233,83 +238,124 @@ func (i *Identity) Of(leaf *x509.Certificate) (Node, error) {
 // Server is the TLS side that accepts members of the cluster. refused is told, on a
 // goroutine of the handshake, of everybody else; it must not block.
 func (i *Identity) Server(protocol string, refused func(error)) *tls.Config {
-	config := i.side(protocol)
+	config := i.server(i.userConfig(), protocol, refused)
+	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		user, err := i.accepting(hello)
+		if err != nil {
+			refused(err)
+		}
+		if user == nil {
+			return nil, err
+		}
+		return i.server(user, protocol, refused), nil
+	}
+	return config
+}
+
+// accepting returns the user's configuration for this client, if it has one of its own.
+func (i *Identity) accepting(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	// The server name is no secret once used, so it authenticates nobody. It keeps
+	// the price of a stray client low: 0.19 ms instead of 0.79 ms of this node.
+	if !slices.Contains(i.tags, hello.ServerName) {
+		return nil, fmt.Errorf("server name is of another cluster or secret: %w", ErrRefused)
+	}
+	if i.pki == nil {
+		return nil, nil
+	}
+	return i.pki.accepting(hello)
+}
+
+func (i *Identity) server(user *tls.Config, protocol string, refused func(error)) *tls.Config {
+	config := i.side(user, protocol, netip.AddrPort{})
 	// The chain is verified in VerifyConnection, because the standard way compares dates with
 	// the clock.
 	config.ClientAuth = tls.RequireAnyClientCert
-	config.SessionTicketsDisabled = true
-	judge := config.VerifyConnection
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
-		err := i.verify(cs, x509.ExtKeyUsageClientAuth, "")
-		if err == nil && judge != nil {
-			err = judge(cs)
-		}
+		err := i.verify(user, cs, x509.ExtKeyUsageClientAuth, "")
 		if err != nil {
 			refused(err)
 		}
 		return err
 	}
-	// The server name is no secret once used, so it authenticates nobody. It keeps
-	// the price of a stray client low: 0.19 ms instead of 0.79 ms of this node.
-	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if slices.Contains(i.tags, hello.ServerName) {
-			return nil, nil
-		}
-		err := fmt.Errorf("server name is of another cluster or secret: %w", ErrRefused)
-		refused(err)
+	return config
+}
+
+// Client is the TLS side that dials the node called want, or any member if want is "". It does not
+// ask a PKI for its current authorities: [Identity.ClientFor] does.
+func (i *Identity) Client(protocol, want string) *tls.Config {
+	return i.client(i.userConfig(), protocol, want, netip.AddrPort{})
+}
+
+// ClientFor is the TLS side for one dial of remote, with what the PKI's GetConfigForClient returns at
+// this moment. The error is that hook's.
+func (i *Identity) ClientFor(ctx context.Context, protocol, want string, remote netip.AddrPort) (*tls.Config, error) {
+	if i.pki == nil {
+		return i.Client(protocol, want), nil
+	}
+	user, err := i.pki.dialing(ctx, remote)
+	if err != nil {
 		return nil, err
+	}
+	return i.client(user, protocol, want, remote), nil
+}
+
+func (i *Identity) client(user *tls.Config, protocol, want string, remote netip.AddrPort) *tls.Config {
+	config := i.side(user, protocol, remote)
+	config.ServerName = i.tags[0]
+	config.InsecureSkipVerify = true // the tag is no host name: VerifyConnection checks the chain and the node
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		if user != nil && user.ServerName != "" {
+			cs.ServerName = user.ServerName // what a hook expects to verify
+		}
+		return i.verify(user, cs, x509.ExtKeyUsageServerAuth, want)
 	}
 	return config
 }
 
-// Client is the TLS side that dials the node called want, or any member if want is "".
-func (i *Identity) Client(protocol, want string) *tls.Config {
-	config := i.side(protocol)
-	config.ServerName = i.tags[0]
-	config.InsecureSkipVerify = true // of DNS names: VerifyConnection checks the chain and the node
-	config.ClientSessionCache = nil
-	judge := config.VerifyConnection
-	config.VerifyConnection = func(cs tls.ConnectionState) error {
-		if err := i.verify(cs, x509.ExtKeyUsageServerAuth, want); err != nil || judge == nil {
-			return err
-		}
-		return judge(cs)
+// userConfig is nil without a PKI.
+func (i *Identity) userConfig() *tls.Config {
+	if i.pki == nil {
+		return nil
 	}
-	return config
+	return i.pki.Config
 }
 
 // side returns what both ends have in common.
-func (i *Identity) side(protocol string) *tls.Config {
+func (i *Identity) side(user *tls.Config, protocol string, remote netip.AddrPort) *tls.Config {
 	config := &tls.Config{Certificates: []tls.Certificate{i.leaf}}
-	if i.pki != nil {
-		config = i.pki.side()
+	if user != nil {
+		config = i.pki.side(user, remote)
 	}
 	config.MinVersion, config.NextProtos = tls.VersionTLS13, []string{protocol}
+	config.SessionTicketsDisabled, config.ClientSessionCache = true, nil
 	return config
 }
 
 // verify accepts members of the cluster, and of these only the one called want unless that is "".
-// Certificates that the secret has made are judged as of a fixed day, since a node's clock may be
-// anywhere.
-func (i *Identity) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, want string) error {
+// The user's hooks come last, and get the verified chains.
+func (i *Identity) verify(user *tls.Config, cs tls.ConnectionState, usage x509.ExtKeyUsage, want string) (err error) {
 	if len(cs.PeerCertificates) == 0 {
 		return fmt.Errorf("no certificate: %w", ErrRefused)
 	}
 	leaf := cs.PeerCertificates[0]
-	// Only the authorities of the accepted secrets, never those of the system.
-	options := x509.VerifyOptions{Roots: i.roots, CurrentTime: within, KeyUsages: []x509.ExtKeyUsage{usage}}
-	if i.pki != nil {
-		options = i.pki.options(cs.PeerCertificates, usage)
+	if user != nil {
+		cs.VerifiedChains, err = verifyChain(user, cs.PeerCertificates, usage)
+	} else {
+		// Only the authorities of the accepted secrets, and as of a fixed day, since a node's clock may
+		// be anywhere.
+		_, err = leaf.Verify(x509.VerifyOptions{Roots: i.roots, CurrentTime: within, KeyUsages: []x509.ExtKeyUsage{usage}})
 	}
-	if _, err := leaf.Verify(options); err != nil {
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	n, err := i.Of(leaf)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if want != "" && n.Name != want {
+	case want != "" && n.Name != want:
 		return &otherError{want, n.Name}
+	case user == nil:
+		return nil
 	}
-	return nil
+	return i.pki.runVerifiers(user, cs)
 }

@@ -1,12 +1,16 @@
 package identity
 
 import (
+	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/netip"
 	"strings"
-	"time"
+	"sync/atomic"
 )
 
 // PKI is the user's own public key infrastructure, in the place of the authority that the
@@ -17,6 +21,12 @@ type PKI struct {
 	Config *tls.Config
 	// Name returns the node that a certificate is of.
 	Name func(*x509.Certificate) (string, error)
+
+	Addr     netip.AddrPort // of this node, for hooks; may be zero
+	Protocol string         // the ALPN name, for hooks; may be empty
+	Logger   *slog.Logger   // may be nil
+
+	panicked atomic.Bool // a hook's panic was logged
 }
 
 // SPIFFE reads the name of a node from the one URI that a certificate has, as in
@@ -33,64 +43,165 @@ func SPIFFE(leaf *x509.Certificate) (string, error) {
 	return path[at+6:], nil
 }
 
-// Own returns the name in this node's certificate.
-func (p *PKI) Own() (string, error) {
-	leaf, err := p.leaf()
-	if err != nil {
-		return "", err
-	}
-	return p.Name(leaf)
+// name calls the user's Name.
+func (p *PKI) name(leaf *x509.Certificate) (string, error) {
+	return guarded(p, "PeerName", func() (string, error) { return p.Name(leaf) })
 }
 
-// leaf returns this node's certificate. A function is asked for it as a TLS 1.3 handshake would,
-// since it may choose by what the other end speaks.
-func (p *PKI) leaf() (*x509.Certificate, error) {
-	var cert *tls.Certificate
-	var err error
-	switch c := p.Config; {
-	case len(c.Certificates) > 0:
-		cert = &c.Certificates[0]
-	case c.GetCertificate != nil:
-		cert, err = c.GetCertificate(&tls.ClientHelloInfo{SupportedVersions: []uint16{tls.VersionTLS13}})
-	case c.GetClientCertificate != nil:
-		cert, err = c.GetClientCertificate(&tls.CertificateRequestInfo{Version: tls.VersionTLS13})
+func hasCertificate(c *tls.Config) bool {
+	return len(c.Certificates) > 0 || c.GetCertificate != nil || c.GetClientCertificate != nil
+}
+
+func copyCertificate(to, from *tls.Config) {
+	to.Certificates, to.GetCertificate, to.GetClientCertificate = from.Certificates, from.GetCertificate, from.GetClientCertificate
+}
+
+// configForClient calls the user's GetConfigForClient, if there is one.
+func (p *PKI) configForClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if p.Config.GetConfigForClient == nil {
+		return nil, nil
+	}
+	c, err := guarded(p, "GetConfigForClient", func() (*tls.Config, error) { return p.Config.GetConfigForClient(hello) })
+	if err != nil {
+		return nil, fmt.Errorf("no configuration from GetConfigForClient: %w", err)
+	}
+	return c, nil
+}
+
+// accepting returns the user's configuration for an accepted connection, or nil for Config. As in
+// crypto/tls the result of GetConfigForClient replaces Config, but one without authorities or without
+// a certificate gets those of Config.
+func (p *PKI) accepting(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	c, err := p.configForClient(hello)
+	if c == nil {
+		return nil, err
+	}
+	c = c.Clone()
+	if c.ClientCAs == nil && c.RootCAs == nil {
+		c.ClientCAs, c.RootCAs = p.Config.ClientCAs, p.Config.RootCAs
+	}
+	if !hasCertificate(c) {
+		copyCertificate(c, p.Config)
+	}
+	return c, nil
+}
+
+// dialing returns the user's configuration for a connection to remote. crypto/tls has no hook that
+// changes a client's authorities, and any node dials any other, so GetConfigForClient is asked here
+// too. Its result is meant for a server: a dial takes only its RootCAs and its certificate, and runs its
+// verification hooks after those of Config.
+func (p *PKI) dialing(ctx context.Context, remote netip.AddrPort) (*tls.Config, error) {
+	if p.Config.GetConfigForClient == nil {
+		return p.Config, nil
+	}
+	current, err := withHello(ctx, p, remote, p.configForClient)
+	if err != nil {
+		return nil, err
+	}
+	if current == nil {
+		return p.Config, nil
+	}
+	c := p.Config.Clone()
+	c.RootCAs = cmp.Or(current.RootCAs, c.RootCAs)
+	if hasCertificate(current) && c.GetClientCertificate == nil {
+		copyCertificate(c, current)
+	}
+	c.VerifyPeerCertificate = nil
+	c.VerifyConnection = func(cs tls.ConnectionState) error {
+		if err := p.runVerifiers(p.Config, cs); err != nil {
+			return err
+		}
+		return p.runVerifiers(current, cs)
+	}
+	return c, nil
+}
+
+var errNoCertificate = errors.New("there is no certificate")
+
+// side returns a copy of c for handshakes with remote, without the hooks that [Identity] calls itself. A
+// node is both client and server, so whichever function for certificates there is serves for both.
+func (p *PKI) side(c *tls.Config, remote netip.AddrPort) *tls.Config {
+	side := c.Clone()
+	side.GetConfigForClient, side.VerifyPeerCertificate, side.VerifyConnection = nil, nil, nil
+	if c.GetCertificate != nil {
+		side.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			cert, err := guarded(p, "GetCertificate", func() (*tls.Certificate, error) { return c.GetCertificate(hello) })
+			if cert == nil && len(c.Certificates) > 0 {
+				return nil, err // crypto/tls falls back on Certificates
+			}
+			return present(cert, err)
+		}
+	}
+	if c.GetClientCertificate != nil {
+		side.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return present(guarded(p, "GetClientCertificate", func() (*tls.Certificate, error) { return c.GetClientCertificate(request) }))
+		}
 	}
 	switch {
-	case err != nil:
-		return nil, err
-	case cert == nil || len(cert.Certificate) == 0:
-		return nil, errors.New("there is no certificate")
-	case cert.Leaf != nil:
-		return cert.Leaf, nil
-	}
-	return x509.ParseCertificate(cert.Certificate[0])
-}
-
-// side returns what the handshakes of one side begin with. A node is both, so whichever of the
-// two functions for certificates there is serves for both.
-func (p *PKI) side() *tls.Config {
-	c := p.Config.Clone()
-	if own := c.GetCertificate; own != nil && c.GetClientCertificate == nil && len(c.Certificates) == 0 {
-		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return own(&tls.ClientHelloInfo{SupportedVersions: []uint16{tls.VersionTLS13}})
+	case len(c.Certificates) > 0:
+	case c.GetCertificate != nil && c.GetClientCertificate == nil:
+		side.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return withHello(request.Context(), p, remote, side.GetCertificate)
+		}
+	case c.GetClientCertificate != nil && c.GetCertificate == nil:
+		side.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return p.withRequest(hello.Context(), side.GetClientCertificate)
 		}
 	}
-	if own := c.GetClientCertificate; own != nil && c.GetCertificate == nil && len(c.Certificates) == 0 {
-		c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return own(&tls.CertificateRequestInfo{Version: tls.VersionTLS13})
-		}
-	}
-	return c
+	return side
 }
 
-// options is how the chain of a peer is verified.
-func (p *PKI) options(chain []*x509.Certificate, usage x509.ExtKeyUsage) x509.VerifyOptions {
-	o := x509.VerifyOptions{Roots: p.Config.RootCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: time.Now()}
-	if usage == x509.ExtKeyUsageClientAuth && p.Config.ClientCAs != nil {
-		o.Roots = p.Config.ClientCAs
+// present makes a missing certificate an error. crypto/tls would panic on nil.
+func present(cert *tls.Certificate, err error) (*tls.Certificate, error) {
+	if err == nil && (cert == nil || len(cert.Certificate) == 0) {
+		return nil, errNoCertificate
 	}
-	for _, c := range chain[1:] {
-		o.Intermediates.AddCert(c)
+	return cert, err
+}
+
+// hostToVerify is the host name that the certificate of a dialed node must be valid for, or "".
+func hostToVerify(c *tls.Config) string {
+	if c.InsecureSkipVerify {
+		return ""
 	}
-	return o
+	return c.ServerName
+}
+
+// verifyChain verifies the certificates of a peer as crypto/tls would under c.
+func verifyChain(c *tls.Config, chain []*x509.Certificate, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	o := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}}
+	if usage == x509.ExtKeyUsageClientAuth {
+		o.Roots = cmp.Or(c.ClientCAs, c.RootCAs)
+	} else {
+		o.DNSName = hostToVerify(c)
+	}
+	if o.Roots == nil { // which would mean the authorities of the system
+		return nil, errors.New("the TLS configuration has no RootCAs")
+	}
+	if c.Time != nil {
+		o.CurrentTime = c.Time()
+	}
+	for _, cert := range chain[1:] {
+		o.Intermediates.AddCert(cert)
+	}
+	return chain[0].Verify(o)
+}
+
+// runVerifiers calls the verification hooks of c in the order of crypto/tls.
+func (p *PKI) runVerifiers(c *tls.Config, cs tls.ConnectionState) error {
+	if c.VerifyPeerCertificate != nil {
+		raw := make([][]byte, len(cs.PeerCertificates))
+		for i, cert := range cs.PeerCertificates {
+			raw[i] = cert.Raw
+		}
+		_, err := guarded(p, "VerifyPeerCertificate", func() (struct{}, error) { return struct{}{}, c.VerifyPeerCertificate(raw, cs.VerifiedChains) })
+		if err != nil {
+			return err
+		}
+	}
+	if c.VerifyConnection == nil {
+		return nil
+	}
+	_, err := guarded(p, "VerifyConnection", func() (struct{}, error) { return struct{}{}, c.VerifyConnection(cs) })
+	return err
 }
