@@ -307,6 +307,7 @@ func (t *Transport) sweep() {
 		}
 		t.prune()
 		t.mu.Unlock()
+		t.reclaimNames(links)
 		for _, l := range links {
 			l.tick()
 		}

@@ -34,6 +34,9 @@ func (e *namesakeError) Is(target error) bool { return e.stale && target == errS
 
 // sole returns why a peer may not have its name now, if another start of it lives.
 func (t *Transport) sole(ctx context.Context, who Peer) error {
+	if err := t.reserveName(who); err != nil {
+		return err
+	}
 	if err := t.outlives(ctx, who); err != nil {
 		return err
 	}

@@ -46,7 +46,15 @@ var messages = sync.Pool{New: func() any { return new([]byte) }}
 // the cause of ctx, or tell that the connection ended; [Unsent] tells whether the
 // handler may have run.
 func (t *Transport) Call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
-	resp, err := t.call(ctx, to, method, req)
+	return t.CallIf(ctx, to, method, req, nil)
+}
+
+// CallIf is Call for a request that only certain peers may see. A name can pass from one process
+// to another at any time, so allow is given the peer at the other end of the connection that
+// would carry the request. If it returns an error, that is the error of the call and nothing is
+// sent. allow may make calls itself. A nil allow accepts every peer.
+func (t *Transport) CallIf(ctx context.Context, to, method string, req []byte, allow func(context.Context, Peer) error) ([]byte, error) {
+	resp, err := t.call(ctx, to, method, req, allow)
 	if err != nil {
 		return nil, fmt.Errorf("call %s of %q: %w", method, to, err)
 	}
@@ -55,7 +63,7 @@ func (t *Transport) Call(ctx context.Context, to, method string, req []byte) ([]
 
 // call tries another connection only where nothing was sent: a request that may have arrived must
 // not be carried out twice.
-func (t *Transport) call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
+func (t *Transport) call(ctx context.Context, to, method string, req []byte, allow func(context.Context, Peer) error) ([]byte, error) {
 	if len(method) > wire.MaxMethod || len(req) > maxMessage {
 		return nil, &unsentError{fmt.Errorf("request of %d bytes, limit %d: %w", len(req), maxMessage, ErrTooLarge)}
 	}
@@ -64,6 +72,11 @@ func (t *Transport) call(ctx context.Context, to, method string, req []byte) ([]
 		var l *link
 		if l, err = t.connect(ctx, target{name: to}, ctl); err != nil {
 			return nil, &unsentError{err}
+		}
+		if allow != nil {
+			if err := allow(ctx, l.peer); err != nil {
+				return nil, &unsentError{err}
+			}
 		}
 		var resp []byte
 		var again bool
