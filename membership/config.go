@@ -37,6 +37,10 @@ type Config struct {
 	// at most 220 bytes: they travel in every message about this node. Default none.
 	Labels map[string]string
 
+	// ClusterID is [Note].Cluster from the first packet on. Set it if the node already belongs
+	// to a cluster, so that it is never a member of another one. Default 0: none yet.
+	ClusterID uint64
+
 	// Logger receives what happens. Default slog.Default().
 	Logger *slog.Logger
 

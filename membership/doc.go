@@ -22,6 +22,10 @@
 // one order that is the same for all; Restarted is both at once. Gossip never
 // decides safety: nothing that must be agreed on may follow from this package alone.
 //
+// M2: a node that is known to belong to another cluster (Note.Cluster) is not a member. This
+// is checked at every announcement and when this node learns its own cluster; see strangers.go.
+// A node that names no cluster yet is a member, which proves nothing about its cluster.
+//
 // What a node tells of itself fits in 256 bytes, half of what memberlist can carry.
 //
 // # Concurrency

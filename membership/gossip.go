@@ -33,21 +33,15 @@ func (g *gossip) NotifyLeave(n *memberlist.Node)  { g.list.see(sightOf(n, false)
 // NotifyAlive refuses nodes that cannot be members: before the roster hears of them,
 // and on every path by which gossip brings them. It is asked about this node as well.
 func (g *gossip) NotifyAlive(n *memberlist.Node) error {
-	// Refusing ourselves would keep memberlist from ever starting.
-	if n.Name == g.list.name {
-		return nil
-	}
 	s, err := sightOf(n, true)
 	if err != nil {
 		return err
 	}
-	// Two founded clusters have two logs, and there is no way to make one of them. Their nodes
-	// must not even see each other, or each would count the other's voters.
-	if own := g.list.cluster(); own != 0 && s.meta.note.Cluster != 0 && s.meta.note.Cluster != own {
-		return fmt.Errorf("node %s at %v belongs to cluster %x, this one to %x: two founded clusters never become one: start the nodes of one of them with empty directories",
-			s.name, s.addr, s.meta.note.Cluster, own)
+	// Refusing ourselves would keep memberlist from ever starting.
+	if s.process() == g.list.process() {
+		return nil
 	}
-	return nil
+	return g.list.admit(s)
 }
 
 // NotifyConflict hears of one name and boot at two addresses: a copied data directory.

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ const farewells = 3
 type List struct {
 	self transport.Peer
 	name string // under gossip: name#boot
+	home uint64 // Config.ClusterID
 	conf *memberlist.Config
 	ml   *memberlist.Memberlist // nil only if it could not be created
 	port *port
@@ -59,6 +61,8 @@ type List struct {
 	seeds   []netip.AddrPort // as found in the last round
 	changed chan struct{}    // closed and replaced at every change of roster
 	closed  bool
+
+	strangers map[process]stranger // nodes of other clusters; guarded by mu
 }
 
 // Start joins the gossip. It returns as soon as another node is found, or when the
@@ -142,7 +146,9 @@ func newList(cfg Config, w wire) *List {
 		name:       gossipName(self.Name, self.Boot),
 		logs:       newLogs(cfg.Logger),
 		news:       make(chan struct{}, 1),
-		own:        meta{zone: cfg.Zone, labels: maps.Clone(cfg.Labels)},
+		own:        meta{note: Note{Cluster: cfg.ClusterID}, zone: cfg.Zone, labels: maps.Clone(cfg.Labels)},
+		home:       cfg.ClusterID,
+		strangers:  map[process]stranger{},
 		changed:    make(chan struct{}),
 		announcing: make(chan struct{}, 1),
 		ending:     make(chan struct{}, 1),
@@ -154,6 +160,7 @@ func newList(cfg Config, w wire) *List {
 	w.SetGossipName(l.name)
 	l.writer.Go(func() { l.logs.run(l.ctx) })
 	l.port = newPort(w, l.logs)
+	l.port.shuns, l.port.expects = l.shuns, l.expects
 	l.conf = gossipConfig(l.name, tunings[cfg.Pace], l.port, &gossip{l}, l.logs)
 	return l
 }
@@ -268,12 +275,18 @@ func (l *List) Changed() <-chan struct{} {
 
 // Note tells all others n in place of what was told before. It does not wait: the
 // last of several notes is sent within 50 ms and known to a small cluster some 100 ms
-// later.
+// later. A Cluster of 0 stands for [Config].ClusterID. Members that have named another
+// cluster than n does are removed, and watchers see them leave.
 func (l *List) Note(n Note) {
+	n.Cluster = cmp.Or(n.Cluster, l.home)
 	l.mu.Lock()
+	learned := n.Cluster != l.own.note.Cluster
 	// Telling the same again would cost every member a message and change nothing.
 	same := l.own.note == n
 	l.own.note = n
+	if learned {
+		l.excludeAll(time.Now())
+	}
 	l.mu.Unlock()
 	if !same {
 		l.hasNews()
@@ -391,7 +404,13 @@ func (l *List) see(s sight, err error) {
 	if err != nil {
 		return // NotifyAlive has refused it, with the reason
 	}
-	l.change(func(r *roster, now time.Time) []Event { return r.apply(s, now) })
+	l.change(func(r *roster, now time.Time) []Event {
+		// Checked again under the lock: this node may have learned its cluster since NotifyAlive.
+		if s.process() != l.process() && l.exclude(s, now) != nil {
+			return nil
+		}
+		return r.apply(s, now)
+	})
 }
 
 // clash takes word of a second node with the name and boot of another.
@@ -466,6 +485,11 @@ func (l *List) cluster() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.own.note.Cluster
+}
+
+// process is this start of this node.
+func (l *List) process() process {
+	return process{incarnation{l.self.Name, l.self.Boot}, l.self.Addr}
 }
 
 func (l *List) setSeeds(found []netip.AddrPort) {

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"sync"
@@ -38,6 +39,10 @@ type port struct {
 
 	foreign foreigners
 
+	// shuns and expects are the methods of List. They are replaced before memberlist starts.
+	shuns   func(gossipName string, addr netip.AddrPort) bool
+	expects func(addr netip.AddrPort, met transport.Peer) bool
+
 	mu    sync.Mutex // guards conns and ended
 	conns map[*gossipConn]struct{}
 	ended bool
@@ -51,6 +56,8 @@ func newPort(w wire, l *logs) *port {
 	p := &port{
 		foreign: foreigners{logs: l, at: map[netip.AddrPort]time.Time{}},
 		wire:    w,
+		shuns:   func(string, netip.AddrPort) bool { return false },
+		expects: func(netip.AddrPort, transport.Peer) bool { return true },
 		packets: make(chan *memberlist.Packet, 256),
 		streams: make(chan net.Conn),
 		conns:   map[*gossipConn]struct{}{},
@@ -124,6 +131,9 @@ func (p *port) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error
 	if err != nil || to.Name == "" {
 		return time.Now(), nil // a packet is sealed for a name; memberlist names all it writes to
 	}
+	if p.shuns(to.Name, addr) {
+		return time.Now(), nil
+	}
 	// Sealed for the name, which contains the boot: the packet is of no use to a node that has
 	// taken over the address.
 	err = p.wire.WritePacket(b, addr, to.Name)
@@ -146,6 +156,9 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	if err != nil {
 		return nil, err
 	}
+	if p.shuns(to.Name, addr) {
+		return nil, fmt.Errorf("node %s at %v belongs to another cluster", to.Name, addr)
+	}
 	// Only joins are by address alone. A dial to a named node is an exchange with a member, for
 	// which memberlist's own limit is right.
 	if limit := time.Duration(p.patient.Load()); to.Name == "" && limit > 0 {
@@ -159,6 +172,9 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	p.foreign.note(addr, errors.Is(err, transport.ErrIdentity) && !errors.As(err, &ours))
 	if err != nil {
 		return nil, err
+	}
+	if met := peerOf(c); to.Name == "" && !p.expects(addr, met) {
+		return nil, errors.Join(fmt.Errorf("the address %v of a failed member belongs to %s, which is not a member", addr, met.Name), c.Close())
 	}
 	return p.track(c), nil
 }

@@ -19,7 +19,8 @@ var _ memberlist.PingDelegate = (*gossip)(nil)
 
 // Piggyback has a few bytes travel with each answer to a probe, for what changes too often to be a
 // label: a new label is sent to all members, while this costs no packet. tell says what this node
-// has to say now, 256 bytes at most; more, or none, is not sent. hear is given what another member said.
+// has to say now, 256 bytes at most; more, or none, is not sent. hear is given what another member said,
+// if that member has announced the same [Note].Cluster as this node.
 // A node probes one member in each probe interval, and all of them by turns. Neither function may
 // block, and both may be called for a moment after Close. The last call counts; one with a nil
 // function ends it.
@@ -44,7 +45,10 @@ func (g *gossip) AckPayload() []byte {
 // NotifyPingComplete takes the answer to a probe of ours.
 func (g *gossip) NotifyPingComplete(n *memberlist.Node, _ time.Duration, payload []byte) {
 	r := g.list.rumours.Load()
-	if i, err := incarnationOf(n.Name); err == nil && r != nil && len(payload) > 0 {
-		r.hear(i.name, payload)
+	if r == nil || len(payload) == 0 {
+		return
+	}
+	if s, err := sightOf(n, true); err == nil && s.meta.note.Cluster == g.list.cluster() {
+		r.hear(s.name, payload)
 	}
 }
