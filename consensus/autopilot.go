@@ -142,7 +142,8 @@ func (v *voter) outlook() (*voters.View, uint64) {
 	cluster := clusterTag(v.hash)
 	for _, p := range cfg.Roster.Peers() {
 		// A fresh node first learns which cluster there is: until then it may still found one.
-		if p.Phase == PhaseFormed && p.Cluster == cluster {
+		// A build that is too old may still gossip, but cannot apply the log.
+		if p.Phase == PhaseFormed && p.Cluster == cluster && !p.outdated(v.engine.clusterVersion()) {
 			out.Nodes = append(out.Nodes, voters.Node{
 				ID: p.RaftID, Name: p.Name, Zone: p.Zone, Durable: !p.NoDir, NonVoter: p.NonVoter, Alive: !p.Dead,
 				Leaving: p.Leaving || v.leaving.has(p.RaftID, p.Boot), Sick: p.Sick,

@@ -58,6 +58,11 @@ type Config struct {
 	// of it leaves the seat to a node that only restarts.
 	ReplaceAfter time.Duration
 
+	// FinalizeAfter is how long every node must have supported a higher cluster version before the
+	// leader raises it. The longest value among the living nodes applies, and a negative one holds
+	// the version until [Engine.Finalize]. Default 10 minutes.
+	FinalizeAfter time.Duration
+
 	// FoundAlone waives the majority of the seed addresses (protocol 7).
 	FoundAlone bool
 
@@ -145,6 +150,11 @@ type Announcement struct {
 	NonVoter bool   // never votes
 	Sick     bool   // its replica has ended: a broken disk
 	Spoken   bool   // it has a log under RaftID
+
+	// The first release leaves these zero.
+	BuildLevel    uint8         // the highest cluster version that its build supports
+	Version       uint8         // with Spoken: the cluster version, as far as it knows
+	FinalizeAfter time.Duration // its Config.FinalizeAfter
 }
 
 // Phases of a node.
@@ -174,6 +184,9 @@ func (c *Config) check() error {
 	}
 	if c.ReplaceAfter == 0 {
 		c.ReplaceAfter = 30 * time.Second
+	}
+	if c.FinalizeAfter == 0 {
+		c.FinalizeAfter = defaultFinalizeAfter
 	}
 	if c.Pace == (Pace{}) {
 		c.Pace = LAN

@@ -35,6 +35,8 @@ type Engine struct {
 
 	reported atomic.Pointer[quorumReport] // the last answer to the health check; nil before
 
+	versions versions
+
 	entry sync.Mutex // held while the replica is opened
 
 	mu      sync.Mutex    // guards what follows
@@ -75,6 +77,8 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 		_ = s.close()
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
+	_, e.versions.level = cfg.Transport.Versions()
+	e.versions.young.Store(id.State.Decided == nil)
 	e.founder = newFounder(e, s, id)
 	e.client = newClient(e)
 	e.handle()
@@ -84,6 +88,7 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	e.wg.Go(func() { e.live(e.ctx) })
 	e.wg.Go(func() { e.client.run(e.ctx) })
 	e.wg.Go(func() { e.mind(e.ctx) })
+	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
 	return e, nil
 }
@@ -112,6 +117,7 @@ func (e *Engine) handle() {
 	t := e.cfg.Transport
 	e.founder.handle(t)
 	e.handleSeats(t)
+	e.handleVersion(t)
 	t.Answer(methodLeader, e.answerLeader)
 	t.Answer(methodHealth, e.answerHealth)
 	t.Answer(methodGlance, e.answerGlance)
@@ -301,7 +307,17 @@ func (e *Engine) Client() *Client { return e.client }
 // and, on a voter, everything that was decided before the call is applied here. If
 // ctx ends before that, the error says what is missing. A node whose replica has ended
 // is not ready, although its Client works: the error is that of [Engine.Err].
+//
+// A new cluster whose nodes all run this build has reached the newest cluster version by then.
 func (e *Engine) Ready(ctx context.Context) error {
+	if err := e.current(ctx); err != nil {
+		return err
+	}
+	return e.settleVersion(ctx)
+}
+
+// current waits for a quorum, and for this node's replica to catch up.
+func (e *Engine) current(ctx context.Context) error {
 	for v := e.replica(); v != nil; v = e.replica() {
 		if e.ctx.Err() != nil {
 			return fmt.Errorf("ready: %w", ErrClosed)
@@ -394,6 +410,7 @@ func nameOf(g *founding.Genesis, id uint64) string {
 func (e *Engine) announce() {
 	a := e.founder.announcement()
 	a.NonVoter, a.Sick = e.cfg.NonVoter, e.Err() != nil
+	e.announceVersion(&a)
 	if v := e.replica(); v != nil {
 		a.Voter = v.votes()
 		if o := v.office(); o != nil {

@@ -177,7 +177,7 @@ func (v *voter) settle() {
 		v.leaving.clear()
 		v.spares.Store(-1) // not known yet: who leaves now waits for the answer
 		v.publish()
-		v.seat.Store(&office{term: term, over: make(chan struct{})})
+		v.seat.Store(&office{term: term, over: make(chan struct{}), versionSettled: make(chan struct{})})
 		v.engine.client.compass.learn(term, v.engine.cfg.Name)
 		v.engine.wake()
 		if len(v.conf.Load().GetVoters()) > 1 { // the only voter has nobody to tell apart

@@ -61,10 +61,10 @@ func (e *Engine) member() *voter {
 	return nil
 }
 
-// readSeats takes the seats out of the machine if they have changed; anyhow, also if the
-// last change is the same, because another machine took its place. The applier calls it with
-// the machine under its lock.
+// readSeats publishes the machine's cluster version, and its seats if they have changed. anyhow
+// forces that after the machine was replaced. The applier calls it with the machine locked.
 func (v *voter) readSeats(anyhow bool) {
+	v.engine.learnVersion(v.machine.Version())
 	if was := v.seats.Load(); anyhow || was.change != v.machine.LastChange() {
 		now := &seating{change: v.machine.LastChange(), all: v.machine.Seats()}
 		v.peers.seated(now.all)

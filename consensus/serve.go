@@ -290,6 +290,9 @@ func lawful(cmd []byte) (replica.Line, error) {
 	if c.Op == machine.OpExpire || c.Op == machine.OpTick {
 		return 0, errors.New("only the leader expires sessions and tells the time")
 	}
+	if c.Op == machine.OpVersion {
+		return 0, errors.New("only the leader raises the cluster version")
+	}
 	return replica.LineOf(c.Op), nil
 }
 

@@ -32,6 +32,10 @@ type Status struct {
 	// snapshot found none within the last seconds.
 	DiskFull bool
 
+	ClusterVersion int            // 0 until this node has heard it
+	BuildLevel     int            // the highest cluster version that this build supports
+	BuildLevels    map[string]int // of the living members by name, this node included, from gossip
+
 	Err error // why the replica has ended for good; see [Engine.Err]
 }
 
@@ -40,6 +44,7 @@ type Status struct {
 func (e *Engine) Status() Status {
 	s := e.quorumStatus()
 	s.DiskFull, s.Err = e.diskFull(), e.Err()
+	s.ClusterVersion, s.BuildLevel, s.BuildLevels = e.clusterVersion(), e.versions.level, e.buildLevels()
 	if g := e.founder.genesis(); g != nil {
 		s.Founder = nameOf(g, g.Founder)
 	}

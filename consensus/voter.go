@@ -36,6 +36,7 @@ const (
 //	reader      reads, confirmed             answers to callers
 //	marker      every two seconds            marks to watchers
 //	steer       a look at the group          orders
+//	upgrade     the members' build levels    the command that raises the cluster version
 //	3 a peer    what is for that peer        votes and heartbeats; entries; snapshots
 type voter struct {
 	engine   *Engine
@@ -110,6 +111,9 @@ type voter struct {
 type office struct {
 	term uint64
 	over chan struct{} // closed once every waiter has been told
+
+	// versionSettled is closed once this leader has raised the cluster version, or will not do so soon.
+	versionSettled chan struct{}
 }
 
 // proposal is a command and whom to answer.
@@ -212,7 +216,7 @@ func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
 // start begins the goroutines. Should an invariant break in one of them, nothing may be
 // acknowledged any more, and the host must not notice (P11).
 func (v *voter) start() {
-	for _, part := range []func(context.Context){v.run, v.persister, v.applier, v.reader, v.marker, v.steer} {
+	for _, part := range []func(context.Context){v.run, v.persister, v.applier, v.reader, v.marker, v.steer, v.upgrade} {
 		v.spawn(part)
 	}
 }

@@ -101,7 +101,7 @@ type Peer struct {
 // consensus.Announcement, which has the same: this package reads Cluster and Voter alone.
 type Note struct {
 	RaftID   uint64
-	Cluster  uint64 // of a founded cluster; 0 = none yet. Nodes of another one are refused
+	Cluster  uint64 // of a founded cluster; 0 = none yet. See List.Strangers for nodes of another one
 	Phase    uint8
 	Voter    bool
 	Leader   bool
@@ -112,6 +112,10 @@ type Note struct {
 	NonVoter bool
 	Sick     bool
 	Spoken   bool
+
+	BuildLevel    uint8
+	Version       uint8
+	FinalizeAfter time.Duration
 }
 
 // alike says whether a watcher could not tell a from b, states apart.

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
-// maxMeta bounds what a node tells of itself, encoded. memberlist takes 512 bytes and
-// panics beyond; half of it keeps a full state exchange of 1000 nodes near 300 KiB.
+// maxMeta bounds the encoded meta, not counting up to 12 bytes about versions. memberlist takes
+// 512 bytes and panics beyond; half of it keeps a full state exchange of 1000 nodes near 300 KiB.
 const maxMeta = 256
 
 // metaVersion is raised only for a change that older nodes must not misread. New
@@ -19,8 +20,10 @@ const metaVersion = 1
 // meta is what a node tells of itself. It travels in every alive message:
 //
 //	u8 version | u8 flags | u8 phase | u64 cluster | u32 digest | uvarint raft id |
-//	uvarint term | string zone | uvarint n, then n labels as string key, string value
+//	uvarint term | string zone | uvarint n, then n labels as string key, string value |
+//	u8 build level | u8 cluster version | uvarint finalize after, ns in two's complement
 //
+// The first release neither writes nor reads the last three.
 // Integers are big-endian, a string is a uvarint length and its bytes.
 type meta struct {
 	note    Note
@@ -47,6 +50,10 @@ func (m meta) append(b []byte) []byte {
 	// the bytes differ.
 	for _, k := range slices.Sorted(maps.Keys(m.labels)) {
 		b = appendString(appendString(b, k), m.labels[k])
+	}
+	if m.note.BuildLevel != 0 {
+		b = append(b, m.note.BuildLevel, m.note.Version)
+		b = binary.AppendUvarint(b, uint64(m.note.FinalizeAfter))
 	}
 	return b
 }
@@ -114,6 +121,9 @@ func decodeMeta(b []byte) (meta, error) {
 	}
 	if r.bad {
 		return meta{}, errMeta
+	}
+	if level, version, wait := r.byte(), r.byte(), r.uvarint(); !r.bad && level != 0 {
+		m.note.BuildLevel, m.note.Version, m.note.FinalizeAfter = level, version, time.Duration(wait)
 	}
 	return m, nil
 }

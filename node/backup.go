@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // A backup is one line of text for people and programs, the state, and the SHA-256 of both.
@@ -29,6 +30,9 @@ type backupHead struct {
 	Revision uint64    `json:"revision"`
 	Time     time.Time `json:"time"`
 	Bytes    int64     `json:"bytes"` // of the state
+
+	// Version is the cluster version of the state, for people. It is left out for version 1.
+	Version int `json:"version,omitempty"`
 }
 
 const (
@@ -83,6 +87,9 @@ func (a *Admin) Snapshot(ctx context.Context, w io.Writer) error {
 // writeBackup writes the first line, the state and the checksum. It looks at ctx between
 // parts, because w may be slow.
 func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte) error {
+	if v, err := machine.VersionOf(state); err == nil && v > version.First {
+		head.Version = int(v)
+	}
 	line, err := json.Marshal(head)
 	if err != nil {
 		return err
@@ -171,7 +178,10 @@ func readBackup(r io.Reader) ([]byte, error) {
 // change of leader costs a moment, a longer cut makes it begin again. With the last piece each
 // voter applies nothing else while it reads the state, for about as long as Snapshot does.
 //
-// Errors: a [*BackupError]; [ErrOvertaken]; [consensus.ErrOverloaded] for one beyond the
+// The cluster keeps its version. A backup of a higher version is refused with a
+// [*consensus.VersionError], and one of any lower version is accepted.
+//
+// Other errors: a [*BackupError]; [ErrOvertaken]; [consensus.ErrOverloaded] for one beyond the
 // cluster's bound, 8 GiB; [consensus.ErrNoQuorum] when ctx ends first, and nothing has happened;
 // [consensus.ErrUnknown] if that is while the last piece is under way: Retry it at once, or look
 // at the keys; those of r.
@@ -186,6 +196,9 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
 	backup, err := machine.Backup(state)
 	if err != nil {
 		return fmt.Errorf("restore: %w", &BackupError{err.Error()})
+	}
+	if err := a.node.engine.Client().RequireVersion(ctx, int(backup[0])); err != nil {
+		return fmt.Errorf("restore: %w", err)
 	}
 	for {
 		err := a.bring(ctx, backup)

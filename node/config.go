@@ -89,6 +89,13 @@ type Config struct {
 	// death in the meantime may cost the quorum. The leader's counts. Default 30 s.
 	ReplaceAfter time.Duration
 
+	// FinalizeAfter is how long the cluster waits, after its last node was upgraded, before it
+	// raises its version. Until then a node is rolled back by restarting it with the older build.
+	// The longest value among the living nodes applies, and the wait starts again with each new
+	// leader. [FinalizeManually], or any negative value, on one living node holds the version until
+	// [Admin.Finalize]; it also keeps a new cluster at version 1. Default 10 minutes.
+	FinalizeAfter time.Duration
+
 	// NonVoter keeps the node from voting and from founding. Default false.
 	NonVoter bool
 

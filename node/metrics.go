@@ -27,6 +27,8 @@ var nodeMetrics = []metric[*Report]{
 	{"counter", "clatter_raft_applied_total", "Log entries applied by the replica of this node, which may have none.", func(r *Report) float64 { return float64(r.Raft.Applied) }},
 	{"gauge", "clatter_raft_replica_failed", "1 when the replica of this node has ended for good, as on a damaged disk.", func(r *Report) float64 { return truth(r.Err != "") }},
 	{"gauge", "clatter_raft_disk_full", "1 while the log, or a snapshot, finds no space on the disk of this node.", func(r *Report) float64 { return truth(r.Raft.DiskFull) }},
+	{"gauge", "clatter_cluster_version", "The cluster version, or 0 until this node has heard it.", func(r *Report) float64 { return float64(r.Raft.ClusterVersion) }},
+	{"gauge", "clatter_build_level", "The highest cluster version that the build of this node supports.", func(r *Report) float64 { return float64(r.Raft.BuildLevel) }},
 }
 
 var stateMetrics = []metric[*State]{
@@ -60,6 +62,14 @@ func (r *Report) metrics() []byte {
 	for _, m := range nodeMetrics {
 		t.family(m.kind, m.name, m.help)
 		t.sample(m.of(r))
+	}
+	levels := map[int]int{}
+	for _, level := range r.Raft.BuildLevels {
+		levels[level]++
+	}
+	t.family("gauge", "clatter_members_by_build_level", "Living members, this node included, whose build supports cluster versions up to level.")
+	for _, level := range slices.Sorted(maps.Keys(levels)) {
+		t.sample(float64(levels[level]), "level", strconv.Itoa(level))
 	}
 	t.family("gauge", "clatter_raft_follower_lag", "At the leader: log entries that a follower in touch lacks.")
 	for _, name := range slices.Sorted(maps.Keys(r.Raft.Lag)) {

@@ -24,6 +24,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
@@ -118,6 +119,9 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		conn.Close()
 		return err
 	}
+	if env.BuildLevel != 0 {
+		n.wire.SetVersions(version.First, env.BuildLevel)
+	}
 	n.members, err = membership.Start(ctx, membership.Config{
 		Transport: n.wire, Join: cfg.Join, Discover: cfg.Discover, Pace: cfg.Pace.gossip(),
 		Zone: cfg.Zone, Labels: cfg.Labels, Logger: cfg.Logger,
@@ -151,7 +155,7 @@ func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config 
 	return consensus.Config{
 		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: dir,
 		Transport: n.wire, Roster: roster{n.members}, Barred: n.barred, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
-		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter,
+		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain),
 	}
 }
@@ -237,6 +241,9 @@ func (n *Node) Ready(ctx context.Context) error {
 func (n *Node) barred(in bool, strangers []string) error {
 	if taken := n.wire.Namesake(); taken != nil {
 		return fmt.Errorf("%w: %w", ErrNameTaken, taken)
+	}
+	if old := n.wire.TooOld(); old != nil {
+		return fmt.Errorf("%w: %w", ErrRefused, old)
 	}
 	others := n.members.Foreign()
 	if in { // it only lacks a quorum, unless those who were with it have changed their secret meanwhile
@@ -386,6 +393,17 @@ type Status struct {
 	// DiskFull says that what is to be written waits for space on the disk of this node, or that a
 	// snapshot found none within the last seconds. All goes on by itself once there is space.
 	DiskFull bool `json:"disk_full"`
+
+	// ClusterVersion selects the rules and formats that the cluster uses; see [Admin.Finalize].
+	// It is 0 until this node has heard it from its own replica or from a member.
+	ClusterVersion int `json:"cluster_version"`
+
+	// BuildLevel is the highest cluster version that the build of this node supports.
+	BuildLevel int `json:"build_level"`
+
+	// BuildLevels has the build level of each living member by name, this node included. It comes
+	// from gossip, so a node that has just started may be missing.
+	BuildLevels map[string]int `json:"build_levels"`
 
 	// Err is why this node's replica has ended, with file and cause; nil while all is well.
 	// The node goes on as a client of the others.

@@ -14,6 +14,9 @@ type Env struct {
 	Listen func(addr string) (net.PacketConn, error) // "host:port"
 	FS     vfs.FS
 	Retain Retention
+
+	// BuildLevel makes the node announce an older build, one that supports no higher cluster version.
+	BuildLevel int
 }
 
 // Retention is consensus.Retention, for a test that cannot write hundreds of megabytes.

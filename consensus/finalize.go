@@ -1,0 +1,175 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// Requests about the cluster version. Each carries the genesis hash and a version, laid out as a
+// seat request. The first release answers all of them with NotFound.
+const (
+	methodLevel    = "version/level"    // any node answers with its build level, one byte
+	methodFinalize = "version/finalize" // the leader raises the version, or answers with the blockers
+	methodSettled  = "version/settled"  // the leader answers once a new cluster has its version
+)
+
+func (e *Engine) handleVersion(t *transport.Transport) {
+	t.Answer(methodLevel, func(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+		_, err := e.seatRequested(req)
+		return []byte{byte(e.versions.level)}, err
+	})
+	t.Answer(methodFinalize, e.answerFinalize)
+	t.Answer(methodSettled, e.answerSettled)
+}
+
+// leading returns the replica and its term if this node is the leader and req is of its cluster,
+// and the version in req.
+func (e *Engine) leading(req []byte) (*voter, *office, int, error) {
+	to, err := e.seatRequested(req)
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	if v := e.replica(); v != nil {
+		if o := v.office(); o != nil {
+			return v, o, int(to), nil
+		}
+	}
+	return nil, nil, 0, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is not the leader"}
+}
+
+func (e *Engine) answerFinalize(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	v, o, to, err := e.leading(req)
+	if err != nil {
+		return nil, err
+	}
+	found := blockers(to, e.members(), v.seats.Load().all, false)
+	if len(found) == 0 {
+		if found, err = v.raiseVersion(ctx, o, to); err != nil {
+			return nil, err
+		}
+	}
+	return wire.Marshal(&found)
+}
+
+func (e *Engine) answerSettled(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	_, o, _, err := e.leading(req)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-o.versionSettled:
+		return nil, nil
+	case <-o.over:
+		return nil, errNotRaised
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// askLeaderAboutVersion sends one request to the leader, or has local answer it if this node leads.
+func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.versionGrace())
+	defer cancel()
+	req := e.seatRequest(uint64(e.versions.level))
+	if _, leader, _ := e.client.compass.read(); leader != "" && leader != e.cfg.Name {
+		return e.cfg.Transport.Call(ctx, leader, method, req)
+	}
+	return local(ctx, transport.Peer{}, req)
+}
+
+// versionGrace is how long gossip may take to describe a node that has just started.
+func (e *Engine) versionGrace() time.Duration { return max(3*time.Second, 5*e.cfg.Pace.election()) }
+
+func remoteCode(err error) transport.Code {
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
+		return remote.Code
+	}
+	return 0
+}
+
+// settleVersion is the last step of the first Ready. It reads the cluster version, and in a new
+// cluster first waits for the leader to set it.
+func (e *Engine) settleVersion(ctx context.Context) error {
+	if e.versions.settled.Load() || e.clusterVersion() >= e.versions.level {
+		return nil
+	}
+	// Bounded, because a node that reaches the leader only through a relay is ready too.
+	limit := time.Now().Add(e.versionGrace())
+	for e.versions.young.Load() && e.clusterVersion() < e.versions.level && time.Now().Before(limit) {
+		_, err := e.askLeaderAboutVersion(ctx, methodSettled, e.answerSettled)
+		if err == nil || remoteCode(err) == transport.NotFound || pause(ctx, e.cfg.Pace.Tick) != nil {
+			break
+		}
+	}
+	if _, err := e.readVersion(ctx); err != nil {
+		return err
+	}
+	e.versions.settled.Store(true)
+	return nil
+}
+
+// Finalize raises the cluster version to this node's build level, without waiting for
+// FinalizeAfter. It returns nil if the cluster is already there.
+//
+// If nodes keep blocking for a few seconds, it returns a *[VersionError] that names them. If ctx or
+// the engine ends first, the error is [ErrNoQuorum] or [ErrClosed] when nothing has happened, and
+// otherwise [ErrUnknown].
+func (e *Engine) Finalize(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(e.ctx, func() { cancel(ErrClosed) })()
+	var (
+		to       = e.versions.level
+		limit    = time.Now().Add(e.versionGrace())
+		refusal  *VersionError
+		proposed bool // some request may have reached the log
+	)
+	for ctx.Err() == nil {
+		have, err := e.readVersion(ctx)
+		if err == nil && have >= to {
+			return nil
+		}
+		if err == nil {
+			found, unsure := e.askToFinalize(ctx)
+			proposed, refusal = proposed || unsure, nil
+			if len(found) > 0 {
+				refusal = &VersionError{Need: to, Have: have, Blockers: found}
+			}
+		}
+		if refusal != nil && time.Now().After(limit) {
+			return fmt.Errorf("finalize: %w", refusal)
+		}
+		if e.clusterVersion() < to {
+			await(ctx, lookFast*e.cfg.Pace.Tick, e.changed(), nil)
+		}
+	}
+	switch {
+	case proposed:
+		return NewUnknownError(fmt.Errorf("finalize: %w", endOf(ctx)), func(ctx context.Context) (any, error) { return nil, e.Finalize(ctx) })
+	case errors.Is(context.Cause(ctx), ErrClosed):
+		return fmt.Errorf("finalize: %w", ErrClosed)
+	case refusal != nil:
+		return fmt.Errorf("finalize: %w: %w", refusal, endOf(ctx))
+	}
+	return noQuorum(ctx, "finalize", e.why())
+}
+
+// askToFinalize asks the leader once. It returns the blockers, or whether the leader may have
+// proposed the new version.
+func (e *Engine) askToFinalize(ctx context.Context) (found []Blocker, unsure bool) {
+	b, err := e.askLeaderAboutVersion(ctx, methodFinalize, e.answerFinalize)
+	switch code := remoteCode(err); {
+	case code == transport.NotFound: // the leader runs the first release
+		return blockers(e.versions.level, e.members(), e.knownSeats(), false), false
+	case code == transport.Unavailable || transport.Unsent(err):
+		return nil, false
+	case err != nil || wire.Unmarshal(b, &found) != nil:
+		return nil, true
+	}
+	return found, len(found) == 0
+}

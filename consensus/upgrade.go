@@ -1,0 +1,195 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/replica"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// defaultFinalizeAfter leaves time to watch an upgraded cluster and to roll it back.
+const defaultFinalizeAfter = 10 * time.Minute
+
+var (
+	// errNotRaised means that the leadership ended while the new version may have been in the log.
+	errNotRaised = errors.New("the leader changed before the cluster version was raised")
+	// errSeatsChanging means that nothing was proposed.
+	errSeatsChanging = &transport.RemoteError{Code: transport.Unavailable, Message: "a change of voters or standbys is under way"}
+)
+
+// upgrader raises the cluster version by itself while this replica leads. The wait is kept in
+// memory, so each new leader starts it again.
+type upgrader struct {
+	voter  *voter
+	office *office
+
+	began      time.Time // of the leadership
+	clearSince time.Time // since when no node has blocked; zero while one does
+	logged     string    // the state that was logged last
+}
+
+// upgrade runs an upgrader in each term that this replica leads, until the cluster has reached the
+// level of this build.
+func (v *voter) upgrade(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := v.engine.changed()
+		if o := v.office(); o != nil {
+			(&upgrader{voter: v, office: o, began: time.Now()}).run(ctx)
+			await(ctx, forever, o.over, nil)
+			continue
+		}
+		await(ctx, forever, changed, nil)
+	}
+}
+
+func (u *upgrader) run(ctx context.Context) {
+	e := u.voter.engine
+	settle := sync.OnceFunc(func() { close(u.office.versionSettled) })
+	defer settle()
+	for ctx.Err() == nil && u.voter.office() == u.office && e.clusterVersion() < e.versions.level {
+		changed := e.cfg.Roster.Changed()
+		u.step(ctx)
+		if e.clusterVersion() >= e.versions.level {
+			return
+		}
+		wait := time.Second
+		if u.bootstrapping() && time.Since(u.began) < e.versionGrace() {
+			wait = u.voter.pace.Tick
+		} else {
+			settle()
+		}
+		await(ctx, wait, changed, u.office.over)
+	}
+}
+
+// bootstrapping reports whether this process has bootstrapped the cluster and has seen no reason
+// to stay at an older version.
+func (u *upgrader) bootstrapping() bool {
+	e := u.voter.engine
+	return e.versions.young.Load() && e.founder.genesis().Has(u.voter.id)
+}
+
+// step raises the version if no node has blocked it for long enough.
+func (u *upgrader) step(ctx context.Context) {
+	e, to := u.voter.engine, u.voter.engine.versions.level
+	members := e.members()
+	e.noteOlderMembers(members)
+	if found := blockers(to, members, u.voter.seats.Load().all, true); len(found) > 0 {
+		u.blocked(found)
+		return
+	}
+	if u.clearSince.IsZero() {
+		u.clearSince = time.Now()
+	}
+	if !u.bootstrapping() {
+		// Raising the version cannot be undone, so the most cautious setting applies.
+		var wait time.Duration
+		for _, p := range members {
+			wait = max(wait, p.FinalizeAfter)
+		}
+		if left := wait - time.Since(u.clearSince); left > 0 {
+			if u.isNews(wait.String()) {
+				e.cfg.Logger.Info("consensus: every node supports a higher cluster version; rollback is possible until it is finalized",
+					"cluster_version", e.clusterVersion(), "build_level", to, "finalize_in", left.Round(time.Second))
+			}
+			return
+		}
+	}
+	// After an error the next step tries again.
+	if found, _ := u.voter.raiseVersion(ctx, u.office, to); len(found) > 0 {
+		u.blocked(found)
+	}
+}
+
+func (u *upgrader) blocked(found []Blocker) {
+	e := u.voter.engine
+	u.clearSince = time.Time{}
+	if why := describe(found); !u.bootstrapping() && u.isNews(why) {
+		e.cfg.Logger.Info("consensus: the cluster version cannot be raised yet",
+			"cluster_version", e.clusterVersion(), "build_level", e.versions.level, "blockers", why)
+	}
+}
+
+func (u *upgrader) isNews(state string) bool {
+	news := state != u.logged
+	u.logged = state
+	return news
+}
+
+// raiseVersion commits version to, or returns the voters and standbys that do not confirm that they
+// support it. They are asked directly because gossip takes seconds to notice that a node has been
+// stopped for a rollback.
+func (v *voter) raiseVersion(ctx context.Context, o *office, to int) ([]Blocker, error) {
+	seats := v.seats.Load()
+	if found := v.confirmLevels(ctx, seats.all, to); len(found) > 0 {
+		return found, ctx.Err()
+	}
+	if v.view.Load().busy || v.seats.Load() != seats {
+		return nil, errSeatsChanging
+	}
+	outcome := make(verdictSink, 1)
+	cmd := machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: uint64(to)})}
+	if !v.propose(proposal{sink: outcome, line: replica.Prompt, cmd: cmd.Encode()}) {
+		return nil, ErrOverloaded
+	}
+	select {
+	case what := <-outcome:
+		if what != answered {
+			return nil, errNotRaised
+		}
+	case <-o.over:
+		return nil, errNotRaised
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if !v.engine.versions.young.Load() {
+		v.engine.cfg.Logger.Info("consensus: the cluster version is finalized; older builds cannot join", "cluster_version", to)
+	}
+	return nil, nil
+}
+
+// confirmLevels asks the other seats for their build levels, and returns those that fall short.
+func (v *voter) confirmLevels(ctx context.Context, seats []machine.Seat, to int) []Blocker {
+	e := v.engine
+	ctx, cancel := context.WithTimeout(ctx, max(askTimeout, e.cfg.Pace.election()))
+	defer cancel()
+	found := make([]Blocker, len(seats))
+	var wg sync.WaitGroup
+	for i, s := range seats {
+		if s.ID == v.id {
+			continue
+		}
+		wg.Go(func() {
+			b, err := e.cfg.Transport.Call(ctx, s.Name, methodLevel, e.seatRequest(uint64(to)))
+			switch {
+			case remoteCode(err) == transport.NotFound:
+				found[i] = tooOld(s.Name, version.First)
+			case err != nil || len(b) == 0:
+				found[i] = Blocker{s.Name, 0, "is a voter or standby that does not answer (start it, or call Admin.Remove)"}
+			case int(b[0]) < to:
+				found[i] = tooOld(s.Name, int(b[0]))
+			}
+		})
+	}
+	wg.Wait()
+	return sortedBlockers(slices.DeleteFunc(found, func(b Blocker) bool { return b.Node == "" }))
+}
+
+// verdictSink receives the outcome of one command. It must have a buffer.
+type verdictSink chan verdict
+
+func (s verdictSink) answer(_ uint64, v verdict, _ *machine.Result) {
+	select {
+	case s <- v:
+	default:
+	}
+}
+
+func (verdictSink) event(*machine.Event) {}
+func (verdictSink) flush()               {}
