@@ -40,8 +40,12 @@ import (
 //   - In place of either answer a database may end the one that has waited with an error of its
 //     own, which means that the transaction is to be repeated as a whole: PostgreSQL from
 //     REPEATABLE READ on (could not serialize), SQLite if the transaction had read before
-//     (database is locked), and most at the very first use of a resource (duplicate key). A row
-//     made in advance, with token 0 and uses 0, avoids the last.
+//     (database is locked), and most at the very first use of a resource (duplicate key; on
+//     MySQL and MariaDB a deadlock, and only if the transaction that made the row is rolled
+//     back). A row made in advance, with token 0 and uses 0, avoids the last.
+//
+// Transactions for different resources do not conflict in the fence, except that PostgreSQL
+// at SERIALIZABLE may end any transaction with a serialization failure.
 //
 // SQLite has one writer at a time: set a busy_timeout, or the second one fails at once.
 func NewSQLFence(tx *sql.Tx, table string) Fence { return &sqlFence{tx, table} }
@@ -85,18 +89,29 @@ func (f *sqlFence) Admit(ctx context.Context, resource string, t Token) error {
 	return err
 }
 
+// advance stores a token unless the row has a larger one. Its arguments are the table, the token and the name.
+const advance = `UPDATE %s SET token = %d, uses = uses + 1 WHERE name = '%s' AND token <= %[2]d`
+
 // admit decides by the number of rows that one UPDATE has changed: that statement alone
 // looks at the newest committed row at every isolation level, and locks it. What a SELECT
 // sees may be old.
 func (f *sqlFence) admit(ctx context.Context, resource string, t Token) error {
 	name := plain(resource)
-	for range 2 {
-		n, err := f.exec(ctx, `UPDATE %s SET token = %d, uses = uses + 1 WHERE name = '%s' AND token <= %[2]d`, f.table, t, name)
-		if err != nil || n > 0 {
-			return err
-		}
-		var highest int64
-		err = f.tx.QueryRowContext(ctx, fmt.Sprintf(`SELECT token FROM %s WHERE name = '%s'`, f.table, name)).Scan(&highest)
+	// Only MySQL and MariaDB execute the text inside /*! */. There the first two statements
+	// touch no row, so they take no lock and do not fix the transaction's snapshot.
+	n, err := f.exec(ctx, advance+` /*! AND 1 = 0 */`, f.table, t, name)
+	if err != nil || n > 0 {
+		return err
+	}
+	mysql, err := f.query(ctx, `SELECT COUNT(*) /*! + 1 */ FROM %s WHERE 1 = 0`, f.table)
+	if err != nil {
+		return err
+	}
+	if mysql == 1 {
+		return f.admitMySQL(ctx, resource, t)
+	}
+	for retried := false; ; retried = true {
+		highest, err := f.query(ctx, `SELECT token FROM %s WHERE name = '%s'`, f.table, name)
 		switch {
 		case errors.Is(err, sql.ErrNoRows):
 			_, err = f.exec(ctx, `INSERT INTO %s (name, token, uses) VALUES ('%s', %d, 1)`, f.table, name, t)
@@ -105,10 +120,42 @@ func (f *sqlFence) admit(ctx context.Context, resource string, t Token) error {
 			return err
 		case highest > int64(t):
 			return stale(resource, t, Token(highest))
+		case retried:
+			return fmt.Errorf("fence %q: token %d after one that this transaction cannot see: %w", resource, t, ErrStaleToken)
 		}
-		// The row was made between the two statements, or this transaction sees an old one.
+		// The row was made after the UPDATE, or this transaction sees an old one.
+		if n, err := f.exec(ctx, advance, f.table, t, name); err != nil || n > 0 {
+			return err
+		}
 	}
-	return fmt.Errorf("fence %q: token %d after one that this transaction cannot see: %w", resource, t, ErrStaleToken)
+}
+
+// admitMySQL creates or locks the row before it updates it. From REPEATABLE READ on, InnoDB
+// answers an UPDATE of a missing row by locking the gap where the row would be, and two
+// transactions that then insert into one gap deadlock, even for different names.
+func (f *sqlFence) admitMySQL(ctx context.Context, resource string, t Token) error {
+	name := plain(resource)
+	_, denied := f.exec(ctx, `INSERT INTO %s (name, token, uses) VALUES ('%s', 0, 0) ON DUPLICATE KEY UPDATE uses = uses`, f.table, name)
+	// An account that only uses rows made in advance needs no INSERT privilege. Any other
+	// error may have ended the transaction.
+	if denied != nil && !strings.Contains(denied.Error(), "INSERT command denied") {
+		return denied
+	}
+	n, err := f.exec(ctx, advance, f.table, t, name)
+	if err != nil || n > 0 {
+		return err
+	}
+	highest, err := f.query(ctx, `SELECT token FROM %s WHERE name = '%s' FOR UPDATE`, f.table, name)
+	if err != nil {
+		return errors.Join(denied, err)
+	}
+	return stale(resource, t, Token(highest))
+}
+
+// query is like exec, for a statement that returns one number.
+func (f *sqlFence) query(ctx context.Context, statement string, args ...any) (n int64, err error) {
+	err = f.tx.QueryRowContext(ctx, fmt.Sprintf(statement, args...)).Scan(&n)
+	return n, err
 }
 
 // exec runs a statement made of numbers and checked names: parameters are written

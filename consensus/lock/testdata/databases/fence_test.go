@@ -37,7 +37,8 @@ func everyLevel(t *testing.T, fn func(t *testing.T, begin func() *sql.Tx, db *sq
 	db, err := sql.Open(driver, dsn)
 	must(t, err)
 	t.Cleanup(func() { db.Close() })
-	for _, level := range []sql.IsolationLevel{sql.LevelReadCommitted, sql.LevelRepeatableRead, sql.LevelSerializable} {
+	db.SetMaxIdleConns(16) // PostgreSQL starts a process for each connection
+	for _, level := range []sql.IsolationLevel{sql.LevelReadUncommitted, sql.LevelReadCommitted, sql.LevelRepeatableRead, sql.LevelSerializable} {
 		t.Run(level.String(), func(t *testing.T) {
 			exec(t, db, "DROP TABLE IF EXISTS "+table)
 			exec(t, db, "DROP TABLE IF EXISTS "+table+"_log")
@@ -112,7 +113,8 @@ func TestNoScheduleCommitsASmallerTokenAfterALargerOne(t *testing.T) {
 					tx, token := begin(), lock.Token(1+i+r.IntN(20))
 					err := admit(tx, token)
 					if err == nil {
-						_, err = tx.Exec(fmt.Sprintf("INSERT INTO %s_log SELECT uses, %d FROM %[1]s", table, token))
+						// By key: on InnoDB a scan would queue behind the waiters for this row, and deadlock.
+						_, err = tx.Exec(fmt.Sprintf("INSERT INTO %s_log SELECT uses, %d FROM %[1]s WHERE name = '%%53tock%%207'", table, token))
 					}
 					if err != nil {
 						_ = tx.Rollback() // refused, or to be repeated
