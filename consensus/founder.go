@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -92,6 +93,11 @@ func (f *founder) handle(t *transport.Transport) {
 		var g founding.Genesis
 		if err := wire.Unmarshal(req, &g); err != nil {
 			return nil, err
+		}
+		// The founder tells its voters by name. A node that only has the name of one chooses
+		// its cluster itself: see find.
+		if f.genesis() == nil && !g.Has(f.identity().RaftID) {
+			return nil, &transport.RemoteError{Code: transport.Invalid, Message: f.engine.cfg.Name + " is not a voter of that genesis"}
 		}
 		if err := f.learn(&g); err != nil {
 			return nil, err
@@ -242,6 +248,7 @@ func (f *founder) why() string {
 // run founds or finds a cluster and returns when there is one, or when ctx ends.
 func (f *founder) run(ctx context.Context) {
 	var view []founding.Candidate
+	var hold bootstrapHold
 	since := time.Now()
 	for {
 		changed := f.engine.cfg.Roster.Changed()
@@ -250,7 +257,7 @@ func (f *founder) run(ctx context.Context) {
 			view, since = now, time.Now()
 		}
 		began := time.Now()
-		if f.find(ctx) || f.judge(view, time.Since(since)) == nil && f.propose(ctx, view) {
+		if f.find(ctx) || f.judge(view, time.Since(since), &hold) == nil && f.propose(ctx, view) {
 			return
 		}
 		// More or less on each node, by more than a round takes, or those that have hindered each
@@ -265,10 +272,10 @@ func (f *founder) run(ctx context.Context) {
 
 // judge asks the rules with the addresses that are named now, because a discoverer may have found
 // more of them since. What is still missing is kept for those who wait: see why.
-func (f *founder) judge(view []founding.Candidate, unchanged time.Duration) error {
+func (f *founder) judge(view []founding.Candidate, unchanged time.Duration, hold *bootstrapHold) error {
 	r := f.rules
 	r.Seeds = f.seeds()
-	err := r.Judge(view, unchanged)
+	err := cmp.Or(hold.reason(f.engine.cfg.Roster.Peers(), time.Now()), r.Judge(view, unchanged))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lacks = err
@@ -306,16 +313,15 @@ func (f *founder) candidates() []founding.Candidate {
 // find asks a node that belongs to a cluster for its genesis: formed wins. It is asked before each
 // proposal, or a node that comes late would help to found a second cluster beside the first.
 func (f *founder) find(ctx context.Context) bool {
-	for _, p := range f.engine.cfg.Roster.Peers() {
-		if p.Phase != PhaseFormed || p.Dead {
-			continue
-		}
+	roster := f.engine.cfg.Roster
+	for _, p := range clusterToJoin(roster.Peers(), roster.Seeds()) {
 		b, err := f.call(ctx, p.Name, methodGenesis, nil)
 		if err != nil {
 			continue
 		}
 		var g founding.Genesis
-		if wire.Unmarshal(b, &g) == nil && f.learn(&g) == nil {
+		// The call goes to a name, which a node of another cluster may have, too.
+		if wire.Unmarshal(b, &g) == nil && clusterTag(g.Hash()) == p.Cluster && f.learn(&g) == nil {
 			return true
 		}
 	}

@@ -13,8 +13,8 @@ const methodLeader = "consensus/leader" // genesis hash
 // answerLeader tells which leader this node has heard of. The terms of another cluster say nothing
 // to who asks, and would hide its leader.
 func (e *Engine) answerLeader(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	if h := e.hash(); !bytes.Equal(req, h[:]) {
-		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "it is about another cluster"}
+	if h := e.hash(); !bytes.Equal(req, h[:]) || h == [hashBytes]byte{} {
+		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "it is about another cluster, or not formed here"}
 	}
 	term, leader, _ := e.client.compass.read()
 	return appendMoved(nil, term, leader), nil
@@ -51,7 +51,7 @@ func (e *Engine) askWhoLeads(ctx context.Context, except string) {
 func (e *Engine) learnFromGossip() {
 	cluster := clusterTag(e.hash())
 	for _, p := range e.cfg.Roster.Peers() {
-		if p.Leader && !p.Dead && p.Cluster == cluster {
+		if p.Leader && !p.Dead && cluster != 0 && p.Cluster == cluster {
 			e.client.compass.learn(p.Term, p.Name)
 		}
 	}

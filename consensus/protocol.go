@@ -171,11 +171,12 @@ func (p *parser) sessions() []machine.SessionID {
 	return all
 }
 
-// hello reads version and genesis hash and reports whether both are ours.
+// hello reads version and genesis hash and reports whether both are ours. The zero hash, that of
+// a node without a cluster, matches nothing.
 func (p *parser) hello(hash [hashBytes]byte) bool {
 	v := p.fixed(1)
 	h := p.fixed(hashBytes)
-	return !p.bad && v[0] == protocolVersion && [hashBytes]byte(h) == hash
+	return !p.bad && v[0] == protocolVersion && [hashBytes]byte(h) == hash && hash != [hashBytes]byte{}
 }
 
 func appendMoved(b []byte, term uint64, leader string) []byte {

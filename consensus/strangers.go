@@ -2,6 +2,10 @@ package consensus
 
 import "slices"
 
+// strangerRoster is a Roster that keeps the nodes of other clusters out of Peers and lists them
+// separately.
+type strangerRoster interface{ Strangers() []Peer }
+
 // Strangers returns the living nodes in sight, by name, that belong to another cluster than this
 // one, although name and secret are the same: both were founded, perhaps because a node was
 // started alone at first. Two founded clusters never become one.
@@ -10,13 +14,17 @@ func (e *Engine) Strangers() (names []string) {
 	if g == nil {
 		return nil
 	}
-	for _, p := range e.cfg.Roster.Peers() {
-		if p.Phase == PhaseFormed && p.Cluster != clusterTag(g.Hash()) && !p.Dead && !p.Leaving {
+	own, seen := clusterTag(g.Hash()), e.cfg.Roster.Peers()
+	if r, ok := e.cfg.Roster.(strangerRoster); ok {
+		seen = slices.Concat(seen, r.Strangers())
+	}
+	for _, p := range seen {
+		if p.Cluster != 0 && p.Cluster != own && !p.Dead && !p.Leaving {
 			names = append(names, p.Name)
 		}
 	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }
 
 // warnOfStrangers logs whom Strangers has, each time that these are others.
