@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -31,7 +32,7 @@ type SeatError struct {
 
 // Error says what was refused, and why.
 func (e *SeatError) Error() string {
-	return fmt.Sprintf("%s %s: refused: %s", e.Order, e.Node, e.Reason)
+	return fmt.Sprintf("%s %s: refused: %s", e.Order, display.Text(e.Node), display.Text(e.Reason))
 }
 
 // wish is an order on its way to the autopilot.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Bounds of what memberlist may log: a flapping network makes it say the same a
@@ -93,7 +95,7 @@ func (l *logs) pass(ctx context.Context, in line, seen map[string]int) {
 	if lost := l.lost.Swap(0); lost > 0 {
 		attrs = append(attrs, slog.Uint64("lines_lost", lost))
 	}
-	l.to.LogAttrs(ctx, in.level, in.text, attrs...)
+	l.to.LogAttrs(ctx, in.level, display.Text(in.text), attrs...)
 }
 
 // shape is what lines that differ in names and numbers have in common.

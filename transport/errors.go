@@ -8,6 +8,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -94,7 +95,9 @@ type RemoteError struct {
 }
 
 // Error is the message and the code.
-func (e *RemoteError) Error() string { return fmt.Sprintf("%s (%v at the peer)", e.Message, e.Code) }
+func (e *RemoteError) Error() string {
+	return fmt.Sprintf("%s (%v at the peer)", display.Text(e.Message), e.Code)
+}
 
 // Is makes an Overloaded answer ErrOverloaded.
 func (e *RemoteError) Is(target error) bool {

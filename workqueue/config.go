@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Mode says what a queue guarantees. All nodes must open a queue in the same mode: else they do
@@ -224,7 +226,7 @@ func fullJitter(attempt int, _ error) time.Duration {
 
 // checkText applies the rules for names of queues, unique keys and order keys.
 func checkText(what, s string) error {
-	called := fmt.Sprintf("%s %.*q", what, maxName, s)
+	called := what + " " + display.Quote(s)
 	switch {
 	case s == "":
 		return invalid(what, "is empty")

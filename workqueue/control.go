@@ -69,7 +69,7 @@ func (f *Filter) ledger(states ...string) (m machine.TaskFilter, err error) {
 		states = f.States
 	}
 	if m.States, ok = machine.TaskStates(states...); !ok {
-		return m, invalid("Filter.States", "are %q, not some of %q", states, allStates)
+		return m, invalid("Filter.States", "are %.32q, not some of %q", states[:min(len(states), 16)], allStates)
 	}
 	if f.Older < 0 || f.Limit < 0 {
 		return m, invalid("Filter", "has a negative Older or Limit")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -35,7 +36,7 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 		return err
 	}
 	if err := q.checkCron(name, s, mk == nil, c, opts); err != nil {
-		return q.failed(fmt.Sprintf("cron %q of", name), err)
+		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), err)
 	}
 	opts = slices.Clone(opts) // they outlive the call
 	t := &timetable{
@@ -55,10 +56,10 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 		err = consensus.NewUnknownError(u.Unwrap(), func(ctx context.Context) (any, error) { return nil, q.Cron(ctx, name, s, mk, c, opts...) })
 	}
 	if err != nil {
-		return q.failed(fmt.Sprintf("cron %q of", name), err)
+		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), err)
 	}
 	if !d.run(t) {
-		return q.failed(fmt.Sprintf("cron %q of", name), consensus.ErrClosed)
+		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), consensus.ErrClosed)
 	}
 	return nil
 }
@@ -103,7 +104,7 @@ func (q *Queue[T]) RemoveCron(ctx context.Context, name string) error {
 		err = refused(res)
 	}
 	if err != nil {
-		return q.failed(fmt.Sprintf("remove cron %q of", name), err)
+		return q.failed(fmt.Sprintf("remove cron %s of", display.Quote(name)), err)
 	}
 	// Only now: a schedule that is still there needs this node, too.
 	d.mu.Lock()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -91,17 +92,17 @@ func refused(res machine.Result) error {
 	case machine.OK:
 		return nil
 	case machine.Full:
-		return fmt.Errorf("%w: at most %d %s", ErrFull, res.N, res.Body)
+		return fmt.Errorf("%w: at most %d %s", ErrFull, res.N, display.Text(string(res.Body)))
 	case machine.NotFound:
 		return ErrNotFound
 	case machine.WindowFull:
-		return fmt.Errorf("%w: at most %d %s", consensus.ErrOverloaded, res.N, res.Body)
+		return fmt.Errorf("%w: at most %d %s", consensus.ErrOverloaded, res.N, display.Text(string(res.Body)))
 	case machine.KeyTaken, machine.KeysFull, machine.Stale:
 		return session.Refused("refused", res)
 	case machine.NoSession:
 		return consensus.ErrSessionExpired
 	case machine.Invalid:
-		return fmt.Errorf("%w: %s", consensus.ErrInvalid, res.Body)
+		return fmt.Errorf("%w: %s", consensus.ErrInvalid, display.Text(string(res.Body)))
 	}
 	return fmt.Errorf("the cluster answered with code %d: another version runs there", res.Code)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 var (
@@ -34,7 +35,7 @@ type InvalidError struct {
 }
 
 // Error says what is wrong.
-func (e *InvalidError) Error() string { return e.What + " " + e.Reason }
+func (e *InvalidError) Error() string { return display.Text(e.What + " " + e.Reason) }
 
 // Is reports whether target is consensus.ErrInvalid.
 func (e *InvalidError) Is(target error) bool { return target == consensus.ErrInvalid }

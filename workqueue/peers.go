@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // answer registers what other nodes may call.
@@ -128,7 +129,7 @@ func (e *Engine) waitAt(ctx context.Context, node string, m *waitRequest) (Resul
 	for pause := settleAfter; ; {
 		changed := e.peers.Changed()
 		if !e.alive(node) {
-			return Result{}, fmt.Errorf("%w: its node %s is gone", ErrNotFound, node)
+			return Result{}, fmt.Errorf("%w: its node %s is gone", ErrNotFound, display.Name(node))
 		}
 		// Longer than the origin holds the call, or its answer would come when nobody waits.
 		var a waitAnswer

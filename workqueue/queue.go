@@ -8,6 +8,8 @@ import (
 	"iter"
 	"reflect"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Host is what queues are opened on; *node.Node is one.
@@ -222,7 +224,7 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 	r, err := q.executor.keeper.wait(ctx, id)
 	if err != nil {
-		err = fmt.Errorf("wait for %s in %q: %w", id, q.name, err)
+		err = fmt.Errorf("wait for %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
 	r.Value = bytes.Clone(r.Value) // the keeper has one for all who wait
 	// By an empty one callers know that the task has succeeded, and an error or a reason may be empty.
@@ -239,7 +241,7 @@ func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 // where it was submitted only.
 func (q *Queue[T]) Cancel(ctx context.Context, id TaskID, reason string) error {
 	if err := q.executor.keeper.cancel(ctx, id, clip(reason, maxText)); err != nil {
-		return fmt.Errorf("cancel %s in %q: %w", id, q.name, err)
+		return fmt.Errorf("cancel %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
 	return nil
 }

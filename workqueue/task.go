@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wire"
 )
@@ -154,7 +155,7 @@ func (r Result) Into(v any) error {
 	// A value is never decoded from a task that did not succeed, or a zero value would be taken
 	// for a result.
 	case r.Err != "":
-		return fmt.Errorf("task is %s after %d attempts: %s", r.State, r.Attempts, r.Err)
+		return fmt.Errorf("task is %s after %d attempts: %s", r.State, r.Attempts, display.Text(r.Err))
 	case len(r.Value) == 0:
 		return fmt.Errorf("task is %s: its handler set no result", r.State)
 	}

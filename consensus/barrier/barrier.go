@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Barrier lets so many participants in at a time, together, and out together. Those who were
@@ -55,7 +56,7 @@ func (g *generation) put(tx *kv.Tx) {
 
 func (b *Barrier) read(e kv.Entry) (g generation, err error) {
 	if _, err := fmt.Sscan(string(e.Value), &g.parties, &g.number, &g.after, &g.last); err != nil {
-		return g, fmt.Errorf("%q is no state of a barrier: %w", e.Value, err)
+		return g, fmt.Errorf("%s is no state of a barrier: %w", display.Quote(string(e.Value)), err)
 	}
 	if g.parties != b.parties {
 		return g, &MismatchError{Want: b.parties, Have: g.parties}
@@ -76,7 +77,7 @@ func numberOf(key string) uint64 {
 func (b *Barrier) Enter(ctx context.Context) (uint64, error) {
 	g, err := b.enter(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("enter barrier %q: %w", b.name, err)
+		return 0, fmt.Errorf("enter barrier %s: %w", display.Quote(b.name), err)
 	}
 	return g.number, nil
 }
@@ -263,7 +264,7 @@ func (b *Barrier) Leave(ctx context.Context, generation ...uint64) error {
 	}
 	p, err := b.places.take(b.name, generation)
 	if err != nil {
-		return fmt.Errorf("leave barrier %q: %w: %w", b.name, consensus.ErrInvalid, err)
+		return fmt.Errorf("leave barrier %s: %w: %w", display.Quote(b.name), consensus.ErrInvalid, err)
 	}
 	return b.depart(ctx, p)
 }
@@ -285,7 +286,7 @@ func (b *Barrier) depart(ctx context.Context, p place) error {
 		})
 	}
 	b.places.add(b.name, p)
-	return fmt.Errorf("leave barrier %q: %w", b.name, err)
+	return fmt.Errorf("leave barrier %s: %w", display.Quote(b.name), err)
 }
 
 // alone waits until nobody of a generation is left.

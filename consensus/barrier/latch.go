@@ -26,6 +26,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Prefix is where latches and barriers are kept in the store.
@@ -86,7 +87,7 @@ func (l *Latch) CountDown(ctx context.Context, once ...kv.Once) error {
 		}, opts...)
 	}
 	if err != nil {
-		return fmt.Errorf("count latch %q down: %w", l.name, err)
+		return fmt.Errorf("count latch %s down: %w", display.Quote(l.name), err)
 	}
 	return nil
 }
@@ -98,7 +99,7 @@ func (l *Latch) Wait(ctx context.Context) error {
 		err = l.wait(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("wait for latch %q: %w", l.name, err)
+		return fmt.Errorf("wait for latch %s: %w", display.Quote(l.name), err)
 	}
 	return nil
 }
@@ -131,7 +132,7 @@ func (l *Latch) check() error {
 func (l *Latch) left(e kv.Entry) (left int, err error) {
 	var count int
 	if _, err := fmt.Sscanf(string(e.Value), "%d of %d", &left, &count); err != nil {
-		return 0, fmt.Errorf("%q is no state of a latch: %w", e.Value, err)
+		return 0, fmt.Errorf("%s is no state of a latch: %w", display.Quote(string(e.Value)), err)
 	}
 	if count != l.count {
 		return 0, &MismatchError{Want: l.count, Have: count}

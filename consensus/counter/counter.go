@@ -29,6 +29,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -66,25 +67,25 @@ func OnceKey(id string) Option { return func(r *request) { r.once, r.named = id,
 func (c *Counter) do(ctx context.Context, what string, op machine.Op, body machine.Message, opts ...Option) (machine.Result, error) {
 	once, err := named(op, body, opts)
 	if err != nil {
-		return machine.Result{}, fmt.Errorf("%s counter %q: %w", what, c.name, err)
+		return machine.Result{}, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
 	}
 	if err := session.CheckName("counter", c.name); err != nil {
 		return machine.Result{}, err
 	}
 	s, err := c.keeper.Default(ctx)
 	if err != nil {
-		return machine.Result{}, fmt.Errorf("%s counter %q: %w", what, c.name, err)
+		return machine.Result{}, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
 	}
 	refused := func(res machine.Result) error {
 		if res.Code == machine.OK || res.Code == machine.Conflict && op == machine.OpSwapCounter {
 			return nil
 		}
-		return session.Refused(fmt.Sprintf("%s counter %q", what, c.name), res)
+		return session.Refused(fmt.Sprintf("%s counter %s", what, display.Quote(c.name)), res)
 	}
 	res, err := s.DoOnce(ctx, once, op, body)
 	session.OnRetry(err, func(res machine.Result) (any, error) { return outcome(op, res), refused(res) })
 	if err != nil {
-		return res, fmt.Errorf("%s counter %q: %w", what, c.name, err)
+		return res, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
 	}
 	return res, refused(res)
 }
@@ -143,7 +144,7 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 		err = session.Refused("refused", res)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read counter %q: %w", c.name, err)
+		return 0, fmt.Errorf("read counter %s: %w", display.Quote(c.name), err)
 	}
 	return int64(res.N), nil
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -103,7 +104,7 @@ func (c *Counter) Next(ctx context.Context) (uint64, error) {
 		select {
 		case <-filled:
 		case <-ctx.Done():
-			return 0, fmt.Errorf("next id of %q: %w", c.name, c.keeper.Unserved(ctx))
+			return 0, fmt.Errorf("next id of %s: %w", display.Quote(c.name), c.keeper.Unserved(ctx))
 		}
 	}
 }
@@ -117,7 +118,7 @@ func (c *Counter) reserve(ctx context.Context) error {
 	defer func() { c.ids.fill(c.name, s, first, n) }()
 	s, err := c.keeper.Default(ctx)
 	if err != nil {
-		return fmt.Errorf("reserve ids of counter %q: %w", c.name, err)
+		return fmt.Errorf("reserve ids of counter %s: %w", display.Quote(c.name), err)
 	}
 	res, err := c.do(ctx, "reserve ids of", machine.OpIDBlock, &machine.IDBlock{Name: c.name, Size: blockSize})
 	if err == nil {

@@ -38,6 +38,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -87,13 +88,13 @@ func (e *Election) Campaign(ctx context.Context, value []byte, opts ...Option) (
 	}
 	h, res, err := hold.Acquire(ctx, e.keeper, r)
 	if err != nil {
-		return nil, fmt.Errorf("campaign for %q: %w", e.name, err)
+		return nil, fmt.Errorf("campaign for %s: %w", display.Quote(e.name), err)
 	}
 	if h == nil {
 		if res.Code == machine.Deadlock {
-			return nil, fmt.Errorf("campaign for %q: %w", e.name, lock.CircleOf(res))
+			return nil, fmt.Errorf("campaign for %s: %w", display.Quote(e.name), lock.CircleOf(res))
 		}
-		return nil, session.Refused(fmt.Sprintf("campaign for %q", e.name), res)
+		return nil, session.Refused(fmt.Sprintf("campaign for %s", display.Quote(e.name)), res)
 	}
 	return &Leadership{hold: h, name: e.name}, nil
 }
@@ -102,13 +103,13 @@ func (e *Election) Campaign(ctx context.Context, value []byte, opts ...Option) (
 func (e *Election) request(value []byte, opts []Option) (r hold.Request, err error) {
 	for _, o := range opts {
 		if o == nil {
-			return r, fmt.Errorf("campaign for %q: %w: an option is nil", e.name, consensus.ErrInvalid)
+			return r, fmt.Errorf("campaign for %s: %w: an option is nil", display.Quote(e.name), consensus.ErrInvalid)
 		}
 		o(&r)
 	}
 	r.Space, r.Name, r.Value = machine.SpaceElection, e.name, value
 	if err := r.Check(); err != nil {
-		return r, fmt.Errorf("campaign for %q: %w", e.name, err)
+		return r, fmt.Errorf("campaign for %s: %w", display.Quote(e.name), err)
 	}
 	return r, session.CheckName("election", e.name)
 }
@@ -124,7 +125,7 @@ func (e *Election) Run(ctx context.Context, fn func(context.Context, *Leadership
 		return err
 	}
 	if fn == nil {
-		return fmt.Errorf("campaign for %q: %w: there is no function to call", e.name, consensus.ErrInvalid)
+		return fmt.Errorf("campaign for %s: %w: there is no function to call", display.Quote(e.name), consensus.ErrInvalid)
 	}
 	// A session of the caller's own that has ended cannot lead again, and a loop would spin.
 	again := func() bool { return ctx.Err() == nil && (r.Session() == nil || r.Session().Valid()) }
@@ -158,7 +159,7 @@ func (e *Election) Run(ctx context.Context, fn func(context.Context, *Leadership
 func (e *Election) lead(ctx context.Context, l *Leadership, fn func(context.Context, *Leadership) error) (panicked bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			panicked, err = true, fmt.Errorf("lead %q: panic: %v\n%s", e.name, p, debug.Stack())
+			panicked, err = true, fmt.Errorf("lead %s: panic: %v\n%s", display.Quote(e.name), p, debug.Stack())
 		}
 	}()
 	return false, fn(ctx, l)
@@ -168,7 +169,7 @@ func (e *Election) lead(ctx context.Context, l *Leadership, fn func(context.Cont
 func (e *Election) Leader(ctx context.Context) (Leader, error) {
 	l, _, err := e.leader(ctx)
 	if err == nil && l.Vacant {
-		err = fmt.Errorf("election %q: %w", e.name, ErrNoLeader)
+		err = fmt.Errorf("election %s: %w", display.Quote(e.name), ErrNoLeader)
 	}
 	return l, err
 }
@@ -203,7 +204,7 @@ func (e *Election) info(ctx context.Context) (info machine.LockInfo, rev machine
 		err = session.Refused("refused", res)
 	}
 	if err != nil {
-		return info, 0, fmt.Errorf("look at election %q: %w", e.name, err)
+		return info, 0, fmt.Errorf("look at election %s: %w", display.Quote(e.name), err)
 	}
 	return info, res.Rev, nil
 }
@@ -215,7 +216,7 @@ func (e *Election) info(ctx context.Context) (info machine.LockInfo, rev machine
 // gone when the seat is free; [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx
 // ends first.
 func (e *Election) Transfer(ctx context.Context, node string) error {
-	what := fmt.Sprintf("transfer election %q to %q", e.name, node)
+	what := fmt.Sprintf("transfer election %s to %s", display.Quote(e.name), display.Quote(node))
 	if err := errors.Join(session.CheckName("election", e.name), session.CheckName("node", node)); err != nil {
 		return err
 	}
@@ -291,7 +292,7 @@ func (e *Election) changes(ctx context.Context, after machine.Rev) iter.Seq2[Lea
 				err = machine.Decode(u.Event.Body, &l)
 			}
 			if err != nil {
-				yield(Leader{}, fmt.Errorf("observe election %q: %w", e.name, err))
+				yield(Leader{}, fmt.Errorf("observe election %s: %w", display.Quote(e.name), err))
 				return
 			}
 			if !yield(Leader{Node: l.Node, Value: l.Value, Epoch: lock.Token(l.Epoch), Vacant: l.Vacant}, nil) {
@@ -342,7 +343,7 @@ func (l *Leadership) Announce(ctx context.Context, value []byte) error {
 	if l.won() == nil {
 		return fmt.Errorf("announce: %w", l.won().Err())
 	}
-	what := fmt.Sprintf("announce to election %q", l.name)
+	what := fmt.Sprintf("announce to election %s", display.Quote(l.name))
 	if err := hold.CheckValue(value); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}

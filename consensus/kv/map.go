@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -47,7 +48,7 @@ func (m Map[T]) Encode(v T) ([]byte, error) { return encode(v) }
 func (m Map[T]) Put(ctx context.Context, key string, v T, opts ...PutOption) (Rev, error) {
 	b, err := encode(v)
 	if err != nil {
-		return 0, fmt.Errorf("put %q as %T: %w", key, v, err)
+		return 0, fmt.Errorf("put %s as %T: %w", display.Quote(key), v, err)
 	}
 	return m.kv.Put(ctx, key, b, opts...)
 }
@@ -60,7 +61,7 @@ func (m Map[T]) Put(ctx context.Context, key string, v T, opts ...PutOption) (Re
 // it is called, as with [KV.Txn].
 func (m Map[T]) Update(ctx context.Context, key string, fn func(*T) error, opts ...PutOption) (Rev, error) {
 	if fn == nil {
-		return 0, fmt.Errorf("update %q: %w: its function is nil", key, consensus.ErrInvalid)
+		return 0, fmt.Errorf("update %s: %w: its function is nil", display.Quote(key), consensus.ErrInvalid)
 	}
 	opts, once := apart(opts)
 	return m.kv.Txn(ctx, func(tx *Tx) error {
@@ -77,7 +78,7 @@ func (m Map[T]) Update(ctx context.Context, key string, fn func(*T) error, opts 
 		}
 		b, err := encode(v)
 		if err != nil {
-			return fmt.Errorf("update %q as %T: %w", key, v, err)
+			return fmt.Errorf("update %s as %T: %w", display.Quote(key), v, err)
 		}
 		tx.Put(key, b, opts...)
 		return nil
@@ -102,7 +103,7 @@ func encode[T any](v T) ([]byte, error) {
 // decode reads a value, and names its key if that is no T.
 func decode[T any](e Entry, v *T) error {
 	if err := wire.Unmarshal(e.Value, v); err != nil {
-		return fmt.Errorf("read %q as %T: %w", e.Key, *v, err)
+		return fmt.Errorf("read %s as %T: %w", display.Quote(e.Key), *v, display.Error(err))
 	}
 	return nil
 }

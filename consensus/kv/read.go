@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -87,23 +88,23 @@ func (k *KV) Get(ctx context.Context, key string, opts ...ReadOption) (Entry, er
 		r.bad = k.named(key)
 	}
 	if r.bad != nil {
-		return Entry{}, fmt.Errorf("get %q: %w", key, r.bad)
+		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), r.bad)
 	}
 	res, err := k.keeper.QueryStale(ctx, &machine.Query{Kind: machine.QueryKey, Name: k.prefix + key}, r.staleness())
 	if err != nil {
-		return Entry{}, fmt.Errorf("get %q: %w", key, err)
+		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), err)
 	}
 	var e machine.KeyEntry
 	switch res.Code {
 	case machine.OK:
 		if err := machine.Decode(res.Body, &e); err != nil {
-			return Entry{}, fmt.Errorf("get %q: %w", key, err)
+			return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), err)
 		}
 		return k.entry(e), nil
 	case machine.NotFound:
-		return Entry{}, fmt.Errorf("get %q: %w", key, ErrNotFound)
+		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
 	}
-	return Entry{}, session.Refused(fmt.Sprintf("get %q", key), res)
+	return Entry{}, session.Refused(fmt.Sprintf("get %s", display.Quote(key)), res)
 }
 
 // Scan yields the entries whose keys begin with prefix, sorted by key, as they all
@@ -135,7 +136,7 @@ func (k *KV) entries(ctx context.Context, what string, kind machine.QueryKind, n
 			}
 		}
 		if err != nil {
-			yield(Entry{}, fmt.Errorf("%s %q: %w", what, name, err))
+			yield(Entry{}, fmt.Errorf("%s %s: %w", what, display.Quote(name), err))
 		}
 	}
 }

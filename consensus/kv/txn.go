@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -154,7 +155,7 @@ func (tx *Tx) Get(key string) (Entry, error) {
 	for i := len(tx.writes) - 1; i >= 0; i-- {
 		if w := tx.writes[i].op; w.Key == full {
 			if w.Kind == machine.KeyDelete {
-				return Entry{}, fmt.Errorf("get %q: %w", key, ErrNotFound)
+				return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
 			}
 			return Entry{Key: key, Value: bytes.Clone(w.Value)}, nil
 		}

@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -72,7 +73,7 @@ func (k *KV) Watch(ctx context.Context, prefix string, opts ...ReadOption) iter.
 	return func(yield func(Change, error) bool) {
 		err := k.watch(ctx, prefix, r, func(c Change) bool { return yield(c, nil) })
 		if err != nil {
-			yield(Change{}, fmt.Errorf("watch %q: %w", prefix, err))
+			yield(Change{}, fmt.Errorf("watch %s: %w", display.Quote(prefix), err))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -228,7 +229,7 @@ func (r *request) what() string {
 	if r.free {
 		return "transaction"
 	}
-	return fmt.Sprintf("%s %q", r.verb, r.key)
+	return fmt.Sprintf("%s %s", r.verb, display.Quote(r.key))
 }
 
 // last is the revision of a transaction.

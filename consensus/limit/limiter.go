@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -90,7 +91,7 @@ func (l *Limiter) check() error {
 }
 
 func (l *Limiter) failed(what, key string, err error) error {
-	return fmt.Errorf("%s limiter %q, key %q: %w", what, l.name, key, err)
+	return fmt.Errorf("%s limiter %s, key %s: %w", what, display.Quote(l.name), display.Quote(key), err)
 }
 
 // share decides by what this node has leased, or asks for more.
@@ -197,7 +198,7 @@ func (l *Limiter) judge(c *machine.Take, res machine.Result) (d decision, err er
 // with one of the 16 limits before. Mode is not changed: each Limiter keeps its own.
 func (l *Limiter) Set(ctx context.Context, to Limit) error {
 	to = to.withDefaults()
-	what := fmt.Sprintf("set the limit of %q to %v", l.name, to)
+	what := fmt.Sprintf("set the limit of %s to %v", display.Quote(l.name), to)
 	terms, err := to.terms()
 	if err == nil {
 		err = l.check()

@@ -19,7 +19,7 @@ const maxNames = 128
 // Names that are there twice count once. The hold has a token for each name, see
 // [Hold.Tokens]. Errors as [Mutex.Lock].
 func All(ctx context.Context, k *session.Keeper, names []string, opts ...Option) (*Hold, error) {
-	what := fmt.Sprintf("lock %.8q", names)
+	what := fmt.Sprintf("lock %.8q", names[:min(len(names), maxNames)])
 	r, err := ask(opts)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // ErrStaleToken means that a later holder has used the resource already.
@@ -42,20 +43,20 @@ type Fence interface {
 // checkFence refuses what no fence can admit.
 func checkFence(resource string, t Token) error {
 	if t == 0 || t>>63 != 0 {
-		return fmt.Errorf("fence %q: %w: no hold has the token %d", resource, consensus.ErrInvalid, t)
+		return fmt.Errorf("fence %s: %w: no hold has the token %d", display.Quote(resource), consensus.ErrInvalid, t)
 	}
 	return session.CheckName("fence", resource)
 }
 
 func checkRun(resource string, t Token, fn func(context.Context) error) error {
 	if fn == nil {
-		return fmt.Errorf("fence %q: %w: the function is nil", resource, consensus.ErrInvalid)
+		return fmt.Errorf("fence %s: %w: the function is nil", display.Quote(resource), consensus.ErrInvalid)
 	}
 	return checkFence(resource, t)
 }
 
 func stale(resource string, t, highest Token) error {
-	return fmt.Errorf("fence %q: token %d after %d: %w", resource, t, highest, ErrStaleToken)
+	return fmt.Errorf("fence %s: token %d after %d: %w", display.Quote(resource), t, highest, ErrStaleToken)
 }
 
 // NewMemoryFence returns a fence for resources that this process alone owns. It
@@ -90,7 +91,7 @@ func (f *memoryFence) Run(ctx context.Context, resource string, t Token, fn func
 	}
 	for {
 		if ctx.Err() != nil {
-			return fmt.Errorf("fence %q: %w", resource, context.Cause(ctx))
+			return fmt.Errorf("fence %s: %w", display.Quote(resource), context.Cause(ctx))
 		}
 		free, err := f.enter(resource, t)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -39,17 +40,17 @@ func (f *clusterFence) Admit(ctx context.Context, resource string, t Token) erro
 	}
 	s, err := f.keeper.Default(ctx)
 	if err != nil {
-		return fmt.Errorf("fence %q: %w", resource, err)
+		return fmt.Errorf("fence %s: %w", display.Quote(resource), err)
 	}
 	res, err := s.Do(ctx, machine.OpAdmit, &machine.Admit{Name: resource, Token: machine.Token(t)})
 	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refusedAt(resource, t, res) })
 	if err != nil {
-		return fmt.Errorf("fence %q: %w", resource, err)
+		return fmt.Errorf("fence %s: %w", display.Quote(resource), err)
 	}
 	if res.Code == machine.Locked { // somebody runs under a smaller token
 		err := f.Run(ctx, resource, t, func(context.Context) error { return nil })
 		if errors.Is(err, consensus.ErrNoQuorum) { // which is true of the run alone: the token counts already
-			err = fmt.Errorf("fence %q: %w", resource, consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) {
+			err = fmt.Errorf("fence %s: %w", display.Quote(resource), consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) {
 				return nil, f.Admit(ctx, resource, t)
 			}))
 		}
@@ -68,7 +69,7 @@ func (f *clusterFence) Run(ctx context.Context, resource string, t Token, fn fun
 		Acquire: machine.Acquire{Space: machine.SpaceFence, Name: resource, Score: uint64(t)},
 	})
 	if err != nil {
-		return fmt.Errorf("fence %q: %w", resource, err)
+		return fmt.Errorf("fence %s: %w", display.Quote(resource), err)
 	}
 	if h == nil {
 		return refusedAt(resource, t, res)
@@ -76,7 +77,7 @@ func (f *clusterFence) Run(ctx context.Context, resource string, t Token, fn fun
 	guarded := func(ctx context.Context) error {
 		err := fn(ctx)
 		if err == nil && h.Overstayed() {
-			err = fmt.Errorf("fence %q: the function has ended, but %w", resource, h.Err())
+			err = fmt.Errorf("fence %s: the function has ended, but %w", display.Quote(resource), h.Err())
 		}
 		return err
 	}
@@ -94,7 +95,7 @@ func refusedAt(resource string, t Token, res machine.Result) error {
 	case machine.StaleToken:
 		return stale(resource, t, Token(res.Token))
 	case machine.Locked:
-		return fmt.Errorf("fence %q: %w: somebody runs under a smaller token than %d: Admit again waits", resource, ErrLocked, t)
+		return fmt.Errorf("fence %s: %w: somebody runs under a smaller token than %d: Admit again waits", display.Quote(resource), ErrLocked, t)
 	}
-	return session.Refused(fmt.Sprintf("fence %q", resource), res)
+	return session.Refused(fmt.Sprintf("fence %s", display.Quote(resource)), res)
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // TokenHeader is the header by which a client of [FenceHandler] shows the token of its
@@ -37,7 +38,7 @@ func FenceHandler(f Fence, next http.Handler) http.Handler {
 		shown := r.Header.Get(TokenHeader)
 		t, err := strconv.ParseUint(shown, 10, 64)
 		if err != nil {
-			http.Error(w, fmt.Sprintf("the header %s must have the token of a hold, not %q", TokenHeader, shown), http.StatusBadRequest)
+			http.Error(w, fmt.Sprintf("the header %s must have the token of a hold, not %s", TokenHeader, display.Quote(shown)), http.StatusBadRequest)
 			return
 		}
 		served := false

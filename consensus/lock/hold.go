@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/hold"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Hold is a lock that was granted.
@@ -111,7 +112,7 @@ func (h *Hold) Valid() bool {
 // [ErrReleased] after Unlock; [consensus.ErrNoQuorum] when ctx ends first.
 func (h *Hold) Verify(ctx context.Context) error {
 	if h.unlocked() { // others that are nested with it may still have the lock
-		return fmt.Errorf("verify %q: %w", h.granted().Name(), ErrReleased)
+		return fmt.Errorf("verify %s: %w", display.Quote(h.granted().Name()), ErrReleased)
 	}
 	return h.granted().Verify(ctx)
 }

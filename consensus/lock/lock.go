@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -75,14 +76,14 @@ type LockedError struct {
 // Error says who holds the lock, since when, and how many wait.
 func (e *LockedError) Error() string {
 	if e.Holder.Node == "" {
-		return fmt.Sprintf("lock %q is kept taken after the expiry of its last holder, %d waiting: use Lock to stand in line", e.Lock, e.Waiters)
+		return fmt.Sprintf("lock %s is kept taken after the expiry of its last holder, %d waiting: use Lock to stand in line", display.Quote(e.Lock), e.Waiters)
 	}
-	by := e.Holder.Node
+	by := display.Text(e.Holder.Node)
 	if e.Holder.Label != "" {
-		by += " (" + e.Holder.Label + ")"
+		by += " (" + display.Text(e.Holder.Label) + ")"
 	}
-	return fmt.Sprintf("lock %q is held by %s since %s with token %d, %d waiting: use Lock to stand in line",
-		e.Lock, by, e.Holder.Since.Format(time.RFC3339), e.Holder.Token, e.Waiters)
+	return fmt.Sprintf("lock %s is held by %s since %s with token %d, %d waiting: use Lock to stand in line",
+		display.Quote(e.Lock), by, e.Holder.Since.Format(time.RFC3339), e.Holder.Token, e.Waiters)
 }
 
 // Is makes the error an ErrLocked.
@@ -103,7 +104,7 @@ func (e *DeadlockError) Error() string {
 	var b strings.Builder
 	b.WriteString("waiting would never end:")
 	for _, s := range e.Cycle {
-		fmt.Fprintf(&b, " %s waits for %q, held by %s;", s.Waiter.Node, s.Lock, s.Holder.Node)
+		fmt.Fprintf(&b, " %s waits for %s, held by %s;", display.Text(s.Waiter.Node), display.Quote(s.Lock), display.Text(s.Holder.Node))
 	}
 	b.WriteString(" take the locks in one order, or use Reentrant for one's own")
 	return b.String()
@@ -195,7 +196,7 @@ func (m *Mutex) TryLock(ctx context.Context, opts ...Option) (*Hold, error) {
 // To leave the node or to close the session is no loss: that waits for fn.
 func (m *Mutex) Do(ctx context.Context, fn func(context.Context, *Hold) error, opts ...Option) error {
 	if fn == nil {
-		return fmt.Errorf("lock %q: %w: there is no function to call", m.name, consensus.ErrInvalid)
+		return fmt.Errorf("lock %s: %w: there is no function to call", display.Quote(m.name), consensus.ErrInvalid)
 	}
 	h, err := m.Lock(ctx, opts...)
 	if err != nil {
@@ -222,7 +223,7 @@ func (h *Hold) serve(ctx context.Context, fn func(context.Context, *Hold) error)
 func (m *Mutex) lock(ctx context.Context, try bool, opts []Option) (*Hold, error) {
 	r, err := ask(opts)
 	if err != nil {
-		return nil, fmt.Errorf("lock %q: %w", m.name, err)
+		return nil, fmt.Errorf("lock %s: %w", display.Quote(m.name), err)
 	}
 	r.Try = r.Try || try
 	return take(ctx, m.keeper, m.name, r)
@@ -258,7 +259,7 @@ func take(ctx context.Context, k *session.Keeper, name string, r request) (*Hold
 			return nest(ctx, outer, name), nil
 		}
 	}
-	return acquire(ctx, k, func() string { return fmt.Sprintf("lock %q", name) }, r)
+	return acquire(ctx, k, func() string { return fmt.Sprintf("lock %s", display.Quote(name)) }, r)
 }
 
 // acquire asks the cluster. what names the call in errors.
@@ -315,7 +316,7 @@ func (m *Mutex) revoke(ctx context.Context, r machine.Revoke) error {
 	}
 	r.Space, r.Name = machine.SpaceLock, m.name
 	if _, err := hold.Revoke(ctx, m.keeper, &r); err != nil {
-		return fmt.Errorf("revoke lock %q: %w", m.name, err)
+		return fmt.Errorf("revoke lock %s: %w", display.Quote(m.name), err)
 	}
 	return nil
 }
@@ -331,7 +332,7 @@ func look(ctx context.Context, k *session.Keeper, space machine.Space, kind, nam
 	if err := session.CheckName(kind, name); err != nil {
 		return info, err
 	}
-	what := fmt.Sprintf("look at %s %q", kind, name)
+	what := fmt.Sprintf("look at %s %s", kind, display.Quote(name))
 	res, err := k.Query(ctx, &machine.Query{Kind: machine.QueryLock, Space: space, Name: name})
 	if err != nil {
 		return info, fmt.Errorf("%s: %w", what, err)

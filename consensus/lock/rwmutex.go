@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // RWMutex is a lock that one may hold for writing, or any number for reading. A [Mutex] of
@@ -38,7 +39,7 @@ func (m *RWMutex) TryRLock(ctx context.Context, opts ...Option) (*Hold, error) {
 func (m *RWMutex) read(ctx context.Context, try bool, opts []Option) (*Hold, error) {
 	r, err := ask(opts)
 	if err != nil {
-		return nil, fmt.Errorf("read lock %q: %w", m.name, err)
+		return nil, fmt.Errorf("read lock %s: %w", display.Quote(m.name), err)
 	}
 	r.Try, r.Shared = r.Try || try, true
 	return take(ctx, m.keeper, m.name, r)
@@ -51,7 +52,7 @@ func (m *RWMutex) read(ctx context.Context, try bool, opts []Option) (*Hold, err
 // nested in it; [ErrLost], [ErrReleased], [ErrRevoked]; [consensus.ErrNoQuorum] and
 // [consensus.ErrUnknown] when ctx ends first.
 func (m *RWMutex) Downgrade(ctx context.Context, write *Hold) (*Hold, error) {
-	what := fmt.Sprintf("downgrade lock %q", m.name)
+	what := fmt.Sprintf("downgrade lock %s", display.Quote(m.name))
 	if write.granted() == nil || write.nested() || write.root.Grants() != nil || write.root.Shared() || !write.root.Is(m.keeper, m.name) {
 		return nil, fmt.Errorf("%s: %w: that is no write hold of it", what, consensus.ErrInvalid)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -52,7 +53,7 @@ func (s *Semaphore) TryAcquire(ctx context.Context, permits int, opts ...Option)
 }
 
 func (s *Semaphore) acquire(ctx context.Context, permits int, try bool, opts []Option) (*Hold, error) {
-	what := fmt.Sprintf("acquire %d of semaphore %q", permits, s.name)
+	what := fmt.Sprintf("acquire %d of semaphore %s", permits, display.Quote(s.name))
 	r, err := ask(opts)
 	if err == nil {
 		err = s.check(permits)
@@ -86,7 +87,7 @@ func (s *Semaphore) check(permits int) error {
 // held, also beyond the new number; who waits for more than that gets [ErrTooMany].
 // Every Semaphore goes on working, whichever of the two numbers it was made with.
 func (s *Semaphore) Resize(ctx context.Context, permits int) error {
-	what := fmt.Sprintf("resize semaphore %q to %d", s.name, permits)
+	what := fmt.Sprintf("resize semaphore %s to %d", display.Quote(s.name), permits)
 	if err := s.check(permits); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}

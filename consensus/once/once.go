@@ -37,6 +37,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -87,8 +88,8 @@ func CacheErrors(final func(error) bool) Option { return func(o *options) { o.fi
 // ResultError is an error that was kept as the result.
 type ResultError struct{ Text string }
 
-// Error is the text of the error that the function returned.
-func (e *ResultError) Error() string { return e.Text }
+// Error is the text of the error that the function returned, with control characters escaped.
+func (e *ResultError) Error() string { return display.Text(e.Text) }
 
 // record is what is kept of a run.
 type record[T any] struct {

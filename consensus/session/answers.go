@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -21,11 +22,11 @@ func Refused(what string, res machine.Result) error {
 	case machine.NoSession:
 		return fmt.Errorf("%s: %w", what, consensus.ErrSessionExpired)
 	case machine.Full:
-		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(string(res.Body), "bytes"))
+		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(string(res.Body)), "bytes"))
 	case machine.WindowFull:
-		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(string(res.Body), "answers of the session are not acknowledged"))
+		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(string(res.Body)), "answers of the session are not acknowledged"))
 	case machine.Invalid:
-		return fmt.Errorf("%s: %w: %s", what, consensus.ErrInvalid, res.Body)
+		return fmt.Errorf("%s: %w: %s", what, consensus.ErrInvalid, display.Text(string(res.Body)))
 	case machine.Stale:
 		return fmt.Errorf("%s: %w", what, consensus.OutcomeLost(errors.New("its answer was given up before")))
 	case machine.KeyTaken:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -73,7 +74,7 @@ type EndedError struct{ Reason string }
 
 // Error says so, with the reason.
 func (e *EndedError) Error() string {
-	return fmt.Sprintf("%v: an operator closed the session: %s", consensus.ErrSessionExpired, e.Reason)
+	return fmt.Sprintf("%v: an operator closed the session: %s", consensus.ErrSessionExpired, display.Text(e.Reason))
 }
 
 // Is makes the error an ErrSessionExpired.

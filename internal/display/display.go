@@ -26,6 +26,14 @@ func Quote(s string) string {
 	return strconv.Quote(head(s, nameHead)) + omitted(s)
 }
 
+// Name is Quote without the quotation marks, for an identifier that is shown bare.
+func Name(s string) string {
+	if len(s) <= maxName {
+		return escape(s)
+	}
+	return escape(head(s, nameHead)) + omitted(s)
+}
+
 // Text returns free text, such as a label, a reason or an error message, as one line. Unsafe
 // characters and invalid UTF-8 become Go escape sequences; all other text is unchanged. Of a text
 // that is longer than 4096 bytes it returns the beginning and the length.

@@ -47,7 +47,7 @@ func FuzzOutputIsSafe(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		doc, err := json.Marshal(s)
 		require.NoError(t, err)
-		for _, out := range []string{Text(s), Quote(s), string(JSON(doc))} {
+		for _, out := range []string{Text(s), Name(s), Quote(s), string(JSON(doc))} {
 			require.True(t, utf8.ValidString(out) && !strings.ContainsFunc(out, unsafe), "%q", out)
 		}
 		require.JSONEq(t, string(doc), string(JSON(doc)))

@@ -27,6 +27,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Spec is a schedule. It is not changed after Parse and may be used by any goroutine.
@@ -42,7 +44,7 @@ type SyntaxError struct{ Spec, Field, Reason string }
 
 // Error says what is wrong.
 func (e *SyntaxError) Error() string {
-	return fmt.Sprintf("schedule %q: %s: %s", e.Spec, e.Field, e.Reason)
+	return fmt.Sprintf("schedule %s: %s: %s", display.Quote(e.Spec), e.Field, display.Text(e.Reason))
 }
 
 type field struct {
@@ -106,7 +108,7 @@ func (f *field) parse(text string) (bits uint64, err error) {
 		by := 1
 		if stepped {
 			if by, err = strconv.Atoi(step); err != nil || by < 1 || by > f.to {
-				return 0, fmt.Errorf("the step %q is not 1 to %d", step, f.to)
+				return 0, fmt.Errorf("the step %s is not 1 to %d", display.Quote(step), f.to)
 			}
 		}
 		for v := from; v <= to; v += by {
@@ -134,7 +136,7 @@ func (f *field) span(text string, stepped bool) (from, to int, err error) {
 		to = from
 	}
 	if err == nil && to < from {
-		err = fmt.Errorf("%s ends before it begins", text)
+		err = fmt.Errorf("%s ends before it begins", display.Name(text))
 	}
 	return from, to, err
 }
@@ -148,7 +150,7 @@ func (f *field) value(text string) (int, error) {
 	if v, err := strconv.Atoi(text); err == nil && v >= f.from && v <= f.to {
 		return v, nil
 	}
-	return 0, fmt.Errorf("%q is not %d to %d", text, f.from, f.to)
+	return 0, fmt.Errorf("%s is not %d to %d", display.Quote(text), f.from, f.to)
 }
 
 // String returns the fields and the zone.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -18,7 +19,8 @@ import (
 // the same terminal meanwhile stands above the bar, or in it. Errors of out are of no account.
 //
 // On a terminal the lines that under returns are drawn anew below each bar, as far as they fit
-// the width that it is given. Nobody else should write there then.
+// the width that it is given. Control characters in them are shown as escape sequences, and a tab
+// as a space. Nobody else should write there then.
 func Show(out io.Writer, all iter.Seq[workqueue.Progress], under ...func(width int) []string) {
 	terminal, _ := out.(*os.File)
 	told := -1
@@ -60,7 +62,8 @@ func over(below int) string {
 // frame is lines that leave nothing of what was drawn there, and below, before.
 func frame(lines []string, width int) string {
 	for i, l := range lines {
-		if r := []rune(l); len(r) > width {
+		lines[i] = display.Text(strings.ReplaceAll(l, "\t", " "))
+		if r := []rune(lines[i]); len(r) > width {
 			lines[i] = string(r[:max(width, 0)])
 		}
 	}

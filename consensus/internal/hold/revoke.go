@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -79,7 +80,7 @@ func revoked(reason string) error {
 	if reason == "" {
 		return ErrRevoked
 	}
-	return fmt.Errorf("%w (%s)", ErrRevoked, reason)
+	return fmt.Errorf("%w (%s)", ErrRevoked, display.Text(reason))
 }
 
 // Requested is closed when somebody has asked for the hold back.
