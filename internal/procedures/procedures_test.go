@@ -1,0 +1,217 @@
+//go:build procedures && linux
+
+package procedures
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+func TestRollingRestartFailsNoCall(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	defer c.load()()
+	c.roll(all, func(*member) {})
+	c.awaitVoters("a", "b", "c")
+
+	all = append(all, c.join("d"), c.join("e"))
+	healthy := func(s node.Status) bool { return len(s.Voters) == 3 && len(s.Standbys) == 2 && s.Tolerates == 1 }
+	c.awaitLeader(healthy)
+	c.roll(all, func(*member) {})
+	c.awaitLeader(healthy)
+}
+
+func TestFullRestartAtNewAddressesKeepsTheData(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	all[0].must("put", "key")
+	for _, m := range all {
+		m.leave()
+	}
+	seeds := []string{c.addr("x"), c.addr("y"), c.addr("z")}
+	for i, m := range all {
+		m.Listen, m.Join = seeds[i], seeds
+		m.start()
+	}
+	for _, m := range all {
+		m.ready()
+		require.EqualValues(t, 1, m.number("has", "key"))
+	}
+}
+
+func TestScalingToFiveVotersAndBackFailsNoCall(t *testing.T) {
+	c := newCluster(t)
+	first := c.bootstrap("a", "b", "c")
+	defer c.load()()
+
+	var added []*member
+	for _, name := range []string{"d", "e"} {
+		m := c.member(name)
+		m.Voters = 5
+		m.start()
+		m.ready()
+		added = append(added, m)
+	}
+	c.roll(first, func(m *member) { m.Voters = 5 })
+	c.awaitVoters("a", "b", "c", "d", "e")
+
+	// The nodes that stay are not the first three, so that votes have to move.
+	stay, leave := append(added, first[0]), first[1:]
+	c.roll(stay, func(m *member) { m.Voters = 3 })
+	c.await(func() error { _, err := stay[0].do("transfer", stay[0].Name); return err })
+	c.awaitLeader(func(s node.Status) bool { return len(s.Voters) == 3 })
+	for _, m := range leave {
+		m.leave()
+		c.awaitLeader(func(s node.Status) bool { return !slices.Contains(s.Voters, m.Name) })
+	}
+	c.awaitVoters("a", "d", "e")
+}
+
+func TestRemoveNeedsADeadNodeAndAStandby(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	defer c.load()()
+	_, err := all[0].do("remove", "c")
+	require.ErrorContains(t, err, "it is alive")
+	_, err = all[0].do("remove", "q")
+	require.ErrorContains(t, err, "nobody goes by that name")
+
+	all[2].kill()
+	c.await(func() error {
+		_, err := all[0].do("remove", "c")
+		require.Error(t, err, "a voter was removed without a standby")
+		if strings.Contains(err.Error(), "there is no standby") {
+			return nil
+		}
+		return err
+	})
+
+	c.join("d")
+	c.awaitLeader(func(s node.Status) bool { return slices.Contains(s.Standbys, "d") || slices.Contains(s.Voters, "d") })
+	c.await(func() error { _, err := all[0].do("remove", "c"); return err })
+	c.awaitVoters("a", "b", "d")
+}
+
+func TestADeadVoterIsReplacedWithoutAnOperator(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	defer c.load()()
+	all[2].kill()
+	c.join("d")
+	c.awaitVoters("a", "b", "d")
+}
+
+func TestAVoterWithAnEmptiedDirectoryVotesAgain(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	defer c.load()()
+	all[2].kill()
+	c.awaitLeader(func(s node.Status) bool { return s.Tolerates == 0 })
+	all[2].Dir = t.TempDir()
+	all[2].start()
+	all[2].ready()
+	c.awaitVoters("a", "b", "c")
+}
+
+func TestABackupRestoresIntoTheSameClusterAndANewOne(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	all[0].must("put", "before")
+	file := filepath.Join(t.TempDir(), "backup")
+
+	// The backup is taken by a temporary client node, as an operator's tool would.
+	tool := c.member("t")
+	tool.Dir, tool.NonVoter = "", true
+	tool.start()
+	tool.ready()
+	tool.must("backup", file)
+	tool.leave()
+
+	all[0].must("put", "after")
+	token := all[0].number("token", "lock")
+	restored := func(members []*member) {
+		members[1].must("restore", file)
+		for _, m := range members {
+			require.EqualValues(t, 1, m.number("has", "before"))
+			require.EqualValues(t, 0, m.number("has", "after"))
+		}
+		require.Greater(t, members[0].number("token", "lock"), token)
+	}
+	restored(all)
+	for _, m := range all {
+		m.kill()
+	}
+	restored(c.bootstrap("a", "b", "c"))
+}
+
+func TestRecoveryFromTheLastDirectory(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	survivor := all[2]
+	survivor.must("put", "key")
+	require.EqualValues(t, 1, survivor.number("has", "key")) // the survivor has applied the write
+	token := survivor.number("token", "lock")
+	all[0].kill()
+	all[1].kill()
+	survivor.awaitUnready("no quorum")
+
+	var backup bytes.Buffer
+	_, err := node.Recover(t.Context(), survivor.Dir, &backup)
+	require.ErrorIs(t, err, node.ErrDirInUse)
+	survivor.kill()
+	_, err = node.Recover(t.Context(), survivor.Dir, &backup)
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "backup")
+	require.NoError(t, os.WriteFile(file, backup.Bytes(), 0o600))
+
+	fresh := c.bootstrap("a", "b", "c")
+	fresh[0].must("restore", file)
+	require.EqualValues(t, 1, fresh[1].number("has", "key"))
+	require.Greater(t, fresh[1].number("token", "lock"), token)
+}
+
+func TestSecretRotationFailsNoCallAndShutsOutTheOldSecret(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	defer c.load()()
+	for _, lines := range [][]string{{oldSecret, newSecret}, {newSecret, oldSecret}, {newSecret}} {
+		c.roll(all, func(m *member) { m.secrets(lines...) })
+	}
+	stranger := c.member("d")
+	stranger.start()
+	stranger.awaitUnready("another Secret")
+}
+
+func TestBootstrapWaitsWhileTheNodesDisagreeWithExpect(t *testing.T) {
+	c := newCluster(t)
+	c.seeds = []string{c.addr("a"), c.addr("b"), c.addr("c")}
+	start := func(name string, expect int) *member {
+		m := c.member(name)
+		m.Expect = expect
+		m.start()
+		return m
+	}
+	a, b := start("a", 3), start("b", 3)
+	a.awaitUnready("2 of the 3 nodes")
+	odd := start("c", 5)
+	a.awaitUnready("declares another Expect")
+	extra := start("d", 3)
+	a.awaitUnready("4 nodes are in sight and Expect is 3")
+
+	odd.Expect, extra.Expect = 3, 0 // nodes with Expect 0 are not counted
+	for _, m := range []*member{odd, extra} {
+		m.leave()
+		m.start()
+	}
+	for _, m := range []*member{extra, a, b, odd} {
+		m.ready()
+	}
+}
