@@ -102,6 +102,11 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // start builds the rooms from the ground up. What is built when it returns an error, stop
 // takes down.
 func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity, secrets [][]byte) (err error) {
+	// Read before the socket opens, so that no peer sees this node without its cluster.
+	clusterID, err := consensus.StoredCluster(id.files, cfg.consensusPath())
+	if err != nil {
+		return fmt.Errorf("start consensus: %w", err)
+	}
 	conn, err := env.Listen(cfg.Listen)
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", cfg.Listen, err)
@@ -124,7 +129,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	}
 	n.members, err = membership.Start(ctx, membership.Config{
 		Transport: n.wire, Join: cfg.Join, Discover: cfg.Discover, Pace: cfg.Pace.gossip(),
-		Zone: cfg.Zone, Labels: cfg.Labels, Logger: cfg.Logger,
+		Zone: cfg.Zone, Labels: cfg.Labels, ClusterID: clusterID, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -139,7 +144,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		n.succeed(cfg.Logger)
 	}
 	n.queues = workqueue.NewEngine(workqueue.EngineConfig{
-		Ledger: ledger{n.sessions}, Peers: peers{n.wire, n.members, n.engine.Client().Genesis}, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
+		Ledger: ledger{n.sessions}, Peers: peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
 		LeastLease: cfg.Pace.leastTTL(),
 	})
 	return nil
@@ -148,16 +153,20 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 // deciding gives consensus a directory of its own in Dir. claim looks into that at the next start:
 // a node that has a cluster there never founds another one.
 func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config {
-	dir := ""
-	if cfg.Dir != "" {
-		dir = filepath.Join(cfg.Dir, consensusDir)
-	}
 	return consensus.Config{
-		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: dir,
+		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: cfg.consensusPath(),
 		Transport: n.wire, Roster: roster{n.members}, Barred: n.barred, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain),
 	}
+}
+
+// consensusPath is the directory of package consensus, or "" if nothing is kept on disk.
+func (c *Config) consensusPath() string {
+	if c.Dir == "" {
+		return ""
+	}
+	return filepath.Join(c.Dir, consensusDir)
 }
 
 // succeed opens the node's session without being asked. That ends the session of the

@@ -36,8 +36,12 @@ func (r roster) Seeds() []netip.AddrPort  { return r.list.Seeds() }
 
 // Peers has also those that gossip has given up: whether a voter is dead the leader
 // decides by itself.
-func (r roster) Peers() []consensus.Peer {
-	seen := r.list.Peers()
+func (r roster) Peers() []consensus.Peer { return consensusPeers(r.list.Peers()) }
+
+// Strangers are the nodes of other clusters, which Peers leaves out.
+func (r roster) Strangers() []consensus.Peer { return consensusPeers(r.list.Strangers()) }
+
+func consensusPeers(seen []membership.Peer) []consensus.Peer {
 	all := make([]consensus.Peer, len(seen))
 	for i, p := range seen {
 		all[i] = consensus.Peer{
@@ -110,23 +114,23 @@ type claimer struct{ *session.Session }
 func (c claimer) ID() machine.SessionID         { return machine.SessionID(c.Session.ID()) }
 func (c claimer) Events(fn func(machine.Event)) { c.Tasks(fn) }
 
-// peers is what workqueue needs of transport and membership.
+// peers is what workqueue needs of transport and membership. Queue messages do not name the
+// cluster, so every call passes the gate, in both directions.
 type peers struct {
-	wire    *transport.Transport
-	list    *membership.List
-	cluster func() uint64 // 0 before it is founded or found
+	wire *transport.Transport
+	list *membership.List
+	gate *consensus.PeerGate
 }
 
 func (p peers) Self() string             { return p.wire.Self().Name }
 func (p peers) Changed() <-chan struct{} { return p.list.Changed() }
 
+// List includes members that have not announced a cluster. The gate decides about those, and may
+// admit one before its announcement arrives; a queue would take a peer that is missing here for gone.
 func (p peers) List() []workqueue.Peer {
-	seen, own := p.list.Peers(), p.cluster()
+	seen := p.list.Peers()
 	all := make([]workqueue.Peer, 0, len(seen))
 	for _, o := range seen {
-		if own != 0 && o.Note.Cluster != 0 && o.Note.Cluster != own {
-			continue // founded apart, with the same secret: its tasks are not ours
-		}
 		all = append(all, workqueue.Peer{Name: o.Name, Boot: o.Boot, Zone: o.Zone, Alive: o.State != membership.StateFailed})
 	}
 	return all
@@ -137,11 +141,14 @@ func (p peers) Gossip(tell func() []byte, hear func(from string, rumour []byte))
 }
 
 func (p peers) Call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
-	return p.wire.Call(ctx, to, method, req)
+	return p.wire.CallIf(ctx, to, method, req, p.gate.Check)
 }
 
 func (p peers) Answer(method string, h func(ctx context.Context, from string, boot uint64, req []byte) ([]byte, error)) {
 	p.wire.Answer(method, func(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
+		if err := p.gate.Check(ctx, from); err != nil {
+			return nil, err
+		}
 		return h(ctx, from.Name, from.Boot, req)
 	})
 }
