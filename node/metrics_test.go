@@ -17,7 +17,7 @@ import (
 func TestTheNamesOfMetricsAreKept(t *testing.T) {
 	r := Report{
 		Cluster: "shop", Node: "a", Addr: "10.0.0.1:7946",
-		Raft:    Status{Leader: "a", Term: 3, Voters: []string{"a", "b", "c"}, Standbys: []string{"d"}, Tolerates: 1, Applied: 123_456_789, Lag: map[string]uint64{"c": 7, "b": 0}},
+		Raft:    Status{Leader: "a", Term: 3, Voters: []string{"a", "b", "c"}, Standbys: []string{"d"}, Tolerates: 1, Applied: 123_456_789, Lag: map[string]uint64{"c": 7, "b": 0}, ClusterVersion: 1, BuildLevel: 2, BuildLevels: map[string]int{"a": 2, "b": 2, "c": 1}},
 		Members: Excerpt[membership.Member]{First: []membership.Member{{State: membership.StateAlive}, {State: membership.StateAlive}, {State: membership.StateFailed}}},
 		State: &State{
 			Clock:    90 * time.Minute,
