@@ -1,0 +1,5 @@
+package page
+
+import "testing"
+
+func TestStatementsSucceed(t *testing.T) { runStatements(t, nil) }
