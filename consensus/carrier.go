@@ -130,6 +130,11 @@ func (c *carrier) carry(ctx context.Context, m *raftpb.Message) error {
 	defer body.Close()
 	v.pins.hold(c.to.id, meta.GetIndex())
 	defer v.pins.release(c.to.id)
+	// The receiver relies on the snapshot having been committed by the term of the message, and this
+	// one may be newer than raft's request.
+	if !v.inTerm(ctx, m.GetTerm()) {
+		return errMoved
+	}
 	offer, err := body.Offer() // reads all of it: damage is found before it is sent
 	if err != nil {
 		return err
@@ -149,7 +154,27 @@ func (c *carrier) carry(ctx context.Context, m *raftpb.Message) error {
 		if err := pause(ctx, carryPause<<min(try, 4)); err != nil {
 			return err
 		}
+		if t.needless() {
+			return nil
+		}
+		if !t.wanted() {
+			return errMoved
+		}
 	}
+}
+
+// inTerm reports whether the replica is still in a term. It asks the loop, because the published view
+// can lag behind what has been applied.
+func (v *voter) inTerm(ctx context.Context, term uint64) bool {
+	same := make(chan bool, 1)
+	v.order(func() { same <- v.loop.rep.Term() == term })
+	select {
+	case yes := <-same:
+		return yes
+	case <-ctx.Done():
+	case <-v.broken:
+	}
+	return false
 }
 
 // newest opens the newest snapshot in which the peer has its seat, and has one made if
@@ -188,11 +213,18 @@ type transfer struct {
 	safe int64      // bytes that the receiver has on its disk
 }
 
-// wanted reports whether this voter still leads in the term in which raft asked: a
-// snapshot of another term would be ignored.
+// wanted reports whether this voter still leads in the term in which raft asked. After that,
+// catching the peer up is the next leader's job.
 func (t *transfer) wanted() bool {
 	view := t.voter.view.Load()
 	return view.elected && view.term == t.order.GetTerm()
+}
+
+// needless reports whether the log reaches the peer again, as it does once the peer has installed an
+// earlier leader's snapshot.
+func (t *transfer) needless() bool {
+	first, err := t.voter.log.FirstIndex()
+	return err == nil && t.voter.view.Load().group[t.to.id].match+1 >= first
 }
 
 // try offers the snapshot on a stream of its own and brings what is missing.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,15 +24,20 @@ func short(_ int, cfg *Config) {
 	cfg.Retain = Retention{Entries: 100, Snapshot: 1 << 20, Trail: 32 << 10, Keep: 512 << 10}
 }
 
-// beyond writes until the log of every voter has let go what the cut one has.
+// beyond writes until no other voter's log reaches back to the end of the cut one's. Voters compact
+// at different moments, and a later leader with a longer log would need no snapshot.
 func (c *cluster) beyond(ctx context.Context, late *node) {
 	c.t.Helper()
 	value := string(make([]byte, 16<<10))
 	for i := 0; ; i++ {
 		lead := c.leader()
 		require.NoError(c.t, lead.put(ctx, fmt.Sprint("k", i%50), value))
-		first, err := lead.engine.replica().log.FirstIndex()
-		require.NoError(c.t, err)
+		first := uint64(math.MaxUint64)
+		for _, n := range c.others(late) {
+			index, err := n.engine.replica().log.FirstIndex()
+			require.NoError(c.t, err)
+			first = min(first, index)
+		}
 		last, err := late.engine.replica().log.LastIndex() // which may be more than it could apply
 		require.NoError(c.t, err)
 		if first > last+1 {

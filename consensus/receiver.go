@@ -25,6 +25,8 @@ const maxSnapshot = 16 << 30
 // leader's after a cut, or a deposed one's.
 type receiver struct {
 	place chan struct{} // held while a stream is served, and until its snapshot is installed
+	// settled is when the leader can be expected to know of the last installation. place guards it.
+	settled time.Time
 
 	mu  sync.Mutex // guards what follows
 	end func()     // ends the stream that holds place
@@ -101,12 +103,13 @@ func (e *Engine) serveBulk(ctx context.Context, from transport.Peer, st *transpo
 	if err != nil || !v.admits(id, from) || m.GetFrom() != id || m.GetTo() != v.id {
 		return
 	}
+	offered := time.Now()
 	if !v.receiver.enter(ctx, v.ctx.Done(), st.Cancel) {
 		return
 	}
 	defer v.receiver.leave()
 	done := uint64(0)
-	switch err := v.receive(st, m, offer); {
+	switch err := v.receive(st, m, offer, offered); {
 	case err == nil:
 		done = 1
 	case ctx.Err() == nil && v.ctx.Err() == nil:
@@ -131,8 +134,11 @@ func (p *parser) offer() (*raftpb.Message, *wal.Offer, error) {
 
 // receive takes a snapshot in and returns when it is installed, or when raft has no use
 // for it because the log has caught up meanwhile.
-func (v *voter) receive(st *transport.Stream, m *raftpb.Message, offer *wal.Offer) error {
-	if v.applied.Load() >= offer.Meta.GetIndex() {
+//
+// An offer made before the sender could know of the last installation is answered as done. The leader
+// then probes the log, and offers again only if its own log does not continue that snapshot.
+func (v *voter) receive(st *transport.Stream, m *raftpb.Message, offer *wal.Offer, offered time.Time) error {
+	if v.applied.Load() >= offer.Meta.GetIndex() || offered.Before(v.receiver.settled) {
 		return nil
 	}
 	if m.GetTerm() < v.view.Load().term {
@@ -217,7 +223,7 @@ func (v *voter) land(m *raftpb.Message, in *wal.Incoming) error {
 	l := &landing{index: m.GetSnapshot().GetMetadata().GetIndex(), taken: make(chan bool, 1)}
 	v.order(func() {
 		v.loop.landing = l
-		v.step(v.renewed(m))
+		v.step(m)
 	})
 	select {
 	case taken := <-l.taken:
@@ -239,18 +245,8 @@ func (v *voter) land(m *raftpb.Message, in *wal.Incoming) error {
 			return errStopped
 		}
 	}
+	v.receiver.settled = time.Now().Add(v.pace.election())
 	return nil
-}
-
-// renewed puts the present leader in the place of the one that has sent a snapshot. To read a large
-// one back takes longer than an election, and raft takes nothing of an earlier term; but what is in a
-// snapshot was committed, and every later leader has it (Raft, section 5.4). Whoever leads hears from
-// the answer how much is here, and goes on with its log.
-func (v *voter) renewed(m *raftpb.Message) *raftpb.Message {
-	if term := v.loop.rep.Term(); m.GetTerm() < term && v.loop.lead != 0 {
-		m.Term, m.From = new(term), new(v.loop.lead)
-	}
-	return m
 }
 
 // landed tells whoever waits whether raft took the snapshot that this turn of the loop

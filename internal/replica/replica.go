@@ -221,6 +221,10 @@ func (r *Replica) Unreachable(id uint64) {
 // is from whom it says it is, and is none of the two storage responses. Refused
 // messages (ErrRefused) and those that raft has no use for are errors, but harm
 // nothing; a *FatalError is the end.
+//
+// After a MsgSnap the shell calls [Replica.Ready] before it steps another response of
+// ApplyEntries: only Ready shows whether raft took the snapshot's configuration, to which
+// older changes must not be applied.
 func (r *Replica) Step(m *raftpb.Message) (err error) {
 	if r.err != nil {
 		return r.err
@@ -239,6 +243,8 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 		return r.stepWritten(m)
 	case raftpb.MsgStorageApplyResp:
 		return r.stepApplied(m)
+	case raftpb.MsgSnap:
+		m = r.readdress(m)
 	case raftpb.MsgReadIndex:
 		if r.fresh() {
 			r.hold(m) // raft would keep any number of them

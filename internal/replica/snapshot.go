@@ -40,6 +40,19 @@ func (r *Replica) ReportSnapshot(to uint64, ok bool) {
 	r.raw.ReportSnapshot(to, status)
 }
 
+// readdress turns a snapshot sent in an earlier term into one from the present leader, or from nobody
+// if there is none. A large transfer can outlast an election, and raft ignores earlier terms.
+//
+// The sender guarantees that the snapshot was committed by the term of its message, so every later
+// leader has those entries (Raft, section 5.4) and the acknowledgement that it gets is true.
+func (r *Replica) readdress(m *raftpb.Message) *raftpb.Message {
+	s := r.raw.BasicStatus()
+	if m.GetTerm() >= s.GetTerm() || s.RaftState == raft.StateLeader || m.GetSnapshot().GetMetadata().GetIndex() <= s.GetCommit() {
+		return m
+	}
+	return &raftpb.Message{Type: m.Type, To: m.To, From: new(s.Lead), Term: new(s.GetTerm()), Snapshot: m.GetSnapshot()}
+}
+
 // Swaps reports whether a message that Persist returned is for [Replica.Swap]: the
 // shell puts it behind what is queued to be applied.
 func Swaps(m *raftpb.Message) bool {
