@@ -83,7 +83,9 @@ func serve(text string) error {
 
 	<-ctx.Done()
 	err = server.Close()
-	<-served
+	if failed := <-served; !errors.Is(failed, http.ErrServerClosed) {
+		err = errors.Join(err, failed)
+	}
 	leave, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	return errors.Join(err, n.Leave(leave))
