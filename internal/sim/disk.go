@@ -142,7 +142,7 @@ func (n *node) write() {
 	msgs := n.appends
 	n.appends = nil
 	n.w.cfg.mutant.hasty(n, msgs, ackBeforeSync)
-	n.later(20*microsecond+n.w.upTo(n.slow), func() { n.persist(msgs) })
+	n.later(20*microsecond+n.w.upTo(n.slow)+n.w.contest.hiccup(), func() { n.persist(msgs) })
 }
 
 // persist writes once. A full disk is met before anything was written: the write
@@ -249,6 +249,7 @@ func (n *node) tick() {
 	}
 	if !n.quiet {
 		n.rep.Tick()
+		n.w.cfg.mutant.commitHint(n)
 	}
 	n.survey()
 }

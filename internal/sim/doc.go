@@ -23,7 +23,7 @@
 //	a node        node.go, disk.go, serve.go, catchup.go, found.go, seats.go
 //	a client      client.go, lease.go, resume.go; work.go and what it begins: locks.go, kinds.go,
 //	              keys.go, tasks.go
-//	trouble       faults.go and its neighbours; mutant.go for rules that are broken on purpose
+//	trouble       faults.go and its neighbours, contest.go; mutant.go for rules that are broken on purpose
 //	the judge     check.go and what ends in _check.go; live.go for what must go on
 //
 // # Invariants

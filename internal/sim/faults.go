@@ -60,7 +60,7 @@ type faults struct {
 // who believes for too long.
 func newFaults(w *world) faults {
 	f := faults{w: w, ttl: []uint64{600 * millisecond, second, 2 * second}[w.rnd.IntN(3)], stalls: 1 << 30, pause: w.between(200*millisecond, 1500*millisecond)}
-	if w.cfg.quiet {
+	if w.cfg.quiet || w.cfg.Contested {
 		return f
 	}
 	if w.chance(2) || w.cfg.narrow {

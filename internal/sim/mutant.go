@@ -55,6 +55,7 @@ const (
 	freeAtMark                  // a revoked hold is free at once, whatever its owner believes
 	endWithSession              // a revoked hold ends with its session, which is renewed on
 	mixReaders                  // writers are taken for readers, and readers let in beside them
+	hintWithoutTerm             // the index in a refused vote is committed without comparing terms in raft's own log
 	mutants
 )
 

@@ -27,7 +27,8 @@ var mutantNames = map[mutant]string{
 	resumeAtOnce: "a resumed hold is valid at once", resumeAsBefore: "a resume is no change of holder", deafToEnd: "an ending session is believed in",
 	renewWithoutNotes: "renewals do not say what is ending", heedLate: "a renewal counts before its notes", freeAtMark: "a revoked hold is free at once",
 	endWithSession: "a revoked hold ends with its session", mixReaders: "readers are let in beside a writer",
-	fullAcks: "a full disk acknowledges", brokenAcks: "a broken disk acknowledges",
+	hintWithoutTerm: "a commit hint is compared with the disk only",
+	fullAcks:        "a full disk acknowledges", brokenAcks: "a broken disk acknowledges",
 }
 
 // scripted mutants need an order of events that seeds do not find, or only after
@@ -36,7 +37,7 @@ var scripted = map[mutant]bool{quietTicksOnly: true, restartLeases: true, fullAc
 
 func TestEveryMutantIsCaught(t *testing.T) {
 	for m := sound + 1; m < mutants; m++ {
-		if scripted[m] {
+		if scripted[m] || m == hintWithoutTerm { // the latter needs contested runs: see contest_test.go
 			continue
 		}
 		t.Run(mutantNames[m], func(t *testing.T) {

@@ -73,6 +73,7 @@ type process struct {
 	queued            [replica.Lines][]request
 	waiting           map[uint64][]request // by number of the entry
 	entered           office               // noted by a mutant
+	hint              blindHint            // noted by a mutant
 	lead              uint64
 	role              raft.StateType
 	routes            map[*client]bool // whom this leader tells of what concerns its sessions
@@ -233,6 +234,7 @@ func (n *node) take() {
 	for _, m := range inbox {
 		if !n.quiet {
 			_ = n.rep.Step(m) // raft has no use for some
+			n.w.cfg.mutant.noteHint(n, m)
 		}
 	}
 	n.present()
@@ -254,6 +256,9 @@ func (n *node) do(work *replica.Work) {
 	if work.Soft != nil {
 		n.lead, n.role = work.Soft.Lead, work.Soft.RaftState
 		n.w.note("role", n.at, uint64(work.Soft.RaftState), work.Soft.Lead)
+		if n.role == raft.StateLeader {
+			n.w.contest.elected(n)
+		}
 	}
 	if work.Lost {
 		n.abandon()
@@ -284,13 +289,17 @@ func (n *node) send(m *raftpb.Message) {
 	case m.GetType() == raftpb.MsgSnap:
 		n.bring(m)
 		return
-	case n.quiet:
+	case n.quiet, m.GetTo() == phantom:
 		return
 	}
 	to := n.w.place(m.GetTo())
 	n.w.check.votes(m)
 	n.w.note("send", n.at, m.GetTo()<<8|uint64(m.GetType()), m.GetTerm()<<32|m.GetIndex())
-	n.w.net.send(n.at, to.at, ofRaft, func() { to.receive(m) })
+	n.w.net.send(n.at, to.at, ofRaft, func() {
+		if !n.w.contest.delays(to, m) {
+			to.receive(m)
+		}
+	})
 }
 
 // receive does not hear who was removed from the group: its id is dead, though

@@ -109,6 +109,9 @@ func (s *Stats) requireEach(t *testing.T) {
 		if strings.HasPrefix(path, "Stats.Seats") || strings.HasPrefix(path, fmt.Sprintf("Stats.Traffic[%d]", ofSeats)) {
 			least = 0 // only where votes change hands
 		}
+		if strings.HasPrefix(path, "Stats.Contest") {
+			least = 0 // only in contested runs
+		}
 		for kind := faultKinds; kind < allFaults; kind++ {
 			if path == fmt.Sprintf("Stats.Faults[%d]", kind) {
 				least = 0

@@ -24,6 +24,9 @@ type Config struct {
 	Alive bool // afterwards most nodes and some clients must suffice: see live.go
 	Seats bool // there are more nodes than voters, and votes change hands: see seats.go
 
+	// Contested runs have little but elections, and faults that strike when one is won: see contest.go.
+	Contested bool
+
 	mutant mutant
 	// narrow has only what brings holders in trouble: clients without connection, clocks at their
 	// limits, loops that stall.
@@ -60,6 +63,7 @@ type Stats struct {
 	Taken, Suspended, Marked                  int // sessions: by their next process, by their last, by an operator
 	Kinds                                     kindStats
 	Seats                                     seatStats
+	Contest                                   contestStats
 }
 
 // world is a run under way.
@@ -85,6 +89,7 @@ type world struct {
 	force   bool
 	carried uint64   // transfers of snapshots that began
 	seats   *seating // nil where the voters never change
+	contest *contest // nil unless Config.Contested
 }
 
 // Run runs a seed to its end, or until an invariant is broken.
@@ -122,6 +127,11 @@ func newWorld(cfg Config) *world {
 	w.force = !cfg.quiet && !cfg.narrow && w.chance(8)
 	if cfg.Seats {
 		n, people = w.crowd()
+		w.stats.Nodes = n
+	}
+	if cfg.Contested {
+		w.contest = newContest(w)
+		n, people = w.contest.voters, w.contest.clients
 		w.stats.Nodes = n
 	}
 	w.check = newChecker(w)

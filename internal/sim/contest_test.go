@@ -1,0 +1,40 @@
+package sim
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestContestedElectionsBreakNoPromise(t *testing.T) {
+	sum := spread(t, *seeds/4, func(t *testing.T, seed uint64) Stats {
+		r := runs(t, Config{Seed: seed, Steps: 3 * *steps, Contested: true})
+		require.NoError(t, r.Err)
+		return r.Stats
+	})
+	if *seeds >= 100 {
+		v := reflect.ValueOf(&sum.Contest).Elem()
+		counts(v, v, "Contest", func(path string, n, _ reflect.Value) { require.NotZero(t, n.Int(), path) })
+	}
+}
+
+// hintSeed is a contested run that produces figure 8 of the Raft paper around a refused vote. Such seeds
+// are rare. If a change to the simulator spoils this one, the test searches on and logs a replacement.
+const hintSeed = 2167
+
+func TestContestedElectionsCatchACommitHintWithoutATerm(t *testing.T) {
+	for seed := uint64(hintSeed); seed < hintSeed+10_000; seed++ {
+		cfg := Config{Seed: seed, Steps: 20_000, Contested: true, mutant: hintWithoutTerm}
+		err := runs(t, cfg).Err
+		if err == nil {
+			continue
+		}
+		t.Log(err)
+		require.Regexp(t, "applies another entry|out of range", err.Error())
+		cfg.mutant = sound
+		require.NoError(t, runs(t, cfg).Err, "the same seed without the mutant")
+		return
+	}
+	require.Fail(t, "no seed catches the mutant")
+}
