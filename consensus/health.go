@@ -64,7 +64,9 @@ func (e *Engine) checkLink(ctx context.Context, l *remote) {
 	defer cancel()
 	b, err := e.cfg.Transport.Call(ask, l.name, methodHealth, e.seatRequest(0))
 	if err != nil {
-		if _, answered := errors.AsType[*transport.RemoteError](err); !answered && ctx.Err() == nil {
+		// Where Status does not rest on the link, it is left to the next call to find a new route.
+		_, answered := errors.AsType[*transport.RemoteError](err)
+		if !answered && ctx.Err() == nil && (l.relayed || e.quorumStatus().Leader != "") {
 			e.client.doubt(ctx, l)
 		}
 		return

@@ -177,6 +177,7 @@ func TestHealthSignalsAreTrueOnEveryKindOfNode(t *testing.T) {
 		},
 		"the leader is reached only through a follower": func(r *healthRig) (healthWant, func()) {
 			r.Partition([]int{r.leader}, []int{r.follower, r.standby, r.stopped, r.client})
+			time.Sleep(10 * time.Second) // an idle replica looks for a relay when its connection times out
 			return healthWant{lagging: []int{r.follower, r.standby}}, r.Heal
 		},
 		"the disk of the leader hangs": func(r *healthRig) (healthWant, func()) {
