@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -227,12 +228,12 @@ func (c *Config) check() error {
 		errs = append(errs, &ConfigError{Field: field, Reason: fmt.Sprintf(format, args...)})
 	}
 	if c.Name != "" && !nameForm.MatchString(c.Name) {
-		bad("Name", "%q: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", c.Name)
+		bad("Name", "%s: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", display.Quote(c.Name))
 	}
 	if !nameForm.MatchString(c.Cluster) {
-		bad("Cluster", "%q: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", c.Cluster)
+		bad("Cluster", "%s: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", display.Quote(c.Cluster))
 	} else if strings.Contains(c.Cluster+".", "..") { // certificates have it as a host
-		bad("Cluster", "%q: put something after each '.'", c.Cluster)
+		bad("Cluster", "%s: put something after each '.'", display.Quote(c.Cluster))
 	}
 	if c.Expect < 0 {
 		bad("Expect", "%d: use the number of nodes that found the cluster, or 0 to join only", c.Expect)
@@ -265,17 +266,17 @@ func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
 	if host, _, err := splitAddr(c.Listen); err != nil {
 		bad("Listen", "%v", err)
 	} else if c.Advertise == "" && (host == "" || unspecified(host)) && !slices.Contains(c.Join, "lan://") {
-		bad("Advertise", "Listen %q names no single address: say which one peers dial", c.Listen)
+		bad("Advertise", "Listen %s names no single address: say which one peers dial", display.Quote(c.Listen))
 	}
 	if c.Advertise != "" {
 		if host, _, err := splitAddr(c.Advertise); err != nil {
 			bad("Advertise", "%v", err)
 		} else if host == "" || unspecified(host) {
-			bad("Advertise", "%q cannot be dialed", c.Advertise)
+			bad("Advertise", "%s cannot be dialed", display.Quote(c.Advertise))
 		}
 	}
 	if dialed := cmp.Or(c.Advertise, c.Listen); strings.Contains(dialed, "%") {
-		bad("Advertise", "%q is an address of one link, which gossip cannot name: use another one", dialed)
+		bad("Advertise", "%s is an address of one link, which gossip cannot name: use another one", display.Quote(dialed))
 	}
 	for _, seed := range c.Join {
 		if err := membership.CheckSeed(seed); err != nil {
@@ -302,7 +303,7 @@ func (c *Config) checkLabels(bad func(field, format string, args ...any)) {
 	for k, v := range c.Labels {
 		all += len(k) + len(v)
 		if k == "" || len(k) > 64 || len(v) > 64 || strings.Contains(k, "=") {
-			bad("Labels", "%q: keys and values have at most 64 bytes, and keys at least 1 and no =", k)
+			bad("Labels", "%s: keys and values have at most 64 bytes, and keys at least 1 and no =", display.Quote(k))
 		}
 	}
 	if all > 128 {
@@ -324,7 +325,7 @@ func (c *Config) checkTLS(bad func(field, format string, args ...any)) {
 	case c.Name == "" && nameForm.MatchString(name):
 		c.Name = name
 	case c.Name != name:
-		bad("Name", "%q: the certificate is of %q", c.Name, name)
+		bad("Name", "%s: the certificate is of %s", display.Quote(c.Name), display.Quote(name))
 	}
 }
 
@@ -376,11 +377,11 @@ func (c *Config) loopback() bool {
 func splitAddr(addr string) (host string, port uint16, err error) {
 	host, p, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", 0, fmt.Errorf("%q: use host:port", addr)
+		return "", 0, fmt.Errorf("%s: use host:port", display.Quote(addr))
 	}
 	n, err := strconv.ParseUint(p, 10, 16)
 	if err != nil {
-		return "", 0, fmt.Errorf("%q: the port is a number from 0 to 65535", addr)
+		return "", 0, fmt.Errorf("%s: the port is a number from 0 to 65535", display.Quote(addr))
 	}
 	return strings.TrimSpace(host), uint16(n), nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // probeTime is how long a probe waits for an answer: Kubernetes gives up after a second
@@ -38,8 +39,11 @@ const probeTime = 900 * time.Millisecond
 // sum. Queues are labels, 100 at most; locks and elections are counted, since their names may
 // be without end, and told by name in /report.
 //
-// Whoever may ask learns names, addresses and labels, no keys, values or secrets. There is
-// no check of who asks: put yours in front.
+// Whoever may ask learns the names of nodes, locks, semaphores, elections and queues, addresses,
+// labels and the reasons for closing sessions, but no keys, values or secrets. The lock of a
+// once.Do call is listed as "clatter.once/(hidden)", and quoted text is removed from the error of
+// a stopped replica; [Admin.Report] has both in full. There is no check of who asks: put yours in
+// front.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", n.serveLive)
@@ -58,13 +62,17 @@ func (n *Node) serveLive(w http.ResponseWriter, r *http.Request) {
 func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), probeTime)
 	defer cancel()
-	answerProbe(w, n.Ready(ctx))
+	err := n.Ready(ctx)
+	if err != nil && n.engine.Err() != nil {
+		err = errors.New(redactQuoted(err.Error()))
+	}
+	answerProbe(w, err)
 }
 
 func answerProbe(w http.ResponseWriter, err error) {
 	w.Header().Set("Cache-Control", "no-store")
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, display.Text(err.Error()), http.StatusServiceUnavailable)
 		return
 	}
 	fmt.Fprintln(w, "ok")
@@ -75,7 +83,7 @@ func (n *Node) reported(w http.ResponseWriter, r *http.Request) (Report, bool) {
 	report, err := n.Admin().Report(r.Context())
 	// A report without a state has all that is known here.
 	if err != nil && (report.Node == "" || errors.Is(err, consensus.ErrClosed)) {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		http.Error(w, display.Text(err.Error()), http.StatusServiceUnavailable)
 		return report, false
 	}
 	w.Header().Set("Cache-Control", "no-store")
@@ -83,10 +91,18 @@ func (n *Node) reported(w http.ResponseWriter, r *http.Request) (Report, bool) {
 }
 
 func (n *Node) serveReport(w http.ResponseWriter, r *http.Request) {
-	if report, ok := n.reported(w, r); ok {
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(report) // who has gone away needs no error
+	report, ok := n.reported(w, r)
+	if !ok {
+		return
 	}
+	report.redact()
+	doc, err := json.Marshal(report)
+	if err != nil {
+		http.Error(w, display.Text(err.Error()), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(append(display.JSON(doc), '\n')) // a client that has gone needs no error
 }
 
 func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 )
 
@@ -54,7 +55,7 @@ func (n *Node) serveEvents(w http.ResponseWriter, r *http.Request) {
 			if err != nil {
 				return
 			}
-			message = fmt.Appendf(nil, "event: %v\ndata: %s\n\n", e.Kind, data)
+			message = fmt.Appendf(nil, "event: %v\ndata: %s\n\n", e.Kind, display.JSON(data))
 		}
 		if writeEvent(w, message) != nil {
 			return

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 )
 
@@ -134,13 +137,26 @@ func (t *exposition) sample(v float64, labels ...string) {
 	sep := byte('{')
 	for i := 0; i < len(labels); i += 2 {
 		t.text = append(t.text, sep)
-		t.text = append(t.text, labels[i]+`="`+quoter.Replace(labels[i+1])+`"`...)
+		t.text = append(t.text, labels[i]+`="`+labelValue(labels[i+1])+`"`...)
 		sep = ','
 	}
 	if len(labels) > 0 {
 		t.text = append(t.text, '}')
 	}
 	t.text = append(strconv.AppendFloat(append(t.text, ' '), v, 'f', -1, 64), '\n')
+}
+
+// labelValue escapes a label. The format requires UTF-8, and can escape no control character but the
+// newline. Any other value keeps its exact text, so that two valid names never share a series.
+func labelValue(s string) string {
+	if !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) {
+		lines := strings.Split(s, "\n")
+		for i := range lines {
+			lines[i] = display.Text(lines[i])
+		}
+		s = strings.Join(lines, "\n")
+	}
+	return quoter.Replace(s)
 }
 
 // quoter writes what may not stand in the value of a label as it is.

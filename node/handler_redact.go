@@ -1,0 +1,32 @@
+package node
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/clatter-go/clatter/consensus/once"
+)
+
+// hidden stands for a key in what Handler serves. A hash would not do: keys such as order numbers
+// can be guessed.
+const hidden = "(hidden)"
+
+// redact removes the keys that a report holds in other names. Latches, barriers, counters, fences,
+// limiter keys and task keys are in no report.
+func (r *Report) redact() {
+	r.Err = redactQuoted(r.Err)
+	if r.State == nil {
+		return
+	}
+	for i := range r.State.Locks.First {
+		// The lock of a once call is named after its key.
+		if l := &r.State.Locks.First[i]; strings.HasPrefix(l.Name, once.Prefix) {
+			l.Name = once.Prefix + hidden
+		}
+	}
+}
+
+var quotedText = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
+// redactQuoted is for the error of a replica: a failed check of the state quotes the key at fault.
+func redactQuoted(text string) string { return quotedText.ReplaceAllLiteralString(text, hidden) }
