@@ -257,5 +257,5 @@ func (q *Queue[T]) Stats(ctx context.Context) (Stats, error) {
 }
 
 func (q *Queue[T]) failed(what string, err error) error {
-	return fmt.Errorf("%s %q: %w", what, q.name, err)
+	return fmt.Errorf("%s %s: %w", what, display.Quote(q.name), err)
 }
