@@ -83,10 +83,17 @@ func trimSecretPadding(line string) string {
 
 // secretComment matches a line that begins with #, a comment of another common syntax, and a rule
 // such as "-----". Base64 can begin with "//" and a password with ";" or "--", so those need white
-// space somewhere in the line.
-var secretComment = regexp.MustCompile(`^(#|(//|;|--).*\s|[-=*/;_~ ]+$)`)
+// space somewhere in the line; random bytes can begin with anything, so they need to be free of
+// control characters too.
+var secretComment = regexp.MustCompile(`^(#|(//|;|--)\P{Cc}*\s[\P{Cc}\s]*$|[-=*/;_~ ]+$)`)
 
-func isSecretComment(line string) bool { return secretComment.MatchString(trimSecretPadding(line)) }
+// pemHeader begins like a comment. Skipping it would make secrets of the lines of a certificate.
+const pemHeader = "-----BEGIN "
+
+func isSecretComment(line string) bool {
+	line = trimSecretPadding(line)
+	return secretComment.MatchString(line) && !strings.HasPrefix(line, pemHeader)
+}
 
 // ambiguousSecrets are lines that could be meant literally or not. Either guess would be silent: it
 // would split a cluster, or make a secret of text that others know.
@@ -95,9 +102,10 @@ var ambiguousSecrets = []struct {
 	says string
 }{
 	{regexp.MustCompile(`\x00`), "contains NUL bytes, as when UTF-16 is appended to UTF-8: save the whole file as UTF-8"},
+	{regexp.MustCompile(`\x1b\[[0-9;]*m`), "contains terminal color codes: save the output without color"},
 	{regexp.MustCompile(`\x{feff}`), "contains a byte order mark, as when two files are joined: put each secret on a line of its own"},
 	{regexp.MustCompile(`^(/\*|<!--|\{#|<#|(?i:rem)|::)(\s|$)|^/\*.*\*/$|^<!--.*-->$`), "looks like a comment of an unsupported kind: begin each comment line with #"},
-	{regexp.MustCompile(`^-----BEGIN `), "begins a PEM block, whose first line is public: use a line of random characters, such as the output of `openssl rand -hex 32`"},
+	{regexp.MustCompile(`^` + pemHeader), "begins a PEM block, whose first line is public: use a line of random characters, such as the output of `openssl rand -hex 32`"},
 	{regexp.MustCompile(`^(\{\{.*\}\}|\{%.*%\}|<%.*%>|\$\{.*\}|\$\(.*\)|\$[A-Z]+(_[A-Z]+)+|%[A-Z_]+%|<[\pL _-]+>)$`), "looks like a placeholder that was not filled in: replace it with the secret"},
 	{regexp.MustCompile(`\s(#|(//|;)\s)`), "may end in a comment: move the comment to a line of its own"},
 	{regexp.MustCompile(`^(".*"|'.*'|“.*”|‘.*’)$`), "is in quotes, which may or may not be part of the secret: write the secret without them"},
