@@ -294,10 +294,20 @@ var realTime = map[string]string{
 	"node/history_test.go": "the same",
 }
 
+// usesFakeTime reports whether a file uses synctest, directly or through a helper named inBubble.
+func usesFakeTime(f *source) bool {
+	for n := range ast.Preorder(f.text) {
+		if id, ok := n.(*ast.Ident); ok && id.Name == "inBubble" {
+			return true
+		}
+	}
+	return slices.Contains(f.imports(), "testing/synctest")
+}
+
 func TestTestsDoNotSleepOnRealTime(t *testing.T) {
 	files, set := tree(t)
 	for _, f := range files {
-		if !f.test || slices.Contains(f.imports(), "testing/synctest") || slices.Contains(f.imports(), "os/exec") || realTime[f.path] != "" {
+		if !f.test || usesFakeTime(f) || slices.Contains(f.imports(), "os/exec") || realTime[f.path] != "" {
 			continue
 		}
 		ast.Inspect(f.text, func(n ast.Node) bool {
