@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxMeta bounds the encoded meta, not counting up to 12 bytes about versions. memberlist takes
+// maxMeta bounds the encoded meta, not counting up to 13 bytes about versions. memberlist takes
 // 512 bytes and panics beyond; half of it keeps a full state exchange of 1000 nodes near 300 KiB.
 const maxMeta = 256
 
@@ -17,13 +17,16 @@ const maxMeta = 256
 // fields are appended instead: a reader ignores what follows the fields it knows.
 const metaVersion = 1
 
+// versionsTag marks the optional fields about versions.
+const versionsTag = 1
+
 // meta is what a node tells of itself. It travels in every alive message:
 //
 //	u8 version | u8 flags | u8 phase | u64 cluster | u32 digest | uvarint raft id |
 //	uvarint term | string zone | uvarint n, then n labels as string key, string value |
-//	u8 build level | u8 cluster version | uvarint finalize after, ns in two's complement
+//	u8 versionsTag | u8 build level | u8 cluster version | uvarint finalize after, ns in two's complement
 //
-// The first release neither writes nor reads the last three.
+// The first release neither writes nor reads the last line.
 // Integers are big-endian, a string is a uvarint length and its bytes.
 type meta struct {
 	note    Note
@@ -52,7 +55,7 @@ func (m meta) append(b []byte) []byte {
 		b = appendString(appendString(b, k), m.labels[k])
 	}
 	if m.note.BuildLevel != 0 {
-		b = append(b, m.note.BuildLevel, m.note.Version)
+		b = append(b, versionsTag, m.note.BuildLevel, m.note.Version)
 		b = binary.AppendUvarint(b, uint64(m.note.FinalizeAfter))
 	}
 	return b
@@ -122,7 +125,7 @@ func decodeMeta(b []byte) (meta, error) {
 	if r.bad {
 		return meta{}, errMeta
 	}
-	if level, version, wait := r.byte(), r.byte(), r.uvarint(); !r.bad && level != 0 {
+	if tag, level, version, wait := r.byte(), r.byte(), r.byte(), r.uvarint(); !r.bad && tag == versionsTag && level != 0 {
 		m.note.BuildLevel, m.note.Version, m.note.FinalizeAfter = level, version, time.Duration(wait)
 	}
 	return m, nil
