@@ -447,6 +447,13 @@ func (l *List) sweep(missed time.Duration) {
 	if events := l.roster.conflicts(now, missed); len(events) > 0 {
 		l.tell(events)
 	}
+	// Peers refuse connections from an older node of this name, so it can hear of this one only
+	// through a broadcast, and any single broadcast may miss it.
+	for twin := range l.roster.twins {
+		if twin.name == l.self.Name && twin.boot < l.self.Boot {
+			l.hasNews()
+		}
+	}
 }
 
 // tell publishes a change, with mu held.
