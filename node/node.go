@@ -371,7 +371,8 @@ func (n *Node) Events(ctx context.Context) iter.Seq2[membership.Event, error] {
 
 // Status is this node's own view of the consensus; no question is asked on the network.
 type Status struct {
-	// Leader is the name of the raft leader and Term its term; "" and 0 when none is known.
+	// Leader is the name of the raft leader, or "" while this node is in touch with none. Term is
+	// that leader's term, or without one the highest term that this node knows.
 	Leader string `json:"leader"`
 	Term   uint64 `json:"term"`
 
@@ -385,8 +386,8 @@ type Status struct {
 	// Standbys follow the log without a vote, to take the seat of a voter that dies.
 	Standbys []string `json:"standbys"`
 
-	// Tolerates is how many of the voters may fail before calls wait. At the leader those
-	// that have failed already are taken off.
+	// Tolerates is how many more voters may fail before calls wait, and 0 without a Leader. On
+	// nodes other than the leader it may be a few seconds old.
 	Tolerates int `json:"tolerates"`
 
 	// Applied is the index of the last entry applied here; 0 on a node without a replica.
