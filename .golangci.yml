@@ -1,6 +1,9 @@
 # .ci/lint applies these settings to the files that were added after the first release.
 version: "2"
 
+run:
+  build-tags: [procedures, upgrade]
+
 linters:
   default: standard # errcheck, govet, ineffassign, staticcheck, unused
   enable:

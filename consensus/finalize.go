@@ -76,7 +76,7 @@ func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local
 	ctx, cancel := context.WithTimeout(ctx, e.versionGrace())
 	defer cancel()
 	req := e.seatRequest(uint64(e.versions.level))
-	if _, leader, _ := e.client.compass.read(); leader != "" && leader != e.cfg.Name {
+	if _, leader, _ := e.client.read(); leader != "" && leader != e.cfg.Name {
 		return e.cfg.Transport.Call(ctx, leader, method, req)
 	}
 	return local(ctx, transport.Peer{}, req)

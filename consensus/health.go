@@ -39,7 +39,7 @@ func (r *quorumReport) describes(s *Status) bool {
 // nor the disk. Without it an idle link would outlive its leader until the connection times out.
 func (e *Engine) checkHealth(ctx context.Context) {
 	for {
-		_, _, hintChanged := e.client.compass.read()
+		_, _, hintChanged := e.client.read()
 		if await(ctx, healthEvery, hintChanged, nil) {
 			// A new leader needs a moment to hear from its followers.
 			_ = pause(ctx, e.cfg.Pace.election())
@@ -73,7 +73,7 @@ func (e *Engine) checkLink(ctx context.Context, l *remote) {
 	}
 	if r, err := readQuorumReport(b); err == nil {
 		r.received = time.Now()
-		e.client.compass.learn(r.term, r.leader)
+		e.client.learn(r.term, r.leader)
 		e.reported.Store(r)
 	}
 }
@@ -135,7 +135,7 @@ func (l *remote) leader() (term uint64, name string) {
 	if !l.relayed {
 		return term, l.name
 	}
-	if hinted, name, _ := l.client.compass.read(); hinted == term && name != l.client.engine.cfg.Name {
+	if hinted, name, _ := l.client.read(); hinted == term && name != l.client.engine.cfg.Name {
 		return term, name
 	}
 	return term, ""
