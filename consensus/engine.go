@@ -85,7 +85,7 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	if err := e.enter(); err != nil && !vfs.IsFull(err) { // that is waited for below
 		return nil, fmt.Errorf("start consensus: %w", errors.Join(err, e.Close()))
 	}
-	e.wg.Go(func() { e.live(e.ctx) })
+	e.wg.Go(func() { e.live(e.ctx, id.State.Decided == nil) })
 	e.wg.Go(func() { e.client.run(e.ctx) })
 	e.wg.Go(func() { e.mind(e.ctx) })
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
@@ -130,7 +130,7 @@ func (e *Engine) handle() {
 
 // live takes the node from fresh to formed, then keeps its announcement current. A node that
 // belongs to a cluster skips the first part for ever: it never founds again (F1).
-func (e *Engine) live(ctx context.Context) {
+func (e *Engine) live(ctx context.Context, fresh bool) {
 	e.announce()
 	if e.founder.genesis() == nil {
 		e.founder.run(ctx)
@@ -138,10 +138,14 @@ func (e *Engine) live(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
+	g := e.founder.genesis()
+	// After a typo in Dir on every node, this line is the only sign that the stored data is not in use.
+	if fresh && e.cfg.Dir != "" && len(g.Voters) > 1 && g.Has(e.founder.identity().RaftID) {
+		e.cfg.Logger.Info("consensus: the data directory held no cluster, so a new, empty one was bootstrapped", "node", e.cfg.Name, "dir", e.cfg.Dir)
+	}
 	if err := e.enter(); err != nil { // here and not there, because the founder is to campaign
 		e.wg.Go(func() { e.awaitSpace(ctx) })
 	}
-	g := e.founder.genesis()
 	// One node spreads the decision. If all did, all would ask for votes at once,
 	// and none might get enough.
 	if g.Founder == e.founder.rules.Self.ID {

@@ -37,7 +37,7 @@ type backupHead struct {
 
 const (
 	maxBackupHead = 4 << 10  // bytes of the first line
-	maxBackup     = 16 << 30 // bytes of the state; the cluster takes 8 GiB unless its bound was raised
+	maxBackup     = 16 << 30 // bytes of the state; the cluster accepts 8 GiB
 	backupChunk   = 1 << 20  // bytes between two looks at ctx
 
 	// restoreLease is the TTL of the session that a backup is brought in under. What has

@@ -65,8 +65,9 @@ type Config struct {
 
 	// Expect is the population that founds the cluster: at once when all of it is in
 	// sight, and when floor(Expect/2)+1 of it, but at least the first voters, have been
-	// in sight unchanged for 5 s. It is equal on all nodes. 0 only joins a cluster that
-	// exists or will be founded by others. A node with a cluster in Dir never founds.
+	// in sight unchanged for 5 s. Nothing is founded while more than Expect new nodes are in
+	// sight. It is equal on all nodes. 0 only joins a cluster that exists or will be founded by
+	// others. A node with a cluster in Dir never founds.
 	// Default 1 when Join and Discover are empty, else 0.
 	Expect int
 
@@ -94,7 +95,8 @@ type Config struct {
 	// raises its version. Until then a node is rolled back by restarting it with the older build.
 	// The longest value among the living nodes applies, and the wait starts again with each new
 	// leader. [FinalizeManually], or any negative value, on one living node holds the version until
-	// [Admin.Finalize]; it also keeps a new cluster at version 1. Default 10 minutes.
+	// [Admin.Finalize]; it also keeps a new cluster at version 1. At least 1 s if positive.
+	// Default 10 minutes.
 	FinalizeAfter time.Duration
 
 	// NonVoter keeps the node from voting and from founding. Default false.
@@ -246,6 +248,9 @@ func (c *Config) check() error {
 	}
 	if c.ReplaceAfter < time.Second {
 		bad("ReplaceAfter", "%v: use 1s or more, or every hiccup of the network moves a seat", c.ReplaceAfter)
+	}
+	if c.FinalizeAfter > 0 && c.FinalizeAfter < time.Second {
+		bad("FinalizeAfter", "%v: use 1s or more, with a unit such as time.Minute; rollback ends after this time", c.FinalizeAfter)
 	}
 	if c.Pace > WAN {
 		bad("Pace", "%v: use LAN, Fast or WAN", c.Pace)

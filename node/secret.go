@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -21,6 +22,9 @@ import (
 
 // maxSecretFile ends the reading of a path such as /dev/urandom.
 const maxSecretFile = 1 << 20
+
+// generatedSecret matches 16 or more random bytes in hex, and 32 in base64.
+var generatedSecret = regexp.MustCompile(`^([0-9a-fA-F]{32,}|[A-Za-z0-9+/_-]{43}=)\s*$`)
 
 // secrets returns those that this node accepts, first the one that it uses itself. It creates a
 // missing SecretFile: call checkSecretKept first.
@@ -43,12 +47,19 @@ func (c *Config) secrets() ([][]byte, error) {
 }
 
 // checkSecretKept refuses a missing SecretFile if Dir holds a cluster. With a new secret the node would
-// be locked out of its cluster, and the file that it made would hide the cause.
+// be locked out of its cluster, and the file that it made would hide the cause. It also refuses a secret
+// that was given in place of the path, which would otherwise appear in a file name and in the log.
 func (c *Config) checkSecretKept(files vfs.FS) error {
-	if c.SecretFile == "" || c.Dir == "" {
+	if c.SecretFile == "" {
 		return nil
 	}
 	if _, err := os.Stat(c.SecretFile); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if generatedSecret.MatchString(c.SecretFile) {
+		return &ConfigError{Field: "SecretFile", Reason: "no such file exists, and the value looks like a secret: set Secret instead, or give the path of a file"}
+	}
+	if c.Dir == "" {
 		return nil
 	}
 	member := false
