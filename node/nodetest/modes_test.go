@@ -49,17 +49,19 @@ func TestNodesThatOpenAQueueInTwoModesSaySo(t *testing.T) {
 	}
 }
 
-// Clusters that were founded apart, with one secret, see each other, and share nothing.
+// Clusters that were founded apart, with one secret, meet each other, and share nothing.
 func TestClustersFoundedApartShareNoTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var log notes
 		c := nodetest.New(t, 2, nodetest.Configure(func(i int, cfg *node.Config) {
-			cfg.Expect, cfg.Join = 1, cfg.Join[i:i+1]
+			cfg.Expect, cfg.Join, cfg.Logger = 1, cfg.Join[i:i+1], slog.New(slog.NewTextHandler(&log, nil))
 		}))
 		c.Crash(1)
 		c.Reconfigure(1, func(cfg *node.Config) { cfg.Join = append(cfg.Join, c.Node(0).Addr()) })
 		c.Restart(1)
 		time.Sleep(time.Minute)
-		require.Equal(t, 2, len(slices.Collect(c.Node(0).Members())), "vacuous: they do not see each other")
+		require.Contains(t, log.String(), "belong to another cluster", "vacuous: they have not met")
+		require.Len(t, slices.Collect(c.Node(0).Members()), 1)
 		var ran atomic.Int32
 		var queues []*workqueue.Queue[string]
 		for i := range 2 {

@@ -158,6 +158,16 @@ func TestTheHistoryOfAQueueIsRightWhateverHappensAroundIt(t *testing.T) {
 				for _, id := range ids {
 					res, err := q.Wait(t.Context(), id)
 					require.NoError(t, err, "task %s is lost", id)
+					// Three crashes in a row can each hit the node that has the task, which makes it a
+					// dead letter (protocol 26). It must still be whole, and run when it is redriven.
+					if res.State == "dead" {
+						require.ErrorContains(t, res.Into(new(uint64)), "its worker was lost 3 times")
+						redriven, err := q.Redrive(t.Context(), workqueue.Filter{IDs: []workqueue.TaskID{id}})
+						require.NoError(t, err)
+						require.Equal(t, 1, redriven)
+						res, err = q.Wait(t.Context(), id)
+						require.NoError(t, err)
+					}
 					var claim uint64
 					require.NoError(t, res.Into(&claim))
 					done[id] = lock.Token(claim)
