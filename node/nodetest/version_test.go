@@ -11,11 +11,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // upgradeWait replaces the default of ten minutes, since even fake time costs CPU.
@@ -99,7 +101,26 @@ func requireBlockedBy(t *testing.T, err error, nodes ...string) {
 func TestANewClusterHasTheNewestVersionWhenItIsReady(t *testing.T) {
 	for _, size := range []int{1, 3, 7} {
 		synctest.Test(t, func(t *testing.T) {
-			upgrading{nodetest.New(t, size), t, size}.requireVersion(2)
+			u := upgrading{nodetest.Empty(t, size, nodetest.Links(memnet.Rule{Delay: 10 * time.Millisecond})), t, size}
+			versions := make(chan int, size)
+			for i := range size {
+				ctx := u.ctx()
+				go func() {
+					var s node.Status
+					err := u.Begin(ctx, i)
+					if err == nil {
+						err = u.Node(i).Ready(ctx)
+					}
+					if err == nil {
+						s, err = u.Node(i).Status(ctx)
+					}
+					assert.NoError(t, err)
+					versions <- s.ClusterVersion
+				}()
+			}
+			for range size {
+				assert.Equal(t, 2, <-versions)
+			}
 		})
 	}
 }
