@@ -35,7 +35,11 @@ type coder struct {
 	reading bool    // else writing
 	err     error   // the first thing that was wrong
 	moved   *clocks // of a backup that is read; nil for all else
+	version uint8   // the cluster version whose fields are coded; 0 codes every field of this build
 }
+
+// has reports whether the fields that cluster version v added are coded.
+func (c *coder) has(v uint8) bool { return c.version == 0 || c.version >= v }
 
 // fail keeps the first thing that is wrong and makes all that follows read zeros, so that
 // callers look at err once, at the end.

@@ -14,7 +14,7 @@ package machine
 func (m *Machine) command(a *apply, raw []byte, answer *Answer) {
 	var c Cmd
 	k := &a.cmd
-	*k = coder{b: raw, reading: true}
+	*k = coder{b: raw, reading: true, version: m.version}
 	c.fields(k)
 	answer.Session, answer.Seq = c.Session, c.Seq
 	if k.err != nil {
@@ -32,8 +32,11 @@ func (m *Machine) command(a *apply, raw []byte, answer *Answer) {
 // looked at, since they may make room in it. And a copy is recognised before the command is
 // refused for want of room: it was carried out, whatever room there is now.
 func (m *Machine) once(a *apply, c *Cmd) Result {
+	if c.Op.Since() > m.Version() {
+		return Result{Code: Unknown}
+	}
 	in := &a.body
-	*in = coder{b: c.Body, reading: true}
+	*in = coder{b: c.Body, reading: true, version: m.version}
 	if r, done := m.sessionless(a, c.Op, in); done {
 		return r
 	}
@@ -84,7 +87,7 @@ func (m *Machine) sessionless(a *apply, op Op, in *coder) (r Result, done bool) 
 	case OpResume:
 		return with(in, func(c *Resume) Result { return m.sessions.resume(a, c) }), true
 	case OpVersion:
-		return with(in, m.setVersion), true
+		return with(in, func(c *SetVersion) Result { return m.setVersion(a, c) }), true
 	}
 	return r, false
 }

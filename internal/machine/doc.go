@@ -41,7 +41,7 @@
 // package version), because replicas of different builds apply the same log.
 //
 // Whoever adds a command gives it an Op that was never used, a message, a case in
-// Machine.execute and in [Op.Known], and a verb for the scripts. State that it adds must
+// Machine.execute, a line in the table ops, and a verb for the scripts. State that it adds must
 // be in the fields of its part, or a replica that starts from a snapshot has another
 // state than one that applied the log; the tests restore a twin after every entry of
 // every script and compare.

@@ -101,9 +101,10 @@ type apply struct {
 	cmd, body, writer coder
 }
 
-// encode is [Encode] for a message of about size bytes.
+// encode is [Encode] for an answer or event of about size bytes. It writes only the fields of the
+// cluster version, because the hash covers the result.
 func (a *apply) encode(m Message, size int) []byte {
-	a.writer = coder{b: make([]byte, 0, size)}
+	a.writer = coder{b: make([]byte, 0, size), version: a.m.version}
 	m.fields(&a.writer)
 	return a.writer.b
 }

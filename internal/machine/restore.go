@@ -52,6 +52,7 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 	if err != nil { // whose words may differ from replica to replica; who sends it has looked before
 		return invalid("restore: it is no backup")
 	}
+	old.migrate(a.m.version, a.clock, a.wall)
 	return a.m.inherit(a, s, old)
 }
 

@@ -90,7 +90,7 @@ func (s section) read(k *coder, tagged bool) {
 		}
 		k.b = k.b[1:]
 	}
-	body := &coder{reading: true, moved: k.moved}
+	body := &coder{reading: true, moved: k.moved, version: k.version}
 	if tagged || len(k.b) > 0 {
 		if len(k.b) < lengthBytes || binary.BigEndian.Uint64(k.b) > uint64(len(k.b)-lengthBytes) {
 			k.fail(fmt.Sprintf("section %d is longer than the snapshot", s.tag))

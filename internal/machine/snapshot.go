@@ -11,7 +11,7 @@ import "fmt"
 
 // Encode returns the whole state. Equal states give equal bytes.
 func (m *Machine) Encode() []byte {
-	k := &coder{b: append(make([]byte, 0, m.storedSize()), m.version)}
+	k := &coder{b: append(make([]byte, 0, m.storedSize()), m.version), version: m.version}
 	m.fields(k)
 	return k.b
 }
@@ -44,7 +44,7 @@ func decoded(b []byte, moved *clocks) (*Machine, error) {
 	}
 	m := New()
 	m.version = v
-	k := &coder{b: b[1:], reading: true, moved: moved}
+	k := &coder{b: b[1:], reading: true, moved: moved, version: v}
 	if m.fields(k); k.err != nil {
 		return nil, k.err
 	}

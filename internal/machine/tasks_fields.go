@@ -289,7 +289,7 @@ func (t *tasks) taskFields(k *coder) {
 	n := k.count(t.byID.n)
 	if !k.reading {
 		k.b = slices.Grow(k.b, t.storedSize()) // where locks and sessions have taken the room that Encode made
-		var one coder                          // each with its length in front, so that a task can gain fields
+		one := coder{version: k.version}       // each with its length in front, so that a task can gain fields
 		for x := range t.all() {
 			s := x.stored()
 			one.b = one.b[:0]
@@ -299,7 +299,7 @@ func (t *tasks) taskFields(k *coder) {
 		return
 	}
 	for i := 0; i < n && k.err == nil; i++ {
-		one := coder{reading: true, moved: k.moved}
+		one := coder{reading: true, moved: k.moved, version: k.version}
 		k.bytes(&one.b)
 		var s stored
 		if s.fields(&one); one.err != nil {

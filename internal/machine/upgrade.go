@@ -18,9 +18,25 @@ func (m *SetVersion) fields(k *coder) { k.u64(&m.To) }
 func (m *Machine) Version() int { return int(m.version) }
 
 // setVersion relies on Apply to have stopped at a version that this build does not support.
-func (m *Machine) setVersion(c *SetVersion) Result {
-	m.version = max(m.version, uint8(c.To))
+func (m *Machine) setVersion(a *apply, c *SetVersion) Result {
+	m.migrate(uint8(c.To), a.clock, a.wall)
 	return Result{N: uint64(m.version)}
+}
+
+// migrate brings the state to cluster version to, at the given cluster time and wall time. It runs
+// when the version is raised, and on an older backup before that is restored.
+func (m *Machine) migrate(to uint8, clock uint64, wall int64) {
+	for m.version < to {
+		m.version++
+		for _, step := range migrations[m.version] {
+			step(m, clock, wall)
+		}
+	}
+}
+
+// migrations has, for each cluster version, the steps that convert the state of the version before.
+var migrations = [version.Newest + 1][]func(m *Machine, clock uint64, wall int64){
+	version.Second: {},
 }
 
 // targetVersion returns the version that an encoded OpVersion command asks for, or 0 if the

@@ -127,7 +127,7 @@ func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
 	for _, state := range scripted(t) {
 		m := New()
 		require.NoError(t, m.Restore(state))
-		m.setVersion(&SetVersion{To: version.Newest})
+		m.migrate(version.Newest, m.clock, m.wall)
 		upgraded := New()
 		require.NoError(t, upgraded.Restore(m.Encode()))
 		upgraded.version = version.First

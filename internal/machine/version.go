@@ -6,26 +6,6 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// Known reports whether this version can carry the command out. A leader proposes no
-// other; see [Machine.Apply] for what happens to one that a newer leader proposed.
-//
-// An older build stops at an Op that it does not know, so a leader may propose a new Op only
-// once the cluster has reached the version that introduces it.
-func (op Op) Known() bool {
-	switch op {
-	case OpTick, OpOpenSession, OpKeepAlive, OpCloseSession, OpExpire, OpEndSession, OpResume, OpSuspend,
-		OpAcquire, OpCancelWait, OpRelease, OpAnnounce, OpDowngrade, OpRevoke, OpTransfer, OpResize,
-		OpTxn, OpCompact, OpAdmit, OpAdd, OpSwapCounter, OpIDBlock, OpTake, OpSetLimit,
-		OpQueue, OpSubmit, OpWant, OpFinish, OpCancelTask, OpPause, OpSweep, OpCron, OpLend, OpBounds, OpRestore,
-		OpVersion:
-		return true
-	}
-	return false
-}
-
-// Ledger reports whether a command is about tasks and their queues.
-func (op Op) Ledger() bool { return op >= OpQueue && op <= OpLend }
-
 // foreign returns an error if a command is of a newer version, or would move the cluster to one.
 // Skipping it would diverge silently from the replicas that know it (R1), so the replica stops
 // before it applies any of the entry. A command that cannot be decoded is answered Invalid by

@@ -10,11 +10,13 @@ const (
 	// First is the version of the first release, and of any state that names no version.
 	First = 1
 
+	// Second is unreleased, so changes to the state machine are still added to it.
+	Second = 2
+
 	// TaggedSnapshots gives each section of a snapshot a tag, and starts log entries and snapshots
 	// with the cluster version. Builds of level 1 cannot read either and cannot connect.
-	// This version is unreleased, so changes to the state machine are still added to it.
-	TaggedSnapshots = 2
+	TaggedSnapshots = Second
 
 	// Newest is the highest cluster version that this build can run.
-	Newest = TaggedSnapshots
+	Newest = Second
 )
