@@ -118,14 +118,20 @@ func (h *hand) do(op machine.Op, body, answer machine.Message) error {
 }
 
 // acknowledged notes that the ledger has the ends of a batch; refused are the places of those
-// whose task was no longer ours.
+// whose task was no longer ours. Claims that the batch has confirmed may start.
 func (h *hand) acknowledged(batch []machine.End, refused []uint64) {
+	var confirmed []*job
 	h.mu.Lock()
 	if h.ctx.Err() == nil {
 		for i := range batch {
 			token := batch[i].Claim
-			if c := h.claims[batch[i].ID]; c != nil && c.job.claim == token {
+			switch c := h.claims[batch[i].ID]; {
+			case c == nil || c.job.claim != token:
+			case batch[i].How != machine.EndReceived || slices.Contains(refused, uint64(i)):
+				h.move(c, closed)
 				delete(h.claims, batch[i].ID)
+			case c.stage == queued:
+				confirmed = append(confirmed, c.job)
 			}
 			if heard := h.heard[token]; heard != nil {
 				delete(h.heard, token)
@@ -135,5 +141,8 @@ func (h *hand) acknowledged(batch []machine.End, refused []uint64) {
 		h.gone()
 	}
 	h.mu.Unlock()
+	if len(confirmed) > 0 {
+		h.durable.addForeign(confirmed...)
+	}
 	h.adjust()
 }

@@ -186,6 +186,10 @@ func (h *hand) assigned(a machine.Assignment) {
 		c := &claim{job: h.job(t), lendable: t.Lendable}
 		h.move(c, queued)
 		h.claims[t.ID] = c
+		if t.Confirm { // acknowledged passes it on to the workers
+			h.report(machine.End{ID: t.ID, Claim: t.Claim, How: machine.EndReceived})
+			continue
+		}
 		fresh = append(fresh, c.job)
 	}
 	h.newest = newest

@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/version"
+
 // OpenSession opens a session. The answer's N is its id. A copy with the nonce of
 // an open session of the same node and boot is answered with that session.
 type OpenSession struct {
@@ -395,6 +397,7 @@ type Assigned struct {
 	Cancelled  bool   // the task was cancelled: whatever end is reported only says that the worker has stopped
 	Own        Allowance
 	Lendable   bool // any node may run it, see Lend: it asks for no labels, and its last worker was not lost
+	Confirm    bool // the worker must not start it before its EndReceived is answered
 }
 
 func (m *Assigned) fields(k *coder) {
@@ -411,6 +414,9 @@ func (m *Assigned) fields(k *coder) {
 	k.flag(&m.Cancelled)
 	m.Own.fields(k)
 	k.flag(&m.Lendable)
+	if k.has(version.Second) {
+		k.flag(&m.Confirm)
+	}
 }
 
 // CancelTask ends a task that is not finished. The session of a running one is told by

@@ -15,6 +15,8 @@ const (
 
 	EndLost     TaskEnd = 7 // the node that it was lent to is not heard of; it may have been started
 	EndTransfer TaskEnd = 8 // EndRelease, and session To has it next if that wants a task
+
+	EndReceived TaskEnd = 9 // no end: the worker has the claim and may start it; from version 2, see [Assigned].Confirm
 )
 
 // Finish reports ends of attempts, each under the claim it had. The answer's Body is a

@@ -144,6 +144,8 @@ type extras struct {
 	err        string
 	node       string // of the last worker
 	ties       *ties  // nil if it has none
+
+	unconfirmed bool // its worker has yet to send EndReceived
 }
 
 func (x *task) extra() *extras {

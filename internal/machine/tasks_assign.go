@@ -235,6 +235,7 @@ func (t *tasks) claim(a *apply, x *task, w *worker) {
 	t.claims = Token(a.m.follow(uint64(t.claims)))
 	x.claim = t.claims
 	x.attempt++
+	x.demandReceipt(a)
 	if every := x.queue.settings.Every; every > 0 {
 		x.queue.onTime = later(max(x.queue.onTime, a.clock), every)
 	}
@@ -260,12 +261,8 @@ func (t *tasks) leave(x *task) {
 	t.touch(x.queue) // its place among the running is free
 	x.extra().node = w.owner.node
 	w.bytes -= x.weight()
-	if x.rank == suspects {
-		w.owner.suspects--
-		for _, other := range w.owner.workers {
-			t.touch(other.queue)
-		}
-	}
+	x.more.unconfirmed = false
+	t.unsuspect(x)
 	t.feed(w)
 }
 
@@ -286,14 +283,14 @@ func (t *tasks) tell(a *apply, w *worker) {
 		before := s.assigned
 		s.assigned += uint64(len(t.batch))
 		all := Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.assigned}
-		a.tell(Event{Kind: EventAssigned, Session: s.id, Seq: before, N: s.assigned, Name: all.Queue, Body: Append(make([]byte, 0, size), &all)})
+		a.tell(Event{Kind: EventAssigned, Session: s.id, Seq: before, N: s.assigned, Name: all.Queue, Body: a.encode(&all, size)})
 		clear(t.batch)
 	}
 }
 
 func (x *task) assigned() Assigned {
 	g := Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == stopping, Own: x.own()}
-	g.Lendable = x.lendable()
+	g.Lendable, g.Confirm = x.lendable(), x.unconfirmed()
 	if x.lane != nil {
 		g.OrderKey = x.lane.key
 	}

@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // finish ends attempts. An end counts only if its session still has the task under
 // the same claim (T1): whoever lost a task meanwhile is refused.
 func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
 	for i := range c.Ends {
-		if why := c.Ends[i].wrong(); why != "" {
+		if why := c.Ends[i].wrong(a.m.version); why != "" {
 			return invalid(fmt.Sprintf("end %d: %s", i, why))
 		}
 	}
@@ -34,9 +36,9 @@ func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
 	return Result{Body: Encode(&answer)}
 }
 
-func (e *End) wrong() string {
+func (e *End) wrong(v uint8) string {
 	switch {
-	case e.How < EndDone || e.How > EndTransfer:
+	case e.How < EndDone || e.How > EndReceived || e.How > EndTransfer && v < version.Second:
 		return fmt.Sprintf("how %d is not known", e.How)
 	case len(e.Result) > maxPayload:
 		return fmt.Sprintf("a result has at most %d bytes, not %d", maxPayload, len(e.Result))
@@ -50,8 +52,13 @@ func (e *End) wrong() string {
 
 // end carries out the end of an attempt under the current claim.
 func (t *tasks) end(a *apply, x *task, e *End) {
-	if e.How == EndCheckpoint {
+	switch e.How {
+	case EndCheckpoint:
+		t.progress(a, x, e.Checkpoint)
 		t.checkpoint(x, e.Checkpoint)
+		return
+	case EndReceived:
+		x.extra().unconfirmed = false
 		return
 	}
 	from := x.owner.owner
@@ -94,6 +101,7 @@ func (t *tasks) checkpoint(x *task, b []byte) {
 // again puts a task back in line that has left its worker. Whatever ends an attempt in order is cleared of having killed
 // its workers, a snooze as well, which asks for a delay; what is handed back has not been tried.
 func (t *tasks) again(a *apply, x *task, r rank, e *End) {
+	t.progress(a, x, e.Checkpoint)
 	delayed := scheduled
 	if r == fresh {
 		delayed = retrying
@@ -280,7 +288,7 @@ func (t *tasks) acquit(x *task) {
 }
 
 // ended puts the tasks of a session back: handed back by one that closed itself,
-// lost with one that did not.
+// lost with one that did not, unless they cannot have started there.
 func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 	o := t.owners[id]
 	if o == nil {
@@ -300,7 +308,7 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 			switch x := w.claims.first; {
 			case x.place == stopping:
 				t.stopped(a, x)
-			case crashed:
+			case crashed && !x.unconfirmed():
 				t.lose(a, x, o, alone)
 			default:
 				t.end(a, x, &End{How: EndRelease})

@@ -3,6 +3,8 @@ package machine
 import (
 	"iter"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // fields codes the ledger: queues, then workers, then tasks in the order of their
@@ -280,6 +282,9 @@ func (s *stored) fields(k *coder) {
 	k.flag(&s.soft)
 	u64s(k, &s.after)
 	s.own.fields(k)
+	if k.has(version.Second) {
+		k.flag(&s.extras.unconfirmed)
+	}
 }
 
 // taskFields codes the tasks in the order of lists: each is read to the end of its place, so that
@@ -363,7 +368,7 @@ func (t *tasks) restore(s *stored) bool {
 	if len(s.payload) > 0 {
 		x.payload = cloned(s.payload)
 	}
-	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || to >= done {
+	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.extras.unconfirmed || to >= done {
 		more := s.extras
 		more.checkpoint, more.value = cloned(more.checkpoint), cloned(more.value)
 		x.more = &more
