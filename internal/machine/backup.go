@@ -74,7 +74,10 @@ func Backup(state []byte) ([]byte, error) {
 
 // clocks moves the times of a backup to the clock of the cluster that reads it: what was to
 // be in an hour is in an hour.
-type clocks struct{ then, now uint64 }
+type clocks struct {
+	then, now uint64
+	keepReal  bool // real times are not moved: see inheritRealTime
+}
 
 // from learns the clock of the backup and puts the present one in its place.
 func (c *clocks) from(clock *uint64) {

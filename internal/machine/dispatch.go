@@ -21,7 +21,7 @@ func (m *Machine) command(a *apply, raw []byte, answer *Answer) {
 		answer.Result = invalid(k.err.Error())
 		return
 	}
-	a.seq = c.Seq
+	a.seq, a.waited = c.Seq, c.Waited
 	answer.Result = m.once(a, &c)
 }
 
@@ -208,7 +208,7 @@ func (m *Machine) Query(q *Query) Result {
 	case QueryCounter:
 		return m.counters.query(q)
 	case QueryTask, QueryStats, QueryClaims, QueryTasks:
-		return m.tasks.query(q, m.wall)
+		return m.tasks.query(q, m.moment())
 	case QueryHistory:
 		return m.history.query(q, m.rev)
 	case QuerySummary:

@@ -14,8 +14,10 @@
 // at that of the entry: so the outcome does not depend on when entries happen to come.
 //
 // Sessions are the exception. They end by committed Expire commands only, because their
-// owners may have renewed them in an entry that is still on its way. Wall clocks are
-// kept for people and for schedules of tasks; no lease depends on one.
+// owners may have renewed them in an entry that is still on its way.
+//
+// The delays, deadlines and retention of tasks are in real time (see realClock), which also counts
+// the time without a leader and takes that from the leaders' wall clocks. No lease depends on it.
 //
 // # Reading it
 //

@@ -75,6 +75,7 @@ type Summary struct {
 	Nearest  []SessionInfo // of those, to the end of their time
 	Queues   uint64
 	Busiest  []QueueSummary // of those, the most tasks that are ready first
+	Wall     WallClock
 }
 
 func (m *Summary) fields(k *coder) {
@@ -84,6 +85,7 @@ func (m *Summary) fields(k *coder) {
 	list(k, &m.Nearest)
 	k.u64(&m.Queues)
 	list(k, &m.Busiest)
+	m.Wall.fields(k)
 }
 
 // NameSummary is one space of names.
@@ -116,7 +118,8 @@ func (m *Machine) summary(q *Query) Result {
 	for _, s := range m.sessions.deadlines.first(most) {
 		all.Nearest = append(all.Nearest, s.info(m.clock))
 	}
-	all.Busiest = m.tasks.busiest(most, m.wall)
+	all.Busiest = m.tasks.busiest(most, m.moment())
+	all.Wall = m.wallClock()
 	return Result{Rev: m.rev, Body: Encode(&all)}
 }
 
@@ -174,7 +177,7 @@ func (n *names) notable(most int) (some []*lock) {
 func (k *lock) contended() bool { return k.use != nil && (k.use.line > 0 || k.use.Waited > 0) }
 
 // busiest returns the queues with the most tasks that are ready, without their workers.
-func (t *tasks) busiest(most int, wall int64) []QueueSummary {
+func (t *tasks) busiest(most int, now moment) []QueueSummary {
 	var first []QueueSummary
 	order := func(a, b QueueSummary) int {
 		return cmp.Or(cmp.Compare(b.Ready, a.Ready), cmp.Compare(a.Name, b.Name))
@@ -188,7 +191,7 @@ func (t *tasks) busiest(most int, wall int64) []QueueSummary {
 		first = slices.Insert(first, at, one)[:min(len(first)+1, most)]
 	}
 	for i := range first {
-		first[i].QueueStats = t.queues[first[i].Name].stats(wall)
+		first[i].QueueStats = t.queues[first[i].Name].stats(now)
 	}
 	return first
 }

@@ -24,6 +24,8 @@ type Machine struct {
 	clock   uint64
 	wall    int64
 
+	real realClock
+
 	// hash chains all entries, answers and events so far, and not the state: comparing it
 	// costs nothing, and a replica that differs in state differs in an answer sooner or later.
 	hash uint64
@@ -81,6 +83,7 @@ func (m *Machine) wire() {
 	m.counters.limit, m.tasks.limit, m.onceKeys.limit, m.fences.limit, m.limits.limit, m.arrival.limit = l, l, l, l, l, l
 	m.locks.sessions, m.tasks.sessions = &m.sessions, &m.sessions
 	m.fences.locks = &m.locks
+	m.tasks.real = &m.real
 	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, &m.tasks, &m.fences, &m.limits, &m.arrival}
 	m.sessions.parts = m.parts
 }
@@ -95,6 +98,8 @@ type apply struct {
 	wall  int64  // the leader's wall clock, Unix ns: for people and schedules only
 	seq   uint64 // of the command in hand
 	out   *Outcome
+
+	waited uint64 // Cmd.Waited of the command in hand
 
 	// Readers of the command in hand and of its body, and a writer: the same for the whole entry,
 	// because each would otherwise be on the heap.
@@ -197,6 +202,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Outcome, error) {
 	}
 	out := Outcome{Stamp: stamp, Answers: make([]Answer, len(cmds))}
 	a := &apply{m: m, index: index, clock: m.clock, wall: stamp.Wall, out: &out}
+	out.WallJump = m.followWall(&stamp, term)
 	m.runDue(a, stamp.Clock)
 	a.clock = stamp.Clock
 	for i, raw := range cmds {

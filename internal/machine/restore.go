@@ -3,6 +3,8 @@ package machine
 import (
 	"errors"
 	"fmt"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // What a restore replaces, and what stays. At one entry of the log, on all replicas:
@@ -67,7 +69,7 @@ func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
 	if len(t.data) > 0 && t.data[0] > cluster {
 		return nil, errors.New("the backup is of a newer version than the cluster")
 	}
-	old, err := decoded(t.data, &clocks{now: clock})
+	old, err := decoded(t.data, &clocks{now: clock, keepReal: cluster >= version.Second})
 	if err == nil && len(old.sessions.byID) > 0 {
 		err = errors.New("the backup has sessions")
 	}
@@ -108,6 +110,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) Result {
 	}
 	// First of all, because the revisions below are numbered in it.
 	m.incarnation = next
+	m.inheritRealTime(a, old)
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
 	m.limits.recall(&old.limits)

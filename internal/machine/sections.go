@@ -40,6 +40,7 @@ func (m *Machine) sections() []section {
 		{10, version.First, m.arrival.fields},
 		{11, version.First, m.seats.fields},
 		{12, version.First, m.onceKeys.fields},
+		{13, version.Second, m.real.fields},
 	}
 }
 

@@ -48,6 +48,9 @@ func decoded(b []byte, moved *clocks) (*Machine, error) {
 	if m.fields(k); k.err != nil {
 		return nil, k.err
 	}
+	if moved != nil && moved.keepReal {
+		m.real.clock, m.real.now = moved.now, m.real.at(moved.then)
+	}
 	return m, m.Check()
 }
 

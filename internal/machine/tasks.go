@@ -23,6 +23,7 @@ type tasks struct {
 	crons    uint64 // schedules, of all queues
 	limit    *Bounds
 	sessions *sessions
+	real     *realClock // the clock of alarms and windows
 
 	// These are empty between commands.
 	dirty []*queue   // something may have become assignable
@@ -137,8 +138,8 @@ type task struct {
 // extras is what few tasks have, and the outcome of finished ones.
 type extras struct {
 	unique     *unique
-	deadline   uint64 // cluster time; 0 none
-	at         uint64 // cluster time until which it is delayed, or at which it ended
+	deadline   uint64 // real time; 0 none
+	at         uint64 // real time until which it is delayed, at which it became ready, or at which it ended
 	checkpoint []byte
 	value      []byte
 	err        string
@@ -272,10 +273,10 @@ func (t *tasks) due(a *apply) {
 		t.touch(t.paced[0])
 		t.pace(t.paced[0], 0)
 	}
-	for len(t.windows) > 0 && t.windows[0].until <= a.clock {
+	for len(t.windows) > 0 && t.windows[0].until <= a.now() {
 		t.free(t.windows[0])
 	}
-	for len(t.alarms) > 0 && t.alarms[0].at <= a.clock {
+	for len(t.alarms) > 0 && t.alarms[0].at <= a.now() {
 		x := t.alarms[0].task
 		switch {
 		case x.place >= done:
@@ -292,7 +293,7 @@ func (t *tasks) due(a *apply) {
 
 // late reports whether the task may not be started any more.
 func (x *task) late(a *apply) bool {
-	return x.more != nil && x.more.deadline != 0 && x.more.deadline <= a.clock
+	return x.more != nil && x.more.deadline != 0 && x.more.deadline <= a.now()
 }
 
 func (t *tasks) next() (clock uint64, some bool) {
@@ -301,6 +302,9 @@ func (t *tasks) next() (clock uint64, some bool) {
 	}
 	if len(t.alarms) > 0 && (!some || t.alarms[0].at < clock) {
 		clock, some = t.alarms[0].at, true
+	}
+	if some {
+		clock, some = t.real.clockAt(clock)
 	}
 	if len(t.paced) > 0 && (!some || t.paced[0].opens < clock) {
 		clock, some = t.paced[0].opens, true

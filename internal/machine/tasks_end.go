@@ -115,7 +115,7 @@ func (t *tasks) again(a *apply, x *task, r rank, e *End) {
 	more := x.extra()
 	more.at = 0
 	if e.Delay != 0 {
-		more.at = later(a.clock, e.Delay)
+		more.at = a.after(e.Delay)
 	}
 	if e.Err != "" {
 		more.err = cut(e.Err)
@@ -182,7 +182,7 @@ func (t *tasks) announce(a *apply, x *task) {
 // next of its lane go.
 func (t *tasks) bury(a *apply, x *task, how place) {
 	q := x.queue
-	x.more.at = a.clock
+	x.more.at = a.now()
 	t.setAlarm(x)
 	t.advance(a, x)
 	if how != dead {

@@ -98,7 +98,7 @@ func (t *tasks) readQueue(k *coder) {
 func (u *unique) fields(k *coder) {
 	k.str(&u.key)
 	k.u64((*uint64)(&u.id))
-	k.instant(&u.until)
+	k.realTime(&u.until)
 }
 
 func (o *owner) fields(k *coder) {
@@ -272,8 +272,8 @@ func (s *stored) fields(k *coder) {
 	k.u8((*uint8)(&s.rank))
 	k.u8((*uint8)(&s.place))
 	k.u8(&s.crashes)
-	k.instant(&s.deadline)
-	k.instant(&s.at)
+	k.realTime(&s.deadline)
+	k.realTime(&s.at)
 	k.bytes(&s.checkpoint)
 	k.bytes(&s.value)
 	k.str(&s.err)

@@ -1,7 +1,7 @@
 package machine
 
 // query answers QueryTask, QueryStats and QueryClaims.
-func (t *tasks) query(q *Query, wall int64) Result {
+func (t *tasks) query(q *Query, now moment) Result {
 	switch q.Kind {
 	case QueryTask:
 		x := t.byID.at(TaskID(q.N))
@@ -11,10 +11,10 @@ func (t *tasks) query(q *Query, wall int64) Result {
 		result := x.result()
 		return Result{Body: Encode(&result)}
 	case QueryStats:
-		stats := t.stats(q.Name, wall)
+		stats := t.stats(q.Name, now)
 		return Result{Body: Encode(&stats)}
 	case QueryTasks:
-		return t.list(q, wall)
+		return t.list(q, now.wall)
 	}
 	s := t.sessions.open(q.Session)
 	if s == nil {
@@ -35,12 +35,12 @@ func (x *task) result() TaskResult {
 	return r
 }
 
-func (t *tasks) stats(name string, wall int64) QueueStats {
+func (t *tasks) stats(name string, now moment) QueueStats {
 	q := t.queues[name]
 	if q == nil {
 		return QueueStats{}
 	}
-	s := q.stats(wall)
+	s := q.stats(now)
 	for _, id := range sortedKeys(t.owners) {
 		if w := t.worker(id, name); w != nil {
 			s.Workers = append(s.Workers, w.load())
@@ -50,7 +50,7 @@ func (t *tasks) stats(name string, wall int64) QueueStats {
 }
 
 // stats is all of them but the workers, which are not listed by queue.
-func (q *queue) stats(wall int64) QueueStats {
+func (q *queue) stats(now moment) QueueStats {
 	s := QueueStats{
 		Ready:     q.count[ready] + q.count[blocked],
 		Scheduled: q.count[scheduled],
@@ -70,7 +70,7 @@ func (q *queue) stats(wall int64) QueueStats {
 		for _, ranked := range q.lineAt(i).ready {
 			for _, l := range ranked {
 				if l.first != nil {
-					s.Oldest = max(s.Oldest, uint64(max(wall-l.first.submitted, 0)))
+					s.Oldest = max(s.Oldest, l.first.readyFor(now))
 				}
 			}
 		}

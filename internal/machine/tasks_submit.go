@@ -137,15 +137,15 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 	q.all.push(x, inQueue)
 	t.load(x)
 	if spec.Delay != 0 {
-		x.extra().at = later(a.clock, spec.Delay)
+		x.extra().at = a.after(spec.Delay)
 	}
 	if spec.Deadline != 0 {
-		x.extra().deadline = later(a.clock, spec.Deadline)
+		x.extra().deadline = max(a.after(spec.Deadline), 1)
 	}
 	if spec.Unique != "" {
 		u := &unique{queue: q, key: spec.Unique, id: x.id}
 		if spec.Window != 0 {
-			u.until = later(a.clock, spec.Window)
+			u.until = later(a.now(), spec.Window)
 		}
 		x.extra().unique = u
 		t.take(u)
@@ -160,6 +160,8 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 	}
 	if broken != nil {
 		t.orphan(a, x, broken, broken.place)
+	} else if a.waited > 0 && x.late(a) { // its deadline passed while the command waited
+		t.conclude(a, x, dead, "deadline", nil)
 	}
 	return x
 }
@@ -170,8 +172,10 @@ func (t *tasks) enter(a *apply, x *task, delayed place) {
 	switch {
 	case x.held():
 		to = waiting
-	case x.more != nil && x.more.at > a.clock:
+	case x.more != nil && x.more.at > a.now():
 		to = delayed
+	default:
+		x.markReady(a)
 	}
 	t.move(x, to, nil)
 	t.touch(x.queue)

@@ -87,6 +87,10 @@ type Cmd struct {
 	Op   Op
 	Body []byte
 	Once OnceKey // its Key is "" for a command that no caller has named
+
+	// Waited is how many ns the sender had the command before it sent this copy. The delays and
+	// deadlines of tasks in Body are shortened by it. From version 2 on.
+	Waited uint64
 }
 
 func (c *Cmd) fields(k *coder) {
@@ -96,10 +100,13 @@ func (c *Cmd) fields(k *coder) {
 	u64s(k, &c.Done)
 	k.u8((*uint8)(&c.Op))
 	k.bytes(&c.Body)
-	if !k.reading && c.Once.Key == "" {
-		return // it is the last field: most commands are two bytes shorter without it
+	if !k.reading && c.Once.Key == "" && c.Waited == 0 {
+		return // most commands are shorter without the last fields
 	}
 	c.Once.fields(k)
+	if k.has(version.Second) && (k.reading || c.Waited != 0) {
+		k.u64(&c.Waited)
+	}
 }
 
 // Encode is [Encode] with one allocation and one copy of the body. Every command takes this way, and
@@ -131,8 +138,8 @@ type Stamp struct {
 	// renewal in its own entry would let the session end while its owner still believes in it.
 	Clock uint64
 
-	// Wall is the leader's wall clock, Unix ns: for schedules only, never for leases, because
-	// it may be set to any time at any moment.
+	// Wall is the leader's wall clock, Unix ns: for schedules and real time, never for leases,
+	// because it may be set to any time at any moment.
 	Wall int64
 
 	// Version is the cluster version that the leader had applied when it wrote the entry; 0 is
@@ -353,6 +360,10 @@ type Outcome struct {
 	Stamp   Stamp
 	Answers []Answer
 	Events  []Event
+
+	// WallJump is by how many ns the wall clock jumped since the previous entry, if by more than
+	// WallTolerance and no outage explains it. It is for the log, and is not hashed.
+	WallJump int64
 }
 
 // Answer is the result of one command of an entry.

@@ -36,7 +36,9 @@ func (m *Machine) migrate(to uint8, clock uint64, wall int64) {
 
 // migrations has, for each cluster version, the steps that convert the state of the version before.
 var migrations = [version.Newest + 1][]func(m *Machine, clock uint64, wall int64){
-	version.Second: {},
+	version.Second: {
+		startRealTime,
+	},
 }
 
 // targetVersion returns the version that an encoded OpVersion command asks for, or 0 if the

@@ -1,0 +1,30 @@
+package machine
+
+import "github.com/clatter-go/clatter/internal/version"
+
+// after returns the real time d after the command in hand was issued, but not a time in the past.
+func (a *apply) after(d uint64) uint64 { return later(a.now(), d-min(d, a.waited)) }
+
+// markReady records when a task became ready. A task that is ready from its submit on needs no
+// record, and so no extras.
+func (x *task) markReady(a *apply) {
+	if a.m.version >= version.Second && (x.more != nil || x.place != nowhere) {
+		x.extra().at = a.now()
+	}
+}
+
+// moment is the time of a query on both clocks that tasks use.
+type moment struct {
+	wall int64  // Unix ns
+	real uint64 // see realClock
+}
+
+func (m *Machine) moment() moment { return moment{m.wall, m.now()} }
+
+// readyFor returns for how many ns a ready task has been ready.
+func (x *task) readyFor(now moment) uint64 {
+	if x.more != nil && x.more.at != 0 {
+		return now.real - min(x.more.at, now.real)
+	}
+	return uint64(max(wallMinus(now.wall, x.submitted), 0))
+}
