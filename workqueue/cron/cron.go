@@ -4,9 +4,22 @@
 //	0-59    0-23  1-31          1-12   0-7, 0 and 7 are Sunday
 //
 // A field is *, a number, a range such as 9-17, either of the last two or * with a step, such as
-// */15 or 8-18/2, or a list of these with commas. Months and days of the week also have their
-// English names of three letters. If neither day field begins with * a day that fits one of them
-// is enough, as in every cron.
+// */15 or 8-18/2, or a list of these with commas. ? means the same as *. A step may be as large as
+// its field, as in */60. Months and days of the week also have English names, in any case, in full
+// or shortened to three letters or more. Sunday may be at either end of a range: sat-sun, 7-2. If
+// neither day field begins with * a day that fits one of them is enough, as in crontab.
+//
+// A descriptor may replace the five fields:
+//
+//	@yearly, @annually   0 0 1 1 *
+//	@monthly             0 0 1 * *
+//	@weekly              0 0 * * 0
+//	@daily, @midnight    0 0 * * *
+//	@hourly              0 * * * *
+//	@every 1h30m         the multiples of the duration since the Unix epoch, in any zone
+//
+// The line may begin with CRON_TZ=Europe/Berlin or TZ=Europe/Berlin, which overrides the zone given
+// to [Parse]. White space, quotes around the line and a comment after # are ignored.
 //
 // # Time zones and daylight saving
 //
@@ -20,9 +33,25 @@
 // Otherwise it goes by what the clock on the wall shows, once each: "30 2 * * *" has one tick a
 // day. Where 2:30 is left out the tick is at the moment when the clock is put forward, one for
 // all that was left out; where it is there twice the first one counts.
+//
+// # Differences from robfig/cron
+//
+// Kubernetes uses robfig/cron. Its standard parser gives the same ticks, with these exceptions:
+//
+//   - The default zone is UTC, and TZ=Local is refused, because all nodes must find the same ticks.
+//   - @every counts from the Unix epoch instead of the start of the process, for the same reason,
+//     and does not round to seconds.
+//   - When clocks change, robfig/cron omits a skipped time of day and repeats a repeated one.
+//   - A day field is unrestricted if it begins with *, as in crontab. So "0 0 */2 * fri" means
+//     Fridays with an odd date; in robfig/cron it means odd dates and also Fridays. There a field is
+//     unrestricted if any element of its list is * without a step above 1.
+//   - The days of the week end at 7, so the open range 1/2 includes Sunday.
+//   - A step larger than its field (*/90), an empty list element and a date that never occurs are
+//     errors.
 package cron
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -37,6 +66,8 @@ type Spec struct {
 	zone                              *time.Location
 	minutes, hours, days, months, wds uint64 // a bit for each value
 	either                            bool   // one of the day fields is enough
+
+	every time.Duration // of @every, which has no fields
 }
 
 // SyntaxError says which field of a schedule cannot be read, or can never be met.
@@ -50,28 +81,43 @@ func (e *SyntaxError) Error() string {
 type field struct {
 	name     string
 	from, to int
-	names    string // of three letters each, from the first value on
+	size     int      // the number of distinct values, and the largest step
+	names    []string // from the first value on
 }
 
 var fields = [5]field{
-	{"minute", 0, 59, ""}, {"hour", 0, 23, ""}, {"day of month", 1, 31, ""},
-	{"month", 1, 12, "janfebmaraprmayjunjulaugsepoctnovdec"}, {"day of week", 0, 7, "sunmontuewedthufrisat"},
+	{"minute", 0, 59, 60, nil},
+	{"hour", 0, 23, 24, nil},
+	{"day of month", 1, 31, 31, nil},
+	{"month", 1, 12, 12, []string{"january", "february", "march", "april", "may", "june", "july", "august", "september", "october", "november", "december"}},
+	{"day of week", 0, 7, 7, []string{"sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"}},
 }
+
+var weekdays = &fields[4]
 
 const everyHour = 1<<24 - 1
 
-// Parse reads a schedule for a time zone; nil is UTC. Every error is a [*SyntaxError].
+// Parse reads a schedule for a time zone; nil is UTC. A zone prefix in spec overrides zone. Every
+// error is a [*SyntaxError].
 func Parse(spec string, zone *time.Location) (*Spec, error) {
-	if zone == nil {
-		zone = time.UTC
+	parts, zone, err := cutZone(split(spec), cmp.Or(zone, time.UTC))
+	if err != nil {
+		return nil, &SyntaxError{spec, "time zone", err.Error()}
 	}
-	parts := strings.Fields(spec)
-	if len(parts) != len(fields) {
-		return nil, &SyntaxError{spec, "the line", fmt.Sprintf("it has %d fields, not 5", len(parts))}
+	if len(parts) > 0 && strings.EqualFold(parts[0], "@every") {
+		d, err := interval(parts[1:])
+		if err != nil {
+			return nil, &SyntaxError{spec, "@every", err.Error()}
+		}
+		return &Spec{zone: zone, every: d}, nil
+	}
+	if parts, err = fiveFields(parts); err != nil {
+		return nil, &SyntaxError{spec, "the line", err.Error()}
 	}
 	var bits [5]uint64
-	for i, f := range fields {
-		var err error
+	for i := range fields {
+		f := &fields[i]
+		parts[i] = strings.ReplaceAll(parts[i], "?", "*")
 		if bits[i], err = f.parse(strings.ToLower(parts[i])); err != nil {
 			return nil, &SyntaxError{spec, f.name, err.Error()}
 		}
@@ -107,8 +153,8 @@ func (f *field) parse(text string) (bits uint64, err error) {
 		}
 		by := 1
 		if stepped {
-			if by, err = strconv.Atoi(step); err != nil || by < 1 || by > f.to {
-				return 0, fmt.Errorf("the step %s is not 1 to %d", display.Quote(step), f.to)
+			if by, err = f.step(step); err != nil {
+				return 0, err
 			}
 		}
 		for v := from; v <= to; v += by {
@@ -116,6 +162,17 @@ func (f *field) parse(text string) (bits uint64, err error) {
 		}
 	}
 	return bits, nil
+}
+
+func (f *field) step(text string) (int, error) {
+	by, err := strconv.Atoi(text)
+	switch {
+	case err != nil || by < 1:
+		return 0, fmt.Errorf("the step %s is not 1 to %d", display.Quote(text), f.size)
+	case by > f.size:
+		return 0, fmt.Errorf("the step %s is not 1 to %d: a step counts within its field; for a longer interval use @every", display.Quote(text), f.size)
+	}
+	return by, nil
 }
 
 // span reads *, a value, or a range. A single value with a step goes on to the end.
@@ -135,26 +192,48 @@ func (f *field) span(text string, stepped bool) (from, to int, err error) {
 	default:
 		to = from
 	}
+	if f == weekdays && to < from { // Sunday is both 0 and 7
+		if from == 7 {
+			from = 0
+		} else if to == 0 {
+			to = 7
+		}
+	}
 	if err == nil && to < from {
-		err = fmt.Errorf("%s ends before it begins", display.Name(text))
+		err = fmt.Errorf("%s ends before it begins: write a range that wraps around as two, with a comma", display.Name(text))
 	}
 	return from, to, err
 }
 
-// value reads a number or a name. All names stand in one text, so a match counts only where one
-// begins: "anf" is in there, too.
+// value reads a number, a name, or at least the first three letters of a name.
 func (f *field) value(text string) (int, error) {
-	if i := strings.Index(f.names, text); len(text) == 3 && i >= 0 && i%3 == 0 {
-		return f.from + i/3, nil
+	for i, name := range f.names {
+		if len(text) >= 3 && strings.HasPrefix(name, text) {
+			return f.from + i, nil
+		}
 	}
 	if v, err := strconv.Atoi(text); err == nil && v >= f.from && v <= f.to {
 		return v, nil
 	}
+	if quartz(text) {
+		return 0, fmt.Errorf("%s is not %d to %d: L, W and # of Quartz are not supported", display.Quote(text), f.from, f.to)
+	}
 	return 0, fmt.Errorf("%s is not %d to %d", display.Quote(text), f.from, f.to)
 }
 
-// String returns the fields and the zone.
-func (s *Spec) String() string { return s.text + " " + s.zone.String() }
+// quartz reports whether a value in lower case is one such as L, 15W or FRI#2.
+func quartz(text string) bool {
+	letters := strings.TrimLeft(text, "0123456789")
+	return letters == "l" || letters == "w" || letters == "lw" || strings.Contains(text, "#")
+}
+
+// String returns the five fields and the zone, or a text such as "every 1h30m0s".
+func (s *Spec) String() string {
+	if s.every > 0 {
+		return "every " + s.every.String()
+	}
+	return s.text + " " + s.zone.String()
+}
 
 const (
 	quarter = 15 * time.Minute // whole hours of all zones begin with one
@@ -163,6 +242,12 @@ const (
 
 // Next returns the first tick after t.
 func (s *Spec) Next(t time.Time) time.Time {
+	if s.every > 0 {
+		// Truncate counts from the year 1.
+		epoch := time.Unix(0, 0)
+		offset := epoch.Sub(epoch.Truncate(s.every))
+		return t.Add(-offset).Truncate(s.every).Add(offset).Add(s.every).In(s.zone)
+	}
 	t = t.In(s.zone).Truncate(time.Minute).Add(time.Minute)
 	for end := t.AddDate(0, 0, horizon); t.Before(end); {
 		if s.ticks(t) {
