@@ -35,8 +35,8 @@ type Update struct {
 // another by itself when that is cut off. A reader that is slow holds up nobody: what
 // it has not taken, beyond a few MiB, it is told out of history. It ends with the
 // cause of ctx, with ErrClosed, with ErrOverloaded at once where this node has 65 536
-// others, or with a *CompactedError when the history that it would have to go on from
-// is gone.
+// others, or with a *CompactedError when the history may have dropped an event that it
+// has not seen.
 func (c *Client) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
 		defer c.watching.Add(-1)

@@ -98,8 +98,8 @@ type KV struct {
 func New(k *session.Keeper, prefix string) *KV { return &KV{keeper: k, prefix: prefix} }
 
 // Compact makes the cluster forget history up to and with rev: that of all keys, below
-// whatever prefix, and of elections. Watches that have not come so far end with
-// [ErrCompacted]. The keys themselves stay as they are. It is seldom needed, because history
+// whatever prefix, and of elections. A watch that has yet to receive one of those
+// changes ends with [ErrCompacted]. The keys themselves stay as they are. It is seldom needed, because history
 // is bounded; a rev that has not happened is [consensus.ErrInvalid].
 func (k *KV) Compact(ctx context.Context, rev Rev) error {
 	what := fmt.Sprintf("compact up to revision %d", rev)

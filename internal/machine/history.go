@@ -1,6 +1,10 @@
 package machine
 
-import "sort"
+import (
+	"sort"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // history keeps the last observable events, so that a watcher that lost its stream goes
 // on where it was. Its bounds are replicated with it: a voter that kept less than another
@@ -9,12 +13,15 @@ import "sort"
 //	events 12 13 15 16 17, floor 11: whoever has seen 11 or more misses nothing
 //
 // Revisions that are missing in between were given to events that nobody can watch again.
+// From version 2 on, a watcher below the floor can resume too if no dropped event was for it.
 type history struct {
 	events []Event // by Rev, from start on
 	start  int
 	bytes  uint64 // of names and bodies
 	floor  Rev    // everything up to and with it may be gone
 	limit  *Bounds
+
+	trimmed *trimmed // nil at version 1
 }
 
 // historyPage bounds the bytes of events in one answer. One event more may go beyond it,
@@ -48,6 +55,9 @@ func (h *history) trim() {
 func (h *history) forgetOldest() {
 	e := &h.events[h.start]
 	h.floor = e.Rev
+	if h.trimmed != nil {
+		h.trimmed.add(e)
+	}
 	h.bytes -= uint64(len(e.Name) + len(e.Body))
 	*e = Event{}
 	h.start++
@@ -59,7 +69,7 @@ func (h *history) forgetOldest() {
 }
 
 // compact forgets everything up to and with rev, for an operator who needs the memory:
-// watchers that are further behind have to read everything anew.
+// watchers that have missed one of those events have to read everything anew.
 func (h *history) compact(a *apply, c *Compact) Result {
 	if c.Rev > a.m.rev {
 		return invalid("compact beyond the current revision")
@@ -71,6 +81,12 @@ func (h *history) compact(a *apply, c *Compact) Result {
 	return Result{Rev: h.floor}
 }
 
+// covers reports whether every event of the topic and name after rev is still kept. A revision
+// above now is of another cluster, or of a state that is lost.
+func (h *history) covers(topic Topic, name string, rev, now Rev) bool {
+	return rev <= now && (rev >= h.floor || h.trimmed.quiet(topic, name, rev))
+}
+
 // query answers a QueryHistory: Rev of the answer is how far the list is complete. Events
 // that do not match count as read, so that a watcher of a quiet prefix does not fall
 // behind the floor.
@@ -78,7 +94,7 @@ func (h *history) query(q *Query, now Rev) Result {
 	if q.Topic == TopicTasks {
 		return Result{Code: Compacted} // it keeps none: an empty list would be a lie
 	}
-	if q.Rev < h.floor || q.Rev > now { // a revision to come is of another cluster, or of a state that is lost
+	if !h.covers(q.Topic, q.Name, q.Rev, now) {
 		return Result{Code: Compacted, Rev: h.floor}
 	}
 	later := h.after(q.Rev)
@@ -106,6 +122,12 @@ func (h *history) fields(k *coder) {
 	k.u64((*uint64)(&h.floor))
 	kept := h.kept()
 	list(k, &kept)
+	if k.has(version.Second) {
+		if k.reading {
+			h.trimmed = &trimmed{}
+		}
+		h.trimmed.fields(k)
+	}
 	if !k.reading {
 		return
 	}
@@ -113,5 +135,13 @@ func (h *history) fields(k *coder) {
 	for i := range kept {
 		kept[i].Body = cloned(kept[i].Body)
 		h.bytes += uint64(len(kept[i].Name) + len(kept[i].Body))
+	}
+}
+
+// restart forgets all there was up to and with rev.
+func (h *history) restart(rev Rev) {
+	summarised := h.trimmed != nil
+	if *h = (history{limit: h.limit, floor: rev}); summarised {
+		h.trimmed = &trimmed{since: rev}
 	}
 }

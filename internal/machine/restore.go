@@ -143,9 +143,6 @@ func (t *keys) renumber(anew func(Rev) Rev) {
 	})
 }
 
-// restart forgets all there was up to and with rev.
-func (h *history) restart(rev Rev) { *h = history{limit: h.limit, floor: rev} }
-
 // recall takes over the names that only the backup knows, with their last tokens (L2). All of them
 // are idle, because a backup has no sessions that could hold them.
 func (l *locks) recall(old *locks) {

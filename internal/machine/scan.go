@@ -17,7 +17,7 @@ import (
 //	page 2 at revision 12:  (gone b) c      the reader has a c       as of 12
 //	page 3 at revision 12:  d               the reader has a c d     as of 12
 //
-// What has changed is in the history. Where that does not reach back to the page before, the
+// What has changed is in the history. Where that has dropped a change of the scanned keys, the
 // answer is Compacted and the reader begins again.
 
 // KeyList is a page of a scan. With the pages before it the reader knows how everything up
@@ -81,7 +81,7 @@ func (t *keys) scan(q *Query, h *history, now Rev) Result {
 	p := page{limit: q.Limit}
 	from := q.first()
 	if q.After != "" { // a page that follows others: first what has changed among what they had
-		if q.Rev < h.floor || q.Rev > now {
+		if !h.covers(TopicKeys, q.Name, q.Rev, now) {
 			return Result{Code: Compacted, Rev: h.floor}
 		}
 		for _, name := range h.touched(q) {

@@ -37,6 +37,7 @@ func (m *Machine) migrate(to uint8, clock uint64, wall int64) {
 // migrations has, for each cluster version, the steps that convert the state of the version before.
 var migrations = [version.Newest + 1][]func(m *Machine, clock uint64, wall int64){
 	version.Second: {
+		summariseHistory,
 		startRealTime,
 	},
 }

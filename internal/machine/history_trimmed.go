@@ -1,0 +1,194 @@
+package machine
+
+import (
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/google/btree"
+)
+
+// trimmed summarises the events that the history has dropped, so that a watcher can resume from
+// below the floor if none of them was for it. The summary is bounded. It may report a change where
+// there was none, and never the reverse.
+type trimmed struct {
+	since     Rev // every dropped event above this revision is in the summary
+	keys      changeIndex
+	elections changeIndex
+}
+
+func (t *trimmed) add(e *Event) {
+	if e.Topic() == TopicKeys {
+		t.keys.add(e.Name, e.Rev)
+	} else {
+		t.elections.add(e.Name, e.Rev)
+	}
+}
+
+// quiet reports whether it is certain that no dropped event after rev matches the topic and name.
+// A nil summary is certain of nothing.
+func (t *trimmed) quiet(topic Topic, name string, rev Rev) bool {
+	switch {
+	case t == nil || rev < t.since:
+		return false
+	case topic == TopicKeys:
+		return !t.keys.changed(name, true, rev)
+	}
+	return !t.elections.changed(name, false, rev)
+}
+
+func (t *trimmed) fields(k *coder) {
+	k.u64((*uint64)(&t.since))
+	t.keys.fields(k)
+	t.elections.fields(k)
+}
+
+// changeIndex maps names to the revision of their last change, in three generations. When the
+// newest is full it becomes the second, and the second is merged into the third. The first two have
+// exact names. The third has ranges, which join the names that share the longest prefixes, so a busy
+// directory does not cover a quiet one.
+type changeIndex struct {
+	newest *btree.BTreeG[nameRange] // nil while empty
+	bytes  int                      // of newest
+	sealed []nameRange              // sorted
+	merged []nameRange              // sorted and disjoint
+}
+
+const (
+	generationBytes = 2 << 20 // about 40,000 short names
+	nameOverhead    = 32
+	maxRanges       = 2048
+)
+
+// nameRange says that no name from lo to hi, inclusive, has changed after rev.
+type nameRange struct {
+	lo, hi string
+	rev    Rev
+}
+
+func (x *changeIndex) add(name string, rev Rev) {
+	if x.insert(nameRange{name, name, rev}); x.bytes >= generationBytes {
+		*x = changeIndex{sealed: x.listNewest(), merged: coarsen(union(x.merged, x.sealed))}
+	}
+}
+
+func (x *changeIndex) insert(r nameRange) {
+	if x.newest == nil {
+		x.newest = btree.NewG(keyDegree, func(a, b nameRange) bool { return a.lo < b.lo })
+	}
+	if _, replaced := x.newest.ReplaceOrInsert(r); !replaced {
+		x.bytes += len(r.lo) + nameOverhead
+	}
+}
+
+func (x *changeIndex) listNewest() []nameRange {
+	if x.newest == nil {
+		return nil
+	}
+	all := make([]nameRange, 0, x.newest.Len())
+	x.newest.Ascend(func(r nameRange) bool { all = append(all, r); return true })
+	return all
+}
+
+// changed reports whether name, or with prefix any name that starts with it, may have changed after rev.
+func (x *changeIndex) changed(name string, prefix bool, rev Rev) (found bool) {
+	// visit is given the ranges that end at name or later, in order, until it returns false.
+	visit := func(r nameRange) bool {
+		overlaps := r.lo <= name || prefix && strings.HasPrefix(r.lo, name)
+		found = found || overlaps && r.rev > rev
+		return overlaps && !found
+	}
+	if x.newest != nil {
+		x.newest.AscendGreaterOrEqual(nameRange{lo: name}, visit)
+	}
+	for _, ranges := range [][]nameRange{x.sealed, x.merged} {
+		i := sort.Search(len(ranges), func(i int) bool { return ranges[i].hi >= name })
+		for i < len(ranges) && visit(ranges[i]) {
+			i++
+		}
+	}
+	return found
+}
+
+// union merges two sorted lists into one of disjoint ranges.
+func union(a, b []nameRange) []nameRange {
+	all := make([]nameRange, 0, len(a)+len(b))
+	for len(a)+len(b) > 0 {
+		if len(a) == 0 || len(b) > 0 && b[0].lo < a[0].lo {
+			a, b = b, a
+		}
+		if n := len(all); n > 0 && a[0].lo <= all[n-1].hi {
+			all[n-1].absorb(a[0])
+		} else {
+			all = append(all, a[0])
+		}
+		a = a[1:]
+	}
+	return all
+}
+
+// absorb widens r to cover a range that does not start before it.
+func (r *nameRange) absorb(o nameRange) { r.hi, r.rev = max(r.hi, o.hi), max(r.rev, o.rev) }
+
+// coarsen returns at most maxRanges ranges that cover all. It closes the gaps whose ends share the
+// longest prefixes.
+func coarsen(all []nameRange) []nameRange {
+	if len(all) <= maxRanges {
+		return all
+	}
+	shared := make([]int, len(all)-1)
+	for i := range shared {
+		shared[i] = commonPrefix(all[i].hi, all[i+1].lo)
+	}
+	cutoff := slices.Sorted(slices.Values(shared))[maxRanges-1]
+	out := []nameRange{all[0]}
+	for i, r := range all[1:] {
+		if shared[i] >= cutoff {
+			out[len(out)-1].absorb(r)
+		} else {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+func commonPrefix(a, b string) (n int) {
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+func (x *changeIndex) fields(k *coder) {
+	newest := x.listNewest()
+	for _, ranges := range []*[]nameRange{&newest, &x.sealed, &x.merged} {
+		list(k, ranges)
+		for i := 1; k.reading && i < len(*ranges); i++ {
+			if (*ranges)[i].lo <= (*ranges)[i-1].hi {
+				k.fail("trimmed history out of order")
+			}
+		}
+	}
+	if k.reading {
+		for _, r := range newest {
+			x.insert(r)
+		}
+	}
+}
+
+// fields writes a single name only once.
+func (r *nameRange) fields(k *coder) {
+	k.str(&r.lo)
+	k.u64((*uint64)(&r.rev))
+	if k.reading || r.hi != r.lo {
+		k.str(&r.hi)
+	}
+	if k.reading {
+		r.hi = max(r.hi, r.lo)
+	}
+}
+
+// summariseHistory is the migration that starts the summary.
+func summariseHistory(m *Machine, _ uint64, _ int64) {
+	m.history.trimmed = &trimmed{since: m.history.floor}
+}
