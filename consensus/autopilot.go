@@ -11,22 +11,12 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/voters"
-	"github.com/clatter-go/clatter/transport"
 )
 
 const (
 	lookSlow  = 2 * time.Second  // between two looks at the group while all is as wished
 	lookFast  = 10               // ticks between two looks while something is going on
 	lookBrisk = 10 * time.Second // for so long after a step: mostly another one follows
-
-	methodLeave = "seats/leave" // genesis hash, raft id: its node is about to leave
-)
-
-// Answers to methodLeave.
-const (
-	leaveUnderWay byte = iota
-	leaveNobody        // there is no standby: the seat stays with its directory
-	leaveDone          // it has no vote
 )
 
 // autopilot looks after the group while this replica leads: it shows internal/voters what
@@ -45,6 +35,7 @@ type autopilot struct {
 	voter *voter
 	pilot *voters.Pilot
 	ends  <-chan struct{} // of the office
+	began time.Time
 
 	said     string   // the last reason that was logged
 	inviting sync.Map // of the raft ids that are being asked to follow the log: true
@@ -52,7 +43,7 @@ type autopilot struct {
 }
 
 // probe is what is known of whether a newcomer can be dialed.
-type probe struct{ busy, found, warned atomic.Bool }
+type probe struct{ busy, found, failed atomic.Bool }
 
 // steer is the goroutine of the autopilot: it waits for an office and governs in it.
 func (v *voter) steer(ctx context.Context) {
@@ -74,11 +65,12 @@ func (v *voter) steer(ctx context.Context) {
 // step; what became of the step is seen by the next look and not by its answer, which may get lost.
 func (v *voter) govern(ctx context.Context, o *office) {
 	cfg := &v.engine.cfg
-	a := &autopilot{voter: v, ends: o.over, pilot: voters.New(voters.Settings{
-		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter})}
+	a := &autopilot{voter: v, ends: o.over, began: time.Now(), pilot: voters.New(voters.Settings{
+		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter, TransferTimeout: 5 * v.pace.election()})}
 	brisk, looks := time.Now().Add(lookBrisk), 0
 	for {
 		changed := cfg.Roster.Changed()
+		questions := v.leaving.take()
 		view, last := v.outlook()
 		a.probe(ctx, view)
 		step := a.pilot.Next(view)
@@ -87,6 +79,7 @@ func (v *voter) govern(ctx context.Context, o *office) {
 		}
 		a.do(step, last)
 		a.invite(ctx, view)
+		a.judge(questions, view, step)
 		if step.Kind != voters.Wait || step.Why != "" {
 			brisk = time.Now().Add(lookBrisk)
 		}
@@ -140,23 +133,32 @@ func (v *voter) outlook() (*voters.View, uint64) {
 	}
 	cfg := &v.engine.cfg
 	cluster := clusterTag(v.hash)
-	for _, p := range cfg.Roster.Peers() {
-		// A fresh node first learns which cluster there is: until then it may still found one.
+	peers := cfg.Roster.Peers()
+	for _, p := range peers {
 		// A build that is too old may still gossip, but cannot apply the log.
-		if p.Phase == PhaseFormed && p.Cluster == cluster && !p.outdated(v.engine.clusterVersion()) {
-			out.Nodes = append(out.Nodes, voters.Node{
-				ID: p.RaftID, Name: p.Name, Zone: p.Zone, Durable: !p.NoDir, NonVoter: p.NonVoter, Alive: !p.Dead,
-				Leaving: p.Leaving || v.leaving.has(p.RaftID, p.Boot), Sick: p.Sick,
-				// An id that was removed is refused for ever, and would be proposed again at each look.
-				Spoken: p.Spoken || v.knows(p.RaftID) == seatLost,
-			})
+		if p.Phase == PhaseFormed && p.Cluster != cluster || p.outdated(v.engine.clusterVersion()) {
+			continue
+		}
+		// A fresh node first learns which cluster there is: until then it may still found one.
+		if p.Phase != PhaseFormed {
+			out.Joining = out.Joining || !p.Dead && !p.Leaving && !p.NonVoter
+			continue
+		}
+		out.Nodes = append(out.Nodes, voters.Node{
+			ID: p.RaftID, Name: p.Name, Zone: p.Zone, Durable: !p.NoDir, NonVoter: p.NonVoter, Alive: !p.Dead,
+			Leaving: p.Leaving, Drained: p.Leaving, Sick: p.Sick,
+			// An id that was removed is refused for ever, and would be proposed again at each look.
+			Spoken: p.Spoken || v.knows(p.RaftID) == seatLost,
+		})
+		if p.Leaving {
+			discount(out, p.RaftID)
 		}
 	}
 	// This node is not in its own roster.
 	out.Nodes = append(out.Nodes, voters.Node{
-		ID: v.id, Name: cfg.Name, Zone: cfg.Zone, Durable: cfg.Dir != "", NonVoter: cfg.NonVoter, Alive: true,
-		Leaving: v.leaving.has(v.id, cfg.Boot), Spoken: true,
+		ID: v.id, Name: cfg.Name, Zone: cfg.Zone, Durable: cfg.Dir != "", NonVoter: cfg.NonVoter, Alive: true, Spoken: true,
 	})
+	v.markLeaving(out, append(peers, Peer{Name: cfg.Name, Boot: cfg.Boot}))
 	return out, seats.change
 }
 
@@ -171,7 +173,7 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 			if step.Kind == voters.Wait {
 				level = slog.LevelDebug
 			}
-			v.engine.cfg.Logger.Log(context.Background(), level, "consensus: the seats", "step", step.Kind, "why", step.Why)
+			v.engine.cfg.Logger.Log(context.Background(), level, "consensus: managing voters and standbys", "step", step.Kind, "why", step.Why)
 		}
 	}
 	var steps []machine.SeatStep
@@ -199,13 +201,17 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 		steps = []machine.SeatStep{{Op: machine.SeatRemove, ID: step.Out}}
 	}
 	change := replica.NewChange(steps, record)
+	proposed := make(chan struct{})
 	v.order(func() {
+		defer close(proposed)
 		if err := v.loop.rep.Change(v.now(), change); err != nil {
-			v.engine.cfg.Logger.Debug("consensus: a change of the seats is refused", "err", err)
+			v.engine.cfg.Logger.Debug("consensus: a change of voters or standbys is refused", "err", err)
 		}
 		// Or who sees its first half applied within this tick would take the change for over.
 		v.publish()
 	})
+	// The next view must show the change, or a leaving voter that it needs could be told to stop.
+	await(v.ctx, forever, proposed, a.ends)
 }
 
 // probe dials the newcomers at the addresses that they advertise, until they answer
@@ -223,6 +229,7 @@ func (a *autopilot) probe(ctx context.Context, view *voters.View) {
 		p := kept.(*probe)
 		// One answer is enough for ever. What keeps a node from being dialed is its configuration
 		// or a firewall, and not the state of the network at this moment.
+		n.Unreachable = p.failed.Load()
 		if n.Hidden = !p.found.Load(); !n.Hidden || !p.busy.CompareAndSwap(false, true) {
 			continue
 		}
@@ -232,8 +239,8 @@ func (a *autopilot) probe(ctx context.Context, view *voters.View) {
 			if err == nil {
 				p.found.Store(true)
 				a.voter.pilotBell.ring()
-			} else if ctx.Err() == nil && !p.warned.Swap(true) {
-				cfg.Logger.Warn("consensus: a node gets no seat while nobody answers at the address that it advertises", "node", n.Name, "err", err)
+			} else if ctx.Err() == nil && !p.failed.Swap(true) {
+				cfg.Logger.Warn("consensus: a node cannot become a voter or standby because its advertised address does not answer; check Advertise and the firewall", "node", n.Name, "err", err)
 			}
 		})
 	}
@@ -261,118 +268,4 @@ func (a *autopilot) invite(ctx context.Context, view *voters.View) {
 			}
 		})
 	}
-}
-
-// leaving are the raft ids whose nodes have said that they are about to go, and the boot
-// under which each has said so: one that comes back wants to stay, although nobody told
-// the leader how its leave ended. A leader forgets it with its office, and is told again.
-type leaving struct {
-	mu    sync.Mutex // guards what follows
-	boots map[uint64]uint64
-}
-
-func (l *leaving) has(id, boot uint64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	said, some := l.boots[id]
-	return some && boot <= said
-}
-
-func (l *leaving) clear() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.boots = nil
-}
-
-func (l *leaving) set(id, boot uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.boots == nil {
-		l.boots = map[uint64]uint64{}
-	}
-	l.boots[id] = boot
-}
-
-func (l *leaving) unset(id uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.boots, id)
-}
-
-// answerLeave is asked at the leader by a voter that leaves, until its vote is gone.
-func (e *Engine) answerLeave(_ context.Context, from transport.Peer, req []byte) ([]byte, error) {
-	id, err := e.seatRequested(req)
-	if err != nil {
-		return nil, err
-	}
-	v := e.replica()
-	if v == nil || v.office() == nil {
-		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " does not lead"}
-	}
-	if !v.admits(id, from) {
-		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "that raft id is not " + from.Name + "'s"}
-	}
-	return []byte{v.leave(id, from.Boot)}, nil
-}
-
-// leave notes at the leader that a voter is about to go, and says how far that is. A change that is
-// under way is waited for: it may be the one that takes this vote, or the last standby.
-func (v *voter) leave(id, boot uint64) byte {
-	seats := v.seats.Load()
-	switch {
-	case !slices.ContainsFunc(seats.all, func(s machine.Seat) bool { return s.ID == id && s.Voter }) && !v.view.Load().busy:
-		v.leaving.unset(id)
-		return leaveDone
-	case v.spares.Load() == 0 && !v.view.Load().busy:
-		v.leaving.unset(id)
-		return leaveNobody
-	}
-	v.leaving.set(id, boot)
-	v.pilotBell.ring()
-	return leaveUnderWay
-}
-
-// Leave gives this node's vote to a standby if there is one, and its leadership to
-// another voter. Without a standby a node with a Dir keeps its seat and is expected
-// back. When ctx ends first, the error says so and the seat is as it was.
-//
-// Where no leader has answered for ten election timeouts, nobody is left who could take the
-// vote.
-func (e *Engine) Leave(ctx context.Context) error {
-	for heard := time.Now(); ; {
-		underWay, answered := e.handsOver(ctx)
-		if answered {
-			heard = time.Now()
-		}
-		if !underWay || time.Since(heard) > 10*e.cfg.Pace.election() || pause(ctx, lookFast*e.cfg.Pace.Tick) != nil {
-			break
-		}
-	}
-	return e.Resign(ctx)
-}
-
-// handsOver asks the leader to give the vote of this node away and reports whether that is
-// under way, or may be.
-func (e *Engine) handsOver(ctx context.Context) (underWay, answered bool) {
-	v := e.replica()
-	if v == nil || !v.votes() {
-		return false, true
-	}
-	if v.office() != nil {
-		return v.leave(v.id, e.cfg.Boot) == leaveUnderWay, true
-	}
-	// Without an answer nobody has said no. It is worth asking again as long as there are another
-	// voter, who may lead soon, and a standby.
-	possible := ctx.Err() == nil && len(v.conf.Load().GetVoters()) > 1 && len(v.seats.Load().named(false)) > 0
-	_, leader, _ := e.client.compass.read()
-	if leader == "" || leader == e.cfg.Name {
-		return possible, false
-	}
-	ask, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	b, err := e.cfg.Transport.Call(ask, leader, methodLeave, e.seatRequest(v.id))
-	if err != nil {
-		return possible, false
-	}
-	return len(b) == 1 && b[0] == leaveUnderWay, true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -31,7 +32,10 @@ func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
 		dead, leaves := voters[0], voters[1]
 		dead.kill()
 		for said := leaveUnderWay; said != leaveDone; time.Sleep(100 * time.Microsecond) {
-			said = v.leave(leaves.engine.replica().id, leaves.cfg.Boot)
+			from := transport.Peer{Name: leaves.cfg.Name, Boot: leaves.cfg.Boot}
+			b, err := lead.engine.answerLeave(t.Context(), from, lead.engine.seatRequest(leaves.engine.replica().id))
+			require.NoError(t, err)
+			said = b[0]
 			require.NotEqual(t, leaveNobody, said)
 		}
 		leaves.kill()

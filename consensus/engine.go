@@ -35,7 +35,8 @@ type Engine struct {
 
 	reported atomic.Pointer[quorumReport] // the last answer to the health check; nil before
 
-	versions versions
+	versions  versions
+	departure departure
 
 	entry sync.Mutex // held while the replica is opened
 

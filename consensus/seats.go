@@ -183,6 +183,7 @@ func (e *Engine) handleSeats(t *transport.Transport) {
 	t.Answer(methodInvite, e.answerInvite)
 	t.Answer(methodSeated, e.answerSeated)
 	t.Answer(methodLeave, e.answerLeave)
+	t.Answer(methodDepart, e.answerDepart)
 	t.Answer(methodOrder, e.answerOrder)
 }
 
@@ -212,6 +213,9 @@ func (e *Engine) answerInvite(_ context.Context, from transport.Peer, req []byte
 	}
 	if id != e.founder.identity().RaftID || e.cfg.NonVoter {
 		return nil, &transport.RemoteError{Code: transport.Invalid, Message: fmt.Sprintf("%s does not go by %x or does not want to vote", e.cfg.Name, id)}
+	}
+	if e.departure.active() {
+		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is leaving"}
 	}
 	already := e.replica() != nil // the leader asks until it hears the replica
 	if err := e.enterAs(id); err != nil {
@@ -296,7 +300,8 @@ func (e *Engine) mind(ctx context.Context) {
 			asked++
 			lost = e.askSeats(ctx, v.id, asked) == seatLost || lost
 		}
-		if lost {
+		// A leaving node keeps its log: it may be needed for a recovery.
+		if lost && !e.departure.active() {
 			if err := e.retire(ctx, v); err != nil {
 				e.fail(fmt.Errorf("give the seat up: %w", err))
 			}

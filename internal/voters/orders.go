@@ -22,24 +22,30 @@ const (
 // it refuses nothing for want of them.
 const acquaint = 2 * time.Second
 
+// detection is how long gossip may take to report a node that does not answer as failed.
+const detection = 20 * time.Second
+
 // ordered stands in the reasons of steps that nobody but an operator wanted.
-const ordered = "an operator's order"
+const ordered = "requested by an operator"
 
 // Obey returns the next step of an order about the node of that name. To wait for nothing
 // is its end: the node is as wished, or the order cannot be obeyed and Why says so. Else it
 // is to be given again a little later.
 //
 // The steps are those of [Pilot.Next] under the same rules, and they leave nothing that
-// Next would change back: the number of voters stays, and whoever takes a vote over is, if
-// possible, of the same zone. Zones are not evened for a while after it.
+// Next would change back: a vote goes to a standby if there is one, and if
+// possible to one of the same zone. Zones are not evened for a while after it.
 func (p *Pilot) Obey(v *View, o Order, name string) Step {
 	p.look(v)
 	if v.Busy {
-		return Step{Soon: true, Why: "a change is under way"}
+		return Step{Soon: true, Why: changing}
 	}
 	seats := v.where(func(s *Seat) bool { return s.Name == name })
 	if len(seats) == 0 && !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Name == name }) {
-		return Step{Why: "nobody goes by that name"}
+		if o == LoseSeat && slices.Contains(p.former, name) {
+			return Step{}
+		}
+		return Step{Why: "nobody goes by that name (Status lists the voters and standbys)"}
 	}
 	var vote Seat // of that name, if it has one
 	for _, s := range seats {
@@ -53,6 +59,8 @@ func (p *Pilot) Obey(v *View, o Order, name string) Step {
 		s = p.appoint(v, vote)
 	case o == LoseSeat:
 		s = p.dismiss(v, seats)
+	case o == Vote && vote.Voter && p.yielding != 0 && p.yielding != vote.ID:
+		s = p.shrink(v)
 	case vote.Voter == (o == Vote):
 	case o == Vote:
 		s = p.elevate(v, name)
@@ -73,23 +81,31 @@ func (p *Pilot) Obey(v *View, o Order, name string) Step {
 func (p *Pilot) appoint(v *View, to Seat) Step {
 	switch {
 	case !to.Voter:
-		return Step{Why: "it does not vote, and only a voter can lead"}
+		return Step{Why: "it does not vote, and only a voter can lead (promote it first)"}
 	case to.ID == v.Self:
 		return Step{}
 	case p.seats[to.ID].caught == 0:
-		return Step{Why: "it does not answer, or lacks too much of the log"}
+		return Step{Why: "it does not answer, or lacks too much of the log (wait until it is ready, or choose another voter)"}
 	case p.handingOn(v):
-		return Step{Soon: true, Why: "the leadership is being handed on"}
+		return Step{Soon: true, Why: "the leadership is being transferred"}
 	}
 	p.handed = max(v.Now, 1)
 	return Step{Kind: Transfer, In: []uint64{to.ID}, Why: ordered}
 }
 
-// relieve gives the vote of a node to a standby. It is never simply taken away: Next
-// would see a voter too few, and give it back.
+// relieve gives the vote of a node to a standby. Without one the vote is taken away only where
+// Next would not give it back: if there are too many voters, or an even number.
 func (p *Pilot) relieve(v *View, out Seat) Step {
-	others := slices.DeleteFunc(p.standbys(v), func(s Seat) bool { return s.Name == out.Name })
+	others := p.others(v, out.Name)
+	if n := len(v.voters()); n > p.set.Voters || n%2 == 0 && len(others) == 0 {
+		return p.drop(v, out, ordered)
+	}
 	return p.exchange(v, out, others, ordered)
+}
+
+// others returns the standbys that have another name.
+func (p *Pilot) others(v *View, name string) []Seat {
+	return slices.DeleteFunc(p.standbys(v), func(s Seat) bool { return s.Name == name })
 }
 
 // elevate gives a standby a vote.
@@ -98,7 +114,7 @@ func (p *Pilot) elevate(v *View, name string) Step {
 	voters := v.voters()
 	switch {
 	case len(in) == 0:
-		return Step{Why: "it is no standby that has the log and answers, and only such a one gets a vote"}
+		return Step{Why: "it is not a standby that has caught up (wait until it is one; raise Standbys if it stays a client)"}
 	case len(voters) < p.set.Voters:
 		return p.grow(v) // more of them are to vote anyway
 	}
@@ -116,19 +132,28 @@ func (p *Pilot) elevate(v *View, name string) Step {
 	return p.exchange(v, out, in, ordered)
 }
 
-// dismiss takes the seats of a dead node away. A living one would be given a new one. Of
-// several seats under its name it takes one at a time, as every change.
+// dismiss takes the seats of a dead node away, one change at a time. A living node would be added
+// again. Without a standby the voter set shrinks, and Next grows it when members are available.
 func (p *Pilot) dismiss(v *View, seats []Seat) Step {
 	for _, s := range seats {
 		if n, known := v.node(s.ID); s.Active || known && n.Alive && !n.Sick {
-			return Step{Why: "it is alive and would be given a seat again: stop it first"}
+			silent := p.seats[s.ID].silent
+			return Step{
+				Why:  "it is alive and would be added again (call Decommission on it, or stop it first)",
+				Soon: silent >= 0 && v.Now-silent < detection,
+			}
 		}
 	}
-	for _, s := range seats {
-		if s.Voter {
-			return p.relieve(v, s) // and then it is a learner
-		}
+	if len(seats) == 0 {
+		return Step{}
+	}
+	switch s := seats[0]; {
+	case !s.Voter:
 		return Step{Kind: Remove, Out: s.ID, Why: ordered}
+	// A new leader has not seen its standbys yet.
+	case len(p.others(v, s.Name)) == 0 && v.Now-p.began >= acquaint:
+		return p.drop(v, s, ordered)
+	default:
+		return p.relieve(v, s)
 	}
-	return Step{}
 }

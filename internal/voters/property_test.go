@@ -85,7 +85,7 @@ func (w *world) strike() {
 	case 3:
 		n.Sick = true
 	case 4:
-		n.Leaving = true
+		n.Leaving, n.Drained, n.Permanent, n.Urgent = true, w.rnd.IntN(2) == 0, w.rnd.IntN(2) == 0, w.rnd.IntN(4) == 0
 	case 5: // lags
 		if s != nil {
 			s.Match = w.rnd.Uint64N(w.view.Commit + 1)
@@ -136,11 +136,14 @@ func (w *world) judge(step Step, twice map[uint64]int) {
 			require.True(w.t, voters[step.Out])
 			delete(voters, step.Out)
 			if len(step.In) == 0 {
-				require.GreaterOrEqual(w.t, len(voters), w.pilot.set.Voters, "only who is too many")
+				node, _ := v.node(step.Out)
+				out := w.seat(step.Out)
+				forGood := node.Leaving && (node.Permanent || !out.Durable)
+				require.True(w.t, n > w.pilot.set.Voters || n%2 == 0 || forGood || !out.Active, "a running voter that is expected back keeps its vote")
 			} else {
 				require.Len(w.t, voters, n)
 			}
-		} else {
+		} else if n > 1 || len(voters) > 2 { // a sole voter is replaced by way of two
 			require.Equal(w.t, 1, len(voters)%2, "an odd number of voters")
 		}
 		after, m := count(voters)

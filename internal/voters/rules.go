@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // How a dead voter is replaced, with a, b and c as voters and d as standby:
@@ -16,30 +17,29 @@ import (
 // Each line is one step of Next, and is begun when the one before is applied. The scripts in
 // testdata play this and other cases.
 
-// shrink takes the vote of one who is more than the wish. Nodes that were taken away for good count
-// in the quorum until then, with no standby to replace them. One at a time will do: four voters
-// survive as many failures as three.
+// shrink demotes a voter while there are more than the target: first those that are down, then
+// those that are leaving. One at a time will do: four voters survive as many failures as three.
 func (p *Pilot) shrink(v *View) Step {
 	old := v.voters()
 	if len(old) <= p.set.Voters {
 		return Step{}
 	}
-	rest := slices.DeleteFunc(slices.Clone(old), func(s Seat) bool { return s.ID == v.Self })
-	out := slices.MinFunc(rest, func(a, b Seat) int {
-		whyA, _ := p.gone(v, &a)
-		whyB, _ := p.gone(v, &b)
-		return cmp.Or(side(a.Active)-side(b.Active), side(whyA == "")-side(whyB == ""),
+	// The leader is demoted only if it is to go anyway, and after the others that are.
+	order := func(s Seat) int {
+		why, _ := p.gone(v, &s)
+		goes := why != "" || s.ID == p.yielding
+		return 2*side(!goes) + side(s.ID == v.Self)
+	}
+	out := slices.MinFunc(old, func(a, b Seat) int {
+		return cmp.Or(side(a.Active || a.ID == v.Self)-side(b.Active || b.ID == v.Self), order(a)-order(b),
 			cmp.Compare(zoned(old, b.Zone), zoned(old, a.Zone)), cmp.Compare(b.ID, a.ID))
 	})
-	why := fmt.Sprintf("%d voters for a wish of %d", len(old), p.set.Voters)
-	if !safe(old, slices.DeleteFunc(slices.Clone(old), func(s Seat) bool { return s.ID == out.ID })) {
-		return Step{Why: why + ": too few of the voters answer for a change"}
-	}
-	return Step{Kind: Swap, Out: out.ID, Why: fmt.Sprintf("%s: %s gives its vote up", why, out.Name)}
+	return p.drop(v, out, fmt.Sprintf("%d voters, and the target is %d", len(old), p.set.Voters))
 }
 
 // replace gives the seat of a voter that is gone to a standby. Of several it takes the one that is
-// gone for certain before one that may come back.
+// gone for certain before one that may come back, and the leader last: it needs a voter that stays
+// to hand the leadership to.
 func (p *Pilot) replace(v *View) Step {
 	voters := v.voters()
 	var out Seat
@@ -47,6 +47,7 @@ func (p *Pilot) replace(v *View) Step {
 	worst := 0
 	for _, s := range voters {
 		reason, rank := p.gone(v, &s)
+		rank = 4*rank + 2*side(s.ID == v.Self) + side(!v.permanent(&s))
 		if reason != "" && (why == "" || rank < worst) {
 			out, why, worst = s, reason, rank
 		}
@@ -69,7 +70,7 @@ func (p *Pilot) swap(v *View, out Seat, why string) Step {
 // and one is dead.
 func (p *Pilot) exchange(v *View, out Seat, ready []Seat, why string) Step {
 	old := v.voters()
-	rest := slices.DeleteFunc(slices.Clone(old), func(s Seat) bool { return s.ID == out.ID })
+	rest := without(old, out.ID)
 	for len(ready) > 0 {
 		var in Seat
 		in, ready = pick(ready, rest, out.Name)
@@ -77,38 +78,48 @@ func (p *Pilot) exchange(v *View, out Seat, ready []Seat, why string) Step {
 		case has(rest, in.Name):
 			continue // its name votes under an id that is to go first
 		case !safe(old, append(slices.Clone(rest), in)):
-			return Step{Why: why + ": too few of the voters answer for a change"}
+			return Step{Why: why + noQuorum}
+		// A sole voter has nobody to hand the leadership to until its successor votes beside it.
+		case len(rest) == 0:
+			p.yielding = out.ID
+			return Step{Kind: Promote, In: []uint64{in.ID}, Why: fmt.Sprintf("%s: %s becomes a voter", why, in.Name)}
 		case out.ID == v.Self:
 			return p.transfer(v, rest, why)
 		}
-		return Step{Kind: Swap, In: []uint64{in.ID}, Out: out.ID, Why: fmt.Sprintf("%s: %s takes the seat", why, in.Name)}
+		return Step{Kind: Swap, In: []uint64{in.ID}, Out: out.ID, Why: fmt.Sprintf("%s: %s becomes a voter", why, in.Name)}
 	}
-	return Step{Why: why + ": there is no standby"}
+	return Step{Why: why + ": there is no standby (start another node that can vote, and keep Standbys above 0)"}
 }
 
 // handingOn reports whether the leadership is on its way to another voter.
-func (p *Pilot) handingOn(v *View) bool { return p.handed != 0 && v.Now-p.handed < handing }
+func (p *Pilot) handingOn(v *View) bool {
+	return p.handed != 0 && v.Now-p.handed < p.set.TransferTimeout
+}
 
 // transfer hands the leadership on before the leader's own seat is given away: a
 // leader that is demoted leaves the group without one for an election timeout.
 func (p *Pilot) transfer(v *View, rest []Seat, why string) Step {
 	if p.handingOn(v) {
-		return Step{Soon: true, Why: why + ": the leadership is being handed on"}
+		return Step{Soon: true, Why: why + ": the leadership is being transferred"}
 	}
 	// One that has nearly all of the log, because the office stands still until it has the rest.
+	// A leader that leaves for good may hand over to a voter that leaves and is expected back.
+	permanent := slices.ContainsFunc(v.Seats, func(s Seat) bool { return s.ID == v.Self && v.permanent(&s) })
 	rest = slices.DeleteFunc(slices.Clone(rest), func(s Seat) bool {
 		reason, _ := p.gone(v, &s)
-		return reason != "" || p.seats[s.ID].caught < 2
+		return reason != "" && (!permanent || v.permanent(&s)) || p.seats[s.ID].caught < 2
 	})
 	if len(rest) == 0 {
-		return Step{Why: why + ": nobody can take the leadership over"}
+		return Step{Why: why + ": no other voter can lead (wait until one has caught up)"}
 	}
-	to := slices.MaxFunc(rest, func(a, b Seat) int { return cmp.Or(cmp.Compare(a.Match, b.Match), cmp.Compare(b.ID, a.ID)) })
+	to := slices.MaxFunc(rest, func(a, b Seat) int {
+		return cmp.Or(side(v.staying(a))-side(v.staying(b)), cmp.Compare(a.Match, b.Match), cmp.Compare(b.ID, a.ID))
+	})
 	p.handed = max(v.Now, 1) // 0 says that it never was
-	return Step{Kind: Transfer, In: []uint64{to.ID}, Why: why + ": the leadership goes first"}
+	return Step{Kind: Transfer, In: []uint64{to.ID}, Why: why + ": the leadership is transferred first"}
 }
 
-// grow adds voters up to the wish, an odd number at a time: a group of two loses its
+// grow adds voters up to the target, an odd number at a time: a group of two loses its
 // quorum with either of them (raft's doc.go, "membership changes").
 func (p *Pilot) grow(v *View) Step {
 	old := v.voters()
@@ -130,9 +141,9 @@ func (p *Pilot) grow(v *View) Step {
 	why := fmt.Sprintf("%d of %d voters", len(old), p.set.Voters)
 	switch {
 	case len(in) == 0:
-		return Step{Why: why + ": too few standbys for an odd number"}
+		return Step{Why: why + ": too few standbys for an odd number (start more nodes that can vote)"}
 	case !safe(old, next):
-		return Step{Why: why + ": too few of the voters answer for a change"}
+		return Step{Why: why + noQuorum}
 	}
 	return Step{Kind: Promote, In: in, Why: fmt.Sprintf("%s: %d more", why, len(in))}
 }
@@ -140,6 +151,9 @@ func (p *Pilot) grow(v *View) Step {
 // prune removes learners that are of no use any more. While a voter is to be replaced the
 // living ones stay. A learner has no vote, so no quorum is looked at.
 func (p *Pilot) prune(v *View) Step {
+	if out := p.vacated(v); len(out) > 0 {
+		return Step{Kind: Remove, Out: out[0].ID, Why: out[0].Name + " is leaving"}
+	}
 	var live []Seat
 	for _, s := range v.where(func(s *Seat) bool { return !s.Voter }) {
 		why, rank := p.gone(v, &s)
@@ -157,7 +171,7 @@ func (p *Pilot) prune(v *View) Step {
 	slices.SortFunc(live, func(a, b Seat) int {
 		return cmp.Or(cmp.Compare(zoned(v.Seats, b.Zone), zoned(v.Seats, a.Zone)), cmp.Compare(b.ID, a.ID))
 	})
-	return Step{Kind: Remove, Out: live[0].ID, Why: fmt.Sprintf("%d standbys, and %d are wanted", len(live), p.want(v))}
+	return Step{Kind: Remove, Out: live[0].ID, Why: fmt.Sprintf("%d standbys, and the target is %d", len(live), p.want(v))}
 }
 
 // want is the number of learners wished for: the standbys, one for each vote that is
@@ -178,14 +192,13 @@ func (p *Pilot) want(v *View) int {
 // invite gives a newcomer a seat as a learner. Learners that are dead, out of the leader's reach, or
 // that never get the state, do not count: they would keep others away and never be ready.
 func (p *Pilot) invite(v *View) Step {
-	have := 0
+	have, silence := 0, p.set.ReplaceAfter
+	if p.departing >= 0 { // a leaving voter has only seconds
+		silence = min(silence, supplanted)
+	}
 	for _, s := range v.where(func(s *Seat) bool { return !s.Voter }) {
 		n, known := v.node(s.ID)
-		r := p.seats[s.ID]
-		// Alive for gossip, perhaps, and out of the leader's reach.
-		mute := r.silent >= 0 && v.Now-r.silent >= p.set.ReplaceAfter
-		vain := r.empty >= 0 && v.Now-r.empty >= arrival*p.set.ReplaceAfter
-		if r.dead < 0 && !mute && !vain && !(known && (n.Leaving || n.NonVoter)) {
+		if !p.stalled(v, &s, silence) && (!known || !n.Leaving && !n.NonVoter) {
 			have++
 		}
 	}
@@ -204,20 +217,28 @@ func (p *Pilot) invite(v *View) Step {
 	n := slices.MinFunc(some, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(zoned(v.Seats, a.Zone), zoned(v.Seats, b.Zone)), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
-	return Step{Kind: Add, Node: n, Why: fmt.Sprintf("%d of %d learners: %s follows the log", have, p.want(v), n.Name)}
+	return Step{Kind: Add, Node: n, Why: fmt.Sprintf("%d of %d standbys: %s becomes a standby", have, p.want(v), n.Name)}
 }
 
-// welcome reports whether a node may get a seat. One under a name that has a seat is
-// a copy of a living node, unless that seat is to go.
+// stalled reports whether a learner is dead, has been silent for so long, or never gets the state.
+func (p *Pilot) stalled(v *View, s *Seat, silence time.Duration) bool {
+	r := p.seats[s.ID]
+	return r.dead >= 0 || r.silent >= 0 && v.Now-r.silent >= silence || r.empty >= 0 && v.Now-r.empty >= arrival*p.set.ReplaceAfter
+}
+
+// welcome reports whether a node may become a learner at this moment.
 func (p *Pilot) welcome(v *View, n *Node) bool {
-	if !n.Alive || n.Sick || n.Leaving || n.NonVoter || n.Spoken || n.Hidden || n.ID == 0 || !n.Durable && v.durable() {
-		return false
-	}
 	need := settle
 	if p.hurry(v) {
 		need = settleSoon
 	}
-	if v.Now-p.sights[n.ID] < need {
+	return v.Now-p.sights[n.ID] >= need && p.admissible(v, n)
+}
+
+// admissible reports whether a node may become a learner once it has settled. One under a name that
+// has a seat is a copy of a living node, unless that seat is to go.
+func (p *Pilot) admissible(v *View, n *Node) bool {
+	if !v.eligible(n) || n.Spoken || n.Hidden || n.ID == 0 {
 		return false
 	}
 	for i := range v.Seats {

@@ -5,7 +5,8 @@
 // one step: a newcomer to follow the log, learners to get a vote, a voter to be
 // swapped for a learner, a learner to be removed, or the leadership to be handed on
 // first. The shell proposes it to raft and asks again once it is applied. [Pilot.Obey]
-// answers likewise to what an operator wants.
+// answers likewise to what an operator wants, and [Pilot.Depart] tells a leaving node when it
+// may stop.
 //
 // # Invariants
 //
@@ -69,15 +70,26 @@ const (
 	// spreadEvery is the time between two swaps for the sake of zones. They cost, and mend
 	// nothing that is broken.
 	spreadEvery = 10 * time.Minute
+
+	// maxFormer bounds the names that are remembered so that a repeated removal succeeds.
+	maxFormer = 256
 )
 
-// Settings are wishes. The number of voters is odd, because a fourth one would cost each entry
+// Reasons that several rules give.
+const (
+	changing = "a change of voters or standbys is under way"
+	noQuorum = ": too few of the voters answer for a change (start the voters that are down, or remove them first)"
+)
+
+// Settings are targets. The number of voters is odd, because a fourth one would cost each entry
 // more and survive no more failures than three.
 type Settings struct {
 	Voters       int           // odd
 	Standbys     int           // learners that are kept warm
 	ReplaceAfter time.Duration // a voter dead so long loses its seat
 	Slack        uint64        // entries that who is promoted may lack; default 1000
+
+	TransferTimeout time.Duration // after which a leadership transfer is tried again; default 10 s
 }
 
 // Seat is a member of the raft group as the leader sees it.
@@ -102,10 +114,17 @@ type Node struct {
 	Durable  bool
 	NonVoter bool // never votes
 	Alive    bool // gossip does not think that it failed
-	Leaving  bool // gives its seat up
+	Leaving  bool // it is stopping: it gets no vote, and hands over the one it has
 	Sick     bool // its replica has ended: a broken disk
 	Spoken   bool // it has a log under this id already
 	Hidden   bool // nobody answers at the address that it advertises, as far as is known
+
+	Unreachable bool // with Hidden: an attempt to dial it has failed
+
+	// With Leaving.
+	Drained   bool // it needs the cluster no more, and gives up its standby slot
+	Permanent bool // it will not come back
+	Urgent    bool // it cannot wait for a successor any longer
 }
 
 // View is what the leader knows at one moment. It may be wrong about anybody who is not
@@ -118,6 +137,8 @@ type View struct {
 	Busy   bool // a change is proposed and not applied, or the group is joint
 	Seats  []Seat
 	Nodes  []Node
+
+	Joining bool // a node that may vote is in sight, but has not announced its cluster yet
 }
 
 // Kind says what a Step does.
@@ -160,10 +181,15 @@ type Pilot struct {
 	spread time.Duration // the last swap for the sake of zones or by an order, or the first look
 	began  time.Duration // the first look
 	looked bool          // there was one
+
+	departing time.Duration // since when a voter has been leaving; -1 while none is
+	yielding  uint64        // a sole voter that is to lose its vote to the one promoted beside it
+	former    []string      // names that lost their seats under this leader, at most maxFormer
 }
 
 // record is what was seen of a seat.
 type record struct {
+	name   string
 	silent time.Duration // out of raft's touch since; -1 while it answers
 	dead   time.Duration // silent and failed in gossip since; -1 while it is not
 	empty  time.Duration // without anything of the log since; -1 once it has some
@@ -176,7 +202,8 @@ func New(set Settings) *Pilot {
 	if set.Slack == 0 {
 		set.Slack = usualSlack
 	}
-	return &Pilot{set: set, seats: map[uint64]*record{}, sights: map[uint64]time.Duration{}}
+	set.TransferTimeout = cmp.Or(set.TransferTimeout, handing)
+	return &Pilot{set: set, seats: map[uint64]*record{}, sights: map[uint64]time.Duration{}, departing: -1}
 }
 
 // Next returns the next step. The rules are asked in the order of what is most urgent,
@@ -186,10 +213,10 @@ func New(set Settings) *Pilot {
 func (p *Pilot) Next(v *View) Step {
 	p.look(v)
 	if v.Busy {
-		return Step{Soon: true, Why: "a change is under way"}
+		return Step{Soon: true, Why: changing}
 	}
 	var hindered Step
-	for _, rule := range []func(*View) Step{p.shrink, p.replace, p.grow, p.prune, p.invite, p.even} {
+	for _, rule := range []func(*View) Step{p.shrink, p.replace, p.release, p.grow, p.prune, p.invite, p.stepDown, p.even} {
 		s := rule(v)
 		if s.Kind != Wait {
 			return s
@@ -211,12 +238,25 @@ func (p *Pilot) look(v *View) {
 		s := &v.Seats[i]
 		r := p.seats[s.ID]
 		if r == nil {
-			r = &record{silent: -1, dead: -1, empty: -1}
+			r = &record{name: s.Name, silent: -1, dead: -1, empty: -1}
 		}
 		r.note(v, s, p.set.Slack)
 		seats[s.ID] = r
 	}
-	p.seats = seats
+	for id, r := range p.seats {
+		if seats[id] == nil {
+			p.former = append(p.former, r.name)
+		}
+	}
+	p.seats, p.former = seats, p.former[max(0, len(p.former)-maxFormer):]
+	voters := v.voters()
+	if len(voters) == 1 && !v.Busy && voters[0].ID != p.yielding || len(voters) > 2 {
+		p.yielding = 0
+	}
+	since(&p.departing, slices.ContainsFunc(voters, func(s Seat) bool {
+		_, leaves := v.leaving(&s)
+		return leaves
+	}), v.Now)
 	sights := map[uint64]time.Duration{}
 	for _, n := range v.Nodes {
 		// Who comes back has to settle anew: see settle.
@@ -296,15 +336,15 @@ func (p *Pilot) gone(v *View, s *Seat) (why string, rank int) {
 	n, known := v.node(s.ID)
 	switch {
 	case heir >= 0 && !s.Durable:
-		return fmt.Sprintf("%s started again: what it had in memory is gone", s.Name), 0
+		return fmt.Sprintf("%s restarted without a data directory", s.Name), 0
 	case heir >= 0 && r.silent >= 0 && v.Now-r.silent >= supplanted:
 		return fmt.Sprintf("%s came back with an empty directory", s.Name), 0
 	case r.dead >= 0 && v.Now-r.dead >= p.set.ReplaceAfter:
-		return fmt.Sprintf("%s is dead for %v", s.Name, v.Now-r.dead), 1
+		return fmt.Sprintf("%s has been down for %v", s.Name, v.Now-r.dead), 1
 	case known && n.NonVoter:
-		return fmt.Sprintf("%s does not want to vote", s.Name), 1
+		return fmt.Sprintf("%s has NonVoter set", s.Name), 1
 	case known && n.Leaving:
-		return fmt.Sprintf("%s leaves", s.Name), 2
+		return fmt.Sprintf("%s is leaving", s.Name), 2
 	}
 	return "", 0
 }
@@ -312,7 +352,12 @@ func (p *Pilot) gone(v *View, s *Seat) (why string, rank int) {
 // ready reports whether a learner may get a vote.
 func (p *Pilot) ready(v *View, s *Seat) bool {
 	n, known := v.node(s.ID)
-	return !s.Voter && p.seats[s.ID].caught >= 2 && known && n.Alive && !n.Sick && !n.Leaving && !n.NonVoter && (s.Durable || !v.durable())
+	return !s.Voter && p.seats[s.ID].caught >= 2 && known && v.eligible(&n)
+}
+
+// eligible reports whether a node runs, stays and is allowed to vote.
+func (v *View) eligible(n *Node) bool {
+	return n.Alive && !n.Sick && !n.Leaving && !n.NonVoter && (n.Durable || !v.durable())
 }
 
 // Standbys returns how many learners could get a vote now. It is asked after Next.
