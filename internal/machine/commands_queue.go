@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/version"
+
 // Allowance is what a task has of its own. The ledger only hands it on: whoever runs the task keeps
 // to it, and to its own settings where that is 0.
 type Allowance struct {
@@ -65,7 +67,7 @@ func (m *SweepAnswer) fields(k *coder) { k.u64(&m.Done); k.u64((*uint64)(&m.Next
 // room for all, the first of them are taken, up to Last of the answer. With New and no
 // ticks it registers the schedule; else it is NotFound unless that has been done. The answer's
 // Body is a CronAnswer, also that of Conflict: a tick is not after the last one taken, or is
-// still to come by the leader's clock.
+// still to come by the leader's clock, or the sender has not seen the latest registration.
 type Cron struct {
 	Queue    string
 	Name     string
@@ -74,6 +76,7 @@ type Cron struct {
 	Tasks    []TaskSpec // one for each tick
 	Remove   bool
 	New      bool
+	CronRequest
 }
 
 func (m *Cron) fields(k *coder) {
@@ -84,6 +87,9 @@ func (m *Cron) fields(k *coder) {
 	list(k, &m.Tasks)
 	k.flag(&m.Remove)
 	k.flag(&m.New)
+	if k.has(version.Second) {
+		m.CronRequest.fields(k)
+	}
 }
 
 // CronAnswer tells who runs a schedule what it needs to find the next tick, whatever its own
@@ -92,6 +98,14 @@ type CronAnswer struct {
 	Last int64 // the last tick taken, or when the schedule was registered; Unix ns as all here
 	Now  int64 // the leader's wall clock
 	IDs  []TaskID
+	CronRecord
 }
 
-func (m *CronAnswer) fields(k *coder) { k.i64(&m.Last); k.i64(&m.Now); u64s(k, &m.IDs) }
+func (m *CronAnswer) fields(k *coder) {
+	k.i64(&m.Last)
+	k.i64(&m.Now)
+	u64s(k, &m.IDs)
+	if k.has(version.Second) {
+		m.CronRecord.fields(k)
+	}
+}

@@ -166,7 +166,7 @@ func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 	case OpSweep:
 		return with(in, func(c *Sweep) Result { return m.tasks.sweep(a, c) })
 	case OpCron:
-		return with(in, func(c *Cron) Result { return m.tasks.tick(a, c) })
+		return with(in, func(c *Cron) Result { return m.tasks.tick(a, s, c) })
 	}
 	return Result{Code: Unknown}
 }
@@ -209,6 +209,8 @@ func (m *Machine) Query(q *Query) Result {
 		return m.counters.query(q)
 	case QueryTask, QueryStats, QueryClaims, QueryTasks:
 		return m.tasks.query(q, m.moment())
+	case QuerySchedule:
+		return m.tasks.querySchedule(q, m.wall)
 	case QueryHistory:
 		return m.history.query(q, m.rev)
 	case QuerySummary:

@@ -62,7 +62,11 @@ func (l *locks) query(q *Query, now uint64) Result {
 		}
 		return r
 	}
-	info := k.info(now, everybody)
+	most := uint32(everybody)
+	if q.Limit > 0 && q.Limit < uint64(most) {
+		most = uint32(q.Limit)
+	}
+	info := k.info(now, most)
 	return Result{Token: k.last, N: uint64(k.waiting), Body: Encode(&info)}
 }
 

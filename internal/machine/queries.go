@@ -10,7 +10,7 @@ type QueryKind uint8
 const (
 	// QueryLock describes the name of a Space. Body is a LockInfo, N counts the waiters, Rev is
 	// from where to watch on. NotFound: it was never used, or is forgotten; then no token that
-	// it ever had is above Token.
+	// it ever had is above Token. With a Limit, holders and waiters beyond it may be left out.
 	QueryLock QueryKind = 1
 
 	// QueryWait says what the Acquire Seq of Session for Name has become: OK with Token if it was
@@ -57,7 +57,8 @@ const (
 	// TaskResult; NotFound also once it is finished for longer than its queue keeps it.
 	QueryTask QueryKind = 30
 
-	// QueryStats counts the tasks of the queue Name. Body is a QueueStats.
+	// QueryStats counts the tasks of the queue Name. Body is a QueueStats. If N is 1, its
+	// schedules may be left out.
 	QueryStats QueryKind = 31
 
 	// QueryClaims lists what Session has claimed of the queue Name. Body is an Assignment without
@@ -74,6 +75,10 @@ const (
 
 	// QueryVersion reads the cluster version into N. A build of level 1 answers Unknown.
 	QueryVersion QueryKind = 41
+
+	// QuerySchedule reads the schedule After of the queue Name. Body is a CronAnswer. A build of
+	// level 1 answers Unknown.
+	QuerySchedule QueryKind = 60
 )
 
 // Query is a read of the state. It changes nothing and needs no session.

@@ -187,6 +187,8 @@ func (t *tasks) retain(present *tasks, clock uint64) {
 			if mine.crons[name] == nil {
 				mine.crons[name] = e
 				t.crons++
+			} else {
+				mine.crons[name] = e.restored(mine.crons[name])
 			}
 		}
 	}

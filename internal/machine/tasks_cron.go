@@ -1,24 +1,32 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/version"
+
 // cron is a schedule whose ticks become tasks. Every node that runs the schedule submits
 // them, and each tick is taken once: the highest one that was is kept for as long as the
 // entry exists, whatever the retention of tasks (protocol 27).
 type cron struct {
 	schedule string
 	last     int64 // Unix ns, by the leader's wall clock
+	CronRecord
 }
 
 const maxTicks = 1000 // of one command
 
-// tick submits the tasks of a schedule, or the first of them if there is no room for all.
-func (t *tasks) tick(a *apply, c *Cron) Result {
+// cron returns a schedule, or nil.
+func (t *tasks) cron(queue, name string) *cron {
+	if q := t.queues[queue]; q != nil {
+		return q.crons[name]
+	}
+	return nil
+}
+
+// tick carries out a Cron command. At cluster version 1 its CronRequest is zero.
+func (t *tasks) tick(a *apply, s *session, c *Cron) Result {
 	if why := c.wrong(); why != "" {
 		return invalid(why)
 	}
-	var e *cron
-	if q := t.queues[c.Queue]; q != nil {
-		e = q.crons[c.Name]
-	}
+	e := t.cron(c.Queue, c.Name)
 	switch {
 	case c.Remove && e != nil:
 		delete(t.queues[c.Queue].crons, c.Name)
@@ -27,16 +35,34 @@ func (t *tasks) tick(a *apply, c *Cron) Result {
 	case c.Remove:
 		return Result{}
 	case c.New && len(c.Ticks) == 0:
-		return t.schedule(a, c)
+		return t.schedule(a, s, c)
 	case e == nil: // removed: whoever still runs it is to stop
 		return Result{Code: NotFound}
+	case len(c.Ticks) == 0 && !c.Resume && !c.Rewind:
+	case c.Seen != e.Rev:
+		return e.answer(a, Conflict, nil)
+	case c.Resume:
+		e.resume(a, s, c)
+	case c.Rewind:
+		e.rewind(a.wall)
+	default:
+		return t.submitTicks(a, e, c)
 	}
-	answer := CronAnswer{Last: e.last, Now: a.wall}
-	if len(c.Ticks) == 0 {
-		return Result{Body: Encode(&answer)}
-	}
+	return e.answer(a, OK, nil)
+}
+
+func (e *cron) answer(a *apply, code Code, ids []TaskID) Result {
+	return Result{Code: code, Body: a.encode(&CronAnswer{Last: e.last, Now: a.wall, IDs: ids, CronRecord: e.CronRecord}, 128)}
+}
+
+// submitTicks submits the tasks of a schedule, or the first of them if there is no room for all.
+func (t *tasks) submitTicks(a *apply, e *cron, c *Cron) Result {
 	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.last || last > a.wall {
-		return Result{Code: Conflict, Body: Encode(&answer)}
+		return e.answer(a, Conflict, nil)
+	}
+	if expired := c.dropExpired(a.wall); len(c.Ticks) == 0 {
+		e.last = expired
+		return e.answer(a, OK, nil)
 	}
 	submit := &Submit{Queue: c.Queue, Tasks: c.Tasks}
 	r := t.refuse(submit)
@@ -49,27 +75,33 @@ func (t *tasks) tick(a *apply, c *Cron) Result {
 		return r
 	}
 	e.last = int64(c.Ticks[len(submit.Tasks)-1])
-	answer.Last, answer.IDs = e.last, t.put(a, submit).IDs
-	return Result{Body: Encode(&answer)}
+	return e.answer(a, OK, t.put(a, submit).IDs)
 }
 
 // schedule registers a schedule. What was due before anybody asked for it is not missed.
-func (t *tasks) schedule(a *apply, c *Cron) Result {
+func (t *tasks) schedule(a *apply, s *session, c *Cron) Result {
 	if t.crowded(c.Queue) {
 		return full("queues", t.limit.Queues)
 	}
 	q := t.queue(c.Queue)
 	e := q.crons[c.Name]
-	if e == nil {
+	created := e == nil
+	if created {
 		if t.crons >= t.limit.Crons {
 			return full("schedules of all queues", t.limit.Crons)
 		}
-		e = &cron{last: a.wall}
+		e = &cron{schedule: c.Schedule, last: a.wall}
 		q.crons[c.Name] = e
 		t.crons++
 	}
-	e.schedule = c.Schedule
-	return Result{Body: Encode(&CronAnswer{Last: e.last, Now: a.wall})}
+	if a.m.version < version.Second {
+		e.schedule = c.Schedule
+		return e.answer(a, OK, nil)
+	}
+	if e.register(a, s, c); created {
+		e.Born, e.Since = e.Rev, a.wall
+	}
+	return e.answer(a, OK, nil)
 }
 
 // wrong says what is wrong with a command, whatever the state is. The ticks must be in order,
@@ -92,4 +124,18 @@ func (c *Cron) wrong() string {
 	return ""
 }
 
-func (e *cron) fields(k *coder) { k.str(&e.schedule); k.i64(&e.last) }
+func (e *cron) fields(k *coder) {
+	k.str(&e.schedule)
+	k.i64(&e.last)
+	if k.has(version.Second) {
+		e.CronRecord.fields(k)
+	}
+}
+
+// schedules lists the schedules of a queue by name.
+func (q *queue) schedules() (all []CronState) {
+	for _, name := range sortedKeys(q.crons) {
+		all = append(all, CronState{Name: name, Schedule: q.crons[name].schedule, Last: q.crons[name].last})
+	}
+	return all
+}

@@ -12,6 +12,9 @@ func (t *tasks) query(q *Query, now moment) Result {
 		return Result{Body: Encode(&result)}
 	case QueryStats:
 		stats := t.stats(q.Name, now)
+		if queue := t.queues[q.Name]; queue != nil && q.N != 1 {
+			stats.Crons = queue.schedules()
+		}
 		return Result{Body: Encode(&stats)}
 	case QueryTasks:
 		return t.list(q, now.wall)
@@ -49,7 +52,7 @@ func (t *tasks) stats(name string, now moment) QueueStats {
 	return s
 }
 
-// stats is all of them but the workers, which are not listed by queue.
+// stats is all of them but the workers, which are not listed by queue, and the schedules.
 func (q *queue) stats(now moment) QueueStats {
 	s := QueueStats{
 		Ready:     q.count[ready] + q.count[blocked],
@@ -62,9 +65,6 @@ func (q *queue) stats(now moment) QueueStats {
 		Paused:    q.paused,
 		Succeeded: q.succeeded,
 		Failed:    q.failed,
-	}
-	for _, name := range sortedKeys(q.crons) {
-		s.Crons = append(s.Crons, CronState{Name: name, Schedule: q.crons[name].schedule, Last: q.crons[name].last})
 	}
 	for i := range len(q.choosy) + 1 {
 		for _, ranked := range q.lineAt(i).ready {
