@@ -73,6 +73,7 @@ func (v *voter) govern(ctx context.Context, o *office) {
 		questions := v.leaving.take()
 		view, last := v.outlook()
 		a.probe(ctx, view)
+		a.pilot.SetTarget(v.engine.targetVoters(view))
 		step := a.pilot.Next(view)
 		if looks++; looks > 3 { // before, nobody has been seen twice
 			v.spares.Store(int32(a.pilot.Standbys(view)))

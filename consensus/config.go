@@ -46,7 +46,8 @@ type Config struct {
 	Expect int
 
 	// Voters is the wanted number of voters, odd; default 3. Five survive two failures instead
-	// of one, and each write then waits for three disks instead of two.
+	// of one, and each write then waits for three disks instead of two. Where members differ, the
+	// largest value among the most recently started majority of those that set it applies.
 	Voters int
 
 	// Standbys follow the log without a vote, beside the voters. They can take the seat of a dead
@@ -155,6 +156,7 @@ type Announcement struct {
 	BuildLevel    uint8         // the highest cluster version that its build supports
 	Version       uint8         // with Spoken: the cluster version, as far as it knows
 	FinalizeAfter time.Duration // its Config.FinalizeAfter
+	Voters        uint8         // its Config.Voters; 0 if that is not set
 }
 
 // Phases of a node.
@@ -180,7 +182,7 @@ type Roster interface {
 // check sets the defaults, and refuses what can never work before anything is written or started.
 func (c *Config) check() error {
 	if c.Voters == 0 {
-		c.Voters = 3
+		c.Voters = defaultVoters
 	}
 	if c.ReplaceAfter == 0 {
 		c.ReplaceAfter = 30 * time.Second

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,8 @@ type Engine struct {
 	versions  versions
 	departure departure
 
+	votersSetting int // Config.Voters as given: 0 if it is not set
+
 	entry sync.Mutex // held while the replica is opened
 
 	mu      sync.Mutex    // guards what follows
@@ -54,6 +57,7 @@ type Engine struct {
 // A directory that was used before is checked in full: a damaged log or snapshot is
 // a *[DamagedError] here, with its file and offset, and is never served from.
 func Start(ctx context.Context, cfg Config) (*Engine, error) {
+	votersSetting := cfg.Voters
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
@@ -71,7 +75,7 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
-	e := &Engine{cfg: cfg, store: s, changes: make(chan struct{})}
+	e := &Engine{cfg: cfg, store: s, votersSetting: votersSetting, changes: make(chan struct{})}
 	e.ctx, e.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	id, err := e.open()
 	if err != nil {
@@ -415,6 +419,7 @@ func nameOf(g *founding.Genesis, id uint64) string {
 func (e *Engine) announce() {
 	a := e.founder.announcement()
 	a.NonVoter, a.Sick = e.cfg.NonVoter, e.Err() != nil
+	a.Voters = uint8(min(e.votersSetting, math.MaxUint8))
 	e.announceVersion(&a)
 	if v := e.replica(); v != nil {
 		a.Voter = v.votes()

@@ -116,6 +116,7 @@ type Note struct {
 	BuildLevel    uint8
 	Version       uint8
 	FinalizeAfter time.Duration
+	Voters        uint8
 }
 
 // alike says whether a watcher could not tell a from b, states apart.

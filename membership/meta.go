@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxMeta bounds the encoded meta, not counting up to 13 bytes about versions. memberlist takes
+// maxMeta bounds the encoded meta, not counting up to 15 bytes of optional fields. memberlist takes
 // 512 bytes and panics beyond; half of it keeps a full state exchange of 1000 nodes near 300 KiB.
 const maxMeta = 256
 
@@ -20,13 +20,17 @@ const metaVersion = 1
 // versionsTag marks the optional fields about versions.
 const versionsTag = 1
 
+// votersTag marks the optional number of voters, which follows the fields about versions.
+const votersTag = 2
+
 // meta is what a node tells of itself. It travels in every alive message:
 //
 //	u8 version | u8 flags | u8 phase | u64 cluster | u32 digest | uvarint raft id |
 //	uvarint term | string zone | uvarint n, then n labels as string key, string value |
-//	u8 versionsTag | u8 build level | u8 cluster version | uvarint finalize after, ns in two's complement
+//	u8 versionsTag | u8 build level | u8 cluster version | uvarint finalize after, ns in two's complement |
+//	u8 votersTag | u8 voters
 //
-// The first release neither writes nor reads the last line.
+// The first release neither writes nor reads the last two lines.
 // Integers are big-endian, a string is a uvarint length and its bytes.
 type meta struct {
 	note    Note
@@ -57,6 +61,9 @@ func (m meta) append(b []byte) []byte {
 	if m.note.BuildLevel != 0 {
 		b = append(b, versionsTag, m.note.BuildLevel, m.note.Version)
 		b = binary.AppendUvarint(b, uint64(m.note.FinalizeAfter))
+		if m.note.Voters != 0 {
+			b = append(b, votersTag, m.note.Voters)
+		}
 	}
 	return b
 }
@@ -127,6 +134,9 @@ func decodeMeta(b []byte) (meta, error) {
 	}
 	if tag, level, version, wait := r.byte(), r.byte(), r.byte(), r.uvarint(); !r.bad && tag == versionsTag && level != 0 {
 		m.note.BuildLevel, m.note.Version, m.note.FinalizeAfter = level, version, time.Duration(wait)
+		if tag, voters := r.byte(), r.byte(); tag == votersTag {
+			m.note.Voters = voters
+		}
 	}
 	return m, nil
 }

@@ -75,9 +75,10 @@ type Config struct {
 	// seeds, and founding without Dir on an address that is not loopback. Default false.
 	FoundAlone bool
 
-	// Voters is the wanted number of voters, odd. The first voters are the largest
-	// odd number that is at most Voters and Expect. Later the leader's counts: to scale
-	// down for good, first start the nodes that stay again with fewer. Default 3.
+	// Voters is the target number of voters, odd. The first voters are the largest odd
+	// number that is at most Voters and Expect. To change it, restart nodes with the new
+	// value in any order: a higher value applies as soon as one node that can vote has it,
+	// and a lower one when a majority of the nodes that set it has restarted. Default 3.
 	Voters int
 
 	// Standbys is how many nodes follow the log without a vote, ready to take the seat
@@ -202,9 +203,6 @@ func (c Config) withDefaults() Config {
 	if c.Listen == "" {
 		c.Listen = "127.0.0.1:0"
 	}
-	if c.Voters == 0 {
-		c.Voters = 3
-	}
 	if c.Standbys == 0 {
 		c.Standbys = 2
 	}
@@ -240,7 +238,7 @@ func (c *Config) check() error {
 	if c.Expect < 0 {
 		bad("Expect", "%d: use the number of nodes that found the cluster, or 0 to join only", c.Expect)
 	}
-	if c.Voters < 0 || c.Voters%2 == 0 || c.Voters > 9 {
+	if c.Voters < 0 || c.Voters > 0 && c.Voters%2 == 0 || c.Voters > 9 {
 		bad("Voters", "%d: use an odd number from 1 to 9", c.Voters)
 	}
 	if c.Standbys > 16 {
