@@ -31,6 +31,9 @@ func (m *Machine) Check() error {
 	if err := m.keys.check(func(s SessionID) bool { return m.sessions.open(s) != nil }); err != nil {
 		return err
 	}
+	if err := m.locks.reserved.check(&m.sessions); err != nil {
+		return err
+	}
 	if err := m.fences.check(); err != nil {
 		return err
 	}

@@ -159,6 +159,8 @@ type KeyOp struct {
 	Session SessionID // ephemeral: the key goes with this session; 0 stays
 	TTL     uint64    // ns of cluster time after which the key goes; 0 stays
 	WantOld bool      // the answer carries the entry that was replaced
+
+	RealTime bool // TTL is in real time, which includes outages; from version 2 on
 }
 
 func (m *KeyOp) fields(k *coder) {
@@ -168,6 +170,9 @@ func (m *KeyOp) fields(k *coder) {
 	k.u64((*uint64)(&m.Session))
 	k.u64(&m.TTL)
 	k.flag(&m.WantOld)
+	if k.has(version.Second) && (k.reading || m.RealTime) { // if unset, the digests of once keys are those of version 1
+		k.flag(&m.RealTime)
+	}
 }
 
 // TxnAnswer has the key (as made by KeyAppend), revision and old entry of each operation.

@@ -1,13 +1,19 @@
 package machine
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // counters are numbers by name, and in a space of their own blocks of unique ids. Both
-// live for ever: a counter that were forgotten would count twice.
+// stay until a Delete: a counter that were forgotten would count twice.
 type counters struct {
 	timeless
 	values map[string]uint64 // two's complement
 	blocks map[string]uint64 // the last id given, with its incarnation on top
+	floor  uint64            // no id of a deleted name is above it; new names begin there
 	limit  *Bounds
 }
 
@@ -76,7 +82,7 @@ func (t *counters) block(a *apply, c *IDBlock) Result {
 		// A name that were forgotten to make room would give its ids a second time.
 		return full("names of id blocks", t.limit.Blocks)
 	}
-	first := a.m.follow(t.blocks[c.Name])
+	first := a.m.follow(cmp.Or(t.blocks[c.Name], t.floor))
 	last := first + c.Size - 1
 	// Behind the last id of an incarnation begin those of the next, which must not be given before it.
 	if last>>counterBits != a.m.incarnation {
@@ -93,6 +99,9 @@ func (t *counters) ended(*apply, SessionID, bool) {}
 func (t *counters) fields(k *coder) {
 	numbers(k, t.values)
 	numbers(k, t.blocks)
+	if k.has(version.Second) {
+		k.u64(&t.floor)
+	}
 }
 
 // numbers codes a map in the order of its names.

@@ -123,6 +123,10 @@ func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
 
 	case OpTxn:
 		return with(in, func(c *Txn) Result { return m.keys.txn(a, c) })
+	case OpReserve:
+		return with(in, func(c *Reserve) Result { return m.keys.reserve(a, c) })
+	case OpDelete:
+		return with(in, m.deleteRecord)
 	case OpCompact:
 		return with(in, func(c *Compact) Result { return m.history.compact(a, c) })
 	case OpAdd:

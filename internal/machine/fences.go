@@ -3,6 +3,8 @@ package machine
 import (
 	"fmt"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // SpaceFence is where sessions run at fences. A run is asked for by an Acquire whose
@@ -36,8 +38,8 @@ func (m *Machine) lines(space Space) lines {
 	return &m.locks
 }
 
-// fences remember the largest token for resources that cannot. A record is never
-// forgotten: it would let in every token that it has refused so far.
+// fences remember the largest token for resources that cannot. A record stays until a
+// Delete: without it the fence would let in every token that it has refused so far.
 //
 // To show a token and then to write are two steps, and between them the writer may be paused:
 //
@@ -57,6 +59,9 @@ type fences struct {
 	inLine uint64                        // how many these are
 	locks  *locks
 	limit  *Bounds
+
+	deleted  chain[fence] // the earliest first; see delete
+	nDeleted uint64
 }
 
 // fence is one resource. Its line has only tokens that were the largest when they came,
@@ -65,6 +70,7 @@ type fence struct {
 	name    string
 	highest Token
 	line    []*run
+	deleted *links[fence] // nil unless it is deleted
 }
 
 // run is one run at a fence, or a wait for one.
@@ -91,14 +97,16 @@ func (t *fences) raise(name string, token Token) (*fence, Result) {
 	}
 	f := t.byName[name]
 	switch {
-	case f == nil && uint64(len(t.byName)) >= t.limit.Fences:
+	case (f == nil || f.deleted != nil && token >= f.highest) && t.live() >= t.limit.Fences:
 		return nil, full("resources at fences, which are never forgotten", t.limit.Fences)
 	case f == nil:
+		t.evict()
 		f = &fence{name: name}
 		t.byName[name] = f
 	case token < f.highest:
 		return nil, Result{Code: StaleToken, Token: f.highest}
 	}
+	t.unmark(f)
 	f.highest = token
 	return f, Result{}
 }
@@ -277,6 +285,9 @@ func (t *fences) fields(k *coder) {
 			t.byName[f.name] = f
 		}
 		t.lineFields(k, f)
+	}
+	if k.has(version.Second) {
+		t.deletedFields(k)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/google/btree"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // keys is the ordered store. Every change of a key has a revision of its own and an
@@ -20,13 +22,16 @@ type keys struct {
 	byName *btree.BTreeG[*record]
 	owned  *btree.BTreeG[*record] // ephemeral ones, by (session, key)
 	mortal heap[*record]          // those with a lifetime, the next to go first
+	aging  heap[*record]          // likewise those whose lifetime is in real time
 
 	// appended has the last number given in a directory. It survives its keys, or a number would
 	// be given to two of them.
 	appended map[string]uint64
+	floor    uint64 // no number of a deleted directory is above it; new directories begin there
 
 	bytes uint64 // of all keys, and of the names in appended, see keySize and dirSize
 	limit *Bounds
+	real  *realClock
 
 	// Of the transaction in hand, kept for the next one: nothing of it is state.
 	made   []keyChange
@@ -38,12 +43,21 @@ type keys struct {
 type record struct {
 	KeyEntry
 	due   uint64 // cluster time at which it goes, ns; 0 stays
-	place int    // in keys.mortal
+	place int32  // in keys.mortal or keys.aging
+	real  bool   // due is a real time
+}
+
+// lifetimes returns the heap in which r is if it has a lifetime.
+func (t *keys) lifetimes(r *record) *heap[*record] {
+	if r.real {
+		return &t.aging
+	}
+	return &t.mortal
 }
 
 func (r *record) before(o *record) bool { return r.due < o.due || r.due == o.due && r.Key < o.Key }
 
-func (r *record) placed(i int) { r.place = i }
+func (r *record) placed(i int) { r.place = int32(i) }
 
 const (
 	maxKey    = 1 << 10 // bytes
@@ -79,6 +93,9 @@ func (t *keys) find(key string) *record {
 func (t *keys) txn(a *apply, c *Txn) Result {
 	if r := t.refuse(a, c); r.Code != OK {
 		return r
+	}
+	if hold, ok := a.m.locks.reserved.covering(c); ok {
+		delete(a.m.locks.reserved, hold)
 	}
 	answer := &t.answer
 	made := changes{next: a.m.rev + 1, all: t.made[:0]}
@@ -123,7 +140,7 @@ func (t *keys) refuse(a *apply, c *Txn) Result {
 			return Result{Code: Conflict, Rev: now, N: uint64(i)}
 		}
 	}
-	if r := t.lacks(c); r.Code != OK {
+	if r := t.lacks(c, a.m.locks.reserved); r.Code != OK {
 		return r
 	}
 	for i := range c.Submits {
@@ -234,6 +251,7 @@ func (t *keys) operate(a *apply, op *KeyOp, made *changes) KeyDone {
 func (t *keys) number(m *Machine, dir string) string {
 	if t.appended[dir] == 0 {
 		t.bytes += dirSize(dir)
+		t.appended[dir] = t.floor
 	}
 	for {
 		t.appended[dir] = m.follow(t.appended[dir])
@@ -255,7 +273,9 @@ func (t *keys) put(a *apply, key string, op *KeyOp, r *record, made *changes) {
 		t.detach(r) // before its session and its time change, by which it is filed
 	}
 	r.Value, r.Rev, r.Session, r.due = cloned(op.Value), made.next, op.Session, 0
-	if op.TTL != 0 {
+	if r.real = op.TTL != 0 && op.RealTime; r.real {
+		r.due = later(a.now(), op.TTL)
+	} else if op.TTL != 0 {
 		r.due = later(a.clock, op.TTL)
 	}
 	t.attach(r)
@@ -284,7 +304,7 @@ func (t *keys) attach(r *record) {
 		t.owned.ReplaceOrInsert(r)
 	}
 	if r.due != 0 {
-		t.mortal.push(r)
+		t.lifetimes(r).push(r)
 	}
 }
 
@@ -296,7 +316,7 @@ func (t *keys) detach(r *record) {
 		t.owned.Delete(r)
 	}
 	if r.due != 0 {
-		t.mortal.remove(r.place)
+		t.lifetimes(r).remove(int(r.place))
 	}
 }
 
@@ -311,13 +331,19 @@ func (t *keys) due(a *apply) {
 	for len(t.mortal) > 0 && t.mortal[0].due <= a.clock {
 		t.expire(a, t.mortal[0])
 	}
+	for len(t.aging) > 0 && t.aging[0].due <= a.now() {
+		t.expire(a, t.aging[0])
+	}
 }
 
-func (t *keys) next() (uint64, bool) {
-	if len(t.mortal) == 0 {
-		return 0, false
+func (t *keys) next() (clock uint64, some bool) {
+	if len(t.aging) > 0 {
+		clock, some = t.real.clockAt(t.aging[0].due)
 	}
-	return t.mortal[0].due, true
+	if len(t.mortal) > 0 && (!some || t.mortal[0].due < clock) {
+		return t.mortal[0].due, true
+	}
+	return clock, some
 }
 
 // ended deletes the keys of a session, in the order of their names.
@@ -350,6 +376,9 @@ func (t *keys) fields(k *coder) {
 		t.byName.Ascend(func(r *record) bool { r.fields(k); return true })
 	}
 	numbers(k, t.appended)
+	if k.has(version.Second) {
+		k.u64(&t.floor)
+	}
 	if k.reading {
 		for dir := range t.appended {
 			t.bytes += dirSize(dir)
@@ -359,7 +388,14 @@ func (t *keys) fields(k *coder) {
 
 func (r *record) fields(k *coder) {
 	r.KeyEntry.fields(k)
-	k.instant(&r.due)
+	if k.has(version.Second) {
+		k.flag(&r.real)
+	}
+	if r.real {
+		k.realTime(&r.due)
+	} else {
+		k.instant(&r.due)
+	}
 }
 
 // restore reads one record. A second one of the same key must be refused: link would replace the
@@ -394,14 +430,14 @@ func (t *keys) check(open func(SessionID) bool) error {
 		}
 		if r.due != 0 {
 			mortal++
-			if r.place >= len(t.mortal) || t.mortal[r.place] != r {
+			if h := *t.lifetimes(r); int(r.place) >= len(h) || h[r.place] != r {
 				err = fmt.Errorf("keys: %q is out of its place among the mortal", r.Key)
 			}
 		}
 		return err == nil
 	})
-	if err == nil && (owned != t.owned.Len() || mortal != len(t.mortal)) {
-		err = fmt.Errorf("L3: %d of %d keys have sessions and %d lifetimes; %d and %d are filed", owned, t.byName.Len(), mortal, t.owned.Len(), len(t.mortal))
+	if err == nil && (owned != t.owned.Len() || mortal != len(t.mortal)+len(t.aging)) {
+		err = fmt.Errorf("L3: %d of %d keys have sessions and %d lifetimes; %d and %d are filed", owned, t.byName.Len(), mortal, t.owned.Len(), len(t.mortal)+len(t.aging))
 	}
 	for dir := range t.appended {
 		bytes += dirSize(dir)

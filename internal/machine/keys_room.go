@@ -8,22 +8,25 @@ func (r *record) size() uint64 { return keySize(len(r.Key), len(r.Value)) }
 
 func keySize(key, value int) uint64 { return uint64(key) + uint64(value) + keyRoom }
 
-// dirSize is of the number of a directory. It is charged for ever, because it lives for
-// ever: a directory that started again would give a number to two keys.
+// dirSize is of the number of a directory. It outlives the directory's keys, until a
+// Delete: a directory that started again would give a number to two keys.
 func dirSize(dir string) uint64 { return uint64(len(dir)) + keyRoom }
 
 // lacks refuses the transaction that would break a bound. One that makes the store larger
 // in nothing is never refused, or a full store could not be emptied: neither by deletes,
-// nor by a put that shortens a value.
+// nor by a put that shortens a value. Nor is one that uses a reservation.
 //
 // First it looks at the transaction alone, as if all keys were new. That is nearly always
 // enough, and saves a look-up for each key; growth counts exactly.
-func (t *keys) lacks(c *Txn) Result {
+func (t *keys) lacks(c *Txn, reserved reservations) Result {
+	if _, ok := reserved.covering(c); ok {
+		return Result{}
+	}
 	var most size
 	for i := range c.Ops {
 		most.add(&c.Ops[i])
 	}
-	now := size{keys: int64(t.byName.Len()), bytes: int64(t.bytes), dirs: int64(len(t.appended))}
+	now := t.used(reserved)
 	if t.limit.lets(now, most) == nil {
 		return Result{}
 	}

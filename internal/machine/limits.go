@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Limit is a bucket of Burst tokens, full at first, into which Tokens come back every Span.
@@ -24,7 +26,7 @@ func (m *Limit) valid() bool {
 
 // Take takes N tokens of a key, all or none. OK: Body is a Taken. Limited, with the same Body:
 // N is after how many ns there may be enough. TooMany: no bucket ever has more than N.
-// Mismatch: Body is the Limit that holds.
+// Mismatch, with LimitRefuse: Body is the Limit that holds.
 type Take struct {
 	Name  string
 	Limit Limit // that the sender goes by: the present one, or one of the last before it
@@ -37,6 +39,8 @@ type Take struct {
 	Lease  uint64
 	Unused uint64
 	Want   uint64
+
+	Policy LimitPolicy
 }
 
 func (m *Take) fields(k *coder) {
@@ -47,15 +51,25 @@ func (m *Take) fields(k *coder) {
 	k.u64(&m.Lease)
 	k.u64(&m.Unused)
 	k.u64(&m.Want)
+	if k.has(version.Second) && (k.reading || m.Policy != LimitRefuse) { // digests of once keys are taken without it
+		k.u8((*uint8)(&m.Policy))
+	}
 }
 
 // Taken answers a Take.
 type Taken struct {
 	Leased uint64 // beyond N
 	Left   uint64 // in the bucket
+	Stored Limit  // the limit that applied, if it is not that of the Take; from version 2 on
 }
 
-func (m *Taken) fields(k *coder) { k.u64(&m.Leased); k.u64(&m.Left) }
+func (m *Taken) fields(k *coder) {
+	k.u64(&m.Leased)
+	k.u64(&m.Left)
+	if k.has(version.Second) && (k.reading || m.Stored != Limit{}) {
+		m.Stored.fields(k)
+	}
+}
 
 // SetLimit changes a limit for all who use the name. First is the limit that they were written
 // with: a name that was never used begins with it, so that they are still understood afterwards.
@@ -68,7 +82,7 @@ type SetLimit struct {
 func (m *SetLimit) fields(k *coder) { k.str(&m.Name); m.First.fields(k); m.Limit.fields(k) }
 
 // limits have a bucket for each key that is in use. One that is full again is forgotten: it is as
-// if it had never been used. The names and their limits live for ever, because whoever used a
+// if it had never been used. A name and its limit stay until a Delete, because whoever used a
 // forgotten name first would set its limit anew, for all.
 type limits struct {
 	byName map[string]*limiter
@@ -81,6 +95,7 @@ type limiter struct {
 	name    string
 	now     Limit
 	was     []Limit // what it was before, the latest last: programs that say so are not wrong, only older
+	usedAt  uint64  // cluster time at which now was set, or last named by a Take
 	buckets map[string]*bucket
 }
 
@@ -128,10 +143,17 @@ func (t *limits) take(a *apply, s *session, c *Take) Result {
 		return invalid("key of a limiter: " + why)
 	}
 	l, refused := t.named(c.Name, c.Limit)
-	switch {
-	case l == nil:
+	if l == nil {
 		return refused
-	case !l.knows(c.Limit):
+	}
+	if c.Policy == LimitAdopt {
+		t.adopt(a, l, c.Limit)
+	}
+	if c.Limit == l.now && a.m.version >= version.Second {
+		l.usedAt = a.clock
+	}
+	switch {
+	case c.Policy == LimitRefuse && !l.knows(c.Limit):
 		return Result{Code: Mismatch, Body: Encode(&l.now)}
 	case c.N > l.now.Burst:
 		return Result{Code: TooMany, N: l.now.Burst}
@@ -157,11 +179,15 @@ func (t *limits) room() bool { return uint64(len(t.used))+t.leases < t.limit.Buc
 func (t *limits) serve(a *apply, b *bucket, s SessionID, c *Take) Result {
 	leases := c.Lease != 0 && t.giveBack(b, s, a.seq, c.Unused)
 	free := b.free()
+	r := Taken{Left: free}
+	if c.Limit != b.of.now {
+		r.Stored = b.of.now
+	}
 	if c.N > free {
-		return Result{Code: Limited, N: b.wait(c.N), Body: Encode(&Taken{Left: free})}
+		return Result{Code: Limited, N: b.wait(c.N), Body: a.encode(&r, 16)}
 	}
 	b.owed += c.N * b.of.now.Span
-	r := Taken{Left: free - c.N}
+	r.Left -= c.N
 	// A quarter of what is left: however many nodes come, there is something for the next one.
 	if n := min(c.Want, r.Left/4); leases && n > 0 && t.room() {
 		// Its owner leaves a tenth off, and a tenth is added here, as with sessions: so it has
@@ -171,7 +197,7 @@ func (t *limits) serve(a *apply, b *bucket, s SessionID, c *Take) Result {
 		b.owed += n * b.of.now.Span
 		r.Leased, r.Left = n, r.Left-n
 	}
-	return Result{Body: Encode(&r)}
+	return Result{Body: a.encode(&r, 16)}
 }
 
 // giveBack ends the lease that a session has of a bucket. It is false for a command that was
@@ -207,21 +233,28 @@ func (t *limits) set(a *apply, c *SetLimit) Result {
 		return refused
 	}
 	t.byName[c.Name] = l
+	if l.now != c.Limit {
+		t.change(a, l, c.Limit)
+	}
+	return Result{}
+}
+
+// change gives a limiter another limit.
+func (t *limits) change(a *apply, l *limiter, to Limit) {
 	was := l.now
-	if was == c.Limit {
-		return Result{}
+	if a.m.version >= version.Second {
+		l.usedAt = a.clock
 	}
 	// In any order: none of them sees another, and their places in the heap follow from what
 	// they are.
 	for _, b := range l.buckets {
 		t.settle(b, a.clock)
 	}
-	l.become(c.Limit)
+	l.become(to)
 	for _, b := range l.buckets {
-		t.convert(b, was, c.Limit)
+		t.convert(b, was, to)
 		t.file(b) // they may be full sooner now
 	}
-	return Result{}
 }
 
 // due forgets what is full again.
@@ -303,6 +336,9 @@ func (t *limits) fields(k *coder) {
 		k.str(&l.name)
 		l.now.fields(k)
 		list(k, &l.was)
+		if k.has(version.Second) {
+			k.instant(&l.usedAt)
+		}
 		if k.reading {
 			if t.byName[l.name] != nil {
 				k.fail("limiter twice")

@@ -22,6 +22,7 @@ type locks struct {
 	timers   heap[*timer] // what time does to locks and holds
 	sessions *sessions
 	limit    *Bounds
+	reserved reservations // capacity of the key store that holds have set aside
 
 	// Sums, so that nothing has to be counted for a command.
 	delays   uint64 // timers that are lock delays

@@ -92,6 +92,7 @@ func (l *locks) tie(r *request) {
 // untie undoes tie, before anything that the sums count has changed.
 func (l *locks) untie(r *request) {
 	delete(r.session.requests, r.seq)
+	delete(l.reserved, r.ref())
 	if !r.held() {
 		r.session.waits--
 	}

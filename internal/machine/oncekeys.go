@@ -1,6 +1,10 @@
 package machine
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // OnceKey names a call for the whole cluster, beyond any session: of all commands with
 // one Key the first that succeeds is carried out, and each later one is answered with its
@@ -21,10 +25,10 @@ func (m *OnceKey) fields(k *coder) { k.str(&m.Key); k.bytes(&m.Digest) }
 const maxDigest = 32
 
 // onceKeys are the results of the calls that were named, in the order in which they
-// were made. A result is kept for onceKept of cluster time, which stands while nobody
-// leads. Where there are more than the bounds allow, the oldest go earlier, but none
-// within onceLeast: a new call is refused then, because forgetting an old one would
-// let a repeat of it happen twice.
+// were made. A result is kept for onceKept of real time. Where there are more than the bounds
+// allow, the oldest go earlier. But none goes within onceLeast of cluster time, so neither
+// load nor an outage nor a wrong wall clock lets the prompt repeat of a call happen twice:
+// a new call is refused instead.
 type onceKeys struct {
 	byKey map[string]*onceResult
 	line  []*onceResult // the oldest first
@@ -32,7 +36,7 @@ type onceKeys struct {
 	limit *Bounds
 }
 
-// Cluster time, ns. A program that repeats a call after a crash does so within minutes;
+// In ns. A program that repeats a call after a crash does so within minutes;
 // what is not repeated within an hour was given up.
 const (
 	onceKept  = uint64(3600e9)
@@ -45,6 +49,7 @@ func newOnceKeys() onceKeys { return onceKeys{byKey: map[string]*onceResult{}} }
 type onceResult struct {
 	OnceKey
 	clock  uint64 // when it was made
+	real   uint64 // the same in real time
 	result Result
 }
 
@@ -63,20 +68,20 @@ func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
 	if why := c.unnamable(); why != "" {
 		return invalid("once key: " + why)
 	}
-	t.trim(a.clock, onceKept, 0) // before the look: a result that is too old is not to be found
+	t.trim(a, onceKept, 0) // before the look: a result that is too old is not to be found
 	if r := t.byKey[c.Once.Key]; r != nil {
 		if string(r.Digest) != string(c.Once.Digest) {
 			return Result{Code: KeyTaken}
 		}
 		return r.result
 	}
-	t.trim(a.clock, onceLeast, 1) // room for one more, at the cost of the oldest that may go
+	t.trim(a, 0, 1) // room for one more, at the cost of the oldest that may go
 	if uint64(len(t.byKey)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceBytes {
 		return Result{Code: KeysFull, N: t.limit.OnceKeys}
 	}
 	r := execute()
 	if r.Code == OK {
-		t.keep(&onceResult{OnceKey: OnceKey{c.Once.Key, cloned(c.Once.Digest)}, clock: a.clock, result: r})
+		t.keep(&onceResult{OnceKey: OnceKey{c.Once.Key, cloned(c.Once.Digest)}, clock: a.clock, real: a.now(), result: r})
 	}
 	return r
 }
@@ -93,13 +98,13 @@ func (c *Cmd) unnamable() string {
 	return checkName(c.Once.Key)
 }
 
-// trim forgets the oldest that are at least so old: all of them if more is 0, else as
+// trim forgets the oldest that are at least so old in real time and past onceLeast: all of them if more is 0, else as
 // many as make room for that many more.
-func (t *onceKeys) trim(clock, age uint64, more int) {
-	n := 0
+func (t *onceKeys) trim(a *apply, age uint64, more int) {
+	n, now := 0, a.now()
 	for _, r := range t.line {
 		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceBytes
-		if clock-r.clock < age || more > 0 && room {
+		if a.clock-r.clock < onceLeast || now-min(now, r.real) < age || more > 0 && room {
 			break
 		}
 		delete(t.byKey, r.Key)
@@ -142,7 +147,14 @@ func (t *onceKeys) fields(k *coder) {
 			r = t.line[i]
 		}
 		r.OnceKey.fields(k)
+		if k.reading && !k.has(version.Second) { // one stored time stands for both
+			again := *k
+			again.realTime(&r.real)
+		}
 		k.instant(&r.clock)
+		if k.has(version.Second) {
+			k.realTime(&r.real)
+		}
 		r.result.fields(k)
 		if !k.reading {
 			continue

@@ -37,6 +37,8 @@ var ops = [256]traits{
 	OpBounds:       {since: version.First},
 	OpRestore:      {since: version.First},
 	OpVersion:      {since: version.First},
+	OpReserve:      {since: version.Second},
+	OpDelete:       {since: version.Second},
 
 	OpQueue:      {since: version.First, tasks: true},
 	OpSubmit:     {since: version.First, tasks: true},

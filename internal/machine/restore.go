@@ -163,6 +163,12 @@ func (l *locks) recall(old *locks) {
 
 // recall keeps the larger token of each resource.
 func (t *fences) recall(old *fences) {
+	for _, name := range old.deletedNames() {
+		if t.byName[name] == nil {
+			t.byName[name] = &fence{name: name}
+			t.markDeleted(t.byName[name])
+		}
+	}
 	for name, f := range old.byName {
 		if t.byName[name] == nil {
 			t.byName[name] = &fence{name: name}

@@ -79,6 +79,7 @@ var bodies = map[Op]Message{
 	OpAdmit: &Admit{}, OpAdd: &Add{}, OpSwapCounter: &SwapCounter{}, OpIDBlock: &IDBlock{}, OpTake: &Take{}, OpSetLimit: &SetLimit{},
 	OpQueue: &QueueSettings{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
 	OpSweep: &Sweep{}, OpCron: &Cron{}, OpLend: &Lend{}, OpBounds: &Bounds{}, OpRestore: &Restore{}, OpVersion: &SetVersion{},
+	OpReserve: &Reserve{}, OpDelete: &Delete{},
 }
 
 var (
@@ -191,7 +192,7 @@ func (c *chance) fit(cmd *Cmd, body any) {
 	case *Compact:
 		b.Rev = c.m.rev - min(c.m.rev, 20)
 	case *Take:
-		b.Limit = Limit{3, second, 20}
+		b.Limit = Limit{3 + c.Uint64N(4)/3, second, 20}
 	case *SetLimit:
 		b.First = Limit{3, second, 20}
 	case *Bounds:
@@ -269,6 +270,8 @@ func (c *chance) fitHold(cmd *Cmd, body any) {
 		}
 	case *Announce:
 		cmd.Session, b.Name, b.Target, b.Token = r.session.id, r.lock.name, r.seq, r.token
+	case *Reserve:
+		b.Guard = Guard{Space: r.lock.space, Name: r.lock.name, Hold: r.ref(), Token: r.token}
 	case *Downgrade:
 		cmd.Session, *b = r.session.id, Downgrade{r.lock.name, r.seq, r.token}
 	case *Revoke:
@@ -321,6 +324,9 @@ func (c *chance) fill(v reflect.Value, field string) {
 		return
 	case TaskEnd:
 		v.SetUint(1 + c.Uint64N(6))
+		return
+	case RecordKind:
+		v.SetUint(1 + c.Uint64N(4))
 		return
 	case KeyOpKind:
 		v.SetUint(1 + c.Uint64N(3))

@@ -69,6 +69,9 @@ const (
 	OpBounds       Op = 50 // body Bounds
 	OpRestore      Op = 51 // body Restore
 	OpVersion      Op = 60 // body SetVersion
+
+	OpReserve Op = 90 // body Reserve
+	OpDelete  Op = 91 // body Delete
 )
 
 // Cmd is one command. Session, Seq make it unique: whatever copies of it are

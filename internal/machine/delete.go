@@ -1,0 +1,132 @@
+package machine
+
+import "slices"
+
+// Delete removes a record that would otherwise count against a bound for ever. A name that has none
+// is answered OK. Locked: the fence has runs or waits.
+type Delete struct {
+	Kind RecordKind
+	Name string
+}
+
+func (m *Delete) fields(k *coder) { k.u8((*uint8)(&m.Kind)); k.str(&m.Name) }
+
+// RecordKind says what a Delete removes.
+type RecordKind uint8
+
+// The kinds of records; stored in logs.
+const (
+	RecordCounter   RecordKind = 1 // its value and its last id
+	RecordDirectory RecordKind = 2 // its last number, not its keys
+	RecordLimiter   RecordKind = 3 // its limit and its buckets
+	RecordFence     RecordKind = 4
+)
+
+func (m *Machine) deleteRecord(c *Delete) Result {
+	switch c.Kind {
+	case RecordCounter:
+		m.counters.delete(c.Name)
+	case RecordDirectory:
+		m.keys.deleteDirectory(c.Name)
+	case RecordLimiter:
+		m.limits.delete(c.Name)
+	case RecordFence:
+		return m.fences.delete(c.Name)
+	default:
+		return invalid("delete: unknown kind of record")
+	}
+	return Result{}
+}
+
+// delete raises the floor, so that the name gives no id twice if it is used again.
+func (t *counters) delete(name string) {
+	t.floor = max(t.floor, t.blocks[name])
+	delete(t.blocks, name)
+	delete(t.values, name)
+}
+
+// deleteDirectory raises the floor, so that the directory gives no number twice if it is used again.
+func (t *keys) deleteDirectory(dir string) {
+	if last := t.appended[dir]; last != 0 {
+		t.floor = max(t.floor, last)
+		t.bytes -= dirSize(dir)
+		delete(t.appended, dir)
+	}
+}
+
+func (t *limits) delete(name string) {
+	l := t.byName[name]
+	if l == nil {
+		return
+	}
+	for _, b := range l.buckets { // in any order: the heap is ordered by its contents
+		t.leases -= uint64(len(b.leases))
+		t.used.remove(b.place)
+	}
+	delete(t.byName, name)
+}
+
+// delete only marks a fence. Tokens of different locks cannot be compared, so no floor can stand in
+// for its highest token: it goes on refusing smaller ones until a new fence needs its capacity.
+func (t *fences) delete(name string) Result {
+	switch f := t.byName[name]; {
+	case f == nil || f.deleted != nil:
+	case len(f.line) > 0:
+		return Result{Code: Locked}
+	default:
+		t.markDeleted(f)
+	}
+	return Result{}
+}
+
+func inDeleted(f *fence) *links[fence] { return f.deleted }
+
+func (t *fences) markDeleted(f *fence) {
+	f.deleted = &links[fence]{}
+	t.deleted.push(f, inDeleted)
+	t.nDeleted++
+}
+
+// unmark takes a fence off the list of deleted ones, if it is on it.
+func (t *fences) unmark(f *fence) {
+	if f.deleted != nil {
+		t.deleted.remove(f, inDeleted)
+		f.deleted = nil
+		t.nDeleted--
+	}
+}
+
+// live counts the fences that are not deleted.
+func (t *fences) live() uint64 { return uint64(len(t.byName)) - t.nDeleted }
+
+// evict drops the fences that were deleted first until one more fence fits.
+func (t *fences) evict() {
+	for f := t.deleted.first; f != nil && uint64(len(t.byName)) >= t.limit.Fences; f = t.deleted.first {
+		t.unmark(f)
+		delete(t.byName, f.name)
+	}
+}
+
+func (t *fences) deletedNames() []string {
+	names := slices.Grow([]string(nil), int(t.nDeleted))
+	for f := t.deleted.first; f != nil; f = f.deleted.next {
+		names = append(names, f.name)
+	}
+	return names
+}
+
+// deletedFields codes the list of deleted fences. It follows the fences themselves.
+func (t *fences) deletedFields(k *coder) {
+	names := t.deletedNames()
+	if strs(k, &names); !k.reading {
+		return
+	}
+	for _, name := range names {
+		f := t.byName[name]
+		if f == nil || f.deleted != nil || len(f.line) > 0 {
+			k.fail("deleted fence")
+			return
+		}
+		t.markDeleted(f)
+	}
+}

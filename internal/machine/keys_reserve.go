@@ -1,0 +1,101 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Reserve sets capacity aside for a key that does not exist yet. A later Txn that only puts that key,
+// guarded by the same hold, is never answered Full. The reservation ends with that Txn or with the
+// hold, and replaces an earlier one of the hold. Conflict: the key exists. StaleToken, Full.
+type Reserve struct {
+	Guard Guard
+	Key   string
+}
+
+func (m *Reserve) fields(k *coder) { m.Guard.fields(k); k.str(&m.Key) }
+
+// reservedBytes is what a reservation counts for. The value may be larger and take the store above
+// its bound: to set the largest value aside would allow only a thousand reservations at a time.
+const reservedBytes = 4 << 10
+
+// reservations has the key that each hold has reserved.
+type reservations map[HoldRef]string
+
+func (r *reservations) set(hold HoldRef, key string) {
+	if *r == nil {
+		*r = reservations{}
+	}
+	(*r)[hold] = key
+}
+
+func (t *keys) reserve(a *apply, c *Reserve) Result {
+	locks := &a.m.locks
+	switch {
+	case c.Key == "" || len(c.Key) > maxKey:
+		return invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", maxKey, len(c.Key)))
+	case !locks.holds(&c.Guard):
+		return Result{Code: StaleToken}
+	case t.find(c.Key) != nil:
+		return Result{Code: Conflict, Rev: t.revision(c.Key)}
+	}
+	if _, has := locks.reserved[c.Guard.Hold]; !has {
+		if refused := t.limit.lets(t.used(locks.reserved), size{keys: 1, bytes: reservedBytes}); refused != nil {
+			return *refused
+		}
+	}
+	locks.reserved.set(c.Guard.Hold, c.Key)
+	return Result{}
+}
+
+// used is what counts against the bounds of the store.
+func (t *keys) used(r reservations) size {
+	n := int64(len(r))
+	return size{keys: int64(t.byName.Len()) + n, bytes: int64(t.bytes) + n*reservedBytes, dirs: int64(len(t.appended))}
+}
+
+// covering returns the hold whose reservation a transaction uses.
+func (r reservations) covering(c *Txn) (hold HoldRef, ok bool) {
+	if len(c.Ops) != 1 || c.Ops[0].Kind != KeyPut {
+		return hold, false
+	}
+	for i := range c.Guards {
+		if r[c.Guards[i].Hold] == c.Ops[0].Key {
+			return c.Guards[i].Hold, true
+		}
+	}
+	return hold, false
+}
+
+func (r reservations) holds() []HoldRef {
+	return slices.SortedFunc(maps.Keys(r), func(a, b HoldRef) int {
+		return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Seq, b.Seq))
+	})
+}
+
+func (r *reservations) fields(k *coder) {
+	holds := r.holds()
+	n := k.count(len(holds))
+	for i := 0; i < n && k.err == nil; i++ {
+		var hold HoldRef
+		if !k.reading {
+			hold = holds[i]
+		}
+		key := (*r)[hold]
+		hold.fields(k)
+		if k.str(&key); k.reading {
+			r.set(hold, key)
+		}
+	}
+}
+
+func (r reservations) check(all *sessions) error {
+	for _, hold := range r.holds() {
+		if s := all.open(hold.Session); s == nil || s.requests[hold.Seq] == nil {
+			return fmt.Errorf("L3: key %q is reserved for a hold that has ended", r[hold])
+		}
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package machine
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// upgraded is a rig at version 2 with one session, whose clocks the test moves.
+type upgraded struct {
+	*rig
+	clock, wall time.Duration
+}
+
+func newUpgraded(t *testing.T) *upgraded {
+	b := &upgraded{rig: newRig(t, 1)}
+	b.setVersion(2)
+	b.clock, b.wall = time.Duration(b.m.clock), time.Duration(b.m.wall)
+	return b
+}
+
+func (b *upgraded) run(d time.Duration) { b.clock, b.wall = b.clock+d, b.wall+d }
+
+func (b *upgraded) send(op Op, body Message) Result { return b.sendOnce("", op, body) }
+
+// sendOnce applies a command and then goes on from a snapshot.
+func (b *upgraded) sendOnce(once string, op Op, body Message) Result {
+	b.seq++
+	cmd := Cmd{Session: b.ids[0], Seq: b.seq, Floor: b.seq, Op: op, Body: Encode(body), Once: OnceKey{Key: once}}
+	entry := AppendEntry(nil, Stamp{Clock: uint64(b.clock), Wall: int64(b.wall)}, [][]byte{cmd.Encode()})
+	out, err := b.m.Apply(b.m.applied+1, b.m.term, entry)
+	require.NoError(b.tb, err)
+	require.NoError(b.tb, b.m.Check())
+	require.NoError(b.tb, b.m.Restore(b.m.Encode()))
+	return out.Answers[0].Result
+}
+
+func (b *upgraded) hold(name string) Guard {
+	r := b.send(OpAcquire, &Acquire{Space: SpaceLock, Name: name})
+	return Guard{Space: SpaceLock, Name: name, Hold: HoldRef{b.ids[0], b.seq}, Token: r.Token}
+}
+
+func (b *upgraded) put(key string, bytes int, guards ...Guard) Code {
+	return b.send(OpTxn, &Txn{Guards: guards, Ops: []KeyOp{{Kind: KeyPut, Key: key, Value: make([]byte, bytes)}}}).Code
+}
+
+func TestAReservationKeepsItsCapacityUntilItIsUsedOrItsHoldEnds(t *testing.T) {
+	for name, bounds := range map[string]Bounds{"keys": {Keys: 1}, "bytes": {KeyBytes: reservedBytes}} {
+		t.Run(name, func(t *testing.T) {
+			b := newUpgraded(t)
+			b.send(OpBounds, &bounds)
+			first, other := b.hold("first"), b.hold("other")
+			require.Equal(t, OK, b.send(OpReserve, &Reserve{first, "a"}).Code)
+			require.Equal(t, Full, b.send(OpReserve, &Reserve{other, "b"}).Code)
+			require.Equal(t, Full, b.put("b", 0))
+			require.Equal(t, Full, b.put("b", 0, first), "it is for another key")
+
+			b.send(OpRelease, &Release{SpaceLock, "first", first.Hold.Seq, first.Token})
+			require.Equal(t, StaleToken, b.send(OpReserve, &Reserve{first, "a"}).Code)
+			require.Equal(t, OK, b.send(OpReserve, &Reserve{other, "b"}).Code)
+			require.Equal(t, OK, b.put("b", 10*reservedBytes, other))
+			require.Empty(t, b.m.locks.reserved)
+			require.Equal(t, Conflict, b.send(OpReserve, &Reserve{other, "b"}).Code)
+			require.Equal(t, Full, b.send(OpReserve, &Reserve{other, "c"}).Code)
+		})
+	}
+}
+
+func TestAnOutageCountsForStoredResultsButNotForKeyTTLs(t *testing.T) {
+	b := newUpgraded(t)
+	hour := uint64(time.Hour)
+	b.send(OpTxn, &Txn{Ops: []KeyOp{
+		{Kind: KeyPut, Key: "lease", TTL: hour},
+		{Kind: KeyPut, Key: "short", TTL: hour, RealTime: true},
+		{Kind: KeyPut, Key: "long", TTL: 3 * hour, RealTime: true},
+	}})
+	add := func() uint64 { return b.sendOnce("call", OpAdd, &Add{Name: "c", Delta: 1}).N }
+	add()
+
+	b.wall += 2 * time.Hour
+	require.EqualValues(t, 1, add(), "a call that the outage interrupted can still be repeated")
+	require.Nil(t, b.m.keys.get("short"))
+	b.run(2 * time.Minute)
+	require.EqualValues(t, 2, add())
+	require.NotNil(t, b.m.keys.get("lease"))
+	require.NotNil(t, b.m.keys.get("long"))
+	b.run(time.Hour)
+	add()
+	require.Zero(t, b.m.keys.byName.Len())
+}
