@@ -13,8 +13,8 @@ import (
 )
 
 // NewFence returns the fence that the cluster itself keeps, for resources that cannot
-// store a token and that many nodes use. Its memory outlives them all and is never
-// forgotten, so a resource is something that stays: at most 1 000 000 of them, and one more
+// store a token and that many nodes use. It remembers each resource until
+// [DeleteFence]: by default at most 1 000 000 of them, and one more
 // is [consensus.ErrOverloaded].
 //
 // Admit is one commit, Run two. A larger token waits wherever it comes from, until fn has

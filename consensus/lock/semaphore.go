@@ -18,7 +18,7 @@ type MismatchError struct{ Want, Have int }
 
 // Error says both, and what to do.
 func (e *MismatchError) Error() string {
-	return fmt.Sprintf("it has %d permits, not %d: say that, or use Resize", e.Have, e.Want)
+	return fmt.Sprintf("it has %d permits, not %d: create it with %[1]d, or call Semaphore.Resize(ctx, %[2]d) at startup to change it on all nodes", e.Have, e.Want)
 }
 
 // Semaphore is a number of permits that holders share. Its names are apart from those of

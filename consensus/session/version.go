@@ -1,0 +1,27 @@
+package session
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// RequireVersion is [consensus.Client.RequireVersion], for packages that build primitives.
+func (k *Keeper) RequireVersion(ctx context.Context, need int) error {
+	if c, ok := k.Cluster.(interface {
+		RequireVersion(context.Context, int) error
+	}); ok {
+		return c.RequireVersion(ctx, need)
+	}
+	res, err := k.Query(ctx, &machine.Query{Kind: machine.QueryVersion})
+	if have := max(int(res.N), version.First); err == nil && have < need {
+		return &consensus.VersionError{Need: need, Have: have}
+	}
+	return err
+}
+
+// Logger returns the node's logger, for packages that build primitives.
+func (k *Keeper) Logger() *slog.Logger { return k.log }
