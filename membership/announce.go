@@ -58,10 +58,10 @@ func (l *List) hasNews() {
 	}
 }
 
-// haunted reports whether gossip holds a start of a node for alive that another one has
-// followed.
+// haunted reports whether gossip holds a start of a node for alive that has failed or that
+// another one has followed.
 func (l *List) haunted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.roster.ghosts) > 0
+	return l.gossipsToTheDead()
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// msgFarewell is the first byte of the one message that members send each other:
-// u8 msgFarewell | name#boot of the sender.
-const msgFarewell = 1
+// The first byte of the messages that members send each other. Unknown ones are ignored.
+const (
+	msgFarewell = 1 // followed by name#boot of the sender
+	msgAlarm    = 2 // see encodeAlarms; the first release neither sends nor reads it
+)
 
 // gossip is what memberlist calls. All of it runs under memberlist's node lock: none of it may
 // wait, or call memberlist.
@@ -25,7 +27,7 @@ var (
 )
 
 // NotifyJoin, NotifyUpdate and NotifyLeave are about starts of nodes. What that means for
-// members, the roster decides.
+// members, the detector and the roster decide.
 func (g *gossip) NotifyJoin(n *memberlist.Node)   { g.list.see(sightOf(n, true)) }
 func (g *gossip) NotifyUpdate(n *memberlist.Node) { g.list.see(sightOf(n, true)) }
 func (g *gossip) NotifyLeave(n *memberlist.Node)  { g.list.see(sightOf(n, false)) }
@@ -54,15 +56,20 @@ func (g *gossip) NotifyConflict(_, other *memberlist.Node) {
 // NodeMeta is what this node tells of itself; checkSize saw to it that it fits.
 func (g *gossip) NodeMeta(int) []byte { return g.list.ownMeta() }
 
-// NotifyMsg takes a farewell that a member sent to us directly.
+// NotifyMsg takes a farewell or an alarm that a member sent to us directly.
 func (g *gossip) NotifyMsg(b []byte) {
-	if len(b) == 0 || b[0] != msgFarewell {
-		return // of a newer version
+	if len(b) == 0 {
+		return
 	}
-	// Only for the very start of the node that says so: a farewell that was under way while the
-	// node came back must not end its new life.
-	if i, err := incarnationOf(string(b[1:])); err == nil {
-		g.list.hear(i)
+	switch b[0] {
+	case msgFarewell:
+		// Only for the very start of the node that says so: a farewell that was under way while the
+		// node came back must not end its new life.
+		if i, err := incarnationOf(string(b[1:])); err == nil {
+			g.list.hear(i)
+		}
+	case msgAlarm:
+		g.list.alarmed(decodeAlarm(b[1:]))
 	}
 }
 

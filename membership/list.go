@@ -43,7 +43,11 @@ type List struct {
 	writer sync.WaitGroup // the one that writes the log, which memberlist needs to its very end
 	news   chan struct{}  // holds a token when own was changed
 
+	stirred chan struct{} // holds a token when the detector was told something
+
 	rumours atomic.Pointer[rumours] // see Piggyback
+
+	seedProblems atomic.Pointer[string] // see SeedError
 
 	// announcing and ending are held by whoever has sent into them. They are no mutexes
 	// because their holders wait on time, which stands still in a synctest bubble while
@@ -63,6 +67,7 @@ type List struct {
 	closed  bool
 
 	strangers map[process]stranger // nodes of other clusters; guarded by mu
+	detector  *detector            // guarded by mu
 }
 
 // Start joins the gossip. It returns as soon as another node is found, or when the
@@ -95,6 +100,7 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	first := make(chan struct{})
 	l.tasks.Go(func() { s.run(l.ctx, func() { close(first) }) })
 	l.tasks.Go(l.announce)
+	l.tasks.Go(l.monitor)
 	// A first round without an answer is no error: the first node of a cluster is alone.
 	if err := l.firstRound(ctx, first); err != nil {
 		l.Close()
@@ -146,6 +152,8 @@ func newList(cfg Config, w wire) *List {
 		name:       gossipName(self.Name, self.Boot),
 		logs:       newLogs(cfg.Logger),
 		news:       make(chan struct{}, 1),
+		stirred:    make(chan struct{}, 1),
+		detector:   newDetector(incarnation{self.Name, self.Boot}, tunings[cfg.Pace], cmp.Or(cfg.Seed, rand.Uint64())),
 		own:        meta{note: Note{Cluster: cfg.ClusterID}, zone: cfg.Zone, labels: maps.Clone(cfg.Labels)},
 		home:       cfg.ClusterID,
 		strangers:  map[process]stranger{},
@@ -161,7 +169,10 @@ func newList(cfg Config, w wire) *List {
 	l.writer.Go(func() { l.logs.run(l.ctx) })
 	l.port = newPort(w, l.logs)
 	l.port.shuns, l.port.expects = l.shuns, l.expects
+	answered := l.answered
+	l.port.answered.Store(&answered)
 	l.conf = gossipConfig(l.name, tunings[cfg.Pace], l.port, &gossip{l}, l.logs)
+	l.conf.DisableTcpPingsForNode = l.probeMissed
 	return l
 }
 
@@ -399,18 +410,13 @@ func (l *List) end() {
 	l.writer.Wait()
 }
 
-// see takes what memberlist tells of a node, under memberlist's lock.
-func (l *List) see(s sight, err error) {
-	if err != nil {
-		return // NotifyAlive has refused it, with the reason
+// record tells the roster that a node is up or down, with mu held.
+func (l *List) record(s sight, now time.Time) {
+	// Checked again under the lock: this node may have learned its cluster since NotifyAlive.
+	if l.closed || s.process() != l.process() && l.exclude(s, now) != nil {
+		return
 	}
-	l.change(func(r *roster, now time.Time) []Event {
-		// Checked again under the lock: this node may have learned its cluster since NotifyAlive.
-		if s.process() != l.process() && l.exclude(s, now) != nil {
-			return nil
-		}
-		return r.apply(s, now)
-	})
+	l.tell(l.roster.apply(s, now))
 }
 
 // clash takes word of a second node with the name and boot of another.

@@ -43,6 +43,9 @@ type port struct {
 	shuns   func(gossipName string, addr netip.AddrPort) bool
 	expects func(addr netip.AddrPort, met transport.Peer) bool
 
+	// answered is given the answers to the detector's pings.
+	answered atomic.Pointer[func(seq uint32)]
+
 	mu    sync.Mutex // guards conns and ended
 	conns map[*gossipConn]struct{}
 	ended bool
@@ -76,6 +79,10 @@ func (p *port) receive() {
 		case in, open := <-p.wire.Packets():
 			if !open {
 				return
+			}
+			// Before the queue, so that a memberlist that is behind costs no answer. It ignores these.
+			if answered := p.answered.Load(); answered != nil {
+				acksIn(in.Data, *answered)
 			}
 			out := &memberlist.Packet{Buf: in.Data, From: net.UDPAddrFromAddrPort(in.From), Timestamp: in.At}
 			select {

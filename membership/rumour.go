@@ -44,6 +44,9 @@ func (g *gossip) AckPayload() []byte {
 
 // NotifyPingComplete takes the answer to a probe of ours.
 func (g *gossip) NotifyPingComplete(n *memberlist.Node, _ time.Duration, payload []byte) {
+	if i, err := incarnationOf(n.Name); err == nil {
+		g.list.probeAnswered(i)
+	}
 	r := g.list.rumours.Load()
 	if r == nil || len(payload) == 0 {
 		return
