@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -46,8 +47,10 @@ func (v *voter) apply(m *raftpb.Message) error {
 	// known to be applied, and the loop can take the next entries while answers are encoded.
 	v.deliver(responses)
 	var touched sinks
+	now := time.Now()
 	for i := range outs {
 		v.answer(&outs[i], &touched)
+		v.wall.observe(v.engine.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, now)
 	}
 	for _, s := range touched {
 		s.flush()

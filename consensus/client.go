@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
@@ -58,6 +59,7 @@ type Client struct {
 type call struct {
 	id      uint64
 	cmd     []byte
+	issued  time.Time // see issuedAt
 	line    replica.Line
 	query   bool
 	urgent  bool // taken beyond the bounds on what is outstanding
@@ -114,7 +116,7 @@ func (c *Client) Genesis() uint64 {
 }
 
 // Do brings a command to the leader and returns its answer once it is applied: a majority then has
-// it on disk. The same bytes are sent again after every lost stream and change of leader until ctx
+// it on disk. The command is sent again after every lost stream and change of leader until ctx
 // ends, so cmd carries a session and a sequence, or is harmless when it is applied twice.
 //
 // A refusal by the machine is an answer: see the Code of the result. Errors are ErrNoQuorum
@@ -122,12 +124,12 @@ func (c *Client) Genesis() uint64 {
 // calls or 64 MiB of them (commands that renew or give back are taken all the same), ErrInvalid for
 // a command above 2 MiB, ErrClosed.
 func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
-	// Encoded once and before anything else, so that every attempt sends the very same bytes.
+	// Encoded once and before anything else, so that every attempt sends the same command.
 	b := cmd.Encode()
 	if len(b) > maxCommand {
 		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", ErrInvalid, len(b), maxCommand)
 	}
-	return c.send(ctx, &call{cmd: b, line: replica.LineOf(cmd.Op), urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
+	return c.send(ctx, &call{cmd: b, issued: issuedAt(ctx, cmd.Op), line: replica.LineOf(cmd.Op), urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
 }
 
 // urgent commands keep what a node has or give it back. They are taken beyond the

@@ -351,13 +351,13 @@ func appendCalls(b []byte, calls []*call) ([]byte, []*call) {
 	for n < min(len(calls), maxBatch) && calls[n].query == calls[0].query && len(b)-at < frameGoal {
 		k := calls[n]
 		// The first one always goes in, since a command alone is smaller than a frame. 64 bytes
-		// are more than its id and its length take.
+		// are more than its id, its length and its wait take.
 		if n > 0 && len(b)-at+len(k.cmd) > maxFrame-64 {
 			break
 		}
 		// Not one that was withdrawn: its caller has been told that nothing happened.
 		if k.leave() {
-			b = appendItem(b, k.id, k.cmd)
+			b = appendItem(b, k.id, k.outgoing())
 		}
 		n++
 	}

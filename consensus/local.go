@@ -78,7 +78,7 @@ func (l *local) take(calls ...*call) {
 		}
 		// Set before the voter has it: from then on it may be in the log.
 		k.stage.Store(left)
-		batch = append(batch, proposal{sink: l, id: k.id, line: k.line, cmd: k.cmd})
+		batch = append(batch, proposal{sink: l, id: k.id, line: k.line, cmd: k.outgoing()})
 	}
 	if len(batch) > 0 && !l.voter.propose(batch...) {
 		for _, k := range calls {

@@ -208,11 +208,10 @@ func (v *voter) confirm(c confirmed) {
 }
 
 func (v *voter) now() replica.Now {
-	return replica.Now{Mono: v.monotonic(), Wall: time.Now().UnixNano()}
+	// One reading for both: the machine takes a difference between them for time without a leader.
+	now := time.Now()
+	return replica.Now{Mono: uint64(now.Sub(v.epoch)), Wall: now.UnixNano()}
 }
-
-// monotonic is the leader's clock for stamps. Only differences matter.
-func (v *voter) monotonic() uint64 { return uint64(time.Since(v.epoch)) }
 
 // tell answers commands that have no result.
 func tell(batch []proposal, what verdict) {

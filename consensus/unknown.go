@@ -115,7 +115,7 @@ func (c *Client) unknown(k *call, cause error) *UnknownError {
 		// unsure from the start, because the first attempt may be in the log: whatever refuses this
 		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
 		// of room would say so; e has its bytes in memory anyway.
-		again := &call{cmd: k.cmd, line: k.line, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
+		again := &call{cmd: k.cmd, issued: k.issued, line: k.line, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
 		r, err := c.send(ctx, again)
 		if err == nil && r.Code == machine.Stale {
 			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", ErrOutcomeLost))

@@ -90,6 +90,7 @@ type voter struct {
 
 	waiting waiting
 	snap    snapshotter
+	wall    wallMonitor
 
 	seats     atomic.Pointer[seating]
 	heard     atomic.Bool  // something came from a leader

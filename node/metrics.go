@@ -36,6 +36,9 @@ var nodeMetrics = []metric[*Report]{
 
 var stateMetrics = []metric[*State]{
 	{"counter", "clatter_clock_seconds_total", "Cluster time, which stands while there is no quorum.", func(s *State) float64 { return s.Clock.Seconds() }},
+	{"gauge", "clatter_wall_clock_ahead_seconds", "How far the leader's wall clock is ahead of this node's, at least.", func(s *State) float64 { return s.WallClock.Ahead.Seconds() }},
+	{"gauge", "clatter_wall_clock_behind_seconds", "How far the leader's wall clock is behind earlier readings in the log.", func(s *State) float64 { return s.WallClock.Behind.Seconds() }},
+	{"counter", "clatter_wall_clock_jumps_total", "Steps of the leader's wall clock of more than 5 s that no outage explains.", func(s *State) float64 { return float64(s.WallClock.Jumps) }},
 	{"gauge", "clatter_locks", "Locks that somebody has or waits for.", func(s *State) float64 { return float64(s.Locks.Used) }},
 	{"gauge", "clatter_semaphores", "Semaphores that somebody has permits of or waits for.", func(s *State) float64 { return float64(s.Semaphores.Used) }},
 	{"gauge", "clatter_elections", "Elections that somebody leads or stands for.", func(s *State) float64 { return float64(s.Elections.Used) }},
@@ -46,7 +49,7 @@ var queueMetrics = []metric[*QueueReport]{
 	{"counter", "clatter_queue_succeeded_total", "Tasks of a durable queue that were ever done or discarded.", func(q *QueueReport) float64 { return float64(q.Succeeded) }},
 	{"counter", "clatter_queue_failed_total", "Tasks that were ever dead or cancelled.", func(q *QueueReport) float64 { return float64(q.Failed) }},
 	{"gauge", "clatter_queue_paused", "1 while the queue is paused.", func(q *QueueReport) float64 { return truth(q.Paused) }},
-	{"gauge", "clatter_queue_oldest_ready_seconds", "Since the submit of the ready task that has waited the longest.", func(q *QueueReport) float64 { return q.Oldest.Seconds() }},
+	{"gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q *QueueReport) float64 { return q.Oldest.Seconds() }},
 }
 
 // metrics writes a report in the text format of Prometheus 0.0.4.

@@ -40,6 +40,7 @@ type Report struct {
 type State struct {
 	Stale      bool                   `json:"stale"`    // there is no quorum in reach: so it was before, and may be no more
 	Clock      time.Duration          `json:"clock_ns"` // cluster time
+	WallClock  WallClockReport        `json:"wall_clock"`
 	Locks      Excerpt[lock.Info]     `json:"locks"`
 	Semaphores Excerpt[lock.Info]     `json:"semaphores"`
 	Elections  Excerpt[election.Info] `json:"elections"`
@@ -67,7 +68,7 @@ type QueueReport struct {
 	Succeeded int           `json:"succeeded"` // ever done or discarded
 	Failed    int           `json:"failed"`    // ever dead or cancelled
 	Paused    bool          `json:"paused"`
-	Oldest    time.Duration `json:"oldest_ns"` // since the submit of the ready task that has waited the longest
+	Oldest    time.Duration `json:"oldest_ns"` // longest time that a task has been ready
 }
 
 const (
@@ -150,9 +151,10 @@ func (n *Node) state(ctx context.Context, age time.Duration) (*State, error) {
 // spaces.
 func stateOf(all *machine.Summary) *State {
 	s := &State{
-		Clock:    time.Duration(all.Clock),
-		Sessions: excerpt(all.Sessions, 0, all.Nearest, session.InfoOf),
-		Queues:   excerpt(all.Queues, 0, all.Busiest, queueOf),
+		Clock:     time.Duration(all.Clock),
+		WallClock: wallClockOf(&all.Wall, time.Now()),
+		Sessions:  excerpt(all.Sessions, 0, all.Nearest, session.InfoOf),
+		Queues:    excerpt(all.Queues, 0, all.Busiest, queueOf),
 	}
 	for i := range all.Names {
 		switch n := &all.Names[i]; machine.Space(i + 1) {

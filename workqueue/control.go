@@ -277,7 +277,7 @@ type Stats struct {
 
 	// Of durable queues.
 	Paused    bool
-	Oldest    time.Duration // since the submit of the ready task that has waited the longest
+	Oldest    time.Duration // longest time that a task has been ready; delays and waits for other tasks do not count
 	Schedules []CronInfo    // see Cron
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -133,6 +133,7 @@ func (d *durable) cancel(ctx context.Context, id TaskID, reason string) error {
 type submission struct {
 	queue *durable
 	tasks []machine.TaskSpec
+	made  time.Time // the delays and deadlines of tasks count from it
 	size  int
 	once  machine.OnceKey // flies alone then
 	done  chan struct{}   // closed: what follows is final
@@ -165,16 +166,15 @@ const (
 )
 
 // submit leaves the tasks in the outbox and waits until a flight has taken them along. Delays and
-// deadlines are lengths from here on and begin with the commit, so that a task may come later than
-// it was to by what it has waited, and never earlier.
+// deadlines are durations from here on, shortened by the time that the command waits on this node.
 func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]TaskID, error) {
 	if ctx.Err() != nil {
 		return nil, consensus.NothingDone(context.Cause(ctx))
 	}
 	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]machine.TaskSpec, len(specs)), once: named(d.queue, once, specs)}
-	now := time.Now()
+	s.made = time.Now()
 	for i := range specs {
-		s.tasks[i] = specs[i].ledger(now)
+		s.tasks[i] = specs[i].ledger(s.made)
 		s.size += len(specs[i].payload) + taskBytes
 	}
 	d.mu.Lock()
@@ -315,18 +315,16 @@ func (d *durable) board() *flight {
 // fly sends submissions as one command and tells each its part of the answer. A
 // full queue refuses the whole command: halves of it may still fit.
 func (d *durable) fly(f *flight, subs []*submission) {
-	parts := make([][]machine.TaskSpec, len(subs))
-	for i, s := range subs {
-		parts[i] = s.tasks
-	}
-	all := machine.Submit{Queue: d.queue, Tasks: slices.Concat(parts...)}
+	now := time.Now()
+	all := machine.Submit{Queue: d.queue, Tasks: tasksAt(subs, now)}
+	ctx := issued.With(f.ctx, now)
 	err := d.settings(f.ctx, false)
 	var res machine.Result
 	if err == nil {
-		res, err = d.engine.ledger.DoOnce(f.ctx, subs[0].once, machine.OpSubmit, &all)
+		res, err = d.engine.ledger.DoOnce(ctx, subs[0].once, machine.OpSubmit, &all)
 		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) {
 			// The session had ended before any copy came: nothing has happened. A new one is opened.
-			res, err = d.engine.ledger.DoOnce(f.ctx, subs[0].once, machine.OpSubmit, &all)
+			res, err = d.engine.ledger.DoOnce(ctx, subs[0].once, machine.OpSubmit, &all)
 		}
 	} else if f.ctx.Err() != nil { // the settings may have been made, the tasks were not sent
 		err = d.engine.ledger.Unserved(f.ctx)
@@ -350,6 +348,23 @@ func (d *durable) fly(f *flight, subs []*submission) {
 		first += len(s.tasks)
 		close(s.done)
 	}
+}
+
+// tasksAt returns the tasks of submissions with their delays and deadlines counted from now.
+func tasksAt(subs []*submission, now time.Time) []machine.TaskSpec {
+	n := 0
+	for _, s := range subs {
+		n += len(s.tasks)
+	}
+	all := make([]machine.TaskSpec, 0, n)
+	for _, s := range subs {
+		waited := uint64(now.Sub(s.made))
+		for i := range s.tasks {
+			all = append(all, s.tasks[i])
+			all[len(all)-1].Elapse(waited)
+		}
+	}
+	return all
 }
 
 func submitted(res machine.Result, want int) (a machine.SubmitAnswer, err error) {

@@ -190,11 +190,11 @@ func Delay(d time.Duration) TaskOption {
 	return func(s *spec) { s.at, s.hasty = time.Now().Add(d), d < 0 }
 }
 
-// At keeps the task from starting before t, by this node's clock.
+// At keeps the task from starting before t, by this node's clock. An outage does not move it.
 func At(t time.Time) TaskOption { return func(s *spec) { s.at = t } }
 
 // Deadline keeps the task from being given to a node after t, by this node's clock: it is dead
-// then. The way to t begins with the commit: a Submit that had to wait for a quorum moves it.
+// then, also if t passes during an outage or while Submit waits for a quorum.
 func Deadline(t time.Time) TaskOption { return func(s *spec) { s.deadline = t } }
 
 // Priority is 0 to 9, higher goes first; default 0. Durable queues only.

@@ -1,9 +1,12 @@
 package kv
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -12,6 +15,9 @@ import (
 type Submission struct {
 	Queue string
 	Task  machine.TaskSpec
+
+	made time.Time // the delay and the deadline of Task count from it
+
 	// Taken hears the task's id when the transaction has committed; it may be called again.
 	Taken func(machine.TaskID)
 	// Refused makes an error of the queue's answer if that is why the transaction did nothing.
@@ -20,7 +26,10 @@ type Submission struct {
 
 // Submit adds a task to what the transaction commits: it is submitted when that is, and not
 // otherwise.
-func (tx *Tx) Submit(s Submission) { tx.tasks = append(tx.tasks, s) }
+func (tx *Tx) Submit(s Submission) {
+	s.made = time.Now()
+	tx.tasks = append(tx.tasks, s)
+}
 
 // tasks are what a transaction submits.
 type tasks []Submission
@@ -36,10 +45,19 @@ func (all tasks) build(txn *machine.Txn) (size int) {
 			places[s.Queue] = i
 			txn.Submits = append(txn.Submits, machine.Submit{Queue: s.Queue})
 		}
+		s.Task.Elapse(uint64(all[len(all)-1].made.Sub(s.made)))
 		txn.Submits[i].Tasks = append(txn.Submits[i].Tasks, s.Task)
 		size += len(s.Task.Payload)
 	}
 	return size
+}
+
+// issue marks ctx with the moment from which build counts delays and deadlines.
+func (all tasks) issue(ctx context.Context) context.Context {
+	if len(all) == 0 {
+		return ctx
+	}
+	return issued.With(ctx, all[len(all)-1].made)
 }
 
 // taken tells each its id. A transaction with a OnceKey may be answered with what an earlier

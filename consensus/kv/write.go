@@ -75,11 +75,20 @@ func Ephemeral(s *session.Session) PutOption {
 // TTL deletes the key after d of cluster time, which stands still while nobody leads. A
 // later Put without a TTL lets the key stay.
 func TTL(d time.Duration) PutOption {
-	return putOption(func(w *write) {
-		if w.op.TTL = uint64(d); d <= 0 {
-			w.refuse(consensus.ErrInvalid, "a TTL of %v: it must be longer than 0", d)
-		}
-	})
+	return putOption(func(w *write) { w.lifetime("TTL", d, false) })
+}
+
+// Retain is [TTL] in real time: outages count, and so does the age of a restored backup. It follows
+// the leader's wall clock, so use it for stored results and caches, and never for leases. Below
+// cluster version 2 it is the same as TTL.
+func Retain(d time.Duration) PutOption {
+	return putOption(func(w *write) { w.lifetime("Retain", d, true) })
+}
+
+func (w *write) lifetime(option string, d time.Duration, realTime bool) {
+	if w.op.TTL, w.op.RealTime = uint64(d), realTime; d <= 0 {
+		w.refuse(consensus.ErrInvalid, "a %s of %v: it must be longer than 0", option, d)
+	}
 }
 
 // Guard lets the write happen only while the hold or leadership, one of this node, is
@@ -258,7 +267,7 @@ func send[T any](ctx context.Context, k *KV, r request, txn *machine.Txn, give f
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", r.what(), err)
 	}
-	res, err := s.DoOnce(ctx, key, machine.OpTxn, txn)
+	res, err := s.DoOnce(r.tasks.issue(ctx), key, machine.OpTxn, txn)
 	if err != nil {
 		kept := r // or every request would be on the heap for the few that are asked for again
 		session.OnRetry(err, func(res machine.Result) (T, error) { return judge(&kept, txn, res, give) })

@@ -160,7 +160,7 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 	}
 	if broken != nil {
 		t.orphan(a, x, broken, broken.place)
-	} else if a.waited > 0 && x.late(a) { // its deadline passed while the command waited
+	} else if a.lateOnArrival(spec) {
 		t.conclude(a, x, dead, "deadline", nil)
 	}
 	return x

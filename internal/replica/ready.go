@@ -12,7 +12,7 @@ import (
 // was sent.
 type Now struct {
 	Mono uint64 // ns on a monotonic clock; only differences count
-	Wall int64  // Unix ns, for schedules only
+	Wall int64  // Unix ns; no lease depends on it
 }
 
 // Work is what one turn asks the shell to do. Its slices are the shell's.
