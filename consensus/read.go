@@ -15,6 +15,8 @@ type reading struct {
 	query *machine.Query
 	look  func(*machine.Machine) // instead of query; the machine does not change while it runs
 	done  chan error             // with look: gets nil after it, or why it was not called; one deep
+
+	caller context.Context // with look: once it has ended, look is not called
 }
 
 // confirmed is the answer to one round: the state at index is current enough for
@@ -68,7 +70,7 @@ func (v *voter) reader(ctx context.Context) {
 		switch {
 		case current:
 			v.fresh.Store(&began)
-			v.runReadings(batch)
+			v.runReadings(ctx, batch)
 		case v.quiet.Load() || v.deaf.Load():
 			sendAway(batch)
 		default: // a lost round: its readings stay for the next one
@@ -186,21 +188,44 @@ func (v *voter) awaitApplied(ctx context.Context, index uint64, look *time.Timer
 	return true
 }
 
-// runReadings answers a batch. Nothing is applied meanwhile, so that a look must be short.
-func (v *voter) runReadings(batch []*reading) {
-	// All readings of a batch see one state.
+// The machine is released after this many readings or this much time, whichever comes first.
+const (
+	sliceReadings = 64
+	sliceTime     = time.Millisecond
+)
+
+// runReadings answers a batch in slices, between which entries can be applied. Any later state is
+// current enough, too. It drops the rest of the batch when ctx ends.
+func (v *voter) runReadings(ctx context.Context, batch []*reading) {
+	for len(batch) > 0 && ctx.Err() == nil {
+		n := v.runSlice(batch)
+		flushAll(batch[:n])
+		batch = batch[n:]
+	}
+}
+
+// runSlice answers the first n readings, at least one. Nothing is applied meanwhile, so a look must
+// be short.
+func (v *voter) runSlice(batch []*reading) (n int) {
 	v.mu.RLock()
+	defer v.mu.RUnlock()
+	began := time.Now()
 	for _, r := range batch {
-		if r.look != nil {
+		switch {
+		case r.look == nil:
+			answer := v.machine.Query(r.query)
+			r.sink.answer(r.id, answered, &answer)
+		case r.caller.Err() != nil:
+			r.done <- r.caller.Err()
+		default:
 			r.look(v.machine)
 			r.done <- nil
-			continue
 		}
-		answer := v.machine.Query(r.query)
-		r.sink.answer(r.id, answered, &answer)
+		if n++; n == sliceReadings || time.Since(began) >= sliceTime {
+			break
+		}
 	}
-	v.mu.RUnlock()
-	flushAll(batch)
+	return n
 }
 
 // sendAway has readings made elsewhere: this replica is silent until its disk answers.
@@ -237,7 +262,7 @@ func (v *voter) look(ctx context.Context, fn func(*machine.Machine)) error {
 	if v.quiet.Load() || v.deaf.Load() {
 		return errStopped
 	}
-	r := &reading{look: fn, done: make(chan error, 1)}
+	r := &reading{caller: ctx, look: fn, done: make(chan error, 1)}
 	if !v.reads.put(r) {
 		return ErrOverloaded
 	}
