@@ -1,8 +1,6 @@
 package node
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -45,8 +43,8 @@ const (
 	restoreLease = time.Minute
 )
 
-// BackupError says why something is no backup that can be restored: it is cut off, damaged,
-// of another format, or no backup at all. Nothing was sent. It Is [consensus.ErrInvalid].
+// BackupError says why something is no backup that can be restored: it is truncated, damaged,
+// followed by other data, of another format, or no backup at all. Nothing was sent. It Is [consensus.ErrInvalid].
 type BackupError struct{ Reason string }
 
 // Error says what is wrong.
@@ -111,43 +109,6 @@ func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte
 	return err
 }
 
-// readBackup returns the state in a backup. What is wrong with the backup is a *BackupError,
-// other errors are those of r.
-func readBackup(r io.Reader) ([]byte, error) {
-	in := bufio.NewReaderSize(r, maxBackupHead)
-	// A first line that is cut off or too long is no error yet: what there is of it shows better
-	// whether this is a backup at all.
-	line, err := in.ReadSlice('\n')
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, bufio.ErrBufferFull) {
-		return nil, err
-	}
-	text, ours := bytes.CutPrefix(line, []byte(backupMagic))
-	if !ours {
-		return nil, &BackupError{fmt.Sprintf("it begins with %.40q and not with %q", line, backupMagic)}
-	}
-	var head backupHead
-	if err := json.Unmarshal(text, &head); err != nil || head.Bytes <= 0 || head.Bytes > maxBackup {
-		return nil, &BackupError{fmt.Sprintf("its first line is damaged, or it has more than %d bytes: %.200q", int64(maxBackup), text)}
-	}
-	sum := sha256.New()
-	sum.Write(line)
-	var state bytes.Buffer // grows with what comes: the length is only a claim
-	n, err := io.CopyN(io.MultiWriter(&state, sum), in, head.Bytes)
-	want := make([]byte, sha256.Size)
-	if err == nil {
-		_, err = io.ReadFull(in, want)
-	}
-	switch {
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, &BackupError{fmt.Sprintf("it ends after %d of %d bytes, or in its checksum", n, head.Bytes)}
-	case err != nil:
-		return nil, err
-	case !bytes.Equal(want, sum.Sum(nil)):
-		return nil, &BackupError{fmt.Sprintf("the checksum of its %d bytes is another", head.Bytes)}
-	}
-	return state.Bytes(), nil
-}
-
 // Restore brings what [Admin.Snapshot] has written to r into this cluster, which may be the
 // same or another one, in the place of what there is: all at one moment, on all nodes. What
 // was written since the backup is gone, keys that are younger are deleted.
@@ -173,6 +134,7 @@ func readBackup(r io.Reader) ([]byte, error) {
 // Other clusters are not asked. Stop the one that the backup is of before this one takes over
 // its work: its locks would be given twice.
 //
+// r must hold exactly one backup, plain or compressed with gzip, and is read until io.EOF.
 // The backup is checked first, whole, which takes about four times its size in memory here.
 // Then it goes through the log, and until the last piece has come nothing has changed: a
 // change of leader costs a moment, a longer cut makes it begin again. With the last piece each

@@ -2,7 +2,9 @@ package node
 
 import (
 	"bytes"
+	"compress/gzip"
 	"crypto/sha256"
+	"io"
 	"path/filepath"
 	"testing"
 
@@ -54,6 +56,8 @@ func FuzzBackup(f *testing.F) {
 	f.Add([]byte(backupMagic+`{"bytes":17179869184}`+"\n"), true)
 	f.Add([]byte(backupMagic+`{"bytes":-1}`+"\n"), true)
 	f.Add([]byte("\n"), false)
+	f.Add(gzipOf(f, whole.Bytes()), false)
+	f.Add([]byte(gzipMagic+"\x08\x04\x00\x00\x00\x00\x00\x00\xff\xff"), false)
 	f.Fuzz(func(t *testing.T, b []byte, sealed bool) {
 		if sealed {
 			sum := sha256.Sum256(b)
@@ -61,7 +65,14 @@ func FuzzBackup(f *testing.F) {
 		}
 		var state []byte
 		var err error
-		hostile.Bounded(t, len(b), func() { state, err = readBackup(bytes.NewReader(b)) })
+		input, size := b, len(b)
+		if z, err := gzip.NewReader(bytes.NewReader(input)); err == nil {
+			b, _ = io.ReadAll(z) // as much as can be decompressed
+		}
+		if bytes.HasPrefix(input, []byte(gzipMagic)) {
+			size += len(b) + 1<<10 // the decompressor has a window, and a header field of up to 64 KiB
+		}
+		hostile.Bounded(t, size, func() { state, err = readBackup(bytes.NewReader(input)) })
 		if err != nil {
 			require.IsType(t, &BackupError{}, err)
 			return
@@ -69,6 +80,6 @@ func FuzzBackup(f *testing.F) {
 		at := bytes.IndexByte(b, '\n') + 1
 		require.Equal(t, b[at:at+len(state)], state)
 		sum := sha256.Sum256(b[:at+len(state)])
-		require.Equal(t, sum[:], b[at+len(state):][:len(sum)])
+		require.Equal(t, sum[:], b[at+len(state):])
 	})
 }

@@ -1,0 +1,234 @@
+package node
+
+import (
+	"bufio"
+	"bytes"
+	"compress/flate"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	gzipMagic = "\x1f\x8b"
+
+	textAdvice = "a backup is binary, so copy it again without a text conversion, a terminal or a PowerShell redirection"
+)
+
+// readBackup returns the state in a backup, which may be compressed with gzip. It reads r to its
+// end. What is wrong with the backup is a *BackupError, other errors are those of r.
+func readBackup(r io.Reader) ([]byte, error) {
+	in := bufio.NewReaderSize(r, maxBackupHead)
+	start, err := peek(in, len(gzipMagic))
+	if err != nil {
+		return nil, err
+	}
+	compressed := string(start) == gzipMagic
+	if compressed {
+		in = bufio.NewReaderSize(&gunzip{in: in}, maxBackupHead)
+	}
+	line, head, err := readBackupHead(in, compressed)
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.New()
+	sum.Write(line)
+	var state bytes.Buffer // grows with what comes: the length is only a claim
+	n, err := io.CopyN(io.MultiWriter(&state, sum), in, head.Bytes)
+	want := make([]byte, sha256.Size)
+	if err == nil {
+		_, err = io.ReadFull(in, want)
+	}
+	switch {
+	case endsEarly(err) && n < head.Bytes:
+		return nil, &BackupError{fmt.Sprintf("it is truncated: it ends after %d of %d bytes", n, head.Bytes)}
+	case endsEarly(err):
+		return nil, &BackupError{"it is truncated: it ends in its checksum"}
+	case err != nil:
+		return nil, err
+	}
+	rest, err := peek(in, len(backupMagic)+16)
+	switch intact := bytes.Equal(want, sum.Sum(nil)); {
+	case err != nil:
+		return nil, err
+	case !intact && len(rest) > 0:
+		return nil, &BackupError{fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s", head.Bytes, textAdvice)}
+	case !intact:
+		return nil, &BackupError{fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes)}
+	case len(rest) > 0:
+		return nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
+	}
+	return state.Bytes(), nil
+}
+
+// readBackupHead reads the first line.
+func readBackupHead(in *bufio.Reader, compressed bool) (line []byte, head backupHead, err error) {
+	start, err := peek(in, maxBackupHead)
+	if err != nil {
+		return nil, head, err
+	}
+	if !bytes.HasPrefix(start, []byte(backupMagic)) {
+		reason := notABackup(start)
+		if compressed {
+			reason = "after gzip decompression, " + reason
+		}
+		return nil, head, &BackupError{reason}
+	}
+	end := bytes.IndexAny(start, "\r\n")
+	switch {
+	case end < 0 && len(start) < maxBackupHead:
+		return nil, head, &BackupError{"it is truncated: it ends in its first line"}
+	case end < 0:
+		return nil, head, &BackupError{fmt.Sprintf("its first line is longer than %d bytes", maxBackupHead)}
+	case start[end] == '\r':
+		return nil, head, &BackupError{"its line endings were converted to CRLF or CR; " + textAdvice}
+	}
+	line = bytes.Clone(start[:end+1])
+	text := line[len(backupMagic):]
+	if err := json.Unmarshal(text, &head); err != nil || head.Bytes <= 0 || head.Bytes > maxBackup {
+		return nil, head, &BackupError{fmt.Sprintf("its first line is damaged, or it has more than %d bytes: %s", int64(maxBackup), display.Quote(string(text)))}
+	}
+	_, err = in.Discard(len(line))
+	return line, head, err
+}
+
+// peek returns the next n bytes, or fewer at the end of the input.
+func peek(in *bufio.Reader, n int) ([]byte, error) {
+	b, err := in.Peek(n)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return b, err
+}
+
+func endsEarly(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+
+// trailingData describes what follows a valid backup of the given size.
+func trailingData(rest []byte, size int64) error {
+	if bytes.Contains(rest, []byte(backupMagic)) || bytes.HasPrefix(rest, []byte(gzipMagic)) {
+		return &BackupError{fmt.Sprintf("it has trailing data: a second backup follows the first, which has %d bytes; restore from a file that holds only one", size)}
+	}
+	return &BackupError{fmt.Sprintf("it has trailing data, starting with %.16q, after a valid backup of %d bytes; cut it to that length", rest, size)}
+}
+
+// foreignFormats are what a backup may have been packed or converted into, by their signatures.
+var foreignFormats = []struct {
+	at                  int
+	magic, what, remedy string
+}{
+	{257, "ustar", "a tar archive", "extract the backup first"},
+	{0, "PK\x03\x04", "a zip archive", "extract the backup first"},
+	{0, "7z\xbc\xaf\x27\x1c", "a 7z archive", "extract the backup first"},
+	{0, "Rar!\x1a\x07", "a RAR archive", "extract the backup first"},
+	{0, gzipMagic, "compressed with gzip", "decompress it first"},
+	{0, "\x28\xb5\x2f\xfd", "compressed with zstd", "decompress it first"},
+	{0, "\x50\x2a\x4d\x18", "compressed with zstd", "decompress it first"}, // pzstd starts with a skippable frame
+	{0, "\xfd7zXZ\x00", "compressed with xz", "decompress it first"},
+	{0, "\x5d\x00\x00", "compressed with lzma", "decompress it first"},
+	{0, "BZh", "compressed with bzip2", "decompress it first"},
+	{0, "\x04\x22\x4d\x18", "compressed with lz4", "decompress it first"},
+	{0, "LZIP", "compressed with lzip", "decompress it first"},
+	{0, "\x89LZO", "compressed with lzop", "decompress it first"},
+	{0, "\xff\x06\x00\x00", "compressed with Snappy or S2", "decompress it first"},
+	{0, "\x1f\x9d", "compressed with compress (.Z)", "decompress it first"},
+	{0, "\x78\x01", "compressed with zlib", "decompress it first"},
+	{0, "\x78\x5e", "compressed with zlib", "decompress it first"},
+	{0, "\x78\x9c", "compressed with zlib", "decompress it first"},
+	{0, "\x78\xda", "compressed with zlib", "decompress it first"},
+	{0, "age-encryption.org/", "encrypted with age", "decrypt it first"},
+	{0, "-----BEGIN AGE", "encrypted with age", "decrypt it first"},
+	{0, "-----BEGIN PGP", "encrypted with PGP", "decrypt it first"},
+	{0, "Salted__", "encrypted with OpenSSL", "decrypt it first"},
+	{0, "Y2xhdHRlciBiYWNrdXAg", "encoded in base64", "decode it first"},
+	{0, "H4sI", "encoded in base64", "decode it first"}, // of gzip
+	{0, "\xef\xbb\xbf", "text with a UTF-8 byte order mark", textAdvice},
+	{0, "\x1f\xef\xbf\xbd", "a gzip file that was converted to UTF-8 text", textAdvice},
+	{0, "\xff\xfe", "UTF-16 text", textAdvice},
+	{0, "\xfe\xff", "UTF-16 text", textAdvice},
+	{0, "c\x00l\x00a\x00", "UTF-16 text", textAdvice},
+	{0, "\x00c\x00l\x00a", "UTF-16 text", textAdvice},
+}
+
+// notABackup says what an input is that does not start with backupMagic.
+func notABackup(start []byte) string {
+	text := string(start)
+	switch {
+	case text == "":
+		return "it is empty"
+	case strings.HasPrefix(backupMagic, text):
+		return "it is truncated: it ends in its first line"
+	}
+	for _, f := range foreignFormats {
+		if len(text) >= f.at && strings.HasPrefix(text[f.at:], f.magic) {
+			return "it is " + f.what + "; " + f.remedy
+		}
+	}
+	if at := strings.Index(text, backupMagic); at > 0 {
+		return fmt.Sprintf("%d bytes of other data, starting with %.40q, precede the backup; remove them", at, text[:at])
+	}
+	line, _, _ := strings.Cut(text, "\n")
+	return fmt.Sprintf("it begins with %.40q and not with %q", line, backupMagic)
+}
+
+// gunzip decompresses a gzip file of any number of members. Its errors are a *BackupError for a
+// damaged file, and otherwise those of in.
+type gunzip struct {
+	in       *bufio.Reader
+	member   gzip.Reader
+	inMember bool
+}
+
+func (g *gunzip) Read(b []byte) (int, error) {
+	for {
+		if !g.inMember {
+			if err := g.nextMember(); err != nil {
+				return 0, err
+			}
+		}
+		n, err := g.member.Read(b)
+		if errors.Is(err, io.EOF) {
+			g.inMember, err = false, nil
+		}
+		if n > 0 || err != nil || len(b) == 0 {
+			return n, gzipError(err)
+		}
+	}
+}
+
+// nextMember starts the next member, or returns io.EOF. gzip.Reader would do that by itself, but
+// reports trailing data as a truncated file or a bad header.
+func (g *gunzip) nextMember() error {
+	next, err := peek(g.in, 16)
+	switch {
+	case err != nil:
+		return err
+	case len(next) == 0:
+		return io.EOF
+	case !bytes.HasPrefix(next, []byte(gzipMagic)):
+		return &BackupError{fmt.Sprintf("it has trailing data, starting with %q, after the end of its gzip stream", next)}
+	}
+	if err := g.member.Reset(g.in); err != nil {
+		return gzipError(err)
+	}
+	g.member.Multistream(false)
+	g.inMember = true
+	return nil
+}
+
+// gzipError turns an error that is the fault of the file into a *BackupError.
+func gzipError(err error) error {
+	_, corrupt := errors.AsType[flate.CorruptInputError](err)
+	switch {
+	case endsEarly(err):
+		return &BackupError{"it is a truncated gzip file"}
+	case corrupt || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum):
+		return &BackupError{"it is a damaged gzip file: " + err.Error()}
+	}
+	return err
+}
