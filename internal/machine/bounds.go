@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/version"
+
 // Bounds are what the tables of the machine hold at most, so that no caller, by mistake or
 // by malice, can fill the memory of every node. Beyond one a command is answered Full and
 // changes nothing; commands that only end something are let through at any time, because a
@@ -54,6 +56,11 @@ type Bounds struct {
 
 	Limiters uint64 // names of limiters that were ever used
 	Buckets  uint64 // their keys of which something was taken that has not come back, and leases of such
+
+	// From version 2 on. These evict the oldest finished tasks and refuse nothing; see resultPool.
+	Dead    uint64 // dead letters kept by a queue, which do not count against Finished and Kept
+	AllKept uint64 // bytes of the finished tasks of all queues but the dead, and taskRoom for each
+	AllDead uint64 // likewise of the dead letters
 }
 
 // defaultBounds are far above what the programs that this is made for need. They stop mistakes,
@@ -69,13 +76,21 @@ var defaultBounds = Bounds{
 	Pending: 1 << 30, Finished: 100_000, Kept: 256 << 20, Claimed: 16 << 20,
 	Ledger: 4 << 30, Queues: 10_000, Uniques: 2_000_000, Workers: 1_000_000, Blames: 1_000, Crons: 10_000,
 	Backup: 8 << 30, Limiters: 10_000, Buckets: 1_000_000,
+	Dead: 100_000, AllKept: 256 << 20, AllDead: 256 << 20,
 }
 
 func (b *Bounds) fields(k *coder) {
-	for _, v := range b.all() {
+	all := b.all()
+	if !k.has(version.Second) {
+		all = all[:firstBounds]
+	}
+	for _, v := range all {
 		k.u64(v)
 	}
 }
+
+// firstBounds is how many bounds cluster version 1 has.
+const firstBounds = 33
 
 // all is the bounds in the order of the message, which only grows at its end.
 func (b *Bounds) all() []*uint64 {
@@ -85,6 +100,7 @@ func (b *Bounds) all() []*uint64 {
 		&b.AllAnswers, &b.Keys, &b.KeyBytes, &b.Dirs, &b.Counters, &b.Blocks, &b.Requests, &b.RequestBytes,
 		&b.Ledger, &b.Queues, &b.Uniques, &b.Workers, &b.Blames, &b.Crons,
 		&b.Fences, &b.Runs, &b.Backup, &b.Claimed, &b.Limiters, &b.Buckets,
+		&b.Dead, &b.AllKept, &b.AllDead,
 	}
 }
 
@@ -114,7 +130,9 @@ func (m *Machine) bound(c *Bounds) Result {
 	}
 	m.history.trim()
 	m.tasks.feedAll()
-	return Result{Body: Encode(&m.limit)}
+	k := coder{version: m.version}
+	m.limit.fields(&k)
+	return Result{Body: k.b}
 }
 
 // full refuses for want of room, and says where.

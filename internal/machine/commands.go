@@ -279,7 +279,7 @@ func (m *IDBlock) fields(k *coder) { k.str(&m.Name); k.u64(&m.Size) }
 type QueueSettings struct {
 	Queue     string
 	MaxReady  uint64 // tasks not started, delayed ones included: Submit beyond it is Full; 0 is 1 000 000
-	Retention uint64 // ns of cluster time a finished task is kept, at most 100 000 of them; 0 is one hour
+	Retention uint64 // ns of real time a finished task is kept, at most 100 000 of them; 0 is one hour
 
 	// MaxRunning is how many tasks run at a time, cluster-wide; 0 is no cap.
 	MaxRunning uint64
@@ -291,6 +291,10 @@ type QueueSettings struct {
 
 	Every uint64 // ns of cluster time between two starts, on average and cluster-wide; 0 is no bound
 	Burst uint64 // starts that may come at once after a pause; 0 is 1
+
+	// DeadRetention is how many ns of real time a dead task is kept; 0 is 14 days, or Retention if
+	// that is longer. From version 2 on.
+	DeadRetention uint64
 }
 
 func (m *QueueSettings) fields(k *coder) {
@@ -301,6 +305,9 @@ func (m *QueueSettings) fields(k *coder) {
 	k.u64(&m.MaxCrashes)
 	k.u64(&m.Every)
 	k.u64(&m.Burst)
+	if k.has(version.Second) {
+		k.u64(&m.DeadRetention)
+	}
 }
 
 // Submit puts tasks in a queue. The answer's Body is a SubmitAnswer. All are taken or
@@ -315,12 +322,12 @@ func (m *Submit) fields(k *coder) { k.str(&m.Queue); list(k, &m.Tasks) }
 // TaskSpec is one task to submit.
 type TaskSpec struct {
 	Payload  []byte // at most 1 MiB
-	Delay    uint64 // ns of cluster time until it is ready
+	Delay    uint64 // ns of real time until it is ready
 	Priority uint8  // 0 to 9; higher first
-	Deadline uint64 // ns of cluster time from the submit after which it is not started any more; 0 never
+	Deadline uint64 // ns of real time from the submit after which it is not started any more; 0 never
 
 	// Unique is a key that one task of the queue has at a time; "" is none. It is taken for
-	// Window, ns of cluster time, and with a Window of 0 until the task has ended. The dead
+	// Window, ns of real time, and with a Window of 0 until the task has ended. The dead
 	// and the cancelled free it at once, so that the work can be submitted again.
 	Unique string
 	Window uint64
@@ -395,7 +402,7 @@ type Assigned struct {
 	Priority   uint8
 	OrderKey   string
 	Submitted  int64  // the leader's wall clock at the submit, Unix ns
-	Deadline   uint64 // cluster time; 0 none
+	Deadline   uint64 // real time; 0 none
 	Checkpoint []byte
 	Payload    []byte
 	Lost       uint64 // attempts before this one that ended with their worker, not by it
@@ -431,9 +438,16 @@ func (m *Assigned) fields(k *coder) {
 type CancelTask struct {
 	ID     TaskID
 	Reason string
+	Queue  string // a task of another queue is NotFound; "" is any. From version 2 on
 }
 
-func (m *CancelTask) fields(k *coder) { k.u64((*uint64)(&m.ID)); k.str(&m.Reason) }
+func (m *CancelTask) fields(k *coder) {
+	k.u64((*uint64)(&m.ID))
+	k.str(&m.Reason)
+	if k.has(version.Second) {
+		k.str(&m.Queue)
+	}
+}
 
 // TaskResult is the Body of EventTask and of the answer of QueryTask.
 type TaskResult struct {

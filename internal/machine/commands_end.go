@@ -33,7 +33,7 @@ type End struct {
 	ID         TaskID
 	Claim      Token
 	How        TaskEnd
-	Delay      uint64 // ns of cluster time, for EndRetry and EndRelease
+	Delay      uint64 // ns of real time, for EndRetry and EndRelease
 	Err        string // what is beyond 4 KiB is cut
 	Result     []byte // at most 1 MiB
 	Checkpoint []byte // at most 256 KiB: the next attempt begins with it, if there is one

@@ -59,9 +59,20 @@ func (m *Sweep) fields(k *coder) {
 type SweepAnswer struct {
 	Done uint64
 	Next TaskID
+
+	// From version 2 on.
+	Skipped uint64 // dead tasks that were not redriven because of a unique key
+	NoQueue bool   // there is no such queue
 }
 
-func (m *SweepAnswer) fields(k *coder) { k.u64(&m.Done); k.u64((*uint64)(&m.Next)) }
+func (m *SweepAnswer) fields(k *coder) {
+	k.u64(&m.Done)
+	k.u64((*uint64)(&m.Next))
+	if k.has(version.Second) {
+		k.u64(&m.Skipped)
+		k.flag(&m.NoQueue)
+	}
+}
 
 // Cron makes tasks of the ticks of a schedule, each tick once, whoever asks. Where there is no
 // room for all, the first of them are taken, up to Last of the answer. With New and no

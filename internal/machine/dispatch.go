@@ -167,6 +167,8 @@ func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 		return with(in, func(c *CancelTask) Result { return m.tasks.cancel(a, s, c) })
 	case OpPause:
 		return with(in, m.tasks.pause)
+	case OpDeleteQueue:
+		return with(in, func(c *DeleteQueue) Result { return m.tasks.deleteQueue(a, c) })
 	case OpSweep:
 		return with(in, func(c *Sweep) Result { return m.tasks.sweep(a, c) })
 	case OpCron:

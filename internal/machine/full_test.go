@@ -84,6 +84,7 @@ func TestAFullTableOfAnswersLetsEndsThrough(t *testing.T) {
 // Every bound is in a snapshot, and a snapshot that does not know one keeps its default.
 func TestBoundsOutliveASnapshot(t *testing.T) {
 	m := New()
+	m.migrate(2, 0, 0)
 	var set Bounds
 	for i, v := range set.all() {
 		*v = uint64(1000 + i)

@@ -83,6 +83,7 @@ func (m *Machine) wire() {
 	m.counters.limit, m.tasks.limit, m.onceKeys.limit, m.fences.limit, m.limits.limit, m.arrival.limit = l, l, l, l, l, l
 	m.locks.sessions, m.tasks.sessions = &m.sessions, &m.sessions
 	m.fences.locks = &m.locks
+	m.tasks.version = &m.version
 	m.tasks.real, m.keys.real = &m.real, &m.real
 	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, &m.tasks, &m.fences, &m.limits, &m.arrival}
 	m.sessions.parts = m.parts

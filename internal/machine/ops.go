@@ -49,6 +49,8 @@ var ops = [256]traits{
 	OpSweep:      {since: version.First, tasks: true},
 	OpCron:       {since: version.First, tasks: true},
 	OpLend:       {since: version.First, tasks: true},
+
+	OpDeleteQueue: {since: version.Second, tasks: true},
 }
 
 // Known reports whether this build can carry the command out. A leader proposes no other, and a

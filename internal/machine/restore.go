@@ -181,14 +181,13 @@ func (t *fences) recall(old *fences) {
 // backup: the programs that made them do so once, and rely on them. Who works at a queue may
 // go on believing that it does until its lease is over: nothing is started there before.
 func (t *tasks) retain(present *tasks, clock uint64) {
+	t.retainPauses(present)
 	// In any order: no queue depends on another, and heaps are ordered by what is in them (R1).
 	for name, q := range present.queues {
 		mine := t.queue(name)
 		mine.settings, mine.paused, mine.still = q.settings, mine.paused || q.paused, max(q.still, present.lastBelief(q))
 		mine.repace(clock)
-		if x := mine.finished.first; x != nil {
-			t.setAlarm(x)
-		}
+		t.armRetention(mine)
 		for name, e := range q.crons {
 			if mine.crons[name] == nil {
 				mine.crons[name] = e

@@ -152,7 +152,7 @@ func init() {
 		var parts []string // only what is not as it was at first: there are many
 		first := defaultBounds
 		for i, v := range b.all() {
-			if *v != *first.all()[i] {
+			if *v != 0 && *v != *first.all()[i] { // 0: not a bound of this cluster version
 				parts = append(parts, fmt.Sprintf("%s=%d", reflect.TypeFor[Bounds]().Field(i).Name, *v))
 			}
 		}

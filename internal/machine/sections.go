@@ -41,6 +41,7 @@ func (m *Machine) sections() []section {
 		{11, version.First, m.seats.fields},
 		{12, version.First, m.onceKeys.fields},
 		{13, version.Second, m.real.fields},
+		{14, version.Second, m.tasks.earlyPauseFields},
 		{19, version.Second, m.locks.reserved.fields},
 	}
 }

@@ -23,7 +23,11 @@ type tasks struct {
 	crons    uint64 // schedules, of all queues
 	limit    *Bounds
 	sessions *sessions
+	version  *uint8     // of the cluster
 	real     *realClock // the clock of alarms and windows
+
+	pools       [pools]pool     // of finished tasks
+	pausedEarly map[string]bool // names that were paused and are no queues yet
 
 	// These are empty between commands.
 	dirty []*queue   // something may have become assignable
@@ -33,10 +37,10 @@ type tasks struct {
 }
 
 func newTasks() tasks {
-	return tasks{queues: map[string]*queue{}, byID: newRoll(), owners: map[SessionID]*owner{}}
+	return tasks{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[SessionID]*owner{}}
 }
 
-// queue is one name. It lives for ever, as its settings do.
+// queue is one name. It lives, with its settings, until it is deleted.
 type queue struct {
 	settings  QueueSettings
 	count     [places]uint64     // of tasks by place
@@ -48,6 +52,9 @@ type queue struct {
 	retrying  taskList
 	waiting   taskList
 	finished  taskList // the oldest first
+	letters   taskList // likewise the dead ones, if deadApart
+	deadApart bool     // from cluster version 2 on
+	shares    [pools]share
 	lanes     map[string]*lane
 	uniques   map[string]*unique
 	hungry    workerRing
@@ -144,6 +151,7 @@ type extras struct {
 	value      []byte
 	err        string
 	node       string // of the last worker
+	memo       *memo  // nil if it has none
 	ties       *ties  // nil if it has none
 
 	unconfirmed bool // its worker has yet to send EndReceived
@@ -206,7 +214,7 @@ func (x *task) list() *taskList {
 	case running, stopping:
 		return &x.owner.claims
 	}
-	return &x.queue.finished
+	return x.queue.keptIn(x.pool())
 }
 
 // move brings a task to the end of another place; w is its worker there. It is the
@@ -240,10 +248,10 @@ func (x *task) wakes() uint64 {
 	case x.more == nil || x.place == nowhere || x.place.busy():
 		return 0
 	case x.place >= done:
-		if x.queue.finished.first != x { // those behind it are forgotten later
+		if x.list().first != x { // those behind it are forgotten later
 			return 0
 		}
-		return later(x.more.at, x.queue.settings.Retention)
+		return later(x.more.at, x.queue.retention(x.pool()))
 	// In line nothing but the deadline is left to wake it; a delayed one wakes by what comes first.
 	case x.place == ready || x.place == blocked || x.place == waiting || x.more.deadline != 0 && x.more.deadline < x.more.at:
 		return x.more.deadline

@@ -195,6 +195,7 @@ func (t *tasks) settle(a *apply) {
 		t.trim(q)
 		t.assign(a, q)
 	}
+	t.trimPools()
 	for _, w := range t.given {
 		t.tell(a, w)
 	}

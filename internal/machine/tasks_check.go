@@ -48,6 +48,9 @@ func (t *tasks) check(last TaskID, now uint64) error {
 	if err := t.checkSums(pending); err != nil {
 		return err
 	}
+	if err := t.checkPools(); err != nil {
+		return err
+	}
 	charged := map[TaskID]uint8{}
 	for i := range t.blames {
 		id := t.blames[i].task

@@ -161,6 +161,7 @@ func (t *tasks) settled(x *task, how place, err string, value []byte) {
 	}
 	if how != dead { // the dead may be tried once more
 		x.payload, more.checkpoint = nil, nil
+		more.memo = nil
 		x.queue.unchoose(x)
 		if more.ties != nil {
 			more.ties.after = nil
@@ -191,16 +192,8 @@ func (t *tasks) bury(a *apply, x *task, how place) {
 	if x.more.ties != nil && len(x.more.ties.next) > 0 {
 		t.over = append(t.over, outcome{x, how})
 	}
-	q.kept += x.keeps()
+	t.keep(x)
 	t.touch(q)
-}
-
-// trim forgets the oldest finished tasks of which there are too many. It waits until the command
-// is through, because the rest of that may name them: as predecessors, or to be redriven.
-func (t *tasks) trim(q *queue) {
-	for q.count[done]+q.count[dead]+q.count[discarded]+q.count[cancelled] > t.limit.Finished || q.kept > t.limit.Kept {
-		t.forget(q.finished.first)
-	}
 }
 
 // keeps is the bytes of a finished task.
@@ -219,17 +212,15 @@ func (t *tasks) forget(x *task) {
 // exhume takes a task from among the finished ones.
 func (t *tasks) exhume(x *task) {
 	q := x.queue
-	q.kept -= x.keeps()
+	t.unkeep(x)
 	t.move(x, nowhere, nil)
-	if oldest := q.finished.first; oldest != nil {
-		t.setAlarm(oldest) // it is the only one of them that has an alarm
-	}
+	t.armRetention(q)
 }
 
 // cancel ends a task that is not finished, wherever it is.
 func (t *tasks) cancel(a *apply, _ *session, c *CancelTask) Result {
 	x := t.byID.at(c.ID)
-	if x == nil {
+	if x == nil || c.Queue != "" && c.Queue != x.queue.settings.Queue {
 		return Result{Code: NotFound}
 	}
 	if x.place >= stopping {

@@ -223,7 +223,7 @@ func (q *queue) lists() (all []*taskList) {
 			}
 		}
 	}
-	return append(all, &q.scheduled, &q.retrying, &q.waiting, &q.finished)
+	return append(all, &q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters)
 }
 
 // stored is a task as a snapshot has it: with names instead of pointers.
@@ -282,6 +282,9 @@ func (s *stored) fields(k *coder) {
 	k.flag(&s.soft)
 	u64s(k, &s.after)
 	s.own.fields(k)
+	if k.has(version.Second) && present(k, &s.memo) {
+		s.memo.fields(k)
+	}
 	if k.has(version.Second) {
 		k.flag(&s.extras.unconfirmed)
 	}
@@ -368,7 +371,7 @@ func (t *tasks) restore(s *stored) bool {
 	if len(s.payload) > 0 {
 		x.payload = cloned(s.payload)
 	}
-	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.extras.unconfirmed || to >= done {
+	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed || to >= done {
 		more := s.extras
 		more.checkpoint, more.value = cloned(more.checkpoint), cloned(more.value)
 		x.more = &more
@@ -385,7 +388,7 @@ func (t *tasks) restore(s *stored) bool {
 	t.move(x, to, w)
 	switch {
 	case to >= done:
-		q.kept += x.keeps()
+		t.keep(x)
 		return true
 	case to.busy():
 		w.bytes += x.weight()

@@ -41,7 +41,7 @@ func (x *task) result() TaskResult {
 func (t *tasks) stats(name string, now moment) QueueStats {
 	q := t.queues[name]
 	if q == nil {
-		return QueueStats{}
+		return QueueStats{Paused: t.pausedEarly[name]}
 	}
 	s := q.stats(now)
 	for _, id := range sortedKeys(t.owners) {

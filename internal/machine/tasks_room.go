@@ -29,7 +29,7 @@ func (t *tasks) unload(x *task) {
 }
 
 // crowded reports whether there is no room for a queue that would have to be made. A
-// queue lives for ever: its settings would be lost with it, and with them its bounds.
+// queue is never evicted: its settings would be lost with it, and with them its bounds.
 func (t *tasks) crowded(name string) bool {
 	return t.queues[name] == nil && uint64(len(t.queues)) >= t.limit.Queues
 }

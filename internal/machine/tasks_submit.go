@@ -8,6 +8,8 @@ func (t *tasks) queue(name string) *queue {
 	if q == nil {
 		q = &queue{lanes: map[string]*lane{}, uniques: map[string]*unique{}, crons: map[string]*cron{}}
 		q.settings = withDefaults(QueueSettings{Queue: name})
+		q.deadApart, q.paused = t.second(), t.pausedEarly[name]
+		delete(t.pausedEarly, name)
 		t.queues[name] = q
 	}
 	return q
@@ -42,9 +44,7 @@ func (t *tasks) set(a *apply, _ *session, c *QueueSettings) Result {
 	q := t.queue(c.Queue)
 	q.settings = withDefaults(*c)
 	q.repace(a.clock)
-	if x := q.finished.first; x != nil {
-		t.setAlarm(x)
-	}
+	t.armRetention(q)
 	t.touch(q)
 	return Result{}
 }
@@ -232,5 +232,6 @@ func (t *tasks) free(u *unique) {
 	}
 	if x := t.byID.at(u.id); x != nil && x.more != nil {
 		x.more.unique = nil
+		t.rememberKey(x, u)
 	}
 }

@@ -128,7 +128,8 @@ func (t *tasks) sweep(a *apply, c *Sweep) Result {
 	}
 	q := t.queues[c.Queue]
 	if q == nil {
-		return Result{Body: Encode(&answer)}
+		answer.NoQueue = true
+		return Result{Body: a.encode(&answer, 16)}
 	}
 	c.Filter.States &^= 1<<running | 1<<stopping
 	if !c.Purge {
@@ -142,22 +143,29 @@ func (t *tasks) sweep(a *apply, c *Sweep) Result {
 		named = append(named, x)
 		return true
 	})
+	skipped := map[TaskID]bool{}
 	for _, x := range named {
-		if !c.Purge && !t.roomFor(x) {
+		if c.Purge {
+			answer.Done++
+			t.purge(a, x)
+			continue
+		}
+		if t.staysDead(x, skipped) {
+			skipped[x.id] = true
+			answer.Skipped++
+			continue
+		}
+		if r := t.refuseRedrive(x); r.Code != OK {
 			if answer.Done == 0 {
-				return full("tasks of the queue that are not started, or their bytes", q.settings.MaxReady)
+				return r
 			}
 			answer.Next = x.id
 			break
 		}
 		answer.Done++
-		if c.Purge {
-			t.purge(a, x)
-		} else {
-			t.redrive(a, x)
-		}
+		t.redrive(a, x)
 	}
-	return Result{N: answer.Done, Body: Encode(&answer)}
+	return Result{N: answer.Done, Body: a.encode(&answer, 16)}
 }
 
 // purge forgets a task. One that is not finished is cancelled first, for those who wait.
@@ -177,6 +185,7 @@ func (t *tasks) redrive(a *apply, x *task) {
 	more.err, more.value, more.at, more.deadline = "", nil, 0, 0
 	x.attempt, x.lost, x.crashes, x.rank = 0, 0, 0, fresh
 	t.load(x)
+	t.reclaim(a, x)
 	t.wait(x)
 	lane := x.lane
 	x.lane = nil
@@ -203,6 +212,9 @@ func (q *queue) unstarted() uint64 {
 func (t *tasks) pause(c *Pause) Result {
 	if why := checkName(c.Queue); why != "" {
 		return invalid("queue " + why)
+	}
+	if t.second() && t.queues[c.Queue] == nil {
+		return t.pauseEarly(c)
 	}
 	if t.crowded(c.Queue) {
 		return full("queues", t.limit.Queues)

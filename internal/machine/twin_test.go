@@ -79,7 +79,7 @@ var bodies = map[Op]Message{
 	OpAdmit: &Admit{}, OpAdd: &Add{}, OpSwapCounter: &SwapCounter{}, OpIDBlock: &IDBlock{}, OpTake: &Take{}, OpSetLimit: &SetLimit{},
 	OpQueue: &QueueSettings{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
 	OpSweep: &Sweep{}, OpCron: &Cron{}, OpLend: &Lend{}, OpBounds: &Bounds{}, OpRestore: &Restore{}, OpVersion: &SetVersion{},
-	OpReserve: &Reserve{}, OpDelete: &Delete{},
+	OpReserve: &Reserve{}, OpDelete: &Delete{}, OpDeleteQueue: &DeleteQueue{},
 }
 
 var (

@@ -70,6 +70,8 @@ const (
 	OpRestore      Op = 51 // body Restore
 	OpVersion      Op = 60 // body SetVersion
 
+	OpDeleteQueue Op = 70 // body DeleteQueue
+
 	OpReserve Op = 90 // body Reserve
 	OpDelete  Op = 91 // body Delete
 )

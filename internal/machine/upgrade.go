@@ -39,6 +39,7 @@ var migrations = [version.Newest + 1][]func(m *Machine, clock uint64, wall int64
 	version.Second: {
 		summariseHistory,
 		startRealTime,
+		separateDeadLetters,
 	},
 }
 

@@ -131,6 +131,11 @@ func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
 		upgraded := New()
 		require.NoError(t, upgraded.Restore(m.Encode()))
 		upgraded.version = version.First
-		require.Equal(t, state, upgraded.Encode())
+		// Dead letters move behind the other finished tasks.
+		want := New()
+		require.NoError(t, want.Restore(state))
+		require.Equal(t, want.tasks.byID.n, upgraded.tasks.byID.n)
+		separateDeadLetters(want, 0, 0)
+		require.Equal(t, want.Encode(), upgraded.Encode())
 	}
 }

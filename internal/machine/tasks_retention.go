@@ -1,0 +1,184 @@
+package machine
+
+import "fmt"
+
+// Finished tasks are kept in two pools with separate limits, so that successes never displace dead
+// letters. When a pool is over its limit, the queue with the largest share of it loses its oldest
+// task: a queue is not affected while it holds less than an equal share. At cluster version 1 all
+// finished tasks are in the first pool, and only the limits of each queue apply.
+const (
+	resultPool = iota // done, discarded and cancelled tasks
+	letterPool        // dead letters
+	pools
+)
+
+const (
+	defaultDeadRetention = 14 * 24 * 3600 * second
+
+	// maxEvictions bounds what one command forgets for the limit of a pool. It is more than a
+	// command can finish, so a lowered limit is reached over the commands that follow.
+	maxEvictions = 50_000
+)
+
+// pool is the finished tasks of one kind in all queues.
+type pool struct {
+	shares heap[*share] // those that are not empty, the largest first
+	weight uint64       // of all shares
+}
+
+// share is what one queue has in a pool.
+type share struct {
+	queue        *queue
+	tasks, bytes uint64
+	place        int // in pool.shares
+}
+
+// weight is about the memory that the tasks take.
+func (s *share) weight() uint64 { return s.bytes + s.tasks*taskRoom }
+
+func (s *share) before(o *share) bool {
+	return s.weight() > o.weight() || s.weight() == o.weight() && s.queue.settings.Queue < o.queue.settings.Queue
+}
+
+func (s *share) placed(i int) { s.place = i }
+
+// pool returns the pool of a finished task.
+func (x *task) pool() int {
+	if x.place == dead && x.queue.deadApart {
+		return letterPool
+	}
+	return resultPool
+}
+
+// keptIn returns the queue's tasks in a pool, the oldest first.
+func (q *queue) keptIn(pool int) *taskList {
+	if pool == letterPool {
+		return &q.letters
+	}
+	return &q.finished
+}
+
+// retention returns how long the queue keeps the tasks of a pool. By default dead letters are kept
+// at least as long as other tasks.
+func (q *queue) retention(pool int) uint64 {
+	switch s := &q.settings; {
+	case pool == resultPool:
+		return s.Retention
+	case s.DeadRetention != 0:
+		return s.DeadRetention
+	default:
+		return max(defaultDeadRetention, s.Retention)
+	}
+}
+
+// armRetention sets the alarms of the oldest finished tasks, the only ones that have any.
+func (t *tasks) armRetention(q *queue) {
+	for p := range pools {
+		if x := q.keptIn(p).first; x != nil {
+			t.setAlarm(x)
+		}
+	}
+}
+
+// keep counts a task that has entered a list of finished tasks.
+func (t *tasks) keep(x *task) {
+	if x.pool() == letterPool {
+		x.shelveDemand()
+	}
+	p, s := &t.pools[x.pool()], &x.queue.shares[x.pool()]
+	size := x.keptBytes()
+	x.queue.kept += x.keeps()
+	p.weight += size + taskRoom
+	s.bytes += size
+	if s.tasks++; s.tasks == 1 {
+		s.queue = x.queue
+		p.shares.push(s)
+	} else {
+		p.shares.fix(s.place)
+	}
+}
+
+// unkeep undoes keep for a task that is about to leave its list.
+func (t *tasks) unkeep(x *task) {
+	p, s := &t.pools[x.pool()], &x.queue.shares[x.pool()]
+	size := x.keptBytes()
+	x.queue.kept -= x.keeps()
+	p.weight -= size + taskRoom
+	s.bytes -= size
+	if s.tasks--; s.tasks == 0 {
+		p.shares.remove(s.place)
+	} else {
+		p.shares.fix(s.place)
+	}
+}
+
+// keptBytes is what a finished task counts against the limits.
+func (x *task) keptBytes() uint64 { return x.keeps() + x.more.memo.size() }
+
+// trim forgets the oldest finished tasks of a queue that has too many. It waits until the command
+// is through, because the rest of that may name them: as predecessors, or to be redriven.
+func (t *tasks) trim(q *queue) {
+	for s := &q.shares[resultPool]; s.tasks > t.limit.Finished || s.bytes > t.limit.Kept; {
+		t.forget(q.finished.first)
+	}
+	for q.shares[letterPool].tasks > t.limit.Dead {
+		t.forget(q.letters.first)
+	}
+}
+
+// trimPools enforces the limits over all queues.
+func (t *tasks) trimPools() {
+	if !t.second() {
+		return
+	}
+	for i, limit := range [pools]uint64{t.limit.AllKept, t.limit.AllDead} {
+		for p, n := &t.pools[i], 0; p.weight > limit && n < maxEvictions; n++ {
+			t.forget(p.shares[0].queue.keptIn(i).first)
+		}
+	}
+}
+
+// separateDeadLetters is the migration to version 2 that moves dead tasks to their own pool.
+func separateDeadLetters(m *Machine, _ uint64, _ int64) {
+	t := &m.tasks
+	for _, q := range t.queues { // in any order: no queue depends on another
+		var letters []*task
+		for x := q.finished.first; x != nil; x = x.mates.next {
+			if x.place == dead {
+				letters = append(letters, x)
+			}
+		}
+		for _, x := range letters {
+			t.exhume(x)
+		}
+		q.deadApart = true
+		for _, x := range letters {
+			t.move(x, dead, nil)
+			t.keep(x)
+		}
+	}
+}
+
+// checkPools verifies the sums that the limits of finished tasks are held against.
+func (t *tasks) checkPools() error {
+	for i := range t.pools {
+		var weight uint64
+		shares := 0
+		for name, q := range t.queues {
+			var have share
+			for x := q.keptIn(i).first; x != nil; x = x.mates.next {
+				have.tasks, have.bytes = have.tasks+1, have.bytes+x.keptBytes()
+			}
+			if s := &q.shares[i]; s.tasks != have.tasks || s.bytes != have.bytes {
+				return fmt.Errorf("tasks: %d finished tasks of %q with %d bytes are counted as %d and %d", have.tasks, name, have.bytes, s.tasks, s.bytes)
+			}
+			if weight += have.weight(); have.tasks > 0 {
+				shares++
+			}
+		}
+		if p := &t.pools[i]; p.weight != weight || len(p.shares) != shares {
+			return fmt.Errorf("tasks: %d bytes of finished tasks in %d queues are counted as %d in %d", weight, shares, p.weight, len(p.shares))
+		}
+	}
+	return nil
+}
