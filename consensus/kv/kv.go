@@ -22,9 +22,9 @@
 // # Limits
 //
 // A key has at most 1 KiB, a value 1 MiB, a transaction 128 operations and 1 MiB of values.
-// The cluster holds at most 1 000 000 keys, 1 GiB of keys and values (128 bytes are added
-// for each key), and 100 000 directories that were ever appended to: the number of a
-// directory outlives its keys, or it would be given twice. What would go beyond is refused
+// By default the cluster holds at most 1 000 000 keys, 1 GiB of keys and values (128 bytes are added
+// for each key), and 100 000 directories that were appended to: the number of a
+// directory outlives its keys, until [KV.DeleteSequence]. What would go beyond is refused
 // as a whole with [consensus.ErrOverloaded], which says the bound. What makes the store
 // larger in nothing never is: deletes, shorter values, transactions that make their room.
 //

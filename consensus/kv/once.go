@@ -17,7 +17,7 @@ type Once struct{ id string }
 // OnceKey names the call for the whole cluster: however often it is made with this id,
 // from whatever node or process, it is carried out once, and every later one returns
 // the result of the first, even if conditions or keys have changed since. The result is
-// kept for an hour of cluster time; of more than 100 000 such calls of all kinds the
+// kept for an hour of real time; of more than 100 000 such calls of all kinds the
 // oldest are forgotten earlier, but none within a minute ([consensus.ErrOverloaded]
 // then, and nothing happened). Calls that were refused are not kept.
 //

@@ -21,6 +21,7 @@ type read struct {
 	bad    error // an option that cannot work
 	from   machine.Rev
 	resume bool
+	resync bool
 
 	maxAge time.Duration
 	least  machine.Rev
@@ -67,6 +68,9 @@ func state(opts []ReadOption) read {
 	r := reading(opts)
 	if r.resume && r.bad == nil {
 		r.bad = fmt.Errorf("%w: From is an option of Watch alone", consensus.ErrInvalid)
+	}
+	if r.resync && r.bad == nil {
+		r.bad = fmt.Errorf("%w: Resync is an option of Watch alone", consensus.ErrInvalid)
 	}
 	return r
 }

@@ -35,6 +35,9 @@ type Change struct {
 	Rev     Rev    // From(Rev) goes on after this change; 0 of an Init, because in the midst of those there is nothing to go on from
 	Last    bool   // the last change of its transaction below the prefix that is watched
 	Expired bool   // a Delete by the end of a session or of a TTL
+
+	// Resynced marks the changes that [Resync] has computed, whose Rev is 0, and the Synced that follows them.
+	Resynced bool
 }
 
 // From lets a watch go on after revision r: no Init, but every later change, and Synced once
@@ -59,6 +62,7 @@ const empty = 1
 // left the history before the watcher received it, if a backup was restored, or if From has
 // not happened. From cluster version 2 on, changes of other keys do not end a watch, unless
 // tens of thousands of different keys with names close to prefix change while it is behind.
+// With [Resync] no watch ends for these reasons.
 //
 // A slow watcher delays neither writers nor other watchers. A few MiB at most of what it has
 // not taken are kept for it, and beyond that it is told out of history, of which there are
@@ -72,8 +76,15 @@ func (k *KV) Watch(ctx context.Context, prefix string, opts ...ReadOption) iter.
 	if r.resume && (r.stale || r.least > 0) && r.bad == nil {
 		r.bad = fmt.Errorf("%w: From reads no state that could be old: it takes no Stale and no AtLeast", consensus.ErrInvalid)
 	}
+	if r.resume && r.resync && r.bad == nil {
+		r.bad = fmt.Errorf("%w: Resync compares with the initial state, which From skips: give only one of them", consensus.ErrInvalid)
+	}
+	watch := k.watch
+	if r.resync {
+		watch = k.watchResyncing
+	}
 	return func(yield func(Change, error) bool) {
-		err := k.watch(ctx, prefix, r, func(c Change) bool { return yield(c, nil) })
+		err := watch(ctx, prefix, r, func(c Change) bool { return yield(c, nil) })
 		if err != nil {
 			yield(Change{}, fmt.Errorf("watch %s: %w", display.Quote(prefix), err))
 		}

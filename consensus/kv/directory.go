@@ -1,0 +1,24 @@
+package kv
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clatter-go/clatter/consensus/internal/record"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// DeleteSequence deletes the number that [KV.Append] keeps for a directory, so that the directory
+// does not count against the cluster's limit. Its keys stay. No number is given twice: a new
+// directory, under this name or another, starts above the numbers of all deleted ones.
+//
+// It is idempotent, and needs cluster version 2.
+func (k *KV) DeleteSequence(ctx context.Context, dir string) error {
+	what := "delete the sequence of " + display.Quote(dir)
+	w := k.write(machine.KeyAppend, dir, nil, nil)
+	if w.bad != nil {
+		return fmt.Errorf("%s: %w", what, w.bad)
+	}
+	return record.Delete(ctx, k.keeper, what, machine.Delete{Kind: machine.RecordDirectory, Name: w.op.Key}, nil)
+}

@@ -1,0 +1,33 @@
+package kv
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Reserve sets capacity aside for a key that does not exist yet, so that a later Put of it with
+// Guard(g) succeeds however full the store is by then. Call it before work whose result must be stored.
+//
+// A reservation counts as one key of 4 KiB; a larger value can take the store above its limit. It
+// ends with that Put or with the hold, and a hold has one at a time. It does not keep others from
+// writing the key.
+//
+// Errors: [consensus.ErrOverloaded] if the store is full, [ErrConflict] if the key exists,
+// [consensus.ErrVersion] below cluster version 2, and those of [KV.Put] with [Guard].
+func (k *KV) Reserve(ctx context.Context, key string, g consensus.Guarded) error {
+	what := "reserve " + display.Quote(key)
+	w := k.write(machine.KeyPut, key, nil, []PutOption{Guard(g)})
+	if w.bad == nil {
+		w.bad = k.keeper.RequireVersion(ctx, machine.OpReserve.Since())
+	}
+	if w.bad != nil {
+		return fmt.Errorf("%s: %w", what, w.bad)
+	}
+	res, err := w.under.Do(ctx, machine.OpReserve, &machine.Reserve{Guard: w.guards[0], Key: w.op.Key})
+	return session.Outcome(what, res, err, func(res machine.Result) error { return refusal(what, ErrConflict, res) })
+}

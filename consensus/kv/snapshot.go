@@ -1,0 +1,66 @@
+package kv
+
+import (
+	"fmt"
+	"iter"
+
+	"github.com/google/btree"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+// Snapshot is the content of a [View] at one revision. It never changes and holds whole transactions.
+// Its values are shared between all readers, which must not modify them.
+type Snapshot[T any] struct {
+	// Rev is a revision at which the prefix had this content.
+	Rev Rev
+
+	// Stale reports that newer changes may be missing: the view had not heard from a quorum for
+	// 5 s, or had ended.
+	Stale bool
+
+	items    *btree.BTreeG[*item[T]]
+	replaced chan struct{} // closed when the view has a newer snapshot
+}
+
+// item is a decoded entry.
+type item[T any] struct {
+	key   string
+	value T
+	rev   Rev
+	err   error // of decoding
+}
+
+func newItems[T any]() *btree.BTreeG[*item[T]] {
+	return btree.NewG(16, func(a, b *item[T]) bool { return a.key < b.key })
+}
+
+// Get returns a value and its revision. The error is [ErrNotFound] if the key does not exist, or
+// says why its value is not a T.
+func (s Snapshot[T]) Get(key string) (v T, rev Rev, err error) {
+	if s.items != nil {
+		if it, ok := s.items.Get(&item[T]{key: key}); ok {
+			return it.value, it.rev, it.err
+		}
+	}
+	return v, 0, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
+}
+
+// All yields the keys and values, sorted by key. It skips values that are not a T: see [Snapshot.Err].
+func (s Snapshot[T]) All() iter.Seq2[string, T] {
+	return func(yield func(string, T) bool) {
+		s.ascend(func(it *item[T]) bool { return it.err != nil || yield(it.key, it.value) })
+	}
+}
+
+// Err returns the error of the first key whose value is not a T, or nil.
+func (s Snapshot[T]) Err() (err error) {
+	s.ascend(func(it *item[T]) bool { err = it.err; return err == nil })
+	return err
+}
+
+func (s Snapshot[T]) ascend(visit func(*item[T]) bool) {
+	if s.items != nil {
+		s.items.Ascend(visit)
+	}
+}
