@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 )
 
@@ -38,7 +39,8 @@ func passes(status int) bool {
 // one caller are no business of another. nil: all share their keys.
 //
 // Answers: 409 while the first request is being served, 422 for a key that came with another
-// method, path or body, 413 for a body of more than 1 MiB, 503 without a quorum. What next
+// method, path or body, 413 for a body of more than 1 MiB, 503 without a quorum or while
+// the store is full, in which case next is not called. What next
 // answers with 408, 409, 412, 425, 429 or from 500 on is passed on and not kept, and so is an answer of
 // more than 1 MiB: the request is served anew when it comes again.
 //
@@ -112,6 +114,8 @@ func refuse(w http.ResponseWriter, err error) {
 		http.Error(w, "the first request with this key is being served", http.StatusConflict)
 	case errors.Is(err, ErrKeyReused):
 		http.Error(w, "this key came with another request", http.StatusUnprocessableEntity)
+	case errors.Is(err, consensus.ErrOverloaded):
+		http.Error(w, "the server is at capacity and did not process this request: try again later", http.StatusServiceUnavailable)
 	default:
 		http.Error(w, "it is not known whether this request was served before: send it again", http.StatusServiceUnavailable)
 	}

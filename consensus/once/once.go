@@ -18,6 +18,9 @@
 // Results are keys below [Prefix] in the store, and count among its bounds: 1 MiB each, for
 // 24 hours unless [Retain] says otherwise. Keys are UTF-8 without control characters, 1 to 240 bytes.
 //
+// From cluster version 2 on, capacity for the result is reserved before the function runs. In a full
+// store a new key is [consensus.ErrOverloaded] and nothing runs; stored results are still replayed.
+//
 // # Failure
 //
 // Calls wait for a quorum until their ctx ends: [consensus.ErrNoQuorum] means that nothing has
@@ -66,7 +69,8 @@ type options struct {
 	final  func(error) bool
 }
 
-// Retain keeps the result for d; a later call runs the function again. Default 24 h.
+// Retain keeps the result for d of real time, which includes outages (see [kv.Retain]); a later call
+// runs the function again. Default 24 h.
 func Retain(d time.Duration) Option { return func(o *options) { o.retain = d } }
 
 // Input binds the key to what is asked for: the same key with other input is [ErrKeyReused],
@@ -106,6 +110,7 @@ type record[T any] struct {
 //
 // Errors: that of fn; [ErrKeyReused]; [ErrInProgress] with [NoWait]; [consensus.ErrInvalid]
 // for a key, a type or an option that cannot work, before anything is sent;
+// [consensus.ErrOverloaded] if the store is full and fn did not run;
 // [consensus.ErrNoQuorum] when ctx ends first and fn did not run. If fn returned and its
 // result could not be kept, v is what it returned and the error says why: the next caller may
 // run again. The Retry of an unknown outcome returns what fn has, and never runs it. But one that fn
@@ -130,7 +135,7 @@ func Do[T any](ctx context.Context, c Client, key string, fn func(context.Contex
 	if err != nil {
 		return v, false, fmt.Errorf("once %.80q: %w", key, err)
 	}
-	k := call[T]{key: key, fn: fn, options: o, results: kv.MapOf[record[T]](c.KV(Prefix))}
+	k := call[T]{key: key, fn: fn, options: o, store: c.KV(Prefix)}
 	if err = k.known(ctx); !k.replayed && err == nil {
 		err = k.inTurn(ctx, c.Mutex(Prefix+key))
 	}
@@ -140,9 +145,9 @@ func Do[T any](ctx context.Context, c Client, key string, fn func(context.Contex
 // call is one Do, and what comes of it.
 type call[T any] struct {
 	options
-	key     string
-	fn      func(context.Context, lock.Token) (T, error)
-	results kv.Map[record[T]]
+	key   string
+	fn    func(context.Context, lock.Token) (T, error)
+	store *kv.KV
 
 	granted  bool // it had its turn
 	v        T
@@ -194,8 +199,8 @@ func (k *call[T]) inTurn(ctx context.Context, m *lock.Mutex) error {
 // run is what is done under the lock of the key.
 func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 	k.granted = true
-	if err = k.known(ctx); k.replayed || err != nil {
-		return err // the one before us in line has run
+	if err = k.reserve(ctx, h); k.replayed || err != nil {
+		return err
 	}
 	k.v, err = k.fn(ctx, h.Token())
 	k.failed = err
@@ -209,7 +214,28 @@ func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 	// What has run is kept also when the caller is in a hurry, or the node leaves: as long as the lock is ours.
 	ours, cancel := context.WithDeadlineCause(context.WithoutCancel(ctx), h.Deadline(), lock.ErrLost)
 	defer cancel()
-	return errors.Join(err, k.keep(ours, r, kv.Guard(h), kv.TTL(k.retain)))
+	return errors.Join(err, k.keep(ours, r, kv.Guard(h), kv.Retain(k.retain)))
+}
+
+// reserve sets capacity aside for the result, or takes the result that an earlier holder has stored.
+func (k *call[T]) reserve(ctx context.Context, h *lock.Hold) error {
+	for {
+		err := k.store.Reserve(ctx, k.key, h)
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, consensus.ErrVersion):
+			return k.known(ctx)
+		case errors.Is(err, consensus.ErrUnknown): // a reservation ends with the hold, so nothing remains
+			return consensus.NothingDone(fmt.Errorf("once %.80q: %w, before the function ran", k.key, cmp.Or(context.Cause(ctx), consensus.ErrSessionExpired)))
+		case !errors.Is(err, kv.ErrConflict):
+			return fmt.Errorf("once %.80q: the function did not run: %w", k.key, err)
+		}
+		if err := k.known(ctx); k.replayed || err != nil {
+			return err
+		}
+		// The result expired between the two calls.
+	}
 }
 
 // ended reports whether ctx is done or past its deadline. I/O that uses the deadline can time
@@ -241,7 +267,7 @@ func collect(opts []Option) (options, error) {
 
 // known takes the result that is kept, if there is one.
 func (k *call[T]) known(ctx context.Context) error {
-	r, _, err := k.results.Get(ctx, k.key)
+	r, _, err := kv.MapOf[record[T]](k.store).Get(ctx, k.key)
 	switch {
 	case errors.Is(err, kv.ErrNotFound):
 		return nil
@@ -259,7 +285,7 @@ func (k *call[T]) known(ctx context.Context) error {
 
 // keep writes a result until it is known that it is there.
 func (k *call[T]) keep(ctx context.Context, r record[T], opts ...kv.PutOption) error {
-	_, err := k.results.Put(ctx, k.key, r, opts...)
+	_, err := kv.MapOf[record[T]](k.store).Put(ctx, k.key, r, opts...)
 	if errors.Is(err, consensus.ErrNoQuorum) { // of the call that would say that nothing has run
 		err = fmt.Errorf("there was no quorum for that until %w", cmp.Or(context.Cause(ctx), consensus.ErrClosed))
 	}
