@@ -20,7 +20,7 @@ const patience = 5 * time.Second
 //
 //   - 429 if there is none, with the seconds after which to try again in the header Retry-After,
 //   - 400 if the key cannot be one,
-//   - 500 if the limiter was made with another limit than the cluster keeps: see [Limiter.Set],
+//   - 500 if the limiter is invalid, or has the policy [Refuse] and another limit than the cluster keeps,
 //   - 503 if it could not be decided, for want of a quorum for 5 s, say.
 func Handler(l *Limiter, key func(*http.Request) string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -101,6 +101,7 @@ type Leases struct {
 	young, old map[bucket]*lease
 	turned     time.Time // when old was young
 	lines      map[bucket]*line
+	warned     map[mismatch]bool
 }
 
 // bucket names one.

@@ -19,7 +19,7 @@
 //
 // # Limits
 //
-// Names of limiters live for ever, 10 000 at most. A key is forgotten when its bucket is full
+// A limiter's name stays until [Limiter.Delete]; by default there are 10 000 at most. A key is forgotten when its bucket is full
 // again; 1 000 000 that are not can be in use at one time. One more is [consensus.ErrOverloaded].
 //
 // # Concurrency
@@ -51,6 +51,10 @@ type Limit struct {
 	Per   time.Duration // default 1 s
 	Burst int           // tokens of a full bucket, which can be taken at once; default Rate, at least 1
 	Mode  Mode          // how this Limiter decides: others of its name may do it otherwise; default Leased
+
+	// OnMismatch says what happens if the cluster stores another Rate, Per or Burst for the name.
+	// The default is UseStored.
+	OnMismatch Policy
 }
 
 // Mode is how a decision is made.
@@ -81,12 +85,12 @@ type Result struct {
 // None was taken.
 var ErrLimited = errors.New("the limit is reached")
 
-// MismatchError says that a limiter is in use with another limit.
+// MismatchError says that a limiter is in use with another limit. Only the policy [Refuse] returns it.
 type MismatchError struct{ Want, Have Limit }
 
 // Error says both, and what to do.
 func (e *MismatchError) Error() string {
-	return fmt.Sprintf("its limit is %v, not %v: say that, or use Set", e.Have, e.Want)
+	return fmt.Sprintf("its limit is %v, not %v: to change it, call Limiter.Set or use OnMismatch: limit.Adopt", e.Have, e.Want)
 }
 
 // String returns it as "100 every 1s, burst 10".
@@ -115,6 +119,8 @@ func (l Limit) terms() (machine.Limit, error) {
 	switch {
 	case !(l.Rate > 0 && l.Rate <= 1e12) || l.Per < 0 || l.Mode > Strict:
 		return machine.Limit{}, fmt.Errorf("%w: a limit of %v: Rate must be above 0 and at most 10^12, Per not below 0", consensus.ErrInvalid, l)
+	case l.OnMismatch > Refuse:
+		return machine.Limit{}, fmt.Errorf("%w: OnMismatch is %d: it must be UseStored, Adopt or Refuse", consensus.ErrInvalid, l.OnMismatch)
 	case l.Burst < 1 || l.Burst > maxBurst:
 		return machine.Limit{}, fmt.Errorf("%w: a limit of %v: Burst must be 1 to %d", consensus.ErrInvalid, l, maxBurst)
 	}

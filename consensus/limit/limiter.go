@@ -23,10 +23,9 @@ type Limiter struct {
 }
 
 // New returns the limiter of that name: UTF-8 without control characters, 1 to 256 bytes.
-// leases are those of its node. The first use in the cluster decides what its limit is; after
-// that a Limiter must say the same, or what [Limiter.Set] has made of it: else it lets nothing
-// through. So a program whose next version may have another limit calls Set with it at each
-// start. Nothing is sent until it is used.
+// leases are those of its node. The first use in the cluster decides what its limit is. After
+// that, l.OnMismatch says what a Limiter with another limit does: by default it decides under the
+// stored one. Nothing is sent until it is used.
 func New(k *session.Keeper, leases *Leases, name string, l Limit) *Limiter {
 	m := &Limiter{keeper: k, leases: leases, name: name, limit: l.withDefaults()}
 	if m.terms, m.wrong = m.limit.terms(); m.wrong == nil {
@@ -54,7 +53,7 @@ func OnceKey(id string) Option { return func(r *request) { r.once, r.named = id,
 
 // Allow takes n tokens of a key if there are so many, and none otherwise: it never waits for
 // tokens. A key is UTF-8 without control characters, up to 256 bytes; "" is one, too. Errors:
-// [*MismatchError], [consensus.ErrInvalid] for an n that is not 1 to Burst, and those of the
+// [*MismatchError] with [Refuse], [consensus.ErrInvalid] for an n that is not 1 to Burst, and those of the
 // package comment. Allow decides nothing then: the Result is not OK.
 func (l *Limiter) Allow(ctx context.Context, key string, n int, opts ...Option) (Result, error) {
 	wrong := l.check()
@@ -143,12 +142,14 @@ func (l *Limiter) send(ctx context.Context, c *machine.Take, once string) (decis
 	}
 	c.Name, c.Limit = l.name, l.terms
 	key := session.Once(once, machine.OpTake, machine.Encode(c))
+	sent := *c
+	sent.Policy = l.limit.OnMismatch.command()
 	for {
 		s, err := l.keeper.Default(ctx)
 		if err != nil {
 			return decision{}, l.failed("take of", c.Key, err)
 		}
-		res, err := s.DoOnce(ctx, key, machine.OpTake, c)
+		res, err := s.DoOnce(ctx, key, machine.OpTake, &sent)
 		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) && ctx.Err() == nil {
 			continue // it had ended unnoticed, so that nothing has happened: the next one is new
 		}
@@ -159,7 +160,12 @@ func (l *Limiter) send(ctx context.Context, c *machine.Take, once string) (decis
 		if err != nil {
 			return decision{}, l.failed("take of", c.Key, err)
 		}
-		return l.judge(c, res)
+		if res.Code != machine.Mismatch || l.limit.OnMismatch == Refuse {
+			return l.judge(c, res)
+		}
+		if err := l.reconcile(ctx, &sent, res); err != nil {
+			return decision{}, l.failed("take of", c.Key, err)
+		}
 	}
 }
 
@@ -170,6 +176,9 @@ func (l *Limiter) judge(c *machine.Take, res machine.Result) (d decision, err er
 	switch res.Code {
 	case machine.OK, machine.Limited:
 		err = machine.Decode(res.Body, &has)
+		if has.Stored != (machine.Limit{}) {
+			l.warn(has.Stored)
+		}
 		d.leased = has.Leased
 		d.Result = Result{OK: res.Code == machine.OK, Remaining: int(has.Left + has.Leased)}
 		if !d.OK {
@@ -194,8 +203,8 @@ func (l *Limiter) judge(c *machine.Take, res machine.Result) (d decision, err er
 }
 
 // Set changes the limit for the whole cluster: at once for what is free, and within 6 s for
-// what nodes have leased. Every Limiter goes on working, also those that were made
-// with one of the 16 limits before. Mode is not changed: each Limiter keeps its own.
+// what nodes have leased. Limiters that were made with another limit go on working,
+// as their [Policy] says. Mode and OnMismatch are not changed: each Limiter keeps its own.
 func (l *Limiter) Set(ctx context.Context, to Limit) error {
 	to = to.withDefaults()
 	what := fmt.Sprintf("set the limit of %s to %v", display.Quote(l.name), to)

@@ -1,0 +1,36 @@
+package limit
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/consensus/internal/record"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Delete removes the limiter's name, its stored limit and its buckets from the cluster. The next use
+// of the name sets its limit and finds every bucket full. Other nodes may go on giving out the tokens
+// that they have leased, for up to 5 s.
+//
+// It is idempotent, and needs cluster version 2.
+func (l *Limiter) Delete(ctx context.Context) error {
+	if err := session.CheckName("limiter", l.name); err != nil {
+		return err
+	}
+	defer l.leases.discard(l.name)
+	return record.Delete(ctx, l.keeper, "delete limiter "+display.Quote(l.name), machine.Delete{Kind: machine.RecordLimiter, Name: l.name}, nil)
+}
+
+// discard drops the leased tokens and cached refusals of a name.
+func (s *Leases) discard(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, generation := range []map[bucket]*lease{s.young, s.old} {
+		for at, e := range generation {
+			if at.name == name {
+				e.left, e.short = 0, 0
+			}
+		}
+	}
+}

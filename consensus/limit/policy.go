@@ -1,0 +1,85 @@
+package limit
+
+import (
+	"context"
+	"errors"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Policy says what a Limiter does if the cluster stores another limit for its name, as after a
+// deploy that changes Rate.
+type Policy uint8
+
+const (
+	// UseStored decides under the stored limit, and logs once how to change it.
+	UseStored Policy = iota
+
+	// Adopt makes this limit the stored one, on all nodes. A limit that is new to the name is adopted
+	// by the first call. One of its last 16 limits is adopted only after no Limiter made with the stored
+	// limit has asked the cluster for a minute. So the two versions of a rolling deploy do not take
+	// turns, and a rollback takes effect a minute after the newer version has stopped. It also undoes a
+	// [Limiter.Set] after a minute. Below cluster version 2, only new limits are adopted.
+	Adopt
+
+	// Refuse returns a [*MismatchError] and admits nothing, unless the limit is one of the name's last 16.
+	Refuse
+)
+
+func (p Policy) command() machine.LimitPolicy {
+	return [...]machine.LimitPolicy{UseStored: machine.LimitUseStored, Adopt: machine.LimitAdopt, Refuse: machine.LimitRefuse}[p]
+}
+
+// reconcile applies the policy to a Mismatch of a cluster at version 1, which ignores the policy of a
+// Take. It changes the stored limit or c, so that c can be sent again.
+func (l *Limiter) reconcile(ctx context.Context, c *machine.Take, res machine.Result) error {
+	if l.limit.OnMismatch == Adopt {
+		err := l.Set(ctx, l.limit)
+		if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil { // no tokens were taken
+			return l.keeper.Unserved(ctx)
+		}
+		return err
+	}
+	if err := machine.Decode(res.Body, &c.Limit); err != nil {
+		return err
+	}
+	l.warn(c.Limit)
+	return nil
+}
+
+// warn logs, once for each node, that calls are decided under another limit.
+func (l *Limiter) warn(stored machine.Limit) {
+	if !l.leases.firstSeen(mismatch{l.name, l.terms, stored}) {
+		return
+	}
+	fix := "call Limiter.Set, or create the limiter with OnMismatch: limit.Adopt"
+	if l.limit.OnMismatch == Adopt {
+		fix = "none needed: this limit is adopted once the stored one has been out of use for a minute"
+	}
+	l.keeper.Logger().Warn("rate limiter uses the stored limit instead of its own",
+		"limiter", display.Text(l.name), "stored", l.limit.like(&stored).String(), "requested", l.limit.String(), "fix", fix)
+}
+
+// mismatch is the subject of one warning.
+type mismatch struct {
+	name        string
+	own, stored machine.Limit
+}
+
+// maxWarned bounds the warnings that a node remembers. Beyond it the node starts over.
+const maxWarned = 10_000
+
+func (s *Leases) firstSeen(m mismatch) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.warned[m] {
+		return false
+	}
+	if s.warned == nil || len(s.warned) >= maxWarned {
+		s.warned = map[mismatch]bool{}
+	}
+	s.warned[m] = true
+	return true
+}

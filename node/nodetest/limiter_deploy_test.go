@@ -1,0 +1,83 @@
+package nodetest_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
+)
+
+type limiterLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *limiterLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
+}
+
+func (l *limiterLog) count(s string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), s)
+}
+
+func TestADeployWithANewRateKeepsServing(t *testing.T) {
+	for level := 1; level <= 2; level++ {
+		t.Run(fmt.Sprint("version ", level), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var log limiterLog
+				u := startAtLevels(t, []int{2, 2, level}, nodetest.Configure(func(_ int, c *node.Config) {
+					c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+				}))
+				limiter := func(i int, rate float64, p limit.Policy) *limit.Limiter {
+					return u.Node(i).Limiter("api", limit.Limit{Rate: rate, Per: 24 * time.Hour, OnMismatch: p})
+				}
+				accounts := 0
+				served := func(l *limit.Limiter) int { // requests of a new account, until one is refused
+					accounts++
+					h := limit.Handler(l, func(*http.Request) string { return fmt.Sprint(accounts) }, http.NotFoundHandler())
+					for n := 0; ; n++ {
+						w := httptest.NewRecorder()
+						if h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)); w.Code != http.StatusNotFound {
+							require.Equal(t, http.StatusTooManyRequests, w.Code)
+							return n
+						}
+					}
+				}
+				require.Equal(t, 3, served(limiter(0, 3, limit.Adopt)))
+				require.Equal(t, 3, served(limiter(1, 8, limit.UseStored)))
+				require.Equal(t, 3, served(limiter(1, 8, limit.UseStored)))
+				require.Equal(t, 1, log.count("OnMismatch: limit.Adopt"))
+
+				for range 2 { // both versions serve
+					require.Equal(t, 4, served(limiter(1, 4, limit.Adopt)))
+					require.Equal(t, 4, served(limiter(0, 3, limit.Adopt)))
+				}
+
+				err := limiter(1, 4, limit.Adopt).Delete(t.Context())
+				if level == 1 {
+					require.ErrorIs(t, err, consensus.ErrVersion)
+					return
+				}
+				require.NoError(t, err)
+				require.Equal(t, 2, served(limiter(0, 2, limit.Refuse)))
+			})
+		})
+	}
+}
