@@ -31,7 +31,7 @@ type Barrier struct {
 
 // New returns the barrier of that name: UTF-8 without control characters, 1 to 256 bytes.
 // places are those of its node. parties is 1 to 1000, and the first use in the cluster decides
-// it; another one is a [*MismatchError] after that.
+// it; another one is a [*MismatchError] until [Barrier.Delete].
 func New(k *session.Keeper, places *Places, name string, parties int) *Barrier {
 	return &Barrier{keeper: k, kv: below(k, "barrier", name), places: places, name: name, parties: parties}
 }
@@ -224,12 +224,12 @@ func (b *Barrier) complete(ctx context.Context) error {
 	for more := true; more; {
 		_, err := b.kv.Txn(ctx, func(tx *kv.Tx) error {
 			more = false
+			g := generation{parties: b.parties} // if a Delete came between agree and this place
 			e, err := tx.Get(stateKey)
-			if err != nil {
-				return err
+			if err == nil {
+				g, err = b.read(e)
 			}
-			g, err := b.read(e)
-			if err != nil {
+			if err != nil && !errors.Is(err, kv.ErrNotFound) {
 				return err
 			}
 			waiting := places

@@ -4,7 +4,7 @@
 // # Limits
 //
 // Both are kept as keys below [Prefix] in the store, and count among its bounds. They stay
-// there: a latch is open for ever, and a barrier goes on counting its generations. Up to
+// there until their Delete: a latch stays open, and a barrier goes on counting its generations. Up to
 // 1000 participants meet at a barrier; to leave it, each hears of all others.
 //
 // # Concurrency
@@ -37,8 +37,10 @@ const maxParties = 1000
 // MismatchError says that a name is in use with another number.
 type MismatchError struct{ Want, Have int }
 
-// Error says both.
-func (e *MismatchError) Error() string { return fmt.Sprintf("it is for %d, not %d", e.Have, e.Want) }
+// Error says both, and what to do.
+func (e *MismatchError) Error() string {
+	return fmt.Sprintf("it is for %d, not %d: create it with %[1]d, use another name, or call Delete when it is no longer in use", e.Have, e.Want)
+}
 
 // below is where one of them has its keys. An escaped name has no "/", so that none of them
 // is part of another.
@@ -55,7 +57,7 @@ type Latch struct {
 
 // NewLatch returns the latch of that name: UTF-8 without control characters, 1 to 256 bytes.
 // count is 1 or more, and the first CountDown in the cluster decides it; another one is a
-// [*MismatchError] after that. An open latch cannot be closed: take a new name.
+// [*MismatchError] after that. An open latch stays open until [Latch.Delete].
 func NewLatch(k *session.Keeper, name string, count int) *Latch {
 	return &Latch{kv: below(k, "latch", name), name: name, count: count}
 }

@@ -7,9 +7,8 @@
 //
 // # Limits
 //
-// The cluster holds at most 1 000 000 counters that are not 0, and 100 000 names of which
-// ids were ever reserved: those live for ever, or their ids would be given twice. One more
-// is [consensus.ErrOverloaded]. A counter is given back by setting it to 0.
+// By default the cluster holds at most 1 000 000 counters that are not 0, and 100 000 names of
+// which ids were reserved. One more is [consensus.ErrOverloaded]. [Counter.Delete] frees both.
 //
 // # Concurrency
 //
@@ -56,7 +55,7 @@ type request struct {
 
 // OnceKey names the call for the whole cluster: however often it is made with this id,
 // from whatever node or process, it is carried out once, and every later one returns
-// the result of the first. That is kept for an hour of cluster time; of more than
+// the result of the first. That is kept for an hour of real time; of more than
 // 100 000 such calls of all kinds the oldest are forgotten earlier, but none within a
 // minute ([consensus.ErrOverloaded] then). The id, 1 to 256 bytes of text, must not
 // name another call: [consensus.ErrKeyTaken].

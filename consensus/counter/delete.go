@@ -1,0 +1,22 @@
+package counter
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/consensus/internal/record"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Delete sets the counter to 0 and removes its name from the cluster's limits. [Counter.Next] never
+// repeats an id: a new name, this one or another, starts above the ids of all deleted ones, and nodes
+// go on using the ids that they have reserved.
+//
+// It is idempotent, and needs cluster version 2.
+func (c *Counter) Delete(ctx context.Context) error {
+	if err := session.CheckName("counter", c.name); err != nil {
+		return err
+	}
+	return record.Delete(ctx, c.keeper, "delete counter "+display.Quote(c.name), machine.Delete{Kind: machine.RecordCounter, Name: c.name}, nil)
+}
