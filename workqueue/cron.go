@@ -1,9 +1,11 @@
 package workqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -17,30 +19,38 @@ import (
 // Cron makes a task of each tick of a schedule, exactly one in the whole cluster, however many
 // nodes call it: the ledger has the last tick taken. It registers the schedule and returns;
 // from then on this node submits what is due until it is left or closed, or the schedule is
-// removed with [Queue.RemoveCron]. Every node that is to stand in for the others calls it, with the
-// same arguments: while several run different schedules under one name the ticks of all count.
-// The first tick is the first one after the first registration.
+// removed with [Queue.RemoveCron]. Every node that is to stand in for the others calls it. The
+// first tick is the first one after the first registration.
+//
+// The latest call decides for the whole cluster. Nodes that gave another s, c or opts stand by for
+// as long as a node that gave the latest ones is alive, so a deploy and its rollback both take
+// effect. After a change of s, a past tick counts as missed only if the previous schedule had it
+// too and was one of [Every] or package cron. Before cluster version 2 the ticks of all nodes count.
 //
 // mk makes the payload. It may be called on several nodes and more than once for a tick, so it
 // must do nothing else. If it panics or ends its goroutine, or its payload cannot be encoded, this
 // node leaves the tick to others, and under [RunAll] waits for 3 s with the later ones, because ticks
 // are taken in order. opts hold for each task: with OrderKey(name) a task waits for the one before,
-// with Unique(name, 0) it is left out if that has not ended. At, Delay, Deadline, After and OnceKey name
-// one time or one call: they are an [*InvalidError], as is a schedule that has no tick to come.
+// with Unique(name, 0) it is left out if that has not ended, with [ExpireAfter] it does not start late.
+// At, Delay, Deadline, After and OnceKey name one time or one call: they are an [*InvalidError], as is
+// a schedule that has no tick to come.
 //
-// The leader's time of day counts, not that of the nodes. ctx bounds the registration: when it ends
-// the call may simply be made again. Durable queues only.
+// The leader's time of day counts, not that of the nodes. A last tick in the future is logged, and
+// if it is more than 5 minutes ahead the schedule continues from the present. ctx bounds the
+// registration: when it ends the call may simply be made again. Durable queues only.
 func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(tick time.Time) T, c CatchUp, opts ...TaskOption) error {
 	d, err := q.durable("cron")
 	if err != nil {
 		return err
 	}
-	if err := q.checkCron(name, s, mk == nil, c, opts); err != nil {
+	options, err := q.checkCron(name, s, mk == nil, c, opts)
+	if err != nil {
 		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), err)
 	}
 	opts = slices.Clone(opts) // they outlive the call
 	t := &timetable{
-		durable: d, name: name, schedule: sane{s}, catchUp: c,
+		durable: d, name: name, schedule: sane{s}, catchUp: c, expiry: options.expiry,
+		description: sane{s}.String(), definition: definition(sane{s}, c, &options),
 		make: func(tick time.Time) (s spec, err error) {
 			if failed := apart(func() { s, err = q.spec(mk(tick), nil, opts) }); failed != nil {
 				err = fmt.Errorf("the function that makes its payload %w", failed)
@@ -64,27 +74,26 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 	return nil
 }
 
-// checkCron tries the options on an empty payload. A mistake in them would otherwise be found at
-// the first tick, when nobody is left to be told.
-func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts []TaskOption) error {
-	none, err := q.spec(*new(T), nil, opts)
-	if err != nil {
-		return err
+// checkCron returns what the options say. It tries them on an empty payload, because a mistake
+// would otherwise be found at the first tick, when nobody is left to be told.
+func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts []TaskOption) (options spec, err error) {
+	if _, err = q.spec(*new(T), nil, opts); err == nil {
+		options, err = chosen(nil, opts)
 	}
 	switch {
+	case err != nil:
 	case s == nil:
-		return invalid("Schedule", "is nil")
+		err = invalid("Schedule", "is nil")
 	case mute:
-		return invalid("the function that makes payloads", "is nil")
+		err = invalid("the function that makes payloads", "is nil")
 	case c > RunAll:
-		return invalid("CatchUp", "is %d, none of RunOnce, SkipMissed and RunAll", c)
-	case !none.at.IsZero() || !none.deadline.IsZero() || none.alone() != nil || none.demands != nil && len(none.demands.after) > 0:
-		return invalid("a schedule", "cannot have At, Delay, Deadline, After, InTx or OnceKey: they name one time or one call")
+		err = invalid("CatchUp", "is %d, none of RunOnce, SkipMissed and RunAll", c)
+	case !options.at.IsZero() || !options.deadline.IsZero() || options.alone() != nil || options.demands != nil && len(options.demands.after) > 0:
+		err = invalid("a schedule", "cannot have At, Delay, Deadline, After, InTx or OnceKey: they name one time or one call; for ticks that expire use ExpireAfter")
+	default:
+		err = cmp.Or(sane{s}.check(time.Now()), checkText("schedule name", name))
 	}
-	if err := (sane{s}).check(time.Now()); err != nil {
-		return err
-	}
-	return checkText("schedule name", name)
+	return options, err
 }
 
 // RemoveCron ends a schedule in the whole cluster: the nodes that run it hear so at its next
@@ -119,22 +128,31 @@ func (q *Queue[T]) RemoveCron(ctx context.Context, name string) error {
 // timetable is a schedule that this node runs.
 //
 // All nodes that run it know its ticks, and the ledger takes each once. So that not all of them
-// send each payload through the log, the one whose tick was taken last goes first; the others
-// look a moment later, and stand in if it was not there.
+// send each payload through the log, the one that registered last or whose tick was taken last goes
+// first; the others look a moment later, and stand in if it was not there.
 type timetable struct {
-	durable  *durable
-	name     string
-	schedule sane
-	catchUp  CatchUp
-	make     func(tick time.Time) (spec, error)
-	ctx      context.Context // ends when another one replaces it, or it is removed
-	stop     context.CancelCauseFunc
+	durable     *durable
+	name        string
+	schedule    sane
+	description string
+	definition  machine.CronDefinition
+	catchUp     CatchUp
+	expiry      time.Duration // 0 is none
+	make        func(tick time.Time) (spec, error)
+	rank        uint64          // orders the registrations of all nodes; 0 at cluster version 1
+	ctx         context.Context // ends when another one replaces it, or it is removed
+	stop        context.CancelCauseFunc
 
 	// Of the goroutine that runs it.
-	last  time.Time     // the last tick that was taken, or is left to others
-	ahead time.Duration // of the leader's clock before ours
-	asked time.Time     // when that was learnt
-	first bool          // the last tick that was taken was ours
+	record   machine.CronRecord // as last seen
+	previous Schedule           // that record.Previous describes, or nil
+	last     time.Time          // the last tick that was taken
+	left     time.Time          // the last tick that was left to others
+	ahead    time.Duration      // of the leader's clock before ours
+	asked    time.Time          // when that was learnt
+	first    bool               // the last tick that was taken was ours
+	yielded  time.Time          // when another definition was last seen running; zero while ours is in force
+	warned   bool               // the last tick is in the future, and the log says so
 }
 
 const (
@@ -146,12 +164,16 @@ const (
 
 // run runs the timetable in the place of an earlier one of that name.
 func (d *durable) run(t *timetable) bool {
-	t.ctx, t.stop = context.WithCancelCause(d.engine.ctx)
 	d.mu.Lock()
+	old := d.crons[t.name]
+	if old != nil && t.rank != 0 && old.rank > t.rank { // a concurrent call registered later
+		d.mu.Unlock()
+		return true
+	}
+	t.ctx, t.stop = context.WithCancelCause(d.engine.ctx)
 	if d.crons == nil {
 		d.crons = map[string]*timetable{}
 	}
-	old := d.crons[t.name]
 	d.crons[t.name] = t
 	d.mu.Unlock()
 	if old != nil {
@@ -160,14 +182,30 @@ func (d *durable) run(t *timetable) bool {
 	return d.engine.run(t.follow)
 }
 
+// end releases a timetable that has stopped.
+func (t *timetable) end() {
+	t.stop(nil)
+	d := t.durable
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.crons[t.name] == t {
+		delete(d.crons, t.name)
+	}
+}
+
+func (t *timetable) log() *slog.Logger {
+	return t.durable.engine.log.With("queue", t.durable.queue, "schedule", t.name)
+}
+
 // send sends a command for the schedule and learns from its answer.
 func (t *timetable) send(ctx context.Context, c *machine.Cron) (machine.Result, error) {
-	c.Queue, c.Name, c.Schedule = t.durable.queue, t.name, t.schedule.String()
+	c.Queue, c.Name, c.Schedule = t.durable.queue, t.name, t.description
+	c.CronDefinition, c.Seen = t.definition, t.record.Rev
 	res, err := t.durable.engine.ledger.Do(ctx, machine.OpCron, c)
 	if err != nil {
 		return res, err
 	}
-	// A Conflict is an answer, too: another node was quicker, and its tick is the last one now.
+	// A Conflict is an answer, too: another node was quicker, or has registered the schedule.
 	if res.Code != machine.OK && res.Code != machine.Conflict {
 		return res, refused(res)
 	}
@@ -175,26 +213,56 @@ func (t *timetable) send(ctx context.Context, c *machine.Cron) (machine.Result, 
 	if err := machine.Decode(res.Body, &a); err != nil {
 		return res, err
 	}
-	t.last, t.asked = time.Unix(0, a.Last).UTC(), time.Now()
+	t.asked = time.Now()
 	t.ahead = time.Unix(0, a.Now).Sub(t.asked)
-	return res, nil
+	return res, t.update(&a)
+}
+
+// request sends a command that has no ticks.
+func (t *timetable) request(r machine.CronRequest) error {
+	ctx, cancel := context.WithTimeout(t.ctx, answerTime)
+	defer cancel()
+	_, err := t.send(ctx, &machine.Cron{CronRequest: r})
+	return err
+}
+
+// update takes over the cluster's state of the schedule. It returns [ErrNotFound] if the schedule was
+// removed and its name is in use for another definition.
+func (t *timetable) update(a *machine.CronAnswer) error {
+	if a.Born != t.record.Born && a.CronDefinition != t.definition {
+		return ErrNotFound
+	}
+	if a.Previous != t.record.Previous {
+		t.previous = described(a.Previous)
+	}
+	t.record, t.last = a.CronRecord, time.Unix(0, a.Last).UTC()
+	if t.inForce() {
+		t.yielded = time.Time{}
+	}
+	return nil
 }
 
 func (t *timetable) register(ctx context.Context) error {
-	_, err := t.send(ctx, &machine.Cron{New: true})
-	return err
+	if _, err := t.send(ctx, &machine.Cron{New: true}); err != nil {
+		return err
+	}
+	t.rank = t.record.Rev
+	if t.record.Previous != "" && t.record.Since == t.asked.Add(t.ahead).UnixNano() {
+		t.log().Info("a schedule was changed", "definition", t.description, "previous", t.record.Previous)
+	}
+	return nil
 }
 
 func (t *timetable) now() time.Time { return time.Now().Add(t.ahead).UTC() }
 
 // follow submits what is due until the schedule or the node ends.
 func (t *timetable) follow() {
-	defer t.stop(nil)
+	defer t.end()
 	var said time.Time
 	for t.wait() {
 		err := t.turn()
 		if errors.Is(err, ErrNotFound) {
-			t.durable.engine.log.Info("a schedule was removed", "queue", t.durable.queue, "schedule", t.name)
+			t.log().Info("a schedule was removed")
 			return
 		}
 		if err != nil && t.ctx.Err() == nil {
@@ -206,28 +274,56 @@ func (t *timetable) follow() {
 
 // turn does what is due now. An answer that is lost is not waited for: asked again, the ledger
 // says which ticks it has.
-func (t *timetable) turn() (err error) {
-	switch {
-	case time.Since(t.asked) > clockLife:
-		ctx, cancel := context.WithTimeout(t.ctx, answerTime)
-		defer cancel()
-		_, err = t.send(ctx, &machine.Cron{})
-	case t.due() != nil && (t.first || t.look()):
-		ctx, cancel := context.WithTimeout(t.ctx, answerTime)
-		defer cancel()
-		err = t.submit(ctx)
+func (t *timetable) turn() error {
+	if time.Since(t.asked) > clockLife || t.inFuture() {
+		if err := t.request(machine.CronRequest{}); err != nil {
+			return err
+		}
 	}
-	return err
+	switch {
+	case !t.inForce():
+		return t.standBy()
+	case t.unlisted():
+		return t.resume(t.now())
+	}
+	if err := t.checkClock(); err != nil || t.due() == nil || !t.first && !t.look() {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, answerTime)
+	defer cancel()
+	return t.submit(ctx)
 }
 
-func (t *timetable) due() []time.Time { return t.catchUp.due(t.schedule, t.last, t.now()) }
+// due returns the ticks that this node should submit.
+func (t *timetable) due() []time.Time {
+	if !t.inForce() {
+		return nil
+	}
+	from, now := t.last, t.now()
+	if t.left.After(from) && !t.left.After(now) {
+		from = t.left
+	}
+	from = t.pastRewind(from, now)
+	if t.expiry > 0 && now.Sub(from) > t.expiry {
+		from = now.Add(-t.expiry)
+	}
+	if since := time.Unix(0, t.record.Since); from.Before(since) {
+		return t.catchUp.due(changed{t.schedule, t.previous, since}, from, now)
+	}
+	return t.catchUp.due(t.schedule, from, now)
+}
 
-// wait returns when a tick is due, or after a while; false: it is over.
+// wait returns when there is something to do, or after a while; false: it is over.
 func (t *timetable) wait() bool {
+	pending := t.yielded.IsZero()
+	if t.inForce() {
+		pending = t.due() != nil || t.unlisted() || t.inFuture() && !t.warned
+	}
+	if pending {
+		return t.sleep(0)
+	}
 	nap := longNap
-	if t.due() != nil {
-		nap = 0
-	} else if next := t.schedule.Next(t.now()); !next.IsZero() {
+	if next := t.schedule.Next(t.now()); !next.IsZero() {
 		nap = min(nap, next.Sub(t.now()))
 	}
 	return t.sleep(nap)
@@ -249,6 +345,12 @@ func (t *timetable) sleep(d time.Duration) bool {
 // look gives the node that goes first its time, and returns whether there is still a tick to
 // take then.
 func (t *timetable) look() bool {
+	// The latest registration does not wait, so that its payloads are the ones in use.
+	if t.rank != 0 && t.rank == t.record.Rev {
+		if t.learn() != nil || t.rank == t.record.Rev {
+			return t.due() != nil
+		}
+	}
 	if !t.sleep(standIn + rand.N(standIn)) {
 		return false
 	}
@@ -256,10 +358,26 @@ func (t *timetable) look() bool {
 	return t.learn() != nil || t.due() != nil
 }
 
-// learn asks for the last tick that was taken.
+// learn reads the state of the schedule.
 func (t *timetable) learn() error {
 	ctx, cancel := context.WithTimeout(t.ctx, time.Second)
 	defer cancel()
+	res, err := t.durable.engine.ledger.Query(ctx, &machine.Query{Kind: machine.QuerySchedule, Name: t.durable.queue, After: t.name})
+	if err != nil {
+		return err
+	}
+	if res.Code == machine.Unknown {
+		return t.learnFromStats(ctx)
+	}
+	var a machine.CronAnswer
+	if err := cmp.Or(refused(res), machine.Decode(res.Body, &a)); err != nil {
+		return err
+	}
+	return t.update(&a)
+}
+
+// learnFromStats reads the last tick from a voter of the first release, which can only list all schedules.
+func (t *timetable) learnFromStats(ctx context.Context) error {
 	s, err := t.durable.stats(ctx)
 	if err != nil {
 		return err
@@ -281,19 +399,17 @@ func (t *timetable) leave(tick time.Time) {
 			return
 		}
 		// Without a quorum the others can do nothing either.
-		if t.learn() == nil {
+		if err := t.learn(); err == nil || errors.Is(err, ErrNotFound) {
 			looks++
 		}
 	}
-	if t.last.Before(tick) {
-		t.last = tick
-	}
+	t.left = tick
 }
 
 // submit makes tasks of the ticks that are due. What another node has submitted in between is
 // no error.
 func (t *timetable) submit(ctx context.Context) error {
-	c := &machine.Cron{}
+	c := &machine.Cron{CronRequest: machine.CronRequest{Expire: uint64(t.expiry)}}
 	size := 0
 	now := time.Now()
 	for _, tick := range t.due() {
@@ -302,13 +418,16 @@ func (t *timetable) submit(ctx context.Context) error {
 			break // those before it go first
 		}
 		if err != nil {
-			t.durable.engine.log.Warn("a tick is left to other nodes", "queue", t.durable.queue, "schedule", t.name, "tick", tick, "err", err)
+			t.log().Warn("a tick is left to other nodes", "tick", tick, "err", err)
 			t.leave(tick)
 			return nil
 		}
 		// What does not fit one command goes with the next.
 		if size += len(s.payload) + taskBytes; size > maxPayload && len(c.Ticks) > 0 {
 			break
+		}
+		if t.expiry > 0 { // for cluster version 1, which ignores c.Expire
+			s.deadline = tick.Add(t.expiry).Add(-t.ahead)
 		}
 		c.Ticks, c.Tasks = append(c.Ticks, uint64(tick.UnixNano())), append(c.Tasks, s.ledger(now))
 	}

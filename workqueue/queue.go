@@ -168,7 +168,7 @@ func (q *Queue[T]) spec(payload T, common, own []TaskOption) (s spec, err error)
 			return s, err
 		}
 	}
-	if err = s.check(q.cfg.Mode); err == nil {
+	if err = cmp.Or(s.check(q.cfg.Mode), s.applyExpiry()); err == nil {
 		s.payload, err = encode("payload", &payload, maxPayload)
 	}
 	return s, err

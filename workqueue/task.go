@@ -183,6 +183,8 @@ type spec struct {
 	counted  bool // MaxAttempts was given
 	timed    bool // Timeout was given
 	demands  *demands
+	expiry   time.Duration
+	expires  bool // ExpireAfter was given
 }
 
 // Delay keeps the task from starting until d has passed. A negative d is an [*InvalidError].

@@ -44,7 +44,7 @@ var floors = map[string][]string{
 	"consensus/barrier":      {"consensus", "consensus/session", "consensus/kv"},
 	"consensus/limit":        {"internal/machine", "consensus", "consensus/session"},
 	"consensus/once":         {"internal/wire", "consensus", "consensus/kv", "consensus/lock"},
-	"workqueue":              {"internal/machine", "internal/wire", "internal/deque", "internal/suspend", "consensus", "consensus/session", "consensus/lock", "consensus/kv"},
+	"workqueue":              {"internal/machine", "internal/wire", "internal/deque", "internal/suspend", "consensus", "consensus/session", "consensus/lock", "consensus/kv", "workqueue/cron"},
 	"workqueue/forkjoin":     {"internal/deque"},
 	"workqueue/progress":     {"workqueue"},
 	"node":                   {"internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue"},
