@@ -90,6 +90,8 @@ func (e *Engine) missing() string {
 	}
 	if 2*len(anew) >= len(voters) && len(anew) > 0 {
 		why += ", which a majority must have: see node.Recover, or stop all nodes and start with empty directories"
+	} else if len(gone) > 0 && 2*(len(gone)+len(anew)) >= len(voters) {
+		why += "; start them with their data directories, or see node.Recover if those are lost"
 	}
 	return why
 }

@@ -73,6 +73,7 @@ func (v *voter) govern(ctx context.Context, o *office) {
 		questions := v.leaving.take()
 		view, last := v.outlook()
 		a.probe(ctx, view)
+		view.Busy = view.Busy || a.gathering(view)
 		a.pilot.SetTarget(v.engine.targetVoters(view))
 		step := a.pilot.Next(view)
 		if looks++; looks > 3 { // before, nobody has been seen twice
@@ -158,7 +159,11 @@ func (v *voter) outlook() (*voters.View, uint64) {
 	// This node is not in its own roster.
 	out.Nodes = append(out.Nodes, voters.Node{
 		ID: v.id, Name: cfg.Name, Zone: cfg.Zone, Durable: cfg.Dir != "", NonVoter: cfg.NonVoter, Alive: true, Spoken: true,
+		Leaving: v.engine.departure.active(),
 	})
+	if v.engine.Departed() { // elected in its last moments
+		discount(out, v.id)
+	}
 	v.markLeaving(out, append(peers, Peer{Name: cfg.Name, Boot: cfg.Boot}))
 	return out, seats.change
 }

@@ -147,20 +147,24 @@ func (v *voter) markLeaving(view *voters.View, members []Peer) {
 		if i < 0 && seat >= 0 && !n.dismissed { // gossip lags behind the notice
 			i, view.Nodes = len(view.Nodes), append(view.Nodes, voters.Node{ID: id, Name: n.name, Spoken: true})
 		}
+		// It answers for a moment after gossip has dropped it.
+		if seat >= 0 && n.dismissed {
+			discount(view, id)
+		}
 		if i < 0 {
 			continue
 		}
 		node := &view.Nodes[i]
 		node.Leaving, node.Drained = true, node.Drained || n.intent&intentDrained != 0
 		node.Permanent, node.Urgent = n.intent&intentPermanent != 0, n.intent&intentUrgent != 0
-		if seat < 0 {
-			continue
-		}
-		if n.dismissed {
-			discount(view, id)
-		}
-		view.Busy = view.Busy || len(view.Nodes) > 1 && time.Since(n.first) < gatherTicks*v.pace.Tick
+		view.Busy = view.Busy || seat >= 0 && len(view.Nodes) > 1 && time.Since(n.first) < gatherTicks*v.pace.Tick
 	}
+}
+
+// gathering reports whether a leader that was elected while nodes leave still waits for their notices.
+func (a *autopilot) gathering(view *voters.View) bool {
+	return len(view.Nodes) > 1 && time.Since(a.began) < gatherTicks*a.voter.pace.Tick &&
+		slices.ContainsFunc(view.Nodes, func(n voters.Node) bool { return n.Leaving })
 }
 
 // discount treats a node that is about to stop as down, so that no change relies on its vote.

@@ -149,7 +149,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		}
 		switch {
 		case e.ctx.Err() != nil:
-			return 0, fmt.Errorf("hand over the vote: %w", ErrClosed)
+			return 0, fmt.Errorf("leave: %w", ErrClosed)
 		case err == nil && verdict != voters.HandingOver && verdict != voters.Finishing:
 			return verdict, nil
 		case verdict == voters.Finishing && (late || ctx.Err() != nil), err != nil && !e.worthAsking(time.Since(heard)):
@@ -157,9 +157,9 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		case ctx.Err() != nil && e.ownVerdict() == voters.Released:
 			return voters.Released, nil
 		case ctx.Err() != nil:
-			return 0, fmt.Errorf("hand over the vote: this node is still a voter; start it again, or call Admin.Remove on another node: %w", context.Cause(ctx))
+			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w", context.Cause(ctx))
 		case time.Since(heard) > leaderlessWait:
-			return 0, fmt.Errorf("hand over the vote: this node is still a voter; start it again, or call Admin.Remove on another node: %w: %w", ErrNoQuorum, err)
+			return 0, fmt.Errorf("this node is still a voter; start it again, or call Admin.Remove on another node: %w: %w", ErrNoQuorum, err)
 		}
 		await(ctx, e.cfg.Pace.Tick, hintChanged, nil)
 	}
@@ -215,8 +215,8 @@ func (e *Engine) worthAsking(silence time.Duration) bool {
 	if v == nil || !e.quorumRuns(true) {
 		return false
 	}
-	if !v.votes() {
-		return silence < 3*e.cfg.Pace.election()
+	if electing := silence < 3*e.cfg.Pace.election(); electing || !v.votes() {
+		return electing
 	}
 	if flags, _ := e.departure.add(0); flags&intentPermanent != 0 || e.cfg.Dir == "" {
 		return true

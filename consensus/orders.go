@@ -25,7 +25,7 @@ const (
 // SeatError says why a change of who votes or leads was refused. What the order had
 // changed until then stands, and is safe.
 type SeatError struct {
-	Order  string // promote, demote, remove or transfer
+	Order  string // promote, demote, remove, transfer or decommission
 	Node   string
 	Reason string
 }
@@ -116,7 +116,7 @@ func (e *Engine) Demote(ctx context.Context, name string) error {
 	return e.command(ctx, "demote", voters.StandBy, name)
 }
 
-// Remove takes the place of a node that is gone for good away.
+// Remove removes a stopped voter or standby. Without a standby to take its vote, the voter set shrinks.
 func (e *Engine) Remove(ctx context.Context, name string) error {
 	return e.command(ctx, "remove", voters.LoseSeat, name)
 }

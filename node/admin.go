@@ -159,18 +159,21 @@ func (a *Admin) Promote(ctx context.Context, node string) error {
 	return about(node, func() error { return a.node.engine.Promote(ctx, node) })
 }
 
-// Demote gives the vote of a node to a standby; without one it is refused. The node stands
-// by from then on, and may get a vote again when another voter fails, or after 10 minutes
-// if no other of its zone votes: [Config].NonVoter is for nodes that must never vote. A
-// leader hands its office on first. Errors as [Admin.Transfer].
+// Demote gives the vote of a node to a standby. Without one it is refused, unless there is an even
+// number of voters or more than [Config].Voters. The node becomes a standby, and may get a vote
+// again when another voter fails, or after 10 minutes if no other of its zone votes:
+// [Config].NonVoter is for nodes that must never vote. A leader transfers its leadership first.
+// Errors as [Admin.Transfer].
 func (a *Admin) Demote(ctx context.Context, node string) error {
 	return about(node, func() error { return a.node.engine.Demote(ctx, node) })
 }
 
-// Remove takes the place of a dead node away at once, that is without [Config].ReplaceAfter:
-// the vote goes to a standby. It is for nodes that will not come back; one that does is a
-// newcomer. A node that lives would be given a new place, so it is refused: stop it, or let
-// it [Node.Leave]. Errors as [Admin.Transfer].
+// Remove removes a stopped voter or standby without waiting for [Config].ReplaceAfter. Its vote goes
+// to a standby. Without one the voter set shrinks, and grows again when members are available. A
+// removed node that comes back joins as a new member.
+//
+// After a crash, Remove waits until gossip reports the node as failed. A running node is refused:
+// use [Node.Decommission]. Errors as [Admin.Transfer].
 func (a *Admin) Remove(ctx context.Context, node string) error {
 	return about(node, func() error { return a.node.engine.Remove(ctx, node) })
 }

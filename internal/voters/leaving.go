@@ -65,10 +65,10 @@ func (v *View) permanent(s *Seat) bool {
 	return leaves && (n.Permanent || !s.Durable)
 }
 
-// staying reports whether a voter answers and is not leaving.
+// staying reports whether a voter answers, and is neither leaving nor has left.
 func (v *View) staying(s Seat) bool {
-	_, leaves := v.leaving(&s)
-	return s.Active && !leaves
+	n, known := v.node(s.ID)
+	return s.Active && known && !n.Leaving
 }
 
 // movable reports whether s is a leaving voter whose vote can be handed over or removed.

@@ -123,7 +123,7 @@ func TestNoOrderCostsTheQuorum(t *testing.T) {
 		refused(t, admin.Promote(limited(t), "n9"), "nobody goes by that name")
 		c.Crash((leader + 1) % 3)
 		time.Sleep(20 * time.Second)
-		refused(t, admin.Remove(limited(t), other), "there is no standby")
+		require.NoError(t, admin.Remove(limited(t), other))
 		put(t, c.Node(leader), "k", "v")
 
 		c.Isolate(leader)
