@@ -4,47 +4,204 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/membership"
 )
 
-// Leave takes leave: it hands tasks back, gives up leaderships and locks, hands
-// over raft leadership, tells the others, and closes the node. Functions that run
-// under Do or Run are told to stop and waited for: what they hold is freed only after
-// they have returned, so one of them may call Leave only with a ctx that ends. A voter's
-// seat goes to a standby if there is one, else a voter with a directory keeps it and is
-// expected back. Nothing new can be locked or written meanwhile ([consensus.ErrClosed]),
-// but for what those functions write with the kv.Guard of their hold.
+// departure is the state that a node keeps for Leave.
+type departure struct {
+	log      *slog.Logger
+	election time.Duration // outlasts a change of leader
+
+	begun atomic.Bool
+	done  chan struct{}
+	err   error // read after done
+}
+
+func (d *departure) init(cfg Config) {
+	d.log, d.election, d.done = cfg.Logger, cfg.Pace.leastTTL(), make(chan struct{})
+}
+
+// errQuorumGone is why a Leave stops waiting for the cluster.
+var errQuorumGone = errors.New("the cluster has no quorum")
+
+// Leave hands over what the node has, tells the others, and closes the node.
 //
-// When ctx ends first it behaves as Close, and says so: what was not handed over is left to
-// expire. The last node of a cluster has no quorum left to hand anything to, and waits for one up to
-// [Config].SessionTTL: Close is enough there. After Close it is nil.
-func (n *Node) Leave(ctx context.Context) error {
-	select {
-	case <-n.closed:
+//  1. No new task starts. Running handlers get their Workers.Drain, but are told to stop half way
+//     to the deadline of ctx at the latest, or 10 s before it if that is later. An interrupted
+//     task goes back to its queue with its checkpoint, and the attempt does not count.
+//  2. Functions under Do and Run are told to stop, and waited for. Then locks, leaderships and
+//     sessions are released.
+//  3. Meanwhile the node's vote and the Raft leadership go to members that stay. If no member can
+//     take the vote, a voter with a Dir keeps it and is expected back.
+//
+// Handlers and functions can use the whole API until they return, except that they cannot take new
+// tasks. What they acquire is released, too. One that does not return in time keeps what it holds,
+// and what it took with a context derived from its own, until that expires; everything else is
+// handed over regardless. Without a deadline Leave waits for all of them, so they may call Leave
+// themselves only with a ctx that has one. The error names each step that did not finish.
+//
+// If ctx is cancelled, or has ended before the call, Leave interrupts everything, hands over what it
+// can within a second, and returns an error. Without a quorum nothing can be handed over: Leave
+// waits a few seconds for one, and then logs a warning and goes on. After Close it is nil.
+func (n *Node) Leave(ctx context.Context) error { return n.leave(ctx, false) }
+
+// leave runs the departure once; further callers get the result of the first. permanent says that
+// the node does not come back.
+func (n *Node) leave(ctx context.Context, permanent bool) error {
+	if n.isClosed() {
 		return nil
-	default:
 	}
-	if ctx.Err() != nil { // mostly the one that the signal to stop has ended: what still runs is not to blame
-		err := fmt.Errorf("leave node %s: the ctx had ended before, nothing is handed over: %w", n.name, context.Cause(ctx))
-		return errors.Join(err, n.Close())
-	}
-	var err error
-	// From the roof down, because each needs those after it: the end of a task is reported under a
-	// session, and a session is closed by a quorum.
-	for _, step := range []func(context.Context) error{
-		n.queues.Drain, n.sessions.Leave, n.engine.Leave, n.members.Leave,
-	} {
-		if err = step(ctx); err != nil {
-			break // what is still in use is left to expire: freeing it now would let two use it
+	d := &n.departure
+	if d.begun.Swap(true) {
+		select {
+		case <-d.done:
+			return d.err
+		case <-ctx.Done():
+			return errors.Join(fmt.Errorf("leave node %s: %w", n.name, context.Cause(ctx)), n.Close())
 		}
 	}
-	if errors.Is(err, consensus.ErrClosed) || errors.Is(err, membership.ErrClosed) { // Close came in between
+	defer close(d.done)
+	var cancelled error
+	if ctx.Err() != nil { // mostly the one that the signal to stop has ended
+		cancelled = fmt.Errorf("the ctx had ended before, so the node had only %v to hand over: %w", cancelGrace, context.Cause(ctx))
+	}
+	plan := newLeavePlan(ctx)
+	cluster, giveUp := context.WithCancelCause(plan.ctx[stageHandOver])
+	defer giveUp(nil)
+	var watcher sync.WaitGroup
+	watcher.Go(func() { n.watchLeave(ctx, plan, giveUp) })
+
+	err := n.handOver(cluster, plan, permanent)
+	err = errors.Join(err, leaveStep("tell the other members", n.members.Leave(plan.ctx[stageEnd])))
+	if cancelled == nil && errors.Is(ctx.Err(), context.Canceled) {
+		cancelled = fmt.Errorf("the ctx was cancelled, so the hand-over was cut short: %w", context.Cause(ctx))
+	}
+	if errors.Is(context.Cause(cluster), consensus.ErrClosed) { // Close came in between
 		err = nil
 	}
-	if err != nil {
+	if err = errors.Join(cancelled, err); err != nil {
 		err = fmt.Errorf("leave node %s: %w", n.name, err)
 	}
-	return errors.Join(err, n.Close())
+	d.err = errors.Join(err, n.Close())
+	plan.stop()
+	watcher.Wait()
+	return d.err
+}
+
+// handOver gives away the node's tasks, holds and vote. ctx bounds the waits for the cluster.
+func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) error {
+	// The node can serve its handlers as a client, so the vote starts to move at once.
+	n.engine.BeginLeave(permanent)
+	release, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	late := plan.ctx[stageRelease]
+	defer context.AfterFunc(late, func() { cancel(context.Cause(late)) })()
+	running, unreleased := n.handOverWork(release, plan)
+	voteErr := leaveStep("hand over the vote and the Raft leadership", n.engine.Leave(ctx))
+	if !errors.Is(context.Cause(ctx), errQuorumGone) {
+		return errors.Join(running, unreleased, voteErr)
+	}
+	if unreleased != nil {
+		n.departure.log.Warn("the node leaves without a quorum: its locks and tasks stay taken until it restarts or its sessions expire", "node", n.name)
+	}
+	if !permanent {
+		voteErr = nil
+	}
+	return errors.Join(running, voteErr)
+}
+
+// handOverWork stops handlers and functions, and releases what they leave behind. running names
+// those that have not returned, and unreleased what the cluster has not confirmed.
+func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unreleased error) {
+	waiting := plan.ctx[stageGiveUp]
+	told, returned := n.queues.StopWorkers(plan.ctx[stageInterrupt])
+	var handlers, tasks error
+	var queues sync.WaitGroup
+	queues.Go(func() {
+		stopped := closedBefore(waiting, returned)
+		if tasks = leaveStep("hand back tasks", n.queues.HandBack(ctx)); !stopped && tasks != nil {
+			handlers, tasks = fmt.Errorf("%w: %w", tasks, context.Cause(waiting)), nil
+		}
+	})
+
+	// Handlers may rely on the node's locks and leaderships for as long as they are left to work.
+	closedBefore(waiting, told)
+	overdue, cancel := context.WithTimeout(plan.ctx[stageLastCall], overdueAfter)
+	defer cancel()
+	functions := leaveStep("stop lock and election holders", n.sessions.Drain(waiting, session.DrainSignals{
+		Handlers: returned, Overdue: overdue.Done(), LastCall: plan.ctx[stageLastCall].Done(),
+	}))
+	holds := leaveStep("release locks and sessions", n.sessions.Release(ctx, functions == nil && closedBefore(waiting, returned)))
+	queues.Wait()
+	return errors.Join(handlers, functions), errors.Join(tasks, holds)
+}
+
+// watchLeave shortens the plan when ctx is cancelled, the node is closed, or the quorum is gone. It
+// calls giveUp when the cluster will not answer any more, and returns when the plan has ended.
+func (n *Node) watchLeave(ctx context.Context, plan *leavePlan, giveUp context.CancelCauseFunc) {
+	patience := n.departure.election + 2*time.Second
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, max(time.Until(deadline)/3, n.departure.election/2))
+	}
+	poll := time.NewTicker(100 * time.Millisecond)
+	defer poll.Stop()
+	for led, ended, tick := time.Now(), ctx.Done(), poll.C; ; {
+		select {
+		case <-ended:
+			ended = nil
+			plan.hurry(cancelGrace, context.Cause(ctx))
+		case <-tick:
+			if n.engine.Status().Leader != "" {
+				led = time.Now()
+			} else if time.Since(led) >= patience {
+				tick = nil
+				giveUp(errQuorumGone)
+				plan.hurry(patience, errQuorumGone)
+			}
+		case <-n.closed:
+			giveUp(consensus.ErrClosed)
+			plan.hurry(0, consensus.ErrClosed)
+			return
+		case <-plan.ctx[stageEnd].Done():
+			return
+		}
+	}
+}
+
+// leaveStep names the step of Leave that err is from. One that Close has ended has not failed.
+func leaveStep(name string, err error) error {
+	if err == nil || errors.Is(err, consensus.ErrClosed) || errors.Is(err, membership.ErrClosed) {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", name, err)
+}
+
+// closedBefore waits until c is closed or ctx ends, and reports whether c is closed.
+func closedBefore(ctx context.Context, c <-chan struct{}) bool {
+	select {
+	case <-c:
+	case <-ctx.Done():
+	}
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func (n *Node) isClosed() bool {
+	select {
+	case <-n.closed:
+		return true
+	default:
+		return false
+	}
 }

@@ -49,6 +49,8 @@ type Node struct {
 	leases limit.Leases   // what all its Limiters have leased
 	places barrier.Places // at all its Barriers
 
+	departure departure
+
 	closing sync.Once
 	closed  chan struct{}
 	err     error // of closing; read after closed
@@ -85,6 +87,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, closed: make(chan struct{})}
+	n.departure.init(cfg)
 	if id.fresh {
 		err = cfg.checkFounding()
 	}

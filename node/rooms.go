@@ -93,7 +93,7 @@ func (l ledger) Watch(ctx context.Context, topic machine.Topic, name string, fro
 
 // Open opens a session that claims hang on, apart from the node's own.
 func (l ledger) Open(ctx context.Context, ttl time.Duration) (workqueue.Claimer, error) {
-	s, err := l.keeper.Open(ctx, ttl)
+	s, err := l.keeper.OpenUnmanaged(ctx, ttl)
 	if err != nil {
 		return nil, err
 	}

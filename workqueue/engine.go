@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"iter"
 	"log/slog"
 	"sync"
@@ -108,6 +107,13 @@ type Engine struct {
 	handling sync.WaitGroup // Handle calls
 	work     sync.WaitGroup // everything else that runs
 
+	interrupted context.Context // ends when a node that leaves tells all handlers to stop
+	interrupt   context.CancelFunc
+	undisturbed sync.WaitGroup // Handle calls whose handlers were not told to stop
+	sealed      atomic.Bool    // Drain was called: nothing is opened, extended or submitted to a volatile queue
+	abandoned   atomic.Bool    // HandBack has found handlers running, so Close need not wait for them
+	unbounded   atomic.Bool    // the node leaves without a deadline
+
 	mu        sync.Mutex // guards what follows
 	executors map[string]*executor
 	leases    map[time.Duration]*lease
@@ -143,6 +149,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 		executors: map[string]*executor{}, leases: map[time.Duration]*lease{},
 	}
 	e.ctx, e.stop = context.WithCancelCause(context.Background())
+	e.interrupted, e.interrupt = context.WithCancel(context.Background())
 	e.lifelines.method, e.lifelines.askers = methodFeed, map[string]map[string]struct{}{}
 	e.borrowers.method, e.borrowers.askers = methodSpare, map[string]map[string]struct{}{}
 	// Registered before any queue is open: a thief that asks early is remembered.
@@ -154,7 +161,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 func (e *Engine) open(name string, cfg Config) (*executor, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.closed || e.drained {
+	if e.closed || e.sealed.Load() {
 		return nil, consensus.ErrClosed
 	}
 	if x, ok := e.executors[name]; ok {
@@ -256,6 +263,7 @@ func (e *Engine) enter() bool {
 		return false
 	}
 	e.handling.Add(1)
+	e.undisturbed.Add(1)
 	return true
 }
 
@@ -276,54 +284,6 @@ func (e *Engine) isDraining() bool {
 	default:
 		return false
 	}
-}
-
-// Drain stops all workers: what was not started is handed back, running handlers
-// are waited for as long as their [Workers].Drain allows, and claims are closed. It
-// returns when that is done or ctx ends. Volatile tasks submitted on this node that
-// are not finished go with it.
-func (e *Engine) Drain(ctx context.Context) error {
-	e.mu.Lock()
-	if !e.drained {
-		e.drained, e.leftAt = true, time.Now()
-		// Handle calls see it and start nothing more; then they are waited for.
-		close(e.draining)
-	}
-	e.mu.Unlock()
-	select {
-	case <-e.idle():
-	case <-ctx.Done():
-		return fmt.Errorf("drain the queues of %s: handlers are still running: %w", e.self, context.Cause(ctx))
-	case <-e.ctx.Done():
-		return nil
-	}
-	// Ends first, session second: the other way round the ledger would give finished tasks to
-	// somebody else.
-	if err := e.reported(ctx); err != nil {
-		return fmt.Errorf("drain the queues of %s: %w", e.self, err)
-	}
-	return nil
-}
-
-// reported waits until every end of an attempt is where it belongs, and closes the claims.
-func (e *Engine) reported(ctx context.Context) error {
-	e.mu.Lock()
-	leases := make([]*lease, 0, len(e.leases))
-	for _, l := range e.leases {
-		leases = append(leases, l)
-	}
-	e.mu.Unlock()
-	for _, l := range leases {
-		if err := l.close(ctx); err != nil {
-			return err
-		}
-	}
-	for _, t := range e.thieves() {
-		if err := t.reported(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // patience is how long Close waits for handlers whose ctx has ended.
@@ -348,6 +308,9 @@ func (e *Engine) Close() error {
 	e.mu.Unlock()
 	for _, v := range e.volatiles() {
 		v.stopTimers()
+	}
+	if e.abandoned.Load() {
+		return nil
 	}
 	late := time.NewTimer(patience)
 	defer late.Stop()

@@ -177,8 +177,9 @@ func (l *lease) notice(ev machine.Event) {
 }
 
 // close ends the session for good once all ends are reported. If ctx ends before,
-// it is left to expire: closing it would hand back what is still running.
-func (l *lease) close(ctx context.Context) error {
+// it is left to expire: closing it would hand back what is still running. The same goes for a
+// session with the claim of a handler that has not returned, which claimed says.
+func (l *lease) close(ctx context.Context, claimed bool) error {
 	l.mu.Lock()
 	l.closing = true
 	c := l.current
@@ -192,9 +193,16 @@ func (l *lease) close(ctx context.Context) error {
 	for _, d := range queues {
 		// Only when every end is acknowledged may the session close: closing it would turn finished
 		// tasks back into ready ones.
-		if err := d.reported(ctx); err != nil {
+		reported := d.reported
+		if claimed {
+			reported = d.endsReported
+		}
+		if err := reported(ctx); err != nil {
 			return fmt.Errorf("hand back the tasks of %q: %w", d.queue, err)
 		}
+	}
+	if claimed {
+		return nil
 	}
 	// Whoever leaves last has nobody to agree with. Once the lease is over nothing is left to hand back.
 	limited, cancel := context.WithTimeout(ctx, l.ttl)

@@ -165,6 +165,9 @@ func (e *Engine) onRenew(ctx context.Context, from string, _ uint64, req []byte)
 	h.relicense()
 	ctx, cancel := context.WithTimeout(ctx, min(max((l.lapses-came)/10, lendAfter), time.Second))
 	defer cancel()
+	if e.interrupted.Err() == nil { // the recall is news as well
+		defer context.AfterFunc(e.interrupted, cancel)()
+	}
 	h.await(ctx, l, func() bool { return l.over || len(l.revoked) > m.revoked })
 	if l.over || h.ctx.Err() != nil {
 		return pack(&renewAnswer{over: true}), nil
@@ -178,7 +181,7 @@ func (d *durable) impatient() bool {
 	e := d.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.drained && time.Since(e.leftAt) >= time.Duration(d.drain.Load())
+	return e.drained && (e.interrupted.Err() != nil || time.Since(e.leftAt) >= time.Duration(d.drain.Load()))
 }
 
 // onRepay answers when the ledger has, so that the thief knows as much as if it had asked there.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/handling"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -39,12 +40,16 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	// [Workers].Drain to finish what they have begun.
 	handlers, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer end(nil)
+	handlers, returned := handling.Begin(handlers)
+	defer returned()
 	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), single: w.single}
 	// Counted before anything runs, so that Drain and Close wait for this call.
 	if !e.enter() {
 		return fmt.Errorf("handle %q: %w", x.queue, consensus.ErrClosed)
 	}
 	defer e.leave()
+	told := sync.OnceFunc(e.undisturbed.Done)
+	defer told()
 	if ctx.Err() != nil { // or a worker could start a task before it hears of that
 		return nil
 	}
@@ -77,10 +82,16 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	// Stopping is announced before the crew is taken away: a worker that finds itself off the
 	// executor must already know why.
 	x.dismiss(p)
-	patience := time.AfterFunc(w.Drain, func() { end(ErrDraining) })
+	if w.single && e.unbounded.Load() {
+		w.Drain = reservationDrain
+	}
+	interrupt := func() { end(ErrDraining); told() }
+	patience := time.AfterFunc(w.Drain, interrupt)
 	defer patience.Stop()
-	defer context.AfterFunc(e.ctx, func() { end(consensus.ErrClosed) })()
+	defer context.AfterFunc(e.interrupted, interrupt)()
+	defer context.AfterFunc(e.ctx, func() { end(consensus.ErrClosed); told() })()
 	p.work.Wait()
+	returned()
 	x.mu.Lock()
 	x.staff = slices.DeleteFunc(x.staff, func(w *worker) bool { return w.pool == p })
 	x.mu.Unlock()
@@ -296,13 +307,13 @@ func judge(ctx context.Context, cfg Config, j *job, err error) verdict {
 	text, told := read(err)
 	v := verdict{end: retry, err: clip(text, maxText)}
 	switch {
-	// The handler's own word goes before everything else, also while we drain.
-	case told != nil && told.end != retry:
-		v.end, v.delay = told.end, max(told.delay, 0)
-		return v
-	// The task is not to pay for our leaving, unless half of its work done twice is worse.
+	// The task does not pay for an interruption, unless doing half of its work twice is worse. This
+	// includes Dead and Discard, which may only describe a call that the interruption has cut short.
 	case context.Cause(ctx) == ErrDraining && !cfg.AtMostOnce:
 		v.end = snooze
+		return v
+	case told != nil && told.end != retry:
+		v.end, v.delay = told.end, max(told.delay, 0)
 		return v
 	case int(j.failed)+1 >= j.allowed(&cfg).attempts:
 		v.end = dead

@@ -57,7 +57,8 @@ func (a *answer) heard(current bool) {
 // a handler's.
 //
 // When ctx ends first its cause is returned, and no task was taken. [consensus.ErrClosed]: the
-// node is left or closed; to leave it waits for what is reserved. A payload that cannot be
+// node is left or closed. Leave waits for a reservation as it does for a handler, 30 s at most if its
+// ctx has no deadline. A payload that cannot be
 // decoded is an error here and a failed attempt there. Durable queues only.
 func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T], error) {
 	if _, err := q.durable("reserve"); err != nil {
@@ -116,7 +117,7 @@ func (x *executor) lend(ctx context.Context, e *Engine, run func(ctx context.Con
 	}
 	ok = e.run(func() {
 		defer back()
-		// It has no time of its own to drain: that of the reservation ends it.
+		// It has no time of its own to drain: that of the reservation ends it, or the node that leaves.
 		over <- x.serve(serving, e, Workers{N: 1, Drain: math.MaxInt64, single: true}, func(ctx context.Context, j *job) *verdict {
 			defer stop()
 			return new(run(ctx, j, part))
@@ -158,12 +159,12 @@ func (r *Reservation[T]) wait() verdict {
 
 // Context ends when the caller has to stop, before anybody else can be given the task. Its cause
 // is [ErrTimeout], [ErrCancelled], [consensus.ErrSessionExpired] or [consensus.ErrClosed], and
-// [ErrDraining] if the task is borrowed from a node that leaves. It has the values of Reserve's ctx,
+// [ErrDraining] if this node, or one that lent it the task, leaves and cannot wait any longer. It has the values of Reserve's ctx,
 // and not its end.
 func (r *Reservation[T]) Context() context.Context { return r.ctx }
 
 // Extend gives the caller the task for d from now on. It asks nobody. The error says why the
-// reservation is over; a node that is being left extends none ([consensus.ErrClosed]).
+// reservation is over. A node that leaves ends it with [ErrDraining] regardless.
 func (r *Reservation[T]) Extend(d time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -174,7 +175,7 @@ func (r *Reservation[T]) Extend(d time.Duration) error {
 		return r.failed("extend", errSettled)
 	case r.ctx.Err() != nil:
 		return r.failed("extend", context.Cause(r.ctx))
-	case r.queue.engine.isDraining():
+	case r.queue.engine.sealed.Load():
 		return r.failed("extend", consensus.ErrClosed)
 	// It has rung already, and Context ends in a moment: too late to extend anything.
 	case !r.timer.Stop():

@@ -103,7 +103,7 @@ func (v *volatile) admit(ctx context.Context, n, size int) error {
 	if ctx.Err() != nil {
 		return consensus.NothingDone(context.Cause(ctx))
 	}
-	if v.engine.ctx.Err() != nil || v.engine.isDraining() {
+	if v.engine.ctx.Err() != nil || v.engine.sealed.Load() {
 		return consensus.ErrClosed
 	}
 	// Added first and taken back, since two callers who look first could both be let in.

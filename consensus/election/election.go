@@ -119,6 +119,7 @@ func (e *Election) request(value []byte, opts []Option) (r hold.Request, err err
 // [WithSession] has ended. The ctx of fn ends before anyone else can lead; the seat is
 // given up only after fn has returned, as by [lock.Mutex.Do]. An error of fn is returned,
 // and so is a panic, with its stack, as an error. To end in line with ctx is no error, whoever leads.
+// When the node leaves or is closed, the error Is [consensus.ErrClosed].
 func (e *Election) Run(ctx context.Context, fn func(context.Context, *Leadership) error, opts ...Option) error {
 	r, err := e.request(nil, opts)
 	if err != nil {
@@ -150,6 +151,9 @@ func (e *Election) Run(ctx context.Context, fn func(context.Context, *Leadership
 		taken := errors.Is(why, lock.ErrLost) || errors.Is(why, lock.ErrRevoked)
 		if !taken || panicked || !again() {
 			return err
+		}
+		if errors.Is(why, hold.ErrLeaving) {
+			return fmt.Errorf("campaign for %s: %w", display.Quote(e.name), why)
 		}
 	}
 }
@@ -347,7 +351,7 @@ func (l *Leadership) Announce(ctx context.Context, value []byte) error {
 	if err := hold.CheckValue(value); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	if err := l.hold.Err(); err != nil {
+	if err := l.hold.Gone(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	res, err := l.won().Session().Do(ctx, machine.OpAnnounce, &machine.Announce{

@@ -193,7 +193,8 @@ func (m *Mutex) TryLock(ctx context.Context, opts ...Option) (*Hold, error) {
 // has ended, for a second at most: then that goes on in the background, and its
 // error is joined to that of fn. If the lock was lost before fn returned nil, the error
 // Is [ErrLost]: fn may have worked beside the next holder, if it did not heed its ctx.
-// To leave the node or to close the session is no loss: that waits for fn.
+// To leave the node or to close the session is no loss: that waits for fn. While its node leaves, fn can
+// use the whole API with a ctx from [context.WithoutCancel].
 func (m *Mutex) Do(ctx context.Context, fn func(context.Context, *Hold) error, opts ...Option) error {
 	if fn == nil {
 		return fmt.Errorf("lock %s: %w: there is no function to call", display.Quote(m.name), consensus.ErrInvalid)

@@ -84,17 +84,21 @@ func (s *Session) end(cause error) (first bool) {
 }
 
 // Running tells that a function runs that relies on the session, until done is
-// called. [Keeper.Leave] waits for it before it frees what the session holds.
+// called. A node that leaves waits for it before it frees what the session holds.
 func (s *Session) Running() (done func()) {
-	s.keeper.run(s.id, 1)
-	return sync.OnceFunc(func() { s.keeper.run(s.id, -1) })
+	round := s.keeper.run(s.id, 1, 0)
+	return sync.OnceFunc(func() { s.keeper.run(s.id, -1, round) })
 }
 
 // run counts functions by the id of their session, and not by the Session: one that was lost
-// and resumed is another one here, and its functions may still be stopping.
-func (k *Keeper) run(id machine.SessionID, n int) {
+// and resumed is another one here, and its functions may still be stopping. It returns the round of
+// the drain, which a function that ends passes as began.
+func (k *Keeper) run(id machine.SessionID, n, began int) (round int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if n < 0 && began < k.drain.round {
+		k.drain.told.add(n)
+	}
 	t := k.running[id]
 	if t == nil {
 		t = &tally{}
@@ -103,6 +107,7 @@ func (k *Keeper) run(id machine.SessionID, n int) {
 	if t.add(n); t.n == 0 {
 		delete(k.running, id)
 	}
+	return k.drain.round
 }
 
 // idle is closed when no function runs under a session of that id; nil if none does.

@@ -62,6 +62,7 @@ type Keeper struct {
 	def     *Session
 	opening chan struct{} // closed when the one who opens the default session is done
 	leaving bool          // nothing is opened any more
+	drain   drain
 }
 
 // NewKeeper starts the keeper of a node. origin names its data directory, 0 if there
@@ -79,6 +80,7 @@ func newKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Dura
 	k := &Keeper{
 		Cluster: c, node: node, boot: boot, origin: origin, ttl: ttl, least: least, log: log, base: time.Now(), process: random(),
 		asleep: suspend.Meter(), wake: make(chan struct{}, 1), running: map[machine.SessionID]*tally{},
+		drain: drain{stopping: make(chan struct{}), closing: make(chan struct{})},
 	}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	return k
@@ -89,7 +91,7 @@ func (k *Keeper) now() time.Duration { return time.Since(k.base) + k.asleep() }
 
 // Default returns the node's own session, which is opened by its first use and
 // opened anew after a loss. Errors: [consensus.ErrNoQuorum] when ctx ends first,
-// [consensus.ErrClosed] once the node leaves or is closed.
+// [consensus.ErrClosed] once the node has left or is closed.
 func (k *Keeper) Default(ctx context.Context) (*Session, error) {
 	for {
 		k.mu.Lock()
@@ -305,13 +307,14 @@ func (k *Keeper) Go(fn func(ctx context.Context)) {
 // and Run are waited for: what they hold is freed only after they have returned.
 // Then the sessions are closed, so that all that hangs on them is free at once.
 // Nothing is opened any more. When ctx ends first, what still runs or was not
-// answered is left to expire.
+// answered is left to expire. A node uses [Keeper.Drain] and [Keeper.Release] instead, which keep
+// the sessions usable while functions stop.
 func (k *Keeper) Leave(ctx context.Context) error {
 	k.mu.Lock()
 	// Before the list is made: a session that came behind it would be left open.
 	k.leaving = true
 	k.mu.Unlock()
-	all := k.all()
+	all := k.managed()
 	for _, s := range all {
 		s.end(consensus.ErrClosed)
 	}

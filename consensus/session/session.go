@@ -78,6 +78,8 @@ type terms struct {
 	ttl    time.Duration
 	secret []byte  // nil: it cannot be resumed
 	health *health // nil: it is not bound to any
+
+	unmanaged bool // see Keeper.OpenUnmanaged
 }
 
 // newSession returns a session that nobody renews yet; sent is when its opening or

@@ -52,19 +52,21 @@ type Hold struct {
 	own    bool // sess lives and dies with this hold
 	shared bool // for reading
 
-	mu     sync.Mutex // guards what follows
-	asked  bool       // it is wanted back
-	given  bool       // this hold itself was given back
-	freed  bool       // the cluster has freed it
-	vague  bool       // its token may be another by now
-	nests  int32      // nested holds of the same lock that are not given back yet
-	cause  error      // why it has ended; final
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	wanted chan struct{} // made by whoever wants to know that it is
-	news   session.Revocation
-	until  time.Time // of one that was revoked: when others may have it, given back or not
-	heir   *Hold     // what Downgrade has made of it
+	mu      sync.Mutex // guards what follows
+	asked   bool       // it is wanted back
+	given   bool       // this hold itself was given back
+	freed   bool       // the cluster has freed it
+	vague   bool       // its token may be another by now
+	stopped bool       // the holder was told to stop, and the cluster keeps the hold: see Stop
+	nests   int32      // nested holds of the same lock that are not given back yet
+	runs    int32      // functions of Run that have not returned
+	cause   error      // why it has ended; final unless stopped
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	wanted  chan struct{} // made by whoever wants to know that it is
+	news    session.Revocation
+	until   time.Time // of one that was revoked: when others may have it, given back or not
+	heir    *Hold     // what Downgrade has made of it
 }
 
 // errMissing is what a nil Hold says: that of a Lock or Campaign whose error was not looked at.
@@ -82,7 +84,7 @@ func innermost(ctx context.Context) *Hold {
 // asks: the lock of that name in another cluster is another lock.
 func Around(ctx context.Context, k *session.Keeper, space machine.Space, name string) *Hold {
 	for h := innermost(ctx); h != nil; h = h.outer {
-		if h.space == space && h.TokenOf(name) != 0 && h.Valid() && h.in(k) {
+		if h.space == space && h.TokenOf(name) != 0 && h.Gone() == nil && h.in(k) {
 			return h
 		}
 	}
@@ -92,12 +94,20 @@ func Around(ctx context.Context, k *session.Keeper, space machine.Space, name st
 // mark makes a context one inside of the hold. Where holds are nested it is that already,
 // and must not forget those in between: a wait under it keeps them all from being given back.
 func (h *Hold) mark(ctx context.Context) context.Context {
-	for o := innermost(ctx); o != nil; o = o.outer {
-		if o == h {
-			return ctx
-		}
+	if h.encloses(ctx) {
+		return ctx
 	}
 	return context.WithValue(ctx, within{}, h)
+}
+
+// encloses reports whether ctx is a context inside of the hold.
+func (h *Hold) encloses(ctx context.Context) bool {
+	for o := innermost(ctx); o != nil; o = o.outer {
+		if o == h {
+			return true
+		}
+	}
+	return false
 }
 
 // in reports whether the hold is one in the cluster of a node. Elsewhere the same id is another
@@ -127,12 +137,14 @@ func (h *Hold) Context() context.Context {
 	return h.ctx
 }
 
-// end ends belief in the hold. The first cause stands.
+// end ends belief in the hold. The first cause stands, except that a loss or a revocation replaces
+// ErrLeaving: the function under the hold may then have overlapped with the next holder.
 func (h *Hold) end(cause error) {
 	h.mu.Lock()
-	if h.cause == nil {
+	if h.cause == nil || h.stopped && cause != ErrReleased {
 		h.cause = cause
 	}
+	h.stopped = false
 	cause, cancel := h.cause, h.cancel
 	h.mu.Unlock()
 	if cancel != nil {
@@ -223,7 +235,7 @@ func (h *Hold) Err() error {
 
 // Guard names the hold inside a transaction. That of a hold that is not valid any
 // more never holds, even if the cluster has not ended it yet: false is final. But who is being
-// waited for, because its session is closed in order, can still write down what it has done.
+// waited for, because its node leaves or its session is closed in order, can still write down what it has done.
 // That of no hold is empty.
 func (h *Hold) Guard() consensus.Guard {
 	if h == nil {
@@ -231,7 +243,7 @@ func (h *Hold) Guard() consensus.Guard {
 	}
 	g := consensus.Guard{Guard: machine.Guard{Space: h.space, Name: h.name, Hold: h.Ref()}, Session: h.sess}
 	// Token 0 is no hold's: a transaction that is guarded by it is refused.
-	if err := h.Err(); err == nil || errors.Is(err, ErrLost) && Closing(h.sess) {
+	if err := h.Gone(); err == nil || errors.Is(err, ErrLost) && err != ErrLeaving && Closing(h.sess) {
 		g.Token = h.token
 	}
 	return g
@@ -247,7 +259,7 @@ func (h *Hold) Verify(ctx context.Context) error {
 	if h == nil {
 		return errMissing
 	}
-	if err := h.Err(); err != nil {
+	if err := h.Gone(); err != nil {
 		return fmt.Errorf("verify %q: %w", h.name, err)
 	}
 	res, err := h.sess.Keeper().Query(ctx, &machine.Query{
@@ -259,7 +271,7 @@ func (h *Hold) Verify(ctx context.Context) error {
 	if res.Code != machine.OK || res.Token != h.token {
 		// Given back since the question was asked: what Downgrade has made of it has its sequence, and
 		// must go on hearing of the session.
-		if err := h.Err(); err != nil {
+		if err := h.Gone(); err != nil {
 			return fmt.Errorf("verify %q: %w", h.name, err)
 		}
 		// The cluster says that it is over; false is final, so the hold must end here too.
@@ -275,8 +287,8 @@ func (h *Hold) Verify(ctx context.Context) error {
 // knows of one hold only and is told when the last of them is given back: counted there,
 // a repeated Unlock of one would free what the others rely on.
 func (h *Hold) Nest() bool {
-	// Before the lock, which Valid takes itself.
-	valid := h.Valid()
+	// Before the lock, which Gone takes itself.
+	valid := h.Gone() == nil
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !valid || h.given && h.nests == 0 {
@@ -414,9 +426,15 @@ func (h *Hold) farewell() (machine.Op, machine.Message) {
 func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error) (err error) {
 	// From here on the session is closed only after fn has returned, whatever happens to belief.
 	defer h.sess.Running()()
+	h.count(1)
+	defer h.count(-1)
 	inner, cancel := context.WithCancelCause(h.mark(ctx))
 	defer cancel(nil)
-	stop := context.AfterFunc(h.Context(), func() { cancel(h.Err()) })
+	ended, lost := h.Context(), h.Err
+	if h.Err() == ErrLeaving && h.encloses(ctx) { // a reentrant call of a function that is cleaning up
+		ended, lost = h.sess.Context(), h.Gone
+	}
+	stop := context.AfterFunc(ended, func() { cancel(h.Err()) })
 	defer stop()
 	defer func() {
 		late, done := outlast(ctx, time.Second)
@@ -430,8 +448,8 @@ func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error)
 	}()
 	// Lost since it was granted: who looked before Running was called has found that nothing
 	// runs, and gives the session to others.
-	if lost := h.Err(); lost != nil {
-		return lost
+	if err := lost(); err != nil {
+		return err
 	}
 	return fn(inner)
 }

@@ -79,7 +79,7 @@ func CheckValue(value []byte) error {
 // finds a deadlock: a wait that is made under a hold keeps that from being given back.
 func lineage(ctx context.Context, k *session.Keeper) (refs []machine.HoldRef, err error) {
 	for h := innermost(ctx); h != nil; h = h.outer {
-		if h.Valid() && h.in(k) {
+		if h.Gone() == nil && h.in(k) {
 			refs = append(refs, h.Ref())
 		}
 	}
@@ -102,6 +102,9 @@ func Acquire(ctx context.Context, k *session.Keeper, r Request) (*Hold, machine.
 		return nil, machine.Result{}, fmt.Errorf("%w: session %s is of another node", consensus.ErrInvalid, r.session.ID())
 	}
 	for {
+		if r.refused(ctx, k) {
+			return nil, machine.Result{}, errRefused
+		}
 		s, own, err := r.open(ctx, k)
 		if err != nil {
 			return nil, machine.Result{}, err
@@ -159,7 +162,7 @@ func acquire(ctx context.Context, s *session.Session, own bool, r Request) (_ *H
 	undo := err != nil && sent(err)
 	session.OnRetry(err, func(machine.Result) (any, error) { return nil, errUndone })
 	if err == nil && res.Code == machine.Queued {
-		res, err = queue(ctx, s, seq, res.N)
+		res, err = queue(ctx, s, &r, seq, res.N)
 		undo = err != nil || res.Code != machine.OK
 	}
 	if err != nil || res.Code != machine.OK {
@@ -182,6 +185,8 @@ func acquire(ctx context.Context, s *session.Session, own bool, r Request) (_ *H
 	// renewed yet. So it is for the owner to look.
 	if lost := h.Err(); lost != nil {
 		err = fmt.Errorf("%w: %w", errWaited, lost)
+	} else if r.refused(ctx, s.Keeper()) { // granted too late to be told to stop with the others
+		err = errRefused
 	}
 	if err != nil {
 		h.drop()
@@ -198,21 +203,27 @@ func sent(err error) bool {
 }
 
 // queue waits for what ends a wait.
-func queue(ctx context.Context, s *session.Session, seq, place uint64) (machine.Result, error) {
-	select {
-	case e := <-s.News(seq):
-		switch e.Kind {
-		case machine.EventTurnedAway:
-			return machine.Result{Code: machine.TooMany, N: e.N}, nil
-		case machine.EventRevoked: // before anybody here knew of the grant
-			return machine.Result{}, revoked(string(e.Body))
+func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint64) (machine.Result, error) {
+	for refusing := r.refusing(s.Keeper()); ; {
+		select {
+		case e := <-s.News(seq):
+			switch e.Kind {
+			case machine.EventTurnedAway:
+				return machine.Result{Code: machine.TooMany, N: e.N}, nil
+			case machine.EventRevoked: // before anybody here knew of the grant
+				return machine.Result{}, revoked(string(e.Body))
+			}
+			return machine.Result{Token: e.Token, Body: e.Body}, nil
+		case <-ctx.Done():
+			// It is in line until that is cancelled, and may be granted before.
+			return machine.Result{}, consensus.Undone(fmt.Errorf("%w, in line behind the holder and %d others", context.Cause(ctx), max(place, 1)-1), errUndone)
+		case <-s.Context().Done():
+			return machine.Result{}, fmt.Errorf("%w: %w", errWaited, context.Cause(s.Context()))
+		case <-refusing:
+			if refusing = nil; !insideRunning(ctx, s.Keeper()) {
+				return machine.Result{}, errRefused
+			}
 		}
-		return machine.Result{Token: e.Token, Body: e.Body}, nil
-	case <-ctx.Done():
-		// It is in line until that is cancelled, and may be granted before.
-		return machine.Result{}, consensus.Undone(fmt.Errorf("%w, in line behind the holder and %d others", context.Cause(ctx), max(place, 1)-1), errUndone)
-	case <-s.Context().Done():
-		return machine.Result{}, fmt.Errorf("%w: %w", errWaited, context.Cause(s.Context()))
 	}
 }
 

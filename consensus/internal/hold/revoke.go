@@ -103,7 +103,7 @@ func (h *Hold) Requested() <-chan struct{} {
 // before anything is sent: once the command is applied others may read. Whatever the
 // error, nothing is held any more; what may be left of it is given back in the background.
 func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
-	if err := h.Err(); err != nil {
+	if err := h.Gone(); err != nil {
 		return nil, err
 	}
 	if !h.cede() {
@@ -118,7 +118,7 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 		err = ErrLost
 	}
 	read := &Hold{
-		space: h.space, name: h.name, sess: h.sess, own: h.own, seq: h.seq, token: res.Token, shared: true, values: h.values, outer: h.outer,
+		space: h.space, name: h.name, sess: h.sess, own: h.own, seq: h.seq, token: res.Token, shared: true, values: h.mark(h.values), outer: h.outer,
 	}
 	h.bequeath(read)
 	h.sess.Hold(h.seq, read)

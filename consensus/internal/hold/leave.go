@@ -1,0 +1,119 @@
+package hold
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/handling"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// errRefused is the error of a request that a leaving node does not admit.
+var errRefused = fmt.Errorf("%w: the node is leaving", consensus.ErrClosed)
+
+// ErrLeaving is the cause of the end of a hold whose node leaves.
+var ErrLeaving = fmt.Errorf("%w: %w", ErrLost, errRefused)
+
+// Stop tells the holder that its node leaves: the context ends and Valid is false. The cluster
+// keeps the hold until it is released, so [Hold.Gone] stays nil.
+func (h *Hold) Stop() {
+	h.mu.Lock()
+	if h.cause != nil {
+		h.mu.Unlock()
+		return
+	}
+	h.cause, h.stopped = ErrLeaving, true
+	cancel := h.cancel
+	h.mu.Unlock()
+	if cancel != nil {
+		cancel(ErrLeaving)
+	}
+}
+
+// Gone is Err, except that it is nil for a hold that was only told to stop. Such a hold can still
+// be verified, nested and written under.
+func (h *Hold) Gone() error {
+	err := h.Err()
+	if err != ErrLeaving {
+		return err
+	}
+	lost := h.sess.Err()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.stopped && lost == nil {
+		return nil
+	}
+	return h.cause
+}
+
+// Abandon releases a stopped hold in the background, unless it is in use.
+func (h *Hold) Abandon() {
+	if insideRunning(h.values, h.sess.Keeper()) {
+		return
+	}
+	h.mu.Lock()
+	unused := h.stopped && h.runs == 0
+	if unused {
+		h.stopped = false
+	}
+	h.mu.Unlock()
+	if unused {
+		h.sess.Drop(h.seq)
+		h.sess.Insist(h.free)
+	}
+}
+
+// InHandler reports whether a task handler that has not returned took the hold.
+func (h *Hold) InHandler() bool { return handling.Running(h.values) }
+
+// InUse reports whether a function runs under the hold, or took it and has not returned.
+func (h *Hold) InUse() bool { return h.running() || insideRunning(h.values, h.sess.Keeper()) }
+
+// Election returns the name of the election, or "" if the hold is not a leadership.
+func (h *Hold) Election() string {
+	if h.space != machine.SpaceElection {
+		return ""
+	}
+	return h.name
+}
+
+func (h *Hold) running() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.runs > 0
+}
+
+// count adds n to the functions that run under the hold.
+func (h *Hold) count(n int32) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.runs += n
+}
+
+// insideRunning reports whether ctx derives from the context of a task handler, or of a function
+// under a hold of k's node, that has not returned.
+func insideRunning(ctx context.Context, k *session.Keeper) bool {
+	for h := innermost(ctx); h != nil; h = h.outer {
+		if h.sess.Keeper() == k && h.running() {
+			return true
+		}
+	}
+	return handling.Running(ctx)
+}
+
+// refusing returns the channel that is closed when the node leaves and does not admit r.
+func (r *Request) refusing(k *session.Keeper) <-chan struct{} {
+	return k.Refusing(r.Space == machine.SpaceElection, r.Name)
+}
+
+// refused reports whether the node leaves and does not admit r from the caller that ctx belongs to.
+func (r *Request) refused(ctx context.Context, k *session.Keeper) bool {
+	select {
+	case <-r.refusing(k):
+		return !insideRunning(ctx, k)
+	default:
+		return false
+	}
+}

@@ -1,0 +1,218 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// leaver is a Holder that can be stopped and released while its session goes on.
+type leaver interface {
+	// Stop tells the holder to stop. The cluster keeps the hold.
+	Stop()
+	// InHandler reports whether a task handler that has not returned took the hold.
+	InHandler() bool
+	// InUse reports whether a function or handler that has not returned runs under the hold, or took it.
+	InUse() bool
+	// Abandon releases the hold in the background, if it was stopped and is not in use.
+	Abandon()
+	// Election returns the name of the election, or "" if the hold is not a leadership.
+	Election() string
+}
+
+// drain is the state of [Keeper.Drain]. Keeper.mu guards the fields that change.
+type drain struct {
+	stopping chan struct{} // closed when the holders have been told to stop
+	closing  chan struct{} // closed when only functions that still run may acquire anything
+
+	resigned map[string]bool // elections that the node led or stood in when stopping was closed
+	round    int             // counts the times that holders were told to stop
+	told     tally           // running functions that began before this round
+}
+
+// DrainSignals are the events that [Keeper.Drain] reacts to. A nil channel never signals.
+type DrainSignals struct {
+	// Handlers is closed when all task handlers of the node have returned.
+	Handlers <-chan struct{}
+	// Overdue is closed when holds that nobody uses should not wait any longer for slow functions.
+	Overdue <-chan struct{}
+	// LastCall is closed when what was acquired during the drain has to stop as well.
+	LastCall <-chan struct{}
+}
+
+// Drain tells every holder of a lock or leadership to stop, and waits for the node's task handlers
+// and for the functions that run under Do and Run. The sessions stay valid, so those functions can
+// use the whole API. Once they have returned, other callers cannot acquire anything, which ends
+// loops that lock again. The error says that ctx ended first. Drain is called once, and is followed
+// by [Keeper.Release].
+func (k *Keeper) Drain(ctx context.Context, on DrainSignals) error {
+	k.resign()
+	// A handler learns from its own ctx when to stop, and may need its locks until it returns.
+	told := k.stopHolders(func(h leaver) bool { return !h.InHandler() })
+	for (told != nil || on.Handlers != nil) && ctx.Err() == nil {
+		select {
+		case <-told:
+			told = nil
+		case <-on.Handlers:
+			on.Handlers = nil
+		case <-on.Overdue:
+			on.Overdue = nil
+			for _, h := range k.leavers() {
+				if h.Abandon(); h.InHandler() {
+					h.Stop()
+				}
+			}
+		case <-on.LastCall:
+			on.LastCall = nil
+			k.lastCall()
+		case <-ctx.Done():
+		}
+	}
+	// Functions may start others, so this repeats until a round finds none.
+	for told = k.lastCall(); told != nil; told = k.lastCall() {
+		select {
+		case <-told:
+		case <-ctx.Done():
+			return fmt.Errorf("functions under Do or Run have not returned, and what they hold is left to expire: %w", context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+// resign ends the node's candidacies, and keeps it from standing in the same elections again.
+func (k *Keeper) resign() {
+	names := map[string]bool{}
+	for _, s := range k.all() {
+		s.mu.Lock()
+		for _, w := range s.waits {
+			if w.space == machine.SpaceElection {
+				names[w.name] = true
+			}
+		}
+		s.mu.Unlock()
+	}
+	for _, h := range k.leavers() {
+		names[h.Election()] = true
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.drain.resigned == nil {
+		k.drain.resigned = names
+		close(k.drain.stopping)
+	}
+}
+
+// lastCall refuses further requests from outside of running functions, and stops every holder.
+func (k *Keeper) lastCall() <-chan struct{} {
+	k.mu.Lock()
+	select {
+	case <-k.drain.closing:
+	default:
+		close(k.drain.closing)
+	}
+	k.mu.Unlock()
+	return k.stopHolders(func(leaver) bool { return true })
+}
+
+// stopHolders stops the chosen holders. The channel is closed when the functions that run at this
+// moment have returned; it is nil if there are none.
+func (k *Keeper) stopHolders(chosen func(leaver) bool) <-chan struct{} {
+	// Counted first: a function that starts in between is stopped without being counted, which is
+	// harmless. One that is counted and not stopped would be waited for in vain.
+	k.mu.Lock()
+	k.drain.round++
+	k.drain.told.n = 0
+	for _, t := range k.running {
+		k.drain.told.n += t.n
+	}
+	returned := k.drain.told.over()
+	k.mu.Unlock()
+	// Chosen first: what a stopped function acquires in order to clean up must not be stopped with it.
+	for _, h := range slices.DeleteFunc(k.leavers(), func(h leaver) bool { return !chosen(h) }) {
+		h.Stop()
+	}
+	return returned
+}
+
+func (k *Keeper) leavers() (all []leaver) {
+	for _, s := range k.all() {
+		all = append(all, s.leavers()...)
+	}
+	return all
+}
+
+func (s *Session) leavers() (all []leaver) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for h := range maps.Values(s.holds) {
+		if l, ok := h.(leaver); ok {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
+// Refusing returns a channel that is closed when [Keeper.Drain] does not admit requests for that
+// name, other than those of the functions that it waits for. It is for package hold.
+func (k *Keeper) Refusing(election bool, name string) <-chan struct{} {
+	if !election {
+		return k.drain.closing
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.drain.resigned == nil || k.drain.resigned[name] {
+		return k.drain.stopping
+	}
+	return k.drain.closing
+}
+
+// Release frees all that is not in use after [Keeper.Drain], and does not wait for functions. It
+// closes every session, except that one with a hold in use only has its other holds released and is
+// left to expire. final says that nothing runs any more, so no session is opened from here on.
+func (k *Keeper) Release(ctx context.Context, final bool) error {
+	k.mu.Lock()
+	k.leaving = k.leaving || final
+	k.mu.Unlock()
+	all := k.managed()
+	errs := make([]error, len(all))
+	var wg sync.WaitGroup
+	for i, s := range all {
+		holds := s.leavers()
+		if k.idle(s.id) == nil && !slices.ContainsFunc(holds, leaver.InUse) {
+			s.end(consensus.ErrClosed)
+			wg.Go(func() { errs[i] = s.leave(ctx) })
+			continue
+		}
+		for _, h := range holds {
+			h.Stop()
+			h.Abandon()
+		}
+		wg.Go(func() { errs[i] = s.settled(ctx) })
+	}
+	wg.Wait()
+	// There may be thousands of sessions, and they fail for the same reason.
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	return errors.Join(errs[:min(len(errs), 3)]...)
+}
+
+// OpenUnmanaged is Open for a caller that closes the session itself when the node leaves:
+// [Keeper.Release] and [Keeper.Leave] skip it. Task claims use it, because closing their session
+// would hand back the tasks of handlers that still run.
+func (k *Keeper) OpenUnmanaged(ctx context.Context, ttl time.Duration) (*Session, error) {
+	if err := k.possible(ttl); err != nil {
+		return nil, fmt.Errorf("open a session of %s: %w", k.node, err)
+	}
+	return k.start(ctx, terms{ttl: ttl, unmanaged: true}, false)
+}
+
+// managed returns the open sessions that the keeper closes when the node leaves.
+func (k *Keeper) managed() []*Session {
+	return slices.DeleteFunc(k.all(), func(s *Session) bool { return s.unmanaged })
+}

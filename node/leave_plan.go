@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// maxReserve is the most that Leave keeps of its ctx for the stages after stageInterrupt.
+	maxReserve = 10 * time.Second
+
+	// cancelGrace is how long Leave goes on after its ctx was cancelled.
+	cancelGrace = time.Second
+
+	// overdueAfter is how long holds that nobody uses wait for functions that were told to stop.
+	overdueAfter = 5 * time.Second
+)
+
+// stage is a moment at which Leave stops waiting for something.
+type stage int
+
+const (
+	stageInterrupt stage = iota // task handlers are told to stop
+	stageLastCall               // so are the holders of what was acquired during Leave
+	stageGiveUp                 // functions that still run are not waited for any longer
+	stageRelease                // nor is the release of tasks and holds
+	stageHandOver               // nor is the vote; the rest is for gossip
+	stageEnd
+	stages
+)
+
+// stageAt is when each stage begins, as a part of the reserve.
+var stageAt = [stages]float64{0, 0.5, 0.65, 0.75, 0.85, 1}
+
+// leavePlan divides the time of a Leave, so that no step can use all of it. Each stage has a
+// context that ends when the stage begins.
+type leavePlan struct {
+	ctx    [stages]context.Context
+	cancel [stages]context.CancelCauseFunc
+
+	mu       sync.Mutex // guards what follows
+	cleanups []func()
+	stopped  bool
+}
+
+// newLeavePlan places the stages in the second half of the time until the deadline of ctx, or in
+// its last 10 s. Without a deadline they begin only after hurry.
+func newLeavePlan(ctx context.Context) *leavePlan {
+	p := &leavePlan{}
+	deadline, limited := ctx.Deadline()
+	reserve := min(time.Until(deadline)/2, maxReserve)
+	for s := range stages {
+		base := context.WithoutCancel(ctx)
+		if limited && ctx.Err() == nil {
+			var cancel context.CancelFunc
+			base, cancel = context.WithDeadline(base, deadline.Add(part(reserve, s)-reserve))
+			p.cleanups = append(p.cleanups, cancel)
+		}
+		p.ctx[s], p.cancel[s] = context.WithCancelCause(base)
+	}
+	return p
+}
+
+func part(reserve time.Duration, s stage) time.Duration {
+	return time.Duration(float64(reserve) * stageAt[s])
+}
+
+// hurry has all stages begin within d. It never delays one.
+func (p *leavePlan) hurry(d time.Duration, cause error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stopped {
+		return
+	}
+	for s := range stages {
+		timer := time.AfterFunc(part(d, s), func() { p.cancel[s](cause) })
+		p.cleanups = append(p.cleanups, func() { timer.Stop() })
+	}
+}
+
+// stop ends all stages and timers.
+func (p *leavePlan) stop() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopped = true
+	for s := range stages {
+		p.cancel[s](nil)
+	}
+	for _, cleanup := range p.cleanups {
+		cleanup()
+	}
+}

@@ -1,0 +1,154 @@
+package workqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+)
+
+const (
+	// reservationDrain is how long reservations may go on when their node leaves without a deadline.
+	reservationDrain = 30 * time.Second
+
+	// stopTime is the most that Drain keeps of its ctx for handlers to stop and be reported.
+	stopTime = 10 * time.Second
+
+	// longestPostponement is the longest Lease for which the task of a handler that ignores its ctx
+	// is postponed. With a longer one the restart of the node frees the task much sooner.
+	longestPostponement = time.Minute
+)
+
+// Drain stops all workers: what was not started is handed back, running handlers are waited for as
+// long as their [Workers].Drain allows, and claims are closed. If ctx has a deadline, handlers are
+// told to stop half way to it at the latest, or 10 s before it if that is later. Drain returns when
+// all that is done or ctx ends. Queues cannot be opened afterwards, and volatile tasks submitted on
+// this node that are not finished go with it.
+func (e *Engine) Drain(ctx context.Context) error {
+	e.sealed.Store(true)
+	interrupt := ctx
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		interrupt, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/2, stopTime)))
+		defer cancel()
+	}
+	defer context.AfterFunc(interrupt, e.interrupt)()
+	e.beginDrain()
+	select {
+	case <-e.idle():
+	case <-ctx.Done():
+		e.interrupt()
+		return fmt.Errorf("drain the queues of %s: handlers are still running: %w", e.self, context.Cause(ctx))
+	case <-e.ctx.Done():
+		return nil
+	}
+	if err := e.HandBack(ctx); err != nil {
+		return fmt.Errorf("drain the queues of %s: %w", e.self, err)
+	}
+	return nil
+}
+
+// StopWorkers is the first half of Drain, for package node. No further task is started, but queues
+// can still be opened and submitted to. Running handlers are told to stop after their
+// [Workers].Drain or when interrupt ends, whichever is first. told is closed when every handler has
+// returned or was told to stop, and returned when every handler has returned.
+func (e *Engine) StopWorkers(interrupt context.Context) (told, returned <-chan struct{}) {
+	_, limited := interrupt.Deadline()
+	e.unbounded.Store(!limited)
+	context.AfterFunc(interrupt, e.interrupt)
+	e.beginDrain()
+	all := make(chan struct{})
+	go func() { e.undisturbed.Wait(); close(all) }() // ends with Close at the latest
+	return all, e.idle()
+}
+
+func (e *Engine) beginDrain() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.drained {
+		e.drained, e.leftAt = true, time.Now()
+		// Handle calls see it and start nothing more; then they are waited for.
+		close(e.draining)
+	}
+}
+
+// HandBack is the second half of Drain, for package node. It waits until the end of every attempt is
+// reported, and closes the claims. It does not wait for handlers: the task of one that still runs
+// is kept from other nodes for a Lease, and the error says so.
+func (e *Engine) HandBack(ctx context.Context) error {
+	e.mu.Lock()
+	leases, executors := slices.Collect(maps.Values(e.leases)), slices.Collect(maps.Values(e.executors))
+	e.mu.Unlock()
+	var errs []error
+	claimed := map[*lease]bool{}
+	for _, x := range executors {
+		running, postponed := x.postponeRunning()
+		if running > 0 {
+			e.abandoned.Store(true)
+			errs = append(errs, fmt.Errorf("handlers of queue %q are still running (%d)", x.queue, running))
+		}
+		if d, ok := x.keeper.(*durable); ok && running > postponed {
+			claimed[d.lease] = true
+		}
+	}
+	// Side by side, so that a peer that does not answer holds up nothing else.
+	thieves := e.thieves()
+	results := make(chan error, len(leases)+len(thieves))
+	for _, l := range leases {
+		go func() { results <- l.close(ctx, claimed[l]) }()
+	}
+	for _, t := range thieves {
+		go func() { results <- t.reported(ctx) }()
+	}
+	for range cap(results) {
+		if err := <-results; e.ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// postponeRunning hands back the tasks of handlers that still run, with a delay of one Lease. Such a
+// task starts again no sooner than if its claim had expired, and is not charged with a lost worker.
+func (x *executor) postponeRunning() (running, postponed int) {
+	x.mu.Lock()
+	staff := slices.Clone(x.staff)
+	x.mu.Unlock()
+	// A task that is handed back gives up its place in Concurrency at once.
+	postpone := !x.cfg.AtMostOnce && x.cfg.Concurrency == 0 && x.cfg.Lease <= longestPostponement
+	for _, w := range staff {
+		j := w.current.Load()
+		if j == nil || w.began.Load() == 0 {
+			continue
+		}
+		if running++; postpone {
+			postponed++
+			x.keeper.end(j, verdict{end: snooze, delay: x.cfg.Lease + x.cfg.Lease/10})
+		}
+	}
+	return running, postponed
+}
+
+// endsReported waits until the ledger has the end of every attempt that has ended.
+func (d *durable) endsReported(ctx context.Context) error {
+	poll := time.NewTicker(10 * time.Millisecond)
+	defer poll.Stop()
+	for h := d.holding(); h != nil && h.reporting(); {
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return fmt.Errorf("not all ends are reported: %w", context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+func (h *hand) reporting() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.claims) > h.open
+}
