@@ -55,9 +55,22 @@ type Config struct {
 	MaxReady    int                                        // Submit beyond so many unfinished tasks is ErrFull; durable: in the cluster, volatile: submitted here; default 1 000 000
 	Concurrency int                                        // durable: most tasks that nodes have claimed at once in the cluster; default no bound
 	Rate        Rate                                       // durable: most tasks that are started in the cluster per time; default no bound
-	Retention   time.Duration                              // finished tasks and their results are kept, at most 100 000 of them and 256 MiB; default 1 h
+	Retention   time.Duration                              // finished tasks other than dead ones, and their results, are kept, at most 100 000 of them and 256 MiB; default 1 h
 	Steal       Steal                                      // how this node takes tasks from others
 	AtMostOnce  bool                                       // volatile: a task whose worker was lost is dead, since it may have run; MaxAttempts is 1 then unless it is set
+
+	// DeadRetention is how long dead tasks are kept, at most 100 000 of them; other finished tasks
+	// never displace them. The default is 14 days, or Retention if that is longer. For a durable queue
+	// it is cluster-wide, and Retention applies in its place until the cluster is at version 2.
+	DeadRetention time.Duration
+}
+
+// deadRetention applies the default of DeadRetention.
+func (c Config) deadRetention() time.Duration {
+	if c.DeadRetention != 0 {
+		return c.DeadRetention
+	}
+	return max(14*24*time.Hour, c.Retention)
 }
 
 // Rate bounds how often the tasks of a queue are started, further attempts included, in the
@@ -142,7 +155,7 @@ func (c Config) withDefaults(leastLease time.Duration) Config {
 // unbound reports whether all that holds for the whole cluster is as by default.
 func (c Config) unbound() bool {
 	d := Config{}.withDefaults(0)
-	return c.MaxReady == d.MaxReady && c.Retention == d.Retention && c.Concurrency == 0 && c.Rate == Rate{}
+	return c.MaxReady == d.MaxReady && c.Retention == d.Retention && c.DeadRetention == 0 && c.Concurrency == 0 && c.Rate == Rate{}
 }
 
 // like reports whether two are the same but for Backoff: functions cannot be compared.
@@ -183,6 +196,8 @@ func (c Config) check() error {
 		return invalid("Rate", "is above one start a microsecond")
 	case c.Retention < 0:
 		return invalid("Retention", "is negative")
+	case c.DeadRetention < 0:
+		return invalid("DeadRetention", "is negative")
 	case c.AtMostOnce && c.Mode == Durable:
 		return invalid("AtMostOnce", "needs a volatile queue: a durable one runs again what a lost node had")
 	case c.Steal.Batch < 0:

@@ -21,6 +21,9 @@ import (
 // Pause gives no task of the queue to any node until Resume, also over restarts. What nodes have
 // already goes on, started or not: when [Stats].Running is 0 nothing runs any more. Tasks can be
 // submitted. A volatile queue is an [*InvalidError], as with all calls for durable queues.
+//
+// On a name that is no queue yet, Pause logs a warning and creates none; the pause applies once the
+// queue is used.
 func (q *Queue[T]) Pause(ctx context.Context) error { return q.pause(ctx, "pause", true) }
 
 // Resume lets the tasks of a paused queue start again.
@@ -38,6 +41,9 @@ func (q *Queue[T]) pause(ctx context.Context, what string, paused bool) error {
 	}
 	if err != nil {
 		return q.failed(what, err)
+	}
+	if res.N == machine.NoSuchQueue {
+		d.warnNoQueue(what)
 	}
 	return nil
 }
@@ -177,6 +183,9 @@ func (d *durable) list(ctx context.Context, f Filter, each func(*machine.TaskInf
 // Redrive puts the dead tasks that f names back in line, with all their attempts before them,
 // and returns how many. Those that waited for a task wait for it again if it is redriven, too.
 // With [ErrFull] or when ctx ends some may have been: to call it again does the rest.
+//
+// A task takes its [Unique] key again, for the rest of its window or else until it ends. If another
+// task holds the key, it stays dead, as do the tasks that wait for it; they are logged and not counted.
 func (q *Queue[T]) Redrive(ctx context.Context, f Filter) (int, error) {
 	return q.sweep(ctx, "redrive", f, false)
 }
@@ -202,6 +211,12 @@ func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, purge bool)
 	if n, err = s.run(ctx); err != nil {
 		err = q.failed(what, fmt.Errorf("after %d tasks: %w", n, err))
 	}
+	if s.noQueue {
+		d.warnNoQueue(what)
+	}
+	if s.skipped > 0 {
+		d.engine.log.Info("workqueue: Redrive left tasks dead because other tasks hold their unique keys", "queue", q.name, "tasks", s.skipped)
+	}
 	return n, err
 }
 
@@ -212,6 +227,8 @@ type sweeping struct {
 	unknown     error // of next, if that was sent and not answered
 	refusal     error // of next: it is the answer to every Retry
 	done, limit int
+	skipped     uint64
+	noQueue     bool
 	over        bool
 }
 
@@ -252,6 +269,7 @@ func (s *sweeping) part(ctx context.Context) (err error) {
 		return err
 	}
 	s.done, s.next.From = s.done+int(a.Done), a.Next
+	s.skipped, s.noQueue = s.skipped+a.Skipped, a.NoQueue
 	s.over = a.Next == 0 || s.limit > 0 && s.done >= s.limit
 	return nil
 }
@@ -275,10 +293,9 @@ type Stats struct {
 	// of all nodes. By name.
 	Nodes []NodeLoad
 
-	// Of durable queues.
-	Paused    bool
+	Paused    bool          // durable
 	Oldest    time.Duration // longest time that a task has been ready; delays and waits for other tasks do not count
-	Schedules []CronInfo    // see Cron
+	Schedules []CronInfo    // durable: see Cron
 }
 
 // NodeLoad is what a node has of a queue.

@@ -76,7 +76,7 @@ func (d *durable) settings(ctx context.Context, worker bool) error {
 	}
 	res, err := d.engine.ledger.Do(ctx, machine.OpQueue, &machine.QueueSettings{
 		Queue: d.queue, MaxReady: uint64(d.cfg.MaxReady), Retention: uint64(d.cfg.Retention), MaxRunning: uint64(d.cfg.Concurrency),
-		Every: uint64(d.cfg.Rate.every()), Burst: uint64(d.cfg.Rate.Burst),
+		Every: uint64(d.cfg.Rate.every()), Burst: uint64(d.cfg.Rate.Burst), DeadRetention: uint64(d.cfg.DeadRetention),
 	})
 	if err == nil {
 		err = refused(res)
@@ -114,6 +114,9 @@ func (d *durable) cancel(ctx context.Context, id TaskID, reason string) error {
 	if !ok {
 		return ErrNotFound
 	}
+	if err := d.checkOwns(ctx, n); err != nil {
+		return err
+	}
 	judge := func(res machine.Result) (any, error) {
 		var t machine.TaskResult
 		if res.Code == machine.Conflict && machine.Decode(res.Body, &t) == nil {
@@ -121,11 +124,21 @@ func (d *durable) cancel(ctx context.Context, id TaskID, reason string) error {
 		}
 		return nil, refused(res)
 	}
-	res, err := d.engine.ledger.Do(ctx, machine.OpCancelTask, &machine.CancelTask{ID: n, Reason: reason})
+	res, err := d.engine.ledger.Do(ctx, machine.OpCancelTask, &machine.CancelTask{ID: n, Reason: reason, Queue: d.queue})
 	session.OnRetry(err, judge)
 	if err == nil {
 		_, err = judge(res)
 	}
+	return err
+}
+
+// checkOwns returns ErrNotFound for a task of another queue while the cluster is at version 1, where
+// a command cannot name the queue. A task never changes its queue, so a read is enough.
+func (d *durable) checkOwns(ctx context.Context, id machine.TaskID) error {
+	if err := d.engine.requireSecond(ctx); !errors.Is(err, consensus.ErrVersion) {
+		return err
+	}
+	_, _, err := d.awaited.ask(ctx, id)
 	return err
 }
 
