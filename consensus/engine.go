@@ -41,6 +41,8 @@ type Engine struct {
 
 	votersSetting int // Config.Voters as given: 0 if it is not set
 
+	redundancy redundancy
+
 	entry sync.Mutex // held while the replica is opened
 
 	mu      sync.Mutex    // guards what follows
@@ -76,6 +78,7 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
 	e := &Engine{cfg: cfg, store: s, votersSetting: votersSetting, changes: make(chan struct{})}
+	e.redundancy.restored = make(chan struct{})
 	e.ctx, e.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	id, err := e.open()
 	if err != nil {
@@ -95,6 +98,7 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	e.wg.Go(func() { e.mind(e.ctx) })
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
+	e.wg.Go(func() { e.trackRedundancy(e.ctx, id.State.Decided == nil) })
 	return e, nil
 }
 
@@ -125,6 +129,7 @@ func (e *Engine) handle() {
 	e.handleVersion(t)
 	t.Answer(methodLeader, e.answerLeader)
 	t.Answer(methodHealth, e.answerHealth)
+	t.Answer(methodShortfall, e.answerShortfall)
 	t.Answer(methodGlance, e.answerGlance)
 	t.Handle(transport.ClassRaftCtl, e.serveRaft)
 	t.Handle(transport.ClassRaftLog, e.serveRaft)
@@ -317,9 +322,15 @@ func (e *Engine) Client() *Client { return e.client }
 // ctx ends before that, the error says what is missing. A node whose replica has ended
 // is not ready, although its Client works: the error is that of [Engine.Err].
 //
+// The first time, it also waits until the redundancy that this node stands for is back: the vote of
+// its predecessor, a vacant vote, or on a node without state a voter that is down.
+//
 // A new cluster whose nodes all run this build has reached the newest cluster version by then.
 func (e *Engine) Ready(ctx context.Context) error {
 	if err := e.current(ctx); err != nil {
+		return err
+	}
+	if err := e.awaitRedundancy(ctx); err != nil {
 		return err
 	}
 	return e.settleVersion(ctx)

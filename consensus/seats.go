@@ -112,7 +112,14 @@ func (v *voter) halves() [][]string {
 	c, seats := v.conf.Load(), v.seats.Load()
 	halves := [][]string{seats.called(c.GetVoters())}
 	if old := c.GetVotersOutgoing(); len(old) > 0 {
-		halves = append(halves, seats.called(old))
+		names := seats.called(old)
+		// A successor of the same name does not count in the place of its predecessor.
+		for i, name := range names {
+			if slices.Contains(halves[0], name) && slices.ContainsFunc(seats.all, func(s machine.Seat) bool { return s.Name == name && !s.Voter && slices.Contains(old, s.ID) }) {
+				names[i] = ""
+			}
+		}
+		halves = append(halves, names)
 	}
 	return halves
 }

@@ -19,6 +19,10 @@ type Status struct {
 	// Standbys follow the log without a vote, ready to replace a voter.
 	Standbys []string
 
+	// Superseded are voters and standbys whose node came back without its log. They are not in Voters
+	// or Standbys, but a superseded voter counts toward the size of a quorum until it is replaced.
+	Superseded []string
+
 	// Tolerates is how many more voters may fail before calls wait, and 0 without a Leader. The
 	// leader counts the voters that follow it. Other nodes repeat its count, which is a few seconds
 	// old at most; until they have it they count the voters that gossip shows as running.
@@ -43,6 +47,7 @@ type Status struct {
 // remote.
 func (e *Engine) Status() Status {
 	s := e.quorumStatus()
+	e.hideSuperseded(&s)
 	s.DiskFull, s.Err = e.diskFull(), e.Err()
 	s.ClusterVersion, s.BuildLevel, s.BuildLevels = e.clusterVersion(), e.versions.level, e.buildLevels()
 	if g := e.founder.genesis(); g != nil {
@@ -103,7 +108,7 @@ func (e *Engine) quorumStatus() Status {
 // replica under the raft id of their seat.
 func (e *Engine) runningVoters() map[string]uint64 {
 	running := map[string]uint64{}
-	if v := e.replica(); v != nil && !v.quiet.Load() {
+	if v := e.replica(); v != nil && !v.quiet.Load() && v.votes() {
 		running[e.cfg.Name] = 0
 	}
 	cluster, seats := clusterTag(e.hash()), e.voterSeats()

@@ -27,7 +27,7 @@ const probeTime = 900 * time.Millisecond
 //	/readyz   200 while [Node.Ready] is nil within 0.9 s, else 503 with the reason. It is for
 //	          services that cannot do anything without the cluster: when the quorum is lost,
 //	          none of them is ready.
-//	          A voter or standby that has to catch up with the log is not ready either,
+//	          A node is not ready either until the redundancy that it stands for is back,
 //	          though calls there work: a rolling update must not go on before it is.
 //	/metrics  numbers in the text format of Prometheus 0.0.4; see below
 //	/report   [Report] as JSON, also without a quorum: then state is null or stale

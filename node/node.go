@@ -239,9 +239,10 @@ var ErrClusterConflict = errors.New("the directory is not of the cluster")
 // missing: among others it Is [ErrNameTaken], [ErrRefused] or [ErrClusterConflict], as those of
 // calls that wait in vain are. A node whose storage is damaged returns that.
 //
-// A node that votes or stands by has also caught up with the log when it is ready. Its calls do not
-// wait for that, and on a busy machine may have worked for long before. But restart nodes one after
-// another only when each is ready: else the next one that stops may leave no majority that has all.
+// A nil result also means that the next node of a rolling restart may stop. A voter or standby has
+// caught up with the log. A node that came back without its log has had its vote restored. A node
+// that starts without state while a voter is down waits until that voter is back or replaced, which
+// takes [Config].ReplaceAfter. Calls do not wait for any of this.
 func (n *Node) Ready(ctx context.Context) error {
 	if err := n.engine.Ready(ctx); err != nil {
 		return fmt.Errorf("node %s: %w", n.name, err)
@@ -348,6 +349,10 @@ type Status struct {
 
 	// Standbys follow the log without a vote, to take the seat of a voter that dies.
 	Standbys []string `json:"standbys"`
+
+	// Superseded are voters and standbys whose node came back without its log. They are not in Voters
+	// or Standbys, but a superseded voter counts toward the size of a quorum until it is replaced.
+	Superseded []string `json:"superseded,omitempty"`
 
 	// Tolerates is how many more voters may fail before calls wait, and 0 without a Leader. On
 	// nodes other than the leader it may be a few seconds old.
