@@ -37,7 +37,7 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 //     to the deadline of ctx at the latest, or 10 s before it if that is later. An interrupted
 //     task goes back to its queue with its checkpoint, and the attempt does not count.
 //  2. Functions under Do and Run are told to stop, and waited for. Then locks, leaderships and
-//     sessions are released.
+//     sessions are released, and other nodes get time to finish this node's volatile tasks.
 //  3. Meanwhile the node's vote and the Raft leadership go to members that stay. If no member can
 //     take the vote, a voter with a Dir keeps it and is expected back.
 //
@@ -138,7 +138,11 @@ func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unre
 	functions := leaveStep("stop lock and election holders", n.sessions.Drain(waiting, session.DrainSignals{
 		Handlers: returned, Overdue: overdue.Done(), LastCall: plan.ctx[stageLastCall].Done(),
 	}))
-	holds := leaveStep("release locks and sessions", n.sessions.Release(ctx, functions == nil && closedBefore(waiting, returned)))
+	idle := functions == nil && closedBefore(waiting, returned)
+	if idle {
+		queues.Go(func() { n.queues.FinishVolatile(waiting) })
+	}
+	holds := leaveStep("release locks and sessions", n.sessions.Release(ctx, idle))
 	queues.Wait()
 	return errors.Join(handlers, functions), errors.Join(tasks, holds)
 }

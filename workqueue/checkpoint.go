@@ -17,6 +17,7 @@ func (h *hand) save(j *job, checkpoint []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c := h.current(j); c != nil && c.stage != closed {
+		c.saved = checkpoint
 		h.note(j, checkpoint)
 	}
 }

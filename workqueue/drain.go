@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// reservationDrain is how long reservations may go on when their node leaves without a deadline.
-	reservationDrain = 30 * time.Second
+	// unboundedDrain is how long a node that leaves without a deadline waits for work that has no
+	// Workers.Drain: reservations, and its volatile tasks on other nodes.
+	unboundedDrain = 30 * time.Second
 
 	// stopTime is the most that Drain keeps of its ctx for handlers to stop and be reported.
 	stopTime = 10 * time.Second
@@ -110,6 +111,52 @@ func (e *Engine) HandBack(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// FinishVolatile is for package node, when nothing runs on a node that leaves. It refuses further
+// volatile tasks, and waits while other nodes work off those that were submitted here, since they
+// exist only on this node. It gives up when ctx ends, 30 s after the drain began if ctx has no
+// deadline, or when no other node has had one of them for a second.
+func (e *Engine) FinishVolatile(ctx context.Context) {
+	e.sealed.Store(true)
+	e.mu.Lock()
+	began := e.leftAt
+	e.mu.Unlock()
+	poll := time.NewTicker(10 * time.Millisecond)
+	defer poll.Stop()
+	_, limited := ctx.Deadline()
+	for progress, before := time.Now(), 0; ; <-poll.C {
+		waiting, away := e.volatileLoad()
+		if away > 0 || waiting != before {
+			progress, before = time.Now(), waiting
+		}
+		late := ctx.Err() != nil || !limited && time.Since(began) >= unboundedDrain
+		if waiting+away == 0 || late || time.Since(progress) >= time.Second || !e.hasPeers() {
+			break
+		}
+	}
+	for _, v := range e.volatiles() {
+		if n := v.unfinished.Load(); n > 0 {
+			e.log.Warn("workqueue: unfinished volatile tasks are lost with the node that leaves", "queue", v.queue, "tasks", n)
+		}
+	}
+}
+
+// volatileLoad counts this node's volatile tasks that are ready, and those that other nodes have.
+func (e *Engine) volatileLoad() (ready, away int) {
+	for _, v := range e.volatiles() {
+		for i := range v.shards {
+			sh := &v.shards[i]
+			sh.mu.Lock()
+			ready, away = ready+sh.count[isReady], away+sh.count[isAway]
+			sh.mu.Unlock()
+		}
+	}
+	return ready, away
+}
+
+func (e *Engine) hasPeers() bool {
+	return slices.ContainsFunc(e.peers.List(), func(p Peer) bool { return p.Alive && p.Name != e.self })
 }
 
 // postponeRunning hands back the tasks of handlers that still run, with a delay of one Lease. Such a

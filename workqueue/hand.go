@@ -61,6 +61,7 @@ type claim struct {
 	job      *job
 	cancel   context.CancelCauseFunc // of its handler, once it has started
 	loan     *loan                   // once it is lent
+	saved    []byte                  // the last checkpoint of its handler, which the ledger may not have yet
 	stage    stage
 	lendable bool
 	revoked  bool // the thief is told that its task was cancelled
@@ -286,6 +287,9 @@ func (h *hand) confirm(j *job, e machine.End, heard func(current bool)) bool {
 		return false // lost, cancelled, or given to somebody else: nothing is acknowledged
 	}
 	h.move(c, closed)
+	if e.How == machine.EndRelease && len(e.Checkpoint) == 0 { // handed back over the head of its handler
+		e.Checkpoint = c.saved
+	}
 	if heard != nil {
 		h.heard[j.claim] = heard
 	}

@@ -83,7 +83,7 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	// executor must already know why.
 	x.dismiss(p)
 	if w.single && e.unbounded.Load() {
-		w.Drain = reservationDrain
+		w.Drain = unboundedDrain
 	}
 	interrupt := func() { end(ErrDraining); told() }
 	patience := time.AfterFunc(w.Drain, interrupt)
