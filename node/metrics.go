@@ -45,6 +45,11 @@ var stateMetrics = []metric[*State]{
 	{"gauge", "clatter_sessions", "Open sessions.", func(s *State) float64 { return float64(s.Sessions.Total) }},
 }
 
+var limitMetrics = []metric[LimitUsage]{
+	{"gauge", "clatter_limit_max", "A limit of the cluster. Calls fail at a hard one; the others drop old records.", func(l LimitUsage) float64 { return float64(l.Max) }},
+	{"gauge", "clatter_limit_used", "Usage of a limit; the highest one if the limit is for each session, name or queue.", func(l LimitUsage) float64 { return float64(l.Used) }},
+}
+
 var queueMetrics = []metric[*QueueReport]{
 	{"counter", "clatter_queue_succeeded_total", "Tasks of a durable queue that were ever done or discarded.", func(q *QueueReport) float64 { return float64(q.Succeeded) }},
 	{"counter", "clatter_queue_failed_total", "Tasks that were ever dead or cancelled.", func(q *QueueReport) float64 { return float64(q.Failed) }},
@@ -95,6 +100,12 @@ func (s *State) metrics(t *exposition) {
 	for _, m := range stateMetrics {
 		t.family(m.kind, m.name, m.help)
 		t.sample(m.of(s))
+	}
+	for _, m := range limitMetrics {
+		t.family(m.kind, m.name, m.help)
+		for _, l := range s.Limits {
+			t.sample(m.of(l), "limit", string(l.Name), "hard", strconv.FormatBool(l.Hard))
+		}
 	}
 	t.family("gauge", "clatter_queue_tasks", "Tasks of a durable queue.")
 	for _, q := range s.Queues.First {

@@ -22,6 +22,7 @@ func TestTheNamesOfMetricsAreKept(t *testing.T) {
 		State: &State{
 			Clock:    90 * time.Minute,
 			Sessions: Excerpt[session.Info]{Total: 4},
+			Limits:   []LimitUsage{{Name: LimitKeys, Max: 1_000_000, Used: 12, Hard: true}, {Name: LimitHistoryChanges, Max: 10_000, Used: 10_000}},
 			Queues: Excerpt[QueueReport]{First: []QueueReport{
 				{Name: "thumbs", Ready: 5, Running: 2, Dead: 1, Succeeded: 1_000_000, Failed: 1, Oldest: 1500 * time.Millisecond},
 				{Name: "a \"b\" \\ c\nd", Paused: true},

@@ -46,6 +46,7 @@ type State struct {
 	Elections  Excerpt[election.Info] `json:"elections"`
 	Sessions   Excerpt[session.Info]  `json:"sessions"` // those whose time is over first, if they are not renewed
 	Queues     Excerpt[QueueReport]   `json:"queues"`   // durable ones; those with the most ready tasks first
+	Limits     []LimitUsage           `json:"limits"`   // empty if the node that answered runs the first release
 }
 
 // Excerpt is the beginning of what may be very long: at most 100 are listed.
@@ -155,6 +156,7 @@ func stateOf(all *machine.Summary) *State {
 		WallClock: wallClockOf(&all.Wall, time.Now()),
 		Sessions:  excerpt(all.Sessions, 0, all.Nearest, session.InfoOf),
 		Queues:    excerpt(all.Queues, 0, all.Busiest, queueOf),
+		Limits:    limitsOf(all.Bounds),
 	}
 	for i := range all.Names {
 		switch n := &all.Names[i]; machine.Space(i + 1) {

@@ -92,11 +92,11 @@ func refused(res machine.Result) error {
 	case machine.OK:
 		return nil
 	case machine.Full:
-		return fmt.Errorf("%w: at most %d %s", ErrFull, res.N, display.Text(string(res.Body)))
+		return fmt.Errorf("%w: at most %d %s", ErrFull, res.N, display.Text(res.Exhausted()))
 	case machine.NotFound:
 		return ErrNotFound
 	case machine.WindowFull:
-		return fmt.Errorf("%w: at most %d %s", consensus.ErrOverloaded, res.N, display.Text(string(res.Body)))
+		return fmt.Errorf("%w: at most %d %s", consensus.ErrOverloaded, res.N, display.Text(res.Exhausted()))
 	case machine.KeyTaken, machine.KeysFull, machine.Stale:
 		return session.Refused("refused", res)
 	case machine.NoSession:

@@ -22,9 +22,9 @@ func Refused(what string, res machine.Result) error {
 	case machine.NoSession:
 		return fmt.Errorf("%s: %w", what, consensus.ErrSessionExpired)
 	case machine.Full:
-		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(string(res.Body)), "bytes"))
+		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(res.Exhausted()), "bytes"))
 	case machine.WindowFull:
-		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(string(res.Body)), "answers of the session are not acknowledged"))
+		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(res.Exhausted()), "answers of the session are not acknowledged"))
 	case machine.Invalid:
 		return fmt.Errorf("%s: %w: %s", what, consensus.ErrInvalid, display.Text(string(res.Body)))
 	case machine.Stale:
@@ -32,7 +32,7 @@ func Refused(what string, res machine.Result) error {
 	case machine.KeyTaken:
 		return fmt.Errorf("%s: %w", what, consensus.ErrKeyTaken)
 	case machine.KeysFull:
-		return fmt.Errorf("%s: %w: %d calls with a OnceKey were made within the last minute: wait, or leave the key out", what, consensus.ErrOverloaded, res.N)
+		return fmt.Errorf("%s: %w: %d calls with a OnceKey were made within the last minute: wait, or leave the key out (limits \"once_keys\" and \"once_key_bytes\"; raise them with Admin.SetLimit)", what, consensus.ErrOverloaded, res.N)
 	}
 	return fmt.Errorf("%s: the cluster answered with code %d: an older version runs there", what, res.Code)
 }

@@ -14,6 +14,8 @@ import "github.com/clatter-go/clatter/internal/version"
 // As a command a 0 leaves a bound as it is. A lower one turns away what comes next; what is
 // there already stays, but for idle names and history, which are forgotten at once. The
 // answer's Body is the Bounds that hold from now on.
+//
+// Each field has a row in bounds_names.go, which gives it its public name.
 type Bounds struct {
 	Sessions    uint64 // open at one time
 	Outstanding uint64 // answers kept for a session that has not acknowledged them
@@ -35,9 +37,9 @@ type Bounds struct {
 
 	Keys         uint64
 	KeyBytes     uint64 // of keys and values, and keyRoom for each key and each directory
-	Dirs         uint64 // directories of keys that were ever numbered
+	Dirs         uint64 // directories of keys that have a last number
 	Counters     uint64 // that are not 0
-	Blocks       uint64 // names from which ids were ever reserved
+	Blocks       uint64 // names from which ids were reserved
 	Requests     uint64 // holds, waits and lock delays of all names
 	RequestBytes uint64 // of their labels, values and lineages
 	Ledger       uint64 // as Pending, of all queues together, and taskRoom for each task
@@ -46,7 +48,7 @@ type Bounds struct {
 	Workers      uint64 // sessions that want or have tasks, counted at each queue
 	Blames       uint64 // losses of workers that may still turn out to have been none; the oldest are forgotten
 	Crons        uint64 // schedules of all queues
-	Fences       uint64 // resources that ever had a token; never forgotten
+	Fences       uint64 // resources that have had a token and are not deleted
 	Runs         uint64 // at fences, and waits for one
 	Backup       uint64 // bytes of one that is brought in
 
@@ -54,7 +56,7 @@ type Bounds struct {
 	// of them, and has them in memory.
 	Claimed uint64
 
-	Limiters uint64 // names of limiters that were ever used
+	Limiters uint64 // names of limiters
 	Buckets  uint64 // their keys of which something was taken that has not come back, and leases of such
 
 	// From version 2 on. These evict the oldest finished tasks and refuse nothing; see resultPool.

@@ -98,7 +98,7 @@ func (t *fences) raise(name string, token Token) (*fence, Result) {
 	f := t.byName[name]
 	switch {
 	case (f == nil || f.deleted != nil && token >= f.highest) && t.live() >= t.limit.Fences:
-		return nil, full("resources at fences, which are never forgotten", t.limit.Fences)
+		return nil, full(fenceResources, t.limit.Fences)
 	case f == nil:
 		t.evict()
 		f = &fence{name: name}

@@ -26,7 +26,7 @@ var travelling = []Message{
 	&DeleteQueue{}, &QueueUse{}, &Pause{}, &Sweep{}, &SweepAnswer{}, &Cron{}, &CronAnswer{}, &CronState{}, &TaskFilter{}, &TaskList{}, &TaskInfo{}, &WorkerLoad{},
 	&Seat{}, &SeatRecord{}, &Bounds{}, &Restore{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
 	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{}, &Lend{}, &SetVersion{},
-	&Reserve{}, &Delete{},
+	&Reserve{}, &Delete{}, &BoundUsage{}, &CronRecord{}, &WallClock{},
 }
 
 func TestEveryMessageIsFuzzed(t *testing.T) {

@@ -76,6 +76,7 @@ type Summary struct {
 	Queues   uint64
 	Busiest  []QueueSummary // of those, the most tasks that are ready first
 	Wall     WallClock
+	Bounds   []BoundUsage
 }
 
 func (m *Summary) fields(k *coder) {
@@ -86,6 +87,7 @@ func (m *Summary) fields(k *coder) {
 	k.u64(&m.Queues)
 	list(k, &m.Busiest)
 	m.Wall.fields(k)
+	list(k, &m.Bounds)
 }
 
 // NameSummary is one space of names.
@@ -120,6 +122,7 @@ func (m *Machine) summary(q *Query) Result {
 	}
 	all.Busiest = m.tasks.busiest(most, m.moment())
 	all.Wall = m.wallClock()
+	all.Bounds = m.boundUsage()
 	return Result{Rev: m.rev, Body: Encode(&all)}
 }
 

@@ -1,0 +1,162 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// NamedBound is a bound as operators know it.
+type NamedBound struct {
+	Name  string  // public, and never changed
+	Max   *uint64 // the field of Bounds
+	Used  uint64
+	Least uint64 // with less, the command that raises it again could be refused
+
+	refusals []string // the bodies of the answers that it causes; none if it evicts instead
+}
+
+// fenceResources is part of a hashed answer.
+const fenceResources = "resources at fences, which are never forgotten"
+
+// Named lists the fields of b, without usage.
+func (b *Bounds) Named() []NamedBound { return b.named(&Machine{keys: newKeys()}) }
+
+// named lists the fields of b with what m uses of each. Of a bound that applies to each session,
+// name or queue, that is the highest use.
+func (b *Bounds) named(m *Machine) []NamedBound {
+	p := m.peaks()
+	return []NamedBound{
+		{Name: "sessions", Max: &b.Sessions, Used: uint64(len(m.sessions.byID)), Least: 100, refusals: []string{"sessions"}},
+		{Name: "session_answers", Max: &b.Outstanding, Used: p.answers, Least: 100, refusals: []string{"answers of the session are not acknowledged"}},
+		{Name: "session_answer_bytes", Max: &b.Answers, Used: p.answerBytes, Least: 1 << 20, refusals: []string{"bytes of answers of the session are not acknowledged"}},
+		{Name: "answer_bytes", Max: &b.AllAnswers, Used: m.sessions.answers, Least: 16 << 20, refusals: []string{"bytes of answers of all sessions are not acknowledged"}},
+		{Name: "waiters", Max: &b.Waiters, Used: p.waiters, refusals: []string{"waiters of one name", "runs at one fence"}},
+		{Name: "holds", Max: &b.Requests, Used: m.locks.requests + m.locks.delays, refusals: []string{"holds and waits of locks and elections"}},
+		{Name: "hold_bytes", Max: &b.RequestBytes, Used: m.locks.bytes, refusals: []string{requestBytes}},
+		{Name: "fences", Max: &b.Fences, Used: m.fences.live(), refusals: []string{fenceResources}},
+		{Name: "fence_runs", Max: &b.Runs, Used: m.fences.inLine, refusals: []string{"runs at fences"}},
+		{Name: "keys", Max: &b.Keys, Used: uint64(p.store.keys), refusals: []string{"keys"}},
+		{Name: "key_bytes", Max: &b.KeyBytes, Used: uint64(p.store.bytes), refusals: []string{"bytes of keys and values"}},
+		{Name: "directories", Max: &b.Dirs, Used: uint64(p.store.dirs), refusals: []string{"directories with numbered keys"}},
+		{Name: "counters", Max: &b.Counters, Used: uint64(len(m.counters.values)), refusals: []string{"counters that are not 0"}},
+		{Name: "id_counters", Max: &b.Blocks, Used: uint64(len(m.counters.blocks)), refusals: []string{"names of id blocks"}},
+		{Name: "limiters", Max: &b.Limiters, Used: uint64(len(m.limits.byName)), refusals: []string{"names of limiters"}},
+		{Name: "limiter_buckets", Max: &b.Buckets, Used: uint64(len(m.limits.used)) + m.limits.leases, refusals: []string{"keys of limiters in use, and leases of them"}},
+		{Name: "queues", Max: &b.Queues, Used: uint64(len(m.tasks.queues)), refusals: []string{"queues"}},
+		{Name: "queue_pending_bytes", Max: &b.Pending, Used: p.pending, refusals: []string{"bytes of unfinished tasks of the queue"}},
+		{Name: "pending_bytes", Max: &b.Ledger, Used: m.tasks.pending, refusals: []string{"bytes of unfinished tasks of all queues"}},
+		{Name: "unique_keys", Max: &b.Uniques, Used: m.tasks.uniques, refusals: []string{"unique keys of all queues"}},
+		{Name: "workers", Max: &b.Workers, Used: m.tasks.workers, refusals: []string{"sessions that work at queues"}},
+		{Name: "schedules", Max: &b.Crons, Used: m.tasks.crons, refusals: []string{"schedules of all queues"}},
+		{Name: "backup_bytes", Max: &b.Backup, Used: m.arrival.size, refusals: []string{"bytes of a backup"}},
+		{Name: "history_changes", Max: &b.Events, Used: uint64(len(m.history.kept()))},
+		{Name: "history_bytes", Max: &b.EventBytes, Used: m.history.bytes},
+		{Name: "idle_names", Max: &b.Idle, Used: p.idle},
+		{Name: "once_keys", Max: &b.OnceKeys, Used: uint64(len(m.onceKeys.byKey))},
+		{Name: "once_key_bytes", Max: &b.OnceBytes, Used: m.onceKeys.bytes},
+		{Name: "queue_finished_tasks", Max: &b.Finished, Used: p.finished},
+		{Name: "queue_finished_bytes", Max: &b.Kept, Used: p.finishedBytes},
+		{Name: "finished_bytes", Max: &b.AllKept, Used: m.tasks.pools[resultPool].weight},
+		{Name: "queue_dead_tasks", Max: &b.Dead, Used: p.dead},
+		{Name: "dead_bytes", Max: &b.AllDead, Used: m.tasks.pools[letterPool].weight},
+		{Name: "claimed_bytes", Max: &b.Claimed, Used: p.claimed},
+		{Name: "worker_losses", Max: &b.Blames, Used: uint64(len(m.tasks.blames))},
+		{Name: "deadlock_edges", Max: &b.Edges, Used: 0},
+	}
+}
+
+// Since returns the first cluster version that has the bound with that field.
+func (b *Bounds) Since(field *uint64) int {
+	if slices.Index(b.all(), field) < firstBounds {
+		return version.First
+	}
+	return version.Second
+}
+
+// peaks has the usage that is not kept as a running sum.
+type peaks struct {
+	store                                           size
+	answers, answerBytes, waiters, idle             uint64
+	pending, finished, finishedBytes, dead, claimed uint64
+}
+
+// peaks visits every session, queue, worker and fence run once, and no key, lock or task.
+func (m *Machine) peaks() peaks {
+	p := peaks{store: m.keys.used(m.locks.reserved)}
+	for _, s := range m.sessions.deadlines {
+		p.answers, p.answerBytes = max(p.answers, uint64(len(s.window.answers))), max(p.answerBytes, s.window.bytes)
+	}
+	for i := range m.locks.names {
+		n := &m.locks.names[i]
+		if p.idle = max(p.idle, n.idle.n); len(n.ranked) > 0 {
+			p.waiters = max(p.waiters, uint64(n.ranked[0].waiting))
+		}
+	}
+	for _, runs := range m.fences.runs {
+		for _, r := range runs {
+			p.waiters = max(p.waiters, uint64(len(r.fence.line)))
+		}
+	}
+	for _, q := range m.tasks.queues {
+		results := &q.shares[resultPool]
+		p.pending, p.dead = max(p.pending, q.pending), max(p.dead, q.shares[letterPool].tasks)
+		p.finished, p.finishedBytes = max(p.finished, results.tasks), max(p.finishedBytes, results.bytes)
+	}
+	for _, o := range m.tasks.owners {
+		for _, w := range o.workers {
+			p.claimed = max(p.claimed, w.bytes)
+		}
+	}
+	return p
+}
+
+// BoundUsage is one bound in a Summary.
+type BoundUsage struct {
+	Name      string
+	Max, Used uint64
+	Refuses   bool // commands are refused when it is reached
+}
+
+func (m *BoundUsage) fields(k *coder) {
+	k.str(&m.Name)
+	k.u64(&m.Max)
+	k.u64(&m.Used)
+	k.flag(&m.Refuses)
+}
+
+// boundUsage lists the bounds of the present cluster version.
+func (m *Machine) boundUsage() (all []BoundUsage) {
+	for _, b := range m.limit.named(m) {
+		if m.limit.Since(b.Max) <= m.Version() {
+			all = append(all, BoundUsage{b.Name, *b.Max, b.Used, len(b.refusals) > 0})
+		}
+	}
+	return all
+}
+
+// boundOf maps the body of a Full or WindowFull answer to the name of its bound.
+var boundOf = func() map[string]string {
+	names := map[string]string{}
+	for _, b := range new(Bounds).Named() {
+		for _, text := range b.refusals {
+			names[text] = b.Name
+		}
+	}
+	return names
+}()
+
+// Exhausted says what a Full or WindowFull answer has run out of, and which limit to raise if there
+// is one. The text comes from a peer: escape it for display.
+func (r Result) Exhausted() string {
+	what := string(r.Body)
+	name, known := boundOf[what]
+	if !known {
+		return what
+	}
+	if what == fenceResources {
+		what = "resources at fences"
+	}
+	return fmt.Sprintf("%s (limit %q; raise it with Admin.SetLimit)", what, name)
+}

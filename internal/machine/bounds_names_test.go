@@ -1,0 +1,46 @@
+package machine
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEveryBoundHasAPublicName(t *testing.T) {
+	var b Bounds
+	for _, named := range b.Named() {
+		*named.Max++
+	}
+	v := reflect.ValueOf(b)
+	for i := range v.NumField() {
+		require.EqualValues(t, 1, v.Field(i).Uint(), "rows for Bounds.%s in bounds_names.go", v.Type().Field(i).Name)
+	}
+}
+
+func TestEveryRefusalByABoundNamesIt(t *testing.T) {
+	paths, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	refusal, found := regexp.MustCompile(`full\("([^"]+)", [\w.]+\.limit\.(\w+)\)`), 0
+	var b Bounds
+	names := map[any]string{}
+	for _, named := range b.Named() {
+		names[named.Max] = named.Name
+	}
+	for _, path := range paths {
+		source, err := os.ReadFile(path)
+		require.NoError(t, err)
+		for _, m := range refusal.FindAllStringSubmatch(string(source), -1) {
+			if !strings.HasSuffix(path, "_test.go") {
+				found++
+				name := names[reflect.ValueOf(&b).Elem().FieldByName(m[2]).Addr().Interface()]
+				require.Contains(t, full(m[1], 1).Exhausted(), `"`+name+`"`, "%s: add the text to its row in bounds_names.go", path)
+			}
+		}
+	}
+	require.Greater(t, found, 15)
+}

@@ -1,0 +1,156 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// Limit names one of the cluster's limits. Errors, reports and metrics use the same names.
+type Limit string
+
+// At these limits a call fails with [consensus.ErrOverloaded], or workqueue.ErrFull for queues.
+const (
+	LimitSessions           Limit = "sessions"             // open sessions
+	LimitSessionAnswers     Limit = "session_answers"      // unacknowledged results of one session
+	LimitSessionAnswerBytes Limit = "session_answer_bytes" // bytes of those results
+	LimitAnswerBytes        Limit = "answer_bytes"         // bytes of the unacknowledged results of all sessions
+	LimitWaiters            Limit = "waiters"              // waiters for one lock, election, semaphore or fence
+	LimitHolds              Limit = "holds"                // holds, waits and lock delays
+	LimitHoldBytes          Limit = "hold_bytes"           // bytes of their labels and announced values
+	LimitFences             Limit = "fences"               // resources of Node.Fence
+	LimitFenceRuns          Limit = "fence_runs"           // running and waiting Fence.Run calls
+	LimitKeys               Limit = "keys"                 // keys, including once results, latches and barriers
+	LimitKeyBytes           Limit = "key_bytes"            // bytes of keys and values, plus 128 for each key
+	LimitDirectories        Limit = "directories"          // directories used with Append, and barriers
+	LimitCounters           Limit = "counters"             // counters that are not zero
+	LimitIDCounters         Limit = "id_counters"          // counters used with Next
+	LimitLimiters           Limit = "limiters"             // limiter names
+	LimitLimiterBuckets     Limit = "limiter_buckets"      // limiter keys whose bucket is not full, and their leases
+	LimitQueues             Limit = "queues"               // durable queues
+	LimitQueuePendingBytes  Limit = "queue_pending_bytes"  // bytes of payloads and checkpoints of the unfinished tasks of one queue
+	LimitPendingBytes       Limit = "pending_bytes"        // the same over all queues, plus 256 for each task
+	LimitUniqueKeys         Limit = "unique_keys"          // unique keys in use, in all queues
+	LimitWorkers            Limit = "workers"              // workers, counting each node once for each queue
+	LimitSchedules          Limit = "schedules"            // schedules of all queues
+	LimitBackupBytes        Limit = "backup_bytes"         // bytes of a backup that is being restored
+)
+
+// At these limits the cluster drops its oldest records, or does less at a time.
+const (
+	LimitHistoryChanges     Limit = "history_changes"      // changes kept for watches
+	LimitHistoryBytes       Limit = "history_bytes"        // bytes of those changes
+	LimitIdleNames          Limit = "idle_names"           // idle locks that keep their last token; as many elections and semaphores
+	LimitOnceKeys           Limit = "once_keys"            // results of calls with a OnceKey
+	LimitOnceKeyBytes       Limit = "once_key_bytes"       // bytes of those results
+	LimitQueueFinishedTasks Limit = "queue_finished_tasks" // finished tasks kept by one queue, without dead letters
+	LimitQueueFinishedBytes Limit = "queue_finished_bytes" // bytes of those tasks
+	LimitFinishedBytes      Limit = "finished_bytes"       // the same over all queues, plus 256 for each task
+	LimitQueueDeadTasks     Limit = "queue_dead_tasks"     // dead letters kept by one queue
+	LimitDeadBytes          Limit = "dead_bytes"           // bytes of the dead letters of all queues, plus 256 for each
+	LimitClaimedBytes       Limit = "claimed_bytes"        // bytes of the tasks that one node has claimed from one queue
+	LimitWorkerLosses       Limit = "worker_losses"        // recent worker losses that can still be taken off the crash count of a task
+	LimitDeadlockEdges      Limit = "deadlock_edges"       // edges examined by one deadlock search; usage is not measured
+)
+
+// LimitUsage is a limit and how much of it is used.
+type LimitUsage struct {
+	Name Limit `json:"name"`
+	Max  int64 `json:"max"`
+
+	// Used is the highest use if the limit applies to each session, name or queue. It can exceed Max,
+	// for example after the limit was lowered.
+	Used int64 `json:"used"`
+
+	// Hard reports that calls fail at the limit. For the others it is normal to be fully used.
+	Hard bool `json:"hard"`
+}
+
+// maxLimit keeps limits exact in JSON and in metrics.
+const maxLimit = 1 << 53
+
+// Limits returns the cluster's limits and their usage, by a linearizable read. The error is
+// [consensus.ErrVersion] if the node that answers runs the first release.
+func (a *Admin) Limits(ctx context.Context) ([]LimitUsage, error) {
+	client := a.node.engine.Client()
+	for {
+		var all machine.Summary
+		res, err := client.Query(ctx, &machine.Query{Kind: machine.QuerySummary, Limit: 1})
+		if err == nil {
+			err = decoded(res, &all)
+		}
+		if err == nil && len(all.Bounds) == 0 {
+			if err = client.RequireVersion(ctx, version.Second); err == nil {
+				continue // the upgrade has just finished
+			}
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read limits: %w", err)
+		}
+		return limitsOf(all.Bounds), nil
+	}
+}
+
+// SetLimit changes a limit for the whole cluster. The value is replicated: it survives restarts, is
+// part of backups, and is replaced by a restore. Every voter and standby must have the memory for it.
+//
+// A hard limit below the present usage deletes nothing, and refuses what would add to it. Lowering
+// any other limit drops the oldest records beyond it.
+//
+// It is idempotent. Errors: [consensus.ErrInvalid] for an unknown name or a value out of range,
+// [consensus.ErrVersion] for a limit that the cluster's version does not have, and
+// [consensus.ErrNoQuorum] or [consensus.ErrUnknown] when ctx ends first.
+func (a *Admin) SetLimit(ctx context.Context, name Limit, value int64) error {
+	what := fmt.Sprintf("set limit %s to %d", display.Quote(string(name)), value)
+	change, since, err := limitChange(name, value)
+	if err == nil {
+		err = a.node.engine.Client().RequireVersion(ctx, since)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	s, err := a.node.sessions.Default(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	res, err := s.Do(ctx, machine.OpBounds, change)
+	if err = session.Outcome(what, res, err, nil); err == nil {
+		a.node.sessions.Logger().Info("cluster limit set", "limit", string(name), "value", value)
+	}
+	return err
+}
+
+// limitChange returns the command that sets a limit, and the cluster version that it needs.
+func limitChange(name Limit, value int64) (change *machine.Bounds, since int, err error) {
+	change = &machine.Bounds{}
+	var names []string
+	for _, b := range change.Named() {
+		if b.Name != string(name) {
+			names = append(names, b.Name)
+			continue
+		}
+		if least := int64(max(b.Least, 1)); value < least || value > maxLimit {
+			return nil, 0, fmt.Errorf("%w: the value must be from %d to 2^53", consensus.ErrInvalid, least)
+		}
+		*b.Max = uint64(value)
+		return change, change.Since(b.Max), nil
+	}
+	slices.Sort(names)
+	return nil, 0, fmt.Errorf("%w: there is no such limit; the limits are %s", consensus.ErrInvalid, strings.Join(names, ", "))
+}
+
+// limitsOf never returns nil, so that the result is a list in JSON.
+func limitsOf(bounds []machine.BoundUsage) []LimitUsage {
+	all := make([]LimitUsage, len(bounds))
+	for i, b := range bounds {
+		all[i] = LimitUsage{Name: Limit(b.Name), Max: int64(min(b.Max, maxLimit)), Used: int64(b.Used), Hard: b.Refuses}
+	}
+	return all
+}
