@@ -112,7 +112,7 @@ func (p *Pilot) successor(v *View) bool {
 // vacated returns the learners that have drained and give up their slots. When the whole cluster
 // stops they keep them, and with them their logs, for the next start.
 func (p *Pilot) vacated(v *View) []Seat {
-	if !met(v.voters()) {
+	if !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Drained }) || !met(v.voters()) {
 		return nil
 	}
 	continues := slices.ContainsFunc(v.voters(), v.staying) || p.successor(v)
@@ -124,6 +124,9 @@ func (p *Pilot) vacated(v *View) []Seat {
 
 // release takes the vote of a leaving voter that has no successor, if it is expendable.
 func (p *Pilot) release(v *View) Step {
+	if p.departing < 0 {
+		return Step{}
+	}
 	awaited := p.successor(v)
 	outs := v.where(func(s *Seat) bool {
 		n, _ := v.leaving(s)

@@ -249,13 +249,13 @@ func (p *Pilot) look(v *View) {
 		}
 	}
 	p.seats, p.former = seats, p.former[max(0, len(p.former)-maxFormer):]
-	voters := v.voters()
-	if len(voters) == 1 && !v.Busy && voters[0].ID != p.yielding || len(voters) > 2 {
-		p.yielding = 0
+	if p.yielding != 0 {
+		if voters := v.voters(); len(voters) > 2 || len(voters) == 1 && voters[0].ID != p.yielding {
+			p.yielding = 0
+		}
 	}
-	since(&p.departing, slices.ContainsFunc(voters, func(s Seat) bool {
-		_, leaves := v.leaving(&s)
-		return leaves
+	since(&p.departing, slices.ContainsFunc(v.Nodes, func(n Node) bool {
+		return n.Leaving && slices.ContainsFunc(v.Seats, func(s Seat) bool { return s.ID == n.ID && s.Voter })
 	}), v.Now)
 	sights := map[uint64]time.Duration{}
 	for _, n := range v.Nodes {
