@@ -17,11 +17,26 @@ const (
 type shard struct {
 	mu       sync.Mutex // guards the shard and its records
 	pages    map[uint64]*page
-	latest   *page // the one looked at last, mostly the next as well
-	finished fifo[finished]
+	latest   *page   // the one looked at last, mostly the next as well
+	finished archive // all but the dead
+	letters  archive // the dead, which the others do not displace
+	ready    readyList
 	count    [states]int
 	ended    [states]int // how many ever ended so
-	kept     int         // bytes of results
+}
+
+// archive lists finished tasks, the oldest first.
+type archive struct {
+	tasks fifo[finished]
+	kept  int // bytes of their results
+}
+
+// archive returns the one for tasks that ended in a state.
+func (s *shard) archive(as state) *archive {
+	if as == isDead {
+		return &s.letters
+	}
+	return &s.finished
 }
 
 type page struct {
@@ -69,7 +84,7 @@ func (s *shard) entry(number uint64) *entry {
 	return nil
 }
 
-// enter keeps the record of a new task.
+// enter keeps the record of a new task, which is ready.
 func (s *shard) enter(r *record) {
 	p := s.page(r.number)
 	if p == nil {
@@ -78,7 +93,8 @@ func (s *shard) enter(r *record) {
 	}
 	p.known++
 	p.entries[r.number/shards%pageSize].record = r
-	s.count[r.state]++
+	s.count[isReady]++
+	s.ready.push(r, r.begun.submitted)
 }
 
 // records yields those that there are.
@@ -96,41 +112,55 @@ func (s *shard) records(yield func(*record) bool) {
 func (s *shard) move(r *record, to state) {
 	s.count[r.state]--
 	s.count[to]++
+	if r.state == isReady {
+		s.ready.remove(r)
+	}
+	if to == isReady {
+		s.ready.push(r, time.Now().UnixNano())
+	}
 	r.state = to
 }
 
-// forget drops what is known of tasks that finished before then, and of the oldest of too
-// many. The shard is locked.
-func (s *shard) forget(then time.Duration) {
+// forget drops the finished tasks whose retention is over at now, which counts from when the queue
+// was opened. The shard is locked.
+func (s *shard) forget(now time.Duration, cfg *Config) {
+	s.trim(&s.finished, now-cfg.Retention)
+	if s.letters.tasks.len() > 0 {
+		s.trim(&s.letters, now-cfg.deadRetention())
+	}
+}
+
+// trim drops the tasks of an archive that finished before then, and the oldest of too many.
+func (s *shard) trim(a *archive, then time.Duration) {
 	// Number and bytes are bounds as well as the age, or short tasks would fill the memory long before
 	// their hour is over.
 	for {
-		n := s.finished.len()
-		if n == 0 || n <= maxDone/shards && s.kept <= maxKept/shards && s.finished.list()[0].at >= then {
+		n := a.tasks.len()
+		if n == 0 || n <= maxDone/shards && a.kept <= maxKept/shards && a.tasks.list()[0].at >= then {
 			return
 		}
-		f := s.finished.list()[0]
+		f := a.tasks.list()[0]
 		p := s.page(f.number)
 		e := &p.entries[f.number/shards%pageSize]
 		s.count[e.state]--
-		s.kept -= e.result.size()
+		a.kept -= e.result.size()
 		*e = entry{}
 		if p.known--; p.known == 0 {
 			delete(s.pages, p.number)
 			s.latest = nil
 		}
-		s.finished.drop(1)
+		a.tasks.drop(1)
 	}
 }
 
 // forget drops from all shards what is too old. Whoever submits to a shard or asks it does that, too,
 // but a queue that has become idle would keep all its results until then.
 func (v *volatile) forget() {
-	then := time.Since(v.opened) - v.cfg.Retention
+	now := time.Since(v.opened)
 	for i := range v.shards {
 		s := &v.shards[i]
 		s.mu.Lock()
-		s.forget(then)
+		s.forget(now, &v.cfg)
 		s.mu.Unlock()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/bits"
 	"slices"
 	"strings"
 	"sync"
@@ -50,6 +51,7 @@ type record struct {
 	claim   uint64 // away: the number of that hand-over
 	timer   *time.Timer
 	waiters []chan Result
+	ready   readyLink
 	state   state
 	lost    bool  // the last attempt was, with its worker
 	suspect bool  // and the one before: it is given out alone
@@ -73,6 +75,9 @@ const (
 
 func newVolatile(e *Engine, x *executor) *volatile {
 	v := &volatile{executor: x, engine: e, names: newNamer(e.self, e.start), opened: time.Now(), lanes: map[string]*lane{}}
+	// Ids carry the engine and a number, so each queue counts in a range of its own: an id of
+	// another queue must name no task here. Reversed bits halve the ranges as queues are added.
+	v.last.Store(bits.Reverse64(uint64(len(e.executors))))
 	for i := range v.shards {
 		v.shards[i].pages = map[uint64]*page{}
 	}
@@ -136,7 +141,7 @@ func (v *volatile) accept(s *spec, now time.Time) TaskID {
 	r.job = j
 	sh := v.shard(number)
 	sh.mu.Lock()
-	sh.forget(now.Sub(v.opened) - v.cfg.Retention)
+	sh.forget(now.Sub(v.opened), &v.cfg)
 	sh.enter(r)
 	later := s.at.After(now)
 	if later {
@@ -339,14 +344,14 @@ func (v *volatile) finish(sh *shard, r *record, as state, res Result) {
 	if !res.plain() {
 		kept := res // or every result would be made on the heap
 		e.result = &kept
-		sh.kept += kept.size()
+		sh.archive(as).kept += kept.size()
 	}
 	v.pending.Add(-int64(len(r.job.payload) + len(r.job.checkpoint)))
 	v.unfinished.Add(-1)
 	r.job, r.lane = nil, nil
 	now := time.Since(v.opened)
-	sh.finished.push(finished{r.number, now})
-	sh.forget(now - v.cfg.Retention)
+	sh.archive(as).tasks.push(finished{r.number, now})
+	sh.forget(now, &v.cfg)
 }
 
 // plain reports whether an entry says it all.
@@ -392,7 +397,7 @@ func (v *volatile) wait(ctx context.Context, id TaskID) (Result, error) {
 func (v *volatile) waitHere(ctx context.Context, number uint64) (Result, error) {
 	sh := v.shard(number)
 	sh.mu.Lock()
-	sh.forget(time.Since(v.opened) - v.cfg.Retention)
+	sh.forget(time.Since(v.opened), &v.cfg)
 	e := sh.entry(number)
 	if e == nil {
 		sh.mu.Unlock()
@@ -459,6 +464,7 @@ func (v *volatile) stats(context.Context) (s Stats, err error) {
 		sh := &v.shards[i]
 		sh.mu.Lock()
 		c, ended := sh.count, sh.ended
+		s.Oldest = max(s.Oldest, sh.ready.oldest(time.Now()))
 		sh.mu.Unlock()
 		s.Ready += c[isReady]
 		s.Scheduled += c[isScheduled]

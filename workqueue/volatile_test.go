@@ -394,7 +394,7 @@ func TestResultsTakeABoundedRoom(t *testing.T) {
 				v.finish(sh, r, isDone, Result{State: "done", Value: value})
 			}
 			kept += sh.count[isDone] * len(value)
-			require.Equal(t, sh.count[isDone]*len(value), sh.kept)
+			require.Equal(t, sh.count[isDone]*len(value), sh.finished.kept)
 			sh.mu.Unlock()
 		}
 		require.Equal(t, maxKept, kept)
