@@ -40,7 +40,7 @@ const (
 	LimitUniqueKeys         Limit = "unique_keys"          // unique keys in use, in all queues
 	LimitWorkers            Limit = "workers"              // workers, counting each node once for each queue
 	LimitSchedules          Limit = "schedules"            // schedules of all queues
-	LimitBackupBytes        Limit = "backup_bytes"         // bytes of a backup that is being restored
+	LimitBackupBytes        Limit = "backup_bytes"         // bytes of a backup that is being restored; Restore reads at most 16 GiB
 )
 
 // At these limits the cluster drops its oldest records, or does less at a time.
