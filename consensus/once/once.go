@@ -283,9 +283,18 @@ func (k *call[T]) known(ctx context.Context) error {
 	return nil
 }
 
-// keep writes a result until it is known that it is there.
+// keep writes a result until it is known that it is there. It waits out an overload, such as too
+// many commands in flight on this node, because the function would otherwise run again.
 func (k *call[T]) keep(ctx context.Context, r record[T], opts ...kv.PutOption) error {
-	_, err := kv.MapOf[record[T]](k.store).Put(ctx, k.key, r, opts...)
+	results := kv.MapOf[record[T]](k.store)
+	_, err := results.Put(ctx, k.key, r, opts...)
+	for wait := 10 * time.Millisecond; errors.Is(err, consensus.ErrOverloaded) && ctx.Err() == nil; wait = min(2*wait, time.Second) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+			_, err = results.Put(ctx, k.key, r, opts...)
+		}
+	}
 	if errors.Is(err, consensus.ErrNoQuorum) { // of the call that would say that nothing has run
 		err = fmt.Errorf("there was no quorum for that until %w", cmp.Or(context.Cause(ctx), consensus.ErrClosed))
 	}
