@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -178,6 +179,8 @@ func (c Config) check() error {
 		return invalid("MaxAttempts", "is negative")
 	case c.Lease < 0:
 		return invalid("Lease", "is negative")
+	case c.Lease > session.MaxTTL && c.Mode == Durable:
+		return invalid("Lease", "is %v, at most %v is allowed", c.Lease, session.MaxTTL)
 	case c.Timeout < 0:
 		return invalid("Timeout", "is negative")
 	case c.MaxReady < 0:

@@ -68,6 +68,8 @@ type Filter struct {
 
 var allStates = []string{"ready", "scheduled", "waiting", "running", "done", "dead", "discarded", "cancelled"}
 
+const maxFilterIDs = 10_000
+
 // ledger returns the filter as the ledger has it.
 func (f *Filter) ledger(states ...string) (m machine.TaskFilter, err error) {
 	var ok bool
@@ -79,6 +81,14 @@ func (f *Filter) ledger(states ...string) (m machine.TaskFilter, err error) {
 	}
 	if f.Older < 0 || f.Limit < 0 {
 		return m, invalid("Filter", "has a negative Older or Limit")
+	}
+	if len(f.IDs) > maxFilterIDs {
+		return m, invalid("Filter.IDs", "has %d tasks, at most %d are allowed", len(f.IDs), maxFilterIDs)
+	}
+	if f.OrderKey != "" {
+		if err := checkText("Filter.OrderKey", f.OrderKey); err != nil {
+			return m, err
+		}
 	}
 	m.OrderKey, m.Older = f.OrderKey, uint64(f.Older)
 	for _, id := range f.IDs {
@@ -310,14 +320,23 @@ type NodeLoad struct {
 type CronInfo struct {
 	Name     string
 	Schedule string    // as its String method says, if it has one
-	Last     time.Time // the last tick that became a task, or when the schedule was registered
+	Last     time.Time // the last tick that became a task, or else when the schedule was registered or changed
 }
 
 // unfinished counts the tasks that are not finished.
 func (s *Stats) unfinished() int { return s.Ready + s.Scheduled + s.Waiting + s.Running + s.Retry }
 
 func (d *durable) stats(ctx context.Context) (Stats, error) {
-	res, err := d.engine.ledger.Query(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.queue})
+	return d.queryStats(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.queue})
+}
+
+// counts is stats for callers that poll and have no use for the schedules, which may be thousands.
+func (d *durable) counts(ctx context.Context) (Stats, error) {
+	return d.queryStats(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.queue, N: 1})
+}
+
+func (d *durable) queryStats(ctx context.Context, q *machine.Query) (Stats, error) {
+	res, err := d.engine.ledger.Query(ctx, q)
 	if err == nil {
 		err = refused(res)
 	}

@@ -39,7 +39,7 @@ func (d *durable) prospects(peers []*origin) (some []*origin, curious bool) {
 	if time.Since(d.counted) >= renewAfter {
 		ctx, cancel := context.WithTimeout(d.engine.ctx, askTimeout)
 		defer cancel()
-		if s, err := d.stats(ctx); err == nil { // else the last ones will do
+		if s, err := d.counts(ctx); err == nil { // else the last ones will do
 			d.colleagues = map[string]bool{}
 			for _, n := range s.Nodes {
 				d.colleagues[n.Node] = true

@@ -1,8 +1,11 @@
 package workqueue
 
 import (
+	"errors"
+	"fmt"
 	"reflect"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -17,4 +20,17 @@ func checkType(what string, t reflect.Type) error {
 		return invalid("the "+what+"'s type", "cannot be: %v", err)
 	}
 	return nil
+}
+
+// unencodable turns an error of the encoder into an [*InvalidError]. The error of a value's own
+// MarshalBinary stays in the chain.
+func unencodable(what string, limit int, err error) error {
+	size, ok := errors.AsType[*wire.SizeError](err)
+	switch {
+	case !ok:
+		return fmt.Errorf("%w: %w", invalid(what, "cannot be encoded"), display.Error(err))
+	case size.Exact:
+		return tooLarge(what, size.Size, limit)
+	}
+	return invalid(what, "has %d bytes or more, at most %d are allowed", size.Size, limit)
 }

@@ -58,11 +58,15 @@ const (
 // it.
 func (q *Queue[T]) Progress(ctx context.Context) iter.Seq[Progress] {
 	return func(yield func(Progress) bool) {
+		count := q.executor.keeper.stats
+		if d, ok := q.executor.keeper.(*durable); ok {
+			count = d.counts
+		}
 		var h course
 		tick := time.NewTicker(lookEvery)
 		defer tick.Stop()
 		for ctx.Err() == nil {
-			s, err := q.executor.keeper.stats(ctx)
+			s, err := count(ctx)
 			switch {
 			case errors.Is(err, consensus.ErrClosed):
 				return

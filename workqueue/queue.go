@@ -45,14 +45,16 @@ func Open[T any](h Host, name string, cfg Config) (*Queue[T], error) {
 }
 
 func (q *Queue[T]) open(h Host, cfg Config) (err error) {
-	if h == nil {
+	if v := reflect.ValueOf(h); h == nil || v.Kind() == reflect.Pointer && v.IsNil() {
 		return invalid("Host", "is nil: give it a node")
 	}
 	if err := cmp.Or(checkText("the name", q.name), cfg.check(), checkType("payload", reflect.TypeFor[T]())); err != nil {
 		return err
 	}
 	// The engine is shared by all handles of the node: two handles of one name are one queue.
-	q.engine = h.Queues()
+	if q.engine = h.Queues(); q.engine == nil {
+		return invalid("Host", "has no queue engine: give it a node that was started")
+	}
 	cfg = cfg.withDefaults(q.engine.leastLease)
 	if err := cfg.outlives(q.engine.leastLease); err != nil {
 		return err
@@ -119,6 +121,9 @@ func (q *Queue[T]) submitOne(ctx context.Context, s *spec) (TaskID, error) {
 // opts are for all of the tasks, each of which may overrule them; a [OnceKey] among them names
 // the whole batch.
 func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOption], opts ...TaskOption) ([]TaskID, error) {
+	if tasks == nil {
+		return nil, q.failed("submit to", invalid("the sequence of tasks", "is nil"))
+	}
 	var all spec
 	err := all.choose(opts)
 	if err == nil {

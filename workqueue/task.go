@@ -124,17 +124,14 @@ func encode(what string, v any, limit int) ([]byte, error) {
 	if err := checkType(what, reflect.TypeOf(v)); err != nil {
 		return nil, err
 	}
-	b, err := wire.Marshal(v)
+	b, err := wire.MarshalLimit(v, limit)
 	if err != nil {
-		return nil, err
-	}
-	if len(b) > limit {
-		return nil, tooLarge(what, len(b), limit)
+		return nil, unencodable(what, limit, err)
 	}
 	// Refused here, where the caller can still be told: a payload that only fails when it is
 	// decoded would fail on every node, attempt after attempt.
 	if err := wire.Check(b, wire.MaxElements); err != nil {
-		return nil, fmt.Errorf("encode %T: %w", v, err)
+		return nil, unencodable(what, limit, fmt.Errorf("encode %T: %w", v, err))
 	}
 	return b, nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"sync"
 
@@ -29,6 +30,41 @@ type writer struct {
 type limited struct {
 	bytes.Buffer
 	looked int // how much there was at the last look
+
+	most    int // bytes that may be written
+	dropped int // bytes beyond that, which are only counted
+	drops   int // writes of those
+}
+
+// SizeError reports an encoding above the limit of [MarshalLimit]. It Is [ErrTooLarge].
+type SizeError struct {
+	Size  int
+	Exact bool // otherwise the encoding has at least Size bytes
+}
+
+func (e *SizeError) Error() string {
+	if e.Exact {
+		return fmt.Sprintf("the encoding has %d bytes", e.Size)
+	}
+	return fmt.Sprintf("the encoding has at least %d bytes", e.Size)
+}
+
+func (e *SizeError) Unwrap() error { return ErrTooLarge }
+
+// maxDrops bounds the work that is spent on finding the size of a value that is refused.
+const maxDrops = 4096
+
+// keep reports whether n more bytes are to be stored.
+func (l *limited) keep(n int) (bool, error) {
+	if l.drops == 0 && n <= l.most-l.Len() {
+		err := l.look()
+		return err == nil, err
+	}
+	l.dropped += n
+	if l.drops++; l.drops > maxDrops {
+		return false, &SizeError{Size: l.Len() + l.dropped}
+	}
+	return false, nil
 }
 
 const lookEvery = 128 << 10
@@ -47,14 +83,17 @@ func (l *limited) look() error {
 
 // Write and WriteByte are all that the encoder calls.
 func (l *limited) Write(b []byte) (int, error) {
-	if err := l.look(); err != nil {
+	switch keep, err := l.keep(len(b)); {
+	case err != nil:
 		return 0, err
+	case !keep:
+		return len(b), nil
 	}
 	return l.Buffer.Write(b)
 }
 
 func (l *limited) WriteByte(b byte) error {
-	if err := l.look(); err != nil {
+	if keep, err := l.keep(1); !keep {
 		return err
 	}
 	return l.Buffer.WriteByte(b)
@@ -63,7 +102,7 @@ func (l *limited) WriteByte(b byte) error {
 // Reset empties it.
 func (l *limited) Reset() {
 	l.Buffer.Reset()
-	l.looked = 0
+	l.looked, l.dropped, l.drops = 0, 0, 0
 }
 
 type reader struct {
@@ -75,7 +114,11 @@ const keptBytes = 64 << 10 // a larger buffer is not worth keeping
 
 // Marshal encodes v, a struct or a pointer to one, as a msgpack map with the
 // shortest form of every integer. Fields are named by their msgpack tag.
-func Marshal(v any) ([]byte, error) {
+func Marshal(v any) ([]byte, error) { return MarshalLimit(v, math.MaxInt) }
+
+// MarshalLimit is [Marshal] for an encoding of at most limit bytes. A longer one is a [*SizeError],
+// and what is beyond the limit is not copied.
+func MarshalLimit(v any, limit int) ([]byte, error) {
 	// What is in it may encode itself by pointer, and needs an address.
 	if t := reflect.TypeOf(v); t != nil && t.Kind() == reflect.Struct {
 		p := reflect.New(t)
@@ -89,14 +132,18 @@ func Marshal(v any) ([]byte, error) {
 	}
 	w := writers.Get().(*writer)
 	w.out.Reset()
+	w.out.most = limit
 	w.enc.Reset(&w.out)
 	// Each time, because Reset has taken it back.
 	w.enc.UseCompactInts(true)
 	err := w.enc.Encode(v)
-	b := bytes.Clone(w.out.Bytes())
+	if err == nil && w.out.drops > 0 {
+		err = &SizeError{Size: w.out.Len() + w.out.dropped, Exact: true}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", v, err)
 	}
+	b := bytes.Clone(w.out.Bytes())
 	if w.out.Cap() <= keptBytes {
 		writers.Put(w)
 	}
