@@ -1,0 +1,318 @@
+package machine
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// timedRig is a machine with one session whose cluster clock and wall clock move separately. Every
+// entry is also applied to a copy restored from a snapshot.
+type timedRig struct {
+	t         *testing.T
+	m         *Machine
+	clock     uint64
+	wall      int64
+	term, seq uint64
+	session   SessionID
+	last      Outcome
+}
+
+func newTimedRig(t *testing.T, v uint64) *timedRig {
+	r := &timedRig{t: t, m: New(), clock: second, wall: 1_800_000_000 * second, term: 1}
+	r.apply(Cmd{Op: OpVersion}, &SetVersion{To: v})
+	r.session = SessionID(r.apply(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1000 * 3600 * second, Node: "n"}).N)
+	return r
+}
+
+func (r *timedRig) apply(c Cmd, body Message) Result {
+	r.t.Helper()
+	twin := New()
+	require.NoError(r.t, twin.Restore(r.m.Encode()))
+	c.Body = Encode(body)
+	entry := AppendEntry(nil, Stamp{Clock: r.clock, Wall: r.wall}, [][]byte{c.Encode()})
+	for _, m := range []*Machine{twin, r.m} {
+		var err error
+		r.last, err = m.Apply(m.applied+1, r.term, entry)
+		require.NoError(r.t, err)
+	}
+	require.NoError(r.t, r.m.Check())
+	require.Equal(r.t, twin.Digest(), r.m.Digest())
+	return r.last.Answers[0].Result
+}
+
+func (r *timedRig) do(op Op, body Message) Result { return r.doAfter(0, op, body) }
+
+func (r *timedRig) doAfter(waited time.Duration, op Op, body Message) Result {
+	r.seq++
+	return r.apply(Cmd{Session: r.session, Seq: r.seq, Floor: r.seq, Op: op, Waited: uint64(waited)}, body)
+}
+
+// pass lets time pass under a leader.
+func (r *timedRig) pass(d time.Duration) {
+	r.clock, r.wall = r.clock+uint64(d), r.wall+int64(d)
+	r.apply(Cmd{Op: OpKeepAlive}, &KeepAlive{Sessions: []SessionID{r.session}})
+}
+
+// elect begins a term whose wall clock is d ahead: after an outage, or because it is wrong.
+func (r *timedRig) elect(d time.Duration) {
+	r.term, r.wall = r.term+1, r.wall+int64(d)
+	r.pass(0)
+}
+
+func (r *timedRig) submit(queue string, spec TaskSpec) TaskID {
+	r.t.Helper()
+	var a SubmitAnswer
+	res := r.do(OpSubmit, &Submit{Queue: queue, Tasks: []TaskSpec{spec}})
+	require.Equal(r.t, OK, res.Code, "%s", res.Body)
+	require.NoError(r.t, Decode(res.Body, &a))
+	return a.IDs[0]
+}
+
+// finish runs one attempt of a task that is first in its queue.
+func (r *timedRig) finish(id TaskID, e End) {
+	r.t.Helper()
+	x := r.m.tasks.byID.at(id)
+	queue := x.queue.settings.Queue
+	r.do(OpWant, &Want{Queue: queue, N: 1, Labels: x.line().needs})
+	require.Equal(r.t, "running", r.state(id))
+	e.ID, e.Claim = id, x.claim
+	r.do(OpFinish, &Finish{Queue: queue, Ends: []End{e}})
+}
+
+// ran submits a task and ends it.
+func (r *timedRig) ran(queue string, spec TaskSpec, how TaskEnd) TaskID {
+	r.t.Helper()
+	id := r.submit(queue, spec)
+	r.finish(id, End{How: how})
+	return id
+}
+
+func (r *timedRig) state(id TaskID) string {
+	if x := r.m.tasks.byID.at(id); x != nil {
+		return placeNames[x.place]
+	}
+	return "forgotten"
+}
+
+func (r *timedRig) stats(queue string) (s QueueStats) {
+	require.NoError(r.t, Decode(r.m.Query(&Query{Kind: QueryStats, Name: queue}).Body, &s))
+	return s
+}
+
+func (r *timedRig) restore(from *timedRig) {
+	backup, err := Backup(from.m.Encode())
+	require.NoError(r.t, err)
+	for p := range Pieces(backup) {
+		require.Equal(r.t, OK, r.do(OpRestore, p).Code)
+	}
+}
+
+// hourTimers start something that takes an hour, and return whether it has happened.
+var hourTimers = map[string]func(r *timedRig) func() bool{
+	"delay": func(r *timedRig) func() bool {
+		id := r.submit("q", TaskSpec{Delay: uint64(time.Hour)})
+		return func() bool { return r.state(id) == "ready" }
+	},
+	"deadline": func(r *timedRig) func() bool {
+		id := r.submit("q", TaskSpec{Deadline: uint64(time.Hour)})
+		return func() bool { return r.state(id) == "dead" }
+	},
+	"window": func(r *timedRig) func() bool {
+		r.submit("q", TaskSpec{Unique: "k", Window: uint64(time.Hour)})
+		return func() bool { return r.m.tasks.uniques == 0 }
+	},
+	"retry": func(r *timedRig) func() bool {
+		id := r.submit("q", TaskSpec{})
+		r.finish(id, End{How: EndRetry, Delay: uint64(time.Hour)})
+		return func() bool { return r.state(id) == "ready" }
+	},
+	"snooze": func(r *timedRig) func() bool {
+		id := r.submit("q", TaskSpec{})
+		r.finish(id, End{How: EndRelease, Delay: uint64(time.Hour)})
+		return func() bool { return r.state(id) == "ready" }
+	},
+	"retention": func(r *timedRig) func() bool {
+		id := r.ran("q", TaskSpec{}, EndDone)
+		return func() bool { return r.state(id) == "forgotten" }
+	},
+}
+
+func TestTaskTimesFollowTheWallClock(t *testing.T) {
+	const before, gap = 10 * time.Minute, 30 * time.Minute
+	// elsewhere moves the state to a new cluster through a backup, gap later.
+	elsewhere := func(r *timedRig) {
+		to := newTimedRig(r.t, version.Second)
+		to.elect(time.Duration(r.wall-to.wall) + gap)
+		to.restore(r)
+		*r = *to
+	}
+	for event, c := range map[string]struct {
+		version uint64
+		happen  func(r *timedRig)
+		counts  time.Duration
+	}{
+		"outage":              {2, func(r *timedRig) { r.elect(gap) }, gap},
+		"outage at version 1": {1, func(r *timedRig) { r.elect(gap) }, 0},
+		"outage after upgrade": {1, func(r *timedRig) {
+			r.apply(Cmd{Op: OpVersion}, &SetVersion{To: version.Second})
+			r.elect(gap)
+		}, gap},
+		"backup":               {2, elsewhere, gap},
+		"backup of version 1":  {1, elsewhere, gap},
+		"leader a year behind": {2, func(r *timedRig) { r.elect(-365 * 24 * time.Hour) }, 0},
+		"leaders in turn behind and right": {2, func(r *timedRig) {
+			for range 3 {
+				r.elect(-gap)
+				r.elect(gap)
+			}
+		}, 0},
+	} {
+		for timer, start := range hourTimers {
+			t.Run(event+"/"+timer, func(t *testing.T) {
+				r := newTimedRig(t, c.version)
+				happened := start(r)
+				r.pass(before)
+				c.happen(r)
+				left := time.Hour - before - c.counts
+				due, some := r.m.NextDue()
+				require.True(t, some)
+				require.Equal(t, r.clock+uint64(left), due, "when the leader ticks")
+				r.pass(left - 1)
+				require.False(t, happened())
+				r.pass(1)
+				require.True(t, happened())
+			})
+		}
+	}
+}
+
+func TestNoTaskStartsWhoseDeadlinePassedDuringAnOutage(t *testing.T) {
+	r := newTimedRig(t, version.Second)
+	r.do(OpWant, &Want{Queue: "q", N: 1})
+	id := r.submit("q", TaskSpec{Delay: second, Deadline: 60 * second})
+	r.elect(time.Hour)
+	require.Equal(t, "dead", r.state(id))
+	require.Zero(t, r.m.tasks.claims)
+}
+
+func TestTheWaitOfACommandCountsTowardsDelaysAndDeadlines(t *testing.T) {
+	r := newTimedRig(t, version.Second)
+	r.do(OpWant, &Want{Queue: "q", N: 9})
+	var a SubmitAnswer
+	tasks := []TaskSpec{{Delay: 30 * second}, {Delay: 70 * second}, {Deadline: 30 * second}, {Deadline: 70 * second}}
+	require.NoError(t, Decode(r.doAfter(time.Minute, OpSubmit, &Submit{Queue: "q", Tasks: tasks}).Body, &a))
+	for i, want := range []string{"running", "scheduled", "dead", "running"} {
+		require.Equal(t, want, r.state(a.IDs[i]), "task %d", i)
+	}
+	r.pass(10 * time.Second)
+	require.Equal(t, "running", r.state(a.IDs[1]))
+	require.Equal(t, "dead", r.state(r.submit("q", TaskSpec{Deadline: deadlinePassed})))
+}
+
+func TestPendingTimesRecoverWhenAClockThatLeaptIsCorrected(t *testing.T) {
+	for _, timer := range []string{"delay", "deadline", "window"} {
+		t.Run(timer, func(t *testing.T) {
+			r := newTimedRig(t, version.Second)
+			happened := hourTimers[timer](r)
+			r.elect(30 * time.Minute)
+			meanwhile := r.submit("other", TaskSpec{Delay: uint64(20 * time.Minute)})
+			r.pass(10 * time.Minute)
+			r.elect(-30 * time.Minute)
+			require.Zero(t, r.m.wallClock().Behind)
+			r.pass(10 * time.Minute)
+			require.Equal(t, "ready", r.state(meanwhile))
+			r.pass(40*time.Minute - 1)
+			require.False(t, happened())
+			r.pass(1)
+			require.True(t, happened())
+		})
+	}
+}
+
+func TestAClockThatStaysBehindIsReportedAndThenAccepted(t *testing.T) {
+	r := newTimedRig(t, version.Second)
+	r.elect(time.Minute)
+	require.Zero(t, r.last.WallJump, "an outage")
+	r.wall += 20 * second
+	r.pass(0)
+	require.EqualValues(t, 20*second, r.last.WallJump)
+	r.elect(-24 * time.Hour)
+	require.EqualValues(t, -24*time.Hour, r.last.WallJump)
+	r.pass(time.Minute)
+	require.Zero(t, r.last.WallJump)
+	require.Equal(t, WallClock{Time: r.wall, Behind: uint64(24 * time.Hour), Jumps: 2}, r.m.wallClock())
+
+	r.pass(time.Hour)
+	require.Zero(t, r.m.wallClock().Behind)
+	happened := hourTimers["delay"](r)
+	r.elect(time.Hour)
+	require.True(t, happened(), "outages count again")
+}
+
+func TestNoWallClockEndsALeaseOrLeavesATickDue(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	for range 10 {
+		r := newTimedRig(t, version.Second)
+		r.do(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k", TTL: uint64(time.Hour)}}})
+		r.do(OpWant, &Want{Queue: "held", N: 1})
+		held := r.submit("held", TaskSpec{})
+		for range 40 {
+			span := func() uint64 { return rnd.Uint64() >> rnd.IntN(64) }
+			r.submit("q", TaskSpec{Delay: span(), Deadline: span(), Unique: string(rune('a' + rnd.IntN(26))), Window: span()})
+			was := r.m.now()
+			r.wall = []int64{math.MinInt64, math.MaxInt64, 0, int64(rnd.Uint64()), r.wall + int64(span()>>20), r.wall - int64(span()>>20)}[rnd.IntN(6)]
+			r.term += rnd.Uint64N(2)
+			r.clock += second
+			r.apply(Cmd{Op: OpExpire}, &Expire{Limit: 9})
+			require.GreaterOrEqual(t, r.m.now(), was+second)
+			due, _ := r.m.NextDue()
+			require.Greater(t, due, r.clock, "the leader would tick again at once")
+		}
+		require.Equal(t, "running", r.state(held))
+		require.Equal(t, OK, r.m.Query(&Query{Kind: QueryKey, Name: "k"}).Code)
+	}
+}
+
+func TestTheAgeOfAReadyTaskCountsFromWhenItBecameReady(t *testing.T) {
+	const hour = uint64(time.Hour)
+	for name, wait := range map[string]func(r *timedRig){
+		"submit": func(r *timedRig) { r.pass(time.Hour); r.submit("q", TaskSpec{}) },
+		"delay":  func(r *timedRig) { r.submit("q", TaskSpec{Delay: hour}); r.pass(time.Hour) },
+		"retry": func(r *timedRig) {
+			r.finish(r.submit("q", TaskSpec{}), End{How: EndRetry, Delay: hour})
+			r.pass(time.Hour)
+		},
+		"retry at once": func(r *timedRig) {
+			id := r.submit("q", TaskSpec{})
+			r.pass(time.Hour)
+			r.finish(id, End{How: EndRetry})
+		},
+		"dependency": func(r *timedRig) {
+			id := r.submit("other", TaskSpec{})
+			r.submit("q", TaskSpec{After: []TaskID{id}})
+			r.pass(time.Hour)
+			r.finish(id, End{How: EndDone})
+		},
+		"order key": func(r *timedRig) {
+			id := r.submit("q", TaskSpec{OrderKey: "k"})
+			r.submit("q", TaskSpec{OrderKey: "k"})
+			r.pass(time.Hour)
+			r.finish(id, End{How: EndDone})
+		},
+		"redrive": func(r *timedRig) { r.ran("q", TaskSpec{}, EndDead); r.pass(time.Hour); r.redrive("q") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTimedRig(t, version.Second)
+			wait(r)
+			r.pass(2 * time.Second)
+			r.elect(time.Minute)
+			require.EqualValues(t, 62*second, r.stats("q").Oldest)
+		})
+	}
+}

@@ -1,0 +1,174 @@
+package machine
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+func (r *timedRig) redrive(queue string, ids ...TaskID) (a SweepAnswer) {
+	r.t.Helper()
+	res := r.do(OpSweep, &Sweep{Queue: queue, Filter: TaskFilter{States: 1 << dead, IDs: ids}})
+	require.Equal(r.t, OK, res.Code, "%s", res.Body)
+	require.NoError(r.t, Decode(res.Body, &a))
+	return a
+}
+
+func TestDeadLettersHaveTheirOwnRetention(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, c := range []struct{ retention, dead, want time.Duration }{{0, 0, 14 * day}, {30 * day, 0, 30 * day}, {30 * day, day, day}} {
+		for _, diedAt := range []uint64{version.First, version.Second} {
+			r := newTimedRig(t, diedAt)
+			id := r.ran("q", TaskSpec{}, EndDead)
+			r.apply(Cmd{Op: OpVersion}, &SetVersion{To: version.Second})
+			r.do(OpQueue, &QueueSettings{Queue: "q", Retention: uint64(c.retention), DeadRetention: uint64(c.dead)})
+			r.elect(c.want - 1)
+			require.Equal(t, "dead", r.state(id))
+			r.pass(1)
+			require.Equal(t, "forgotten", r.state(id))
+		}
+	}
+}
+
+func TestOnlyDeadLettersDisplaceDeadLetters(t *testing.T) {
+	for _, b := range []Bounds{{Finished: 2, Dead: 2}, {AllKept: 2 * taskRoom, AllDead: 2 * taskRoom}} {
+		r := newTimedRig(t, version.Second)
+		r.do(OpBounds, &b)
+		first := r.ran("q", TaskSpec{}, EndDead)
+		for range 5 {
+			r.ran("q", TaskSpec{}, EndDone)
+			r.do(OpCancelTask, &CancelTask{ID: r.submit("q", TaskSpec{})})
+		}
+		r.ran("q", TaskSpec{}, EndDead)
+		require.Equal(t, "dead", r.state(first))
+		r.ran("q", TaskSpec{}, EndDead)
+		require.Equal(t, "forgotten", r.state(first))
+		s := r.stats("q")
+		require.Equal(t, [2]uint64{2, 1}, [2]uint64{s.Dead, s.Done})
+	}
+}
+
+func TestBusyQueuesLoseTheirFinishedTasksBeforeAQuietOne(t *testing.T) {
+	for _, how := range []TaskEnd{EndDone, EndDead} {
+		r := newTimedRig(t, version.Second)
+		r.do(OpBounds, &Bounds{AllKept: 10 * taskRoom, AllDead: 10 * taskRoom})
+		for _, queue := range []string{"quiet", "quiet"} {
+			r.ran(queue, TaskSpec{}, how)
+		}
+		for i := range 30 {
+			r.ran([]string{"a", "a", "z"}[i%3], TaskSpec{}, how)
+		}
+		for queue, want := range map[string]uint64{"quiet": 2, "a": 4, "z": 4} {
+			s := r.stats(queue)
+			require.Equal(t, want, s.Done+s.Dead, queue)
+		}
+	}
+}
+
+func TestRedriveTakesAUniqueKeyAgain(t *testing.T) {
+	for name, c := range map[string]struct{ window, beforeDeath time.Duration }{
+		"until it ends": {}, "window": {time.Hour, 0}, "window that ended first": {time.Second, time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTimedRig(t, version.Second)
+			spec := TaskSpec{Unique: "k", Window: uint64(c.window)}
+			var ids []TaskID
+			for range 2 {
+				ids = append(ids, r.submit("q", spec))
+				r.pass(c.beforeDeath)
+				r.finish(ids[len(ids)-1], End{How: EndDead})
+			}
+			after := r.submit("q", TaskSpec{After: ids[1:]})
+			r.submit("q", TaskSpec{After: []TaskID{after}})
+
+			require.Equal(t, SweepAnswer{Done: 1, Skipped: 3}, r.redrive("q"))
+			require.Equal(t, ids[0], r.submit("q", spec), "a duplicate of the redriven task")
+			r.finish(ids[0], End{How: EndDead})
+			living := r.submit("q", spec)
+			require.Equal(t, SweepAnswer{Skipped: 4}, r.redrive("q"))
+			r.do(OpCancelTask, &CancelTask{ID: living})
+			require.Equal(t, SweepAnswer{Done: 1}, r.redrive("q", ids[1]))
+		})
+	}
+}
+
+func TestRedriveObeysTheLimitsOfSubmit(t *testing.T) {
+	r := newTimedRig(t, version.Second)
+	redrive := func(id TaskID) Result {
+		return r.do(OpSweep, &Sweep{Queue: "q", Filter: TaskFilter{States: 1 << dead, IDs: []TaskID{id}}})
+	}
+	keyed, choosy := r.ran("q", TaskSpec{Unique: "a"}, EndDead), r.ran("q", TaskSpec{Needs: []string{"gpu"}}, EndDead)
+
+	r.do(OpBounds, &Bounds{Uniques: 1})
+	r.submit("other", TaskSpec{Unique: "b"})
+	require.Equal(t, full("unique keys of all queues", 1), redrive(keyed))
+
+	all := &Submit{Queue: "q"}
+	for i := range maxChoosy {
+		all.Tasks = append(all.Tasks, TaskSpec{Needs: []string{fmt.Sprint(i)}})
+	}
+	require.Equal(t, OK, r.do(OpSubmit, all).Code, "a dead letter uses up no demand")
+	require.Equal(t, full("different demands for workers in the queue", maxChoosy), redrive(choosy))
+	r.do(OpSweep, &Sweep{Queue: "q", Purge: true, Filter: TaskFilter{States: 1 << ready}})
+	require.Equal(t, OK, redrive(choosy).Code)
+	r.do(OpWant, &Want{Queue: "q", N: 1})
+	require.Equal(t, "ready", r.state(choosy), "it keeps its demand")
+	r.do(OpWant, &Want{Queue: "q", N: 1, Labels: []string{"gpu"}})
+	require.Equal(t, "running", r.state(choosy))
+}
+
+func TestAPauseCreatesNoQueueAndHoldsOnceThereIsOne(t *testing.T) {
+	r := newTimedRig(t, version.Second)
+	empty := newTimedRig(t, version.Second)
+	require.EqualValues(t, NoSuchQueue, r.do(OpPause, &Pause{Queue: "typo"}).N)
+	require.EqualValues(t, NoSuchQueue, r.do(OpPause, &Pause{Queue: "q", Paused: true}).N)
+	require.True(t, r.redrive("typo").NoQueue)
+	r.restore(empty)
+	require.Empty(t, r.m.tasks.queues)
+	require.True(t, r.stats("q").Paused)
+
+	r.do(OpWant, &Want{Queue: "q", N: 1})
+	id := r.submit("q", TaskSpec{})
+	require.Equal(t, "ready", r.state(id))
+	require.Equal(t, Result{}, r.do(OpPause, &Pause{Queue: "q"}))
+	require.Equal(t, "running", r.state(id))
+}
+
+func TestADeletedQueueLeavesNothingBehind(t *testing.T) {
+	r := newTimedRig(t, version.Second)
+	r.do(OpBounds, &Bounds{Queues: 2})
+	r.do(OpQueue, &QueueSettings{Queue: "q", MaxReady: 7})
+	r.ran("q", TaskSpec{Unique: "w", Window: uint64(time.Hour)}, EndDone)
+	r.ran("q", TaskSpec{Unique: "d"}, EndDead)
+	r.submit("q", TaskSpec{OrderKey: "k", Delay: second})
+	last := r.submit("q", TaskSpec{OrderKey: "k", Needs: []string{"gpu"}})
+	dependent := r.submit("other", TaskSpec{After: []TaskID{last}})
+	r.do(OpCron, &Cron{Queue: "q", Name: "c", New: true})
+	r.do(OpWant, &Want{Queue: "q", N: 1})
+	claims := r.m.tasks.claims
+
+	refused := func(force bool) (use QueueUse) {
+		res := r.do(OpDeleteQueue, &DeleteQueue{Queue: "q", Force: force})
+		require.Equal(t, Conflict, res.Code)
+		require.NoError(t, Decode(res.Body, &use))
+		return use
+	}
+	require.Equal(t, QueueUse{Workers: 1}, refused(true))
+	r.do(OpWant, &Want{Queue: "q"})
+	require.Equal(t, QueueUse{Unfinished: 2, Dead: 1, Schedules: 1}, refused(false))
+	require.Equal(t, Result{}, r.do(OpDeleteQueue, &DeleteQueue{Queue: "q", Force: true}))
+	require.Equal(t, NotFound, r.do(OpDeleteQueue, &DeleteQueue{Queue: "q"}).Code)
+	require.Equal(t, "dead", r.state(dependent))
+	require.Equal(t, 1, r.m.tasks.byID.n)
+	require.Zero(t, r.m.tasks.uniques+r.m.tasks.crons+r.m.tasks.pending)
+
+	for _, name := range []string{"a", "b", "q"} {
+		require.Greater(t, r.ran(name, TaskSpec{Unique: "w"}, EndDone), dependent)
+		require.Equal(t, Result{}, r.do(OpDeleteQueue, &DeleteQueue{Queue: name}))
+	}
+	require.Equal(t, claims+3, r.m.tasks.claims)
+}
