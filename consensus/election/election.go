@@ -181,7 +181,7 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 // leader tells who leads, and from where to watch on: with what was read then, nothing is
 // missed.
 func (e *Election) leader(ctx context.Context) (Leader, machine.Rev, error) {
-	info, rev, err := e.info(ctx)
+	info, rev, err := e.info(ctx, 1)
 	if err != nil {
 		return Leader{}, 0, err
 	}
@@ -192,12 +192,13 @@ func (e *Election) leader(ctx context.Context) (Leader, machine.Rev, error) {
 	return Leader{Node: h.Node, Value: h.Value, Epoch: lock.Token(h.Token)}, rev, nil
 }
 
-// info reads the election as the cluster has it. One that was never used is vacant.
-func (e *Election) info(ctx context.Context) (info machine.LockInfo, rev machine.Rev, err error) {
+// info reads the election with at most limit waiting candidates; 0 is all. One that was never used
+// is vacant.
+func (e *Election) info(ctx context.Context, limit uint64) (info machine.LockInfo, rev machine.Rev, err error) {
 	if err := session.CheckName("election", e.name); err != nil {
 		return info, 0, err
 	}
-	res, err := e.keeper.Query(ctx, &machine.Query{Kind: machine.QueryLock, Space: machine.SpaceElection, Name: e.name})
+	res, err := e.keeper.Query(ctx, &machine.Query{Kind: machine.QueryLock, Space: machine.SpaceElection, Name: e.name, Limit: limit})
 	switch {
 	case err != nil:
 	case res.Code == machine.NotFound: // never used, or forgotten: vacant, after no epoch above this one
@@ -258,7 +259,7 @@ func (e *Election) Transfer(ctx context.Context, node string) error {
 
 // Candidates lists those in line, the leader first.
 func (e *Election) Candidates(ctx context.Context) ([]lock.Owner, error) {
-	info, _, err := e.info(ctx)
+	info, _, err := e.info(ctx, 0)
 	all := lock.InfoOf(&info)
 	return append(all.Holders, all.Waiters...), err
 }
