@@ -168,11 +168,22 @@ func (c *cluster) awaitVoters(names ...string) {
 	})
 }
 
+// stopTogether sends all members the signal at once, and requires each to exit without an error.
+func (c *cluster) stopTogether(signal syscall.Signal, members ...*member) {
+	c.t.Helper()
+	errs := make([]error, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		wg.Go(func() { errs[i] = m.stop(signal) })
+	}
+	wg.Wait()
+	require.NoError(c.t, errors.Join(errs...))
+}
+
 // roll is the rolling restart. change edits each node while it is stopped.
 func (c *cluster) roll(members []*member, change func(*member)) {
 	c.t.Helper()
 	for _, m := range members {
-		c.awaitLeader(func(s node.Status) bool { return s.Tolerates >= 1 })
 		m.leave()
 		change(m)
 		m.start()

@@ -6,8 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,35 +46,62 @@ func TestFullRestartAtNewAddressesKeepsTheData(t *testing.T) {
 	}
 }
 
+func TestAMajorityResumesAfterAllNodesLeftAtOnce(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	all[0].must("put", "key")
+	c.stopTogether(syscall.SIGTERM, all...)
+	all[0].start()
+	all[2].start()
+	all[2].ready()
+	require.EqualValues(t, 1, all[2].number("has", "key"))
+}
+
 func TestScalingToFiveVotersAndBackFailsNoCall(t *testing.T) {
 	c := newCluster(t)
-	first := c.bootstrap("a", "b", "c")
+	all := c.bootstrap("a", "b", "c")
 	defer c.load()()
 
-	var added []*member
 	for _, name := range []string{"d", "e"} {
 		m := c.member(name)
 		m.Voters = 5
 		m.start()
 		m.ready()
-		added = append(added, m)
+		all = append(all, m)
 	}
-	c.roll(first, func(m *member) { m.Voters = 5 })
 	c.awaitVoters("a", "b", "c", "d", "e")
 
-	// The nodes that stay are not the first three, so that votes have to move.
-	stay, leave := append(added, first[0]), first[1:]
-	c.roll(stay, func(m *member) { m.Voters = 3 })
-	c.await(func() error { _, err := stay[0].do("transfer", stay[0].Name); return err })
-	c.awaitLeader(func(s node.Status) bool { return len(s.Voters) == 3 })
-	for _, m := range leave {
-		m.leave()
-		c.awaitLeader(func(s node.Status) bool { return !slices.Contains(s.Voters, m.Name) })
-	}
-	c.awaitVoters("a", "d", "e")
+	c.roll(all, func(m *member) { m.Voters = 3 })
+	c.awaitLeader(func(s node.Status) bool { return len(s.Voters) == 3 && len(s.Standbys) == 2 && s.Tolerates == 1 })
 }
 
-func TestRemoveNeedsADeadNodeAndAStandby(t *testing.T) {
+func TestScalingInByAllVotersAndStandbysAtOnceFailsNoCall(t *testing.T) {
+	c := newCluster(t)
+	old := append(c.bootstrap("a", "b", "c"), c.join("d"), c.join("e"))
+	c.awaitLeader(func(s node.Status) bool { return len(s.Standbys) == 2 })
+	for _, name := range []string{"f", "g", "h"} {
+		c.join(name)
+	}
+	defer c.load()()
+	c.stopTogether(syscall.SIGTERM, old...)
+	c.awaitVoters("f", "g", "h")
+}
+
+func TestDecommissioningDownToOneNodeFailsNoCall(t *testing.T) {
+	c := newCluster(t)
+	all := c.bootstrap("a", "b", "c")
+	defer c.load()()
+	c.stopTogether(syscall.SIGUSR1, all[:2]...)
+	c.awaitVoters("c")
+
+	for _, m := range all[:2] { // on their old directories
+		m.start()
+		m.ready()
+	}
+	c.awaitVoters("a", "b", "c")
+}
+
+func TestRemoveNeedsAStoppedNodeButNoStandby(t *testing.T) {
 	c := newCluster(t)
 	all := c.bootstrap("a", "b", "c")
 	defer c.load()()
@@ -85,18 +111,11 @@ func TestRemoveNeedsADeadNodeAndAStandby(t *testing.T) {
 	require.ErrorContains(t, err, "nobody goes by that name")
 
 	all[2].kill()
-	c.await(func() error {
-		_, err := all[0].do("remove", "c")
-		require.Error(t, err, "a voter was removed without a standby")
-		if strings.Contains(err.Error(), "there is no standby") {
-			return nil
-		}
-		return err
-	})
+	c.awaitLeader(func(s node.Status) bool { return s.Tolerates == 0 })
+	all[0].must("remove", "c")
+	c.awaitVoters("a", "b")
 
 	c.join("d")
-	c.awaitLeader(func(s node.Status) bool { return slices.Contains(s.Standbys, "d") || slices.Contains(s.Voters, "d") })
-	c.await(func() error { _, err := all[0].do("remove", "c"); return err })
 	c.awaitVoters("a", "b", "d")
 }
 

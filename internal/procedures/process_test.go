@@ -48,15 +48,16 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// serve runs a node, prints the address of its HTTP server, and leaves on SIGTERM.
+// serve runs a node, prints the address of its HTTP server, and leaves on SIGTERM or is
+// decommissioned on SIGUSR1.
 func serve(text string) error {
 	var s settings
 	if err := json.Unmarshal([]byte(text), &s); err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer stop()
-	n, err := node.Start(ctx, node.Config{
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM, syscall.SIGUSR1)
+	n, err := node.Start(context.Background(), node.Config{
 		Name: s.Name, Dir: s.Dir, Listen: s.Listen, SecretFile: s.SecretFile,
 		Join: s.Join, Expect: s.Expect, Voters: s.Voters, NonVoter: s.NonVoter,
 	})
@@ -81,14 +82,17 @@ func serve(text string) error {
 	go func() { served <- server.Serve(listener) }()
 	fmt.Println(listener.Addr())
 
-	<-ctx.Done()
+	end := n.Leave
+	if <-stop == syscall.SIGUSR1 {
+		end = n.Decommission
+	}
 	err = server.Close()
 	if failed := <-served; !errors.Is(failed, http.ErrServerClosed) {
 		err = errors.Join(err, failed)
 	}
 	leave, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	return errors.Join(err, n.Leave(leave))
+	return errors.Join(err, end(leave))
 }
 
 // do carries out one operation and writes its result, if it has one.
@@ -119,8 +123,6 @@ func do(ctx context.Context, n *node.Node, op, arg string, w io.Writer) error {
 			return err
 		}
 		return result(int64(h.Token()), h.Unlock(ctx))
-	case "transfer":
-		return n.Admin().Transfer(ctx, arg)
 	case "remove":
 		return n.Admin().Remove(ctx, arg)
 	case "backup":
