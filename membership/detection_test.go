@@ -23,6 +23,9 @@ var (
 	lossyRule = memnet.Rule{Drop: 0.25, Delay: time.Millisecond, Jitter: 2 * time.Millisecond}
 )
 
+// latency covers the network and the polling of formed.
+const latency = 50 * time.Millisecond
+
 // trial is a settled cluster for one seed of a detection test.
 type trial struct {
 	*testing.T
@@ -101,8 +104,11 @@ func TestAnyNumberOfDeathsIsKnownInFifteenProbeIntervals(t *testing.T) {
 				if test.dead == 1 && test.of <= smallCluster {
 					limit = map[Pace]time.Duration{Fast: 3 * time.Second, LAN: 7 * time.Second, WAN: time.Minute}[test.pace]
 				}
-				took := formed(c.T, limit+50*time.Millisecond, alive...) // and the latency of the network
+				took := formed(c.T, limit+latency, alive...)
 				time.Sleep(20 * time.Second)
+				if test.of > 10 {
+					time.Sleep(3 * time.Minute) // until memberlist has caught up
+				}
 				requireNoFailureAmong(c.T, alive, alive)
 				for _, n := range alive {
 					for _, dead := range c.nodes[:test.dead] {
@@ -128,7 +134,7 @@ func TestADeathIsKnownInSevenSecondsWhileGossipHoldsOthersAlive(t *testing.T) {
 			}, "restart known")
 			time.Sleep(time.Second)
 			c.nodes[0].crash()
-			return formed(c.T, 7*time.Second, c.nodes[1:]...)
+			return formed(c.T, 7*time.Second+latency, c.nodes[1:]...)
 		})
 	})
 	t.Run("after many deaths", func(t *testing.T) {
@@ -136,8 +142,33 @@ func TestADeathIsKnownInSevenSecondsWhileGossipHoldsOthersAlive(t *testing.T) {
 			crashAll(c.nodes[:7])
 			formed(c.T, 15*time.Second, c.nodes[7:]...)
 			c.nodes[7].crash()
-			return formed(c.T, 7*time.Second, c.nodes[8:]...)
+			return formed(c.T, 7*time.Second+latency, c.nodes[8:]...)
 		})
+	})
+}
+
+func TestOldNewsDoesNotReviveAFailedMember(t *testing.T) {
+	trials(t, 3, func(c trial) time.Duration {
+		dead, witness := c.nodes[0], c.nodes[1]
+		dead.crash()
+		formed(c.T, 15*time.Second, c.nodes[1:]...)
+		time.Sleep(10 * time.Second)
+		// As in a state exchange with a member that has missed the death.
+		witness.see(sight{incarnation: dead.process().incarnation, up: true, addr: dead.self.Addr}, nil)
+		time.Sleep(time.Second)
+		require.Equal(c, []Kind{Joined, Failed}, witness.kinds(dead.cfg.name))
+		return 0
+	})
+}
+
+func TestAReportedDeathOfAMemberThatAnswersIsNotBelieved(t *testing.T) {
+	trials(t, 3, func(c trial) time.Duration {
+		accused, witness := c.nodes[0], c.nodes[1]
+		witness.see(sight{incarnation: accused.process().incarnation, addr: accused.self.Addr}, nil)
+		time.Sleep(20 * time.Second)
+		requireNoFailureAmong(c.T, c.nodes, c.nodes)
+		accused.crash()
+		return formed(c.T, 8*time.Second, c.nodes[1:]...)
 	})
 }
 

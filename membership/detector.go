@@ -122,11 +122,12 @@ func newDetector(self incarnation, pace tuning, seed uint64) *detector {
 func (d *detector) tick() time.Duration { return d.probe / ticksPerProbe }
 
 // gossipAlive takes gossip's word that a node is alive, and reports whether the roster is to be told.
-// News of a failed node may be older than its death, so only an answer brings it back.
-func (d *detector) gossipAlive(s sight, now time.Time) bool {
+// failed says that the roster lists it as failed. News of such a node may be older than its death,
+// so only an answer brings it back.
+func (d *detector) gossipAlive(s sight, failed bool, now time.Time) bool {
 	m := d.nodes[s.incarnation]
 	if m == nil {
-		m = &monitored{heard: now}
+		m = &monitored{heard: now, failed: failed}
 		d.nodes[s.incarnation] = m
 	}
 	if m.gossipDead {

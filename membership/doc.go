@@ -13,7 +13,8 @@
 // older one still answers, which then was another process under the same name.
 //
 // Who is a member is decided in roster.go, without a clock or a lock; list.go is its
-// shell, port.go and gossip.go its two sides to memberlist. Others are found by seek.go,
+// shell, port.go and gossip.go its two sides to memberlist. Who has failed is decided in
+// detector.go, with monitor.go as its shell and ping.go for its messages. Others are found by seek.go,
 // at addresses from discover.go and beacon.go.
 //
 // # Invariants
@@ -43,7 +44,9 @@
 // # Failure
 //
 // A node that stops answering is Failed after 5 to 7 s at the pace LAN, and stays
-// listed as such. A node that takes leave says so first: it is Leaving, then Left.
+// listed as such; any number of nodes that stop together are Failed within 15 s. A node
+// is Failed only where it answers neither directly nor through other members, whatever
+// gossip says. A node that takes leave says so first: it is Leaving, then Left.
 // One that comes back under a higher boot is Restarted at once, however short its
 // absence. A failed member is called on for 24 hours, for 256 of them at most: two
 // sides of a split find each other again within some 12 s of its healing. Loss of

@@ -120,7 +120,7 @@ func (l *List) see(s sight, err error) {
 	switch e := l.roster.shows(s.process()); {
 	case s.process() == l.process():
 	case s.up:
-		pass = l.detector.gossipAlive(s, now)
+		pass = l.detector.gossipAlive(s, e != nil && e.state == StateFailed, now)
 	case s.meta.leaving || e != nil && e.meta.leaving:
 		l.detector.forget(s.incarnation)
 	default:
