@@ -83,7 +83,7 @@ func requireNoFailureAmong(t *testing.T, observers, healthy []*testNode) {
 	}
 }
 
-func TestAnyNumberOfDeathsIsKnownInFifteenProbeIntervals(t *testing.T) {
+func TestDetectionOfAnyNumberOfDeathsTakesFifteenProbeIntervalsAtMost(t *testing.T) {
 	for _, test := range []struct {
 		dead, of int
 		pace     Pace
@@ -121,7 +121,7 @@ func TestAnyNumberOfDeathsIsKnownInFifteenProbeIntervals(t *testing.T) {
 	}
 }
 
-func TestADeathIsKnownInSevenSecondsWhileGossipHoldsOthersAlive(t *testing.T) {
+func TestDetectionTakesSevenSecondsWhileGossipHoldsOthersAlive(t *testing.T) {
 	t.Run("after its restart", func(t *testing.T) {
 		trials(t, 3, func(c trial) time.Duration {
 			c.nodes[0].crash()
@@ -147,7 +147,7 @@ func TestADeathIsKnownInSevenSecondsWhileGossipHoldsOthersAlive(t *testing.T) {
 	})
 }
 
-func TestOldNewsDoesNotReviveAFailedMember(t *testing.T) {
+func TestDetectionIsNotUndoneByOldNews(t *testing.T) {
 	trials(t, 3, func(c trial) time.Duration {
 		dead, witness := c.nodes[0], c.nodes[1]
 		dead.crash()
@@ -161,7 +161,7 @@ func TestOldNewsDoesNotReviveAFailedMember(t *testing.T) {
 	})
 }
 
-func TestAReportedDeathOfAMemberThatAnswersIsNotBelieved(t *testing.T) {
+func TestDetectionOverrulesTheReportedDeathOfAMemberThatAnswers(t *testing.T) {
 	trials(t, 3, func(c trial) time.Duration {
 		accused, witness := c.nodes[0], c.nodes[1]
 		witness.see(sight{incarnation: accused.process().incarnation, addr: accused.self.Addr}, nil)
@@ -172,7 +172,7 @@ func TestAReportedDeathOfAMemberThatAnswersIsNotBelieved(t *testing.T) {
 	})
 }
 
-func TestBothSidesOfAPartitionSeeItAndMergeAfterIt(t *testing.T) {
+func TestDetectionShowsAPartitionToBothSidesAndLetsThemMerge(t *testing.T) {
 	for _, test := range []struct {
 		cut, of int
 		lasts   time.Duration // after it was seen
@@ -196,7 +196,7 @@ func TestBothSidesOfAPartitionSeeItAndMergeAfterIt(t *testing.T) {
 	}
 }
 
-func TestNobodyFailsInFiveMinutesWithAQuarterOfThePacketsLost(t *testing.T) {
+func TestDetectionFailsNobodyInFiveMinutesWithAQuarterOfThePacketsLost(t *testing.T) {
 	for _, size := range []int{2, 3, 5, 33} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			trials(t, size, func(c trial) time.Duration {
@@ -209,7 +209,7 @@ func TestNobodyFailsInFiveMinutesWithAQuarterOfThePacketsLost(t *testing.T) {
 	}
 }
 
-func TestANodeThatWasCutOffOrPausedMakesNoOtherFail(t *testing.T) {
+func TestDetectionByANodeThatWasCutOffOrPausedDoesNotSpread(t *testing.T) {
 	for name, disturb := range map[string]func(mem *memnet.Net, addr string, d time.Duration){
 		"cut off": func(mem *memnet.Net, addr string, d time.Duration) {
 			mem.Isolate(addr)
@@ -247,7 +247,7 @@ func (w lossyWire) WritePacket(b []byte, to netip.AddrPort, name string) error {
 	return w.Transport.WritePacket(b, to, name)
 }
 
-func TestAMemberThatCanBeReachedSomehowDoesNotFail(t *testing.T) {
+func TestDetectionSparesAMemberThatCanBeReachedSomehow(t *testing.T) {
 	t.Run("through another member", func(t *testing.T) {
 		trials(t, 5, func(c trial) time.Duration {
 			for _, n := range c.nodes[2:] {
@@ -273,7 +273,7 @@ func TestAMemberThatCanBeReachedSomehowDoesNotFail(t *testing.T) {
 	})
 }
 
-func TestAnIdleNodeSendsLittleBesideItsProbes(t *testing.T) {
+func TestDetectionAddsFewPacketsToAnIdleNode(t *testing.T) {
 	for _, size := range []int{3, 5, 10, 33} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			var packets atomic.Int64
