@@ -92,9 +92,11 @@ func wallMinus(a, b int64) int64 {
 }
 
 // startRealTime is the migration to version 2. Real time continues from the cluster clock, so
-// stored times need no conversion.
+// stored times need no conversion. It starts at the given wall time also for a backup of version 1:
+// under the rules that wrote it no time passes while it is stored, so it is restored whole.
 func startRealTime(m *Machine, clock uint64, wall int64) {
 	m.real = realClock{clock: clock, now: m.real.at(clock), wall: wall, term: max(m.term, 1)}
+	m.wall = wall
 }
 
 // followWall brings real time up to the wall clock of an entry. It runs before anything else of

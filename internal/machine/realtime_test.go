@@ -164,7 +164,7 @@ func TestTaskTimesFollowTheWallClock(t *testing.T) {
 			r.elect(gap)
 		}, gap},
 		"backup":               {2, elsewhere, gap},
-		"backup of version 1":  {1, elsewhere, gap},
+		"backup of version 1":  {1, elsewhere, 0},
 		"leader a year behind": {2, func(r *timedRig) { r.elect(-365 * 24 * time.Hour) }, 0},
 		"leaders in turn behind and right": {2, func(r *timedRig) {
 			for range 3 {
