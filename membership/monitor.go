@@ -65,9 +65,8 @@ func (l *List) stepDetector() (do actions, idle time.Duration) {
 // perform sends what the detector asks for. An error in sending is a loss like any other.
 func (l *List) perform(do actions) {
 	for _, p := range do.pings {
-		if msg, next, err := p.encode(l.process()); err == nil {
-			_, _ = l.port.WriteToAddress(msg, next.address())
-		}
+		msg, next := p.encode(l.process())
+		_, _ = l.port.WriteToAddress(msg, next.address())
 	}
 	for _, msg := range encodeAlarms(do.suspects) {
 		for _, to := range do.alert {
@@ -87,9 +86,8 @@ func (l *List) pingOverStream(p ping) {
 	l.mu.Lock()
 	shown := l.roster.shows(p.to) != nil
 	l.mu.Unlock()
-	msg, _, err := p.encode(l.process())
 	// The transport has no connection to a start that a later one has replaced.
-	if !shown || err != nil {
+	if !shown {
 		return
 	}
 	c, err := l.port.DialAddressTimeout(p.to.address(), exchangeTimeout)
@@ -98,6 +96,7 @@ func (l *List) pingOverStream(p ping) {
 	}
 	defer func() { _ = c.Close() }()
 	_ = c.SetDeadline(time.Now().Add(exchangeTimeout))
+	msg, _ := p.encode(l.process())
 	if _, err := c.Write(msg); err == nil {
 		readAck(c, l.answered)
 	}

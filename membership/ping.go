@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"io"
 
-	"github.com/vmihailenco/msgpack/v5"
-
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -20,34 +18,38 @@ const (
 	wireChecksum     = 12 // u32 CRC | message
 )
 
-// pingMessage has the fields of memberlist's ping and indirectPingReq.
-type pingMessage struct {
-	SeqNo      uint32
-	Node       string
-	Target     []byte `msgpack:",omitempty"`
-	Port       uint16 `msgpack:",omitempty"`
-	SourceAddr []byte
-	SourcePort uint16
-	SourceNode string
-}
+// The MessagePack types that these messages use.
+const (
+	packFixMap = 0x80 // plus the number of fields
+	packFixStr = 0xa0 // plus a length below 32
+	packNil    = 0xc0
+	packUint32 = 0xce
+	packStr16  = 0xda
+)
 
-// encode returns the message for p and the node to send it to.
-func (p ping) encode(from process) (msg []byte, next process, err error) {
-	m := pingMessage{
-		SeqNo: p.seq, Node: gossipName(p.to.name, p.to.boot),
-		SourceAddr: from.addr.Addr().AsSlice(), SourcePort: from.addr.Port(), SourceNode: gossipName(from.name, from.boot),
+// encode returns memberlist's ping or indirectPingReq for p, and the node to send it to.
+func (p ping) encode(from process) (msg []byte, next process) {
+	msg, next = []byte{wirePing, packFixMap + 5}, p.to
+	text := func(key, value string) {
+		msg = append(append(msg, packFixStr+byte(len(key))), key...)
+		msg = append(binary.BigEndian.AppendUint16(append(msg, packStr16), uint16(len(value))), value...)
 	}
-	kind, next := byte(wirePing), p.to
+	number := func(key string, value uint32) {
+		msg = append(append(msg, packFixStr+byte(len(key))), key...)
+		msg = binary.BigEndian.AppendUint32(append(msg, packUint32), value)
+	}
 	if p.via != (process{}) {
-		kind, next = wireIndirectPing, p.via
-		m.Target, m.Port = p.to.addr.Addr().AsSlice(), p.to.addr.Port()
+		msg, next = []byte{wireIndirectPing, packFixMap + 7}, p.via
+		text("Target", string(p.to.addr.Addr().AsSlice()))
+		number("Port", uint32(p.to.addr.Port()))
 	}
-	body, err := msgpack.Marshal(&m)
-	return append([]byte{kind}, body...), next, err
+	number("SeqNo", p.seq)
+	text("Node", gossipName(p.to.name, p.to.boot))
+	text("SourceAddr", string(from.addr.Addr().AsSlice()))
+	number("SourcePort", uint32(from.addr.Port()))
+	text("SourceNode", gossipName(from.name, from.boot))
+	return msg, next
 }
-
-// ackMessage is the part of memberlist's ackResp that the detector reads.
-type ackMessage struct{ SeqNo uint32 }
 
 // acksIn calls found for each answer to the detector in a gossip packet. The transport has
 // authenticated the packet, so its checksum is skipped.
@@ -65,13 +67,26 @@ func acksIn(packet []byte, found func(seq uint32)) {
 	}
 }
 
+// ackIn reads memberlist's ackResp, whose fields are SeqNo and Payload in either order. Only a
+// number of the detector is large enough to be a packUint32.
 func ackIn(msg []byte, found func(seq uint32)) {
-	if len(msg) == 0 || msg[0] != wireAck {
+	r := reader{rest: msg}
+	if r.byte() != wireAck || r.byte() != packFixMap+2 {
 		return
 	}
-	var ack ackMessage
-	if msgpack.Unmarshal(msg[1:], &ack) == nil && ack.SeqNo&seqOurs != 0 {
-		found(ack.SeqNo)
+	for range 2 {
+		key := r.take(uint64(r.byte() - packFixStr))
+		switch kind := r.byte(); {
+		case string(key) == "SeqNo":
+			if seq := r.uint32(); kind == packUint32 && seq&seqOurs != 0 {
+				found(seq)
+			}
+			return
+		case kind == packStr16:
+			r.take(uint64(r.byte())<<8 | uint64(r.byte()))
+		case kind != packNil:
+			r.take(uint64(kind - packFixStr))
+		}
 	}
 }
 

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/transport"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestALongAlarmIsSplitIntoPackets(t *testing.T) {
@@ -37,4 +40,24 @@ func TestAcksAreFoundInWholeMessagesOnly(t *testing.T) {
 	for n := range packet {
 		require.Empty(t, acks(packet[:n]), "the first %d bytes", n)
 	}
+}
+
+// The answers are memberlist's own, with a payload of each length that it encodes differently.
+func TestMemberlistAnswersAndRelaysPings(t *testing.T) {
+	inBubble(t, func(t *testing.T, mem *memnet.Net) {
+		nodes := group(t, mem, 3, seedsOf(3))
+		defer stopAll(nodes...)
+		var got sync.Map
+		answered := func(seq uint32) { got.Store(seq, true) }
+		nodes[0].port.answered.Store(&answered)
+		seq := uint32(seqOurs | 1<<30)
+		for _, size := range []int{0, 1, 31, 32, 255, maxRumour} {
+			nodes[1].Piggyback(func() []byte { return make([]byte, size) }, func(string, []byte) {})
+			for _, via := range []process{{}, nodes[2].process()} {
+				seq++
+				nodes[0].perform(actions{pings: []ping{{to: nodes[1].process(), via: via, seq: seq}}})
+				eventually(t, time.Second, func() bool { _, ok := got.Load(seq); return ok }, fmt.Sprint(size, " bytes through ", via))
+			}
+		}
+	})
 }
