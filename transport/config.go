@@ -45,6 +45,7 @@ type Config struct {
 	// Secrets are the cluster secrets, at least one, each at least 16 bytes.
 	// The first signs and seals, all are accepted. A secret is changed in three
 	// rounds: every node {old, new}, every node {new, old}, every node {new}.
+	// [Transport.SetSecrets] changes them without a restart.
 	Secrets [][]byte
 	// TLS has certificates of the user's own authority, for connections; nil makes them from
 	// the first secret. It needs RootCAs, and a certificate that is of Name by PeerName.
@@ -118,17 +119,22 @@ func (c *Config) check() error {
 	if strings.Contains(c.Cluster+".", "..") {
 		errs = append(errs, fmt.Errorf("Cluster %q: want something after each dot", c.Cluster))
 	}
+	errs = append(errs, checkSecrets(c.Secrets), c.checkTLS())
+	return errors.Join(errs...)
+}
+
+func checkSecrets(secrets [][]byte) error {
+	var errs []error
 	// The shortest secret is a matter of safety, not of taste: a stranger who has seen one
 	// handshake can try secrets against the certificate without asking us again.
-	if len(c.Secrets) == 0 {
+	if len(secrets) == 0 {
 		errs = append(errs, errors.New("Secrets is empty: want at least one"))
 	}
-	for i, s := range c.Secrets {
+	for i, s := range secrets {
 		if len(s) < minSecret {
 			errs = append(errs, fmt.Errorf("Secrets[%d] has %d bytes: want at least %d", i, len(s), minSecret))
 		}
 	}
-	errs = append(errs, c.checkTLS())
 	return errors.Join(errs...)
 }
 

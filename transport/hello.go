@@ -26,6 +26,7 @@ const (
 	framePing
 	frameDrain
 	frameDone
+	frameProof // see trust; the first release skips it
 )
 
 // hello is the first message of each end on a connection. Fields may be added; a

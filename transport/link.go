@@ -56,6 +56,8 @@ type link struct {
 	classes map[Class]int // streams of the peer that run here
 	idle    []pooled      // streams for calls, the one used last at the end
 
+	trust trust
+
 	heard  uint64 // packets received at the last sweep; of the sweeper alone
 	silent int    // sweeps without a packet; of the sweeper alone
 }
@@ -277,6 +279,8 @@ func (l *link) listen() {
 			l.theirs = int64(min(binary.BigEndian.Uint64(payload), 1<<62))
 			l.mu.Unlock()
 			l.retire(connDuplicate)
+		case typ == frameProof:
+			l.trust.receive(payload)
 		case typ == frameDone:
 			l.mu.Lock()
 			l.theyre = true
@@ -310,6 +314,7 @@ func (t *Transport) sweep() {
 		t.reclaimNames(links)
 		for _, l := range links {
 			l.tick()
+			l.renewTrust()
 		}
 		last = t.report(last)
 	}

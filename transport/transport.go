@@ -57,6 +57,9 @@ type Transport struct {
 	namesake atomic.Pointer[namesakeError] // what the last refusal of our name said; nil once somebody lets us in
 	outdated atomic.Pointer[tooOldError]   // set once a peer has refused this build as too old
 
+	rotating  sync.Mutex    // held by SetSecrets
+	rotations atomic.Uint64 // calls of SetSecrets so far
+
 	// roles guards what the rooms register.
 	roles    sync.RWMutex
 	handlers map[Class]handler
@@ -155,6 +158,7 @@ func build(cfg Config) (*Transport, error) {
 func (t *Transport) listen() error {
 	// The key must survive a restart, or a peer could not be told that its connection belongs
 	// to a process that is gone: it would wait for the idle time instead of two seconds.
+	// quic-go cannot change the key, so SetSecrets leaves it as it is.
 	reset, err := identity.Derive(t.cfg.Secrets[0], t.cfg.Cluster, "stateless reset "+t.cfg.Name, 32)
 	if err != nil {
 		return err

@@ -14,8 +14,8 @@ func FuzzCertificate(f *testing.F) {
 	require.NoError(f, err)
 	other, err := New("d", Node{"n", 7}, [][]byte{[]byte("0123456789abcdef")}, nil)
 	require.NoError(f, err)
-	f.Add(id.leaf.Certificate[0])
-	f.Add(other.leaf.Certificate[0])
+	f.Add(id.keys.Load().leaf.Certificate[0])
+	f.Add(other.keys.Load().leaf.Certificate[0])
 	f.Fuzz(func(t *testing.T, der []byte) {
 		leaf, err := x509.ParseCertificate(der)
 		if err != nil {

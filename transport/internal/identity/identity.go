@@ -19,15 +19,17 @@
 //
 // # Concurrency
 //
-// An Identity does not change; all methods may be called at once.
+// All methods may be called at once. [Identity.SetSecrets] applies to later handshakes.
 //
 // # Failure
 //
 // A stranger is refused with an error that Is [ErrRefused], before any signature is
-// made for him where his server name is already wrong.
+// made for it if its server name is already wrong. The exception is an [Inquiry], which
+// gets an answer and never a connection.
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/hkdf"
@@ -45,6 +47,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -90,36 +93,16 @@ const Unsaid = ^uint64(0)
 type Identity struct {
 	self    Node
 	cluster string
-	roots   *x509.CertPool
-	leaf    tls.Certificate
-	tags    []string // server names by which members ask; one per secret
-	pki     *PKI     // nil: the certificates are of the secret
+	keys    atomic.Pointer[keyring]
+	pki     *PKI // nil: the certificates are of the secret
 }
 
 // New makes the identity of one start of a node. The first secret signs, all are
 // accepted. With a PKI they sign nothing.
 func New(cluster string, self Node, secrets [][]byte, pki *PKI) (*Identity, error) {
-	i := &Identity{self: self, cluster: cluster, roots: x509.NewCertPool(), pki: pki}
-	for n, secret := range secrets {
-		ca, err := newAuthority(cluster, secret)
-		if err != nil {
-			return nil, err
-		}
-		tag, err := Derive(secret, cluster, "sni", 8)
-		if err != nil {
-			return nil, err
-		}
-		i.roots.AddCert(ca.cert)
-		i.tags = append(i.tags, hex.EncodeToString(tag))
-		if n > 0 {
-			continue
-		}
-		if i.leaf, err = ca.issue(cluster, self); err != nil {
-			return nil, err
-		}
-	}
-	if len(i.tags) == 0 {
-		return nil, errors.New("identity without a secret")
+	i := &Identity{self: self, cluster: cluster, pki: pki}
+	if err := i.SetSecrets(secrets); err != nil {
+		return nil, err
 	}
 	if pki != nil {
 		pki.warnOfOverrides()
@@ -240,14 +223,16 @@ func (i *Identity) Of(leaf *x509.Certificate) (Node, error) {
 func (i *Identity) Server(protocol string, refused func(error)) *tls.Config {
 	config := i.server(i.userConfig(), protocol, refused)
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if answer, ok, err := i.answerInquiry(protocol, hello.ServerName); ok {
+			return answer, err
+		}
 		user, err := i.accepting(hello)
 		if err != nil {
 			refused(err)
-		}
-		if user == nil {
 			return nil, err
 		}
-		return i.server(user, protocol, refused), nil
+		// Made for each handshake, because the certificate changes with the first secret.
+		return i.server(cmp.Or(user, i.userConfig()), protocol, refused), nil
 	}
 	return config
 }
@@ -256,7 +241,7 @@ func (i *Identity) Server(protocol string, refused func(error)) *tls.Config {
 func (i *Identity) accepting(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	// The server name is no secret once used, so it authenticates nobody. It keeps
 	// the price of a stray client low: 0.19 ms instead of 0.79 ms of this node.
-	if !slices.Contains(i.tags, hello.ServerName) {
+	if !slices.Contains(i.keys.Load().tags, hello.ServerName) {
 		return nil, fmt.Errorf("server name is of another cluster or secret: %w", ErrRefused)
 	}
 	if i.pki == nil {
@@ -301,7 +286,7 @@ func (i *Identity) ClientFor(ctx context.Context, protocol, want string, remote 
 
 func (i *Identity) client(user *tls.Config, protocol, want string, remote netip.AddrPort) *tls.Config {
 	config := i.side(user, protocol, remote)
-	config.ServerName = i.tags[0]
+	config.ServerName = i.keys.Load().tags[0]
 	config.InsecureSkipVerify = true // the tag is no host name: VerifyConnection checks the chain and the node
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
 		if user != nil && user.ServerName != "" {
@@ -322,7 +307,7 @@ func (i *Identity) userConfig() *tls.Config {
 
 // side returns what both ends have in common.
 func (i *Identity) side(user *tls.Config, protocol string, remote netip.AddrPort) *tls.Config {
-	config := &tls.Config{Certificates: []tls.Certificate{i.leaf}}
+	config := &tls.Config{Certificates: []tls.Certificate{i.keys.Load().leaf}}
 	if user != nil {
 		config = i.pki.side(user, remote)
 	}
@@ -341,9 +326,7 @@ func (i *Identity) verify(user *tls.Config, cs tls.ConnectionState, usage x509.E
 	if user != nil {
 		cs.VerifiedChains, err = verifyChain(user, cs.PeerCertificates, usage)
 	} else {
-		// Only the authorities of the accepted secrets, and as of a fixed day, since a node's clock may
-		// be anywhere.
-		_, err = leaf.Verify(x509.VerifyOptions{Roots: i.roots, CurrentTime: within, KeyUsages: []x509.ExtKeyUsage{usage}})
+		err = i.keys.Load().verify(leaf, usage)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, err)

@@ -96,7 +96,7 @@ func TestStrangerIsReported(t *testing.T) {
 	require.ErrorIs(t, err, ErrRefused)
 	require.ErrorIs(t, seen, ErrRefused)
 
-	stranger.ServerName = server.tags[0] // overheard on the wire: it opens nothing
+	stranger.ServerName = server.keys.Load().tags[0] // overheard on the wire: it opens nothing
 	stranger.VerifyConnection = nil
 	seen = nil
 	_, err = meet(stranger, server.Server("p", func(err error) { seen = err }))
@@ -123,7 +123,7 @@ func TestOldTLSAndOtherProtocolsAreRefused(t *testing.T) {
 
 func TestCertificateNamesItsNode(t *testing.T) {
 	i := make1(t, "c", "a-1.x_y", one)
-	n, err := i.Of(i.leaf.Leaf)
+	n, err := i.Of(i.keys.Load().leaf.Leaf)
 	require.NoError(t, err)
 	require.Equal(t, Node{"a-1.x_y", 7}, n)
 }

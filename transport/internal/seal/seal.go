@@ -15,7 +15,7 @@
 //
 // # Concurrency
 //
-// A Sealer does not change; all methods may be called at once.
+// All methods may be called at once.
 //
 // # Failure
 //
@@ -29,6 +29,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/crypto/chacha20poly1305"
 
@@ -55,9 +56,10 @@ var (
 
 // Sealer seals with the first secret and opens with all.
 type Sealer struct {
-	keys  []key
-	bound string    // the additional data up to the recipient
-	buf   sync.Pool // of *[]byte, for additional data
+	cluster string
+	keys    atomic.Pointer[[]key]
+	bound   string    // the additional data up to the recipient
+	buf     sync.Pool // of *[]byte, for additional data
 }
 
 type key struct {
@@ -67,25 +69,35 @@ type key struct {
 
 // New makes the Sealer of a cluster.
 func New(cluster string, secrets [][]byte) (*Sealer, error) {
-	s := &Sealer{bound: "clatter gossip 1\x00" + cluster + "\x00"}
+	s := &Sealer{cluster: cluster, bound: "clatter gossip 1\x00" + cluster + "\x00"}
 	s.buf.New = func() any { return new([]byte) }
+	if err := s.SetSecrets(secrets); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// SetSecrets replaces the secrets. After an error they are unchanged.
+func (s *Sealer) SetSecrets(secrets [][]byte) error {
+	var keys []key
 	for _, secret := range secrets {
 		// Key and key id come from one derivation, so that the id tells nothing about the key and
 		// needs no storage.
-		b, err := identity.Derive(secret, cluster, "gossip", chacha20poly1305.KeySize+idSize)
+		b, err := identity.Derive(secret, s.cluster, "gossip", chacha20poly1305.KeySize+idSize)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		aead, err := chacha20poly1305.NewX(b[:chacha20poly1305.KeySize])
 		if err != nil {
-			return nil, err
+			return err
 		}
-		s.keys = append(s.keys, key{[idSize]byte(b[chacha20poly1305.KeySize:]), aead})
+		keys = append(keys, key{[idSize]byte(b[chacha20poly1305.KeySize:]), aead})
 	}
-	if len(s.keys) == 0 {
-		return nil, errors.New("seal without a secret")
+	if len(keys) == 0 {
+		return errors.New("seal without a secret")
 	}
-	return s, nil
+	s.keys.Store(&keys)
+	return nil
 }
 
 // Bound is the additional data for a recipient, to be kept by one who opens many
@@ -94,7 +106,7 @@ func (s *Sealer) Bound(recipient string) []byte { return []byte(s.bound + recipi
 
 // Seal appends packet, sealed for recipient, to dst.
 func (s *Sealer) Seal(dst, packet []byte, recipient string) []byte {
-	k := &s.keys[0]
+	k := &(*s.keys.Load())[0]
 	at := len(dst)
 	dst = append(dst, First)
 	dst = append(dst, k.id[:]...)
@@ -119,8 +131,9 @@ func (s *Sealer) Open(dst, b, bound []byte) ([]byte, error) {
 	}
 	// Two secrets may have the same key id by chance: all that match are tried.
 	err := ErrUnknownKey
-	for i := range s.keys {
-		k := &s.keys[i]
+	keys := *s.keys.Load()
+	for i := range keys {
+		k := &keys[i]
 		if !bytes.Equal(k.id[:], b[1:1+idSize]) {
 			continue
 		}
