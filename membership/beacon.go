@@ -111,7 +111,7 @@ func (b *beacon) listen(ctx context.Context) {
 		} else if !ours {
 			// It may be a cluster of its own, or one of ours with a secret that was made anew,
 			// which would else only seem to be alone.
-			b.foreign.note(netip.AddrPortFrom(from, uint16(lanGroup.Port)), true)
+			b.foreign.noteBeacon(netip.AddrPortFrom(from, uint16(lanGroup.Port)))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -19,9 +20,10 @@ type Config struct {
 	Transport *transport.Transport
 
 	// Join has the seeds: "host:port", "dns://name:port", "srv://_service._udp.name", or
-	// "file:///path" with one host:port a line; or "lan://", which needs no address. One
+	// "file:///path" with a list of those; or "lan://", which needs no address. One
 	// that answers is enough: it names all others. More of them find one another even if
-	// some are down. Default none.
+	// some are down. An element may hold several seeds, separated by commas or white space;
+	// padding, quotes and empty elements are ignored. Default none.
 	Join []string
 
 	// Discover finds addresses beside Join. Default none.
@@ -121,13 +123,9 @@ func (c *Config) check() ([]*source, error) {
 	if err := CheckLabels(c.Zone, c.Labels); err != nil {
 		errs = append(errs, fmt.Errorf("Zone, Labels: %w", err))
 	}
-	var sources []*source
-	for _, join := range c.Join {
-		d, err := sourceOf(join)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("Join %q: %w", join, err))
-		}
-		sources = append(sources, &source{name: join, from: d})
+	sources, err := sourcesOf(address.Seeds(c.Join...))
+	if err != nil {
+		errs = append(errs, fmt.Errorf("Join: %w", err))
 	}
 	if c.Discover != nil {
 		sources = append(sources, &source{name: "Discover", from: c.Discover})

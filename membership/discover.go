@@ -1,21 +1,20 @@
 package membership
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
+
+	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // Discoverer finds addresses of nodes by means of its own: a cloud's API, a database.
@@ -41,20 +40,30 @@ type source struct {
 	last []netip.AddrPort
 	at   time.Time
 
+	problems []problem       // of the last answer
+	logged   map[string]bool // keys of the problems that were logged and still last
+
 	calls sync.WaitGroup // one at most
 	busy  atomic.Bool    // there is one
 }
 
 // ask returns the present answer or, when there is only an error, the last good one
 // with it. An answer may be in part: addresses and an error.
-func (s *source) ask(ctx context.Context) ([]netip.AddrPort, error) {
+func (s *source) ask(ctx context.Context, own netip.AddrPort) ([]netip.AddrPort, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	found, err := s.discover(ctx)
+	found, err := s.discover(ctx, own)
+	if len(found) > maxSeeds {
+		found, err = found[:maxSeeds], errors.Join(err, noAddress(errTooManySeeds.Error()))
+	}
+	s.problems = problemsOf("", err)
+	if _, builtIn := s.from.(finder); !builtIn {
+		s.problems = append(s.problems, problemsOf("", errors.Join(unusable(found, own)...))...)
+	}
 	switch {
 	// A partial answer is better than none and newer than the last.
-	case err == nil || len(found) > 0:
-		s.last, s.at = found[:min(len(found), maxSeeds)], time.Now()
+	case err == nil || definite(err) || len(found) > 0:
+		s.last, s.at = found, time.Now()
 	// Not for ever: addresses are given to others, and a majority of seeds that no longer exist
 	// could never be met.
 	case time.Since(s.at) > keepAnswer:
@@ -68,13 +77,13 @@ func (s *source) ask(ctx context.Context) ([]netip.AddrPort, error) {
 
 // discover makes one call, on a goroutine of its own: the code is the user's, and if it does not
 // look at ctx it must not hold up the other sources.
-func (s *source) discover(ctx context.Context) ([]netip.AddrPort, error) {
+func (s *source) discover(ctx context.Context, own netip.AddrPort) ([]netip.AddrPort, error) {
 	if s.busy.Swap(true) {
 		return nil, errors.New("the last call goes on, although its ctx has ended")
 	}
 	answers := make(chan answer, 1)
 	s.calls.Go(func() {
-		found, err := discover(ctx, s.from)
+		found, err := find(ctx, s.from, own)
 		s.busy.Store(false)
 		answers <- answer{found, err}
 	})
@@ -97,30 +106,38 @@ type answer struct {
 	err   error
 }
 
-// discover makes a panic of the user's code an error: it would end the process.
-func discover(ctx context.Context, d Discoverer) (found []netip.AddrPort, err error) {
+// finder is a built-in source. It reports the seeds that have no address that a node at own can dial.
+type finder interface {
+	find(ctx context.Context, own netip.AddrPort) ([]netip.AddrPort, error)
+}
+
+// find asks d. It makes a panic of the user's code an error: it would end the process.
+func find(ctx context.Context, d Discoverer, own netip.AddrPort) (found []netip.AddrPort, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
+	if f, ok := d.(finder); ok {
+		return f.find(ctx, own)
+	}
 	return d.Discover(ctx)
 }
 
 // askAll asks all sources at once. The addresses come sorted, each once; those that
-// this node cannot dial are left out: see usable.
+// this node cannot dial are left out: see whyUnusable.
 func askAll(ctx context.Context, sources []*source, own netip.AddrPort) ([]netip.AddrPort, error) {
 	answers := make([][]netip.AddrPort, len(sources))
 	errs := make([]error, len(sources))
 	var wg sync.WaitGroup
 	for i, s := range sources {
-		wg.Go(func() { answers[i], errs[i] = s.ask(ctx) })
+		wg.Go(func() { answers[i], errs[i] = s.ask(ctx, own) })
 	}
 	wg.Wait()
 	var all []netip.AddrPort
 	for _, a := range slices.Concat(answers...) {
 		// IPv4 in its own form, or one address written in two ways would count as two seeds.
-		if a = netip.AddrPortFrom(a.Addr().Unmap(), a.Port()); usable(a, own) {
+		if a = netip.AddrPortFrom(a.Addr().Unmap(), a.Port()); whyUnusable(a, own) == "" {
 			all = append(all, a)
 		}
 	}
@@ -128,23 +145,43 @@ func askAll(ctx context.Context, sources []*source, own netip.AddrPort) ([]netip
 	return slices.Compact(all), errors.Join(errs...)
 }
 
-// usable says whether a can be a node of our cluster. A cluster speaks one IP version,
-// because gossip carries one address a node: "localhost" must not count as two seeds.
-func usable(a, own netip.AddrPort) bool {
-	return a.IsValid() && a.Port() != 0 && a.Addr().Zone() == "" && !a.Addr().IsUnspecified() &&
-		!a.Addr().IsMulticast() && a.Addr().Is4() == own.Addr().Is4()
-}
-
-// CheckSeed tells whether join is one of the forms of Config.Join. It looks at the
-// text only: nothing is resolved.
+// CheckSeed tells whether join holds one or more seeds in the forms of Config.Join. Nothing is
+// resolved.
 func CheckSeed(join string) error {
-	if _, err := sourceOf(join); err != nil {
-		return fmt.Errorf("seed %q: %w", join, err)
+	seeds := address.Seeds(join)
+	if len(seeds) == 0 {
+		return fmt.Errorf("seed %s is empty: use host:port", display.Quote(join))
 	}
-	return nil
+	_, err := sourcesOf(seeds)
+	return err
 }
 
-// sourceOf reads one form of Config.Join.
+// ResolveSeeds returns the addresses that the seeds in join have at this moment, of both IP versions,
+// sorted. It takes about 3 s at most and contacts no node. Seeds that cannot be used are left out: a
+// [List] reports them.
+func ResolveSeeds(ctx context.Context, join []string) []netip.AddrPort {
+	sources, _ := sourcesOf(address.Seeds(join...))
+	found, _ := askAll(ctx, sources, netip.AddrPort{})
+	return found
+}
+
+// sourcesOf returns a source for each distinct valid seed, and an error for the invalid ones.
+func sourcesOf(seeds []string) (sources []*source, err error) {
+	var errs []error
+	for i, seed := range seeds {
+		if slices.Contains(seeds[:i], seed) {
+			continue
+		}
+		if d, err := sourceOf(seed); err != nil {
+			errs = append(errs, fmt.Errorf("seed %s: %w", display.Quote(seed), err))
+		} else {
+			sources = append(sources, &source{name: seed, from: d})
+		}
+	}
+	return sources, errors.Join(errs...)
+}
+
+// sourceOf reads one seed, as address.Seeds returns it.
 func sourceOf(join string) (Discoverer, error) {
 	scheme, rest, some := strings.Cut(join, "://")
 	if !some {
@@ -152,18 +189,14 @@ func sourceOf(join string) (Discoverer, error) {
 	}
 	switch scheme {
 	case "dns":
-		return hostOf(rest)
+		return hostOf(strings.Trim(rest, "/")) // gRPC writes dns:///name:port
 	case "srv":
-		if rest == "" {
+		if rest = strings.Trim(rest, "/"); rest == "" {
 			return nil, errors.New("want srv://_service._udp.name")
 		}
 		return srv(rest), nil
 	case "file":
-		// Relative to what would depend on where the process was started.
-		if !filepath.IsAbs(rest) {
-			return nil, errors.New("want file:///absolute/path")
-		}
-		return file(rest), nil
+		return fileOf(rest)
 	case "lan":
 		if rest != "" {
 			return nil, errors.New("want lan:// and nothing after it")
@@ -187,28 +220,48 @@ type host struct {
 // hostOf looks at the form only. A name that nobody can resolve yet is no mistake: in many clusters
 // it comes to be with the first node.
 func hostOf(s string) (Discoverer, error) {
-	name, p, err := net.SplitHostPort(s)
-	port, bad := strconv.ParseUint(p, 10, 16)
-	if err != nil || bad != nil || port == 0 || name == "" {
+	name, port, err := address.HostPort(s)
+	switch {
+	case err != nil:
+		return nil, err
+	case name == "":
+		return nil, errors.New("the host is missing: use host:port")
+	case port == 0:
 		return nil, errors.New("use host:port, with a port from 1 to 65535")
 	}
-	return host{name, uint16(port)}, nil
+	return host{name, port}, nil
 }
 
 // Discover resolves the name on every call, because pods move.
 func (h host) Discover(ctx context.Context) ([]netip.AddrPort, error) {
-	if a, err := netip.ParseAddr(h.name); err == nil {
-		return []netip.AddrPort{netip.AddrPortFrom(a, h.port)}, nil
+	return h.find(ctx, netip.AddrPort{})
+}
+
+func (h host) find(ctx context.Context, own netip.AddrPort) (out []netip.AddrPort, err error) {
+	ips, err := h.lookup(ctx, net.DefaultResolver)
+	for _, ip := range ips {
+		out = append(out, netip.AddrPortFrom(ip.Unmap(), h.port))
 	}
-	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", h.name)
-	if gone, ok := errors.AsType[*net.DNSError](err); ok && gone.IsNotFound {
-		return nil, nil // a headless service without ready pods has no name
-	}
-	var out []netip.AddrPort
-	for _, a := range addrs {
-		out = append(out, netip.AddrPortFrom(a, h.port))
+	if errs := unusable(out, own); len(errs) > 0 && len(errs) == len(out) {
+		return nil, errs[0]
 	}
 	return out, err
+}
+
+func (h host) lookup(ctx context.Context, resolver *net.Resolver) ([]netip.Addr, error) {
+	if ip, err := netip.ParseAddr(h.name); err == nil {
+		return []netip.Addr{ip}, nil
+	}
+	if strings.ContainsFunc(h.name, func(r rune) bool {
+		return !unicode.In(r, unicode.L, unicode.N, unicode.M) && !strings.ContainsRune("._-", r)
+	}) {
+		return nil, noAddress("the host is neither a name nor an IP address")
+	}
+	ips, err := resolver.LookupNetIP(ctx, "ip", h.name)
+	if gone, ok := errors.AsType[*net.DNSError](err); ok && gone.IsNotFound {
+		return nil, noAddress("no such host") // also a headless service without pods
+	}
+	return ips, err
 }
 
 // srv is "srv://_service._udp.name": the targets of its SRV records (RFC 2782).
@@ -218,14 +271,18 @@ type srv string
 // Discover resolves the targets, too, since the records name hosts. One that cannot be resolved
 // hides none of the others.
 func (s srv) Discover(ctx context.Context) ([]netip.AddrPort, error) {
+	return s.find(ctx, netip.AddrPort{})
+}
+
+func (s srv) find(ctx context.Context, own netip.AddrPort) ([]netip.AddrPort, error) {
 	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", string(s))
 	// No records yet: the same as for a host.
 	if gone, ok := errors.AsType[*net.DNSError](err); ok && gone.IsNotFound {
-		return nil, nil
+		return nil, noAddress("the name has no SRV records")
 	}
 	var targets []Discoverer
 	for _, r := range records {
-		targets = append(targets, host{r.Target, r.Port})
+		targets = append(targets, listedSeed{"target " + display.Quote(r.Target), host{r.Target, r.Port}, own})
 	}
 	out, e := resolve(ctx, targets)
 	return out, errors.Join(err, e)
@@ -249,44 +306,4 @@ func resolve(ctx context.Context, hosts []Discoverer) ([]netip.AddrPort, error) 
 	}
 	wg.Wait()
 	return slices.Concat(found...), errors.Join(errs...)
-}
-
-// file is "file:///path": one host:port a line, "#" starts a comment. It is read on
-// every call. A missing file means that nobody has written it yet.
-type file string
-
-// Discover reads the file as it is now, so that whoever writes it needs to restart
-// nobody.
-func (f file) Discover(ctx context.Context) ([]netip.AddrPort, error) {
-	in, err := os.Open(string(f))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	return fromLines(ctx, in)
-}
-
-// fromLines finds the addresses of all hosts that a text names. A bad line costs that line:
-// the others must still be found, or one typing error would take the whole file out of use.
-func fromLines(ctx context.Context, in io.Reader) (out []netip.AddrPort, err error) {
-	// 1 MiB holds more than maxSeeds lines; a file that grows without end is not ours.
-	lines := bufio.NewScanner(io.LimitReader(in, 1<<20))
-	var hosts []Discoverer
-	for lines.Scan() {
-		text, _, _ := strings.Cut(lines.Text(), "#")
-		if text = strings.TrimSpace(text); text == "" {
-			continue
-		}
-		h, e := hostOf(text)
-		if e != nil {
-			err = errors.Join(err, fmt.Errorf("line %q: %w", text, e))
-			continue
-		}
-		hosts = append(hosts, h)
-	}
-	out, e := resolve(ctx, hosts)
-	return out, errors.Join(err, lines.Err(), e)
 }

@@ -40,7 +40,6 @@ func TestEveryFormOfJoinIsRead(t *testing.T) {
 		"10.0.0.1:7000":       addrs("10.0.0.1:7000"),
 		"dns://10.0.0.1:7000": addrs("10.0.0.1:7000"),
 		"file://" + path:      addrs("10.0.0.1:7000", "10.0.0.2:7001"),
-		"file:///not/there":   nil,
 	} {
 		d, err := sourceOf(join)
 		require.NoError(t, err, join)

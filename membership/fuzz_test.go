@@ -10,7 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/textfile"
 )
 
 // FuzzSeed: a seed that is taken is one of the five forms, and a host of it is found
@@ -20,7 +22,11 @@ func FuzzSeed(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		d, err := sourceOf(s)
+		seeds := address.Seeds(s)
+		if len(seeds) != 1 {
+			return
+		}
+		d, err := sourceOf(seeds[0])
 		require.Equal(t, err == nil, CheckSeed(s) == nil)
 		if err != nil {
 			return
@@ -43,12 +49,15 @@ func FuzzSeedFile(f *testing.F) {
 		if strings.ContainsFunc(string(b), func(r rune) bool { return r > 'f' || r >= 'A' && r <= 'Z' }) {
 			return
 		}
-		for _, line := range strings.Split(string(b), "\n") {
-			if h, err := hostOf(strings.TrimSpace(strings.SplitN(line, "#", 2)[0])); err == nil && net.ParseIP(h.(host).name) == nil {
+		b = append(b, "\n10.9.8.7:654"...)
+		lines, _ := textfile.Lines(b)
+		entries, _ := parseSeedLines(lines, own)
+		for _, e := range entries {
+			if h, ok := e.(listedSeed).from.(host); !ok || net.ParseIP(h.name) == nil {
 				return
 			}
 		}
-		require.NoError(t, os.WriteFile(path, append(b, "\n10.9.8.7:654"...), 0o600))
+		require.NoError(t, os.WriteFile(path, b, 0o600))
 		hostile.Bounded(t, len(b), func() {
 			found, err := file(path).Discover(t.Context())
 			if err == nil {

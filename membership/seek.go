@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,6 +28,8 @@ type seeker struct {
 	rng     *rand.Rand
 	pace    tuning
 	woken   chan struct{} // holds a token when a source has somebody new
+
+	unanswered []netip.AddrPort // the seeds, when it was last logged that none answers
 }
 
 // wake makes the next round come at once. One token stands for any number of calls.
@@ -76,9 +79,13 @@ func (s *seeker) round(ctx context.Context, retry time.Duration) {
 	// Asked in every round and not only when alone: Seeds is what the founding counts its
 	// majority of, and names move.
 	found, err := askAll(ctx, s.sources, s.list.self.Addr)
-	if err != nil && ctx.Err() == nil {
-		s.list.logs.say(line{level: slog.LevelWarn, text: err.Error()})
+	if ctx.Err() != nil {
+		return
 	}
+	if err != nil {
+		s.list.logs.say(line{level: slog.LevelDebug, text: err.Error()})
+	}
+	s.reportSeeds()
 	s.list.setSeeds(found)
 	alone, tries := s.list.alone(), 1
 	patience := exchangeTimeout
@@ -95,9 +102,13 @@ func (s *seeker) round(ctx context.Context, retry time.Duration) {
 	s.list.port.patient.Store(int64(patience))
 	s.join(ctx, targets)
 	s.inherit(ctx)
+	s.list.port.foreign.explain(ctx, s.list.port.wire)
 	// Said only once the pauses have grown: a seed that starts a second later than we do is no
 	// news.
-	if alone && s.list.alone() && retry >= retryMost && len(targets) > 0 {
+	if !s.list.alone() {
+		s.unanswered = nil
+	} else if alone && retry >= retryMost && len(targets) > 0 && (s.unanswered == nil || !slices.Equal(s.unanswered, found)) {
+		s.unanswered = append([]netip.AddrPort{}, found...)
 		s.list.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf("no seed answers, going on to ask: tried %v", targets)})
 	}
 }

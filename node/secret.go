@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -17,11 +16,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
-
-// maxSecretFile ends the reading of a path such as /dev/urandom.
-const maxSecretFile = 1 << 20
 
 // generatedSecret matches 16 or more random bytes in hex, and 32 in base64.
 var generatedSecret = regexp.MustCompile(`^([0-9a-fA-F]{32,}|[A-Za-z0-9+/_-]{43}=)\s*$`)
@@ -39,7 +36,7 @@ func (c *Config) secrets() ([][]byte, error) {
 	case c.Secret == "":
 		// Everybody can know it. check allows that only where nothing leaves this machine.
 		return [][]byte{[]byte("loopback only, no secret was set")}, nil
-	case trimSecretPadding(c.Secret) != c.Secret:
+	case textfile.Trim(c.Secret) != c.Secret:
 		c.Logger.Warn("Secret begins or ends with white space or an invisible character, which is part of the secret: " +
 			"nodes that have it without, or read it from a SecretFile, will refuse this node")
 	}
@@ -79,7 +76,7 @@ func (c *Config) checkSecretKept(files vfs.FS) error {
 }
 
 func loadSecrets(path string, log *slog.Logger) ([][]byte, error) {
-	file, err := readSecretFile(path)
+	file, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if file, err = makeSecret(path, log); err != nil {
 			err = fmt.Errorf("%s is missing, and cannot be made: %w", path, err)
@@ -97,11 +94,15 @@ func loadSecrets(path string, log *slog.Logger) ([][]byte, error) {
 		log.Info("the secret is not the literal first line of its file: a node of the first release, which skips no comments and decodes nothing, reads this file differently",
 			"file", path, "line", lines[0].number)
 	}
+	return secretsIn(lines), nil
+}
+
+func secretsIn(lines []secretLine) [][]byte {
 	secrets := make([][]byte, len(lines))
 	for i, l := range lines {
 		secrets[i] = l.secret
 	}
-	return secrets, nil
+	return secrets
 }
 
 // warnOfSecrets points out lines that are valid secrets and may not be meant as they are read.
@@ -116,22 +117,6 @@ func warnOfSecrets(lines []secretLine, log *slog.Logger) {
 			log.Warn("a secret is not UTF-8 and is used byte for byte: the same text in another encoding is a different secret", "line", l.number)
 		}
 	}
-}
-
-// readSecretFile follows links and reads pipes: secret volumes and shells provide the file that way.
-func readSecretFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	file, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
-	if err := errors.Join(err, f.Close()); err != nil {
-		return nil, err
-	}
-	if len(file) > maxSecretFile {
-		return nil, fmt.Errorf("%s is larger than %d bytes: check the path", path, maxSecretFile)
-	}
-	return file, nil
 }
 
 // makeSecret makes the file whole or not at all: of several nodes that find it
@@ -160,5 +145,5 @@ func makeSecret(path string, log *slog.Logger) ([]byte, error) {
 	if err := vfs.OS().SyncDir(filepath.Dir(path)); err != nil {
 		log.Warn("the new secret file may not survive a power loss: keep a copy", "file", path, "err", err)
 	}
-	return readSecretFile(path)
+	return textfile.Read(path)
 }

@@ -1,16 +1,13 @@
 package node
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/internal/textfile"
 )
 
 // minSecretBytes is the length of the shortest secret that the transport accepts.
@@ -26,7 +23,7 @@ type secretLine struct {
 // line that is not UTF-8 loses only white space, so that a file of random bytes is a secret too.
 // Errors name the line and never quote it.
 func parseSecrets(file []byte) ([]secretLine, error) {
-	text, err := decodeSecretFile(file)
+	text, err := textfile.Decode(file)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +35,7 @@ func parseSecrets(file []byte) ([]secretLine, error) {
 			continue
 		}
 		if utf8.ValidString(line) {
-			line = trimSecretPadding(line)
+			line = textfile.Trim(line)
 		} else {
 			line = strings.TrimSpace(line)
 		}
@@ -73,14 +70,6 @@ func splitSecretLines(text string) []string {
 	return lines
 }
 
-// trimSecretPadding removes what an editor does not show from both ends: white space, byte order
-// marks and other zero-width characters, NUL, and the Ctrl-Z with which Windows' copy ends a file.
-func trimSecretPadding(line string) string {
-	const misreadBOM = "\u00ef\u00bb\u00bf" // read as Latin-1 and saved as UTF-8
-	padding := func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || r == 0 || r == 0x1a }
-	return strings.TrimFunc(strings.TrimPrefix(strings.TrimLeftFunc(line, padding), misreadBOM), padding)
-}
-
 // secretComment matches a line that begins with #, a comment of another common syntax, and a rule
 // such as "-----". Base64 can begin with "//" and a password with ";" or "--", so those need white
 // space somewhere in the line; random bytes can begin with anything, so they need to be free of
@@ -91,7 +80,7 @@ var secretComment = regexp.MustCompile(`^(#|(//|;|--)\P{Cc}*\s[\P{Cc}\s]*$|[-=*/
 const pemHeader = "-----BEGIN "
 
 func isSecretComment(line string) bool {
-	line = trimSecretPadding(line)
+	line = textfile.Trim(line)
 	return secretComment.MatchString(line) && !strings.HasPrefix(line, pemHeader)
 }
 
@@ -126,75 +115,4 @@ func checkSecretLine(line string) error {
 		return fmt.Errorf("has %d bytes: each line is a secret of %d bytes or more, or a comment that begins with #", len(line), minSecretBytes)
 	}
 	return nil
-}
-
-// decodeSecretFile converts UTF-16 and UTF-32 to UTF-8, and returns anything else as it is, without a
-// leading byte order mark.
-func decodeSecretFile(file []byte) (string, error) {
-	switch {
-	case bytes.HasPrefix(file, []byte("\xff\xfe\x00\x00")):
-		return decodeUTF32(file, binary.LittleEndian)
-	case bytes.HasPrefix(file, []byte("\x00\x00\xfe\xff")):
-		return decodeUTF32(file, binary.BigEndian)
-	case bytes.HasPrefix(file, []byte("\xff\xfe")), looksLikeUTF16(file, binary.LittleEndian):
-		return decodeUTF16(file, binary.LittleEndian)
-	case bytes.HasPrefix(file, []byte("\xfe\xff")), looksLikeUTF16(file, binary.BigEndian):
-		return decodeUTF16(file, binary.BigEndian)
-	}
-	return strings.TrimPrefix(string(file), "\ufeff"), nil
-}
-
-// looksLikeUTF16 recognizes UTF-16 without a byte order mark by its first eight characters being ASCII.
-func looksLikeUTF16(file []byte, order binary.ByteOrder) bool {
-	const head = 16
-	if len(file) < head {
-		return false
-	}
-	for unit := range slices.Chunk(file[:head], 2) {
-		if u := order.Uint16(unit); u == 0 || u >= utf8.RuneSelf {
-			return false
-		}
-	}
-	return true
-}
-
-func decodeUTF16(file []byte, order binary.ByteOrder) (string, error) {
-	// Appended ASCII decodes without error, as characters whose two bytes are both printable. Real text
-	// has no run of them as long as the shortest secret.
-	printable := func(b byte) bool { return b >= ' ' && b <= '~' || b == '\r' || b == '\n' }
-	var units []uint16
-	run := 0
-	for unit := range slices.Chunk(file, 2) {
-		if len(unit) == 2 && printable(unit[0]) && printable(unit[1]) {
-			run += 2
-		} else {
-			run = 0
-		}
-		if len(unit) < 2 || run >= minSecretBytes {
-			return "", misencoded("UTF-16", string(utf16.Decode(units)))
-		}
-		units = append(units, order.Uint16(unit))
-	}
-	text := string(utf16.Decode(units))
-	if before, _, bad := strings.Cut(text, string(utf8.RuneError)); bad {
-		return "", misencoded("UTF-16", before)
-	}
-	return text, nil
-}
-
-func decodeUTF32(file []byte, order binary.ByteOrder) (string, error) {
-	var text []rune
-	for unit := range slices.Chunk(file, 4) {
-		if len(unit) < 4 || !utf8.ValidRune(rune(order.Uint32(unit))) {
-			return "", misencoded("UTF-32", string(text))
-		}
-		text = append(text, rune(order.Uint32(unit)))
-	}
-	return string(text), nil
-}
-
-// misencoded reports a file that leaves its encoding after the text decoded so far.
-func misencoded(encoding, decoded string) error {
-	return fmt.Errorf("line %d is not valid %s although the file begins so, as when another tool has appended to it: save the whole file as UTF-8",
-		strings.Count(decoded, "\n")+1, encoding)
 }
