@@ -1,17 +1,12 @@
 package node
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/netip"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -44,20 +39,23 @@ type Config struct {
 	// in place has a second hard link.
 	Dir string
 
-	// Listen is the one UDP address for gossip, consensus and calls.
+	// Listen is the one UDP address for gossip, consensus and calls, as host:port. ":7946" and
+	// "0.0.0.0:7946" mean all addresses. Padding and quotes are ignored here and in Advertise and Join.
 	// Default "127.0.0.1:0": loopback, a free port.
 	Listen string
 
-	// Advertise is the host:port that peers dial. It must be set when Listen names
-	// no single address, unless Join has "lan://": then it is the machine's address there. A
-	// node that nobody reaches there is a client of the others and never votes. Default: the
-	// address of the socket.
+	// Advertise is the host:port that peers dial; without a port, that of the socket. A node that
+	// nobody reaches there is a client of the others and never votes. Default: the address of the
+	// socket. If that is a wildcard, it is the address from which the seeds are reached, or else the
+	// machine's only or primary address; where that is ambiguous, Start returns an error.
 	Advertise string
 
 	// Join names the seeds: "host:port", "dns://name:port", "srv://_svc._udp.name",
-	// "file:///path" (one address a line, read again and again), or "lan://": nodes on
-	// one local network find each other by multicast, in which only who has the Secret can
-	// read anything. The node's own address among them is no peer. Default: none.
+	// "file:///path" (a list of those, read again and again), or "lan://": nodes on
+	// one local network find each other by multicast, encrypted with the secret. The node's own
+	// address among them is no peer. An element may be empty, or hold several seeds separated by
+	// commas or white space. A seed without a usable address is logged once and named in the error
+	// of [Node.Ready]. Default: none.
 	Join []string
 
 	// Discover finds seeds beside Join. Default: none.
@@ -126,10 +124,10 @@ type Config struct {
 	// be UTF-8 or UTF-16, with a byte order mark or without, and have any line endings. A line
 	// in quotes, with a trailing comment or with an unfilled placeholder is an error.
 	//
-	// Each other line is a secret: the node uses the first and accepts all. So a secret is changed
-	// while the cluster works, in three rounds of restarts, one node after another: the new
-	// one is added as second line on every node, becomes the first on every node, and then
-	// the old one is removed.
+	// Each other line is a secret: the node uses the first and accepts all. A change of the file takes
+	// effect in about a second; while it is missing or invalid, the node keeps its secrets. So a secret
+	// is rotated in three rounds of edits, each on every node: add the new one as the second line,
+	// make it the first, and remove the old one.
 	SecretFile string
 
 	// TLS has the certificates of an authority of your own, for connections between nodes: this
@@ -200,6 +198,7 @@ func (c Config) withDefaults() Config {
 	if c.Cluster == "" {
 		c.Cluster = "clatter"
 	}
+	c.cleanAddresses()
 	if c.Listen == "" {
 		c.Listen = "127.0.0.1:0"
 	}
@@ -258,34 +257,14 @@ func (c *Config) check() error {
 		bad("SessionTTL", "%v: use %v at most, a session is renewed for as long as its node lives", c.SessionTTL, session.MaxTTL)
 	}
 	c.checkAddresses(bad)
+	c.checkSecret(bad)
 	c.checkLabels(bad)
 	c.checkTLS(bad)
 	return errors.Join(errs...)
 }
 
-// checkAddresses looks at what others must be able to dial, and at the secret, which may
-// be left out only where nothing leaves this machine.
-func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
-	if host, _, err := splitAddr(c.Listen); err != nil {
-		bad("Listen", "%v", err)
-	} else if c.Advertise == "" && (host == "" || unspecified(host)) && !slices.Contains(c.Join, "lan://") {
-		bad("Advertise", "Listen %s names no single address: say which one peers dial", display.Quote(c.Listen))
-	}
-	if c.Advertise != "" {
-		if host, _, err := splitAddr(c.Advertise); err != nil {
-			bad("Advertise", "%v", err)
-		} else if host == "" || unspecified(host) {
-			bad("Advertise", "%s cannot be dialed", display.Quote(c.Advertise))
-		}
-	}
-	if dialed := cmp.Or(c.Advertise, c.Listen); strings.Contains(dialed, "%") {
-		bad("Advertise", "%s is an address of one link, which gossip cannot name: use another one", display.Quote(dialed))
-	}
-	for _, seed := range c.Join {
-		if err := membership.CheckSeed(seed); err != nil {
-			bad("Join", "%v", err)
-		}
-	}
+// checkSecret allows a node without a secret only where nothing leaves this machine.
+func (c *Config) checkSecret(bad func(field, format string, args ...any)) {
 	switch {
 	case c.Secret != "" && c.SecretFile != "":
 		bad("SecretFile", "Secret is set too: use one of them")
@@ -340,7 +319,7 @@ func (c *Config) checkFounding() error {
 	}
 	others := 0
 	for _, seed := range c.Join {
-		if seed != c.Listen && seed != c.Advertise {
+		if !c.isOwnSeed(seed) {
 			others++
 		}
 	}
@@ -351,48 +330,6 @@ func (c *Config) checkFounding() error {
 		return &ConfigError{Field: "Dir", Reason: "a founder that forgets its cluster founds another one at its next start: set Dir; FoundAlone if it is meant"}
 	}
 	return nil
-}
-
-// loopback reports whether no address leaves this machine.
-func (c *Config) loopback() bool {
-	if c.Discover != nil {
-		return false
-	}
-	addrs := append([]string{c.Listen}, c.Join...)
-	if c.Advertise != "" {
-		addrs = append(addrs, c.Advertise)
-	}
-	for _, a := range addrs {
-		host, _, err := splitAddr(a)
-		if err != nil && !strings.Contains(a, "://") {
-			continue // a fault of its own: nobody can say where it leads
-		}
-		ip, bad := netip.ParseAddr(host)
-		if err != nil || host != "localhost" && (bad != nil || !ip.IsLoopback()) {
-			return false
-		}
-	}
-	return true
-}
-
-// splitAddr reads host:port. The port is a number, since names of services differ from
-// machine to machine.
-func splitAddr(addr string) (host string, port uint16, err error) {
-	host, p, err := net.SplitHostPort(addr)
-	if err != nil {
-		return "", 0, fmt.Errorf("%s: use host:port", display.Quote(addr))
-	}
-	n, err := strconv.ParseUint(p, 10, 16)
-	if err != nil {
-		return "", 0, fmt.Errorf("%s: the port is a number from 0 to 65535", display.Quote(addr))
-	}
-	return strings.TrimSpace(host), uint16(n), nil
-}
-
-// unspecified reports whether a host means all addresses of a machine, such as 0.0.0.0.
-func unspecified(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.IsUnspecified()
 }
 
 // leastTTL keeps a session alive over a change of leader: 0.9 TTL must cover a renewal

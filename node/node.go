@@ -37,6 +37,8 @@ type Node struct {
 	cluster string
 	dirLock io.Closer // of the data directory
 
+	stopReloading func() // of SecretFile; nil before the transport exists
+
 	// The rooms, from the ground up. Each uses those above it here and none below; start
 	// builds them in this order. One that start did not come to is nil.
 	wire     *transport.Transport
@@ -114,7 +116,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", cfg.Listen, err)
 	}
-	advertise, err := advertised(ctx, cfg.Advertise, conn)
+	advertise, err := cfg.advertised(ctx, conn)
 	if err != nil {
 		conn.Close()
 		return err
@@ -127,6 +129,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		conn.Close()
 		return err
 	}
+	n.stopReloading = cfg.watchSecrets(secrets, n.wire.SetSecrets)
 	if env.BuildLevel != 0 {
 		n.wire.SetVersions(version.First, env.BuildLevel)
 	}
@@ -158,7 +161,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config {
 	return consensus.Config{
 		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: cfg.consensusPath(),
-		Transport: n.wire, Roster: roster{n.members}, Barred: n.barred, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
+		Transport: n.wire, Roster: roster{n.members}, Barred: n.obstacles, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain),
 	}
@@ -181,50 +184,6 @@ func (n *Node) succeed(log *slog.Logger) {
 			log.Warn("the session of this node's last start was not ended, it will expire", "node", n.name, "err", err)
 		}
 	})
-}
-
-// advertised is the address that peers dial. A name is resolved once, here: gossip
-// carries addresses.
-func advertised(ctx context.Context, set string, conn net.PacketConn) (netip.AddrPort, error) {
-	if set == "" {
-		addr, err := netip.ParseAddrPort(conn.LocalAddr().String())
-		if err != nil {
-			return addr, fmt.Errorf("advertise the address of the socket: %w: set Advertise", err)
-		}
-		if addr.Addr().IsUnspecified() { // only with lan://
-			ip, err := membership.LANAddr()
-			return netip.AddrPortFrom(ip, addr.Port()), err
-		}
-		return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), nil
-	}
-	host, port, err := splitAddr(set)
-	if err != nil {
-		return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: err.Error()}
-	}
-	if port == 0 {
-		if addr, err := netip.ParseAddrPort(conn.LocalAddr().String()); err == nil {
-			port = addr.Port()
-		}
-	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil || len(ips) == 0 {
-		return netip.AddrPort{}, &ConfigError{Field: "Advertise", Reason: fmt.Sprintf("%q has no address: %v", host, err)}
-	}
-	return netip.AddrPortFrom(heard(ips, conn).Unmap(), port), nil
-}
-
-// heard picks the address of a name at which the socket hears anything: a name may have some of
-// both IP versions.
-func heard(ips []netip.Addr, conn net.PacketConn) netip.Addr {
-	at, err := netip.ParseAddrPort(conn.LocalAddr().String())
-	if own := at.Addr(); err == nil && own != netip.IPv6Unspecified() { // which hears both
-		for _, ip := range ips {
-			if ip.Unmap().Is4() == own.Unmap().Is4() {
-				return ip
-			}
-		}
-	}
-	return ips[0] // that of a gateway in front of the node, perhaps
 }
 
 // ErrRefused reports that the nodes this one was to join do not let it in.
@@ -268,7 +227,7 @@ func (n *Node) barred(in bool, strangers []string) error {
 		strangers = nil
 	}
 	if len(others) > 0 {
-		return fmt.Errorf("%w: the nodes at %v have another Secret, SecretFile, TLS or Cluster", ErrRefused, others)
+		return n.refusedBy(others)
 	}
 	if len(strangers) > 0 {
 		return fmt.Errorf("%w of %s: start with an empty Dir to join them", ErrClusterConflict, strings.Join(strangers, ", "))
@@ -308,6 +267,7 @@ func (n *Node) stop() error {
 		errs = append(errs, n.members.Close())
 	}
 	if n.wire != nil {
+		n.stopReloading()
 		errs = append(errs, n.wire.Close())
 	}
 	if err := errors.Join(append(errs, n.dirLock.Close())...); err != nil {

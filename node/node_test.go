@@ -115,7 +115,6 @@ func TestEveryFaultOfAConfigIsNamed(t *testing.T) {
 	require.ErrorContains(t, err, "config: Advertise:", "gossip would carry it without the link that it is on")
 	_, err = node.Start(t.Context(), node.Config{Listen: "0.0.0.0:0"})
 	require.ErrorContains(t, err, "config: Secret:")
-	require.ErrorContains(t, err, "config: Advertise:")
 	for _, cfg := range []node.Config{{Join: []string{""}, Expect: 3}, {Join: []string{"127.0.0.1"}, Expect: 3}, {Listen: "localhost"}} {
 		_, err = node.Start(t.Context(), cfg)
 		require.ErrorContains(t, err, "use host:port")

@@ -1,0 +1,122 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/membership"
+)
+
+// cleanAddresses brings Listen, Advertise and Join from the forms that flags and environment variables
+// give into their plain form. It leaves faults for checkAddresses.
+func (c *Config) cleanAddresses() {
+	c.Listen, c.Advertise = cleanAddr(c.Listen), cleanAddr(c.Advertise)
+	if host, _, err := address.HostPort(c.Advertise); errors.Is(err, address.ErrNoPort) {
+		_, port, _ := address.HostPort(c.Listen) // 0 stands for the port of the socket
+		c.Advertise = net.JoinHostPort(host, strconv.Itoa(int(port)))
+	}
+	if seeds := address.Seeds(c.Join...); len(seeds) > 0 {
+		c.Join = seeds
+	} else if len(c.Join) > 0 {
+		// An unset variable gives such a Join. Taking it for none is safe only if the node was
+		// not meant to join others; otherwise it could bootstrap a second cluster.
+		alone := *c
+		alone.Join = nil
+		if c.Discover != nil || c.Expect == 1 || c.Expect == 0 && (c.FoundAlone || alone.loopback()) {
+			c.Join = nil
+		}
+	}
+}
+
+func cleanAddr(addr string) string {
+	addr = address.Trim(addr)
+	if port, ok := strings.CutPrefix(addr, "*:"); ok {
+		return ":" + port
+	}
+	return addr
+}
+
+// checkAddresses looks at what this node listens on and what others must be able to dial.
+func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
+	listen, _, listenErr := splitAddr(c.Listen)
+	if listenErr != nil {
+		bad("Listen", "%v", listenErr)
+	}
+	if c.Advertise != "" {
+		if host, _, err := splitAddr(c.Advertise); err != nil {
+			bad("Advertise", "%v", err)
+		} else if wildcard(host) && (listenErr != nil || !wildcard(listen)) {
+			bad("Advertise", "%s cannot be dialed: name a host, or leave it empty to advertise Listen", display.Quote(c.Advertise))
+		}
+	}
+	if dialed := cmp.Or(c.Advertise, c.Listen); strings.Contains(dialed, "%") {
+		bad("Advertise", "%s is an address of one link, which gossip cannot name: use another one", display.Quote(dialed))
+	}
+	if len(c.Join) > 0 && len(address.Seeds(c.Join...)) == 0 {
+		bad("Join", "all elements are empty, as from an unset variable: use host:port, or no elements if this node needs no seeds")
+		return
+	}
+	for _, seed := range c.Join {
+		if err := membership.CheckSeed(seed); err != nil {
+			bad("Join", "%v", err)
+		}
+	}
+}
+
+// loopback reports whether no address leaves this machine.
+func (c *Config) loopback() bool {
+	if c.Discover != nil {
+		return false
+	}
+	for _, a := range append([]string{c.Listen, c.Advertise}, c.Join...) {
+		host, _, err := address.HostPort(a)
+		if err != nil && !strings.Contains(a, "://") {
+			continue // unset, or a fault of its own
+		}
+		if err != nil || !loopbackHost(host) {
+			return false
+		}
+	}
+	return true
+}
+
+// isOwnSeed reports whether a seed is this node's address, as far as that shows without a lookup.
+func (c *Config) isOwnSeed(seed string) bool {
+	if strings.EqualFold(seed, c.Listen) || strings.EqualFold(seed, c.Advertise) {
+		return true
+	}
+	at, err := netip.ParseAddrPort(seed)
+	host, port, _ := address.HostPort(c.Listen)
+	if err != nil || !wildcard(host) || at.Port() != port {
+		return false
+	}
+	own, _ := interfaceAddrs() // without them the seed counts as another node, which is safe
+	return slices.Contains(own, at.Addr().Unmap())
+}
+
+// splitAddr reads host:port, and names addr in its error.
+func splitAddr(addr string) (host string, port uint16, err error) {
+	if host, port, err = address.HostPort(addr); err != nil {
+		return "", 0, fmt.Errorf("%s: %w", display.Quote(addr), err)
+	}
+	return host, port, nil
+}
+
+// wildcard reports whether a host means all addresses of a machine: "", 0.0.0.0 or ::.
+func wildcard(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
+}
+
+func loopbackHost(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+)
+
+// refusedBy is the error of a node that the nodes at addrs do not let in. It says what differs where
+// they have told.
+func (n *Node) refusedBy(addrs []netip.AddrPort) error {
+	var reasons []string
+	at := map[string][]string{}
+	for _, addr := range addrs {
+		if reason := n.members.ForeignReason(addr); reason != "" {
+			if at[reason] == nil {
+				reasons = append(reasons, reason)
+			}
+			at[reason] = append(at[reason], addr.String())
+		}
+	}
+	details := ""
+	for _, reason := range reasons {
+		subject := at[reason][0]
+		if len(at[reason]) > 1 {
+			subject = "each of " + strings.Join(at[reason], ", ")
+		}
+		details += fmt.Sprintf(" (%s %s)", subject, reason)
+	}
+	return fmt.Errorf("%w: the nodes at %v have another Secret, SecretFile, TLS or Cluster%s", ErrRefused, addrs, details)
+}
+
+// obstacles is barred, together with the seeds that cannot be used while the node has reached no leader.
+func (n *Node) obstacles(in bool, strangers []string) error {
+	barred, seeds := n.barred(in, strangers), n.members.SeedError()
+	switch {
+	case in || seeds == nil:
+		return barred
+	case barred == nil:
+		return seeds
+	}
+	return fmt.Errorf("%w; %w", barred, seeds)
+}
