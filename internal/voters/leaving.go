@@ -41,16 +41,31 @@ func (p *Pilot) Depart(v *View, id uint64) Verdict {
 	// The changes for other leaving nodes may need this vote.
 	case v.Busy || len(p.vacated(v)) > 0 || slices.ContainsFunc(voters, func(s Seat) bool { return p.movable(v, &s) }):
 		return Finishing
-	}
-	voters[i].Active = false
-	switch {
-	case met(voters):
-		return Kept
-	// Nodes that are draining need the quorum to hand back their tasks and locks.
-	case slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && n.Leaving && !n.Drained }) && met(v.voters()):
+	case v.needed(id):
 		return Finishing
 	}
+	if voters[i].Active = false; met(voters) {
+		return Kept
+	}
 	return KeptQuorum
+}
+
+// needed reports whether other leaving nodes still depend on a voter that keeps its vote.
+func (v *View) needed(id uint64) bool {
+	voters := v.voters()
+	if !met(voters) {
+		return false
+	}
+	// The leader goes last: a new one would not know which voters were told to stop.
+	if id == v.Self && slices.ContainsFunc(voters, func(s Seat) bool {
+		_, leaves := v.leaving(&s)
+		return s.ID != id && s.Active && leaves
+	}) {
+		return true
+	}
+	// Nodes that are draining need the quorum to hand back their tasks and locks.
+	staying := v.where(func(s *Seat) bool { return s.Voter && v.staying(*s) })
+	return len(staying) <= len(voters)/2 && slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && n.Leaving && !n.Drained })
 }
 
 // leaving returns the node of a seat if it is leaving.
