@@ -4,8 +4,10 @@ package procedures
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -201,12 +203,26 @@ func TestSecretRotationFailsNoCallAndShutsOutTheOldSecret(t *testing.T) {
 	c := newCluster(t)
 	all := c.bootstrap("a", "b", "c")
 	defer c.load()()
-	for _, lines := range [][]string{{oldSecret, newSecret}, {newSecret, oldSecret}, {newSecret}} {
-		c.roll(all, func(m *member) { m.secrets(lines...) })
+	forgotten := c.member("e")
+	forgotten.NonVoter = true
+	forgotten.start()
+	c.await(func() error { _, err := forgotten.get("/readyz"); return err })
+	for round, lines := range [][]string{{oldSecret, newSecret}, {newSecret, oldSecret}, {newSecret}} {
+		for _, m := range all {
+			m.secrets(lines...)
+			c.await(func() error {
+				log, err := os.ReadFile(m.logFile())
+				if err == nil && strings.Count(string(log), "the secret file was reloaded") <= round {
+					err = fmt.Errorf("%s has not reloaded its secrets in round %d", m.Name, round+1)
+				}
+				return err
+			})
+		}
 	}
+	forgotten.awaitUnready("has a different secret")
 	stranger := c.member("d")
 	stranger.start()
-	stranger.awaitUnready("another Secret")
+	stranger.awaitUnready("has a different secret")
 }
 
 func TestBootstrapWaitsWhileTheNodesDisagreeWithExpect(t *testing.T) {
