@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Mode says what a queue guarantees. All nodes must open a queue in the same mode: else they do
@@ -40,10 +41,13 @@ func (m Mode) String() string {
 
 // Config is how a queue works. The zero value is a durable queue with the defaults.
 // The first Open of a name on a node decides for that node, also one that only submits; another
-// Config after it is in the log. MaxReady, Concurrency, Rate and
-// Retention of a durable queue hold for the whole cluster: the node that was the last to begin
-// using the queue decides. One that has set none of them and does not work at the queue leaves them
-// as they are. A task may have a [MaxAttempts] and a [Timeout] of its own.
+// Config after it is in the log. A task may have a [MaxAttempts] and a [Timeout] of its own.
+//
+// The fields that [Settings] lists apply to a durable queue in the whole cluster. A process changes
+// only those that it sets, when it first submits or works, and [Unlimited] lifts a limit. If running
+// processes disagree, the last one to begin wins. When it has gone, the values of the others apply
+// again, or the defaults if the remaining workers set none; no retention gets shorter that way.
+// Without workers the values stay. Changes are logged, and [Queue.Stats] shows the values in force.
 //
 // A Lease has to outlive a change of leader: 3 s at the nodes' LAN pace, 1 s at Fast and 15 s at
 // WAN. Open refuses a shorter one.
@@ -64,6 +68,8 @@ type Config struct {
 	// never displace them. The default is 14 days, or Retention if that is longer. For a durable queue
 	// it is cluster-wide, and Retention applies in its place until the cluster is at version 2.
 	DeadRetention time.Duration
+
+	set machine.Setting // the cluster-wide fields that were given, recorded by withDefaults
 }
 
 // deadRetention applies the default of DeadRetention.
@@ -77,7 +83,7 @@ func (c Config) deadRetention() time.Duration {
 // Rate bounds how often the tasks of a queue are started, further attempts included, in the
 // whole cluster: in any time t at most Burst + Starts*t/Per.
 type Rate struct {
-	Starts int           // 0 is no bound
+	Starts int           // 0 sets no limit, and [Unlimited] lifts one
 	Per    time.Duration // default 1 s
 	Burst  int           // starts that may come at once after a pause; default those of half a second, at least 1
 }
@@ -92,7 +98,7 @@ func (r Rate) every() time.Duration {
 
 // withDefaults leaves a Rate alone that is none, or that check refuses.
 func (r Rate) withDefaults() Rate {
-	if r.Starts <= 0 || r.Per < 0 {
+	if r.Starts <= 0 || r.Starts == Unlimited || r.Per < 0 {
 		return r
 	}
 	def(&r.Per, time.Second)
@@ -136,6 +142,7 @@ const (
 
 // withDefaults fills what is empty. leastLease is the shortest that the node's sessions can have.
 func (c Config) withDefaults(leastLease time.Duration) Config {
+	c.set = c.explicit()
 	if c.AtMostOnce {
 		def(&c.MaxAttempts, 1)
 	}
@@ -153,15 +160,9 @@ func (c Config) withDefaults(leastLease time.Duration) Config {
 	return c
 }
 
-// unbound reports whether all that holds for the whole cluster is as by default.
-func (c Config) unbound() bool {
-	d := Config{}.withDefaults(0)
-	return c.MaxReady == d.MaxReady && c.Retention == d.Retention && c.DeadRetention == 0 && c.Concurrency == 0 && c.Rate == Rate{}
-}
-
 // like reports whether two are the same but for Backoff: functions cannot be compared.
 func (c Config) like(o Config) bool {
-	c.Backoff, o.Backoff = nil, nil
+	c.Backoff, o.Backoff, c.set, o.set = nil, nil, 0, 0
 	return reflect.DeepEqual(c, o)
 }
 
@@ -195,7 +196,7 @@ func (c Config) check() error {
 		return invalid("Rate", "has something negative, or a Burst above %d", maxBurst)
 	case c.Rate.Starts == 0 && c.Rate != Rate{}:
 		return invalid("Rate", "has no Starts")
-	case c.Rate.Starts > 0 && c.Rate.withDefaults().every() < time.Microsecond:
+	case limitOf(c.Rate.Starts) > 0 && c.Rate.withDefaults().every() < time.Microsecond:
 		return invalid("Rate", "is above one start a microsecond")
 	case c.Retention < 0:
 		return invalid("Retention", "is negative")

@@ -294,6 +294,8 @@ type Stats struct {
 	Dead      int // failed for good, not yet forgotten
 	Done      int // done or discarded, not yet forgotten
 
+	Undecodable int // those of Ready that a worker could not decode, and that wait for another
+
 	Succeeded int // tasks that were ever done or discarded
 	Failed    int // tasks that were ever dead or cancelled
 	Stolen    int // volatile: tasks that other nodes have ever taken
@@ -302,6 +304,8 @@ type Stats struct {
 	// that took tasks from this node and that the cluster still knows: [Queue.Steals] has those
 	// of all nodes. By name.
 	Nodes []NodeLoad
+
+	Settings Settings // in force: in the cluster for a durable queue, on this node for a volatile one
 
 	Paused    bool          // durable
 	Oldest    time.Duration // longest time that a task has been ready; delays and waits for other tasks do not count
@@ -348,6 +352,10 @@ func (d *durable) queryStats(ctx context.Context, q *machine.Query) (Stats, erro
 		Ready: int(m.Ready), Scheduled: int(m.Scheduled), Waiting: int(m.Waiting), Running: int(m.Running),
 		Retry: int(m.Retry), Dead: int(m.Dead), Done: int(m.Done),
 		Paused: m.Paused, Oldest: time.Duration(m.Oldest), Succeeded: int(m.Succeeded), Failed: int(m.Failed),
+		Undecodable: int(m.Undecodable),
+	}
+	if s.Settings = settingsOf(&m.Settings); m.Settings.Queue == "" { // nobody has used the queue
+		s.Settings = d.localSettings()
 	}
 	for _, w := range m.Workers {
 		s.Nodes = append(s.Nodes, NodeLoad{Node: w.Node, Running: int(w.Running), Wants: int(w.Want)})

@@ -45,6 +45,7 @@ func (q *Queue[T]) Delete(ctx context.Context, opts DeleteOptions) error {
 	if err != nil {
 		return q.failed("delete", err)
 	}
+	d.redeclare() // the cluster says so too, but the next Submit may come first
 	return nil
 }
 

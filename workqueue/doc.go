@@ -35,7 +35,7 @@
 // queue. A panic in a handler, or one that ends its goroutine, fails its task and harms nobody else.
 //
 // Nodes of different versions work side by side: a queue that nobody handles yet waits, and a
-// payload that a node cannot decode is a failed attempt, so that another one may read it. Each kind
+// payload that a node cannot decode waits, without using an attempt, for one that can. Each kind
 // of task has a queue of its own, with its own type, handlers and bounds: there is nothing to route.
 //
 // # Where things are

@@ -42,48 +42,17 @@ type durable struct {
 	crons   map[string]*timetable
 	taken   map[string]int // by node: tasks that it was ever lent or transferred
 
-	settling chan struct{} // 1: whoever puts a token in sends the settings
-	settled  bool          // under that token
+	declared declared
 }
 
 func newDurable(e *Engine, x *executor) *durable {
-	d := &durable{executor: x, engine: e, lease: e.lease(x.cfg.Lease), settling: make(chan struct{}, 1)}
+	d := &durable{executor: x, engine: e, lease: e.lease(x.cfg.Lease)}
+	d.declared.turn = make(chan struct{}, 1)
 	d.awaited.init(d)
 	d.thief.init(e, x, d)
 	d.taken = map[string]int{}
 	d.lease.queues = append(d.lease.queues, d)
 	return d
-}
-
-// settings makes the queue's settings the cluster's, once for this engine: apply
-// consults them, so they are replicated (protocol 34). worker: this node is about to work at the
-// queue. Who only submits mostly opens it with the defaults, and must not undo with them what the
-// workers bound it to.
-func (d *durable) settings(ctx context.Context, worker bool) error {
-	if !worker && d.cfg.unbound() {
-		return nil
-	}
-	select {
-	case d.settling <- struct{}{}:
-		defer func() { <-d.settling }()
-	case <-ctx.Done():
-		return d.engine.ledger.Unserved(ctx)
-	}
-	// Once an engine and not once a call: the last node to open the queue decides, and nodes of
-	// one service open it alike.
-	if d.settled {
-		return nil
-	}
-	res, err := d.engine.ledger.Do(ctx, machine.OpQueue, &machine.QueueSettings{
-		Queue: d.queue, MaxReady: uint64(d.cfg.MaxReady), Retention: uint64(d.cfg.Retention), MaxRunning: uint64(d.cfg.Concurrency),
-		Every: uint64(d.cfg.Rate.every()), Burst: uint64(d.cfg.Rate.Burst), DeadRetention: uint64(d.cfg.DeadRetention),
-	})
-	if err == nil {
-		err = refused(res)
-	}
-	// An unknown outcome leaves it unsettled: sending the same settings again does no harm.
-	d.settled = err == nil
-	return err
 }
 
 // refused turns an answer that is not OK into an error.

@@ -124,7 +124,8 @@ type Engine struct {
 	lifelines lifelines // of volatile queues
 	borrowers lifelines // of durable ones
 
-	loans atomic.Int64 // that its hands have open
+	loans   atomic.Int64 // that its hands have open
+	upgrade upgradeWatch
 }
 
 // NewEngine starts the engine of a node. Close ends it.

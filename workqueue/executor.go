@@ -30,6 +30,7 @@ type job struct {
 	payload    []byte
 	checkpoint []byte
 	own        *allowance // nil if it has nothing of its own
+	declined   *declined  // volatile: nil unless a reader could not decode it
 
 	hand   *hand   // durable: the claims it belongs to
 	record *record // volatile: our own task
@@ -60,6 +61,7 @@ type verdict struct {
 	err        string
 	result     []byte
 	checkpoint []byte
+	reader     uint64 // that could not decode the payload; not sent to a volatile task's origin
 }
 
 // cloned returns a verdict that does not alias a message, the bytes of which are used again for
@@ -100,14 +102,15 @@ type keeper interface {
 // jobs: one of the two sees the other. Who searches steals, and those are few however many
 // workers there are: see [deque.Searchers]. The others steal once in [rounds].
 type executor struct {
-	queue  string
-	cfg    Config
-	keeper keeper
-	inbox  inbox
-	dead   obituary // tasks that died at a handler here
-	unread obituary // those whose payload it could not read
-	atOdds bool     // the log has said that another node has the other Mode; guarded by Engine.mu
-	vain   bool     // the log has said that a later Config does not count; guarded by Engine.mu
+	queue   string
+	cfg     Config
+	keeper  keeper
+	inbox   inbox
+	readers readers
+	dead    obituary // tasks that died at a handler here
+	unread  obituary // those whose payload it could not read
+	atOdds  bool     // the log has said that another node has the other Mode; guarded by Engine.mu
+	vain    bool     // the log has said that a later Config does not count; guarded by Engine.mu
 
 	own       atomic.Int64 // ready jobs whose records are here; the others were given to this node
 	stocked   atomic.Int32 // workers that may have jobs in their rings, or on the way there

@@ -35,6 +35,7 @@ type hand struct {
 	total    uint64        // tasks that the session was ever given, by the newest word of the ledger
 	hunger   int           // what the ledger still gives us, as far as we know
 	wish     int           // the last one that it was sent
+	reader   uint64        // of that wish
 	asking   bool          // a Want is on its way
 	checking bool          // a QueryClaims is on its way
 	recheckd bool          // another one is wanted after it
@@ -249,12 +250,12 @@ func (d *durable) end(j *job, v verdict) {
 
 // ended is the end of an attempt as the ledger is told.
 func (j *job) ended(v verdict) machine.End {
-	if v.end == snooze { // it has not failed, and the text of the last one that has is kept
+	if v.end == snooze && !v.undecodable() { // it has not failed, and the text of the last one that has is kept
 		v.err = ""
 	}
 	return machine.End{
 		ID: machine.TaskID(j.number), Claim: j.claim, How: machine.TaskEnd(v.end), Delay: uint64(v.delay),
-		Err: v.err, Result: v.result, Checkpoint: v.checkpoint,
+		Err: v.err, Result: v.result, Checkpoint: v.checkpoint, Reader: v.reader,
 	}
 }
 

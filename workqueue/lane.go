@@ -100,7 +100,7 @@ func (v *volatile) give(from string, boot uint64, m *stealRequest) []byte {
 	if len(answer.tasks) > 0 {
 		l.seq++
 	}
-	answer.seq, answer.left = l.seq, int(max(v.own.Load(), 0))
+	answer.seq, answer.left = l.seq, int(max(v.own.Load()+v.aside.n.Load(), 0))
 	l.answer = pack(&answer)
 	clear(answer.tasks) // or the next answer's room would keep their payloads
 	return l.answer
@@ -112,6 +112,7 @@ func (l *lane) begin(m *stealRequest) { l.era, l.ask, l.seq = m.era, 0, m.ack }
 
 // handOver makes ready tasks the thief's. The lane is locked.
 func (v *volatile) handOver(l *lane, want int) (tasks []parcel) {
+	tasks = v.handOverDeclined(l, want)
 	// Who gets nothing takes it that there is nothing, and does not ask again for long. So all are
 	// looked at: there may be some behind those that were cancelled, or that are suspects.
 	for left, looked := int(v.own.Load()), 1; left > 0 && looked > 0 && len(tasks) == 0; left -= looked {

@@ -147,6 +147,7 @@ func (l *lease) unbind() bool {
 
 // notice takes what the ledger tells a session. It does not block.
 func (l *lease) notice(ev machine.Event) {
+	l.engine.settingsChanged(ev)
 	l.mu.Lock()
 	h := l.hands[ev.Name]
 	var all []*hand

@@ -245,6 +245,6 @@ func (h *hand) repaid(l *loan, said *machine.End) {
 		l.tell()
 	}
 	end := c.job.ended(v)
-	end.Node = l.key.thief
+	end.Node, end.Reader = l.key.thief, said.Reader
 	h.report(end)
 }

@@ -81,7 +81,7 @@ func TestResultsAndCheckpointsThatCannotTravelAreRefused(t *testing.T) {
 
 func second[A any](_ A, err error) error { return err }
 
-func TestWhatPanicsWhileItIsDecodedFailsItsTaskOnly(t *testing.T) {
+func TestWhatPanicsWhileItIsDecodedIsUndecodable(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		q, err := Open[explosive](nodes[0], "q", Config{Mode: mode, MaxAttempts: 1})
 		require.NoError(t, err)
@@ -90,11 +90,12 @@ func TestWhatPanicsWhileItIsDecodedFailsItsTaskOnly(t *testing.T) {
 		w.work.Go(func() {
 			_ = q.Handle(ctx, func(context.Context, *Task[explosive]) error { return nil }, Workers{N: 1})
 		})
-		id, err := q.Submit(t.Context(), explosive{})
+		w.finalize()
+		_, err = q.Submit(t.Context(), explosive{})
 		require.NoError(t, err)
-		r, err := q.Wait(t.Context(), id)
-		require.NoError(t, err)
-		require.Equal(t, "dead", r.State)
-		require.Contains(t, r.Err, "boom")
+		pass(500 * time.Millisecond)
+		s := statsOf(t, q)
+		require.Zero(t, s.Dead)
+		require.Equal(t, 1, s.Undecodable)
 	})
 }

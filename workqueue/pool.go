@@ -221,20 +221,19 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 			// runtime.Goexit is what t.FailNow of a test and some libraries do. It costs the task an attempt
 			// and the queue nothing: see worker.ended.
 			if !returned {
-				q.executor.keeper.end(j, q.failure(ctx, t, errGoexit, false))
+				q.executor.keeper.end(j, q.failure(ctx, t, errGoexit))
 			}
 		}()
-		// A payload that does not decode is a failed attempt and not a lost task: another version of
-		// the service may know how to read it.
-		err := wire.Unmarshal(j.payload, &t.Payload)
-		unread := err != nil
-		if !unread {
-			err = q.call(ctx, h, t)
+		if err := wire.Unmarshal(j.payload, &t.Payload); err != nil {
+			v := q.declineInPool(ctx, j, err)
+			returned = true
+			return v
 		}
+		err := q.call(ctx, h, t)
 		v := succeeded
 		switch {
 		case err != nil:
-			v = new(q.failure(ctx, t, err, unread)) // its Error method may end the goroutine, too
+			v = new(q.failure(ctx, t, err)) // its Error method may end the goroutine, too
 		case t.result != nil:
 			v = &verdict{end: done, result: t.result}
 		}
@@ -244,13 +243,10 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 }
 
 // failure is what follows from the error of an attempt, and what the log is told of it.
-func (q *Queue[T]) failure(ctx context.Context, t *Task[T], err error, unread bool) verdict {
+func (q *Queue[T]) failure(ctx context.Context, t *Task[T], err error) verdict {
 	v := judge(ctx, q.cfg, t.job, err)
-	switch {
-	case v.end == dead:
+	if v.end == dead {
 		q.executor.dead.tell(q.engine, q.name, t.job, "a task is dead", v.err)
-	case unread:
-		q.executor.unread.tell(q.engine, q.name, t.job, "the payload of a task is not what this program expects: it is tried again later", v.err)
 	}
 	// Only failed attempts keep one: a finished task has nothing to resume.
 	v.checkpoint = t.checkpoint

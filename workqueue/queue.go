@@ -22,8 +22,9 @@ type Host interface{ Queues() *Engine }
 //
 // T may change between versions of a program that run side by side: unknown fields are skipped,
 // missing ones are zero, and an integer may change its kind. A value for which the reader's kind has
-// no room is never cut: the attempt fails with the name of the field, and no handler sees it. Lists of
-// bytes are not read as lists of other integers, nor those as bytes.
+// no room is never cut: the payload cannot be decoded, and no handler sees it. Lists of
+// bytes are not read as lists of other integers, nor those as bytes. A task that a node cannot
+// decode keeps its attempts and waits for a node that can.
 type Queue[T any] struct {
 	name     string
 	cfg      Config
@@ -220,6 +221,7 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	if d, ok := q.executor.keeper.(*durable); ok {
 		d.drain.Store(int64(w.Drain))
 	}
+	defer q.executor.readers.use(q.engine, reflect.TypeFor[T]())()
 	return q.executor.serve(ctx, q.engine, w, q.run(h))
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"reflect"
 	"sync"
 	"time"
 
@@ -58,8 +59,8 @@ func (a *answer) heard(current bool) {
 //
 // When ctx ends first its cause is returned, and no task was taken. [consensus.ErrClosed]: the
 // node is left or closed. Leave waits for a reservation as it does for a handler, 30 s at most if its
-// ctx has no deadline. A payload that cannot be
-// decoded is an error here and a failed attempt there. Durable queues only.
+// ctx has no deadline. A payload that cannot be decoded is an error here; its task keeps its attempts
+// and waits for a worker that can decode it. Durable queues only.
 func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T], error) {
 	if _, err := q.durable("reserve"); err != nil {
 		return nil, err
@@ -70,6 +71,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	if ctx.Err() != nil {
 		return nil, q.failed("reserve from", context.Cause(ctx))
 	}
+	defer q.executor.readers.use(q.engine, reflect.TypeFor[T]())()
 	got := make(chan *Reservation[T])
 	ended, stop, started := q.executor.lend(ctx, q.engine, func(own context.Context, j *job, part func()) verdict {
 		r := q.reservation(own, j, d, part)
@@ -89,7 +91,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	select {
 	case r := <-got:
 		if err := wire.Unmarshal(r.job.payload, &r.Payload); err != nil {
-			_ = r.Nack(ctx, err) // goes on in the background if it has to; its Retry would pass for a reservation
+			_ = r.settle(ctx, "hand back", q.decline(r.job, err)) // goes on in the background if it has to; its Retry would pass for a reservation
 			return nil, q.failed("reserve from", err)
 		}
 		return r, nil

@@ -11,6 +11,7 @@ import (
 func (v *volatile) hungry() {
 	t := &v.thief
 	v.low.Store(int64(v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch) / 2))
+	v.reclaim()
 	v.surplus()
 	if v.cfg.Steal.Off {
 		return

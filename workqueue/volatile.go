@@ -32,6 +32,7 @@ type volatile struct {
 	shards     [shards]shard
 
 	thief thief
+	aside aside
 
 	mu    sync.Mutex // guards lanes
 	lanes map[string]*lane
@@ -166,6 +167,10 @@ func (v *volatile) place(j *job) {
 	if j.deadline != 0 {
 		v.expire(j)
 	}
+	if j.declined != nil {
+		v.setAside(j)
+		return
+	}
 	v.own.Add(1)
 	v.add(j)
 	v.surplus()
@@ -295,6 +300,9 @@ func (v *volatile) conclude(sh *shard, r *record, d verdict, node string) *job {
 		v.finish(sh, r, isDead, res)
 		return nil
 	}
+	if d.undecodable() {
+		return v.again(sh, r, r.declinedJob(&d), isReady, 0)
+	}
 	// A copy, because the old job may still be in somebody's hands.
 	next := *r.job
 	as := isScheduled
@@ -306,6 +314,7 @@ func (v *volatile) conclude(sh *shard, r *record, d verdict, node string) *job {
 	// Whoever ends, however badly, has not killed its node. What is handed back unstarted has no delay.
 	if d.end == retry || d.delay > 0 {
 		r.lost, r.suspect, r.crashes = false, false, 0
+		next.declined = nil
 	}
 	if len(d.checkpoint) > 0 {
 		v.pending.Add(int64(len(d.checkpoint) - len(next.checkpoint)))
@@ -476,7 +485,8 @@ func (v *volatile) stats(context.Context) (s Stats, err error) {
 		s.Failed += ended[isDead] + ended[isCancelled]
 	}
 	s.Stolen = int(v.claimed.Load())
-	s.Nodes = v.thieves()
+	s.Undecodable = min(int(v.aside.n.Load()), s.Ready)
+	s.Nodes, s.Settings = v.thieves(), v.localSettings()
 	return s, nil
 }
 

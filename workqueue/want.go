@@ -48,6 +48,8 @@ func (h *hand) adjust() {
 func (h *hand) differs() bool {
 	n, target := h.desired()
 	switch {
+	case n > 0 && h.reader != h.durable.readers.id.Load():
+		return true
 	case n == h.hunger:
 		return false
 	case n < h.hunger:
@@ -76,13 +78,15 @@ func (h *hand) ask() {
 			return
 		}
 		n, _ := h.desired()
+		reader := h.durable.readers.id.Load()
+		h.reader = reader
 		h.hunger, h.wish = n, n // before it is sent: news of what is given for it may come before the answer
 		h.mu.Unlock()
 		ctx, cancel := context.WithTimeout(h.ctx, answerTime)
-		err := h.durable.settings(ctx, true)
+		err := h.durable.declare(ctx, h)
 		cancel()
 		if err == nil {
-			err = h.do(machine.OpWant, &machine.Want{Queue: h.durable.queue, N: uint64(n), Labels: h.durable.engine.labels}, nil)
+			err = h.do(machine.OpWant, &machine.Want{Queue: h.durable.queue, N: uint64(n), Labels: h.durable.engine.labels, Reader: reader}, nil)
 		}
 		if err == nil {
 			pause = 10 * time.Millisecond

@@ -52,7 +52,7 @@ func (s *Session) GiveUp(seq uint64) {
 	delete(s.waits, seq)
 }
 
-// Tasks registers who is told of task assignments and cancellations, and by an
+// Tasks registers who is told of task assignments, cancellations and queue settings, and by an
 // event of Kind 0 that some may have been missed. fn must not block.
 func (s *Session) Tasks(fn func(machine.Event)) {
 	s.mu.Lock()
@@ -76,6 +76,8 @@ func (s *Session) event(e machine.Event) {
 		s.notice(e, &s.assigned, e.Seq, e.N)
 	case machine.EventCancel:
 		s.notice(e, &s.cancels, max(e.Seq, 1)-1, e.Seq)
+	case machine.EventSettings:
+		s.notice(e, &s.cancels, 0, 0) // it has no counter
 	case 0: // another leader: whatever the old one had to tell may be lost
 		s.ask(nil)
 		s.notice(e, &s.assigned, 0, 0)

@@ -57,6 +57,7 @@ func Backup(state []byte) ([]byte, error) {
 		return nil, fmt.Errorf("machine: backup: %w", err)
 	}
 	a := &apply{m: m, index: m.applied, clock: m.clock, wall: m.wall, out: &Outcome{}}
+	m.tasks.undeclareAll(a) // the backup keeps the settings in force
 	for _, id := range sortedKeys(m.sessions.byID) {
 		m.sessions.end(a, m.sessions.byID[id], false)
 		// Nobody is there to hear them, and those of all sessions would only take memory.

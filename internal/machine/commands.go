@@ -295,6 +295,7 @@ type QueueSettings struct {
 	// DeadRetention is how many ns of real time a dead task is kept; 0 is 14 days, or Retention if
 	// that is longer. From version 2 on.
 	DeadRetention uint64
+	Starts, Per   uint64 // the rate that Every was computed from, for display only
 }
 
 func (m *QueueSettings) fields(k *coder) {
@@ -307,6 +308,8 @@ func (m *QueueSettings) fields(k *coder) {
 	k.u64(&m.Burst)
 	if k.has(version.Second) {
 		k.u64(&m.DeadRetention)
+		k.u64(&m.Starts)
+		k.u64(&m.Per)
 	}
 }
 
@@ -373,9 +376,20 @@ type Want struct {
 	Queue  string
 	N      uint64
 	Labels []string // of the node, sorted
+
+	// Reader stands for the payloads that the worker can decode; 0 is none. A task that was handed
+	// back with the same [End].Reader is not assigned to it. From version 2 on.
+	Reader uint64
 }
 
-func (m *Want) fields(k *coder) { k.str(&m.Queue); k.u64(&m.N); strs(k, &m.Labels) }
+func (m *Want) fields(k *coder) {
+	k.str(&m.Queue)
+	k.u64(&m.N)
+	strs(k, &m.Labels)
+	if k.has(version.Second) {
+		k.u64(&m.Reader)
+	}
+}
 
 // Assignment is the Body of EventAssigned and of the answer of QueryClaims.
 type Assignment struct {

@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/version"
+
 // TaskEnd says how an attempt ended.
 type TaskEnd uint8
 
@@ -40,6 +42,10 @@ type End struct {
 
 	Node string    // that it was lent to; "" if the sender ran it
 	To   SessionID // for EndTransfer
+
+	// Reader, with EndRelease, is the [Want].Reader that cannot decode the payload. Delay then applies
+	// only if the task cannot be kept from that reader. From version 2 on.
+	Reader uint64
 }
 
 func (m *End) fields(k *coder) {
@@ -52,6 +58,9 @@ func (m *End) fields(k *coder) {
 	k.bytes(&m.Checkpoint)
 	k.str(&m.Node)
 	k.u64((*uint64)(&m.To))
+	if k.has(version.Second) {
+		k.u64(&m.Reader)
+	}
 }
 
 // FinishAnswer lists the places in Ends whose claim was not current: what their handlers

@@ -151,7 +151,7 @@ func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
 func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 	switch op {
 	case OpQueue:
-		return with(in, func(c *QueueSettings) Result { return m.tasks.set(a, s, c) })
+		return with(in, func(c *Declaration) Result { return m.tasks.set(a, s, c) })
 	case OpSubmit:
 		return with(in, func(c *Submit) Result { return m.tasks.submit(a, s, c) })
 	case OpWant:

@@ -268,6 +268,9 @@ type QueueStats struct {
 	Succeeded uint64 // ever: done or discarded
 	Failed    uint64 // ever: dead or cancelled
 	Crons     []CronState
+
+	Settings    QueueSettings // in force; zero if there is no such queue
+	Undecodable uint64        // ready tasks that a worker could not decode
 }
 
 // CronState is a schedule as it stands.
@@ -338,4 +341,6 @@ func (m *QueueStats) fields(k *coder) {
 	k.u64(&m.Succeeded)
 	k.u64(&m.Failed)
 	list(k, &m.Crons)
+	nested(k, &m.Settings)
+	k.u64(&m.Undecodable)
 }

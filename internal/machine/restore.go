@@ -114,6 +114,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) Result {
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
 	m.limits.recall(&old.limits)
+	m.tasks.undeclareAll(a)
 	old.tasks.retain(&m.tasks, a.clock)
 	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
 	m.wire()

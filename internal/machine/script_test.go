@@ -186,6 +186,8 @@ func (s *script) run(words []string) {
 		s.clock = d
 	case "term":
 		s.term = a.number(a.word(0))
+	case "version":
+		s.apply(Cmd{Op: OpVersion, Body: Encode(&SetVersion{To: a.number(a.word(0))})})
 	case "tick":
 		s.apply(Cmd{Op: OpTick})
 	case "expire":

@@ -43,6 +43,7 @@ func (m *Machine) sections() []section {
 		{13, version.Second, m.real.fields},
 		{14, version.Second, m.tasks.earlyPauseFields},
 		{19, version.Second, m.locks.reserved.fields},
+		{15, version.Second, m.tasks.declarationFields},
 	}
 }
 

@@ -28,6 +28,7 @@ type tasks struct {
 
 	pools       [pools]pool     // of finished tasks
 	pausedEarly map[string]bool // names that were paused and are no queues yet
+	declarers   declarers
 
 	// These are empty between commands.
 	dirty []*queue   // something may have become assignable
@@ -42,7 +43,8 @@ func newTasks() tasks {
 
 // queue is one name. It lives, with its settings, until it is deleted.
 type queue struct {
-	settings  QueueSettings
+	settings  QueueSettings      // in force
+	declared  []declaration      // the oldest first
 	count     [places]uint64     // of tasks by place
 	open      line               // the ready tasks that any worker may have
 	choosy    []*line            // those that ask for certain workers, by what they ask for
@@ -226,6 +228,7 @@ func (t *tasks) move(x *task, to place, w *worker) {
 		q.count[x.place]--
 		if x.place == ready {
 			q.standing[x.priority]--
+			x.line().standing--
 		}
 	}
 	if x.owner != nil && x.owner != w {
@@ -237,6 +240,7 @@ func (t *tasks) move(x *task, to place, w *worker) {
 		q.count[to]++
 		if to == ready {
 			q.standing[x.priority]++
+			x.line().standing++
 		}
 	}
 	t.setAlarm(x)

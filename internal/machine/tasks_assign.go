@@ -22,6 +22,7 @@ type worker struct {
 	queue  *queue
 	want   uint64        // tasks that it is ready to be given beyond its claims
 	labels []string      // of its node, sorted
+	reader uint64        // see Want
 	bytes  uint64        // weight of its claims
 	claims taskList      // in the order of their claims
 	untold *task         // the first of its claims that it was not told of
@@ -65,7 +66,7 @@ func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
 	default:
 		w = t.hire(s, t.queue(c.Queue))
 	}
-	w.want, w.labels = c.N, c.Labels
+	w.want, w.labels, w.reader = c.N, c.Labels, c.Reader
 	w.queue.welcome(w)
 	t.feed(w)
 	return Result{}

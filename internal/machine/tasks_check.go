@@ -59,6 +59,9 @@ func (t *tasks) check(last TaskID, now uint64) error {
 			return fmt.Errorf("T2: task %x is charged with a loss and is not there", uint64(id))
 		}
 	}
+	if err := t.checkDeclarations(); err != nil {
+		return err
+	}
 	return t.checkOwners(now)
 }
 

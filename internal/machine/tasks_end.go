@@ -80,6 +80,9 @@ func (t *tasks) end(a *apply, x *task, e *End) {
 		t.again(a, x, fresh, e)
 	case EndRelease:
 		x.attempt--
+		if e.Reader != 0 {
+			e = x.queue.decline(x, *e)
+		}
 		t.again(a, x, returned, e)
 	case EndLost:
 		t.lose(a, x, &owner{node: x.more.node}, false)
@@ -281,6 +284,7 @@ func (t *tasks) acquit(x *task) {
 // ended puts the tasks of a session back: handed back by one that closed itself,
 // lost with one that did not, unless they cannot have started there.
 func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
+	t.withdraw(a, id)
 	o := t.owners[id]
 	if o == nil {
 		return

@@ -110,6 +110,9 @@ func (o *owner) fields(k *coder) {
 		k.str(&w.queue.settings.Queue)
 		k.u64(&w.want)
 		strs(k, &w.labels)
+		if k.has(version.Second) {
+			k.u64(&w.reader)
+		}
 	}
 }
 
@@ -132,6 +135,9 @@ func (t *tasks) readOwner(k *coder) {
 		w := o.worker(q)
 		k.u64(&w.want)
 		strs(k, &w.labels)
+		if k.has(version.Second) {
+			k.u64(&w.reader)
+		}
 	}
 	t.owners[o.id] = o
 	t.workers += uint64(len(o.workers))
@@ -234,6 +240,7 @@ type stored struct {
 	session     SessionID
 	needs       []string
 	soft        bool
+	excluded    []uint64
 	after       []TaskID
 	own         Allowance
 }
@@ -246,7 +253,7 @@ func (x *task) stored() stored {
 	if s.ties != nil {
 		s.after = s.ties.after
 		if l := s.ties.line; l != nil {
-			s.needs, s.soft = l.needs, l.soft
+			s.needs, s.soft, s.excluded = l.needs, l.soft, l.excluded
 		}
 	}
 	if x.lane != nil {
@@ -287,6 +294,7 @@ func (s *stored) fields(k *coder) {
 	}
 	if k.has(version.Second) {
 		k.flag(&s.extras.unconfirmed)
+		u64s(k, &s.excluded)
 	}
 }
 
@@ -379,7 +387,9 @@ func (t *tasks) restore(s *stored) bool {
 	if !t.relane(x, s.lane, to) || !labels(s.needs) || (to == waiting) != (len(s.after) > 0 && to != blocked && to != dead) {
 		return false
 	}
-	q.choose(x, s.needs, s.soft)
+	if len(s.needs)+len(s.excluded) > 0 {
+		q.join(x, &line{needs: s.needs, soft: s.soft, excluded: s.excluded})
+	}
 	x.allow(s.own)
 	if len(s.after) > 0 {
 		x.tie().after = s.after

@@ -1,18 +1,21 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
 
 // line is ready tasks that the same workers may have.
 type line struct {
-	needs []string // labels that a worker must have, sorted
-	soft  bool     // or better has
-	tasks int      // unfinished and dead ones that ask for it
-	ready [priorities][ranks]taskList
+	needs    []string // labels that a worker must have, sorted
+	soft     bool     // or better has
+	excluded []uint64 // readers that cannot decode its tasks, sorted
+	tasks    int      // unfinished and dead ones that ask for it
+	standing uint64   // those of them that are ready
+	ready    [priorities][ranks]taskList
 
-	// vain: none of the hungry workers has the labels. It follows from the rest, and spares each start
+	// vain: it admits none of the hungry workers. It follows from the rest, and spares each start
 	// a look at all workers for each demand that nobody meets.
 	vain bool
 }
@@ -92,10 +95,13 @@ func (q *queue) matchAt(priority int, refused *bool) (best *task, who *worker) {
 // pick returns the hungry worker whose turn it is among those that a line may have. A
 // suspect needs one whose session has no other.
 func (q *queue) pick(l *line, suspect bool) (other *worker) {
-	met := l.soft
+	met := false
 	for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
+		if l.excludes(w) {
+			continue
+		}
 		has := w.has(l.needs)
-		met = met || has
+		met = met || has || l.soft
 		if suspect && w.owner.suspects > 0 {
 			continue
 		}
@@ -113,7 +119,7 @@ func (q *queue) pick(l *line, suspect bool) (other *worker) {
 // welcome has the lines looked at again that a worker can serve, which is hungry or about to be.
 func (q *queue) welcome(w *worker) {
 	for _, l := range q.choosy {
-		l.vain = l.vain && !w.has(l.needs)
+		l.vain = l.vain && !l.admits(w)
 	}
 }
 
@@ -137,20 +143,26 @@ func (x *task) line() *line {
 
 // choose ties an unfinished task to the line of those who ask for the same.
 func (q *queue) choose(x *task, needs []string, soft bool) {
-	if len(needs) == 0 {
-		return
+	if len(needs) > 0 {
+		q.join(x, &line{needs: needs, soft: soft})
 	}
-	i, found := q.demand(needs, soft)
+}
+
+// join ties a task to the line that equals l, which is added if there is none.
+func (q *queue) join(x *task, l *line) {
+	i, found := q.find(l)
 	if !found {
-		q.choosy = slices.Insert(q.choosy, i, &line{needs: needs, soft: soft})
+		q.choosy = slices.Insert(q.choosy, i, l)
 	}
 	x.tie().line = q.choosy[i]
 	q.choosy[i].tasks++
 }
 
 func (q *queue) demand(needs []string, soft bool) (int, bool) {
-	return slices.BinarySearchFunc(q.choosy, &line{needs: needs, soft: soft}, compareLines)
+	return q.find(&line{needs: needs, soft: soft})
 }
+
+func (q *queue) find(l *line) (int, bool) { return slices.BinarySearchFunc(q.choosy, l, compareLines) }
 
 // unchoose takes a task from those who ask for its line, and drops that with the last one.
 func (q *queue) unchoose(x *task) {
@@ -160,7 +172,7 @@ func (q *queue) unchoose(x *task) {
 	}
 	x.more.ties.line = nil
 	if l.tasks--; l.tasks == 0 {
-		i, _ := q.demand(l.needs, l.soft)
+		i, _ := q.find(l)
 		q.choosy = slices.Delete(q.choosy, i, i+1)
 	}
 }
@@ -174,5 +186,5 @@ func compareLines(a, b *line) int {
 		}
 		return -1
 	}
-	return slices.CompareFunc(a.needs, b.needs, strings.Compare)
+	return cmp.Or(slices.CompareFunc(a.needs, b.needs, strings.Compare), slices.Compare(a.excluded, b.excluded))
 }

@@ -65,6 +65,9 @@ func (q *queue) stats(now moment) QueueStats {
 		Paused:    q.paused,
 		Succeeded: q.succeeded,
 		Failed:    q.failed,
+		Settings:  q.settings,
+
+		Undecodable: q.undecodable(),
 	}
 	for i := range len(q.choosy) + 1 {
 		for _, ranked := range q.lineAt(i).ready {

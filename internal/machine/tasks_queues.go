@@ -110,6 +110,7 @@ func (t *tasks) deleteQueue(a *apply, c *DeleteQueue) Result {
 		t.free(u)
 	}
 	t.pace(q, 0)
+	t.undeclare(a, q)
 	delete(t.queues, c.Queue)
 	return Result{}
 }

@@ -61,8 +61,8 @@ func (x *task) shelveDemand() {
 	if l := x.line(); len(l.needs) > 0 {
 		m := x.memorize()
 		m.needs, m.soft = l.needs, l.soft
-		x.queue.unchoose(x)
 	}
+	x.queue.unchoose(x)
 }
 
 // duplicate reports whether another task holds the unique key of a dead one.

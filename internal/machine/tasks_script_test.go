@@ -32,7 +32,7 @@ func init() {
 		return OpSubmit, c
 	}
 	verbs["want"] = func(_ *script, a args) (Op, Message) {
-		return OpWant, &Want{Queue: a.word(0), N: a.number(a.word(1)), Labels: a.list("labels")}
+		return OpWant, &Want{Queue: a.word(0), N: a.number(a.word(1)), Labels: a.list("labels"), Reader: a.number(a.option("reader", "0"))}
 	}
 	verbs["lend"] = func(_ *script, a args) (Op, Message) { return OpLend, &Lend{For: a.duration("for")} }
 	verbs["finish"] = func(s *script, a args) (Op, Message) {
@@ -45,7 +45,7 @@ func init() {
 			c.Ends = append(c.Ends, End{
 				ID: TaskID(a.number(id)), Claim: Token(a.number(claim)), How: ends[a.word(1)], Delay: a.duration("delay"),
 				Err: a.option("err", ""), Result: []byte(a.option("result", "")), Checkpoint: []byte(a.option("checkpoint", "")),
-				Node: a.option("node", ""), To: s.sessions[a.option("to", "")],
+				Node: a.option("node", ""), To: s.sessions[a.option("to", "")], Reader: a.number(a.option("reader", "0")),
 			})
 		}
 		return OpFinish, c

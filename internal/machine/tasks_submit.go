@@ -32,21 +32,12 @@ func withDefaults(s QueueSettings) QueueSettings {
 	return s
 }
 
-// set changes the settings of a queue. They bind from now on: nothing that is in
-// the queue already is turned away.
-func (t *tasks) set(a *apply, _ *session, c *QueueSettings) Result {
-	if why := checkName(c.Queue); why != "" {
-		return invalid("queue " + why)
-	}
-	if t.crowded(c.Queue) {
-		return full("queues", t.limit.Queues)
-	}
-	q := t.queue(c.Queue)
-	q.settings = withDefaults(*c)
+// enforce puts settings in force.
+func (t *tasks) enforce(a *apply, q *queue, s QueueSettings) {
+	q.settings = s
 	q.repace(a.clock)
 	t.armRetention(q)
 	t.touch(q)
-	return Result{}
 }
 
 // submit takes all tasks of the command or none of them.

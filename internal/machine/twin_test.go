@@ -77,7 +77,7 @@ var bodies = map[Op]Message{
 	OpResume: &Resume{}, OpSuspend: &Suspend{}, OpAcquire: &Acquire{}, OpCancelWait: &CancelWait{}, OpRelease: &Release{}, OpAnnounce: &Announce{},
 	OpDowngrade: &Downgrade{}, OpRevoke: &Revoke{}, OpTransfer: &Transfer{}, OpResize: &Resize{}, OpTxn: &Txn{}, OpCompact: &Compact{},
 	OpAdmit: &Admit{}, OpAdd: &Add{}, OpSwapCounter: &SwapCounter{}, OpIDBlock: &IDBlock{}, OpTake: &Take{}, OpSetLimit: &SetLimit{},
-	OpQueue: &QueueSettings{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
+	OpQueue: &Declaration{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
 	OpSweep: &Sweep{}, OpCron: &Cron{}, OpLend: &Lend{}, OpBounds: &Bounds{}, OpRestore: &Restore{}, OpVersion: &SetVersion{},
 	OpReserve: &Reserve{}, OpDelete: &Delete{}, OpDeleteQueue: &DeleteQueue{},
 }
@@ -366,6 +366,10 @@ func (c *chance) fill(v reflect.Value, field string) {
 		switch field {
 		case "TTL", "Delay", "Deadline", "Window", "Every", "Retention", "Grace", "LockDelay", "MaxHold", "Lease", "Span", "Timeout":
 			v.SetUint(c.duration())
+		case "Reader":
+			v.SetUint(c.Uint64N(3)<<16 + c.Uint64N(2))
+		case "Set":
+			v.SetUint(c.Uint64N(64))
 		case "MaxReady":
 			v.SetUint(0)
 		default:

@@ -57,7 +57,7 @@ const (
 	OpIDBlock      Op = 32 // body IDBlock
 	OpTake         Op = 33 // body Take
 	OpSetLimit     Op = 34 // body SetLimit
-	OpQueue        Op = 40 // body QueueSettings
+	OpQueue        Op = 40 // body Declaration
 	OpSubmit       Op = 41 // body Submit
 	OpWant         Op = 42 // body Want
 	OpFinish       Op = 43 // body Finish
@@ -310,6 +310,10 @@ const (
 
 	// EventEnding: it is ending, and nothing renews it any more. Body says why.
 	EventEnding EventKind = 6
+
+	// EventSettings: the settings of the queue Name, for which the session has a Declaration, have
+	// changed. Body is a SettingsChange, or empty if the declaration was dropped.
+	EventSettings EventKind = 9
 
 	EventPut    EventKind = 10 // Name is the key, Body a Change
 	EventDelete EventKind = 11 // Name is the key, Body a Change

@@ -1,0 +1,301 @@
+package workqueue
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// Unlimited, as a concurrency in [Config] or as [Rate].Starts, lifts the limit that another process
+// has set for the queue. A 0 there leaves that limit in force.
+const Unlimited = math.MaxInt
+
+// Settings are the fields of [Config] that apply to a durable queue in the whole cluster. A
+// concurrency or Rate of 0 means that there is no limit.
+type Settings struct {
+	MaxReady      int
+	Concurrency   int
+	Rate          Rate
+	Retention     time.Duration
+	DeadRetention time.Duration
+}
+
+func settingsOf(m *machine.QueueSettings) Settings {
+	s := Settings{MaxReady: int(m.MaxReady), Concurrency: int(m.MaxRunning), Retention: time.Duration(m.Retention)}
+	s.DeadRetention = Config{Retention: s.Retention, DeadRetention: time.Duration(m.DeadRetention)}.deadRetention()
+	switch {
+	case m.Starts > 0:
+		s.Rate = Rate{Starts: int(m.Starts), Per: time.Duration(m.Per), Burst: int(m.Burst)}
+	case m.Every > 0: // stored at cluster version 1
+		s.Rate = Rate{Starts: 1, Per: time.Duration(m.Every), Burst: int(m.Burst)}
+	}
+	return s
+}
+
+// explicit returns the cluster-wide settings that a Config without defaults sets.
+func (c Config) explicit() (set machine.Setting) {
+	for setting, given := range map[machine.Setting]bool{
+		machine.SetMaxReady:      c.MaxReady != 0,
+		machine.SetRetention:     c.Retention != 0,
+		machine.SetDeadRetention: c.DeadRetention != 0,
+		machine.SetMaxRunning:    c.Concurrency != 0,
+		machine.SetRate:          c.Rate != Rate{},
+	} {
+		if given {
+			set |= setting
+		}
+	}
+	return set
+}
+
+// shared returns the cluster-wide settings of a Config with defaults.
+func (c Config) shared(queue string) machine.QueueSettings {
+	s := machine.QueueSettings{
+		Queue: queue, MaxReady: uint64(c.MaxReady), Retention: uint64(c.Retention), MaxRunning: limitOf(c.Concurrency),
+		DeadRetention: uint64(c.DeadRetention),
+	}
+	if r := c.Rate; limitOf(r.Starts) != 0 {
+		s.Every, s.Burst, s.Starts, s.Per = uint64(r.every()), uint64(r.Burst), uint64(r.Starts), uint64(r.Per)
+	}
+	return s
+}
+
+// limitOf returns a limit as the task table stores it, where 0 is none.
+func limitOf(n int) uint64 {
+	if n == Unlimited {
+		return 0
+	}
+	return uint64(n)
+}
+
+// localSettings returns the settings as this node has configured them.
+func (x *executor) localSettings() Settings { return settingsOf(new(x.cfg.shared(x.queue))) }
+
+// changesFrom describes the settings that differ from before. overridden reports whether one of
+// them was not at its default.
+func (s Settings) changesFrom(before Settings) (text string, overridden bool) {
+	var changes []string
+	was, defaults := before.described(), settingsOf(new(Config{}.withDefaults(0).shared(""))).described()
+	for i, is := range s.described() {
+		if is != was[i] {
+			changes = append(changes, fmt.Sprintf("%s from %s to %s", is.name, was[i].value, is.value))
+			overridden = overridden || was[i] != defaults[i]
+		}
+	}
+	return strings.Join(changes, ", "), overridden
+}
+
+type describedSetting struct{ name, value string }
+
+func (s Settings) described() []describedSetting {
+	limit := func(n int, text string) string {
+		if n == 0 {
+			return "unlimited"
+		}
+		return text
+	}
+	return []describedSetting{
+		{"MaxReady", fmt.Sprint(s.MaxReady)},
+		{"Concurrency", limit(s.Concurrency, fmt.Sprint(s.Concurrency))},
+		{"Rate", limit(s.Rate.Starts, fmt.Sprintf("%d per %v (burst %d)", s.Rate.Starts, s.Rate.Per, s.Rate.Burst))},
+		{"Retention", s.Retention.String()},
+		{"DeadRetention", s.DeadRetention.String()},
+	}
+}
+
+// ownSession is implemented by a Ledger that reveals the session of its Do. Without it a process
+// that only submits declares its settings once, and not again after it has lost that session.
+type ownSession interface {
+	Own(ctx context.Context) (Claimer, error)
+}
+
+// declared is the state of a durable queue's declarations: the cluster keeps the settings of a
+// process in force for as long as a session of that process is open.
+type declared struct {
+	turn chan struct{} // 1: held by the goroutine that declares
+
+	mu        sync.Mutex      // guards what follows
+	submitter context.Context // of the session that declared last; nil if none has
+	worker    context.Context // of the claim session that has declared; nil if none has
+	legacy    bool            // the settings were sent at cluster version 1, which has no declarations
+	logged    machine.QueueSettings
+}
+
+// settings declares the queue's settings before this node submits, if it sets any.
+func (d *durable) settings(ctx context.Context, _ bool) error {
+	if d.cfg.set == 0 {
+		return nil
+	}
+	return d.declare(ctx, nil)
+}
+
+// declare sends the settings unless they are declared already. A worker passes its claims, so that
+// its declaration ends with them.
+func (d *durable) declare(ctx context.Context, worker *hand) error {
+	if d.isDeclared(worker) {
+		return nil
+	}
+	select {
+	case d.declared.turn <- struct{}{}:
+		defer func() { <-d.declared.turn }()
+	case <-ctx.Done():
+		return d.engine.ledger.Unserved(ctx)
+	}
+	if d.isDeclared(worker) {
+		return nil
+	}
+	do, session := d.engine.ledger.Do, d.engine.ctx
+	if worker != nil {
+		do, session = worker.claimer.Do, worker.ctx
+	} else if l, ok := d.engine.ledger.(ownSession); ok {
+		own, err := l.Own(ctx)
+		if err != nil {
+			return err
+		}
+		own.Events(d.engine.settingsChanged)
+		do, session = own.Do, own.Context()
+	}
+	// After an unknown outcome the next call sends the same declaration, which does no harm.
+	res, err := do(ctx, machine.OpQueue, &machine.Declaration{QueueSettings: d.cfg.shared(d.queue), Set: d.cfg.set, Worker: worker != nil})
+	if err == nil {
+		err = refused(res)
+	}
+	if err != nil {
+		return err
+	}
+	d.declared.mu.Lock()
+	d.declared.legacy, d.declared.submitter = len(res.Body) == 0, session
+	if worker != nil {
+		d.declared.worker = session
+	}
+	d.declared.mu.Unlock()
+	if len(res.Body) == 0 {
+		d.engine.awaitUpgrade()
+	} else {
+		d.logChange(res.Body)
+	}
+	return nil
+}
+
+func (d *durable) isDeclared(worker *hand) bool {
+	s := &d.declared
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.legacy: // sending them again would overwrite those of other processes
+		return true
+	case worker != nil:
+		return s.worker == worker.ctx
+	}
+	return s.submitter != nil && s.submitter.Err() == nil
+}
+
+// redeclare declares the settings again after the cluster has lost, or begun to keep, declarations:
+// at once for a worker, and otherwise with the next submit.
+func (d *durable) redeclare() {
+	s := &d.declared
+	s.mu.Lock()
+	s.legacy, s.submitter, s.worker = false, nil, nil
+	s.mu.Unlock()
+	if h := d.holding(); h != nil && len(d.crew()) > 0 {
+		d.engine.run(func() {
+			if err := d.declare(h.ctx, h); err != nil { // the next request for tasks tries again
+				d.engine.log.Debug("the settings of a queue could not be declared", "queue", d.queue, "err", err)
+			}
+		})
+	}
+}
+
+// settingsChanged takes an EventSettings and ignores other events. It does not block.
+func (e *Engine) settingsChanged(ev machine.Event) {
+	if ev.Kind != machine.EventSettings {
+		return
+	}
+	switch d := e.durable(ev.Name); {
+	case d == nil:
+	case len(ev.Body) == 0:
+		d.redeclare()
+	default:
+		d.logChange(ev.Body)
+	}
+}
+
+// logChange logs a machine.SettingsChange once, however many sessions of this node hear of it. It
+// does not block.
+func (d *durable) logChange(body []byte) {
+	var change machine.SettingsChange
+	if machine.Decode(body, &change) != nil {
+		return
+	}
+	d.declared.mu.Lock()
+	logged := d.declared.logged
+	d.declared.logged = change.After
+	d.declared.mu.Unlock()
+	if logged == change.After {
+		return
+	}
+	e, inForce := d.engine, settingsOf(&change.After)
+	changes, overridden := inForce.changesFrom(settingsOf(&change.Before))
+	level, cause := slog.LevelInfo, "set_by"
+	if overridden {
+		level = slog.LevelWarn
+	}
+	if change.Ended {
+		cause = "after_departure_of"
+	}
+	if changes != "" {
+		e.run(func() {
+			e.log.Log(e.ctx, level, "the settings of a queue have changed", "queue", d.queue, "changes", changes, cause, change.Node)
+		})
+	} else if others, _ := inForce.changesFrom(d.localSettings()); others != "" {
+		e.run(func() {
+			e.log.Info("another process has changed the settings of a queue: to override one, set it in the Config (workqueue.Unlimited lifts a limit)",
+				"queue", d.queue, "changes", others)
+		})
+	}
+}
+
+// upgradeWatch notices when a cluster leaves version 1.
+type upgradeWatch struct{ running atomic.Bool }
+
+const upgradePoll = 10 * time.Second
+
+// awaitUpgrade has the queues declare their settings once the cluster keeps declarations.
+func (e *Engine) awaitUpgrade() {
+	if !e.upgrade.running.CompareAndSwap(false, true) {
+		return
+	}
+	e.run(func() {
+		for upgraded := false; !upgraded; {
+			if !e.sleep(upgradePoll) {
+				return
+			}
+			res, err := e.ledger.Query(e.ctx, &machine.Query{Kind: machine.QueryVersion})
+			upgraded = err == nil && res.N >= version.Second
+		}
+		e.upgrade.running.Store(false)
+		for _, d := range e.durables() {
+			d.redeclare()
+		}
+	})
+}
+
+// durables returns the durable queues that are open on this node.
+func (e *Engine) durables() (all []*durable) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, x := range e.executors {
+		if d, ok := x.keeper.(*durable); ok {
+			all = append(all, d)
+		}
+	}
+	return all
+}

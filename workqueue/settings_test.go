@@ -1,0 +1,49 @@
+package workqueue
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// finalize raises the cluster version to 2.
+func (w *world) finalize() {
+	w.set(func() {
+		w.apply(machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: version.Second})})
+	})
+}
+
+func statsOf[T any](t *testing.T, q *Queue[T]) Stats {
+	t.Helper()
+	s, err := q.Stats(t.Context())
+	require.NoError(t, err)
+	return s
+}
+
+func idleHandler(string) Handler[load] {
+	return func(context.Context, *Task[load]) error { return nil }
+}
+
+func TestWorkersFromBeforeAnUpgradeGetTheirSettingsBackAfterACrash(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		qs, stop := serve(t, nodes[:1], Config{Concurrency: 2}, 1, idleHandler)
+		defer stop()
+		pass(time.Second)
+		w.finalize()
+		pass(upgradePoll + time.Second)
+		_, stopOther := serve(t, nodes[1:], Config{Concurrency: 9, Retention: time.Second, Lease: time.Second}, 1, idleHandler)
+		defer stopOther()
+		pass(time.Second)
+		require.Equal(t, 9, statsOf(t, qs[0]).Settings.Concurrency)
+		nodes[1].kill()
+		pass(2 * time.Second)
+		s := statsOf(t, qs[0]).Settings
+		require.Equal(t, 2, s.Concurrency)
+		require.Equal(t, time.Hour, s.Retention)
+	})
+}
