@@ -17,7 +17,8 @@ const (
 	// failure detection.
 	leaderlessWait = 30 * time.Second
 
-	// finishWait is how long Leave waits for other leaving nodes and for its standby slot to go.
+	// finishWait is how long Leave waits for its standby slot to go. A voter waits twice as long for
+	// other leaving nodes.
 	finishWait = 30 * time.Second
 )
 
@@ -127,7 +128,7 @@ func (e *Engine) handOver(ctx context.Context) error {
 func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 	began := time.Now()
 	// Half of the time is kept back from what is optional: a successor for a vote that can be
-	// removed instead, and waiting for others.
+	// removed instead, and giving up the standby slot.
 	urgent := began.Add(finishWait)
 	if deadline, ok := ctx.Deadline(); ok {
 		urgent = began.Add(min(finishWait, deadline.Sub(began)/2))
@@ -147,12 +148,14 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 		if err == nil {
 			verdict, heard = answer, time.Now()
 		}
+		// A voter waits longer: nodes that stop with it need its vote after their handlers have drained.
+		waited := late && (time.Since(began) > 2*finishWait || e.ownVerdict() == voters.Released)
 		switch {
 		case e.ctx.Err() != nil:
 			return 0, fmt.Errorf("leave: %w", ErrClosed)
 		case err == nil && verdict != voters.HandingOver && verdict != voters.Finishing:
 			return verdict, nil
-		case verdict == voters.Finishing && (late || ctx.Err() != nil), err != nil && !e.worthAsking(time.Since(heard)):
+		case verdict == voters.Finishing && (waited || ctx.Err() != nil), err != nil && !e.worthAsking(time.Since(heard)):
 			return e.ownVerdict(), nil
 		case ctx.Err() != nil && e.ownVerdict() == voters.Released:
 			return voters.Released, nil
