@@ -11,6 +11,14 @@ spec:
   selector: {app: visits}
   ports: [{name: clatter, port: 7946, protocol: UDP}]
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: visits
+spec:
+  maxUnavailable: 1                # evictions wait until the last evicted pod is ready again
+  selector: {matchLabels: {app: visits}}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -23,6 +31,24 @@ spec:
   template:
     metadata: {labels: {app: visits}}
     spec:
+      terminationGracePeriodSeconds: 30   # main.go takes up to 5 s for requests and 20 s for Leave
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532                    # makes the data volume writable and the secret readable
+        fsGroupChangePolicy: OnRootMismatch
+      affinity:
+        podAntiAffinity:
+          # Two voters on one machine would fail together. This needs a machine for each replica.
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: visits}}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector: {matchLabels: {app: visits}}
       containers:
         - name: visits
           image: registry.example/visits
@@ -34,14 +60,17 @@ spec:
             - {name: SECRET_FILE, value: /secret/secret}
           ports:
             - {name: http, containerPort: 8080}
+            - {name: admin, containerPort: 8081}   # metrics and the report: do not expose it
             - {name: clatter, containerPort: 7946, protocol: UDP}
-          livenessProbe: {httpGet: {path: /clatter/livez, port: http}}
-          readinessProbe: {httpGet: {path: /clatter/readyz, port: http}}
+          # A node reads its state before it serves anything. This allows 5 minutes for that.
+          startupProbe: {httpGet: {path: /clatter/livez, port: admin}, periodSeconds: 2, failureThreshold: 150}
+          livenessProbe: {httpGet: {path: /clatter/livez, port: admin}}
+          readinessProbe: {httpGet: {path: /clatter/readyz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secret, mountPath: /secret, readOnly: true}
       volumes:
-        - {name: secret, secret: {secretName: visits}}
+        - {name: secret, secret: {secretName: visits, defaultMode: 0440}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -30,19 +30,53 @@ func main() {
 		Expect:     3,
 		SecretFile: os.Getenv("SECRET_FILE"),
 	}
-	if err := run(ctx, cfg, ":8080"); err != nil {
+	if err := run(ctx, cfg, ":8080", ":8081"); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run serves until ctx ends, and then takes leave: the pod is expected back.
-func run(ctx context.Context, cfg node.Config, listen string) error {
+// Together these stay below terminationGracePeriodSeconds in app.yaml.
+const (
+	shutdownTime = 5 * time.Second  // for open requests
+	leaveTime    = 20 * time.Second // for the node to hand over its work and its vote
+)
+
+// run serves the application on listen, and the node's probes, metrics and report on admin. When
+// ctx ends the node leaves, and is expected back.
+func run(ctx context.Context, cfg node.Config, listen, admin string) error {
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
+	cluster := http.NewServeMux()
+	cluster.Handle("/clatter/", http.StripPrefix("/clatter", n.Handler()))
+	public := &http.Server{Addr: listen, Handler: application(n, cluster), ReadHeaderTimeout: 5 * time.Second}
+	private := &http.Server{Addr: admin, Handler: cluster, ReadHeaderTimeout: 5 * time.Second}
+	failed := make(chan error, 2)
+	go func() { failed <- public.ListenAndServe() }()
+	go func() { failed <- private.ListenAndServe() }()
+	select {
+	case <-ctx.Done():
+	case err = <-failed: // the port is taken, for example
+	}
+
+	requests, cancel := context.WithTimeout(context.Background(), shutdownTime)
+	defer cancel()
+	if public.Shutdown(requests) != nil {
+		err = errors.Join(err, public.Close())
+	}
+	leave, cancel := context.WithTimeout(context.Background(), leaveTime)
+	defer cancel()
+	// The probes are answered until the node has left.
+	return errors.Join(err, n.Leave(leave), private.Close())
+}
+
+// application returns the routes for clients. Of the node's routes it has only the probes, for load
+// balancers: the others name the members, locks and queues of the cluster.
+func application(n *node.Node, cluster http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/clatter/", http.StripPrefix("/clatter", n.Handler()))
+	mux.Handle("/clatter/livez", cluster)
+	mux.Handle("/clatter/readyz", cluster)
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) {
 		visits, err := n.Counter("visits").Add(r.Context(), 1)
 		if err != nil {
@@ -51,26 +85,5 @@ func run(ctx context.Context, cfg node.Config, listen string) error {
 		}
 		fmt.Fprintf(w, "visit %d, answered by %s\n", visits, n.Name())
 	})
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	server := &http.Server{Addr: listen, Handler: mux, ReadHeaderTimeout: 5 * time.Second}
-	stopped := make(chan error, 1)
-	go func() {
-		<-ctx.Done()
-		// Of the 30 s that a pod has. Streams of events would never end by themselves.
-		requests, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		if server.Shutdown(requests) != nil {
-			server.Close()
-		}
-		leave, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		defer cancel()
-		stopped <- n.Leave(leave)
-	}()
-	err = server.ListenAndServe()
-	if errors.Is(err, http.ErrServerClosed) {
-		err = nil
-	}
-	cancel() // if the port is taken, say
-	return errors.Join(err, <-stopped)
+	return mux
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,7 +19,7 @@ import (
 
 // Three pods on one machine: what differs is that each has ports of its own.
 func TestThreePodsCountTogetherAndLeave(t *testing.T) {
-	ports := free(t, 6)
+	ports := free(t, 9)
 	secret, ended := filepath.Join(t.TempDir(), "secret"), make(chan error, 3)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -31,9 +32,9 @@ func TestThreePodsCountTogetherAndLeave(t *testing.T) {
 			Name: fmt.Sprint("visits-", i), Dir: t.TempDir(), Listen: ":" + p, Advertise: "127.0.0.1:" + p,
 			Join: peers, Expect: 3, SecretFile: secret, Logger: slog.New(slog.DiscardHandler),
 		}
-		go func() { ended <- run(ctx, cfg, "127.0.0.1:"+ports[3+i]) }()
+		go func() { ended <- run(ctx, cfg, "127.0.0.1:"+ports[3+i], "127.0.0.1:"+ports[6+i]) }()
 	}
-	for i, p := range ports[3:] {
+	for i, p := range ports[3:6] {
 		for {
 			code, _ := get("http://127.0.0.1:" + p + "/clatter/readyz")
 			if code == http.StatusOK {
@@ -47,6 +48,14 @@ func TestThreePodsCountTogetherAndLeave(t *testing.T) {
 		}
 		_, body := get("http://127.0.0.1:" + p + "/")
 		require.Equal(t, fmt.Sprintf("visit %d, answered by visits-%d\n", i+1, i), body)
+		for _, route := range []string{"/clatter/report", "/clatter/metrics", "/clatter/events"} {
+			code, _ := get("http://127.0.0.1:" + p + route)
+			require.Equal(t, http.StatusNotFound, code, "%s on the application's port", route)
+		}
+		require.Eventually(t, func() bool {
+			code, _ := get("http://127.0.0.1:" + ports[6+i] + "/clatter/report")
+			return code == http.StatusOK
+		}, time.Minute, 10*time.Millisecond)
 	}
 	stop()
 	for range 3 {
