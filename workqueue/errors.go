@@ -20,7 +20,8 @@ var (
 	ErrNotFound = errors.New("task not found")
 	// ErrCancelled is the cause of the end of a handler's ctx when its task was cancelled.
 	ErrCancelled = errors.New("task cancelled")
-	// ErrDraining is the cause of the end of a handler's ctx when [Workers].Drain has passed.
+	// ErrDraining is the cause of the end of a handler's ctx when [Workers].Drain has passed, or
+	// when its node leaves and cannot wait any longer. An error that it returns then does not count.
 	ErrDraining = errors.New("queue is draining")
 	// ErrTimeout is the cause of the end of a handler's ctx when its [Timeout], or that of [Config], has passed.
 	ErrTimeout = errors.New("attempt timed out")

@@ -66,8 +66,8 @@ func (id TaskID) volatile() (node string, start, number uint64, ok bool) {
 // Handler runs one attempt of a task. nil is done; see Snooze, RetryAfter, Dead and
 // Discard; every other error, and a panic, is a failed attempt. ctx ends, with the
 // cause, when the claim is lost (before anybody else can be given the task), the
-// task is cancelled, its [Timeout] or [Workers].Drain has passed, or the node is
-// closed. Who ignores that must check Claim where it writes.
+// task is cancelled, its [Timeout] or [Workers].Drain has passed, or the node runs out of
+// time to leave or is closed. Who ignores that must check Claim where it writes.
 type Handler[T any] func(ctx context.Context, t *Task[T]) error
 
 // Task is one attempt of a task. It is valid while its handler runs.
