@@ -98,7 +98,6 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	e.wg.Go(func() { e.mind(e.ctx) })
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
-	e.wg.Go(func() { e.trackRedundancy(e.ctx, id.State.Decided == nil) })
 	return e, nil
 }
 
@@ -156,6 +155,7 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 	if err := e.enter(); err != nil { // here and not there, because the founder is to campaign
 		e.wg.Go(func() { e.awaitSpace(ctx) })
 	}
+	e.wg.Go(func() { e.trackRedundancy(ctx, fresh) })
 	// One node spreads the decision. If all did, all would ask for votes at once,
 	// and none might get enough.
 	if g.Founder == e.founder.rules.Self.ID {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -51,6 +52,8 @@ func (e *Engine) awaitRedundancy(ctx context.Context) error {
 	select {
 	case <-e.redundancy.restored:
 		return e.current(ctx) // the channel is also closed when the replica or the engine ends
+	case <-e.ctx.Done():
+		return fmt.Errorf("ready: %w", ErrClosed)
 	case <-ctx.Done():
 	}
 	if why := e.redundancy.why.Load(); why != nil && e.why() == nil {
@@ -59,8 +62,8 @@ func (e *Engine) awaitRedundancy(ctx context.Context) error {
 	return e.unready(ctx, ctx.Err())
 }
 
-// trackRedundancy asks the leader until nothing is missing. It runs from the start, so that the
-// result does not depend on when Ready is first called.
+// trackRedundancy asks the leader until nothing is missing. It runs once the node has a
+// cluster, so that the result does not depend on when Ready is first called.
 func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 	defer close(e.redundancy.restored)
 	var short voters.Shortfall

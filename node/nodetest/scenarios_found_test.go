@@ -149,7 +149,7 @@ func TestAWipedVoterComesBackWithoutItsVote(t *testing.T) {
 		}
 		c.Crash(0)
 		c.Wipe(0)
-		c.Restart(0)
+		require.NoError(t, c.Begin(t.Context(), 0)) // it is ready only once it has a vote again
 		_, err := c.Node(0).KV("").Put(t.Context(), "more", nil)
 		require.NoError(t, err, "it is a client")
 		s, err := c.Node(0).Status(t.Context())
