@@ -49,7 +49,7 @@ func (h *hand) batch() []machine.End {
 	for ; n < min(len(h.ends), batchEnds); n++ {
 		e := &h.ends[n]
 		// One end always fits: a result has 64 KiB at most.
-		if size += len(e.Result) + len(e.Checkpoint) + len(e.Err) + 32; size > batchBytes && n > 0 {
+		if size += len(e.Result) + len(e.Checkpoint) + len(e.Err) + len(e.Progress.Note) + 32; size > batchBytes && n > 0 {
 			break
 		}
 	}

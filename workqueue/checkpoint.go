@@ -22,12 +22,15 @@ func (h *hand) save(j *job, checkpoint []byte) {
 	}
 }
 
-// note is save for a claim that is open. h.mu is held.
+// note is save for a claim that is open. Without a checkpoint only the progress is saved. h.mu is held.
 func (h *hand) note(j *job, checkpoint []byte) {
 	if h.saves == nil {
 		h.saves = map[machine.TaskID]machine.End{}
 	}
 	id := machine.TaskID(j.number)
+	if e := h.saves[id]; len(checkpoint) == 0 && e.Claim == j.claim {
+		checkpoint = e.Checkpoint
+	}
 	h.saves[id] = machine.End{ID: id, Claim: j.claim, How: machine.EndCheckpoint, Checkpoint: checkpoint}
 	if !h.saving {
 		h.saving = true
@@ -60,12 +63,13 @@ func (h *hand) unsaved() (batch []machine.End) {
 	defer h.mu.Unlock()
 	size := 0
 	for id, e := range h.saves {
-		if size += len(e.Checkpoint); size > batchBytes && len(batch) > 0 {
+		if size += len(e.Checkpoint) + maxNote; size > batchBytes && len(batch) > 0 {
 			break
 		}
 		delete(h.saves, id)
 		// Otherwise the end of the attempt has brought it along, or somebody else has the task.
 		if c := h.claims[id]; c != nil && c.job.claim == e.Claim && c.stage != closed {
+			c.addProgress(&e)
 			batch = append(batch, e)
 		}
 	}
@@ -81,7 +85,7 @@ func (h *hand) saveAgain(batch []machine.End) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, e := range batch {
-		if _, newer := h.saves[e.ID]; !newer {
+		if newer, found := h.saves[e.ID]; !found || newer.Claim == e.Claim && len(newer.Checkpoint) == 0 {
 			h.saves[e.ID] = e
 		}
 	}

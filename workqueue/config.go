@@ -69,6 +69,10 @@ type Config struct {
 	// it is cluster-wide, and Retention applies in its place until the cluster is at version 2.
 	DeadRetention time.Duration
 
+	// ConcurrencyPerKey is the most tasks of one [FairKey] that nodes have claimed at once in the
+	// cluster. The default is no limit. Durable queues only.
+	ConcurrencyPerKey int
+
 	set machine.Setting // the cluster-wide fields that were given, recorded by withDefaults
 }
 
@@ -190,6 +194,10 @@ func (c Config) check() error {
 		return invalid("Concurrency", "is negative")
 	case c.Concurrency > 0 && c.Mode == Volatile:
 		return invalid("Concurrency", ledgerOnly)
+	case c.ConcurrencyPerKey < 0:
+		return invalid("ConcurrencyPerKey", "is negative")
+	case c.ConcurrencyPerKey > 0 && c.Mode == Volatile:
+		return invalid("ConcurrencyPerKey", ledgerOnly)
 	case c.Rate != Rate{} && c.Mode == Volatile:
 		return invalid("Rate", ledgerOnly)
 	case c.Rate.Starts < 0 || c.Rate.Per < 0 || c.Rate.Burst < 0 || c.Rate.Burst > maxBurst:

@@ -58,6 +58,10 @@ func (q *Queue[T]) durable(what string) (*durable, error) {
 }
 
 // Filter names tasks: those that are all of what it says.
+//
+// States also accepts, in any case, the other names that [Stats] uses: "succeeded" is done or
+// discarded, "failed" is dead or cancelled, and "retry" is those scheduled tasks that wait for another
+// attempt. List reports such a task as "retry" only if States names that.
 type Filter struct {
 	States   []string      // ready, scheduled, waiting, running, done, dead, discarded, cancelled; default every one for List, dead for Redrive and Purge
 	OrderKey string        // default any
@@ -66,7 +70,7 @@ type Filter struct {
 	Limit    int           // the first so many of them; default all
 }
 
-var allStates = []string{"ready", "scheduled", "waiting", "running", "done", "dead", "discarded", "cancelled"}
+var allStates = []string{"ready", "scheduled", stateRetry, "waiting", "running", "done", "dead", "discarded", "cancelled"}
 
 const maxFilterIDs = 10_000
 
@@ -114,7 +118,17 @@ type TaskInfo struct {
 	Priority  int
 	OrderKey  string
 	Unique    string // the key, while it is taken
+	FairKey   string
 	Submitted time.Time
+
+	// These are not set for a Middleware. Times are by the leader's clock, and zero if there is none.
+	// Started, Finished, Failures and Progress are recorded from cluster version 2 on.
+	Started     time.Time // when its last attempt was given to a node
+	Finished    time.Time
+	NextAttempt time.Time    // when its delay or backoff ends
+	Failures    []Failure    // the last five, the oldest first
+	Progress    TaskProgress // see Task.SetProgress
+	Waiting     Waiting      // why it is not running
 
 	// What the task has of its own; 0: the Config of the node that runs it decides.
 	MaxAttempts int
@@ -143,18 +157,20 @@ func (q *Queue[T]) List(ctx context.Context, f Filter) iter.Seq2[TaskInfo, error
 			yield(TaskInfo{}, err)
 			return
 		}
-		if err := d.list(ctx, f, func(t *machine.TaskInfo) bool { return yield(q.info(t), nil) }); err != nil {
+		if err := d.list(ctx, f, func(t *machine.TaskInfo) bool { return yield(q.info(t, &f), nil) }); err != nil {
 			yield(TaskInfo{}, q.failed("list", err))
 		}
 	}
 }
 
-func (q *Queue[T]) info(t *machine.TaskInfo) TaskInfo {
-	return TaskInfo{
-		ID: durableID(t.ID), Queue: q.name, State: t.State, Attempts: int(t.Attempts), Lost: int(t.Lost), Node: t.Node, Err: t.Err,
+func (q *Queue[T]) info(t *machine.TaskInfo, f *Filter) TaskInfo {
+	info := TaskInfo{
+		ID: durableID(t.ID), Queue: q.name, State: f.stateOf(t), Attempts: int(t.Attempts), Lost: int(t.Lost), Node: t.Node, Err: t.Err,
 		Priority: int(t.Priority), OrderKey: t.OrderKey, Unique: t.Unique, Submitted: time.Unix(0, t.Submitted), payload: t.Payload,
 		MaxAttempts: int(t.Own.Attempts), Timeout: time.Duration(t.Own.Timeout),
 	}
+	info.addDetails(t)
+	return info
 }
 
 // list goes on for as long as the ledger names a next task. An empty page is not the end: the

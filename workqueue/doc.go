@@ -31,7 +31,7 @@
 // Submit, SubmitAll and their options say what a task needs: a time, a priority, an order, other
 // tasks, a node with certain labels, attempts and time, a transaction of the store. [Queue.Handle]
 // runs tasks as they come; [Queue.Reserve] is for programs with a loop of their own. [Queue.Cron]
-// submits by a schedule. Pause, List, Redrive, Purge, Stats and Progress are for who looks after a
+// submits by a schedule. Pause, List, Info, RunNow, Redrive, Purge, Stats and Progress are for who looks after a
 // queue. A panic in a handler, or one that ends its goroutine, fails its task and harms nobody else.
 //
 // Nodes of different versions work side by side: a queue that nobody handles yet waits, and a

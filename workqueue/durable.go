@@ -89,7 +89,7 @@ func (d *durable) cancel(ctx context.Context, id TaskID, reason string) error {
 	judge := func(res machine.Result) (any, error) {
 		var t machine.TaskResult
 		if res.Code == machine.Conflict && machine.Decode(res.Body, &t) == nil {
-			return nil, fmt.Errorf("%w among the unfinished: it is %s", ErrNotFound, t.State)
+			return nil, errFinished(t.State)
 		}
 		return nil, refused(res)
 	}
@@ -153,6 +153,9 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 	if ctx.Err() != nil {
 		return nil, consensus.NothingDone(context.Cause(ctx))
 	}
+	if err := d.supports(ctx, specs...); err != nil {
+		return nil, err
+	}
 	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]machine.TaskSpec, len(specs)), once: named(d.queue, once, specs)}
 	s.made = time.Now()
 	for i := range specs {
@@ -186,7 +189,7 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 
 func (s *spec) ledger(now time.Time) machine.TaskSpec {
 	t := machine.TaskSpec{
-		Payload: s.payload, Priority: uint8(s.priority), Unique: s.unique, Window: uint64(s.window), OrderKey: s.orderKey,
+		Payload: s.payload, Priority: uint8(s.priority), Unique: s.unique, Window: uint64(s.window), OrderKey: s.orderKey, UntilStart: s.untilStart,
 		Own: machine.Allowance{Attempts: uint32(s.own.attempts), Timeout: uint64(s.own.timeout)},
 	}
 	if !s.at.IsZero() {

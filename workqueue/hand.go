@@ -63,6 +63,7 @@ type claim struct {
 	cancel   context.CancelCauseFunc // of its handler, once it has started
 	loan     *loan                   // once it is lent
 	saved    []byte                  // the last checkpoint of its handler, which the ledger may not have yet
+	progress *machine.TaskProgress   // the last report of its handler
 	stage    stage
 	lendable bool
 	revoked  bool // the thief is told that its task was cancelled
@@ -291,6 +292,7 @@ func (h *hand) confirm(j *job, e machine.End, heard func(current bool)) bool {
 	if e.How == machine.EndRelease && len(e.Checkpoint) == 0 { // handed back over the head of its handler
 		e.Checkpoint = c.saved
 	}
+	c.addProgress(&e)
 	if heard != nil {
 		h.heard[j.claim] = heard
 	}

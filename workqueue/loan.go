@@ -232,6 +232,9 @@ func (h *hand) repaid(l *loan, said *machine.End) {
 		return
 	}
 	v := verdict{end: ending(said.How), delay: time.Duration(said.Delay), err: clip(said.Err, maxText), result: said.Result, checkpoint: said.Checkpoint}.cloned()
+	if said.Progress.Reported {
+		c.progress = new(said.Progress)
+	}
 	if said.How == machine.EndCheckpoint {
 		h.note(c.job, v.checkpoint)
 		return
@@ -246,5 +249,6 @@ func (h *hand) repaid(l *loan, said *machine.End) {
 	}
 	end := c.job.ended(v)
 	end.Node, end.Reader = l.key.thief, said.Reader
+	c.addProgress(&end)
 	h.report(end)
 }

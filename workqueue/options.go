@@ -23,6 +23,9 @@ type demands struct {
 	soft   bool
 	after  []TaskID
 
+	fairKey string
+	fair    bool // FairKey was given
+
 	inTx bool // InTx was given
 	tx   *kv.Tx
 	ids  []*TaskID
@@ -42,6 +45,8 @@ func (d *demands) named() string {
 		return "InTx"
 	case d.choosy:
 		return "Affinity"
+	case d.fair:
+		return "FairKey"
 	}
 	return "After"
 }
@@ -158,6 +163,9 @@ func (d *demands) check() error {
 		return nil
 	}
 	var errs []error
+	if d.fair {
+		errs = append(errs, checkText("fairness key", d.fairKey))
+	}
 	if d.choosy && len(d.labels) == 0 {
 		errs = append(errs, invalid("Affinity", "has no label"))
 	}
@@ -185,7 +193,7 @@ func (d *demands) ledger(t *machine.TaskSpec) {
 	if d == nil {
 		return
 	}
-	t.Needs, t.Soft = sortedLabels(d.labels), d.soft
+	t.Needs, t.Soft, t.FairKey = sortedLabels(d.labels), d.soft, d.fairKey
 	for _, id := range d.after {
 		n, _ := id.durable()
 		t.After = append(t.After, n)
@@ -196,6 +204,9 @@ func (d *demands) ledger(t *machine.TaskSpec) {
 func (d *durable) submitIn(ctx context.Context, s *spec) error {
 	if s.named {
 		return invalid("OnceKey", "cannot be beside InTx: give kv.OnceKey to Txn, which names the whole transaction")
+	}
+	if err := d.supports(ctx, *s); err != nil {
+		return err
 	}
 	err := d.settings(ctx, false)
 	// Txn returns this error, and a Retry that brings the settings through would pass for its commit.

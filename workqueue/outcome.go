@@ -43,6 +43,12 @@ func named(queue, once string, specs []spec) machine.OnceKey {
 		asked = append(asked, wire.Canonical(s.payload), s.priority, s.unique, s.window, s.orderKey)
 		if d := s.demands; d != nil {
 			asked = append(asked, sortedLabels(d.labels), d.soft, d.after)
+			if d.fair {
+				asked = append(asked, "fair", d.fairKey)
+			}
+		}
+		if s.untilStart {
+			asked = append(asked, "until started")
 		}
 	}
 	return session.Once(once, asked...)

@@ -21,15 +21,16 @@ const Unlimited = math.MaxInt
 // Settings are the fields of [Config] that apply to a durable queue in the whole cluster. A
 // concurrency or Rate of 0 means that there is no limit.
 type Settings struct {
-	MaxReady      int
-	Concurrency   int
-	Rate          Rate
-	Retention     time.Duration
-	DeadRetention time.Duration
+	MaxReady          int
+	Concurrency       int
+	ConcurrencyPerKey int
+	Rate              Rate
+	Retention         time.Duration
+	DeadRetention     time.Duration
 }
 
 func settingsOf(m *machine.QueueSettings) Settings {
-	s := Settings{MaxReady: int(m.MaxReady), Concurrency: int(m.MaxRunning), Retention: time.Duration(m.Retention)}
+	s := Settings{MaxReady: int(m.MaxReady), Concurrency: int(m.MaxRunning), ConcurrencyPerKey: int(m.MaxPerKey), Retention: time.Duration(m.Retention)}
 	s.DeadRetention = Config{Retention: s.Retention, DeadRetention: time.Duration(m.DeadRetention)}.deadRetention()
 	switch {
 	case m.Starts > 0:
@@ -47,6 +48,7 @@ func (c Config) explicit() (set machine.Setting) {
 		machine.SetRetention:     c.Retention != 0,
 		machine.SetDeadRetention: c.DeadRetention != 0,
 		machine.SetMaxRunning:    c.Concurrency != 0,
+		machine.SetMaxPerKey:     c.ConcurrencyPerKey != 0,
 		machine.SetRate:          c.Rate != Rate{},
 	} {
 		if given {
@@ -60,7 +62,7 @@ func (c Config) explicit() (set machine.Setting) {
 func (c Config) shared(queue string) machine.QueueSettings {
 	s := machine.QueueSettings{
 		Queue: queue, MaxReady: uint64(c.MaxReady), Retention: uint64(c.Retention), MaxRunning: limitOf(c.Concurrency),
-		DeadRetention: uint64(c.DeadRetention),
+		DeadRetention: uint64(c.DeadRetention), MaxPerKey: limitOf(c.ConcurrencyPerKey),
 	}
 	if r := c.Rate; limitOf(r.Starts) != 0 {
 		s.Every, s.Burst, s.Starts, s.Per = uint64(r.every()), uint64(r.Burst), uint64(r.Starts), uint64(r.Per)
@@ -105,6 +107,7 @@ func (s Settings) described() []describedSetting {
 	return []describedSetting{
 		{"MaxReady", fmt.Sprint(s.MaxReady)},
 		{"Concurrency", limit(s.Concurrency, fmt.Sprint(s.Concurrency))},
+		{"ConcurrencyPerKey", limit(s.ConcurrencyPerKey, fmt.Sprint(s.ConcurrencyPerKey))},
 		{"Rate", limit(s.Rate.Starts, fmt.Sprintf("%d per %v (burst %d)", s.Rate.Starts, s.Rate.Per, s.Rate.Burst))},
 		{"Retention", s.Retention.String()},
 		{"DeadRetention", s.DeadRetention.String()},
@@ -196,6 +199,13 @@ func (d *durable) isDeclared(worker *hand) bool {
 		return s.worker == worker.ctx
 	}
 	return s.submitter != nil && s.submitter.Err() == nil
+}
+
+// atVersion1 reports whether the cluster was at version 1 when it last heard of the settings.
+func (d *durable) atVersion1() bool {
+	d.declared.mu.Lock()
+	defer d.declared.mu.Unlock()
+	return d.declared.legacy
 }
 
 // redeclare declares the settings again after the cluster has lost, or begun to keep, declarations:

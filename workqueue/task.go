@@ -164,24 +164,25 @@ type TaskOption func(*spec)
 
 // spec is a task to be submitted.
 type spec struct {
-	payload  []byte
-	at       time.Time // zero: now
-	priority int
-	deadline time.Time // zero: none
-	unique   string
-	window   time.Duration
-	orderKey string
-	keyed    bool // Unique was given: an empty key is refused, and is not none
-	ordered  bool // OrderKey was given, likewise
-	once     string
-	named    bool // OnceKey was given
-	hasty    bool // Delay was negative
-	own      allowance
-	counted  bool // MaxAttempts was given
-	timed    bool // Timeout was given
-	demands  *demands
-	expiry   time.Duration
-	expires  bool // ExpireAfter was given
+	payload    []byte
+	at         time.Time // zero: now
+	priority   int
+	deadline   time.Time // zero: none
+	unique     string
+	window     time.Duration
+	orderKey   string
+	keyed      bool // Unique was given: an empty key is refused, and is not none
+	ordered    bool // OrderKey was given, likewise
+	once       string
+	named      bool // OnceKey was given
+	hasty      bool // Delay was negative
+	own        allowance
+	counted    bool // MaxAttempts was given
+	timed      bool // Timeout was given
+	demands    *demands
+	untilStart bool // the unique key is free once the task is assigned
+	expiry     time.Duration
+	expires    bool // ExpireAfter was given
 }
 
 // Delay keeps the task from starting until d has passed. A negative d is an [*InvalidError].
@@ -204,7 +205,7 @@ func Priority(p int) TaskOption { return func(s *spec) { s.priority = p } }
 // the first one has ended. A task that is dead or cancelled frees its key at once. Durable
 // queues only.
 func Unique(key string, window time.Duration) TaskOption {
-	return func(s *spec) { s.unique, s.window, s.keyed = key, window, true }
+	return func(s *spec) { s.unique, s.window, s.keyed, s.untilStart = key, window, true, false }
 }
 
 // OrderKey makes tasks of one key run one at a time, in the order of their submits. Durable queues

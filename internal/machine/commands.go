@@ -296,6 +296,7 @@ type QueueSettings struct {
 	// that is longer. From version 2 on.
 	DeadRetention uint64
 	Starts, Per   uint64 // the rate that Every was computed from, for display only
+	MaxPerKey     uint64 // tasks of one FairKey that run at a time; 0 is no cap. From version 2 on
 }
 
 func (m *QueueSettings) fields(k *coder) {
@@ -310,6 +311,7 @@ func (m *QueueSettings) fields(k *coder) {
 		k.u64(&m.DeadRetention)
 		k.u64(&m.Starts)
 		k.u64(&m.Per)
+		k.u64(&m.MaxPerKey)
 	}
 }
 
@@ -340,6 +342,10 @@ type TaskSpec struct {
 	Soft     bool     // or better has, if such a one is ready
 	After    []TaskID // it starts when all of these are done, and is dead if one of them is not to be
 	Own      Allowance
+
+	// From version 2 on.
+	FairKey    string // keys take turns; "" is none
+	UntilStart bool   // Unique is free once the task is assigned
 }
 
 func (m *TaskSpec) fields(k *coder) {
@@ -354,6 +360,10 @@ func (m *TaskSpec) fields(k *coder) {
 	k.flag(&m.Soft)
 	u64s(k, &m.After)
 	m.Own.fields(k)
+	if k.has(version.Second) {
+		k.str(&m.FairKey)
+		k.flag(&m.UntilStart)
+	}
 }
 
 // SubmitAnswer has the id of each task in order, and which of them are

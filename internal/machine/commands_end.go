@@ -46,6 +46,10 @@ type End struct {
 	// Reader, with EndRelease, is the [Want].Reader that cannot decode the payload. Delay then applies
 	// only if the task cannot be kept from that reader. From version 2 on.
 	Reader uint64
+
+	// Progress may come with any end, from version 2 on. An EndCheckpoint with it and without a
+	// Checkpoint keeps the stored one.
+	Progress TaskProgress
 }
 
 func (m *End) fields(k *coder) {
@@ -60,6 +64,7 @@ func (m *End) fields(k *coder) {
 	k.u64((*uint64)(&m.To))
 	if k.has(version.Second) {
 		k.u64(&m.Reader)
+		m.Progress.fields(k)
 	}
 }
 

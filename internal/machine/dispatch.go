@@ -165,6 +165,8 @@ func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 		return with(in, func(c *Finish) Result { return m.tasks.finish(a, s, c) })
 	case OpCancelTask:
 		return with(in, func(c *CancelTask) Result { return m.tasks.cancel(a, s, c) })
+	case OpRunNow:
+		return with(in, func(c *RunNow) Result { return m.tasks.runNow(a, c) })
 	case OpPause:
 		return with(in, m.tasks.pause)
 	case OpDeleteQueue:

@@ -48,6 +48,7 @@ var ops = [256]traits{
 	OpPause:      {since: version.First, tasks: true},
 	OpSweep:      {since: version.First, tasks: true},
 	OpCron:       {since: version.First, tasks: true},
+	OpRunNow:     {since: version.Second, tasks: true},
 	OpLend:       {since: version.First, tasks: true},
 
 	OpDeleteQueue: {since: version.Second, tasks: true},

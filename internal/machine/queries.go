@@ -312,6 +312,7 @@ type TaskInfo struct {
 	Submitted int64  // by the leader's wall clock, Unix ns
 	Payload   []byte // while it is not finished, or dead
 	Own       Allowance
+	Details   TaskDetails
 }
 
 func (m *TaskInfo) fields(k *coder) {
@@ -325,6 +326,7 @@ func (m *TaskInfo) fields(k *coder) {
 	k.i64(&m.Submitted)
 	k.bytes(&m.Payload)
 	m.Own.fields(k)
+	nested(k, &m.Details)
 }
 
 func (m *QueueStats) fields(k *coder) {

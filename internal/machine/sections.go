@@ -44,6 +44,7 @@ func (m *Machine) sections() []section {
 		{14, version.Second, m.tasks.earlyPauseFields},
 		{19, version.Second, m.locks.reserved.fields},
 		{15, version.Second, m.tasks.declarationFields},
+		{16, version.Second, m.tasks.turnFields},
 	}
 }
 

@@ -48,6 +48,7 @@ type queue struct {
 	count     [places]uint64     // of tasks by place
 	open      line               // the ready tasks that any worker may have
 	choosy    []*line            // those that ask for certain workers, by what they ask for
+	fair      *fairness          // nil while no task with a FairKey is ready or running
 	passed    [priorities]uint8  // how often higher priorities went before this one
 	standing  [priorities]uint32 // ready tasks by priority
 	scheduled taskList
@@ -152,9 +153,12 @@ type extras struct {
 	checkpoint []byte
 	value      []byte
 	err        string
-	node       string // of the last worker
-	memo       *memo  // nil if it has none
-	ties       *ties  // nil if it has none
+	node       string   // of the last worker
+	memo       *memo    // nil if it has none
+	ties       *ties    // nil if it has none
+	log        *taskLog // nil if it has none
+	started    int64    // wall clock of its last assignment
+	ended      int64    // wall clock of its last end
 
 	unconfirmed bool // its worker has yet to send EndReceived
 }
@@ -204,6 +208,9 @@ func (x *task) list() *taskList {
 	case nowhere:
 		return nil
 	case ready:
+		if x.fairKey() != "" {
+			return &x.backlog().tasks
+		}
 		return &x.line().ready[x.priority][x.rank]
 	case blocked:
 		return &x.lane.blocked
@@ -234,7 +241,11 @@ func (t *tasks) move(x *task, to place, w *worker) {
 	if x.owner != nil && x.owner != w {
 		t.leave(x)
 	}
+	from := x.place
 	x.place, x.owner = to, w
+	if x.fairKey() != "" {
+		q.shift(x, from)
+	}
 	if l := x.list(); l != nil {
 		l.push(x)
 		q.count[to]++

@@ -242,6 +242,8 @@ func (t *tasks) claim(a *apply, x *task, w *worker) {
 		x.queue.onTime = later(max(x.queue.onTime, a.clock), every)
 	}
 	t.move(x, running, w)
+	t.started(a, x)
+	x.queue.passTurn(x)
 	w.want--
 	w.bytes += x.weight()
 	if x.rank == suspects {

@@ -92,6 +92,9 @@ func (q *queue) check(now uint64) error {
 			return fmt.Errorf("T2: task %x of %q is ready while session %x is hungry", uint64(x.id), q.settings.Queue, uint64(w.owner.id))
 		}
 	}
+	if err := q.checkTenants(); err != nil {
+		return err
+	}
 	if err := q.checkOrder(); err != nil {
 		return err
 	}

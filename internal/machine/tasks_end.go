@@ -52,8 +52,12 @@ func (e *End) wrong(v uint8) string {
 
 // end carries out the end of an attempt under the current claim.
 func (t *tasks) end(a *apply, x *task, e *End) {
+	x.noteProgress(e.Progress)
 	switch e.How {
 	case EndCheckpoint:
+		if e.Progress.Reported && len(e.Checkpoint) == 0 {
+			return
+		}
 		t.progress(a, x, e.Checkpoint)
 		t.checkpoint(x, e.Checkpoint)
 		return
@@ -65,6 +69,9 @@ func (t *tasks) end(a *apply, x *task, e *End) {
 	t.move(x, nowhere, nil) // its weight leaves the worker before it changes
 	if e.Node != "" {
 		x.more.node = e.Node
+	}
+	if e.How == EndRetry || e.How == EndDead {
+		x.noteFailure(a, x.more.node, e.Err)
 	}
 	switch e.How {
 	case EndDone:
@@ -145,6 +152,7 @@ func cut(err string) string {
 func (t *tasks) conclude(a *apply, x *task, how place, err string, value []byte) {
 	t.move(x, how, nil)
 	t.settled(x, how, err, value)
+	x.noteEnd(a)
 	t.announce(a, x)
 	t.bury(a, x, how)
 }
@@ -249,6 +257,7 @@ func (t *tasks) stop(a *apply, x *task, reason string) {
 	was := x.weight()
 	t.move(x, stopping, w)
 	t.settled(x, cancelled, reason, nil)
+	x.noteEnd(a)
 	w.bytes -= was - x.weight() // what it was sent need not fit a message any more
 	t.feed(w)
 	t.announce(a, x)
@@ -317,6 +326,7 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 // too: machines die, and to run all that one had, one after the other, would take hours.
 func (t *tasks) lose(a *apply, x *task, o *owner, alone bool) {
 	x.lost++
+	x.noteFailure(a, o.node, "its worker was lost")
 	again := x.rank <= lost
 	if again || alone {
 		x.crashes++

@@ -229,6 +229,7 @@ func (q *queue) lists() (all []*taskList) {
 			}
 		}
 	}
+	all = append(all, q.fair.lists()...)
 	return append(all, &q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters)
 }
 
@@ -243,6 +244,8 @@ type stored struct {
 	excluded    []uint64
 	after       []TaskID
 	own         Allowance
+	fairKey     string
+	untilStart  bool
 }
 
 func (x *task) stored() stored {
@@ -251,7 +254,7 @@ func (x *task) stored() stored {
 		s.extras = *x.more
 	}
 	if s.ties != nil {
-		s.after = s.ties.after
+		s.after, s.fairKey, s.untilStart = s.ties.after, s.ties.fairKey, s.ties.untilStart
 		if l := s.ties.line; l != nil {
 			s.needs, s.soft, s.excluded = l.needs, l.soft, l.excluded
 		}
@@ -295,6 +298,13 @@ func (s *stored) fields(k *coder) {
 	if k.has(version.Second) {
 		k.flag(&s.extras.unconfirmed)
 		u64s(k, &s.excluded)
+		k.str(&s.fairKey)
+		k.flag(&s.untilStart)
+		k.i64(&s.started)
+		k.i64(&s.ended)
+		if present(k, &s.log) {
+			s.log.fields(k)
+		}
 	}
 }
 
@@ -379,7 +389,8 @@ func (t *tasks) restore(s *stored) bool {
 	if len(s.payload) > 0 {
 		x.payload = cloned(s.payload)
 	}
-	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed || to >= done {
+	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed ||
+		s.started != 0 || s.ended != 0 || s.log != nil || to >= done {
 		more := s.extras
 		more.checkpoint, more.value = cloned(more.checkpoint), cloned(more.value)
 		x.more = &more
@@ -391,6 +402,7 @@ func (t *tasks) restore(s *stored) bool {
 		q.join(x, &line{needs: s.needs, soft: s.soft, excluded: s.excluded})
 	}
 	x.allow(s.own)
+	x.group(s.fairKey, s.untilStart)
 	if len(s.after) > 0 {
 		x.tie().after = s.after
 	}

@@ -38,7 +38,7 @@ func (t *tasks) transfer(a *apply, x *task, from *owner, e *End) {
 	if w == nil || w.owner == from || !w.hungry || t.sessions.open(e.To).silent(a.clock) {
 		return
 	}
-	if x.place == ready && x.lendable() && !q.capped() && q.nextStart() <= a.clock {
+	if x.place == ready && x.lendable() && !q.capped() && !x.keyCapped() && q.nextStart() <= a.clock {
 		t.claim(a, x, w)
 	}
 }

@@ -8,12 +8,13 @@ import (
 
 // line is ready tasks that the same workers may have.
 type line struct {
-	needs    []string // labels that a worker must have, sorted
-	soft     bool     // or better has
-	excluded []uint64 // readers that cannot decode its tasks, sorted
-	tasks    int      // unfinished and dead ones that ask for it
-	standing uint64   // those of them that are ready
-	ready    [priorities][ranks]taskList
+	needs    []string                    // labels that a worker must have, sorted
+	soft     bool                        // or better has
+	excluded []uint64                    // readers that cannot decode its tasks, sorted
+	tasks    int                         // unfinished and dead ones that ask for it
+	standing uint64                      // those of them that are ready
+	ready    [priorities][ranks]taskList // those without a FairKey
+	turns    *turnOrder                  // the others; nil if it never had any
 
 	// vain: it admits none of the hungry workers. It follows from the rest, and spares each start
 	// a look at all workers for each demand that nobody meets.
@@ -71,6 +72,9 @@ func (q *queue) lineAt(i int) *line {
 // matchAt looks at one priority: suspects first, then what was handed back, and of all
 // lines the task that was submitted first.
 func (q *queue) matchAt(priority int, refused *bool) (best *task, who *worker) {
+	if q.fair != nil {
+		return q.matchInTurn(priority)
+	}
 	for r := range ranks {
 		for i := range len(q.choosy) + 1 {
 			l := q.lineAt(i)

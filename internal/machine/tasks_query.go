@@ -17,7 +17,7 @@ func (t *tasks) query(q *Query, now moment) Result {
 		}
 		return Result{Body: Encode(&stats)}
 	case QueryTasks:
-		return t.list(q, now.wall)
+		return t.list(q, now)
 	}
 	s := t.sessions.open(q.Session)
 	if s == nil {
@@ -68,6 +68,7 @@ func (q *queue) stats(now moment) QueueStats {
 		Settings:  q.settings,
 
 		Undecodable: q.undecodable(),
+		Oldest:      q.fair.oldest(now),
 	}
 	for i := range len(q.choosy) + 1 {
 		for _, ranked := range q.lineAt(i).ready {

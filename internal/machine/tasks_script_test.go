@@ -13,19 +13,19 @@ func init() {
 		return OpQueue, &QueueSettings{
 			Queue: a.word(0), MaxReady: a.number(a.option("ready", "0")), Retention: a.duration("retention"),
 			MaxRunning: a.number(a.option("running", "0")), MaxCrashes: a.number(a.option("crashes", "0")),
-			Every: a.duration("every"), Burst: a.number(a.option("burst", "0")),
+			Every: a.duration("every"), Burst: a.number(a.option("burst", "0")), MaxPerKey: a.number(a.option("perkey", "0")),
 		}
 	}
 	verbs["submit"] = func(_ *script, a args) (Op, Message) {
 		c := &Submit{Queue: a.word(0)}
 		for _, w := range a.words[1:] {
-			if strings.Contains(w, "=") || w == "soft" {
+			if strings.Contains(w, "=") || w == "soft" || w == "untilstart" {
 				continue
 			}
 			c.Tasks = append(c.Tasks, TaskSpec{
 				Payload: []byte(w), Delay: a.duration("delay"), Priority: uint8(a.number(a.option("priority", "0"))), Deadline: a.duration("deadline"),
 				Unique: a.option("unique", ""), Window: a.duration("window"), OrderKey: a.option("order", ""),
-				Needs: a.list("needs"), Soft: a.has("soft"), After: a.ids("after"),
+				Needs: a.list("needs"), Soft: a.has("soft"), After: a.ids("after"), FairKey: a.option("fair", ""), UntilStart: a.has("untilstart"),
 				Own: Allowance{Attempts: uint32(a.number(a.option("attempts", "0"))), Timeout: a.duration("timeout")},
 			})
 		}

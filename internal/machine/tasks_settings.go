@@ -25,6 +25,7 @@ const (
 	SetMaxRunning
 	SetRate // Every, Burst, Starts and Per
 	SetDeadRetention
+	SetMaxPerKey
 )
 
 // adopt copies some settings from another value.
@@ -40,6 +41,9 @@ func (m *QueueSettings) adopt(from *QueueSettings, some Setting) {
 	}
 	if some&SetMaxRunning != 0 {
 		m.MaxRunning = from.MaxRunning
+	}
+	if some&SetMaxPerKey != 0 {
+		m.MaxPerKey = from.MaxPerKey
 	}
 	if some&SetRate != 0 {
 		m.Every, m.Burst, m.Starts, m.Per = from.Every, from.Burst, from.Starts, from.Per

@@ -34,7 +34,11 @@ func withDefaults(s QueueSettings) QueueSettings {
 
 // enforce puts settings in force.
 func (t *tasks) enforce(a *apply, q *queue, s QueueSettings) {
+	recap := s.MaxPerKey != q.settings.MaxPerKey
 	q.settings = s
+	if recap {
+		q.recap()
+	}
 	q.repace(a.clock)
 	t.armRetention(q)
 	t.touch(q)
@@ -99,6 +103,8 @@ func (c *Submit) wrong() string {
 			return fmt.Sprintf("task %d: priority %d is above %d", i, s.Priority, priorities-1)
 		case len(s.OrderKey) > maxOrderKey || len(s.Unique) > maxOrderKey:
 			return fmt.Sprintf("task %d: order and unique keys have at most %d bytes", i, maxOrderKey)
+		case len(s.FairKey) > maxOrderKey:
+			return fmt.Sprintf("task %d: a fairness key has at most %d bytes", i, maxOrderKey)
 		case len(s.After) > maxAfter:
 			return fmt.Sprintf("task %d: it may wait for at most %d others, not %d", i, maxAfter, len(s.After))
 		case !labels(s.Needs):
@@ -143,6 +149,7 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 	}
 	q.choose(x, spec.Needs, spec.Soft)
 	x.allow(spec.Own)
+	x.group(spec.FairKey, spec.UntilStart)
 	broken := t.follow(x, spec.After)
 	if spec.OrderKey != "" && !q.lane(spec.OrderKey).join(x) {
 		t.move(x, blocked, nil)

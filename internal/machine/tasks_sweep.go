@@ -4,12 +4,18 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 )
 
-// TaskStates returns the bits of tasks in these states, as TaskResult names them; ok is
-// false if there is no such state.
+// TaskStates returns the bits of tasks in these states, as TaskResult or QueueStats names them and in
+// any case; ok is false if there is no such state.
 func TaskStates(names ...string) (mask uint64, ok bool) {
 	for _, name := range names {
+		name = strings.ToLower(name)
+		if group, found := stateGroups[name]; found {
+			mask |= group
+			continue
+		}
 		if name == "" || !slices.Contains(placeNames[:], name) {
 			return 0, false
 		}
@@ -20,6 +26,13 @@ func TaskStates(names ...string) (mask uint64, ok bool) {
 		}
 	}
 	return mask, true
+}
+
+// stateGroups are the states that only QueueStats names.
+var stateGroups = map[string]uint64{
+	"retry":     1 << retrying,
+	"succeeded": 1<<done | 1<<discarded,
+	"failed":    1<<dead | 1<<stopping | 1<<cancelled,
 }
 
 // looks is how many tasks one command or query looks at: it must not hold up the log.
@@ -77,7 +90,7 @@ func (f *TaskFilter) wrong() string {
 }
 
 // list answers QueryTasks.
-func (t *tasks) list(q *Query, wall int64) Result {
+func (t *tasks) list(q *Query, now moment) Result {
 	var page TaskList
 	if why := q.Filter.wrong(); why != "" {
 		return invalid(why)
@@ -86,9 +99,10 @@ func (t *tasks) list(q *Query, wall int64) Result {
 	if queue == nil {
 		return Result{Body: Encode(&page)}
 	}
-	size := 0
-	page.Next = t.search(queue, &q.Filter, TaskID(q.Seq), wall, func(x *task) bool {
+	size, explain := 0, t.explainer(queue, now)
+	page.Next = t.search(queue, &q.Filter, TaskID(q.Seq), now.wall, func(x *task) bool {
 		one := x.info()
+		one.Details = explain.details(x)
 		size += one.size()
 		if n := len(page.Tasks); n > 0 && (size > maxPayload || q.Limit > 0 && uint64(n) >= q.Limit) {
 			return false
@@ -101,7 +115,7 @@ func (t *tasks) list(q *Query, wall int64) Result {
 
 // size is about what the task takes in a message.
 func (i *TaskInfo) size() int {
-	return taskWeight + len(i.Payload) + len(i.Value) + len(i.Err) + len(i.Node) + len(i.OrderKey) + len(i.Unique)
+	return taskWeight + len(i.Payload) + len(i.Value) + len(i.Err) + len(i.Node) + len(i.OrderKey) + len(i.Unique) + i.Details.size()
 }
 
 func (x *task) info() TaskInfo {

@@ -12,6 +12,9 @@ type ties struct {
 	after []TaskID   // tasks that it waits for, or did when it died
 	next  []*task    // those that wait for it, in the order of their submits
 	own   *Allowance // nil if it has none
+
+	fairKey    string
+	untilStart bool // its unique key is free once it is assigned
 }
 
 func (x *task) tie() *ties {
@@ -34,6 +37,13 @@ func (x *task) own() Allowance {
 func (x *task) allow(own Allowance) {
 	if own != (Allowance{}) {
 		x.tie().own = new(own)
+	}
+}
+
+// group keeps a task's FairKey and UntilStart. Tasks that have neither take no room for them.
+func (x *task) group(fairKey string, untilStart bool) {
+	if fairKey != "" || untilStart {
+		x.tie().fairKey, x.more.ties.untilStart = fairKey, untilStart
 	}
 }
 

@@ -29,13 +29,14 @@ func (x *task) markReady(a *apply) {
 	}
 }
 
-// moment is the time of a query on both clocks that tasks use.
+// moment is the time of a query on the clocks that tasks use.
 type moment struct {
-	wall int64  // Unix ns
-	real uint64 // see realClock
+	wall  int64  // Unix ns
+	real  uint64 // see realClock
+	clock uint64 // cluster time
 }
 
-func (m *Machine) moment() moment { return moment{m.wall, m.now()} }
+func (m *Machine) moment() moment { return moment{m.wall, m.now(), m.clock} }
 
 // readyFor returns for how many ns a ready task has been ready.
 func (x *task) readyFor(now moment) uint64 {

@@ -354,7 +354,7 @@ func (c *chance) fill(v reflect.Value, field string) {
 			v.Set(reflect.ValueOf(slices.Compact(labels)))
 		}
 	case reflect.String:
-		optional := field == "Unique" || field == "OrderKey" || field == "Label" || field == "Err"
+		optional := field == "Unique" || field == "OrderKey" || field == "FairKey" || field == "Label" || field == "Err"
 		if !optional || c.IntN(2) == 0 {
 			v.SetString(c.name())
 		}

@@ -66,6 +66,7 @@ const (
 	OpSweep        Op = 46 // body Sweep
 	OpCron         Op = 47 // body Cron
 	OpLend         Op = 48 // body Lend
+	OpRunNow       Op = 75 // body RunNow
 	OpBounds       Op = 50 // body Bounds
 	OpRestore      Op = 51 // body Restore
 	OpVersion      Op = 60 // body SetVersion

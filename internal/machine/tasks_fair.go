@@ -1,0 +1,285 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Tasks with a FairKey belong to a tenant. Within a priority, the tenant whose last start lies
+// furthest back goes next, and the tasks without a key count as one more tenant. A tenant's ready
+// tasks stand in backlogs of its own, and each line keeps its backlogs in heaps by turn: a start
+// costs O(log tenants), however many tasks wait. A queue without such tasks has none of this state.
+
+// fairness is the tenants of a queue that have ready or running tasks.
+type fairness struct {
+	tenants map[string]*tenant
+	turns   uint64 // the last one given
+	unkeyed uint64 // the turn of the tasks without a key
+}
+
+type tenant struct {
+	key      string
+	turn     uint64     // the lowest goes first; unique in the queue
+	busy     uint64     // its tasks that a worker has
+	capped   bool       // busy has reached QueueSettings.MaxPerKey
+	backlogs []*backlog // sorted by compareBacklogs
+}
+
+// backlog is the ready tasks of a tenant that have the same line, priority and rank.
+type backlog struct {
+	tenant   *tenant
+	line     *line
+	priority uint8
+	rank     rank
+	place    int // in its heap
+	tasks    taskList
+}
+
+// turnOrder has the backlogs of a line by priority and class.
+type turnOrder [priorities][ranks]heap[*backlog]
+
+// class is the rank among tenants. Only tasks that lost a worker go out of turn: a tenant can
+// have any number of snoozed ones.
+func (r rank) class() rank {
+	if r == returned {
+		return fresh
+	}
+	return r
+}
+
+func (b *backlog) heap() *heap[*backlog] { return &b.line.turns[b.priority][b.rank.class()] }
+
+func (b *backlog) before(o *backlog) bool {
+	if b.tenant.capped != o.tenant.capped {
+		return o.tenant.capped
+	}
+	return b.tenant.turn < o.tenant.turn || b.tenant == o.tenant && b.rank < o.rank
+}
+
+func (b *backlog) placed(i int) { b.place = i }
+
+func compareBacklogs(b *backlog, x *task) int {
+	return cmp.Or(compareLines(b.line, x.line()), cmp.Compare(b.priority, x.priority), cmp.Compare(b.rank, x.rank))
+}
+
+func (x *task) fairKey() string {
+	if x.more == nil || x.more.ties == nil {
+		return ""
+	}
+	return x.more.ties.fairKey
+}
+
+// backlog returns that of a ready task with a key.
+func (x *task) backlog() *backlog {
+	n := x.queue.fair.tenants[x.fairKey()]
+	i, _ := slices.BinarySearchFunc(n.backlogs, x, compareBacklogs)
+	return n.backlogs[i]
+}
+
+// keyCapped reports whether the tenant of a ready task may start no more.
+func (x *task) keyCapped() bool { return x.fairKey() != "" && x.backlog().tenant.capped }
+
+// shift updates the tenant of a task that has left the list of one place and is about to enter the
+// list of x.place.
+func (q *queue) shift(x *task, from place) {
+	if from != ready && !from.busy() && x.place != ready && !x.place.busy() {
+		return
+	}
+	n := q.tenant(x.fairKey())
+	i, found := slices.BinarySearchFunc(n.backlogs, x, compareBacklogs)
+	switch {
+	case x.place == ready && !found:
+		b := &backlog{tenant: n, line: x.line(), priority: x.priority, rank: x.rank}
+		if b.line.turns == nil {
+			b.line.turns = &turnOrder{}
+		}
+		n.backlogs = slices.Insert(n.backlogs, i, b)
+		b.heap().push(b)
+	case x.place != ready && found && n.backlogs[i].tasks.first == nil:
+		n.backlogs[i].heap().remove(n.backlogs[i].place)
+		n.backlogs = slices.Delete(n.backlogs, i, i+1)
+	}
+	if from.busy() {
+		n.busy--
+	}
+	if x.place.busy() {
+		n.busy++
+	}
+	q.reorder(n, n.turn)
+	if n.busy == 0 && len(n.backlogs) == 0 {
+		if delete(q.fair.tenants, n.key); len(q.fair.tenants) == 0 {
+			q.fair = nil
+		}
+	}
+}
+
+// tenant returns the tenant of a key. A new one is the last of the current round.
+func (q *queue) tenant(key string) *tenant {
+	if q.fair == nil {
+		q.fair = &fairness{tenants: map[string]*tenant{}}
+	}
+	n := q.fair.tenants[key]
+	if n == nil {
+		q.fair.turns++
+		n = &tenant{key: key, turn: q.fair.turns}
+		q.fair.tenants[key] = n
+	}
+	return n
+}
+
+// reorder gives a tenant a turn and applies the cap. Two of its backlogs may share a heap, so all
+// leave before their order changes.
+func (q *queue) reorder(n *tenant, turn uint64) {
+	capped := q.settings.MaxPerKey != 0 && n.busy >= q.settings.MaxPerKey
+	if turn == n.turn && capped == n.capped {
+		return
+	}
+	for _, b := range n.backlogs {
+		b.heap().remove(b.place)
+	}
+	n.turn, n.capped = turn, capped
+	for _, b := range n.backlogs {
+		b.heap().push(b)
+	}
+}
+
+// recap applies a changed MaxPerKey.
+func (q *queue) recap() {
+	if q.fair != nil {
+		for _, n := range q.fair.tenants { // in any order: heaps are ordered by their contents
+			q.reorder(n, n.turn)
+		}
+	}
+}
+
+// passTurn puts the tenant of a task that was just claimed at the end of the round.
+func (q *queue) passTurn(x *task) {
+	if q.fair == nil {
+		return
+	}
+	q.fair.turns++
+	if key := x.fairKey(); key != "" {
+		q.reorder(q.fair.tenants[key], q.fair.turns)
+	} else {
+		q.fair.unkeyed = q.fair.turns
+	}
+}
+
+// inTurn is a ready task with the turn of its tenant.
+type inTurn struct {
+	task *task
+	turn uint64
+}
+
+func (c inTurn) before(o inTurn) bool {
+	return c.task != nil && (o.task == nil ||
+		cmp.Or(cmp.Compare(c.turn, o.turn), cmp.Compare(c.task.rank, o.task.rank), cmp.Compare(c.task.id, o.task.id)) < 0)
+}
+
+// nextOf returns the task of a line, priority and class whose turn it is, if there is one.
+func (f *fairness) nextOf(l *line, priority int, class rank) inTurn {
+	next := inTurn{l.ready[priority][class].first, f.unkeyed}
+	if class == fresh {
+		next.task = cmp.Or(l.ready[priority][returned].first, next.task)
+	}
+	if l.turns == nil || len(l.turns[priority][class]) == 0 {
+		return next
+	}
+	b := l.turns[priority][class][0]
+	if keyed := (inTurn{b.tasks.first, b.tenant.turn}); !b.tenant.capped && keyed.before(next) {
+		return keyed
+	}
+	return next
+}
+
+// matchInTurn is matchAt for a queue with tenants.
+func (q *queue) matchInTurn(priority int) (*task, *worker) {
+	for _, class := range [...]rank{suspects, lost, fresh} {
+		var best inTurn
+		var who *worker
+		for i := range len(q.choosy) + 1 {
+			l := q.lineAt(i)
+			if next := q.fair.nextOf(l, priority, class); !l.vain && next.before(best) {
+				if w := q.pick(l, class == suspects); w != nil {
+					best, who = next, w
+				}
+			}
+		}
+		if who != nil {
+			return best.task, who
+		}
+	}
+	return nil, nil
+}
+
+// lists returns the lists of all backlogs, in the order of a snapshot. f may be nil.
+func (f *fairness) lists() (all []*taskList) {
+	if f == nil {
+		return nil
+	}
+	for _, key := range sortedKeys(f.tenants) {
+		for _, b := range f.tenants[key].backlogs {
+			all = append(all, &b.tasks)
+		}
+	}
+	return all
+}
+
+// oldest returns the longest time for which a task with a key has been ready. f may be nil.
+func (f *fairness) oldest(now moment) (ns uint64) {
+	if f == nil {
+		return 0
+	}
+	for _, n := range f.tenants {
+		for _, b := range n.backlogs {
+			ns = max(ns, b.tasks.first.readyFor(now))
+		}
+	}
+	return ns
+}
+
+// turnFields codes whose turn it is. The tenants themselves come with their tasks.
+func (t *tasks) turnFields(k *coder) {
+	for _, name := range sortedKeys(t.queues) {
+		q := t.queues[name]
+		if q.fair == nil {
+			continue
+		}
+		k.u64(&q.fair.turns)
+		k.u64(&q.fair.unkeyed)
+		for _, key := range sortedKeys(q.fair.tenants) {
+			n := q.fair.tenants[key]
+			turn := n.turn
+			if k.u64(&turn); k.reading {
+				q.reorder(n, turn)
+			}
+		}
+	}
+}
+
+// checkTenants verifies the counts and turns of tenants, and the order of their backlogs.
+func (q *queue) checkTenants() error {
+	if q.fair == nil {
+		return nil
+	}
+	busy := map[string]uint64{}
+	for x := q.all.first; x != nil; x = x.peers.next {
+		if x.place.busy() {
+			busy[x.fairKey()]++
+		}
+	}
+	turns := map[uint64]bool{q.fair.unkeyed: true}
+	for key, n := range q.fair.tenants {
+		if n.busy != busy[key] || n.capped != (q.settings.MaxPerKey != 0 && n.busy >= q.settings.MaxPerKey) || turns[n.turn] || n.turn > q.fair.turns {
+			return fmt.Errorf("T2: key %q of %q has %d running tasks, not %d, or a wrong turn", key, q.settings.Queue, busy[key], n.busy)
+		}
+		turns[n.turn] = true
+		for _, b := range n.backlogs {
+			if h := *b.heap(); b.tasks.first == nil || h[b.place] != b || b.before(h[max(b.place-1, 0)/2]) {
+				return fmt.Errorf("T2: the ready tasks of key %q of %q are out of turn", key, q.settings.Queue)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package machine
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// From version 2 on a task records, for people, when it started and ended, its recent errors and
+// the progress that its handler reports. No rule depends on any of it.
+
+const (
+	maxFailures    = 5   // that a task keeps
+	maxFailureText = 512 // bytes of each
+	maxNote        = 256 // bytes of TaskProgress.Note
+)
+
+// TaskFailure is an attempt that failed.
+type TaskFailure struct {
+	Attempt uint64
+	At      int64 // the leader's wall clock, Unix ns
+	Node    string
+	Err     string
+}
+
+func (m *TaskFailure) fields(k *coder) {
+	k.u64(&m.Attempt)
+	k.i64(&m.At)
+	k.str(&m.Node)
+	k.str(&m.Err)
+}
+
+// TaskProgress is what a handler has reported last.
+type TaskProgress struct {
+	Reported    bool // false: there is no report, and the other fields are not coded
+	Done, Total int64
+	Note        string
+}
+
+func (m *TaskProgress) fields(k *coder) {
+	if k.flag(&m.Reported); m.Reported {
+		k.i64(&m.Done)
+		k.i64(&m.Total)
+		k.str(&m.Note)
+	}
+}
+
+// taskLog is kept only for tasks that have failed or reported progress.
+type taskLog struct {
+	failures []TaskFailure // the oldest first
+	progress TaskProgress
+}
+
+func (l *taskLog) fields(k *coder) { list(k, &l.failures); l.progress.fields(k) }
+
+// size returns about the bytes of a log, which may be nil.
+func (l *taskLog) size() uint64 {
+	if l == nil {
+		return 0
+	}
+	n := len(l.progress.Note)
+	for _, f := range l.failures {
+		n += 48 + len(f.Node) + len(f.Err)
+	}
+	return uint64(n)
+}
+
+func (x *task) logged() *taskLog {
+	more := x.extra()
+	if more.log == nil {
+		more.log = &taskLog{}
+	}
+	return more.log
+}
+
+// started records that a task was assigned, and frees a unique key that lasts until then.
+func (t *tasks) started(a *apply, x *task) {
+	if a.m.version < version.Second {
+		return
+	}
+	more := x.extra()
+	more.started = a.wall
+	if more.unique != nil && more.ties != nil && more.ties.untilStart {
+		t.free(more.unique)
+	}
+}
+
+func (x *task) noteEnd(a *apply) {
+	if a.m.version >= version.Second {
+		x.more.ended = a.wall
+	}
+}
+
+// noteFailure records the error of the current attempt.
+func (x *task) noteFailure(a *apply, node, err string) {
+	if a.m.version < version.Second {
+		return
+	}
+	l := x.logged()
+	if len(l.failures) >= maxFailures {
+		l.failures = slices.Delete(l.failures, 0, 1)
+	}
+	l.failures = append(l.failures, TaskFailure{Attempt: uint64(x.attempt), At: a.wall, Node: node, Err: prefixOf(err, maxFailureText)})
+}
+
+func (x *task) noteProgress(p TaskProgress) {
+	if p.Reported {
+		p.Note = prefixOf(p.Note, maxNote)
+		x.logged().progress = p
+	}
+}
+
+// prefixOf cuts a text to n bytes at the end of a rune, and does not keep the rest alive.
+func prefixOf(s string, n int) string {
+	if len(s) <= n {
+		return s
+	}
+	return strings.Clone(strings.ToValidUTF8(s[:n], ""))
+}

@@ -1,0 +1,38 @@
+package workqueue
+
+import "context"
+
+// FairKey puts the task in a group, such as a tenant, that takes turns with the other groups of the
+// queue: of the ready tasks of one [Priority], each key gets one start per round. The tasks without
+// a key count as one group. [Config].ConcurrencyPerKey limits how many tasks of a key run at once.
+//
+// Durable queues only. It needs cluster version 2.
+func FairKey(key string) TaskOption {
+	return func(s *spec) {
+		d := s.demand()
+		d.fairKey, d.fair = key, true
+	}
+}
+
+// UniqueUntilStarted is [Unique] until the task is first given to a node. A submit that gets
+// [ErrDuplicate] is thus always followed by a start of the task that has the key, unless that task
+// is cancelled or expires. With a [Delay] it merges a burst of submits into one run. Add an
+// [OrderKey] to keep that run from overlapping the one before.
+//
+// Durable queues only. It needs cluster version 2.
+func UniqueUntilStarted(key string) TaskOption {
+	return func(s *spec) {
+		Unique(key, 0)(s)
+		s.untilStart = true
+	}
+}
+
+// supports refuses the options that a cluster at version 1 would ignore.
+func (d *durable) supports(ctx context.Context, specs ...spec) error {
+	for i := range specs {
+		if s := &specs[i]; s.untilStart || s.demands != nil && s.demands.fair {
+			return d.engine.requireSecond(ctx)
+		}
+	}
+	return nil
+}
