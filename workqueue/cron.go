@@ -157,6 +157,7 @@ type timetable struct {
 
 const (
 	standIn    = 100 * time.Millisecond // after the tick, and up to as much again
+	perTick    = 100 * time.Microsecond // more for each schedule of the queue, since all may tick at once
 	othersLook = 30                     // times standIn that the others have for a tick that this node cannot make
 	clockLife  = time.Hour              // after it the leader's clock is asked for again, since clocks drift apart
 	longNap    = time.Minute            // at most: timers stand still while the machine sleeps
@@ -351,7 +352,10 @@ func (t *timetable) look() bool {
 			return t.due() != nil
 		}
 	}
-	if !t.sleep(standIn + rand.N(standIn)) {
+	t.durable.mu.Lock()
+	grace := standIn + time.Duration(len(t.durable.crons))*perTick
+	t.durable.mu.Unlock()
+	if grace = min(grace, time.Second); !t.sleep(grace + rand.N(grace)) {
 		return false
 	}
 	// Without an answer the command will tell.

@@ -1,0 +1,125 @@
+package machine
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// cronRig applies Cron commands for one schedule at cluster version 2, at a wall time of its choice.
+type cronRig struct {
+	*rig
+	t    *testing.T
+	seq  uint64
+	wall int64
+}
+
+func newCronRig(t *testing.T, sessions int) *cronRig {
+	b := &cronRig{rig: newRig(t, sessions), t: t, wall: 1000 * second}
+	b.setVersion(2)
+	return b
+}
+
+// send also checks that a snapshot keeps the outcome.
+func (b *cronRig) send(who int, c Cron) (code Code, a CronAnswer) {
+	b.seq++
+	c.Queue, c.Name = "jobs", "report"
+	cmd := Cmd{Session: b.ids[who], Seq: b.seq, Floor: b.seq, Op: OpCron, Body: Encode(&c)}
+	out, err := b.m.Apply(b.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: b.m.clock, Wall: b.wall}, [][]byte{Encode(&cmd)}))
+	require.NoError(b.t, err)
+	require.NoError(b.t, Decode(out.Answers[0].Result.Body, &a))
+	twin := New()
+	require.NoError(b.t, twin.Restore(b.m.Encode()))
+	require.Equal(b.t, b.m.tasks.cron("jobs", "report"), twin.tasks.cron("jobs", "report"))
+	return out.Answers[0].Result.Code, a
+}
+
+func (b *cronRig) register(who int, schedule string) CronAnswer {
+	code, a := b.send(who, Cron{New: true, Schedule: schedule, CronRequest: CronRequest{CronDefinition: CronDefinition{Timing: mixBytes(0, []byte(schedule))}}})
+	require.Equal(b.t, OK, code)
+	return a
+}
+
+func (b *cronRig) ticks(r CronRequest, seconds ...uint64) (Code, CronAnswer) {
+	c := Cron{CronRequest: r, Tasks: make([]TaskSpec, len(seconds))}
+	for _, s := range seconds {
+		c.Ticks = append(c.Ticks, s*second)
+	}
+	return b.send(0, c)
+}
+
+func TestATickIsRefusedUnlessItsSenderHasSeenTheLatestRegistration(t *testing.T) {
+	b := newCronRig(t, 2)
+	old := b.register(0, "hourly")
+	b.wall += 10 * second
+	changed := b.register(1, "daily")
+	require.Equal(t, []any{old.Born, "hourly", b.wall, 1}, []any{changed.Born, changed.Previous, changed.Since, len(changed.Runners)})
+	for _, r := range []CronRequest{{}, {Seen: old.Rev}, {Seen: old.Rev, Resume: true}} {
+		code, a := b.ticks(r, 1005)
+		require.Equal(t, Conflict, code)
+		require.Equal(t, changed, a)
+	}
+	code, a := b.ticks(CronRequest{Seen: changed.Rev}, 1005)
+	require.Equal(t, OK, code)
+	require.Len(t, a.IDs, 1)
+}
+
+func TestAScheduleRemembersItsLatestRunners(t *testing.T) {
+	b := newCronRig(t, MaxCronRunners+2)
+	var a CronAnswer
+	for who := range b.ids {
+		b.m.sessions.open(b.ids[who]).opening.node = fmt.Sprint("n", who)
+		b.register(who, "daily")
+		a = b.register(who, "daily")
+	}
+	require.Len(t, a.Runners, MaxCronRunners)
+	require.Equal(t, "n2", a.Runners[0].Node)
+}
+
+func TestOnlyALastTickFarInTheFutureIsMovedBack(t *testing.T) {
+	b := newCronRig(t, 1)
+	first := b.register(0, "daily")
+	b.wall -= CronRewindAfter
+	_, a := b.ticks(CronRequest{Seen: first.Rev, Rewind: true})
+	require.Equal(t, first.Last, a.Last)
+	b.wall--
+	_, a = b.ticks(CronRequest{Seen: first.Rev, Rewind: true})
+	require.Equal(t, []int64{b.wall, b.wall, first.Last}, []int64{a.Last, a.Since, a.Rewound})
+}
+
+func TestATickThatExpiredOnItsWayMakesNoTask(t *testing.T) {
+	b := newCronRig(t, 1)
+	r := CronRequest{Seen: b.register(0, "daily").Rev, Expire: 10 * second}
+	b.wall = 1030 * second
+	_, a := b.ticks(r, 1010)
+	require.Empty(t, a.IDs)
+	require.EqualValues(t, 1010*second, a.Last)
+	_, a = b.ticks(r, 1020, 1023)
+	require.Len(t, a.IDs, 1)
+	require.EqualValues(t, 3*second, b.m.tasks.byID.at(a.IDs[0]).more.deadline-b.m.now())
+}
+
+func TestOneScheduleIsReadWithoutTheOthers(t *testing.T) {
+	b := newCronRig(t, 1)
+	want := b.register(0, "daily")
+	require.Equal(t, Result{Body: Encode(&want)}, b.m.Query(&Query{Kind: QuerySchedule, Name: "jobs", After: "report"}))
+	require.Equal(t, NotFound, b.m.Query(&Query{Kind: QuerySchedule, Name: "jobs", After: "other"}).Code)
+	for n, schedules := range []int{1, 0} {
+		var s QueueStats
+		require.NoError(t, Decode(b.m.Query(&Query{Kind: QueryStats, Name: "jobs", N: uint64(n)}).Body, &s))
+		require.Len(t, s.Crons, schedules)
+	}
+}
+
+func TestAHolderIsReadWithoutTheWholeLine(t *testing.T) {
+	b := newRig(t, 4)
+	for who := range b.ids {
+		b.acquire(who, 1, "x")
+	}
+	for limit, waiters := range []int{3, 1} {
+		var info LockInfo
+		require.NoError(t, Decode(b.m.Query(&Query{Kind: QueryLock, Space: SpaceLock, Name: "x", Limit: uint64(limit)}).Body, &info))
+		require.Equal(t, []int{1, waiters, 3}, []int{len(info.Holders), len(info.Waiters), int(info.Waiting)})
+	}
+}
