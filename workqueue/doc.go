@@ -41,6 +41,8 @@
 // # Where things are
 //
 //	the public face   queue.go, task.go, options.go, config.go; control.go for who looks after it
+//	one task          inspect.go shows it, waiting.go says why it waits
+//	mixed versions    settings.go declares the settings, decode.go and declined.go handle payloads that cannot be decoded
 //	a node's work     engine.go has the queues, executor.go the jobs of one, worker.go finds them, pool.go runs them, stint.go times them
 //	durable tasks     durable.go submits, lease.go and hand.go have the claims, want.go asks for more, ack.go reports
 //	volatile tasks    volatile.go, shard.go and expire.go at their origin, lane.go what it gave to others
