@@ -67,7 +67,7 @@ func (v *voter) govern(ctx context.Context, o *office) {
 	cfg := &v.engine.cfg
 	a := &autopilot{voter: v, ends: o.over, began: time.Now(), pilot: voters.New(voters.Settings{
 		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter, TransferTimeout: 5 * v.pace.election()})}
-	brisk, looks := time.Now().Add(lookBrisk), 0
+	brisk := time.Now().Add(lookBrisk)
 	for {
 		changed := cfg.Roster.Changed()
 		questions := v.leaving.take()
@@ -76,9 +76,6 @@ func (v *voter) govern(ctx context.Context, o *office) {
 		view.Busy = view.Busy || a.gathering(view)
 		a.pilot.SetTarget(v.engine.targetVoters(view))
 		step := a.pilot.Next(view)
-		if looks++; looks > 3 { // before, nobody has been seen twice
-			v.spares.Store(int32(a.pilot.Standbys(view)))
-		}
 		a.do(step, last)
 		a.invite(ctx, view)
 		a.judge(questions, view, step)

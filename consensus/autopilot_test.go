@@ -13,6 +13,16 @@ import (
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
+// caughtUpLearners counts the learners that have acknowledged entries to the leader v.
+func caughtUpLearners(v *voter) (n int) {
+	for _, id := range v.conf.Load().GetLearners() {
+		if v.view.Load().group[id].match > 0 {
+			n++
+		}
+	}
+	return n
+}
+
 // With one of three voters dead the second half of the change, which ends the joint configuration,
 // needs the one that leaves. If that went before, nobody could ever write again.
 func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
@@ -22,7 +32,7 @@ func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
 		c.net.SetAll(memnet.Rule{Delay: time.Millisecond})
 		lead := c.leader()
 		v := lead.engine.replica()
-		require.Eventually(t, func() bool { return v.spares.Load() == 1 }, time.Minute, time.Second)
+		require.Eventually(t, func() bool { return caughtUpLearners(v) == 1 }, time.Minute, time.Second)
 		var voters []*node
 		for _, n := range c.others(lead) {
 			if n.engine.replica() != nil && n.engine.replica().votes() {
@@ -77,6 +87,6 @@ func TestNobodyElseIsInvitedWhileAStandbyIsSentTheState(t *testing.T) {
 		}
 		time.Sleep(40 * time.Second)
 		require.Len(t, v.seats.Load().all, 4)
-		require.Zero(t, v.spares.Load(), "vacuous: it has come")
+		require.Zero(t, caughtUpLearners(v), "vacuous: it has come")
 	})
 }

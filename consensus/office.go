@@ -172,10 +172,8 @@ func (v *voter) settle() {
 		o = nil
 	}
 	if serving && o == nil {
-		// First what is asked of an office: a voter that leaves would else be told what was so in an
-		// earlier one, that there is no standby or that no change is under way.
+		// Before the office is visible: leaving nodes must not be answered from an earlier term.
 		v.leaving.clear()
-		v.spares.Store(-1) // not known yet: who leaves now waits for the answer
 		v.publish()
 		v.seat.Store(&office{term: term, over: make(chan struct{}), versionSettled: make(chan struct{})})
 		v.engine.client.compass.learn(term, v.engine.cfg.Name)

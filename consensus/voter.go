@@ -93,9 +93,8 @@ type voter struct {
 	wall    wallMonitor
 
 	seats     atomic.Pointer[seating]
-	heard     atomic.Bool  // something came from a leader
-	pilotBell bell         // the autopilot is to look now
-	spares    atomic.Int32 // standbys that are ready, as the autopilot saw last; -1 before it knows
+	heard     atomic.Bool // something came from a leader
+	pilotBell bell        // the autopilot is to look now
 	leaving   leaving
 	wishes    chan wish // of operators, for the autopilot
 

@@ -360,9 +360,6 @@ func (v *View) eligible(n *Node) bool {
 	return n.Alive && !n.Sick && !n.Leaving && !n.NonVoter && (n.Durable || !v.durable())
 }
 
-// Standbys returns how many learners could get a vote now. It is asked after Next.
-func (p *Pilot) Standbys(v *View) int { return len(p.standbys(v)) }
-
 // standbys returns the learners that are ready.
 func (p *Pilot) standbys(v *View) []Seat {
 	return v.where(func(s *Seat) bool { return p.ready(v, s) })
