@@ -29,10 +29,12 @@
 //	sessions*, window            who is there, and which of their commands were carried out
 //	locks*, line, names          locks, elections and semaphores; then revoke and waitgraph
 //	fences, keys*, counters, limits*, oncekeys
+//	history*                     recent events for watchers, and a summary of the dropped ones
+//	delete                       removal of the named records that never expire
 //	tasks*                       the ledger: begin with the types in tasks and with tasks_assign
 //	seats                        who sits in the raft group
 //	upgrade, sections            the cluster version, and the snapshot layout of each version
-//	bounds, *_room               how much of everything there may be
+//	bounds*, *_room              how much of everything there may be
 //	snapshot, backup, restore    the whole state as bytes, and its way into another cluster
 //
 // Commands and queries are messages: each type has a method fields, by which it is written
@@ -61,7 +63,7 @@
 //     never gets one again.
 //   - R1: equal applied index, equal [Machine.Hash], on every replica.
 //   - A fence admits no token below one that it has seen, and tokens of two holders never
-//     run at it at once.
+//     run at it at once. A deleted fence may be evicted, and is then a new one.
 //   - P9: what is leased of a limit counts as taken until the lease is over.
 //   - T1: a task has one current claim. T2: an unfinished task is in exactly one place.
 //
