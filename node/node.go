@@ -390,8 +390,8 @@ func (n *Node) Fence() lock.Fence { return lock.NewFence(n.sessions) }
 // Counter returns the counter of that name.
 func (n *Node) Counter(name string) *counter.Counter { return counter.New(n.sessions, &n.ids, name) }
 
-// Limiter returns the limiter of that name, with that limit for each of its keys. It has to be the
-// limit that the cluster keeps: who brings another one calls [limit.Limiter.Set] first.
+// Limiter returns the limiter of that name, with that limit for each of its keys. If the cluster
+// stores another limit for the name, l.OnMismatch says which one applies.
 func (n *Node) Limiter(name string, l limit.Limit) *limit.Limiter {
 	return limit.New(n.sessions, &n.leases, name, l)
 }
