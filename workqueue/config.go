@@ -45,9 +45,10 @@ func (m Mode) String() string {
 //
 // The fields that [Settings] lists apply to a durable queue in the whole cluster. A process changes
 // only those that it sets, when it first submits or works, and [Unlimited] lifts a limit. If running
-// processes disagree, the last one to begin wins. When it has gone, the values of the others apply
-// again, or the defaults if the remaining workers set none; no retention gets shorter that way.
-// Without workers the values stay. Changes are logged, and [Queue.Stats] shows the values in force.
+// processes disagree, the last one to begin wins. When it has gone or its Handle calls have returned,
+// the values of the others apply again, or the defaults if the remaining workers set none; no retention
+// gets shorter that way. Without workers the values stay. Changes are logged, and [Queue.Stats] shows
+// the values in force.
 //
 // A Lease has to outlive a change of leader: 3 s at the nodes' LAN pace, 1 s at Fast and 15 s at
 // WAN. Open refuses a shorter one.

@@ -58,7 +58,10 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 			return s, err
 		},
 	}
-	if err = d.settings(ctx, false); err == nil {
+	if err = d.supports(ctx, options); err == nil {
+		err = d.settings(ctx)
+	}
+	if err == nil {
 		err = t.register(ctx)
 	}
 	// To ask for that one command would leave a schedule that nobody runs.

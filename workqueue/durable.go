@@ -303,7 +303,7 @@ func (d *durable) fly(f *flight, subs []*submission) {
 	now := time.Now()
 	all := machine.Submit{Queue: d.queue, Tasks: tasksAt(subs, now)}
 	ctx := issued.With(f.ctx, now)
-	err := d.settings(f.ctx, false)
+	err := d.settings(f.ctx)
 	var res machine.Result
 	if err == nil {
 		res, err = d.engine.ledger.DoOnce(ctx, subs[0].once, machine.OpSubmit, &all)

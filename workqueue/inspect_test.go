@@ -257,6 +257,8 @@ func TestNewOptionsAreRefusedWhereTheyWouldBeIgnored(t *testing.T) {
 				require.ErrorIs(t, err, consensus.ErrInvalid)
 			} else {
 				require.ErrorAs(t, err, new(*consensus.VersionError))
+				err = q.Cron(t.Context(), "c", Every(time.Hour), func(time.Time) load { return load{} }, RunOnce, option("k"))
+				require.ErrorAs(t, err, new(*consensus.VersionError))
 			}
 		}
 		require.ErrorIs(t, second(Open[load](nodes[0], "other", Config{Mode: mode, ConcurrencyPerKey: -1})), consensus.ErrInvalid)

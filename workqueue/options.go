@@ -208,7 +208,7 @@ func (d *durable) submitIn(ctx context.Context, s *spec) error {
 	if err := d.supports(ctx, *s); err != nil {
 		return err
 	}
-	err := d.settings(ctx, false)
+	err := d.settings(ctx)
 	// Txn returns this error, and a Retry that brings the settings through would pass for its commit.
 	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil {
 		return d.engine.ledger.Unserved(ctx)

@@ -220,6 +220,7 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	}
 	if d, ok := q.executor.keeper.(*durable); ok {
 		d.drain.Store(int64(w.Drain))
+		defer d.engine.run(d.withdraw)
 	}
 	defer q.executor.readers.use(q.engine, reflect.TypeFor[T]())()
 	return q.executor.serve(ctx, q.engine, w, q.run(h))

@@ -133,7 +133,7 @@ type declared struct {
 }
 
 // settings declares the queue's settings before this node submits, if it sets any.
-func (d *durable) settings(ctx context.Context, _ bool) error {
+func (d *durable) settings(ctx context.Context) error {
 	if d.cfg.set == 0 {
 		return nil
 	}
@@ -199,6 +199,36 @@ func (d *durable) isDeclared(worker *hand) bool {
 		return s.worker == worker.ctx
 	}
 	return s.submitter != nil && s.submitter.Err() == nil
+}
+
+// withdraw ends the declaration of a worker that has stopped, so that the settings of the other
+// workers apply. A node that leaves ends it with its session.
+func (d *durable) withdraw() {
+	h, s := d.holding(), &d.declared
+	if h == nil || d.engine.isDraining() {
+		return
+	}
+	select {
+	case s.turn <- struct{}{}:
+	case <-h.ctx.Done():
+		return
+	}
+	s.mu.Lock()
+	stopped := !s.legacy && s.worker == h.ctx && len(d.crew()) == 0 && d.ending.Load() == 0
+	if stopped {
+		s.submitter, s.worker = nil, nil
+	}
+	s.mu.Unlock()
+	if stopped {
+		err := h.do(machine.OpQueue, &machine.Declaration{QueueSettings: machine.QueueSettings{Queue: d.queue}, Withdraw: true}, nil)
+		if err != nil { // then they end with the session
+			d.engine.log.Debug("the settings of a queue could not be withdrawn", "queue", d.queue, "err", err)
+		}
+	}
+	<-s.turn
+	if stopped && len(d.crew()) > 0 { // a new Handle call may have found them still declared
+		d.redeclare()
+	}
 }
 
 // atVersion1 reports whether the cluster was at version 1 when it last heard of the settings.

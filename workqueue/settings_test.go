@@ -29,6 +29,21 @@ func idleHandler(string) Handler[load] {
 	return func(context.Context, *Task[load]) error { return nil }
 }
 
+func TestTheSettingsOfAWorkerApplyWhileItHandlesTheQueue(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		w.finalize()
+		q, _ := handleAs[load](t, nodes[0], Config{}, 1, 0)
+		for range 2 {
+			_, stop := handleAs[load](t, nodes[1], Config{Concurrency: 1}, 1, 0)
+			pass(time.Second)
+			require.Equal(t, 1, statsOf(t, q).Settings.Concurrency)
+			stop()
+			pass(time.Second)
+			require.Zero(t, statsOf(t, q).Settings.Concurrency)
+		}
+	})
+}
+
 func TestWorkersFromBeforeAnUpgradeGetTheirSettingsBackAfterACrash(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		qs, stop := serve(t, nodes[:1], Config{Concurrency: 2}, 1, idleHandler)

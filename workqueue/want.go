@@ -82,9 +82,12 @@ func (h *hand) ask() {
 		h.reader = reader
 		h.hunger, h.wish = n, n // before it is sent: news of what is given for it may come before the answer
 		h.mu.Unlock()
-		ctx, cancel := context.WithTimeout(h.ctx, answerTime)
-		err := h.durable.declare(ctx, h)
-		cancel()
+		var err error
+		if n > 0 {
+			ctx, cancel := context.WithTimeout(h.ctx, answerTime)
+			err = h.durable.declare(ctx, h)
+			cancel()
+		}
 		if err == nil {
 			err = h.do(machine.OpWant, &machine.Want{Queue: h.durable.queue, N: uint64(n), Labels: h.durable.engine.labels, Reader: reader}, nil)
 		}

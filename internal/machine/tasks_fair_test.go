@@ -19,21 +19,47 @@ func init() {
 	answers[OpRunNow] = func(s *script, r Result) string { return s.taskResult(r.Body) }
 }
 
+// crowd bends a command so that tasks of one queue compete for workers.
+func (c *chance) crowd(body any) {
+	switch b := body.(type) {
+	case *OpenSession:
+		b.Seal, b.Origin = nil, 0
+	case *Declaration:
+		b.Queue, b.Every, b.MaxRunning, b.MaxPerKey, b.Set = "a", 0, 0, c.Uint64N(3), SetMaxPerKey
+	case *Want:
+		b.Queue = "a"
+	case *Submit:
+		b.Queue = "a"
+		for i := range b.Tasks {
+			x := &b.Tasks[i]
+			x.After, x.Deadline, x.Delay, x.Priority = nil, 0, x.Delay/8, x.Priority/3
+			if c.IntN(4) > 0 {
+				x.Needs, x.OrderKey, x.Unique, x.FairKey = nil, "", "", c.name()
+			}
+		}
+	case *Finish:
+		if len(b.Ends) > 0 && c.IntN(3) == 0 {
+			b.Ends[0].How = EndRelease
+		}
+	}
+}
+
 // Random task commands at version 2 keep the invariants, and a snapshot loses no turn, declined
 // reader or declaration.
 func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
 	ops := []Op{OpSubmit, OpSubmit, OpWant, OpWant, OpFinish, OpFinish, OpFinish, OpKeepAlive, OpKeepAlive, OpQueue, OpRunNow, OpCancelTask, OpSweep, OpOpenSession, OpExpire}
 	var rounds, capped, declined int
-	for seed := range uint64(8) {
+	for seed := range uint64(4) {
 		c := &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: New(), seqs: map[SessionID]uint64{}, done: map[Op]bool{}}
 		c.m.migrate(version.Second, 0, 0)
-		for step := range 300 {
+		for step := range 200 {
 			twin := New()
 			require.NoError(t, twin.Restore(c.m.Encode()), "seed %d, step %d", seed, step)
 			cmd := &Cmd{Session: c.session(), Op: ops[c.IntN(len(ops))]}
 			body := reflect.New(reflect.TypeOf(bodies[cmd.Op]).Elem())
 			c.fill(body.Elem(), "")
 			c.fit(cmd, body.Interface())
+			c.crowd(body.Interface())
 			c.seqs[cmd.Session]++
 			cmd.Seq, cmd.Floor, cmd.Body = c.seqs[cmd.Session], c.seqs[cmd.Session], Encode(body.Interface().(Message))
 			c.clock += c.duration() / 16

@@ -53,11 +53,12 @@ func (m *QueueSettings) adopt(from *QueueSettings, some Setting) {
 // Declaration is the body of OpQueue. At version 1, or with neither Set nor Worker, it replaces all
 // settings and the answer is empty. Otherwise the answer's Body is a SettingsChange.
 //
-// QueueSettings has no length here, so a field of a later version is coded after Worker.
+// QueueSettings has no length here, so a field of a later version is coded last.
 type Declaration struct {
 	QueueSettings
-	Set    Setting // the settings that the sender sets; a 0 among them lifts a limit
-	Worker bool    // the sender runs tasks of the queue
+	Set      Setting // the settings that the sender sets; a 0 among them lifts a limit
+	Worker   bool    // the sender runs tasks of the queue
+	Withdraw bool    // it ends the sender's declaration, as the end of its session does; the answer is empty
 }
 
 func (m *Declaration) fields(k *coder) {
@@ -65,6 +66,7 @@ func (m *Declaration) fields(k *coder) {
 	if k.has(version.Second) {
 		k.u64((*uint64)(&m.Set))
 		k.flag(&m.Worker)
+		k.flag(&m.Withdraw)
 	}
 }
 
@@ -146,6 +148,12 @@ func (t *tasks) set(a *apply, s *session, c *Declaration) Result {
 	if why := checkName(c.Queue); why != "" {
 		return invalid("queue " + why)
 	}
+	if c.Withdraw {
+		if t.declarers.has(s.id, c.Queue) {
+			t.withdrawFrom(a, t.queues[c.Queue], s)
+		}
+		return Result{}
+	}
 	if t.crowded(c.Queue) {
 		return full("queues", t.limit.Queues)
 	}
@@ -192,24 +200,26 @@ func (t *tasks) withdraw(a *apply, id SessionID) {
 	if len(t.declarers.queues[id]) == 0 {
 		return
 	}
-	node := t.sessions.byID[id].opening.node
 	for _, name := range sortedKeys(t.declarers.queues[id]) {
-		q := t.queues[name]
-		i := q.declarationOf(id)
-		set := q.declared[i].Set
-		q.declared = slices.Delete(q.declared, i, i+1)
-		t.declarers.remove(id, name)
-		base := q.settings
-		if t.hasLiveWorker(q, a.clock) {
-			defaults := withDefaults(QueueSettings{})
-			defaults.Retention = max(defaults.Retention, base.Retention)
-			if base.DeadRetention > defaultDeadRetention {
-				defaults.DeadRetention = base.DeadRetention
-			}
-			base.adopt(&defaults, set)
-		}
-		t.configure(a, q, base, &SettingsChange{Node: node, Ended: true})
+		t.withdrawFrom(a, t.queues[name], t.sessions.byID[id])
 	}
+}
+
+func (t *tasks) withdrawFrom(a *apply, q *queue, s *session) {
+	i := q.declarationOf(s.id)
+	set := q.declared[i].Set
+	q.declared = slices.Delete(q.declared, i, i+1)
+	t.declarers.remove(s.id, q.settings.Queue)
+	base := q.settings
+	if t.hasLiveWorker(q, a.clock) {
+		defaults := withDefaults(QueueSettings{})
+		defaults.Retention = max(defaults.Retention, base.Retention)
+		if base.DeadRetention > defaultDeadRetention {
+			defaults.DeadRetention = base.DeadRetention
+		}
+		base.adopt(&defaults, set)
+	}
+	t.configure(a, q, base, &SettingsChange{Node: s.opening.node, Ended: true})
 }
 
 // hasLiveWorker does not count sessions that are about to end: when all workers fail together, the

@@ -14,6 +14,24 @@ import (
 	"github.com/clatter-go/clatter/workqueue"
 )
 
+func TestASubmitterSetsItsSettingsAgainAfterAnotherNodeDeletedTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 2)
+		q, err := workqueue.Open[int](c.Node(0), "calls", workqueue.Config{MaxReady: 1})
+		require.NoError(t, err)
+		admin, err := workqueue.Open[int](c.Node(1), "calls", workqueue.Config{})
+		require.NoError(t, err)
+		for range 2 {
+			_, err = q.Submit(t.Context(), 1)
+			require.NoError(t, err)
+			_, err = admin.Submit(t.Context(), 2)
+			require.ErrorIs(t, err, workqueue.ErrFull)
+			require.NoError(t, admin.Delete(t.Context(), workqueue.DeleteOptions{Force: true}))
+			time.Sleep(time.Second)
+		}
+	})
+}
+
 func TestQueueSettingsFollowTheRunningProcesses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
