@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -260,4 +261,29 @@ func TestExpireAfterCountsFromWhenATaskIsDue(t *testing.T) {
 func TestTheDigestOfATimingIsStable(t *testing.T) {
 	got := []uint64{definition(sane{Every(time.Hour)}, RunAll, &spec{}).Timing, definition(sane{parsedLine(t, "@daily")}, RunAll, &spec{}).Timing}
 	require.Equal(t, []uint64{0x486564f764cd14de, 0xe5df17723d391787}, got, "it is stored, and another value would count as a change of every schedule")
+}
+
+// withoutScheduleQuery answers as a voter of the first release does.
+type withoutScheduleQuery struct{ Ledger }
+
+func (l withoutScheduleQuery) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+	if q.Kind == machine.QuerySchedule {
+		return machine.Result{Code: machine.Unknown}, nil
+	}
+	return l.Ledger.Query(ctx, q)
+}
+
+func TestANodeLooksBeforeItSubmitsAlsoAtVotersOfTheFirstRelease(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		var q *Queue[string]
+		for _, n := range nodes {
+			n.Engine.ledger = withoutScheduleQuery{n.Engine.ledger}
+			q = runReport(t, n, "", Every(5*time.Second), RunAll)
+		}
+		pass(7 * time.Second) // both may submit the first tick
+		before := w.commands(machine.OpCron)
+		pass(10 * time.Second)
+		require.Equal(t, []string{"00:05", "00:10", "00:15"}, ticks(t, q))
+		require.Equal(t, before+2, w.commands(machine.OpCron))
+	})
 }
