@@ -156,6 +156,7 @@ type timetable struct {
 	first    bool               // the last tick that was taken was ours
 	yielded  time.Time          // when another definition was last seen running; zero while ours is in force
 	warned   bool               // the last tick is in the future, and the log says so
+	active   bool               // it holds one of Engine.cronSlots
 }
 
 const (
@@ -188,6 +189,7 @@ func (d *durable) run(t *timetable) bool {
 
 // end releases a timetable that has stopped.
 func (t *timetable) end() {
+	t.rest()
 	t.stop(nil)
 	d := t.durable
 	d.mu.Lock()
@@ -224,7 +226,7 @@ func (t *timetable) send(ctx context.Context, c *machine.Cron) (machine.Result, 
 
 // request sends a command that has no ticks.
 func (t *timetable) request(r machine.CronRequest) error {
-	ctx, cancel := context.WithTimeout(t.ctx, answerTime)
+	ctx, cancel := t.begin(answerTime)
 	defer cancel()
 	_, err := t.send(ctx, &machine.Cron{CronRequest: r})
 	return err
@@ -293,7 +295,7 @@ func (t *timetable) turn() error {
 	if err := t.checkClock(); err != nil || t.due() == nil || !t.first && !t.look() {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, answerTime)
+	ctx, cancel := t.begin(answerTime)
 	defer cancel()
 	return t.submit(ctx)
 }
@@ -333,8 +335,34 @@ func (t *timetable) wait() bool {
 	return t.sleep(nap)
 }
 
+// activeCrons bounds the schedules of a node that have a request in flight. Thousands of ticks at one
+// instant would otherwise fill the window of the node's session, time out and be sent again.
+const activeCrons = 512
+
+// begin returns the context for one request, once the schedule has a slot. It keeps the slot until it
+// sleeps, so that what it has read is still current when it submits.
+func (t *timetable) begin(timeout time.Duration) (context.Context, context.CancelFunc) {
+	if !t.active {
+		select {
+		case t.durable.engine.cronSlots <- struct{}{}:
+			t.active = true
+		case <-t.ctx.Done():
+		}
+	}
+	return context.WithTimeout(t.ctx, timeout)
+}
+
+// rest gives the slot back.
+func (t *timetable) rest() {
+	if t.active {
+		t.active = false
+		<-t.durable.engine.cronSlots
+	}
+}
+
 // sleep waits; false: the schedule has ended here, or the node is being left.
 func (t *timetable) sleep(d time.Duration) bool {
+	t.rest()
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -367,7 +395,7 @@ func (t *timetable) look() bool {
 
 // learn reads the state of the schedule.
 func (t *timetable) learn() error {
-	ctx, cancel := context.WithTimeout(t.ctx, time.Second)
+	ctx, cancel := t.begin(time.Second)
 	defer cancel()
 	res, err := t.durable.engine.ledger.Query(ctx, &machine.Query{Kind: machine.QuerySchedule, Name: t.durable.queue, After: t.name})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -285,5 +286,43 @@ func TestANodeLooksBeforeItSubmitsAlsoAtVotersOfTheFirstRelease(t *testing.T) {
 		pass(10 * time.Second)
 		require.Equal(t, []string{"00:05", "00:10", "00:15"}, ticks(t, q))
 		require.Equal(t, before+2, w.commands(machine.OpCron))
+	})
+}
+
+// peakLedger records the largest number of commands in flight.
+type peakLedger struct {
+	Ledger
+	mu        sync.Mutex
+	now, peak int
+}
+
+func (l *peakLedger) add(n int) (peak int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.now += n
+	l.peak = max(l.peak, l.now)
+	return l.peak
+}
+
+func (l *peakLedger) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
+	l.add(1)
+	defer l.add(-1)
+	return l.Ledger.Do(ctx, op, body)
+}
+
+func TestTicksOfOneInstantAreSentAFewHundredAtATime(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		finalizeForSchedules(w)
+		ledger := &peakLedger{Ledger: nodes[0].Engine.ledger}
+		nodes[0].Engine.ledger = ledger
+		q, err := Open[string](nodes[0], "jobs", Config{})
+		require.NoError(t, err)
+		const schedules = activeCrons + 100
+		for i := range schedules {
+			require.NoError(t, q.Cron(t.Context(), fmt.Sprint(i), Every(5*time.Second), stamped, RunOnce))
+		}
+		pass(5 * time.Second)
+		require.Len(t, ticks(t, q), schedules)
+		require.LessOrEqual(t, ledger.add(0), activeCrons)
 	})
 }

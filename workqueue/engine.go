@@ -121,6 +121,8 @@ type Engine struct {
 	drained   bool
 	leftAt    time.Time // when it began to drain
 
+	cronSlots chan struct{} // see activeCrons
+
 	lifelines lifelines // of volatile queues
 	borrowers lifelines // of durable ones
 
@@ -147,6 +149,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 		zone:      cfg.Zone,
 		start:     binary.BigEndian.Uint64(start[:]),
 		draining:  make(chan struct{}),
+		cronSlots: make(chan struct{}, activeCrons),
 		executors: map[string]*executor{}, leases: map[time.Duration]*lease{},
 	}
 	e.ctx, e.stop = context.WithCancelCause(context.Background())
