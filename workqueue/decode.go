@@ -2,18 +2,12 @@ package workqueue
 
 import (
 	"context"
-	"encoding"
-	"fmt"
-	"hash/fnv"
-	"io"
 	"math/rand/v2"
 	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -53,9 +47,8 @@ func (r *readers) use(e *Engine, t reflect.Type) (done func()) {
 	defer r.mu.Unlock()
 	p := r.types[t]
 	if p == nil {
-		h := fnv.New64a()
-		p = &payloadType{opaque: describeType(h, t, map[reflect.Type]bool{})}
-		if p.shape = h.Sum64(); p.opaque {
+		p = &payloadType{}
+		if p.shape, p.opaque = wire.Shape(t); p.opaque {
 			p.shape += e.start
 		}
 		if r.types == nil {
@@ -124,39 +117,6 @@ func (x *executor) renewReader(e *Engine) {
 		r.mu.Unlock()
 		x.keeper.hungry()
 	})
-}
-
-// describeType writes all that decides which payloads a type accepts, and reports whether code of
-// the program has a say in that.
-func describeType(w io.Writer, t reflect.Type, seen map[reflect.Type]bool) (opaque bool) {
-	_, _ = fmt.Fprintf(w, "%v %v;", t, t.Kind())
-	if seen[t] || t == reflect.TypeFor[time.Time]() {
-		return false
-	}
-	seen[t] = true
-	switch t.Kind() {
-	case reflect.Struct:
-		for f := range t.Fields() {
-			if f.IsExported() || f.Anonymous {
-				_, _ = fmt.Fprintf(w, "%s %t %q:", f.Name, f.Anonymous, f.Tag)
-				opaque = describeType(w, f.Type, seen) || opaque
-			}
-		}
-	case reflect.Map:
-		opaque = describeType(w, t.Key(), seen)
-		opaque = describeType(w, t.Elem(), seen) || opaque
-	case reflect.Pointer, reflect.Slice, reflect.Array:
-		opaque = describeType(w, t.Elem(), seen)
-	case reflect.Interface: // it may hold an extension type that the program has registered
-		opaque = true
-	default:
-	}
-	return opaque || decodesItself(reflect.PointerTo(t))
-}
-
-func decodesItself(t reflect.Type) bool {
-	return t.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) ||
-		t.Implements(reflect.TypeFor[msgpack.Unmarshaler]()) || t.Implements(reflect.TypeFor[msgpack.CustomDecoder]())
 }
 
 const (
