@@ -115,12 +115,15 @@ func (w *workload) request(n *node.Node, q *workqueue.Queue[time.Duration]) erro
 	if err != nil || turn%3 != 0 {
 		return err
 	}
-	err = n.Mutex("load").Do(ctx, func(context.Context, *lock.Hold) error {
+	err = n.Mutex("load").Do(ctx, func(held context.Context, _ *lock.Hold) error {
 		defer w.holders.Add(-1)
 		if w.holders.Add(1) > 1 {
 			w.t.Error("the lock has two holders")
 		}
-		time.Sleep(time.Millisecond)
+		select {
+		case <-held.Done():
+		case <-time.After(time.Millisecond):
+		}
 		return nil
 	})
 	if !w.calmSince(began) {
