@@ -183,3 +183,23 @@ func TestTypesOfOneNameAndDifferentFieldsAreDifferentReaders(t *testing.T) {
 	require.Equal(t, id(reflect.TypeFor[tree](), 1), id(reflect.TypeFor[tree](), 2), "nodes of one version decline a task once")
 	require.NotEqual(t, id(reflect.TypeFor[[]sealedPayload](), 1), id(reflect.TypeFor[[]sealedPayload](), 2))
 }
+
+func TestAThiefHandsBackABorrowedTaskThatItCannotDecode(t *testing.T) {
+	inWorkshop(t, func(s *workshop) {
+		s.world.finalize()
+		id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond})
+		old, err := Open[struct{ Name int }](s.nodes[1], "chores", s.cfg)
+		require.NoError(s, err)
+		s.world.work.Go(func() {
+			_ = old.Handle(context.Background(), func(context.Context, *Task[struct{ Name int }]) error { return nil }, Workers{N: 1})
+		})
+		pass(10 * time.Millisecond)
+		s.nodes[1].peer.probe(s.nodes[0].peer)
+		pass(40 * time.Millisecond)
+		require.Positive(s, s.world.commands(machine.OpLend))
+		info := infoOf(s.T, s.queue, id)
+		require.Contains(s, info.Err, "cannot be decoded on node n1")
+		require.NotEqual(s, "scheduled", info.State, "it is withheld from the thief, and not delayed")
+		requireDoneAtFirstAttempt(s.T, s.queue, time.Second, id)
+	})
+}
