@@ -48,7 +48,7 @@ func (b *Bounds) named(m *Machine) []NamedBound {
 		{Name: "queue_pending_bytes", Max: &b.Pending, Used: p.pending, refusals: []string{"bytes of unfinished tasks of the queue"}},
 		{Name: "pending_bytes", Max: &b.Ledger, Used: m.tasks.pending, refusals: []string{"bytes of unfinished tasks of all queues"}},
 		{Name: "unique_keys", Max: &b.Uniques, Used: m.tasks.uniques, refusals: []string{"unique keys of all queues"}},
-		{Name: "workers", Max: &b.Workers, Used: m.tasks.workers, refusals: []string{"sessions that work at queues"}},
+		{Name: "workers", Max: &b.Workers, Used: m.tasks.workers, refusals: []string{"sessions that work at queues", "sessions that configure queues"}},
 		{Name: "schedules", Max: &b.Crons, Used: m.tasks.crons, refusals: []string{"schedules of all queues"}},
 		{Name: "backup_bytes", Max: &b.Backup, Used: m.arrival.size, refusals: []string{"bytes of a backup"}},
 		{Name: "history_changes", Max: &b.Events, Used: uint64(len(m.history.kept()))},
