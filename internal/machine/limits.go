@@ -60,7 +60,7 @@ func (m *Take) fields(k *coder) {
 type Taken struct {
 	Leased uint64 // beyond N
 	Left   uint64 // in the bucket
-	Stored Limit  // the limit that applied, if it is not that of the Take; from version 2 on
+	Stored Limit  // the limit that applied, if it is not that of the Take; not with LimitRefuse
 }
 
 func (m *Taken) fields(k *coder) {
@@ -149,7 +149,7 @@ func (t *limits) take(a *apply, s *session, c *Take) Result {
 	if c.Policy == LimitAdopt {
 		t.adopt(a, l, c.Limit)
 	}
-	if c.Limit == l.now && a.m.version >= version.Second {
+	if c.Limit == l.now {
 		l.usedAt = a.clock
 	}
 	switch {
@@ -180,11 +180,11 @@ func (t *limits) serve(a *apply, b *bucket, s SessionID, c *Take) Result {
 	leases := c.Lease != 0 && t.giveBack(b, s, a.seq, c.Unused)
 	free := b.free()
 	r := Taken{Left: free}
-	if c.Limit != b.of.now {
+	if c.Policy != LimitRefuse && c.Limit != b.of.now { // never at version 1, whose answers lack the field
 		r.Stored = b.of.now
 	}
 	if c.N > free {
-		return Result{Code: Limited, N: b.wait(c.N), Body: a.encode(&r, 16)}
+		return Result{Code: Limited, N: b.wait(c.N), Body: Encode(&r)}
 	}
 	b.owed += c.N * b.of.now.Span
 	r.Left -= c.N
@@ -197,7 +197,7 @@ func (t *limits) serve(a *apply, b *bucket, s SessionID, c *Take) Result {
 		b.owed += n * b.of.now.Span
 		r.Leased, r.Left = n, r.Left-n
 	}
-	return Result{Body: a.encode(&r, 16)}
+	return Result{Body: Encode(&r)}
 }
 
 // giveBack ends the lease that a session has of a bucket. It is false for a command that was
@@ -242,9 +242,7 @@ func (t *limits) set(a *apply, c *SetLimit) Result {
 // change gives a limiter another limit.
 func (t *limits) change(a *apply, l *limiter, to Limit) {
 	was := l.now
-	if a.m.version >= version.Second {
-		l.usedAt = a.clock
-	}
+	l.usedAt = a.clock
 	// In any order: none of them sees another, and their places in the heap follow from what
 	// they are.
 	for _, b := range l.buckets {

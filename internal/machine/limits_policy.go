@@ -23,3 +23,11 @@ func (t *limits) adopt(a *apply, l *limiter, to Limit) {
 		t.change(a, l, to)
 	}
 }
+
+// startLimiterUse is the migration that gives usedAt one value on all replicas: snapshots of
+// version 1 do not have it.
+func startLimiterUse(m *Machine, clock uint64, _ int64) {
+	for _, l := range m.limits.byName {
+		l.usedAt = clock
+	}
+}

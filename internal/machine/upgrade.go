@@ -38,6 +38,7 @@ func (m *Machine) migrate(to uint8, clock uint64, wall int64) {
 var migrations = [version.Newest + 1][]func(m *Machine, clock uint64, wall int64){
 	version.Second: {
 		summariseHistory,
+		startLimiterUse,
 		startRealTime,
 		separateDeadLetters,
 	},
