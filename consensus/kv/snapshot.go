@@ -3,8 +3,9 @@ package kv
 import (
 	"fmt"
 	"iter"
-
-	"github.com/google/btree"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
 )
@@ -19,7 +20,7 @@ type Snapshot[T any] struct {
 	// 5 s, or had ended.
 	Stale bool
 
-	items    *btree.BTreeG[*item[T]]
+	items    []*item[T]    // sorted by key
 	replaced chan struct{} // closed when the view has a newer snapshot
 }
 
@@ -31,17 +32,34 @@ type item[T any] struct {
 	err   error // of decoding
 }
 
-func newItems[T any]() *btree.BTreeG[*item[T]] {
-	return btree.NewG(16, func(a, b *item[T]) bool { return a.key < b.key })
+func searchItems[T any](items []*item[T], key string) (int, bool) {
+	return slices.BinarySearchFunc(items, key, func(it *item[T], key string) int { return strings.Compare(it.key, key) })
+}
+
+// mergeItems returns a copy of items with the changes applied. A nil change deletes its key.
+func mergeItems[T any](items []*item[T], changes map[string]*item[T]) []*item[T] {
+	if len(changes) == 0 {
+		return items
+	}
+	merged := make([]*item[T], 0, len(items)+len(changes))
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		i, found := searchItems(items, key)
+		if merged, items = append(merged, items[:i]...), items[i:]; found {
+			items = items[1:]
+		}
+		if it := changes[key]; it != nil {
+			merged = append(merged, it)
+		}
+	}
+	return append(merged, items...)
 }
 
 // Get returns a value and its revision. The error is [ErrNotFound] if the key does not exist, or
 // says why its value is not a T.
 func (s Snapshot[T]) Get(key string) (v T, rev Rev, err error) {
-	if s.items != nil {
-		if it, ok := s.items.Get(&item[T]{key: key}); ok {
-			return it.value, it.rev, it.err
-		}
+	if i, found := searchItems(s.items, key); found {
+		it := s.items[i]
+		return it.value, it.rev, it.err
 	}
 	return v, 0, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
 }
@@ -49,18 +67,20 @@ func (s Snapshot[T]) Get(key string) (v T, rev Rev, err error) {
 // All yields the keys and values, sorted by key. It skips values that are not a T: see [Snapshot.Err].
 func (s Snapshot[T]) All() iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
-		s.ascend(func(it *item[T]) bool { return it.err != nil || yield(it.key, it.value) })
+		for _, it := range s.items {
+			if it.err == nil && !yield(it.key, it.value) {
+				return
+			}
+		}
 	}
 }
 
 // Err returns the error of the first key whose value is not a T, or nil.
-func (s Snapshot[T]) Err() (err error) {
-	s.ascend(func(it *item[T]) bool { err = it.err; return err == nil })
-	return err
-}
-
-func (s Snapshot[T]) ascend(visit func(*item[T]) bool) {
-	if s.items != nil {
-		s.items.Ascend(visit)
+func (s Snapshot[T]) Err() error {
+	for _, it := range s.items {
+		if it.err != nil {
+			return it.err
+		}
 	}
+	return nil
 }

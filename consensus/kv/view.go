@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/btree"
-
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 )
@@ -21,6 +19,7 @@ const staleAfter = 5 * time.Second
 // View is a copy of the keys under a prefix that a watch keeps current, through leader changes,
 // outages and restores. Reading it takes no lock and no network call, and works without a quorum.
 // It follows the cluster with a short delay, so a read right after a write may not show that write.
+// Each transaction copies one pointer for each key, so a view suits data that is mostly read.
 // Its methods may be called from any goroutine.
 type View[T any] struct {
 	current atomic.Pointer[Snapshot[T]]
@@ -47,7 +46,7 @@ func (m Map[T]) View(ctx context.Context, prefix string) (*View[T], error) {
 func openView[T any](ctx context.Context, k *KV, prefix string, decode func(Entry) (T, error)) (*View[T], error) {
 	life, stop := context.WithCancelCause(context.Background())
 	v := &View[T]{stop: stop, loaded: make(chan struct{}), done: make(chan struct{})}
-	v.current.Store(&Snapshot[T]{replaced: make(chan struct{})})
+	v.current.Store(&Snapshot[T]{Stale: true, replaced: make(chan struct{})})
 	go v.follow(k.Watch(life, prefix, Resync()), decode)
 	select {
 	case <-v.loaded:
@@ -64,13 +63,12 @@ func openView[T any](ctx context.Context, k *KV, prefix string, decode func(Entr
 	}
 }
 
-// follow applies the changes of a watch to a private tree, and publishes a copy-on-write clone of
-// it after each transaction.
+// follow collects the changes of a watch, and publishes them after each transaction.
 func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T, error)) {
 	defer close(v.done)
 	silence := time.AfterFunc(staleAfter, v.expire)
 	defer silence.Stop()
-	items, dirty, loaded := newItems[T](), true, false
+	pending, loaded := map[string]*item[T]{}, false
 	for c, err := range changes {
 		if err != nil {
 			v.end(err)
@@ -84,38 +82,36 @@ func (v *View[T]) follow(changes iter.Seq2[Change, error], decode func(Entry) (T
 			} else {
 				it.value = value
 			}
-			items.ReplaceOrInsert(it)
+			pending[it.key] = it
 		case Delete:
-			items.Delete(&item[T]{key: c.Entry.Key})
+			pending[c.Entry.Key] = nil
 		}
-		switch {
-		case c.Kind == Synced:
-			v.publish(items, dirty, c)
+		if c.Kind != Synced && (!c.Last || c.Resynced) {
+			continue
+		}
+		v.publish(pending, c)
+		pending = map[string]*item[T]{}
+		if c.Kind == Synced {
 			silence.Reset(staleAfter)
-			if dirty = false; !loaded {
-				loaded = true
-				close(v.loaded)
-			}
-		case c.Last && !c.Resynced:
-			v.publish(items, true, c)
-			dirty = false
-		default:
-			dirty = true
+		}
+		if !loaded {
+			loaded = true
+			close(v.loaded)
 		}
 	}
 }
 
-// publish makes items the current snapshot, unless neither they nor the staleness have changed.
-func (v *View[T]) publish(items *btree.BTreeG[*item[T]], dirty bool, c Change) {
+// publish makes a new snapshot if there are changes, or if c confirms a stale view.
+func (v *View[T]) publish(changes map[string]*item[T], c Change) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	was := v.current.Load().Stale
-	stale := was
+	was := v.current.Load()
+	stale := was.Stale
 	if c.Kind == Synced {
 		v.synced, stale = time.Now(), false
 	}
-	if dirty || stale != was {
-		v.replace(Snapshot[T]{Rev: c.Rev, Stale: stale, items: items.Clone()})
+	if len(changes) > 0 || stale != was.Stale {
+		v.replace(Snapshot[T]{Rev: c.Rev, Stale: stale, items: mergeItems(was.items, changes)})
 	}
 }
 
