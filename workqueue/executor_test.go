@@ -63,6 +63,7 @@ func alone(t *testing.T, k keeper) (x *executor, hire func(workers int, run func
 	t.Cleanup(func() { runtime.GOMAXPROCS(was) })
 	e := &Engine{draining: make(chan struct{})}
 	e.ctx, e.stop = context.WithCancelCause(t.Context())
+	e.interrupted = context.Background()
 	x = newExecutor("alone", Config{})
 	x.keeper = k
 	return x, func(workers int, run func(context.Context, *job)) func() {
