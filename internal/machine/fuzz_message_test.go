@@ -27,6 +27,7 @@ var travelling = []Message{
 	&Seat{}, &SeatRecord{}, &Bounds{}, &Restore{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
 	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{}, &Lend{}, &SetVersion{},
 	&Reserve{}, &Delete{}, &BoundUsage{}, &CronRecord{}, &WallClock{},
+	&CronDefinition{}, &CronRunner{}, &CronRequest{}, &TaskWait{}, &TaskDetails{}, &TaskFailure{}, &TaskProgress{}, &RunNow{}, &Declaration{}, &SettingsChange{},
 }
 
 func TestEveryMessageIsFuzzed(t *testing.T) {

@@ -38,6 +38,7 @@ func TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped(t *testing
 	for op := range Op(255) {
 		if op.Known() { // an op that is listed as known has a place that carries it out
 			c := New()
+			c.migrate(uint8(op.Since()), 0, 0)
 			out, err := c.Apply(1, 1, AppendEntry(nil, Stamp{Clock: 1}, [][]byte{Encode(&Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 9, Node: "n"})})}))
 			require.NoError(t, err)
 			s := SessionID(out.Answers[0].Result.N)
