@@ -2,6 +2,7 @@ package hold
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -36,7 +37,7 @@ func (h *Hold) Stop() {
 // be verified, nested and written under.
 func (h *Hold) Gone() error {
 	err := h.Err()
-	if err != ErrLeaving {
+	if !errors.Is(err, ErrLeaving) {
 		return err
 	}
 	lost := h.sess.Err()
