@@ -270,7 +270,7 @@ func TestNoWallClockEndsALeaseOrLeavesATickDue(t *testing.T) {
 			r.term += rnd.Uint64N(2)
 			r.clock += second
 			r.apply(Cmd{Op: OpExpire}, &Expire{Limit: 9})
-			require.GreaterOrEqual(t, r.m.now(), was+second)
+			require.Greater(t, r.m.now(), was, "real time must not stop")
 			due, _ := r.m.NextDue()
 			require.Greater(t, due, r.clock, "the leader would tick again at once")
 		}

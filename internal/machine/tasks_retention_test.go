@@ -18,6 +18,14 @@ func (r *timedRig) redrive(queue string, ids ...TaskID) (a SweepAnswer) {
 	return a
 }
 
+// poolsFor returns limits under which each pool holds n tasks that ran once without a payload.
+func poolsFor(t *testing.T, n uint64) Bounds {
+	r := newTimedRig(t, version.Second)
+	r.ran("q", TaskSpec{}, EndDone)
+	r.ran("q", TaskSpec{}, EndDead)
+	return Bounds{AllKept: n * r.m.tasks.pools[resultPool].weight, AllDead: n * r.m.tasks.pools[letterPool].weight}
+}
+
 func TestDeadLettersHaveTheirOwnRetention(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct{ retention, dead, want time.Duration }{{0, 0, 14 * day}, {30 * day, 0, 30 * day}, {30 * day, day, day}} {
@@ -35,7 +43,7 @@ func TestDeadLettersHaveTheirOwnRetention(t *testing.T) {
 }
 
 func TestOnlyDeadLettersDisplaceDeadLetters(t *testing.T) {
-	for _, b := range []Bounds{{Finished: 2, Dead: 2}, {AllKept: 2 * taskRoom, AllDead: 2 * taskRoom}} {
+	for _, b := range []Bounds{{Finished: 2, Dead: 2}, poolsFor(t, 2)} {
 		r := newTimedRig(t, version.Second)
 		r.do(OpBounds, &b)
 		first := r.ran("q", TaskSpec{}, EndDead)
@@ -55,7 +63,7 @@ func TestOnlyDeadLettersDisplaceDeadLetters(t *testing.T) {
 func TestBusyQueuesLoseTheirFinishedTasksBeforeAQuietOne(t *testing.T) {
 	for _, how := range []TaskEnd{EndDone, EndDead} {
 		r := newTimedRig(t, version.Second)
-		r.do(OpBounds, &Bounds{AllKept: 10 * taskRoom, AllDead: 10 * taskRoom})
+		r.do(OpBounds, new(poolsFor(t, 10)))
 		for _, queue := range []string{"quiet", "quiet"} {
 			r.ran(queue, TaskSpec{}, how)
 		}
