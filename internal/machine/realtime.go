@@ -55,17 +55,6 @@ func (r *realClock) clockAt(t uint64) (clock uint64, some bool) {
 	return clock, clock >= r.clock
 }
 
-// wallAt converts a real time to Unix ns. It returns 0 at cluster version 1.
-func (r *realClock) wallAt(t uint64) int64 {
-	switch {
-	case r.term == 0:
-		return 0
-	case t < r.now:
-		return r.wall - int64(min(r.now-t, math.MaxInt64))
-	}
-	return wallPlus(r.wall, t-r.now)
-}
-
 // lead returns by how much a wall clock reading is ahead of real time at a cluster time.
 func (r *realClock) lead(clock uint64, wall int64) int64 {
 	return wallMinus(wall, wallPlus(r.wall, clock-min(clock, r.clock)))
@@ -95,7 +84,7 @@ func wallMinus(a, b int64) int64 {
 // stored times need no conversion. It starts at the given wall time also for a backup of version 1:
 // under the rules that wrote it no time passes while it is stored, so it is restored whole.
 func startRealTime(m *Machine, clock uint64, wall int64) {
-	m.real = realClock{clock: clock, now: m.real.at(clock), wall: wall, term: max(m.term, 1)}
+	m.real = realClock{clock: clock, now: m.real.at(clock), wall: wall, term: m.term}
 	m.wall = wall
 }
 
@@ -113,7 +102,7 @@ func (m *Machine) followWall(s *Stamp, term uint64) (jump int64) {
 		jump = step
 		r.jumps++
 	}
-	r.term = max(term, 1)
+	r.term = term
 
 	lead := r.lead(s.Clock, s.Wall)
 	switch lag := uint64(-lead); {
