@@ -228,9 +228,10 @@ func TestReserveRefusesWhatCannotWork(t *testing.T) {
 		require.NoError(t, err)
 		_, err = q.Reserve(t.Context(), time.Hour)
 		require.ErrorIs(t, err, wire.ErrMalformed)
-		res, err := q.Wait(t.Context(), id)
-		require.NoError(t, err)
-		require.Equal(t, "dead", res.State)
+		info := infoOf(t, q, id)
+		require.Equal(t, "scheduled", info.State)
+		require.Zero(t, info.Attempts)
+		require.Contains(t, info.Err, "cannot be decoded")
 	})
 }
 
