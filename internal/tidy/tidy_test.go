@@ -292,6 +292,8 @@ var realTime = map[string]string{
 	"node/process_test.go": "processes of their own are killed and stopped for real",
 	"node/kill_test.go":    "the same",
 	"node/history_test.go": "the same",
+
+	"node/schedule_bench_test.go": "a benchmark of real nodes waits for their ticks; it has no test",
 }
 
 // usesFakeTime reports whether a file uses synctest, directly or through a helper named inBubble.
