@@ -23,6 +23,7 @@ const patience = 5 * time.Second
 //   - 500 if the limiter is invalid, or has the policy [Refuse] and another limit than the cluster keeps,
 //   - 503 if it could not be decided, for want of a quorum for 5 s, say.
 func Handler(l *Limiter, key func(*http.Request) string, next http.Handler) http.Handler {
+	l = l.serving()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l == nil || l.check() != nil || key == nil || next == nil {
 			http.Error(w, "limit.Handler was made without a limiter that can be, a function for keys or a handler", http.StatusInternalServerError)

@@ -53,7 +53,7 @@ type Limit struct {
 	Mode  Mode          // how this Limiter decides: others of its name may do it otherwise; default Leased
 
 	// OnMismatch says what happens if the cluster stores another Rate, Per or Burst for the name.
-	// The default is UseStored.
+	// By default Handler serves under the stored limit, and direct calls return a *MismatchError.
 	OnMismatch Policy
 }
 
@@ -85,12 +85,12 @@ type Result struct {
 // None was taken.
 var ErrLimited = errors.New("the limit is reached")
 
-// MismatchError says that a limiter is in use with another limit. Only the policy [Refuse] returns it.
+// MismatchError says that a limiter is in use with another limit; see [Policy].
 type MismatchError struct{ Want, Have Limit }
 
 // Error says both, and what to do.
 func (e *MismatchError) Error() string {
-	return fmt.Sprintf("its limit is %v, not %v: to change it, call Limiter.Set or use OnMismatch: limit.Adopt", e.Have, e.Want)
+	return fmt.Sprintf("its limit is %v, not %v: to change it, call Limiter.Set or use OnMismatch: limit.Adopt; to keep it, use limit.UseStored", e.Have, e.Want)
 }
 
 // String returns it as "100 every 1s, burst 10".

@@ -210,13 +210,13 @@ func TestTheFirstUseDecidesAndSetChanges(t *testing.T) {
 		c := nodetest.New(t, 3)
 		first := c.Node(0).Limiter("api", limit.Limit{Rate: 60, Per: time.Minute, Burst: 10})
 		same := c.Node(1).Limiter("api", limit.Limit{Rate: 1, Burst: 10})
-		other := c.Node(2).Limiter("api", limit.Limit{Rate: 5, Per: time.Second, Burst: 8, OnMismatch: limit.Refuse})
+		other := c.Node(2).Limiter("api", limit.Limit{Rate: 5, Per: time.Second, Burst: 8})
 		require.True(t, allow(t, first, "k", 1).OK)
 		require.True(t, allow(t, same, "k", 1).OK, "60 a minute are 1 a second")
 		_, err := other.Allow(t.Context(), "k", 1)
 		m, ok := errors.AsType[*limit.MismatchError](err)
 		require.True(t, ok, "%v", err)
-		require.Equal(t, limit.Limit{Rate: 1, Per: time.Second, Burst: 10, OnMismatch: limit.Refuse}, m.Have)
+		require.Equal(t, limit.Limit{Rate: 1, Per: time.Second, Burst: 10}, m.Have)
 		require.ErrorContains(t, err, `key "k": its limit is 1 every 1s, burst 10, not 5 every 1s, burst 8: to change it, call Limiter.Set`)
 
 		require.NoError(t, first.Set(t.Context(), limit.Limit{Rate: 5, Burst: 8}))
@@ -389,7 +389,7 @@ func TestFormerLimitsAreNoMismatch(t *testing.T) {
 		for i, l := range all {
 			require.Equal(t, 50, greedy(t, l, fmt.Sprint("bob", i)), "all go by the present one")
 		}
-		_, err := n.Limiter("api", limit.Limit{Rate: 7, OnMismatch: limit.Refuse}).Allow(t.Context(), "ann", 1)
+		_, err := n.Limiter("api", limit.Limit{Rate: 7}).Allow(t.Context(), "ann", 1)
 		require.ErrorAs(t, err, new(*limit.MismatchError))
 	})
 }

@@ -24,8 +24,8 @@ type Limiter struct {
 
 // New returns the limiter of that name: UTF-8 without control characters, 1 to 256 bytes.
 // leases are those of its node. The first use in the cluster decides what its limit is. After
-// that, l.OnMismatch says what a Limiter with another limit does: by default it decides under the
-// stored one. Nothing is sent until it is used.
+// that, l.OnMismatch says what a Limiter with another limit does.
+// Nothing is sent until it is used.
 func New(k *session.Keeper, leases *Leases, name string, l Limit) *Limiter {
 	m := &Limiter{keeper: k, leases: leases, name: name, limit: l.withDefaults()}
 	if m.terms, m.wrong = m.limit.terms(); m.wrong == nil {
@@ -53,7 +53,7 @@ func OnceKey(id string) Option { return func(r *request) { r.once, r.named = id,
 
 // Allow takes n tokens of a key if there are so many, and none otherwise: it never waits for
 // tokens. A key is UTF-8 without control characters, up to 256 bytes; "" is one, too. Errors:
-// [*MismatchError] with [Refuse], [consensus.ErrInvalid] for an n that is not 1 to Burst, and those of the
+// [*MismatchError] (see [Policy]), [consensus.ErrInvalid] for an n that is not 1 to Burst, and those of the
 // package comment. Allow decides nothing then: the Result is not OK.
 func (l *Limiter) Allow(ctx context.Context, key string, n int, opts ...Option) (Result, error) {
 	wrong := l.check()
@@ -160,7 +160,7 @@ func (l *Limiter) send(ctx context.Context, c *machine.Take, once string) (decis
 		if err != nil {
 			return decision{}, l.failed("take of", c.Key, err)
 		}
-		if res.Code != machine.Mismatch || l.limit.OnMismatch == Refuse {
+		if res.Code != machine.Mismatch || sent.Policy == machine.LimitRefuse {
 			return l.judge(c, res)
 		}
 		if err := l.reconcile(ctx, &sent, res); err != nil {

@@ -14,8 +14,12 @@ import (
 type Policy uint8
 
 const (
+	// DefaultPolicy is UseStored in [Handler], so that a deploy keeps serving. It is Refuse in direct
+	// calls, whose callers can handle the error.
+	DefaultPolicy Policy = iota
+
 	// UseStored decides under the stored limit, and logs once how to change it.
-	UseStored Policy = iota
+	UseStored
 
 	// Adopt makes this limit the stored one, on all nodes. A limit that is new to the name is adopted
 	// by the first call. One of its last 16 limits is adopted only after no Limiter made with the stored
@@ -29,7 +33,17 @@ const (
 )
 
 func (p Policy) command() machine.LimitPolicy {
-	return [...]machine.LimitPolicy{UseStored: machine.LimitUseStored, Adopt: machine.LimitAdopt, Refuse: machine.LimitRefuse}[p]
+	return [...]machine.LimitPolicy{DefaultPolicy: machine.LimitRefuse, UseStored: machine.LimitUseStored, Adopt: machine.LimitAdopt, Refuse: machine.LimitRefuse}[p]
+}
+
+// serving returns l as Handler uses it.
+func (l *Limiter) serving() *Limiter {
+	if l == nil || l.limit.OnMismatch != DefaultPolicy {
+		return l
+	}
+	other := *l
+	other.limit.OnMismatch = UseStored
+	return &other
 }
 
 // reconcile applies the policy to a Mismatch of a cluster at version 1, which ignores the policy of a

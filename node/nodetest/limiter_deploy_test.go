@@ -61,7 +61,7 @@ func TestADeployWithANewRateKeepsServing(t *testing.T) {
 					}
 				}
 				require.Equal(t, 3, served(limiter(0, 3, limit.Adopt)))
-				require.Equal(t, 3, served(limiter(1, 8, limit.UseStored)))
+				require.Equal(t, 3, served(limiter(1, 8, limit.DefaultPolicy)))
 				require.Equal(t, 3, served(limiter(1, 8, limit.UseStored)))
 				require.Equal(t, 1, log.count("OnMismatch: limit.Adopt"))
 
