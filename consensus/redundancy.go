@@ -105,6 +105,7 @@ func (e *Engine) askShortfall(ctx context.Context, fresh, wasStandby bool) voter
 	}
 	b, err := e.askLeaderAboutSeat(ctx, methodShortfall, req, e.answerShortfall)
 	if err == nil && len(b) > 0 {
+		e.refreshSeats(ctx, id)
 		return voters.Shortfall{Why: display.Text(string(b[1:])), Certain: b[0]&shortfallCertain != 0, WasStandby: b[0]&arrivalWasStandby != 0}
 	}
 	if l := e.client.remoteLink(); remoteCode(err) != transport.NotFound && (l == nil || !l.relayed) {
@@ -122,6 +123,18 @@ func (e *Engine) askShortfall(ctx context.Context, fresh, wasStandby bool) voter
 		view.Seats = append(view.Seats, voters.Seat{ID: s.ID, Name: s.Name, Durable: s.Durable, Voter: true, Active: true})
 	}
 	return view.Shortfall(voters.Arrival{Node: voters.Node{ID: id, Name: e.cfg.Name, Durable: e.cfg.Dir != "", NonVoter: e.cfg.NonVoter, Alive: true}})
+}
+
+// refreshSeats asks the leader for the voters and standbys if this node has no replica. Otherwise
+// Status could show those of the bootstrap for some seconds after Ready.
+func (e *Engine) refreshSeats(ctx context.Context, id uint64) {
+	if e.member() != nil {
+		return
+	}
+	b, err := e.askLeaderAboutSeat(ctx, methodSeated, e.seatRequest(id), e.answerSeated)
+	if _, seats, bad := readSeated(b); err == nil && bad == nil && len(seats.all) > 0 {
+		e.told.Store(seats)
+	}
 }
 
 func bit(set bool, flag byte) byte {

@@ -123,3 +123,21 @@ func TestAnotherNodesFailureMakesNobodyUnready(t *testing.T) {
 		}
 	})
 }
+
+func TestAReadyNodeKnowsTheCurrentVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 5)
+		time.Sleep(10 * time.Second)
+		for _, name := range roles(t, c).Voters {
+			i := c.Index(name)
+			require.NoError(t, c.Node(i).Leave(t.Context()))
+			c.Wipe(i)
+			c.Restart(i)
+			s, err := c.Node(i).Status(t.Context())
+			require.NoError(t, err)
+			require.Empty(t, s.Superseded)
+			require.ElementsMatch(t, roles(t, c).Voters, s.Voters)
+			require.Equal(t, 1, s.Tolerates)
+		}
+	})
+}
