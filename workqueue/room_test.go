@@ -20,7 +20,7 @@ func TestAnIdleQueueForgetsItsResults(t *testing.T) {
 		pass(3 * time.Minute)
 		s, err := qs[0].Stats(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, Stats{Succeeded: 100}, s)
+		require.Equal(t, Stats{Succeeded: 100, Settings: Settings{MaxReady: 1_000_000, Retention: time.Minute, DeadRetention: 14 * 24 * time.Hour}}, s)
 	})
 }
 
