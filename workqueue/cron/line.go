@@ -107,14 +107,34 @@ func fiveFields(words []string) ([]string, error) {
 	switch n := len(words); {
 	case n == len(fields):
 		return words, nil
+	case n > 1 && isKey(words[0], words[1]):
+		return nil, fmt.Errorf("it begins with %s, as in a configuration file: give only the schedule", display.Quote(words[0]))
 	case n < len(fields):
 		return nil, fmt.Errorf("it has %d fields, not 5", n)
+	case hasSplitField(words[:len(fields)+1]):
+		return nil, errors.New("a field contains a space: write lists, ranges and steps without spaces, as in 0,30")
 	case !looksLikeField(words[len(fields)]):
 		return nil, trailing(words[len(fields):])
 	case n <= len(fields)+2:
 		return nil, fmt.Errorf("it has %d fields, not 5: seconds and years are not supported; remove that field, or use a line such as @every 30s", n)
 	}
 	return nil, fmt.Errorf("it has %d fields, not 5: give one schedule, without seconds or a command", len(words))
+}
+
+// isKey reports whether a word is a key or a list marker of YAML, JSON, TOML or an env file.
+func isKey(word, next string) bool {
+	first, _ := utf8.DecodeRuneInString(strings.TrimLeft(word, `"'`))
+	return word == "-" || unicode.IsLetter(first) && (strings.ContainsAny(word, ":=") || next[0] == '=')
+}
+
+// hasSplitField reports whether white space stands next to a comma, hyphen or slash inside a field.
+func hasSplitField(words []string) bool {
+	for i, next := range words[1:] {
+		if strings.ContainsAny(words[i][len(words[i])-1:], ",-/") || strings.ContainsAny(next[:1], ",-/") && (len(next) == 1 || looksLikeField(next[1:])) {
+			return true
+		}
+	}
+	return false
 }
 
 func expand(descriptor string, rest []string) ([]string, error) {
