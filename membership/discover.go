@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -187,6 +188,9 @@ func sourceOf(join string) (Discoverer, error) {
 	if !some {
 		return hostOf(join)
 	}
+	if strings.Contains(scheme, "=") {
+		return nil, errNamedSeed
+	}
 	switch scheme {
 	case "dns":
 		return hostOf(strings.Trim(rest, "/")) // gRPC writes dns:///name:port
@@ -217,11 +221,18 @@ type host struct {
 	port uint16
 }
 
+// errNamedSeed is about a seed in the form of etcd's --initial-cluster.
+const errNamedSeed = noAddress(`a seed takes no "name=" prefix: use host:port`)
+
 // hostOf looks at the form only. A name that nobody can resolve yet is no mistake: in many clusters
 // it comes to be with the first node.
 func hostOf(s string) (Discoverer, error) {
 	name, port, err := address.HostPort(s)
 	switch {
+	case err != nil && (filepath.IsAbs(s) || strings.HasPrefix(s, "./") || strings.HasPrefix(s, "../") || strings.HasPrefix(s, "~/")):
+		return nil, errors.New("it is a path: name a seed file as file:///absolute/path")
+	case err != nil && strings.Contains(s, "="):
+		return nil, errNamedSeed
 	case err != nil:
 		return nil, err
 	case name == "":
@@ -251,6 +262,9 @@ func (h host) find(ctx context.Context, own netip.AddrPort) (out []netip.AddrPor
 func (h host) lookup(ctx context.Context, resolver *net.Resolver) ([]netip.Addr, error) {
 	if ip, err := netip.ParseAddr(h.name); err == nil {
 		return []netip.Addr{ip}, nil
+	}
+	if strings.Contains(h.name, "=") {
+		return nil, errNamedSeed
 	}
 	if strings.ContainsFunc(h.name, func(r rune) bool {
 		return !unicode.In(r, unicode.L, unicode.N, unicode.M) && !strings.ContainsRune("._-", r)

@@ -24,8 +24,9 @@ type foreigners struct {
 
 	mu      sync.Mutex                   // guards all below
 	at      map[netip.AddrPort]time.Time // when it was met last
-	reasons map[netip.AddrPort]string    // what was logged about it; "" if the reason is unknown
+	reasons map[netip.AddrPort]string    // why it refuses; "" if the reason is unknown
 	unasked map[netip.AddrPort]bool      // it has refused a dial since it was last asked why
+	logged  map[netip.AddrPort]string    // the reason last logged; kept until a dial succeeds
 }
 
 // note records whether a dial of addr was refused. The next round of the seeker logs it.
@@ -37,6 +38,13 @@ func (f *foreigners) note(addr netip.AddrPort, foreign bool) {
 	} else if f.remember(addr) {
 		f.unasked[addr] = true
 	}
+}
+
+// admitted records a successful dial, so that a later refusal is logged again.
+func (f *foreigners) admitted(addr netip.AddrPort) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.logged, addr)
 }
 
 // noteBeacon records a beacon that does not open. Its sender cannot be asked why: the port that it
@@ -82,6 +90,14 @@ func (f *foreigners) report(addr netip.AddrPort, reason string) {
 		return
 	}
 	f.reasons[addr] = reason
+	// A dial that times out between two refusals is no reason to log the second.
+	if before, logged := f.logged[addr]; logged && (reason == "" || reason == before) {
+		return
+	}
+	if f.logged == nil || len(f.logged) > maxForeign {
+		f.logged = map[netip.AddrPort]string{}
+	}
+	f.logged[addr] = reason
 	reason = cmp.Or(reason, "has another secret or cluster name than this one")
 	f.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf("the node at %v %s: neither lets the other in", addr, reason)})
 }

@@ -32,6 +32,7 @@ type line struct {
 	level slog.Level
 	text  string
 	attrs []slog.Attr
+	rare  bool // one a minute of its shape is enough
 }
 
 // The queue is the bound: a logger that blocks, on a full disk for one, costs lines and
@@ -86,7 +87,7 @@ func (l *logs) pass(ctx context.Context, in line, seen map[string]int) {
 	seen[key]++
 	switch n := seen[key]; {
 	// Counted, not sampled: the first ten say all that a reader can use.
-	case n > logRepeat:
+	case n > logRepeat, n > 1 && in.rare:
 		return
 	case n == logRepeat:
 		in.text += " (further lines like this are held back for a minute)"
@@ -116,11 +117,19 @@ func parseLine(s string) line {
 	switch {
 	case strings.HasPrefix(l.text, "Binding to public address"):
 		l.text = "" // it warns that memberlist does not encrypt; the transport does
+	case strings.HasPrefix(l.text, fallbackOnly):
+		// memberlist's "TCP" is a QUIC stream on the same UDP socket.
+		peer, _, _ := strings.Cut(strings.TrimPrefix(l.text, fallbackOnly), " ")
+		l.text = "probes of " + peer + " fail although a connection to it works: check Advertise on both nodes, and that UDP passes in both directions"
+		l.rare = true
 	case slices.ContainsFunc(steps, func(s string) bool { return strings.HasPrefix(l.text, s) }):
 		l.level = min(l.level, slog.LevelDebug)
 	}
 	return l
 }
+
+// fallbackOnly begins the line about a node that answers on a stream but not to packets.
+const fallbackOnly = "Was able to connect to "
 
 // steps are lines about the steps by which a node is found dead, which would be said again
 // and again until then. That it is comes in a line of its own.

@@ -180,6 +180,7 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	if err != nil {
 		return nil, err
 	}
+	p.foreign.admitted(addr)
 	if met := peerOf(c); to.Name == "" && !p.expects(addr, met) {
 		return nil, errors.Join(fmt.Errorf("the address %v of a failed member belongs to %s, which is not a member", addr, met.Name), c.Close())
 	}

@@ -104,10 +104,12 @@ func (s *seeker) round(ctx context.Context, retry time.Duration) {
 	s.inherit(ctx)
 	s.list.port.foreign.explain(ctx, s.list.port.wire)
 	// Said only once the pauses have grown: a seed that starts a second later than we do is no
-	// news.
+	// news. A seed that refuses this node has answered.
+	refusing := s.list.Foreign()
+	refused := slices.ContainsFunc(targets, func(a netip.AddrPort) bool { return slices.Contains(refusing, a) })
 	if !s.list.alone() {
 		s.unanswered = nil
-	} else if alone && retry >= retryMost && len(targets) > 0 && (s.unanswered == nil || !slices.Equal(s.unanswered, found)) {
+	} else if alone && !refused && retry >= retryMost && len(targets) > 0 && (s.unanswered == nil || !slices.Equal(s.unanswered, found)) {
 		s.unanswered = append([]netip.AddrPort{}, found...)
 		s.list.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf("no seed answers, going on to ask: tried %v", targets)})
 	}
