@@ -70,6 +70,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
+	cfg.warnOfLiteralPaths()
 	env := seam.From(ctx)
 	if env.FS == nil {
 		env.FS = vfs.OS()
@@ -121,6 +122,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		conn.Close()
 		return err
 	}
+	cfg.warnOfUnheardAdvertise(conn.LocalAddr(), advertise)
 	n.wire, err = transport.New(transport.Config{
 		Conn: conn, Advertise: advertise, Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster,
 		Secrets: secrets, TLS: cfg.TLS, PeerName: cfg.PeerName, Logger: cfg.Logger,
