@@ -148,9 +148,13 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 		return
 	}
 	g := e.founder.genesis()
-	// After a typo in Dir on every node, this line is the only sign that the stored data is not in use.
-	if fresh && e.cfg.Dir != "" && len(g.Voters) > 1 && g.Has(e.founder.identity().RaftID) {
-		e.cfg.Logger.Info("consensus: the data directory held no cluster, so a new, empty one was bootstrapped", "node", e.cfg.Name, "dir", e.cfg.Dir)
+	// After a wrong or unset Dir on every node, this line is the only sign that the stored data is not in use.
+	if fresh && len(g.Voters) > 1 && g.Has(e.founder.identity().RaftID) {
+		if e.cfg.Dir == "" {
+			e.cfg.Logger.Info("consensus: Dir is not set, so a new, empty cluster was bootstrapped in memory", "node", e.cfg.Name)
+		} else {
+			e.cfg.Logger.Info("consensus: the data directory held no cluster, so a new, empty one was bootstrapped", "node", e.cfg.Name, "dir", e.cfg.Dir)
+		}
 	}
 	if err := e.enter(); err != nil { // here and not there, because the founder is to campaign
 		e.wg.Go(func() { e.awaitSpace(ctx) })

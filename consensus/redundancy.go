@@ -24,6 +24,9 @@ const (
 	// uncertainWait is how long Ready waits for redundancy that may never come. It outlasts failure
 	// detection, after which a voter that is down is certain.
 	uncertainWait = 30 * time.Second
+
+	// certainWarning is how long a certain shortfall lasts before it is logged.
+	certainWarning = 10 * time.Second
 )
 
 // Flags of methodShortfall.
@@ -67,7 +70,8 @@ func (e *Engine) awaitRedundancy(ctx context.Context) error {
 func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 	defer close(e.redundancy.restored)
 	var short voters.Shortfall
-	var uncertain time.Duration
+	var certain, uncertain time.Duration
+	var warned bool
 	for wait := e.cfg.Pace.Tick; ; wait = min(2*wait, e.cfg.Pace.election()) {
 		if err := e.current(ctx); err != nil {
 			if e.Err() != nil || errors.Is(err, ErrClosed) || pause(ctx, wait) != nil {
@@ -88,7 +92,14 @@ func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 		}
 		if short.Certain {
 			uncertain = 0
-		} else if uncertain += time.Since(asked); uncertain >= uncertainWait {
+			if certain += time.Since(asked); certain >= certainWarning && !warned {
+				warned = true
+				e.cfg.Logger.Warn("consensus: this node is not ready because redundancy is missing; do not stop another node", "node", e.cfg.Name, "why", short.Why)
+			}
+			continue
+		}
+		certain = 0
+		if uncertain += time.Since(asked); uncertain >= uncertainWait {
 			e.cfg.Logger.Warn("consensus: this node is ready although redundancy is missing; check Status.Tolerates before stopping another node", "why", short.Why)
 			return
 		}
