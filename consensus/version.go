@@ -1,11 +1,11 @@
 package consensus
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"sync/atomic"
 
@@ -182,7 +182,7 @@ func blockers(to int, members []Peer, seats []machine.Seat, holds bool) []Blocke
 }
 
 func sortedBlockers(all []Blocker) []Blocker {
-	slices.SortFunc(all, func(a, b Blocker) int { return cmp.Compare(a.Node, b.Node) })
+	sort.Slice(all, func(i, j int) bool { return all[i].Node < all[j].Node })
 	return all
 }
 

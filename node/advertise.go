@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/address"
@@ -136,7 +137,9 @@ func (a addrChoice) choose() (netip.Addr, error) {
 
 // preferred returns the distinct addresses of the preferred IP version, or else those of the other.
 func (a addrChoice) preferred(ips []netip.Addr) []netip.Addr {
-	ips = slices.Compact(slices.SortedFunc(slices.Values(ips), netip.Addr.Compare))
+	ips = slices.Clone(ips)
+	sort.Slice(ips, func(i, j int) bool { return ips[i].Less(ips[j]) })
+	ips = slices.Compact(ips)
 	other := func(ip netip.Addr) bool { return ip.Is6() != a.preferIPv6 }
 	if wanted := slices.DeleteFunc(slices.Clone(ips), other); len(wanted) > 0 {
 		return wanted

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 )
 
 // Reserve sets capacity aside for a key that does not exist yet. A later Txn that only puts that key,
@@ -70,9 +71,11 @@ func (r reservations) covering(c *Txn) (hold HoldRef, ok bool) {
 }
 
 func (r reservations) holds() []HoldRef {
-	return slices.SortedFunc(maps.Keys(r), func(a, b HoldRef) int {
-		return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Seq, b.Seq))
+	refs := slices.Collect(maps.Keys(r))
+	sort.Slice(refs, func(i, j int) bool {
+		return cmp.Or(cmp.Compare(refs[i].Session, refs[j].Session), cmp.Compare(refs[i].Seq, refs[j].Seq)) < 0
 	})
+	return refs
 }
 
 func (r *reservations) fields(k *coder) {

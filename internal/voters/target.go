@@ -1,8 +1,8 @@
 package voters
 
 import (
-	"cmp"
 	"slices"
+	"sort"
 )
 
 // Setting is the number of voters that one member is configured with.
@@ -15,7 +15,8 @@ type Setting struct {
 // largest value among the most recently started majority of the members. So the result does not
 // depend on who leads, one new node raises it, and one mistyped node cannot lower it.
 func Target(settings []Setting) (voters int) {
-	newest := slices.SortedFunc(slices.Values(settings), func(a, b Setting) int { return cmp.Compare(b.Boot, a.Boot) })
+	newest := slices.Clone(settings)
+	sort.Slice(newest, func(i, j int) bool { return newest[i].Boot > newest[j].Boot })
 	for _, s := range newest {
 		if s.Boot >= newest[len(newest)/2].Boot {
 			voters = max(voters, s.Voters)
