@@ -66,7 +66,7 @@ type Filter struct {
 	States   []string      // ready, scheduled, waiting, running, done, dead, discarded, cancelled; default every one for List, dead for Redrive and Purge
 	OrderKey string        // default any
 	Older    time.Duration // submitted so long ago at least, by the leader's clock
-	IDs      []TaskID      // at most 10 000; default any
+	IDs      []TaskID      // at most 10 000; default any. For Redrive and Purge, an empty slice that is not nil names no task
 	Limit    int           // the first so many of them; default all
 }
 
@@ -81,7 +81,7 @@ func (f *Filter) ledger(states ...string) (m machine.TaskFilter, err error) {
 		states = f.States
 	}
 	if m.States, ok = machine.TaskStates(states...); !ok {
-		return m, invalid("Filter.States", "are %.32q, not some of %q", states[:min(len(states), 16)], allStates)
+		return m, invalid("Filter.States", "are %.32q, not some of %q", states[:min(len(states), 16)], slices.Concat(allStates, []string{"succeeded", "failed"}))
 	}
 	if f.Older < 0 || f.Limit < 0 {
 		return m, invalid("Filter", "has a negative Older or Limit")
@@ -232,6 +232,9 @@ func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, purge bool)
 	filter, err := f.ledger("dead")
 	if err != nil {
 		return 0, q.failed(what, err)
+	}
+	if f.IDs != nil && len(f.IDs) == 0 { // an empty selection must not stand for every task
+		return 0, nil
 	}
 	s := &sweeping{durable: d, next: machine.Sweep{Queue: q.name, Purge: purge, Filter: filter}, limit: f.Limit}
 	if n, err = s.run(ctx); err != nil {

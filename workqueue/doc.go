@@ -77,7 +77,7 @@
 //
 // # Limits
 //
-// The cluster holds at most 10 000 durable queues, which live for ever, and as many schedules. A
+// The cluster holds at most 10 000 durable queues, until they are deleted, and as many schedules. A
 // queue has [Config].MaxReady tasks that are not started, and 1 GiB of payloads and checkpoints;
 // all queues together have 4 GiB of them (256 bytes are added for each task), 2 000 000 unique
 // keys that are taken, and 1 000 000 nodes at queues, a node counted at each. One more is
