@@ -68,7 +68,7 @@ type problem struct {
 
 // problemsOf lists the single errors in err.
 func problemsOf(where string, err error) (all []problem) {
-	switch e := err.(type) {
+	switch e := err.(type) { //nolint:errorlint // it walks the tree of errors itself
 	case nil:
 		return nil
 	case *seedError:
@@ -87,7 +87,7 @@ func problemsOf(where string, err error) (all []problem) {
 
 // definite reports whether err says only that there are no addresses.
 func definite(err error) bool {
-	switch e := err.(type) {
+	switch e := err.(type) { //nolint:errorlint // it walks the tree of errors itself
 	case noAddress:
 		return true
 	case *seedError:
