@@ -35,6 +35,7 @@ type coder struct {
 	reading bool    // else writing
 	err     error   // the first thing that was wrong
 	moved   *clocks // of a backup that is read; nil for all else
+	reuse   bool    // a list is read into the capacity that it has
 	version uint8   // the cluster version whose fields are coded; 0 codes every field of this build
 }
 
@@ -163,7 +164,11 @@ func list[T any, P interface {
 	fields(*coder)
 }](c *coder, v *[]T) {
 	n := c.count(len(*v))
+	var all []T
 	if c.reading {
+		if c.reuse {
+			all = (*v)[:0]
+		}
 		*v = nil
 	}
 	if n == 0 {
@@ -179,7 +184,9 @@ func list[T any, P interface {
 		return
 	}
 	// Not for all at once: in memory an element takes far more than the byte that count asks for.
-	all := make([]T, 0, min(n, 4096))
+	if room := min(n, 4096); cap(all) < room {
+		all = make([]T, 0, room)
+	}
 	for range n {
 		var one []byte
 		c.bytes(&one)

@@ -153,7 +153,8 @@ func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 	case OpQueue:
 		return with(in, func(c *Declaration) Result { return m.tasks.set(a, s, c) })
 	case OpSubmit:
-		return with(in, func(c *Submit) Result { return m.tasks.submit(a, s, c) })
+		c := &m.scratch.submit
+		return withScratch(in, c, &c.Tasks, func() Result { return m.tasks.submit(a, s, c) })
 	case OpWant:
 		if s.seal != "" { // nobody could tell the claims of its processes apart
 			return invalid("want: a session that can be resumed takes no tasks")
@@ -162,7 +163,8 @@ func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
 	case OpLend:
 		return with(in, func(c *Lend) Result { return m.sessions.lend(a, s, c) })
 	case OpFinish:
-		return with(in, func(c *Finish) Result { return m.tasks.finish(a, s, c) })
+		c := &m.scratch.finish
+		return withScratch(in, c, &c.Ends, func() Result { return m.tasks.finish(a, s, c) })
 	case OpCancelTask:
 		return with(in, func(c *CancelTask) Result { return m.tasks.cancel(a, s, c) })
 	case OpRunNow:

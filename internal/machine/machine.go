@@ -56,6 +56,8 @@ type Machine struct {
 	// which they act at one instant. The order is part of the rules: to change it is to make
 	// replicas of two versions differ.
 	parts []part
+
+	scratch scratch
 }
 
 // New returns the state before the first entry.

@@ -1,0 +1,27 @@
+package machine
+
+// maxScratch is the number of elements above which a decoded list is not kept for the next command.
+const maxScratch = 4096
+
+// scratch holds the lists of the two commands that carry tasks in bulk. Every replica decodes each
+// of them, and new lists would be a fifth of all that a task allocates. It is not part of the state.
+type scratch struct {
+	submit Submit
+	finish Finish
+}
+
+// withScratch is [with] for a message c that is used again, and whose list is *elements. do must
+// not keep c or a pointer into that list.
+func withScratch[T any](in *coder, c Message, elements *[]T, do func() Result) Result {
+	defer func() {
+		clear(*elements) // they alias the log entry
+		if cap(*elements) > maxScratch {
+			*elements = nil
+		}
+	}()
+	in.reuse = true
+	if c.fields(in); in.err != nil {
+		return invalid(in.err.Error())
+	}
+	return do()
+}
