@@ -42,6 +42,7 @@ type Engine struct {
 	votersSetting int // Config.Voters as given: 0 if it is not set
 
 	redundancy redundancy
+	arrivals   arrivals
 
 	entry sync.Mutex // held while the replica is opened
 

@@ -25,6 +25,9 @@ const (
 	// detection, after which a voter that is down is certain.
 	uncertainWait = 30 * time.Second
 
+	// arrivalMemory is how long the leader counts a node that has asked it and that gossip does not show.
+	arrivalMemory = 5 * time.Second
+
 	// certainWarning is how long a certain shortfall lasts before it is logged.
 	certainWarning = 10 * time.Second
 )
@@ -43,6 +46,31 @@ const (
 type redundancy struct {
 	restored chan struct{}
 	why      atomic.Pointer[string] // what is still missing
+}
+
+// arrivals are the nodes that have asked this leader lately. Nodes that start together ask before
+// gossip shows them, and each would otherwise seem too few for more voters.
+type arrivals struct {
+	mu    sync.Mutex
+	asked map[voters.Node]time.Time
+}
+
+// note records n, and adds to view the recent arrivals that it lacks.
+func (a *arrivals) note(n voters.Node, view *voters.View) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.asked == nil {
+		a.asked = map[voters.Node]time.Time{}
+	}
+	a.asked[n] = time.Now()
+	for other, at := range a.asked {
+		if time.Since(at) > arrivalMemory || slices.ContainsFunc(view.Nodes, func(o voters.Node) bool { return o.ID == other.ID }) {
+			delete(a.asked, other)
+			continue
+		}
+		view.Nodes = slices.DeleteFunc(view.Nodes, func(o voters.Node) bool { return o.Name == other.Name })
+		view.Nodes = append(view.Nodes, other)
+	}
 }
 
 // awaitRedundancy is the part of Ready that makes it safe to stop the next node.
@@ -174,6 +202,7 @@ func (e *Engine) answerShortfall(ctx context.Context, from transport.Peer, req [
 		Fresh: flags&arrivalFresh != 0, WasStandby: flags&arrivalWasStandby != 0, Voters: int(wantVoters), Standbys: int(wantStandbys),
 	}
 	view, _ := v.outlook()
+	e.arrivals.note(a.Node, view)
 	short := view.Shortfall(a)
 	// Raft counts a voter as active for an election timeout after its death.
 	if short.Why == "" && a.Fresh && !a.NonVoter {

@@ -141,3 +141,18 @@ func TestAReadyNodeKnowsTheCurrentVoters(t *testing.T) {
 		}
 	})
 }
+
+// The leader may hear from the new nodes before gossip shows them as members of the cluster.
+func TestNodesThatJoinOneVoterTogetherAreReadyAsVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, c *node.Config) {
+			if c.Join, c.Expect = c.Join[:1], 0; i == 0 {
+				c.Expect = 1
+			}
+		}))
+		c.Restart(0)
+		time.Sleep(time.Second)
+		c.Restart(1, 2, 3)
+		require.Len(t, roles(t, c).Voters, 3)
+	})
+}
