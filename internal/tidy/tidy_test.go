@@ -12,7 +12,8 @@ import (
 
 // floors says on what each room may stand. Whatever is missing here is forbidden:
 // a new arrow between rooms is a decision, made by editing this table. A package under
-// internal/ needs no entry: see helper.
+// internal/ needs no entry: see helper. Imports match exactly, so a row that allows a package
+// does not allow the packages below it. A package without a row uses its parent directory's.
 var floors = map[string][]string{
 	"internal/machine":  {},
 	"internal/founding": {},
@@ -108,7 +109,7 @@ func TestRoomsStandOnTheirFloors(t *testing.T) {
 		require.True(t, known, "package %s has no entry in floors", dir)
 		for _, f := range withHelpers(files, dir) {
 			for _, path := range f.imports() {
-				if d, ours := strings.CutPrefix(path, module); ours && !helper(d) && !under(d, allowed...) {
+				if d, ours := strings.CutPrefix(path, module); ours && !helper(d) && !slices.Contains(allowed, d) {
 					t.Errorf("%s imports %s, which %s must not depend on", f.path, d, dir)
 				}
 			}
