@@ -50,8 +50,9 @@ var floors = map[string][]string{
 	"workqueue/progress":     {"workqueue"},
 	"node":                   {"internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session"},
 	"node/nodetest":          {"internal/seam", "internal/vfs", "transport/memnet", "node"},
+	"node/ui":                {"internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
 	"node/nodetest/testnode": {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"examples":               {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress"},
+	"examples":               {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "workqueue/saga"},
 }
 
 func floorOf(room string) ([]string, bool) {

@@ -1,0 +1,44 @@
+package ui
+
+import (
+	"log/slog"
+	"net/http"
+)
+
+// Config configures a dashboard. The zero value is read-only and hides values and payloads.
+type Config struct {
+	// Authorize decides whether a request has a permission: nil allows it, and the text of an error
+	// is shown to the user. It is called for each request, from several goroutines at once.
+	// Default nil: nobody has any permission.
+	Authorize func(r *http.Request, p Permission) error
+
+	// LoopbackOnly refuses requests whose Host header is neither localhost nor a loopback address.
+	// Set it when a loopback listener is the only protection: it keeps web pages from reaching
+	// the dashboard by DNS rebinding. Default false.
+	LoopbackOnly bool
+
+	// Record collects charts, events and election history from the call of [Handler] until the node
+	// closes. Default false: collection starts with the first request, and stops 15 minutes
+	// after the last.
+	Record bool
+
+	// Logger receives a record of each action. Default slog.Default().
+	Logger *slog.Logger
+}
+
+// Permission is something that [Config.Authorize] can allow.
+type Permission string
+
+// The permissions.
+const (
+	// ReadValues shows the values of keys, task payloads and error texts, saga state, and what
+	// leaders announced.
+	ReadValues Permission = "read_values"
+
+	// Operate allows actions, such as revoking a lock, pausing a queue or deleting a key.
+	Operate Permission = "operate"
+)
+
+// AllowAll is a [Config.Authorize] that grants every permission. Use it behind your own
+// authentication, or on loopback with [Config.LoopbackOnly].
+func AllowAll(*http.Request, Permission) error { return nil }
