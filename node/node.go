@@ -23,6 +23,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -50,6 +51,8 @@ type Node struct {
 	ids    counter.IDs    // reserved for all Counters of this node
 	leases limit.Leases   // what all its Limiters have leased
 	places barrier.Places // at all its Barriers
+
+	metrics *recorder.Recorder
 
 	departure departure
 
@@ -89,7 +92,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, closed: make(chan struct{})}
+	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, metrics: recorder.New(nil), closed: make(chan struct{})}
 	n.departure.init(cfg)
 	if id.fresh {
 		err = cfg.checkFounding()

@@ -1,0 +1,88 @@
+package node
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/recorder"
+)
+
+// Activity is what one node has done since it started. Unlike the [State] of a [Report], it differs
+// from node to node. A rate is the difference of two readings divided by the time between them.
+//
+// There are at most 100 classes and 100 queues; later ones are counted together as "other".
+type Activity struct {
+	Time          time.Time       `json:"time"`
+	Locks         []LockActivity  `json:"locks"`          // by class, then kind
+	Calls         []CallActivity  `json:"calls"`          // by operation
+	Queues        []QueueActivity `json:"queues"`         // by name
+	LeaderChanges uint64          `json:"leader_changes"` // of Raft, as this node saw them
+	Leaderless    time.Duration   `json:"leaderless_ns"`  // total time without a Raft leader
+}
+
+// LockActivity covers this node's locks, semaphores or elections of one kind and class.
+type LockActivity struct {
+	Kind   string        `json:"kind"` // "mutex", "read", "semaphore" or "election"
+	Class  string        `json:"class"`
+	Wait   Histogram     `json:"wait"`      // of acquisitions that succeeded
+	Hold   Histogram     `json:"hold"`      // of holds that have ended
+	Held   int           `json:"held"`      // current holds
+	Oldest time.Duration `json:"oldest_ns"` // age of the oldest current hold
+	Failed LockFailures  `json:"failed"`
+	Lost   uint64        `json:"lost"` // holds that expired or were revoked
+}
+
+// LockFailures counts failed acquisitions by reason.
+type LockFailures struct {
+	Busy     uint64 `json:"busy"`    // the lock was held, and the caller did not wait
+	Timeout  uint64 `json:"timeout"` // the context's deadline passed
+	Deadlock uint64 `json:"deadlock"`
+	Other    uint64 `json:"other"`
+}
+
+// CallActivity covers this node's calls to the cluster for one operation, such as "txn" or "renew".
+type CallActivity struct {
+	Op   string    `json:"op"`
+	Took Histogram `json:"took"`
+}
+
+// QueueActivity covers the attempts that ran on this node. For a volatile queue it is an estimate:
+// one task in 64 is timed and counts 64 times.
+type QueueActivity struct {
+	Queue string    `json:"queue"`
+	Delay Histogram `json:"delay"` // from when a task was due until it started
+	Run   Histogram `json:"run"`
+}
+
+// Activity returns what this node has done so far. It does no I/O, and works without a quorum and
+// after Close.
+func (n *Node) Activity() Activity { return activityOf(n.metrics) }
+
+func activityOf(r *recorder.Recorder) Activity {
+	a := Activity{Time: time.Now(), Locks: []LockActivity{}, Calls: []CallActivity{}, Queues: []QueueActivity{}}
+	a.LeaderChanges, a.Leaderless = r.Leadership()
+	for _, l := range r.Locks() {
+		held, oldest := l.Current()
+		a.Locks = append(a.Locks, LockActivity{
+			Kind: l.Kind.String(), Class: l.Class, Wait: histogramOf(&l.Wait), Hold: histogramOf(&l.Hold),
+			Held: held, Oldest: oldest, Lost: l.Lost.Load(),
+			Failed: LockFailures{
+				Busy: l.Failures[recorder.Busy].Load(), Timeout: l.Failures[recorder.Timeout].Load(),
+				Deadlock: l.Failures[recorder.Deadlock].Load(), Other: l.Failures[recorder.Other].Load(),
+			},
+		})
+	}
+	for _, c := range r.Calls() {
+		a.Calls = append(a.Calls, CallActivity{c.Op, histogramOf(&c.Took)})
+	}
+	for _, q := range r.Queues() {
+		a.Queues = append(a.Queues, QueueActivity{q.Name, histogramOf(&q.Delay), histogramOf(&q.Run)})
+	}
+	slices.SortFunc(a.Locks, func(x, y LockActivity) int {
+		return cmp.Or(cmp.Compare(x.Class, y.Class), cmp.Compare(x.Kind, y.Kind))
+	})
+	slices.SortFunc(a.Calls, func(x, y CallActivity) int { return cmp.Compare(x.Op, y.Op) })
+	slices.SortFunc(a.Queues, func(x, y QueueActivity) int { return cmp.Compare(x.Queue, y.Queue) })
+	return a
+}
