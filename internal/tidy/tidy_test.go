@@ -52,6 +52,7 @@ var floors = map[string][]string{
 	"node/nodetest":          {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                {"internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
 	"node/nodetest/testnode": {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
+	"node/cmd/clatter":       {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node"},
 	"examples":               {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "workqueue/saga"},
 }
 
@@ -128,7 +129,9 @@ var homes = map[string][]string{
 	"github.com/google/btree":           {"internal/machine"},
 	"golang.org/x/crypto":               {"transport"},
 	"golang.org/x/net":                  {"transport", "membership"},
-	"golang.org/x/sys":                  {"internal/vfs", "internal/suspend", "workqueue/progress"},
+	"golang.org/x/sys":                  {"internal/vfs", "internal/suspend", "workqueue/progress", "node/cmd/clatter"},
+	"github.com/spf13/cobra":            {"node/cmd/clatter"},
+	"github.com/spf13/pflag":            {"node/cmd/clatter"},
 	"github.com/stretchr/testify":       nil, // tests only
 	"go.uber.org/goleak":                nil,
 	"pgregory.net/rapid":                nil,

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+// onTerminal starts a command with a pseudo-terminal of 100 by 30 as its three streams. The screen
+// is collected in the process's stdout, and what is written to keyboard is typed.
+func (s shell) onTerminal(t *testing.T, args ...string) (p *process, keyboard io.Writer) {
+	t.Helper()
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	require.NoError(t, err)
+	master := os.NewFile(uintptr(fd), "/dev/ptmx")
+	t.Cleanup(func() { require.NoError(t, master.Close()) })
+	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	require.NoError(t, unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Col: 100, Row: 30}))
+	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	require.NoError(t, err)
+	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	require.NoError(t, err)
+
+	cmd := s.command(args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	require.NoError(t, cmd.Start())
+	p = &process{cmd: cmd, done: make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		_, _ = io.Copy(&p.stdout, master) // ends with EIO when the last process closes the terminal
+		_ = cmd.Wait()
+	}()
+	t.Cleanup(p.kill)
+	require.NoError(t, tty.Close())
+	return p, master
+}

@@ -1,0 +1,22 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestMistypedCommandLinesAreUsageErrorsWithAdvice(t *testing.T) {
+	t.Parallel()
+	for want, args := range map[string][]string{
+		"did you mean agent?":         {"agnet"},
+		"did you mean bash?":          {"completion", "bsah"},
+		"did you mean --secret-file?": {"agent", "--secretfile", "x"},
+		"did you mean --listen?":      {"agent", "-listen", "x"},
+		"use a number with a unit":    {"agent", "--timeout", "5"},
+		"use table or json":           {"agent", "-o", "yaml"},
+		`"\x1b[2J"`:                   {"\x1b[2J"},
+	} {
+		require.Contains(t, shell{}.fails(t, exitUsage, args...), want)
+	}
+}
