@@ -30,7 +30,7 @@ type LockActivity struct {
 	Held   int           `json:"held"`      // current holds
 	Oldest time.Duration `json:"oldest_ns"` // age of the oldest current hold
 	Failed LockFailures  `json:"failed"`
-	Lost   uint64        `json:"lost"` // holds that expired or were revoked
+	Lost   uint64        `json:"lost"` // holds whose lease ended before they were unlocked
 }
 
 // LockFailures counts failed acquisitions by reason.
@@ -53,6 +53,9 @@ type QueueActivity struct {
 	Queue string    `json:"queue"`
 	Delay Histogram `json:"delay"` // from when a task was due until it started
 	Run   Histogram `json:"run"`
+
+	// CarryDropped counts the tasks that this node submitted without their trace context.
+	CarryDropped uint64 `json:"carry_dropped"`
 }
 
 // Activity returns what this node has done so far. It does no I/O, and works without a quorum and
@@ -77,7 +80,7 @@ func activityOf(r *recorder.Recorder) Activity {
 		a.Calls = append(a.Calls, CallActivity{c.Op, histogramOf(&c.Took)})
 	}
 	for _, q := range r.Queues() {
-		a.Queues = append(a.Queues, QueueActivity{q.Name, histogramOf(&q.Delay), histogramOf(&q.Run)})
+		a.Queues = append(a.Queues, QueueActivity{q.Name, histogramOf(&q.Delay), histogramOf(&q.Run), q.NoCarry.Load()})
 	}
 	slices.SortFunc(a.Locks, func(x, y LockActivity) int {
 		return cmp.Or(cmp.Compare(x.Class, y.Class), cmp.Compare(x.Kind, y.Kind))

@@ -94,6 +94,7 @@ func (r *Recorder) Calls() (all []*Call) {
 type Queue struct {
 	Name       string
 	Delay, Run Histogram
+	NoCarry    atomic.Uint64 // see CarryDropped
 }
 
 // Queue returns the series of a queue.
@@ -130,6 +131,13 @@ func (q *Queue) Started(delay time.Duration, weight uint64) {
 func (q *Queue) Ran(took time.Duration, weight uint64) {
 	if q != nil {
 		q.Run.add(took, weight)
+	}
+}
+
+// CarryDropped records tasks that were submitted without their trace context.
+func (q *Queue) CarryDropped(tasks uint64) {
+	if q != nil {
+		q.NoCarry.Add(tasks)
 	}
 }
 
