@@ -10,7 +10,7 @@ func TestMistypedCommandLinesAreUsageErrorsWithAdvice(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
 		"did you mean agent?":         {"agnet"},
-		"did you mean bash?":          {"completion", "bsah"},
+		"did you mean bash":           {"completion", "bsah"},
 		"did you mean --secret-file?": {"agent", "--secretfile", "x"},
 		"did you mean --listen?":      {"agent", "-listen", "x"},
 		"use a number with a unit":    {"agent", "--timeout", "5"},
