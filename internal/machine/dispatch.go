@@ -37,8 +37,8 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 	}
 	in := &a.body
 	*in = coder{b: c.Body, reading: true, version: m.version}
-	if r, done := m.sessionless(a, c.Op, in); done {
-		return r
+	if c.Op.has(sessionless) {
+		return m.sessionless(a, c.Op, in)
 	}
 	s := m.sessions.open(c.Session)
 	switch {
@@ -74,22 +74,22 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 // sessionless carries out the commands that need no sequence, because a copy of one does no
 // harm: it finds the session that the first has opened, renewed, ended or resumed, or the
 // cluster version that it has set.
-func (m *Machine) sessionless(a *apply, op Op, in *coder) (r Result, done bool) {
+func (m *Machine) sessionless(a *apply, op Op, in *coder) Result {
 	switch op {
 	case OpTick:
-		return Result{}, true
+		return Result{}
 	case OpOpenSession:
-		return with(in, func(c *OpenSession) Result { return m.sessions.begin(a, c) }), true
+		return with(in, func(c *OpenSession) Result { return m.sessions.begin(a, c) })
 	case OpKeepAlive:
-		return with(in, func(c *KeepAlive) Result { return m.sessions.renew(a, c) }), true
+		return with(in, func(c *KeepAlive) Result { return m.sessions.renew(a, c) })
 	case OpExpire:
-		return with(in, func(c *Expire) Result { return m.sessions.expire(a, c) }), true
+		return with(in, func(c *Expire) Result { return m.sessions.expire(a, c) })
 	case OpResume:
-		return with(in, func(c *Resume) Result { return m.sessions.resume(a, c) }), true
+		return with(in, func(c *Resume) Result { return m.sessions.resume(a, c) })
 	case OpVersion:
-		return with(in, func(c *SetVersion) Result { return m.setVersion(a, c) }), true
+		return with(in, func(c *SetVersion) Result { return m.setVersion(a, c) })
 	}
-	return r, false
+	return Result{Code: Unknown}
 }
 
 // execute carries out a command of an open session.

@@ -90,7 +90,7 @@ func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
 // and sequence (a hold, a wait, an end) would get the answer of another's.
 func (c *Cmd) unnamable() string {
 	switch {
-	case c.Op != OpTxn && c.Op != OpAdd && c.Op != OpSwapCounter && c.Op != OpTake && c.Op != OpSubmit:
+	case !c.Op.has(takesOnce):
 		return "this command takes none"
 	case len(c.Once.Digest) > maxDigest:
 		return "a digest has at most 32 bytes"

@@ -2,57 +2,74 @@ package machine
 
 import "github.com/clatter-go/clatter/internal/version"
 
-// traits describe a kind of command.
-type traits struct {
-	since uint8 // the first cluster version that has it; 0 for an unused Op
-	tasks bool  // it belongs to the task table
+// trait is a set of properties of a kind of command.
+type trait uint16
+
+const (
+	sessionless trait = 1 << iota // needs no session or sequence number, because a duplicate does no harm
+	endsByName                    // names what it ends, so it is applied even if its answer cannot be stored
+	endsWork                      // ends something; its answer may use the reserve of a full answer table
+	urgent                        // keeps or gives back what a node has, so a client sends it even when overloaded
+	leaderOnly                    // is proposed by the leader itself and refused from clients
+	takesOnce                     // may carry a OnceKey
+	hasDelays                     // may carry task delays or deadlines that count from the call
+	onLocks                       // belongs to the lock table
+	onTasks                       // belongs to the task table
+)
+
+// ops declares every command: the first cluster version that has it, and its traits. All
+// traits but urgent, leaderOnly and hasDelays can affect the replicated state, so changing one for
+// a released command needs a new cluster version.
+var ops = [256]struct {
+	since  uint8 // 0 for an unused Op
+	traits trait
+}{
+	OpTick:         {version.First, sessionless | leaderOnly},
+	OpExpire:       {version.First, sessionless | leaderOnly},
+	OpVersion:      {version.First, sessionless | leaderOnly},
+	OpOpenSession:  {version.First, sessionless},
+	OpKeepAlive:    {version.First, sessionless | urgent},
+	OpResume:       {version.First, sessionless | urgent},
+	OpCloseSession: {version.First, endsByName | urgent},
+	OpSuspend:      {version.First, endsByName | urgent},
+	OpEndSession:   {version.First, 0},
+
+	OpAcquire:    {version.First, onLocks},
+	OpCancelWait: {version.First, onLocks | endsByName | urgent},
+	OpRelease:    {version.First, onLocks | endsByName | urgent},
+	OpAnnounce:   {version.First, onLocks},
+	OpDowngrade:  {version.First, onLocks},
+	OpRevoke:     {version.First, onLocks},
+	OpTransfer:   {version.First, onLocks},
+	OpResize:     {version.First, onLocks},
+
+	OpTxn:         {version.First, takesOnce | hasDelays}, // also ends, if it only deletes: see Cmd.ends
+	OpCompact:     {version.First, 0},
+	OpAdmit:       {version.First, 0},
+	OpAdd:         {version.First, takesOnce},
+	OpSwapCounter: {version.First, takesOnce},
+	OpIDBlock:     {version.First, 0},
+	OpTake:        {version.First, takesOnce},
+	OpSetLimit:    {version.First, 0},
+	OpBounds:      {version.First, 0},
+	OpRestore:     {version.First, 0},
+	OpReserve:     {version.Second, 0},
+	OpDelete:      {version.Second, 0},
+
+	OpQueue:       {version.First, onTasks},
+	OpSubmit:      {version.First, onTasks | takesOnce | hasDelays},
+	OpWant:        {version.First, onTasks},
+	OpFinish:      {version.First, onTasks | endsWork | hasDelays},
+	OpCancelTask:  {version.First, onTasks | endsWork},
+	OpPause:       {version.First, onTasks},
+	OpSweep:       {version.First, onTasks},
+	OpCron:        {version.First, onTasks | hasDelays},
+	OpLend:        {version.First, onTasks},
+	OpRunNow:      {version.Second, onTasks},
+	OpDeleteQueue: {version.Second, onTasks},
 }
 
-// ops has the traits of every command.
-var ops = [256]traits{
-	OpTick:         {since: version.First},
-	OpOpenSession:  {since: version.First},
-	OpKeepAlive:    {since: version.First},
-	OpCloseSession: {since: version.First},
-	OpExpire:       {since: version.First},
-	OpEndSession:   {since: version.First},
-	OpResume:       {since: version.First},
-	OpSuspend:      {since: version.First},
-	OpAcquire:      {since: version.First},
-	OpCancelWait:   {since: version.First},
-	OpRelease:      {since: version.First},
-	OpAnnounce:     {since: version.First},
-	OpDowngrade:    {since: version.First},
-	OpRevoke:       {since: version.First},
-	OpTransfer:     {since: version.First},
-	OpResize:       {since: version.First},
-	OpTxn:          {since: version.First},
-	OpCompact:      {since: version.First},
-	OpAdmit:        {since: version.First},
-	OpAdd:          {since: version.First},
-	OpSwapCounter:  {since: version.First},
-	OpIDBlock:      {since: version.First},
-	OpTake:         {since: version.First},
-	OpSetLimit:     {since: version.First},
-	OpBounds:       {since: version.First},
-	OpRestore:      {since: version.First},
-	OpVersion:      {since: version.First},
-	OpReserve:      {since: version.Second},
-	OpDelete:       {since: version.Second},
-
-	OpQueue:      {since: version.First, tasks: true},
-	OpSubmit:     {since: version.First, tasks: true},
-	OpWant:       {since: version.First, tasks: true},
-	OpFinish:     {since: version.First, tasks: true},
-	OpCancelTask: {since: version.First, tasks: true},
-	OpPause:      {since: version.First, tasks: true},
-	OpSweep:      {since: version.First, tasks: true},
-	OpCron:       {since: version.First, tasks: true},
-	OpRunNow:     {since: version.Second, tasks: true},
-	OpLend:       {since: version.First, tasks: true},
-
-	OpDeleteQueue: {since: version.Second, tasks: true},
-}
+func (op Op) has(t trait) bool { return ops[op].traits&t != 0 }
 
 // Known reports whether this build can carry the command out. A leader proposes no other, and a
 // replica stops at one; see [Machine.Apply].
@@ -63,4 +80,19 @@ func (op Op) Known() bool { return op.Since() != 0 }
 func (op Op) Since() int { return int(ops[op].since) }
 
 // Ledger reports whether a command is about tasks and their queues.
-func (op Op) Ledger() bool { return ops[op].tasks }
+func (op Op) Ledger() bool { return op.has(onTasks) }
+
+// Locks reports whether a command is about locks, semaphores or elections.
+func (op Op) Locks() bool { return op.has(onLocks) }
+
+// Urgent reports whether a client sends the command even beyond its limits on pending calls. A
+// busy node must not lose its sessions or be unable to release its locks.
+func (op Op) Urgent() bool { return op.has(urgent) }
+
+// LeaderOnly reports whether only the leader may propose the command. An Expire from another
+// node, for example, would end sessions by a clock that is not the leader's.
+func (op Op) LeaderOnly() bool { return op.has(leaderOnly) }
+
+// Timed reports whether the command may carry task delays or deadlines, which count from the
+// moment of the call.
+func (op Op) Timed() bool { return op.has(hasDelays) }

@@ -26,7 +26,7 @@ func (t *sessions) crammed(s *session, c *Cmd) (full bool, refused Result) {
 	switch {
 	case refused.Code == OK:
 		return false, refused
-	case c.Op == OpRelease || c.Op == OpCancelWait || c.Op == OpCloseSession || c.Op == OpSuspend:
+	case c.Op.has(endsByName):
 		return true, Result{}
 	case c.ends():
 		return false, t.bound(s, 2)
@@ -52,10 +52,10 @@ func (t *sessions) bound(s *session, times uint64) Result {
 // ends reports whether a command does nothing but end what there is. It is asked at a
 // full table only, so that reading a transaction twice costs nothing otherwise.
 func (c *Cmd) ends() bool {
-	switch c.Op {
-	case OpFinish, OpCancelTask:
+	switch {
+	case c.Op.has(endsWork):
 		return true
-	case OpTxn:
+	case c.Op == OpTxn:
 		var txn Txn
 		in := coder{b: c.Body, reading: true}
 		if txn.fields(&in); in.err != nil {

@@ -259,7 +259,7 @@ func (c *checker) acknowledged(id machine.SessionID, seq uint64, r *machine.Resu
 // effect follows the first copy of a command. The models never see the others, which
 // must change nothing (L4).
 func (c *checker) effect(cmd *machine.Cmd, r *machine.Result) []grant {
-	if cmd.Op >= machine.OpAcquire && cmd.Op <= machine.OpResize {
+	if cmd.Op.Locks() {
 		return c.lockEffect(cmd, r)
 	}
 	if r.Code != machine.OK {
