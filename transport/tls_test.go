@@ -17,7 +17,6 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -25,6 +24,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -65,30 +65,13 @@ func (ca *testCA) config(t *testing.T, name string, alsoTrusted ...*testCA) *tls
 	return c
 }
 
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
-
 // tlsRig has a node "a" under test. Each dial meets a new peer, so each needs a handshake.
 type tlsRig struct {
 	t     *testing.T
 	ca    *testCA
 	net   *memnet.Net
 	book  pages
-	log   lockedBuffer
+	log   logtest.Buffer
 	nodes int
 	a     *Transport
 }
@@ -362,7 +345,7 @@ var tlsFields = map[string]tlsFieldTest{
 		r.requireRefuses(r.ca, "handshake failure", func(c *tls.Config) { c.CurvePreferences = []tls.CurveID{tls.X25519} })
 	},
 	"KeyLogWriter": func(t *testing.T, r *tlsRig, c *tls.Config) {
-		var keys lockedBuffer
+		var keys logtest.Buffer
 		harmless(func(c *tls.Config) { c.KeyLogWriter = &keys })(t, r, c)
 		require.Contains(t, keys.String(), "CLIENT_TRAFFIC_SECRET_0")
 	},

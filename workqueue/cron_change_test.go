@@ -1,7 +1,6 @@
 package workqueue
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/cron"
@@ -179,7 +179,7 @@ func TestALastTickInTheFutureIsReportedAndRecovers(t *testing.T) {
 		{24 * time.Hour, false, []string{"00:10"}},
 	} {
 		t.Run(fmt.Sprint(c.ahead, c.finalized), func(t *testing.T) {
-			var log bytes.Buffer
+			var log logtest.Buffer
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 				nodes[0].log = slog.New(slog.NewTextHandler(&log, nil))
 				if c.finalized {
@@ -192,7 +192,7 @@ func TestALastTickInTheFutureIsReportedAndRecovers(t *testing.T) {
 				pass(30 * time.Second)
 				require.Equal(t, c.want, ticks(t, q))
 			})
-			require.Equal(t, 1, bytes.Count(log.Bytes(), []byte("is in the future")), "%s", &log)
+			require.Equal(t, 1, log.Count("is in the future"), "%s", &log)
 		})
 	}
 }

@@ -1,7 +1,6 @@
 package workqueue
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -260,7 +260,7 @@ func TestWhereNothingIsDueAScheduleIsHardlyAsked(t *testing.T) {
 // It was one a second, of each schedule on each node.
 func TestAFullQueueIsAWarningAMinuteOfASchedule(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		var said bytes.Buffer
+		var said logtest.Buffer
 		nodes[0].log = slog.New(slog.NewTextHandler(&said, nil))
 		q, err := Open[string](nodes[0], "jobs", Config{MaxReady: 1})
 		require.NoError(t, err)

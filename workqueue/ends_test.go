@@ -1,7 +1,6 @@
 package workqueue
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/logtest"
 )
 
 // Who looks whether Err is empty took these for done.
@@ -130,7 +131,7 @@ func (leaver) Error() string { runtime.Goexit(); return "" }
 
 func TestAHandlerThatEndsItsGoroutineFailsAsOthersDo(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
-		var said bytes.Buffer
+		var said logtest.Buffer
 		nodes[0].log = slog.New(slog.NewTextHandler(&said, nil))
 		resumed := make(chan bool, 2)
 		qs, stop := serve(t, nodes, Config{Mode: mode, MaxAttempts: 2}, 1, func(string) Handler[load] {
@@ -164,7 +165,7 @@ func (deaf) hungry()           {}
 // After a suspend all timers are due at once, and handlers were accused that had not run yet.
 func TestAHandlerHasItsLeaseFromTheEndOfItsCtxOn(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		var said bytes.Buffer
+		var said logtest.Buffer
 		nodes[0].log = slog.New(slog.NewTextHandler(&said, nil))
 		x := newExecutor("jobs", Config{Lease: time.Minute}.withDefaults(0))
 		defer x.close()

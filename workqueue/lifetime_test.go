@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -123,7 +123,7 @@ func TestOldestCountsOnlyTimeSpentReady(t *testing.T) {
 func TestOperatorCallsOnAMistypedNameWarn(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		w.raiseToSecond()
-		var log strings.Builder
+		var log logtest.Buffer
 		nodes[0].log = slog.New(slog.NewTextHandler(&log, nil))
 		for name, call := range map[string]func(*Queue[load]) error{
 			"pause":   func(q *Queue[load]) error { return q.Pause(t.Context()) },

@@ -17,9 +17,13 @@ const Slack = 64 << 10
 
 // Bounded calls decode, which reads size bytes, and fails the test if it allocates more
 // than Factor times that plus Slack. The least of three calls counts, because other
-// goroutines of the process allocate too.
+// goroutines of the process allocate too. Under the race detector it only calls decode.
 func Bounded(t testing.TB, size int, decode func()) {
 	t.Helper()
+	if !measurable {
+		decode()
+		return
+	}
 	limit := uint64(size)*Factor + Slack
 	least := ^uint64(0)
 	for range 3 {

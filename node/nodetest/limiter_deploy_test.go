@@ -1,13 +1,10 @@
 package nodetest_test
 
 import (
-	"bytes"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,32 +13,16 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
-
-type limiterLog struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *limiterLog) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *limiterLog) count(s string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.text.String(), s)
-}
 
 func TestADeployWithANewRateKeepsServing(t *testing.T) {
 	for level := 1; level <= 2; level++ {
 		t.Run(fmt.Sprint("version ", level), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var log limiterLog
+				var log logtest.Buffer
 				u := startAtLevels(t, []int{2, 2, level}, nodetest.Configure(func(_ int, c *node.Config) {
 					c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 				}))
@@ -63,7 +44,7 @@ func TestADeployWithANewRateKeepsServing(t *testing.T) {
 				require.Equal(t, 3, served(limiter(0, 3, limit.Adopt)))
 				require.Equal(t, 3, served(limiter(1, 8, limit.DefaultPolicy)))
 				require.Equal(t, 3, served(limiter(1, 8, limit.UseStored)))
-				require.Equal(t, 1, log.count("OnMismatch: limit.Adopt"))
+				require.Equal(t, 1, log.Count("OnMismatch: limit.Adopt"))
 
 				for range 2 { // both versions serve
 					require.Equal(t, 4, served(limiter(1, 4, limit.Adopt)))
