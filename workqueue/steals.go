@@ -2,11 +2,11 @@ package workqueue
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // Steals is a row of the matrix of who took tasks from whom.
@@ -45,7 +45,7 @@ func (t *thief) steals(ctx context.Context) []Steals {
 		})
 	}
 	asked.Wait()
-	slices.SortFunc(rows, func(a, b Steals) int { return strings.Compare(a.From, b.From) })
+	smallsort.Func(rows, func(a, b Steals) int { return strings.Compare(a.From, b.From) })
 	return rows
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // volatile is a queue whose tasks are kept by the node where they were submitted,
@@ -502,6 +503,6 @@ func (v *volatile) thieves() (all []NodeLoad) {
 		}
 		l.mu.Unlock()
 	}
-	slices.SortFunc(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	smallsort.Func(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
 	return all
 }

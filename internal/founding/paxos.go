@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
+
+	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // Ballot orders proposals. The id keeps those of two proposers in one round apart: with
@@ -185,7 +186,7 @@ func (p *Round) OnVote(rep Reply) *Genesis {
 	for _, v := range p.votes {
 		ids = append(ids, v)
 	}
-	slices.SortFunc(ids, byID)
+	smallsort.Func(ids, byID)
 	if p.rules.enough(ids) != nil {
 		return nil
 	}

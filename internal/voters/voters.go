@@ -41,6 +41,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 const (
@@ -318,7 +320,7 @@ func (v *View) where(is func(*Seat) bool) (some []Seat) {
 			some = append(some, v.Seats[i])
 		}
 	}
-	slices.SortFunc(some, func(a, b Seat) int { return cmp.Compare(a.ID, b.ID) })
+	smallsort.Func(some, func(a, b Seat) int { return cmp.Compare(a.ID, b.ID) })
 	return some
 }
 

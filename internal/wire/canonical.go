@@ -2,7 +2,8 @@ package wire
 
 import (
 	"bytes"
-	"slices"
+
+	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // Canonical returns b with the entries of all maps in one order, for digests: [Marshal] writes those of
@@ -31,6 +32,6 @@ func canonical(out, b []byte) (all, rest []byte) {
 		entries[i], rest = canonical(nil, rest)
 		entries[i], rest = canonical(entries[i], rest)
 	}
-	slices.SortFunc(entries, bytes.Compare)
+	smallsort.Func(entries, bytes.Compare)
 	return append(out, bytes.Join(entries, nil)...), rest
 }
