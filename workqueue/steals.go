@@ -24,12 +24,15 @@ func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
 	if q.engine.ctx.Err() != nil {
 		return nil, q.failed("steals of", consensus.ErrClosed)
 	}
-	return q.executor.keeper.hunter().steals(ctx), nil
+	return q.engine.Steals(ctx, q.name), nil
 }
 
-func (t *thief) steals(ctx context.Context) []Steals {
-	e := t.engine
-	rows := []Steals{{From: e.self, By: t.quarry.thieves()}}
+// Steals is [Queue.Steals] for tools: the queue need not be open on this node, and is not opened.
+func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
+	rows := []Steals{{From: e.self}}
+	if k := e.keeper(queue); k != nil {
+		rows[0].By = k.hunter().quarry.thieves()
+	}
 	for _, p := range e.peers.List() {
 		if p.Alive && p.Name != e.self {
 			rows = append(rows, Steals{From: p.Name})
@@ -40,7 +43,7 @@ func (t *thief) steals(ctx context.Context) []Steals {
 		r := &rows[1+i]
 		asked.Go(func() {
 			var a rowAnswer
-			err := e.call(ctx, askTimeout, r.From, methodRow, &rowRequest{queue: t.queue.queue}, &a)
+			err := e.call(ctx, askTimeout, r.From, methodRow, &rowRequest{queue: queue}, &a)
 			r.By, r.Err = a.by, err
 		})
 	}

@@ -219,6 +219,8 @@ func (m *Machine) Query(q *Query) Result {
 		return m.counters.query(q)
 	case QueryTask, QueryStats, QueryClaims, QueryTasks:
 		return m.tasks.query(q, m.moment())
+	case QueryQueues:
+		return m.tasks.listQueues(q, m.moment())
 	case QuerySchedule:
 		return m.tasks.querySchedule(q, m.wall)
 	case QueryHistory:

@@ -23,7 +23,7 @@ var travelling = []Message{
 	&SubmitAnswer{}, &Want{}, &Assignment{}, &Assigned{}, &Finish{}, &End{}, &FinishAnswer{}, &CancelTask{}, &TaskResult{},
 	&Query{}, &Owner{}, &LockInfo{}, &LeaderInfo{}, &Edge{}, &Cycle{}, &KeyList{}, &EventList{}, &QueueStats{},
 	&Note{}, &Grants{}, &Grant{}, &Downgrade{}, &Revoke{}, &Transfer{}, &Resize{}, &LockList{}, &Usage{},
-	&DeleteQueue{}, &QueueUse{}, &Pause{}, &Sweep{}, &SweepAnswer{}, &Cron{}, &CronAnswer{}, &CronState{}, &TaskFilter{}, &TaskList{}, &TaskInfo{}, &WorkerLoad{},
+	&DeleteQueue{}, &QueueUse{}, &Pause{}, &Sweep{}, &SweepAnswer{}, &Cron{}, &CronAnswer{}, &CronState{}, &TaskFilter{}, &TaskList{}, &QueueList{}, &QueueEntry{}, &TaskInfo{}, &WorkerLoad{},
 	&Seat{}, &SeatRecord{}, &Bounds{}, &Restore{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
 	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{}, &Lend{}, &SetVersion{},
 	&Reserve{}, &Delete{}, &BoundUsage{}, &CronRecord{}, &WallClock{},

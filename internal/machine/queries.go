@@ -66,8 +66,13 @@ const (
 	QueryClaims QueryKind = 32
 
 	// QueryTasks lists the tasks of the queue Name that Filter names, from the id Seq on, Limit of
-	// them. Body is a TaskList.
+	// them. Body is a TaskList. With After it may leave out tasks that do not have that order key,
+	// unique key or fair key, and if N is 1 it may leave out payloads and results.
 	QueryTasks QueryKind = 33
+
+	// QueryQueues lists the queues that begin with Name and come after After, Limit of them and
+	// 1000 at most. Body is a QueueList. A build of level 1 answers Unknown.
+	QueryQueues QueryKind = 34
 
 	// QuerySummary describes everything in little. Body is a Summary, with Limit names and queues
 	// of each kind and 100 at most.

@@ -102,6 +102,12 @@ func (t *tasks) list(q *Query, now moment) Result {
 	size, explain := 0, t.explainer(queue, now)
 	page.Next = t.search(queue, &q.Filter, TaskID(q.Seq), now.wall, func(x *task) bool {
 		one := x.info()
+		if key := q.After; key != "" && key != one.OrderKey && key != one.Unique && key != x.fairKey() {
+			return true
+		}
+		if q.N == 1 {
+			one.Payload, one.Value = nil, nil
+		}
 		one.Details = explain.details(x)
 		size += one.size()
 		if n := len(page.Tasks); n > 0 && (size > maxPayload || q.Limit > 0 && uint64(n) >= q.Limit) {

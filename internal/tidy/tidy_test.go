@@ -51,8 +51,9 @@ var floors = map[string][]string{
 	"node":                   {"internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session"},
 	"node/nodetest":          {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                {"internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
+	"node/internal/inspect":  {"internal/machine", "internal/wire", "consensus", "workqueue"},
 	"node/nodetest/testnode": {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter":       {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node"},
+	"node/cmd/clatter":       {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect"},
 	"examples":               {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "workqueue/saga"},
 }
 
@@ -123,7 +124,7 @@ func TestRoomsStandOnTheirFloors(t *testing.T) {
 var homes = map[string][]string{
 	"github.com/hashicorp/memberlist":   {"membership"},
 	"github.com/quic-go/quic-go":        {"transport"},
-	"github.com/vmihailenco/msgpack/v5": {"internal/wire"},
+	"github.com/vmihailenco/msgpack/v5": {"internal/wire", "node/internal/inspect"},
 	"go.etcd.io/raft/v3":                {"internal/replica", "internal/wal", "internal/sim", "consensus"},
 	"google.golang.org/protobuf":        {"internal/replica", "internal/wal", "internal/sim", "consensus"},
 	"github.com/google/btree":           {"internal/machine"},

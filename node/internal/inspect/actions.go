@@ -1,0 +1,104 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// The actions are those of [workqueue.Queue], except that a missing queue is [workqueue.ErrNoQueue].
+
+func (in *Inspector) withExisting(ctx context.Context, queue string, f func(*workqueue.Queue[rawPayload]) error) error {
+	return in.with(queue, func(q *workqueue.Queue[rawPayload]) error {
+		if err := in.exists(ctx, queue); err != nil {
+			return err
+		}
+		return f(q)
+	})
+}
+
+// Submit submits a payload given as JSON; see [FromJSON]. Only with create may the queue be new.
+// With [workqueue.ErrDuplicate] the ID is that of the earlier task.
+func (in *Inspector) Submit(ctx context.Context, queue string, payload []byte, create bool, opts ...workqueue.TaskOption) (string, error) {
+	encoded, err := FromJSON(payload)
+	if err != nil {
+		return "", fmt.Errorf("submit to %s: %w", display.Quote(queue), err)
+	}
+	var id workqueue.TaskID
+	submit := func(q *workqueue.Queue[rawPayload]) (err error) {
+		id, err = q.Submit(ctx, encoded, opts...)
+		return err
+	}
+	if create {
+		err = in.with(queue, submit)
+	} else {
+		err = in.withExisting(ctx, queue, submit)
+	}
+	return string(id), err
+}
+
+// RunNow ends the delay or backoff of a task.
+func (in *Inspector) RunNow(ctx context.Context, queue, id string) error {
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.RunNow(ctx, workqueue.TaskID(id)) })
+}
+
+// Cancel ends an unfinished task.
+func (in *Inspector) Cancel(ctx context.Context, queue, id, reason string) error {
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.Cancel(ctx, workqueue.TaskID(id), reason) })
+}
+
+// Redrive runs dead tasks again and returns how many, also with an error.
+func (in *Inspector) Redrive(ctx context.Context, queue string, f workqueue.Filter) (n int, err error) {
+	err = in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) (err error) {
+		n, err = q.Redrive(ctx, f)
+		return err
+	})
+	return n, err
+}
+
+// Purge removes tasks, by default dead ones, and returns how many, also with an error.
+func (in *Inspector) Purge(ctx context.Context, queue string, f workqueue.Filter) (n int, err error) {
+	err = in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) (err error) {
+		n, err = q.Purge(ctx, f)
+		return err
+	})
+	return n, err
+}
+
+// Pause keeps the tasks of a queue from starting.
+func (in *Inspector) Pause(ctx context.Context, queue string) error {
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.Pause(ctx) })
+}
+
+// Resume ends a pause.
+func (in *Inspector) Resume(ctx context.Context, queue string) error {
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.Resume(ctx) })
+}
+
+// Delete removes a queue; see [workqueue.DeleteOptions] for force.
+func (in *Inspector) Delete(ctx context.Context, queue string, force bool) error {
+	return in.with(queue, func(q *workqueue.Queue[rawPayload]) error {
+		return q.Delete(ctx, workqueue.DeleteOptions{Force: force})
+	})
+}
+
+// ErrNoSchedule reports that a queue has no schedule of that name.
+var ErrNoSchedule = errors.New("no such schedule")
+
+// RemoveSchedule ends a schedule in the whole cluster.
+func (in *Inspector) RemoveSchedule(ctx context.Context, queue, name string) error {
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error {
+		s, err := q.Stats(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(s.Schedules, func(c workqueue.CronInfo) bool { return c.Name == name }) {
+			return fmt.Errorf("remove schedule %s of %s: %w", display.Quote(name), display.Quote(queue), ErrNoSchedule)
+		}
+		return q.RemoveCron(ctx, name)
+	})
+}

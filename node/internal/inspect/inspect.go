@@ -1,0 +1,112 @@
+// Package inspect shows and operates durable queues without knowing their payload types. The command
+// line and the dashboard share it.
+//
+// It never opens a queue on the host's engine, changes no settings, and creates a queue only when
+// asked to. Text is returned as it is stored, so callers escape it where they show it.
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// Inspector reads and changes the queues of a cluster. It is safe for concurrent use.
+type Inspector struct {
+	engine *workqueue.Engine
+	ledger workqueue.Ledger
+}
+
+// New returns an Inspector that works through a running node.
+func New(h workqueue.Host) *Inspector {
+	return &Inspector{engine: h.Queues(), ledger: h.Queues().Ledger()}
+}
+
+var errUnknownQuery = errors.New("the node that answered runs an older release")
+
+func (in *Inspector) query(ctx context.Context, q *machine.Query, into machine.Message) error {
+	res, err := in.ledger.Query(ctx, q)
+	switch {
+	case err != nil:
+		return err
+	case res.Code == machine.Unknown:
+		return errUnknownQuery
+	case res.Code == machine.Invalid:
+		return invalid("%s", display.Text(string(res.Body)))
+	case res.Code != machine.OK:
+		return fmt.Errorf("the cluster answered with the unexpected code %d", res.Code)
+	}
+	return machine.Decode(res.Body, into)
+}
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", consensus.ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+// with calls f with a handle on a queue. The handle belongs to a temporary engine: on the host's
+// engine it would stay in memory, and its default Config would win over a later Open by the host.
+func (in *Inspector) with(queue string, f func(*workqueue.Queue[rawPayload]) error) error {
+	e := workqueue.NewEngine(workqueue.EngineConfig{Ledger: in.ledger, Peers: noPeers{}, Logger: slog.New(slog.DiscardHandler)})
+	q, err := workqueue.Open[rawPayload](host{e}, queue, workqueue.Config{})
+	if err == nil {
+		err = f(q)
+	}
+	return errors.Join(err, e.Close())
+}
+
+type host struct{ engine *workqueue.Engine }
+
+func (h host) Queues() *workqueue.Engine { return h.engine }
+
+// noPeers is the membership of an engine that runs no tasks.
+type noPeers struct{}
+
+func (noPeers) Self() string                               { return "inspect" }
+func (noPeers) List() []workqueue.Peer                     { return nil }
+func (noPeers) Changed() <-chan struct{}                   { return nil }
+func (noPeers) Gossip(func() []byte, func(string, []byte)) {}
+func (noPeers) Answer(string, func(context.Context, string, uint64, []byte) ([]byte, error)) {
+}
+
+func (noPeers) Call(context.Context, string, string, []byte) ([]byte, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// rawPayload is a payload that is already encoded.
+type rawPayload []byte
+
+func (p rawPayload) MarshalMsgpack() ([]byte, error) { return p, nil }
+
+func (p *rawPayload) UnmarshalMsgpack(b []byte) error {
+	*p = append((*p)[:0], b...)
+	return nil
+}
+
+// formatID and parseID convert between the task table's numbers and [workqueue.TaskID].
+func formatID(id machine.TaskID) string { return "d" + strconv.FormatUint(uint64(id), 16) }
+
+func parseID(id string) (machine.TaskID, error) {
+	hex, ok := strings.CutPrefix(id, "d")
+	n, err := strconv.ParseUint(hex, 16, 64)
+	if !ok || err != nil {
+		return 0, invalid(`%s is not the ID of a durable task, which is "d" and a hexadecimal number`, display.Quote(id))
+	}
+	return machine.TaskID(n), nil
+}
+
+// timeOf returns the zero time for 0.
+func timeOf(unixNano int64) time.Time {
+	if unixNano == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, unixNano).UTC()
+}

@@ -1,0 +1,238 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// Queue counts the tasks of a durable queue; see [workqueue.Stats].
+type Queue struct {
+	Name        string        `json:"name"`
+	Ready       int           `json:"ready"`
+	Scheduled   int           `json:"scheduled"`
+	Waiting     int           `json:"waiting"`
+	Running     int           `json:"running"`
+	Retry       int           `json:"retry"`
+	Dead        int           `json:"dead"`
+	Done        int           `json:"done"`
+	Succeeded   int           `json:"succeeded"`
+	Failed      int           `json:"failed"`
+	Undecodable int           `json:"undecodable"`
+	Paused      bool          `json:"paused"`
+	Oldest      time.Duration `json:"oldest_ns"`
+	Workers     int           `json:"workers"` // nodes that work at it
+	Schedules   int           `json:"schedules"`
+}
+
+// QueueDetail is a queue with its settings, workers and schedules.
+type QueueDetail struct {
+	Queue
+	Settings Settings   `json:"settings"`
+	Nodes    []Worker   `json:"nodes"`
+	Crons    []Schedule `json:"crons"`
+}
+
+// Settings are the cluster-wide settings in force; see [workqueue.Settings].
+type Settings struct {
+	MaxReady          int           `json:"max_ready"`
+	Concurrency       int           `json:"concurrency"`
+	ConcurrencyPerKey int           `json:"concurrency_per_key"`
+	RateStarts        int           `json:"rate_starts"`
+	RatePer           time.Duration `json:"rate_per_ns"`
+	RateBurst         int           `json:"rate_burst"`
+	Retention         time.Duration `json:"retention_ns"`
+	DeadRetention     time.Duration `json:"dead_retention_ns"`
+}
+
+// Worker is a node that works at a queue.
+type Worker struct {
+	Node    string `json:"node"`
+	Running int    `json:"running"`
+	Wants   int    `json:"wants"`
+}
+
+// Schedule is a registered schedule; see [workqueue.CronInfo].
+type Schedule struct {
+	Queue    string    `json:"queue"`
+	Name     string    `json:"name"`
+	Schedule string    `json:"schedule"`
+	Last     time.Time `json:"last"`
+}
+
+// Queues returns all durable queues whose names begin with prefix, by name. If a node of the first
+// release answers and there are more than 100 queues, the error is [consensus.ErrVersion].
+func (in *Inspector) Queues(ctx context.Context, prefix string) ([]Queue, error) {
+	all, err := in.queues(ctx, prefix)
+	if errors.Is(err, errUnknownQuery) {
+		all, err = in.summarizedQueues(ctx, prefix)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list queues: %w", err)
+	}
+	return all, nil
+}
+
+func (in *Inspector) queues(ctx context.Context, prefix string) ([]Queue, error) {
+	all := []Queue{}
+	for after := ""; ; after = all[len(all)-1].Name {
+		var page machine.QueueList
+		if err := in.query(ctx, &machine.Query{Kind: machine.QueryQueues, Name: prefix, After: after}, &page); err != nil {
+			return nil, err
+		}
+		for i := range page.Queues {
+			e := &page.Queues[i]
+			q := queueOf(e.Name, &e.QueueStats)
+			q.Workers, q.Schedules = int(e.WorkerCount), int(e.CronCount)
+			all = append(all, q)
+		}
+		if !page.More || len(page.Queues) == 0 {
+			return all, nil
+		}
+	}
+}
+
+// summarizedQueues lists queues with the queries of the first release.
+func (in *Inspector) summarizedQueues(ctx context.Context, prefix string) ([]Queue, error) {
+	var sum machine.Summary
+	if err := in.query(ctx, &machine.Query{Kind: machine.QuerySummary}, &sum); err != nil {
+		return nil, err
+	}
+	if sum.Queues > uint64(len(sum.Busiest)) {
+		return nil, fmt.Errorf("%w: %w, which lists only %d of the %d queues; finish the upgrade", consensus.ErrVersion, errUnknownQuery, len(sum.Busiest), sum.Queues)
+	}
+	all := []Queue{}
+	for i := range sum.Busiest {
+		if name := sum.Busiest[i].Name; strings.HasPrefix(name, prefix) {
+			var s machine.QueueStats
+			if err := in.query(ctx, &machine.Query{Kind: machine.QueryStats, Name: name}, &s); err != nil {
+				return nil, err
+			}
+			all = append(all, queueOf(name, &s))
+		}
+	}
+	slices.SortFunc(all, func(a, b Queue) int { return strings.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+func queueOf(name string, s *machine.QueueStats) Queue {
+	return Queue{
+		Name: name, Ready: int(s.Ready), Scheduled: int(s.Scheduled), Waiting: int(s.Waiting), Running: int(s.Running),
+		Retry: int(s.Retry), Dead: int(s.Dead), Done: int(s.Done), Succeeded: int(s.Succeeded), Failed: int(s.Failed),
+		Undecodable: int(s.Undecodable), Paused: s.Paused, Oldest: time.Duration(s.Oldest), Workers: len(s.Workers), Schedules: len(s.Crons),
+	}
+}
+
+// exists returns [workqueue.ErrNoQueue] unless the cluster has the queue. A name that was paused
+// before its first use counts, so that it can be resumed.
+func (in *Inspector) exists(ctx context.Context, queue string) error {
+	var s machine.QueueStats
+	err := in.query(ctx, &machine.Query{Kind: machine.QueryStats, Name: queue, N: 1}, &s)
+	tasks := s.Ready + s.Scheduled + s.Waiting + s.Running + s.Retry + s.Succeeded + s.Failed
+	if err == nil && s.Settings.Queue == "" && !s.Paused && tasks == 0 && len(s.Workers)+len(s.Crons) == 0 {
+		// The first release sends no settings, so its unused queues look like missing ones.
+		var all []Queue
+		if all, err = in.Queues(ctx, queue); err == nil && (len(all) == 0 || all[0].Name != queue) {
+			err = workqueue.ErrNoQueue
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("queue %s: %w", display.Quote(queue), err)
+	}
+	return nil
+}
+
+// Queue describes one queue.
+func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error) {
+	var s workqueue.Stats
+	err := in.withExisting(ctx, name, func(q *workqueue.Queue[rawPayload]) (err error) {
+		s, err = q.Stats(ctx)
+		return err
+	})
+	if err != nil {
+		return QueueDetail{}, err
+	}
+	set := s.Settings
+	d := QueueDetail{
+		Queue: countsOf(name, &s),
+		Settings: Settings{
+			MaxReady: set.MaxReady, Concurrency: set.Concurrency, ConcurrencyPerKey: set.ConcurrencyPerKey,
+			RateStarts: set.Rate.Starts, RatePer: set.Rate.Per, RateBurst: set.Rate.Burst,
+			Retention: set.Retention, DeadRetention: set.DeadRetention,
+		},
+		Nodes: []Worker{}, Crons: []Schedule{},
+	}
+	for _, n := range s.Nodes {
+		d.Nodes = append(d.Nodes, Worker{Node: n.Node, Running: n.Running, Wants: n.Wants})
+	}
+	for _, c := range s.Schedules {
+		d.Crons = append(d.Crons, Schedule{Queue: name, Name: c.Name, Schedule: c.Schedule, Last: c.Last.UTC()})
+	}
+	return d, nil
+}
+
+func countsOf(name string, s *workqueue.Stats) Queue {
+	return Queue{
+		Name: name, Ready: s.Ready, Scheduled: s.Scheduled, Waiting: s.Waiting, Running: s.Running, Retry: s.Retry,
+		Dead: s.Dead, Done: s.Done, Succeeded: s.Succeeded, Failed: s.Failed, Undecodable: s.Undecodable,
+		Paused: s.Paused, Oldest: s.Oldest, Workers: len(s.Nodes), Schedules: len(s.Schedules),
+	}
+}
+
+// Volatile returns the volatile queues that are open on this node, by name. It counts the tasks
+// that were submitted here, and needs no quorum.
+func (in *Inspector) Volatile(ctx context.Context) []Queue {
+	all := []Queue{}
+	for _, name := range slices.Sorted(slices.Values(in.engine.VolatileQueues())) {
+		// The host has opened it, so this changes nothing. It fails only on a node that is stopping.
+		q, err := workqueue.Open[rawPayload](host{in.engine}, name, workqueue.Config{Mode: workqueue.Volatile})
+		if err != nil {
+			continue
+		}
+		if s, err := q.Stats(ctx); err == nil {
+			all = append(all, countsOf(name, &s))
+		}
+	}
+	return all
+}
+
+// Schedules returns the schedules of a queue, or of all queues for "", by queue and name.
+func (in *Inspector) Schedules(ctx context.Context, queue string) ([]Schedule, error) {
+	if queue != "" {
+		d, err := in.Queue(ctx, queue)
+		return d.Crons, err
+	}
+	queues, err := in.Queues(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	all := []Schedule{}
+	for _, q := range queues {
+		if q.Schedules == 0 {
+			continue
+		}
+		d, err := in.Queue(ctx, q.Name)
+		if err != nil && !errors.Is(err, workqueue.ErrNoQueue) { // deleted since it was listed
+			return nil, err
+		}
+		all = append(all, d.Crons...)
+	}
+	return all, nil
+}
+
+// Steals returns who took how many tasks of a durable or volatile queue from whom.
+func (in *Inspector) Steals(ctx context.Context, queue string) (rows []workqueue.Steals, err error) {
+	err = in.with(queue, func(*workqueue.Queue[rawPayload]) error { // which checks the name
+		rows = in.engine.Steals(ctx, queue)
+		return nil
+	})
+	return rows, err
+}

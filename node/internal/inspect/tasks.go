@@ -1,0 +1,225 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// States are the values of [Task].State.
+var States = []string{"ready", "scheduled", "retry", "waiting", "running", "done", "dead", "discarded", "cancelled"}
+
+// Task is a task of a durable queue; see [workqueue.TaskInfo].
+type Task struct {
+	ID          string        `json:"id"`
+	Queue       string        `json:"queue"`
+	State       string        `json:"state"`
+	Attempts    int           `json:"attempts"`
+	Lost        int           `json:"lost"`
+	MaxAttempts int           `json:"max_attempts,omitempty"`
+	Timeout     time.Duration `json:"timeout_ns,omitempty"`
+	Priority    int           `json:"priority"`
+	Node        string        `json:"node,omitempty"`
+	Err         string        `json:"err,omitempty"`
+	OrderKey    string        `json:"order_key,omitempty"`
+	UniqueKey   string        `json:"unique_key,omitempty"`
+	FairKey     string        `json:"fair_key,omitempty"`
+	Submitted   time.Time     `json:"submitted"`
+	Started     time.Time     `json:"started,omitzero"`
+	Finished    time.Time     `json:"finished,omitzero"`
+	NextAttempt time.Time     `json:"next_attempt,omitzero"`
+	Failures    []Failure     `json:"failures,omitempty"`
+	Progress    *Progress     `json:"progress,omitempty"`
+
+	WaitReason workqueue.WaitReason `json:"wait_reason,omitempty"`
+	Why        string               `json:"why,omitempty"`       // the reason as a sentence
+	WaitsFor   []string             `json:"waits_for,omitempty"` // IDs of tasks, of any queue
+
+	// Only [Inspector.Task] sets these; see [ToJSON]. A payload is kept while the task is unfinished or dead.
+	Payload json.RawMessage `json:"payload,omitempty"`
+	Result  json.RawMessage `json:"result,omitempty"`
+}
+
+// Failure is a failed attempt.
+type Failure struct {
+	Attempt int       `json:"attempt"`
+	At      time.Time `json:"at"`
+	Node    string    `json:"node"`
+	Err     string    `json:"err,omitempty"`
+}
+
+// Progress is what the handler last reported.
+type Progress struct {
+	Done  int64  `json:"done"`
+	Total int64  `json:"total"`
+	Note  string `json:"note,omitempty"`
+}
+
+// Redacted returns the task without its payload and result, and without the texts that handlers
+// write, which may quote them.
+func (t Task) Redacted() Task {
+	t.Payload, t.Result, t.Err = nil, nil, ""
+	t.Failures = slices.Clone(t.Failures)
+	for i := range t.Failures {
+		t.Failures[i].Err = ""
+	}
+	if p := t.Progress; p != nil {
+		t.Progress = &Progress{Done: p.Done, Total: p.Total}
+	}
+	return t
+}
+
+// Search selects the tasks that match all of its fields.
+type Search struct {
+	States []string      // as in [workqueue.Filter]; default all
+	IDs    []string      // default any
+	Key    string        // an order key, unique key or fair key; default any
+	Older  time.Duration // submitted at least so long ago
+	From   string        // Page.Next of the previous page
+	Limit  int           // default 100, at most MaxPage
+}
+
+// Page is part of the result of a Search. It may be short, or empty, while Next is set.
+type Page struct {
+	Tasks []Task `json:"tasks"`
+	Next  string `json:"next,omitempty"` // "" after the last page
+}
+
+const (
+	// MaxPage is the most tasks of a Page.
+	MaxPage = 1000
+
+	defaultPage = 100
+	maxQueries  = 128 // for one page; each looks at 10 000 tasks
+	maxIDs      = 10_000
+)
+
+// query returns the first query of the search.
+func (s *Search) query(queue string) (q machine.Query, err error) {
+	q = machine.Query{Kind: machine.QueryTasks, Name: queue, After: s.Key}
+	states := States
+	if len(s.States) > 0 {
+		states = s.States
+	}
+	for _, state := range states {
+		mask, ok := machine.TaskStates(state)
+		if !ok {
+			return q, invalid("%s is not a task state: use %s, succeeded or failed", display.Quote(state), strings.Join(States, ", "))
+		}
+		q.Filter.States |= mask
+	}
+	if s.Older < 0 || s.Limit < 0 {
+		return q, invalid("the age and the limit of a search cannot be negative")
+	}
+	if len(s.IDs) > maxIDs {
+		return q, invalid("a search can name %d tasks, not %d", maxIDs, len(s.IDs))
+	}
+	q.Filter.Older = uint64(s.Older)
+	for _, id := range s.IDs {
+		n, err := parseID(id)
+		if err != nil {
+			return q, err
+		}
+		q.Filter.IDs = append(q.Filter.IDs, n)
+	}
+	slices.Sort(q.Filter.IDs)
+	if s.From != "" {
+		from, err := parseID(s.From)
+		q.Seq = uint64(from)
+		return q, err
+	}
+	return q, nil
+}
+
+// Tasks returns a page of the tasks that s selects, the oldest first and without payloads.
+func (in *Inspector) Tasks(ctx context.Context, queue string, s Search) (Page, error) {
+	page, err := in.tasks(ctx, queue, &s)
+	if err != nil {
+		return Page{}, fmt.Errorf("list tasks of %s: %w", display.Quote(queue), err)
+	}
+	if len(page.Tasks) == 0 && page.Next == "" {
+		return page, in.exists(ctx, queue)
+	}
+	return page, nil
+}
+
+func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, error) {
+	q, err := s.query(queue)
+	if err != nil {
+		return Page{}, err
+	}
+	q.N = 1 // no payloads
+	page, limit := Page{Tasks: []Task{}}, min(cmp.Or(s.Limit, defaultPage), MaxPage)
+	for i := 0; i < maxQueries && len(page.Tasks) < limit; i++ {
+		var list machine.TaskList
+		q.Limit = uint64(limit - len(page.Tasks))
+		if err := in.query(ctx, &q, &list); err != nil {
+			return Page{}, err
+		}
+		for i := range list.Tasks {
+			// A node of the first release ignores the key.
+			if t := taskOf(queue, &list.Tasks[i]); s.Key == "" || s.Key == t.OrderKey || s.Key == t.UniqueKey || s.Key == t.FairKey {
+				page.Tasks = append(page.Tasks, t)
+			}
+		}
+		if q.Seq = uint64(list.Next); q.Seq == 0 {
+			return page, nil
+		}
+	}
+	page.Next = formatID(machine.TaskID(q.Seq))
+	return page, nil
+}
+
+// Task returns one task with its payload and result.
+func (in *Inspector) Task(ctx context.Context, queue, id string) (Task, error) {
+	var list machine.TaskList
+	q, err := (&Search{IDs: []string{id}}).query(queue)
+	if err == nil {
+		err = in.query(ctx, &q, &list)
+	}
+	if err == nil && len(list.Tasks) == 0 {
+		if err := in.exists(ctx, queue); err != nil {
+			return Task{}, err
+		}
+		err = workqueue.ErrNotFound
+	}
+	if err != nil {
+		return Task{}, fmt.Errorf("task %s of %s: %w", display.Name(id), display.Quote(queue), err)
+	}
+	m := &list.Tasks[0]
+	t := taskOf(queue, m)
+	t.Payload, t.Result = ToJSON(m.Payload), ToJSON(m.Value)
+	return t, nil
+}
+
+func taskOf(queue string, m *machine.TaskInfo) Task {
+	d := &m.Details
+	t := Task{
+		ID: formatID(m.ID), Queue: queue, State: m.State, Attempts: int(m.Attempts), Lost: int(m.Lost),
+		MaxAttempts: int(m.Own.Attempts), Timeout: time.Duration(m.Own.Timeout), Priority: int(m.Priority),
+		Node: m.Node, Err: m.Err, OrderKey: m.OrderKey, UniqueKey: m.Unique, FairKey: d.FairKey,
+		Submitted: timeOf(m.Submitted), Started: timeOf(d.Started), Finished: timeOf(d.Ended), NextAttempt: timeOf(d.Next),
+	}
+	if d.Wait.Reason == machine.WaitRetry {
+		t.State = "retry"
+	}
+	for _, f := range d.Failures {
+		t.Failures = append(t.Failures, Failure{Attempt: int(f.Attempt), At: timeOf(f.At), Node: f.Node, Err: f.Err})
+	}
+	if p := d.Progress; p.Reported {
+		t.Progress = &Progress{Done: p.Done, Total: p.Total, Note: p.Note}
+	}
+	for _, id := range d.Wait.Tasks {
+		t.WaitsFor = append(t.WaitsFor, formatID(id))
+	}
+	t.WaitReason, t.Why = explain(&t, &d.Wait)
+	return t
+}

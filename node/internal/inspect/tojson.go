@@ -1,0 +1,168 @@
+package inspect
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/vmihailenco/msgpack/v5"
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wire"
+)
+
+// An object whose only key is one of these stands for a msgpack value that JSON does not have.
+const (
+	tagBinary  = "$binary"  // base64
+	tagTime    = "$time"    // RFC 3339
+	tagFloat32 = "$float32" // a number, "NaN", "+Inf" or "-Inf"
+	tagFloat64 = "$float64" // the same
+	tagMap     = "$map"     // [[key, value], ...]
+	tagMsgpack = "$msgpack" // any encoded value, in base64
+)
+
+var tags = []string{tagBinary, tagTime, tagFloat32, tagFloat64, tagMap, tagMsgpack}
+
+// ToJSON converts a msgpack value to compact JSON that [FromJSON] converts back. Map entries keep
+// their order, and bytes that are plain text become a string. Malformed data is returned as
+// {"$msgpack": base64}, and no data as nil. The result holds no control characters.
+func ToJSON(data []byte) json.RawMessage {
+	if len(data) == 0 {
+		return nil
+	}
+	// Check bounds the depth and the lengths that the decoder will meet.
+	if wire.Check(data, wire.MaxElements) == nil {
+		if doc, err := nextJSON(msgpack.NewDecoder(bytes.NewReader(data))); err == nil {
+			return display.JSON(doc)
+		}
+	}
+	return taggedBytes(tagMsgpack, data)
+}
+
+func nextJSON(d *msgpack.Decoder) ([]byte, error) {
+	code, err := d.PeekCode()
+	switch {
+	case err != nil:
+		return nil, err
+	case msgpcode.IsFixedMap(code) || code == msgpcode.Map16 || code == msgpcode.Map32:
+		return mapJSON(d)
+	case msgpcode.IsFixedArray(code) || code == msgpcode.Array16 || code == msgpcode.Array32:
+		n, err := d.DecodeArrayLen()
+		items := make([][]byte, max(n, 0))
+		for i := 0; i < n && err == nil; i++ {
+			items[i], err = nextJSON(d)
+		}
+		return enclose('[', items, ']'), err
+	case msgpcode.IsString(code) || msgpcode.IsBin(code):
+		b, err := d.DecodeBytes()
+		if !utf8.Valid(b) || msgpcode.IsBin(code) && bytes.ContainsFunc(b, isControl) {
+			return taggedBytes(tagBinary, b), err
+		}
+		return quote(string(b)), err
+	case msgpcode.IsExt(code):
+		raw, err := d.DecodeRaw()
+		return extJSON(raw), err
+	case code == msgpcode.Float:
+		f, err := d.DecodeFloat32()
+		return tagged(tagFloat32, floatJSON(float64(f), 32)), err
+	case code == msgpcode.Double:
+		f, err := d.DecodeFloat64()
+		if math.IsNaN(f) || math.IsInf(f, 0) {
+			return tagged(tagFloat64, floatJSON(f, 64)), err
+		}
+		return floatJSON(f, 64), err
+	}
+	v, err := d.DecodeInterfaceLoose() // nil, a boolean or an integer
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(v)
+}
+
+func isControl(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
+
+func mapJSON(d *msgpack.Decoder) ([]byte, error) {
+	n, err := d.DecodeMapLen()
+	if err != nil {
+		return nil, err
+	}
+	keys, values := make([][]byte, n), make([][]byte, n)
+	plain, seen := true, map[string]bool{}
+	for i := range n {
+		if keys[i], err = nextJSON(d); err != nil {
+			return nil, err
+		}
+		if values[i], err = nextJSON(d); err != nil {
+			return nil, err
+		}
+		key := string(keys[i])
+		plain = plain && key[0] == '"' && !seen[key] && (n > 1 || !slices.Contains(tags, key[1:len(key)-1]))
+		seen[key] = true
+	}
+	entries := make([][]byte, n)
+	for i := range n {
+		if plain {
+			entries[i] = slices.Concat(keys[i], []byte{':'}, values[i])
+		} else {
+			entries[i] = enclose('[', [][]byte{keys[i], values[i]}, ']')
+		}
+	}
+	if plain {
+		return enclose('{', entries, '}'), nil
+	}
+	return tagged(tagMap, enclose('[', entries, ']')), nil
+}
+
+func extJSON(raw []byte) []byte {
+	const timestamp = -1
+	var t time.Time
+	if id, _, err := msgpack.NewDecoder(bytes.NewReader(raw)).DecodeExtHeader(); err == nil && id == timestamp && msgpack.Unmarshal(raw, &t) == nil {
+		if text, err := t.UTC().MarshalText(); err == nil { // it fails for years that RFC 3339 does not have
+			return tagged(tagTime, quote(string(text)))
+		}
+	}
+	return taggedBytes(tagMsgpack, raw)
+}
+
+// floatJSON writes 2 as 2.0, so that it is read back as a float.
+func floatJSON(f float64, bits int) []byte {
+	format := byte('g')
+	if abs := math.Abs(f); abs >= 1e-6 && abs < 1e21 {
+		format = 'f'
+	}
+	text := strconv.FormatFloat(f, format, -1, bits)
+	switch {
+	case math.IsNaN(f) || math.IsInf(f, 0):
+		return quote(text)
+	case !strings.ContainsAny(text, ".e"):
+		text += ".0"
+	}
+	return []byte(text)
+}
+
+func quote(s string) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(s) // a string always encodes
+	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'})
+}
+
+func enclose(left byte, items [][]byte, right byte) []byte {
+	return slices.Concat([]byte{left}, bytes.Join(items, []byte{','}), []byte{right})
+}
+
+func tagged(tag string, value []byte) []byte { return fmt.Appendf(nil, "{%q:%s}", tag, value) }
+
+func taggedBytes(tag string, b []byte) []byte {
+	return tagged(tag, quote(base64.StdEncoding.EncodeToString(b)))
+}
