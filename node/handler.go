@@ -35,9 +35,9 @@ const probeTime = 900 * time.Millisecond
 //	          A comment line every 15 s keeps an idle stream open through proxies.
 //	          It ends with the request or the node, so http.Server.Shutdown waits for it in vain
 //
-// What the cluster shares is the same number on every node: graph the max of them, not the
-// sum. Queues are labels, 100 at most; locks and elections are counted, since their names may
-// be without end, and told by name in /report.
+// Metrics of the shared state are the same on every node: graph their max. Those of the node's
+// own [Activity] differ: graph their sum. Queues are labels, 100 at most. Locks and elections are
+// labelled by class, since their names may be without end, and told by name in /report.
 //
 // Whoever may ask learns the names of nodes, locks, semaphores, elections and queues, addresses,
 // labels and the reasons for closing sessions, but no keys, values or secrets. The lock of a
@@ -106,8 +106,12 @@ func (n *Node) serveReport(w http.ResponseWriter, r *http.Request) {
 }
 
 func (n *Node) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	if report, ok := n.reported(w, r); ok {
-		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		_, _ = w.Write(report.metrics())
+	all, err := n.Metrics(r.Context())
+	if err != nil {
+		http.Error(w, display.Text(err.Error()), http.StatusServiceUnavailable)
+		return
 	}
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	_, _ = w.Write(metricsText(all))
 }

@@ -13,7 +13,7 @@ func TestAReplicaErrorIsServedWithoutTheKeysThatItQuotes(t *testing.T) {
 }
 
 func TestAMetricLabelHoldsNoControlCharacters(t *testing.T) {
-	e := exposition{name: "m"}
-	e.sample(1, "queue", "a\r\n\x1b\xff\"")
-	require.Equal(t, `m{queue="a\\r\n\\x1b\\xff\""} 1`+"\n", string(e.text))
+	e := exposition{{Name: "m", Labels: []string{"queue"}}}
+	e.sample(1, "a\r\n\x1b\xff\"")
+	require.Contains(t, string(metricsText(e)), `m{queue="a\\r\n\\x1b\\xff\""} 1`+"\n")
 }

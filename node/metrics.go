@@ -1,23 +1,80 @@
 package node
 
 import (
-	"fmt"
+	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
-	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/membership"
 )
+
+// Metric is one family of the metrics that [Node.Handler] serves at /metrics.
+type Metric struct {
+	Name    string
+	Help    string
+	Type    MetricType
+	Labels  []string // names
+	Samples []Sample
+}
+
+// MetricType is the Prometheus type of a [Metric].
+type MetricType string
+
+// The types of metrics.
+const (
+	MetricCounter   MetricType = "counter"
+	MetricGauge     MetricType = "gauge"
+	MetricHistogram MetricType = "histogram"
+)
+
+// Sample is one series of a [Metric].
+type Sample struct {
+	Labels    []string   // values, in the order of Metric.Labels; valid UTF-8
+	Value     float64    // of a counter or gauge
+	Histogram *Histogram // nil for a counter or gauge
+}
+
+// Metrics returns what /metrics serves, for export to another monitoring system. Without a quorum
+// it takes up to two seconds and succeeds: the metrics of the shared state are then old or absent,
+// and clatter_state_stale is 1. After Close the error is [consensus.ErrClosed].
+func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
+	report, err := n.Admin().Report(ctx)
+	if err != nil && (report.Node == "" || errors.Is(err, consensus.ErrClosed)) {
+		return nil, err
+	}
+	activity := n.Activity()
+	return metricsOf(&report, &activity, n.metrics.Class), nil
+}
+
+// DescribeMetrics returns every metric that [Node.Metrics] can return, without samples.
+func DescribeMetrics() []Metric {
+	all := metricsOf(&Report{State: &State{}}, &Activity{}, nil)
+	for i := range all {
+		all[i].Samples = nil
+	}
+	return all
+}
+
+func metricsOf(r *Report, a *Activity, class func(name string) string) []Metric {
+	var t exposition
+	r.metrics(&t)
+	if r.State != nil {
+		r.State.metrics(&t)
+		r.State.vacancies(&t, class)
+	}
+	a.metrics(&t)
+	return t
+}
 
 // metric is one number of a report, by the naming rules of Prometheus: units and _total are
 // part of the name. What only grows is a counter.
 type metric[T any] struct {
-	kind, name, help string
-	of               func(T) float64
+	kind       MetricType
+	name, help string
+	of         func(T) float64
 }
 
 var nodeMetrics = []metric[*Report]{
@@ -57,18 +114,17 @@ var queueMetrics = []metric[*QueueReport]{
 	{"gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q *QueueReport) float64 { return q.Oldest.Seconds() }},
 }
 
-// metrics writes a report in the text format of Prometheus 0.0.4.
-func (r *Report) metrics() []byte {
-	var t exposition
-	t.family("gauge", "clatter_node_info", "Always 1; the labels say who this is.")
-	t.sample(1, "cluster", r.Cluster, "node", r.Node, "addr", r.Addr)
+// metrics adds this node's view of the cluster.
+func (r *Report) metrics(t *exposition) {
+	t.family("gauge", "clatter_node_info", "Always 1; the labels say who this is.", "cluster", "node", "addr")
+	t.sample(1, r.Cluster, r.Node, r.Addr)
 	count := map[membership.State]int{}
 	for _, m := range r.Members.First {
 		count[m.State]++
 	}
-	t.family("gauge", "clatter_members", "Nodes that this node lists, itself among them, 1000 at most.")
+	t.family("gauge", "clatter_members", "Nodes that this node lists, itself among them, 1000 at most.", "state")
 	for _, s := range []membership.State{membership.StateAlive, membership.StateLeaving, membership.StateFailed} {
-		t.sample(float64(count[s]), "state", s.String())
+		t.sample(float64(count[s]), s.String())
 	}
 	for _, m := range nodeMetrics {
 		t.family(m.kind, m.name, m.help)
@@ -78,20 +134,16 @@ func (r *Report) metrics() []byte {
 	for _, level := range r.Raft.BuildLevels {
 		levels[level]++
 	}
-	t.family("gauge", "clatter_members_by_build_level", "Living members, this node included, whose build supports cluster versions up to level.")
+	t.family("gauge", "clatter_members_by_build_level", "Living members, this node included, whose build supports cluster versions up to level.", "level")
 	for _, level := range slices.Sorted(maps.Keys(levels)) {
-		t.sample(float64(levels[level]), "level", strconv.Itoa(level))
+		t.sample(float64(levels[level]), strconv.Itoa(level))
 	}
-	t.family("gauge", "clatter_raft_follower_lag", "At the leader: log entries that a follower in touch lacks.")
+	t.family("gauge", "clatter_raft_follower_lag", "At the leader: log entries that a follower in touch lacks.", "follower")
 	for _, name := range slices.Sorted(maps.Keys(r.Raft.Lag)) {
-		t.sample(float64(r.Raft.Lag[name]), "follower", name)
+		t.sample(float64(r.Raft.Lag[name]), name)
 	}
 	t.family("gauge", "clatter_state_stale", "1 while no quorum is in reach: the metrics of the shared state are old or absent.")
 	t.sample(truth(r.State == nil || r.State.Stale))
-	if r.State != nil {
-		r.State.metrics(&t)
-	}
-	return t.text
 }
 
 // metrics tells of each queue, and only how many locks and elections there are: each name would be
@@ -102,12 +154,12 @@ func (s *State) metrics(t *exposition) {
 		t.sample(m.of(s))
 	}
 	for _, m := range limitMetrics {
-		t.family(m.kind, m.name, m.help)
+		t.family(m.kind, m.name, m.help, "limit", "hard")
 		for _, l := range s.Limits {
-			t.sample(m.of(l), "limit", string(l.Name), "hard", strconv.FormatBool(l.Hard))
+			t.sample(m.of(l), string(l.Name), strconv.FormatBool(l.Hard))
 		}
 	}
-	t.family("gauge", "clatter_queue_tasks", "Tasks of a durable queue.")
+	t.family("gauge", "clatter_queue_tasks", "Tasks of a durable queue.", "queue", "state")
 	for _, q := range s.Queues.First {
 		for _, in := range []struct {
 			state string
@@ -116,14 +168,27 @@ func (s *State) metrics(t *exposition) {
 			{"ready", q.Ready}, {"scheduled", q.Scheduled}, {"waiting", q.Waiting}, {"running", q.Running},
 			{"retry", q.Retry}, {"dead", q.Dead}, {"done", q.Done},
 		} {
-			t.sample(float64(in.tasks), "queue", q.Name, "state", in.state)
+			t.sample(float64(in.tasks), q.Name, in.state)
 		}
 	}
 	for _, m := range queueMetrics {
-		t.family(m.kind, m.name, m.help)
+		t.family(m.kind, m.name, m.help, "queue")
 		for i := range s.Queues.First {
-			t.sample(m.of(&s.Queues.First[i]), "queue", s.Queues.First[i].Name)
+			t.sample(m.of(&s.Queues.First[i]), s.Queues.First[i].Name)
 		}
+	}
+}
+
+// vacancies adds, for each class of the elections in the report, the longest current vacancy.
+func (s *State) vacancies(t *exposition, class func(name string) string) {
+	longest := map[string]float64{}
+	for _, e := range s.Elections.First {
+		c := class(e.Name)
+		longest[c] = max(longest[c], e.Free.Seconds())
+	}
+	t.family("gauge", "clatter_election_vacant_seconds", "Longest time that an election of the class has been without a leader; 0 while all have one.", "class")
+	for _, c := range slices.Sorted(maps.Keys(longest)) {
+		t.sample(longest[c], c)
 	}
 }
 
@@ -133,45 +198,3 @@ func truth(is bool) float64 {
 	}
 	return 0
 }
-
-// exposition is text that grows: a family, and then its samples.
-type exposition struct {
-	text []byte
-	name string // of the family
-}
-
-func (t *exposition) family(kind, name, help string) {
-	t.name = name
-	t.text = fmt.Appendf(t.text, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
-}
-
-// sample adds a line; labels are names and values in turn.
-func (t *exposition) sample(v float64, labels ...string) {
-	t.text = append(t.text, t.name...)
-	sep := byte('{')
-	for i := 0; i < len(labels); i += 2 {
-		t.text = append(t.text, sep)
-		t.text = append(t.text, labels[i]+`="`+labelValue(labels[i+1])+`"`...)
-		sep = ','
-	}
-	if len(labels) > 0 {
-		t.text = append(t.text, '}')
-	}
-	t.text = append(strconv.AppendFloat(append(t.text, ' '), v, 'f', -1, 64), '\n')
-}
-
-// labelValue escapes a label. The format requires UTF-8, and can escape no control character but the
-// newline. Any other value keeps its exact text, so that two valid names never share a series.
-func labelValue(s string) string {
-	if !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) {
-		lines := strings.Split(s, "\n")
-		for i := range lines {
-			lines[i] = display.Text(lines[i])
-		}
-		s = strings.Join(lines, "\n")
-	}
-	return quoter.Replace(s)
-}
-
-// quoter writes what may not stand in the value of a label as it is.
-var quoter = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)

@@ -168,6 +168,15 @@ func stateOf(all *machine.Summary) *State {
 			s.Semaphores = excerpt(n.Used, n.Idle, n.First, lock.InfoOf)
 		}
 	}
+	// Without sessions the leader may write no entries, so the state's clock stays at the last one.
+	// That is the case when all candidates have died, and their vacancy must still grow.
+	if all.Sessions == 0 && all.Wall.Time != 0 {
+		idle := max(time.Since(time.Unix(0, all.Wall.Time)), 0)
+		for i := range s.Elections.First {
+			s.Elections.First[i].Free += idle
+			s.Elections.First[i].Vacant += idle
+		}
+	}
 	return s
 }
 

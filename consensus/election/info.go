@@ -19,6 +19,9 @@ type Info struct {
 	Changes    int           `json:"changes"`         // leaderships that have ended
 	Lost       int           `json:"lost"`            // those of them that were not resigned: expired, or taken away
 	Vacant     time.Duration `json:"vacant_ns"`       // without a leader since the first one, all together, in cluster time
+
+	// Free is how long the current vacancy has lasted, in cluster time; 0 while a node leads.
+	Free time.Duration `json:"free_ns,omitempty"`
 }
 
 // InfoOf makes an Info of what the cluster says. It is for those who list many.
@@ -26,7 +29,7 @@ func InfoOf(l *machine.LockInfo) Info {
 	all := lock.InfoOf(l)
 	info := Info{
 		Name: l.Name, Epoch: lock.Token(l.Last), Waiting: all.Waiting, Candidates: all.Waiters,
-		Changes: all.Usage.Holds, Lost: all.Usage.Lost, Vacant: all.Usage.Vacant + all.Free,
+		Changes: all.Usage.Holds, Lost: all.Usage.Lost, Vacant: all.Usage.Vacant + all.Free, Free: all.Free,
 	}
 	if len(l.Holders) > 0 {
 		info.Leader, info.Since, info.Value = l.Holders[0].Node, all.Holders[0].Since, l.Holders[0].Value

@@ -1,0 +1,147 @@
+# Prometheus alerting rules for clatter. Add this file to rule_files; see docs/monitoring.md.
+#
+# The rules assume one scrape job for each cluster, and a scrape interval of at most 30 s.
+# Rules on the shared state ignore nodes that reach no quorum, because their copy is old.
+groups:
+  - name: clatter-cluster
+    rules:
+      - alert: ClatterNoRaftLeader
+        expr: clatter_raft_leader_known == 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} reaches no quorum, and its calls wait.'
+          description: Start the voters that are down, or check the network. /readyz on the node gives the reason.
+
+      - alert: ClatterNoFailureTolerance
+        expr: max by (job) (clatter_raft_tolerates and clatter_raft_leader_known == 1) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: One more failure stops the cluster {{ $labels.job }}.
+          description: Start the missing node or a new one.
+
+      - alert: ClatterFrequentRaftElections
+        expr: round(max by (job) (increase(clatter_raft_leader_changes_total[10m]))) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: The Raft leader of {{ $labels.job }} changed {{ $value }} times in 10 minutes.
+          description: Check the disks, CPU and network of the voters, and that Pace suits the network.
+
+      - alert: ClatterReplicaFailed
+        expr: clatter_raft_replica_failed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The replica of {{ $labels.instance }} has stopped, and the node continues as a client.
+          description: >-
+            Read err in /report. If it mentions a version, start the new build on the same directory.
+            Otherwise fix the disk and restart with an empty directory.
+
+      - alert: ClatterDiskFull
+        expr: clatter_raft_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of {{ $labels.instance }} is full, and its writes wait.
+          description: Free space. Nothing is lost, and the node continues by itself.
+
+      - alert: ClatterFollowerLagging
+        expr: clatter_raft_follower_lag > 1000 and delta(clatter_raft_follower_lag[2m]) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.follower }} is {{ $value }} log entries behind and is not catching up.'
+          description: Check its disk and network.
+
+      - alert: ClatterLimitNearlyReached
+        expr: |
+          max by (job, limit) (
+            clatter_limit_used{hard="true"} / (clatter_limit_max > 0)
+            and on (job, instance) clatter_state_stale == 0
+          ) > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The limit {{ $labels.limit }} is {{ $value | humanizePercentage }} used. At 100% calls are refused.
+          description: Delete data, or raise the limit with Admin.SetLimit.
+
+      - alert: ClatterWallClockWrong
+        expr: |
+          max by (job) (
+            (clatter_wall_clock_ahead_seconds > 5 or clatter_wall_clock_behind_seconds > 5)
+            and clatter_state_stale == 0
+          )
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A wall clock in {{ $labels.job }} is off by {{ $value | humanizeDuration }}, which moves task times.
+          description: Check time synchronization on the nodes.
+
+      - alert: ClatterWallClockJumped
+        expr: max by (job) (increase(clatter_wall_clock_jumps_total[10m]) and clatter_state_stale == 0) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The wall clock of the leader of {{ $labels.job }} jumped, which moves task times.
+          description: Check time synchronization on the voters.
+
+  - name: clatter-locks
+    rules:
+      - alert: ClatterLockHeldTooLong
+        expr: clatter_lock_oldest_hold_seconds{kind!="election"} > 300
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has held a lock of class {{ $labels.class }} for {{ $value | humanizeDuration }}.'
+          description: Admin.Holds shows the holder and the waiters. Revoke the lock if the holder is stuck.
+
+      - alert: ClatterLockAcquisitionsFailing
+        expr: |
+          sum by (job, kind, class) (rate(clatter_lock_failed_total{kind!="election"}[2m]))
+          / (
+            sum by (job, kind, class) (rate(clatter_lock_failed_total[2m]))
+            + sum by (job, kind, class) (rate(clatter_lock_wait_seconds_count[2m]))
+          ) > 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the acquisitions of class {{ $labels.class }} fail.'
+          description: The label reason of clatter_lock_failed_total gives the cause. Shorten the holds, or use finer locks.
+
+      - alert: ClatterLockWaitsSlow
+        expr: |
+          histogram_quantile(0.99,
+            sum by (job, kind, class, le) (rate(clatter_lock_wait_seconds_bucket{kind!="election"}[2m]))
+          ) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The 99th percentile of the wait for class {{ $labels.class }} is {{ $value | humanizeDuration }}.
+          description: Shorten the holds, or use finer locks.
+
+      - alert: ClatterFrequentElections
+        expr: round(sum by (job, class) (increase(clatter_election_won_total[10m]))) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: Elections of class {{ $labels.class }} got {{ $value }} new leaders in 10 minutes.
+          description: If clatter_lock_lost_total grows, raise the TTL. Otherwise look for leaders that crash or resign.
+
+      - alert: ClatterElectionVacant
+        expr: max by (job, class) (clatter_election_vacant_seconds and on (job, instance) clatter_state_stale == 0) > 30
+        labels: {severity: critical}
+        annotations:
+          summary: An election of class {{ $labels.class }} has had no leader for {{ $value | humanizeDuration }}.
+          description: Start a candidate. If the election is retired, exclude its class from this rule.
+
+  - name: clatter-queues
+    rules:
+      - alert: ClatterQueueBacklog
+        expr: max by (job, queue) (clatter_queue_oldest_ready_seconds and on (job, instance) clatter_state_stale == 0) > 300
+        labels: {severity: warning}
+        annotations:
+          summary: A task of {{ $labels.queue }} has been ready for {{ $value | humanizeDuration }}.
+          description: Add workers, or resume the queue if it is paused.
+
+      - alert: ClatterTasksFailed
+        expr: max by (job, queue) (increase(clatter_queue_failed_total[10m]) and on (job, instance) clatter_state_stale == 0) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Tasks of {{ $labels.queue }} are dead or were cancelled.
+          description: List them, fix the cause, and redrive them.

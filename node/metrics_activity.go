@@ -1,0 +1,54 @@
+package node
+
+// metrics adds what the node itself has done.
+func (a *Activity) metrics(t *exposition) {
+	t.family("histogram", "clatter_lock_wait_seconds", "Time that this node's successful acquisitions took.", "kind", "class")
+	for _, l := range a.Locks {
+		t.histogram(l.Wait, l.Kind, l.Class)
+	}
+	t.family("histogram", "clatter_lock_hold_seconds", "Duration of this node's holds that have ended.", "kind", "class")
+	for _, l := range a.Locks {
+		t.histogram(l.Hold, l.Kind, l.Class)
+	}
+	t.family("gauge", "clatter_lock_oldest_hold_seconds", "Age of this node's oldest current hold; 0 if there is none.", "kind", "class")
+	for _, l := range a.Locks {
+		t.sample(l.Oldest.Seconds(), l.Kind, l.Class)
+	}
+	t.family("counter", "clatter_lock_failed_total", "Acquisitions of this node that failed.", "kind", "class", "reason")
+	for _, l := range a.Locks {
+		t.sample(float64(l.Failed.Busy), l.Kind, l.Class, "busy")
+		t.sample(float64(l.Failed.Timeout), l.Kind, l.Class, "timeout")
+		t.sample(float64(l.Failed.Deadlock), l.Kind, l.Class, "deadlock")
+		t.sample(float64(l.Failed.Other), l.Kind, l.Class, "other")
+	}
+	t.family("counter", "clatter_lock_lost_total", "Holds of this node whose lease ended before they were unlocked.", "kind", "class")
+	for _, l := range a.Locks {
+		t.sample(float64(l.Lost), l.Kind, l.Class)
+	}
+	t.family("counter", "clatter_election_won_total", "Application elections that this node has won.", "class")
+	for _, l := range a.Locks {
+		if l.Kind == "election" {
+			t.sample(float64(l.Wait.Count()), l.Class)
+		}
+	}
+	t.family("counter", "clatter_raft_leader_changes_total", "New Raft leaders and terms that this node has seen, after the first.")
+	t.sample(float64(a.LeaderChanges))
+	t.family("counter", "clatter_raft_leaderless_seconds_total", "Time that this node was in touch with no Raft leader.")
+	t.sample(a.Leaderless.Seconds())
+	t.family("histogram", "clatter_call_seconds", "Duration of this node's calls to the cluster, retries included.", "op")
+	for _, c := range a.Calls {
+		t.histogram(c.Took, c.Op)
+	}
+	t.family("histogram", "clatter_task_delay_seconds", "Time from when a task was due to its first attempt on this node.", "queue")
+	for _, q := range a.Queues {
+		t.histogram(q.Delay, q.Queue)
+	}
+	t.family("histogram", "clatter_task_run_seconds", "Duration of the attempts that ran on this node.", "queue")
+	for _, q := range a.Queues {
+		t.histogram(q.Run, q.Queue)
+	}
+	t.family("counter", "clatter_task_carry_dropped_total", "Tasks that this node submitted without their trace context.", "queue")
+	for _, q := range a.Queues {
+		t.sample(float64(q.CarryDropped), q.Queue)
+	}
+}
