@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
@@ -157,6 +158,15 @@ type Config struct {
 
 	// Logger receives what happens. Default slog.Default().
 	Logger *slog.Logger
+
+	// Hooks are told of the node's calls, locks, tasks and leader; see package observe. They are
+	// begun in order and ended in reverse order. Default none.
+	Hooks []observe.Hooks
+
+	// Class returns the label of a lock or election in metrics and hooks. It is called for every
+	// acquisition, concurrently. After 100 different labels, and after a panic, the label is "other".
+	// Default: the name up to its first "/".
+	Class func(name string) string
 }
 
 // Pace is a set of timings that belong together. All nodes of a cluster use the same.

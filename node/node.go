@@ -23,6 +23,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/version"
@@ -53,6 +54,7 @@ type Node struct {
 	places barrier.Places // at all its Barriers
 
 	metrics *recorder.Recorder
+	hooks   *hooks.Set
 
 	departure departure
 
@@ -92,7 +94,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, metrics: recorder.New(nil), closed: make(chan struct{})}
+	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
+	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: n.metrics, Version: n.clusterVersion, Logger: cfg.Logger})
 	n.departure.init(cfg)
 	if id.fresh {
 		err = cfg.checkFounding()
@@ -150,7 +153,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return err
 	}
-	n.sessions = session.NewKeeper(n.engine.Client(), id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
+	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.again {
 		n.succeed(cfg.Logger)
 	}
@@ -242,9 +245,9 @@ func (n *Node) barred(in bool, strangers []string) error {
 
 // Close stops the node without a word: to the others it has failed. When it returns,
 // every hold, leadership, session and wait of the node has ended, and its sockets,
-// files and goroutines are gone, handlers that ignore their ctx excepted, and a probe of
-// memberlist that was under way, which ends by itself within seconds. It may be called
-// again.
+// files and goroutines are gone, except for handlers that ignore their ctx, hooks that block, and
+// a probe of memberlist that was under way, which ends by itself within seconds. It may be
+// called again.
 func (n *Node) Close() error {
 	n.closing.Do(func() {
 		n.err = n.stop()
@@ -268,6 +271,7 @@ func (n *Node) stop() error {
 	if n.engine != nil {
 		errs = append(errs, n.engine.Close())
 	}
+	n.hooks.Close()
 	if n.members != nil {
 		errs = append(errs, n.members.Close())
 	}

@@ -466,7 +466,7 @@ func (t *timetable) submit(ctx context.Context) error {
 		}
 		c.Ticks, c.Tasks = append(c.Ticks, uint64(tick.UnixNano())), append(c.Tasks, s.ledger(now))
 	}
-	res, err := t.send(ctx, c)
+	res, err := t.sendTicks(ctx, c)
 	t.first = err == nil && res.Code == machine.OK
 	return err
 }

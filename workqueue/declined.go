@@ -119,7 +119,7 @@ func (v *volatile) handOverDeclined(l *lane, want int) (tasks []parcel) {
 			break
 		}
 		j := jobs[0]
-		if size += len(j.payload) + len(j.checkpoint); size > stealBytes && len(tasks) > 0 {
+		if size += j.size(); size > stealBytes && len(tasks) > 0 {
 			v.aside.put(j)
 			break
 		}

@@ -162,6 +162,7 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 		s.tasks[i] = specs[i].ledger(s.made)
 		s.size += len(specs[i].payload) + taskBytes
 	}
+	s.size += len(specs[0].carry) // all have the same, which is sent once
 	d.mu.Lock()
 	// A bound that is met means that the cluster does not commit. Waiting here would only move
 	// the queue into goroutines.
@@ -190,7 +191,7 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 func (s *spec) ledger(now time.Time) machine.TaskSpec {
 	t := machine.TaskSpec{
 		Payload: s.payload, Priority: uint8(s.priority), Unique: s.unique, Window: uint64(s.window), OrderKey: s.orderKey, UntilStart: s.untilStart,
-		Own: machine.Allowance{Attempts: uint32(s.own.attempts), Timeout: uint64(s.own.timeout)},
+		Carry: s.carry, Own: machine.Allowance{Attempts: uint32(s.own.attempts), Timeout: uint64(s.own.timeout)},
 	}
 	if !s.at.IsZero() {
 		t.Delay = uint64(max(s.at.Sub(now), 0))

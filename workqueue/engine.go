@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/suspend"
 )
@@ -93,6 +94,7 @@ type Engine struct {
 	ledger Ledger
 	peers  Peers
 	log    *slog.Logger
+	hooks  *hooks.Set
 	self   string
 	labels []string
 	zone   string
@@ -144,7 +146,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 	// two engines.
 	rand.Read(start[:])
 	e := &Engine{
-		ledger: cfg.Ledger, peers: cfg.Peers, log: cfg.Logger, self: cfg.Peers.Self(),
+		ledger: cfg.Ledger, peers: cfg.Peers, log: cfg.Logger, hooks: hooks.Of(cfg.Ledger), self: cfg.Peers.Self(),
 		labels: sortedLabels(cfg.Labels), leastLease: cfg.LeastLease, clock: cfg.clock,
 		zone:      cfg.Zone,
 		start:     binary.BigEndian.Uint64(start[:]),
@@ -181,6 +183,7 @@ func (e *Engine) open(name string, cfg Config) (*executor, error) {
 		return x, nil
 	}
 	x := newExecutor(name, cfg)
+	x.metrics = e.hooks.Queue(name)
 	if cfg.Mode == Durable {
 		x.keeper = newDurable(e, x)
 	} else {

@@ -25,6 +25,8 @@ var (
 	ErrDraining = errors.New("queue is draining")
 	// ErrTimeout is the cause of the end of a handler's ctx when its [Timeout], or that of [Config], has passed.
 	ErrTimeout = errors.New("attempt timed out")
+	// ErrSnoozed matches the errors that [Snooze] returns, so that hooks and middleware can tell them from failures.
+	ErrSnoozed = errors.New("snoozed")
 )
 
 // InvalidError is something that cannot be: a name, a size, an option, a field of [Config] or
@@ -83,5 +85,7 @@ func (o *outcome) Error() string {
 	}
 	return o.err.Error()
 }
+
+func (o *outcome) Is(target error) bool { return target == ErrSnoozed && o.end == snooze }
 
 func (o *outcome) Unwrap() error { return o.err }

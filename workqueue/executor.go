@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/deque"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/recorder"
 )
 
 // job is one attempt of a task on the node that runs it, or may.
@@ -29,6 +30,7 @@ type job struct {
 	deadline   int64 // Unix ns; 0 is none
 	payload    []byte
 	checkpoint []byte
+	carry      string     // encoded observe.Task.Carry
 	own        *allowance // nil if it has nothing of its own
 	declined   *declined  // volatile: nil unless a reader could not decode it
 
@@ -37,6 +39,9 @@ type job struct {
 	from   *origin // volatile: whose task it is; nil is our own
 	start  uint64  // volatile: of the origin's engine
 }
+
+// size is the bytes of the job that count against limits.
+func (j *job) size() int { return len(j.payload) + len(j.checkpoint) + len(j.carry) }
 
 // ending says how an attempt ended.
 type ending uint8
@@ -107,6 +112,7 @@ type executor struct {
 	keeper  keeper
 	inbox   inbox
 	readers readers
+	metrics *recorder.Queue
 	dead    obituary // tasks that died at a handler here
 	unread  obituary // those whose payload it could not read
 	atOdds  bool     // the log has said that another node has the other Mode; guarded by Engine.mu

@@ -36,7 +36,7 @@ const (
 // outdated counts a task that ended while it was ready, and sweeps now and then: so that it costs
 // each no more than a look at a few jobs.
 func (v *volatile) outdated(j *job) {
-	n, size := v.spent.Add(1), v.spentBytes.Add(int64(len(j.payload)+len(j.checkpoint)))
+	n, size := v.spent.Add(1), v.spentBytes.Add(int64(j.size()))
 	due := n >= sweepAfter && 2*n >= v.own.Load() || size >= sweepBytes
 	if due && v.spent.CompareAndSwap(n, 0) {
 		v.spentBytes.Store(0)

@@ -210,7 +210,7 @@ func (h *hand) job(t *machine.Assigned) *job {
 	return &job{
 		id: durableID(t.ID), number: uint64(t.ID), claim: t.Claim,
 		attempt: int32(t.Attempt), failed: int32(t.Attempt) - 1 - int32(t.Lost),
-		orderKey: t.OrderKey, submitted: t.Submitted, payload: t.Payload, checkpoint: t.Checkpoint, hand: h,
+		orderKey: t.OrderKey, submitted: t.Submitted, payload: t.Payload, checkpoint: t.Checkpoint, carry: t.Carry, hand: h,
 		own: allowance{int(t.Own.Attempts), time.Duration(t.Own.Timeout)}.kept(),
 	}
 }

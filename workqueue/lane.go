@@ -160,7 +160,7 @@ func (v *volatile) half(l *lane, want int) (tasks []parcel, looked int) {
 		if !given {
 			continue
 		}
-		size += len(j.payload) + len(j.checkpoint)
+		size += j.size()
 		tasks = append(tasks, p)
 		if alone {
 			v.putBack(buf[i+1:])
@@ -220,7 +220,7 @@ func (v *volatile) assign(l *lane, j *job, now time.Time, company bool) (p parce
 	l.chunk = append(l.chunk, r)
 	return parcel{
 		number: r.number, claim: r.claim, attempt: int(j.attempt), failed: int(j.failed), own: j.allowance(),
-		submitted: uint64(j.submitted), left: left, checkpoint: j.checkpoint, payload: j.payload,
+		submitted: uint64(j.submitted), left: left, checkpoint: j.checkpoint, payload: j.payload, carry: j.carry,
 	}, true, r.suspect
 }
 

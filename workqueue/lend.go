@@ -235,7 +235,7 @@ func (h *hand) sift(jobs []*job, key loanKey) (claims []*claim, rest []*job) {
 	size := 0
 	for _, j := range jobs {
 		c := h.current(j) // nil also for what is borrowed itself: a lease on a lease on a lease would be short
-		size += len(j.payload) + len(j.checkpoint)
+		size += j.size()
 		if c == nil || c.stage != queued || !c.lendable || h.loans[key] != nil || size > stealBytes && len(claims) > 0 {
 			rest = append(rest, j)
 			continue

@@ -65,7 +65,7 @@ func (l *loan) parcel() []byte {
 		j, own := c.job, c.job.allowance()
 		a.Tasks[i] = machine.Assigned{
 			ID: machine.TaskID(j.number), Claim: j.claim, Attempt: uint64(j.attempt), Lost: uint64(j.attempt - 1 - j.failed),
-			OrderKey: j.orderKey, Submitted: j.submitted, Payload: j.payload, Checkpoint: j.checkpoint,
+			OrderKey: j.orderKey, Submitted: j.submitted, Payload: j.payload, Checkpoint: j.checkpoint, Carry: j.carry,
 			Own: machine.Allowance{Attempts: uint32(own.attempts), Timeout: uint64(own.timeout)},
 		}
 	}

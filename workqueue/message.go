@@ -33,7 +33,7 @@ var errMalformed = errors.New("workqueue: malformed message")
 //
 // One walk for both directions, because then a field can never be written in one order and
 // read in another. Unlike the messages of package machine these cannot gain fields: what is
-// missing or left over is malformed. Whoever needs another message gives it another method.
+// missing or left over is malformed. A new message needs a new method, or a cluster version.
 type scribe struct {
 	b       []byte
 	reading bool
@@ -121,7 +121,7 @@ func size(m message) int {
 	switch m := m.(type) {
 	case *stealAnswer:
 		for i := range m.tasks {
-			n += 48 + len(m.tasks[i].payload) + len(m.tasks[i].checkpoint)
+			n += 48 + len(m.tasks[i].payload) + len(m.tasks[i].checkpoint) + len(m.tasks[i].carry)
 		}
 	case *report:
 		for i := range m.ends {
@@ -198,6 +198,24 @@ func (m *stealAnswer) fields(s *scribe) {
 	s.num(&m.seq)
 	s.int(&m.left)
 	array(s, &m.tasks, func(t *parcel) { t.fields(s) })
+	// The carries follow only if a task has one. No task has before cluster version 2, which keeps
+	// out the builds that would refuse them.
+	if s.reading && len(s.b) == 0 || !s.reading && !m.carries() {
+		return
+	}
+	for i := range m.tasks {
+		s.str(&m.tasks[i].carry)
+	}
+	s.bad = s.bad || !m.carries()
+}
+
+func (m *stealAnswer) carries() bool {
+	for i := range m.tasks {
+		if m.tasks[i].carry != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // parcel is a task handed over.
@@ -211,6 +229,7 @@ type parcel struct {
 	left       time.Duration // until its deadline; 0 none
 	checkpoint []byte
 	payload    []byte
+	carry      string // coded by stealAnswer
 }
 
 func (t *parcel) fields(s *scribe) {

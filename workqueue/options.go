@@ -224,7 +224,8 @@ func (d *durable) submitIn(ctx context.Context, s *spec) error {
 				*to = durableID(id)
 			}
 		},
-		Refused: func(res machine.Result) error { return fmt.Errorf("submit to %q: %w", d.queue, refused(res)) },
+		Refused:  func(res machine.Result) error { return fmt.Errorf("submit to %q: %w", d.queue, refused(res)) },
+		Stripped: func() { d.metrics.CarryDropped(1) },
 	})
 	return nil
 }

@@ -217,10 +217,12 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 		}
 		t := newTask[T](j)
 		returned := false
+		var observed attempt
 		defer func() {
 			// runtime.Goexit is what t.FailNow of a test and some libraries do. It costs the task an attempt
 			// and the queue nothing: see worker.ended.
 			if !returned {
+				observed.end(errGoexit)
 				q.executor.keeper.end(j, q.failure(ctx, t, errGoexit))
 			}
 		}()
@@ -229,7 +231,11 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 			returned = true
 			return v
 		}
-		err := q.call(ctx, h, t)
+		own, err := observed.begin(ctx, q.engine, q.executor, j)
+		if err == nil {
+			err = q.call(own, h, t)
+		}
+		observed.end(err)
 		v := succeeded
 		switch {
 		case err != nil:
@@ -256,13 +262,16 @@ func (q *Queue[T]) failure(ctx context.Context, t *Task[T], err error) verdict {
 func newTask[T any](j *job) *Task[T] {
 	t := &Task[T]{
 		ID: j.id, Attempt: int(j.attempt), OrderKey: j.orderKey,
-		Stolen: j.from != nil, Submitted: time.Unix(0, j.submitted), job: j, checkpoint: j.checkpoint,
+		Stolen: j.stolen(), Submitted: time.Unix(0, j.submitted), job: j, checkpoint: j.checkpoint,
 	}
 	if j.hand != nil {
-		t.Claim, t.Stolen = lock.Token(j.claim), j.hand.borrowed()
+		t.Claim = lock.Token(j.claim)
 	}
 	return t
 }
+
+// stolen is [Task].Stolen.
+func (j *job) stolen() bool { return j.from != nil || j.hand != nil && j.hand.borrowed() }
 
 // giveUp ends the attempt of a handler that is not back a Lease after its time: its node renews
 // the claim for as long as it lives, so nobody else would ever get the task. The handler keeps

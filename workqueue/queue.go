@@ -83,8 +83,19 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 	if err != nil {
 		return "", q.failed("submit to", err)
 	}
+	if !q.engine.hooks.Submits() {
+		return q.submit(ctx, &s)
+	}
+	ctx, observed := q.executor.beginSubmit(ctx, q.engine, 1)
+	s.carry = observed.Carry
+	id, err := q.submit(ctx, &s)
+	observed.End(string(id), err)
+	return id, err
+}
+
+func (q *Queue[T]) submit(ctx context.Context, s *spec) (TaskID, error) {
 	if d, ok := q.executor.keeper.(*durable); ok && s.demands != nil && s.demands.inTx {
-		if err := d.submitIn(ctx, &s); err != nil {
+		if err := d.submitIn(ctx, s); err != nil {
 			return "", q.failed("submit to", err)
 		}
 		return "", nil
@@ -92,7 +103,7 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 	if err := checkOnce(s.once, s.named, q.cfg.Mode); err != nil {
 		return "", q.failed("submit to", err)
 	}
-	id, err := q.submitOne(ctx, &s)
+	id, err := q.submitOne(ctx, s)
 	if err != nil {
 		err = q.failed("submit to", single(err))
 	}
@@ -102,7 +113,7 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 // submitOne costs a volatile queue nothing but the task.
 func (q *Queue[T]) submitOne(ctx context.Context, s *spec) (TaskID, error) {
 	if v, ok := q.executor.keeper.(*volatile); ok {
-		if err := v.admit(ctx, 1, len(s.payload)); err != nil {
+		if err := v.admit(ctx, 1, len(s.payload)+len(s.carry)); err != nil {
 			return "", err
 		}
 		return v.accept(s, time.Now()), nil
@@ -156,10 +167,15 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 	if len(specs) == 0 {
 		return nil, nil
 	}
+	ctx, observed := q.executor.beginSubmit(ctx, q.engine, len(specs))
+	for i := range specs {
+		specs[i].carry = observed.Carry
+	}
 	ids, err := q.executor.keeper.submit(ctx, all.once, specs)
 	if err != nil {
 		err = q.failed("submit to", err)
 	}
+	observed.End(firstID(ids), err)
 	return ids, err
 }
 

@@ -17,15 +17,17 @@ import (
 // Context. Its own methods may be called by any goroutine, those of Task by one at a time.
 type Reservation[T any] struct {
 	*Task[T]
-	queue *Queue[T]
-	ctx   context.Context
-	end   context.CancelCauseFunc // of ctx
-	part  func()                  // tells the executor that its worker takes nothing more
+	queue  *Queue[T]
+	ctx    context.Context
+	end    context.CancelCauseFunc // of ctx
+	part   func()                  // tells the executor that its worker takes nothing more
+	hooked context.Context         // ctx with the values that hooks supply
 
-	mu     sync.Mutex  // guards what follows
-	timer  *time.Timer // ends ctx
-	answer *answer     // of the first Ack or Nack; nil before
-	over   chan struct{}
+	mu       sync.Mutex  // guards what follows
+	timer    *time.Timer // ends ctx
+	answer   *answer     // of the first Ack or Nack; nil before
+	over     chan struct{}
+	observed attempt // belongs to whoever sets answer
 }
 
 // answer is the ledger's word on an Ack or a Nack. Only the first one counts.
@@ -91,9 +93,10 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	select {
 	case r := <-got:
 		if err := wire.Unmarshal(r.job.payload, &r.Payload); err != nil {
-			_ = r.settle(ctx, "hand back", q.decline(r.job, err)) // goes on in the background if it has to; its Retry would pass for a reservation
+			_ = r.settle(ctx, "hand back", q.decline(r.job, err), err) // goes on in the background if it has to; its Retry would pass for a reservation
 			return nil, q.failed("reserve from", err)
 		}
+		r.observe()
 		return r, nil
 	case err := <-ended: // nil: ctx has ended as well
 		return nil, q.failed("reserve from", cmp.Or(err, context.Cause(ctx)))
@@ -139,6 +142,19 @@ func (q *Queue[T]) reservation(ctx context.Context, j *job, d time.Duration, par
 	return r
 }
 
+// observe reports the beginning of the attempt, and its end if the reservation is over by then.
+func (r *Reservation[T]) observe() {
+	var a attempt
+	r.hooked, _ = a.begin(r.ctx, r.queue.engine, r.queue.executor, r.job) // the caller sees the error in Context
+	r.mu.Lock()
+	over := r.answer != nil
+	r.observed = a
+	r.mu.Unlock()
+	if over {
+		a.end(context.Cause(r.ctx))
+	}
+}
+
 // wait returns when the reservation is over, with what becomes of the task if its owner has not
 // said it.
 func (r *Reservation[T]) wait() verdict {
@@ -156,6 +172,7 @@ func (r *Reservation[T]) wait() verdict {
 	}
 	r.answer = &answer{known: make(chan struct{})}
 	r.answer.is(r.lost())
+	r.observed.endLost(r.queue.engine, context.Cause(r.ctx))
 	return judge(r.ctx, r.queue.cfg, r.job, context.Cause(r.ctx))
 }
 
@@ -163,7 +180,7 @@ func (r *Reservation[T]) wait() verdict {
 // is [ErrTimeout], [ErrCancelled], [consensus.ErrSessionExpired] or [consensus.ErrClosed], and
 // [ErrDraining] if this node, or one that lent it the task, leaves and cannot wait any longer. It has the values of Reserve's ctx,
 // and not its end.
-func (r *Reservation[T]) Context() context.Context { return r.ctx }
+func (r *Reservation[T]) Context() context.Context { return r.hooked }
 
 // Extend gives the caller the task for d from now on. It asks nobody. The error says why the
 // reservation is over. A node that leaves ends it with [ErrDraining] regardless.
@@ -194,8 +211,11 @@ var errSettled = fmt.Errorf("%w: the task was settled before", consensus.ErrInva
 // ctx ends first the error Is [consensus.ErrUnknown], and the Ack goes on in the background; so
 // it is when the node has lost its session meanwhile, and then the task may run again.
 func (r *Reservation[T]) Ack(ctx context.Context) error {
-	return r.settle(ctx, "acknowledge", verdict{end: done, result: r.result})
+	return r.settle(ctx, "acknowledge", verdict{end: done, result: r.result}, nil)
 }
+
+// errHandedBack is what hooks hear of a Nack without an error.
+var errHandedBack = Snooze(0)
 
 // Nack ends the attempt as a handler does that returns err: see [RetryAfter], [Snooze], [Dead] and
 // [Discard]. With nil the task is handed back at once, and the attempt does not count. Otherwise it
@@ -206,18 +226,19 @@ func (r *Reservation[T]) Nack(ctx context.Context, err error) error {
 		v = judge(r.ctx, r.queue.cfg, r.job, err)
 	}
 	v.checkpoint = r.checkpoint
-	return r.settle(ctx, "hand back", v)
+	return r.settle(ctx, "hand back", v, cmp.Or(err, errHandedBack))
 }
 
 // settle lets the first call decide what becomes of the task. The same call again waits for the
 // same word of the ledger, so that it may be repeated after an unknown outcome; the other one is
-// refused.
-func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict) error {
+// refused. cause is what hooks hear.
+func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict, cause error) error {
+	var observed attempt
 	r.mu.Lock()
 	a := r.answer
 	if a == nil {
 		a = &answer{call: call, known: make(chan struct{})}
-		r.answer = a
+		r.answer, observed = a, r.observed
 		r.part()
 		if !r.job.hand.confirm(r.job, r.job.ended(v), a.heard) {
 			a.is(r.lost())
@@ -225,6 +246,7 @@ func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict) err
 		close(r.over)
 	}
 	r.mu.Unlock()
+	observed.end(cause)
 	err := errSettled
 	if a.call == call || a.call == "" {
 		err = r.hear(ctx, a)

@@ -123,7 +123,7 @@ func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (j
 func (o *origin) job(p *parcel, now time.Time) job {
 	j := job{
 		number: p.number, claim: machine.Token(p.claim), attempt: int32(p.attempt), failed: int32(p.failed),
-		submitted: int64(p.submitted), payload: p.payload, checkpoint: p.checkpoint,
+		submitted: int64(p.submitted), payload: p.payload, checkpoint: p.checkpoint, carry: p.carry,
 		from: o, start: o.start, own: p.own.kept(),
 	}
 	if p.left > 0 {

@@ -165,6 +165,7 @@ type TaskOption func(*spec)
 // spec is a task to be submitted.
 type spec struct {
 	payload    []byte
+	carry      string    // encoded observe.Task.Carry
 	at         time.Time // zero: now
 	priority   int
 	deadline   time.Time // zero: none

@@ -26,10 +26,10 @@ type volatile struct {
 	last       atomic.Uint64 // number given last
 	claimed    atomic.Uint64 // claim given last
 	unfinished atomic.Int64
-	pending    atomic.Int64 // bytes of their payloads and checkpoints
+	pending    atomic.Int64 // bytes of them: see job.size
 	offering   atomic.Bool  // offer runs
 	spent      atomic.Int64 // tasks that ended while they were ready, since sweep: the executor may have their jobs
-	spentBytes atomic.Int64 // of their payloads and checkpoints
+	spentBytes atomic.Int64 // of them
 	shards     [shards]shard
 
 	thief thief
@@ -92,7 +92,7 @@ func (v *volatile) shard(number uint64) *shard { return &v.shards[number%shards]
 func (v *volatile) submit(ctx context.Context, _ string, specs []spec) ([]TaskID, error) {
 	size := 0
 	for i := range specs {
-		size += len(specs[i].payload)
+		size += len(specs[i].payload) + len(specs[i].carry)
 	}
 	if err := v.admit(ctx, len(specs), size); err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (v *volatile) accept(s *spec, now time.Time) TaskID {
 	j := &r.begun
 	*j = job{
 		id: v.names.id(number), number: number, attempt: 1,
-		submitted: now.UnixNano(), payload: s.payload, record: r, own: s.own.kept(),
+		submitted: now.UnixNano(), payload: s.payload, carry: s.carry, record: r, own: s.own.kept(),
 	}
 	if !s.deadline.IsZero() {
 		j.deadline = later(now, s.deadline.Sub(now))
@@ -356,7 +356,7 @@ func (v *volatile) finish(sh *shard, r *record, as state, res Result) {
 		e.result = &kept
 		sh.archive(as).kept += kept.size()
 	}
-	v.pending.Add(-int64(len(r.job.payload) + len(r.job.checkpoint)))
+	v.pending.Add(-int64(r.job.size()))
 	v.unfinished.Add(-1)
 	r.job, r.lane = nil, nil
 	now := time.Since(v.opened)

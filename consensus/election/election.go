@@ -86,15 +86,15 @@ func (e *Election) Campaign(ctx context.Context, value []byte, opts ...Option) (
 	if err != nil {
 		return nil, err
 	}
-	h, res, err := hold.Acquire(ctx, e.keeper, r)
-	if err != nil {
-		return nil, fmt.Errorf("campaign for %s: %w", display.Quote(e.name), err)
-	}
-	if h == nil {
+	what := func() string { return "campaign for " + display.Quote(e.name) }
+	h, err := hold.Acquire(ctx, e.keeper, r, what, func(res machine.Result) error {
 		if res.Code == machine.Deadlock {
-			return nil, fmt.Errorf("campaign for %s: %w", display.Quote(e.name), lock.CircleOf(res))
+			return fmt.Errorf("%s: %w", what(), lock.CircleOf(res))
 		}
-		return nil, session.Refused(fmt.Sprintf("campaign for %s", display.Quote(e.name)), res)
+		return session.Refused(what(), res)
+	})
+	if err != nil {
+		return nil, err
 	}
 	return &Leadership{hold: h, name: e.name}, nil
 }

@@ -22,12 +22,22 @@ type Submission struct {
 	Taken func(machine.TaskID)
 	// Refused makes an error of the queue's answer if that is why the transaction did nothing.
 	Refused func(machine.Result) error
+	// Stripped, if not nil, is called if the transaction has no room for Task.Carry and drops it.
+	Stripped func()
 }
+
+// maxCarried bounds the carries of one transaction, so that they never make it too large.
+const maxCarried = 256 << 10
 
 // Submit adds a task to what the transaction commits: it is submitted when that is, and not
 // otherwise.
 func (tx *Tx) Submit(s Submission) {
 	s.made = time.Now()
+	if n := len(s.Task.Carry); tx.carried+n <= maxCarried {
+		tx.carried += n
+	} else if s.Task.Carry = ""; s.Stripped != nil {
+		s.Stripped()
+	}
 	tx.tasks = append(tx.tasks, s)
 }
 

@@ -15,12 +15,13 @@ import (
 
 // Tx is one run of a transaction's function. It is not for use by several goroutines.
 type Tx struct {
-	ctx    context.Context
-	kv     *KV
-	reads  map[string]seen // by the whole key
-	writes []write
-	tasks  tasks
-	unread error // the first read that failed: what fn made of it is a guess
+	ctx     context.Context
+	kv      *KV
+	reads   map[string]seen // by the whole key
+	writes  []write
+	tasks   tasks
+	carried int   // bytes of the carries of tasks
+	unread  error // the first read that failed: what fn made of it is a guess
 }
 
 // seen is what a key was at its first read: it stays that for the whole run.

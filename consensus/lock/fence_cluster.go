@@ -65,14 +65,11 @@ func (f *clusterFence) Run(ctx context.Context, resource string, t Token, fn fun
 		return err
 	}
 	// At a fence the score is the token.
-	h, res, err := hold.Acquire(ctx, f.keeper, hold.Request{
-		Acquire: machine.Acquire{Space: machine.SpaceFence, Name: resource, Score: uint64(t)},
-	})
+	r := hold.Request{Acquire: machine.Acquire{Space: machine.SpaceFence, Name: resource, Score: uint64(t)}}
+	what := func() string { return "fence " + display.Quote(resource) }
+	h, err := hold.Acquire(ctx, f.keeper, r, what, func(res machine.Result) error { return refusedAt(resource, t, res) })
 	if err != nil {
-		return fmt.Errorf("fence %s: %w", display.Quote(resource), err)
-	}
-	if h == nil {
-		return refusedAt(resource, t, res)
+		return err
 	}
 	guarded := func(ctx context.Context) error {
 		err := fn(ctx)

@@ -265,12 +265,9 @@ func take(ctx context.Context, k *session.Keeper, name string, r request) (*Hold
 
 // acquire asks the cluster. what names the call in errors.
 func acquire(ctx context.Context, k *session.Keeper, what func() string, r request) (*Hold, error) {
-	h, res, err := hold.Acquire(ctx, k, r.Request)
+	h, err := hold.Acquire(ctx, k, r.Request, what, func(res machine.Result) error { return refused(what(), r.Name, int(r.Limit), res) })
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", what(), err)
-	}
-	if h == nil {
-		return nil, refused(what(), r.Name, int(r.Limit), res)
+		return nil, err
 	}
 	return &Hold{root: h}, nil
 }

@@ -37,6 +37,7 @@ type coder struct {
 	moved   *clocks // of a backup that is read; nil for all else
 	reuse   bool    // a list is read into the capacity that it has
 	version uint8   // the cluster version whose fields are coded; 0 codes every field of this build
+	carried string  // the last carry that was coded in full
 }
 
 // has reports whether the fields that cluster version v added are coded.

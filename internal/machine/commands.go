@@ -346,6 +346,7 @@ type TaskSpec struct {
 	// From version 2 on.
 	FairKey    string // keys take turns; "" is none
 	UntilStart bool   // Unique is free once the task is assigned
+	Carry      string // opaque context that is given to its workers; at most maxCarry bytes
 }
 
 func (m *TaskSpec) fields(k *coder) {
@@ -363,6 +364,7 @@ func (m *TaskSpec) fields(k *coder) {
 	if k.has(version.Second) {
 		k.str(&m.FairKey)
 		k.flag(&m.UntilStart)
+		k.carry(&m.Carry)
 	}
 }
 
@@ -432,8 +434,9 @@ type Assigned struct {
 	Lost       uint64 // attempts before this one that ended with their worker, not by it
 	Cancelled  bool   // the task was cancelled: whatever end is reported only says that the worker has stopped
 	Own        Allowance
-	Lendable   bool // any node may run it, see Lend: it asks for no labels, and its last worker was not lost
-	Confirm    bool // the worker must not start it before its EndReceived is answered
+	Lendable   bool   // any node may run it, see Lend: it asks for no labels, and its last worker was not lost
+	Confirm    bool   // the worker must not start it before its EndReceived is answered
+	Carry      string // see TaskSpec
 }
 
 func (m *Assigned) fields(k *coder) {
@@ -452,6 +455,7 @@ func (m *Assigned) fields(k *coder) {
 	k.flag(&m.Lendable)
 	if k.has(version.Second) {
 		k.flag(&m.Confirm)
+		k.carry(&m.Carry)
 	}
 }
 

@@ -68,7 +68,7 @@ type queue struct {
 	opens     uint64      // until then no task is started; 0 if nothing waits for that
 	place     int         // in paced
 	all       chain[task] // in the order of their submits
-	pending   uint64      // bytes of unfinished tasks: payloads and checkpoints
+	pending   uint64      // bytes of unfinished tasks: payloads, carries and checkpoints
 	kept      uint64      // bytes of finished tasks
 	succeeded uint64      // tasks that ever ended so, a redriven one each time
 	failed    uint64
@@ -157,6 +157,7 @@ type extras struct {
 	memo       *memo    // nil if it has none
 	ties       *ties    // nil if it has none
 	log        *taskLog // nil if it has none
+	carried    *string  // see task.carry; a pointer takes half the room of a string
 	started    int64    // wall clock of its last assignment
 	ended      int64    // wall clock of its last end
 

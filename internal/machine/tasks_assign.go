@@ -33,7 +33,7 @@ type worker struct {
 
 // weight is about what a task takes in an Assignment. It does not change while the task runs.
 func (x *task) weight() uint64 {
-	n := taskWeight + len(x.payload)
+	n := taskWeight + len(x.payload) + len(x.carry())
 	if x.lane != nil {
 		n += len(x.lane.key)
 	}
@@ -294,7 +294,7 @@ func (t *tasks) tell(a *apply, w *worker) {
 
 func (x *task) assigned() Assigned {
 	g := Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == stopping, Own: x.own()}
-	g.Lendable, g.Confirm = x.lendable(), x.unconfirmed()
+	g.Lendable, g.Confirm, g.Carry = x.lendable(), x.unconfirmed(), x.carry()
 	if x.lane != nil {
 		g.OrderKey = x.lane.key
 	}

@@ -171,7 +171,7 @@ func (t *tasks) settled(x *task, how place, err string, value []byte) {
 		more.value = cloned(value)
 	}
 	if how != dead { // the dead may be tried once more
-		x.payload, more.checkpoint = nil, nil
+		x.payload, more.checkpoint, more.carried = nil, nil, nil
 		more.memo = nil
 		x.queue.unchoose(x)
 		if more.ties != nil {
@@ -209,7 +209,7 @@ func (t *tasks) bury(a *apply, x *task, how place) {
 
 // keeps is the bytes of a finished task.
 func (x *task) keeps() uint64 {
-	return uint64(len(x.payload) + len(x.more.value) + len(x.more.checkpoint) + len(x.more.err))
+	return uint64(len(x.payload) + len(x.carry()) + len(x.more.value) + len(x.more.checkpoint) + len(x.more.err))
 }
 
 // forget drops a finished task.

@@ -305,6 +305,9 @@ func (s *stored) fields(k *coder) {
 		if present(k, &s.log) {
 			s.log.fields(k)
 		}
+		if present(k, &s.carried) {
+			k.str(s.carried)
+		}
 	}
 }
 
@@ -379,7 +382,7 @@ func (t *tasks) rejoin(k *coder) {
 func (t *tasks) restore(s *stored) bool {
 	q, w := t.queues[s.queue], t.worker(s.session, s.queue)
 	to := s.place
-	if to == stopping && len(s.payload)+len(s.checkpoint) > 0 {
+	if to == stopping && (len(s.payload)+len(s.checkpoint) > 0 || s.carried != nil) {
 		return false // given back when it was cancelled
 	}
 	if q == nil || to == nowhere || to >= places || s.priority >= priorities || s.rank >= ranks || t.byID.at(s.id) != nil || (w != nil) != to.busy() {
@@ -390,7 +393,7 @@ func (t *tasks) restore(s *stored) bool {
 		x.payload = cloned(s.payload)
 	}
 	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed ||
-		s.started != 0 || s.ended != 0 || s.log != nil || to >= done {
+		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || to >= done {
 		more := s.extras
 		more.checkpoint, more.value = cloned(more.checkpoint), cloned(more.value)
 		x.more = &more

@@ -90,8 +90,8 @@ func (w *worker) load() WorkerLoad {
 	return l
 }
 
-// claimed is all that a session has of a queue. Payloads and checkpoints are left out, because nobody
-// starts a task from it, and checkpoints that were saved meanwhile might not fit one message.
+// claimed is all that a session has of a queue. Payloads, carries and checkpoints are left out, because
+// nobody starts a task from it, and checkpoints that were saved meanwhile might not fit one message.
 func (t *tasks) claimed(s *session, queue string) Assignment {
 	all := Assignment{Queue: queue, Total: s.assigned}
 	o := t.owners[s.id]
@@ -103,7 +103,7 @@ func (t *tasks) claimed(s *session, queue string) Assignment {
 		all.Want = w.want
 		for x := w.claims.first; x != nil; x = x.mates.next {
 			one := x.assigned()
-			one.Payload, one.Checkpoint = nil, nil
+			one.Payload, one.Checkpoint, one.Carry = nil, nil, ""
 			all.Tasks = append(all.Tasks, one)
 		}
 	}

@@ -9,7 +9,7 @@ const taskRoom = 256
 // burden is what a task takes of the bounds while it is not finished. What is left of it
 // afterwards is counted by keeps.
 func (x *task) burden() uint64 {
-	n := len(x.payload)
+	n := len(x.payload) + len(x.carry())
 	if x.more != nil {
 		n += len(x.more.checkpoint)
 	}
@@ -96,7 +96,7 @@ func (q *queue) adds(c *Submit) (n, bytes, keys uint64) {
 			keys++
 		}
 		n++
-		bytes += uint64(len(c.Tasks[i].Payload))
+		bytes += uint64(len(c.Tasks[i].Payload) + len(c.Tasks[i].Carry))
 	}
 	return n, bytes, keys
 }

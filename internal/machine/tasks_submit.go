@@ -105,6 +105,8 @@ func (c *Submit) wrong() string {
 			return fmt.Sprintf("task %d: order and unique keys have at most %d bytes", i, maxOrderKey)
 		case len(s.FairKey) > maxOrderKey:
 			return fmt.Sprintf("task %d: a fairness key has at most %d bytes", i, maxOrderKey)
+		case len(s.Carry) > maxCarry:
+			return fmt.Sprintf("task %d: a carry has at most %d bytes, not %d", i, maxCarry, len(s.Carry))
 		case len(s.After) > maxAfter:
 			return fmt.Sprintf("task %d: it may wait for at most %d others, not %d", i, maxAfter, len(s.After))
 		case !labels(s.Needs):
@@ -132,6 +134,7 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 	x := &task{id: TaskID(a.m.mint()), queue: q, payload: cloned(spec.Payload), submitted: a.wall, priority: spec.Priority, rank: fresh}
 	t.byID.add(x)
 	q.all.push(x, inQueue)
+	x.keepCarry(spec.Carry)
 	t.load(x)
 	if spec.Delay != 0 {
 		x.extra().at = a.after(spec.Delay)

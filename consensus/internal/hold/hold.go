@@ -28,6 +28,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -52,21 +53,24 @@ type Hold struct {
 	own    bool // sess lives and dies with this hold
 	shared bool // for reading
 
-	mu      sync.Mutex // guards what follows
-	asked   bool       // it is wanted back
-	given   bool       // this hold itself was given back
-	freed   bool       // the cluster has freed it
-	vague   bool       // its token may be another by now
-	stopped bool       // the holder was told to stop, and the cluster keeps the hold: see Stop
-	nests   int32      // nested holds of the same lock that are not given back yet
-	runs    int32      // functions of Run that have not returned
-	cause   error      // why it has ended; final unless stopped
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	wanted  chan struct{} // made by whoever wants to know that it is
-	news    session.Revocation
-	until   time.Time // of one that was revoked: when others may have it, given back or not
-	heir    *Hold     // what Downgrade has made of it
+	observers hooks.Hold
+
+	mu       sync.Mutex // guards what follows
+	asked    bool       // it is wanted back
+	given    bool       // this hold itself was given back
+	freed    bool       // the cluster has freed it
+	vague    bool       // its token may be another by now
+	stopped  bool       // the holder was told to stop, and the cluster keeps the hold: see Stop
+	observed bool       // observers have heard of its beginning, and not of its end
+	nests    int32      // nested holds of the same lock that are not given back yet
+	runs     int32      // functions of Run that have not returned
+	cause    error      // why it has ended; final unless stopped
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	wanted   chan struct{} // made by whoever wants to know that it is
+	news     session.Revocation
+	until    time.Time // of one that was revoked: when others may have it, given back or not
+	heir     *Hold     // what Downgrade has made of it
 }
 
 // errMissing is what a nil Hold says: that of a Lock or Campaign whose error was not looked at.
@@ -128,7 +132,7 @@ func (h *Hold) Context() context.Context {
 	defer h.mu.Unlock()
 	if h.ctx == nil {
 		// Values stay, the end does not: that ctx bounded the waiting, and the hold outlives it.
-		base := context.WithValue(context.WithoutCancel(h.values), within{}, h)
+		base := context.WithValue(hooks.WithValues(context.WithoutCancel(h.values), h.observers.Values()), within{}, h)
 		h.ctx, h.cancel = context.WithCancelCause(base)
 		if h.cause != nil {
 			h.cancel(h.cause)
@@ -150,6 +154,7 @@ func (h *Hold) end(cause error) {
 	if cancel != nil {
 		cancel(cause)
 	}
+	h.report()
 }
 
 // Lost ends the hold with its session. It is told by that and has no timer of its own:
@@ -428,7 +433,7 @@ func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error)
 	defer h.sess.Running()()
 	h.count(1)
 	defer h.count(-1)
-	inner, cancel := context.WithCancelCause(h.mark(ctx))
+	inner, cancel := h.hooked(ctx)
 	defer cancel(nil)
 	ended, lost := h.Context(), h.Err
 	if h.Err() == ErrLeaving && h.encloses(ctx) { // a reentrant call of a function that is cleaning up

@@ -62,6 +62,7 @@ func (h *Hold) Abandon() {
 	h.mu.Unlock()
 	if unused {
 		h.sess.Drop(h.seq)
+		h.report()
 		h.sess.Insist(h.free)
 	}
 }

@@ -89,27 +89,49 @@ func lineage(ctx context.Context, k *session.Keeper) (refs []machine.HoldRef, er
 	return refs, nil
 }
 
-// Acquire asks, and stands in line if need be. It returns a hold; or none and the
-// answer that refused it; or an error.
+// Acquire asks, and stands in line if need be. refusal makes an error of an answer that refuses the
+// request. what names the call in other errors.
 //
 // After ctx ends it returns at once. What may have become of the request is undone
 // in the background: a wait is cancelled, a grant that slipped in is given back.
-func Acquire(ctx context.Context, k *session.Keeper, r Request) (*Hold, machine.Result, error) {
+func Acquire(ctx context.Context, k *session.Keeper, r Request, what func() string, refusal func(machine.Result) error) (*Hold, error) {
 	if err := r.Check(); err != nil {
-		return nil, machine.Result{}, err
+		return nil, fmt.Errorf("%s: %w", what(), err)
 	}
 	if r.session != nil && r.session.Keeper() != k {
-		return nil, machine.Result{}, fmt.Errorf("%w: session %s is of another node", consensus.ErrInvalid, r.session.ID())
+		return nil, fmt.Errorf("%s: %w: session %s is of another node", what(), consensus.ErrInvalid, r.session.ID())
 	}
+	l := observers(k, r.Space, r.Name, r.Shared)
+	h, res, err := obtain(l.Wait(ctx), ctx, k, r)
+	if h == nil {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", what(), err)
+		} else {
+			err = refusal(res)
+		}
+		countFailure(ctx, &l, res, err)
+		l.Waited(0, err)
+		return nil, err
+	}
+	l.Waited(uint64(h.TokenOf(h.name)), nil)
+	if err := h.observe(&l); err != nil {
+		return nil, fmt.Errorf("%s: %w", what(), err)
+	}
+	return h, nil
+}
+
+// obtain returns a hold, or the answer that refused it, or an error. ctx is caller with the values
+// that hooks have added for the wait, which the hold does not inherit.
+func obtain(ctx, caller context.Context, k *session.Keeper, r Request) (*Hold, machine.Result, error) {
 	for {
-		if r.refused(ctx, k) {
+		if r.refused(caller, k) {
 			return nil, machine.Result{}, errRefused
 		}
 		s, own, err := r.open(ctx, k)
 		if err != nil {
 			return nil, machine.Result{}, err
 		}
-		h, res, err := acquire(ctx, s, own, r)
+		h, res, err := acquire(ctx, caller, s, own, r)
 		if h != nil {
 			return h, res, nil
 		}
@@ -147,9 +169,9 @@ var errWaited = errors.New("lost while waiting")
 var errUndone = fmt.Errorf("%w: what became of the request was undone when its call ended: ask anew", ErrReleased)
 
 // acquire is one try under one session; own says that it is for this hold alone.
-func acquire(ctx context.Context, s *session.Session, own bool, r Request) (_ *Hold, res machine.Result, err error) {
+func acquire(ctx, caller context.Context, s *session.Session, own bool, r Request) (_ *Hold, res machine.Result, err error) {
 	// Now that there is a session this node knows which cluster it belongs to.
-	if r.Lineage, err = lineage(ctx, s.Keeper()); err != nil {
+	if r.Lineage, err = lineage(caller, s.Keeper()); err != nil {
 		return nil, res, err
 	}
 	// Whoever suspends the session waits until nothing is left of what fails for that.
@@ -162,7 +184,7 @@ func acquire(ctx context.Context, s *session.Session, own bool, r Request) (_ *H
 	undo := err != nil && sent(err)
 	session.OnRetry(err, func(machine.Result) (any, error) { return nil, errUndone })
 	if err == nil && res.Code == machine.Queued {
-		res, err = queue(ctx, s, &r, seq, res.N)
+		res, err = queue(caller, s, &r, seq, res.N)
 		undo = err != nil || res.Code != machine.OK
 	}
 	if err != nil || res.Code != machine.OK {
@@ -172,7 +194,7 @@ func acquire(ctx context.Context, s *session.Session, own bool, r Request) (_ *H
 		}
 		return nil, res, err
 	}
-	h := &Hold{space: r.Space, name: r.Name, sess: s, own: own, seq: seq, token: res.Token, shared: r.Shared, values: ctx, outer: innermost(ctx)}
+	h := &Hold{space: r.Space, name: r.Name, sess: s, own: own, seq: seq, token: res.Token, shared: r.Shared, values: caller, outer: innermost(caller)}
 	s.Hold(seq, h)
 	if len(res.Body) > 0 {
 		var all machine.Grants
@@ -185,7 +207,7 @@ func acquire(ctx context.Context, s *session.Session, own bool, r Request) (_ *H
 	// renewed yet. So it is for the owner to look.
 	if lost := h.Err(); lost != nil {
 		err = fmt.Errorf("%w: %w", errWaited, lost)
-	} else if r.refused(ctx, s.Keeper()) { // granted too late to be told to stop with the others
+	} else if r.refused(caller, s.Keeper()) { // granted too late to be told to stop with the others
 		err = errRefused
 	}
 	if err != nil {

@@ -129,6 +129,10 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 		h.drop()
 		return nil, pending(ctx, err, func(context.Context) error { return ErrReleased })
 	}
+	l := observers(h.sess.Keeper(), h.space, h.name, true)
+	if err := read.observe(&l); err != nil {
+		return nil, err
+	}
 	return read, nil
 }
 

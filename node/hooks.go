@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// observed is the cluster as sessions and primitives use it: it reports each call to the node's
+// hooks and metrics.
+type observed struct {
+	*consensus.Client
+	hooks *hooks.Set
+}
+
+// Hooks makes observed a [hooks.Source].
+func (o *observed) Hooks() *hooks.Set { return o.hooks }
+
+// Hooks makes ledger a [hooks.Source].
+func (l ledger) Hooks() *hooks.Set { return hooks.Of(l.keeper.Cluster) }
+
+func (o *observed) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+	call := o.hooks.Call(ctx, hooks.Op(cmd.Op))
+	res, err := o.Client.Do(ctx, cmd)
+	call.End(err)
+	return res, err
+}
+
+func (o *observed) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+	call := o.hooks.Call(ctx, hooks.Read)
+	res, err := o.Client.Query(ctx, q)
+	call.End(err)
+	return res, err
+}
+
+func (o *observed) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
+	call := o.hooks.Call(ctx, hooks.StaleRead)
+	res, err := o.Client.QueryStale(ctx, q, s)
+	call.End(err)
+	return res, err
+}
+
+// clusterVersion returns the version that this node knows of, or 0.
+func (n *Node) clusterVersion() int { return n.engine.Status().ClusterVersion }
