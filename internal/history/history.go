@@ -66,6 +66,13 @@ const never = math.MaxInt64
 // means that nothing happened, and nothing is kept. What the object itself has answered,
 // such as that a key does not exist, is a result: fn returns it as an R.
 func (l *Log[C, R]) Do(object string, call C, fn func() (R, error)) (R, error) {
+	return l.Record(object, call, fn, mayStillHappen)
+}
+
+func mayStillHappen(err error) bool { return errors.Is(err, consensus.ErrUnknown) }
+
+// Record is like [Log.Do], but unknown decides which errors mean that the call may still happen.
+func (l *Log[C, R]) Record(object string, call C, fn func() (R, error), unknown func(error) bool) (R, error) {
 	r := &record[C, R]{call: call, end: never}
 	l.mu.Lock()
 	if l.calls == nil {
@@ -85,7 +92,7 @@ func (l *Log[C, R]) Do(object string, call C, fn func() (R, error)) (R, error) {
 	switch {
 	case err == nil:
 		r.got, r.end = &got, l.now
-	case !errors.Is(err, consensus.ErrUnknown):
+	case !unknown(err):
 		l.calls[object] = slices.DeleteFunc(l.calls[object], func(o *record[C, R]) bool { return o == r })
 	}
 	return got, err

@@ -27,7 +27,7 @@ var floors = map[string][]string{
 	"internal/hostile":  {},
 	"internal/netns":    {},
 	"internal/turns":    {},
-	"internal/history":  {"consensus"}, // and nothing stands on it but tests
+	"internal/history":  {"consensus"}, // for tests and node/nodetest/linear only
 	"internal/wal":      {"internal/vfs"},
 	"internal/replica":  {"internal/machine", "internal/wal"},
 	"internal/sim":      {"internal/machine", "internal/founding", "internal/voters", "internal/replica", "internal/wal", "internal/vfs"},
@@ -53,6 +53,7 @@ var floors = map[string][]string{
 	"node/nodetest":          {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                {"internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
 	"node/internal/inspect":  {"internal/machine", "internal/wire", "consensus", "workqueue"},
+	"node/nodetest/linear":   {"internal/history"},
 	"node/nodetest/testnode": {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
 	"node/cmd/clatter":       {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect"},
 	"examples":               {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "workqueue/saga"},

@@ -32,6 +32,12 @@
 //
 // Cuts and links act on what is sent from then on; what is under way still arrives.
 //
+// # Random faults
+//
+// [Cluster.Chaos] runs a service under a random series of these faults, and [Explore] repeats
+// a test with one seed after another. Package linear checks the calls that the test recorded.
+// See examples/chaos.
+//
 // # Concurrency
 //
 // The methods of a Cluster are for the goroutine of the test, as they may end it. The
@@ -69,6 +75,8 @@ type Cluster struct {
 	nodes []*node.Node // nil: down
 	cfgs  []node.Config
 	disks []*vfs.Mem
+	link  memnet.Rule            // of the links that are not in links
+	links map[[2]int]memnet.Rule // by sender and receiver
 
 	retain seam.Retention
 }
@@ -120,7 +128,7 @@ func laid(t testing.TB, n int, opts ...Option) *Cluster {
 	if n < 1 {
 		t.Fatalf("nodetest: a cluster of %d nodes: use 1 or more", n)
 	}
-	c := &Cluster{t: t, net: memnet.New(s.seed), nodes: make([]*node.Node, n), retain: s.retain}
+	c := &Cluster{t: t, net: memnet.New(s.seed), nodes: make([]*node.Node, n), link: s.link, links: map[[2]int]memnet.Rule{}, retain: s.retain}
 	c.net.SetAll(atLeast(s.link))
 	var addrs []string
 	for i := range n {

@@ -44,7 +44,7 @@ func (c *Cluster) Network() *memnet.Net { return c.net }
 func (c *Cluster) SetLinks(r memnet.Rule) {
 	for from := range c.cfgs {
 		for to := range c.cfgs {
-			c.net.Set(c.addr(from), c.addr(to), atLeast(r))
+			c.SetLink(from, to, r)
 		}
 	}
 }
@@ -56,6 +56,7 @@ func (c *Cluster) SetLinks(r memnet.Rule) {
 func (c *Cluster) SetLink(from, to int, r memnet.Rule) {
 	c.t.Helper()
 	c.known(from, to)
+	c.links[[2]int{from, to}] = r
 	c.net.Set(c.addr(from), c.addr(to), atLeast(r))
 }
 

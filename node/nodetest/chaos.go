@@ -1,0 +1,175 @@
+package nodetest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+// Explore runs test once for each seed from 1 to seeds, each time as a subtest named seed=N in a
+// synctest bubble of its own. It stops at the first seed that fails, and prints the command that
+// repeats it.
+//
+// A seed fixes the faults but not the order in which goroutines run, so a failure may need a few
+// runs to recur.
+func Explore(t *testing.T, seeds int, test func(t *testing.T, seed uint64)) {
+	t.Helper()
+	if seeds < 1 || test == nil {
+		t.Fatalf("nodetest: Explore needs a test and at least 1 seed; it got %d seeds", seeds)
+	}
+	if fakeTime() {
+		t.Fatal("nodetest: Explore starts a synctest bubble for each seed: call it outside synctest.Test")
+	}
+	for seed := uint64(1); seed <= uint64(seeds); seed++ {
+		name := fmt.Sprintf("seed=%d", seed)
+		if !t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, seed) }) }) {
+			t.Fatalf("nodetest: seed %d failed; repeat it with: go test -run '^%s$/^%s$'", seed, t.Name(), name)
+		}
+	}
+}
+
+// Service is the code under test on node i. It must return when ctx ends.
+type Service func(ctx context.Context, i int, n *node.Node)
+
+// Chaos runs service on every node while it injects the faults of s, one at a time. When a node
+// crashes, the context of its service ends, and the service starts again on the restarted node.
+// service may be nil.
+//
+// Chaos returns when the last fault is over, the cluster is ready and every service has returned.
+// All nodes must be running when it is called, and it lifts any cuts that the test has made. If
+// the test fails, now or later, the seed and the faults are logged.
+func (c *Cluster) Chaos(s Schedule, service Service) {
+	c.t.Helper()
+	c.running(c.all()...)
+	faults, err := s.Plan(len(c.nodes))
+	if err != nil {
+		c.t.Fatalf("nodetest: %v", err)
+	}
+	r := &chaosRun{Cluster: c, service: service, stops: make([]func() bool, len(c.nodes))}
+	c.t.Cleanup(func() {
+		if c.t.Failed() {
+			c.t.Logf("nodetest: faults of seed %d:\n%s", s.Seed, strings.Join(r.log, "\n"))
+		}
+	})
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	for i := range c.nodes {
+		r.start(ctx, i)
+	}
+	began := time.Now()
+	for _, f := range faults {
+		time.Sleep(f.After)
+		if f.Kind == FaultKillLeader {
+			f.Nodes = []int{r.awaitLeader(ctx)}
+		}
+		r.log = append(r.log, fmt.Sprintf("%9v  %v", time.Since(began).Round(time.Millisecond), f))
+		r.inject(ctx, f)
+	}
+	r.settle(ctx)
+	time.Sleep(cmp.Or(s.MaxGap, defaultMaxGap)) // the service is seen to work again
+	cancel()
+	for i := range c.nodes {
+		r.stop(i)
+	}
+}
+
+// chaosRun is one call of Chaos.
+type chaosRun struct {
+	*Cluster
+	service Service
+	stops   []func() bool // each ends a node's service and reports whether it returned
+	log     []string
+}
+
+func (r *chaosRun) start(ctx context.Context, i int) {
+	ctx, cancel := context.WithCancel(ctx)
+	done, n := make(chan struct{}), r.nodes[i]
+	go func() {
+		defer close(done)
+		if r.service != nil {
+			r.service(ctx, i, n)
+		}
+	}()
+	r.stops[i] = func() bool {
+		cancel()
+		select {
+		case <-done:
+			return true
+		case <-time.After(patience):
+			return false
+		}
+	}
+}
+
+func (r *chaosRun) stop(i int) {
+	r.t.Helper()
+	if !r.stops[i]() {
+		r.t.Fatalf("nodetest: the service on n%d did not return within %v after its context ended", i, patience)
+	}
+}
+
+func (r *chaosRun) awaitLeader(ctx context.Context) int {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return r.Index(r.WaitLeader(ctx))
+}
+
+// inject causes f, waits for its length and undoes it.
+func (r *chaosRun) inject(ctx context.Context, f Fault) {
+	r.t.Helper()
+	i := f.Nodes[0]
+	switch f.Kind {
+	case FaultKillLeader:
+		r.Crash(i)
+		r.stop(i)
+		time.Sleep(f.Length)
+		r.Restart(i)
+		r.start(ctx, i)
+	case FaultPartition:
+		r.Partition(f.Nodes, slices.DeleteFunc(r.all(), func(j int) bool { return slices.Contains(f.Nodes, j) }))
+		time.Sleep(f.Length)
+		r.Heal()
+	case FaultDelay:
+		r.delay(i, f.Delay)
+		time.Sleep(f.Length)
+		r.delay(i, 0)
+	case FaultPause:
+		r.Pause(i, f.Length)
+		time.Sleep(f.Length)
+	}
+}
+
+// delay gives the links from and to node i the test's own rules, with d more delay and jitter.
+func (r *chaosRun) delay(i int, d time.Duration) {
+	for j := range r.nodes {
+		for _, link := range [][2]int{{i, j}, {j, i}} {
+			rule, ok := r.links[link]
+			if !ok {
+				rule = r.link
+			}
+			rule.Delay, rule.Jitter = rule.Delay+d, rule.Jitter+d/2
+			r.net.Set(r.addr(link[0]), r.addr(link[1]), atLeast(rule))
+		}
+	}
+}
+
+// settle waits until every node is ready.
+func (r *chaosRun) settle(ctx context.Context) {
+	r.t.Helper()
+	r.Heal()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for i, n := range r.nodes {
+		if err := n.Ready(ctx); err != nil {
+			r.t.Fatalf("nodetest: n%d is not ready after the last fault: %v", i, err)
+		}
+	}
+}
