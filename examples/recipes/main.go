@@ -1,6 +1,6 @@
-// Recipes shows ZooKeeper's recipes for a lock and for the election of a leader, built from
-// three things that the store offers: keys that are numbered, keys that go with a session,
-// and watches. Beside each is what the library has ready.
+// Recipes builds well-known patterns from keys and watches: ZooKeeper's lock and election, the
+// SET NX lock, Redlock, a fixed-window rate limit, agreement on one value, and a counter by
+// compare-and-swap. docs/recipes.md says when to use each.
 //
 //	go run ./examples/recipes     # ends by itself
 //
@@ -30,7 +30,7 @@ func main() {
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // only the story
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := run(ctx, os.Stdout); err != nil {
+	if err := errors.Join(run(ctx, os.Stdout), runDemos(ctx, os.Stdout)); err != nil {
 		fmt.Fprintln(os.Stderr, "recipes: failed:", err)
 		os.Exit(1)
 	}
