@@ -37,6 +37,8 @@ type List struct {
 	port *port
 	logs *logs
 
+	observer bool // made by Observe
+
 	ctx    context.Context // ends with the List
 	cancel context.CancelCauseFunc
 	tasks  sync.WaitGroup // goroutines that use ml
@@ -89,6 +91,7 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 		l.end()
 		return nil, fmt.Errorf("membership: %w", err)
 	}
+	cfg.Transport.Answer(methodListing, l.answerListing)
 	// The order of the seeds is drawn anew by each node, or all of them would call on the
 	// first seed at once.
 	seed := cfg.Seed
@@ -324,6 +327,9 @@ func (l *List) Leave(ctx context.Context) error {
 		return nil
 	}
 	defer l.end()
+	if l.observer {
+		return nil
+	}
 	err := l.farewell(ctx)
 	if err == nil {
 		// Queues the end of this node; an error says only that it is not sent yet.

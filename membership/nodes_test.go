@@ -49,6 +49,8 @@ type nodeConfig struct {
 	boot   uint64
 	secret []byte
 	wrap   func(*transport.Transport) wire // stands between the transport and the list
+
+	observe bool // Observe in place of Start
 }
 
 // ip is the address of the i-th node.
@@ -92,7 +94,12 @@ func (c nodeConfig) startOn(t *testing.T, pc net.PacketConn) *testNode {
 	if c.wrap != nil {
 		w = c.wrap(tr)
 	}
-	l, err := start(t.Context(), c.Config, w)
+	var l *List
+	if c.observe {
+		l, err = Observe(t.Context(), c.Config)
+	} else {
+		l, err = start(t.Context(), c.Config, w)
+	}
 	require.NoError(t, err)
 	tr.Use(l)
 	node := &testNode{List: l, t: t, conn: pc, net: tr, cfg: c}

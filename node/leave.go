@@ -18,6 +18,7 @@ import (
 type departure struct {
 	log      *slog.Logger
 	election time.Duration // outlasts a change of leader
+	observer bool          // the node is not a member, and has nothing to tell the leader
 
 	begun atomic.Bool
 	done  chan struct{}
@@ -98,13 +99,18 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 // handOver gives away the node's tasks, holds and vote. ctx bounds the waits for the cluster.
 func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) error {
 	// The node can serve its handlers as a client, so the vote starts to move at once.
-	n.engine.BeginLeave(permanent)
+	if !n.departure.observer {
+		n.engine.BeginLeave(permanent)
+	}
 	release, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	late := plan.ctx[stageRelease]
 	defer context.AfterFunc(late, func() { cancel(context.Cause(late)) })()
 	running, unreleased := n.handOverWork(release, plan)
-	voteErr := leaveStep("hand over the vote and the Raft leadership", n.engine.Leave(ctx))
+	var voteErr error
+	if !n.departure.observer {
+		voteErr = leaveStep("hand over the vote and the Raft leadership", n.engine.Leave(ctx))
+	}
 	if !errors.Is(context.Cause(ctx), errQuorumGone) {
 		return errors.Join(running, unreleased, voteErr)
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -141,7 +142,11 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if env.BuildLevel != 0 {
 		n.wire.SetVersions(version.First, env.BuildLevel)
 	}
-	n.members, err = membership.Start(ctx, membership.Config{
+	startMembers := membership.Start
+	if observe := operator.Observer(ctx); observe != nil {
+		startMembers, n.departure.observer, id.again = observe, true, false
+	}
+	n.members, err = startMembers(ctx, membership.Config{
 		Transport: n.wire, Join: cfg.Join, Discover: cfg.Discover, Pace: cfg.Pace.gossip(),
 		Zone: cfg.Zone, Labels: cfg.Labels, ClusterID: clusterID, Logger: cfg.Logger,
 	})
@@ -153,6 +158,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return err
 	}
+	n.answerStatusCalls(cfg.Pace)
 	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.again {
 		n.succeed(cfg.Logger)

@@ -1,0 +1,32 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/clatter-go/clatter/node/internal/operator"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// answerStatusCalls lets the command line ask this node for its own view, also without a quorum.
+func (n *Node) answerStatusCalls(pace Pace) {
+	n.wire.Answer(operator.MethodStatus, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+		var answer struct {
+			Raft Status `json:"raft"`
+			operator.Details
+		}
+		if string(req) == operator.CheckReady {
+			ctx, cancel := context.WithTimeout(ctx, operator.ReadyWait)
+			defer cancel()
+			if err := n.engine.Ready(ctx); err != nil {
+				answer.NotReady = err.Error()
+			}
+		}
+		answer.Raft, answer.Time, answer.Pace, answer.Strangers = Status(n.engine.Status()), time.Now(), pace.String(), n.engine.Strangers()
+		if answer.Raft.Err != nil {
+			answer.Err = answer.Raft.Err.Error()
+		}
+		return json.Marshal(&answer)
+	})
+}
