@@ -1,0 +1,85 @@
+package saga
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// failure is a failed attempt.
+type failure struct {
+	kind failureKind
+	text string
+}
+
+type failureKind uint8
+
+const (
+	transient  failureKind = iota // another attempt may succeed
+	permanent                     // the step returned Fail
+	unstorable                    // the call succeeded, but its state cannot be stored
+)
+
+// call makes one attempt of a step and returns the encoded state. The attempt has its own goroutine,
+// so that runtime.Goexit fails it as a panic does.
+func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded []byte, f *failure) {
+	fn := step.Do
+	if c.Undo {
+		fn = step.Undo
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, step.Timeout, workqueue.ErrTimeout)
+	defer cancel()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer func() {
+			if p := recover(); p != nil {
+				f = &failure{transient, fmt.Sprintf("panic%s: %v", panicSite(), p)}
+			} else if f == nil && encoded == nil {
+				f = &failure{transient, "the step called runtime.Goexit"}
+			}
+		}()
+		err := fn(ctx, c, state)
+		if err != nil {
+			f = failureOf(ctx, err)
+		} else if encoded, err = encodeState(state); err != nil {
+			f = &failure{unstorable, err.Error()}
+		}
+	}()
+	<-ended
+	if f != nil {
+		f.text = clip(f.text, maxText)
+	}
+	return encoded, f
+}
+
+func failureOf(ctx context.Context, err error) *failure {
+	f := &failure{transient, err.Error()}
+	if f.text == "" {
+		f.text = fmt.Sprintf("an error of type %T without a message", err)
+	}
+	if _, ok := errors.AsType[*permanentError](err); ok {
+		f.kind = permanent
+	} else if errors.Is(context.Cause(ctx), workqueue.ErrTimeout) && !errors.Is(err, workqueue.ErrTimeout) {
+		f.text = fmt.Sprintf("%v: %s", workqueue.ErrTimeout, f.text)
+	}
+	return f
+}
+
+// panicSite returns " at file:line" for the panic that its caller has recovered.
+func panicSite() string {
+	var pcs [16]uintptr
+	frames := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs[:])])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if !strings.HasPrefix(frame.Function, "runtime.") && !strings.HasPrefix(frame.Function, "internal/runtime/") {
+			return fmt.Sprintf(" at %s:%d", frame.File, frame.Line)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,33 @@
+// Package saga runs a list of steps that cannot share a transaction, and undoes them in reverse
+// order if one fails. A run's position and state are a replicated key and its progress is a durable
+// task, so any node finishes what a crashed one began.
+//
+//	orders, err := saga.Open(n, "orders", saga.Config{},
+//		saga.Step[Order]{Name: "reserve", Do: reserve, Undo: release},
+//		saga.Step[Order]{Name: "charge", Do: charge, Undo: refund},
+//		saga.Step[Order]{Name: "ship", Do: ship, Final: true},
+//	)
+//
+// Every node that works on runs calls [Saga.Handle], and any node may call [Saga.Start]. An
+// [Inspector] lists, aborts and redrives runs without knowing their steps or their Go type.
+//
+// # Guarantees
+//
+//   - Steps run at least once. After a crash only the interrupted call is repeated.
+//   - After [Fail], exhausted attempts or [Saga.Abort], Undo runs in reverse order, beginning with
+//     the step that failed: a call that timed out may have had an effect.
+//   - A call sees the last committed state. Its changes are committed only if it returns nil.
+//   - Once a Final step may have begun, Abort is refused and only that step's own Fail turns back.
+//   - A run that can go neither forward nor back is [Stuck] until [Saga.Redrive]. Unfinished runs
+//     never expire.
+//
+// A participant can see a repeated Do, an Undo without a Do, and a Do after its Undo. [SQLOnce]
+// settles all three. Sagas give no isolation: others see the effect of each step at once.
+//
+// # Changing a saga
+//
+// A run keeps the step names, their order and the Final step that it started with. A worker that
+// lacks a step which the run may still need, or that cannot decode its state, leaves the run to
+// other workers and says so in [Run].Err. State is encoded like the payload of a [workqueue.Queue],
+// so a worker drops the fields that its type does not have.
+package saga

@@ -1,0 +1,80 @@
+package saga
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+var (
+	// ErrNotFound reports a run that was never started, or whose retention has passed.
+	ErrNotFound = errors.New("run not found")
+	// ErrTooLate reports an Abort of a run that is done, or whose Final step may have begun.
+	ErrTooLate = errors.New("too late to abort")
+	// ErrNotStuck reports a Redrive of a run that is not stuck.
+	ErrNotStuck = errors.New("run is not stuck")
+)
+
+// InvalidError reports a name, an ID, a step, a state or a setting that can never work. Nothing was
+// sent. It Is consensus.ErrInvalid.
+type InvalidError = workqueue.InvalidError
+
+// Fail, returned by a step, says that no further attempt can succeed. From a Do it undoes the run.
+// From an Undo, or from a step after the Final one, it makes the run [Stuck].
+func Fail(err error) error { return &permanentError{err} }
+
+type permanentError struct{ err error }
+
+func (e *permanentError) Error() string {
+	if e.err == nil {
+		return "the step failed"
+	}
+	return e.err.Error()
+}
+
+func (e *permanentError) Unwrap() error { return e.err }
+
+func invalid(what, reason string, args ...any) error {
+	return &InvalidError{What: what, Reason: fmt.Sprintf(reason, args...)}
+}
+
+func checkText(what, s string, limit int) error {
+	switch {
+	case s == "":
+		return invalid(what, "is empty")
+	case len(s) > limit:
+		return invalid(what, "has %d bytes, at most %d are allowed", len(s), limit)
+	case !utf8.ValidString(s):
+		return invalid(what, "is not UTF-8")
+	case strings.ContainsFunc(s, unicode.IsControl):
+		return invalid(what, "has control characters")
+	}
+	return nil
+}
+
+func checkID(id string) error { return checkText("the run ID", id, MaxID) }
+
+// runError names the operation and the run. It is nil for nil.
+func runError(op, saga, id string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s run %s of saga %s: %w", op, display.Quote(id), display.Quote(saga), err)
+}
+
+// maxText limits each error text and reason that a record keeps.
+const maxText = 1024
+
+// clip returns valid UTF-8 of at most limit bytes.
+func clip(s string, limit int) string {
+	s = strings.ToValidUTF8(s, "\uFFFD")
+	if len(s) > limit {
+		s = strings.ToValidUTF8(s[:limit], "")
+	}
+	return s
+}

@@ -1,0 +1,148 @@
+package saga
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// record is the stored form of a run. Its methods are the state machine of a saga and do no I/O.
+type record struct {
+	Steps []string `msgpack:"steps"`
+	Final int      `msgpack:"final"` // index of the point of no return; len(Steps) if there is none
+	At    int      `msgpack:"at"`    // index of the next call; len(Steps) when done, -1 when undone
+	Undo  bool     `msgpack:"undo,omitempty"`
+	Stuck bool     `msgpack:"stuck,omitempty"`
+
+	Failures  int    `msgpack:"failures,omitempty"`   // failed attempts of the next call
+	Err       string `msgpack:"err,omitempty"`        // of the last of them, or why the run is stuck
+	Cause     string `msgpack:"cause,omitempty"`      // why the run turned back
+	CauseStep string `msgpack:"cause_step,omitempty"` // and where
+	Blocked   string `msgpack:"blocked,omitempty"`    // why the last worker could not take the run
+
+	State []byte `msgpack:"state,omitempty"`
+	Input []byte `msgpack:"input,omitempty"` // digest of the state that Start was given
+
+	// Ticket is in the payload of the one task that may advance the run. A task can outlive its run's
+	// last write, so Redrive, or a Start after the retention, must not rely on that task.
+	Ticket      uint64           `msgpack:"ticket"`
+	Task        workqueue.TaskID `msgpack:"task,omitempty"`         // known from the first commit of a worker on
+	TaskAttempt int              `msgpack:"task_attempt,omitempty"` // of that task, at the last commit
+	Lease       time.Duration    `msgpack:"lease,omitempty"`        // lets an Inspector open the queue as the workers do
+
+	Started int64 `msgpack:"started"` // Unix nanoseconds
+	Updated int64 `msgpack:"updated"`
+
+	id  string
+	rev kv.Rev // of the key, when it was read or written
+}
+
+var errDamaged = errors.New("the stored record is damaged")
+
+func decodeRecord(id string, value []byte, rev kv.Rev) (*record, error) {
+	r := &record{id: id, rev: rev}
+	if err := wire.Unmarshal(value, r); err != nil {
+		return nil, fmt.Errorf("%w: %w", errDamaged, display.Error(err))
+	}
+	first, last := 0, len(r.Steps)
+	if r.Undo {
+		first, last = -1, last-1
+	}
+	if len(r.Steps) == 0 || r.At < first || r.At > last || r.Final < 0 || r.Final > len(r.Steps) || r.Failures < 0 {
+		return nil, fmt.Errorf("%w: position %d of %d steps", errDamaged, r.At, len(r.Steps))
+	}
+	return r, nil
+}
+
+func (r *record) finished() bool { return r.At < 0 || r.At == len(r.Steps) }
+
+func (r *record) status() Status {
+	switch {
+	case r.At < 0:
+		return Undone
+	case r.finished():
+		return Done
+	case r.Stuck:
+		return Stuck
+	case r.Undo:
+		return Undoing
+	}
+	return Running
+}
+
+// step is [Run].Step.
+func (r *record) step() string {
+	if r.finished() {
+		return r.CauseStep
+	}
+	return r.Steps[r.At]
+}
+
+// errText is [Run].Err.
+func (r *record) errText() string {
+	text := r.Err
+	if r.Blocked != "" {
+		text = r.Blocked
+	}
+	switch {
+	case text == "":
+		return r.Cause
+	case r.Undo:
+		return fmt.Sprintf("%s (undoing from step %s: %s)", text, display.Quote(r.CauseStep), r.Cause)
+	}
+	return text
+}
+
+// needed returns the steps that the run may still call.
+func (r *record) needed() []string {
+	switch {
+	case r.Undo:
+		return r.Steps[:r.At+1]
+	case r.At > r.Final:
+		return r.Steps[r.At:]
+	}
+	return r.Steps
+}
+
+// advance moves past the current call.
+func (r *record) advance() {
+	r.Failures, r.Err = 0, ""
+	if r.Undo {
+		r.At--
+	} else {
+		r.At++
+	}
+}
+
+// turnBack keeps the position, because the current step may have had an effect.
+func (r *record) turnBack(cause string) {
+	r.Undo, r.Cause, r.CauseStep = true, cause, r.Steps[r.At]
+	r.Failures, r.Err = 0, ""
+}
+
+// fail records a failed attempt, and reports whether another one follows.
+func (r *record) fail(f *failure, attempts int) (retry bool) {
+	r.Failures++
+	r.Err = f.text
+	switch {
+	case f.kind == transient && r.Failures < attempts:
+		return true
+	case !r.Undo && (r.At < r.Final || r.At == r.Final && f.kind == permanent):
+		r.turnBack(f.text)
+	default:
+		r.Stuck = true
+	}
+	return false
+}
+
+// restart prepares a new or stuck run for a new task.
+func (r *record) restart() {
+	r.Stuck, r.Failures, r.Err, r.Blocked = false, 0, "", ""
+	r.Ticket, r.Task, r.TaskAttempt = rand.Uint64(), "", 0
+}

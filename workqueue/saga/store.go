@@ -1,0 +1,222 @@
+package saga
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// Prefix begins the keys of all sagas and the names of their queues.
+const Prefix = "clatter.saga/"
+
+// The directories of one saga. A run's record is in openDir or in finishedDir, never in both.
+const (
+	openDir     = "open/"
+	endDir      = "end/" // what Wait watches
+	finishedDir = endDir + "finished/"
+	stuckDir    = endDir + "stuck/" // an index: copies of the stuck records of openDir, without their state
+)
+
+var (
+	escapeName   = strings.NewReplacer("%", "%25", "/", "%2F")
+	unescapeName = strings.NewReplacer("%25", "%", "%2F", "/")
+)
+
+// Host is what sagas are opened on; *node.Node is one.
+type Host interface {
+	workqueue.Host
+	KV(prefix string) *kv.KV
+	Consensus() *consensus.Client
+}
+
+func checkHost(h Host) error {
+	if v := reflect.ValueOf(h); h == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+		return invalid("Host", "is nil: give it a node")
+	}
+	if h.Queues() == nil {
+		return invalid("Host", "has no queue engine: give it a node that was started")
+	}
+	return nil
+}
+
+// ticket is the payload of a run's task.
+type ticket struct {
+	ID     string `msgpack:"id"`
+	Ticket uint64 `msgpack:"ticket"`
+}
+
+// store reads and writes the records of one saga. It does not know the type of their state.
+type store struct {
+	host   Host
+	name   string
+	prefix string
+	keys   *kv.KV
+	txn    func(context.Context, func(*kv.Tx) error, ...kv.TxnOption) (kv.Rev, error) // every write; tests inject faults here
+}
+
+func newStore(h Host, name string) (*store, error) {
+	if err := checkHost(h); err != nil {
+		return nil, err
+	}
+	if err := checkText("the saga's name", name, MaxName); err != nil {
+		return nil, err
+	}
+	s := &store{host: h, name: name, prefix: Prefix + escapeName.Replace(name) + "/"}
+	s.keys = h.KV(s.prefix)
+	s.txn = s.keys.Txn
+	return s, nil
+}
+
+func (s *store) queue(lease time.Duration) (*workqueue.Queue[ticket], error) {
+	return workqueue.Open[ticket](s.host, Prefix+s.name, workqueue.Config{Lease: lease})
+}
+
+// read returns a run's record from one directory, and the revision of the whole store at the read.
+func (s *store) read(ctx context.Context, dir, id string) (*record, kv.Rev, error) {
+	res, err := s.host.Consensus().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: s.prefix + dir + id})
+	if err != nil {
+		return nil, 0, err
+	}
+	if res.Code == machine.NotFound {
+		return nil, kv.Rev(res.Rev), ErrNotFound
+	}
+	var e machine.KeyEntry
+	if err := decodeAnswer(res, &e); err != nil {
+		return nil, 0, err
+	}
+	r, err := decodeRecord(id, e.Value, kv.Rev(e.Rev))
+	return r, kv.Rev(res.Rev), err
+}
+
+// find is read for a run that may have finished. It reads in the order in which a record moves.
+func (s *store) find(ctx context.Context, id string) (*record, kv.Rev, error) {
+	if err := checkID(id); err != nil {
+		return nil, 0, err
+	}
+	r, now, err := s.read(ctx, openDir, id)
+	if errors.Is(err, ErrNotFound) {
+		return s.read(ctx, finishedDir, id)
+	}
+	return r, now, err
+}
+
+func decodeAnswer(res machine.Result, into machine.Message) error {
+	if res.Code != machine.OK {
+		return session.Refused("read", res)
+	}
+	return machine.Decode(res.Body, into)
+}
+
+// save replaces the record that r was read from, or returns kv.ErrConflict if that has changed. A
+// finished run is kept for retain.
+func (s *store) save(ctx context.Context, r *record, retain time.Duration) error {
+	r.Updated = time.Now().UnixNano()
+	value, err := wire.Marshal(r)
+	if err != nil {
+		return err
+	}
+	unchanged := kv.IfRev(r.rev)
+	rev, err := s.txn(ctx, func(tx *kv.Tx) error {
+		if r.finished() {
+			tx.Delete(openDir+r.id, unchanged)
+			tx.Put(finishedDir+r.id, value, kv.Retain(retain))
+			return nil
+		}
+		tx.Put(openDir+r.id, value, unchanged)
+		if !r.Stuck {
+			return nil
+		}
+		summary := *r
+		summary.State = nil
+		entry, err := wire.Marshal(&summary)
+		tx.Put(stuckDir+r.id, entry)
+		return err
+	})
+	if err == nil {
+		r.rev = rev
+	}
+	return err
+}
+
+// launch writes the record of a new or stuck run and submits its task, in one transaction. It returns
+// kv.ErrConflict if the record has changed, or if a new run exists already.
+func (s *store) launch(ctx context.Context, q *workqueue.Queue[ticket], r *record) error {
+	r.restart()
+	r.Updated = time.Now().UnixNano()
+	value, err := wire.Marshal(r)
+	if err != nil {
+		return err
+	}
+	unique := fmt.Sprintf("%s#%016x", clip(r.id, MaxID-17), r.Ticket)
+	_, err = s.txn(ctx, func(tx *kv.Tx) error {
+		tx.Delete(finishedDir+r.id, kv.IfAbsent()) // only a condition
+		tx.Delete(stuckDir + r.id)
+		tx.Put(openDir+r.id, value, kv.IfRev(r.rev))
+		_, err := q.Submit(ctx, ticket{ID: r.id, Ticket: r.Ticket}, workqueue.InTx(tx), workqueue.Unique(unique, 0))
+		return err
+	})
+	return err
+}
+
+// page returns up to limit entries of a directory whose run IDs follow after, with the ID as the key.
+// It returns fewer if they exceed about 1 MiB, but none only at the end.
+func (s *store) page(ctx context.Context, dir, after string, limit int) (entries []kv.Entry, more bool, err error) {
+	client := s.host.Consensus()
+	q := machine.Query{Kind: machine.QueryScan, Name: s.prefix + dir, Limit: uint64(limit)}
+	for {
+		// A scan continues from a revision, and first repeats the earlier keys that have changed since.
+		if after != "" {
+			res, err := client.Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: q.Name})
+			if err != nil {
+				return nil, false, err
+			}
+			q.After, q.Rev = q.Name+after, res.Rev
+		}
+		res, err := client.Query(ctx, &q)
+		if err != nil {
+			return nil, false, err
+		}
+		if res.Code == machine.Compacted {
+			continue
+		}
+		var list machine.KeyList
+		if err := decodeAnswer(res, &list); err != nil {
+			return nil, false, err
+		}
+		for _, e := range list.Entries {
+			if id := strings.TrimPrefix(e.Key, q.Name); id > after {
+				entries = append(entries, kv.Entry{Key: id, Value: e.Value, Rev: kv.Rev(e.Rev)})
+			}
+		}
+		if len(entries) > 0 || !list.More {
+			return entries[:min(limit, len(entries))], list.More || len(entries) > limit, nil
+		}
+		q.Limit = 0 // the repeated keys filled the page
+	}
+}
+
+// eachOpen calls fn for the unfinished runs in the order of their IDs, until it returns false.
+func (s *store) eachOpen(ctx context.Context, fn func(kv.Entry) bool) error {
+	for after := ""; ; {
+		entries, more, err := s.page(ctx, openDir, after, maxPage)
+		for _, e := range entries {
+			if !fn(e) {
+				return nil
+			}
+			after = e.Key
+		}
+		if !more {
+			return err
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package saga
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+const (
+	sweepInterval = 30 * time.Second
+	// A sweep reads every unfinished run, so it is skipped while no task fails, but only this many
+	// times in a row: a middleware can also end a task without failing it.
+	maxSkippedSweeps = 20
+)
+
+// sweepLoop sweeps until ctx ends. A sweep that fails is repeated at the next interval.
+func (s *store) sweepLoop(ctx context.Context, q *workqueue.Queue[ticket]) {
+	failed, skipped := -1, 0
+	for sleep(ctx, sweepInterval) {
+		stats, err := q.Stats(ctx)
+		if err != nil || stats.Failed == failed && skipped < maxSkippedSweeps {
+			skipped++
+		} else if s.sweep(ctx, q) == nil {
+			failed, skipped = stats.Failed, 0
+		}
+	}
+}
+
+// sweep marks the unfinished runs whose task has ended as stuck. A record and its task are created
+// together and the records are read first, so a task that is missing from the list has ended.
+func (s *store) sweep(ctx context.Context, q *workqueue.Queue[ticket]) error {
+	type deadTask struct {
+		id  workqueue.TaskID
+		err string
+	}
+	orphans := map[ticket]deadTask{}
+	err := s.eachOpen(ctx, func(e kv.Entry) bool {
+		if r, err := decodeRecord(e.Key, e.Value, e.Rev); err == nil && !r.Stuck {
+			orphans[ticket{r.id, r.Ticket}] = deadTask{err: "it was cancelled or removed"}
+		}
+		return true
+	})
+	if err != nil || len(orphans) == 0 {
+		return err
+	}
+	for task, err := range q.List(ctx, workqueue.Filter{States: []string{"ready", "scheduled", "waiting", "running", "dead"}}) {
+		if err != nil {
+			return err
+		}
+		var t ticket
+		if task.Payload(&t) != nil {
+			continue // not a task of this package
+		}
+		if _, ok := orphans[t]; ok && task.State == "dead" {
+			orphans[t] = deadTask{task.ID, task.Err}
+		} else {
+			delete(orphans, t)
+		}
+	}
+	for t, dead := range orphans {
+		err := s.update(ctx, t.ID, func(r *record) error {
+			if r.finished() || r.Stuck || r.Ticket != t.Ticket {
+				return nil
+			}
+			r.Stuck, r.Task, r.Blocked = true, dead.id, ""
+			r.Err = clip("the run's task ended early: "+dead.err, maxText)
+			return s.save(ctx, r, 0)
+		})
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}

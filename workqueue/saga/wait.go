@@ -1,0 +1,134 @@
+package saga
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+)
+
+// recheckInterval is how often a waiter reads its run without cause, in case the key was deleted.
+const recheckInterval = time.Minute
+
+// endWatcher shares one watch of a saga's endDir among all Wait calls of a handle. The watch runs
+// while any call waits.
+type endWatcher struct {
+	store *store
+
+	mu      sync.Mutex
+	waiters map[string][]chan kv.Entry // by run ID
+	watch   *endWatch                  // nil: none runs
+}
+
+type endWatch struct {
+	stop  context.CancelFunc
+	ended chan struct{}
+}
+
+// wait returns the record of a run once it is finished or stuck.
+func (e *endWatcher) wait(ctx context.Context, id string) (*record, error) {
+	news := make(chan kv.Entry, 1)
+	e.enter(id, news)
+	defer e.leave(id, news)
+	for {
+		// The watch must cover everything after the read, so it starts before it or from its revision.
+		watch := e.current()
+		r, now, err := e.store.find(ctx, id)
+		if err != nil || r.finished() || r.Stuck {
+			return r, err
+		}
+		if watch == nil {
+			if watch = e.start(now); watch == nil {
+				continue
+			}
+		}
+		select {
+		case entry := <-news:
+			if entry.Rev > r.rev && strings.HasPrefix(entry.Key, finishedDir) {
+				return decodeRecord(id, entry.Value, entry.Rev)
+			}
+		case <-watch.ended:
+			sleep(ctx, storePause/10) // the next read reports why, if that lasts
+		case <-time.After(recheckInterval):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+func (e *endWatcher) enter(id string, news chan kv.Entry) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.waiters == nil {
+		e.waiters = map[string][]chan kv.Entry{}
+	}
+	e.waiters[id] = append(e.waiters[id], news)
+}
+
+// leave removes a waiter. The last one ends the watch and waits for it.
+func (e *endWatcher) leave(id string, news chan kv.Entry) {
+	e.mu.Lock()
+	if e.waiters[id] = slices.DeleteFunc(e.waiters[id], func(c chan kv.Entry) bool { return c == news }); len(e.waiters[id]) == 0 {
+		delete(e.waiters, id)
+	}
+	var idle *endWatch
+	if len(e.waiters) == 0 {
+		idle, e.watch = e.watch, nil
+	}
+	e.mu.Unlock()
+	if idle != nil {
+		idle.stop()
+		<-idle.ended
+	}
+}
+
+func (e *endWatcher) current() *endWatch {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.watch
+}
+
+// start begins the watch after a revision. It returns nil if another call has begun one.
+func (e *endWatcher) start(from kv.Rev) *endWatch {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.watch != nil {
+		return nil
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	w := &endWatch{stop: stop, ended: make(chan struct{})}
+	e.watch = w
+	go func() {
+		defer close(w.ended)
+		defer stop()
+		for change, err := range e.store.keys.Watch(ctx, endDir, kv.From(from)) {
+			if err == nil && change.Kind == kv.Put {
+				e.notify(change.Entry)
+			}
+		}
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if e.watch == w {
+			e.watch = nil
+		}
+	}()
+	return w
+}
+
+func (e *endWatcher) notify(entry kv.Entry) {
+	id, ok := strings.CutPrefix(entry.Key, finishedDir)
+	if !ok {
+		id = strings.TrimPrefix(entry.Key, stuckDir)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, news := range e.waiters[id] {
+		select {
+		case news <- entry:
+		default: // the entry that it has makes the waiter return or read again
+		}
+	}
+}
