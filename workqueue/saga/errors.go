@@ -12,8 +12,8 @@ import (
 )
 
 var (
-	// ErrNotFound reports a run that was never started, or whose retention has passed.
-	ErrNotFound = errors.New("run not found")
+	// ErrNotFound reports an unknown saga, or a run that was never started or whose retention has passed.
+	ErrNotFound = errors.New("not found")
 	// ErrTooLate reports an Abort of a run that is done, or whose Final step may have begun.
 	ErrTooLate = errors.New("too late to abort")
 	// ErrNotStuck reports a Redrive of a run that is not stuck.

@@ -86,12 +86,24 @@ func (in *Inspector) Sagas(ctx context.Context, p Page) (sagas []Info, next stri
 	names, next, err := in.names(ctx, p)
 	sagas = make([]Info, len(names))
 	for i := 0; i < len(names) && err == nil; i++ {
-		sagas[i], err = in.describe(ctx, names[i])
+		sagas[i], _, err = in.describe(ctx, names[i])
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("list sagas: %w", err)
 	}
 	return sagas, next, nil
+}
+
+// Saga returns one saga. The error is [ErrNotFound] if it has no worker and no run was ever started.
+func (in *Inspector) Saga(ctx context.Context, name string) (Info, error) {
+	info, used, err := in.describe(ctx, name)
+	if err == nil && !used {
+		err = ErrNotFound
+	}
+	if err != nil {
+		return Info{}, fmt.Errorf("get saga %s: %w", display.Quote(name), err)
+	}
+	return info, nil
 }
 
 func (in *Inspector) names(ctx context.Context, p Page) (names []string, next string, err error) {
@@ -118,14 +130,14 @@ func (in *Inspector) names(ctx context.Context, p Page) (names []string, next st
 	return names, "", nil
 }
 
-func (in *Inspector) describe(ctx context.Context, name string) (Info, error) {
+func (in *Inspector) describe(ctx context.Context, name string) (info Info, used bool, err error) {
 	s, err := newStore(in.host, name)
 	if err != nil {
-		return Info{}, err
+		return Info{}, false, err
 	}
 	stuck, more, err := s.page(ctx, stuckDir, "", maxPage)
 	if err != nil {
-		return Info{}, err
+		return Info{}, false, err
 	}
 	// Opening the queue to ask would fix its Config on this node.
 	res, err := in.host.Consensus().Query(ctx, &machine.Query{Kind: machine.QueryStats, Name: Prefix + name})
@@ -133,7 +145,8 @@ func (in *Inspector) describe(ctx context.Context, name string) (Info, error) {
 	if err == nil {
 		err = decodeAnswer(res, &q)
 	}
-	return Info{Name: name, Active: int(q.Ready + q.Scheduled + q.Running + q.Retry), Stuck: len(stuck), MoreStuck: more, Workers: len(q.Workers)}, err
+	info = Info{Name: name, Active: int(q.Ready + q.Scheduled + q.Running + q.Retry), Stuck: len(stuck), MoreStuck: more, Workers: len(q.Workers)}
+	return info, info != Info{Name: name} || q.Succeeded+q.Failed > 0, err
 }
 
 // Unfinished returns a page of a saga's running, undoing and stuck runs, sorted by ID. A page of runs
