@@ -49,13 +49,14 @@ var floors = map[string][]string{
 	"workqueue":              {"internal/machine", "internal/wire", "internal/deque", "internal/suspend", "consensus", "consensus/session", "consensus/lock", "consensus/kv", "workqueue/cron", "consensus/observe"},
 	"workqueue/forkjoin":     {"internal/deque"},
 	"workqueue/progress":     {"workqueue"},
+	"workqueue/saga":         {"internal/machine", "internal/wire", "consensus", "consensus/session", "consensus/kv", "workqueue"},
 	"node":                   {"internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator"},
 	"node/nodetest":          {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                {"internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
 	"node/internal/inspect":  {"internal/machine", "internal/wire", "consensus", "workqueue"},
 	"node/nodetest/linear":   {"internal/history"},
 	"node/nodetest/testnode": {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter":       {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress"},
+	"node/cmd/clatter":       {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga"},
 	"examples":               {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "workqueue/saga"},
 }
 
