@@ -102,3 +102,20 @@ func (in *Inspector) RemoveSchedule(ctx context.Context, queue, name string) err
 		return q.RemoveCron(ctx, name)
 	})
 }
+
+// Wait returns a task when it has finished.
+func (in *Inspector) Wait(ctx context.Context, queue, id string) (Task, error) {
+	var r workqueue.Result
+	err := in.with(queue, func(q *workqueue.Queue[rawPayload]) (err error) {
+		r, err = q.Wait(ctx, workqueue.TaskID(id))
+		return err
+	})
+	if err != nil {
+		return Task{}, err
+	}
+	t, err := in.Task(ctx, queue, id)
+	if errors.Is(err, workqueue.ErrNotFound) { // a short retention has passed
+		return Task{ID: id, Queue: queue, State: r.State, Attempts: r.Attempts, Node: r.Node, Err: r.Err, Result: ToJSON(r.Value)}, nil
+	}
+	return t, err
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// listAll reads a whole list. The result is not nil, so that its JSON is an array.
+func listAll[T any](list iter.Seq2[T, error]) ([]T, error) {
+	all := []T{}
+	for v, err := range list {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, v)
+	}
+	return all, nil
+}
+
+// optionalArg returns the first argument, or "".
+func optionalArg(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	return args[0]
+}
+
+// argCount accepts from least to most arguments, or any more for -1, and otherwise shows the usage.
+func argCount(least, most int) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		usage := cmd.Parent().CommandPath() + " " + cmd.Use
+		if len(args) < least {
+			return fmt.Errorf("an argument is missing: use %s", usage)
+		}
+		if most >= 0 && len(args) > most {
+			return fmt.Errorf("too many arguments: use %s, and quote what has spaces", usage)
+		}
+		return nil
+	}
+}
+
+// listByDefault makes a command without a subcommand do what list does.
+func listByDefault(parent, list *cobra.Command, others ...*cobra.Command) *cobra.Command {
+	parent.GroupID, parent.RunE = groupData, list.RunE
+	parent.Flags().AddFlagSet(list.Flags())
+	parent.AddCommand(append(others, list)...)
+	return parent
+}
+
+// rejectEmpty refuses flags that were given an empty value, as by an unset shell variable. Ignoring
+// one would widen a selection or drop a guarantee.
+func rejectEmpty(flags *pflag.FlagSet, names ...string) error {
+	for _, name := range names {
+		if f := flags.Lookup(name); f.Changed && (f.Value.String() == "" || f.Value.Type() == "stringSlice" && f.Value.String() == "[]") {
+			return usageErrorf("--%s is empty", name)
+		}
+	}
+	return nil
+}
+
+// readInput returns the optional argument of a command, or the content of file, or standard input
+// if the argument is "-" or missing.
+func (a *app) readInput(ctx context.Context, what string, arg []string, file string, limit int) ([]byte, error) {
+	switch {
+	case len(arg) > 0 && file != "":
+		return nil, usageErrorf("give the %s as an argument or with --file, not both", what)
+	case len(arg) > 0 && arg[0] != "-":
+		return []byte(arg[0]), nil
+	}
+	implicit := len(arg) == 0 && file == ""
+	missing := usageErrorf("the %s is missing: give it as an argument, with --file or on standard input", what)
+	if implicit && isTerminal(a.stdin) {
+		return nil, missing
+	}
+	var data []byte
+	read := make(chan error, 1)
+	go func() { // a read cannot be cancelled; it ends with the process
+		in := a.stdin
+		if file != "" && file != "-" {
+			f, err := os.Open(file)
+			if err != nil {
+				read <- err
+				return
+			}
+			defer func() { _ = f.Close() }()
+			in = f
+		}
+		var err error
+		data, err = io.ReadAll(io.LimitReader(in, int64(limit)+1))
+		read <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case err := <-read:
+		switch {
+		case err != nil:
+			return nil, usageErrorf("read the %s: %w", what, err)
+		case len(data) > limit:
+			return nil, usageErrorf("the %s is larger than %d MiB", what, limit>>20)
+		case implicit && len(data) == 0:
+			return nil, missing
+		}
+		return data, nil
+	}
+}

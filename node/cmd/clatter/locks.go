@@ -1,0 +1,294 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+)
+
+func init() { register(locksCommand) }
+
+func locksCommand(a *app) *cobra.Command {
+	return listByDefault(&cobra.Command{Use: "locks", Aliases: []string{"semaphores"}, Short: "List, show and revoke locks and semaphores"},
+		locksListCommand(a), locksShowCommand(a), locksGraphCommand(a), locksRevokeCommand(a))
+}
+
+const kindSemaphore = "semaphore"
+
+// lockView is a lock or a semaphore. One name can be both.
+type lockView struct {
+	Kind string `json:"kind"`
+	lock.Info
+}
+
+func (l *lockView) holders() string {
+	var names []string
+	for _, o := range l.Holders[:min(len(l.Holders), 3)] {
+		names = append(names, ownerName(o))
+	}
+	if more := l.Holding - len(names); more > 0 {
+		names = append(names, fmt.Sprint(more, " more"))
+	}
+	return strings.Join(names, ", ")
+}
+
+func ownerName(o lock.Owner) string {
+	if o.Label == "" {
+		return o.Node
+	}
+	return o.Node + " (" + o.Label + ")"
+}
+
+func lockNames(ctx context.Context, n *node.Node, _ []string, prefix string) []string {
+	name := func(l lock.Info) string { return l.Name }
+	return append(namesOf(n.Admin().Holds(ctx, prefix), name), namesOf(n.Admin().Semaphores(ctx, prefix), name)...)
+}
+
+func locksListCommand(a *app) *cobra.Command {
+	var contended bool
+	cmd := &cobra.Command{
+		Use: "list [PREFIX]", Aliases: []string{"ls"}, Short: "List the locks and semaphores that are held or waited for",
+		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(lockNames),
+		RunE: a.online(func(ctx context.Context, n *node.Node, args []string) error {
+			locks, err := listAll(n.Admin().Holds(ctx, optionalArg(args)))
+			if err != nil {
+				return err
+			}
+			semaphores, err := listAll(n.Admin().Semaphores(ctx, optionalArg(args)))
+			if err != nil {
+				return err
+			}
+			all, t := []lockView{}, newTable("NAME", "KIND", "WAITERS", "HELD", "TOKEN", "HOLDERS")
+			t.empty = "No locks are in use."
+			if contended {
+				t.empty = "Nobody waits for a lock."
+			}
+			for i, info := range slices.Concat(locks, semaphores) {
+				if contended && info.Waiting == 0 {
+					continue
+				}
+				l, held, token := lockView{"lock", info}, "", ""
+				if i >= len(locks) {
+					l.Kind = kindSemaphore
+				}
+				if len(l.Holders) > 0 {
+					held, token = ageOf(l.Holders[0].Since), tokenText(l.Holders[0].Token)
+				}
+				all = append(all, l)
+				t.add(l.Name, l.describe(), l.Waiting, held, token, l.holders())
+			}
+			return a.print(all, t)
+		}),
+	}
+	cmd.Flags().BoolVar(&contended, "contended", false, "only those with waiters")
+	return cmd
+}
+
+func (l *lockView) describe() string {
+	switch {
+	case l.Kind == kindSemaphore:
+		taken := 0
+		for _, o := range l.Holders {
+			taken += o.Permits
+		}
+		return fmt.Sprintf("semaphore %d/%d", taken, l.Permits)
+	case len(l.Holders) > 0 && l.Holders[0].Reading:
+		return "lock, shared"
+	}
+	return l.Kind
+}
+
+// ageOf returns the time since t, which is by the leader's clock, or "" for the zero time.
+func ageOf(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return shortDuration(max(time.Since(t), 0))
+}
+
+func tokenText(t lock.Token) string {
+	if t == 0 {
+		return ""
+	}
+	return fmt.Sprint(t)
+}
+
+// findLock returns the lock of that name, or the semaphore if that is asked for or is the only one in use.
+func findLock(ctx context.Context, n *node.Node, name string, semaphore bool) (lockView, error) {
+	l := lockView{Kind: "lock"}
+	var err error
+	if !semaphore {
+		if l.Info, err = n.Mutex(name).Info(ctx); err != nil || l.Holding+l.Waiting > 0 {
+			return l, err
+		}
+	}
+	s, err := n.Semaphore(name, 1).Info(ctx)
+	remembered := l.Usage.Holds > 0 || l.Delay > 0
+	switch {
+	case err != nil:
+		return l, err
+	case s.Holding+s.Waiting > 0 || s.Permits > 0 && !remembered:
+		return lockView{kindSemaphore, s}, nil
+	case remembered:
+		return l, nil
+	}
+	return l, withExit(exitNotFound, fmt.Errorf("no lock or semaphore %s is in use or was used recently", display.Quote(name)))
+}
+
+func locksShowCommand(a *app) *cobra.Command {
+	var semaphore bool
+	cmd := &cobra.Command{
+		Use: "show NAME", Short: "Show the holders of a lock, and its waiters in order",
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(lockNames),
+		RunE: a.online(func(ctx context.Context, n *node.Node, args []string) error {
+			l, err := findLock(ctx, n, args[0], semaphore)
+			if err != nil {
+				return err
+			}
+			facts, u := newTable(), l.Usage
+			facts.add("Name", l.Name)
+			facts.add("Kind", l.describe())
+			facts.add("Holders", l.Holding)
+			facts.add("Waiters", l.Waiting)
+			if l.Delay > 0 {
+				facts.add("Lock delay", l.Delay)
+			}
+			facts.add("Past holds", fmt.Sprintf("%d, mean %s, %d lost", u.Holds, shortDuration(u.Held/time.Duration(max(u.Holds, 1))), u.Lost))
+			facts.add("Past waits", fmt.Sprintf("%d, mean %s", u.Waits, shortDuration(u.Waited/time.Duration(max(u.Waits, 1)))))
+			return a.print(l, facts, ownersTable(l.Holders, l.Waiters))
+		}),
+	}
+	cmd.Flags().BoolVar(&semaphore, "semaphore", false, "the semaphore, if a lock has the same name")
+	return cmd
+}
+
+func ownersTable(holders, waiters []lock.Owner) *table {
+	t := newTable("PLACE", "NODE", "SESSION", "MODE", "FOR", "TOKEN", "OWNER")
+	t.empty = "It is free."
+	for i, o := range slices.Concat(holders, waiters) {
+		place, mode := cell{"holder", green}, "exclusive"
+		if i >= len(holders) {
+			place = cell{text: fmt.Sprint(i - len(holders) + 1)}
+		} else if o.Ending {
+			place = cell{"revoked", red}
+		}
+		if o.Permits > 0 {
+			mode = countOf(o.Permits, "permit")
+		} else if o.Reading {
+			mode = "shared"
+		}
+		t.add(place, o.Node, o.Session, mode, ageOf(o.Since), tokenText(o.Token), o.Label)
+	}
+	return t
+}
+
+// countOf returns "1 task" or "2 tasks".
+func countOf(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
+func locksGraphCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "graph", Short: "Show who waits for whom", Args: argCount(0, 0),
+		RunE: a.online(func(ctx context.Context, n *node.Node, _ []string) error {
+			edges, err := n.Admin().WaitGraph(ctx)
+			if len(edges) > 0 && errors.Is(err, consensus.ErrOverloaded) {
+				a.warn("the graph is incomplete: %v", err)
+			} else if err != nil {
+				return err
+			}
+			t := newTable("WAITER", "SESSION", "WAITED", "LOCK", "HOLDER", "SESSION")
+			t.empty = "Nobody waits for a lock."
+			for _, e := range edges {
+				t.add(ownerName(e.Waiter), e.Waiter.Session, ageOf(e.Waiter.Since), e.Lock, ownerName(e.Holder), e.Holder.Session)
+			}
+			return a.print(append([]lock.Edge{}, edges...), t)
+		}),
+	}
+}
+
+// operatorReason is the default reason that an owner is told.
+const operatorReason = "by an operator, from the command line"
+
+func locksRevokeCommand(a *app) *cobra.Command {
+	var (
+		semaphore, unsafe bool
+		grace             time.Duration
+		reason            string
+	)
+	cmd := &cobra.Command{
+		Use: "revoke NAME", Short: "Take a lock or a semaphore's permits from the holders",
+		Long: `Tell the holders of a lock or semaphore to stop. It is free when they have released it,
+or when their lease has ended.`,
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(lockNames),
+		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
+			name := args[0]
+			if grace < 0 {
+				return usageErrorf("--grace %v is negative", grace)
+			}
+			look := func() (lockView, error) {
+				ctx, cancel := a.bounded(ctx)
+				defer cancel()
+				return findLock(ctx, n, name, semaphore)
+			}
+			l, err := look()
+			what, risk := l.Kind+" "+display.Quote(name), ""
+			switch {
+			case err != nil:
+				return err
+			case l.Holding == 0:
+				return withExit(exitNotFound, fmt.Errorf("nobody holds %s", what))
+			case unsafe && l.Kind == kindSemaphore:
+				return usageErrorf("--unsafe is for locks, and %s is not one", what)
+			case unsafe:
+				risk = " at once, although the holder may go on working"
+			}
+			if err := a.confirm(ctx, "Revoke %s from %s%s", what, l.holders(), risk); err != nil {
+				return err
+			}
+			if !a.yes { // the answer took time
+				now, err := look()
+				if err != nil {
+					return err
+				}
+				if !slices.Equal(now.Holders, l.Holders) {
+					return withExit(exitConflict, fmt.Errorf("the holders of %s have changed, so nothing was revoked", what))
+				}
+			}
+			ctx, cancel := a.bounded(ctx)
+			defer cancel()
+			switch {
+			case l.Kind == kindSemaphore:
+				err = n.Semaphore(name, l.Permits).Revoke(ctx, grace, reason)
+			case unsafe:
+				err = n.Mutex(name).RevokeUnsafe(ctx, reason)
+			default:
+				err = n.Mutex(name).Revoke(ctx, grace, reason)
+			}
+			if err != nil {
+				return err
+			}
+			return a.printLine(l, "Revoked %s from %s.", what, l.holders())
+		}),
+	}
+	flags := cmd.Flags()
+	flags.BoolVar(&semaphore, "semaphore", false, "the semaphore, if a lock has the same name")
+	flags.DurationVar(&grace, "grace", 0, "ask first, and end the holders' contexts only after this time")
+	flags.StringVar(&reason, "reason", operatorReason, "`text` that the holders are told")
+	flags.BoolVar(&unsafe, "unsafe", false, "free the lock at once; only a fence then keeps the old holder out")
+	cmd.MarkFlagsMutuallyExclusive("unsafe", "grace")
+	return cmd
+}

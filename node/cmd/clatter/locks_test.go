@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+)
+
+func TestLocksShowsHoldersWaitersAndTheGraph(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	m := c.node(t).Mutex("show/a")
+	h, err := m.Lock(t.Context(), lock.WithOwner("holder\x1b[2J"))
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	var waiters sync.WaitGroup
+	defer waiters.Wait()
+	defer cancel()
+	for i, label := range []string{"zoe", "adam"} {
+		waiters.Go(func() { _, _ = m.Lock(ctx, lock.WithOwner(label)) })
+		eventually(t, label+" waits", func() bool {
+			info, err := m.Info(ctx)
+			return err == nil && info.Waiting == i+1
+		})
+	}
+	permits, err := c.node(t).Semaphore("show/b", 5).Acquire(ctx, 2)
+	require.NoError(t, err)
+
+	require.Regexp(t, `(?s)show/a +lock +2 .*app \(holder\\x1b\[2J\).*show/b +semaphore 2/5`, c.ok(t, "locks"))
+	require.Regexp(t, `\nholder +app .*\n1 +app .*zoe\n2 +app .*adam\n`, c.ok(t, "locks", "show", "show/a"))
+	require.Regexp(t, `app \(adam\) .* show/a +app \(holder`, c.ok(t, "locks", "graph"))
+	var contended []lockView
+	c.json(t, &contended, "locks", "list", "show/", "--contended")
+	require.Len(t, contended, 1)
+	require.Equal(t, h.Token(), contended[0].Holders[0].Token)
+	require.Equal(t, "show/a\nshow/b\n:4\n", c.ok(t, "__complete", "locks", "show", "show/"))
+
+	c.fails(t, exitNotFound, "locks", "revoke", "show/typo", "--yes")
+	require.Contains(t, c.fails(t, exitUsage, "locks", "revoke", "show/b"), "--yes")
+	require.True(t, permits.Valid())
+	c.ok(t, "locks", "revoke", "show/b", "--yes", "--reason", "maintenance")
+	eventually(t, "the permits are revoked", func() bool { return permits.Context().Err() != nil })
+	require.ErrorIs(t, context.Cause(permits.Context()), lock.ErrRevoked)
+	require.True(t, h.Valid())
+}
+
+func TestSessionsAreListedAndClosed(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	s, err := c.node(t).Session(t.Context(), patience)
+	require.NoError(t, err)
+	id := s.ID().String()
+	require.Regexp(t, id+` +app +1m0s`, c.ok(t, "sessions", "--node", "app"))
+	c.fails(t, exitUsage, "sessions", "close", id)
+	c.fails(t, exitNotFound, "sessions", "close", "abc", "--yes")
+	c.ok(t, "sessions", "close", id, "--yes", "--reason", "stuck")
+	eventually(t, "the session ends", func() bool { return s.Context().Err() != nil })
+	require.Equal(t, &session.EndedError{Reason: "stuck"}, context.Cause(s.Context()))
+}

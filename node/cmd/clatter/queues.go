@@ -1,0 +1,245 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+func init() { register(queuesCommand) }
+
+func queuesCommand(a *app) *cobra.Command {
+	return listByDefault(&cobra.Command{Use: "queues", Aliases: []string{"queue"}, Short: "List, pause and delete durable queues and their schedules"},
+		queuesListCommand(a), queuesShowCommand(a), queuesPauseCommand(a), queuesResumeCommand(a), queuesDeleteCommand(a),
+		schedulesCommand(a), unscheduleCommand(a))
+}
+
+// queueAction is the body of a command whose first argument, if any, names a queue.
+type queueAction func(ctx context.Context, in *inspect.Inspector, args []string) error
+
+// onQueue adapts do for app.online or app.streaming, and gives its errors their exit codes.
+func (a *app) onQueue(do queueAction) action {
+	return func(ctx context.Context, n *node.Node, args []string) error {
+		err := do(ctx, inspect.New(n), args)
+		switch {
+		case errors.Is(err, workqueue.ErrNoQueue):
+			ctx, cancel := a.bounded(ctx)
+			defer cancel()
+			if similar := closest(optionalArg(args), queueNames(ctx, n, nil, "")); similar != "" {
+				err = fmt.Errorf("%w; did you mean %s?", err, display.Quote(similar))
+			}
+			return withExit(exitNotFound, err)
+		case errors.Is(err, workqueue.ErrNotFound), errors.Is(err, inspect.ErrNoSchedule):
+			return withExit(exitNotFound, err)
+		case errors.Is(err, workqueue.ErrInUse), errors.Is(err, workqueue.ErrDuplicate), errors.Is(err, workqueue.ErrFull):
+			return withExit(exitConflict, err)
+		}
+		return err
+	}
+}
+
+func queueNames(ctx context.Context, n *node.Node, _ []string, prefix string) (names []string) {
+	all, _ := inspect.New(n).Queues(ctx, prefix)
+	for _, q := range all {
+		names = append(names, q.Name)
+	}
+	return names
+}
+
+func unfinishedTasks(q *inspect.Queue) int {
+	return q.Ready + q.Scheduled + q.Waiting + q.Running + q.Retry
+}
+
+func queuesTable(queues ...inspect.Queue) *table {
+	t := newTable("NAME", "STATE", "READY", "RUNNING", "SCHEDULED", "WAITING", "RETRY", "DEAD", "DONE", "WORKERS", "OLDEST")
+	t.empty = "No durable queues."
+	for _, q := range queues {
+		state, dead, oldest := cell{text: "active"}, cell{text: fmt.Sprint(q.Dead)}, ""
+		if q.Paused {
+			state = cell{"paused", yellow}
+		} else if q.Workers == 0 && q.Ready > 0 {
+			state = cell{"no workers", yellow}
+		}
+		if q.Dead > 0 {
+			dead.color = red
+		}
+		if q.Oldest > 0 {
+			oldest = shortDuration(q.Oldest)
+		}
+		t.add(q.Name, state, q.Ready, q.Running, q.Scheduled, q.Waiting, q.Retry, dead, q.Done, q.Workers, oldest)
+	}
+	return t
+}
+
+func queuesListCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "list [PREFIX]", Aliases: []string{"ls"}, Short: "List durable queues",
+		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			all, err := in.Queues(ctx, optionalArg(args))
+			if err != nil {
+				return err
+			}
+			return a.print(all, queuesTable(all...))
+		})),
+	}
+}
+
+func queuesShowCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "show QUEUE", Short: "Show a queue with its settings, workers and schedules",
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			q, err := in.Queue(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			facts, s := newTable(), q.Settings
+			limit := func(name string, n int, text string) {
+				if n == 0 {
+					text = "unlimited"
+				}
+				facts.add(name, text)
+			}
+			facts.add("Ever succeeded", q.Succeeded)
+			facts.add("Ever failed", q.Failed)
+			if q.Undecodable > 0 {
+				facts.add("Undecodable", cell{fmt.Sprint(q.Undecodable), red})
+			}
+			facts.add("Max ready", s.MaxReady)
+			limit("Concurrency", s.Concurrency, fmt.Sprint(s.Concurrency))
+			limit("Concurrency per key", s.ConcurrencyPerKey, fmt.Sprint(s.ConcurrencyPerKey))
+			limit("Rate", s.RateStarts, fmt.Sprintf("%d per %v, burst %d", s.RateStarts, s.RatePer, s.RateBurst))
+			facts.add("Retention", s.Retention)
+			facts.add("Dead retention", s.DeadRetention)
+			workers := newTable("WORKER", "RUNNING", "WANTS")
+			workers.empty = "No workers."
+			for _, w := range q.Nodes {
+				workers.add(w.Node, w.Running, w.Wants)
+			}
+			return a.print(q, queuesTable(q.Queue), facts, workers, schedulesTable(q.Crons))
+		})),
+	}
+}
+
+type pauseResult struct {
+	Name   string `json:"name"`
+	Paused bool   `json:"paused"`
+}
+
+func queuesPauseCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "pause QUEUE", Short: "Start no further task; those that workers have go on",
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			if err := in.Pause(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.printLine(pauseResult{args[0], true}, "Paused %s.", display.Quote(args[0]))
+		})),
+	}
+}
+
+func queuesResumeCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "resume QUEUE", Short: "End a pause",
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			if err := in.Resume(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.printLine(pauseResult{args[0], false}, "Resumed %s.", display.Quote(args[0]))
+		})),
+	}
+}
+
+func queuesDeleteCommand(a *app) *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use: "delete QUEUE", Aliases: []string{"del", "rm"}, Short: "Delete a queue that has no workers",
+		Args: argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			looking, cancel := a.bounded(ctx)
+			q, err := in.Queue(looking, args[0])
+			cancel()
+			if err != nil {
+				return err
+			}
+			name, unfinished := display.Quote(q.Name), unfinishedTasks(&q.Queue)
+			content := fmt.Sprintf("%s, %s and %s", countOf(unfinished, "unfinished task"), countOf(q.Dead, "dead task"), countOf(q.Schedules, "schedule"))
+			switch {
+			case q.Workers > 0:
+				return fmt.Errorf("delete %s: %w: stop its %s first", name, workqueue.ErrInUse, countOf(q.Workers, "worker node"))
+			case !force && unfinished+q.Dead+q.Schedules > 0:
+				return fmt.Errorf("delete %s: %w: it has %s; --force deletes them too", name, workqueue.ErrInUse, content)
+			}
+			if err := a.confirm(ctx, "Delete queue %s with %s", name, content); err != nil {
+				return err
+			}
+			ctx, cancel = a.bounded(ctx)
+			defer cancel()
+			if err := in.Delete(ctx, q.Name, force); err != nil {
+				return err
+			}
+			return a.printLine(q.Queue, "Deleted queue %s.", name)
+		})),
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "also if it has unfinished tasks, dead tasks or schedules")
+	return cmd
+}
+
+func schedulesTable(all []inspect.Schedule) *table {
+	t := newTable("QUEUE", "NAME", "SCHEDULE", "LAST TICK")
+	t.empty = "No schedules."
+	for _, s := range all {
+		t.add(s.Queue, s.Name, s.Schedule, s.Last)
+	}
+	return t
+}
+
+func schedulesCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "schedules [QUEUE]", Short: "List the schedules of one queue or of all",
+		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			all, err := in.Schedules(ctx, optionalArg(args))
+			if err != nil {
+				return err
+			}
+			return a.print(all, schedulesTable(all))
+		})),
+	}
+}
+
+func unscheduleCommand(a *app) *cobra.Command {
+	schedules := func(ctx context.Context, n *node.Node, args []string, _ string) (names []string) {
+		all, _ := inspect.New(n).Schedules(ctx, args[0])
+		for _, s := range all {
+			names = append(names, s.Name)
+		}
+		return names
+	}
+	return &cobra.Command{
+		Use: "unschedule QUEUE NAME", Short: "Remove a schedule until a program registers it again",
+		Args: argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, schedules),
+		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			what := fmt.Sprintf("schedule %s of %s", display.Quote(args[1]), display.Quote(args[0]))
+			if err := a.confirm(ctx, "Remove %s", what); err != nil {
+				return err
+			}
+			ctx, cancel := a.bounded(ctx)
+			defer cancel()
+			if err := in.RemoveSchedule(ctx, args[0], args[1]); err != nil {
+				return err
+			}
+			return a.printLine(map[string]string{"queue": args[0], "name": args[1]}, "Removed %s.", what)
+		})),
+	}
+}

@@ -1,0 +1,184 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+func tasksRunCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "run-now QUEUE ID", Aliases: []string{"run"}, Short: "End the delay or backoff of a task",
+		Args: argCount(2, 2), ValidArgsFunction: a.completeTask("scheduled"),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			queue, id := args[0], args[1]
+			if err := in.RunNow(ctx, queue, id); err != nil {
+				return err
+			}
+			why := ""
+			if t, err := in.Task(ctx, queue, id); err == nil && t.Why != "" { // it may be finished and forgotten
+				why = " " + t.Why
+			}
+			return a.printLine(taskRef{queue, id}, "Task %s is due.%s", id, why)
+		})),
+	}
+}
+
+func tasksCancelCommand(a *app) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use: "cancel QUEUE ID", Short: "Cancel an unfinished task, also one that is running",
+		Args: argCount(2, 2), ValidArgsFunction: a.completeTask("ready", "scheduled", "waiting", "running"),
+		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			queue, id := args[0], args[1]
+			looking, cancel := a.bounded(ctx)
+			t, err := in.Task(looking, queue, id)
+			cancel()
+			if err != nil {
+				return err
+			}
+			if err := a.confirm(ctx, "Cancel task %s of %s (%s)", id, display.Quote(queue), t.State); err != nil {
+				return err
+			}
+			ctx, cancel = a.bounded(ctx)
+			defer cancel()
+			if err := in.Cancel(ctx, queue, id, reason); err != nil {
+				return err
+			}
+			return a.printLine(taskRef{queue, id}, "Cancelled task %s.", id)
+		})),
+	}
+	cmd.Flags().StringVar(&reason, "reason", operatorReason, "`text` that becomes the task's error")
+	return cmd
+}
+
+// taskSelection holds the flags that select tasks to redrive or purge.
+type taskSelection struct{ workqueue.Filter }
+
+func (s *taskSelection) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&s.OrderKey, "order-key", "", "only tasks with this order `key`")
+	flags.DurationVar(&s.Older, "older-than", 0, "only tasks submitted at least this long ago")
+	flags.IntVar(&s.Limit, "limit", 0, "only this `number` of tasks, the oldest first")
+}
+
+func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
+	if cmd.Flags().Changed("limit") && s.Limit < 1 {
+		return usageErrorf("--limit %d: use a positive number, or leave the flag out for all", s.Limit)
+	}
+	s.IDs = taskIDs(slices.Compact(slices.Sorted(slices.Values(ids))))
+	return rejectEmpty(cmd.Flags(), "order-key")
+}
+
+// reportSweep prints how many tasks were affected, and fails if some that were named were not.
+func (a *app) reportSweep(s *taskSelection, verb, queue string, n int, others string) error {
+	result := struct {
+		Queue string `json:"queue"`
+		Tasks int    `json:"tasks"`
+	}{queue, n}
+	if err := a.printLine(result, "%s %s.", verb, countOf(n, "task")); err != nil {
+		return err
+	}
+	if n < len(s.IDs) && (s.Limit == 0 || n < s.Limit) {
+		return withExit(exitNotFound, fmt.Errorf("%d of the named tasks: %s", len(s.IDs)-n, others))
+	}
+	return nil
+}
+
+func tasksRedriveCommand(a *app) *cobra.Command {
+	var s taskSelection
+	cmd := &cobra.Command{
+		Use: "redrive QUEUE [ID...]", Aliases: []string{"retry"}, Short: "Run dead tasks again; without IDs all of them, after asking",
+		Args: argCount(1, -1), ValidArgsFunction: a.completeTask("dead"),
+	}
+	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+		err := s.complete(cmd, args[1:])
+		if s.States = []string{"dead"}; err == nil && len(s.IDs) == 0 {
+			err = a.confirmSweep(ctx, in, &s, "Redrive", args)
+		}
+		if err != nil {
+			return err
+		}
+		ctx, cancel := a.bounded(ctx)
+		defer cancel()
+		n, err := in.Redrive(ctx, args[0], s.Filter)
+		if err != nil {
+			return err
+		}
+		return a.reportSweep(&s, "Redrove", args[0], n, "unknown, not dead, not selected by the flags, or another task has the unique key")
+	}))
+	s.add(cmd)
+	return cmd
+}
+
+func tasksPurgeCommand(a *app) *cobra.Command {
+	var s taskSelection
+	cmd := &cobra.Command{
+		Use: "purge QUEUE [ID...]", Aliases: []string{"delete", "rm"}, Short: "Delete tasks that are not running; without IDs the dead ones",
+		Example: "  clatter tasks purge mail --older-than 168h\n  clatter tasks purge mail --state ready,scheduled",
+		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask(),
+	}
+	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+		if err := s.complete(cmd, args[1:]); err != nil {
+			return err
+		}
+		if err := rejectEmpty(cmd.Flags(), "state"); err != nil {
+			return err
+		}
+		isRunning := func(state string) bool { return strings.EqualFold(state, "running") }
+		switch {
+		case slices.ContainsFunc(s.States, isRunning):
+			return usageErrorf("running tasks cannot be purged: cancel them first")
+		case len(s.States) > 0:
+		case len(s.IDs) > 0:
+			s.States = slices.DeleteFunc(slices.Clone(inspect.States), isRunning)
+		default:
+			s.States = []string{"dead"}
+		}
+		if err := a.confirmSweep(ctx, in, &s, "Delete", args); err != nil {
+			return err
+		}
+		ctx, cancel := a.bounded(ctx)
+		defer cancel()
+		n, err := in.Purge(ctx, args[0], s.Filter)
+		if err != nil {
+			return err
+		}
+		return a.reportSweep(&s, "Purged", args[0], n, "unknown, running, or not selected by the flags")
+	}))
+	s.add(cmd)
+	cmd.Flags().StringSliceVar(&s.States, "state", nil, "tasks in these `states` (default dead, or any with IDs)")
+	completeWith(cmd, "state", inspect.States...)
+	return cmd
+}
+
+// confirmSweep counts the selected tasks and asks.
+func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSelection, verb string, args []string) error {
+	if a.yes {
+		return nil
+	}
+	const counted = 10_000
+	page, err := a.searchTasks(ctx, in, args[0], inspect.Search{States: s.States, IDs: args[1:], Key: s.OrderKey, Older: s.Older, Limit: counted})
+	if err != nil {
+		return err
+	}
+	n := len(slices.DeleteFunc(page.Tasks, func(t inspect.Task) bool { return s.OrderKey != "" && t.OrderKey != s.OrderKey }))
+	what := countOf(n, "task")
+	switch {
+	case s.Limit > 0 && (s.Limit <= n || page.Next != ""):
+		what = "the oldest " + countOf(s.Limit, "task")
+	case page.Next != "":
+		what = "at least " + what
+	}
+	if len(s.IDs) == 0 {
+		what += " (" + strings.Join(s.States, ", ") + ")"
+	}
+	return a.confirm(ctx, "%s %s of %s", verb, what, display.Quote(args[0]))
+}
