@@ -55,11 +55,13 @@ var floors = map[string][]string{
 	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                             {"internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
 	"node/internal/inspect":               {"internal/machine", "internal/wire", "consensus", "workqueue"},
+	"node/service":                        {"membership", "consensus", "consensus/kv", "consensus/session"},
+	"node/service/dns":                    {"consensus", "node/service"},
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter":                    {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise"},
+	"node/cmd/clatter":                    {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service"},
 	"node/cmd/clatter/internal/supervise": {},
-	"examples":                            {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "workqueue/saga"},
+	"examples":                            {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
 }
 
 func floorOf(room string) ([]string, bool) {
@@ -136,6 +138,7 @@ var homes = map[string][]string{
 	"golang.org/x/crypto":               {"transport"},
 	"golang.org/x/net":                  {"transport", "membership"},
 	"golang.org/x/sys":                  {"internal/vfs", "internal/suspend", "workqueue/progress", "node/cmd/clatter"},
+	"github.com/miekg/dns":              {"node/service/dns"},
 	"github.com/spf13/cobra":            {"node/cmd/clatter"},
 	"github.com/spf13/pflag":            {"node/cmd/clatter"},
 	"github.com/stretchr/testify":       nil, // tests only

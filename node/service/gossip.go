@@ -1,0 +1,90 @@
+package service
+
+import (
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/membership"
+)
+
+// forgetAfter is how long a member that has gone keeps its veto. Its records are deleted long
+// before, unless the cluster has no quorum.
+const forgetAfter = 24 * time.Hour
+
+// gossip is this node's view of the members.
+type gossip struct {
+	mu      sync.Mutex
+	members map[string]memberState
+	swept   time.Time
+}
+
+type memberState struct {
+	boot  uint64
+	state membership.State
+	since time.Time
+}
+
+func (g *gossip) set(m membership.Member) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.members == nil {
+		g.members = map[string]memberState{}
+	}
+	now := time.Now()
+	g.members[m.Name] = memberState{m.Boot, m.State, now}
+	if now.Sub(g.swept) < time.Hour {
+		return
+	}
+	g.swept = now
+	for name, s := range g.members {
+		if s.state != membership.StateAlive && now.Sub(s.since) > forgetAfter {
+			delete(g.members, name)
+		}
+	}
+}
+
+// veto returns why the node of r cannot serve, or "". A record may arrive before the gossip about
+// its node, so an unknown node or an older boot is no reason.
+func (g *gossip) veto(r *record) string {
+	g.mu.Lock()
+	m, known := g.members[r.Node]
+	g.mu.Unlock()
+	switch {
+	case !known || m.boot < r.Boot:
+		return ""
+	case m.boot > r.Boot:
+		return "its node has restarted"
+	case m.state == membership.StateAlive:
+		return ""
+	case m.state == membership.StateFailed:
+		return "its node has failed"
+	}
+	return "its node is leaving"
+}
+
+// followGossip keeps c.gossip current, and ends the catalogue when the node closes.
+func (c *Catalog) followGossip() {
+	defer c.cancel(consensus.ErrClosed)
+	for e, err := range c.host.Events(c.ctx) {
+		switch {
+		case err != nil:
+			return
+		case e.Kind == membership.Conflict || e.Kind == membership.Resync:
+			continue
+		case e.Kind == membership.Synced: // the events before it name no failed member
+			for m := range c.host.Members() {
+				c.gossip.set(m)
+			}
+		default:
+			c.gossip.set(e.Member)
+		}
+		c.mu.RLock()
+		for name, t := range c.tables {
+			if name != allServices {
+				signal(t.outdated)
+			}
+		}
+		c.mu.RUnlock()
+	}
+}

@@ -1,0 +1,225 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	firstBackoff = time.Second
+	maxBackoff   = 30 * time.Second
+)
+
+// Pick chooses a healthy instance without I/O, from the first tier that has one: this node's zone,
+// this cluster, then each failover catalogue. It draws two by weight and takes the one with fewer
+// calls in flight. The instance's Tags and Meta are shared and must not be changed.
+//
+// Call done exactly once, when the call has ended. An error other than context.Canceled makes
+// this catalogue avoid the instance for 1 s, doubling to 30 s, unless it avoids all of them. So
+// pass only errors that are the instance's fault.
+//
+// The error is [ErrNoInstance], or one of [Catalog.Lookup].
+func (c *Catalog) Pick(ctx context.Context, name string, opts ...Option) (in Instance, done func(error), err error) {
+	chosen, remote, err := c.pick(ctx, name, opts)
+	if err != nil {
+		return Instance{}, func(error) {}, fmt.Errorf("pick service %s: %w", display.Quote(name), err)
+	}
+	chosen.load.inFlight.Add(1)
+	return chosen.as(remote), chosen.load.done, nil
+}
+
+func (c *Catalog) pick(ctx context.Context, name string, opts []Option) (chosen *candidate, remote bool, err error) {
+	if name, err = normalName(name); err != nil {
+		return nil, false, err
+	}
+	s, err := c.snapshot(ctx, name)
+	if err != nil {
+		return nil, false, err
+	}
+	p := s.pool(opts, c.self.Zone)
+	t := &p.zone
+	if len(t.candidates) == 0 {
+		t = &p.site
+	}
+	if len(t.candidates) > 0 {
+		if chosen = t.choose(); !chosen.load.avoided() {
+			return chosen, false, nil
+		}
+	}
+	return c.pickSlowly(ctx, name, s, slices.Clone(opts)) // the copy keeps the caller's options on its stack
+}
+
+// pickSlowly goes through all tiers, leaving out the instances that are avoided.
+func (c *Catalog) pickSlowly(ctx context.Context, name string, s *snapshot, opts []Option) (chosen *candidate, remote bool, err error) {
+	for t, isRemote := range c.tiers(ctx, name, s, opts) {
+		var rest tier
+		for _, in := range t.candidates {
+			if !in.load.avoided() {
+				rest.add(in)
+			}
+		}
+		if len(rest.candidates) > 0 {
+			return rest.choose(), isRemote, nil
+		}
+		if chosen == nil || !isRemote { // if all are avoided, all of the nearest cluster are used
+			chosen, remote = t.choose(), isRemote
+		}
+	}
+	if chosen != nil {
+		return chosen, remote, nil
+	}
+	if i := slices.IndexFunc(s.all, func(in *candidate) bool { return matches(in, opts) }); i >= 0 {
+		return nil, false, fmt.Errorf("%w: %s is unhealthy: %s", ErrNoInstance, s.all[i].Addr, s.all[i].Reason)
+	}
+	if len(s.all) > 0 {
+		return nil, false, fmt.Errorf("%w: none of the %d registered has the wanted tags", ErrNoInstance, len(s.all))
+	}
+	return nil, false, fmt.Errorf("%w: none is registered", ErrNoInstance)
+}
+
+// tiers yields the tiers that are not empty, nearest first, and whether each is another cluster's.
+func (c *Catalog) tiers(ctx context.Context, name string, s *snapshot, opts []Option) iter.Seq2[*tier, bool] {
+	return func(yield func(*tier, bool) bool) {
+		p := s.pool(opts, c.self.Zone)
+		for _, t := range []*tier{&p.zone, &p.site} {
+			if len(t.candidates) > 0 && !yield(t, false) {
+				return
+			}
+		}
+		for s := range c.failover(ctx, name) {
+			if t := &s.pool(opts, "").site; len(t.candidates) > 0 && !yield(t, true) {
+				return
+			}
+		}
+	}
+}
+
+// candidate is an instance as this node judges it.
+type candidate struct {
+	Instance
+	load *load
+}
+
+// as returns the instance with the address that a local or a remote caller dials.
+func (c *candidate) as(remote bool) Instance {
+	in := c.Instance
+	if remote {
+		in.Addr = in.WANAddr
+	}
+	return in
+}
+
+// pool holds healthy instances: those in this node's zone, and all of them.
+type pool struct{ zone, site tier }
+
+var emptyPool pool
+
+func (p *pool) add(in *candidate, ownZone string) {
+	if ownZone != "" && in.Zone == ownZone {
+		p.zone.add(in)
+	}
+	p.site.add(in)
+}
+
+// pool returns the healthy instances that match opts. It is computed only for several tags.
+func (s *snapshot) pool(opts []Option, ownZone string) *pool {
+	p, tags := &s.healthy, 0
+	for _, o := range opts {
+		if o.tag != "" {
+			if p, tags = s.tagged[o.tag], tags+1; p == nil {
+				return &emptyPool
+			}
+		}
+	}
+	if tags <= 1 {
+		return p
+	}
+	narrowed := &pool{}
+	for _, in := range p.site.candidates {
+		if matches(in, opts) {
+			narrowed.add(in, ownZone)
+		}
+	}
+	return narrowed
+}
+
+// tier is a set of instances to draw from by weight.
+type tier struct {
+	candidates []*candidate
+	sums       []uint64 // of the weights up to and including each candidate
+}
+
+func (t *tier) add(in *candidate) {
+	sum := uint64(in.Weight)
+	if n := len(t.sums); n > 0 {
+		sum += t.sums[n-1]
+	}
+	t.candidates, t.sums = append(t.candidates, in), append(t.sums, sum)
+}
+
+func (t *tier) draw() *candidate {
+	total := t.sums[len(t.sums)-1]
+	n := rand.Uint64N(total)
+	if total == uint64(len(t.sums)) { // all weights are 1
+		return t.candidates[n]
+	}
+	i, _ := slices.BinarySearch(t.sums, n+1)
+	return t.candidates[i]
+}
+
+func (t *tier) choose() *candidate {
+	a, b := t.draw(), t.draw()
+	if b.load.inFlight.Load() < a.load.inFlight.Load() {
+		return b
+	}
+	return a
+}
+
+// load is what this process knows of an instance from its own calls.
+type load struct {
+	inFlight atomic.Int64
+	backoff  atomic.Pointer[backoff] // nil unless the last call failed
+	done     func(error)             // finish, bound once so that Pick allocates nothing
+}
+
+type backoff struct {
+	length time.Duration
+	until  time.Time
+}
+
+func newLoad() *load {
+	l := &load{}
+	l.done = l.finish
+	return l
+}
+
+func (l *load) avoided() bool {
+	b := l.backoff.Load()
+	return b != nil && time.Until(b.until) > 0
+}
+
+func (l *load) finish(err error) {
+	if l.inFlight.Add(-1) < 0 { // done was called twice
+		l.inFlight.Add(1)
+	}
+	old := l.backoff.Load()
+	switch {
+	case err == nil && old != nil:
+		l.backoff.CompareAndSwap(old, nil)
+	case err == nil || errors.Is(err, context.Canceled) || l.avoided(): // calls that fail together count once
+	default:
+		length := firstBackoff
+		if old != nil {
+			length = min(2*old.length, maxBackoff)
+		}
+		l.backoff.CompareAndSwap(old, &backoff{length, time.Now().Add(length)})
+	}
+}

@@ -1,0 +1,255 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+)
+
+const (
+	retryPause     = time.Second
+	verifyInterval = time.Minute
+)
+
+// registrar writes the records of a catalogue. One goroutine does it, so that the writes of a key
+// keep their order.
+type registrar struct {
+	catalog *Catalog
+	wake    chan struct{}
+
+	mu      sync.Mutex
+	all     map[string]*Registration // by key; a closed one stays until its key is deleted
+	dirty   map[*Registration]bool
+	changed chan struct{} // closed and replaced after each write
+	started bool
+	session *session.Session
+	err     error // why the goroutine has stopped
+}
+
+// write is one change of a record.
+type write struct {
+	r       *Registration
+	version uint64
+	value   string // "" deletes
+}
+
+func (g *registrar) add(r *Registration) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	old := g.all[r.key]
+	if old != nil && !old.closed {
+		return fmt.Errorf("%w at %s", ErrRegistered, r.record.Addr)
+	}
+	if !g.started {
+		if err := g.catalog.spawn(g.run); err != nil {
+			return err
+		}
+		g.started = true
+	}
+	if old != nil { // the new record replaces the delete
+		delete(g.dirty, old)
+		old.written = old.wanted
+	}
+	g.all[r.key] = r
+	g.queue(r)
+	return nil
+}
+
+// queue brings r's record up to date and schedules its write. g.mu is held.
+func (g *registrar) queue(r *Registration) {
+	r.record.Reason = r.reason()
+	r.record.Healthy, r.changed, r.refused = r.record.Reason == "", time.Now(), nil
+	r.wanted++
+	g.dirty[r] = true
+	signal(g.wake)
+}
+
+// notify wakes the callers that wait for a write. g.mu is held.
+func (g *registrar) notify() {
+	close(g.changed)
+	g.changed = make(chan struct{})
+}
+
+func (g *registrar) stopped() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.err != nil
+}
+
+// run keeps the records on a live session. A lost session is not closed: it keeps its keys for
+// 1.1 TTL after the quorum returns, in which the next session takes them over.
+func (g *registrar) run() {
+	c := g.catalog
+	var err error
+	for c.ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) && !errors.Is(err, consensus.ErrInvalid) {
+		var s *session.Session
+		if s, err = c.host.Session(c.ctx, c.cfg.TTL); err == nil {
+			err = g.serve(s)
+		} else if !errors.Is(err, consensus.ErrClosed) && !errors.Is(err, consensus.ErrInvalid) {
+			g.refuseAll(err)
+			sleep(c.ctx, retryPause)
+		}
+	}
+	if c.ctx.Err() != nil {
+		err = context.Cause(c.ctx)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.err = err
+	g.notify()
+}
+
+// refuseAll tells waiting callers that the cluster has no room for a session.
+func (g *registrar) refuseAll(err error) {
+	if !errors.Is(err, consensus.ErrOverloaded) {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range g.all {
+		r.refused = err
+	}
+	g.notify()
+}
+
+// serve writes all records on s, and then their changes, until s or the catalogue ends.
+func (g *registrar) serve(s *session.Session) error {
+	ctx, cancel := context.WithCancelCause(g.catalog.ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(s.Context(), func() { cancel(context.Cause(s.Context())) })()
+	g.mu.Lock()
+	g.session = s
+	for _, r := range g.all {
+		g.dirty[r] = true
+	}
+	g.mu.Unlock()
+
+	verify := time.NewTicker(verifyInterval)
+	defer verify.Stop()
+	for {
+		var retry <-chan time.Time
+		if !g.flush(ctx, s) {
+			retry = time.After(retryPause)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-g.wake:
+		case <-retry:
+		case <-verify.C:
+			g.verify(ctx)
+		}
+	}
+}
+
+// flush writes the dirty records and reports whether all were committed.
+func (g *registrar) flush(ctx context.Context, s *session.Session) (ok bool) {
+	var writes []write
+	g.mu.Lock()
+	for r := range g.dirty {
+		writes = append(writes, write{r, r.wanted, r.value()})
+	}
+	clear(g.dirty)
+	g.mu.Unlock()
+
+	ok = true
+	for batch := range slices.Chunk(writes, kv.MaxOps) {
+		err := g.commit(ctx, s, batch)
+		if len(batch) > 1 && errors.Is(err, consensus.ErrOverloaded) {
+			// A full store refuses new keys, but must still take verdicts and deletes.
+			for one := range slices.Chunk(batch, 1) {
+				ok = g.settle(one, g.commit(ctx, s, one)) && ok
+			}
+		} else {
+			ok = g.settle(batch, err) && ok
+		}
+	}
+	return ok
+}
+
+func (g *registrar) commit(ctx context.Context, s *session.Session, batch []write) error {
+	_, err := g.catalog.keys.Txn(ctx, func(tx *kv.Tx) error {
+		for _, w := range batch {
+			if w.value == "" {
+				tx.Delete(w.r.key)
+			} else {
+				tx.Put(w.r.key, []byte(w.value), kv.Ephemeral(s))
+			}
+		}
+		return nil
+	})
+	return err
+}
+
+// settle records the outcome of a batch and reports whether it was committed.
+func (g *registrar) settle(batch []write, err error) bool {
+	refused, news := errors.Is(err, consensus.ErrOverloaded) || errors.Is(err, consensus.ErrInvalid), false
+	g.mu.Lock()
+	for _, w := range batch {
+		switch r := w.r; {
+		case g.all[r.key] != r: // replaced
+		case err == nil:
+			r.written, r.refused = w.version, nil
+			if w.value == "" {
+				delete(g.all, r.key)
+				delete(g.dirty, r)
+			}
+		default:
+			g.dirty[r] = true
+			if refused {
+				news, r.refused = news || r.refused == nil, err
+			}
+		}
+	}
+	g.notify()
+	g.mu.Unlock()
+	if news {
+		g.catalog.cfg.Logger.Warn("the cluster refused a service record", "key", batch[0].r.key, "error", err)
+	}
+	return err == nil
+}
+
+// verify marks the records that are missing or differ in the store, as after an operator's
+// delete. It only reads, and gives way to any write that is due.
+func (g *registrar) verify(ctx context.Context) {
+	g.mu.Lock()
+	all := slices.Collect(maps.Values(g.all))
+	g.mu.Unlock()
+	for _, r := range all {
+		e, err := g.catalog.keys.Get(ctx, r.key, kv.Stale(verifyInterval/2))
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			return
+		}
+		g.mu.Lock()
+		if g.all[r.key] == r && string(e.Value) != r.value() {
+			g.dirty[r] = true
+		}
+		g.mu.Unlock()
+		if len(g.wake) > 0 {
+			return
+		}
+	}
+}
+
+// closeSession deletes all records. The goroutine has stopped.
+func (g *registrar) closeSession(ctx context.Context) error {
+	g.mu.Lock()
+	s := g.session
+	g.session = nil
+	g.mu.Unlock()
+	if s == nil || !s.Valid() {
+		return nil
+	}
+	if err := s.Close(ctx); !errors.Is(err, consensus.ErrClosed) {
+		return err
+	}
+	return nil
+}

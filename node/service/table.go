@@ -1,0 +1,284 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	// allServices names the table that watches the whole catalogue. It keeps only the keys.
+	allServices = ""
+	// idleAfter is how long an unused table lives at least. It goes within twice that time.
+	idleAfter = 10 * time.Minute
+	// quorumWait is how long the first read of a table waits for a quorum before it accepts any replica.
+	quorumWait = time.Second
+)
+
+// table is the local copy of one service's records. One goroutine follows the store, and another
+// publishes snapshots, so that a burst of changes makes few of them.
+type table struct {
+	name     string
+	opened   time.Time
+	outdated chan struct{} // asks for a new snapshot
+	loaded   chan struct{} // closed with the first snapshot
+	current  atomic.Pointer[snapshot]
+	used     atomic.Bool
+
+	mu      sync.Mutex
+	entries map[string]*entry // by key; nil until the first read is complete
+	warned  time.Time
+}
+
+// entry is a record with the load that this process puts on it. It never changes.
+type entry struct {
+	record
+	value string
+	load  *load
+}
+
+// table returns the table of a valid, normalized name, and opens it on first use.
+func (c *Catalog) table(name string) (*table, error) {
+	c.mu.RLock()
+	t := c.tables[name]
+	if t != nil && !t.used.Load() {
+		t.used.Store(true)
+	}
+	c.mu.RUnlock()
+	if c.ctx.Err() != nil {
+		return nil, context.Cause(c.ctx)
+	}
+	if t != nil {
+		return t, nil
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return nil, context.Cause(c.ctx)
+	}
+	if t = c.tables[name]; t == nil {
+		t = &table{name: name, opened: time.Now(), outdated: make(chan struct{}, 1), loaded: make(chan struct{})}
+		c.tables[name] = t
+		ctx, cancel := context.WithCancel(c.ctx)
+		c.tasks.Go(func() { c.follow(ctx, t) })
+		c.tasks.Go(func() { defer cancel(); c.publish(ctx, t) })
+	}
+	t.used.Store(true)
+	return t, nil
+}
+
+// snapshot returns the current state of a service. It waits only for the first read of a table.
+func (c *Catalog) snapshot(ctx context.Context, name string) (*snapshot, error) {
+	t, err := c.table(name)
+	if err != nil {
+		return nil, err
+	}
+	if s := t.current.Load(); s != nil {
+		return s, nil
+	}
+	select {
+	case <-t.loaded:
+		return t.current.Load(), nil
+	case <-c.ctx.Done():
+		return nil, context.Cause(c.ctx)
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: no replica has answered yet: %w", consensus.ErrNoQuorum, context.Cause(ctx))
+	}
+}
+
+// follow keeps t.entries current until ctx ends. When a watch fails, the old entries stay until
+// the next one has read all keys.
+func (c *Catalog) follow(ctx context.Context, t *table) {
+	prefix := t.name + "/"
+	if t.name == allServices {
+		prefix = ""
+	}
+	first, cancel := context.WithCancel(ctx)
+	defer cancel()
+	giveUp := time.AfterFunc(quorumWait, cancel)
+	defer giveUp.Stop()
+	err := c.watch(t, c.keys.Watch(first, prefix, kv.Resync()), func() { giveUp.Stop() })
+	for ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
+		// Only the first read may be old: later it could undo changes that callers have seen.
+		opts := []kv.ReadOption{kv.Resync()}
+		if t.current.Load() == nil {
+			opts = append(opts, kv.Stale(consensus.AnyAge))
+		}
+		err = c.watch(t, c.keys.Watch(ctx, prefix, opts...), func() {})
+		sleep(ctx, retryPause)
+	}
+}
+
+// watch applies the changes of one watch to t, and calls loaded after its initial entries.
+func (c *Catalog) watch(t *table, changes func(func(kv.Change, error) bool), loaded func()) error {
+	initial := map[string]*entry{}
+	for change, err := range changes {
+		if err != nil {
+			return err
+		}
+		key := change.Entry.Key
+		var e *entry
+		if change.Kind == kv.Init || change.Kind == kv.Put {
+			e = c.entryOf(t, change.Entry)
+		}
+		t.mu.Lock()
+		switch {
+		case change.Kind == kv.Init && e != nil:
+			initial[key] = e
+		case change.Kind == kv.Synced && initial != nil:
+			t.entries, initial = initial, nil
+			loaded()
+			signal(t.outdated)
+		case change.Kind == kv.Put && e != nil:
+			t.entries[key] = e
+			signal(t.outdated)
+		case change.Kind == kv.Put || change.Kind == kv.Delete:
+			delete(t.entries, key)
+			signal(t.outdated)
+		}
+		t.mu.Unlock()
+	}
+	return nil
+}
+
+// entryOf decodes a key, and returns nil if it is malformed.
+func (c *Catalog) entryOf(t *table, stored kv.Entry) *entry {
+	r, err := decodeRecord(stored.Key, stored.Value)
+	t.mu.Lock()
+	old, warn := t.entries[stored.Key], err != nil && time.Since(t.warned) > time.Minute
+	if warn {
+		t.warned = time.Now()
+	}
+	t.mu.Unlock()
+	if warn {
+		c.cfg.Logger.Warn("ignoring a malformed service record", "key", display.Name(Prefix+stored.Key), "error", err)
+	}
+	switch {
+	case err != nil:
+		return nil
+	case t.name == allServices:
+		return &entry{}
+	case old != nil && old.Boot == r.Boot:
+		return &entry{r, string(stored.Value), old.load}
+	}
+	return &entry{r, string(stored.Value), newLoad()}
+}
+
+// publish makes snapshots until ctx ends or the table is idle.
+func (c *Catalog) publish(ctx context.Context, t *table) {
+	idle := time.NewTicker(idleAfter)
+	defer idle.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-idle.C:
+			if c.dropIfIdle(t) {
+				return
+			}
+		case <-t.outdated:
+			t.mu.Lock()
+			entries := maps.Clone(t.entries)
+			t.mu.Unlock()
+			if entries == nil {
+				continue
+			}
+			if old := t.current.Swap(c.snapshotOf(t.name, entries)); old == nil {
+				close(t.loaded)
+			} else {
+				close(old.replaced)
+			}
+		}
+	}
+}
+
+// dropIfIdle removes t unless it was used since the last call. A table that has not loaded stays,
+// because callers may be waiting for it.
+func (c *Catalog) dropIfIdle(t *table) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := t.current.Load()
+	if t.used.Swap(false) || s == nil {
+		return false
+	}
+	delete(c.tables, t.name)
+	close(s.replaced)
+	return true
+}
+
+// snapshot is a service at one moment. It never changes.
+type snapshot struct {
+	all      []*candidate // by node and address
+	healthy  pool
+	tagged   map[string]*pool
+	values   map[string]string // by key
+	names    []string          // sorted; only of allServices
+	replaced chan struct{}     // closed when there is a newer snapshot, or the table is dropped
+}
+
+func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
+	s := &snapshot{replaced: make(chan struct{}), tagged: map[string]*pool{}, values: map[string]string{}}
+	if name == allServices {
+		names := map[string]bool{}
+		for key := range entries {
+			names[key[:strings.IndexByte(key, '/')]] = true
+		}
+		s.names = slices.Sorted(maps.Keys(names))
+		return s
+	}
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		e := entries[key]
+		in := &candidate{e.Instance, e.load}
+		in.Site = c.cfg.Site
+		if reason := c.gossip.veto(&e.record); reason != "" {
+			in.Healthy, in.Reason = false, reason
+		}
+		s.all, s.values[key] = append(s.all, in), e.value
+		if !in.Healthy {
+			continue
+		}
+		s.healthy.add(in, c.self.Zone)
+		for _, tag := range in.Tags {
+			if s.tagged[tag] == nil {
+				s.tagged[tag] = &pool{}
+			}
+			s.tagged[tag].add(in, c.self.Zone)
+		}
+	}
+	return s
+}
+
+// awaitVisible waits briefly until an open table shows a committed write, so that a process sees
+// its own changes.
+func (c *Catalog) awaitVisible(ctx context.Context, name, key, value string) {
+	c.mu.RLock()
+	t := c.tables[name]
+	c.mu.RUnlock()
+	if t == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, quorumWait)
+	defer cancel()
+	for {
+		s, err := c.snapshot(ctx, name)
+		if err != nil || s.values[key] == value {
+			return
+		}
+		select {
+		case <-s.replaced:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// maxDials is how many instances a request tries.
+const maxDials = 3
+
+// Transport returns a round tripper that sends requests for [tag.]name.service.clatter to an
+// instance chosen by [Catalog.Pick], and passes other requests to next. A nil next means
+// http.DefaultTransport.
+//
+// If an instance cannot be dialed, up to two others are tried, provided that the body can be
+// replayed. A request that was sent is never sent to another instance. A call counts as in flight
+// until its response body is closed.
+//
+// The Host header and the TLS server name stay the logical name. For https, next must be an
+// *http.Transport, so put other middleware around the result. Its proxy is not used for services.
+func (c *Catalog) Transport(next http.RoundTripper) http.RoundTripper {
+	if next == nil {
+		next = http.DefaultTransport
+	}
+	return &transport{catalog: c, next: next, direct: map[string]*http.Transport{}}
+}
+
+type transport struct {
+	catalog *Catalog
+	next    http.RoundTripper
+
+	mu     sync.Mutex
+	direct map[string]*http.Transport // copies of next, by TLS server name
+}
+
+func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.URL == nil {
+		return t.next.RoundTrip(req)
+	}
+	name, tag, ok := ParseHost(req.URL.Hostname())
+	if !ok {
+		return t.next.RoundTrip(req)
+	}
+	body := req.Body // whoever takes it must close it
+	defer func() {
+		if body != nil {
+			_ = body.Close() // it was not read
+		}
+	}()
+	var tried []string
+	var dialErr error
+	for range maxDials {
+		in, done, err := t.catalog.Pick(req.Context(), name, Tag(tag))
+		if err != nil {
+			return nil, cmp.Or(dialErr, err)
+		}
+		if slices.Contains(tried, in.Addr) { // all instances are avoided
+			done(errNotUsed)
+			continue
+		}
+		next, err := t.nextFor(req)
+		if err == nil && body == nil && req.Body != nil {
+			body, err = replay(req)
+		}
+		if err != nil {
+			done(errNotUsed)
+			return nil, cmp.Or(dialErr, err)
+		}
+		out := req.Clone(req.Context())
+		out.Host, out.URL.Host, out.Body, body = cmp.Or(req.Host, req.URL.Host), in.Addr, body, nil
+
+		resp, err := next.RoundTrip(out)
+		if err == nil {
+			resp.Request, resp.Body = req, trackBody(resp.Body, done)
+			return resp, nil
+		}
+		if req.Context().Err() != nil {
+			done(errNotUsed) // the caller gave up
+			return nil, err
+		}
+		done(err)
+		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
+			return nil, err
+		}
+		tried, dialErr = append(tried, in.Addr), err
+	}
+	return nil, dialErr
+}
+
+// errNotUsed ends a call without a verdict on the instance.
+var errNotUsed = context.Canceled
+
+func replay(req *http.Request) (io.ReadCloser, error) {
+	switch {
+	case req.Body == http.NoBody:
+		return http.NoBody, nil
+	case req.GetBody == nil:
+		return nil, errors.New("the request body cannot be replayed")
+	}
+	return req.GetBody()
+}
+
+// nextFor returns the round tripper that dials an instance for req.
+func (t *transport) nextFor(req *http.Request) (http.RoundTripper, error) {
+	base, ok := t.next.(*http.Transport)
+	serverName := ""
+	if req.URL.Scheme == "https" {
+		if !ok {
+			return nil, invalid("https to a service needs an *http.Transport to set the server name, and Catalog.Transport was given a %T", t.next)
+		}
+		serverName = strings.TrimSuffix(strings.ToLower(req.URL.Hostname()), ".")
+	}
+	if !ok {
+		return t.next, nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	direct := t.direct[serverName]
+	if direct == nil {
+		direct = base.Clone()
+		direct.Proxy = nil
+		direct.TLSClientConfig = cmp.Or(direct.TLSClientConfig, &tls.Config{})
+		direct.TLSClientConfig.ServerName = cmp.Or(direct.TLSClientConfig.ServerName, serverName)
+		t.direct[serverName] = direct
+	}
+	return direct, nil
+}
+
+// CloseIdleConnections is called by the method of http.Client.
+func (t *transport) CloseIdleConnections() {
+	if next, ok := t.next.(interface{ CloseIdleConnections() }); ok {
+		next.CloseIdleConnections()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, direct := range t.direct {
+		direct.CloseIdleConnections()
+	}
+}
+
+// trackBody calls done when body is closed. The body of a 101 response stays writable.
+func trackBody(body io.ReadCloser, done func(error)) io.ReadCloser {
+	if body == nil {
+		done(nil)
+		return nil
+	}
+	tracked := &trackedBody{body, sync.OnceFunc(func() { done(nil) })}
+	if w, ok := body.(io.Writer); ok {
+		return struct {
+			*trackedBody
+			io.Writer
+		}{tracked, w}
+	}
+	return tracked
+}
+
+type trackedBody struct {
+	io.ReadCloser
+	done func()
+}
+
+func (b *trackedBody) Close() error {
+	defer b.done()
+	return b.ReadCloser.Close()
+}
