@@ -108,7 +108,7 @@ func (o *observer) run(ctx context.Context, tried func()) {
 			o.seeker.list.port.foreign.explain(ctx, o.wire)
 			tried()
 		}
-		pause(ctx, retry)
+		_ = pause(ctx, retry)
 	}
 }
 
@@ -187,7 +187,7 @@ func (o *observer) follow(ctx context.Context, from informant, mirrored func()) 
 		}
 		followed = true
 		mirrored()
-		pause(ctx, wait)
+		_ = pause(ctx, wait)
 	}
 	return followed
 }

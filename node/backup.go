@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
 // A backup is one line of text for people and programs, the state, and the SHA-256 of both.
@@ -206,6 +207,7 @@ func (a *Admin) bring(ctx context.Context, backup []byte) error {
 		if err := restored(res); err != nil {
 			return err
 		}
+		operator.Progress(ctx, int64(piece.At)+int64(len(piece.Data)), int64(piece.Size))
 	}
 	return nil
 }

@@ -24,10 +24,16 @@ const (
 // readBackup returns the state in a backup, which may be compressed with gzip. It reads r to its
 // end. What is wrong with the backup is a *BackupError, other errors are those of r.
 func readBackup(r io.Reader) ([]byte, error) {
+	_, state, err := readWholeBackup(r)
+	return state, err
+}
+
+// readWholeBackup is readBackup that also returns the first line.
+func readWholeBackup(r io.Reader) (head backupHead, _ []byte, _ error) {
 	in := bufio.NewReaderSize(r, maxBackupHead)
 	start, err := peek(in, len(gzipMagic))
 	if err != nil {
-		return nil, err
+		return head, nil, err
 	}
 	compressed := string(start) == gzipMagic
 	if compressed {
@@ -35,7 +41,7 @@ func readBackup(r io.Reader) ([]byte, error) {
 	}
 	line, head, err := readBackupHead(in, compressed)
 	if err != nil {
-		return nil, err
+		return head, nil, err
 	}
 	sum := sha256.New()
 	sum.Write(line)
@@ -47,24 +53,24 @@ func readBackup(r io.Reader) ([]byte, error) {
 	}
 	switch {
 	case endsEarly(err) && n < head.Bytes:
-		return nil, &BackupError{fmt.Sprintf("it is truncated: it ends after %d of %d bytes", n, head.Bytes)}
+		return head, nil, &BackupError{fmt.Sprintf("it is truncated: it ends after %d of %d bytes", n, head.Bytes)}
 	case endsEarly(err):
-		return nil, &BackupError{"it is truncated: it ends in its checksum"}
+		return head, nil, &BackupError{"it is truncated: it ends in its checksum"}
 	case err != nil:
-		return nil, err
+		return head, nil, err
 	}
 	rest, err := peek(in, len(backupMagic)+16)
 	switch intact := bytes.Equal(want, sum.Sum(nil)); {
 	case err != nil:
-		return nil, err
+		return head, nil, err
 	case !intact && len(rest) > 0:
-		return nil, &BackupError{fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s", head.Bytes, textAdvice)}
+		return head, nil, &BackupError{fmt.Sprintf("checksum mismatch, and it is longer than the %d bytes that it declares: it was appended to after a failed write, or converted as text; %s", head.Bytes, textAdvice)}
 	case !intact:
-		return nil, &BackupError{fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes)}
+		return head, nil, &BackupError{fmt.Sprintf("checksum mismatch (%d bytes)", head.Bytes)}
 	case len(rest) > 0:
-		return nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
+		return head, nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
 	}
-	return state.Bytes(), nil
+	return head, state.Bytes(), nil
 }
 
 // readBackupHead reads the first line.

@@ -1,45 +1,226 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 )
 
 func init() { register(agentCommand) }
 
+// agentFlags are the settings of "clatter agent" beside those of the connection.
+type agentFlags struct {
+	config        node.Config
+	labels        []string
+	finalizeAfter string
+	http          string
+	logLevel      string
+	logFormat     string
+	leaveTimeout  time.Duration
+}
+
 func agentCommand(a *app) *cobra.Command {
-	var own node.Config
+	var f agentFlags
 	cmd := &cobra.Command{
-		Use: "agent", Short: "Run a standalone node", GroupID: groupRun, Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, err := a.conn.config()
-			if err != nil {
-				return err
-			}
-			cfg.Name, cfg.Dir, cfg.Listen, cfg.Join, cfg.Expect = own.Name, own.Dir, own.Listen, own.Join, own.Expect
-			cfg.Logger = slog.New(slog.NewTextHandler(a.stderr, nil))
-			n, err := node.Start(cmd.Context(), cfg)
-			if err != nil {
-				return err
-			}
-			if err := a.printLine(map[string]string{"name": n.Name(), "addr": n.Addr()}, "node %s listens on %s", n.Name(), n.Addr()); err != nil {
-				a.warn("%v", err)
-			}
-			<-cmd.Context().Done()
-			ctx, cancel := a.bounded(context.Background())
-			defer cancel()
-			return n.Leave(ctx)
-		},
+		Use:   "agent",
+		Short: "Run a standalone node, such as a dedicated voter",
+		Long: `Run a standalone node, such as a dedicated voter. It runs no tasks.
+
+Without --join it bootstraps a cluster of one. SIGTERM or SIGINT makes it hand over
+its vote and leave; a second signal cuts that short. The log goes to standard error.`,
+		Example: `  clatter agent --dir data
+  clatter agent --name n1 --dir /var/lib/clatter --listen :7946 --expect 3 \
+    --join n1:7946,n2:7946,n3:7946 --secret-file /etc/clatter/secret --http :8080`,
+		GroupID: groupRun,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runAgent(cmd.Context(), &f) },
 	}
-	flags := cmd.Flags()
-	flags.StringVar(&own.Name, "name", "", "unique name of the node")
-	flags.StringVar(&own.Dir, "dir", "", "data directory")
-	flags.StringVar(&own.Listen, "listen", "127.0.0.1:7946", "UDP address")
-	flags.StringArrayVar(&own.Join, "join", nil, "seeds")
-	flags.IntVar(&own.Expect, "expect", 0, "nodes that bootstrap the cluster")
+	flags, c := cmd.Flags(), &f.config
+	flags.StringVar(&c.Name, "name", "", "unique `name` of the node (default: random, kept in the data directory)")
+	flags.StringVar(&c.Dir, "dir", "", "data `directory` (default: everything is kept in memory)")
+	flags.StringVar(&c.Listen, "listen", "127.0.0.1:"+defaultPort, "UDP `host:port` for all traffic between nodes")
+	flags.StringVar(&c.Advertise, "advertise", "", "`host:port` that other nodes dial (default: from --listen)")
+	flags.StringArrayVar(&c.Join, "join", nil, "`seeds`: host:port, dns://, srv://, file:// or lan://, separated by commas")
+	flags.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster; with --join, 0 only joins")
+	flags.BoolVar(&c.FoundAlone, "found-alone", false, "allow a bootstrap that could create a second cluster")
+	flags.IntVar(&c.Voters, "voters", 0, "target number of voters, odd (default 3)")
+	flags.IntVar(&c.Standbys, "standbys", 2, "number of nodes that follow the log without a vote")
+	flags.BoolVar(&c.NonVoter, "non-voter", false, "never vote or bootstrap")
+	flags.DurationVar(&c.ReplaceAfter, "replace-after", 30*time.Second, "how long a voter is down before a standby replaces it")
+	flags.StringVar(&f.finalizeAfter, "finalize-after", "10m", "`wait` after an upgrade before the cluster version rises, or \"manual\"")
+	flags.StringVar(&c.Zone, "zone", "", "`name` of the failure domain; voters are spread over zones")
+	flags.StringArrayVar(&f.labels, "label", nil, "`key=value` pairs, separated by commas")
+	flags.StringVar(&f.http, "http", "", "`host:port` for /livez, /readyz, /metrics, /report and /events, without authentication")
+	flags.StringVar(&f.logLevel, "log-level", "info", "`level`: debug, info, warn or error")
+	flags.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
+	flags.DurationVar(&f.leaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
+	fromEnv(flags, "name", "dir", "listen", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
+		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout")
+	completeWith(cmd, "log-level", "debug", "info", "warn", "error")
+	completeWith(cmd, "log-format", "text", "json")
+	_ = cmd.MarkFlagDirname("dir") // fails only for an unknown flag
 	return cmd
+}
+
+func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
+	shared, err := a.conn.config()
+	cfg := f.config
+	cfg.Cluster, cfg.Secret, cfg.SecretFile, cfg.TLS, cfg.Pace = shared.Cluster, shared.Secret, shared.SecretFile, shared.TLS, shared.Pace
+	errs := []error{err}
+	if a.flags.Changed("addr") {
+		errs = append(errs, errors.New("an agent has no --addr: use --listen for its own address, and --join for other nodes"))
+	}
+	// An empty variable or path is often one that was not filled in. Taken for unset, it could start a
+	// second cluster, or one that forgets everything.
+	if _, set := os.LookupEnv(envPrefix + "JOIN"); set && cfg.Join == nil {
+		cfg.Join = []string{""}
+	}
+	if _, set := os.LookupEnv(envPrefix + "DIR"); (set || a.given("dir")) && cfg.Dir == "" {
+		errs = append(errs, errors.New("--dir or CLATTER_DIR is empty: give a directory, or leave it out to keep everything in memory"))
+	}
+	if cfg.Standbys == 0 {
+		cfg.Standbys = -1 // none
+	}
+	if f.leaveTimeout <= 0 || cfg.ReplaceAfter == 0 {
+		errs = append(errs, errors.New("--leave-timeout and --replace-after must be positive"))
+	}
+	if wait := strings.ToLower(f.finalizeAfter); wait == "manual" || wait == "manually" {
+		cfg.FinalizeAfter = node.FinalizeManually
+	} else if cfg.FinalizeAfter, err = time.ParseDuration(wait); err != nil || cfg.FinalizeAfter < time.Second {
+		errs = append(errs, fmt.Errorf("--finalize-after %s: use 1s or more, such as 10m or 24h, or manual", display.Quote(f.finalizeAfter)))
+	}
+	cfg.Labels, err = parseNodeLabels(f.labels)
+	errs = append(errs, err)
+	cfg.Logger, err = a.agentLogger(f)
+	if err := errors.Join(append(errs, err)...); err != nil {
+		return cfg, usageErrorf("%s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+	return cfg, nil
+}
+
+func parseNodeLabels(lists []string) (map[string]string, error) {
+	labels := map[string]string{}
+	for pair := range strings.SplitSeq(strings.Join(lists, ","), ",") {
+		if pair = address.Trim(pair); pair == "" {
+			continue
+		}
+		key, value, ok := strings.Cut(pair, "=")
+		key, value = address.Trim(key), address.Trim(value)
+		if !ok {
+			return nil, fmt.Errorf("--label %s: use key=value", display.Quote(pair))
+		}
+		if other, twice := labels[key]; twice && other != value {
+			return nil, fmt.Errorf("--label: %s has two values", display.Quote(key))
+		}
+		labels[key] = value
+	}
+	return labels, nil
+}
+
+func (a *app) agentLogger(f *agentFlags) (*slog.Logger, error) {
+	var level slog.Level
+	if level.UnmarshalText([]byte(strings.Replace(strings.ToLower(f.logLevel), "warning", "warn", 1))) != nil {
+		return nil, fmt.Errorf("--log-level %s: use debug, info, warn or error", display.Quote(f.logLevel))
+	}
+	if a.verbose {
+		level = slog.LevelDebug
+	}
+	options := &slog.HandlerOptions{Level: level}
+	switch strings.ToLower(f.logFormat) {
+	case "text":
+		return slog.New(slog.NewTextHandler(a.stderr, options)), nil
+	case "json":
+		return slog.New(slog.NewJSONHandler(a.stderr, options)), nil
+	}
+	return nil, fmt.Errorf("--log-format %s: use text or json", display.Quote(f.logFormat))
+}
+
+// agentAddrs is the one line that an agent writes to standard output.
+type agentAddrs struct {
+	Name string `json:"name"`
+	Addr string `json:"addr"`
+	HTTP string `json:"http,omitempty"`
+}
+
+func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
+	cfg, err := a.agentConfig(f)
+	if err != nil {
+		return err
+	}
+	var listener net.Listener
+	if f.http != "" { // first, so that a port in use does not restart a node in vain
+		if _, _, err := address.HostPort(f.http); err != nil {
+			return usageErrorf("--http %s: %w", display.Quote(f.http), err)
+		}
+		if listener, err = net.Listen("tcp", f.http); err != nil {
+			return fmt.Errorf("--http: %w", err)
+		}
+		defer func() { _ = listener.Close() }()
+	}
+	n, err := node.Start(ctx, cfg)
+	if err != nil {
+		return configError(err, "--join")
+	}
+	addrs := agentAddrs{Name: n.Name(), Addr: n.Addr()}
+	started := fmt.Sprintf("node %s is running at %s", addrs.Name, addrs.Addr)
+	if listener != nil {
+		addrs.HTTP = listener.Addr().String()
+		started += ", with HTTP at " + addrs.HTTP
+		var stopServing func()
+		ctx, stopServing = serveHTTP(ctx, listener, n.Handler(), cfg.Logger)
+		defer stopServing()
+	}
+	if err := a.printLine(addrs, "%s", started); err != nil {
+		cfg.Logger.Warn("standard output cannot be written", "err", err)
+	}
+	logReadiness(ctx, n, cfg.Logger)
+	<-ctx.Done()
+
+	leave, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	leave, cancel := context.WithTimeout(leave, f.leaveTimeout)
+	defer cancel()
+	cfg.Logger.Info("the node is leaving", "node", n.Name(), "cause", context.Cause(ctx))
+	if err = n.Leave(leave); !interrupted(ctx) {
+		err = errors.Join(context.Cause(ctx), err)
+	}
+	if err != nil {
+		return withExit(exitError, err)
+	}
+	cfg.Logger.Info("the node has left", "node", n.Name())
+	return nil
+}
+
+// logReadiness returns when the node is ready or ctx ends, and logs what it waits for until then.
+func logReadiness(ctx context.Context, n *node.Node, log *slog.Logger) {
+	for wait := 5 * time.Second; ; wait = min(2*wait, 5*time.Minute) {
+		attempt, cancel := context.WithTimeout(ctx, wait)
+		err := n.Ready(attempt)
+		if err != nil {
+			<-attempt.Done() // a damaged replica fails at once
+		}
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			log.Info("the node is ready", "node", n.Name())
+			return
+		}
+		log.Warn("the node is not ready yet", "node", n.Name(), "why", commandAdvice.Replace(waitReason(cmp.Or(errors.Unwrap(err), err).Error())))
+	}
 }

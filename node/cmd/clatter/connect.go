@@ -1,13 +1,35 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/operator"
+)
+
+const (
+	defaultPort = "7946"
+
+	// briefWait is how long a command waits for what a healthy cluster does at once.
+	briefWait = 3 * time.Second
 )
 
 // action is the body of a command that needs the cluster.
@@ -33,48 +55,238 @@ func (a *app) streaming(do action) func(*cobra.Command, []string) error {
 	}
 }
 
+// observing is streaming for commands that also work without a quorum.
+func (a *app) observing(do action) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		n, err := a.join(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return do(cmd.Context(), n, args)
+	}
+}
+
 // bounded returns a context that ends after --timeout.
 func (a *app) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, a.timeout, fmt.Errorf("--timeout of %v passed", a.timeout))
+	return a.boundedBy(ctx, a.timeout)
 }
+
+// boundedBy is bounded for a step that has its own default for --timeout.
+func (a *app) boundedBy(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if a.given("timeout") {
+		limit = a.timeout
+	}
+	return context.WithTimeoutCause(ctx, limit, &timeoutError{limit})
+}
+
+// timeoutError is the cause of a context that --timeout has ended.
+type timeoutError struct{ after time.Duration }
+
+func (e *timeoutError) Error() string {
+	return fmt.Sprintf("gave up after %v (see --timeout)", e.after)
+}
+
+func (e *timeoutError) Is(target error) bool { return target == context.DeadlineExceeded }
 
 // connect returns this run's node once it reaches a quorum. The node leaves when the command ends.
 func (a *app) connect(ctx context.Context) (*node.Node, error) {
-	ctx, cancel := a.bounded(ctx)
-	defer cancel()
 	n, err := a.join(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return n, n.Ready(ctx)
+	ctx, cancel := a.bounded(ctx)
+	defer cancel()
+	if err := a.awaitQuorum(ctx, n); err != nil {
+		return nil, err
+	}
+	return n, nil
 }
 
-// join is connect without the wait for a quorum.
+// awaitQuorum is Ready, with an error that speaks of the cluster and not of this node.
+func (a *app) awaitQuorum(ctx context.Context, n *node.Node) error {
+	err := n.Ready(ctx)
+	if err != nil && !a.bootstrapped() {
+		return fmt.Errorf("%w: the cluster has not bootstrapped ('clatter doctor' says why): %w", consensus.ErrNoQuorum, context.Cause(ctx))
+	}
+	return cmp.Or(errors.Unwrap(err), err)
+}
+
+func (a *app) bootstrapped() bool {
+	return slices.ContainsFunc(a.members.Peers(), func(p membership.Peer) bool { return p.Note.Cluster != 0 })
+}
+
+// join is connect without the wait for a quorum: it returns when one member has answered. The node
+// is an observer, which the members do not know of, so it cannot affect bootstrap, voters or versions.
 func (a *app) join(ctx context.Context) (*node.Node, error) {
 	if a.node != nil {
 		return a.node, nil
 	}
-	if len(a.conn.addrs) == 0 {
-		return nil, usageErrorf("no address: give --addr host:port of any node, or set CLATTER_ADDR")
-	}
-	cfg, err := a.conn.config()
+	cfg, err := a.observerConfig(ctx)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Join, cfg.NonVoter, cfg.Logger = a.conn.addrs, true, slog.New(slog.DiscardHandler)
+	contact, cancel := a.boundedBy(ctx, briefWait)
+	defer cancel()
+	n, err := node.Start(operator.WithObserver(ctx, func(_ context.Context, cfg membership.Config) (list *membership.List, err error) {
+		a.wire = cfg.Transport
+		if a.members, err = membership.Observe(contact, cfg); err != nil {
+			return nil, withExit(exitUsage, err)
+		}
+		if err := a.awaitContact(contact, cfg.Join); err != nil {
+			return nil, errors.Join(err, a.members.Close())
+		}
+		return a.members, nil
+	}), cfg)
+	if coded, ok := errors.AsType[*codedError](err); ok {
+		return nil, coded // without the name of the node
+	}
+	if err != nil {
+		return nil, configError(err, "--addr")
+	}
+	a.node = n
+	return n, nil
+}
+
+// seeds returns the addresses to connect to. On the host of an agent, its own variable will do.
+func (a *app) seeds() []string {
+	seeds := address.Seeds(a.conn.addrs...)
+	if len(seeds) == 0 && !a.given("addr") {
+		seeds = address.Seeds(os.Getenv(envPrefix + "JOIN"))
+	}
+	for i, seed := range seeds {
+		if host, _, err := address.HostPort(seed); errors.Is(err, address.ErrNoPort) && !strings.Contains(seed, "://") {
+			seeds[i] = net.JoinHostPort(host, defaultPort)
+		}
+	}
+	return seeds
+}
+
+func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
+	seeds := a.seeds()
+	if len(seeds) == 0 {
+		return node.Config{}, usageErrorf("no address: give --addr host:port of any node, or set CLATTER_ADDR")
+	}
+	for _, seed := range seeds {
+		if strings.HasPrefix(seed, "http://") || strings.HasPrefix(seed, "https://") {
+			return node.Config{}, usageErrorf("--addr: give the host:port of a node's UDP address (its Listen), not an HTTP URL")
+		}
+		if err := membership.CheckSeed(seed); err != nil {
+			return node.Config{}, usageErrorf("--addr: %w", err)
+		}
+	}
+	cfg, err := a.conn.config()
+	if err != nil {
+		return cfg, err
+	}
+	// A node would create a missing file. The error has no path, which may be the secret by mistake.
+	if _, err := os.Stat(cfg.SecretFile); cfg.SecretFile != "" && errors.Is(err, fs.ErrNotExist) {
+		return cfg, usageErrorf("--secret-file: the file does not exist: give the path of a copy of the cluster's secret file")
+	}
+	cfg.Join, cfg.NonVoter, cfg.Logger = seeds, true, slog.New(slog.DiscardHandler)
 	if a.verbose {
 		cfg.Logger = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
-	a.node, err = node.Start(ctx, cfg)
-	return a.node, err
+	if cfg.TLS == nil {
+		cfg.Name = observerName()
+	}
+	cfg.Listen, cfg.Advertise = localAddrs(membership.ResolveSeeds(ctx, seeds), cfg.Secret == "" && cfg.SecretFile == "")
+	return cfg, nil
 }
 
-// disconnect releases what the command's node holds, and leaves the cluster.
+var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]`)
+
+// observerName tells others on which machine a lock of this command is held.
+func observerName() string {
+	host, _ := os.Hostname() // the random part is enough
+	host, _, _ = strings.Cut(host, ".")
+	return fmt.Sprintf("cli-%.40s-%s", notInNames.ReplaceAllString(host, ""), strings.ToLower(rand.Text()[:8]))
+}
+
+// localAddrs chooses the socket's address for reaching seeds. IPv4 is preferred, as by nodes. Nobody
+// dials an observer, so where the route is unclear any advertised address will do.
+func localAddrs(seeds []netip.AddrPort, noSecret bool) (listen, advertise string) {
+	if v4 := slices.DeleteFunc(slices.Clone(seeds), func(s netip.AddrPort) bool { return !s.Addr().Is4() }); len(v4) > 0 {
+		seeds = v4
+	}
+	loopback, all := "127.0.0.1:0", "0.0.0.0:0"
+	if len(seeds) > 0 && seeds[0].Addr().Is6() {
+		loopback, all = "[::1]:0", "[::]:0"
+	}
+	if noSecret {
+		return loopback, ""
+	}
+	if len(seeds) == 0 {
+		return all, loopback
+	}
+	// Connecting a UDP socket asks the routing table and sends nothing.
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(seeds[len(seeds)-1]))
+	if err != nil {
+		return all, loopback
+	}
+	source := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+	_ = conn.Close()
+	// Also for a seed on loopback: the other members may be on other machines.
+	return all, netip.AddrPortFrom(source, 0).String()
+}
+
+// awaitContact waits until a member has answered, or returns why none will.
+func (a *app) awaitContact(ctx context.Context, seeds []string) error {
+	for {
+		changed := a.members.Changed()
+		self := a.wire.Self().Name
+		if _, _, member := a.members.Lookup(self); member || a.wire.Namesake() != nil {
+			return withExit(exitRefused, fmt.Errorf("the certificate names %s, which a member or another running command uses: give this command a certificate of its own", self))
+		}
+		if slices.ContainsFunc(slices.Collect(a.members.Members()), isUp) {
+			return nil
+		}
+		if err := a.refusal(); err != nil {
+			return withExit(exitRefused, err)
+		}
+		if interrupted(ctx) {
+			return context.Cause(ctx)
+		}
+		if unusable := a.members.SeedError(); unusable != nil && len(a.members.Seeds()) == 0 && (ctx.Err() != nil || !a.given("timeout")) {
+			return withExit(exitUnavailable, unusable)
+		}
+		if ctx.Err() != nil {
+			return withExit(exitUnavailable, fmt.Errorf("no node answers at %s: check the address, that the node is running, and that its UDP port is open: %w",
+				strings.Join(seeds, ", "), context.Cause(ctx)))
+		}
+		select {
+		case <-changed:
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// refusal says why a node does not let this one connect, or returns nil.
+func (a *app) refusal() error {
+	if err := a.wire.TooOld(); err != nil {
+		return fmt.Errorf("this clatter command is too old for the cluster; install a newer one: %w", err)
+	}
+	refusing := a.members.Foreign()
+	if len(refusing) == 0 {
+		return nil
+	}
+	reason := cmp.Or(a.members.ForeignReason(refusing[0]), "has another secret, certificate authority or cluster name")
+	advice := "check --secret or --secret-file, --cluster, and the --tls flags"
+	switch secret := a.conn.secret; {
+	case secret == "" && a.conn.secretFile == "":
+		advice = "no secret was given: set CLATTER_SECRET or --secret-file, and --cluster if the cluster has a name"
+	case secret != address.Trim(secret):
+		advice = "the secret that was given begins or ends with white space or quotes, which count as part of it"
+	}
+	return fmt.Errorf("refused: the node at %v %s; %s", refusing[0], reason, advice)
+}
+
+// disconnect releases what the command's node holds, and closes it.
 func (a *app) disconnect() {
 	if a.node == nil {
 		return
 	}
-	ctx, cancel := a.bounded(context.Background())
+	ctx, cancel := context.WithTimeout(context.Background(), max(a.timeout, briefWait))
 	defer cancel()
 	if err := a.node.Leave(ctx); err != nil {
 		a.warn("%v", err)

@@ -13,6 +13,8 @@ import (
 	"github.com/clatter-go/clatter/node"
 )
 
+const defaultCluster = "clatter"
+
 // connection holds the flags that say which cluster to reach, and the credentials for it.
 type connection struct {
 	addrs                  []string
@@ -25,7 +27,7 @@ type connection struct {
 func (c *connection) addFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
 	flags.StringArrayVar(&c.addrs, "addr", nil, "`host:port` of any node; several may be separated by commas")
-	flags.StringVar(&c.cluster, "cluster", "clatter", "`name` of the cluster")
+	flags.StringVar(&c.cluster, "cluster", defaultCluster, "`name` of the cluster")
 	flags.StringVar(&c.secret, "secret", "", "the cluster's `secret`; other users can see flags, so prefer the variable or a file")
 	flags.StringVar(&c.secretFile, "secret-file", "", "`file` with the cluster's secret")
 	flags.StringVar(&c.tlsCA, "tls-ca", "", "PEM `file` of the certificate authority, if the cluster has its own")

@@ -56,6 +56,12 @@ func applyEnv(flags *pflag.FlagSet) error {
 	return errors.Join(errs...)
 }
 
+// given reports whether the user has set a flag, on the command line or by its variable.
+func (a *app) given(name string) bool {
+	f := a.flags.Lookup(name)
+	return f.Changed || slices.ContainsFunc(f.Annotations[envAnnotation], func(v string) bool { return address.Trim(os.Getenv(v)) != "" })
+}
+
 func plainBool(value string) string {
 	switch value = strings.ToLower(value); value {
 	case "yes", "y", "on":

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -22,6 +23,7 @@ const (
 	exitConflict    = 5 // a precondition does not hold; nothing happened
 	exitUnknown     = 6 // the change may or may not have happened
 	exitRefused     = 7 // wrong secret, certificate or cluster name
+	exitProblems    = 8 // doctor has found something
 	exitSignal      = 128
 )
 
@@ -69,7 +71,7 @@ func (a *app) report(ctx context.Context, err error) int {
 	case errors.Is(err, syscall.EPIPE): // as in "clatter members | head -1"
 		return exitSignal + int(syscall.SIGPIPE)
 	}
-	_, _ = fmt.Fprintln(a.stderr, "clatter:", display.Text(err.Error()))
+	_, _ = fmt.Fprintln(a.stderr, "clatter:", display.Text(commandAdvice.Replace(strings.ReplaceAll(err.Error(), "\n", "; "))))
 	if hasCode {
 		return coded.code
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -49,6 +50,10 @@ func buildAndRun(m *testing.M) (code int, err error) {
 	binary = filepath.Join(scratch, "clatter.exe") // Windows needs the suffix
 	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, ".").CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("go build: %w\n%s", err, out)
+	}
+	// The tests mostly wait. A -parallel on the command line is parsed later, and wins.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		return 0, err
 	}
 	return m.Run(), nil
 }

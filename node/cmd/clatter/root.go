@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,9 +9,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/transport"
 )
 
 // app is one run of the program.
@@ -24,8 +28,13 @@ type app struct {
 	yes     bool
 	verbose bool
 
-	started bool       // the command line was accepted, so later errors are not usage errors
-	node    *node.Node // set by join
+	flags   *pflag.FlagSet // of the command that runs
+	started bool           // the command line was accepted, so later errors are not usage errors
+
+	// Set by join. The list and the transport belong to the node.
+	node    *node.Node
+	members *membership.List
+	wire    *transport.Transport
 }
 
 // Sections of the help page, for cobra.Command.GroupID.
@@ -68,6 +77,7 @@ in the environment.`,
 		Example: `  export CLATTER_ADDR=10.0.0.1:7946 CLATTER_SECRET_FILE=/etc/clatter/secret
   clatter status
   clatter members -o json`,
+		Version:           programVersion(),
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		PersistentPreRunE: a.prepare,
@@ -93,6 +103,8 @@ in the environment.`,
 	fromEnv(flags, "output", "timeout")
 	completeWith(root, "output", "table", "json")
 
+	root.Flags().Bool("version", false, "show the version of this program") // without cobra's -v
+
 	for _, constructor := range commands {
 		root.AddCommand(constructor(a))
 	}
@@ -103,12 +115,13 @@ in the environment.`,
 
 // prepare runs before every command, after its flags and arguments were parsed.
 func (a *app) prepare(cmd *cobra.Command, _ []string) error {
-	if err := applyEnv(cmd.Flags()); err != nil {
-		return err
+	a.flags = cmd.Flags()
+	if cmd.Name() == cobra.ShellCompRequestCmd { // its flags are those of an unfinished command line
+		return nil
 	}
 	a.warnOfMistypedVariables(cmd.Root())
-	if a.timeout <= 0 {
-		return fmt.Errorf("--timeout %v: use a positive duration, such as 30s", a.timeout)
+	if err := a.applySettings(); err != nil {
+		return err
 	}
 	// Cobra checks these only after this function.
 	if err := cmd.ValidateRequiredFlags(); err != nil {
@@ -118,6 +131,25 @@ func (a *app) prepare(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	a.started = true
+	return nil
+}
+
+// applySettings completes the flags from the environment, and checks the global ones.
+func (a *app) applySettings() error {
+	if err := applyEnv(a.flags); err != nil {
+		return err
+	}
+	// A flag also wins over the variable for the other way to give the secret.
+	switch secret, file := a.flags.Changed("secret"), a.flags.Changed("secret-file"); {
+	case secret && !file:
+		a.conn.secretFile = ""
+	case file && !secret:
+		a.conn.secret = ""
+	}
+	a.conn.cluster = cmp.Or(a.conn.cluster, defaultCluster)
+	if a.timeout <= 0 {
+		return fmt.Errorf("--timeout %v: use a positive duration, such as 30s", a.timeout)
+	}
 	return nil
 }
 

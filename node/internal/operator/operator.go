@@ -1,5 +1,5 @@
 // Package operator is what the command line needs from package node beyond its public API: a node
-// that is not a member, and a call that asks a node about itself.
+// that is not a member, a call that asks a node about itself, and the progress of a restore.
 package operator
 
 import (
@@ -44,4 +44,18 @@ type Details struct {
 	Err       string    `json:"err,omitempty"`       // Status.Err
 	NotReady  string    `json:"not_ready,omitempty"` // the error of Ready
 	Strangers []string  `json:"strangers,omitempty"` // nodes of another cluster with the same name and secret
+}
+
+type progressKey struct{}
+
+// WithProgress has Admin.Restore call report with the bytes that the cluster has accepted.
+func WithProgress(ctx context.Context, report func(done, total int64)) context.Context {
+	return context.WithValue(ctx, progressKey{}, report)
+}
+
+// Progress calls the function of WithProgress, if ctx has one.
+func Progress(ctx context.Context, done, total int64) {
+	if report, ok := ctx.Value(progressKey{}).(func(done, total int64)); ok {
+		report(done, total)
+	}
 }

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// BackupInfo describes a backup; see [InspectBackup].
+type BackupInfo struct {
+	Cluster  string    `json:"cluster"`         // the name of the cluster that it was taken of
+	Time     time.Time `json:"time"`            // when it was taken
+	Version  int       `json:"cluster_version"` // the lowest cluster version that can restore it
+	Index    uint64    `json:"index"`           // of the last log entry in it
+	Revision uint64    `json:"revision,string"`
+	Bytes    int64     `json:"bytes"` // of the state, uncompressed
+
+	Keys     int                  `json:"keys"` // including ephemeral ones, which a restore leaves out
+	Counters int                  `json:"counters"`
+	Queues   Excerpt[QueueReport] `json:"queues"`
+}
+
+// InspectBackup verifies a backup without a cluster, and describes it. r is what [Admin.Restore]
+// accepts, and is read to its end, which takes about three times the size of the state in memory.
+// The error is a [*BackupError], or one of r.
+func InspectBackup(r io.Reader) (BackupInfo, error) {
+	head, state, err := readWholeBackup(r)
+	if err != nil {
+		return BackupInfo{}, fmt.Errorf("inspect: %w", err)
+	}
+	m := machine.New()
+	var summary machine.Summary
+	if err = m.Restore(state); err == nil {
+		err = m.Check()
+	}
+	if err == nil {
+		err = decoded(m.Query(&machine.Query{Kind: machine.QuerySummary}), &summary)
+	}
+	if err != nil {
+		return BackupInfo{}, fmt.Errorf("inspect: %w", &BackupError{err.Error()})
+	}
+	contents := stateOf(&summary)
+	info := BackupInfo{
+		Cluster: head.Cluster, Time: head.Time, Version: m.Version(), Index: head.Index, Revision: head.Revision, Bytes: head.Bytes,
+		Queues: contents.Queues,
+	}
+	for _, l := range contents.Limits {
+		switch l.Name {
+		case LimitKeys:
+			info.Keys = int(l.Used)
+		case LimitCounters:
+			info.Counters = int(l.Used)
+		}
+	}
+	return info, nil
+}

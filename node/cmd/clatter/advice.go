@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+// commandAdvice turns the library's advice to call a function into the command that does the same.
+var commandAdvice = strings.NewReplacer(
+	"call Admin.Remove", "run 'clatter voters remove'",
+	"call Admin.Finalize", "run 'clatter version finalize'",
+	"see node.Recover", "see 'clatter recover --help'",
+	"(call Decommission on it, or stop it first)", "(stop it first)",
+	"ready: no quorum", "no quorum",
+)
+
+var (
+	configField = regexp.MustCompile(`(^| )(Name|Cluster|Dir|Listen|Advertise|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL)\b`)
+	wordStart   = regexp.MustCompile(`([a-z])([A-Z])`)
+)
+
+// configError rewrites the faults of a node.Config in terms of flags, and returns other errors as they
+// are. joinFlag is the flag for Config.Join.
+func configError(err error, joinFlag string) error {
+	if _, ok := errors.AsType[*node.ConfigError](err); !ok {
+		return err
+	}
+	flags := map[string]string{"Join": joinFlag, "Labels": "--label", "TLS": "--tls-cert"}
+	var faults []string
+	for line := range strings.Lines(err.Error()) {
+		_, fault, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "config: ")
+		if strings.HasPrefix(fault, "Secret: it may be empty") {
+			fault = "no secret: an address is not loopback, so set CLATTER_SECRET or --secret-file"
+		}
+		faults = append(faults, configField.ReplaceAllStringFunc(fault, func(match string) string {
+			field := strings.TrimSpace(match)
+			flag, special := flags[field]
+			if !special {
+				flag = "--" + strings.ToLower(wordStart.ReplaceAllString(field, "$1-$2"))
+			}
+			return strings.Replace(match, field, flag, 1)
+		}))
+	}
+	return withExit(exitUsage, errors.New(strings.Join(faults, "; ")))
+}

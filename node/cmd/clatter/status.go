@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+func init() { register(statusCommand) }
+
+func statusCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the leader, the quorum and what the cluster holds",
+		Long: `Show the leader, the quorum and what the cluster holds.
+
+Without a quorum it shows what the nodes know, and exits with code 3. To wait for
+a cluster that is starting, give --timeout.`,
+		GroupID: groupInspect,
+		Args:    cobra.NoArgs,
+		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {
+			s, err := a.survey(ctx, n)
+			if err != nil {
+				return err
+			}
+			status := s.summary(a.conn.cluster)
+			if err := a.print(status, status.table()); err != nil {
+				return err
+			}
+			return s.noQuorum
+		}),
+	}
+}
+
+// Values of clusterStatus.Health.
+const (
+	healthOK       = "healthy"
+	healthDegraded = "degraded" // a voter is down
+	healthNoQuorum = "no quorum"
+)
+
+// clusterStatus is the output of "clatter status".
+type clusterStatus struct {
+	Cluster        string      `json:"cluster"`
+	Health         string      `json:"health"`
+	Leader         string      `json:"leader"`
+	Term           uint64      `json:"term"`
+	Voters         []string    `json:"voters"`
+	VotersDown     []string    `json:"voters_down"`
+	Standbys       []string    `json:"standbys"`
+	Tolerates      int         `json:"tolerates"`
+	ClusterVersion int         `json:"cluster_version"`
+	MembersAlive   int         `json:"members_alive"`
+	MembersFailed  int         `json:"members_failed"`
+	State          *node.State `json:"state"`
+}
+
+func (s *survey) summary(cluster string) *clusterStatus {
+	up := len(s.names(func(m member) bool { return isUp(m.Member) }))
+	status := &clusterStatus{
+		Cluster: cluster, Health: healthOK, Leader: s.raft.Leader, Term: s.raft.Term, Tolerates: s.raft.Tolerates,
+		Voters: s.names(member.votes), VotersDown: s.votersDown(), Standbys: s.names(func(m member) bool { return m.Role == roleStandby }),
+		ClusterVersion: s.raft.ClusterVersion, MembersAlive: up, MembersFailed: len(s.members) - up, State: s.state,
+	}
+	switch {
+	case s.noQuorum != nil:
+		status.Health = healthNoQuorum
+	case len(status.VotersDown) > 0 || len(s.raft.Superseded) > 0 || status.Tolerates < (len(status.Voters)-1)/2:
+		status.Health = healthDegraded
+	}
+	return status
+}
+
+func (s *clusterStatus) healthCell() cell {
+	return cell{s.Health, map[string]color{healthOK: green, healthDegraded: yellow, healthNoQuorum: red}[s.Health]}
+}
+
+// quorumTable describes the nodes.
+func (s *clusterStatus) quorumTable() *table {
+	t := newTable()
+	t.add("Cluster", s.Cluster)
+	t.add("Health", s.healthCell())
+	if s.Leader == "" {
+		t.add("Leader", "none")
+	} else {
+		t.add("Leader", fmt.Sprintf("%s (term %d)", s.Leader, s.Term))
+	}
+	voters := slices.Clone(s.Voters)
+	for i, name := range voters {
+		if slices.Contains(s.VotersDown, name) {
+			voters[i] += " (down)"
+		}
+	}
+	t.add("Voters", voters)
+	t.add("Standbys", s.Standbys)
+	t.add("Tolerates", counted(s.Tolerates, "more voter failure"))
+	t.add("Members", fmt.Sprintf("%d alive, %d failed", s.MembersAlive, s.MembersFailed))
+	return t
+}
+
+func (s *clusterStatus) table() *table {
+	t := s.quorumTable()
+	t.add("Version", unlessZero(s.ClusterVersion))
+	if s.State == nil {
+		return t
+	}
+	if s.State.Stale {
+		t.add("State", cell{"stale: the figures below may be out of date", yellow})
+	}
+	t.add("Locks", fmt.Sprintf("%d in use", s.State.Locks.Used))
+	t.add("Semaphores", fmt.Sprintf("%d in use", s.State.Semaphores.Used))
+	t.add("Elections", fmt.Sprintf("%d in use", s.State.Elections.Used))
+	t.add("Sessions", s.State.Sessions.Total)
+	t.add("Queues", s.State.Queues.Total)
+	var ready, running, dead int
+	for _, q := range s.State.Queues.First {
+		ready, running, dead = ready+q.Ready, running+q.Running, dead+q.Dead
+	}
+	tasks := fmt.Sprintf("%d ready, %d running, %d dead", ready, running, dead)
+	if listed := len(s.State.Queues.First); listed < s.State.Queues.Total {
+		tasks += fmt.Sprintf(" in the %d busiest queues", listed)
+	}
+	t.add("Tasks", tasks)
+	return t
+}
+
+// counted returns "1 voter" or "2 voters".
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// unlessZero formats a number for which 0 means unknown.
+func unlessZero(n int) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprint(n)
+}
