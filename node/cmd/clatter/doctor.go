@@ -23,7 +23,7 @@ func doctorCommand(a *app) *cobra.Command {
 		Long: `Ask every node about its health, and say what is wrong and what to do. It needs no
 quorum and changes nothing.
 
-The exit code is 8 if there is an error or a warning. Notes do not count.`,
+The exit code is 9 if there is an error or a warning. Notes do not count.`,
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {

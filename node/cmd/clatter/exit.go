@@ -23,7 +23,7 @@ const (
 	exitConflict    = 5 // a precondition does not hold; nothing happened
 	exitUnknown     = 6 // the change may or may not have happened
 	exitRefused     = 7 // wrong secret, certificate or cluster name
-	exitProblems    = 8 // doctor has found something
+	exitProblems    = 9 // doctor has found something
 	exitSignal      = 128
 )
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,11 +41,15 @@ func (a *app) wantsJSON() bool { return a.format == formatJSON }
 // print writes value with -o json, and otherwise the tables, with a blank line between them.
 func (a *app) print(value any, tables ...*table) error {
 	if a.wantsJSON() {
-		doc, err := json.MarshalIndent(value, "", "  ")
+		doc, err := json.Marshal(value)
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(a.stdout, "%s\n", display.JSON(doc))
+		var indented bytes.Buffer
+		if err := json.Indent(&indented, display.JSON(doc), "", "  "); err != nil {
+			return err
+		}
+		_, err = fmt.Fprintln(a.stdout, &indented)
 		return err
 	}
 	return writeTables(a.stdout, a.colored(), tables...)
