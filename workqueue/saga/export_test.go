@@ -1,0 +1,21 @@
+package saga
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+)
+
+// InterceptWrites passes every write of s through around. Call it before s is used.
+func InterceptWrites[T any](s *Saga[T], around func(ctx context.Context, write func(context.Context) error) error) {
+	txn := s.store.txn
+	s.store.txn = func(ctx context.Context, fn func(*kv.Tx) error, opts ...kv.TxnOption) (rev kv.Rev, err error) {
+		err = around(ctx, func(ctx context.Context) (err error) {
+			rev, err = txn(ctx, fn, opts...)
+			return err
+		})
+		return rev, err
+	}
+}
+
+var CallKey = callKey
