@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/saga"
+)
+
+func TestSagasAreListedShownRedrivenAndAborted(t *testing.T) {
+	t.Parallel()
+	type order struct{ Item string }
+	c := shared(t)
+	name := "orders/" + rand.Text()
+	var repaired atomic.Bool
+	s, err := saga.Open(c.node(t), name, saga.Config{},
+		saga.Step[order]{Name: "reserve", Attempts: 1000, Do: func(_ context.Context, _ saga.Call, o *order) error {
+			if o.Item == "none" {
+				return errors.New("sold out")
+			}
+			return nil
+		}},
+		saga.Step[order]{Name: "ship", Final: true, Attempts: 1, Do: func(context.Context, saga.Call, *order) error {
+			if repaired.Load() {
+				return nil
+			}
+			return errors.New("carrier \x1b[2Jdown")
+		}})
+	require.NoError(t, err)
+	var worker sync.WaitGroup
+	t.Cleanup(worker.Wait)
+	worker.Go(func() { assert.NoError(t, s.Handle(t.Context(), workqueue.Workers{})) })
+	end := func(id string) saga.Run[order] {
+		run, err := s.Wait(t.Context(), id)
+		require.NoError(t, err)
+		return run
+	}
+	require.NoError(t, s.Start(t.Context(), "o1", order{"none"}))
+	require.NoError(t, s.Start(t.Context(), "o2", order{"mug"}))
+	require.Equal(t, saga.Stuck, end("o2").Status)
+
+	require.Regexp(t, name+` +\d +1 +1\n`, c.ok(t, "sagas", "list"))
+	stuck := c.ok(t, "sagas", "list", name, "--stuck")
+	require.Regexp(t, `o2 +stuck +ship .*carrier \\x1b\[2Jdown\n`, stuck)
+	require.NotContains(t, stuck, "o1")
+	var page struct {
+		Runs []saga.RunInfo
+		Next string
+	}
+	c.json(t, &page, "sagas", "list", name, "--limit", "1")
+	require.Len(t, page.Runs, 1)
+	require.Equal(t, "o1", page.Next)
+	require.Equal(t, saga.Running, page.Runs[0].Status)
+	require.Regexp(t, `State +\{"Item":"mug"\}`, c.ok(t, "sagas", "show", name, "o2"))
+
+	c.fails(t, exitNotFound, "sagas", "list", name+"x")
+	c.fails(t, exitNotFound, "sagas", "show", name, "o3")
+	c.fails(t, exitUsage, "sagas", "list", "--stuck")
+	c.fails(t, exitConflict, "sagas", "redrive", name, "o1")
+	require.Contains(t, c.fails(t, exitConflict, "sagas", "abort", name, "o2"), "may have begun")
+	require.Contains(t, c.fails(t, exitUsage, "sagas", "abort", name, "o1"), "--yes")
+
+	repaired.Store(true)
+	c.ok(t, "sagas", "redrive", name, "o2")
+	require.Equal(t, saga.Done, end("o2").Status)
+	c.ok(t, "sagas", "abort", name, "o1", "--yes", "--reason", "no stock")
+	require.Equal(t, "aborted: no stock", end("o1").Err)
+}
