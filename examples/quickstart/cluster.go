@@ -23,6 +23,7 @@ const secret = "quickstart: only for this demonstration"
 
 type cluster struct {
 	dir   string
+	seeds []string     // the address of each node
 	nodes []*node.Node // nil: killed
 	watch sync.WaitGroup
 	seen  context.CancelFunc
@@ -53,17 +54,13 @@ func form(ctx context.Context, size int) (c *cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
+	c.seeds = addrs
 	say("starting %d nodes on %v", size, addrs)
 	var wg sync.WaitGroup
 	errs := make([]error, size)
 	// At once, as processes of a service come up: the order does not matter.
 	for i := range c.nodes {
-		wg.Go(func() {
-			c.nodes[i], errs[i] = node.Start(ctx, node.Config{
-				Name: fmt.Sprintf("n%d", i+1), Cluster: "quickstart", Dir: filepath.Join(dir, fmt.Sprint(i+1)),
-				Listen: addrs[i], Join: addrs, Expect: size, Secret: secret, SessionTTL: 3 * time.Second,
-			})
-		})
+		wg.Go(func() { c.nodes[i], errs[i] = c.start(ctx, i) })
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
@@ -84,6 +81,14 @@ func form(ctx context.Context, size int) (c *cluster, err error) {
 	say("%s founded the cluster with the votes of a majority of %d; %v vote, the others are clients; %d may fail", s.Founder, size, s.Voters, s.Tolerates)
 	say("%s leads in term %d", s.Leader, s.Term)
 	return c, nil
+}
+
+// start starts node i, or restarts it from its directory.
+func (c *cluster) start(ctx context.Context, i int) (*node.Node, error) {
+	return node.Start(ctx, node.Config{
+		Name: fmt.Sprintf("n%d", i+1), Cluster: "quickstart", Dir: filepath.Join(c.dir, fmt.Sprint(i+1)),
+		Listen: c.seeds[i], Join: c.seeds, Expect: len(c.seeds), Secret: secret, SessionTTL: 3 * time.Second,
+	})
 }
 
 // tellWhoJoins prints what n hears by gossip.

@@ -4,7 +4,7 @@
 //
 //	go run ./examples/quickstart            # five nodes, ends by itself
 //	go run ./examples/quickstart -nodes 7
-//	go run ./examples/quickstart -serve     # stays up until Ctrl-C
+//	go run ./examples/quickstart -serve     # serves the dashboard, with a workload, until Ctrl-C
 package main
 
 import (
@@ -20,7 +20,8 @@ import (
 
 func main() {
 	nodes := flag.Int("nodes", 5, "number of nodes, 3 to 15")
-	serve := flag.Bool("serve", false, "stay up until Ctrl-C")
+	serve := flag.Bool("serve", false, "serve the dashboard and run a workload until Ctrl-C")
+	port := flag.Int("port", 0, "the dashboard's port on 127.0.0.1; 0 chooses a free one")
 	verbose := flag.Bool("v", false, "show the library's own log")
 	flag.Parse()
 	level := slog.LevelError + 4 // above whatever is logged, so that only the story is seen
@@ -31,16 +32,19 @@ func main() {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *nodes, *serve); err != nil {
+	if err := run(ctx, *nodes, *serve, *port); err != nil {
 		fmt.Fprintln(os.Stderr, "quickstart: failed:", err)
 		os.Exit(1)
 	}
 	fmt.Println("quickstart: ok")
 }
 
-func run(ctx context.Context, size int, serve bool) error {
+func run(ctx context.Context, size int, serve bool, port int) error {
 	if size < 3 || size > 15 {
 		return fmt.Errorf("-nodes is %d: use 3 to 15, a majority must survive the loss of one", size)
+	}
+	if port < 0 || port > 65535 {
+		return fmt.Errorf("-port is %d: use 0 to 65535", port)
 	}
 	timed, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -55,8 +59,7 @@ func run(ctx context.Context, size int, serve bool) error {
 		}
 	}
 	if serve {
-		say("serving on %v; Ctrl-C stops", c.addrs())
-		<-ctx.Done()
+		return c.serve(ctx, port)
 	}
 	return nil
 }

@@ -1,17 +1,125 @@
 package ui
 
 import (
-	"encoding/json"
+	"cmp"
+	"log/slog"
+	"net"
 	"net/http"
+	"net/netip"
+	"net/url"
+	"path"
+	"strings"
 
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 )
+
+// marker separates the host's path prefix from the dashboard's own paths, so the handler does not
+// need to know where it is mounted.
+const marker = "/_clatter/"
+
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+
+type dashboard struct {
+	node     *node.Node
+	queues   *inspect.Inspector
+	cfg      Config
+	log      *slog.Logger
+	origins  *http.CrossOriginProtection
+	recorder *recorder
+}
 
 // Handler returns the dashboard of n. It works below any path that ends in a slash, with or
 // without [http.StripPrefix]. No response stays open, so it does not delay [http.Server.Shutdown].
+//
+// The handler needs no closing. The goroutines that collect its history end when n closes.
 func Handler(n *node.Node, cfg Config) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		status, _ := n.Status(r.Context())
-		_ = json.NewEncoder(w).Encode(status)
-	})
+	if n == nil {
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "ui.Handler was called with a nil node", http.StatusInternalServerError)
+		})
+	}
+	queues := inspect.New(n)
+	d := &dashboard{
+		node: n, queues: queues, cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()),
+		origins: http.NewCrossOriginProtection(), recorder: newRecorder(n, queues, cfg.Record),
+	}
+	if cfg.Record {
+		d.recorder.use()
+	}
+	return d
+}
+
+func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	header := w.Header()
+	header.Set("Content-Security-Policy", contentSecurityPolicy)
+	header.Set("Cross-Origin-Resource-Policy", "same-origin")
+	header.Set("Referrer-Policy", "same-origin") // with no-referrer, browsers may send "Origin: null"
+	header.Set("X-Content-Type-Options", "nosniff")
+	header.Set("Cache-Control", "no-store")
+	if d.cfg.LoopbackOnly && !isLoopback(r.Host) {
+		http.Error(w, "this dashboard answers only requests for localhost or a loopback address", http.StatusForbidden)
+		return
+	}
+
+	full, own := "/"+r.URL.Path, ""
+	at := strings.LastIndex(full, marker)
+	if at >= 0 {
+		own = full[at+len(marker):]
+	}
+	if name, ok := strings.CutPrefix(own, "action/"); ok {
+		if allowMethod(w, r, http.MethodPost) {
+			d.serveAction(w, r, name)
+		}
+		return
+	}
+	if !allowMethod(w, r, http.MethodGet, http.MethodHead) {
+		return
+	}
+	if name, ok := strings.CutPrefix(own, "api/"); ok {
+		d.serveView(w, r, name)
+	} else if at >= 0 {
+		serveAsset(w, r, own)
+	} else {
+		serveIndex(w, r)
+	}
+}
+
+// serveIndex serves the document. Its links are relative, so its URL must end in a slash.
+func serveIndex(w http.ResponseWriter, r *http.Request) {
+	requested := r.URL
+	if u, err := url.ParseRequestURI(r.RequestURI); err == nil {
+		requested = u // as it was before StripPrefix
+	}
+	switch p := requested.EscapedPath(); {
+	case p == "" || strings.HasSuffix(p, "/"):
+		serveAsset(w, r, "index.html")
+	case path.Base(p) == "favicon.ico":
+		http.NotFound(w, r)
+	default:
+		// http.Redirect would make the path absolute, which is wrong behind a proxy that adds a prefix.
+		w.Header().Set("Location", "./"+path.Base(p)+"/")
+		w.WriteHeader(http.StatusTemporaryRedirect)
+	}
+}
+
+func allowMethod(w http.ResponseWriter, r *http.Request, methods ...string) bool {
+	for _, m := range methods {
+		if r.Method == m {
+			return true
+		}
+	}
+	w.Header().Set("Allow", strings.Join(methods, ", "))
+	http.Error(w, "method not allowed", http.StatusMethodNotAllowed)
+	return false
+}
+
+func isLoopback(hostport string) bool {
+	host, _, err := net.SplitHostPort(hostport)
+	if err != nil {
+		host = strings.Trim(hostport, "[]")
+	}
+	addr, err := netip.ParseAddr(host)
+	return strings.EqualFold(host, "localhost") || err == nil && addr.IsLoopback()
 }

@@ -1,0 +1,102 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"mime"
+	"net/http"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	actionTimeout  = 20 * time.Second
+	maxActionBytes = 16 << 10
+)
+
+// An action changes the cluster and returns a sentence that says what it did. The sentence goes to
+// the event list, which every visitor can read, so it must contain no values.
+type action func(d *dashboard, ctx context.Context, a arguments) (string, error)
+
+// actions are served at _clatter/action/NAME.
+var actions = map[string]action{
+	"raft.transfer":     (*dashboard).transferRaft,
+	"raft.promote":      (*dashboard).promote,
+	"raft.demote":       (*dashboard).demote,
+	"raft.remove":       (*dashboard).remove,
+	"lock.revoke":       (*dashboard).revokeLock,
+	"election.transfer": (*dashboard).transferElection,
+	"session.close":     (*dashboard).closeSession,
+	"queue.pause":       (*dashboard).pauseQueue,
+	"queue.resume":      (*dashboard).resumeQueue,
+	"queue.delete":      (*dashboard).deleteQueue,
+	"queue.redrive":     (*dashboard).redriveQueue,
+	"queue.purge":       (*dashboard).purgeQueue,
+	"schedule.remove":   (*dashboard).removeSchedule,
+	"task.run":          (*dashboard).runTask,
+	"task.cancel":       (*dashboard).cancelTask,
+	"task.redrive":      (*dashboard).redriveTask,
+	"saga.redrive":      (*dashboard).redriveSaga,
+	"saga.abort":        (*dashboard).abortSaga,
+	"key.delete":        (*dashboard).deleteKey,
+}
+
+// arguments is the body of an action. Each action uses some of the fields.
+type arguments struct {
+	Name   string `json:"name"` // of the lock, election, queue or saga
+	ID     string `json:"id"`   // of the session, task, schedule, run or key
+	Node   string `json:"node"`
+	Rev    string `json:"rev"`
+	Reason string `json:"reason"`
+}
+
+func (a arguments) reason() string { return cmp.Or(a.Reason, "requested in the dashboard") }
+
+func (d *dashboard) serveAction(w http.ResponseWriter, r *http.Request, name string) {
+	do, ok := actions[name]
+	if !ok {
+		writeError(w, fmt.Errorf("action %s: %w", display.Quote(name), errNotFound))
+		return
+	}
+	args, err := d.admitAction(w, r)
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+	defer cancel()
+	message, err := do(d, ctx, args)
+	log := d.log.With("action", name, "remote_addr", display.Text(r.RemoteAddr))
+	if err != nil {
+		log.Warn("dashboard action failed", "err", display.Error(err))
+		writeError(w, err)
+		return
+	}
+	log.Info("dashboard action", "result", display.Text(message))
+	d.recorder.events.add("action", levelInfo, "%s", message)
+	writeJSON(w, http.StatusOK, map[string]string{"message": message})
+}
+
+// admitAction checks where a request comes from and who sends it, and reads its arguments.
+func (d *dashboard) admitAction(w http.ResponseWriter, r *http.Request) (args arguments, err error) {
+	if err := d.origins.Check(r); err != nil {
+		return args, fmt.Errorf("%w: %v", errForbidden, err)
+	}
+	// Another site cannot send this type without a preflight, even in a browser that omits Origin.
+	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
+		return args, fmt.Errorf("%w: an action needs Content-Type: application/json", errForbidden)
+	}
+	if err := d.authorize(r, Operate); err != nil {
+		return args, err
+	}
+	body := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxActionBytes))
+	body.DisallowUnknownFields()
+	if err := body.Decode(&args); err != nil {
+		return args, fmt.Errorf("%w: the body of the action: %v", consensus.ErrInvalid, err)
+	}
+	return args, nil
+}

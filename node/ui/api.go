@@ -1,0 +1,130 @@
+package ui
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/saga"
+)
+
+const (
+	pageSize    = 50 // rows of a list
+	viewTimeout = 5 * time.Second
+)
+
+// A view reads a bounded amount of data for a page. Its result is sent as JSON.
+type view func(d *dashboard, ctx context.Context, r request) (any, error)
+
+// views are served at _clatter/api/NAME. The page that shows each is in assets/pages.
+var views = map[string]view{
+	"status":    (*dashboard).status,
+	"overview":  (*dashboard).overview,
+	"locks":     (*dashboard).locks,
+	"lock":      (*dashboard).lock,
+	"elections": (*dashboard).elections,
+	"sessions":  (*dashboard).sessions,
+	"queues":    (*dashboard).queueList,
+	"queue":     (*dashboard).queue,
+	"steals":    (*dashboard).steals,
+	"tasks":     (*dashboard).tasks,
+	"task":      (*dashboard).task,
+	"sagas":     (*dashboard).sagas,
+	"runs":      (*dashboard).sagaRuns,
+	"run":       (*dashboard).sagaRun,
+	"keys":      (*dashboard).keys,
+	"key":       (*dashboard).key,
+	"events":    (*dashboard).events,
+}
+
+// request holds the parameters of a view and the permissions of its caller.
+type request struct {
+	url.Values
+	http       *http.Request
+	readValues bool
+}
+
+var (
+	errForbidden = errors.New("not allowed")
+	errNotFound  = errors.New("not found")
+)
+
+func (d *dashboard) authorize(r *http.Request, p Permission) error {
+	if d.cfg.Authorize == nil {
+		return fmt.Errorf("%w: this dashboard is read-only; the host enables values and actions with ui.Config.Authorize", errForbidden)
+	}
+	if err := d.cfg.Authorize(r, p); err != nil {
+		return fmt.Errorf("%w: %v", errForbidden, err)
+	}
+	return nil
+}
+
+func (d *dashboard) serveView(w http.ResponseWriter, r *http.Request, name string) {
+	read, ok := views[name]
+	if !ok {
+		writeError(w, fmt.Errorf("view %s: %w", display.Quote(name), errNotFound))
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
+	defer cancel()
+	if _, err := d.node.Status(ctx); err != nil {
+		writeError(w, fmt.Errorf("node %s: %w", d.node.Name(), err))
+		return
+	}
+	select {
+	case <-d.recorder.use():
+	case <-ctx.Done():
+	}
+	result, err := read(d, ctx, request{r.URL.Query(), r, d.authorize(r, ReadValues) == nil})
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, http.StatusOK, result)
+}
+
+func writeJSON(w http.ResponseWriter, status int, v any) {
+	body, err := json.Marshal(v)
+	if err != nil {
+		http.Error(w, "encode the response: "+display.Text(err.Error()), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, _ = w.Write(display.JSON(body)) // the client has gone
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	writeJSON(w, httpStatus(err), map[string]string{"error": err.Error()})
+}
+
+func httpStatus(err error) int {
+	is := func(targets ...error) bool {
+		for _, target := range targets {
+			if errors.Is(err, target) {
+				return true
+			}
+		}
+		return false
+	}
+	switch {
+	case is(errForbidden):
+		return http.StatusForbidden
+	case is(errNotFound, kv.ErrNotFound, session.ErrNotFound, workqueue.ErrNotFound, workqueue.ErrNoQueue, saga.ErrNotFound):
+		return http.StatusNotFound
+	case is(consensus.ErrInvalid):
+		return http.StatusBadRequest
+	case is(consensus.ErrNoQuorum, consensus.ErrUnknown, consensus.ErrStale, consensus.ErrClosed, context.DeadlineExceeded):
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusConflict // the cluster refused
+}

@@ -1,0 +1,56 @@
+// Buttons that change the cluster, with their confirmation dialog and the message afterwards.
+import {post} from './api.js';
+import {h, patch} from './dom.js';
+import {state} from './state.js';
+
+const dialog = document.getElementById('dialog'), toast = document.getElementById('toast');
+let hideToast;
+
+function say(text, tone) {
+  patch(toast, h('p', {class: tone}, text));
+  clearTimeout(hideToast);
+  hideToast = setTimeout(() => patch(toast), tone === 'bad' ? 15_000 : 5000);
+}
+
+async function perform(name, args, then) {
+  say('Working…');
+  try {
+    say((await post(name, args)).message, 'good');
+    then?.();
+  } catch (err) {
+    say(err.status ? err.message : 'The server did not answer. The action may still have taken effect.', 'bad');
+  }
+  state.refresh();
+}
+
+function confirm(label, name, args, {title, text, danger, reason, type, then}) {
+  const submit = e => {
+    e.preventDefault();
+    const form = e.target.elements;
+    if (type && form.typed.value.trim() !== type.trim()) {
+      form.typed.setCustomValidity('This is not the name.');
+      form.typed.reportValidity();
+      return;
+    }
+    dialog.close();
+    perform(name, reason ? {...args, reason: form.reason.value} : args, then);
+  };
+  patch(dialog); // forget what was typed the last time
+  patch(dialog, h('form', {onsubmit: submit},
+    h('h2', {id: 'dialog-title'}, title), h('p', text),
+    reason && h('label', 'Reason (optional)', h('input', {name: 'reason', maxlength: 80, autocomplete: 'off'})),
+    type && h('label', 'Type the name to confirm', h('input', {name: 'typed', autocomplete: 'off', oninput: e => e.target.setCustomValidity('')})),
+    h('div.tools',
+      h('button', {type: 'button', onclick: () => dialog.close()}, 'Back'),
+      h('button', {type: 'submit', class: danger ? 'solid danger' : 'solid'}, label))));
+  dialog.showModal();
+}
+
+// action returns a button, or nothing if the user may not operate. With a title in the options it
+// asks first; "reason" adds a field for one, and "type" is a name that the user must type.
+export function action(label, name, args, options = {}) {
+  return state.status.operate && h('button', {
+    key: name, type: 'button', 'data-action': name, class: options.danger && 'danger', disabled: !state.status.quorum,
+    onclick: () => options.title ? confirm(label, name, args, options) : perform(name, args, options.then),
+  }, label);
+}

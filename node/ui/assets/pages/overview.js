@@ -1,0 +1,109 @@
+import {action} from '../actions.js';
+import {get} from '../api.js';
+import {chart} from '../charts.js';
+import {h} from '../dom.js';
+import {age, bytes, compact, count, plural, seconds} from '../format.js';
+import {href, hrefWith, state} from '../state.js';
+import {topology} from '../topology.js';
+import {actionColumn, badge, card, meter, mono, muted, nodeChip, recordedSince, stats, table} from '../widgets.js';
+import {eventList} from './events.js';
+
+const LISTED_NODES = 25;
+
+// nodesOf joins gossip and Raft. A voter that gossip has forgotten still counts toward the quorum.
+function nodesOf({raft, members}) {
+  const voters = raft.voters ?? [], standbys = raft.standbys ?? [];
+  const byName = new Map([...voters, ...standbys].map(name => [name, {name, state: 'unknown'}]));
+  for (const m of members.rows ?? []) byName.set(m.name, m);
+  const role = name => name === raft.leader ? 'leader' : voters.includes(name) ? 'voter' : standbys.includes(name) ? 'standby' : 'client';
+  return [...byName.values()].map(n => ({...n, role: role(n.name)})).sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
+}
+
+function figures(data, nodes) {
+  const {raft} = data, alive = nodes.filter(n => n.state === 'alive'), failed = nodes.filter(n => n.state === 'failed').length;
+  const voters = raft.voters?.length ?? 0, living = alive.filter(n => raft.voters?.includes(n.name)).length;
+  return stats([
+    ['Raft leader', raft.leader || 'none', `term ${raft.term}`, !raft.leader && 'bad'],
+    ['Voters alive', `${living} of ${voters}`, voters ? `a quorum is ${Math.floor(voters / 2) + 1}` : 'not bootstrapped', !state.status.quorum ? 'bad' : living < voters && 'warn'],
+    ['Nodes alive', count(alive.length), failed ? `${count(failed)} failed` : plural(raft.standbys?.length ?? 0, 'standby'), failed > 0 && 'warn'],
+    ['Locks in use', h('a', {href: href('locks')}, count(data.locks)), plural(data.sessions, 'session')],
+    ['Durable queues', h('a', {href: href('queues')}, count(data.queues)), `cluster version ${raft.cluster_version || 'unknown'}`],
+  ]);
+}
+
+function charts(points) {
+  const one = (name, color) => [{of: p => p[name], color}];
+  const latency = (name, color) => [{label: 'p99', of: p => p[name]?.p99, color}, {label: 'p50', of: p => p[name]?.p50, color: 'gray'}];
+  const here = state.status.node, idle = {format: seconds, none: `none on ${here}`};
+  return {
+    cluster: [
+      chart('Raft commits', points, one('commits', 'c0'), {unit: '/s', none: `no data on ${here}`}),
+      chart('Tasks finished', points, one('tasks', 'c1'), {unit: '/s'}),
+      chart('Tasks ready', points, one('ready', 'c2')),
+      chart('Locks in use', points, one('locks', 'c3')),
+    ],
+    local: [
+      chart('Calls', points, one('calls', 'c0'), {unit: '/s'}),
+      chart('Call latency', points, latency('call', 'c3'), idle),
+      chart('Lock wait', points, latency('wait', 'c2'), idle),
+      chart('Task run time', points, latency('run', 'c1'), idle),
+    ],
+  };
+}
+
+function nodeActions(n) {
+  const args = {node: n.name};
+  if (n.role === 'client') return null;
+  if (n.state !== 'alive') {
+    return action('Remove', 'raft.remove', args, {danger: true, title: `Remove ${n.name} from Raft?`, text: 'A standby takes its vote, if there is one. If the node comes back, it joins as a new member.'});
+  }
+  if (n.role === 'standby') return action('Promote', 'raft.promote', args, {title: `Promote ${n.name} to voter?`, text: 'If the cluster has all its voters, one of them becomes a standby.'});
+  return [
+    n.role === 'voter' && action('Make leader', 'raft.transfer', args, {title: `Make ${n.name} the Raft leader?`, text: 'Calls pause briefly during the transfer.'}),
+    action('Demote', 'raft.demote', args, {title: `Demote ${n.name} to standby?`, text: 'A standby takes its vote.'}),
+  ];
+}
+
+function nodeTable(nodes, {raft, members}, all) {
+  const tones = {alive: 'good', failed: 'bad', unknown: 'bad'}, usual = n => Number(n.role === 'client' && n.state === 'alive');
+  const listed = all || nodes.length <= LISTED_NODES ? nodes : nodes.toSorted((a, b) => usual(a) - usual(b)).slice(0, LISTED_NODES);
+  const some = field => nodes.some(n => n[field]);
+  return card('Nodes', {tools: listed.length < nodes.length && h('a', {href: hrefWith({all: 1})}, `Show all ${count(members.total)}`)}, table(listed, [
+    ['Node', n => nodeChip(n.name)],
+    ['Role', n => badge(n.role, n.role === 'leader' && 'accent')],
+    ['State', n => [badge(n.state, tones[n.state]), n.since && muted(` for ${age(n.since)}`)]],
+    ['Address', n => mono(n.addr)],
+    some('zone') && ['Zone', n => n.zone],
+    some('labels') && ['Labels', n => Object.entries(n.labels ?? {}).map(([k, v]) => badge(`${k}=${v}`))],
+    ['Build level', n => raft.build_levels?.[n.name] ?? muted('–'), 'num'],
+    raft.lag && ['Lag', n => raft.lag[n.name] ?? muted('–'), 'num'],
+    actionColumn(nodeActions),
+  ], {key: n => n.name}));
+}
+
+function limits(all) {
+  const fullest = (all ?? []).filter(l => l.hard && l.max > 0).sort((a, b) => b.used / b.max - a.used / a.max).slice(0, 5);
+  const amount = (l, n) => l.name.endsWith('bytes') ? bytes(n) : compact(n);
+  return card('Limits', {note: 'The fullest of those at which calls fail'}, table(fullest, [
+    ['Limit', l => mono(l.name)],
+    ['Usage', l => meter(l.used, l.max, l.name)],
+    ['Used', l => [amount(l, l.used), muted(` of ${amount(l, l.max)}`)], 'num'],
+  ], {none: 'Not known.'}));
+}
+
+export default {
+  title: 'Overview',
+  icon: 'nodes',
+  load: () => get('overview'),
+  view(data, params) {
+    const nodes = nodesOf(data), {cluster, local} = charts(data.points);
+    return [
+      figures(data, nodes),
+      h('div.split', card('Topology', {note: `As ${state.status.node} sees it`, kind: 'picture'}, topology(nodes)),
+        card('Cluster', {note: `Charts ${recordedSince()}`, kind: 'fill'}, h('div.charts.two', cluster))),
+      card(`Calls on ${state.status.node}`, {}, h('div.charts', local)),
+      nodeTable(nodes, data, params.all),
+      h('div.split', card('Recent events', {tools: h('a', {href: href('events')}, 'All events')}, eventList(data.events)), limits(data.limits)),
+    ];
+  },
+};

@@ -1,0 +1,50 @@
+import {action} from '../actions.js';
+import {get} from '../api.js';
+import {sparkline} from '../charts.js';
+import {h} from '../dom.js';
+import {compact, count, nanos, plural} from '../format.js';
+import {href, state} from '../state.js';
+import {actionColumn, badge, card, mono, muted, number, pager, search, table, when} from '../widgets.js';
+
+export const pauseOrResume = q => q.paused ? action('Resume', 'queue.resume', {name: q.name}) : action('Pause', 'queue.pause', {name: q.name});
+
+export const scheduleTable = (schedules, withQueue) => table(schedules, [
+  ['Name', s => h('span.name', s.name)],
+  withQueue && ['Queue', s => h('a', {href: href('queue', {name: s.queue})}, s.queue)],
+  ['Schedule', s => mono(s.schedule)],
+  ['Last tick', s => when(s.last)],
+  actionColumn(s => action('Remove', 'schedule.remove', {name: s.queue, id: s.name},
+    {danger: true, title: `Remove schedule ${s.name}?`, text: 'It creates no more tasks until a node registers it again.'})),
+], {key: s => `${s.queue}\n${s.name}`, none: 'No schedules.'});
+
+const trend = (q, line, text) => h('div.inline.trend', sparkline(q.points, line), h('span', text));
+
+function queueTable(rows, durable, none) {
+  const rate = q => q.points?.at(-1)?.succeeded;
+  return table(rows, [
+    ['Queue', q => [h('a.name', {href: href('queue', {name: q.name, kind: !durable && 'volatile'})}, q.name), ' ', q.paused && badge('paused', 'warn')]],
+    ['Ready', q => trend(q, {of: p => p.ready, color: 'c2'}, number(q.ready))],
+    ['Succeeded', q => trend(q, {of: p => p.succeeded, color: 'c1'}, rate(q) == null ? muted('–') : [compact(rate(q)), muted('/s')])],
+    ['Running', q => number(q.running), 'num'],
+    ['Later', q => h('span', {title: `${count(q.scheduled)} scheduled, ${count(q.retry)} to retry, ${count(q.waiting)} waiting for others`}, number(q.scheduled + q.retry + q.waiting)), 'num'],
+    ['Dead', q => q.dead && durable ? h('a.badge.bad', {href: href('queue', {name: q.name, state: 'dead'})}, count(q.dead)) : number(q.dead), 'num'],
+    ['Oldest ready', q => q.oldest_ns ? nanos(q.oldest_ns) : muted('–'), 'num'],
+    durable && actionColumn(pauseOrResume),
+  ], {key: q => q.name, none});
+}
+
+export default {
+  title: 'Queues',
+  icon: 'layers',
+  load: ({prefix, after}) => get('queues', {prefix, after}),
+  view(data, {prefix}) {
+    const unlisted = (data.rows ?? []).reduce((sum, q) => sum + q.schedules, 0) - (data.schedules?.length ?? 0);
+    return [
+      card('Durable queues', {note: `${count(data.total)} in the cluster, by name`, tools: search('prefix', 'Name begins with')},
+        queueTable(data.rows, true, prefix ? 'No name begins with that.' : 'No durable queues.'), pager(data.next)),
+      data.volatile && card('Volatile queues', {note: `Tasks that were submitted on ${state.status.node}`}, queueTable(data.volatile, false)),
+      (data.schedules || unlisted > 0) && card('Schedules', {note: unlisted > 0 && `The queues' own pages have ${plural(unlisted, 'more schedule')}.`},
+        data.schedules && scheduleTable(data.schedules, true)),
+    ];
+  },
+};

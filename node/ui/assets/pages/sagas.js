@@ -1,0 +1,40 @@
+import {get} from '../api.js';
+import {h} from '../dom.js';
+import {clip, count} from '../format.js';
+import {href} from '../state.js';
+import {actionColumn, badge, card, muted, number, pager, table, tabs, when} from '../widgets.js';
+import {runActions, statusBadge, steps} from './run.js';
+
+function sagaTable({rows, next}, selected, from) {
+  return card('Sagas', {}, table(rows, [
+    ['Saga', s => h('a.name', {href: href('sagas', {name: s.name, from}), 'aria-current': s.name === selected && 'true'}, s.name)],
+    ['Active runs', s => number(s.active), 'num'],
+    ['Stuck', s => s.stuck ? h('a.badge.bad', {href: href('sagas', {name: s.name, status: 'stuck', from})}, count(s.stuck), s.more_stuck && '+') : number(0), 'num'],
+    ['Workers', s => s.workers || !s.active ? number(s.workers) : badge('none', 'warn'), 'num'],
+  ], {key: s => s.name, none: 'No saga has runs.'}),
+  (from || next) && h('nav.pager', {'aria-label': 'Pages of sagas'},
+    from && h('a.button', {href: href('sagas')}, 'First sagas'), next && h('a.button', {href: href('sagas', {from: next})}, 'Next sagas')));
+}
+
+const runTable = (name, runs) => card(`Runs of ${name}`, {note: 'By ID'},
+  tabs('status', [['', 'Unfinished'], ['stuck', 'Stuck']]),
+  table(runs.rows, [
+    ['Run', r => h('a.name', {href: href('run', {name, id: r.id})}, r.id)],
+    ['Status', statusBadge],
+    ['Steps', steps],
+    ['Updated', r => when(r.updated)],
+    ['Error', r => muted(clip(r.error, 90)), 'wide'],
+    actionColumn(runActions),
+  ], {key: r => r.id, none: 'No such runs.'}),
+  pager(runs.next));
+
+export default {
+  title: 'Sagas',
+  icon: 'steps',
+  async load({name, from, status, after}) {
+    const sagas = await get('sagas', {after: from});
+    name ??= sagas.rows?.[0]?.name;
+    return {sagas, name, runs: name && await get('runs', {name, status, after})};
+  },
+  view: ({sagas, name, runs}, {from}) => [sagaTable(sagas, name, from), runs && runTable(name, runs)],
+};

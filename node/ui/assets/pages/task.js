@@ -1,0 +1,47 @@
+import {action} from '../actions.js';
+import {get} from '../api.js';
+import {h} from '../dom.js';
+import {count, nanos} from '../format.js';
+import {href} from '../state.js';
+import {badge, card, facts, meter, mono, muted, nodeChip, notice, stored, table, when} from '../widgets.js';
+
+const tones = {running: 'accent', done: 'good', dead: 'bad', retry: 'warn'};
+export const stateBadge = state => badge(state, tones[state]);
+
+export function taskActions(t) {
+  const args = {name: t.queue, id: t.id};
+  return [
+    ['scheduled', 'retry'].includes(t.state) && action('Run now', 'task.run', args),
+    t.state === 'dead' && action('Redrive', 'task.redrive', args),
+    ['ready', 'scheduled', 'retry', 'waiting', 'running'].includes(t.state) && action('Cancel', 'task.cancel', args,
+      {danger: true, reason: true, title: `Cancel task ${t.id}?`, text: 'It does not start again. If it is running, the context of its handler ends.'}),
+  ];
+}
+
+export default {
+  title: params => `Task ${params.id ?? ''}`,
+  parent: 'queues',
+  load: ({queue, id}) => get('task', {queue, id}),
+  tools: taskActions,
+  view: t => [
+    t.why && notice('accent', 'Why it waits:', t.why),
+    card('Details', {}, facts([
+      ['Queue', h('a', {href: href('queue', {name: t.queue})}, t.queue)],
+      ['State', stateBadge(t.state)],
+      ['Attempts', [count(t.attempts), t.max_attempts && ` of ${count(t.max_attempts)}`, t.lost > 0 && muted(` (${count(t.lost)} lost)`)]],
+      ['Node', t.node && nodeChip(t.node)],
+      ['Priority', t.priority],
+      ['Submitted', when(t.submitted)], ['Started', t.started && when(t.started)], ['Finished', t.finished && when(t.finished)],
+      ['Next attempt', t.next_attempt && when(t.next_attempt)],
+      ['Timeout', t.timeout_ns && nanos(t.timeout_ns)],
+      ['Order key', t.order_key], ['Unique key', t.unique_key], ['Fair key', t.fair_key],
+      ['Waits for', t.waits_for && mono(t.waits_for.join(', '))],
+      ['Progress', t.progress && h('div.inline', meter(t.progress.done, t.progress.total, 'Progress'), `${count(t.progress.done)} of ${count(t.progress.total)}`, muted(t.progress.note))],
+      ['Last error', t.err],
+    ])),
+    h('div.split.top', card('Payload', {}, stored(t.payload, 'None. A payload is kept while the task is unfinished or dead.')), card('Result', {}, stored(t.result, 'None.'))),
+    t.failures && card('Failed attempts', {note: 'The last five'}, table(t.failures, [
+      ['Attempt', f => f.attempt], ['When', f => when(f.at)], ['Node', f => nodeChip(f.node)], ['Error', f => f.err ?? muted('hidden'), 'wide'],
+    ])),
+  ],
+};

@@ -1,0 +1,23 @@
+// What the shell and the pages share: the route, which is the URL's fragment, and the node's status.
+import {queryString} from './api.js';
+
+export const state = {
+  status: null, // the last answer of the "status" view
+  now: Date.now(), // the server's clock at that answer
+  // These are set by app.js.
+  refresh() {}, // loads the page again
+  render() {}, // draws it with the data that it has
+};
+
+export function route() {
+  const [, name, query] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/s);
+  return {name: name || 'overview', params: Object.fromEntries(new URLSearchParams(query))};
+}
+
+export const href = (page, params) => '#/' + page + queryString(params);
+
+// hrefWith links to the current page with some parameters changed.
+export function hrefWith(changes) {
+  const {name, params} = route();
+  return href(name, {...params, ...changes});
+}

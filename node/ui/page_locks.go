@@ -1,0 +1,105 @@
+package ui
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+const (
+	listedOwners = 8   // holders and waiters in a row of the list
+	detailOwners = 200 // on the page of one lock
+	graphLocks   = 8   // locks in the wait graph
+	revokeGrace  = time.Second
+)
+
+type locksView struct {
+	list[lock.Info]
+	Contended []lock.Info `json:"contended"` // for the wait graph: the longest queues first
+}
+
+func (r request) space() machine.Space {
+	if r.Get("kind") == "semaphore" {
+		return machine.SpaceSemaphore
+	}
+	return machine.SpaceLock
+}
+
+// names reads one page of locks, semaphores or elections.
+func (d *dashboard) names(ctx context.Context, space machine.Space, prefix, after string) (page machine.LockList, stale bool, err error) {
+	if prefix != "" {
+		if err := session.CheckName("names that begin with", prefix); err != nil {
+			return page, false, err
+		}
+	}
+	stale, err = d.query(ctx, &machine.Query{Kind: machine.QueryLocks, Space: space, Name: prefix, After: after, Limit: pageSize}, &page)
+	return page, stale, err
+}
+
+func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
+	prefix := r.Get("prefix")
+	if err := r.checkVisible(prefix); err != nil {
+		return nil, err
+	}
+	page, stale, err := d.names(ctx, r.space(), prefix, r.skipHidden(r.Get("after")))
+	if err != nil {
+		return nil, fmt.Errorf("list locks: %w", err)
+	}
+	// The recorder's report can be two seconds old, and the graph would contradict the list.
+	var summary machine.Summary
+	if _, err := d.query(ctx, &machine.Query{Kind: machine.QuerySummary, Limit: graphLocks}, &summary); err != nil {
+		return nil, fmt.Errorf("wait graph: %w", err)
+	}
+	v := locksView{list: list[lock.Info]{Stale: stale}}
+	if i := int(r.space()) - 1; i < len(summary.Names) {
+		v.Total, v.Contended = int(summary.Names[i].Used), r.contended(summary.Names[i].First)
+	}
+	for i := range page.Locks {
+		l := r.shortened(lock.InfoOf(&page.Locks[i]), listedOwners)
+		v.Rows = append(v.Rows, l)
+		if page.More {
+			v.Next = l.Name
+		}
+	}
+	return v, nil
+}
+
+func (r request) contended(notable []machine.LockInfo) (locks []lock.Info) {
+	for i := range notable {
+		if l := lock.InfoOf(&notable[i]); l.Waiting > 0 {
+			locks = append(locks, r.shortened(l, listedOwners))
+		}
+	}
+	return locks
+}
+
+func (r request) shortened(l lock.Info, owners int) lock.Info {
+	l.Name, l.Holders, l.Waiters = r.shown(l.Name), first(l.Holders, owners), first(l.Waiters, owners)
+	return l
+}
+
+func first[T any](s []T, n int) []T { return slices.Clip(s[:min(len(s), n)]) }
+
+func (d *dashboard) lock(ctx context.Context, r request) (any, error) {
+	name := r.Get("name")
+	if err := errors.Join(r.checkVisible(name), session.CheckName("lock", name)); err != nil {
+		return nil, err
+	}
+	var info machine.LockInfo
+	if _, err := d.query(ctx, &machine.Query{Kind: machine.QueryLock, Space: r.space(), Name: name, Limit: detailOwners}, &info); err != nil && !errors.Is(err, errNotFound) {
+		return nil, fmt.Errorf("lock %s: %w", display.Quote(name), err)
+	}
+	info.Name = name // a name that the cluster does not know is a free lock
+	return r.shortened(lock.InfoOf(&info), detailOwners), nil
+}
+
+func (d *dashboard) revokeLock(ctx context.Context, a arguments) (string, error) {
+	return "Revoked lock " + request{}.shown(a.Name), d.node.Mutex(a.Name).Revoke(ctx, revokeGrace, a.reason())
+}

@@ -1,0 +1,85 @@
+package ui
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node"
+)
+
+const maxMembers = 1000
+
+// statusView is what every page shows in its header.
+type statusView struct {
+	Time       time.Time `json:"time"`
+	Cluster    string    `json:"cluster"`
+	Node       string    `json:"node"`
+	Leader     string    `json:"leader"`
+	Tolerates  int       `json:"tolerates"`
+	Quorum     bool      `json:"quorum"`
+	LastQuorum time.Time `json:"last_quorum,omitzero"`
+	DiskFull   bool      `json:"disk_full"`
+	Err        string    `json:"err,omitempty"`
+	Since      time.Time `json:"since"` // when the recording began
+	ReadValues bool      `json:"read_values"`
+	Operate    bool      `json:"operate"`
+}
+
+func (d *dashboard) status(ctx context.Context, r request) (any, error) {
+	s, err := d.node.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	last := d.recorder.latest()
+	v := statusView{
+		Time: time.Now(), Cluster: last.cluster, Node: d.node.Name(), Leader: s.Leader, Tolerates: s.Tolerates,
+		Quorum: s.Leader != "" && last.quorum, LastQuorum: last.lastQuorum, DiskFull: s.DiskFull, Since: last.since,
+		ReadValues: r.readValues, Operate: d.authorize(r.http, Operate) == nil,
+	}
+	if s.Err != nil {
+		v.Err = r.redactQuoted(s.Err.Error())
+	}
+	return v, nil
+}
+
+type overviewView struct {
+	Raft     node.Status             `json:"raft"`
+	Members  list[membership.Member] `json:"members"`
+	Locks    int                     `json:"locks"`
+	Sessions int                     `json:"sessions"`
+	Queues   int                     `json:"queues"`
+	Limits   []node.LimitUsage       `json:"limits"`
+	Points   []clusterPoint          `json:"points"`
+	Events   []event                 `json:"events"`
+}
+
+func (d *dashboard) overview(ctx context.Context, _ request) (any, error) {
+	s, err := d.node.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	members, state := slices.Collect(d.node.Members()), d.recorder.latest().state
+	return overviewView{
+		Raft: s, Members: list[membership.Member]{Rows: members[:min(len(members), maxMembers)], Total: len(members)},
+		Locks: state.Locks.Used, Sessions: state.Sessions.Total, Queues: state.Queues.Total, Limits: state.Limits,
+		Points: d.recorder.charts.clusterPoints(), Events: d.recorder.events.find("", "", 6),
+	}, nil
+}
+
+func (d *dashboard) transferRaft(ctx context.Context, a arguments) (string, error) {
+	return "Transferred the Raft leadership to " + a.Node, d.node.Admin().Transfer(ctx, a.Node)
+}
+
+func (d *dashboard) promote(ctx context.Context, a arguments) (string, error) {
+	return "Promoted " + a.Node + " to voter", d.node.Admin().Promote(ctx, a.Node)
+}
+
+func (d *dashboard) demote(ctx context.Context, a arguments) (string, error) {
+	return "Demoted " + a.Node + " to standby", d.node.Admin().Demote(ctx, a.Node)
+}
+
+func (d *dashboard) remove(ctx context.Context, a arguments) (string, error) {
+	return "Removed " + a.Node + " from Raft", d.node.Admin().Remove(ctx, a.Node)
+}

@@ -1,0 +1,222 @@
+package ui
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+const (
+	sparklinePoints = 60
+	scheduledQueues = 10 // queues whose schedules the list shows
+	matrixNodes     = 16
+)
+
+type queueRow struct {
+	inspect.Queue
+	Volatile bool         `json:"volatile,omitempty"`
+	Points   []queuePoint `json:"points"`
+}
+
+type queuesView struct {
+	list[queueRow]
+	Volatile  []queueRow         `json:"volatile"`
+	Schedules []inspect.Schedule `json:"schedules"`
+}
+
+func sampleOf(q *inspect.Queue) queueSample {
+	return queueSample{time.Now(), q.Ready, q.Running, q.Succeeded, q.Failed}
+}
+
+// charted adds a queue's points. The recorder samples only the 100 deepest queues, so current counts
+// become a sample too.
+func (d *dashboard) charted(q inspect.Queue, volatile, current bool, points int) queueRow {
+	key := queueKey(q.Name, volatile)
+	if current {
+		d.recorder.charts.addQueue(key, sampleOf(&q))
+	}
+	return queueRow{q, volatile, d.recorder.charts.queuePoints(key, points)}
+}
+
+func (d *dashboard) queueList(ctx context.Context, r request) (any, error) {
+	prefix := r.Get("prefix")
+	page := d.durableQueues(ctx, prefix, r.Get("after"))
+	v := queuesView{list: list[queueRow]{Next: page.Next, Stale: page.Stale, Total: d.recorder.latest().state.Queues.Total}}
+	asked := 0
+	for _, q := range page.Rows {
+		v.Rows = append(v.Rows, d.charted(q, false, !page.Stale, sparklinePoints))
+		if q.Schedules > 0 && !page.Stale && asked < scheduledQueues {
+			asked++
+			// After an error, such as a queue that was just deleted, the row still has the number.
+			schedules, _ := d.queues.Schedules(ctx, q.Name)
+			v.Schedules = append(v.Schedules, first(schedules, pageSize-len(v.Schedules))...)
+		}
+	}
+	for _, q := range d.queues.Volatile(ctx) {
+		if strings.HasPrefix(q.Name, prefix) && len(v.Volatile) < pageSize {
+			v.Volatile = append(v.Volatile, d.charted(q, true, true, sparklinePoints))
+		}
+	}
+	return v, nil
+}
+
+// durableQueues reads one page of queues. If no replica answers, or only one that cannot list
+// queues, the page is made from the last report.
+func (d *dashboard) durableQueues(ctx context.Context, prefix, after string) (page list[inspect.Queue]) {
+	var answer machine.QueueList
+	stale, err := d.query(ctx, &machine.Query{Kind: machine.QueryQueues, Name: prefix, After: after, Limit: pageSize}, &answer)
+	if err == nil {
+		for _, e := range answer.Queues {
+			page.Rows = append(page.Rows, inspect.Queue{
+				Name: e.Name, Ready: int(e.Ready), Scheduled: int(e.Scheduled), Waiting: int(e.Waiting), Running: int(e.Running),
+				Retry: int(e.Retry), Dead: int(e.Dead), Done: int(e.Done), Succeeded: int(e.Succeeded), Failed: int(e.Failed),
+				Paused: e.Paused, Oldest: time.Duration(e.Oldest), Schedules: int(e.CronCount),
+			})
+		}
+	} else {
+		for _, q := range d.recorder.latest().state.Queues.First {
+			if strings.HasPrefix(q.Name, prefix) && q.Name > after {
+				page.Rows = append(page.Rows, reportedQueue(q))
+			}
+		}
+		slices.SortFunc(page.Rows, func(a, b inspect.Queue) int { return strings.Compare(a.Name, b.Name) })
+		answer.More, page.Rows = len(page.Rows) > pageSize, first(page.Rows, pageSize)
+	}
+	if page.Stale = stale; answer.More && len(page.Rows) > 0 {
+		page.Next = page.Rows[len(page.Rows)-1].Name
+	}
+	return page
+}
+
+func reportedQueue(q node.QueueReport) inspect.Queue {
+	return inspect.Queue{
+		Name: q.Name, Ready: q.Ready, Scheduled: q.Scheduled, Waiting: q.Waiting, Running: q.Running, Retry: q.Retry,
+		Dead: q.Dead, Done: q.Done, Succeeded: q.Succeeded, Failed: q.Failed, Paused: q.Paused, Oldest: q.Oldest,
+	}
+}
+
+type queueView struct {
+	queueRow
+	Stale    bool               `json:"stale,omitempty"`
+	Settings *inspect.Settings  `json:"settings,omitempty"`
+	Nodes    []inspect.Worker   `json:"nodes"`
+	Crons    []inspect.Schedule `json:"crons"`
+}
+
+func (d *dashboard) queue(ctx context.Context, r request) (any, error) {
+	name := r.Get("name")
+	named := func(q inspect.Queue) bool { return q.Name == name }
+	if r.Get("kind") == "volatile" {
+		all := d.queues.Volatile(ctx)
+		if i := slices.IndexFunc(all, named); i >= 0 {
+			return queueView{queueRow: d.charted(all[i], true, true, maxPoints)}, nil
+		}
+		return nil, fmt.Errorf("volatile queue %s on %s: %w", display.Quote(name), d.node.Name(), workqueue.ErrNoQueue)
+	}
+	if err := d.needLeader(ctx, "queue "+display.Quote(name)); err != nil {
+		if known := d.durableQueues(ctx, name, "").Rows; len(known) > 0 && named(known[0]) {
+			return queueView{queueRow: d.charted(known[0], false, false, maxPoints), Stale: true}, nil
+		}
+		return nil, err
+	}
+	q, err := d.queues.Queue(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return queueView{
+		queueRow: d.charted(q.Queue, false, true, maxPoints),
+		Settings: &q.Settings, Nodes: first(q.Nodes, pageSize), Crons: first(q.Crons, 4*pageSize),
+	}, nil
+}
+
+// matrix says how many tasks each node has taken from each other.
+type matrix struct {
+	Nodes   []string `json:"nodes"`
+	Taken   [][]int  `json:"taken"`   // by victim, then by thief; null for a victim that did not answer
+	Omitted int      `json:"omitted"` // nodes that were left out, the least active ones
+}
+
+func (d *dashboard) steals(ctx context.Context, r request) (any, error) {
+	rows, err := d.queues.Steals(ctx, r.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	return matrixOf(rows), nil
+}
+
+func matrixOf(rows []workqueue.Steals) matrix {
+	activity := map[string]int{}
+	for _, row := range rows {
+		activity[row.From] += 0
+		for _, by := range row.By {
+			activity[row.From] += by.Taken
+			activity[by.Node] += by.Taken
+		}
+	}
+	names := slices.Sorted(maps.Keys(activity))
+	slices.SortStableFunc(names, func(a, b string) int { return activity[b] - activity[a] })
+	m := matrix{Nodes: first(names, matrixNodes), Omitted: max(0, len(names)-matrixNodes)}
+	slices.Sort(m.Nodes)
+	m.Taken = make([][]int, len(m.Nodes))
+	for _, row := range rows {
+		from := slices.Index(m.Nodes, row.From)
+		if from < 0 || row.Err != nil {
+			continue
+		}
+		m.Taken[from] = make([]int, len(m.Nodes))
+		for _, by := range row.By {
+			if to := slices.Index(m.Nodes, by.Node); to >= 0 {
+				m.Taken[from][to] = by.Taken
+			}
+		}
+	}
+	return m
+}
+
+func (d *dashboard) pauseQueue(ctx context.Context, a arguments) (string, error) {
+	return "Paused queue " + a.Name, d.queues.Pause(ctx, a.Name)
+}
+
+func (d *dashboard) resumeQueue(ctx context.Context, a arguments) (string, error) {
+	return "Resumed queue " + a.Name, d.queues.Resume(ctx, a.Name)
+}
+
+func (d *dashboard) deleteQueue(ctx context.Context, a arguments) (string, error) {
+	return "Deleted queue " + a.Name, d.queues.Delete(ctx, a.Name, false)
+}
+
+func (d *dashboard) redriveQueue(ctx context.Context, a arguments) (string, error) {
+	n, err := d.queues.Redrive(ctx, a.Name, workqueue.Filter{})
+	return deadLetterResult("Redrove", n, a.Name, err)
+}
+
+func (d *dashboard) purgeQueue(ctx context.Context, a arguments) (string, error) {
+	n, err := d.queues.Purge(ctx, a.Name, workqueue.Filter{})
+	return deadLetterResult("Purged", n, a.Name, err)
+}
+
+// deadLetterResult describes a change of many tasks, which can fail half way.
+func deadLetterResult(verb string, n int, queue string, err error) (string, error) {
+	letters := "dead letters"
+	if n == 1 {
+		letters = "dead letter"
+	}
+	message := fmt.Sprintf("%s %d %s of queue %s", verb, n, letters, queue)
+	if err != nil && n > 0 {
+		err = fmt.Errorf("%s, and then: %w", message, err)
+	}
+	return message, err
+}
+
+func (d *dashboard) removeSchedule(ctx context.Context, a arguments) (string, error) {
+	return fmt.Sprintf("Removed schedule %s of queue %s", a.ID, a.Name), d.queues.RemoveSchedule(ctx, a.Name, a.ID)
+}

@@ -1,0 +1,71 @@
+package ui
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// queryTimeout is how long a page waits for a current answer before it takes an old one.
+const queryTimeout = 2 * time.Second
+
+// ask makes a linearizable read. Without a quorum it reads whatever replica is in reach, and
+// reports that the result is stale.
+func (d *dashboard) ask(ctx context.Context, q *machine.Query) (res machine.Result, stale bool, err error) {
+	try := func(s consensus.Staleness) (machine.Result, error) {
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		defer cancel()
+		return d.node.Consensus().QueryStale(ctx, q, s)
+	}
+	if d.hasLeader(ctx) {
+		if res, err = try(consensus.Staleness{}); err == nil {
+			return res, false, nil
+		}
+	}
+	res, err = try(consensus.Staleness{MaxAge: consensus.AnyAge})
+	return res, true, err
+}
+
+// query is ask for a read whose answer is decoded into a message.
+func (d *dashboard) query(ctx context.Context, q *machine.Query, answer machine.Message) (stale bool, err error) {
+	res, stale, err := d.ask(ctx, q)
+	if err != nil {
+		return stale, err
+	}
+	return stale, decode(res, answer)
+}
+
+func decode(res machine.Result, answer machine.Message) error {
+	if res.Code == machine.NotFound {
+		return errNotFound
+	}
+	if err := session.Refused("read", res); err != nil {
+		return err
+	}
+	return machine.Decode(res.Body, answer)
+}
+
+func (d *dashboard) hasLeader(ctx context.Context) bool {
+	s, err := d.node.Status(ctx)
+	return err == nil && s.Leader != ""
+}
+
+// needLeader lets a read that has no stale form fail at once, and not at its deadline.
+func (d *dashboard) needLeader(ctx context.Context, what string) error {
+	if d.hasLeader(ctx) {
+		return nil
+	}
+	return fmt.Errorf("%s cannot be read: %w", what, consensus.ErrNoQuorum)
+}
+
+// list is one page of rows.
+type list[T any] struct {
+	Rows  []T    `json:"rows"`
+	Next  string `json:"next,omitempty"` // the "after" parameter of the next page
+	Total int    `json:"total,omitempty"`
+	Stale bool   `json:"stale,omitempty"`
+}
