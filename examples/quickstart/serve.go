@@ -96,7 +96,7 @@ func (c *cluster) failNowAndThen(ctx context.Context, host *node.Node) error {
 
 // victim chooses the Raft leader in every other round, and otherwise the nodes in turn.
 func (c *cluster) victim(ctx context.Context, host *node.Node, round int) int {
-	i := round % len(c.nodes)
+	i := len(c.nodes) - 1 - round/2%len(c.nodes)
 	if s, err := host.Status(ctx); err == nil && round%2 == 0 {
 		i = max(0, slices.Index(c.nodes, c.named(s.Leader)))
 	}

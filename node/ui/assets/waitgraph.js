@@ -5,13 +5,17 @@ import {clip} from './format.js';
 import {href} from './state.js';
 import {empty, nodeColor} from './widgets.js';
 
-const WIDTH = 900, ROW = 44, BOX = 32;
-const columns = {waiter: [1, 180], lock: [385, 220], holder: [719, 180]}; // x and width
+const ROW = 44, BOX = 32;
+
+// A column is [x, width, characters of its label].
+const wide = {width: 900, details: true, columns: {waiter: [1, 180, 10], lock: [385, 220, 20], holder: [719, 180, 10]}};
+const narrow = {width: 400, columns: {waiter: [1, 66, 6], lock: [177, 126, 15], holder: [333, 66, 6]}};
 
 let rows = 0; // it only grows, so that the buttons below the graph stay where they are
 
 export function waitGraph(locks, kind) {
   if (!locks.length && !rows) return empty('Nobody is waiting.');
+  const {width: total, details, columns} = matchMedia('(max-width: 50rem)').matches ? narrow : wide;
   const sessions = list => [...new Map(locks.flatMap(l => l[list] ?? []).map(o => [o.session, o])).values()]
     .sort((a, b) => a.node.localeCompare(b.node) || a.session.localeCompare(b.session));
   const waiters = sessions('waiters').slice(0, 12), holders = sessions('holders').slice(0, 12);
@@ -30,15 +34,15 @@ export function waitGraph(locks, kind) {
       place && [h('circle', {cx: lx, cy: ly, r: 8}), h('text', {x: lx, y: ly + 3.5}, place)]);
   };
   const box = (column, cy, label, detail, color) => {
-    const [x, width] = columns[column];
+    const [x, width, length] = columns[column];
     return h('g.box', {class: color ?? 'lock', transform: `translate(${x} ${cy - BOX / 2})`},
       h('title', `${label} ${detail}`), h('rect', {width, height: BOX, rx: color ? BOX / 2 : 7}),
-      h('text.name', {x: 14, y: 20.5}, clip(label, color ? 10 : 20)), h('text.detail', {x: width - 13, y: 20.5}, detail));
+      h('text.name', {x: 14, y: 20.5}, clip(label, length)), details && h('text.detail', {x: width - 13, y: 20.5}, detail));
   };
   const owners = (column, list) => list.map((o, i) => box(column, y(i, list), o.node, `session ${o.session.length > 5 ? '…' : ''}${o.session.slice(-5)}`, nodeColor(o.node)));
   const index = (list, owner) => list.findIndex(o => o.session === owner.session);
 
-  return h('div.scroll', {tabindex: 0, role: 'group', 'aria-label': 'Wait graph'}, h('svg.waitgraph', {viewBox: `0 0 ${WIDTH} ${height}`},
+  return h('svg.waitgraph', {role: 'group', 'aria-label': 'Who waits for whom', viewBox: `0 0 ${total} ${height}`},
     Object.entries({waiter: 'Waiting', lock: kind === 'semaphore' ? 'Semaphore' : 'Lock', holder: 'Held by'}).map(([column, text]) =>
       h('text.heading', {x: columns[column][0] + columns[column][1] / 2, y: 14}, text)),
     locks.map((l, i) => [
@@ -46,7 +50,7 @@ export function waitGraph(locks, kind) {
         edge('waiter', y(index(waiters, w), waiters), 'lock', y(i, locks), w, place + 1)),
       (l.holders ?? []).map(o => index(holders, o) >= 0 && edge('lock', y(i, locks), 'holder', y(index(holders, o), holders), o)),
     ]),
-    !locks.length && h('text.heading', {x: WIDTH / 2, y: height / 2 + 13}, 'Nobody is waiting.'),
+    !locks.length && h('text.heading', {x: total / 2, y: height / 2 + 13}, 'Nobody is waiting.'),
     owners('waiter', waiters), owners('holder', holders),
-    locks.map((l, i) => h('a', {key: l.name, href: href('lock', {name: l.name, kind})}, box('lock', y(i, locks), l.name, `${l.waiting} waiting`)))));
+    locks.map((l, i) => h('a', {key: l.name, href: href('lock', {name: l.name, kind})}, box('lock', y(i, locks), l.name, `${l.waiting} waiting`))));
 }

@@ -84,7 +84,7 @@ export const meter = (value, max, label) => h('progress', {value: Math.max(0, va
 
 // stored shows a value or a payload, or says that it is hidden.
 export function stored(value, none = 'Empty.') {
-  if (!state.status.read_values) return h('p.empty', icon('lock'), ' Hidden. The host shows values by granting ui.ReadValues.');
+  if (!state.status.read_values) return h('p.empty', icon('lock'), ' Hidden. You do not have permission to read values.');
   if (!value?.text) return empty(none);
   return [h('pre', {tabindex: 0}, value.text), value.truncated && h('p.note.padded', 'Only the beginning is shown.')];
 }

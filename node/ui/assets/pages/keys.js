@@ -13,8 +13,20 @@ const open = new Set(), cursors = new Map();
 
 function toggle(id) {
   if (!open.delete(id)) open.add(id);
-  if (open.size > MAX_OPEN) open.delete([...open].find(other => !id.startsWith(other)));
+  for (const other of open) {
+    if (open.size > MAX_OPEN && !id.startsWith(other)) open.delete(other);
+  }
   state.refresh();
+}
+
+let revealed;
+
+// reveal opens the directories above a key that a link has selected.
+function reveal(id) {
+  if (id === revealed) return;
+  revealed = id;
+  const parts = id?.split('%2F') ?? [];
+  for (let i = 1; i < Math.min(parts.length, MAX_OPEN); i++) open.add(parts.slice(0, i).join('%2F') + '%2F');
 }
 
 function turn(id, after) {
@@ -60,6 +72,7 @@ export default {
   title: 'Keys',
   icon: 'key',
   async load({prefix = '', id}) {
+    reveal(id);
     const [root, key] = await Promise.all([loadLevel(encodeURIComponent(prefix)), id && get('key', {id}).catch(error => ({error}))]);
     return {root, key, stale: root.stale};
   },

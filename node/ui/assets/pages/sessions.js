@@ -4,7 +4,7 @@ import {h} from '../dom.js';
 import {count, nanos} from '../format.js';
 import {actionColumn, badge, card, meter, mono, muted, nodeChip, number, pager, table, when} from '../widgets.js';
 
-const close = s => !s.ending && action('Close', 'session.close', {id: s.id}, {
+const close = s => !s.ending && action('Close session', 'session.close', {id: s.id}, {
   danger: true, reason: true, title: `Close session ${s.id} of ${s.node}?`,
   text: 'The node loses the locks, leaderships, claimed tasks and ephemeral keys of this session.',
 });
