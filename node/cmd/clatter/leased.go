@@ -202,14 +202,19 @@ func (r *leasedRun) await(ctx context.Context, n *node.Node) (l lease, s *sessio
 		}
 	}
 	// No outcome is unknown here: the program has not run, and a request ends with its session.
-	_, mismatch := errors.AsType[*lock.MismatchError](err)
+	taken, locked := errors.AsType[*lock.LockedError](err)
+	size, mismatch := errors.AsType[*lock.MismatchError](err)
 	switch {
 	case interrupted(ctx):
 		err = context.Cause(ctx)
 	case ctx.Err() != nil:
 		err = withExit(exitConflict, fmt.Errorf("%s was not granted within --wait %v", r.what, r.wait))
-	case mismatch || errors.Is(err, lock.ErrLocked):
-		err = withExit(exitConflict, err)
+	case locked && taken.Holder.Node != "":
+		err = withExit(exitConflict, fmt.Errorf("%s is held by %s, for %s so far", r.what, ownerName(taken.Holder), ageOf(taken.Holder.Since)))
+	case locked:
+		err = withExit(exitConflict, fmt.Errorf("%s is not free", r.what))
+	case mismatch:
+		err = withExit(exitConflict, fmt.Errorf("the semaphore has %s, so use --permits %d", countOf(size.Have, "permit"), size.Have))
 	case errors.Is(err, consensus.ErrUnknown):
 		err = withExit(exitUnavailable, err)
 	}

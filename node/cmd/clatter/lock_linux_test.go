@@ -51,6 +51,9 @@ func TestLockPassesOnStreamsTokenAndStatus(t *testing.T) {
 	awaitWaiters(t, c, "run/io", 0)
 
 	require.Equal(t, "run/pool#0", c.ok(t, "lock", "run/pool", "--permits=2", "--ttl=1m", "--", "sh", "-c", `printf $CLATTER_LOCK`))
+	_, err = c.node(t).Semaphore("run/pool", 2).Acquire(t.Context(), 1)
+	require.NoError(t, err)
+	require.Contains(t, c.fails(t, exitConflict, "lock", "run/pool", "--permits=3", "--", "echo"), "use --permits 2")
 	require.Contains(t, c.fails(t, exitCannotRun, "lock", "run/crlf", "--ttl=1m", "--", script), "CR LF")
 }
 
