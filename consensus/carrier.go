@@ -18,30 +18,6 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// Frames of a snapshot stream, on the bulk connection.
-//
-//	offer  hello, length and bytes of the MsgSnap, bytes and SHA-256 of the body   sender
-//	have   bytes that are safe here: the first says where to begin               receiver
-//	chunk  offset, CRC32C of the data, data                                      sender
-//	end    nothing: the receiver verifies what it has                            sender
-//	done   1 if the sender need not come again, else 0                           receiver
-//
-// A node that wants a copy of the state for itself asks for it instead of an offer:
-//
-//	copy    hello                                                                who asks
-//	copied  index, revision, bytes of the state                                  voter
-//	part    the next bytes                                                       voter
-const (
-	frameOffer byte = 1 + iota
-	frameHave
-	frameChunk
-	frameEnd
-	frameDone
-	frameCopy
-	frameCopied
-	framePart
-)
-
 const (
 	// maxCarried snapshots are sent by one voter at once: each takes disk, processor
 	// and network from the log.
@@ -50,8 +26,7 @@ const (
 	// carryWindow is what may be sent and not yet safe at the receiver, whose disk so sets the
 	// speed. It syncs every 4 MiB.
 	carryWindow  = 12 << 20
-	carrySilence = 10 * time.Second // without a word from the other end the stream is given up
-	carryRetries = 5                // of a transfer that was cut, each from where it was
+	carryRetries = 5 // of a transfer that was cut, each from where it was
 	carryPause   = 200 * time.Millisecond
 )
 

@@ -18,12 +18,6 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-// short makes every voter keep little of its log, so that whoever is cut off for a
-// moment needs a snapshot.
-func short(_ int, cfg *Config) {
-	cfg.Retain = Retention{Entries: 100, Snapshot: 1 << 20, Trail: 32 << 10, Keep: 512 << 10}
-}
-
 // beyond writes until no other voter's log reaches back to the end of the cut one's. Voters compact
 // at different moments, and a later leader with a longer log would need no snapshot.
 func (c *cluster) beyond(ctx context.Context, late *node) {
@@ -46,16 +40,6 @@ func (c *cluster) beyond(ctx context.Context, late *node) {
 			return
 		}
 	}
-}
-
-// others returns the follower that is not the leader, and one more.
-func (c *cluster) others(lead *node) (all []*node) {
-	for _, n := range c.nodes {
-		if n != lead {
-			all = append(all, n)
-		}
-	}
-	return all
 }
 
 // RF-23, KV-05, KV-07: under load, and without an election.
@@ -107,27 +91,6 @@ func TestAVoterThatWasCutOffPastTheBoundCatchesUpUnderLoad(t *testing.T) {
 		c.level(ctx)
 		require.NoError(t, late.engine.Err())
 	})
-}
-
-// level waits until all replicas have applied the same and compares them (R1).
-func (c *cluster) level(ctx context.Context) {
-	c.t.Helper()
-	for {
-		var s []Status
-		level := true
-		for _, n := range c.nodes {
-			s = append(s, n.engine.Status())
-			level = level && s[len(s)-1].Applied == s[0].Applied
-		}
-		if level {
-			for _, one := range s {
-				require.Equal(c.t, s[0].Hash, one.Hash, "R1")
-			}
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-		require.NoError(c.t, ctx.Err(), "%+v", s)
-	}
 }
 
 // What a watcher of the cut voter missed comes with the snapshot, in order and without
@@ -192,15 +155,6 @@ func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *te
 			require.Equal(t, 10, seen)
 		})
 	}
-}
-
-func revisionOf(t *testing.T, n *node, key string) machine.Rev {
-	t.Helper()
-	ctx, cancel := within(60 * time.Second)
-	defer cancel()
-	r, err := n.engine.Client().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: key})
-	require.NoError(t, err)
-	return r.Rev
 }
 
 // The receiver waits no longer for a resumed transfer than for any other chunk, whatever part of a

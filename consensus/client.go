@@ -90,13 +90,6 @@ func (k *call) leave() bool { return k.stage.CompareAndSwap(handed, left) }
 // withdraw keeps k from leaving; false: it has left.
 func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn) }
 
-// reply is the answer to one attempt of a call.
-type reply struct {
-	id      uint64
-	verdict verdict
-	result  machine.Result
-}
-
 func newClient(e *Engine) *Client {
 	c := &Client{engine: e, calls: map[uint64]*call{}}
 	c.compass.changed = make(chan struct{})
@@ -247,15 +240,6 @@ func (c *Client) linked() bool {
 	return c.link != nil
 }
 
-// endOf is why a ctx has ended: its cause, which is also what the ctx itself says.
-func endOf(ctx context.Context) error {
-	end := ctx.Err()
-	if why := context.Cause(ctx); why != end {
-		end = fmt.Errorf("%w: %w", why, end)
-	}
-	return end
-}
-
 // finish takes a call out of the books and wakes its caller. c.mu is held.
 func (c *Client) finish(k *call) {
 	if _, ok := c.calls[k.id]; ok {
@@ -369,3 +353,36 @@ func (c *Client) close() {
 	// Without the lock: a route that is running may add another one, which takes it.
 	c.notices.stop()
 }
+
+// unknown is the error of a call that may have reached the log.
+func (c *Client) unknown(k *call, cause error) *UnknownError {
+	e := &UnknownError{cause: cause}
+	e.ask = func(ctx context.Context) (any, error) {
+		// unsure from the start, because the first attempt may be in the log: whatever refuses this
+		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
+		// of room would say so; e has its bytes in memory anyway.
+		again := &call{cmd: k.cmd, issued: k.issued, line: k.line, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
+		r, err := c.send(ctx, again)
+		if err == nil && r.Code == machine.Stale {
+			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", ErrOutcomeLost))
+		}
+		// Or the next Retry would settle nothing, and return the bare answer.
+		if next, ok := errors.AsType[*UnknownError](err); ok {
+			next.settle, next.judge = e.settle, e.judge
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, fn := range e.settle {
+			fn()
+		}
+		if e.judge == nil {
+			return r, nil
+		}
+		return e.judge(r)
+	}
+	return e
+}
+
+// lost is the cause of an outcome that went with its session.
+var lost = fmt.Errorf("%w: %w", ErrOutcomeLost, ErrSessionExpired)

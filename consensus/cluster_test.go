@@ -7,21 +7,19 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // board is the roster of a test: everybody sees at once what anybody announces.
 type board struct {
@@ -215,4 +213,105 @@ func (n *node) get(ctx context.Context, key string) (string, error) {
 		err = machine.Decode(r.Body, &e)
 	}
 	return string(e.Value), err
+}
+
+// leader waits until some node serves as the leader.
+func (c *cluster) leader() *node {
+	for {
+		for _, n := range c.nodes {
+			if n.engine == nil {
+				continue
+			}
+			if v := n.engine.replica(); v != nil && v.office() != nil {
+				return n
+			}
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+// short makes every voter keep little of its log, so that whoever is cut off for a
+// moment needs a snapshot.
+func short(_ int, cfg *Config) {
+	cfg.Retain = Retention{Entries: 100, Snapshot: 1 << 20, Trail: 32 << 10, Keep: 512 << 10}
+}
+
+// others returns the follower that is not the leader, and one more.
+func (c *cluster) others(lead *node) (all []*node) {
+	for _, n := range c.nodes {
+		if n != lead {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// level waits until all replicas have applied the same and compares them (R1).
+func (c *cluster) level(ctx context.Context) {
+	c.t.Helper()
+	for {
+		var s []Status
+		level := true
+		for _, n := range c.nodes {
+			s = append(s, n.engine.Status())
+			level = level && s[len(s)-1].Applied == s[0].Applied
+		}
+		if level {
+			for _, one := range s {
+				require.Equal(c.t, s[0].Hash, one.Hash, "R1")
+			}
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+		require.NoError(c.t, ctx.Err(), "%+v", s)
+	}
+}
+
+func revisionOf(t *testing.T, n *node, key string) machine.Rev {
+	t.Helper()
+	ctx, cancel := within(60 * time.Second)
+	defer cancel()
+	r, err := n.engine.Client().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: key})
+	require.NoError(t, err)
+	return r.Rev
+}
+
+// cutPair keeps two nodes from hearing each other, and leaves all other links alone.
+func (c *cluster) cutPair(a, b *node) {
+	c.net.OneWay(a.addr, b.addr)
+	c.net.OneWay(b.addr, a.addr)
+}
+
+func (c *cluster) follower() *node {
+	l := c.leader()
+	for _, n := range c.nodes {
+		if n != l && !n.cfg.NonVoter {
+			return n
+		}
+	}
+	return nil
+}
+
+// fill writes entries that are worth a snapshot, one for each, and stops at the first
+// that does not succeed.
+func fill(n *node, count int) error {
+	ctx, cancel := within(2 * time.Second)
+	defer cancel()
+	for k := range count {
+		if err := n.put(ctx, fmt.Sprint("k", k), "v"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loopback is a cluster of real sockets and a real disk.
+func loopback(t testing.TB, n, voters int) *cluster {
+	c := &cluster{t: t, pace: LAN, board: &board{peers: map[string]Peer{}, changed: make(chan struct{})}}
+	dir := t.TempDir()
+	c.add(n, func(i int, cfg *Config) {
+		cfg.FS, cfg.Dir = vfs.OS(), filepath.Join(dir, cfg.Name)
+		cfg.Expect, cfg.NonVoter = voters, i >= voters
+	})
+	return c
 }

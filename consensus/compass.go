@@ -40,3 +40,5 @@ func (p *compass) read() (term uint64, leader string, changed <-chan struct{}) {
 	defer p.hint.Unlock()
 	return p.hint.term, p.hint.leader, p.changed
 }
+
+const methodLeader = "consensus/leader" // genesis hash

@@ -2,23 +2,14 @@ package consensus
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
-
-// Copy is the whole replicated state as it was after one entry.
-type Copy struct {
-	Index uint64 // of the entry in the log
-	Rev   machine.Rev
-	State []byte // as the machine encodes it
-}
 
 // Copy copies the state linearizably: all that was answered before the call is in it. It
 // comes from this node's own replica if that is in touch with the leader, else from another
@@ -60,17 +51,6 @@ func (c *Client) copyOnce(ctx context.Context, attempt int) (*Copy, error) {
 	return e.fetch(ctx, names[attempt%len(names)])
 }
 
-// copy reads the log's end and then encodes beside the readers, whom a look at the machine
-// for so long would hold up.
-func (v *voter) copy(ctx context.Context) (*Copy, error) {
-	if err := v.look(ctx, func(*machine.Machine) {}); err != nil {
-		return nil, err
-	}
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return &Copy{Index: v.machine.Applied(), Rev: v.machine.Rev(), State: v.machine.Encode()}, nil
-}
-
 // fetch gets a copy from another voter.
 func (e *Engine) fetch(ctx context.Context, from string) (*Copy, error) {
 	opening, opened := context.WithTimeout(ctx, openWithin)
@@ -107,52 +87,4 @@ func (e *Engine) fetch(ctx context.Context, from string) (*Copy, error) {
 		got.State = append(got.State, data...)
 	}
 	return got, nil
-}
-
-// give sends a copy to a node that asks for one. One at a time does: each takes as much
-// memory as the state.
-func (v *voter) give(ctx context.Context, st *transport.Stream) error {
-	select {
-	case v.copying <- struct{}{}:
-		defer func() { <-v.copying }()
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-v.ctx.Done():
-		return errStopped
-	}
-	made, err := v.copy(ctx)
-	if err != nil {
-		return err
-	}
-	_ = st.SetWriteDeadline(time.Now().Add(carrySilence))
-	if err := st.WriteFrames(wire.AppendFrame(nil, frameCopied, appendCopied(nil, made, uint64(len(made.State))))); err != nil {
-		return err
-	}
-	pace := newPacer(time.Now())
-	for data := range slices.Chunk(made.State, carryChunk) {
-		if err := pace.wait(ctx, st, len(data)); err != nil {
-			return err
-		}
-		_ = st.SetWriteDeadline(time.Now().Add(carrySilence))
-		if err := st.WriteFrames(wire.AppendFrame(nil, framePart, data)); err != nil {
-			return err
-		}
-	}
-	part(st, nil)
-	return nil
-}
-
-// appendCopied writes index | revision | bytes of the state, as varints. The state follows in
-// parts, between which the pacer can wait.
-func appendCopied(b []byte, c *Copy, size uint64) []byte {
-	b = binary.AppendUvarint(b, c.Index)
-	b = binary.AppendUvarint(b, uint64(c.Rev))
-	return binary.AppendUvarint(b, size)
-}
-
-func (p *parser) copied() (c *Copy, size uint64) {
-	c = &Copy{Index: p.number(), Rev: machine.Rev(p.number())}
-	size = p.number()
-	p.bad = p.bad || size > maxSnapshot
-	return c, size
 }

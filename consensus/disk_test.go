@@ -15,8 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/clatter-go/clatter/internal/founding"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
 )
@@ -25,19 +23,6 @@ import (
 func alone(t *testing.T) (*cluster, *node) {
 	c := newCluster(t, 1, func(_ int, cfg *Config) { cfg.Retain = Retention{Entries: 20} })
 	return c, c.nodes[0]
-}
-
-// fill writes entries that are worth a snapshot, one for each, and stops at the first
-// that does not succeed.
-func fill(n *node, count int) error {
-	ctx, cancel := within(2 * time.Second)
-	defer cancel()
-	for k := range count {
-		if err := n.put(ctx, fmt.Sprint("k", k), "v"); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func failing(kind vfs.OpKind, name string, cause error) (fault func(vfs.Op) error, met *atomic.Int64) {
@@ -135,104 +120,6 @@ func TestOnAFullDiskTheLogTakesTheRoomOfASnapshotThatNobodySends(t *testing.T) {
 			require.NoError(t, n.put(ctx, fmt.Sprint("k", k), string(make([]byte, 1<<10))))
 		}
 	})
-}
-
-// Protocol 14: a replica whose directory does not know that it has spoken could come back
-// without its log and vote again under the same raft id.
-func TestNoReplicaRunsBeforeItsDirectoryKnowsThatItMaySpeak(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var met atomic.Int64
-		c := newCluster(t, 1, func(_ int, cfg *Config) {
-			logged := false // the log is made after the last promise of the founding
-			cfg.FS.(*vfs.Mem).Fault(func(op vfs.Op) error {
-				logged = logged || op.Kind == vfs.OpMkdir && strings.HasSuffix(op.Name, "raft")
-				if logged && op.Kind == vfs.OpRename && strings.Contains(op.Name, identityFile) {
-					met.Add(1)
-					return syscall.EIO
-				}
-				return nil
-			})
-		})
-		defer c.stop()
-		time.Sleep(time.Minute)
-		n := c.nodes[0]
-		require.EqualValues(t, 1, met.Load())
-		require.True(t, n.engine.replica() == nil)
-		require.ErrorIs(t, n.engine.Err(), syscall.EIO)
-	})
-}
-
-// The next process would find this one removing and making files of the log that it has just made.
-func TestTheDirectoryIsLockedWhileAReplicaIsBeingMade(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		making, goOn := make(chan struct{}), make(chan struct{})
-		var once sync.Once
-		c := newCluster(t, 4, func(i int, cfg *Config) {
-			if cfg.Expect = 3; i < 3 {
-				return
-			}
-			cfg.Expect = 0
-			cfg.FS.(*vfs.Mem).Fault(func(op vfs.Op) error {
-				if op.Kind == vfs.OpMkdir && strings.HasSuffix(op.Name, "raft") {
-					once.Do(func() { close(making); <-goOn })
-				}
-				return nil
-			})
-		})
-		defer c.stop()
-		n := c.nodes[3]
-		require.NoError(t, c.leader().put(t.Context(), "k", "v"))
-		time.Sleep(time.Second) // it knows the cluster
-		id := n.engine.founder.identity().RaftID
-		go func() { _ = n.engine.enterAs(id) }() // as for an invitation, on a goroutine of the Transport
-		<-making
-		closed := make(chan error, 1)
-		go func() { closed <- n.engine.Close() }()
-		synctest.Wait()
-		require.Empty(t, closed, "the directory is free, and a log is being made in it")
-		close(goOn)
-		require.NoError(t, <-closed)
-	})
-}
-
-// P6: what this node has promised in the founding is on its way to the disk, and that hangs.
-func TestACallEndsByItsContextWhileTheDiskHangsInTheFounding(t *testing.T) {
-	c := newCluster(t, 1, func(_ int, cfg *Config) { cfg.Expect = 3 })
-	defer c.stop()
-	n := c.nodes[0]
-	writes := make(chan struct{})
-	release := make(chan struct{})
-	n.fs.Fault(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
-			close(writes)
-			<-release
-		}
-		return nil
-	})
-	f := n.engine.founder
-	promised := make(chan struct{})
-	go func() {
-		defer close(promised)
-		m := founding.Prepare{Ballot: founding.Ballot{Round: 1, ID: 9}, Digest: f.rules.Digest()}
-		_, _ = f.answer(func(s founding.State) (founding.State, founding.Reply) { return s.OnPrepare(&f.rules, m) })
-	}()
-	<-writes
-	ended := make(chan error, 1)
-	go func() {
-		ctx, cancel := within(10 * time.Millisecond)
-		defer cancel()
-		_, err := n.engine.Client().Do(ctx, machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd})
-		ended <- err
-	}()
-	select {
-	case err := <-ended:
-		require.ErrorIs(t, err, ErrNoQuorum)
-	case <-time.After(3 * time.Second):
-		t.Error("it waits for the disk")
-	}
-	n.fs.Fault(nil)
-	close(release)
-	<-promised
 }
 
 // stalled has the disk of the leader hang at its next write for a time, in which the loops of all

@@ -12,7 +12,6 @@ import (
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/internal/wal"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -100,23 +99,6 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
 	return e, nil
-}
-
-// open reads the identity. A voter whose log is gone would vote a second time in
-// terms that it has forgotten: its id is dead, and the directory gets a new one
-// that belongs to the same cluster without a vote (protocol 14).
-func (e *Engine) open() (identity, error) {
-	id, err := e.store.load()
-	if err != nil || !id.Started {
-		return id, err
-	}
-	if has, err := wal.Exists(e.store.fs, e.store.logDir()); has || err != nil {
-		return id, err
-	}
-	e.cfg.Logger.Warn("consensus: the log is gone: this node comes back under a new raft id and without a vote", "dir", e.store.dir)
-	fresh := e.store.fresh()
-	fresh.State.Decided = id.State.Decided
-	return fresh, e.store.save(fresh)
 }
 
 // handle registers what peers ask of this node. All of it answers from the start on,

@@ -108,3 +108,12 @@ func (e *endedError) Unwrap() []error {
 func noQuorum(ctx context.Context, what string, why error) error {
 	return &endedError{what: what, why: why, cause: context.Cause(ctx), ctx: ctx.Err()}
 }
+
+// endOf is why a ctx has ended: its cause, which is also what the ctx itself says.
+func endOf(ctx context.Context) error {
+	end := ctx.Err()
+	if why := context.Cause(ctx); why != end {
+		end = fmt.Errorf("%w: %w", why, end)
+	}
+	return end
+}

@@ -16,10 +16,6 @@ import (
 // whole connection, and answers to commands with it. Instead each watch has its own
 // allowance.
 
-// allowance is how many batches of a watch may be under way or wait for its watcher. With
-// two the next one is on its way while the first is looked at.
-const allowance = 2
-
 // feeds are the watch streams of a node, by voter.
 type feeds struct {
 	mu   sync.Mutex // guards what follows

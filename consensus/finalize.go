@@ -10,14 +10,6 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// Requests about the cluster version. Each carries the genesis hash and a version, laid out as a
-// seat request. The first release answers all of them with NotFound.
-const (
-	methodLevel    = "version/level"    // any node answers with its build level, one byte
-	methodFinalize = "version/finalize" // the leader raises the version, or answers with the blockers
-	methodSettled  = "version/settled"  // the leader answers once a new cluster has its version
-)
-
 func (e *Engine) handleVersion(t *transport.Transport) {
 	t.Answer(methodLevel, func(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		_, err := e.seatRequested(req)
@@ -25,50 +17,6 @@ func (e *Engine) handleVersion(t *transport.Transport) {
 	})
 	t.Answer(methodFinalize, e.answerFinalize)
 	t.Answer(methodSettled, e.answerSettled)
-}
-
-// leading returns the replica and its term if this node is the leader and req is of its cluster,
-// and the version in req.
-func (e *Engine) leading(req []byte) (*voter, *office, int, error) {
-	to, err := e.seatRequested(req)
-	if err != nil {
-		return nil, nil, 0, err
-	}
-	if v := e.replica(); v != nil {
-		if o := v.office(); o != nil {
-			return v, o, int(to), nil
-		}
-	}
-	return nil, nil, 0, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is not the leader"}
-}
-
-func (e *Engine) answerFinalize(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	v, o, to, err := e.leading(req)
-	if err != nil {
-		return nil, err
-	}
-	found := blockers(to, e.members(), v.seats.Load().all, false)
-	if len(found) == 0 {
-		if found, err = v.raiseVersion(ctx, o, to); err != nil {
-			return nil, err
-		}
-	}
-	return wire.Marshal(&found)
-}
-
-func (e *Engine) answerSettled(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	_, o, _, err := e.leading(req)
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case <-o.versionSettled:
-		return nil, nil
-	case <-o.over:
-		return nil, errNotRaised
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
 }
 
 // askLeaderAboutVersion sends one request to the leader, or has local answer it if this node leads.
@@ -80,16 +28,6 @@ func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local
 		return e.cfg.Transport.Call(ctx, leader, method, req)
 	}
 	return local(ctx, transport.Peer{}, req)
-}
-
-// versionGrace is how long gossip may take to describe a node that has just started.
-func (e *Engine) versionGrace() time.Duration { return max(3*time.Second, 5*e.cfg.Pace.election()) }
-
-func remoteCode(err error) transport.Code {
-	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
-		return remote.Code
-	}
-	return 0
 }
 
 // settleVersion is the last step of the first Ready. It reads the cluster version, and in a new

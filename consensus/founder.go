@@ -3,7 +3,6 @@ package consensus
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -31,8 +30,6 @@ const (
 	methodAccept  = "founding/accept"
 	methodDecided = "founding/decided"
 	methodGenesis = "founding/genesis"
-
-	askTimeout = time.Second // for a small question: who needs longer is as good as dead for it
 )
 
 // founder drives the founding: it answers as an acceptor, proposes when the rules
@@ -474,9 +471,6 @@ func (f *founder) spread(ctx context.Context, g *founding.Genesis, ready func())
 		}
 	}
 }
-
-// clusterTag is what gossip has room for of a genesis hash.
-func clusterTag(h [hashBytes]byte) uint64 { return binary.BigEndian.Uint64(h[:8]) }
 
 // announcement is what gossip tells of this node's place in the cluster.
 func (f *founder) announcement() Announcement {

@@ -119,24 +119,3 @@ func readQuorumReport(b []byte) (*quorumReport, error) {
 	r.tolerates = int(tolerates)
 	return r, nil
 }
-
-// remoteLink returns the link to a leader on another node, or nil.
-func (c *Client) remoteLink() *remote {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	l, _ := c.link.(*remote)
-	return l
-}
-
-// leader returns the leader that has welcomed l. The welcome of a relayed link has only the term, so
-// the name is "" until a hint about that term has arrived.
-func (l *remote) leader() (term uint64, name string) {
-	term = l.term.Load()
-	if !l.relayed {
-		return term, l.name
-	}
-	if hinted, name, _ := l.client.read(); hinted == term && name != l.client.engine.cfg.Name {
-		return term, name
-	}
-	return term, ""
-}

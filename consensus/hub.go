@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -24,9 +23,6 @@ const (
 	markAfterBytes = 16 << 20
 )
 
-// errMoved ends a subscription that its watcher resumes at any voter.
-var errMoved = errors.New("consensus: the subscription ended")
-
 // hub fans the observable events out to the watchers of this voter. publish runs
 // while the applier holds the machine, add while a reader does: so a subscription
 // misses nothing between the state it began with and its first event.
@@ -38,13 +34,6 @@ type hub struct {
 	prefixes map[int]int // how many of the places of keys have a name of that length
 	passed   int         // changes since the last mark
 	bytes    int         // of them
-}
-
-// place is what is watched. An event is looked up by it: what a change costs must not grow
-// with the number of those who watch something else.
-type place struct {
-	topic machine.Topic
-	name  string
 }
 
 // add lets a subscription hear of its place, unless its watcher gave up before: then drop has been
@@ -293,8 +282,6 @@ func (s *subscription) full(n int) bool {
 	}
 	return n >= times*maxBacklog || s.bytes >= times*maxBacklogBytes
 }
-
-func (u *Update) size() int { return len(u.Event.Name) + len(u.Event.Body) }
 
 // take returns the next updates, and none once the watcher has seen all; then the end, if
 // it has ended. One goroutine takes.

@@ -1,24 +1,9 @@
 package consensus
 
 import (
-	"bytes"
 	"context"
 	"sync"
-
-	"github.com/clatter-go/clatter/transport"
 )
-
-const methodLeader = "consensus/leader" // genesis hash
-
-// answerLeader tells which leader this node has heard of. The terms of another cluster say nothing
-// to who asks, and would hide its leader.
-func (e *Engine) answerLeader(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	if h := e.hash(); !bytes.Equal(req, h[:]) || h == [hashBytes]byte{} {
-		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "it is about another cluster, or not formed here"}
-	}
-	term, leader, _ := e.client.compass.read()
-	return appendMoved(nil, term, leader), nil
-}
 
 func (e *Engine) whoLeads(ctx context.Context, name string) ([]byte, error) {
 	h := e.hash()

@@ -1,10 +1,8 @@
 package consensus
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,7 +27,6 @@ func sortCalls(calls []*call) {
 const (
 	// lookEvery is how long a leader may owe answers and say nothing before it is doubted.
 	lookEvery = 100 * time.Millisecond
-	retryWait = 10 * time.Millisecond // between two tries, doubled up to retryMax
 	retryMax  = 250 * time.Millisecond
 )
 
@@ -399,47 +396,3 @@ func (l *remote) read() {
 		}
 	}
 }
-
-// replies reads a frame of answers into a slice that is used again for the next one.
-func (p *parser) replies(into []reply) ([]reply, error) {
-	own := bytes.Clone(p.b) // bodies live on in the results
-	p.b = own
-	for p.more() {
-		r := reply{id: p.number()}
-		if v := p.fixed(1); v != nil {
-			r.verdict = verdict(v[0])
-		}
-		body := p.body()
-		if p.bad {
-			break
-		}
-		if into = append(into, r); r.verdict == answered {
-			if err := machine.Decode(body, &into[len(into)-1].result); err != nil {
-				return into, err
-			}
-		}
-	}
-	return into, p.err()
-}
-
-// events copies the frame, because the owners of the events look at them when the next frame is
-// already in the stream's buffer.
-func (p *parser) events() ([]machine.Event, error) {
-	p.b = bytes.Clone(p.b)
-	var all []machine.Event
-	for p.more() {
-		body := p.body()
-		if p.bad {
-			break
-		}
-		var e machine.Event
-		if err := machine.Decode(body, &e); err != nil {
-			return nil, err
-		}
-		all = append(all, e)
-	}
-	return all, p.err()
-}
-
-// errStopped is the answer of a replica that serves nothing more.
-var errStopped = errors.New("consensus: the replica has stopped")

@@ -7,14 +7,6 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-// sink is where a voter's answers and events go: a stream, or the Client of the
-// same node. answer and event only queue; flush lets go what was queued. None blocks.
-type sink interface {
-	answer(id uint64, v verdict, r *machine.Result)
-	event(e *machine.Event)
-	flush()
-}
-
 // local is the link of a Client to the replica of its own node while that leads: no frame, no
 // network. It only queues on either side. Who hands over holds the Client's lock and who answers is
 // the applier, and neither may wait for the other.

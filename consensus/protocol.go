@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 
@@ -190,59 +191,53 @@ func (p *parser) moved() (term uint64, leader string) {
 	return term, leader
 }
 
-// watchRequest says what is watched and from where on, to whichever voter serves it next.
-type watchRequest struct {
-	place
-	now  bool        // begin now; else after from, which may be 0
-	from machine.Rev // the last revision that was seen
+// reply is the answer to one attempt of a call.
+type reply struct {
+	id      uint64
+	verdict verdict
+	result  machine.Result
 }
 
-// appendWatch writes the name last, where it needs no length.
-func appendWatch(b []byte, id uint64, w watchRequest) []byte {
-	b = binary.AppendUvarint(b, id)
-	b = append(b, byte(w.topic), 0)
-	if w.now {
-		b[len(b)-1] = 1
-	}
-	b = binary.AppendUvarint(b, uint64(w.from))
-	return append(b, w.name...)
-}
-
-func (p *parser) watch() (id uint64, w watchRequest) {
-	id = p.number()
-	t := p.fixed(2)
-	if p.bad {
-		return 0, w
-	}
-	w = watchRequest{place: place{topic: machine.Topic(t[0])}, now: t[1] != 0, from: machine.Rev(p.number())}
-	w.name = string(p.b)
-	p.b = nil
-	return id, w
-}
-
-// appendNews writes a mark as an event without a kind, which no event of the machine is.
-func appendNews(b []byte, id uint64, batch []Update) []byte {
-	b = binary.AppendUvarint(b, id)
-	for i := range batch {
-		u := &batch[i]
-		if u.Synced {
-			b = appendBody(b, &machine.Event{Rev: u.Rev})
-			continue
+// replies reads a frame of answers into a slice that is used again for the next one.
+func (p *parser) replies(into []reply) ([]reply, error) {
+	own := bytes.Clone(p.b) // bodies live on in the results
+	p.b = own
+	for p.more() {
+		r := reply{id: p.number()}
+		if v := p.fixed(1); v != nil {
+			r.verdict = verdict(v[0])
 		}
-		b = appendBody(b, &u.Event)
+		body := p.body()
+		if p.bad {
+			break
+		}
+		if into = append(into, r); r.verdict == answered {
+			if err := machine.Decode(body, &into[len(into)-1].result); err != nil {
+				return into, err
+			}
+		}
 	}
-	return b
+	return into, p.err()
 }
 
-func (p *parser) news() (id uint64, batch []Update, err error) {
-	id = p.number()
-	events, err := p.events()
-	for _, e := range events {
-		u := Update{Event: e, Rev: e.Rev}
-		if e.Kind == 0 {
-			u = Update{Synced: true, Rev: e.Rev}
+// events copies the frame, because the owners of the events look at them when the next frame is
+// already in the stream's buffer.
+func (p *parser) events() ([]machine.Event, error) {
+	p.b = bytes.Clone(p.b)
+	var all []machine.Event
+	for p.more() {
+		body := p.body()
+		if p.bad {
+			break
 		}
-		batch = append(batch, u)
+		var e machine.Event
+		if err := machine.Decode(body, &e); err != nil {
+			return nil, err
+		}
+		all = append(all, e)
 	}
-	return id, batch, err
+	return all, p.err()
 }
+
+// clusterTag is what gossip has room for of a genesis hash.
+func clusterTag(h [hashBytes]byte) uint64 { return binary.BigEndian.Uint64(h[:8]) }

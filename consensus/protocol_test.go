@@ -24,18 +24,3 @@ func TestBodiesOfAnyLengthCarryTheirLength(t *testing.T) {
 		require.NoError(t, p.err())
 	}
 }
-
-// A read round of the process before, which still waits at the leader, has another name
-// than any of this one: the leader would answer a namesake with the index of then.
-func TestAReadRoundIsNeverNamedAsOneOfAnEarlierStart(t *testing.T) {
-	seen := map[string]bool{}
-	for boot := uint64(1); boot < 100; boot++ {
-		for round := uint64(1); round < 20; round++ {
-			id := string(roundID(proposerOf(7, boot), round))
-			require.False(t, seen[id], "boot %d, round %d", boot, round)
-			seen[id] = true
-			_, own := roundOf([]byte(id), proposerOf(7, boot+1))
-			require.False(t, own)
-		}
-	}
-}

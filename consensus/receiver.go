@@ -16,10 +16,6 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// maxSnapshot bounds the body of a snapshot that is received: its state is restored in
-// memory.
-const maxSnapshot = 16 << 30
-
 // receiver lets one snapshot stream after the other write to the log: it has room for
 // one snapshot that comes in. A new stream ends the one before it, which is the same
 // leader's after a cut, or a deposed one's.

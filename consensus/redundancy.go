@@ -5,40 +5,21 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
 )
 
 const (
-	// methodShortfall takes a seat request, flags, and the caller's Voters and Standbys. The leader
-	// answers flags and the reason of a voters.Shortfall.
-	methodShortfall = "seats/shortfall"
-
 	// uncertainWait is how long Ready waits for redundancy that may never come. It outlasts failure
 	// detection, after which a voter that is down is certain.
 	uncertainWait = 30 * time.Second
 
-	// arrivalMemory is how long the leader counts a node that has asked it and that gossip does not show.
-	arrivalMemory = 5 * time.Second
-
 	// certainWarning is how long a certain shortfall lasts before it is logged.
 	certainWarning = 10 * time.Second
-)
-
-// Flags of methodShortfall.
-const (
-	arrivalDurable = 1 << iota
-	arrivalNonVoter
-	arrivalFresh
-	arrivalWasStandby
-	shortfallCertain
 )
 
 // redundancy tracks whether this start of the node has restored the redundancy that it stands for.
@@ -46,31 +27,6 @@ const (
 type redundancy struct {
 	restored chan struct{}
 	why      atomic.Pointer[string] // what is still missing
-}
-
-// arrivals are the nodes that have asked this leader lately. Nodes that start together ask before
-// gossip shows them, and each would otherwise seem too few for more voters.
-type arrivals struct {
-	mu    sync.Mutex
-	asked map[voters.Node]time.Time
-}
-
-// note records n, and adds to view the recent arrivals that it lacks.
-func (a *arrivals) note(n voters.Node, view *voters.View) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.asked == nil {
-		a.asked = map[voters.Node]time.Time{}
-	}
-	a.asked[n] = time.Now()
-	for other, at := range a.asked {
-		if time.Since(at) > arrivalMemory || slices.ContainsFunc(view.Nodes, func(o voters.Node) bool { return o.ID == other.ID }) {
-			delete(a.asked, other)
-			continue
-		}
-		view.Nodes = slices.DeleteFunc(view.Nodes, func(o voters.Node) bool { return o.Name == other.Name })
-		view.Nodes = append(view.Nodes, other)
-	}
 }
 
 // awaitRedundancy is the part of Ready that makes it safe to stop the next node.
@@ -174,62 +130,4 @@ func (e *Engine) refreshSeats(ctx context.Context, id uint64) {
 	if _, seats, bad := readSeated(b); err == nil && bad == nil && len(seats.all) > 0 {
 		e.told.Store(seats)
 	}
-}
-
-func bit(set bool, flag byte) byte {
-	if set {
-		return flag
-	}
-	return 0
-}
-
-func (e *Engine) answerShortfall(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
-	size := min(len(req), hashBytes+8)
-	v, _, _, err := e.leading(req[:size])
-	if err != nil {
-		return nil, err
-	}
-	p := parser{b: req[size:]}
-	flags, wantVoters, wantStandbys := p.number(), p.number(), p.number()
-	if p.bad {
-		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "the request is malformed"}
-	}
-	a := voters.Arrival{
-		Node: voters.Node{
-			ID: binary.BigEndian.Uint64(req[hashBytes:]), Name: from.Name, Alive: true,
-			Durable: flags&arrivalDurable != 0, NonVoter: flags&arrivalNonVoter != 0,
-		},
-		Fresh: flags&arrivalFresh != 0, WasStandby: flags&arrivalWasStandby != 0, Voters: int(wantVoters), Standbys: int(wantStandbys),
-	}
-	view, _ := v.outlook()
-	e.arrivals.note(a.Node, view)
-	short := view.Shortfall(a)
-	// Raft counts a voter as active for an election timeout after its death.
-	if short.Why == "" && a.Fresh && !a.NonVoter {
-		silent := e.silentVoters(ctx, v.seats.Load().all)
-		for i := range view.Seats {
-			view.Seats[i].Active = view.Seats[i].Active && !slices.Contains(silent, view.Seats[i].ID)
-		}
-		short = view.Shortfall(a)
-	}
-	return append([]byte{bit(short.Certain, shortfallCertain) | bit(short.WasStandby, arrivalWasStandby)}, short.Why...), nil
-}
-
-// silentVoters returns the raft ids of the other voters whose nodes do not answer a request.
-func (e *Engine) silentVoters(ctx context.Context, seats []machine.Seat) []uint64 {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout*3/4)
-	defer cancel()
-	silent := make([]uint64, len(seats))
-	var wg sync.WaitGroup
-	for i, s := range seats {
-		if s.Voter && s.Name != e.cfg.Name {
-			wg.Go(func() {
-				if _, err := e.whoLeads(ctx, s.Name); err != nil {
-					silent[i] = s.ID
-				}
-			})
-		}
-	}
-	wg.Wait()
-	return silent
 }

@@ -16,12 +16,8 @@ import (
 // their owner (S1). A relay makes one hop: what it opens is a plain command stream,
 // which a voter that does not lead refuses.
 
-const (
-	// maxRelays command streams are passed on by one voter at a time. The next is refused.
-	maxRelays  = 64
-	probeEvery = time.Second // a relayed node looks whether it reaches the leader itself again
-	openWithin = 2 * time.Second
-)
+// maxRelays command streams are passed on by one voter at a time. The next is refused.
+const maxRelays = 64
 
 // relay passes a caller's stream on to the leader until either ends, or until this
 // voter is out of touch with that leader. It reports false if it did not begin.
@@ -103,51 +99,4 @@ func (v *voter) awaitOther(ctx context.Context, lead uint64) {
 		}
 		await(ctx, forever, changed, nil)
 	}
-}
-
-// answers reports whether a node answers a call within about the time after which
-// voters call a leader lost.
-func (e *Engine) answers(ctx context.Context, name string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*e.cfg.Pace.election())
-	defer cancel()
-	_, err := e.whoLeads(ctx, name)
-	return err == nil
-}
-
-// What became of the way that a link takes.
-const (
-	wayOpen uint32 = iota
-	wayLost        // its first hop does not answer
-	wayBack        // relayed, and the leader itself answers again
-)
-
-// doubt asks the voters who leads, and the one whom l goes to whether it is there at
-// all. A leader that is there and says nothing keeps its link: its disk may hang, and
-// another way to it would be no better.
-func (c *Client) doubt(ctx context.Context, l *remote) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { c.engine.askWhoLeads(ctx, l.name) })
-	before := l.heard.Load()
-	// A frame on the stream that came meanwhile is as good as an answer.
-	if !c.engine.answers(ctx, l.name) && ctx.Err() == nil && l.heard.Load() == before {
-		l.end(wayLost)
-	}
-}
-
-// lookBack asks the leader of a relayed link until it answers this node itself.
-func (c *Client) lookBack(ctx context.Context, l *remote) {
-	for pause(ctx, probeEvery) == nil {
-		_, leader, _ := c.compass.read()
-		if leader != "" && leader != l.name && c.engine.answers(ctx, leader) {
-			l.end(wayBack)
-			return
-		}
-	}
-}
-
-// end makes lookOut return, and with it the link.
-func (l *remote) end(why uint32) {
-	l.way.CompareAndSwap(wayOpen, why)
-	l.refused.ring()
 }

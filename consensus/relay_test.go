@@ -15,22 +15,6 @@ import (
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
-// cutPair keeps two nodes from hearing each other, and leaves all other links alone.
-func (c *cluster) cutPair(a, b *node) {
-	c.net.OneWay(a.addr, b.addr)
-	c.net.OneWay(b.addr, a.addr)
-}
-
-func (c *cluster) follower() *node {
-	l := c.leader()
-	for _, n := range c.nodes {
-		if n != l && !n.cfg.NonVoter {
-			return n
-		}
-	}
-	return nil
-}
-
 // LS-06, and its converse: the leader lives, and only this node does not reach it.
 func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
 	for _, voter := range []bool{false, true} {

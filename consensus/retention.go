@@ -2,52 +2,7 @@ package consensus
 
 import "sync"
 
-// Retention says how much of its log a voter keeps. The log of a voter without a Dir is
-// the host's memory, so its defaults are smaller. A zero field has its default.
-type Retention struct {
-	// Entries or Snapshot bytes after the last snapshot the next one is due: a restart
-	// replays no more than about that. Default 10 000 and 64 MiB, without a Dir 8 MiB.
-	Entries  int
-	Snapshot int64
-	// Trail bytes are kept whoever needs them, for voters that are back soon and catch up
-	// faster by them than by a snapshot. Default 32 MiB, without a Dir 4 MiB.
-	Trail int64
-	// Keep bytes are kept for a live voter that lags. What lags further, or has been dead
-	// for a minute, gets a snapshot. Default 256 MiB, without a Dir 16 MiB. While the next
-	// snapshot is not there, the log may be half as large as the last one, if that is more.
-	Keep int64
-}
-
 const deadTicks = 3000 // without a word a voter no longer keeps the log: a minute at LAN
-
-// retain returns the retention with its defaults in the place of zeros.
-func (c *Config) retain() Retention {
-	r := c.Retain
-	d := Retention{Entries: 10_000, Snapshot: 64 << 20, Trail: 32 << 20, Keep: 256 << 20}
-	if c.Dir == "" {
-		d = Retention{Entries: 10_000, Snapshot: 8 << 20, Trail: 4 << 20, Keep: 16 << 20}
-	}
-	if r.Entries == 0 {
-		r.Entries = d.Entries
-	}
-	for _, f := range []struct{ have, want *int64 }{{&r.Snapshot, &d.Snapshot}, {&r.Trail, &d.Trail}, {&r.Keep, &d.Keep}} {
-		if *f.have == 0 {
-			*f.have = *f.want
-		}
-	}
-	return r
-}
-
-// due reports whether a snapshot is to be made, so many entries and bytes of log after the last
-// one, which had size bytes. rested: its turn has come, as far as the work that it is counts.
-//
-// Out of turn it comes when the log is out of bounds, and those grow with the state: under a
-// fixed bound a restore that brings n bytes would have the state written n/Keep times while it
-// grows. So each one is at least half as large again as the one before, and all of them
-// together are about three times as large as the last.
-func (r Retention) due(entries int, grown, size int64, rested bool) bool {
-	return rested && (entries >= r.Entries || grown >= r.Snapshot) || grown >= max(r.Keep, size/2)
-}
 
 // compactable returns how far the log may be let go once there is a snapshot of index:
 //

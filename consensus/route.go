@@ -9,10 +9,6 @@ import (
 
 const maxNotices = 65536
 
-// EventResync is the Kind of the event that tells a route that events may have
-// been lost: its owner asks for its waits and claims by Query.
-const EventResync machine.EventKind = 0
-
 // Route has fn called with every event of a session of this node, in their order,
 // and with an event of kind EventResync whenever some may have been lost: after a
 // change of leader, a lost stream or an overflow of 65 536 events. fn runs on one

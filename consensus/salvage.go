@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 
@@ -89,4 +90,12 @@ func replay(ctx context.Context, l *wal.Log, g *founding.Genesis) (*machine.Mach
 		next += uint64(len(entries))
 	}
 	return m, nil
+}
+
+// damaged makes what the log says of its files an error that callers can test for.
+func damaged(err error) error {
+	if c := (*wal.CorruptError)(nil); errors.As(err, &c) {
+		return &DamagedError{File: c.File, Offset: c.Offset, Reason: c.Reason, cause: err}
+	}
+	return err
 }

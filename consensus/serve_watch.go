@@ -1,10 +1,12 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -221,3 +223,53 @@ func (a *audience) tell(out []byte, l *listener) ([]byte, error) {
 	a.mu.Unlock()
 	return wire.AppendFrame(out, frameNews, appendNews(nil, l.id, batch)), nil
 }
+
+// near is a subscription at this node's own replica.
+type near struct {
+	sub  *subscription
+	bell bell
+}
+
+// watch gives the replica as long for the first state as a watcher waits for a mark: one that
+// needs longer is out of touch.
+func (v *voter) watch(ctx context.Context, w watchRequest) (source, error) {
+	ctx, done := context.WithTimeout(ctx, markWithin)
+	defer done()
+	n := &near{bell: newBell()}
+	var err error
+	n.sub, err = v.subscribe(ctx, w, n.bell.ring)
+	if err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// next looks before it waits, because one ring may have stood for more than the last batch.
+func (n *near) next(ctx context.Context) ([]Update, error) {
+	late := time.NewTimer(markWithin)
+	defer late.Stop()
+	for {
+		batch, err := n.sub.take()
+		if len(batch) > 0 || err != nil {
+			return own(batch), err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-late.C:
+			return nil, errMoved
+		case <-n.bell:
+		}
+	}
+}
+
+// own copies what the replica keeps as history and shares with all who watch here: the values in
+// it go to callers, who may change them.
+func own(batch []Update) []Update {
+	for i := range batch {
+		batch[i].Event.Body = bytes.Clone(batch[i].Event.Body)
+	}
+	return batch
+}
+
+func (n *near) close() { n.sub.drop() }

@@ -35,35 +35,6 @@ type store struct {
 
 const identityFile = "identity"
 
-// DamagedError reports a file of the directory that is not what was written. A file
-// with one checksum for all of it is damaged at byte 0: nobody knows where.
-type DamagedError struct {
-	File   string
-	Offset int64
-	Reason string
-
-	cause error // of the log, which knows more of what to do
-}
-
-// Unwrap returns the error of the log or the snapshot, nil for the identity.
-func (e *DamagedError) Unwrap() error { return e.cause }
-
-// damaged makes what the log says of its files an error that callers can test for.
-func damaged(err error) error {
-	if c := (*wal.CorruptError)(nil); errors.As(err, &c) {
-		return &DamagedError{File: c.File, Offset: c.Offset, Reason: c.Reason, cause: err}
-	}
-	return err
-}
-
-// Error names the file and what to do.
-func (e *DamagedError) Error() string {
-	if e.cause != nil {
-		return e.cause.Error()
-	}
-	return fmt.Sprintf("%s is damaged at byte %d (%s): the disk lost what this node had promised; remove the directory and start the node as a new one", e.File, e.Offset, e.Reason)
-}
-
 // openStore takes the directory for one process alone. Two that answer under one raft id would each
 // vote in the same term, and two leaders could be elected. All further access goes through the
 // store's fs, which cannot leave the directory.
@@ -153,4 +124,21 @@ func (s *store) dropLog() error {
 		}
 	}
 	return s.fs.SyncDir(dir)
+}
+
+// open reads the identity. A voter whose log is gone would vote a second time in
+// terms that it has forgotten: its id is dead, and the directory gets a new one
+// that belongs to the same cluster without a vote (protocol 14).
+func (e *Engine) open() (identity, error) {
+	id, err := e.store.load()
+	if err != nil || !id.Started {
+		return id, err
+	}
+	if has, err := wal.Exists(e.store.fs, e.store.logDir()); has || err != nil {
+		return id, err
+	}
+	e.cfg.Logger.Warn("consensus: the log is gone: this node comes back under a new raft id and without a vote", "dir", e.store.dir)
+	fresh := e.store.fresh()
+	fresh.State.Decided = id.State.Decided
+	return fresh, e.store.save(fresh)
 }

@@ -6,8 +6,6 @@ import (
 	"github.com/clatter-go/clatter/internal/voters"
 )
 
-const defaultVoters = 3
-
 // targetVoters returns the number of voters that the members in view ask for. Members that stay and
 // may vote count, if they set Config.Voters. A voter that does not set it keeps the result from
 // falling below the default.

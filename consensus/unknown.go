@@ -107,36 +107,3 @@ func (e *UnknownError) Settled(fn func()) { e.settle = append(e.settle, fn) }
 // Judge says what the call makes of its answer: what it returns, or how it was
 // refused. Both are for those who build primitives, before they return the error.
 func (e *UnknownError) Judge(fn func(machine.Result) (any, error)) { e.judge = fn }
-
-// unknown is the error of a call that may have reached the log.
-func (c *Client) unknown(k *call, cause error) *UnknownError {
-	e := &UnknownError{cause: cause}
-	e.ask = func(ctx context.Context) (any, error) {
-		// unsure from the start, because the first attempt may be in the log: whatever refuses this
-		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
-		// of room would say so; e has its bytes in memory anyway.
-		again := &call{cmd: k.cmd, issued: k.issued, line: k.line, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
-		r, err := c.send(ctx, again)
-		if err == nil && r.Code == machine.Stale {
-			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", ErrOutcomeLost))
-		}
-		// Or the next Retry would settle nothing, and return the bare answer.
-		if next, ok := errors.AsType[*UnknownError](err); ok {
-			next.settle, next.judge = e.settle, e.judge
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, fn := range e.settle {
-			fn()
-		}
-		if e.judge == nil {
-			return r, nil
-		}
-		return e.judge(r)
-	}
-	return e
-}
-
-// lost is the cause of an outcome that went with its session.
-var lost = fmt.Errorf("%w: %w", ErrOutcomeLost, ErrSessionExpired)

@@ -10,11 +10,9 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
-
-// defaultFinalizeAfter leaves time to watch an upgraded cluster and to roll it back.
-const defaultFinalizeAfter = 10 * time.Minute
 
 var (
 	// errNotRaised means that the leadership ended while the new version may have been in the log.
@@ -193,3 +191,40 @@ func (s verdictSink) answer(_ uint64, v verdict, _ *machine.Result) {
 
 func (verdictSink) event(*machine.Event) {}
 func (verdictSink) flush()               {}
+
+// Requests about the cluster version. Each carries the genesis hash and a version, laid out as a
+// seat request. The first release answers all of them with NotFound.
+const (
+	methodLevel    = "version/level"    // any node answers with its build level, one byte
+	methodFinalize = "version/finalize" // the leader raises the version, or answers with the blockers
+	methodSettled  = "version/settled"  // the leader answers once a new cluster has its version
+)
+
+func (e *Engine) answerFinalize(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	v, o, to, err := e.leading(req)
+	if err != nil {
+		return nil, err
+	}
+	found := blockers(to, e.members(), v.seats.Load().all, false)
+	if len(found) == 0 {
+		if found, err = v.raiseVersion(ctx, o, to); err != nil {
+			return nil, err
+		}
+	}
+	return wire.Marshal(&found)
+}
+
+func (e *Engine) answerSettled(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	_, o, _, err := e.leading(req)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-o.versionSettled:
+		return nil, nil
+	case <-o.over:
+		return nil, errNotRaised
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}

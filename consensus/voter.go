@@ -116,14 +116,6 @@ type office struct {
 	versionSettled chan struct{}
 }
 
-// proposal is a command and whom to answer.
-type proposal struct {
-	sink sink
-	id   uint64
-	line replica.Line
-	cmd  []byte
-}
-
 // view is what the loop last knew, a tick ago at most. It is replaced and never changed, so that
 // anybody may read it at any time.
 type view struct {

@@ -1,29 +1,13 @@
 package consensus
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
 )
-
-const (
-	// markEvery is how often a voter in touch with the leader tells its watchers how far they are.
-	markEvery  = 2 * time.Second
-	markWithin = 5 * time.Second // without a mark for so long, a watcher moves to another voter
-	maxWatches = 1 << 16         // of one node
-)
-
-// Update is one step of a watch: an event, or a mark.
-type Update struct {
-	Event  machine.Event
-	Synced bool        // no event: everything up to Rev has been seen
-	Rev    machine.Rev // of the event or the mark; a watch can be resumed from it
-}
 
 // Watch yields the events of a topic and name (see [machine.Topic]) in the order
 // of their revisions, each once and none left out. from is the revision after which
@@ -82,14 +66,6 @@ func (c *Client) watchEnd(ctx context.Context, err error) error {
 	return nil
 }
 
-// source is a subscription as its watcher sees it, near or far.
-type source interface {
-	// next waits for the next updates. Who has had none for markWithin is out of touch: what
-	// it has is old, and silence must never be taken for "nothing changed".
-	next(ctx context.Context) ([]Update, error)
-	close()
-}
-
 // watchOnce watches at one voter until that ends, and notes in w how far its consumer is, so that
 // the next voter goes on from there. more is false if the consumer has had enough.
 func (c *Client) watchOnce(ctx context.Context, w *watchRequest, attempt int, yield func(Update, error) bool) (more bool, err error) {
@@ -140,53 +116,3 @@ func (c *Client) subscribe(ctx context.Context, w watchRequest, attempt int) (so
 	}
 	return c.feeds.watch(c.engine, to, w)
 }
-
-// near is a subscription at this node's own replica.
-type near struct {
-	sub  *subscription
-	bell bell
-}
-
-// watch gives the replica as long for the first state as a watcher waits for a mark: one that
-// needs longer is out of touch.
-func (v *voter) watch(ctx context.Context, w watchRequest) (source, error) {
-	ctx, done := context.WithTimeout(ctx, markWithin)
-	defer done()
-	n := &near{bell: newBell()}
-	var err error
-	n.sub, err = v.subscribe(ctx, w, n.bell.ring)
-	if err != nil {
-		return nil, err
-	}
-	return n, nil
-}
-
-// next looks before it waits, because one ring may have stood for more than the last batch.
-func (n *near) next(ctx context.Context) ([]Update, error) {
-	late := time.NewTimer(markWithin)
-	defer late.Stop()
-	for {
-		batch, err := n.sub.take()
-		if len(batch) > 0 || err != nil {
-			return own(batch), err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-late.C:
-			return nil, errMoved
-		case <-n.bell:
-		}
-	}
-}
-
-// own copies what the replica keeps as history and shares with all who watch here: the values in
-// it go to callers, who may change them.
-func own(batch []Update) []Update {
-	for i := range batch {
-		batch[i].Event.Body = bytes.Clone(batch[i].Event.Body)
-	}
-	return batch
-}
-
-func (n *near) close() { n.sub.drop() }

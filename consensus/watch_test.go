@@ -75,23 +75,6 @@ func TestKV13_CancelledWatchesLeaveNothing(t *testing.T) {
 	})
 }
 
-func TestANodeWithTooManyWatchesSaysSo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		defer c.stop()
-		client := c.nodes[0].engine.Client()
-		client.watching.Store(maxWatches)
-		for _, err := range client.Watch(t.Context(), machine.TopicKeys, "", 0) {
-			require.ErrorIs(t, err, ErrOverloaded)
-		}
-		client.watching.Store(maxWatches - 1)
-		for _, err := range client.Watch(t.Context(), machine.TopicKeys, "", 0) {
-			require.NoError(t, err)
-			break
-		}
-	})
-}
-
 // The cluster may come to that revision before its watcher is served.
 func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

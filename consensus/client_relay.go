@@ -1,0 +1,56 @@
+package consensus
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const probeEvery = time.Second // a relayed node looks whether it reaches the leader itself again
+
+// answers reports whether a node answers a call within about the time after which
+// voters call a leader lost.
+func (e *Engine) answers(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*e.cfg.Pace.election())
+	defer cancel()
+	_, err := e.whoLeads(ctx, name)
+	return err == nil
+}
+
+// What became of the way that a link takes.
+const (
+	wayOpen uint32 = iota
+	wayLost        // its first hop does not answer
+	wayBack        // relayed, and the leader itself answers again
+)
+
+// doubt asks the voters who leads, and the one whom l goes to whether it is there at
+// all. A leader that is there and says nothing keeps its link: its disk may hang, and
+// another way to it would be no better.
+func (c *Client) doubt(ctx context.Context, l *remote) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { c.engine.askWhoLeads(ctx, l.name) })
+	before := l.heard.Load()
+	// A frame on the stream that came meanwhile is as good as an answer.
+	if !c.engine.answers(ctx, l.name) && ctx.Err() == nil && l.heard.Load() == before {
+		l.end(wayLost)
+	}
+}
+
+// lookBack asks the leader of a relayed link until it answers this node itself.
+func (c *Client) lookBack(ctx context.Context, l *remote) {
+	for pause(ctx, probeEvery) == nil {
+		_, leader, _ := c.compass.read()
+		if leader != "" && leader != l.name && c.engine.answers(ctx, leader) {
+			l.end(wayBack)
+			return
+		}
+	}
+}
+
+// end makes lookOut return, and with it the link.
+func (l *remote) end(why uint32) {
+	l.way.CompareAndSwap(wayOpen, why)
+	l.refused.ring()
+}
