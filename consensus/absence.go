@@ -14,20 +14,20 @@ type absence struct {
 }
 
 // note is called after each try to reach a leader that came to nothing.
-func (a *absence) note(e *Engine) {
+func (a *absence) note(c *Client) {
 	switch {
 	case a.since.IsZero():
 		a.since = time.Now()
 	case !a.told && time.Since(a.since) >= patience:
 		a.told = true
-		e.cfg.Logger.Warn("consensus: no quorum, calls wait for one", "for", time.Since(a.since).Round(time.Second), "why", e.why())
+		c.cfg.Logger.Warn("consensus: no quorum, calls wait for one", "for", time.Since(a.since).Round(time.Second), "why", c.host.Why())
 	}
 }
 
 // end is called when a leader takes calls.
-func (a *absence) end(e *Engine) {
+func (a *absence) end(c *Client) {
 	if a.told {
-		e.cfg.Logger.Info("consensus: calls go on", "after", time.Since(a.since).Round(time.Second))
+		c.cfg.Logger.Info("consensus: calls go on", "after", time.Since(a.since).Round(time.Second))
 	}
 	*a = absence{}
 }

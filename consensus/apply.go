@@ -50,7 +50,7 @@ func (v *voter) apply(m *raftpb.Message) error {
 	now := time.Now()
 	for i := range outs {
 		v.answer(&outs[i], &touched)
-		v.wall.observe(v.engine.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, now)
+		v.wall.observe(v.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, now)
 	}
 	for _, s := range touched {
 		s.flush()

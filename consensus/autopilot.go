@@ -48,7 +48,7 @@ type probe struct{ busy, found, failed atomic.Bool }
 // steer is the goroutine of the autopilot: it waits for an office and governs in it.
 func (v *voter) steer(ctx context.Context) {
 	for {
-		changed := v.engine.changed()
+		changed := v.host.Changed()
 		if o := v.office(); o != nil {
 			v.govern(ctx, o)
 		}
@@ -64,7 +64,7 @@ func (v *voter) steer(ctx context.Context) {
 // leader saw says nothing about whom this one reaches (V1). Every turn is one look and at most one
 // step; what became of the step is seen by the next look and not by its answer, which may get lost.
 func (v *voter) govern(ctx context.Context, o *office) {
-	cfg := &v.engine.cfg
+	cfg := v.cfg
 	a := &autopilot{voter: v, ends: o.over, began: time.Now(), pilot: voters.New(voters.Settings{
 		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter, TransferTimeout: 5 * v.pace.election()})}
 	brisk := time.Now().Add(lookBrisk)
@@ -74,7 +74,7 @@ func (v *voter) govern(ctx context.Context, o *office) {
 		view, last := v.outlook()
 		a.probe(ctx, view)
 		view.Busy = view.Busy || a.gathering(view)
-		a.pilot.SetTarget(v.engine.targetVoters(view))
+		a.pilot.SetTarget(v.targetVoters(view))
 		step := a.pilot.Next(view)
 		a.do(step, last)
 		a.invite(ctx, view)
@@ -130,12 +130,12 @@ func (v *voter) outlook() (*voters.View, uint64) {
 			ID: s.ID, Name: s.Name, Zone: s.Zone, Durable: s.Durable, Voter: s.Voter, Match: at.match, Active: at.active && at.match > 0, Heard: at.heard,
 		})
 	}
-	cfg := &v.engine.cfg
+	cfg := v.cfg
 	cluster := clusterTag(v.hash)
 	peers := cfg.Roster.Peers()
 	for _, p := range peers {
 		// A build that is too old may still gossip, but cannot apply the log.
-		if p.Phase == PhaseFormed && p.Cluster != cluster || p.outdated(v.engine.clusterVersion()) {
+		if p.Phase == PhaseFormed && p.Cluster != cluster || p.outdated(v.versions.cluster()) {
 			continue
 		}
 		// A fresh node first learns which cluster there is: until then it may still found one.
@@ -156,9 +156,9 @@ func (v *voter) outlook() (*voters.View, uint64) {
 	// This node is not in its own roster.
 	out.Nodes = append(out.Nodes, voters.Node{
 		ID: v.id, Name: cfg.Name, Zone: cfg.Zone, Durable: cfg.Dir != "", NonVoter: cfg.NonVoter, Alive: true, Spoken: true,
-		Leaving: v.engine.departure.active(),
+		Leaving: v.host.Leaving(),
 	})
-	if v.engine.Departed() { // elected in its last moments
+	if v.host.Departed() { // elected in its last moments
 		discount(out, v.id)
 	}
 	v.markLeaving(out, append(peers, Peer{Name: cfg.Name, Boot: cfg.Boot}))
@@ -176,7 +176,7 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 			if step.Kind == voters.Wait {
 				level = slog.LevelDebug
 			}
-			v.engine.cfg.Logger.Log(context.Background(), level, "consensus: managing voters and standbys", "step", step.Kind, "why", step.Why)
+			v.cfg.Logger.Log(context.Background(), level, "consensus: managing voters and standbys", "step", step.Kind, "why", step.Why)
 		}
 	}
 	var steps []machine.SeatStep
@@ -208,7 +208,7 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 	v.order(func() {
 		defer close(proposed)
 		if err := v.loop.rep.Change(v.now(), change); err != nil {
-			v.engine.cfg.Logger.Debug("consensus: a change of voters or standbys is refused", "err", err)
+			v.cfg.Logger.Debug("consensus: a change of voters or standbys is refused", "err", err)
 		}
 		// Or who sees its first half applied within this tick would take the change for over.
 		v.publish()
@@ -221,7 +221,7 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 // there, and hides from the pilot those that have not. Gossip and raft would not notice:
 // they use the connection that the newcomer has dialed.
 func (a *autopilot) probe(ctx context.Context, view *voters.View) {
-	cfg := &a.voter.engine.cfg
+	cfg := a.voter.cfg
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
 		seated := slices.ContainsFunc(view.Seats, func(s voters.Seat) bool { return s.ID == n.ID })
@@ -252,7 +252,7 @@ func (a *autopilot) probe(ctx context.Context, view *voters.View) {
 // invite asks members that do not answer to follow the log: they may not know that
 // they have a seat. One question to each is under way at a time.
 func (a *autopilot) invite(ctx context.Context, view *voters.View) {
-	e := a.voter.engine
+	v := a.voter
 	for _, s := range view.Seats {
 		i := slices.IndexFunc(view.Nodes, func(n voters.Node) bool { return n.ID == s.ID })
 		// Who has spoken has a log, and follows it from its start on without being asked.
@@ -262,12 +262,12 @@ func (a *autopilot) invite(ctx context.Context, view *voters.View) {
 		if _, asked := a.inviting.LoadOrStore(s.ID, true); asked {
 			continue
 		}
-		a.voter.spawn(func(context.Context) {
+		v.spawn(func(context.Context) {
 			defer a.inviting.Delete(s.ID)
 			ctx, cancel := context.WithTimeout(ctx, 10*askTimeout) // it makes files
 			defer cancel()
-			if _, err := e.cfg.Transport.Call(ctx, s.Name, methodInvite, e.seatRequest(s.ID)); err != nil {
-				e.cfg.Logger.Debug("consensus: an invitation is not taken", "to", s.Name, "err", err)
+			if _, err := v.cfg.Transport.Call(ctx, s.Name, methodInvite, appendSeatRequest(v.hash, s.ID)); err != nil {
+				v.cfg.Logger.Debug("consensus: an invitation is not taken", "to", s.Name, "err", err)
 			}
 		})
 	}

@@ -31,11 +31,11 @@ func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
 		defer c.stop()
 		c.net.SetAll(memnet.Rule{Delay: time.Millisecond})
 		lead := c.leader()
-		v := lead.engine.replica()
+		v := lead.replica()
 		require.Eventually(t, func() bool { return caughtUpLearners(v) == 1 }, time.Minute, time.Second)
 		var voters []*node
 		for _, n := range c.others(lead) {
-			if n.engine.replica() != nil && n.engine.replica().votes() {
+			if n.replica() != nil && n.replica().votes() {
 				voters = append(voters, n)
 			}
 		}
@@ -43,7 +43,7 @@ func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
 		dead.kill()
 		for said := leaveUnderWay; said != leaveDone; time.Sleep(100 * time.Microsecond) {
 			from := transport.Peer{Name: leaves.cfg.Name, Boot: leaves.cfg.Boot}
-			b, err := lead.engine.answerLeave(t.Context(), from, lead.engine.seatRequest(leaves.engine.replica().id))
+			b, err := lead.server().answerLeave(t.Context(), from, appendSeatRequest(v.hash, leaves.replica().ID()))
 			require.NoError(t, err)
 			said = b[0]
 			require.NotEqual(t, leaveNobody, said)
@@ -69,7 +69,7 @@ func TestNobodyElseIsInvitedWhileAStandbyIsSentTheState(t *testing.T) {
 		ctx, cancel := within(10 * time.Minute)
 		defer cancel()
 		lead := c.leader()
-		v := lead.engine.replica()
+		v := lead.replica()
 		for first := uint64(0); first < 100; first, _ = v.log.FirstIndex() {
 			require.NoError(t, lead.put(ctx, "k", string(make([]byte, 16<<10))))
 		}
@@ -86,7 +86,7 @@ func TestNobodyElseIsInvitedWhileAStandbyIsSentTheState(t *testing.T) {
 			n.start()
 		}
 		time.Sleep(40 * time.Second)
-		require.Len(t, v.seats.Load().all, 4)
+		require.Len(t, v.Seats().all, 4)
 		require.Zero(t, caughtUpLearners(v), "vacuous: it has come")
 	})
 }

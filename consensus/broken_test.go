@@ -32,7 +32,7 @@ func TestAFullDiskHasNoStateEncodedTwice(t *testing.T) {
 			cancel()
 		}
 		t.Log("stuck:", err, "engine:", n.engine.Err())
-		v := n.engine.replica()
+		v := n.replica()
 		seen, applied := map[time.Time]bool{}, v.applied.Load()
 		for range 600 {
 			time.Sleep(100 * time.Millisecond)
@@ -51,7 +51,7 @@ func TestABrokenInvariantInTheApplierLeavesTheMachineUnlocked(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	require.NoError(t, fill(n, 3))
-	v := n.engine.replica()
+	v := n.replica()
 	armed := false
 	ctx, cancel := within(5 * time.Second)
 	defer cancel()

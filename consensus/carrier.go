@@ -79,7 +79,7 @@ func (c *carrier) run(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			c.voter.engine.cfg.Logger.Warn("consensus: a snapshot did not reach a voter that needs it: it is offered again", "peer", c.to.name, "err", err)
+			c.voter.cfg.Logger.Warn("consensus: a snapshot did not reach a voter that needs it: it is offered again", "peer", c.to.name, "err", err)
 		}
 		c.voter.order(func() { c.voter.loop.rep.ReportSnapshot(c.to.id, err == nil) })
 	}
@@ -205,7 +205,7 @@ func (t *transfer) needless() bool {
 // try offers the snapshot on a stream of its own and brings what is missing.
 func (t *transfer) try(ctx context.Context) error {
 	opening, opened := context.WithTimeout(ctx, 2*time.Second)
-	st, err := t.voter.engine.cfg.Transport.Open(opening, t.to.name, transport.ClassBulk)
+	st, err := t.voter.cfg.Transport.Open(opening, t.to.name, transport.ClassBulk)
 	opened()
 	if err != nil {
 		return err

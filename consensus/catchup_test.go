@@ -20,7 +20,7 @@ import (
 
 // beyond writes until no other voter's log reaches back to the end of the cut one's. Voters compact
 // at different moments, and a later leader with a longer log would need no snapshot.
-func (c *cluster) beyond(ctx context.Context, late *node) {
+func beyond(c *cluster, ctx context.Context, late *node) {
 	c.t.Helper()
 	value := string(make([]byte, 16<<10))
 	for i := 0; ; i++ {
@@ -28,11 +28,11 @@ func (c *cluster) beyond(ctx context.Context, late *node) {
 		require.NoError(c.t, lead.put(ctx, fmt.Sprint("k", i%50), value))
 		first := uint64(math.MaxUint64)
 		for _, n := range c.others(late) {
-			index, err := n.engine.replica().log.FirstIndex()
+			index, err := n.replica().log.FirstIndex()
 			require.NoError(c.t, err)
 			first = min(first, index)
 		}
-		last, err := late.engine.replica().log.LastIndex() // which may be more than it could apply
+		last, err := late.replica().log.LastIndex() // which may be more than it could apply
 		require.NoError(c.t, err)
 		if first > last+1 {
 			// What is on its way to the cut node is still delivered while its connections live.
@@ -54,7 +54,7 @@ func TestAVoterThatWasCutOffPastTheBoundCatchesUpUnderLoad(t *testing.T) {
 		late := c.others(lead)[0]
 		term := lead.engine.Status().Term
 		c.net.Isolate(late.addr)
-		c.beyond(ctx, late)
+		beyond(c, ctx, late)
 
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
@@ -77,7 +77,7 @@ func TestAVoterThatWasCutOffPastTheBoundCatchesUpUnderLoad(t *testing.T) {
 		time.Sleep(time.Second)
 		before := wrote.Load()
 		c.net.Heal()
-		v := late.engine.replica()
+		v := late.replica()
 		for v.installed.Load() == 0 {
 			time.Sleep(10 * time.Millisecond)
 			require.NoError(t, ctx.Err())
@@ -106,7 +106,7 @@ func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *te
 			late := c.others(lead)[0]
 			require.NoError(t, lead.put(ctx, "w", "0"))
 			require.NoError(t, late.engine.Ready(ctx))
-			v := late.engine.replica()
+			v := late.replica()
 			from := revisionOf(t, lead, "w")
 			sub, err := v.subscribe(ctx, watchRequest{place: place{machine.TopicKeys, "w"}, from: from}, func() {})
 			require.NoError(t, err)
@@ -122,7 +122,7 @@ func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *te
 				_, err := lead.do(ctx, machine.OpTxn, &txn)
 				require.NoError(t, err)
 			}
-			c.beyond(ctx, late)
+			beyond(c, ctx, late)
 			c.net.Heal()
 			for v.installed.Load() == 0 || v.applied.Load() < v.installed.Load() {
 				time.Sleep(10 * time.Millisecond)
@@ -171,7 +171,7 @@ func TestATransferGoesOnWhereItWasCutHoweverSlowTheDiskOfItsSenderIs(t *testing.
 		for i := range 100 { // 6 MiB
 			require.NoError(t, lead.put(ctx, fmt.Sprint("large", i), string(make([]byte, 64<<10))))
 		}
-		c.beyond(ctx, late)
+		beyond(c, ctx, late)
 		lead.fs.Fault(func(op vfs.Op) error {
 			if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ".snap") {
 				time.Sleep(70 * time.Millisecond) // two of them bring 64 KiB
@@ -192,7 +192,7 @@ func TestATransferGoesOnWhereItWasCutHoweverSlowTheDiskOfItsSenderIs(t *testing.
 		c.net.Heal()
 		ctx, cancel = within(120 * time.Second)
 		defer cancel()
-		for late.engine.replica().installed.Load() == 0 {
+		for late.replica().installed.Load() == 0 {
 			time.Sleep(10 * time.Millisecond)
 			require.NoError(t, ctx.Err(), "it is cut at the same place again and again")
 		}
@@ -201,11 +201,11 @@ func TestATransferGoesOnWhereItWasCutHoweverSlowTheDiskOfItsSenderIs(t *testing.
 
 // verifying returns the leader, and a voter that is back from beyond the log and needs about 100 s to
 // read the snapshot back that it gets.
-func (c *cluster) verifying(ctx context.Context) (lead, late *node) {
+func verifying(c *cluster, ctx context.Context) (lead, late *node) {
 	lead = c.leader()
 	late = c.others(lead)[0]
 	c.net.Isolate(late.addr)
-	c.beyond(ctx, late)
+	beyond(c, ctx, late)
 	late.fs.Fault(func(op vfs.Op) error {
 		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, "incoming.tmp") {
 			time.Sleep(4 * time.Second)
@@ -224,9 +224,9 @@ func TestAVoterCatchesUpUnderLoadHoweverLongItTakesToVerifyTheSnapshot(t *testin
 		defer c.stop()
 		ctx, cancel := within(400 * time.Second)
 		defer cancel()
-		lead, late := c.verifying(ctx)
+		lead, late := verifying(c, ctx)
 		defer late.fs.Fault(nil)
-		v := late.engine.replica()
+		v := late.replica()
 		for i := 0; v.installed.Load() == 0 || v.applied.Load() < lead.engine.Status().Applied; i++ {
 			require.NoError(t, lead.put(ctx, fmt.Sprint("k", i%50), string(make([]byte, 16<<10))), "it never catches up")
 			time.Sleep(500 * time.Millisecond)
@@ -241,7 +241,7 @@ func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
 		defer c.stop()
 		ctx, cancel := within(400 * time.Second)
 		defer cancel()
-		lead, late := c.verifying(ctx)
+		lead, late := verifying(c, ctx)
 		received := 0
 		late.fs.Fault(func(op vfs.Op) error {
 			if strings.HasSuffix(op.Name, "incoming.tmp") && op.Kind == vfs.OpCreate {
@@ -256,7 +256,7 @@ func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
 		require.Equal(t, 1, received)
 		require.NoError(t, lead.engine.Resign(ctx))
 		require.NotSame(t, lead, c.leader())
-		for late.engine.replica().installed.Load() == 0 {
+		for late.replica().installed.Load() == 0 {
 			time.Sleep(100 * time.Millisecond)
 			require.NoError(t, ctx.Err())
 			require.Equal(t, 1, received, "it is sent once more")
@@ -276,7 +276,7 @@ func TestANodeReadsElsewhereWhileItsReplicaCatchesUp(t *testing.T) {
 		defer c.stop()
 		ctx, cancel := within(400 * time.Second)
 		defer cancel()
-		lead, late := c.verifying(ctx)
+		lead, late := verifying(c, ctx)
 		defer late.fs.Fault(nil)
 		time.Sleep(15 * time.Second)
 		for range 5 {
@@ -291,6 +291,6 @@ func TestANodeReadsElsewhereWhileItsReplicaCatchesUp(t *testing.T) {
 			require.NoError(t, err)
 			require.Less(t, time.Since(began), 3*time.Second)
 		}
-		require.Zero(t, late.engine.replica().installed.Load(), "vacuous: it has caught up")
+		require.Zero(t, late.replica().installed.Load(), "vacuous: it has caught up")
 	})
 }

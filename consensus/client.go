@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/replica"
 )
 
 const (
@@ -26,8 +25,10 @@ const (
 // All its methods may be called from any number of goroutines. After the Engine's
 // Close every call ends with ErrClosed.
 type Client struct {
-	engine *Engine
-	compass
+	ctx     context.Context // ends when the node closes
+	cfg     *Config
+	host    clientHost
+	compass *compass
 	notices dispatcher
 	sieve   atomic.Pointer[sieve] // nil but in tests
 	served  atomic.Bool           // there was a link
@@ -60,7 +61,7 @@ type call struct {
 	id      uint64
 	cmd     []byte
 	issued  time.Time // see issuedAt
-	line    replica.Line
+	op      machine.Op
 	query   bool
 	urgent  bool // taken beyond the bounds on what is outstanding
 	closing bool // ends its session: that this is not there any more is a success
@@ -90,22 +91,17 @@ func (k *call) leave() bool { return k.stage.CompareAndSwap(handed, left) }
 // withdraw keeps k from leaving; false: it has left.
 func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn) }
 
-func newClient(e *Engine) *Client {
-	c := &Client{engine: e, calls: map[uint64]*call{}}
-	c.compass.changed = make(chan struct{})
+func newClient(ctx context.Context, cfg *Config, hint *compass, host clientHost) (*Client, driver) {
+	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}}
 	// A goroutine runs from here on: whoever has the Client must close it.
 	c.notices.start()
-	return c
+	return c, driver{c}
 }
 
 // Genesis names the cluster for ever: no two have the same. It is 0 for as long as this node
 // does not know which one it belongs to.
 func (c *Client) Genesis() uint64 {
-	g := c.engine.founder.genesis()
-	if g == nil {
-		return 0
-	}
-	return clusterTag(g.Hash())
+	return clusterTag(c.host.Hash())
 }
 
 // Do brings a command to the leader and returns its answer once it is applied: a majority then has
@@ -122,7 +118,7 @@ func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error
 	if len(b) > maxCommand {
 		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", ErrInvalid, len(b), maxCommand)
 	}
-	return c.send(ctx, &call{cmd: b, issued: issuedAt(ctx, cmd.Op), line: replica.LineOf(cmd.Op), urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
+	return c.send(ctx, &call{cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
 }
 
 // urgent commands keep what a node has or give it back. They are taken beyond the
@@ -139,8 +135,11 @@ func urgent(op machine.Op) bool {
 // during the call. It asks this node's replica if there is one and it is in touch with
 // the leader, else the leader, and is repeated until ctx ends, then with ErrNoQuorum.
 func (c *Client) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
-	if v := c.engine.member(); v != nil {
+	if v := c.host.Reader(); v != nil {
 		r, err := v.query(ctx, q)
+		if err != nil && ctx.Err() != nil {
+			return r, noQuorum(ctx, "query", c.host.Why())
+		}
 		// A replica that is silent or cut off knows that it is, and has the
 		// question asked elsewhere.
 		if !errors.Is(err, errStopped) {
@@ -204,7 +203,7 @@ func (c *Client) hand(l link, calls ...*call) {
 
 // giveUp ends a call whose context ended, unless it was answered just now.
 func (c *Client) giveUp(ctx context.Context, k *call) {
-	why := c.engine.why() // asks the roster, so not under the lock
+	why := c.host.Why() // asks the roster, so not under the lock
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// The answer may have come between the end of ctx and this lock; then it stands.
@@ -231,7 +230,7 @@ func (c *Client) conclude(k *call, ctx context.Context, why error) {
 
 // Unserved is the error of a call that has done nothing when its ctx ended: it Is [ErrNoQuorum], and
 // says what is missing if no leader takes calls. It is for those who build primitives.
-func (c *Client) Unserved(ctx context.Context) error { return noQuorum(ctx, "", c.engine.why()) }
+func (c *Client) Unserved(ctx context.Context) error { return noQuorum(ctx, "", c.host.Why()) }
 
 // linked reports whether a leader takes the calls of this node.
 func (c *Client) linked() bool {
@@ -356,33 +355,26 @@ func (c *Client) close() {
 
 // unknown is the error of a call that may have reached the log.
 func (c *Client) unknown(k *call, cause error) *UnknownError {
-	e := &UnknownError{cause: cause}
-	e.ask = func(ctx context.Context) (any, error) {
+	return unanswered(cause, func(ctx context.Context) (machine.Result, error) {
 		// unsure from the start, because the first attempt may be in the log: whatever refuses this
 		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
 		// of room would say so; e has its bytes in memory anyway.
-		again := &call{cmd: k.cmd, issued: k.issued, line: k.line, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
+		again := &call{cmd: k.cmd, issued: k.issued, op: k.op, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
 		r, err := c.send(ctx, again)
 		if err == nil && r.Code == machine.Stale {
 			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", ErrOutcomeLost))
 		}
-		// Or the next Retry would settle nothing, and return the bare answer.
-		if next, ok := errors.AsType[*UnknownError](err); ok {
-			next.settle, next.judge = e.settle, e.judge
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, fn := range e.settle {
-			fn()
-		}
-		if e.judge == nil {
-			return r, nil
-		}
-		return e.judge(r)
-	}
-	return e
+		return r, err
+	})
 }
 
 // lost is the cause of an outcome that went with its session.
 var lost = fmt.Errorf("%w: %w", ErrOutcomeLost, ErrSessionExpired)
+
+// RequireVersion returns nil if the cluster has reached version need, and otherwise a
+// *[VersionError]. It is for packages that build primitives, which call it before they use a
+// feature of that version. It asks the cluster only while this node knows of no such version, and
+// can then fail like [Client.Query].
+func (c *Client) RequireVersion(ctx context.Context, need int) error {
+	return c.host.RequireVersion(ctx, need)
+}

@@ -10,10 +10,10 @@ const probeEvery = time.Second // a relayed node looks whether it reaches the le
 
 // answers reports whether a node answers a call within about the time after which
 // voters call a leader lost.
-func (e *Engine) answers(ctx context.Context, name string) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*e.cfg.Pace.election())
+func (c *Client) answers(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.cfg.Pace.election())
 	defer cancel()
-	_, err := e.whoLeads(ctx, name)
+	_, err := c.whoLeads(ctx, name)
 	return err == nil
 }
 
@@ -30,10 +30,10 @@ const (
 func (c *Client) doubt(ctx context.Context, l *remote) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { c.engine.askWhoLeads(ctx, l.name) })
+	wg.Go(func() { c.askWhoLeads(ctx, l.name) })
 	before := l.heard.Load()
 	// A frame on the stream that came meanwhile is as good as an answer.
-	if !c.engine.answers(ctx, l.name) && ctx.Err() == nil && l.heard.Load() == before {
+	if !c.answers(ctx, l.name) && ctx.Err() == nil && l.heard.Load() == before {
 		l.end(wayLost)
 	}
 }
@@ -42,7 +42,7 @@ func (c *Client) doubt(ctx context.Context, l *remote) {
 func (c *Client) lookBack(ctx context.Context, l *remote) {
 	for pause(ctx, probeEvery) == nil {
 		_, leader, _ := c.compass.read()
-		if leader != "" && leader != l.name && c.engine.answers(ctx, leader) {
+		if leader != "" && leader != l.name && c.answers(ctx, leader) {
 			l.end(wayBack)
 			return
 		}

@@ -2,6 +2,8 @@ package consensus
 
 import (
 	"context"
+	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,9 +27,14 @@ func (p *tape) route(...machine.SessionID) {}
 
 // lonely is a client without a cluster.
 func lonely(t *testing.T) (*Client, func()) {
-	c := newCluster(t, 1, func(_ int, cfg *Config) { cfg.Expect = 3 })
-	return c.nodes[0].engine.Client(), c.stop
+	c, d := newClient(t.Context(), &Config{}, newCompass(), leaderless{})
+	return c, sync.OnceFunc(d.Close)
 }
+
+// leaderless is the host of a client that does not run, which only asks it why calls wait.
+type leaderless struct{ clientHost }
+
+func (leaderless) Why() error { return errors.New("no leader is known") }
 
 func TestWhatAnAttemptMayHaveDoneIsNeverForgotten(t *testing.T) {
 	add := machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd}

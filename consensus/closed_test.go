@@ -21,12 +21,12 @@ func TestNoReadThatMayBeOldIsAnsweredAfterTheEnd(t *testing.T) {
 		defer c.stop()
 		require.NoError(t, c.leader().put(t.Context(), "k", "v"))
 		for _, i := range []int{0, 3} {
-			engine, q := c.nodes[i].engine, &machine.Query{Kind: machine.QueryKey, Name: "k"}
+			e, q := c.nodes[i].engine, &machine.Query{Kind: machine.QueryKey, Name: "k"}
 			old := Staleness{MaxAge: AnyAge}
-			_, err := engine.Client().QueryStale(t.Context(), q, old)
+			_, err := e.Client().QueryStale(t.Context(), q, old)
 			require.NoError(t, err)
-			require.NoError(t, engine.Close())
-			_, err = engine.Client().QueryStale(t.Context(), q, old)
+			require.NoError(t, e.Close())
+			_, err = e.Client().QueryStale(t.Context(), q, old)
 			require.ErrorIs(t, err, ErrClosed)
 		}
 	})
@@ -41,9 +41,9 @@ func TestAReadThatMayBeOldEndsWithItsEngine(t *testing.T) {
 		defer cancel()
 		n := c.nodes[3]
 		c.net.Isolate(n.addr)
-		ended, client := make(chan error, 1), n.engine.Client()
+		ended, cl := make(chan error, 1), n.engine.Client()
 		go func() {
-			_, err := client.QueryStale(ctx, &machine.Query{Kind: machine.QueryKey, Name: "k"}, Staleness{MaxAge: AnyAge})
+			_, err := cl.QueryStale(ctx, &machine.Query{Kind: machine.QueryKey, Name: "k"}, Staleness{MaxAge: AnyAge})
 			ended <- err
 		}()
 		time.Sleep(time.Minute)
@@ -94,7 +94,7 @@ func TestTheDirectoryIsLockedWhileAReplicaIsBeingMade(t *testing.T) {
 		n := c.nodes[3]
 		require.NoError(t, c.leader().put(t.Context(), "k", "v"))
 		time.Sleep(time.Second) // it knows the cluster
-		id := n.engine.founder.identity().RaftID
+		id := n.founder().identity().RaftID
 		go func() { _ = n.engine.enterAs(id) }() // as for an invitation, on a goroutine of the Transport
 		<-making
 		closed := make(chan error, 1)

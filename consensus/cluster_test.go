@@ -28,6 +28,8 @@ type board struct {
 	changed chan struct{}
 }
 
+func newBoard() *board { return &board{peers: map[string]Peer{}, changed: make(chan struct{})} }
+
 func (b *board) put(name string, change func(*Peer)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -95,7 +97,7 @@ type node struct {
 }
 
 func newCluster(t testing.TB, n int, change ...func(i int, c *Config)) *cluster {
-	c := &cluster{t: t, net: memnet.New(1), pace: Fast, board: &board{peers: map[string]Peer{}, changed: make(chan struct{})}}
+	c := &cluster{t: t, net: memnet.New(1), pace: Fast, board: newBoard()}
 	c.add(n, change...)
 	return c
 }
@@ -222,7 +224,7 @@ func (c *cluster) leader() *node {
 			if n.engine == nil {
 				continue
 			}
-			if v := n.engine.replica(); v != nil && v.office() != nil {
+			if v := n.replica(); v != nil && v.Leader() != nil {
 				return n
 			}
 		}
@@ -307,7 +309,7 @@ func fill(n *node, count int) error {
 
 // loopback is a cluster of real sockets and a real disk.
 func loopback(t testing.TB, n, voters int) *cluster {
-	c := &cluster{t: t, pace: LAN, board: &board{peers: map[string]Peer{}, changed: make(chan struct{})}}
+	c := &cluster{t: t, pace: LAN, board: newBoard()}
 	dir := t.TempDir()
 	c.add(n, func(i int, cfg *Config) {
 		cfg.FS, cfg.Dir = vfs.OS(), filepath.Join(dir, cfg.Name)
@@ -315,3 +317,19 @@ func loopback(t testing.TB, n, voters int) *cluster {
 	})
 	return c
 }
+
+// apart returns an empty cluster on the same network, whose gossip is separate.
+func (c *cluster) apart() *cluster {
+	other := &cluster{t: c.t, net: c.net, board: newBoard()}
+	other.boots.Store(100)
+	return other
+}
+
+// replica returns the node's running replica, or nil.
+func (n *node) replica() *voter { return partsOf(n.engine).Replica }
+
+// server returns what answers peers for the node's replica.
+func (n *node) server() *server { return partsOf(n.engine).Server }
+
+// founder returns the node's part in the bootstrap.
+func (n *node) founder() *founder { return partsOf(n.engine).Founder }

@@ -42,3 +42,6 @@ func (p *compass) read() (term uint64, leader string, changed <-chan struct{}) {
 }
 
 const methodLeader = "consensus/leader" // genesis hash
+
+// newCompass returns a hint that names no leader.
+func newCompass() *compass { return &compass{changed: make(chan struct{})} }

@@ -19,21 +19,29 @@ type versions struct {
 	// young is true if this process started without a cluster, until it sees a node that is older
 	// or holds the version. A cluster that such a node has bootstrapped has no build to roll back to.
 	young atomic.Bool
-
-	settled atomic.Bool // Ready has read the version once
 }
 
-func (e *Engine) clusterVersion() int { return int(e.versions.known.Load()) }
+func (vs *versions) cluster() int { return int(vs.known.Load()) }
+
+// learn records a committed cluster version, and reports whether it is higher than any before.
+func (vs *versions) learn(v int) bool {
+	for known := vs.known.Load(); int32(v) > known; known = vs.known.Load() {
+		if vs.known.CompareAndSwap(known, int32(v)) {
+			return true
+		}
+	}
+	return false
+}
 
 // noteOlderMembers ends the shortcut for new clusters if a member needs or wants an older version.
-func (e *Engine) noteOlderMembers(members []Peer) {
-	if slices.ContainsFunc(members, func(p Peer) bool { return p.outdated(e.versions.level) || p.FinalizeAfter < 0 }) {
-		e.versions.young.Store(false)
+func (vs *versions) noteOlderMembers(members []Peer) {
+	if slices.ContainsFunc(members, func(p Peer) bool { return p.outdated(vs.level) || p.FinalizeAfter < 0 }) {
+		vs.young.Store(false)
 	}
 }
 
 // versionGrace is how long gossip may take to describe a node that has just started.
-func (e *Engine) versionGrace() time.Duration { return max(3*time.Second, 5*e.cfg.Pace.election()) }
+func (p Pace) versionGrace() time.Duration { return max(3*time.Second, 5*p.election()) }
 
 // buildLevel is 0 for a node that has not announced itself yet. The first release announces a
 // Raft ID but no level.

@@ -16,52 +16,50 @@ import (
 // voter, and is asked for again until it is here whole or ctx ends, then with [ErrNoQuorum].
 // Nothing is applied at the one that copies while it encodes, as for any snapshot.
 func (c *Client) Copy(ctx context.Context) (*Copy, error) {
-	e := c.engine
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(e.ctx, func() { cancel(ErrClosed) })()
+	defer context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })()
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		got, err := c.copyOnce(ctx, attempt)
 		if err == nil {
 			return got, nil
 		}
-		e.cfg.Logger.Debug("consensus: the state is not copied yet", "err", err)
+		c.cfg.Logger.Debug("consensus: the state is not copied yet", "err", err)
 		_ = pause(ctx, retryWait)
 	}
 	if errors.Is(context.Cause(ctx), ErrClosed) {
 		return nil, ErrClosed
 	}
-	return nil, noQuorum(ctx, "copy the state", e.why())
+	return nil, noQuorum(ctx, "copy the state", c.host.Why())
 }
 
 // copyOnce asks the own replica first, which costs no network, and else another voter with each
 // attempt: the one before may be the one that is cut off.
 func (c *Client) copyOnce(ctx context.Context, attempt int) (*Copy, error) {
-	e := c.engine
-	if v := e.member(); v != nil {
+	if v := c.host.Reader(); v != nil {
 		got, err := v.copy(ctx)
 		if !errors.Is(err, errStopped) {
 			return got, err
 		}
 	}
-	names := slices.DeleteFunc(e.voterNames(), func(name string) bool { return name == e.cfg.Name })
+	names := slices.DeleteFunc(c.host.VoterNames(), func(name string) bool { return name == c.cfg.Name })
 	if len(names) == 0 {
 		return nil, errMoved
 	}
-	return e.fetch(ctx, names[attempt%len(names)])
+	return c.fetch(ctx, names[attempt%len(names)])
 }
 
 // fetch gets a copy from another voter.
-func (e *Engine) fetch(ctx context.Context, from string) (*Copy, error) {
+func (c *Client) fetch(ctx context.Context, from string) (*Copy, error) {
 	opening, opened := context.WithTimeout(ctx, openWithin)
-	st, err := e.cfg.Transport.Open(opening, from, transport.ClassBulk)
+	st, err := c.cfg.Transport.Open(opening, from, transport.ClassBulk)
 	opened()
 	if err != nil {
 		return nil, err
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
-	if err := st.WriteFrames(wire.AppendFrame(nil, frameCopy, appendHello(nil, e.hash(), nil))); err != nil {
+	if err := st.WriteFrames(wire.AppendFrame(nil, frameCopy, appendHello(nil, c.host.Hash(), nil))); err != nil {
 		return nil, err
 	}
 	typ, payload, err := st.ReadFrame() // without a limit: to encode a large state takes a while

@@ -197,12 +197,12 @@ func (a *autopilot) judge(questions []*question, view *voters.View, step voters.
 }
 
 // depart records that a node is leaving, and returns the verdict of the autopilot's next look.
-func (e *Engine) depart(ctx context.Context, from transport.Peer, req []byte, flags intent) (voters.Verdict, error) {
-	v, o, _, err := e.leading(req)
+func (srv *server) depart(ctx context.Context, from transport.Peer, req []byte, flags intent) (voters.Verdict, error) {
+	v, o, _, err := srv.leading(req)
 	if err != nil {
 		return 0, err
 	}
-	id, err := e.seatRequested(req)
+	id, err := readSeatRequest(srv.host.Hash(), req)
 	if err != nil {
 		return 0, err
 	}
@@ -216,23 +216,23 @@ func (e *Engine) depart(ctx context.Context, from transport.Peer, req []byte, fl
 	case verdict := <-q.verdict:
 		return verdict, nil
 	case <-o.over:
-		return 0, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is not the leader"}
+		return 0, &transport.RemoteError{Code: transport.Unavailable, Message: srv.cfg.Name + " is not the leader"}
 	case <-ctx.Done():
 		return 0, context.Cause(ctx)
 	}
 }
 
-func (e *Engine) answerDepart(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
+func (srv *server) answerDepart(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
 	const size = hashBytes + 8
 	if len(req) <= size {
 		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "the request is too short"}
 	}
-	verdict, err := e.depart(ctx, from, req[:size], intent(req[size]))
+	verdict, err := srv.depart(ctx, from, req[:size], intent(req[size]))
 	return []byte{byte(verdict)}, err
 }
 
-func (e *Engine) answerLeave(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
-	verdict, err := e.depart(ctx, from, req, intentDrained)
+func (srv *server) answerLeave(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
+	verdict, err := srv.depart(ctx, from, req, intentDrained)
 	switch {
 	case err != nil:
 		return nil, err

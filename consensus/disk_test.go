@@ -91,7 +91,7 @@ func TestASnapshotWithoutRoomIsLeftOut(t *testing.T) {
 			n.fs.Fault(nil)
 			require.NoError(t, fill(n, 50))
 			time.Sleep(time.Second)
-			snap, err := n.engine.replica().log.Snapshot()
+			snap, err := n.replica().log.Snapshot()
 			require.NoError(t, err)
 			require.Greater(t, snap.GetMetadata().GetIndex(), uint64(100))
 		})
@@ -105,7 +105,7 @@ func TestOnAFullDiskTheLogTakesTheRoomOfASnapshotThatNobodySends(t *testing.T) {
 		c := newCluster(t, 1, func(_ int, cfg *Config) { cfg.Retain = Retention{Keep: 512 << 10} })
 		defer c.stop()
 		n := c.leader()
-		v := n.engine.replica()
+		v := n.replica()
 		require.NoError(t, fill(n, 1))
 		offer := &wal.Offer{Bytes: 1 << 20, Meta: &raftpb.SnapshotMetadata{Index: new(uint64(1 << 20)), Term: new(uint64(9)), ConfState: v.conf.Load()}}
 		in, err := v.log.Receive(offer)
@@ -140,7 +140,7 @@ func stalled(t *testing.T, hang, still time.Duration) (log string) {
 			once.Do(func() {
 				for end := time.Now().Add(hang); time.Now().Before(end); time.Sleep(still) {
 					for _, each := range c.nodes {
-						each.engine.replica().order(func() { time.Sleep(still) })
+						each.replica().order(func() { time.Sleep(still) })
 					}
 				}
 				time.Sleep(10 * time.Millisecond)

@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/transport"
+	"github.com/clatter-go/clatter/internal/wal"
 )
 
 // Engine is a node's part in the consensus: the founding, a replica where the node
@@ -22,11 +22,13 @@ type Engine struct {
 	store   *store
 	founder *founder
 	client  *Client
+	driver  driver
+	server  *server
+	hint    *compass
 
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	relays atomic.Int64 // command streams that are passed on to the leader
 	full   atomic.Int64 // when the log said last that the disk is full, in Unix ns
 
 	cramped atomic.Int64 // when something found the disk full last, in Unix ns
@@ -35,13 +37,13 @@ type Engine struct {
 
 	reported atomic.Pointer[quorumReport] // the last answer to the health check; nil before
 
-	versions  versions
-	departure departure
+	versions    versions
+	versionRead atomic.Bool // Ready has read the version once
+	departure   departure
 
 	votersSetting int // Config.Voters as given: 0 if it is not set
 
 	redundancy redundancy
-	arrivals   arrivals
 
 	entry sync.Mutex // held while the replica is opened
 
@@ -77,24 +79,25 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
-	e := &Engine{cfg: cfg, store: s, votersSetting: votersSetting, changes: make(chan struct{})}
+	e := &Engine{cfg: cfg, store: s, hint: newCompass(), votersSetting: votersSetting, changes: make(chan struct{})}
 	e.redundancy.restored = make(chan struct{})
 	e.ctx, e.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	id, err := e.open()
+	id, err := s.open(cfg.Logger, wal.Exists)
 	if err != nil {
 		_ = s.close()
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
 	_, e.versions.level = cfg.Transport.Versions()
 	e.versions.young.Store(id.State.Decided == nil)
-	e.founder = newFounder(e, s, id)
-	e.client = newClient(e)
+	e.founder = newFounder(&e.cfg, s, id, e.enter)
+	e.client, e.driver = newClient(e.ctx, &e.cfg, e.hint, host{e})
+	e.server = newServer(&e.cfg, votersSetting, e.hint, &e.versions, host{e})
 	e.handle()
 	if err := e.enter(); err != nil && !vfs.IsFull(err) { // that is waited for below
 		return nil, fmt.Errorf("start consensus: %w", errors.Join(err, e.Close()))
 	}
 	e.wg.Go(func() { e.live(e.ctx, id.State.Decided == nil) })
-	e.wg.Go(func() { e.client.run(e.ctx) })
+	e.wg.Go(func() { e.driver.Run(e.ctx) })
 	e.wg.Go(func() { e.mind(e.ctx) })
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
@@ -107,17 +110,9 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 func (e *Engine) handle() {
 	t := e.cfg.Transport
 	e.founder.handle(t)
-	e.handleSeats(t)
-	e.handleVersion(t)
-	t.Answer(methodLeader, e.answerLeader)
+	e.server.handle(t)
+	t.Answer(methodInvite, e.answerInvite)
 	t.Answer(methodHealth, e.answerHealth)
-	t.Answer(methodShortfall, e.answerShortfall)
-	t.Answer(methodGlance, e.answerGlance)
-	t.Handle(transport.ClassRaftCtl, e.serveRaft)
-	t.Handle(transport.ClassRaftLog, e.serveRaft)
-	t.Handle(transport.ClassCommand, e.serveCommands)
-	t.Handle(transport.ClassWatch, e.serveWatch)
-	t.Handle(transport.ClassBulk, e.serveBulk)
 }
 
 // live takes the node from fresh to formed, then keeps its announcement current. A node that
@@ -145,7 +140,7 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 	e.wg.Go(func() { e.trackRedundancy(ctx, fresh) })
 	// One node spreads the decision. If all did, all would ask for votes at once,
 	// and none might get enough.
-	if g.Founder == e.founder.rules.Self.ID {
+	if e.founder.proposed(g) {
 		e.wg.Go(func() { e.founder.spread(ctx, g, e.campaign) })
 	}
 	for ctx.Err() == nil {
@@ -213,12 +208,12 @@ func (e *Engine) enterAs(invited uint64) error {
 	if err != nil || done || g == nil || !g.Has(id.RaftID) && !id.Started && id.RaftID != invited {
 		return err
 	}
-	v, err := openVoter(e, g, id) // reads the whole log: not under e.mu
+	v, err := e.server.openVoter(e.store, g, id) // reads the whole log: not under e.mu
 	if err == nil {
 		// On disk before the first message can leave: from now on this id is dead
 		// without its log (protocol 14).
 		if err = e.founder.started(); err != nil {
-			_ = v.log.Close()
+			_ = v.Discard()
 		}
 	}
 	e.mu.Lock()
@@ -231,7 +226,7 @@ func (e *Engine) enterAs(invited uint64) error {
 		return e.err
 	// Closed while the log was read, and Close has not seen this replica.
 	case e.ctx.Err() != nil:
-		return errors.Join(ErrClosed, v.log.Close())
+		return errors.Join(ErrClosed, v.Discard())
 	}
 	e.voter = v
 	v.start()
@@ -329,7 +324,7 @@ func (e *Engine) current(ctx context.Context) error {
 		if e.ctx.Err() != nil {
 			return fmt.Errorf("ready: %w", ErrClosed)
 		}
-		err := v.look(ctx, func(*machine.Machine) {})
+		err := v.Barrier(ctx)
 		// A replica that is out of touch for a moment says that it has stopped, too.
 		if !errors.Is(err, errStopped) && !errors.Is(err, ErrOverloaded) {
 			return e.unready(ctx, err)
@@ -353,7 +348,7 @@ func (e *Engine) unready(ctx context.Context, err error) error {
 	if why := e.why(); why != nil {
 		return noQuorum(ctx, "ready", why)
 	}
-	return &endedError{what: "ready", instead: e.unreadyReason(), cause: context.Cause(ctx), ctx: ctx.Err()}
+	return stillWaiting(ctx, "ready", e.unreadyReason())
 }
 
 // Resign hands the raft leadership to the most current other voter and returns when
@@ -363,7 +358,7 @@ func (e *Engine) Resign(ctx context.Context) error {
 	for {
 		changed := e.changed()
 		v := e.replica()
-		if v == nil || len(v.conf.Load().GetVoters()) < 2 || v.office() == nil {
+		if v == nil || v.SoleVoter() || v.Leader() == nil {
 			return nil
 		}
 		v.resign()
@@ -385,7 +380,7 @@ func (e *Engine) Close() error {
 		return nil
 	}
 	e.founder.close()
-	e.client.close()
+	e.driver.Close()
 	var err error
 	if v != nil {
 		err = v.stop()
@@ -421,8 +416,8 @@ func (e *Engine) announce() {
 	e.announceVersion(&a)
 	if v := e.replica(); v != nil {
 		a.Voter = v.votes()
-		if o := v.office(); o != nil {
-			a.Leader, a.Term = true, o.term
+		if o := v.Leader(); o != nil {
+			a.Leader, a.Term = true, o.Term()
 		}
 	}
 	e.mu.Lock()

@@ -38,14 +38,14 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 	defer cancel(nil)
 	defer context.AfterFunc(e.ctx, func() { cancel(ErrClosed) })()
 	sent, why := false, ""
-	began, _, _ := e.client.compass.read()
+	began, _, _ := e.hint.read()
 	// A leadership is handed on in no time, a seat takes some looks at the group.
 	rest := e.cfg.Pace.Tick / 4
 	for ctx.Err() == nil {
 		changed := e.changed()
 		// The answer may have gone with the office of who gave it. That the node leads
 		// in a later term is as good.
-		if term, leader, _ := e.client.compass.read(); sent && term > began && o == voters.TakeOffice && leader == name {
+		if term, leader, _ := e.hint.read(); sent && term > began && o == voters.TakeOffice && leader == name {
 			return nil // as was ordered
 		}
 		b, err := e.askOrder(ctx, o, name)
@@ -83,9 +83,9 @@ func (e *Engine) askOrder(ctx context.Context, o voters.Order, name string) ([]b
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	req := appendOrder(e.hash(), o, name)
-	_, leader, _ := e.client.compass.read()
-	if v := e.replica(); v != nil && v.office() != nil {
-		return e.answerOrder(ctx, transport.Peer{}, req)
+	_, leader, _ := e.hint.read()
+	if v := e.replica(); v != nil && v.Leader() != nil {
+		return e.server.answerOrder(ctx, transport.Peer{}, req)
 	}
 	if leader == "" || leader == e.cfg.Name {
 		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: "no leader is known"}

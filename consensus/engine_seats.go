@@ -20,7 +20,7 @@ const askGroup = 5
 // member returns this node's replica if that has seen its own seat, else nil: before,
 // it may lack nearly all of the log, and reads are better made elsewhere.
 func (e *Engine) member() *voter {
-	if v := e.replica(); v != nil && isMember(v.conf.Load(), v.id) {
+	if v := e.replica(); v != nil && v.isMember() {
 		return v
 	}
 	return nil
@@ -30,8 +30,7 @@ func (e *Engine) member() *voter {
 // before that those of the founding; with those who say so by gossip.
 func (e *Engine) voterNames() []string {
 	if v := e.member(); v != nil {
-		c := v.conf.Load()
-		return v.seats.Load().called(slices.Concat(c.GetVoters(), c.GetVotersOutgoing()))
+		return v.VoterNames()
 	}
 	known := e.told.Load()
 	if g := e.founder.genesis(); known == nil && g != nil {
@@ -57,7 +56,7 @@ func (e *Engine) voterNames() []string {
 // standbyNames returns who follows the log without a vote.
 func (e *Engine) standbyNames() []string {
 	if v := e.member(); v != nil {
-		return v.seats.Load().called(v.conf.Load().GetLearners())
+		return v.StandbyNames()
 	}
 	if told := e.told.Load(); told != nil {
 		return told.named(false)
@@ -130,11 +129,11 @@ func (e *Engine) mind(ctx context.Context) {
 			}
 			continue
 		}
-		lost := v.knows(v.id) == seatLost
+		lost := v.knows(v.ID()) == seatLost
 		// No leader for a second. There may be none, or this replica may have been removed.
-		if !v.heard.Swap(false) && v.office() == nil {
+		if !v.HeardLeader() && v.Leader() == nil {
 			asked++
-			lost = e.askSeats(ctx, v.id, asked) == seatLost || lost
+			lost = e.askSeats(ctx, v.ID(), asked) == seatLost || lost
 		}
 		// A leaving node keeps its log: it may be needed for a recovery.
 		if lost && !e.departure.active() {
@@ -177,7 +176,7 @@ func (e *Engine) retire(ctx context.Context, v *voter) error {
 	e.voter = nil
 	e.broadcast()
 	e.mu.Unlock()
-	e.cfg.Logger.Info("consensus: the group has removed this node's replica, which comes back as a newcomer", "id", v.id)
+	e.cfg.Logger.Info("consensus: the group has removed this node's replica, which comes back as a newcomer", "id", v.ID())
 	// No more than a warning, because the log goes in any case.
 	if err := v.stop(); err != nil {
 		e.cfg.Logger.Warn("consensus: the log of the removed replica", "err", err)

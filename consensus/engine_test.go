@@ -75,7 +75,7 @@ func TestNodesThatOnlyJoinUseTheClusterOfOthers(t *testing.T) {
 		v, err := n.get(ctx, "a")
 		require.NoError(t, err)
 		require.Equal(t, "1", v)
-		require.Nil(t, n.engine.replica())
+		require.Nil(t, n.replica())
 		require.Len(t, n.engine.Status().Voters, 3)
 		require.Equal(t, c.leader().cfg.Name, n.engine.Status().Leader)
 	})
@@ -179,18 +179,21 @@ func TestAVoterWhoseLogIsGoneNeverVotesAgain(t *testing.T) {
 		defer cancel()
 		require.NoError(t, c.nodes[0].put(ctx, "a", "1"))
 		n := c.nodes[1]
-		for n.engine.replica() == nil { // the other two were enough for the write
+		for n.replica() == nil { // the other two were enough for the write
 			time.Sleep(time.Millisecond)
 		}
-		old := n.engine.founder.identity().RaftID
+		old := n.founder().identity().RaftID
 		n.stop()
-		require.NoError(t, (&store{fs: n.fs, dir: "data"}).dropLog())
+		s, err := openStore(n.fs, "data")
+		require.NoError(t, err)
+		require.NoError(t, s.dropLog())
+		require.NoError(t, s.close())
 		n.start()
-		require.NotEqual(t, old, n.engine.founder.identity().RaftID)
+		require.NotEqual(t, old, n.founder().identity().RaftID)
 		v, err := n.get(ctx, "a")
 		require.NoError(t, err, "it is a client of its old cluster")
 		require.Equal(t, "1", v)
-		require.Nil(t, n.engine.replica())
+		require.Nil(t, n.replica())
 	})
 }
 

@@ -117,3 +117,8 @@ func endOf(ctx context.Context) error {
 	}
 	return end
 }
+
+// stillWaiting is the error of a call that did nothing and was waiting for something other than a quorum.
+func stillWaiting(ctx context.Context, what, reason string) error {
+	return &endedError{what: what, instead: reason, cause: context.Cause(ctx), ctx: ctx.Err()}
+}

@@ -23,7 +23,7 @@ type feeds struct {
 }
 
 // watch begins a watch at a voter, on the stream that is open to it or on a new one.
-func (fs *feeds) watch(e *Engine, to string, w watchRequest) (source, error) {
+func (fs *feeds) watch(c *Client, to string, w watchRequest) (source, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if f := fs.open[to]; f != nil {
@@ -34,11 +34,11 @@ func (fs *feeds) watch(e *Engine, to string, w watchRequest) (source, error) {
 	}
 	f := &feed{to: to, bell: newBell(), watches: map[uint64]*far{}}
 	var ctx context.Context
-	ctx, f.cancel = context.WithCancel(e.ctx)
+	ctx, f.cancel = context.WithCancel(c.ctx)
 	s := f.follow(w)
-	begun := e.background(func() {
+	begun := c.host.Background(func() {
 		defer fs.forget(f)
-		f.run(ctx, e)
+		f.run(ctx, c)
 	})
 	if !begun {
 		f.cancel()
@@ -143,17 +143,17 @@ func (s *far) close() {
 
 // run opens the stream and lives as long as it is read. What was said meanwhile is queued and goes
 // out behind the greeting, so that nobody who begins a watch waits for the network.
-func (f *feed) run(ctx context.Context, e *Engine) {
+func (f *feed) run(ctx context.Context, c *Client) {
 	defer f.end()
 	opening, opened := context.WithTimeout(ctx, openWithin)
-	st, err := e.cfg.Transport.Open(opening, f.to, transport.ClassWatch)
+	st, err := c.cfg.Transport.Open(opening, f.to, transport.ClassWatch)
 	opened()
 	if err != nil {
 		return
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
-	if st.WriteFrames(wire.AppendFrame(nil, frameWatch, appendHello(nil, e.hash(), nil))) != nil {
+	if st.WriteFrames(wire.AppendFrame(nil, frameWatch, appendHello(nil, c.host.Hash(), nil))) != nil {
 		return
 	}
 	var wg sync.WaitGroup

@@ -10,21 +10,12 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-func (e *Engine) handleVersion(t *transport.Transport) {
-	t.Answer(methodLevel, func(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-		_, err := e.seatRequested(req)
-		return []byte{byte(e.versions.level)}, err
-	})
-	t.Answer(methodFinalize, e.answerFinalize)
-	t.Answer(methodSettled, e.answerSettled)
-}
-
 // askLeaderAboutVersion sends one request to the leader, or has local answer it if this node leads.
 func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.versionGrace())
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.Pace.versionGrace())
 	defer cancel()
 	req := e.seatRequest(uint64(e.versions.level))
-	if _, leader, _ := e.client.read(); leader != "" && leader != e.cfg.Name {
+	if _, leader, _ := e.hint.read(); leader != "" && leader != e.cfg.Name {
 		return e.cfg.Transport.Call(ctx, leader, method, req)
 	}
 	return local(ctx, transport.Peer{}, req)
@@ -33,13 +24,13 @@ func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local
 // settleVersion is the last step of the first Ready. It reads the cluster version, and in a new
 // cluster first waits for the leader to set it.
 func (e *Engine) settleVersion(ctx context.Context) error {
-	if e.versions.settled.Load() || e.clusterVersion() >= e.versions.level {
+	if e.versionRead.Load() || e.versions.cluster() >= e.versions.level {
 		return nil
 	}
 	// Bounded, because a node that reaches the leader only through a relay is ready too.
-	limit := time.Now().Add(e.versionGrace())
-	for e.versions.young.Load() && e.clusterVersion() < e.versions.level && time.Now().Before(limit) {
-		_, err := e.askLeaderAboutVersion(ctx, methodSettled, e.answerSettled)
+	limit := time.Now().Add(e.cfg.Pace.versionGrace())
+	for e.versions.young.Load() && e.versions.cluster() < e.versions.level && time.Now().Before(limit) {
+		_, err := e.askLeaderAboutVersion(ctx, methodSettled, e.server.answerSettled)
 		if err == nil || remoteCode(err) == transport.NotFound || pause(ctx, e.cfg.Pace.Tick) != nil {
 			break
 		}
@@ -47,7 +38,7 @@ func (e *Engine) settleVersion(ctx context.Context) error {
 	if _, err := e.readVersion(ctx); err != nil {
 		return err
 	}
-	e.versions.settled.Store(true)
+	e.versionRead.Store(true)
 	return nil
 }
 
@@ -63,7 +54,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 	defer context.AfterFunc(e.ctx, func() { cancel(ErrClosed) })()
 	var (
 		to       = e.versions.level
-		limit    = time.Now().Add(e.versionGrace())
+		limit    = time.Now().Add(e.cfg.Pace.versionGrace())
 		refusal  *VersionError
 		proposed bool // some request may have reached the log
 	)
@@ -82,7 +73,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 		if refusal != nil && time.Now().After(limit) {
 			return fmt.Errorf("finalize: %w", refusal)
 		}
-		if e.clusterVersion() < to {
+		if e.versions.cluster() < to {
 			await(ctx, lookFast*e.cfg.Pace.Tick, e.changed(), nil)
 		}
 	}
@@ -100,7 +91,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 // askToFinalize asks the leader once. It returns the blockers, or whether the leader may have
 // proposed the new version.
 func (e *Engine) askToFinalize(ctx context.Context) (found []Blocker, unsure bool) {
-	b, err := e.askLeaderAboutVersion(ctx, methodFinalize, e.answerFinalize)
+	b, err := e.askLeaderAboutVersion(ctx, methodFinalize, e.server.answerFinalize)
 	switch code := remoteCode(err); {
 	case code == transport.NotFound: // the leader runs the first release
 		return blockers(e.versions.level, e.members(), e.knownSeats(), false), false

@@ -35,9 +35,10 @@ const (
 // founder drives the founding: it answers as an acceptor, proposes when the rules
 // say so, and learns the decision. Every State is on disk before its answer leaves.
 type founder struct {
-	engine *Engine
-	store  *store
-	rules  founding.Rules // Seeds are read anew for each judgement
+	cfg   *Config
+	enter func() error // starts the replica, if this node is a voter
+	store *store
+	rules founding.Rules // Seeds are read anew for each judgement
 
 	decided chan struct{} // closed once there is a genesis
 
@@ -53,9 +54,8 @@ type founder struct {
 }
 
 // newFounder goes on with what the directory has promised before.
-func newFounder(e *Engine, s *store, id identity) *founder {
-	f := &founder{engine: e, store: s, id: id, decided: make(chan struct{})}
-	cfg := &e.cfg
+func newFounder(cfg *Config, s *store, id identity, enter func() error) *founder {
+	f := &founder{cfg: cfg, enter: enter, store: s, id: id, decided: make(chan struct{})}
 	f.rules = founding.Rules{
 		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, Pace: cfg.Pace.name(), FoundAlone: cfg.FoundAlone,
 		Self: founding.Identity{ID: id.RaftID, Name: cfg.Name, Addr: cfg.Transport.Self().Addr.String(), Zone: cfg.Zone, Durable: cfg.Dir != ""},
@@ -94,14 +94,14 @@ func (f *founder) handle(t *transport.Transport) {
 		// The founder tells its voters by name. A node that only has the name of one chooses
 		// its cluster itself: see find.
 		if f.genesis() == nil && !g.Has(f.identity().RaftID) {
-			return nil, &transport.RemoteError{Code: transport.Invalid, Message: f.engine.cfg.Name + " is not a voter of that genesis"}
+			return nil, &transport.RemoteError{Code: transport.Invalid, Message: f.cfg.Name + " is not a voter of that genesis"}
 		}
 		if err := f.learn(&g); err != nil {
 			return nil, err
 		}
 		// Answered only when the replica runs: the founder counts these answers
 		// before it asks for votes.
-		return nil, f.engine.enter()
+		return nil, f.enter()
 	})
 	t.Answer(methodGenesis, func(context.Context, transport.Peer, []byte) ([]byte, error) {
 		g := f.genesis()
@@ -248,7 +248,7 @@ func (f *founder) run(ctx context.Context) {
 	var hold bootstrapHold
 	since := time.Now()
 	for {
-		changed := f.engine.cfg.Roster.Changed()
+		changed := f.cfg.Roster.Changed()
 		now := f.candidates()
 		if !slices.Equal(now, view) {
 			view, since = now, time.Now()
@@ -272,7 +272,7 @@ func (f *founder) run(ctx context.Context) {
 func (f *founder) judge(view []founding.Candidate, unchanged time.Duration, hold *bootstrapHold) error {
 	r := f.rules
 	r.Seeds = f.seeds()
-	err := cmp.Or(hold.reason(f.engine.cfg.Roster.Peers(), time.Now()), r.Judge(view, unchanged))
+	err := cmp.Or(hold.reason(f.cfg.Roster.Peers(), time.Now()), r.Judge(view, unchanged))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lacks = err
@@ -281,7 +281,7 @@ func (f *founder) judge(view []founding.Candidate, unchanged time.Duration, hold
 
 func (f *founder) seeds() []string {
 	var all []string
-	for _, a := range f.engine.cfg.Roster.Seeds() {
+	for _, a := range f.cfg.Roster.Seeds() {
 		all = append(all, a.String())
 	}
 	return all
@@ -291,7 +291,7 @@ func (f *founder) seeds() []string {
 // forgets them: they may have promised.
 func (f *founder) candidates() []founding.Candidate {
 	var all []founding.Candidate
-	for _, p := range f.engine.cfg.Roster.Peers() {
+	for _, p := range f.cfg.Roster.Peers() {
 		if !p.Eligible || p.Phase != PhaseFresh || p.RaftID == 0 {
 			continue
 		}
@@ -310,7 +310,7 @@ func (f *founder) candidates() []founding.Candidate {
 // find asks a node that belongs to a cluster for its genesis: formed wins. It is asked before each
 // proposal, or a node that comes late would help to found a second cluster beside the first.
 func (f *founder) find(ctx context.Context) bool {
-	roster := f.engine.cfg.Roster
+	roster := f.cfg.Roster
 	for _, p := range clusterToJoin(roster.Peers(), roster.Seeds()) {
 		b, err := f.call(ctx, p.Name, methodGenesis, nil)
 		if err != nil {
@@ -328,7 +328,7 @@ func (f *founder) find(ctx context.Context) bool {
 func (f *founder) call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return f.engine.cfg.Transport.Call(ctx, to, method, req)
+	return f.cfg.Transport.Call(ctx, to, method, req)
 }
 
 // propose is one round of both phases. It reports whether there is a decision.
@@ -363,7 +363,7 @@ func (f *founder) propose(ctx context.Context, view []founding.Candidate) bool {
 		return f.genesis() != nil
 	}
 	if err := f.learn(g); err != nil {
-		f.engine.cfg.Logger.Error("consensus: the decided genesis is not kept", "err", err)
+		f.cfg.Logger.Error("consensus: the decided genesis is not kept", "err", err)
 		return false
 	}
 	return true
@@ -387,7 +387,7 @@ func (f *founder) ask(ctx context.Context, view []founding.Candidate, method str
 			wg.Go(func() {
 				rep, err := f.askOne(ctx, c.Name, method, req)
 				if err != nil {
-					f.engine.cfg.Logger.Debug("consensus: no answer to a founding", "peer", c.Name, "method", method, "err", err)
+					f.cfg.Logger.Debug("consensus: no answer to a founding", "peer", c.Name, "method", method, "err", err)
 				}
 				answers <- rep
 			})
@@ -427,7 +427,7 @@ func (f *founder) askOne(ctx context.Context, name, method string, req []byte) (
 func (f *founder) note(rep founding.Reply) {
 	if rep.Decided != nil {
 		if err := f.learn(rep.Decided); errors.Is(err, founding.ErrConflict) {
-			f.engine.cfg.Logger.Error("consensus: two clusters were founded", "peer", rep.From.Name, "err", err)
+			f.cfg.Logger.Error("consensus: two clusters were founded", "peer", rep.From.Name, "err", err)
 		}
 		return
 	}
@@ -475,9 +475,15 @@ func (f *founder) spread(ctx context.Context, g *founding.Genesis, ready func())
 // announcement is what gossip tells of this node's place in the cluster.
 func (f *founder) announcement() Announcement {
 	id := f.identity()
-	a := Announcement{RaftID: id.RaftID, NoDir: f.engine.cfg.Dir == "", Digest: f.rules.Digest(), Eligible: f.rules.Expect > 0}
+	a := Announcement{RaftID: id.RaftID, NoDir: f.cfg.Dir == "", Digest: f.rules.Digest(), Eligible: f.rules.Expect > 0}
 	if g := id.State.Decided; g != nil {
 		a.Phase, a.Cluster, a.Spoken = PhaseFormed, clusterTag(g.Hash()), id.Started
 	}
 	return a
 }
+
+// done returns a channel that is closed once there is a genesis.
+func (f *founder) done() <-chan struct{} { return f.decided }
+
+// proposed reports whether this node is the one that proposed g.
+func (f *founder) proposed(g *founding.Genesis) bool { return g.Founder == f.rules.Self.ID }

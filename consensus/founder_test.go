@@ -35,7 +35,7 @@ func TestNoReplicaRunsBeforeItsDirectoryKnowsThatItMaySpeak(t *testing.T) {
 		time.Sleep(time.Minute)
 		n := c.nodes[0]
 		require.EqualValues(t, 1, met.Load())
-		require.True(t, n.engine.replica() == nil)
+		require.True(t, n.replica() == nil)
 		require.ErrorIs(t, n.engine.Err(), syscall.EIO)
 	})
 }
@@ -54,7 +54,7 @@ func TestACallEndsByItsContextWhileTheDiskHangsInTheFounding(t *testing.T) {
 		}
 		return nil
 	})
-	f := n.engine.founder
+	f := n.founder()
 	promised := make(chan struct{})
 	go func() {
 		defer close(promised)

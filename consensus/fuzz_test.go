@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/clatter-go/clatter/internal/hostile"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -79,17 +78,6 @@ var frames = []func(p *parser) (again []byte, err error){
 		c, size := p.copied()
 		return appendCopied(nil, c, size), p.err()
 	},
-	func(p *parser) ([]byte, error) { // offer of a snapshot, behind hello and raft id
-		m, o, err := p.offer()
-		if err != nil {
-			return nil, err
-		}
-		order, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-		again := binary.AppendUvarint(nil, uint64(len(order)))
-		again = append(again, order...)
-		again = binary.AppendUvarint(again, uint64(o.Bytes))
-		return append(again, o.Sum[:]...), err
-	},
 }
 
 // FuzzFrames: what a frame says is what is written again, and reads the same then; a
@@ -106,7 +94,6 @@ func FuzzFrames(f *testing.F) {
 		appendItem(appendItem(nil, 1, []byte("cmd")), 2, nil),
 		appendAnswer(appendAnswer(nil, 1, answered, &machine.Result{N: 9, Body: make([]byte, 200)}), 2, uncertain, nil),
 		appendBody(nil, &machine.Event{Name: "n", Session: 4}),
-		offered(f),
 		appendCopied(nil, &Copy{Index: 7, Rev: 9}, maxSnapshot),
 		{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1},
 	} {

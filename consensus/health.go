@@ -39,7 +39,7 @@ func (r *quorumReport) describes(s *Status) bool {
 // nor the disk. Without it an idle link would outlive its leader until the connection times out.
 func (e *Engine) checkHealth(ctx context.Context) {
 	for {
-		_, _, hintChanged := e.client.read()
+		_, _, hintChanged := e.hint.read()
 		if await(ctx, healthEvery, hintChanged, nil) {
 			// A new leader needs a moment to hear from its followers.
 			_ = pause(ctx, e.cfg.Pace.election())
@@ -48,10 +48,10 @@ func (e *Engine) checkHealth(ctx context.Context) {
 			return
 		}
 		// If the replica stops, these are the last seats that this node knows.
-		if v := e.member(); v != nil && !v.quiet.Load() && !v.deaf.Load() {
-			e.told.Store(v.seats.Load())
+		if v := e.member(); v != nil && !v.Silenced() && !v.OutOfTouch() {
+			e.told.Store(v.Seats())
 		}
-		if l := e.client.remoteLink(); l != nil {
+		if l := e.driver.remoteLink(); l != nil {
 			e.checkLink(ctx, l)
 		}
 	}
@@ -67,13 +67,13 @@ func (e *Engine) checkLink(ctx context.Context, l *remote) {
 		// Where Status does not rest on the link, it is left to the next call to find a new route.
 		_, answered := errors.AsType[*transport.RemoteError](err)
 		if !answered && ctx.Err() == nil && (l.relayed || e.quorumStatus().Leader != "") {
-			e.client.doubt(ctx, l)
+			e.driver.Check(ctx, l)
 		}
 		return
 	}
 	if r, err := readQuorumReport(b); err == nil {
 		r.received = time.Now()
-		e.client.learn(r.term, r.leader)
+		e.hint.learn(r.term, r.leader)
 		e.reported.Store(r)
 	}
 }

@@ -26,9 +26,9 @@ func TestAFollowerHearsOfACommitAtOnceOnlyIfSomebodyWaitsThere(t *testing.T) {
 			for range 21 {
 				time.Sleep(17 * time.Millisecond)
 				require.NoError(t, lead.put(t.Context(), "k", "v"))
-				began, index := time.Now(), lead.engine.replica().applied.Load()
+				began, index := time.Now(), lead.replica().applied.Load()
 				meanwhile()
-				for synctest.Wait(); follower.engine.replica().applied.Load() < index; synctest.Wait() {
+				for synctest.Wait(); follower.replica().applied.Load() < index; synctest.Wait() {
 					time.Sleep(linger / 20)
 				}
 				lags = append(lags, time.Since(began))

@@ -22,7 +22,7 @@ func TestAnIdleVoterSleepsBetweenHeartbeats(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			synctest.Wait()
 			for i, n := range c.nodes {
-				if now := n.engine.replica().view.Load(); now != last[i] {
+				if now := n.replica().view.Load(); now != last[i] {
 					woken[i], last[i] = woken[i]+1, now
 				}
 			}
@@ -45,8 +45,8 @@ func TestAnIdleFollowerCallsItsLeaderLostInTime(t *testing.T) {
 			time.Sleep(5*time.Second + time.Duration(i)*7*time.Millisecond) // at another moment between two heartbeats
 			c.net.Isolate(lead.addr)
 			began := time.Now()
-			for c.others(lead)[0].engine.replica().view.Load().leader == lead.engine.replica().id &&
-				c.others(lead)[1].engine.replica().view.Load().leader == lead.engine.replica().id {
+			for c.others(lead)[0].replica().view.Load().leader == lead.replica().ID() &&
+				c.others(lead)[1].replica().view.Load().leader == lead.replica().ID() {
 				time.Sleep(time.Millisecond)
 			}
 			took := time.Since(began)

@@ -25,7 +25,7 @@ func TestACallerIsSentOnToTheNewLeader(t *testing.T) {
 		require.NoError(t, outsider.put(ctx, "b", "2"))
 		require.Less(t, time.Since(began), 50*time.Millisecond, "the old leader said who the new one is")
 
-		outsider.engine.client.compass.learn(1000, old.cfg.Name)
+		outsider.engine.Client().compass.learn(1000, old.cfg.Name)
 		l := c.leader()
 		c.net.Isolate(l.addr)
 		time.Sleep(time.Second)
@@ -65,10 +65,8 @@ func TestNobodyOfAnotherClusterIsAskedWhoLeads(t *testing.T) {
 		lead := c.leader()
 		require.NoError(t, lead.put(t.Context(), "k", "v"))
 		n, asks := c.others(lead)[0], c.others(lead)[1]
-		apart := &cluster{t: t, net: c.net, board: &board{peers: map[string]Peer{}, changed: make(chan struct{})}}
-		apart.boots.Store(100)
 		n.stop()
-		n.cluster, n.cfg.FS, n.cfg.Expect = apart, vfs.NewMem(), 1
+		n.cluster, n.cfg.FS, n.cfg.Expect = c.apart(), vfs.NewMem(), 1
 		for range 5 { // each start is a term
 			n.start()
 			require.NoError(t, n.engine.Ready(t.Context()))
@@ -76,8 +74,8 @@ func TestNobodyOfAnotherClusterIsAskedWhoLeads(t *testing.T) {
 		}
 		n.start()
 		require.NoError(t, n.engine.Ready(t.Context()))
-		asks.engine.askWhoLeads(t.Context(), "")
-		_, leader, _ := asks.engine.client.compass.read()
+		asks.engine.Client().askWhoLeads(t.Context(), "")
+		_, leader, _ := asks.engine.Client().compass.read()
 		require.Equal(t, lead.cfg.Name, leader)
 	})
 }

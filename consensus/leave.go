@@ -64,7 +64,7 @@ func (e *Engine) BeginLeave(permanent bool) {
 // announceLeave keeps whoever leads informed until Leave takes over.
 func (e *Engine) announceLeave(ctx context.Context) {
 	for ctx.Err() == nil {
-		_, _, hintChanged := e.client.read()
+		_, _, hintChanged := e.hint.read()
 		flags, _ := e.departure.add(0)
 		if flags&intentDrained != 0 {
 			return
@@ -135,7 +135,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 	}
 	verdict, heard := voters.HandingOver, began
 	for {
-		_, _, hintChanged := e.client.read()
+		_, _, hintChanged := e.hint.read()
 		flags, _ := e.departure.add(0)
 		late := time.Now().After(urgent)
 		if late {
@@ -171,7 +171,7 @@ func (e *Engine) awaitVerdict(ctx context.Context) (voters.Verdict, error) {
 // askToDepart tells the leader once that this node is leaving.
 func (e *Engine) askToDepart(ctx context.Context, flags intent) (voters.Verdict, error) {
 	req := append(e.seatRequest(e.founder.identity().RaftID), byte(flags))
-	b, err := e.askLeaderAboutSeat(ctx, methodDepart, req, e.answerDepart)
+	b, err := e.askLeaderAboutSeat(ctx, methodDepart, req, e.server.answerDepart)
 	if err != nil {
 		return 0, err
 	}
@@ -188,7 +188,7 @@ func (e *Engine) askFirstRelease(ctx context.Context) (voters.Verdict, error) {
 	if v == nil || !v.votes() {
 		return voters.Released, nil
 	}
-	b, err := e.askLeaderAboutSeat(ctx, methodLeave, e.seatRequest(v.id), e.answerLeave)
+	b, err := e.askLeaderAboutSeat(ctx, methodLeave, e.seatRequest(v.ID()), e.server.answerLeave)
 	switch {
 	case err != nil:
 		return 0, err
@@ -206,7 +206,7 @@ func (e *Engine) askFirstRelease(ctx context.Context) (voters.Verdict, error) {
 func (e *Engine) askLeaderAboutSeat(ctx context.Context, method string, req []byte, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if _, leader, _ := e.client.read(); leader != "" && leader != e.cfg.Name {
+	if _, leader, _ := e.hint.read(); leader != "" && leader != e.cfg.Name {
 		return e.cfg.Transport.Call(ctx, leader, method, req)
 	}
 	return local(ctx, transport.Peer{Name: e.cfg.Name, Boot: e.cfg.Boot}, req)
@@ -261,7 +261,7 @@ func (e *Engine) quorumRuns(withSelf bool) bool {
 func (e *Engine) dependents() (names []string) {
 	v := e.replica()
 	for _, p := range e.cfg.Roster.Peers() {
-		if !p.Dead && !p.Leaving && (v == nil || !v.leaving.permanent(&p)) {
+		if !p.Dead && !p.Leaving && (v == nil || !v.LeavesForGood(&p)) {
 			names = append(names, p.Name)
 		}
 	}

@@ -48,13 +48,13 @@ func TestANodeWithTooManyWatchesSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
 		defer c.stop()
-		client := c.nodes[0].engine.Client()
-		client.watching.Store(maxWatches)
-		for _, err := range client.Watch(t.Context(), machine.TopicKeys, "", 0) {
+		cl := c.nodes[0].engine.Client()
+		cl.watching.Store(maxWatches)
+		for _, err := range cl.Watch(t.Context(), machine.TopicKeys, "", 0) {
 			require.ErrorIs(t, err, ErrOverloaded)
 		}
-		client.watching.Store(maxWatches - 1)
-		for _, err := range client.Watch(t.Context(), machine.TopicKeys, "", 0) {
+		cl.watching.Store(maxWatches - 1)
+		for _, err := range cl.Watch(t.Context(), machine.TopicKeys, "", 0) {
 			require.NoError(t, err)
 			break
 		}

@@ -44,7 +44,7 @@ func (c *Client) run(ctx context.Context) {
 	// without locks.
 	wait, attempt := retryWait, 0
 	for ctx.Err() == nil {
-		voterChanged := c.engine.changed()
+		voterChanged := c.host.Changed()
 		_, _, hintChanged := c.compass.read()
 		was := c.unreached
 		to, began := c.pick(attempt), time.Now()
@@ -58,7 +58,7 @@ func (c *Client) run(ctx context.Context) {
 				continue
 			}
 		}
-		c.absence.note(c.engine)
+		c.absence.note(c)
 		if c.unreached != was {
 			wait, attempt = retryWait, -1
 		}
@@ -81,17 +81,17 @@ type target struct {
 // lead, then every voter in turn. While the leader does not answer this node the
 // voters are asked to pass the stream on, and after one turn of them the leader again.
 func (c *Client) pick(attempt int) target {
-	self := c.engine.cfg.Name
+	self := c.cfg.Name
 	// Leading is known here for certain, whatever hints say.
-	if v := c.engine.replica(); v != nil && v.office() != nil {
+	if c.host.Leader() != nil {
 		return target{name: self}
 	}
-	c.engine.learnFromGossip()
+	c.learnFromGossip()
 	_, leader, _ := c.compass.read()
 	// The leader is there for others and not for us: a voter that reaches it passes our stream on.
 	cut := leader != "" && leader == c.unreached
 	var others []string
-	for _, name := range c.engine.voterNames() {
+	for _, name := range c.host.VoterNames() {
 		if name != self && !(cut && name == leader) {
 			others = append(others, name)
 		}
@@ -113,7 +113,7 @@ func (c *Client) pick(attempt int) target {
 
 // follow is one link from its beginning to its end. It reports whether it was up.
 func (c *Client) follow(ctx context.Context, to target) bool {
-	if to.name == c.engine.cfg.Name {
+	if to.name == c.cfg.Name {
 		return c.followSelf(ctx)
 	}
 	l := &remote{client: c, name: to.name, relayed: to.relay, refused: newBell()}
@@ -152,7 +152,7 @@ func (c *Client) followRemote(ctx context.Context, l *remote) bool {
 		c.lookOut(ctx, l)
 	})
 	opening, opened := context.WithTimeout(ctx, openWithin)
-	st, err := c.engine.cfg.Transport.Open(opening, l.name, transport.ClassCommand)
+	st, err := c.cfg.Transport.Open(opening, l.name, transport.ClassCommand)
 	opened()
 	if err != nil {
 		return false
@@ -167,7 +167,7 @@ func (c *Client) followRemote(ctx context.Context, l *remote) bool {
 	}
 	// The calls first and the question of what was missed second: answers to the calls are what
 	// most callers wait for.
-	c.absence.end(c.engine)
+	c.absence.end(c)
 	c.up(l)
 	c.notices.resync()
 	wg.Go(func() {
@@ -197,13 +197,13 @@ func (c *Client) lookOut(ctx context.Context, l *remote) {
 		wg.Go(func() { c.lookBack(ctx, l) })
 	}
 	for {
-		voterChanged := c.engine.changed()
+		voterChanged := c.host.Changed()
 		term, leader, hintChanged := c.compass.read()
 		if leader != "" && leader != l.name && term > l.term.Load() || l.way.Load() != wayOpen {
 			return
 		}
 		// We lead ourselves now: in process is better than through anybody.
-		if v := c.engine.replica(); v != nil && v.office() != nil {
+		if c.host.Leader() != nil {
 			return
 		}
 		select {
@@ -273,7 +273,7 @@ func (l *remote) route(ids ...machine.SessionID) {
 // greet names the sessions of this node and waits until the peer says that it leads.
 func (l *remote) greet() bool {
 	c := l.client
-	hello := appendHello(nil, c.engine.hash(), c.notices.sessions())
+	hello := appendHello(nil, c.host.Hash(), c.notices.sessions())
 	first := frameHello
 	if l.relayed {
 		first = frameRelay

@@ -12,7 +12,7 @@ import (
 // the applier, and neither may wait for the other.
 type local struct {
 	client  *Client
-	voter   *voter
+	leader  localLeader
 	refused bell
 
 	mu      sync.Mutex // guards what follows
@@ -23,19 +23,15 @@ type local struct {
 // followSelf lives as long as the office. That is over only when every waiter has been told what
 // became of its command, so that no call is taken back that is still to be answered.
 func (c *Client) followSelf(ctx context.Context) bool {
-	v := c.engine.replica()
-	if v == nil {
-		return false
-	}
-	o := v.office()
+	o := c.host.Leader()
 	if o == nil {
 		return false
 	}
 	// Others ask this node who leads.
-	c.compass.learn(o.term, c.engine.cfg.Name)
-	l := &local{client: c, voter: v, refused: newBell()}
-	defer v.owners.drop(l)
-	c.absence.end(c.engine)
+	c.compass.learn(o.Term(), c.cfg.Name)
+	l := &local{client: c, leader: o, refused: newBell()}
+	defer o.Drop(l)
+	c.absence.end(c)
 	c.up(l)
 	c.notices.resync()
 	defer c.down(l)
@@ -43,7 +39,7 @@ func (c *Client) followSelf(ctx context.Context) bool {
 		select {
 		case <-ctx.Done():
 			return true
-		case <-o.over:
+		case <-o.Done():
 			return true
 		case <-l.refused:
 			if pause(ctx, retryWait) == nil {
@@ -70,9 +66,9 @@ func (l *local) take(calls ...*call) {
 		}
 		// Set before the voter has it: from then on it may be in the log.
 		k.stage.Store(left)
-		batch = append(batch, proposal{sink: l, id: k.id, line: k.line, cmd: k.outgoing()})
+		batch = append(batch, proposal{sink: l, id: k.id, op: k.op, cmd: k.outgoing()})
 	}
-	if len(batch) > 0 && !l.voter.propose(batch...) {
+	if len(batch) > 0 && !l.leader.Propose(batch...) {
 		for _, k := range calls {
 			if !k.query {
 				back = append(back, k)
@@ -90,11 +86,11 @@ func (l *local) take(calls ...*call) {
 
 // read queues a query for the reader; false: too many are queued.
 func (l *local) read(k *call) bool {
-	q := &reading{sink: l, id: k.id, query: new(machine.Query)}
-	return machine.Decode(k.cmd, q.query) == nil && l.voter.reads.put(q)
+	q := new(machine.Query)
+	return machine.Decode(k.cmd, q) == nil && l.leader.Read(l, k.id, q)
 }
 
-func (l *local) route(ids ...machine.SessionID) { l.voter.owners.add(l, ids...) }
+func (l *local) route(ids ...machine.SessionID) { l.leader.Route(l, ids...) }
 
 // answer keeps a copy, since the applier does not wait until it is looked at.
 func (l *local) answer(id uint64, v verdict, r *machine.Result) {

@@ -104,8 +104,8 @@ func (v *voter) take() {
 	var refused []proposal
 	props := v.props.take()
 	for i, p := range props {
-		if !v.quiet.Load() && rep.Enqueue(p.line, p.cmd) {
-			v.loop.queued[p.line] = append(slices.Grow(v.loop.queued[p.line], len(props)-i), p)
+		if line := replica.LineOf(p.op); !v.quiet.Load() && rep.Enqueue(line, p.cmd) {
+			v.loop.queued[line] = append(slices.Grow(v.loop.queued[line], len(props)-i), p)
 			continue
 		}
 		refused = append(refused, p)
@@ -117,7 +117,7 @@ func (v *voter) take() {
 // shows in its Err after this turn.
 func (v *voter) step(m *raftpb.Message) {
 	if err := v.loop.rep.Step(m); err != nil {
-		v.engine.cfg.Logger.Debug("consensus: a raft message is dropped", "type", m.GetType(), "from", m.GetFrom(), "err", err)
+		v.cfg.Logger.Debug("consensus: a raft message is dropped", "type", m.GetType(), "from", m.GetFrom(), "err", err)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/clatter-go/clatter/internal/hostile"
 )
 
 func offered(t testing.TB) []byte {
@@ -15,4 +17,35 @@ func offered(t testing.TB) []byte {
 	require.NoError(t, err)
 	b := append(binary.AppendUvarint(nil, uint64(len(order))), order...)
 	return append(binary.AppendUvarint(b, 1000), make([]byte, 32)...)
+}
+
+// rewriteOffer reads the offer of a snapshot, behind hello and raft id, and writes it again.
+func rewriteOffer(p *parser) ([]byte, error) {
+	m, o, err := readOffer(p)
+	if err != nil {
+		return nil, err
+	}
+	order, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	again := binary.AppendUvarint(nil, uint64(len(order)))
+	again = append(again, order...)
+	again = binary.AppendUvarint(again, uint64(o.Bytes))
+	return append(again, o.Sum[:]...), err
+}
+
+// FuzzOffer: an offer that is read is written again and then reads the same, and it costs memory in
+// proportion to its length.
+func FuzzOffer(f *testing.F) {
+	f.Add(offered(f))
+	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		var again []byte
+		var err error
+		hostile.Bounded(t, len(b), func() { again, err = rewriteOffer(&parser{b: b}) })
+		if err != nil {
+			return
+		}
+		canonical, err := rewriteOffer(&parser{b: again})
+		require.NoError(t, err)
+		require.Equal(t, again, canonical)
+	})
 }

@@ -67,7 +67,7 @@ func (v *voter) tick(n int) {
 		l.handover = 0
 		v.quiet.Store(false)
 	case l.handover == 0 && l.role == raft.StateLeader:
-		v.engine.cfg.Logger.Warn("consensus: the disk does not answer: leadership is given away", "after", v.stall.age())
+		v.cfg.Logger.Warn("consensus: the disk does not answer: leadership is given away", "after", v.stall.age())
 		v.transfer()
 		l.handover = 1
 	case l.handover < v.pace.Election && l.role == raft.StateLeader:
@@ -175,21 +175,21 @@ func (v *voter) settle() {
 		// Before the office is visible: leaving nodes must not be answered from an earlier term.
 		v.leaving.clear()
 		v.publish()
-		v.seat.Store(&office{term: term, over: make(chan struct{}), versionSettled: make(chan struct{})})
-		v.engine.client.compass.learn(term, v.engine.cfg.Name)
-		v.engine.wake()
+		v.seat.Store(&office{voter: v, term: term, over: make(chan struct{}), versionSettled: make(chan struct{})})
+		v.hint.learn(term, v.cfg.Name)
+		v.host.Wake()
 		if len(v.conf.Load().GetVoters()) > 1 { // the only voter has nobody to tell apart
-			v.engine.cfg.Logger.Info("consensus: this node leads", "node", v.engine.cfg.Name, "term", term)
+			v.cfg.Logger.Info("consensus: this node leads", "node", v.cfg.Name, "term", term)
 		}
 		return
 	}
 	was := v.view.Load()
 	if was.leader != l.lead || was.term != term || was.elected != (l.role == raft.StateLeader) {
 		if name := v.peers.name(l.lead); name != "" && l.lead != v.id {
-			v.engine.client.compass.learn(term, name)
+			v.hint.learn(term, name)
 		}
 		v.publish()
-		v.engine.wake()
+		v.host.Wake()
 	}
 }
 
@@ -206,7 +206,7 @@ func (v *voter) leaveOffice() {
 	if o := v.seat.Swap(nil); o != nil {
 		close(o.over)
 		v.publish()
-		v.engine.wake()
+		v.host.Wake()
 	}
 }
 

@@ -36,25 +36,25 @@ func (a *autopilot) obey(w wish) {
 }
 
 // answerOrder is asked at the leader.
-func (e *Engine) answerOrder(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	w, err := readOrder(e.hash(), req)
+func (srv *server) answerOrder(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	w, err := readOrder(srv.host.Hash(), req)
 	if err != nil {
 		return nil, err
 	}
-	v := e.replica()
+	v := srv.host.Replica()
 	if v == nil {
-		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " has no replica"}
+		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: srv.cfg.Name + " has no replica"}
 	}
 	o := v.office()
 	if o == nil {
-		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " does not lead"}
+		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: srv.cfg.Name + " does not lead"}
 	}
 	select {
 	// The autopilot answers all that it takes, and at once.
 	case v.wishes <- w:
 		return appendVerdict(<-w.said), nil
 	case <-o.over:
-		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " does not lead any more"}
+		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: srv.cfg.Name + " does not lead any more"}
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

@@ -112,7 +112,7 @@ func (v *voter) regroup(conf *raftpb.ConfState) {
 	}
 	v.peers.drop(left...)
 	v.pilotBell.ring()
-	v.engine.wake()
+	v.host.Wake()
 }
 
 // members returns all that belong to a configuration, some of them twice.

@@ -19,9 +19,9 @@ func TestALateMessageToWhoHasLeftBeginsNothing(t *testing.T) {
 		c := newCluster(t, 1)
 		defer c.stop()
 		c.leader()
-		v := c.nodes[0].engine.replica()
+		v := c.nodes[0].replica()
 		late := &raftpb.Message{Type: raftpb.MsgReadIndexResp.Enum(), To: new(uint64(77))}
-		for _, conf := range []*raftpb.ConfState{{Voters: []uint64{v.id}, Learners: []uint64{77}}, {Voters: []uint64{v.id}}} {
+		for _, conf := range []*raftpb.ConfState{{Voters: []uint64{v.ID()}, Learners: []uint64{77}}, {Voters: []uint64{v.ID()}}} {
 			v.peers.seated([]machine.Seat{{ID: 77, Name: "b"}})
 			v.order(func() { v.regroup(conf); v.send(late) })
 			synctest.Wait()

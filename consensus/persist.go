@@ -56,7 +56,7 @@ func (v *voter) persist(ctx context.Context, msgs []*raftpb.Message) ([]*raftpb.
 		if !errors.As(err, &full) {
 			return responses, err
 		}
-		v.engine.waitsForSpace("the log", err)
+		v.host.WaitsForSpace("the log", err)
 		if err := v.makeRoom(); err != nil {
 			return nil, err
 		}
@@ -91,7 +91,7 @@ func (v *voter) poison(err error) {
 	v.breaking.Do(func() { close(v.broken) })
 	v.bell.ring()
 	v.hub.end()
-	v.engine.fail(err)
+	v.host.Fail(err)
 }
 
 // stall knows since when the disk has answered nothing.

@@ -114,7 +114,7 @@ func (v *voter) hearing(heard bool, lostSince *time.Time) {
 	// and the leader.
 	case time.Since(*lostSince) > v.pace.election() && v.office() == nil && !v.deaf.Swap(true):
 		v.hub.end() // watchers move at once instead of when they miss their marks
-		v.engine.wake()
+		v.host.Wake()
 	}
 }
 
@@ -283,13 +283,10 @@ func (v *voter) look(ctx context.Context, fn func(*machine.Machine)) error {
 func (v *voter) query(ctx context.Context, q *machine.Query) (machine.Result, error) {
 	answer := make(chan machine.Result, 1)
 	err := v.look(ctx, func(m *machine.Machine) { answer <- m.Query(q) })
-	switch {
-	case err == nil:
-		return <-answer, nil
-	case ctx.Err() != nil:
-		return machine.Result{}, noQuorum(ctx, "query", v.engine.why())
+	if err != nil {
+		return machine.Result{}, err
 	}
-	return machine.Result{}, err
+	return <-answer, nil
 }
 
 // marker tells watchers how far they are, as long as this voter is in touch with
@@ -323,3 +320,6 @@ func roundOf(id []byte, mark uint64) (round uint64, ok bool) {
 	}
 	return binary.BigEndian.Uint64(id[8:]), true
 }
+
+// Barrier returns once everything that was committed before the call is applied here.
+func (v *voter) Barrier(ctx context.Context) error { return v.look(ctx, func(*machine.Machine) {}) }

@@ -75,9 +75,9 @@ type landing struct {
 
 // serveBulk is the handler of snapshot streams, and of copies of the state. As with raft streams,
 // nobody else speaks for a raft id.
-func (e *Engine) serveBulk(ctx context.Context, from transport.Peer, st *transport.Stream) {
+func (srv *server) serveBulk(ctx context.Context, from transport.Peer, st *transport.Stream) {
 	defer st.Cancel()
-	v := e.replica()
+	v := srv.host.Replica()
 	if v == nil {
 		return
 	}
@@ -90,12 +90,12 @@ func (e *Engine) serveBulk(ctx context.Context, from transport.Peer, st *transpo
 	}
 	if typ == frameCopy {
 		if err := v.give(ctx, st); err != nil {
-			e.cfg.Logger.Debug("consensus: a copy of the state was not sent", "peer", from.Name, "err", err)
+			srv.cfg.Logger.Debug("consensus: a copy of the state was not sent", "peer", from.Name, "err", err)
 		}
 		return
 	}
 	id := p.number()
-	m, offer, err := p.offer()
+	m, offer, err := readOffer(&p)
 	if err != nil || !v.admits(id, from) || m.GetFrom() != id || m.GetTo() != v.id {
 		return
 	}
@@ -109,13 +109,13 @@ func (e *Engine) serveBulk(ctx context.Context, from transport.Peer, st *transpo
 	case err == nil:
 		done = 1
 	case ctx.Err() == nil && v.ctx.Err() == nil:
-		e.cfg.Logger.Warn("consensus: a snapshot was not received", "peer", from.Name, "index", offer.Meta.GetIndex(), "err", err)
+		srv.cfg.Logger.Warn("consensus: a snapshot was not received", "peer", from.Name, "index", offer.Meta.GetIndex(), "err", err)
 	}
 	part(st, wire.AppendFrame(nil, frameDone, binary.AppendUvarint(nil, done)))
 }
 
-// offer reads what follows the hello of an offer.
-func (p *parser) offer() (*raftpb.Message, *wal.Offer, error) {
+// readOffer reads what follows the hello of an offer.
+func readOffer(p *parser) (*raftpb.Message, *wal.Offer, error) {
 	m := new(raftpb.Message)
 	if err := proto.Unmarshal(p.body(), m); err != nil {
 		return nil, nil, err
@@ -293,7 +293,7 @@ func (v *voter) swap(m *raftpb.Message) error {
 	v.appliedBell.ring()
 	v.deliver(responses)
 	v.snap.jumped(v)
-	v.engine.cfg.Logger.Info("consensus: this voter caught up by a snapshot", "index", applied)
+	v.cfg.Logger.Info("consensus: this voter caught up by a snapshot", "index", applied)
 	return nil
 }
 

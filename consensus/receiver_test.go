@@ -24,7 +24,7 @@ func TestTheLogIsNotClosedUnderASnapshotThatComesIn(t *testing.T) {
 		c := newCluster(t, 1)
 		defer c.stop()
 		n := c.leader()
-		v := n.engine.replica()
+		v := n.replica()
 		require.True(t, v.receiver.enter(t.Context(), v.ctx.Done(), func() {}))
 		closed := make(chan error, 1)
 		go func() { closed <- n.engine.Close() }()
@@ -43,15 +43,15 @@ func TestABadChunkIsRefusedByItsOwnChecksum(t *testing.T) {
 		defer c.stop()
 		lead := c.leader()
 		late := c.others(lead)[0]
-		from, to := lead.engine.replica(), late.engine.replica()
+		from, to := lead.replica(), late.replica()
 		meta := &raftpb.SnapshotMetadata{Index: new(uint64(1 << 20)), Term: new(from.view.Load().term), ConfState: from.conf.Load()}
 		order := &raftpb.Message{
-			Type: new(raftpb.MsgSnap), From: new(from.id), To: new(to.id), Term: meta.Term, Snapshot: &raftpb.Snapshot{Metadata: meta},
+			Type: new(raftpb.MsgSnap), From: new(from.ID()), To: new(to.ID()), Term: meta.Term, Snapshot: &raftpb.Snapshot{Metadata: meta},
 		}
 		for _, flip := range []byte{1, 0} {
 			ctx, cancel := within(10 * time.Second)
 			defer cancel()
-			st, err := lead.engine.cfg.Transport.Open(ctx, late.cfg.Name, transport.ClassBulk)
+			st, err := lead.cfg.Transport.Open(ctx, late.cfg.Name, transport.ClassBulk)
 			require.NoError(t, err)
 			defer st.Cancel()
 			carried := &transfer{voter: from, order: order, offer: &wal.Offer{Meta: meta, Bytes: 1 << 20}}

@@ -2,13 +2,11 @@ package consensus
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -44,7 +42,7 @@ func (e *Engine) awaitRedundancy(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	if why := e.redundancy.why.Load(); why != nil && e.why() == nil {
-		return &endedError{what: "ready", instead: *why, cause: context.Cause(ctx), ctx: ctx.Err()}
+		return stillWaiting(ctx, "ready", *why)
 	}
 	return e.unready(ctx, ctx.Err())
 }
@@ -63,7 +61,7 @@ func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 			}
 			continue
 		}
-		if v := e.replica(); v != nil && v.votes() && len(v.conf.Load().GetVotersOutgoing()) == 0 {
+		if v := e.replica(); v != nil && v.votes() && !v.Joint() {
 			return
 		}
 		asked := time.Now()
@@ -93,17 +91,16 @@ func (e *Engine) trackRedundancy(ctx context.Context, fresh bool) {
 // askShortfall asks the leader once what this node has yet to restore.
 func (e *Engine) askShortfall(ctx context.Context, fresh, wasStandby bool) voters.Shortfall {
 	id := e.founder.identity().RaftID
-	flags := bit(e.cfg.Dir != "", arrivalDurable) | bit(e.cfg.NonVoter, arrivalNonVoter) | bit(fresh, arrivalFresh) | bit(wasStandby, arrivalWasStandby)
-	req := e.seatRequest(id)
-	for _, n := range []int{int(flags), e.cfg.Voters, e.cfg.Standbys} {
-		req = binary.AppendUvarint(req, uint64(n))
-	}
-	b, err := e.askLeaderAboutSeat(ctx, methodShortfall, req, e.answerShortfall)
+	req := shortfallRequest(e.hash(), voters.Arrival{
+		Node:  voters.Node{ID: id, Durable: e.cfg.Dir != "", NonVoter: e.cfg.NonVoter},
+		Fresh: fresh, WasStandby: wasStandby, Voters: e.cfg.Voters, Standbys: e.cfg.Standbys,
+	})
+	b, err := e.askLeaderAboutSeat(ctx, methodShortfall, req, e.server.answerShortfall)
 	if err == nil && len(b) > 0 {
 		e.refreshSeats(ctx, id)
-		return voters.Shortfall{Why: display.Text(string(b[1:])), Certain: b[0]&shortfallCertain != 0, WasStandby: b[0]&arrivalWasStandby != 0}
+		return readShortfall(b)
 	}
-	if l := e.client.remoteLink(); remoteCode(err) != transport.NotFound && (l == nil || !l.relayed) {
+	if l := e.driver.remoteLink(); remoteCode(err) != transport.NotFound && (l == nil || !l.relayed) {
 		return voters.Shortfall{Why: "the leader has not said yet whether this node is needed as a voter", WasStandby: wasStandby}
 	}
 	// A leader of the first release, or one behind a relay: any voter knows about a predecessor.
@@ -126,7 +123,7 @@ func (e *Engine) refreshSeats(ctx context.Context, id uint64) {
 	if e.member() != nil {
 		return
 	}
-	b, err := e.askLeaderAboutSeat(ctx, methodSeated, e.seatRequest(id), e.answerSeated)
+	b, err := e.askLeaderAboutSeat(ctx, methodSeated, e.seatRequest(id), e.server.answerSeated)
 	if _, seats, bad := readSeated(b); err == nil && bad == nil && len(seats.all) > 0 {
 		e.told.Store(seats)
 	}

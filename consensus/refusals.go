@@ -70,3 +70,8 @@ func (e *DamagedError) Error() string {
 	}
 	return fmt.Sprintf("%s is damaged at byte %d (%s): the disk lost what this node had promised; remove the directory and start the node as a new one", e.File, e.Offset, e.Reason)
 }
+
+// newDamagedError returns an error that wraps cause and has its text.
+func newDamagedError(file string, offset int64, reason string, cause error) *DamagedError {
+	return &DamagedError{File: file, Offset: offset, Reason: reason, cause: cause}
+}

@@ -21,11 +21,11 @@ const maxRelays = 64
 
 // relay passes a caller's stream on to the leader until either ends, or until this
 // voter is out of touch with that leader. It reports false if it did not begin.
-func (e *Engine) relay(ctx context.Context, v *voter, st *transport.Stream, hello []byte) bool {
-	defer e.relays.Add(-1)
+func (srv *server) relay(ctx context.Context, v *voter, st *transport.Stream, hello []byte) bool {
+	defer srv.relays.Add(-1)
 	// Counted first and taken back by the defer, so that two that come at once cannot both be
 	// the last one let in.
-	if e.relays.Add(1) > maxRelays || v == nil {
+	if srv.relays.Add(1) > maxRelays || v == nil {
 		return false
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -46,7 +46,7 @@ func (e *Engine) relay(ctx context.Context, v *voter, st *transport.Stream, hell
 	})
 	opening, opened := context.WithTimeout(ctx, openWithin)
 	// Aside, because a caller that does not read stops the leader's stream to us, too.
-	on, err := e.cfg.Transport.OpenAside(opening, name, transport.ClassCommand)
+	on, err := srv.cfg.Transport.OpenAside(opening, name, transport.ClassCommand)
 	opened()
 	if err != nil {
 		return false
@@ -91,7 +91,7 @@ func pass(from, to *transport.Stream) {
 // awaitOther returns when this voter does not hear the given leader any more, or ctx ends.
 func (v *voter) awaitOther(ctx context.Context, lead uint64) {
 	for ctx.Err() == nil {
-		changed := v.engine.changed()
+		changed := v.host.Changed()
 		// The stream ends with the leader it leads to, or the caller would wait on a way that goes
 		// nowhere while another one is open.
 		if v.view.Load().leader != lead || v.deaf.Load() {

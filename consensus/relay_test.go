@@ -1,8 +1,10 @@
 package consensus
 
 import (
+	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,9 +19,9 @@ import (
 
 // LS-06, and its converse: the leader lives, and only this node does not reach it.
 func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
-	for _, voter := range []bool{false, true} {
+	for _, votes := range []bool{false, true} {
 		for _, way := range []string{"both ways", "to the leader", "from the leader"} {
-			name := map[bool]string{false: "a node without a vote, ", true: "a voter, "}[voter] + way
+			name := map[bool]string{false: "a node without a vote, ", true: "a voter, "}[votes] + way
 			t.Run(name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c := newCluster(t, 4, func(i int, cfg *Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
@@ -29,7 +31,7 @@ func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
 					x := c.nodes[3]
 					require.NoError(t, x.put(ctx, "before", "1"))
 					lead := c.leader()
-					if voter {
+					if votes {
 						x = c.follower()
 						require.NoError(t, x.put(ctx, "before", "1"))
 					}
@@ -57,7 +59,7 @@ func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
 					c.net.Heal()
 					time.Sleep(10 * time.Second)
 					require.NoError(t, x.put(ctx, "after", "3"))
-					require.Zero(t, c.relayed(), "the direct way is taken again")
+					require.Zero(t, relayed(c), "the direct way is taken again")
 				})
 			})
 		}
@@ -81,29 +83,35 @@ func TestAVoterThatCannotPassOnIsPassedBy(t *testing.T) {
 			}
 		}
 		full, deaf := others[0], others[1]
-		full.engine.relays.Store(maxRelays)
-		defer full.engine.relays.Store(0)
+		full.server().relays.Store(maxRelays)
+		defer full.server().relays.Store(0)
 		c.cutPair(deaf, lead)
 		for _, n := range append(others[2:3:3], lead) {
 			c.cutPair(x, n)
 		}
+		var stream atomic.Pointer[transport.Stream] // the last one of x at that voter
+		srv := others[3].server()
+		others[3].cfg.Transport.Handle(transport.ClassCommand, func(ctx context.Context, from transport.Peer, st *transport.Stream) {
+			if from.Name == x.cfg.Name {
+				stream.Store(st)
+			}
+			srv.serveCommands(ctx, from, st)
+		})
 		for i := range 8 { // whoever is asked first
 			require.NoError(t, x.put(ctx, "during", "2"))
-			require.Positive(t, others[3].engine.relays.Load(), "by the one voter that can")
-			x.engine.client.mu.Lock()
-			x.engine.client.link.(*remote).stream.Cancel()
-			x.engine.client.mu.Unlock()
+			require.Positive(t, others[3].server().relays.Load(), "by the one voter that can")
+			stream.Load().Cancel()
 			time.Sleep(time.Duration(i) * 50 * time.Millisecond)
 		}
 		time.Sleep(5 * time.Second)
-		require.EqualValues(t, 1, others[3].engine.relays.Load(), "one stream at a time")
-		require.EqualValues(t, maxRelays, full.engine.relays.Load())
+		require.EqualValues(t, 1, others[3].server().relays.Load(), "one stream at a time")
+		require.EqualValues(t, maxRelays, full.server().relays.Load())
 	})
 }
 
-func (c *cluster) relayed() (n int64) {
+func relayed(c *cluster) (n int64) {
 	for _, nd := range c.nodes {
-		n += nd.engine.relays.Load()
+		n += nd.server().relays.Load()
 	}
 	return n
 }
@@ -163,17 +171,17 @@ func TestCallersThatDoNotReadCostTheirRelayNoLeader(t *testing.T) {
 			asked = wire.AppendFrame(asked, frameQueries, appendItem(nil, id+1, question))
 		}
 		for range 60 {
-			s, err := x.engine.cfg.Transport.Open(ctx, relay.engine.cfg.Name, transport.ClassCommand)
+			s, err := x.cfg.Transport.Open(ctx, relay.cfg.Name, transport.ClassCommand)
 			require.NoError(t, err)
 			defer s.Cancel()
-			require.NoError(t, s.WriteFrames(wire.AppendFrame(nil, frameRelay, appendHello(nil, x.engine.hash(), nil))))
+			require.NoError(t, s.WriteFrames(wire.AppendFrame(nil, frameRelay, appendHello(nil, lead.replica().hash, nil))))
 			require.NoError(t, s.WriteFrames(asked))
 		}
 		for range 50 {
 			time.Sleep(100 * time.Millisecond)
-			require.False(t, relay.engine.replica().deaf.Load(), "it hears its leader")
+			require.False(t, relay.replica().OutOfTouch(), "it hears its leader")
 			require.True(t, lead == c.leader())
 		}
-		require.EqualValues(t, 60, relay.engine.relays.Load(), "out of touch with its leader it lets them go")
+		require.EqualValues(t, 60, relay.server().relays.Load(), "out of touch with its leader it lets them go")
 	})
 }

@@ -18,7 +18,7 @@ func (v *voter) compactable(index uint64) uint64 {
 	if len(members(v.conf.Load())) == 1 {
 		return index
 	}
-	r := v.engine.cfg.retain()
+	r := v.cfg.retain()
 	to := min(index, v.log.Behind(r.Trail))
 	if view := v.view.Load(); view.elected {
 		to = min(to, view.match)

@@ -95,7 +95,7 @@ func replay(ctx context.Context, l *wal.Log, g *founding.Genesis) (*machine.Mach
 // damaged makes what the log says of its files an error that callers can test for.
 func damaged(err error) error {
 	if c := (*wal.CorruptError)(nil); errors.As(err, &c) {
-		return &DamagedError{File: c.File, Offset: c.Offset, Reason: c.Reason, cause: err}
+		return newDamagedError(c.File, c.Offset, c.Reason, err)
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func (v *voter) votes() bool {
 // readSeats publishes the machine's cluster version, and its seats if they have changed. anyhow
 // forces that after the machine was replaced. The applier calls it with the machine locked.
 func (v *voter) readSeats(anyhow bool) {
-	v.engine.learnVersion(v.machine.Version())
+	v.host.LearnVersion(v.machine.Version())
 	if was := v.seats.Load(); anyhow || was.change != v.machine.LastChange() {
 		now := &seating{change: v.machine.LastChange(), all: v.machine.Seats()}
 		v.peers.seated(now.all)
@@ -66,7 +66,7 @@ func (v *voter) admits(id uint64, from transport.Peer) bool {
 	// Who lost its seat while it was away learns that by asking, and a replica that ends admits
 	// nobody: neither is a fault.
 	if !removed && v.ctx.Err() == nil {
-		v.engine.cfg.Logger.Warn("consensus: a node is refused: it speaks for a raft id that another node or a later start of it has", "peer", from.Name, "id", id)
+		v.cfg.Logger.Warn("consensus: a node is refused: it speaks for a raft id that another node or a later start of it has", "peer", from.Name, "id", id)
 	}
 	return false
 }
@@ -128,12 +128,12 @@ func readSeatRequest(h [hashBytes]byte, req []byte) (id uint64, err error) {
 }
 
 // answerSeated says what this node's replica has applied about a raft id.
-func (e *Engine) answerSeated(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	id, err := e.seatRequested(req)
+func (srv *server) answerSeated(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	id, err := readSeatRequest(srv.host.Hash(), req)
 	if err != nil {
 		return nil, err
 	}
-	v := e.replica()
+	v := srv.host.Replica()
 	if v == nil {
 		return []byte{seatUnknown}, nil
 	}

@@ -12,18 +12,19 @@ import (
 // What nodes ask each other about seats: no bytes do harm, and what is read is written
 // again as it was.
 func FuzzSeats(f *testing.F) {
+	hash := [hashBytes]byte{7, 7, 7}
 	all := &seating{change: 3, all: []machine.Seat{{ID: 7, Name: "a", Zone: "z", Durable: true, Voter: true, Since: 1}, {ID: 9, Name: "b"}}}
 	f.Add(appendSeated(nil, seatHeld, all))
-	f.Add(appendSeatRequest(ourHash, 42))
-	f.Add(appendOrder(ourHash, voters.StandBy, "n1"))
+	f.Add(appendSeatRequest(hash, 42))
+	f.Add(appendOrder(hash, voters.StandBy, "n1"))
 	f.Add([]byte{seatUnknown})
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if id, err := readSeatRequest(ourHash, b); err == nil {
-			require.Equal(t, b, appendSeatRequest(ourHash, id))
+		if id, err := readSeatRequest(hash, b); err == nil {
+			require.Equal(t, b, appendSeatRequest(hash, id))
 		}
-		if w, err := readOrder(ourHash, b); err == nil {
-			require.Equal(t, b, appendOrder(ourHash, w.order, w.name))
+		if w, err := readOrder(hash, b); err == nil {
+			require.Equal(t, b, appendOrder(hash, w.order, w.name))
 		}
 		knows, s, err := readSeated(b)
 		if err != nil {

@@ -224,7 +224,7 @@ func (s *sender) write(ctx context.Context, buf *[]byte, msgs []*raftpb.Message)
 func (s *sender) open(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	st, err := s.voter.engine.cfg.Transport.Open(ctx, s.to.name, s.class)
+	st, err := s.voter.cfg.Transport.Open(ctx, s.to.name, s.class)
 	if err != nil {
 		return err
 	}
@@ -248,9 +248,9 @@ func (v *voter) hello() []byte {
 // serveRaft is the handler of raft streams. A raft id is bound to the name of its first
 // seat or, before that is known here, of the certificate that came with it: nobody else
 // speaks for it.
-func (e *Engine) serveRaft(ctx context.Context, from transport.Peer, st *transport.Stream) {
+func (srv *server) serveRaft(ctx context.Context, from transport.Peer, st *transport.Stream) {
 	defer st.Cancel()
-	v := e.replica()
+	v := srv.host.Replica()
 	if v == nil {
 		return
 	}
@@ -277,7 +277,7 @@ func (e *Engine) serveRaft(ctx context.Context, from transport.Peer, st *transpo
 			return // it is for this node's replica of before, which has lost its disk or its seat
 		}
 		if m.GetFrom() != id || !remoteType(m.GetType()) {
-			e.cfg.Logger.Warn("consensus: a raft stream is ended: a message is not its sender's", "peer", from.Name, "type", m.GetType())
+			srv.cfg.Logger.Warn("consensus: a raft stream is ended: a message is not its sender's", "peer", from.Name, "type", m.GetType())
 			return
 		}
 		v.inbox.put(m) // beyond the bound it is lost, and raft sends it again

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -20,27 +19,27 @@ import (
 const maxUnread = 64 << 20
 
 // serveCommands is the handler of command streams.
-func (e *Engine) serveCommands(ctx context.Context, from transport.Peer, st *transport.Stream) {
+func (srv *server) serveCommands(ctx context.Context, from transport.Peer, st *transport.Stream) {
 	defer st.Cancel()
 	typ, payload, err := st.ReadFrame()
 	p := parser{b: payload}
 	// The hash of the genesis is part of the hello: a node of another cluster must not get a
 	// command into this log, even if it has the secret.
-	if err != nil || typ != frameHello && typ != frameRelay || !p.hello(e.hash()) {
+	if err != nil || typ != frameHello && typ != frameRelay || !p.hello(srv.host.Hash()) {
 		return
 	}
 	sessions := p.sessions()
-	v := e.replica()
+	v := srv.host.Replica()
 	// An election that is won but not confirmed yet is nearly always confirmed a moment later;
 	// sending the caller away would cost it a round of all voters.
-	o := e.awaitOffice(ctx, v)
+	o := srv.awaitOffice(ctx, v)
 	if o == nil {
-		if typ == frameRelay && e.relay(ctx, v, st, appendHello(nil, e.hash(), sessions)) {
+		if typ == frameRelay && srv.relay(ctx, v, st, appendHello(nil, srv.host.Hash(), sessions)) {
 			return
 		}
-		term, leader, _ := e.client.compass.read()
+		term, leader, _ := srv.hint.read()
 		// Stale by now: naming ourselves would make the caller come back at once.
-		if leader == e.cfg.Name {
+		if leader == srv.cfg.Name {
 			leader = ""
 		}
 		part(st, wire.AppendFrame(nil, frameMoved, appendMoved(nil, term, leader)))
@@ -69,9 +68,9 @@ func (e *Engine) serveCommands(ctx context.Context, from transport.Peer, st *tra
 
 // awaitOffice waits while an election that this voter has won is being confirmed.
 // It returns nil if the voter does not lead.
-func (e *Engine) awaitOffice(ctx context.Context, v *voter) *office {
+func (srv *server) awaitOffice(ctx context.Context, v *voter) *office {
 	for v != nil && ctx.Err() == nil {
-		changed := e.changed()
+		changed := srv.host.Changed()
 		if o := v.office(); o != nil {
 			return o
 		}
@@ -184,7 +183,7 @@ func (c *caller) write(ctx context.Context) bool {
 			return false
 		// The successor's name goes with the goodbye, so that the caller need not search.
 		case <-c.office.over: // its last answers are queued already
-			term, leader, _ := c.voter.engine.client.compass.read()
+			term, leader, _ := c.voter.hint.read()
 			_ = c.stream.SetDeadline(time.Now().Add(time.Second))
 			last := wire.AppendFrame(c.swap(), frameMoved, appendMoved(nil, term, leader))
 			return c.stream.WriteFrames(last) == nil && c.stream.Close() == nil
@@ -238,7 +237,7 @@ func (c *caller) commands(ctx context.Context, p *parser) error {
 			break
 		}
 		var err error
-		if k.line, err = lawful(k.cmd); err != nil {
+		if k.op, err = lawful(k.cmd); err != nil {
 			c.answer(k.id, answered, &machine.Result{Code: machine.Invalid, Body: []byte(err.Error())})
 			c.flush()
 			continue
@@ -276,9 +275,9 @@ func (c *caller) queries(ctx context.Context, p *parser) error {
 }
 
 // lawful refuses what only the leader itself may put in the log, and what a replica could
-// not read there: such an entry would end every replica that applies it. It returns the line
-// in which the command waits.
-func lawful(cmd []byte) (replica.Line, error) {
+// not read there: such an entry would end every replica that applies it. It returns the
+// command's op.
+func lawful(cmd []byte) (machine.Op, error) {
 	var c machine.Cmd
 	if err := c.Decode(cmd); err != nil {
 		return 0, err
@@ -293,7 +292,7 @@ func lawful(cmd []byte) (replica.Line, error) {
 	if c.Op == machine.OpVersion {
 		return 0, errors.New("only the leader raises the cluster version")
 	}
-	return replica.LineOf(c.Op), nil
+	return c.Op, nil
 }
 
 // part sends the last frames of a stream and gives the peer a moment to read them:

@@ -52,14 +52,14 @@ func (v *voter) glance(ctx context.Context, q *machine.Query, s Staleness) (sigh
 
 // answerGlance is asked by nodes without a replica. A standby answers as well as a voter, but none
 // that has not seen its own seat yet: it may lack nearly all of the log.
-func (e *Engine) answerGlance(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+func (srv *server) answerGlance(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 	p := parser{b: req}
-	s, q, err := p.glance(e.hash())
+	s, q, err := p.glance(srv.host.Hash())
 	if err != nil {
 		return nil, err
 	}
-	v := e.member()
-	if v == nil {
+	v := srv.host.Replica()
+	if v == nil || !v.isMember() {
 		return nil, errStopped
 	}
 	seen, err := v.glance(ctx, q, s)

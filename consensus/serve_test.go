@@ -68,7 +68,7 @@ func TestSnapshotsShortenTheLogAndARestartBeginsWithThem(t *testing.T) {
 		for i := range writes {
 			require.NoError(t, n.put(ctx, fmt.Sprint("k", i%100), fmt.Sprint(i)))
 		}
-		v := n.engine.replica()
+		v := n.replica()
 		first, err := v.log.FirstIndex()
 		require.NoError(t, err)
 		require.Equal(t, uint64(2), first, "segments are larger than all of this")
@@ -110,7 +110,7 @@ func TestALogInMemoryGivesBackWhatASnapshotCovers(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		for _, n := range c.nodes {
-			require.Less(t, n.engine.replica().log.Bytes(), int64(writes*len(value))-1<<20, n.cfg.Name)
+			require.Less(t, n.replica().log.Bytes(), int64(writes*len(value))-1<<20, n.cfg.Name)
 		}
 	})
 }

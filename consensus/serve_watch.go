@@ -35,12 +35,12 @@ type listener struct {
 }
 
 // serveWatch is the handler of watch streams.
-func (e *Engine) serveWatch(ctx context.Context, _ transport.Peer, st *transport.Stream) {
+func (srv *server) serveWatch(ctx context.Context, _ transport.Peer, st *transport.Stream) {
 	defer st.Cancel()
 	typ, payload, err := st.ReadFrame()
 	p := parser{b: payload}
-	v := e.replica()
-	if err != nil || typ != frameWatch || !p.hello(e.hash()) || v == nil {
+	v := srv.host.Replica()
+	if err != nil || typ != frameWatch || !p.hello(srv.host.Hash()) || v == nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
@@ -60,9 +61,9 @@ func bit(set bool, flag byte) byte {
 	return 0
 }
 
-func (e *Engine) answerShortfall(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
+func (srv *server) answerShortfall(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
 	size := min(len(req), hashBytes+8)
-	v, _, _, err := e.leading(req[:size])
+	v, _, _, err := srv.leading(req[:size])
 	if err != nil {
 		return nil, err
 	}
@@ -79,11 +80,11 @@ func (e *Engine) answerShortfall(ctx context.Context, from transport.Peer, req [
 		Fresh: flags&arrivalFresh != 0, WasStandby: flags&arrivalWasStandby != 0, Voters: int(wantVoters), Standbys: int(wantStandbys),
 	}
 	view, _ := v.outlook()
-	e.arrivals.note(a.Node, view)
+	srv.arrivals.note(a.Node, view)
 	short := view.Shortfall(a)
 	// Raft counts a voter as active for an election timeout after its death.
 	if short.Why == "" && a.Fresh && !a.NonVoter {
-		silent := e.silentVoters(ctx, v.seats.Load().all)
+		silent := srv.silentVoters(ctx, v.seats.Load().all)
 		for i := range view.Seats {
 			view.Seats[i].Active = view.Seats[i].Active && !slices.Contains(silent, view.Seats[i].ID)
 		}
@@ -93,15 +94,15 @@ func (e *Engine) answerShortfall(ctx context.Context, from transport.Peer, req [
 }
 
 // silentVoters returns the raft ids of the other voters whose nodes do not answer a request.
-func (e *Engine) silentVoters(ctx context.Context, seats []machine.Seat) []uint64 {
+func (srv *server) silentVoters(ctx context.Context, seats []machine.Seat) []uint64 {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout*3/4)
 	defer cancel()
-	silent := make([]uint64, len(seats))
+	silent, hash := make([]uint64, len(seats)), srv.host.Hash()
 	var wg sync.WaitGroup
 	for i, s := range seats {
-		if s.Voter && s.Name != e.cfg.Name {
+		if s.Voter && s.Name != srv.cfg.Name {
 			wg.Go(func() {
-				if _, err := e.whoLeads(ctx, s.Name); err != nil {
+				if _, err := srv.cfg.Transport.Call(ctx, s.Name, methodLeader, hash[:]); err != nil {
 					silent[i] = s.ID
 				}
 			})
@@ -109,4 +110,19 @@ func (e *Engine) silentVoters(ctx context.Context, seats []machine.Seat) []uint6
 	}
 	wg.Wait()
 	return silent
+}
+
+// shortfallRequest encodes a request of methodShortfall.
+func shortfallRequest(hash [hashBytes]byte, a voters.Arrival) []byte {
+	flags := bit(a.Durable, arrivalDurable) | bit(a.NonVoter, arrivalNonVoter) | bit(a.Fresh, arrivalFresh) | bit(a.WasStandby, arrivalWasStandby)
+	req := appendSeatRequest(hash, a.ID)
+	for _, n := range []int{int(flags), a.Voters, a.Standbys} {
+		req = binary.AppendUvarint(req, uint64(n))
+	}
+	return req
+}
+
+// readShortfall decodes an answer to methodShortfall, which must not be empty.
+func readShortfall(b []byte) voters.Shortfall {
+	return voters.Shortfall{Why: display.Text(string(b[1:])), Certain: b[0]&shortfallCertain != 0, WasStandby: b[0]&arrivalWasStandby != 0}
 }

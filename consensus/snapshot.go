@@ -64,7 +64,7 @@ func (s *snapshotter) consider(v *voter, entries int) {
 func (s *snapshotter) due(v *voter) bool {
 	// A large machine takes a while to encode, and nothing is applied meanwhile: by waiting a
 	// hundred times as long, that costs one percent at most, unless the log grows out of bounds.
-	return v.engine.cfg.retain().due(s.since, v.log.Written()-s.written, s.size, s.rested())
+	return v.cfg.retain().due(s.since, v.log.Written()-s.written, s.size, s.rested())
 }
 
 // rested reports whether a snapshot may stop the machine again. s.mu is held.
@@ -104,7 +104,7 @@ func (v *voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte)
 	var full *wal.FullError
 	switch {
 	case errors.As(err, &full):
-		v.engine.waitsForSpace("a snapshot", err)
+		v.host.WaitsForSpace("a snapshot", err)
 		return v.makeRoom()
 	case errors.Is(err, raft.ErrSnapOutOfDate):
 		return nil // a newer one was installed meanwhile
@@ -112,7 +112,7 @@ func (v *voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte)
 		return fmt.Errorf("save the snapshot at %d: %w", index, err)
 	}
 	// at and took stay what they are until this one is done.
-	v.engine.cfg.Logger.Debug("consensus: a snapshot is on disk", "index", index, "bytes", len(state), "still", v.snap.took, "after", time.Since(v.snap.at))
+	v.cfg.Logger.Debug("consensus: a snapshot is on disk", "index", index, "bytes", len(state), "still", v.snap.took, "after", time.Since(v.snap.at))
 	if !v.heeds(index) {
 		return nil
 	}
@@ -126,13 +126,13 @@ func (v *voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte)
 
 // openLog opens the log and restores the machine from the newest snapshot. A log
 // that never spoke is made anew: its predecessor may be cut short.
-func (v *voter) openLog(id identity, first *raftpb.ConfState) error {
-	opts := wal.Options{FS: v.engine.store.fs, Dir: v.engine.store.logDir(), Cluster: v.hash, RaftID: v.id, Progress: v.stall.progress, Logger: v.engine.cfg.Logger}
+func (v *voter) openLog(s *store, id identity, first *raftpb.ConfState) error {
+	opts := wal.Options{FS: s.fs, Dir: s.logDir(), Cluster: v.hash, RaftID: v.id, Progress: v.stall.progress, Logger: v.cfg.Logger}
 	// The log is let go by whole segments, so they are small beside what is to be kept.
-	opts.SegmentBytes = min(8<<20, max(64<<10, v.engine.cfg.retain().Keep/16))
+	opts.SegmentBytes = min(8<<20, max(64<<10, v.cfg.retain().Keep/16))
 	log, err := wal.Open(opts)
 	if err != nil && !id.Started {
-		if err := v.engine.store.dropLog(); err != nil {
+		if err := s.dropLog(); err != nil {
 			return err
 		}
 		log, err = wal.Create(opts, first)
@@ -162,7 +162,7 @@ func (v *voter) restore() error {
 
 // restored reads the log's newest snapshot.
 func (v *voter) restored() (*restored, error) {
-	from, err := readSnapshot(v.log, v.engine.founder.genesis())
+	from, err := readSnapshot(v.log, v.genesis)
 	if err != nil {
 		return nil, err
 	}

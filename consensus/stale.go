@@ -8,7 +8,7 @@ import (
 )
 
 // judge turns what a replica has said into the outcome of the read.
-func (s Staleness) judge(seen sight) (machine.Result, error) {
+func judge(s Staleness, seen sight) (machine.Result, error) {
 	switch {
 	case seen.old:
 		return machine.Result{}, &StaleError{Age: seen.age, MaxAge: s.MaxAge, Rev: seen.rev, AtLeast: s.AtLeast}
@@ -31,21 +31,21 @@ func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s Staleness) 
 	}
 	var seen sight
 	var err error
-	v := c.engine.member()
+	v := c.host.Reader()
 	if v != nil {
 		seen, err = v.glance(ctx, q, s)
 	}
-	if v == nil || err == nil && seen.old && v.behind.Load() {
-		seen, err = c.askAround(ctx, appendGlance(nil, c.engine.hash(), s, q))
+	if v == nil || err == nil && seen.old && v.Behind() {
+		seen, err = c.askAround(ctx, appendGlance(nil, c.host.Hash(), s, q))
 	}
 	switch {
 	// Looked at last, because a replica that has ended still has its state.
-	case c.engine.ctx.Err() != nil:
+	case c.ctx.Err() != nil:
 		return machine.Result{}, ErrClosed
 	case err == nil:
-		return s.judge(seen)
+		return judge(s, seen)
 	case ctx.Err() != nil:
-		err = noQuorum(ctx, "query", c.engine.why())
+		err = noQuorum(ctx, "query", c.host.Why())
 	}
 	return machine.Result{}, err
 }
@@ -55,10 +55,10 @@ func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s Staleness) 
 func (c *Client) askAround(ctx context.Context, req []byte) (best sight, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.engine.ctx, cancel)()
+	defer context.AfterFunc(c.ctx, cancel)()
 	for best.old = true; ctx.Err() == nil; {
 		heard := false
-		names := c.engine.voterNames()
+		names := c.host.VoterNames()
 		for range names {
 			at := c.glances.Load()
 			seen, err := c.ask(ctx, names[at%uint32(len(names))], req)
@@ -81,9 +81,9 @@ func (c *Client) askAround(ctx context.Context, req []byte) (best sight, err err
 // ask gives one voter the time to find out for itself that it is cut off, an election timeout and a
 // bit: what it knows until then is still an answer.
 func (c *Client) ask(ctx context.Context, name string, req []byte) (sight, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*c.engine.cfg.Pace.election())
+	ctx, cancel := context.WithTimeout(ctx, 3*c.cfg.Pace.election())
 	defer cancel()
-	b, err := c.engine.cfg.Transport.Call(ctx, name, methodGlance, req)
+	b, err := c.cfg.Transport.Call(ctx, name, methodGlance, req)
 	if err != nil {
 		return sight{}, err
 	}

@@ -26,7 +26,7 @@ func TestANewLeaderSendsNoSecondSnapshotToAVoterThatItsLogReaches(t *testing.T) 
 				lead := c.leader()
 				late, next := c.others(lead)[0], c.others(lead)[1]
 				c.net.Isolate(late.addr)
-				c.beyond(ctx, late)
+				beyond(c, ctx, late)
 				var received atomic.Int32
 				verified := make(chan struct{})
 				late.fs.Fault(func(op vfs.Op) error {
@@ -46,7 +46,7 @@ func TestANewLeaderSendsNoSecondSnapshotToAVoterThatItsLogReaches(t *testing.T) 
 				time.Sleep(20 * time.Second)
 				require.EqualValues(t, 1, received.Load())
 
-				next.engine.replica().hurry()
+				next.replica().hurry()
 				time.Sleep(time.Second)
 				require.NoError(t, lead.engine.Resign(ctx))
 				require.Same(t, next, c.leader())
@@ -54,9 +54,9 @@ func TestANewLeaderSendsNoSecondSnapshotToAVoterThatItsLogReaches(t *testing.T) 
 				close(verified)
 				time.Sleep(20 * time.Second)
 
-				offered, err := next.engine.replica().log.Snapshot()
+				offered, err := next.replica().log.Snapshot()
 				require.NoError(t, err)
-				installed := late.engine.replica().installed.Load()
+				installed := late.replica().installed.Load()
 				require.NotZero(t, installed)
 				require.Greater(t, offered.GetMetadata().GetIndex(), installed)
 				require.EqualValues(t, 1, received.Load())
@@ -75,8 +75,8 @@ func TestASnapshotIsNotOfferedUnderAnEarlierTerm(t *testing.T) {
 		ctx, cancel := within(time.Minute)
 		defer cancel()
 		lead := c.leader()
-		from, to := lead.engine.replica(), c.others(lead)[0].engine.replica()
-		order := &raftpb.Message{Type: new(raftpb.MsgSnap), From: new(from.id), To: new(to.id), Term: new(from.view.Load().term)}
+		from, to := lead.replica(), c.others(lead)[0].replica()
+		order := &raftpb.Message{Type: new(raftpb.MsgSnap), From: new(from.ID()), To: new(to.ID()), Term: new(from.view.Load().term)}
 		require.NoError(t, lead.put(ctx, "k", "v"))
 		require.NoError(t, lead.engine.Resign(ctx))
 		require.NotSame(t, lead, c.leader())
@@ -84,7 +84,7 @@ func TestASnapshotIsNotOfferedUnderAnEarlierTerm(t *testing.T) {
 		var interrupted atomic.Bool
 		require.True(t, to.receiver.enter(ctx, to.ctx.Done(), func() { interrupted.Store(true) }))
 		defer to.receiver.leave()
-		err := from.peer(to.id).bulk.carry(ctx, order)
+		err := from.peer(to.ID()).bulk.carry(ctx, order)
 		require.False(t, interrupted.Load())
 		require.ErrorIs(t, err, errMoved)
 	})

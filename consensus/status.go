@@ -49,14 +49,12 @@ func (e *Engine) Status() Status {
 	s := e.quorumStatus()
 	e.hideSuperseded(&s)
 	s.DiskFull, s.Err = e.diskFull(), e.Err()
-	s.ClusterVersion, s.BuildLevel, s.BuildLevels = e.clusterVersion(), e.versions.level, e.buildLevels()
+	s.ClusterVersion, s.BuildLevel, s.BuildLevels = e.versions.cluster(), e.versions.level, e.buildLevels()
 	if g := e.founder.genesis(); g != nil {
 		s.Founder = nameOf(g, g.Founder)
 	}
 	if v := e.replica(); v != nil {
-		v.mu.RLock()
-		defer v.mu.RUnlock()
-		s.Applied, s.Hash = v.machine.Applied(), v.machine.Hash()
+		s.Applied, s.Hash = v.State()
 	}
 	return s
 }
@@ -65,14 +63,18 @@ func (e *Engine) Status() Status {
 // wait for the state machine.
 func (e *Engine) quorumStatus() Status {
 	s := Status{Voters: e.voterNames(), Standbys: e.standbyNames()}
-	s.Term, _, _ = e.client.compass.read()
+	s.Term, _, _ = e.hint.read()
 	follows := false
 	if v := e.replica(); v != nil {
-		follows = v.leadership(&s)
+		term, leader, lag := v.leadership(e.driver.Linked())
+		s.Term = max(s.Term, term)
+		if follows = leader != ""; follows {
+			s.Term, s.Leader, s.Lag = term, leader, lag
+		}
 	}
 	member := e.member()
 	// A working replica notices the loss of its leader before a direct link to that leader does.
-	if l := e.client.remoteLink(); !follows && l != nil && (l.relayed || member == nil || member.quiet.Load()) {
+	if l := e.driver.remoteLink(); !follows && l != nil && (l.relayed || member == nil || member.Silenced()) {
 		if term, leader := l.leader(); leader != "" {
 			s.Term, s.Leader = term, leader
 		}
@@ -108,7 +110,7 @@ func (e *Engine) quorumStatus() Status {
 // replica under the raft id of their seat.
 func (e *Engine) runningVoters() map[string]uint64 {
 	running := map[string]uint64{}
-	if v := e.replica(); v != nil && !v.quiet.Load() && v.votes() {
+	if v := e.replica(); v != nil && !v.Silenced() && v.votes() {
 		running[e.cfg.Name] = 0
 	}
 	cluster, seats := clusterTag(e.hash()), e.voterSeats()
@@ -139,9 +141,9 @@ func (e *Engine) unreadyReason() string {
 	switch v := e.replica(); {
 	case e.diskFull():
 		return "the disk of this node is full"
-	case v != nil && v.quiet.Load():
+	case v != nil && v.Silenced():
 		return "the disk of this node does not respond"
-	case v != nil && v.deaf.Load() && !v.behind.Load():
+	case v != nil && v.OutOfTouch() && !v.Behind():
 		return "the replica of this node does not reach the leader"
 	}
 	return "the replica of this node has not caught up with the leader"

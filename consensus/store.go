@@ -8,11 +8,11 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
 
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/vfs"
-	"github.com/clatter-go/clatter/internal/wal"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -129,16 +129,16 @@ func (s *store) dropLog() error {
 // open reads the identity. A voter whose log is gone would vote a second time in
 // terms that it has forgotten: its id is dead, and the directory gets a new one
 // that belongs to the same cluster without a vote (protocol 14).
-func (e *Engine) open() (identity, error) {
-	id, err := e.store.load()
+func (s *store) open(log *slog.Logger, hasLog func(vfs.FS, string) (bool, error)) (identity, error) {
+	id, err := s.load()
 	if err != nil || !id.Started {
 		return id, err
 	}
-	if has, err := wal.Exists(e.store.fs, e.store.logDir()); has || err != nil {
+	if has, err := hasLog(s.fs, s.logDir()); has || err != nil {
 		return id, err
 	}
-	e.cfg.Logger.Warn("consensus: the log is gone: this node comes back under a new raft id and without a vote", "dir", e.store.dir)
-	fresh := e.store.fresh()
+	log.Warn("consensus: the log is gone: this node comes back under a new raft id and without a vote", "dir", s.dir)
+	fresh := s.fresh()
 	fresh.State.Decided = id.State.Decided
-	return fresh, e.store.save(fresh)
+	return fresh, s.save(fresh)
 }

@@ -23,30 +23,28 @@ type pledged struct {
 	term           uint64 // that it has voted in
 }
 
-// reborn is an engine as far as its store goes, on a disk that may hold something.
-func reborn(disk *vfs.Mem) (*Engine, error) {
+// reborn is a founder as far as its store goes, on a disk that may hold something.
+func reborn(disk *vfs.Mem) (*founder, error) {
 	s, err := openStore(disk, "data")
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{store: s, cfg: Config{Name: "n1", Cluster: "test", Expect: 1, Dir: "data", Logger: slog.New(slog.DiscardHandler)}}
-	id, err := e.open()
+	id, err := s.open(slog.New(slog.DiscardHandler), wal.Exists)
 	if err != nil {
 		return nil, err
 	}
-	e.founder = &founder{engine: e, store: s, id: id, decided: make(chan struct{})}
-	e.founder.rules = founding.Rules{Cluster: "test", Expect: 1, Self: founding.Identity{ID: id.RaftID, Name: "n1"}}
-	return e, nil
+	f := &founder{store: s, id: id, decided: make(chan struct{})}
+	f.rules = founding.Rules{Cluster: "test", Expect: 1, Self: founding.Identity{ID: id.RaftID, Name: "n1"}}
+	return f, nil
 }
 
 // pledge takes an acceptor from its first promise to its first vote as a voter, in the
 // order of the engine, and notes what left before the disk lost its power.
 func pledge(disk *vfs.Mem) (said pledged) {
-	e, err := reborn(disk)
+	f, err := reborn(disk)
 	if err != nil {
 		return said
 	}
-	f := e.founder
 	g := &founding.Genesis{Cluster: "test", Voters: []founding.Identity{f.rules.Self}}
 	for round := uint64(1); round <= 3; round++ {
 		m := founding.Prepare{Ballot: founding.Ballot{Round: round, ID: 5}, Digest: f.rules.Digest()}
@@ -64,7 +62,7 @@ func pledge(disk *vfs.Mem) (said pledged) {
 		return said
 	}
 	said.decided = true
-	log, err := wal.Create(logOf(e), &raftpb.ConfState{Voters: []uint64{said.id}})
+	log, err := wal.Create(logOf(f), &raftpb.ConfState{Voters: []uint64{said.id}})
 	if err != nil {
 		return said
 	}
@@ -78,18 +76,18 @@ func pledge(disk *vfs.Mem) (said pledged) {
 	return said
 }
 
-func logOf(e *Engine) wal.Options {
-	return wal.Options{FS: e.store.fs, Dir: e.store.logDir(), RaftID: e.founder.id.RaftID, SegmentBytes: 4 << 10}
+func logOf(f *founder) wal.Options {
+	return wal.Options{FS: f.store.fs, Dir: f.store.logDir(), RaftID: f.id.RaftID, SegmentBytes: 4 << 10}
 }
 
 // requireKept wants all of it from the disk as it is now.
-func requireKept(t *testing.T, disk *vfs.Mem, said pledged, msg string) *Engine {
+func requireKept(t *testing.T, disk *vfs.Mem, said pledged, msg string) *founder {
 	t.Helper()
-	e, err := reborn(disk)
+	f, err := reborn(disk)
 	require.NoError(t, err, msg)
-	id := e.founder.id
+	id := f.id
 	if said.id == 0 {
-		return e
+		return f
 	}
 	require.Equal(t, said.id, id.RaftID, msg)
 	require.GreaterOrEqual(t, id.State.Promised.Round, said.promised.Round, msg)
@@ -97,14 +95,14 @@ func requireKept(t *testing.T, disk *vfs.Mem, said pledged, msg string) *Engine 
 	require.True(t, !said.decided || id.State.Decided != nil, msg)
 	require.True(t, !said.started || id.Started, msg)
 	if said.started {
-		log, err := wal.Open(logOf(e))
+		log, err := wal.Open(logOf(f))
 		require.NoError(t, err, msg)
 		hard, _, err := log.InitialState()
 		require.NoError(t, err, msg)
 		require.GreaterOrEqual(t, hard.GetTerm(), said.term, msg)
 		require.NoError(t, log.Close())
 	}
-	return e
+	return f
 }
 
 func TestPowerLostAtAnyOperationForgetsNoPromiseAndNoStart(t *testing.T) {
@@ -121,22 +119,22 @@ func TestPowerLostAtAnyOperationForgetsNoPromiseAndNoStart(t *testing.T) {
 				disk.Tear(rand.New(rand.NewPCG(seed, at)))
 			}
 			msg := fmt.Sprintf("power lost at %d, seed %d", at, seed)
-			e := requireKept(t, disk, said, msg)
+			f := requireKept(t, disk, said, msg)
 			if !said.started {
 				continue
 			}
-			require.NoError(t, e.store.dropLog(), msg)
-			require.NoError(t, e.store.close())
-			e, err := reborn(disk)
+			require.NoError(t, f.store.dropLog(), msg)
+			require.NoError(t, f.store.close())
+			f, err := reborn(disk)
 			require.NoError(t, err, msg)
-			id := e.founder.id
+			id := f.id
 			require.NotEqual(t, said.id, id.RaftID, "%s: it would vote again in term %d", msg, said.term)
 			require.NotNil(t, id.State.Decided, "it belongs to its cluster still")
 			require.False(t, id.Started)
 			disk.Crash()
 			again, err := reborn(disk)
 			require.NoError(t, err, msg)
-			require.Equal(t, id.RaftID, again.founder.id.RaftID, "the new id is durable before it is used")
+			require.Equal(t, id.RaftID, again.id.RaftID, "the new id is durable before it is used")
 		}
 	}
 	t.Logf("%d operations", whole.Count())

@@ -9,7 +9,7 @@ import (
 // targetVoters returns the number of voters that the members in view ask for. Members that stay and
 // may vote count, if they set Config.Voters. A voter that does not set it keeps the result from
 // falling below the default.
-func (e *Engine) targetVoters(view *voters.View) int {
+func (v *voter) targetVoters(view *voters.View) int {
 	counts := map[uint64]bool{}
 	for _, n := range view.Nodes {
 		counts[n.ID] = n.ID == view.Self || n.Alive && !n.Leaving && !n.NonVoter
@@ -25,8 +25,8 @@ func (e *Engine) targetVoters(view *voters.View) int {
 			floor = defaultVoters
 		}
 	}
-	add(view.Self, e.cfg.Boot, e.votersSetting)
-	for _, p := range e.cfg.Roster.Peers() {
+	add(view.Self, v.cfg.Boot, v.votersSetting)
+	for _, p := range v.cfg.Roster.Peers() {
 		if p.BuildLevel != 0 { // the first release does not announce its setting
 			add(p.RaftID, p.Boot, int(p.Voters))
 		}

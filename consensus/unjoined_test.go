@@ -14,7 +14,12 @@ func TestTheZeroHashMatchesNoCluster(t *testing.T) {
 	p := parser{b: appendHello(nil, none, nil)}
 	require.False(t, p.hello(none))
 
-	e := &Engine{founder: &founder{}, client: &Client{}}
-	_, err := e.answerLeader(t.Context(), transport.Peer{}, none[:])
+	srv := newServer(&Config{}, 0, newCompass(), &versions{}, unjoined{})
+	_, err := srv.answerLeader(t.Context(), transport.Peer{}, none[:])
 	require.ErrorContains(t, err, "another cluster")
 }
+
+// unjoined is a node without a cluster.
+type unjoined struct{ voterHost }
+
+func (unjoined) Hash() (none [hashBytes]byte) { return none }

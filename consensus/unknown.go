@@ -107,3 +107,26 @@ func (e *UnknownError) Settled(fn func()) { e.settle = append(e.settle, fn) }
 // Judge says what the call makes of its answer: what it returns, or how it was
 // refused. Both are for those who build primitives, before they return the error.
 func (e *UnknownError) Judge(fn func(machine.Result) (any, error)) { e.judge = fn }
+
+// unanswered returns the error of a command that may be in the log. resend sends the same command again.
+func unanswered(cause error, resend func(context.Context) (machine.Result, error)) *UnknownError {
+	e := &UnknownError{cause: cause}
+	e.ask = func(ctx context.Context) (any, error) {
+		r, err := resend(ctx)
+		// Or the next Retry would settle nothing, and return the bare answer.
+		if next, ok := errors.AsType[*UnknownError](err); ok {
+			next.settle, next.judge = e.settle, e.judge
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, fn := range e.settle {
+			fn()
+		}
+		if e.judge == nil {
+			return r, nil
+		}
+		return e.judge(r)
+	}
+	return e
+}

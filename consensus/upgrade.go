@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -36,7 +35,7 @@ type upgrader struct {
 // level of this build.
 func (v *voter) upgrade(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := v.engine.changed()
+		changed := v.host.Changed()
 		if o := v.office(); o != nil {
 			(&upgrader{voter: v, office: o, began: time.Now()}).run(ctx)
 			await(ctx, forever, o.over, nil)
@@ -47,18 +46,18 @@ func (v *voter) upgrade(ctx context.Context) {
 }
 
 func (u *upgrader) run(ctx context.Context) {
-	e := u.voter.engine
+	v := u.voter
 	settle := sync.OnceFunc(func() { close(u.office.versionSettled) })
 	defer settle()
-	for ctx.Err() == nil && u.voter.office() == u.office && e.clusterVersion() < e.versions.level {
-		changed := e.cfg.Roster.Changed()
+	for ctx.Err() == nil && v.office() == u.office && v.versions.cluster() < v.versions.level {
+		changed := v.cfg.Roster.Changed()
 		u.step(ctx)
-		if e.clusterVersion() >= e.versions.level {
+		if v.versions.cluster() >= v.versions.level {
 			return
 		}
 		wait := time.Second
-		if u.bootstrapping() && time.Since(u.began) < e.versionGrace() {
-			wait = u.voter.pace.Tick
+		if u.bootstrapping() && time.Since(u.began) < v.cfg.Pace.versionGrace() {
+			wait = v.pace.Tick
 		} else {
 			settle()
 		}
@@ -69,16 +68,16 @@ func (u *upgrader) run(ctx context.Context) {
 // bootstrapping reports whether this process has bootstrapped the cluster and has seen no reason
 // to stay at an older version.
 func (u *upgrader) bootstrapping() bool {
-	e := u.voter.engine
-	return e.versions.young.Load() && e.founder.genesis().Has(u.voter.id)
+	v := u.voter
+	return v.versions.young.Load() && v.genesis.Has(v.id)
 }
 
 // step raises the version if no node has blocked it for long enough.
 func (u *upgrader) step(ctx context.Context) {
-	e, to := u.voter.engine, u.voter.engine.versions.level
-	members := e.members()
-	e.noteOlderMembers(members)
-	if found := blockers(to, members, u.voter.seats.Load().all, true); len(found) > 0 {
+	v, to := u.voter, u.voter.versions.level
+	members := v.host.Members()
+	v.versions.noteOlderMembers(members)
+	if found := blockers(to, members, v.seats.Load().all, true); len(found) > 0 {
 		u.blocked(found)
 		return
 	}
@@ -93,24 +92,24 @@ func (u *upgrader) step(ctx context.Context) {
 		}
 		if left := wait - time.Since(u.clearSince); left > 0 {
 			if u.isNews(wait.String()) {
-				e.cfg.Logger.Info("consensus: every node supports a higher cluster version; rollback is possible until it is finalized",
-					"cluster_version", e.clusterVersion(), "build_level", to, "finalize_in", left.Round(time.Second))
+				v.cfg.Logger.Info("consensus: every node supports a higher cluster version; rollback is possible until it is finalized",
+					"cluster_version", v.versions.cluster(), "build_level", to, "finalize_in", left.Round(time.Second))
 			}
 			return
 		}
 	}
 	// After an error the next step tries again.
-	if found, _ := u.voter.raiseVersion(ctx, u.office, to); len(found) > 0 {
+	if found, _ := v.raiseVersion(ctx, u.office, to); len(found) > 0 {
 		u.blocked(found)
 	}
 }
 
 func (u *upgrader) blocked(found []Blocker) {
-	e := u.voter.engine
+	v := u.voter
 	u.clearSince = time.Time{}
 	if why := describe(found); !u.bootstrapping() && u.isNews(why) {
-		e.cfg.Logger.Info("consensus: the cluster version cannot be raised yet",
-			"cluster_version", e.clusterVersion(), "build_level", e.versions.level, "blockers", why)
+		v.cfg.Logger.Info("consensus: the cluster version cannot be raised yet",
+			"cluster_version", v.versions.cluster(), "build_level", v.versions.level, "blockers", why)
 	}
 }
 
@@ -131,13 +130,13 @@ func (v *voter) raiseVersion(ctx context.Context, o *office, to int) ([]Blocker,
 	if v.view.Load().busy || v.seats.Load() != seats {
 		return nil, errSeatsChanging
 	}
-	outcome := make(verdictSink, 1)
+	result := make(verdictSink, 1)
 	cmd := machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: uint64(to)})}
-	if !v.propose(proposal{sink: outcome, line: replica.Prompt, cmd: cmd.Encode()}) {
+	if !v.propose(proposal{sink: result, op: cmd.Op, cmd: cmd.Encode()}) {
 		return nil, ErrOverloaded
 	}
 	select {
-	case what := <-outcome:
+	case what := <-result:
 		if what != answered {
 			return nil, errNotRaised
 		}
@@ -146,16 +145,15 @@ func (v *voter) raiseVersion(ctx context.Context, o *office, to int) ([]Blocker,
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	if !v.engine.versions.young.Load() {
-		v.engine.cfg.Logger.Info("consensus: the cluster version is finalized; older builds cannot join", "cluster_version", to)
+	if !v.versions.young.Load() {
+		v.cfg.Logger.Info("consensus: the cluster version is finalized; older builds cannot join", "cluster_version", to)
 	}
 	return nil, nil
 }
 
 // confirmLevels asks the other seats for their build levels, and returns those that fall short.
 func (v *voter) confirmLevels(ctx context.Context, seats []machine.Seat, to int) []Blocker {
-	e := v.engine
-	ctx, cancel := context.WithTimeout(ctx, max(askTimeout, e.cfg.Pace.election()))
+	ctx, cancel := context.WithTimeout(ctx, max(askTimeout, v.cfg.Pace.election()))
 	defer cancel()
 	found := make([]Blocker, len(seats))
 	var wg sync.WaitGroup
@@ -164,7 +162,7 @@ func (v *voter) confirmLevels(ctx context.Context, seats []machine.Seat, to int)
 			continue
 		}
 		wg.Go(func() {
-			b, err := e.cfg.Transport.Call(ctx, s.Name, methodLevel, e.seatRequest(uint64(to)))
+			b, err := v.cfg.Transport.Call(ctx, s.Name, methodLevel, appendSeatRequest(v.hash, uint64(to)))
 			switch {
 			case remoteCode(err) == transport.NotFound:
 				found[i] = tooOld(s.Name, version.First)
@@ -200,12 +198,12 @@ const (
 	methodSettled  = "version/settled"  // the leader answers once a new cluster has its version
 )
 
-func (e *Engine) answerFinalize(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	v, o, to, err := e.leading(req)
+func (srv *server) answerFinalize(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	v, o, to, err := srv.leading(req)
 	if err != nil {
 		return nil, err
 	}
-	found := blockers(to, e.members(), v.seats.Load().all, false)
+	found := blockers(to, srv.host.Members(), v.seats.Load().all, false)
 	if len(found) == 0 {
 		if found, err = v.raiseVersion(ctx, o, to); err != nil {
 			return nil, err
@@ -214,8 +212,8 @@ func (e *Engine) answerFinalize(ctx context.Context, _ transport.Peer, req []byt
 	return wire.Marshal(&found)
 }
 
-func (e *Engine) answerSettled(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-	_, o, _, err := e.leading(req)
+func (srv *server) answerSettled(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	_, o, _, err := srv.leading(req)
 	if err != nil {
 		return nil, err
 	}
@@ -227,4 +225,9 @@ func (e *Engine) answerSettled(ctx context.Context, _ transport.Peer, req []byte
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+}
+
+func (srv *server) answerLevel(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	_, err := readSeatRequest(srv.host.Hash(), req)
+	return []byte{byte(srv.versions.level)}, err
 }

@@ -10,10 +10,8 @@ import (
 
 // learnVersion records a committed cluster version. It may be called under the machine's lock.
 func (e *Engine) learnVersion(v int) {
-	for known := e.versions.known.Load(); int32(v) > known; known = e.versions.known.Load() {
-		if e.versions.known.CompareAndSwap(known, int32(v)) {
-			e.wake()
-		}
+	if e.versions.learn(v) {
+		e.wake()
 	}
 }
 
@@ -23,21 +21,21 @@ func (e *Engine) trackVersion(ctx context.Context) {
 	for enforced := version.First; ctx.Err() == nil; {
 		own, others := e.changed(), e.cfg.Roster.Changed()
 		if e.founder.genesis() == nil {
-			own = e.founder.decided
+			own = e.founder.done()
 		}
 		members := e.members()
-		e.noteOlderMembers(members)
+		e.versions.noteOlderMembers(members)
 		for _, p := range members {
 			// The first release does not gossip the version, and can run only the first.
 			if p.Spoken && p.Cluster == e.client.Genesis() {
 				e.learnVersion(max(int(p.Version), version.First))
 			}
 		}
-		if v := min(e.clusterVersion(), e.versions.level); v > enforced {
+		if v := min(e.versions.cluster(), e.versions.level); v > enforced {
 			enforced = v
 			e.cfg.Transport.SetVersions(v, e.versions.level)
 		}
-		if enforced == e.versions.level && e.clusterVersion() > 0 {
+		if enforced == e.versions.level && e.versions.cluster() > 0 {
 			return
 		}
 		await(ctx, forever, own, others)
@@ -59,7 +57,7 @@ func (e *Engine) members() []Peer {
 func (e *Engine) announceVersion(a *Announcement) {
 	a.BuildLevel, a.FinalizeAfter = uint8(e.versions.level), e.cfg.FinalizeAfter
 	if a.Spoken {
-		a.Version = uint8(e.clusterVersion())
+		a.Version = uint8(e.versions.cluster())
 	}
 }
 
@@ -77,7 +75,7 @@ func (e *Engine) buildLevels() map[string]int {
 // knownSeats returns the voters and standbys as far as this node knows them.
 func (e *Engine) knownSeats() []machine.Seat {
 	if v := e.member(); v != nil {
-		return v.seats.Load().all
+		return v.Seats().all
 	}
 	if told := e.told.Load(); told != nil {
 		return told.all
@@ -94,4 +92,16 @@ func (e *Engine) readVersion(ctx context.Context) (int, error) {
 	v := max(int(res.N), version.First) // a build of level 1 answers Unknown
 	e.learnVersion(v)
 	return v, nil
+}
+
+// requireVersion is Client.RequireVersion.
+func (e *Engine) requireVersion(ctx context.Context, need int) error {
+	if need <= max(e.versions.cluster(), version.First) {
+		return nil
+	}
+	have, err := e.readVersion(ctx)
+	if err != nil || have >= need {
+		return err
+	}
+	return &VersionError{Need: need, Have: have, Blockers: blockers(need, e.members(), e.knownSeats(), true)}
 }

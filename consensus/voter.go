@@ -39,7 +39,8 @@ const (
 //	upgrade     the members' build levels    the command that raises the cluster version
 //	3 a peer    what is for that peer        votes and heartbeats; entries; snapshots
 type voter struct {
-	engine   *Engine
+	*env
+	genesis  *founding.Genesis
 	epoch    time.Time // zero of the leader's clock
 	id       uint64
 	proposer uint64 // our mark on the entries that we packed and on the read rounds that we began
@@ -109,8 +110,9 @@ type voter struct {
 // office is one term of serving as the leader: from the moment when the first
 // entry of the term is applied here to the loss of leadership.
 type office struct {
-	term uint64
-	over chan struct{} // closed once every waiter has been told
+	voter *voter
+	term  uint64
+	over  chan struct{} // closed once every waiter has been told
 
 	// versionSettled is closed once this leader has raised the cluster version, or will not do so soon.
 	versionSettled chan struct{}
@@ -158,13 +160,13 @@ func proposerOf(raftID, boot uint64) uint64 { return raftID ^ boot*0x9e3779b97f4
 
 // openVoter reads the log and makes the replica, and starts nothing: whoever cannot use it
 // closes its log and is done.
-func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
-	v := &voter{engine: e, epoch: time.Now(), id: id.RaftID, proposer: proposerOf(id.RaftID, e.cfg.Boot), hash: g.Hash(), pace: e.cfg.Pace, peers: newPeers()}
+func (srv *server) openVoter(s *store, g *founding.Genesis, id identity) (*voter, error) {
+	v := &voter{env: srv.env, genesis: g, epoch: time.Now(), id: id.RaftID, proposer: proposerOf(id.RaftID, srv.cfg.Boot), hash: g.Hash(), pace: srv.cfg.Pace, peers: newPeers()}
 	first := &raftpb.ConfState{}
 	for _, s := range g.Voters {
 		first.Voters = append(first.Voters, s.ID)
 	}
-	if err := v.openLog(id, first); err != nil {
+	if err := v.openLog(s, id, first); err != nil {
 		return nil, err
 	}
 	v.peers.seated(firstSeats(g)) // those that a newcomer's leader was once elected by
@@ -177,7 +179,7 @@ func openVoter(e *Engine, g *founding.Genesis, id identity) (*voter, error) {
 	v.aside = wal.Aside{Log: v.log, Run: func(read func()) { v.spawn(func(context.Context) { read() }) }}
 	rep, err := replica.New(replica.Config{
 		ID: v.id, Proposer: v.proposer, Storage: &v.aside, Machine: v.machine, Applied: v.applied.Load(),
-		ElectionTicks: v.pace.Election, HeartbeatTicks: v.pace.Heartbeat, Depth: appendDepth, Logger: newRaftLogger(e.cfg.Logger), Tick: uint64(v.pace.Tick),
+		ElectionTicks: v.pace.Election, HeartbeatTicks: v.pace.Heartbeat, Depth: appendDepth, Logger: newRaftLogger(srv.cfg.Logger), Tick: uint64(v.pace.Tick),
 	})
 	if err != nil {
 		_ = v.log.Close()
@@ -253,3 +255,6 @@ func (v *voter) campaign() {
 
 // resign starts to hand the leadership to the follower that lacks least.
 func (v *voter) resign() { v.order(v.transfer) }
+
+// Discard closes a replica that was never started.
+func (v *voter) Discard() error { return v.log.Close() }

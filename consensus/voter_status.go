@@ -1,28 +1,76 @@
 package consensus
 
-// leadership fills in the term, and the leader if this replica leads or follows one, which it
-// reports. Raft's own answer is not enough: a learner never campaigns and a silenced replica gets no
+import "slices"
+
+// leadership returns the term, the leader if this replica leads or follows one, and at the leader
+// the followers' lag. linked says that a leader takes this node's calls.
+//
+// Raft's own answer is not enough: a learner never campaigns and a silenced replica gets no
 // ticks, so both keep their last leader forever.
-func (v *voter) leadership(s *Status) bool {
+func (v *voter) leadership(linked bool) (term uint64, leader string, lags map[string]uint64) {
 	view := v.view.Load()
-	s.Term = max(s.Term, view.term)
 	// Heartbeats may arrive while nothing that this node sends gets through.
-	unheard := !view.elected && v.deaf.Load() && !v.behind.Load() && !v.engine.client.linked()
+	unheard := !view.elected && v.deaf.Load() && !v.behind.Load() && !linked
 	if v.quiet.Load() || view.leaderSilent || unheard {
-		return false
+		return view.term, "", nil
 	}
-	if s.Leader = v.peers.name(view.leader); view.leader == v.id {
-		s.Leader = v.engine.cfg.Name
+	if leader = v.peers.name(view.leader); view.leader == v.id {
+		leader = v.cfg.Name
 	}
-	if s.Leader == "" {
-		return false
+	if leader == "" {
+		return view.term, "", nil
 	}
-	s.Term = view.term
 	if view.elected {
-		s.Lag = map[string]uint64{}
+		lags = map[string]uint64{}
 		for id, lag := range view.lag {
-			s.Lag[v.peers.name(id)] = lag
+			lags[v.peers.name(id)] = lag
 		}
 	}
-	return true
+	return view.term, leader, lags
+}
+
+// ID returns the Raft ID.
+func (v *voter) ID() uint64 { return v.id }
+
+// Seats returns the voters and standbys that the replica has applied. The caller must not change them.
+func (v *voter) Seats() *seating { return v.seats.Load() }
+
+// isMember reports whether the replica has seen itself become a voter or standby.
+func (v *voter) isMember() bool { return isMember(v.conf.Load(), v.id) }
+
+// VoterNames returns the voters, during a joint change those of both configurations.
+func (v *voter) VoterNames() []string {
+	c := v.conf.Load()
+	return v.seats.Load().called(slices.Concat(c.GetVoters(), c.GetVotersOutgoing()))
+}
+
+// StandbyNames returns the learners.
+func (v *voter) StandbyNames() []string { return v.seats.Load().called(v.conf.Load().GetLearners()) }
+
+// SoleVoter reports whether the group has fewer than two voters.
+func (v *voter) SoleVoter() bool { return len(v.conf.Load().GetVoters()) < 2 }
+
+// Joint reports whether the group is in a joint configuration.
+func (v *voter) Joint() bool { return len(v.conf.Load().GetVotersOutgoing()) > 0 }
+
+// Silenced reports whether the replica sends nothing, because its disk hangs or has failed.
+func (v *voter) Silenced() bool { return v.quiet.Load() }
+
+// OutOfTouch reports whether the replica cannot make linearizable reads.
+func (v *voter) OutOfTouch() bool { return v.deaf.Load() }
+
+// Behind reports whether the replica reaches the leader but has not caught up.
+func (v *voter) Behind() bool { return v.behind.Load() }
+
+// HeardLeader reports whether a message has come from a leader since the last call.
+func (v *voter) HeardLeader() bool { return v.heard.Swap(false) }
+
+// LeavesForGood reports whether p has told this replica, as the leader, that it will not come back.
+func (v *voter) LeavesForGood(p *Peer) bool { return v.leaving.permanent(p) }
+
+// State returns the index of the last applied entry and the hash of the state after it.
+func (v *voter) State() (applied, hash uint64) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.machine.Applied(), v.machine.Hash()
 }

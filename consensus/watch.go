@@ -60,7 +60,7 @@ func (c *Client) watchEnd(ctx context.Context, err error) error {
 		return gone
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case c.engine.ctx.Err() != nil:
+	case c.ctx.Err() != nil:
 		return ErrClosed
 	}
 	return nil
@@ -71,7 +71,7 @@ func (c *Client) watchEnd(ctx context.Context, err error) error {
 func (c *Client) watchOnce(ctx context.Context, w *watchRequest, attempt int, yield func(Update, error) bool) (more bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.engine.ctx, cancel)()
+	defer context.AfterFunc(c.ctx, cancel)()
 	src, err := c.subscribe(ctx, *w, attempt)
 	if err != nil {
 		return true, err
@@ -98,8 +98,8 @@ func (c *Client) watchOnce(ctx context.Context, w *watchRequest, attempt int, yi
 // subscribe opens a watch at one voter, and at another with the next attempt: the one before may be
 // cut off from the leader and not know it yet.
 func (c *Client) subscribe(ctx context.Context, w watchRequest, attempt int) (source, error) {
-	names := c.engine.voterNames()
-	if v := c.engine.member(); v != nil {
+	names := c.host.VoterNames()
+	if v := c.host.Reader(); v != nil {
 		// The own replica every other time only: if that is cut off, somebody else is asked next.
 		if attempt%2 == 0 {
 			return v.watch(ctx, w)
@@ -110,9 +110,9 @@ func (c *Client) subscribe(ctx context.Context, w watchRequest, attempt int) (so
 		return nil, errMoved
 	}
 	// Nodes begin at different voters, so that watchers spread over them.
-	to := names[(c.engine.cfg.Boot+uint64(len(c.engine.cfg.Name)+attempt))%uint64(len(names))]
-	if to == c.engine.cfg.Name {
+	to := names[(c.cfg.Boot+uint64(len(c.cfg.Name)+attempt))%uint64(len(names))]
+	if to == c.cfg.Name {
 		return nil, errMoved
 	}
-	return c.feeds.watch(c.engine, to, w)
+	return c.feeds.watch(c, to, w)
 }

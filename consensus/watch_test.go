@@ -15,12 +15,12 @@ import (
 )
 
 // watchers counts the subscriptions at all replicas.
-func (c *cluster) watchers() (n int) {
+func watchers(c *cluster) (n int) {
 	for _, nd := range c.nodes {
-		if nd.engine == nil || nd.engine.replica() == nil {
+		if nd.engine == nil || nd.replica() == nil {
 			continue
 		}
-		h := &nd.engine.replica().hub
+		h := &nd.replica().hub
 		h.mu.Lock()
 		for _, all := range h.subs {
 			n += len(all)
@@ -55,7 +55,7 @@ func TestKV13_CancelledWatchesLeaveNothing(t *testing.T) {
 		begun(4000)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		require.Zero(t, c.watchers())
+		require.Zero(t, watchers(c))
 		require.LessOrEqual(t, runtime.NumGoroutine(), before)
 
 		var clients, synced sync.WaitGroup
@@ -65,13 +65,13 @@ func TestKV13_CancelledWatchesLeaveNothing(t *testing.T) {
 			clients.Go(func() { watch(t.Context(), c.nodes[3+i%5], i, func() bool { once(); return true }) })
 		}
 		synced.Wait()
-		require.Equal(t, 500, c.watchers())
+		require.Equal(t, 500, watchers(c))
 		for _, n := range c.nodes[3:] {
 			n.kill()
 		}
 		clients.Wait()
 		time.Sleep(15 * time.Second)
-		require.Zero(t, c.watchers())
+		require.Zero(t, watchers(c))
 	})
 }
 
@@ -83,7 +83,7 @@ func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
 		n := c.nodes[0]
 		require.NoError(t, n.put(t.Context(), "w", "0"))
 		from := revisionOf(t, n, "w") + 2
-		sub, err := n.engine.replica().subscribe(t.Context(), watchRequest{place: place{machine.TopicKeys, "w"}, from: from}, func() {})
+		sub, err := n.replica().subscribe(t.Context(), watchRequest{place: place{machine.TopicKeys, "w"}, from: from}, func() {})
 		require.NoError(t, err)
 		defer sub.drop()
 		for range 5 {
@@ -131,7 +131,7 @@ func TestAQuietWatchOutlivesItsVoterUnderLoad(t *testing.T) {
 						}
 						time.Sleep(time.Millisecond)
 					}
-					n.engine.replica().hub.end()
+					n.replica().hub.end()
 					time.Sleep(time.Second)
 					cancel()
 				}()

@@ -12,12 +12,12 @@ import (
 // why says what a call waits for: nil while a leader takes calls, since then it is not for want of
 // one that a call has no answer.
 func (e *Engine) why() error {
-	if e.client.linked() {
+	if e.driver.Linked() {
 		return nil
 	}
 	why := errors.New(e.missing())
 	if e.cfg.Barred != nil {
-		if barred := e.cfg.Barred(e.client.served.Load(), e.Strangers()); barred != nil {
+		if barred := e.cfg.Barred(e.driver.WasLinked(), e.Strangers()); barred != nil {
 			return fmt.Errorf("%w: %w", barred, why)
 		}
 	}
@@ -77,7 +77,7 @@ func (e *Engine) voterSeats() (all []machine.Seat) {
 	}
 	known := e.told.Load()
 	if v := e.member(); v != nil {
-		known = v.seats.Load()
+		known = v.Seats()
 	}
 	if known != nil {
 		all = slices.DeleteFunc(slices.Clone(known.all), func(s machine.Seat) bool { return !s.Voter })
