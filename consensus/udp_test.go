@@ -1,4 +1,4 @@
-package consensus
+package consensus_test
 
 import (
 	"context"
@@ -11,36 +11,37 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
 func TestThreeNodesOnLoopbackWriteWithinASecond(t *testing.T) {
 	began := time.Now()
-	c := loopback(t, 3, 3)
-	defer c.stop()
-	ctx, cancel := within(30 * time.Second)
+	c := enginetest.Loopback(t, 3, 3)
+	defer c.Stop()
+	ctx, cancel := enginetest.Within(30 * time.Second)
 	defer cancel()
-	require.NoError(t, c.nodes[0].put(ctx, "a", "1"))
+	require.NoError(t, c.Nodes[0].Put(ctx, "a", "1"))
 	t.Logf("three empty nodes to the first write: %v", time.Since(began))
-	for _, n := range c.nodes {
-		v, err := n.get(ctx, "a")
+	for _, n := range c.Nodes {
+		v, err := n.Get(ctx, "a")
 		require.NoError(t, err)
 		require.Equal(t, "1", v)
 	}
-	c.stop()
-	for _, n := range c.nodes {
-		n.start()
+	c.Stop()
+	for _, n := range c.Nodes {
+		n.Start()
 	}
-	v, err := c.nodes[2].get(ctx, "a")
+	v, err := c.Nodes[2].Get(ctx, "a")
 	require.NoError(t, err)
 	require.Equal(t, "1", v)
 }
 
 // spread runs b.N operations by callers on all nodes.
-func spread(b *testing.B, c *cluster, callers int, work func(w *worker) error) {
-	workers := make([]*worker, callers)
+func spread(b *testing.B, c *enginetest.Cluster, callers int, work func(w *enginetest.Worker) error) {
+	workers := make([]*enginetest.Worker, callers)
 	for i := range workers {
-		workers[i] = newWorker(b, c.nodes[i%len(c.nodes)], i)
+		workers[i] = enginetest.NewWorker(b, c.Nodes[i%len(c.Nodes)], i)
 	}
 	var left atomic.Int64
 	left.Store(int64(b.N))
@@ -76,31 +77,31 @@ func cpuTime(t testing.TB) time.Duration {
 func BenchmarkLockUnlock(b *testing.B) {
 	for _, callers := range []int{1, 64, 256} {
 		b.Run(fmt.Sprint(callers), func(b *testing.B) {
-			c := loopback(b, 3, 3)
-			defer c.stop()
-			spread(b, c, callers, (*worker).lockUnlock)
+			c := enginetest.Loopback(b, 3, 3)
+			defer c.Stop()
+			spread(b, c, callers, (*enginetest.Worker).LockUnlock)
 		})
 	}
 }
 
 func BenchmarkLinearizableRead(b *testing.B) {
-	read := func(w *worker) error {
-		_, err := w.client.Query(context.Background(), &machine.Query{Kind: machine.QuerySession, Session: w.session})
+	read := func(w *enginetest.Worker) error {
+		_, err := w.Client.Query(context.Background(), &machine.Query{Kind: machine.QuerySession, Session: w.Session})
 		return err
 	}
 	for _, callers := range []int{64, 256} {
 		b.Run(fmt.Sprint("voters/", callers), func(b *testing.B) {
-			c := loopback(b, 3, 3)
-			defer c.stop()
+			c := enginetest.Loopback(b, 3, 3)
+			defer c.Stop()
 			spread(b, c, callers, read)
 		})
 	}
 	b.Run("outside/64", func(b *testing.B) {
-		c := loopback(b, 4, 3)
-		defer c.stop()
-		all := c.nodes
-		c.nodes = all[3:]
+		c := enginetest.Loopback(b, 4, 3)
+		defer c.Stop()
+		all := c.Nodes
+		c.Nodes = all[3:]
 		spread(b, c, 64, read)
-		c.nodes = all
+		c.Nodes = all
 	})
 }

@@ -1,6 +1,9 @@
 // Package membership knows who is there: it finds other nodes, keeps in touch with
 // them by gossip and tells of every change in one ordered stream.
 //
+// Applications use [Member], [State], [Event] and [Kind], which node.Node reports, and
+// [Discoverer] for node.Config. The other names are wiring for package node and for tools.
+//
 // It runs SWIM with the Lifeguard extensions (Das, Gupta, Motivala 2002; Dadgar,
 // Phillips, Currey 2018) as built by hashicorp/memberlist, over the datagrams and
 // streams of one transport.Transport. What that library leaves open is decided here:

@@ -1,6 +1,9 @@
 // Package transport moves bytes between the nodes of one cluster over one UDP socket:
 // framed streams and calls over QUIC, and sealed gossip packets beside them.
 //
+// Applications need no name of this package: they configure the transport through
+// node.Config, and [Config] describes those fields. The rest is wiring for package node.
+//
 // It is made from quic-go, TLS identities derived from the cluster secret, and
 // sealed datagrams that are split off below quic-go by their first byte. It knows
 // peers by name; where they are it asks an [AddressBook].

@@ -1,5 +1,8 @@
 // Package workqueue spreads tasks over the nodes of a cluster.
 //
+// Applications start with [Open] and [Queue]. [Engine], [NewEngine], [EngineConfig], [Ledger],
+// [Claimer], [Peers] and [Peer] are wiring for package node; the other names are for applications.
+//
 // A queue is durable or volatile. A durable queue's tasks are in the ledger, a part
 // of the replicated state: Submit returns when a majority of the voters has the task
 // on disk, the ledger gives tasks to the nodes that want some, and a node's claims

@@ -1,6 +1,10 @@
 // Package session keeps a node's claim on the cluster alive: locks, leaderships,
 // ephemeral keys and tasks all hang on a session and end with it.
 //
+// Applications use [Session], [Option], [WithHealth], [ID], [Info], [EndedError], [ErrNotFound]
+// and [MaxTTL], and get sessions from node.Node. [Keeper] and the other names are wiring for
+// package node and for packages that build primitives.
+//
 // A session is a lease of TTL. The [Keeper] of a node renews all its sessions
 // with one command per round, every TTL/5 and at least every 2 s. Each side has its own end
 // of the lease, with 10 % of the TTL between them on either side:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // verdict is what Check says of a history of a register, whose calls are "" for a read and
@@ -53,7 +53,7 @@ func TestCallsAtTheSameTimeHaveEitherOrder(t *testing.T) {
 
 func TestAnUnknownWriteMayHappenLateOrNever(t *testing.T) {
 	var l Log[string, string]
-	call(&l, "late", "", consensus.NewUnknownError(context.Canceled, nil))
+	call(&l, "late", "", outcome.NewUnknownError(context.Canceled, nil))
 	call(&l, "a", "", nil)
 	call(&l, "", "a", nil)
 	require.Empty(t, verdict(&l))
@@ -65,7 +65,7 @@ func TestAnUnknownWriteMayHappenLateOrNever(t *testing.T) {
 
 func TestARefusedWriteNeverHappens(t *testing.T) {
 	var l Log[string, string]
-	call(&l, "no", "", consensus.ErrNoQuorum)
+	call(&l, "no", "", outcome.ErrNoQuorum)
 	call(&l, "", "", nil)
 	require.Empty(t, verdict(&l))
 	call(&l, "", "no", nil)
@@ -89,7 +89,7 @@ func TestACallThatIsStillUnderWayMayHaveHappened(t *testing.T) {
 func TestAHistoryThatShowsNothingIsAFailure(t *testing.T) {
 	var l Log[string, string]
 	require.Contains(t, verdict(&l), "empty")
-	call(&l, "a", "", consensus.NewUnknownError(context.Canceled, nil))
+	call(&l, "a", "", outcome.NewUnknownError(context.Canceled, nil))
 	require.Contains(t, verdict(&l), "nothing is shown")
 	for range MaxCalls {
 		call(&l, "a", "", nil)

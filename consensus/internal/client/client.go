@@ -1,0 +1,385 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+)
+
+const (
+	// Bounds of one node's calls. Beyond them a caller is told at once: queueing more would only
+	// move the wait from the caller, who can do something about it, into our memory.
+	maxOutstanding      = 16384
+	maxOutstandingBytes = 64 << 20
+)
+
+// Client is a node's way to the cluster: commands to the leader, over one stream
+// or in process where this node leads, reads to the nearest voter, watches, and
+// the events of the node's sessions.
+//
+// All its methods may be called from any number of goroutines. After the Engine's
+// Close every call ends with ErrClosed.
+type Client struct {
+	ctx     context.Context // ends when the node closes
+	cfg     *config.Config
+	host    Host
+	compass *protocol.LeaderHint
+	notices dispatcher
+	sieve   atomic.Pointer[sieve] // nil but in tests
+	served  atomic.Bool           // there was a link
+
+	feeds    feeds
+	watching atomic.Int64  // watches under way
+	glances  atomic.Uint32 // which voter is asked next for a state that may be old
+
+	mu     sync.Mutex // guards what follows
+	calls  map[uint64]*call
+	last   uint64 // id of the newest call
+	bytes  int    // of all outstanding calls
+	link   link   // where calls go now; nil while there is no leader
+	closed bool
+
+	// What follows is of the run goroutine alone.
+	unreached string // a leader that did not answer this node: others are asked to pass calls on
+	turn      int    // which of them is asked next
+	absence   absence
+}
+
+// call is one command or query on its way. How it ends decides what its caller
+// may believe (protocol 25):
+//
+//	answered                  the result, whichever attempt brought it
+//	refused by this node      ErrOverloaded, ErrClosed or ErrNoQuorum: nothing happened
+//	given up, never written   ErrNoQuorum: nothing happened
+//	given up, once written    ErrUnknown: it may be in the log. Retry asks by its sequence
+type call struct {
+	id      uint64
+	cmd     []byte
+	issued  time.Time // see issuedAt
+	op      machine.Op
+	query   bool
+	urgent  bool // taken beyond the bounds on what is outstanding
+	closing bool // ends its session: that this is not there any more is a success
+	done    chan struct{}
+	stage   atomic.Uint32 // handed, left, withdrawn: with the present link
+
+	// What follows is guarded by Client.mu; after done is closed it is the caller's.
+	link   link // has it and has not answered; nil: waits for the next link
+	unsure bool // some earlier attempt may be in the log: sticky (protocol 25)
+	over   bool
+	result machine.Result
+	err    error
+}
+
+// Stages of a call that a link has. The one who writes it and the one who gives it up may
+// come at the same time: whoever is first decides, or a call of which its caller was told that
+// nothing happened would leave afterwards.
+const (
+	handed uint32 = iota
+	left          // the link began to write it
+	withdrawn
+)
+
+// leave is called by a link that is about to write k; false: it was withdrawn.
+func (k *call) leave() bool { return k.stage.CompareAndSwap(handed, left) }
+
+// withdraw keeps k from leaving; false: it has left.
+func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn) }
+
+// New returns a client and its driver. ctx ends when the node closes. The caller must call
+// Driver.Close.
+func New(ctx context.Context, cfg *config.Config, hint *protocol.LeaderHint, host Host) (*Client, Driver) {
+	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}}
+	// A goroutine runs from here on: whoever has the Client must close it.
+	c.notices.start()
+	return c, Driver{c}
+}
+
+// Genesis names the cluster for ever: no two have the same. It is 0 for as long as this node
+// does not know which one it belongs to.
+func (c *Client) Genesis() uint64 {
+	return protocol.ClusterTag(c.host.Hash())
+}
+
+// Do brings a command to the leader and returns its answer once it is applied: a majority then has
+// it on disk. The command is sent again after every lost stream and change of leader until ctx
+// ends, so cmd carries a session and a sequence, or is harmless when it is applied twice.
+//
+// A refusal by the machine is an answer: see the Code of the result. Errors are ErrNoQuorum
+// (nothing happened) or an *UnknownError when ctx ends, ErrOverloaded beyond 16 384 outstanding
+// calls or 64 MiB of them (commands that renew or give back are taken all the same), ErrInvalid for
+// a command above 2 MiB, ErrClosed.
+func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+	// Encoded once and before anything else, so that every attempt sends the same command.
+	b := cmd.Encode()
+	if len(b) > protocol.MaxCommand {
+		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
+	}
+	return c.send(ctx, &call{cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
+}
+
+// urgent commands keep what a node has or give it back. They are taken beyond the
+// bounds: a node that is busy must not lose its sessions for that.
+func urgent(op machine.Op) bool {
+	switch op {
+	case machine.OpKeepAlive, machine.OpCloseSession, machine.OpSuspend, machine.OpResume, machine.OpRelease, machine.OpCancelWait:
+		return true
+	}
+	return false
+}
+
+// Query reads the state linearizably: what it returns was current at some moment
+// during the call. It asks this node's replica if there is one and it is in touch with
+// the leader, else the leader, and is repeated until ctx ends, then with ErrNoQuorum.
+func (c *Client) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+	if v := c.host.Reader(); v != nil {
+		r, err := v.Query(ctx, q)
+		if err != nil && ctx.Err() != nil {
+			return r, outcome.NoQuorum(ctx, "query", c.host.Why())
+		}
+		// A replica that is silent or cut off knows that it is, and has the
+		// question asked elsewhere.
+		if !errors.Is(err, protocol.ErrStopped) {
+			return r, err
+		}
+	}
+	return c.send(ctx, &call{cmd: machine.Encode(q), query: true, done: make(chan struct{})})
+}
+
+// send returns when a call is answered, refused or given up. The caller's goroutine only waits: it
+// never writes to a stream itself, because one that hangs would keep it beyond the end of ctx (P6).
+func (c *Client) send(ctx context.Context, k *call) (machine.Result, error) {
+	if err := c.add(ctx, k); err != nil {
+		return machine.Result{}, err
+	}
+	select {
+	case <-k.done:
+	case <-ctx.Done():
+		c.giveUp(ctx, k)
+	}
+	return k.result, k.err
+}
+
+// add takes a call, or refuses it while it is certain that nothing has happened. Of one that asks
+// for an outcome that is not certain.
+func (c *Client) add(ctx context.Context, k *call) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.closed && k.unsure:
+		return c.unknown(k, outcome.ErrClosed)
+	case c.closed:
+		return outcome.ErrClosed
+	// Before it is in the books: nothing was sent, so the answer is that nothing happened.
+	case ctx.Err() != nil:
+		c.conclude(k, ctx, nil)
+		return k.err
+	// What gives back or renews is never refused here, or a busy node would lose its sessions to
+	// its own load.
+	case !k.urgent && (len(c.calls) >= maxOutstanding || c.bytes+len(k.cmd) > maxOutstandingBytes):
+		return fmt.Errorf("do: %w: %d calls (%d bytes) are outstanding on this node: wait for some of them", outcome.ErrOverloaded, len(c.calls), c.bytes)
+	}
+	c.last++
+	k.id = c.last
+	c.calls[k.id] = k
+	c.bytes += len(k.cmd)
+	if c.link != nil {
+		c.hand(c.link, k)
+	}
+	return nil
+}
+
+// hand gives calls to a link, which only queues them. c.mu is held.
+func (c *Client) hand(l link, calls ...*call) {
+	for _, k := range calls {
+		k.link = l
+		k.stage.Store(handed)
+	}
+	l.take(calls...)
+}
+
+// giveUp ends a call whose context ended, unless it was answered just now.
+func (c *Client) giveUp(ctx context.Context, k *call) {
+	why := c.host.Why() // asks the roster, so not under the lock
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// The answer may have come between the end of ctx and this lock; then it stands.
+	if !k.over {
+		c.conclude(k, ctx, why)
+		c.finish(k)
+	}
+}
+
+// conclude says what is known of a call that ends without an answer; why is what it waited for.
+func (c *Client) conclude(k *call, ctx context.Context, why error) {
+	// Only what the link has begun to write can have left this node. It is withdrawn in any
+	// case, since it need not come late. unsure is sticky: a later refusal says nothing of an
+	// earlier attempt (protocol 25).
+	sent := k.link != nil && !k.withdraw() || k.unsure
+	end := outcome.NoQuorum(ctx, "", why)
+	// A query changes nothing, however often it was sent.
+	if k.query || !sent {
+		k.err = end
+		return
+	}
+	k.err = c.unknown(k, outcome.ContextError(ctx))
+}
+
+// Unserved is the error of a call that has done nothing when its ctx ended: it Is [ErrNoQuorum], and
+// says what is missing if no leader takes calls. It is for those who build primitives.
+func (c *Client) Unserved(ctx context.Context) error { return outcome.NoQuorum(ctx, "", c.host.Why()) }
+
+// linked reports whether a leader takes the calls of this node.
+func (c *Client) linked() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.link != nil
+}
+
+// finish takes a call out of the books and wakes its caller. c.mu is held.
+func (c *Client) finish(k *call) {
+	if _, ok := c.calls[k.id]; ok {
+		delete(c.calls, k.id)
+		c.bytes -= len(k.cmd)
+	}
+	k.over = true
+	// Everything the caller will read was written before this.
+	close(k.done)
+}
+
+// settle takes the replies that a link brought. It reports whether some calls wait to be
+// handed over again. An answer counts from whichever link it comes, because all attempts are
+// one command. A refusal counts only from the link that has the call now: an older one says
+// nothing about this attempt.
+func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range replies {
+		r := &replies[i]
+		k := c.calls[r.ID]
+		// The caller has given up, or another attempt was answered first.
+		if k == nil {
+			continue
+		}
+		if r.Verdict == protocol.Answered {
+			k.result = r.Result
+			// With an N it is another session that has ended: that of this call lives, and its answer
+			// counts for all attempts.
+			if k.unsure && !k.query && !k.closing && r.Result.Code == machine.NoSession && r.Result.N == 0 {
+				// An earlier attempt may have been applied before the session ended.
+				k.err = c.unknown(k, lost)
+			}
+			c.finish(k)
+			continue
+		}
+		// The leader itself did not know, since it lost its office with the command in the log.
+		k.unsure = k.unsure || r.Verdict == protocol.Uncertain
+		if k.link == l {
+			k.link = nil
+			again = true
+		}
+	}
+	return again
+}
+
+// up makes l the link of all calls: those without an answer are sent once more,
+// in the order in which they were made.
+func (c *Client) up(l link) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.link = l
+	c.served.Store(true)
+	// A session may have begun after the greeting, when there was no link yet to tell of it.
+	l.route(c.notices.sessions()...)
+	c.handWaiting(l)
+}
+
+// again hands over the calls that l refused a moment ago.
+func (c *Client) again(l link) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.link == l {
+		c.handWaiting(l)
+	}
+}
+
+// handWaiting hands over the calls that no link has, in the order in which they were made: commands
+// of one session mostly build on one another. c.mu is held.
+func (c *Client) handWaiting(l link) {
+	var waiting []*call
+	for _, k := range c.calls {
+		if k.link == nil {
+			waiting = append(waiting, k)
+		}
+	}
+	sortCalls(waiting)
+	c.hand(l, waiting...)
+}
+
+// down takes l away: what it was given and did not answer may be in the log.
+func (c *Client) down(l link) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.link == l {
+		c.link = nil
+	}
+	for _, k := range c.calls {
+		if k.link == l {
+			k.link = nil
+			// What was queued and not written is sent again without a doubt hanging on it.
+			k.unsure = k.unsure || k.stage.Load() == left
+		}
+	}
+}
+
+// close ends every call.
+func (c *Client) close() {
+	c.mu.Lock()
+	c.closed = true
+	c.link = nil
+	for _, k := range c.calls {
+		// As in conclude: only what a link has begun to write can have happened.
+		sent := k.unsure || k.link != nil && !k.withdraw()
+		if k.err = outcome.ErrClosed; sent && !k.query {
+			k.err = c.unknown(k, outcome.ErrClosed)
+		}
+		c.finish(k)
+	}
+	c.mu.Unlock()
+	// Without the lock: a route that is running may add another one, which takes it.
+	c.notices.stop()
+}
+
+// unknown is the error of a call that may have reached the log.
+func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
+	return outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
+		// unsure from the start, because the first attempt may be in the log: whatever refuses this
+		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
+		// of room would say so; e has its bytes in memory anyway.
+		again := &call{cmd: k.cmd, issued: k.issued, op: k.op, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
+		r, err := c.send(ctx, again)
+		if err == nil && r.Code == machine.Stale {
+			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", outcome.ErrOutcomeLost))
+		}
+		return r, err
+	})
+}
+
+// lost is the cause of an outcome that went with its session.
+var lost = fmt.Errorf("%w: %w", outcome.ErrOutcomeLost, outcome.ErrSessionExpired)
+
+// RequireVersion returns nil if the cluster has reached version need, and otherwise a
+// *[VersionError]. It is for packages that build primitives, which call it before they use a
+// feature of that version. It asks the cluster only while this node knows of no such version, and
+// can then fail like [Client.Query].
+func (c *Client) RequireVersion(ctx context.Context, need int) error {
+	return c.host.RequireVersion(ctx, need)
+}

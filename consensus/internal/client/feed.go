@@ -1,0 +1,244 @@
+package client
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// All watches of a node at one voter share a stream, or a node with a thousand of them would
+// need as many. It is always read on: what one slow watcher left unread would soon stop the
+// whole connection, and answers to commands with it. Instead each watch has its own
+// allowance.
+
+// feeds are the watch streams of a node, by voter.
+type feeds struct {
+	mu   sync.Mutex // guards what follows
+	open map[string]*feed
+}
+
+// watch begins a watch at a voter, on the stream that is open to it or on a new one.
+func (fs *feeds) watch(c *Client, to string, w protocol.WatchRequest) (protocol.Subscription, error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if f := fs.open[to]; f != nil {
+		// It may have ended a moment ago, with the last of its watches.
+		if s := f.follow(w); s != nil {
+			return s, nil
+		}
+	}
+	f := &feed{to: to, bell: mailbox.NewSignal(), watches: map[uint64]*far{}}
+	var ctx context.Context
+	ctx, f.cancel = context.WithCancel(c.ctx)
+	s := f.follow(w)
+	begun := c.host.Background(func() {
+		defer fs.forget(f)
+		f.run(ctx, c)
+	})
+	if !begun {
+		f.cancel()
+		return nil, outcome.ErrClosed
+	}
+	if fs.open == nil {
+		fs.open = map[string]*feed{}
+	}
+	fs.open[to] = f
+	return s, nil
+}
+
+func (fs *feeds) forget(f *feed) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	// Since it ended, another one may have taken its place.
+	if fs.open[f.to] == f {
+		delete(fs.open, f.to)
+	}
+}
+
+// feed is one such stream. It ends with its last watch.
+type feed struct {
+	to     string
+	cancel context.CancelFunc
+	bell   mailbox.Signal
+
+	mu      sync.Mutex // guards what follows
+	out     []byte     // frames to be written
+	watches map[uint64]*far
+	last    uint64 // id of the newest watch
+	ended   bool
+}
+
+// far is a watch at another node.
+type far struct {
+	feed    *feed
+	id      uint64
+	batches chan batch // has room for the allowance and the end, so that the feed never waits
+}
+
+// batch is what one frame brought for one watch: updates, or its end.
+type batch struct {
+	updates []protocol.Update
+	err     error
+}
+
+// follow begins a watch; nil: the feed has ended.
+func (f *feed) follow(w protocol.WatchRequest) protocol.Subscription {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ended {
+		return nil
+	}
+	f.last++
+	s := &far{feed: f, id: f.last, batches: make(chan batch, protocol.WatchWindow+1)}
+	f.watches[s.id] = s
+	f.say(protocol.FrameFollow, protocol.AppendWatch(nil, s.id, w))
+	return s
+}
+
+// say queues a frame. f.mu is held.
+func (f *feed) say(typ byte, payload []byte) {
+	f.out = wire.AppendFrame(f.out, typ, payload)
+	f.bell.Notify()
+}
+
+// Next takes a batch, and only then lets the voter send another one. So what waits here for a
+// watcher that does not come back is never more than its allowance.
+func (s *far) Next(ctx context.Context) ([]protocol.Update, error) {
+	late := time.NewTimer(protocol.MarkTimeout)
+	defer late.Stop()
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-late.C:
+		return nil, protocol.ErrMoved
+	case b, ok := <-s.batches:
+		if !ok {
+			return nil, protocol.ErrMoved
+		}
+		s.feed.mu.Lock()
+		defer s.feed.mu.Unlock()
+		s.feed.say(protocol.FrameMore, binary.AppendUvarint(nil, s.id))
+		return b.updates, b.err
+	}
+}
+
+// Close ends the watch, and with the last one the stream: who watches
+// nothing costs its voter nothing.
+func (s *far) Close() {
+	f := s.feed
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if delete(f.watches, s.id); len(f.watches) == 0 {
+		f.ended = true
+		f.cancel()
+		return
+	}
+	f.say(protocol.FrameDrop, binary.AppendUvarint(nil, s.id))
+}
+
+// run opens the stream and lives as long as it is read. What was said meanwhile is queued and goes
+// out behind the greeting, so that nobody who begins a watch waits for the network.
+func (f *feed) run(ctx context.Context, c *Client) {
+	defer f.end()
+	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
+	st, err := c.cfg.Transport.Open(opening, f.to, transport.ClassWatch)
+	opened()
+	if err != nil {
+		return
+	}
+	defer st.Cancel()
+	defer context.AfterFunc(ctx, st.Cancel)()
+	if st.WriteFrames(wire.AppendFrame(nil, protocol.FrameWatch, protocol.AppendHello(nil, c.host.Hash(), nil))) != nil {
+		return
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer f.cancel()
+	wg.Go(func() {
+		defer st.Cancel() // ends read
+		f.write(ctx, st)
+	})
+	f.read(st)
+}
+
+// end makes all its watchers go on elsewhere. Nothing is read any more.
+func (f *feed) end() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ended = true
+	f.cancel()
+	for _, s := range f.watches {
+		close(s.batches)
+	}
+	clear(f.watches)
+}
+
+// write is alone in writing to the stream. Watchers only queue, because they hold the lock under
+// which news are delivered to all of them.
+func (f *feed) write(ctx context.Context, st *transport.Stream) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.bell:
+		}
+		f.mu.Lock()
+		out := f.out
+		f.out = nil
+		f.mu.Unlock()
+		if len(out) > 0 && st.WriteFrames(out) != nil {
+			return
+		}
+	}
+}
+
+// read delivers news until the stream ends. It also ends it on anything that makes no sense: every
+// watcher knows how far it is, and goes on at another voter without a gap (P7).
+func (f *feed) read(st *transport.Stream) {
+	for {
+		typ, payload, err := st.ReadFrame()
+		if err != nil {
+			return
+		}
+		p := protocol.Parser{Rest: payload}
+		var id uint64
+		var b batch
+		switch typ {
+		case protocol.FrameNews:
+			id, b.updates, err = p.Updates()
+		case protocol.FrameGone:
+			id = p.Uvarint()
+			b.err = &outcome.CompactedError{Oldest: machine.Rev(p.Uvarint())}
+			err = p.Err()
+		default:
+			err = protocol.ErrMalformed
+		}
+		if err != nil || !f.deliver(id, b) {
+			return
+		}
+	}
+}
+
+// deliver reports false if a voter has sent more than it was allowed to.
+func (f *feed) deliver(id uint64, b batch) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s := f.watches[id]
+	if s == nil { // dropped meanwhile
+		return true
+	}
+	select {
+	case s.batches <- b:
+		return true
+	default:
+		return false
+	}
+}

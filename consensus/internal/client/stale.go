@@ -1,0 +1,95 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+)
+
+// judge turns what a replica has said into the outcome of the read.
+func judge(s protocol.Staleness, seen protocol.StaleRead) (machine.Result, error) {
+	switch {
+	case seen.TooOld:
+		return machine.Result{}, &outcome.StaleError{Age: seen.Age, MaxAge: s.MaxAge, Rev: seen.Rev, AtLeast: s.AtLeast}
+	case seen.Rev < s.AtLeast:
+		return machine.Result{}, fmt.Errorf("query: %w: revision %d has not happened, the newest one is %d", outcome.ErrInvalid, s.AtLeast, seen.Rev)
+	}
+	return seen.Result, nil
+}
+
+// QueryStale reads a state that may be old, within the bounds of s. This node's own replica
+// answers it, at once if it can. A node without one, or whose own has to catch up, asks the voters
+// in turn.
+//
+// A replica that is in touch with the leader always has an answer. Errors: a *[StaleError],
+// and that soon, if none of those asked is in touch or new enough; [ErrNoQuorum] when ctx
+// ends first; [ErrInvalid] for an AtLeast that has not happened; [ErrClosed].
+func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s protocol.Staleness) (machine.Result, error) {
+	if s == (protocol.Staleness{}) {
+		return c.Query(ctx, q)
+	}
+	var seen protocol.StaleRead
+	var err error
+	v := c.host.Reader()
+	if v != nil {
+		seen, err = v.QueryStale(ctx, q, s)
+	}
+	if v == nil || err == nil && seen.TooOld && v.Behind() {
+		seen, err = c.askAround(ctx, protocol.AppendStaleQuery(nil, c.host.Hash(), s, q))
+	}
+	switch {
+	// Looked at last, because a replica that has ended still has its state.
+	case c.ctx.Err() != nil:
+		return machine.Result{}, outcome.ErrClosed
+	case err == nil:
+		return judge(s, seen)
+	case ctx.Err() != nil:
+		err = outcome.NoQuorum(ctx, "query", c.host.Why())
+	}
+	return machine.Result{}, err
+}
+
+// askAround asks the voters in turn until one is new enough. If none is, what the newest
+// of them says counts.
+func (c *Client) askAround(ctx context.Context, req []byte) (best protocol.StaleRead, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	for best.TooOld = true; ctx.Err() == nil; {
+		heard := false
+		names := c.host.VoterNames()
+		for range names {
+			at := c.glances.Load()
+			seen, err := c.ask(ctx, names[at%uint32(len(names))], req)
+			if err == nil && !seen.TooOld {
+				return seen, nil
+			}
+			if err == nil && (!heard || seen.Age < best.Age) {
+				best, heard = seen, true
+			}
+			c.glances.CompareAndSwap(at, at+1) // whoever answers is asked first the next time
+		}
+		if heard {
+			return best, nil
+		}
+		_ = mailbox.Sleep(ctx, protocol.RetryWait)
+	}
+	return best, ctx.Err()
+}
+
+// ask gives one voter the time to find out for itself that it is cut off, an election timeout and a
+// bit: what it knows until then is still an answer.
+func (c *Client) ask(ctx context.Context, name string, req []byte) (protocol.StaleRead, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*c.cfg.Pace.ElectionTimeout())
+	defer cancel()
+	b, err := c.cfg.Transport.Call(ctx, name, protocol.MethodStaleRead, req)
+	if err != nil {
+		return protocol.StaleRead{}, err
+	}
+	p := protocol.Parser{Rest: b}
+	return p.StaleRead()
+}

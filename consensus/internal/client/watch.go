@@ -1,0 +1,121 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+)
+
+// Watch yields the events of a topic and name (see [machine.Topic]) in the order
+// of their revisions, each once and none left out. from is the revision after which
+// it begins: history first, then a Synced mark, then what happens. From 0 begins
+// now: the first Update is a mark whose Rev is at least that of every change that
+// was answered before the call. Further marks tell of progress.
+//
+// The watch is served by a voter, this node's own if it is one, and moves to
+// another by itself when that is cut off. A reader that is slow holds up nobody: what
+// it has not taken, beyond a few MiB, it is told out of history. It ends with the
+// cause of ctx, with ErrClosed, with ErrOverloaded at once where this node has 65 536
+// others, or with a *CompactedError when the history may have dropped an event that it
+// has not seen.
+func (c *Client) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[protocol.Update, error] {
+	return func(yield func(protocol.Update, error) bool) {
+		defer c.watching.Add(-1)
+		if c.watching.Add(1) > protocol.MaxWatches {
+			yield(protocol.Update{}, fmt.Errorf("%w: this node has %d watches", outcome.ErrOverloaded, protocol.MaxWatches))
+			return
+		}
+		w := protocol.WatchRequest{Subject: protocol.Subject{Topic: topic, Name: name}, From: from, Now: from == 0}
+		wait := protocol.RetryWait
+		for attempt := 0; ; attempt++ {
+			// What was seen so far is the watcher's own: it can go on at any voter from there (P7).
+			before := w.From
+			more, err := c.watchOnce(ctx, &w, attempt, yield)
+			if !more {
+				return
+			}
+			if err = c.watchEnd(ctx, err); err != nil {
+				yield(protocol.Update{}, err) // its caller says what it watched
+				return
+			}
+			// It got on, so the next voter is tried at once; one that brings nothing must
+			// not be asked in a circle.
+			if w.From != before {
+				wait = protocol.RetryWait
+			}
+			_ = mailbox.Sleep(ctx, wait)
+			wait = min(2*wait, retryMax)
+		}
+	}
+}
+
+// watchEnd returns why the watch ends, or nil if it goes on at another voter.
+func (c *Client) watchEnd(ctx context.Context, err error) error {
+	var gone *outcome.CompactedError
+	switch {
+	case errors.As(err, &gone):
+		return gone
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case c.ctx.Err() != nil:
+		return outcome.ErrClosed
+	}
+	return nil
+}
+
+// watchOnce watches at one voter until that ends, and notes in w how far its consumer is, so that
+// the next voter goes on from there. more is false if the consumer has had enough.
+func (c *Client) watchOnce(ctx context.Context, w *protocol.WatchRequest, attempt int, yield func(protocol.Update, error) bool) (more bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	src, err := c.subscribe(ctx, *w, attempt)
+	if err != nil {
+		return true, err
+	}
+	defer src.Close()
+	for {
+		batch, err := src.Next(ctx)
+		if err != nil {
+			return true, err
+		}
+		for _, u := range batch {
+			// Each change once, although two voters may both have told it.
+			if !u.Synced && u.Rev <= w.From {
+				continue
+			}
+			w.From, w.Now = max(w.From, u.Rev), false
+			if !yield(u, nil) {
+				return false, nil
+			}
+		}
+	}
+}
+
+// subscribe opens a watch at one voter, and at another with the next attempt: the one before may be
+// cut off from the leader and not know it yet.
+func (c *Client) subscribe(ctx context.Context, w protocol.WatchRequest, attempt int) (protocol.Subscription, error) {
+	names := c.host.VoterNames()
+	if v := c.host.Reader(); v != nil {
+		// The own replica every other time only: if that is cut off, somebody else is asked next.
+		if attempt%2 == 0 {
+			return v.Watch(ctx, w)
+		}
+		attempt /= 2
+	}
+	if len(names) == 0 {
+		return nil, protocol.ErrMoved
+	}
+	// Nodes begin at different voters, so that watchers spread over them.
+	to := names[(c.cfg.Boot+uint64(len(c.cfg.Name)+attempt))%uint64(len(names))]
+	if to == c.cfg.Name {
+		return nil, protocol.ErrMoved
+	}
+	return c.feeds.watch(c, to, w)
+}

@@ -1,0 +1,93 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// Versions is what a node knows about the cluster version.
+type Versions struct {
+	Level int          // of this build
+	known atomic.Int32 // the highest committed version that this node has seen; 0 if none
+
+	// Fresh is true if this process started without a cluster, until it sees a node that is older
+	// or holds the version. A cluster that such a node has bootstrapped has no build to roll back to.
+	Fresh atomic.Bool
+}
+
+// Cluster returns the highest committed cluster version that this node has seen, or 0.
+func (vs *Versions) Cluster() int { return int(vs.known.Load()) }
+
+// Learn records a committed cluster version, and reports whether it is higher than any before.
+func (vs *Versions) Learn(v int) bool {
+	for known := vs.known.Load(); int32(v) > known; known = vs.known.Load() {
+		if vs.known.CompareAndSwap(known, int32(v)) {
+			return true
+		}
+	}
+	return false
+}
+
+// NoteOlderMembers ends the shortcut for new clusters if a member needs or wants an older version.
+func (vs *Versions) NoteOlderMembers(members []Peer) {
+	if slices.ContainsFunc(members, func(p Peer) bool { return p.Outdated(vs.Level) || p.FinalizeAfter < 0 }) {
+		vs.Fresh.Store(false)
+	}
+}
+
+// VersionGrace is how long gossip may take to describe a node that has just started.
+func (p Pace) VersionGrace() time.Duration { return max(3*time.Second, 5*p.ElectionTimeout()) }
+
+// Level returns the node's build level, or 0 if it has not announced itself yet. The first release
+// announces a Raft ID but no level.
+func (a *Announcement) Level() int {
+	if a.BuildLevel == 0 && a.RaftID != 0 {
+		return version.First
+	}
+	return int(a.BuildLevel)
+}
+
+// Outdated reports whether the node is known not to support cluster version v.
+func (a *Announcement) Outdated(v int) bool { return a.Level() != 0 && a.Level() < v }
+
+// Blockers returns the nodes that keep the cluster below version to, by name: living members that
+// do not support it, and Raft members that are down, since they may return with an older build.
+// With holds, members that are configured to hold the version count too.
+func Blockers(to int, members []Peer, seats []machine.Seat, holds bool) []outcome.Blocker {
+	var all []outcome.Blocker
+	for _, p := range members {
+		switch level := p.Level(); {
+		case level == 0:
+			all = append(all, outcome.Blocker{Node: p.Name, BuildLevel: 0, Reason: "is still starting"})
+		case level < to:
+			all = append(all, TooOld(p.Name, level))
+		case holds && p.FinalizeAfter < 0:
+			all = append(all, outcome.Blocker{Node: p.Name, BuildLevel: level, Reason: "holds the version with a negative FinalizeAfter (call Admin.Finalize)"})
+		}
+	}
+	for _, s := range seats {
+		up := slices.ContainsFunc(members, func(p Peer) bool { return p.RaftID == s.ID })
+		if !up && !slices.ContainsFunc(all, func(b outcome.Blocker) bool { return b.Node == s.Name }) {
+			all = append(all, outcome.Blocker{Node: s.Name, BuildLevel: 0, Reason: "is a voter or standby that is down (start it, or call Admin.Remove)"})
+		}
+	}
+	return SortBlockers(all)
+}
+
+// SortBlockers sorts by node name, in place.
+func SortBlockers(all []outcome.Blocker) []outcome.Blocker {
+	sort.Slice(all, func(i, j int) bool { return all[i].Node < all[j].Node })
+	return all
+}
+
+// TooOld returns the blocker for a node whose build level is too low.
+func TooOld(node string, level int) outcome.Blocker {
+	return outcome.Blocker{Node: node, BuildLevel: level, Reason: fmt.Sprintf("has build level %d (upgrade it)", level)}
+}

@@ -1,0 +1,108 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// askLeaderAboutVersion sends one request to the leader, or has local answer it if this node leads.
+func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.Pace.VersionGrace())
+	defer cancel()
+	req := e.seatRequest(uint64(e.versions.Level))
+	if _, leader, _ := e.hint.Read(); leader != "" && leader != e.cfg.Name {
+		return e.cfg.Transport.Call(ctx, leader, method, req)
+	}
+	return local(ctx, transport.Peer{}, req)
+}
+
+// settleVersion is the last step of the first Ready. It reads the cluster version, and in a new
+// cluster first waits for the leader to set it.
+func (e *Engine) settleVersion(ctx context.Context) error {
+	if e.versionRead.Load() || e.versions.Cluster() >= e.versions.Level {
+		return nil
+	}
+	// Bounded, because a node that reaches the leader only through a relay is ready too.
+	limit := time.Now().Add(e.cfg.Pace.VersionGrace())
+	for e.versions.Fresh.Load() && e.versions.Cluster() < e.versions.Level && time.Now().Before(limit) {
+		_, err := e.askLeaderAboutVersion(ctx, voter.MethodSettled, e.server.AnswerSettled)
+		if err == nil || voter.RemoteCode(err) == transport.NotFound || mailbox.Sleep(ctx, e.cfg.Pace.Tick) != nil {
+			break
+		}
+	}
+	if _, err := e.readVersion(ctx); err != nil {
+		return err
+	}
+	e.versionRead.Store(true)
+	return nil
+}
+
+// Finalize raises the cluster version to this node's build level, without waiting for
+// FinalizeAfter. It returns nil if the cluster is already there.
+//
+// If nodes keep blocking for a few seconds, it returns a *[VersionError] that names them. If ctx or
+// the engine ends first, the error is [ErrNoQuorum] or [ErrClosed] when nothing has happened, and
+// otherwise [ErrUnknown].
+func (e *Engine) Finalize(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(e.ctx, func() { cancel(outcome.ErrClosed) })()
+	var (
+		to       = e.versions.Level
+		limit    = time.Now().Add(e.cfg.Pace.VersionGrace())
+		refusal  *outcome.VersionError
+		proposed bool // some request may have reached the log
+	)
+	for ctx.Err() == nil {
+		have, err := e.readVersion(ctx)
+		if err == nil && have >= to {
+			return nil
+		}
+		if err == nil {
+			found, unsure := e.askToFinalize(ctx)
+			proposed, refusal = proposed || unsure, nil
+			if len(found) > 0 {
+				refusal = &outcome.VersionError{Need: to, Have: have, Blockers: found}
+			}
+		}
+		if refusal != nil && time.Now().After(limit) {
+			return fmt.Errorf("finalize: %w", refusal)
+		}
+		if e.versions.Cluster() < to {
+			mailbox.Await(ctx, voter.ReviewTicks*e.cfg.Pace.Tick, e.changed(), nil)
+		}
+	}
+	switch {
+	case proposed:
+		return outcome.NewUnknownError(fmt.Errorf("finalize: %w", outcome.ContextError(ctx)), func(ctx context.Context) (any, error) { return nil, e.Finalize(ctx) })
+	case errors.Is(context.Cause(ctx), outcome.ErrClosed):
+		return fmt.Errorf("finalize: %w", outcome.ErrClosed)
+	case refusal != nil:
+		return fmt.Errorf("finalize: %w: %w", refusal, outcome.ContextError(ctx))
+	}
+	return outcome.NoQuorum(ctx, "finalize", e.why())
+}
+
+// askToFinalize asks the leader once. It returns the blockers, or whether the leader may have
+// proposed the new version.
+func (e *Engine) askToFinalize(ctx context.Context) (found []outcome.Blocker, unsure bool) {
+	b, err := e.askLeaderAboutVersion(ctx, voter.MethodFinalize, e.server.AnswerFinalize)
+	switch code := voter.RemoteCode(err); {
+	case code == transport.NotFound: // the leader runs the first release
+		return config.Blockers(e.versions.Level, e.members(), e.knownSeats(), false), false
+	case code == transport.Unavailable || transport.Unsent(err):
+		return nil, false
+	case err != nil || wire.Unmarshal(b, &found) != nil:
+		return nil, true
+	}
+	return found, len(found) == 0
+}

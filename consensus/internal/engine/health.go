@@ -1,0 +1,124 @@
+package engine
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/client"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/transport"
+)
+
+const (
+	// methodHealth takes the genesis hash, as a seat request for id 0, and answers a quorumReport.
+	// A build that lacks the method refuses it, which still shows that the node is there.
+	methodHealth = "consensus/health"
+
+	healthEvery = 2 * time.Second
+	// healthValid is how long an answer is used. It outlasts one failed check.
+	healthValid = 3 * healthEvery
+)
+
+// quorumReport is the leader's view of the voters, as a node that does not lead has received it.
+type quorumReport struct {
+	received  time.Time
+	term      uint64
+	leader    string // "" if the sender is in touch with none
+	tolerates int
+	voters    []string
+	standbys  []string
+}
+
+// describes reports whether r is a recent report about the leader that s names. r may be nil.
+func (r *quorumReport) describes(s *Status) bool {
+	return r != nil && r.term == s.Term && r.leader == s.Leader && time.Since(r.received) < healthValid
+}
+
+// checkHealth keeps Status true on a node that does not lead, until ctx ends. It sends one small
+// request over the client's route to the leader every healthEvery, which touches neither the log
+// nor the disk. Without it an idle link would outlive its leader until the connection times out.
+func (e *Engine) checkHealth(ctx context.Context) {
+	for {
+		_, _, hintChanged := e.hint.Read()
+		if mailbox.Await(ctx, healthEvery, hintChanged, nil) {
+			// A new leader needs a moment to hear from its followers.
+			_ = mailbox.Sleep(ctx, e.cfg.Pace.ElectionTimeout())
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		// If the replica stops, these are the last seats that this node knows.
+		if v := e.member(); v != nil && !v.Silenced() && !v.OutOfTouch() {
+			e.told.Store(v.Members())
+		}
+		if l := e.driver.RemoteLink(); l != nil {
+			e.checkLink(ctx, l)
+		}
+	}
+}
+
+// checkLink asks the node at the other end of l for a report. If that node is silent, l is examined
+// like a link that owes answers, and ends unless the node responds.
+func (e *Engine) checkLink(ctx context.Context, l *client.RemoteLink) {
+	ask, cancel := context.WithTimeout(ctx, max(protocol.RequestTimeout, e.cfg.Pace.ElectionTimeout()))
+	defer cancel()
+	b, err := e.cfg.Transport.Call(ask, l.Name, methodHealth, e.seatRequest(0))
+	if err != nil {
+		// Where Status does not rest on the link, it is left to the next call to find a new route.
+		_, answered := errors.AsType[*transport.RemoteError](err)
+		if !answered && ctx.Err() == nil && (l.Relayed || e.quorumStatus().Leader != "") {
+			e.driver.Check(ctx, l)
+		}
+		return
+	}
+	if r, err := readQuorumReport(b); err == nil {
+		r.received = time.Now()
+		e.hint.Learn(r.term, r.leader)
+		e.reported.Store(r)
+	}
+}
+
+// answerHealth is asked of the leader, or of the voter that relays the caller's link.
+func (e *Engine) answerHealth(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	if _, err := e.seatRequested(req); err != nil {
+		return nil, err
+	}
+	s := e.quorumStatus()
+	return appendQuorumReport(nil, &quorumReport{term: s.Term, leader: s.Leader, tolerates: s.Tolerates, voters: s.Voters, standbys: s.Standbys}), nil
+}
+
+// appendQuorumReport writes term | tolerates | leader | voters | standbys. A name and a list have
+// their length in front. Readers ignore appended bytes.
+func appendQuorumReport(b []byte, r *quorumReport) []byte {
+	b = binary.AppendUvarint(b, r.term)
+	b = binary.AppendUvarint(b, uint64(r.tolerates))
+	b = append(binary.AppendUvarint(b, uint64(len(r.leader))), r.leader...)
+	for _, names := range [][]string{r.voters, r.standbys} {
+		b = binary.AppendUvarint(b, uint64(len(names)))
+		for _, name := range names {
+			b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
+		}
+	}
+	return b
+}
+
+func readQuorumReport(b []byte) (*quorumReport, error) {
+	p := protocol.Parser{Rest: b}
+	term, tolerates := p.Uvarint(), p.Uvarint()
+	r := &quorumReport{term: term, leader: string(p.Body())}
+	for _, names := range []*[]string{&r.voters, &r.standbys} {
+		for n := p.Uvarint(); n > 0 && !p.Bad; n-- {
+			name := p.Body()
+			p.Bad = p.Bad || len(name) == 0
+			*names = append(*names, string(name))
+		}
+	}
+	if p.Bad || tolerates > uint64(len(r.voters)) {
+		return nil, protocol.ErrMalformed
+	}
+	r.tolerates = int(tolerates)
+	return r, nil
+}

@@ -1,0 +1,205 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/transport"
+)
+
+const askSeated = time.Second // a replica that hears nothing for so long asks whether it was removed
+
+// askGroup times askSeated is between two questions of a node outside the
+// group about who sits where.
+const askGroup = 5
+
+// member returns this node's replica if that has seen its own seat, else nil: before,
+// it may lack nearly all of the log, and reads are better made elsewhere.
+func (e *Engine) member() *voter.Voter {
+	if v := e.replica(); v != nil && v.IsMember() {
+		return v
+	}
+	return nil
+}
+
+// voterNames returns who votes: as this node's replica knows, else as a voter has told,
+// before that those of the founding; with those who say so by gossip.
+func (e *Engine) voterNames() []string {
+	if v := e.member(); v != nil {
+		return v.VoterNames()
+	}
+	known := e.told.Load()
+	if g := e.founder.Genesis(); known == nil && g != nil {
+		known = &voter.Members{All: voter.InitialMembers(g)}
+		for i := range known.All {
+			known.All[i].Voter = true
+		}
+	}
+	if known == nil {
+		return nil
+	}
+	names := known.Names(true)
+	// The votes may have changed hands since somebody told this node. Who says that it
+	// votes is worth a question.
+	for _, n := range e.seenVoters() {
+		if !slices.Contains(names, n) {
+			names = append(names, n)
+		}
+	}
+	return names
+}
+
+// standbyNames returns who follows the log without a vote.
+func (e *Engine) standbyNames() []string {
+	if v := e.member(); v != nil {
+		return v.StandbyNames()
+	}
+	if told := e.told.Load(); told != nil {
+		return told.Names(false)
+	}
+	return nil
+}
+
+// seenVoters returns the living peers that say by gossip that they vote, by raft id.
+func (e *Engine) seenVoters() (names []string) {
+	cluster := protocol.ClusterTag(e.hash())
+	seen := slices.DeleteFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
+		return p.Phase != config.PhaseFormed || p.Cluster != cluster || !p.Voter || p.Dead
+	})
+	slices.SortFunc(seen, func(a, b config.Peer) int { return cmp.Compare(a.RaftID, b.RaftID) })
+	for _, p := range seen {
+		names = append(names, p.Name)
+	}
+	return names
+}
+
+func (e *Engine) seatRequest(id uint64) []byte { return voter.AppendIDRequest(e.hash(), id) }
+
+// seatRequested reads what seatRequest wrote, and refuses it from another cluster.
+func (e *Engine) seatRequested(req []byte) (id uint64, err error) {
+	return voter.ReadIDRequest(e.hash(), req)
+}
+
+// answerInvite begins to follow the log, as the leader asks once this node has its seat.
+func (e *Engine) answerInvite(_ context.Context, from transport.Peer, req []byte) ([]byte, error) {
+	id, err := e.seatRequested(req)
+	if err != nil {
+		return nil, err
+	}
+	if id != e.founder.Identity().RaftID || e.cfg.NonVoter {
+		return nil, &transport.RemoteError{Code: transport.Invalid, Message: fmt.Sprintf("%s does not go by %x or does not want to vote", e.cfg.Name, id)}
+	}
+	if e.departure.active() {
+		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is leaving"}
+	}
+	already := e.replica() != nil // the leader asks until it hears the replica
+	if err := e.enterAs(id); err != nil {
+		return nil, err
+	}
+	if !already {
+		e.cfg.Logger.Info("consensus: this node follows the log", "invited by", from.Name)
+	}
+	return nil, nil
+}
+
+// mind looks after this node's own seat until ctx ends. A replica that was removed
+// hears nothing any more, and nobody can tell it by the log: it asks. The directory
+// then gets a new raft id and is a newcomer (protocol 29).
+func (e *Engine) mind(ctx context.Context) {
+	ticker := time.NewTicker(askSeated)
+	defer ticker.Stop()
+	asked := 0
+	var strangers []string
+	for turn := 0; ; turn++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		strangers = e.warnOfStrangers(strangers)
+		v := e.replica()
+		if v == nil {
+			if turn%askGroup == 0 {
+				asked++
+				e.askSeats(ctx, e.founder.Identity().RaftID, asked)
+			}
+			continue
+		}
+		lost := v.MemberStatus(v.ID()) == voter.MemberRemoved
+		// No leader for a second. There may be none, or this replica may have been removed.
+		if !v.HeardLeader() && v.Leader() == nil {
+			asked++
+			lost = e.askSeats(ctx, v.ID(), asked) == voter.MemberRemoved || lost
+		}
+		// A leaving node keeps its log: it may be needed for a recovery.
+		if lost && !e.departure.active() {
+			if err := e.retire(ctx, v); err != nil {
+				e.fail(fmt.Errorf("give the seat up: %w", err))
+			}
+		}
+	}
+}
+
+// askSeats asks one voter, another one each turn, what became of a raft id and who sits
+// where.
+func (e *Engine) askSeats(ctx context.Context, id uint64, turn int) byte {
+	names := slices.DeleteFunc(append(e.seenVoters(), e.voterNames()...), func(n string) bool { return n == e.cfg.Name })
+	if len(names) == 0 {
+		return voter.MemberUnknown
+	}
+	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
+	defer cancel()
+	b, err := e.cfg.Transport.Call(ctx, names[turn%len(names)], voter.MethodMembers, e.seatRequest(id))
+	knows, all, bad := voter.ReadMembers(b)
+	if err != nil || bad != nil || len(all.All) == 0 {
+		return voter.MemberUnknown
+	}
+	e.told.Store(all)
+	return knows
+}
+
+// retire ends a replica that lost its seat, and gives the directory a new raft id. The
+// new one is on disk before the old log goes: a crash in between leaves a log that is
+// not of this id, and is dropped when the next one is made.
+func (e *Engine) retire(ctx context.Context, v *voter.Voter) error {
+	e.entry.Lock()
+	defer e.entry.Unlock()
+	e.mu.Lock()
+	if e.voter != v || e.ctx.Err() != nil {
+		e.mu.Unlock()
+		return nil
+	}
+	e.voter = nil
+	e.broadcast()
+	e.mu.Unlock()
+	e.cfg.Logger.Info("consensus: the group has removed this node's replica, which comes back as a newcomer", "id", v.ID())
+	// No more than a warning, because the log goes in any case.
+	if err := v.Stop(); err != nil {
+		e.cfg.Logger.Warn("consensus: the log of the removed replica", "err", err)
+	}
+	err := e.founder.Renew()
+	for vfs.IsFull(err) {
+		e.waitsForSpace("the new identity", err)
+		if mailbox.Sleep(ctx, time.Second) != nil {
+			return nil // the next start asks again
+		}
+		err = e.founder.Renew()
+	}
+	if err != nil {
+		return err
+	}
+	if err := e.store.DropLog(); err != nil {
+		return err
+	}
+	// live then tells gossip of the new id, by which the leader finds a newcomer.
+	e.wake()
+	return nil
+}

@@ -1,0 +1,110 @@
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// learnVersion records a committed cluster version. It may be called under the machine's lock.
+func (e *Engine) learnVersion(v int) {
+	if e.versions.Learn(v) {
+		e.wake()
+	}
+}
+
+// trackVersion learns the cluster version from gossip, which is how nodes without a replica follow
+// it, and has the transport refuse builds that are too old for it.
+func (e *Engine) trackVersion(ctx context.Context) {
+	for enforced := version.First; ctx.Err() == nil; {
+		own, others := e.changed(), e.cfg.Roster.Changed()
+		if e.founder.Genesis() == nil {
+			own = e.founder.Done()
+		}
+		members := e.members()
+		e.versions.NoteOlderMembers(members)
+		for _, p := range members {
+			// The first release does not gossip the version, and can run only the first.
+			if p.Spoken && p.Cluster == e.client.Genesis() {
+				e.learnVersion(max(int(p.Version), version.First))
+			}
+		}
+		if v := min(e.versions.Cluster(), e.versions.Level); v > enforced {
+			enforced = v
+			e.cfg.Transport.SetVersions(v, e.versions.Level)
+		}
+		if enforced == e.versions.Level && e.versions.Cluster() > 0 {
+			return
+		}
+		mailbox.Await(ctx, mailbox.Forever, own, others)
+	}
+}
+
+// members returns this node and the living peers that belong to its cluster or may be about to.
+func (e *Engine) members() []config.Peer {
+	ours := e.client.Genesis()
+	all := slices.DeleteFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
+		return p.Dead || ours != 0 && p.Phase == config.PhaseFormed && p.Cluster != ours
+	})
+	self := config.Peer{Name: e.cfg.Name, Announcement: e.founder.Announcement()}
+	e.announceVersion(&self.Announcement)
+	return append(all, self)
+}
+
+// announceVersion fills in what gossip says about this node's build.
+func (e *Engine) announceVersion(a *config.Announcement) {
+	a.BuildLevel, a.FinalizeAfter = uint8(e.versions.Level), e.cfg.FinalizeAfter
+	if a.Spoken {
+		a.Version = uint8(e.versions.Cluster())
+	}
+}
+
+// buildLevels returns the level of each living member that has announced one.
+func (e *Engine) buildLevels() map[string]int {
+	levels := map[string]int{}
+	for _, p := range e.members() {
+		if level := p.Level(); level != 0 {
+			levels[p.Name] = level
+		}
+	}
+	return levels
+}
+
+// knownSeats returns the voters and standbys as far as this node knows them.
+func (e *Engine) knownSeats() []machine.Seat {
+	if v := e.member(); v != nil {
+		return v.Members().All
+	}
+	if told := e.told.Load(); told != nil {
+		return told.All
+	}
+	return nil
+}
+
+// readVersion returns the cluster version linearizably.
+func (e *Engine) readVersion(ctx context.Context) (int, error) {
+	res, err := e.client.Query(ctx, &machine.Query{Kind: machine.QueryVersion})
+	if err != nil {
+		return 0, err
+	}
+	v := max(int(res.N), version.First) // a build of level 1 answers Unknown
+	e.learnVersion(v)
+	return v, nil
+}
+
+// requireVersion is Client.RequireVersion.
+func (e *Engine) requireVersion(ctx context.Context, need int) error {
+	if need <= max(e.versions.Cluster(), version.First) {
+		return nil
+	}
+	have, err := e.readVersion(ctx)
+	if err != nil || have >= need {
+		return err
+	}
+	return &outcome.VersionError{Need: need, Have: have, Blockers: config.Blockers(need, e.members(), e.knownSeats(), true)}
+}

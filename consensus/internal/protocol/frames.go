@@ -1,0 +1,253 @@
+package protocol
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Frames of a command stream (node to leader) and of a watch stream (node to any
+// voter). Integers are unsigned varints; a body has its length in front.
+//
+//	hello    version, genesis hash, sessions...  first frame of a command stream
+//	welcome  term                                the sessions' events go here from now on
+//	moved    term, name of the leader            this voter does not lead; "" if nobody does; it ends
+//	commands (id, body)...                       body is an encoded machine.Cmd
+//	queries  (id, body)...                       body is an encoded machine.Query
+//	answers  (id, verdict, body)...              body is an encoded machine.Result
+//	routes   sessions...                         their events go to this stream too
+//	events   body...                             encoded machine.Event
+//	relay    as hello                            instead of it: a voter that does not lead passes it on
+//
+//	watch    version, genesis hash               first frame of a watch stream: one for each node
+//	follow   id, topic, now, from, name          a watch begins
+//	more     id...                               its watcher has taken a batch: one more may be sent
+//	drop     id...                               it ends
+//	news     id, body...                         a batch of encoded machine.Event; one without a kind
+//	                                             says that all up to its revision was sent
+//	gone     id, oldest revision                 history is compacted: it has ended
+const (
+	FrameHello byte = 1 + iota
+	FrameWelcome
+	FrameMoved
+	FrameCommands
+	FrameQueries
+	FrameAnswers
+	FrameRoutes
+	FrameEvents
+	FrameWatch
+	FrameFollow
+	FrameMore
+	FrameDrop
+	FrameNews
+	FrameGone
+	FrameRelay
+)
+
+const (
+	Version  = 1
+	HashSize = 32 // of the genesis: SHA-256
+	// FrameTarget is when a frame is closed: once it is longer. One item more
+	// always fits under MaxFrame.
+	FrameTarget = 256 << 10
+	MaxFrame    = 4 << 20
+	MaxCommand  = 2 << 20
+	MaxBatch    = 4096 // items of a frame of commands
+)
+
+// Verdict says what became of one attempt of a call.
+type Verdict uint8
+
+const (
+	Answered  Verdict = 0 // the body is its answer
+	NotTaken  Verdict = 1 // certainly not in the log by this attempt: try elsewhere
+	Uncertain Verdict = 2 // perhaps in the log
+)
+
+// ErrMalformed reports a frame or request that cannot be decoded.
+var ErrMalformed = errors.New("consensus: malformed frame")
+
+// AppendItem appends one item of a commands or queries frame.
+func AppendItem(b []byte, id uint64, body []byte) []byte {
+	b = binary.AppendUvarint(b, id)
+	b = binary.AppendUvarint(b, uint64(len(body)))
+	return append(b, body...)
+}
+
+// AppendBody appends the encoding of m with its length in front.
+func AppendBody(b []byte, m machine.Message) []byte {
+	// The length is known only afterwards: room for two bytes is left, enough for
+	// nearly every answer, and a longer one is moved by a byte or two.
+	at := len(b)
+	b = append(b, 0, 0)
+	b = machine.Append(b, m)
+	n := len(b) - at - 2
+	var head [binary.MaxVarintLen64]byte
+	h := binary.PutUvarint(head[:], uint64(n))
+	if h > 2 {
+		b = append(b, head[:h-2]...)
+	}
+	if h != 2 {
+		copy(b[at+h:], b[at+2:at+2+n])
+	}
+	copy(b[at:], head[:h])
+	return b[:at+h+n]
+}
+
+// AppendAnswer appends one item of an answers frame. r is used only with Answered.
+func AppendAnswer(b []byte, id uint64, v Verdict, r *machine.Result) []byte {
+	b = binary.AppendUvarint(b, id)
+	b = append(b, byte(v))
+	if v != Answered {
+		return append(b, 0)
+	}
+	return AppendBody(b, r)
+}
+
+// Parser reads a payload from its front. The first malformed part sets Bad, and everything read
+// after that is zero.
+type Parser struct {
+	Rest []byte
+	Bad  bool
+}
+
+// More reports whether there is more to read.
+func (p *Parser) More() bool { return len(p.Rest) > 0 && !p.Bad }
+
+// Uvarint reads an unsigned varint. One that is cut short or exceeds 64 bits is malformed.
+func (p *Parser) Uvarint() uint64 {
+	v, n := binary.Uvarint(p.Rest)
+	if n <= 0 {
+		p.Bad, p.Rest = true, nil
+		return 0
+	}
+	p.Rest = p.Rest[n:]
+	return v
+}
+
+// Fixed reads n bytes. They alias the payload, so a caller that keeps them must copy it first.
+func (p *Parser) Fixed(n int) []byte {
+	if n > len(p.Rest) {
+		p.Bad, p.Rest = true, nil
+		return nil
+	}
+	got := p.Rest[:n:n]
+	p.Rest = p.Rest[n:]
+	return got
+}
+
+// Body reads bytes that have their length in front. They alias the payload.
+func (p *Parser) Body() []byte {
+	n := p.Uvarint()
+	if n > uint64(len(p.Rest)) {
+		p.Bad, p.Rest = true, nil
+		return nil
+	}
+	return p.Fixed(int(n))
+}
+
+// Err returns ErrMalformed if Bad is set.
+func (p *Parser) Err() error {
+	if p.Bad {
+		return ErrMalformed
+	}
+	return nil
+}
+
+// AppendHello appends the protocol version, the genesis hash and the sessions of a node.
+func AppendHello(b []byte, hash [HashSize]byte, sessions []machine.SessionID) []byte {
+	b = append(b, Version)
+	b = append(b, hash[:]...)
+	return AppendSessions(b, sessions)
+}
+
+// AppendSessions appends session IDs.
+func AppendSessions(b []byte, sessions []machine.SessionID) []byte {
+	for _, s := range sessions {
+		b = binary.AppendUvarint(b, uint64(s))
+	}
+	return b
+}
+
+// Sessions reads session IDs up to the end of the payload.
+func (p *Parser) Sessions() []machine.SessionID {
+	var all []machine.SessionID
+	for p.More() {
+		all = append(all, machine.SessionID(p.Uvarint()))
+	}
+	return all
+}
+
+// Hello reads the version and the genesis hash, and reports whether both match. The zero hash, that
+// of a node without a cluster, matches nothing.
+func (p *Parser) Hello(hash [HashSize]byte) bool {
+	v := p.Fixed(1)
+	h := p.Fixed(HashSize)
+	return !p.Bad && v[0] == Version && [HashSize]byte(h) == hash && hash != [HashSize]byte{}
+}
+
+// AppendMoved appends a term and the name of its leader.
+func AppendMoved(b []byte, term uint64, leader string) []byte {
+	return append(binary.AppendUvarint(b, term), leader...)
+}
+
+// Moved reads what AppendMoved wrote.
+func (p *Parser) Moved() (term uint64, leader string) {
+	term = p.Uvarint()
+	leader = string(p.Rest)
+	p.Rest = nil
+	return term, leader
+}
+
+// Reply is the answer to one attempt of a call.
+type Reply struct {
+	ID      uint64
+	Verdict Verdict
+	Result  machine.Result
+}
+
+// Replies reads an answers frame and appends to into.
+func (p *Parser) Replies(into []Reply) ([]Reply, error) {
+	own := bytes.Clone(p.Rest) // bodies live on in the results
+	p.Rest = own
+	for p.More() {
+		r := Reply{ID: p.Uvarint()}
+		if v := p.Fixed(1); v != nil {
+			r.Verdict = Verdict(v[0])
+		}
+		body := p.Body()
+		if p.Bad {
+			break
+		}
+		if into = append(into, r); r.Verdict == Answered {
+			if err := machine.Decode(body, &into[len(into)-1].Result); err != nil {
+				return into, err
+			}
+		}
+	}
+	return into, p.Err()
+}
+
+// Events reads an events frame. It copies the payload, because the events outlive the stream's
+// buffer.
+func (p *Parser) Events() ([]machine.Event, error) {
+	p.Rest = bytes.Clone(p.Rest)
+	var all []machine.Event
+	for p.More() {
+		body := p.Body()
+		if p.Bad {
+			break
+		}
+		var e machine.Event
+		if err := machine.Decode(body, &e); err != nil {
+			return nil, err
+		}
+		all = append(all, e)
+	}
+	return all, p.Err()
+}
+
+// ClusterTag returns the part of a genesis hash that gossip carries.
+func ClusterTag(h [HashSize]byte) uint64 { return binary.BigEndian.Uint64(h[:8]) }

@@ -1,0 +1,47 @@
+package protocol
+
+import "sync"
+
+// LeaderHint names the leader as far as this node has heard. Only the leader itself knows for
+// certain, and a wrong hint costs a round trip.
+type LeaderHint struct {
+	hint struct {
+		sync.Mutex // guards what follows and changed
+		term       uint64
+		leader     string
+	}
+	changed chan struct{} // closed and replaced when the hint changes
+}
+
+// Learn records a hint, unless it is about an older term. Within a term the leader never changes.
+func (p *LeaderHint) Learn(term uint64, leader string) {
+	p.hint.Lock()
+	defer p.hint.Unlock()
+	// Gossip, refusals and the own replica all bring hints, in any order; only the term tells
+	// which is newer.
+	if term < p.hint.term || term == p.hint.term && (leader == "" || leader == p.hint.leader) {
+		return
+	}
+	if leader == "" && p.hint.leader != "" {
+		// An election is under way. Its outcome is unknown and the last leader may
+		// still be the one: the hint stays until a name comes.
+		return
+	}
+	p.hint.term, p.hint.leader = term, leader
+	close(p.changed)
+	p.changed = make(chan struct{})
+}
+
+// Read returns the hint and a channel that is closed at its next change.
+func (p *LeaderHint) Read() (term uint64, leader string, changed <-chan struct{}) {
+	p.hint.Lock()
+	defer p.hint.Unlock()
+	return p.hint.term, p.hint.leader, p.changed
+}
+
+// MethodLeader takes the genesis hash, and is answered with the leader hint as AppendMoved writes
+// it.
+const MethodLeader = "consensus/leader"
+
+// NewLeaderHint returns a hint that names no leader.
+func NewLeaderHint() *LeaderHint { return &LeaderHint{changed: make(chan struct{})} }

@@ -1,0 +1,347 @@
+package voter
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+)
+
+const (
+	// What a watcher is given at once, and what is queued for it. Beyond it the
+	// rest is read out of history.
+	maxBacklog      = 1024
+	maxBacklogBytes = 1 << 20
+	// So many times as much is queued of events that no history keeps, because a watcher that loses
+	// some of those has to read the whole state again.
+	unkept = 16
+	// After so much every watcher is told how far it is, or that of a quiet name could not go on at
+	// another voter: a quarter of the history that there is by default.
+	markAfter      = 2500
+	markAfterBytes = 16 << 20
+)
+
+// hub fans the observable events out to the watchers of this voter. publish runs
+// while the applier holds the machine, add while a reader does: so a subscription
+// misses nothing between the state it began with and its first event.
+type hub struct {
+	watched atomic.Bool // there are subs; for who must not wait for the lock
+
+	mu       sync.Mutex // guards what follows
+	subs     map[protocol.Subject]map[*subscription]struct{}
+	prefixes map[int]int // how many of the places of keys have a name of that length
+	passed   int         // changes since the last mark
+	bytes    int         // of them
+}
+
+// add lets a subscription hear of its place, unless its watcher gave up before: then drop has been
+// here already, and nobody would ever take it out again.
+func (h *hub) add(s *subscription) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s.over() {
+		return
+	}
+	at := s.Subject
+	if h.subs[at] == nil {
+		if h.subs == nil {
+			h.subs, h.prefixes = map[protocol.Subject]map[*subscription]struct{}{}, map[int]int{}
+		}
+		h.subs[at] = map[*subscription]struct{}{}
+		if at.Topic == machine.TopicKeys {
+			h.prefixes[len(at.Name)]++
+		}
+	}
+	h.subs[at][s] = struct{}{}
+	h.watched.Store(true)
+}
+
+// drop takes a subscription out, with all that was kept for its place. Users make up the names of
+// places, so that what stays behind would pile up for ever.
+func (h *hub) drop(s *subscription) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	at := s.Subject
+	if _, there := h.subs[at][s]; !there {
+		return
+	}
+	if delete(h.subs[at], s); len(h.subs[at]) > 0 {
+		return
+	}
+	delete(h.subs, at)
+	h.watched.Store(len(h.subs) > 0)
+	if n := len(at.Name); at.Topic == machine.TopicKeys {
+		if h.prefixes[n]--; h.prefixes[n] == 0 {
+			delete(h.prefixes, n)
+		}
+	}
+}
+
+// publish gives each event to those who watch its place. A key is watched by any
+// prefix of its name, so it is looked up once for each length that somebody watches,
+// whatever the number of watchers.
+func (h *hub) publish(events []machine.Event) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.subs) == 0 {
+		return
+	}
+	var last machine.Rev
+	for i := range events {
+		e := &events[i]
+		if e.Session != 0 { // for the owner of that, who is told by its own stream; it has no revision
+			continue
+		}
+		topic := e.Topic()
+		if last = e.Rev; topic != machine.TopicTasks { // history keeps none of those, so that they push nothing out of it
+			h.passed++
+			h.bytes += len(e.Name) + len(e.Body)
+		}
+		switch {
+		case e.Kind == machine.EventRestored: // each finds its history gone, and begins anew
+			h.endAll()
+		case topic != machine.TopicKeys:
+			h.tell(protocol.Subject{Topic: topic, Name: e.Name}, *e)
+		default:
+			// With all behind it, which tell whether it is the last one of its transaction.
+			h.change(events[i:])
+		}
+	}
+	if h.passed >= markAfter || h.bytes >= markAfterBytes { // here, and not in the midst of a transaction
+		h.markAll(last)
+	}
+}
+
+// change tells the first of the events, that of a key, to all who watch a prefix of that. h.mu
+// is held.
+func (h *hub) change(events []machine.Event) {
+	e := events[0]
+	for n := range h.prefixes {
+		if n > len(e.Name) {
+			continue
+		}
+		if at := (protocol.Subject{Topic: machine.TopicKeys, Name: e.Name[:n]}); len(h.subs[at]) > 0 {
+			e.Last = machine.EndOf(at.Name, events)
+			h.tell(at, e)
+		}
+	}
+}
+
+// tell is publish for the watchers of one place. h.mu is held.
+func (h *hub) tell(at protocol.Subject, e machine.Event) {
+	for s := range h.subs[at] {
+		s.push(protocol.Update{Event: e, Rev: e.Rev})
+	}
+}
+
+// mark tells every watcher that it has been sent everything up to rev. Without marks it
+// could not tell a quiet topic from a voter that is cut off, and would have to resume
+// from far back (protocol 32).
+func (h *hub) mark(rev machine.Rev) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.markAll(rev)
+}
+
+// markAll is mark with h.mu held.
+func (h *hub) markAll(rev machine.Rev) {
+	h.passed, h.bytes = 0, 0
+	for _, all := range h.subs {
+		for s := range all {
+			s.push(protocol.Update{Synced: true, Rev: rev})
+		}
+	}
+}
+
+// move ends all subscriptions when a snapshot takes the place of the machine: nobody saw
+// the events in between. Each watcher goes on after the last revision that it was told,
+// out of history, or learns that this does not reach back so far (protocol 17).
+func (h *hub) move() { h.end() }
+
+// end ends all subscriptions.
+func (h *hub) end() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.endAll()
+}
+
+// endAll is end with h.mu held.
+func (h *hub) endAll() {
+	for _, all := range h.subs {
+		for s := range all {
+			s.end()
+		}
+	}
+	h.subs, h.prefixes = nil, nil
+	h.watched.Store(false)
+}
+
+// subscription is one watcher's place in the stream of events. It is in one of two states:
+//
+//	live     events are queued, up to 1024 or about 1 MiB, of tasks 16 times as many
+//	behind   that was full: nothing is queued, and the watcher takes history, page by page
+//
+// With the last page it is live again. No event can fall between the two, because that page is read
+// under the lock that publishing needs. So a slow watcher costs its voter no more than its queue,
+// holds nobody up, and misses nothing as long as history reaches back to where it is.
+type subscription struct {
+	protocol.Subject
+	voter *Voter
+	news  func() // there is something to take; it must not block
+
+	mu     sync.Mutex // guards what follows
+	queue  []protocol.Update
+	bytes  int
+	at     machine.Rev // all up to it was taken or is queued
+	behind bool
+	ended  bool
+}
+
+// subscribe begins a subscription on a state that is at least as new as this call. news is
+// called whenever there is something to take.
+func (v *Voter) subscribe(ctx context.Context, w protocol.WatchRequest, news func()) (*subscription, error) {
+	s := &subscription{Subject: w.Subject, voter: v, news: news}
+	if err := v.look(ctx, func(m *machine.Machine) { s.begin(m, w) }); err != nil {
+		s.drop()
+		return nil, err
+	}
+	news() // from the start on there is something: the first mark, or history
+	return s, nil
+}
+
+// drop ends the subscription for its watcher. Nothing of it is left.
+func (s *subscription) drop() {
+	s.mu.Lock()
+	// Before it leaves the hub: one that has ended is not added any more.
+	s.ended, s.queue = true, nil
+	s.mu.Unlock()
+	s.voter.hub.drop(s)
+}
+
+// never is where a subscription is that is to go on from a revision which had not happened when
+// it began, although all that was acknowledged before had. It is of another cluster. Were it
+// looked up with the first page, this cluster could have come to the same number meanwhile, and
+// what it did up to there would be left out.
+const never = machine.Rev(math.MaxUint64)
+
+// begin adds the subscription to the hub of its voter. The caller holds the machine
+// against changes.
+func (s *subscription) begin(m *machine.Machine, w protocol.WatchRequest) {
+	s.mu.Lock()
+	switch s.at, s.behind = w.From, !w.Now; {
+	case w.Now:
+		s.at = m.Rev()
+		s.queue = []protocol.Update{{Synced: true, Rev: s.at}}
+	case w.From > m.Rev():
+		s.at = never
+	}
+	s.mu.Unlock()
+	s.voter.hub.add(s)
+}
+
+func (s *subscription) over() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ended
+}
+
+func (s *subscription) push(u protocol.Update) {
+	if s.keep(u) {
+		s.news()
+	}
+}
+
+// keep queues an update and reports whether its watcher may not know yet that there is one.
+func (s *subscription) keep(u protocol.Update) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := len(s.queue)
+	switch {
+	case s.ended || s.behind:
+		return false
+	case u.Synced && n > 0 && s.queue[n-1].Synced:
+		s.queue[n-1], s.at = u, u.Rev // signs of life do not pile up
+		return false
+	case s.full(n):
+		s.behind = true
+		return false
+	}
+	s.queue = append(s.queue, u)
+	s.bytes += u.Size()
+	s.at = u.Rev
+	return true
+}
+
+// full is asked before an update is queued, so that one update alone is never too much.
+func (s *subscription) full(n int) bool {
+	times := 1
+	if s.Topic == machine.TopicTasks {
+		times = unkept
+	}
+	return n >= times*maxBacklog || s.bytes >= times*maxBacklogBytes
+}
+
+// take returns the next updates, and none once the watcher has seen all; then the end, if
+// it has ended. One goroutine takes.
+func (s *subscription) take() ([]protocol.Update, error) {
+	s.mu.Lock()
+	n, size := 0, 0
+	for ; n < min(len(s.queue), maxBacklog) && size < maxBacklogBytes; n++ {
+		size += s.queue[n].Size()
+	}
+	got, behind, ended := s.queue[:n:n], s.behind, s.ended
+	if s.queue = s.queue[n:]; len(s.queue) == 0 {
+		s.queue = nil
+	}
+	s.bytes -= size
+	s.mu.Unlock()
+	switch {
+	// Before the end, too: its watcher goes on behind the last one that it has seen.
+	case len(got) > 0:
+		return got, nil
+	case ended:
+		return nil, protocol.ErrMoved
+	case behind:
+		return s.recall()
+	}
+	return nil, nil
+}
+
+// recall reads the next page of history. With the last one the watcher is not behind any
+// more, which a mark tells.
+func (s *subscription) recall() ([]protocol.Update, error) {
+	v := s.voter
+	v.mu.RLock() // no event is published meanwhile: the next one follows on this page
+	defer v.mu.RUnlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := v.machine.Query(&machine.Query{Kind: machine.QueryHistory, Topic: s.Topic, Name: s.Name, Rev: s.at, Limit: maxBacklog})
+	if r.Code != machine.OK {
+		return nil, &outcome.CompactedError{Oldest: r.Rev}
+	}
+	var page machine.EventList
+	if err := machine.Decode(r.Body, &page); err != nil {
+		return nil, err
+	}
+	got := make([]protocol.Update, 0, len(page.Events)+1)
+	for _, e := range page.Events {
+		got = append(got, protocol.Update{Event: e, Rev: e.Rev})
+	}
+	s.at = max(s.at, r.Rev)
+	if s.behind = r.N > 0; !s.behind {
+		got = append(got, protocol.Update{Synced: true, Rev: s.at})
+	}
+	return got, nil
+}
+
+// end makes its watcher go on at any voter, once it has taken what is queued.
+func (s *subscription) end() {
+	s.mu.Lock()
+	s.ended = true
+	s.mu.Unlock()
+	s.news()
+}

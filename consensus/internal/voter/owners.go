@@ -1,0 +1,54 @@
+package voter
+
+import (
+	"sync"
+
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// owners knows to which sink the events of each session go: the one that named the
+// session last.
+type owners struct {
+	mu    sync.Mutex // guards what follows
+	sinks map[machine.SessionID]protocol.Sink
+}
+
+// add is called for the greeting of a stream, and for each session that begins while it is open.
+func (o *owners) add(s protocol.Sink, ids ...machine.SessionID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.sinks == nil {
+		o.sinks = map[machine.SessionID]protocol.Sink{}
+	}
+	for _, id := range ids {
+		// The last one wins: a node that comes back on a new stream is heard there, although the
+		// voter may learn of the old one's end later.
+		o.sinks[id] = s
+	}
+}
+
+// drop forgets a sink that has ended.
+func (o *owners) drop(s protocol.Sink) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for id, of := range o.sinks {
+		// Only its own: a session may have moved to another stream of the node meanwhile.
+		if of == s {
+			delete(o.sinks, id)
+		}
+	}
+}
+
+// forget drops a session that has ended.
+func (o *owners) forget(id machine.SessionID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.sinks, id)
+}
+
+func (o *owners) of(id machine.SessionID) protocol.Sink {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.sinks[id]
+}

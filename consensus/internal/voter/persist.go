@@ -1,0 +1,154 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/replica"
+	"github.com/clatter-go/clatter/internal/wal"
+)
+
+// persister writes: all appends that queued up while the last fsync ran are one
+// write and one fsync, and only then their responses go out, in order.
+func (v *Voter) persister(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.broken: // by a snapshot, or by the machine
+			return
+		case <-v.appends.Ready:
+		}
+		// A sync keeps its processor for as long as it takes, and what the loop has just given to
+		// the senders may be queued on that one: the followers would begin to write when the
+		// leader has ended, and not beside it (thesis of D. Ongaro, section 10.2.1).
+		mailbox.Yield()
+		msgs := v.appends.Take()
+		if len(msgs) == 0 {
+			continue
+		}
+		responses, err := v.persist(ctx, msgs)
+		// No poison at the end: nothing of this write is acknowledged, whatever became of it.
+		if ctx.Err() != nil && err != nil {
+			return
+		}
+		if err != nil {
+			v.poison(fmt.Errorf("write the log: %w", err))
+			return
+		}
+		v.stall.end(len(msgs))
+		v.noteInstalled(msgs)
+		v.deliver(responses)
+	}
+}
+
+// persist writes once. A full disk is met before anything was written: the write
+// waits for space, and the watchdog meanwhile gives the leadership away.
+func (v *Voter) persist(ctx context.Context, msgs []*raftpb.Message) ([]*raftpb.Message, error) {
+	for {
+		responses, err := replica.Persist(v.log, msgs)
+		var full *wal.FullError
+		if !errors.As(err, &full) {
+			return responses, err
+		}
+		v.host.WaitsForSpace("the log", err)
+		if err := v.makeRoom(); err != nil {
+			return nil, err
+		}
+		v.hurry()
+		if err := mailbox.Sleep(ctx, time.Second); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// deliver brings responses of our own storage to the loop and to peers, and a swap to the applier.
+// That is the only way on which an acknowledgement leaves, and it begins behind the sync (P2).
+func (v *Voter) deliver(responses []*raftpb.Message) {
+	for _, m := range responses {
+		switch {
+		case replica.Swaps(m):
+			v.applies.Put(m)
+		case m.GetTo() == v.id:
+			v.acks.Put(m)
+		default:
+			if isAck(m) && !v.hub.watched.Load() {
+				m.Context = []byte(unwatched)
+			}
+			v.send(m)
+		}
+	}
+}
+
+// poison ends the replica: nothing is acknowledged any more. The loop tries to give
+// the leadership away and falls silent.
+func (v *Voter) poison(err error) {
+	v.breaking.Do(func() { close(v.broken) })
+	v.bell.Notify()
+	v.hub.end()
+	v.host.Fail(err)
+}
+
+// stall knows since when the disk has answered nothing.
+type stall struct {
+	mu      sync.Mutex // guards what follows
+	pending int        // writes that the loop has handed out and the disk has not ended
+	// since is when the first of them was handed out, or the last answer if that came
+	// later: a queue is no stall.
+	since time.Time
+}
+
+func (s *stall) begin(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pending == 0 {
+		s.since = time.Now()
+	}
+	s.pending += n
+}
+
+func (s *stall) end(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pending -= n
+	s.since = time.Now()
+}
+
+// progress notes that the disk has answered a part of a write: a new segment is three
+// syncs, and a disk that takes long for each of them does not hang.
+func (s *stall) progress() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.since = time.Now()
+}
+
+// excuse leaves out a time in which the loop did not run although it was to: the whole process
+// stood still, and nobody was there to ask the disk or to hear it.
+func (s *stall) excuse(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.since = s.since.Add(min(d, time.Since(s.since)))
+}
+
+// waits reports whether a write is under way.
+func (s *stall) waits() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pending > 0
+}
+
+// age is for how long the disk has answered nothing while a write is under way.
+func (s *stall) age() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pending == 0 {
+		return 0
+	}
+	return time.Since(s.since)
+}

@@ -1,0 +1,116 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// age is how old the state of this replica can be at most: everything that was committed
+// before its last confirmed read round began is applied here (protocol 32). Contact with a
+// leader would say nothing: that may be deposed, and what it sends may be late.
+func (v *Voter) age() time.Duration {
+	began := v.fresh.Load()
+	if began == nil {
+		return outcome.AnyAge
+	}
+	// The monotonic clock may stand while the machine is suspended, and the wall clock may be
+	// set. The longer of the two errs on the safe side.
+	now := time.Now()
+	return max(now.Sub(*began), now.Round(0).Sub(began.Round(0)))
+}
+
+// QueryStale answers from the local state, without any message, if that is recent enough. Otherwise
+// it makes a linearizable read if the replica can.
+func (v *Voter) QueryStale(ctx context.Context, q *machine.Query, s protocol.Staleness) (protocol.StaleRead, error) {
+	// The age first: the state only gets newer after it.
+	now := protocol.StaleRead{Age: v.age()}
+	v.mu.RLock()
+	now.Rev = v.machine.Rev()
+	if now.TooOld = now.Age > s.MaxAge || now.Rev < s.AtLeast; !now.TooOld {
+		now.Result = v.machine.Query(q)
+	}
+	v.mu.RUnlock()
+	if !now.TooOld {
+		return now, nil
+	}
+	current := make(chan protocol.StaleRead, 1)
+	err := v.look(ctx, func(m *machine.Machine) { current <- protocol.StaleRead{Rev: m.Rev(), Result: m.Query(q)} })
+	if err == nil {
+		now = <-current
+	}
+	if errors.Is(err, protocol.ErrStopped) {
+		err = nil // out of touch: what is known is an answer, too
+	}
+	return now, err
+}
+
+// answerGlance is asked by nodes without a replica. A standby answers as well as a voter, but none
+// that has not seen its own seat yet: it may lack nearly all of the log.
+func (srv *Server) answerGlance(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	p := protocol.Parser{Rest: req}
+	s, q, err := p.StaleQuery(srv.host.Hash())
+	if err != nil {
+		return nil, err
+	}
+	v := srv.host.Replica()
+	if v == nil || !v.IsMember() {
+		return nil, protocol.ErrStopped
+	}
+	seen, err := v.QueryStale(ctx, q, s)
+	if err != nil {
+		return nil, err
+	}
+	return protocol.AppendStaleRead(nil, seen), nil
+}
+
+// Copy returns a linearizable copy of the whole state. It encodes outside the reader's goroutine, so
+// that other reads continue.
+func (v *Voter) Copy(ctx context.Context) (*protocol.Copy, error) {
+	if err := v.look(ctx, func(*machine.Machine) {}); err != nil {
+		return nil, err
+	}
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return &protocol.Copy{Index: v.machine.Applied(), Rev: v.machine.Rev(), State: v.machine.Encode()}, nil
+}
+
+// give sends a copy to a node that asks for one. One at a time does: each takes as much
+// memory as the state.
+func (v *Voter) give(ctx context.Context, st *transport.Stream) error {
+	select {
+	case v.copying <- struct{}{}:
+		defer func() { <-v.copying }()
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-v.ctx.Done():
+		return protocol.ErrStopped
+	}
+	made, err := v.Copy(ctx)
+	if err != nil {
+		return err
+	}
+	_ = st.SetWriteDeadline(time.Now().Add(protocol.BulkTimeout))
+	if err := st.WriteFrames(wire.AppendFrame(nil, protocol.FrameCopied, protocol.AppendCopyHeader(nil, made, uint64(len(made.State))))); err != nil {
+		return err
+	}
+	pace := newPacer(time.Now())
+	for data := range slices.Chunk(made.State, carryChunk) {
+		if err := pace.wait(ctx, st, len(data)); err != nil {
+			return err
+		}
+		_ = st.SetWriteDeadline(time.Now().Add(protocol.BulkTimeout))
+		if err := st.WriteFrames(wire.AppendFrame(nil, protocol.FramePart, data)); err != nil {
+			return err
+		}
+	}
+	part(st, nil)
+	return nil
+}

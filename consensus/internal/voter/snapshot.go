@@ -1,0 +1,203 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wal"
+)
+
+// snapshotter writes the machine to disk now and then, so that a restart replays
+// little, and lets the log go that no voter needs.
+type snapshotter struct {
+	since int // entries applied since the last one; the applier's
+
+	asked atomic.Bool // a newcomer has its seat in no snapshot: one is due now
+
+	mu      sync.Mutex    // guards what follows; the applier alone changes at and took
+	took    time.Duration // the machine stood still for the last one
+	at      time.Time     // of the last one
+	written int64         // bytes of the log at the last one
+	size    int64         // of the last one, whoever made it, in bytes
+	running bool
+}
+
+// consider starts a snapshot if it is time. The applier calls it: the machine
+// stands still meanwhile, and is encoded here; only the writing is left to a
+// goroutine of its own.
+func (s *snapshotter) consider(v *Voter, entries int) {
+	s.since += entries
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running || v.poisoned() || !s.due(v) && !s.asked.Load() {
+		return
+	}
+	s.asked.Store(false)
+	s.since, s.running, s.at, s.written = 0, true, time.Now(), v.log.Written()
+	// Readers may go on: nobody but the applier changes the machine, and that is here.
+	v.mu.RLock()
+	index, state, conf := v.machine.Applied(), v.machine.Encode(), v.loop.rep.Configuration()
+	v.mu.RUnlock()
+	s.took, s.size = time.Since(s.at), int64(len(state))
+	v.spawn(func(context.Context) {
+		err := v.saveSnapshot(index, conf, state)
+		s.mu.Lock()
+		s.running = false
+		s.mu.Unlock()
+		if err != nil { // at once: an idle voter would not hear of it otherwise
+			v.poison(err)
+		}
+	})
+}
+
+// due reports whether enough was written since the last snapshot. s.mu is held.
+func (s *snapshotter) due(v *Voter) bool {
+	// A large machine takes a while to encode, and nothing is applied meanwhile: by waiting a
+	// hundred times as long, that costs one percent at most, unless the log grows out of bounds.
+	return v.cfg.Retention().SnapshotDue(s.since, v.log.Written()-s.written, s.size, s.rested())
+}
+
+// rested reports whether a snapshot may stop the machine again. s.mu is held.
+func (s *snapshotter) rested() bool { return time.Since(s.at) >= stallShare*s.took }
+
+// hurry asks for a snapshot out of turn, on a full disk: more of the log can go then than the last
+// one covers.
+func (v *Voter) hurry() {
+	v.snap.mu.Lock()
+	rested := v.snap.rested()
+	v.snap.mu.Unlock()
+	last, err := v.log.Snapshot()
+	if rested && err == nil && last.GetMetadata().GetIndex() < v.applied.Load() {
+		v.snap.asked.Store(true)
+		v.applies.Ready.Notify()
+	}
+}
+
+const stallShare = 100 // a snapshot may stop the machine for one part in so many of the time
+
+// jumped begins to count anew: the snapshot that was installed is as good as one made here.
+func (s *snapshotter) jumped(v *Voter) {
+	s.since = 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.written = v.log.Written()
+}
+
+// saveSnapshot writes a snapshot, and only then lets the log before it go: until it is durable the
+// log is the only way to this state. A full disk is no failure. The log is then shortened by what
+// the last snapshot covers, and the next one may find room.
+func (v *Voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte) error {
+	err := v.log.SaveSnapshot(index, conf, func(w io.Writer) error {
+		_, err := w.Write(state)
+		return err
+	})
+	var full *wal.FullError
+	switch {
+	case errors.As(err, &full):
+		v.host.WaitsForSpace("a snapshot", err)
+		return v.makeRoom()
+	case errors.Is(err, raft.ErrSnapOutOfDate):
+		return nil // a newer one was installed meanwhile
+	case err != nil:
+		return fmt.Errorf("save the snapshot at %d: %w", index, err)
+	}
+	// at and took stay what they are until this one is done.
+	v.cfg.Logger.Debug("consensus: a snapshot is on disk", "index", index, "bytes", len(state), "still", v.snap.took, "after", time.Since(v.snap.at))
+	if !v.heeds(index) {
+		return nil
+	}
+	if to := v.compactable(index); to > 0 {
+		if err := v.log.Compact(to); err != nil {
+			return fmt.Errorf("compact the log to %d: %w", to, err)
+		}
+	}
+	return nil
+}
+
+// openLog opens the log and restores the machine from the newest snapshot. A log
+// that never spoke is made anew: its predecessor may be cut short.
+func (v *Voter) openLog(s *bootstrap.Store, id bootstrap.Identity, first *raftpb.ConfState) error {
+	opts := wal.Options{FS: s.FS, Dir: s.LogDir(), Cluster: v.hash, RaftID: v.id, Progress: v.stall.progress, Logger: v.cfg.Logger}
+	// The log is let go by whole segments, so they are small beside what is to be kept.
+	opts.SegmentBytes = min(8<<20, max(64<<10, v.cfg.Retention().Keep/16))
+	log, err := wal.Open(opts)
+	if err != nil && !id.Started {
+		if err := s.DropLog(); err != nil {
+			return err
+		}
+		log, err = wal.Create(opts, first)
+	}
+	if err != nil {
+		return err
+	}
+	v.log = log
+	if err := v.restore(); err != nil {
+		_ = log.Close()
+		return err
+	}
+	return nil
+}
+
+// restore begins with the newest snapshot. What follows it in the log is applied when raft hands it
+// out again: whether it was committed, the log alone does not say.
+func (v *Voter) restore() error {
+	from, err := v.restored()
+	if err != nil {
+		return err
+	}
+	v.machine = from.machine
+	v.applied.Store(from.meta.GetIndex())
+	return nil
+}
+
+// restored reads the log's newest snapshot.
+func (v *Voter) restored() (*restored, error) {
+	from, err := readSnapshot(v.log, v.genesis)
+	if err != nil {
+		return nil, err
+	}
+	v.snap.mu.Lock()
+	defer v.snap.mu.Unlock()
+	v.snap.size = from.size
+	return from, nil
+}
+
+// restored is a machine in the state of a snapshot.
+type restored struct {
+	meta    *raftpb.SnapshotMetadata
+	machine *machine.Machine
+	size    int64 // of the state, in bytes
+}
+
+// readSnapshot reads the newest one of a log. The one that every log begins with is empty.
+func readSnapshot(log *wal.Log, g *founding.Genesis) (*restored, error) {
+	meta, r, err := log.OpenSnapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	state, err := r.ReadAll() // verified to its last byte before any of it is used
+	if err != nil {
+		return nil, err
+	}
+	m := machine.New()
+	m.Found(InitialMembers(g))
+	if len(state) > 0 {
+		err = m.Restore(state)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("restore the snapshot at %d: %w", meta.GetIndex(), err)
+	}
+	return &restored{meta, m, int64(len(state))}, nil
+}

@@ -1,0 +1,80 @@
+package voter
+
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+)
+
+// LeaderStatus returns the term, the leader if this replica leads or follows one, and at the leader
+// the followers' lag. linked says that a leader takes this node's calls.
+//
+// Raft's own answer is not enough: a learner never campaigns and a silenced replica gets no
+// ticks, so both keep their last leader forever.
+func (v *Voter) LeaderStatus(linked bool) (term uint64, leader string, lags map[string]uint64) {
+	view := v.view.Load()
+	// Heartbeats may arrive while nothing that this node sends gets through.
+	unheard := !view.elected && v.deaf.Load() && !v.behind.Load() && !linked
+	if v.quiet.Load() || view.leaderSilent || unheard {
+		return view.term, "", nil
+	}
+	if leader = v.peers.name(view.leader); view.leader == v.id {
+		leader = v.cfg.Name
+	}
+	if leader == "" {
+		return view.term, "", nil
+	}
+	if view.elected {
+		lags = map[string]uint64{}
+		for id, lag := range view.lag {
+			lags[v.peers.name(id)] = lag
+		}
+	}
+	return view.term, leader, lags
+}
+
+// ID returns the Raft ID.
+func (v *Voter) ID() uint64 { return v.id }
+
+// Members returns the voters and standbys that the replica has applied. The caller must not change them.
+func (v *Voter) Members() *Members { return v.seats.Load() }
+
+// IsMember reports whether the replica has seen itself become a voter or standby.
+func (v *Voter) IsMember() bool { return isMember(v.conf.Load(), v.id) }
+
+// VoterNames returns the voters, during a joint change those of both configurations.
+func (v *Voter) VoterNames() []string {
+	c := v.conf.Load()
+	return v.seats.Load().called(slices.Concat(c.GetVoters(), c.GetVotersOutgoing()))
+}
+
+// StandbyNames returns the learners.
+func (v *Voter) StandbyNames() []string { return v.seats.Load().called(v.conf.Load().GetLearners()) }
+
+// SoleVoter reports whether the group has fewer than two voters.
+func (v *Voter) SoleVoter() bool { return len(v.conf.Load().GetVoters()) < 2 }
+
+// Joint reports whether the group is in a joint configuration.
+func (v *Voter) Joint() bool { return len(v.conf.Load().GetVotersOutgoing()) > 0 }
+
+// Silenced reports whether the replica sends nothing, because its disk hangs or has failed.
+func (v *Voter) Silenced() bool { return v.quiet.Load() }
+
+// OutOfTouch reports whether the replica cannot make linearizable reads.
+func (v *Voter) OutOfTouch() bool { return v.deaf.Load() }
+
+// Behind reports whether the replica reaches the leader but has not caught up.
+func (v *Voter) Behind() bool { return v.behind.Load() }
+
+// HeardLeader reports whether a message has come from a leader since the last call.
+func (v *Voter) HeardLeader() bool { return v.heard.Swap(false) }
+
+// LeavesForGood reports whether p has told this replica, as the leader, that it will not come back.
+func (v *Voter) LeavesForGood(p *config.Peer) bool { return v.leaving.permanent(p) }
+
+// State returns the index of the last applied entry and the hash of the state after it.
+func (v *Voter) State() (applied, hash uint64) {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.machine.Applied(), v.machine.Hash()
+}

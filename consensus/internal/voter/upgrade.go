@@ -1,0 +1,239 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+var (
+	// errNotRaised means that the leadership ended while the new version may have been in the log.
+	errNotRaised = errors.New("the leader changed before the cluster version was raised")
+	// errSeatsChanging means that nothing was proposed.
+	errSeatsChanging = &transport.RemoteError{Code: transport.Unavailable, Message: "a change of voters or standbys is under way"}
+)
+
+// upgrader raises the cluster version by itself while this replica leads. The wait is kept in
+// memory, so each new leader starts it again.
+type upgrader struct {
+	voter  *Voter
+	office *office
+
+	began      time.Time // of the leadership
+	clearSince time.Time // since when no node has blocked; zero while one does
+	logged     string    // the state that was logged last
+}
+
+// upgrade runs an upgrader in each term that this replica leads, until the cluster has reached the
+// level of this build.
+func (v *Voter) upgrade(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := v.host.Changed()
+		if o := v.office(); o != nil {
+			(&upgrader{voter: v, office: o, began: time.Now()}).run(ctx)
+			mailbox.Await(ctx, mailbox.Forever, o.over, nil)
+			continue
+		}
+		mailbox.Await(ctx, mailbox.Forever, changed, nil)
+	}
+}
+
+func (u *upgrader) run(ctx context.Context) {
+	v := u.voter
+	settle := sync.OnceFunc(func() { close(u.office.versionSettled) })
+	defer settle()
+	for ctx.Err() == nil && v.office() == u.office && v.versions.Cluster() < v.versions.Level {
+		changed := v.cfg.Roster.Changed()
+		u.step(ctx)
+		if v.versions.Cluster() >= v.versions.Level {
+			return
+		}
+		wait := time.Second
+		if u.bootstrapping() && time.Since(u.began) < v.cfg.Pace.VersionGrace() {
+			wait = v.pace.Tick
+		} else {
+			settle()
+		}
+		mailbox.Await(ctx, wait, changed, u.office.over)
+	}
+}
+
+// bootstrapping reports whether this process has bootstrapped the cluster and has seen no reason
+// to stay at an older version.
+func (u *upgrader) bootstrapping() bool {
+	v := u.voter
+	return v.versions.Fresh.Load() && v.genesis.Has(v.id)
+}
+
+// step raises the version if no node has blocked it for long enough.
+func (u *upgrader) step(ctx context.Context) {
+	v, to := u.voter, u.voter.versions.Level
+	members := v.host.Members()
+	v.versions.NoteOlderMembers(members)
+	if found := config.Blockers(to, members, v.seats.Load().All, true); len(found) > 0 {
+		u.blocked(found)
+		return
+	}
+	if u.clearSince.IsZero() {
+		u.clearSince = time.Now()
+	}
+	if !u.bootstrapping() {
+		// Raising the version cannot be undone, so the most cautious setting applies.
+		var wait time.Duration
+		for _, p := range members {
+			wait = max(wait, p.FinalizeAfter)
+		}
+		if left := wait - time.Since(u.clearSince); left > 0 {
+			if u.isNews(wait.String()) {
+				v.cfg.Logger.Info("consensus: every node supports a higher cluster version; rollback is possible until it is finalized",
+					"cluster_version", v.versions.Cluster(), "build_level", to, "finalize_in", left.Round(time.Second))
+			}
+			return
+		}
+	}
+	// After an error the next step tries again.
+	if found, _ := v.raiseVersion(ctx, u.office, to); len(found) > 0 {
+		u.blocked(found)
+	}
+}
+
+func (u *upgrader) blocked(found []outcome.Blocker) {
+	v := u.voter
+	u.clearSince = time.Time{}
+	if why := outcome.DescribeBlockers(found); !u.bootstrapping() && u.isNews(why) {
+		v.cfg.Logger.Info("consensus: the cluster version cannot be raised yet",
+			"cluster_version", v.versions.Cluster(), "build_level", v.versions.Level, "blockers", why)
+	}
+}
+
+func (u *upgrader) isNews(state string) bool {
+	news := state != u.logged
+	u.logged = state
+	return news
+}
+
+// raiseVersion commits version to, or returns the voters and standbys that do not confirm that they
+// support it. They are asked directly because gossip takes seconds to notice that a node has been
+// stopped for a rollback.
+func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.Blocker, error) {
+	seats := v.seats.Load()
+	if found := v.confirmLevels(ctx, seats.All, to); len(found) > 0 {
+		return found, ctx.Err()
+	}
+	if v.view.Load().busy || v.seats.Load() != seats {
+		return nil, errSeatsChanging
+	}
+	result := make(verdictSink, 1)
+	cmd := machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: uint64(to)})}
+	if !v.propose(protocol.Proposal{Sink: result, Op: cmd.Op, Cmd: cmd.Encode()}) {
+		return nil, outcome.ErrOverloaded
+	}
+	select {
+	case what := <-result:
+		if what != protocol.Answered {
+			return nil, errNotRaised
+		}
+	case <-o.over:
+		return nil, errNotRaised
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	if !v.versions.Fresh.Load() {
+		v.cfg.Logger.Info("consensus: the cluster version is finalized; older builds cannot join", "cluster_version", to)
+	}
+	return nil, nil
+}
+
+// confirmLevels asks the other seats for their build levels, and returns those that fall short.
+func (v *Voter) confirmLevels(ctx context.Context, seats []machine.Seat, to int) []outcome.Blocker {
+	ctx, cancel := context.WithTimeout(ctx, max(protocol.RequestTimeout, v.cfg.Pace.ElectionTimeout()))
+	defer cancel()
+	found := make([]outcome.Blocker, len(seats))
+	var wg sync.WaitGroup
+	for i, s := range seats {
+		if s.ID == v.id {
+			continue
+		}
+		wg.Go(func() {
+			b, err := v.cfg.Transport.Call(ctx, s.Name, methodLevel, AppendIDRequest(v.hash, uint64(to)))
+			switch {
+			case RemoteCode(err) == transport.NotFound:
+				found[i] = config.TooOld(s.Name, version.First)
+			case err != nil || len(b) == 0:
+				found[i] = outcome.Blocker{Node: s.Name, BuildLevel: 0, Reason: "is a voter or standby that does not answer (start it, or call Admin.Remove)"}
+			case int(b[0]) < to:
+				found[i] = config.TooOld(s.Name, int(b[0]))
+			}
+		})
+	}
+	wg.Wait()
+	return config.SortBlockers(slices.DeleteFunc(found, func(b outcome.Blocker) bool { return b.Node == "" }))
+}
+
+// verdictSink receives the outcome of one command. It must have a buffer.
+type verdictSink chan protocol.Verdict
+
+func (s verdictSink) Answer(_ uint64, v protocol.Verdict, _ *machine.Result) {
+	select {
+	case s <- v:
+	default:
+	}
+}
+
+func (verdictSink) Event(*machine.Event) {}
+func (verdictSink) Flush()               {}
+
+// Requests about the cluster version. Each carries the genesis hash and a version, laid out as a
+// seat request. The first release answers all of them with NotFound.
+const (
+	methodLevel    = "version/level"    // any node answers with its build level, one byte
+	MethodFinalize = "version/finalize" // the leader raises the version, or answers with the blockers
+	MethodSettled  = "version/settled"  // the leader answers once a new cluster has its version
+)
+
+// AnswerFinalize answers MethodFinalize.
+func (srv *Server) AnswerFinalize(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	v, o, to, err := srv.leading(req)
+	if err != nil {
+		return nil, err
+	}
+	found := config.Blockers(to, srv.host.Members(), v.seats.Load().All, false)
+	if len(found) == 0 {
+		if found, err = v.raiseVersion(ctx, o, to); err != nil {
+			return nil, err
+		}
+	}
+	return wire.Marshal(&found)
+}
+
+// AnswerSettled answers MethodSettled.
+func (srv *Server) AnswerSettled(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	_, o, _, err := srv.leading(req)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-o.versionSettled:
+		return nil, nil
+	case <-o.over:
+		return nil, errNotRaised
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func (srv *Server) answerLevel(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	_, err := ReadIDRequest(srv.host.Hash(), req)
+	return []byte{byte(srv.versions.Level)}, err
+}

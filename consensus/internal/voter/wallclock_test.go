@@ -1,0 +1,43 @@
+package voter
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	for name, c := range map[string]struct {
+		own         bool
+		jump, ahead time.Duration
+		want        string
+	}{
+		"set back":          {own: true, jump: -time.Hour, want: "went back"},
+		"set forward":       {own: true, jump: time.Hour, want: "jumped forward"},
+		"ahead of follower": {ahead: time.Hour, want: "ahead of this node's"},
+		"replayed jump":     {jump: time.Hour, ahead: -time.Hour},
+		"small skew":        {ahead: time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var text strings.Builder
+			var w wallMonitor
+			log := slog.New(slog.NewTextHandler(&text, nil))
+			for _, later := range []time.Duration{0, time.Second, time.Minute} {
+				at := now.Add(later)
+				w.observe(log, &machine.Outcome{WallJump: int64(c.jump), Stamp: machine.Stamp{Wall: at.Add(c.ahead).UnixNano()}}, c.own, at)
+			}
+			if c.want == "" {
+				require.Empty(t, text.String())
+				return
+			}
+			require.Equal(t, 2, strings.Count(text.String(), c.want))
+			require.Contains(t, text.String(), "by=1h0m0s")
+		})
+	}
+}
