@@ -51,7 +51,7 @@ type CallActivity struct {
 // one task in 64 is timed and counts 64 times.
 type QueueActivity struct {
 	Queue string    `json:"queue"`
-	Delay Histogram `json:"delay"` // from when a task was due until it started
+	Delay Histogram `json:"delay"` // from submit to the first attempt, a requested delay included
 	Run   Histogram `json:"run"`
 
 	// CarryDropped counts the tasks that this node submitted without their trace context.

@@ -39,7 +39,7 @@ func (a *Activity) metrics(t *exposition) {
 	for _, c := range a.Calls {
 		t.histogram(c.Took, c.Op)
 	}
-	t.family("histogram", "clatter_task_delay_seconds", "Time from when a task was due to its first attempt on this node.", "queue")
+	t.family("histogram", "clatter_task_delay_seconds", "Time from submit to the first attempt on this node, a requested delay included.", "queue")
 	for _, q := range a.Queues {
 		t.histogram(q.Delay, q.Queue)
 	}

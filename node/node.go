@@ -96,7 +96,11 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{name: id.Name, cluster: cfg.Cluster, dirLock: id.lock, metrics: recorder.New(cfg.Class), closed: make(chan struct{})}
-	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: n.metrics, Version: n.clusterVersion, Logger: cfg.Logger})
+	record := n.metrics
+	if env.NoMetrics {
+		record = nil
+	}
+	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: record, Version: n.clusterVersion, Logger: cfg.Logger})
 	n.departure.init(cfg)
 	if id.fresh {
 		err = cfg.checkFounding()

@@ -21,6 +21,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/netns"
+	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
@@ -63,6 +64,11 @@ func addrs(t testing.TB, n int) (all []string) {
 
 // real starts n nodes on real sockets and real files and waits until they are ready.
 func real(t testing.TB, n int, tune func(i int, c *node.Config)) (nodes []*node.Node, cfgs []node.Config) {
+	return realIn(t, seam.Env{}, n, tune)
+}
+
+// realIn is real with a seam.
+func realIn(t testing.TB, env seam.Env, n int, tune func(i int, c *node.Config)) (nodes []*node.Node, cfgs []node.Config) {
 	at := addrs(t, n)
 	nodes = make([]*node.Node, n)
 	t.TempDir() // from here on the directories are removed after what follows, and not under living nodes
@@ -73,7 +79,7 @@ func real(t testing.TB, n int, tune func(i int, c *node.Config)) (nodes []*node.
 			}
 		}
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(seam.With(context.Background(), env), time.Minute)
 	defer cancel()
 	var wg sync.WaitGroup
 	errs := make([]error, n)

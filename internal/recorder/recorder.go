@@ -119,7 +119,7 @@ func (r *Recorder) Queues() (all []*Queue) {
 	return all
 }
 
-// Started records how long a task waited for its start. weight is the number of tasks that this
+// Started records the time from submit to a first attempt. weight is the number of tasks that this
 // one represents: 1 unless tasks are sampled.
 func (q *Queue) Started(delay time.Duration, weight uint64) {
 	if q != nil {

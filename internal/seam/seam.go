@@ -17,6 +17,9 @@ type Env struct {
 
 	// BuildLevel makes the node announce an older build, one that supports no higher cluster version.
 	BuildLevel int
+
+	// NoMetrics turns the built-in metrics off, so that a benchmark can measure their cost.
+	NoMetrics bool
 }
 
 // Retention is consensus.Retention, for a test that cannot write hundreds of megabytes.
