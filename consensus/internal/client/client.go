@@ -123,17 +123,7 @@ func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error
 	if len(b) > protocol.MaxCommand {
 		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
 	}
-	return c.send(ctx, &call{cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, urgent: urgent(cmd.Op), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
-}
-
-// urgent commands keep what a node has or give it back. They are taken beyond the
-// bounds: a node that is busy must not lose its sessions for that.
-func urgent(op machine.Op) bool {
-	switch op {
-	case machine.OpKeepAlive, machine.OpCloseSession, machine.OpSuspend, machine.OpResume, machine.OpRelease, machine.OpCancelWait:
-		return true
-	}
-	return false
+	return c.send(ctx, &call{cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, urgent: cmd.Op.Urgent(), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
 }
 
 // Query reads the state linearizably: what it returns was current at some moment

@@ -19,8 +19,7 @@ const (
 // issuedAt returns the moment from which the task delays and deadlines of a command count, or
 // the zero time if it cannot have any.
 func issuedAt(ctx context.Context, op machine.Op) time.Time {
-	switch op {
-	case machine.OpSubmit, machine.OpTxn, machine.OpFinish, machine.OpCron:
+	if op.Timed() {
 		return issued.At(ctx)
 	}
 	return time.Time{}

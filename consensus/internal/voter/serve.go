@@ -287,12 +287,11 @@ func lawful(cmd []byte) (machine.Op, error) {
 	if !c.Op.Known() {
 		return 0, fmt.Errorf("the leader is of a version that does not know command %d: update all nodes before it is used", c.Op)
 	}
-	// An Expire of somebody else would end sessions by a clock that is not the leader's.
-	if c.Op == machine.OpExpire || c.Op == machine.OpTick {
+	if c.Op.LeaderOnly() {
+		if c.Op == machine.OpVersion {
+			return 0, errors.New("only the leader raises the cluster version")
+		}
 		return 0, errors.New("only the leader expires sessions and tells the time")
-	}
-	if c.Op == machine.OpVersion {
-		return 0, errors.New("only the leader raises the cluster version")
 	}
 	return c.Op, nil
 }
