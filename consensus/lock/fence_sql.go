@@ -5,10 +5,10 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/sqltext"
 )
 
 // NewSQLFence returns a fence for what tx changes. The token is compared and kept in the same
@@ -57,9 +57,6 @@ type sqlFence struct {
 	table string
 }
 
-// tableName leaves nothing to quote.
-var tableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,62}(\.[A-Za-z_][A-Za-z0-9_]{0,62})?$`)
-
 func (f *sqlFence) Run(ctx context.Context, resource string, t Token, fn func(context.Context) error) error {
 	if err := checkRun(resource, t, fn); err != nil {
 		return err
@@ -76,7 +73,7 @@ func (f *sqlFence) Admit(ctx context.Context, resource string, t Token) error {
 	if err := checkFence(resource, t); err != nil {
 		return err
 	}
-	if f.tx == nil || !tableName.MatchString(f.table) {
+	if f.tx == nil || !sqltext.IsTableName(f.table) {
 		return fmt.Errorf("fence %q: %w: a transaction and a table are needed, the table is %.64q", resource, consensus.ErrInvalid, f.table)
 	}
 	err := f.admit(ctx, resource, t)
@@ -96,7 +93,7 @@ const advance = `UPDATE %s SET token = %d, uses = uses + 1 WHERE name = '%s' AND
 // looks at the newest committed row at every isolation level, and locks it. What a SELECT
 // sees may be old.
 func (f *sqlFence) admit(ctx context.Context, resource string, t Token) error {
-	name := plain(resource)
+	name := sqltext.Escape(resource)
 	// Only MySQL and MariaDB execute the text inside /*! */. There the first two statements
 	// touch no row, so they take no lock and do not fix the transaction's snapshot.
 	n, err := f.exec(ctx, advance+` /*! AND 1 = 0 */`, f.table, t, name)
@@ -134,7 +131,7 @@ func (f *sqlFence) admit(ctx context.Context, resource string, t Token) error {
 // answers an UPDATE of a missing row by locking the gap where the row would be, and two
 // transactions that then insert into one gap deadlock, even for different names.
 func (f *sqlFence) admitMySQL(ctx context.Context, resource string, t Token) error {
-	name := plain(resource)
+	name := sqltext.Escape(resource)
 	_, denied := f.exec(ctx, `INSERT INTO %s (name, token, uses) VALUES ('%s', 0, 0) ON DUPLICATE KEY UPDATE uses = uses`, f.table, name)
 	// An account that only uses rows made in advance needs no INSERT privilege. Any other
 	// error may have ended the transaction.
@@ -166,18 +163,4 @@ func (f *sqlFence) exec(ctx context.Context, statement string, args ...any) (row
 		return 0, err
 	}
 	return res.RowsAffected()
-}
-
-// plain writes a name in characters that need no quoting and that no collation takes for
-// one another.
-func plain(name string) string {
-	var b strings.Builder
-	for _, c := range []byte(name) {
-		if 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || strings.IndexByte("._/-", c) >= 0 {
-			b.WriteByte(c)
-		} else {
-			fmt.Fprintf(&b, "%%%02x", c)
-		}
-	}
-	return b.String()
 }
