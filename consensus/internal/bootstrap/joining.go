@@ -12,8 +12,8 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-// StoredCluster returns the cluster that a directory belongs to, as [Announcement].Cluster
-// names it, or 0 if it belongs to none. The arguments are [Config].FS and [Config].Dir. A node
+// StoredCluster returns the cluster that a directory belongs to, as [config.Announcement].Cluster
+// names it, or 0 if it belongs to none. The arguments are [config.Config].FS and [config.Config].Dir. A node
 // calls it before it talks to any peer. It changes nothing in the directory.
 func StoredCluster(fsys vfs.FS, dir string) (uint64, error) {
 	if dir == "" {

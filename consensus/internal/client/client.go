@@ -223,7 +223,7 @@ func (c *Client) conclude(k *call, ctx context.Context, why error) {
 	k.err = c.unknown(k, outcome.ContextError(ctx))
 }
 
-// Unserved is the error of a call that has done nothing when its ctx ended: it Is [ErrNoQuorum], and
+// Unserved is the error of a call that has done nothing when its ctx ended: it Is [outcome.ErrNoQuorum], and
 // says what is missing if no leader takes calls. It is for those who build primitives.
 func (c *Client) Unserved(ctx context.Context) error { return outcome.NoQuorum(ctx, "", c.host.Why()) }
 
@@ -367,7 +367,7 @@ func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
 var lost = fmt.Errorf("%w: %w", outcome.ErrOutcomeLost, outcome.ErrSessionExpired)
 
 // RequireVersion returns nil if the cluster has reached version need, and otherwise a
-// *[VersionError]. It is for packages that build primitives, which call it before they use a
+// *[outcome.VersionError]. It is for packages that build primitives, which call it before they use a
 // feature of that version. It asks the cluster only while this node knows of no such version, and
 // can then fail like [Client.Query].
 func (c *Client) RequireVersion(ctx context.Context, need int) error {

@@ -16,7 +16,7 @@ import (
 
 // Copy copies the state linearizably: all that was answered before the call is in it. It
 // comes from this node's own replica if that is in touch with the leader, else from another
-// voter, and is asked for again until it is here whole or ctx ends, then with [ErrNoQuorum].
+// voter, and is asked for again until it is here whole or ctx ends, then with [outcome.ErrNoQuorum].
 // Nothing is applied at the one that copies while it encodes, as for any snapshot.
 func (c *Client) Copy(ctx context.Context) (*protocol.Copy, error) {
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -25,9 +25,9 @@ func judge(s protocol.Staleness, seen protocol.StaleRead) (machine.Result, error
 // answers it, at once if it can. A node without one, or whose own has to catch up, asks the voters
 // in turn.
 //
-// A replica that is in touch with the leader always has an answer. Errors: a *[StaleError],
-// and that soon, if none of those asked is in touch or new enough; [ErrNoQuorum] when ctx
-// ends first; [ErrInvalid] for an AtLeast that has not happened; [ErrClosed].
+// A replica that is in touch with the leader always has an answer. Errors: a *[outcome.StaleError],
+// and that soon, if none of those asked is in touch or new enough; [outcome.ErrNoQuorum] when ctx
+// ends first; [outcome.ErrInvalid] for an AtLeast that has not happened; [outcome.ErrClosed].
 func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s protocol.Staleness) (machine.Result, error) {
 	if s == (protocol.Staleness{}) {
 		return c.Query(ctx, q)

@@ -62,7 +62,7 @@ type Config struct {
 
 	// FinalizeAfter is how long every node must have supported a higher cluster version before the
 	// leader raises it. The longest value among the living nodes applies, and a negative one holds
-	// the version until [Engine.Finalize]. Default 10 minutes.
+	// the version until Engine.Finalize. Default 10 minutes.
 	FinalizeAfter time.Duration
 
 	// FoundAlone waives the majority of the seed addresses (protocol 7).
@@ -168,7 +168,7 @@ const (
 	PhaseFormed uint8 = 1 // knows its cluster's genesis
 )
 
-// Roster is what this package needs of the membership: who is in sight, and a
+// Roster is what an engine needs of the membership: who is in sight, and a
 // place for our own announcement. Its methods do not block.
 type Roster interface {
 	// Peers returns the others, dead ones included until they are forgotten.

@@ -66,7 +66,7 @@ type Engine struct {
 // registered on the Transport once, so that one Transport serves one Engine.
 //
 // A directory that was used before is checked in full: a damaged log or snapshot is
-// a *[DamagedError] here, with its file and offset, and is never served from.
+// a *[outcome.DamagedError] here, with its file and offset, and is never served from.
 func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	votersSetting := cfg.Voters
 	if err := cfg.Check(); err != nil {

@@ -49,9 +49,9 @@ func (e *Engine) settleVersion(ctx context.Context) error {
 // Finalize raises the cluster version to this node's build level, without waiting for
 // FinalizeAfter. It returns nil if the cluster is already there.
 //
-// If nodes keep blocking for a few seconds, it returns a *[VersionError] that names them. If ctx or
-// the engine ends first, the error is [ErrNoQuorum] or [ErrClosed] when nothing has happened, and
-// otherwise [ErrUnknown].
+// If nodes keep blocking for a few seconds, it returns a *[outcome.VersionError] that names them. If ctx or
+// the engine ends first, the error is [outcome.ErrNoQuorum] or [outcome.ErrClosed] when nothing has happened, and
+// otherwise [outcome.ErrUnknown].
 func (e *Engine) Finalize(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

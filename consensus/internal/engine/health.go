@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// methodHealth takes the genesis hash, as a seat request for id 0, and answers a quorumReport.
+	// methodHealth takes the genesis hash, as an ID request for id 0, and answers a quorumReport.
 	// A build that lacks the method refuses it, which still shows that the node is there.
 	methodHealth = "consensus/health"
 

@@ -88,7 +88,7 @@ func (e *Engine) announceLeave(ctx context.Context) {
 // If no member can take over, a node with a Dir keeps its vote and is expected back, and the log
 // warns if the quorum goes with it. A node without a Dir, or one that leaves permanently (see
 // [Engine.BeginLeave]), shrinks the voter set instead. A permanent leave that keeps its vote while
-// other members depend on it returns a *[SeatError].
+// other members depend on it returns a *[outcome.SeatError].
 func (e *Engine) Leave(ctx context.Context) error {
 	e.departure.add(voter.LeaveDrained)
 	if err := e.handOver(ctx); err != nil {

@@ -35,8 +35,8 @@ func (e *Engine) Transfer(ctx context.Context, name string) error {
 }
 
 // command has an order carried out by whoever leads, and returns when it is over. Errors:
-// a *[SeatError]; when ctx or the engine ends first [ErrNoQuorum] or [ErrClosed] if no leader
-// has heard of the order, else [ErrUnknown].
+// a *[outcome.SeatError]; when ctx or the engine ends first [outcome.ErrNoQuorum] or [outcome.ErrClosed] if no leader
+// has heard of the order, else [outcome.ErrUnknown].
 func (e *Engine) command(ctx context.Context, what string, o voters.Order, name string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

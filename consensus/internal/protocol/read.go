@@ -11,7 +11,7 @@ import (
 // Staleness says how old the answer to a read may be. The zero value asks for a
 // linearizable read.
 type Staleness struct {
-	MaxAge  time.Duration // how long ago the state may have been current; [AnyAge] sets no bound
+	MaxAge  time.Duration // how long ago the state may have been current; outcome.AnyAge sets no bound
 	AtLeast machine.Rev   // the state has this revision, or a later one
 }
 
@@ -20,7 +20,7 @@ type StaleRead struct {
 	TooOld bool // it is not what was asked for: the replica is out of touch, and older
 	Age    time.Duration
 	Rev    machine.Rev
-	Result machine.Result // unless old
+	Result machine.Result // unless TooOld
 }
 
 // MethodStaleRead is the request for a read that may be stale.

@@ -47,7 +47,7 @@ type Subject struct {
 // WatchRequest says what is watched and from which revision on.
 type WatchRequest struct {
 	Subject
-	Now  bool        // begin now; else after from, which may be 0
+	Now  bool        // begin now; else after From, which may be 0
 	From machine.Rev // the last revision that was seen
 }
 

@@ -49,7 +49,7 @@ func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
 			b, err := lead.Server().AnswerLeave(t.Context(), from, voter.AppendIDRequest(v.Hash(), leaves.Replica().ID()))
 			require.NoError(t, err)
 			said = b[0]
-			require.NotEqual(t, voter.LeaveNobody, said)
+			require.NotEqual(t, voter.LeaveKept, said)
 		}
 		leaves.Kill()
 		ctx, cancel := enginetest.Within(time.Minute)

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// MethodDepart takes a seat request and an intent byte, and answers one voters.Verdict byte.
+	// MethodDepart takes an ID request and an intent byte, and answers one voters.Verdict byte.
 	// Readers ignore appended bytes. The first release answers NotFound.
 	MethodDepart = "seats/depart"
 
-	// MethodLeave is what voters of the first release send instead: a seat request.
+	// MethodLeave is what voters of the first release send instead: an ID request.
 	MethodLeave = "seats/leave"
 
 	// gatherTicks is how long the leader holds changes back after a voter or standby has begun to
@@ -32,7 +32,7 @@ const (
 // Answers to MethodLeave.
 const (
 	LeaveUnderWay byte = iota
-	leaveNobody        // the node keeps its vote
+	LeaveKept          // the node keeps its vote
 	LeaveDone          // the node has no vote
 )
 
@@ -243,7 +243,7 @@ func (srv *Server) AnswerLeave(ctx context.Context, from transport.Peer, req []b
 	case verdict == voters.Released:
 		return []byte{LeaveDone}, nil
 	case verdict == voters.Kept || verdict == voters.KeptQuorum:
-		return []byte{leaveNobody}, nil
+		return []byte{LeaveKept}, nil
 	}
 	return []byte{LeaveUnderWay}, nil
 }

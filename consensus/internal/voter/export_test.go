@@ -16,11 +16,10 @@ import (
 // What the cluster tests look at. They are in package voter_test, because enginetest imports voter.
 
 const (
-	CarryChunk  = carryChunk
-	CarryPause  = carryPause
-	LeaveNobody = leaveNobody
-	Linger      = linger
-	MaxRelays   = maxRelays
+	CarryChunk = carryChunk
+	CarryPause = carryPause
+	Linger     = linger
+	MaxRelays  = maxRelays
 )
 
 type View = view

@@ -14,9 +14,9 @@ const MethodChange = "seats/order"
 
 // First byte of the answer to MethodChange; a reason follows.
 const (
-	orderSoon     byte = iota // a step was taken, or something else has to end first
-	ChangeDone                // the node is as it was wished to be
-	ChangeRefused             // the rules leave no way there
+	ChangeUnderWay byte = iota // a step was taken, or something else has to end first
+	ChangeDone                 // the node is as it was wished to be
+	ChangeRefused              // the rules leave no way there
 )
 
 // wish is an order on its way to the autopilot.
@@ -63,7 +63,7 @@ func (srv *Server) AnswerChange(ctx context.Context, _ transport.Peer, req []byt
 // appendVerdict tells the end of an order from a step on the way. A Wait that is not Soon is the
 // end: with a reason it was refused, without one the node is as was wished.
 func appendVerdict(s voters.Step) []byte {
-	verdict := orderSoon
+	verdict := ChangeUnderWay
 	if s.Kind == voters.Wait && !s.Soon {
 		if verdict = ChangeRefused; s.Why == "" {
 			verdict = ChangeDone

@@ -24,7 +24,7 @@ const (
 // First byte of the answer to MethodMembers; an encoded SeatRecord with all seats follows.
 const (
 	MemberUnknown byte = iota // not here, or not yet
-	seatHeld
+	MemberPresent
 	MemberRemoved // for ever: the id is never used again
 )
 
@@ -171,7 +171,7 @@ func (v *Voter) MemberStatus(id uint64) byte {
 	case v.machine.Removed(id):
 		return MemberRemoved
 	case slices.ContainsFunc(v.seats.Load().All, func(s machine.Seat) bool { return s.ID == id }):
-		return seatHeld
+		return MemberPresent
 	}
 	return MemberUnknown
 }

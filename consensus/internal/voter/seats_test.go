@@ -15,7 +15,7 @@ import (
 func FuzzSeats(f *testing.F) {
 	hash := [protocol.HashSize]byte{7, 7, 7}
 	all := &Members{change: 3, All: []machine.Seat{{ID: 7, Name: "a", Zone: "z", Durable: true, Voter: true, Since: 1}, {ID: 9, Name: "b"}}}
-	f.Add(appendSeated(nil, seatHeld, all))
+	f.Add(appendSeated(nil, MemberPresent, all))
 	f.Add(AppendIDRequest(hash, 42))
 	f.Add(AppendChangeRequest(hash, voters.StandBy, "n1"))
 	f.Add([]byte{MemberUnknown})

@@ -135,7 +135,7 @@ func (c *caller) Answer(id uint64, v protocol.Verdict, r *machine.Result) {
 }
 
 // Event queues a notice to the owner of a session. It may get lost with the
-// stream: see [EventResync].
+// stream: see [protocol.EventResync].
 func (c *caller) Event(e *machine.Event) {
 	// As for an answer, with room for the name as well.
 	if len(e.Body) > protocol.MaxFrame-protocol.FrameTarget-1024 {

@@ -14,7 +14,7 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// MethodShortfall takes a seat request, flags, and the caller's Voters and Standbys. The leader
+// MethodShortfall takes an ID request, flags, and the caller's Voters and Standbys. The leader
 // answers flags and the reason of a voters.Shortfall.
 const MethodShortfall = "seats/shortfall"
 
