@@ -56,6 +56,7 @@ var floors = map[string][]string{
 	"consensus/barrier":                   {"consensus", "consensus/session", "consensus/kv"},
 	"consensus/limit":                     {"internal/machine", "consensus", "consensus/session", "consensus/internal/record"},
 	"consensus/once":                      {"internal/wire", "consensus", "consensus/kv", "consensus/lock", "consensus/session"},
+	"consensus/twophase":                  {"internal/machine", "consensus", "consensus/election", "consensus/kv", "consensus/session"},
 	"consensus/synclock":                  {"consensus/lock"},
 	"workqueue":                           {"internal/machine", "internal/wire", "internal/deque", "internal/suspend", "consensus", "consensus/session", "consensus/lock", "consensus/kv", "workqueue/cron", "consensus/observe"},
 	"workqueue/forkjoin":                  {"internal/deque"},
@@ -69,7 +70,7 @@ var floors = map[string][]string{
 	"node/service/dns":                    {"consensus", "node/service"},
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter":                    {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service"},
+	"node/cmd/clatter":                    {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},
 	"node/cmd/clatter/internal/supervise": {},
 	"examples":                            {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
 }

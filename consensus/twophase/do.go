@@ -1,0 +1,221 @@
+package twophase
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+)
+
+// grace is how long the second phase may outlast the caller's context, and how long Do waits for
+// the deletion of a record. Recovery finishes whatever takes longer.
+const grace = 2 * time.Second
+
+var errExpired = fmt.Errorf("its record has expired, was replaced by a restore or cannot be reached: %w", context.DeadlineExceeded)
+
+// Do runs one transaction. fn prepares its branches with [Tx.Prepare] or [SQL.Prepare]. Do commits
+// them if fn and every Prepare returned nil, and rolls them back otherwise. It calls fn at most once,
+// with a context that ends at [Config.Timeout].
+//
+// Test the result in this order, because an abort wraps whatever fn returned:
+//
+//   - nil: every branch has committed.
+//   - [ErrAborted]: no branch commits, and the transaction can be repeated. A panic in fn is
+//     returned this way, with its stack.
+//   - [ErrPending]: the transaction is committed, and recovery completes it.
+//   - [*consensus.UnknownError]: the decision was sent and not answered. Recovery commits all branches
+//     or none. The error's Retry asks for the decision, finishes the branches and returns as Do does.
+//
+// A nil fn is [consensus.ErrInvalid]. Do may return up to 4 s after ctx has ended, so that a
+// cancelled request does not leave its branches locked.
+func (c *Coordinator) Do(ctx context.Context, fn func(context.Context, *Tx) error) (err error) {
+	if err := c.check(); err != nil {
+		return err
+	}
+	if fn == nil {
+		return c.wrap(fmt.Errorf("%w: the function is nil", consensus.ErrInvalid))
+	}
+	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, timeoutError(c.timeout))
+	defer cancel()
+	tx, err := c.begin(limited)
+	if err != nil {
+		return c.wrap(fmt.Errorf("%w before it began: %w", ErrAborted, err))
+	}
+
+	// The second phase is deferred so that it also runs after runtime.Goexit.
+	failed, decision := errGoexit, error(nil)
+	defer func() {
+		_ = tx.close() // failed already includes its result
+		defer tx.release()
+		if failed != nil {
+			err = tx.abort(ctx, failed, false)
+		} else {
+			err = tx.conclude(ctx, decision)
+		}
+	}()
+	if cause := tx.run(limited, fn); cause != nil {
+		failed = cause
+	} else {
+		decision, failed = tx.decide(limited)
+	}
+	return nil // replaced above
+}
+
+type timeoutError time.Duration
+
+func (e timeoutError) Error() string {
+	return fmt.Sprintf("no decision within the Timeout of %v", time.Duration(e))
+}
+
+func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
+
+// begin writes the open record. No ID exists before that write is acknowledged, so a prepared branch
+// without a record is never one whose record is still to come.
+func (c *Coordinator) begin(ctx context.Context) (*Tx, error) {
+	tx := &Tx{c: c, fields: fields{coordinator: c.records.coordinator, transaction: newTransaction()}}
+	var err error
+	tx.rev, err = c.records.store.Put(ctx, tx.key(), openRecord, kv.TTL(c.timeout))
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		// The record expires if it was written, so the caller has no outcome to ask for.
+		return nil, consensus.NothingDone(fmt.Errorf("the cluster did not answer: %w", withoutOutcome(u)))
+	}
+	if err != nil {
+		return nil, err
+	}
+	tx.fields.era = c.records.eraAt(tx.rev)
+	tx.preparing, tx.stop = context.WithCancelCause(ctx)
+	return tx, nil
+}
+
+// withoutOutcome returns why a call was not answered, as an error that is not ErrUnknown.
+func withoutOutcome(u *consensus.UnknownError) error {
+	if errors.Is(u, consensus.ErrOutcomeLost) || errors.Is(u.Unwrap(), consensus.ErrUnknown) {
+		return consensus.ErrSessionExpired
+	}
+	return u.Unwrap()
+}
+
+func (tx *Tx) key() string { return tx.c.records.key(tx.fields.transaction) }
+
+// run is the first phase. It returns why the transaction must abort, or nil.
+func (tx *Tx) run(ctx context.Context, fn func(context.Context, *Tx) error) error {
+	err := protect(func() error { return fn(ctx, tx) })
+	return also(also(err, tx.close()), context.Cause(ctx))
+}
+
+// also joins two errors, either of which may be nil, without repeating one.
+func also(err, more error) error {
+	switch {
+	case err == nil:
+		return more
+	case more == nil || errors.Is(err, more):
+		return err
+	}
+	return fmt.Errorf("%w; %w", err, more)
+}
+
+// decide sends the decision and returns the result of that write. If a function given to Tx.KV
+// fails, nothing is written and its error is returned as failed.
+func (tx *Tx) decide(ctx context.Context) (decision, failed error) {
+	rec := record{State: StateCommit, Cluster: tx.fields.cluster, Incarnation: tx.fields.incarnation, Decided: time.Now().UTC()}
+	for _, b := range tx.branches {
+		rec.Participants = append(rec.Participants, b.part)
+	}
+	value, err := json.Marshal(rec)
+	if err != nil {
+		return nil, err
+	}
+	_, decision = tx.c.records.store.Txn(ctx, func(t *kv.Tx) error {
+		for _, write := range tx.writes {
+			if failed = protect(func() error { return write(t) }); failed != nil {
+				return failed
+			}
+		}
+		// Without the condition, a coordinator that was paused would commit what recovery has rolled back.
+		stillOpen := kv.IfRev(tx.rev)
+		if len(tx.branches) == 0 {
+			t.Delete(tx.key(), stillOpen)
+		} else {
+			t.Put(tx.key(), value, stillOpen)
+		}
+		return nil
+	})
+	return decision, failed
+}
+
+// conclude is the second phase, given the result of the decision's write.
+func (tx *Tx) conclude(ctx context.Context, decision error) error {
+	if u, ok := errors.AsType[*consensus.UnknownError](decision); ok {
+		cause := tx.c.wrap(fmt.Errorf("the decision of transaction %s: %w", tx.fields.transaction, u.Unwrap()))
+		return consensus.NewUnknownError(cause, func(ctx context.Context) (any, error) {
+			return struct{}{}, tx.conclude(ctx, u.Retry(ctx))
+		})
+	}
+	if decision != nil {
+		return tx.abort(ctx, decision, errors.Is(decision, kv.ErrConflict))
+	}
+	if len(tx.branches) == 0 {
+		return nil
+	}
+	if err := tx.finish(ctx, true); err != nil {
+		return tx.c.wrap(fmt.Errorf("transaction %s: %w: %w", tx.fields.transaction, ErrPending, err))
+	}
+	_ = tx.deleteRecord(ctx) // recovery deletes a record that stays
+	return nil
+}
+
+// abort rolls back a transaction that certainly has no commit record and will get none.
+// conflict says that cause is a failed condition of the decision.
+func (tx *Tx) abort(ctx context.Context, cause error, conflict bool) error {
+	left := tx.finish(ctx, false)
+	// Without the record, recovery need not wait for the timeout to roll back a branch that is left
+	// or that is prepared late.
+	wasOpen := tx.deleteRecord(ctx, kv.IfRev(tx.rev)) == nil
+	// Callers take ErrConflict to mean that their request has committed before. It is passed on only
+	// if the failed condition was certainly theirs.
+	if conflict && !wasOpen {
+		cause = errExpired
+	}
+	if left != nil {
+		cause = fmt.Errorf("%w; left to recovery: %s", cause, left.Error())
+	}
+	return tx.c.wrap(fmt.Errorf("%w: %w", ErrAborted, cause))
+}
+
+// finish commits or rolls back all branches.
+func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
+	detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(tx.c.timeout, grace))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		sleep(detached, grace)
+		cancel()
+	})()
+	for _, failed := range inParallel(len(tx.branches), func(i int) error {
+		if b := tx.branches[i]; !b.absent {
+			return tx.c.finish(detached, b.part, b.id, commit)
+		}
+		return nil
+	}) {
+		err = also(err, failed)
+	}
+	return err
+}
+
+func (tx *Tx) deleteRecord(ctx context.Context, opts ...kv.PutOption) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
+	defer cancel()
+	_, err := tx.c.records.store.Delete(ctx, tx.key(), opts...)
+	return err
+}
+
+func (tx *Tx) release() {
+	for _, b := range tx.branches {
+		if b.release != nil {
+			b.release()
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package twophase
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"sync"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+// Participant is a resource that can hold prepared branches. A prepared branch must survive a
+// restart of the resource, and must stay able to commit until it is committed or rolled back.
+//
+// The methods are called concurrently, from any node, and repeatedly for one ID. They must return
+// when ctx ends.
+type Participant interface {
+	// Commit commits a prepared branch. It returns nil for an unknown ID.
+	Commit(ctx context.Context, id ID) error
+
+	// Rollback rolls a prepared branch back. It returns nil for an unknown ID.
+	Rollback(ctx context.Context, id ID) error
+
+	// Prepared lists the prepared branches. It may include those of other coordinators.
+	Prepared(ctx context.Context) ([]ID, error)
+}
+
+// finish commits a branch or rolls it back.
+func (c *Coordinator) finish(ctx context.Context, part string, id ID, commit bool) error {
+	verb, call := "roll back", c.parts[part].Rollback
+	if commit {
+		verb, call = "commit", c.parts[part].Commit
+	}
+	if err := protect(func() error { return call(ctx, id) }); err != nil {
+		return fmt.Errorf("%s in %s: %w", verb, display.Quote(part), err)
+	}
+	return nil
+}
+
+// listed is a prepared branch of this coordinator's name.
+type listed struct {
+	id ID
+	fields
+}
+
+// list returns a participant's prepared branches, without those of other coordinators and those of
+// this coordinator's other participants, which may share its database.
+func (c *Coordinator) list(ctx context.Context, part string) ([]listed, error) {
+	var ids []ID
+	err := protect(func() (err error) {
+		ids, err = c.parts[part].Prepared(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the branches of %s: %w", display.Quote(part), err)
+	}
+	var branches []listed
+	for _, id := range ids {
+		f, ok := id.parse()
+		if owner, known := c.byTag[f.participant]; ok && f.coordinator == c.records.coordinator && (!known || owner == part) {
+			branches = append(branches, listed{id, f})
+		}
+	}
+	return branches, nil
+}
+
+// protect calls a user's function and returns its panic as an error.
+func protect(fn func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %s\n%s", display.Text(fmt.Sprint(p)), debug.Stack())
+		}
+	}()
+	return fn()
+}
+
+// inParallel calls fn for each index below n, so that one slow participant delays no other.
+func inParallel(n int, fn func(i int) error) []error {
+	errs := make([]error, n)
+	var wg sync.WaitGroup
+	for i := range n {
+		errs[i] = errGoexit
+		wg.Go(func() { errs[i] = fn(i) })
+	}
+	wg.Wait()
+	return errs
+}

@@ -1,0 +1,108 @@
+package twophase
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+const (
+	recordsDir = Prefix + "tx/"     // then the escaped coordinator name, "/" and the transaction
+	reportsDir = Prefix + "report/" // then the coordinator name
+)
+
+// State is what the cluster has recorded about a transaction.
+type State string
+
+// The states of a transaction.
+const (
+	StateOpen    State = "open"    // not decided yet
+	StateCommit  State = "commit"  // decided: every branch must commit
+	StateAbort   State = "abort"   // there is no record, so no branch may commit
+	StateUnknown State = "unknown" // the record is unreadable, or may be lost or in another cluster
+)
+
+// record is the value of a transaction's key, in JSON so that an operator can read it.
+type record struct {
+	State        State     `json:"state"`
+	Cluster      string    `json:"cluster,omitempty"`
+	Incarnation  string    `json:"incarnation,omitempty"`
+	Participants []string  `json:"participants,omitempty"`
+	Decided      time.Time `json:"decided,omitzero"`
+}
+
+var openRecord = []byte(`{"state":"open"}`)
+
+func (r record) era() era { return era{r.Cluster, r.Incarnation} }
+
+// records are the transaction records of one coordinator.
+type records struct {
+	store       *kv.KV // without a prefix, because Tx.KV shares the decision's transaction
+	client      *consensus.Client
+	dir         string
+	coordinator string // the tag of its name
+}
+
+func recordsOf(h Host, name string) records {
+	return records{store: h.KV(""), client: h.Consensus(), dir: recordsDir + url.PathEscape(name) + "/", coordinator: tag(name)}
+}
+
+func (r records) key(transaction string) string { return r.dir + transaction }
+
+// branch returns the ID of a participant's branch in a commit record.
+func (r records) branch(transaction string, rec record, part string) ID {
+	return fields{era: rec.era(), coordinator: r.coordinator, transaction: transaction}.branch(part)
+}
+
+// read returns all records by transaction, linearizably.
+func (r records) read(ctx context.Context) (map[string]record, error) {
+	all := map[string]record{}
+	for e, err := range r.store.Scan(ctx, r.dir) {
+		if err != nil {
+			return nil, err
+		}
+		var rec record
+		if json.Unmarshal(e.Value, &rec) != nil || rec.State != StateOpen && rec.State != StateCommit {
+			rec = record{State: StateUnknown}
+		}
+		all[e.Key[len(r.dir):]] = rec
+	}
+	return all, nil
+}
+
+// currentEra reads the era linearizably. Eras never return, so if a branch has this era, every read
+// between its listing and this call was in its era too.
+func (r records) currentEra(ctx context.Context) (era, error) {
+	res, err := r.client.Query(ctx, &machine.Query{Kind: machine.QueryScan, Name: r.dir, Limit: 1})
+	if err != nil {
+		return era{}, err
+	}
+	if res.Code != machine.OK {
+		return era{}, session.Refused("read the revision", res)
+	}
+	return r.eraAt(kv.Rev(res.Rev)), nil
+}
+
+// eraAt returns the era of a revision that this cluster has answered with.
+func (r records) eraAt(rev kv.Rev) era {
+	return era{fmt.Sprintf("%016x", r.client.Genesis()), fmt.Sprintf("%06x", machine.IncarnationOf(machine.Rev(rev)))}
+}
+
+// sleep reports whether d passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}

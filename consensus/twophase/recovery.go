@@ -1,0 +1,235 @@
+package twophase
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	// interval is the time between two rounds of recovery.
+	interval = time.Second
+
+	// settle is how long a new branch is left to its own coordinator. Finishing it twice is
+	// harmless, but would put an error in the database's log every second under load.
+	settle = 200 * time.Millisecond
+
+	// callLimit limits each call that recovery makes.
+	callLimit = 10 * time.Second
+)
+
+// Run takes part in recovery until ctx ends, and then returns nil. Call it on every node.
+//
+// One node at a time is elected. It finishes the branches of crashed coordinators, deletes their
+// records, and publishes what it cannot finish for [Inspect]. It logs failures to the node's logger and
+// retries them. When the node leaves or is closed, the error Is [consensus.ErrClosed].
+func (c *Coordinator) Run(ctx context.Context) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+	for {
+		err := c.host.Election(Prefix+c.name).Run(ctx, c.lead)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, consensus.ErrClosed) || !errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown):
+			return c.wrap(err)
+		}
+		sleep(ctx, interval)
+	}
+}
+
+// recoverer is one term of the elected Run. Its decisions rest on the records alone, so it is
+// harmless if another still runs.
+type recoverer struct {
+	*Coordinator
+	log *slog.Logger
+
+	mu     sync.Mutex
+	rounds map[string]*round // the last one of each participant
+}
+
+// round is what one pass over a participant found. It does not change once it is complete.
+type round struct {
+	err      string            // why the participant or the records could not be read
+	seen     map[ID]bool       // the listed branches
+	doubts   map[ID]Doubt      // those to report
+	records  map[string]record // by transaction
+	finished map[string]bool   // committed transactions that have no branch left in the participant
+}
+
+func (c *Coordinator) lead(ctx context.Context, l *election.Leadership) error {
+	r := &recoverer{Coordinator: c, log: slog.New(slog.DiscardHandler), rounds: map[string]*round{}}
+	if s, ok := l.Guard().Session.(*session.Session); ok && s != nil {
+		r.log = s.Keeper().Logger().With("coordinator", display.Name(c.name))
+	}
+	// Each participant has a loop of its own, so that one that hangs delays no other.
+	var wg sync.WaitGroup
+	for _, part := range c.names {
+		wg.Go(func() {
+			last := &round{}
+			everyInterval(ctx, func() {
+				last = r.pass(ctx, part, last)
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				r.rounds[part] = last
+			})
+		})
+	}
+	// Half an interval later, the passes of healthy participants are complete.
+	if sleep(ctx, interval/2) {
+		r.conclude(ctx, l)
+	}
+	wg.Wait()
+	return nil
+}
+
+func everyInterval(ctx context.Context, fn func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		fn()
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// pass finishes what can be finished in one participant.
+func (r *recoverer) pass(ctx context.Context, part string, last *round) *round {
+	next := &round{seen: map[ID]bool{}, doubts: map[ID]Doubt{}, finished: map[string]bool{}}
+	branches, now, err := r.survey(ctx, part, last, next)
+	if err != nil {
+		// The first error stands for the outage. Later ones may differ in a port or a time.
+		failed := &round{err: last.err, doubts: last.doubts, seen: last.seen}
+		if failed.err == "" && ctx.Err() == nil {
+			failed.err = errorText(err)
+			r.log.Warn("twophase: recovery cannot examine a participant", "participant", display.Name(part), "err", failed.err)
+		}
+		return failed
+	}
+	for _, b := range branches {
+		d := Doubt{Branch: r.branchOf(part, b, now), State: stateOf(b, next.records, now)}
+		if !d.Foreign && (d.State == StateCommit || d.State == StateAbort) {
+			err := r.resolve(ctx, part, b.id, d.State)
+			if err == nil {
+				r.log.Info("twophase: recovered a branch", "participant", display.Name(part), "branch", string(b.id), "outcome", string(d.State))
+				next.finished[b.transaction] = d.State == StateCommit
+				continue
+			}
+			if d.Err = last.doubts[b.id].Err; d.Err == "" && ctx.Err() == nil {
+				d.Err = errorText(err)
+				r.log.Warn("twophase: recovery cannot finish a branch", "participant", display.Name(part), "branch", string(b.id), "err", d.Err)
+			}
+		}
+		// The branches of running transactions come and go, and are not worth a write.
+		if d.State != StateOpen || last.seen[b.id] {
+			next.doubts[b.id] = d
+		}
+		if d.Foreign && !last.doubts[b.id].Foreign && d.State != StateOpen {
+			r.log.Warn("twophase: a foreign branch is prepared; recovery leaves it alone", "participant", display.Name(part), "branch", string(b.id))
+		}
+	}
+	// A commit record from before this listing has all its branches prepared. One that is not listed
+	// has therefore been finished.
+	for transaction, rec := range next.records {
+		if last.records[transaction].State == StateCommit && slices.Contains(rec.Participants, part) &&
+			!next.seen[r.records.branch(transaction, rec, part)] {
+			next.finished[transaction] = true
+		}
+	}
+	return next
+}
+
+// survey lists a participant's branches and then reads the records. In the other order, a
+// transaction that began in between would seem to have no record, and would be rolled back.
+// It returns the branches that are old enough to act on, and fills next.seen and next.records.
+func (r *recoverer) survey(ctx context.Context, part string, last, next *round) ([]listed, era, error) {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	branches, err := r.list(ctx, part)
+	if err != nil {
+		return nil, era{}, err
+	}
+	for _, b := range branches {
+		next.seen[b.id] = true
+	}
+	if slices.ContainsFunc(branches, func(b listed) bool { return !last.seen[b.id] }) {
+		sleep(ctx, settle)
+		if branches, err = r.list(ctx, part); err != nil {
+			return nil, era{}, err
+		}
+		branches = slices.DeleteFunc(branches, func(b listed) bool { return !next.seen[b.id] })
+	}
+	if next.records, err = r.records.read(ctx); err != nil || len(branches) == 0 {
+		return nil, era{}, err
+	}
+	now, err := r.records.currentEra(ctx)
+	return branches, now, err
+}
+
+// stateOf applies presumed abort, which holds only for a branch of the current era.
+func stateOf(b listed, records map[string]record, now era) State {
+	rec, exists := records[b.transaction]
+	switch {
+	case rec.State == StateCommit && rec.era() == b.era:
+		return StateCommit
+	case b.era == now && !exists:
+		return StateAbort
+	case b.era == now && rec.State == StateOpen:
+		return StateOpen
+	}
+	return StateUnknown
+}
+
+func (r *recoverer) resolve(ctx context.Context, part string, id ID, s State) error {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	return r.finish(ctx, part, id, s == StateCommit)
+}
+
+// conclude deletes the records of finished transactions and publishes the report, until ctx ends.
+func (r *recoverer) conclude(ctx context.Context, l *election.Leadership) {
+	failing := false
+	everyInterval(ctx, func() {
+		r.mu.Lock()
+		rounds := maps.Clone(r.rounds)
+		r.mu.Unlock()
+		call, cancel := context.WithTimeout(ctx, callLimit)
+		defer cancel()
+		err := also(r.deleteFinished(call, rounds), r.publish(call, l, rounds))
+		if err != nil && !failing && ctx.Err() == nil {
+			r.log.Warn("twophase: recovery cannot write to the cluster", "err", errorText(err))
+		}
+		failing = err != nil
+	})
+}
+
+// deleteFinished deletes each commit record whose participants have all finished it. A record that
+// names a participant unknown to this node stays, or its branch there would be rolled back.
+func (r *recoverer) deleteFinished(ctx context.Context, rounds map[string]*round) error {
+	deleted := map[string]bool{}
+	for _, one := range rounds {
+		for transaction, finished := range one.finished {
+			unfinished := func(part string) bool { return rounds[part] == nil || !rounds[part].finished[transaction] }
+			if !finished || deleted[transaction] || slices.ContainsFunc(one.records[transaction].Participants, unfinished) {
+				continue
+			}
+			if _, err := r.records.store.Delete(ctx, r.records.key(transaction)); err != nil {
+				return err
+			}
+			deleted[transaction] = true
+		}
+	}
+	return nil
+}

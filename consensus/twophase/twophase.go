@@ -1,0 +1,187 @@
+// Package twophase commits a transaction in several databases, or in none of them.
+//
+// The coordinator's state is a replicated key, so any node finishes what a crashed one began.
+// Every node calls [Open] with the same name and participants, and keeps [Coordinator.Run] running.
+//
+// # Protocol
+//
+// The protocol is two-phase commit with presumed abort:
+//
+//  1. [Coordinator.Do] writes an open record that expires after [Config.Timeout].
+//  2. The caller's function prepares a branch in each participant.
+//  3. Do replaces the record with a commit record, unless it has expired. This write is the decision.
+//  4. Do commits every branch and deletes the record.
+//
+// One elected Run lists the prepared branches every second and then reads their records. It commits
+// a branch with a commit record, leaves one with an open record, and rolls back one without a record.
+//
+// # Limits
+//
+// The commit is atomic but not isolated: a reader can see one database before the other. While the
+// cluster has no quorum, prepared branches keep their locks. A branch from before a restore is
+// foreign and is left to an operator, because its decision may be lost.
+package twophase
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+// Prefix begins the keys of all coordinators and the names of their elections. Do not write below it.
+const Prefix = "clatter.twophase/"
+
+// Limits. Exceeding one is [consensus.ErrInvalid].
+const (
+	MaxBranches     = 16  // participants of one transaction
+	MaxParticipants = 256 // participants of one coordinator
+	MaxName         = 128 // bytes in the name of a coordinator or a participant
+)
+
+const defaultTimeout = 10 * time.Second
+
+var (
+	// ErrAborted reports that no branch has committed and none will. The error also wraps the cause.
+	ErrAborted = errors.New("transaction aborted")
+
+	// ErrPending reports that the transaction is committed, but that a participant has not
+	// confirmed its branch. Recovery commits that branch. Do not repeat the transaction.
+	ErrPending = errors.New("commit is decided but not complete")
+
+	// ErrUnknownParticipant reports a participant that was not given to [Open].
+	// It Is [consensus.ErrInvalid].
+	ErrUnknownParticipant = fmt.Errorf("%w: unknown participant", consensus.ErrInvalid)
+
+	// ErrTooManyParticipants reports more than [MaxBranches] in a transaction or more than
+	// [MaxParticipants] in a coordinator. It Is [consensus.ErrInvalid].
+	ErrTooManyParticipants = fmt.Errorf("%w: too many participants", consensus.ErrInvalid)
+)
+
+// Host is what a coordinator needs of a node; *node.Node is one.
+type Host interface {
+	KV(prefix string) *kv.KV
+	Election(name string) *election.Election
+	Consensus() *consensus.Client
+}
+
+// Config configures a [Coordinator]. The zero value is valid.
+type Config struct {
+	// Timeout limits a transaction from its start to its decision. It is also how long the
+	// branches of a crashed coordinator keep their locks. Default 10 s.
+	Timeout time.Duration
+}
+
+// Coordinator runs transactions over a fixed set of participants. It is safe for concurrent use.
+type Coordinator struct {
+	host    Host
+	name    string
+	timeout time.Duration
+	records records
+
+	parts map[string]Participant
+	names []string          // of parts, sorted
+	byTag map[string]string // the name behind each participant tag in an ID
+	bySQL map[*SQL]string
+}
+
+// Open returns the coordinator of that name. It sends nothing. Coordinators with different names
+// are independent and may share databases.
+//
+// A participant's name must mean the same database on every node. Names are UTF-8 without control
+// characters, 1 to [MaxName] bytes. Every error Is [consensus.ErrInvalid].
+func Open(h Host, name string, parts map[string]Participant, cfg Config) (*Coordinator, error) {
+	c := &Coordinator{
+		host: h, name: name, timeout: cmp.Or(cfg.Timeout, defaultTimeout),
+		parts: maps.Clone(parts), names: slices.Sorted(maps.Keys(parts)),
+		byTag: map[string]string{}, bySQL: map[*SQL]string{},
+	}
+	if err := c.init(); err != nil {
+		return nil, c.wrap(err)
+	}
+	return c, nil
+}
+
+func (c *Coordinator) init() error {
+	switch {
+	case isNil(c.host):
+		return fmt.Errorf("%w: the host is nil", consensus.ErrInvalid)
+	case c.timeout < 0:
+		return fmt.Errorf("%w: Timeout is negative (%v)", consensus.ErrInvalid, c.timeout)
+	case len(c.parts) == 0:
+		return fmt.Errorf("%w: there are no participants", consensus.ErrInvalid)
+	case len(c.parts) > MaxParticipants:
+		return fmt.Errorf("%w: a coordinator has at most %d, not %d", ErrTooManyParticipants, MaxParticipants, len(c.parts))
+	}
+	if err := checkName("coordinator", c.name); err != nil {
+		return err
+	}
+	for _, name := range c.names {
+		if err := c.register(name, c.parts[name]); err != nil {
+			return err
+		}
+	}
+	c.records = recordsOf(c.host, c.name)
+	return nil
+}
+
+func (c *Coordinator) register(name string, p Participant) error {
+	if err := checkName("participant", name); err != nil {
+		return err
+	}
+	if isNil(p) {
+		return fmt.Errorf("%w: participant %s is nil", consensus.ErrInvalid, display.Quote(name))
+	}
+	c.byTag[tag(name)] = name
+	embeds, ok := p.(interface{ self() *SQL })
+	if !ok {
+		return nil
+	}
+	s := embeds.self()
+	if err := s.check(); err != nil {
+		return fmt.Errorf("participant %s: %w", display.Quote(name), err)
+	}
+	if other, taken := c.bySQL[s]; taken {
+		return fmt.Errorf("%w: participants %s and %s are the same *SQL; call Postgres once for each",
+			consensus.ErrInvalid, display.Quote(other), display.Quote(name))
+	}
+	c.bySQL[s] = name
+	return nil
+}
+
+// check refuses a Coordinator that Open did not return.
+func (c *Coordinator) check() error {
+	if c == nil || c.host == nil {
+		return fmt.Errorf("two-phase commit: %w: the coordinator was not returned by Open", consensus.ErrInvalid)
+	}
+	return nil
+}
+
+func (c *Coordinator) wrap(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("two-phase commit %s: %w", display.Quote(c.name), err)
+}
+
+func checkName(kind, name string) error {
+	if name == "" || len(name) > MaxName {
+		return fmt.Errorf("%w: the name of a %s has 1 to %d bytes, not %d", consensus.ErrInvalid, kind, MaxName, len(name))
+	}
+	return session.CheckName(kind, name)
+}
+
+// isNil also detects a nil pointer inside an interface.
+func isNil(x any) bool {
+	v := reflect.ValueOf(x)
+	return x == nil || v.Kind() == reflect.Pointer && v.IsNil()
+}
