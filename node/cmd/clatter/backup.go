@@ -32,7 +32,7 @@ func backupCommand(a *app) *cobra.Command {
 		Use:   "save FILE",
 		Short: "Write a backup of the running cluster",
 		Long:  "Write a backup of the running cluster. It holds all values unencrypted.\n\n" + saveHelp,
-		Args:  cobra.ExactArgs(1),
+		Args:  argCount(1, 1),
 		RunE:  func(cmd *cobra.Command, args []string) error { return a.saveBackup(cmd.Context(), args[0], force) },
 	}
 	save.Flags().BoolVar(&force, "force", false, "replace FILE once the new backup is complete")
@@ -41,7 +41,7 @@ func backupCommand(a *app) *cobra.Command {
 		Use:   "inspect FILE",
 		Short: "Verify a backup and show what it holds",
 		Long:  `Verify a backup and show what it holds. It needs no cluster. "-" is standard input.`,
-		Args:  cobra.ExactArgs(1),
+		Args:  argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			_, info, err := a.readBackup(cmd.Context(), args[0])
 			if err != nil {
@@ -56,7 +56,7 @@ func backupCommand(a *app) *cobra.Command {
 end, and their locks are freed. The file is verified first. "-" is standard input.
 
 A restore that fails changes nothing, unless the exit code is 6.`,
-		Args: cobra.ExactArgs(1),
+		Args: argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.restoreBackup(cmd.Context(), args[0]) },
 	})
 	return cmd
@@ -205,7 +205,7 @@ voters has lost its disks for good. It needs no cluster.
 
 ` + saveHelp,
 		GroupID: groupOperate,
-		Args:    cobra.ExactArgs(2),
+		Args:    argCount(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, path := args[0], args[1]
 			var from node.Recovered

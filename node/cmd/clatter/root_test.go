@@ -20,3 +20,9 @@ func TestMistypedCommandLinesAreUsageErrorsWithAdvice(t *testing.T) {
 		require.Contains(t, shell{}.fails(t, exitUsage, args...), want)
 	}
 }
+
+func TestShellsGetCompletionScripts(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, shell{}.ok(t, "completion", "bash"), "__start_clatter")
+	require.Contains(t, shell{}.ok(t, "__complete", "status", "--pace", ""), "lan\nfast\nwan\n")
+}

@@ -83,8 +83,8 @@ type voterChange struct {
 
 func (c voterChange) command(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: c.verb + " NODE", Short: c.short, Long: c.short + ".\n\n" + c.long, Args: cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeMembers,
+		Use: c.verb + " NODE", Short: c.short, Long: c.short + ".\n\n" + c.long, Args: argCount(1, 1),
+		ValidArgsFunction: a.completeFirst(memberNames),
 		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
 			name := args[0]
 			raft, err := a.raftStatus(ctx, n)
@@ -117,18 +117,9 @@ func (c voterChange) command(a *app) *cobra.Command {
 	}
 }
 
-// completeMembers completes the first argument with the names of nodes, if a cluster answers soon.
-func (a *app) completeMembers(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-	a.flags = cmd.Flags() // of the command line that is being completed
-	if len(args) > 0 || a.applySettings() != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+func memberNames(_ context.Context, n *node.Node, _ []string, _ string) (names []string) {
+	for m := range n.Members() {
+		names = append(names, m.Name)
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), briefWait)
-	defer cancel()
-	if n, err := a.join(ctx); err == nil {
-		for m := range n.Members() {
-			names = append(names, display.Text(m.Name))
-		}
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	return names
 }

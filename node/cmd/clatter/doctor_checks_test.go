@@ -1,0 +1,97 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// healthyExamination has the voters a, b and c, and the client d.
+func healthyExamination() *examination {
+	e := &examination{now: time.Now(), survey: &survey{raft: node.Status{Leader: "a", Tolerates: 1, ClusterVersion: 2}, state: &node.State{}}}
+	for i, role := range []string{roleLeader, roleVoter, roleVoter, roleClient} {
+		name := string(rune('a' + i))
+		e.members = append(e.members, member{
+			Member: membership.Member{Name: name, State: membership.StateAlive}, Role: role, BuildLevel: 2, note: membership.Note{Cluster: 1},
+		})
+		e.views = append(e.views, &nodeView{name: name, Raft: node.Status{Applied: 7, Hash: 1}})
+	}
+	return e
+}
+
+func TestDoctorExplainsEachProblem(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, healthyExamination().diagnose())
+	queue := func(q node.QueueReport) func(*examination) {
+		q.Name = "mail"
+		return func(e *examination) { e.state.Queues.First = []node.QueueReport{q} }
+	}
+	for want, change := range map[string]func(*examination){
+		"error quorum: There is no quorum, so all calls wait: 2 of 3 voters must run, and b, c are down": func(e *examination) {
+			e.noQuorum, e.members[1].State, e.members[2].State = consensus.ErrNoQuorum, membership.StateFailed, membership.StateFailed
+		},
+		"error quorum: There is no quorum, so all calls wait, although a majority of the voters is listed as alive. a says: no leader is known.": func(e *examination) {
+			e.noQuorum, e.views[0].NotReady = consensus.ErrNoQuorum, "ready: no quorum (no leader is known): context deadline exceeded"
+		},
+		"error reachability: The nodes have a leader, a,": func(e *examination) { e.noQuorum, e.views[1].Raft.Leader = consensus.ErrNoQuorum, "a" },
+		"warning voter_down: Of the voters, c is down":    func(e *examination) { e.members[2].State = membership.StateFailed },
+		"warning superseded: c is back without a log":     func(e *examination) { e.raft.Superseded = []string{"c"} },
+		"warning redundancy: The cluster has two voters":  func(e *examination) { e.members[2].Role = roleClient },
+		"warning redundancy: One more failure":            func(e *examination) { e.raft.Tolerates = 0 },
+		"warning lag: b is 50000 log entries behind":      func(e *examination) { e.raft.Lag = map[string]uint64{"b": 50_000, "c": 3} },
+		"note member_failed: d is listed as failed":       func(e *examination) { e.members[3].State = membership.StateFailed },
+		"warning no_data_directory: b is voting":          func(e *examination) { e.members[1].note.NoDir, e.members[3].note.NoDir = true, true },
+		`note zones: Zone "x" has 2 of the 3`:             func(e *examination) { e.members[0].Zone, e.members[1].Zone, e.members[2].Zone = "x", "x", "y" },
+		"note old_build: d runs the first release":        func(e *examination) { e.views[3].err = &transport.RemoteError{Code: transport.NotFound} },
+		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
+		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
+		"error disk_full: The disk of b":                  func(e *examination) { e.views[1].Raft.DiskFull = true },
+		"warning not_ready: d is not ready: behind.":      func(e *examination) { e.views[3].NotReady = "ready: behind: context deadline exceeded" },
+		"error second_cluster: a sees a second cluster":   func(e *examination) { e.views[0].Strangers = []string{"x"} },
+		"warning pace: ": func(e *examination) { e.views[2].Pace = "WAN" },
+		"error diverged: a and d have different states":   func(e *examination) { e.views[3].Raft.Hash = 2 },
+		"warning clock: The clock of b is 1m0s ahead":     func(e *examination) { e.views[1].Time = e.views[1].Time.Add(time.Minute) },
+		"warning clock: The leader's clock is 30s behind": func(e *examination) { e.state.WallClock.Behind = 30 * time.Second },
+		"note upgrade: b is running an older build":       func(e *examination) { e.members[1].BuildLevel = 1 },
+		`warning limit: 81 of 100 are used of the limit "keys"`: func(e *examination) {
+			e.state.Limits = []node.LimitUsage{{Name: node.LimitKeys, Max: 100, Used: 81, Hard: true}, {Name: node.LimitIdleNames, Max: 1, Used: 1}}
+		},
+		`note queue_paused: Queue "mail"`:               queue(node.QueueReport{Paused: true, Oldest: time.Hour}),
+		`warning queue_stalled: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Oldest: time.Hour}),
+		`warning queue_backlog: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Running: 1, Oldest: time.Hour}),
+		`note dead_tasks: Queue "mail" has 2 dead task`: queue(node.QueueReport{Dead: 2}),
+		`warning lock_wait: d has held "cron" for 1h0m`: func(e *examination) {
+			old := []lock.Owner{{Node: "d", Since: e.now.Add(-time.Hour)}}
+			e.state.Locks.First = []lock.Info{{Name: "cron", Holders: old, Waiters: old, Waiting: 1}, {Name: "alone", Holders: old}}
+		},
+	} {
+		e := healthyExamination()
+		change(e)
+		findings := e.diagnose()
+		require.Len(t, findings, 1, want)
+		require.Contains(t, fmt.Sprintf("%s %s: %s", findings[0].Severity, findings[0].Check, findings[0].Problem), want)
+		require.NotEmpty(t, findings[0].Action)
+	}
+}
+
+func TestDoctorPutsErrorsFirstAndLimitsRepeats(t *testing.T) {
+	t.Parallel()
+	e := healthyExamination()
+	e.members[3].State = membership.StateFailed
+	for range 25 {
+		e.state.Limits = append(e.state.Limits, node.LimitUsage{Max: 1, Used: 1, Hard: true})
+	}
+	findings := e.diagnose()
+	require.Len(t, findings, maxRepeats+1)
+	require.Contains(t, findings[maxRepeats-1].Problem, "15 more like this")
+	require.Equal(t, severityNote, findings[maxRepeats].Severity)
+}

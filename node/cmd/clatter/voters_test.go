@@ -1,0 +1,93 @@
+package main
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// roles returns the role of each voter and standby.
+func (c *cluster) roles(t *testing.T) map[string]string {
+	t.Helper()
+	var rows []voterRow
+	c.json(t, &rows, "voters")
+	roles := map[string]string{}
+	for _, row := range rows {
+		roles[row.Name] = row.Role
+	}
+	return roles
+}
+
+// finds reports whether doctor has a finding of that check.
+func (s shell) finds(t *testing.T, check string, args ...string) bool {
+	t.Helper()
+	r := s.run(t, append(args, "doctor", "-o=json")...)
+	var d diagnosis
+	if json.Unmarshal([]byte(r.stdout), &d) != nil {
+		require.Equal(t, exitUnavailable, r.code, r.stderr) // a short timeout has passed
+		return false
+	}
+	require.Equal(t, map[bool]int{true: exitOK, false: exitProblems}[d.Healthy], r.code)
+	return slices.ContainsFunc(d.Findings, func(f finding) bool { return f.Check == check })
+}
+
+func TestVotersAreChangedAndRemoved(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.ok(t, "status")
+	c.addAgent(t).await(t, "this node follows the log")
+	eventually(t, "n4 is a standby", func() bool { return c.roles(t)["n4"] == roleStandby })
+
+	require.Equal(t, "n3 is not a voter\n", c.ok(t, "voters", "demote", "n3"))
+	eventually(t, "n3 is a standby", func() bool { return c.roles(t)["n3"] == roleStandby })
+	c.ok(t, "voters", "promote", "n3")
+	eventually(t, "n3 leads", func() bool {
+		c.run(t, "voters", "transfer", "n3")
+		return c.roles(t)["n3"] == roleLeader
+	})
+
+	require.Contains(t, c.fails(t, exitNotFound, "voters", "remove", "nn3"), "did you mean n3?")
+	require.Contains(t, c.fails(t, exitUsage, "voters", "remove", "n3"), "add --yes")
+	c.agents[2].kill()
+	require.Equal(t, "n3 was removed\n", c.ok(t, "voters", "remove", "n3", "--yes"))
+	eventually(t, "n3 is gone", func() bool { return c.roles(t)["n3"] == "" })
+	require.Contains(t, c.ok(t, "__complete", "voters", "promote", "n"), "n1\nn2\n")
+}
+
+func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, "--replace-after=1h")
+	events := c.start(t, "events", "-o=json")
+	eventually(t, "doctor finds nothing", func() bool { return strings.HasPrefix(c.run(t, "doctor").stdout, "No problems found") })
+
+	c.agents[1].kill()
+	c.agents[2].kill()
+	events.await(t, `"kind":"failed","node":"n2"`)
+	events.await(t, `"kind":"failed","node":"n3"`)
+	require.Regexp(t, `n2 +failed +\S+ +voter`, c.ok(t, "members"))
+	eventually(t, "status shows the voters", func() bool {
+		r := c.run(t, "status", "--timeout=500ms")
+		require.Equal(t, exitUnavailable, r.code)
+		return strings.Contains(r.stdout, "n1, n2 (down), n3 (down)") && strings.Contains(r.stdout, healthNoQuorum)
+	})
+	eventually(t, "doctor names them", func() bool { return c.finds(t, "quorum", "--timeout=500ms") })
+}
+
+func TestAnUpgradeIsFinalizedOnRequest(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, shell{}.ok(t, "version"), "build level 2")
+	c := newCluster(t, 1, "--finalize-after=manual")
+	var info versionInfo
+	c.json(t, &info, "version")
+	require.Equal(t, 1, info.ClusterVersion)
+	require.Equal(t, map[string]int{"n1": 2}, info.BuildLevels)
+	require.True(t, c.finds(t, "upgrade"))
+
+	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), "from 1 to 2")
+	c.ok(t, "version", "finalize", "-y")
+	c.json(t, &info, "version")
+	require.Equal(t, 2, info.ClusterVersion)
+}
