@@ -25,6 +25,7 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	t.Parallel()
 	c, dir := newCluster(t, 1), t.TempDir()
 	path := filepath.Join(dir, "nightly.gz")
+	c.agents[0].await(t, "the node is ready") // and the cluster has its version
 	c.ok(t, "kv", "put", "color", "red")
 	c.ok(t, "backup", "save", path)
 	saved, err := os.ReadFile(path)

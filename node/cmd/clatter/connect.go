@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -188,6 +189,15 @@ func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
 	}
 	if cfg.TLS == nil {
 		cfg.Name = observerName()
+	} else {
+		own := cfg.TLS.Certificates[0].Leaf
+		// The transport takes a peer with this node's name for the node itself, and reports nothing.
+		cfg.TLS.VerifyConnection = func(peer tls.ConnectionState) error {
+			if len(peer.PeerCertificates) > 0 && fmt.Sprint(peer.PeerCertificates[0].URIs) == fmt.Sprint(own.URIs) {
+				a.metNamesake.Store(true)
+			}
+			return nil
+		}
 	}
 	cfg.Listen, cfg.Advertise = localAddrs(membership.ResolveSeeds(ctx, seeds), cfg.Secret == "" && cfg.SecretFile == "")
 	return cfg, nil
@@ -234,13 +244,13 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 	for {
 		changed := a.members.Changed()
 		self := a.wire.Self().Name
-		if _, _, member := a.members.Lookup(self); member || a.wire.Namesake() != nil {
+		if _, _, member := a.members.Lookup(self); member || a.metNamesake.Load() || a.wire.Namesake() != nil {
 			return withExit(exitRefused, fmt.Errorf("the certificate names %s, which a member or another running command uses: give this command a certificate of its own", self))
 		}
 		if slices.ContainsFunc(slices.Collect(a.members.Members()), isUp) {
 			return nil
 		}
-		if err := a.refusal(); err != nil {
+		if err := a.refusal(ctx); err != nil {
 			return withExit(exitRefused, err)
 		}
 		if interrupted(ctx) {
@@ -262,7 +272,7 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 }
 
 // refusal says why a node does not let this one connect, or returns nil.
-func (a *app) refusal() error {
+func (a *app) refusal(ctx context.Context) error {
 	if err := a.wire.TooOld(); err != nil {
 		return fmt.Errorf("this clatter command is too old for the cluster; install a newer one: %w", err)
 	}
@@ -270,7 +280,11 @@ func (a *app) refusal() error {
 	if len(refusing) == 0 {
 		return nil
 	}
-	reason := cmp.Or(a.members.ForeignReason(refusing[0]), "has another secret, certificate authority or cluster name")
+	reason := a.members.ForeignReason(refusing[0])
+	if reason == "" { // the list may not have asked yet
+		reason = a.wire.ExplainRefusal(ctx, refusing[0])
+	}
+	reason = cmp.Or(reason, "has another secret, certificate authority or cluster name")
 	advice := "check --secret or --secret-file, --cluster, and the --tls flags"
 	switch secret := a.conn.secret; {
 	case secret == "" && a.conn.secretFile == "":

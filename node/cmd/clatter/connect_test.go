@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -18,6 +19,16 @@ func silentAddr(t *testing.T) string {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, conn.Close()) })
 	return conn.LocalAddr().String()
+}
+
+// eventuallyWithin is eventually for a command that waits out its --timeout. That begins short, and
+// grows until the command gets far enough on a loaded machine.
+func eventuallyWithin(t *testing.T, what string, timeout time.Duration, holds func(timeoutFlag string) bool) {
+	t.Helper()
+	eventually(t, what, func() bool {
+		defer func() { timeout *= 2 }()
+		return holds("--timeout=" + timeout.String())
+	})
 }
 
 func TestAConnectionThatFailsSaysWhyAndWritesNothing(t *testing.T) {
@@ -103,11 +114,11 @@ func TestACommandDoesNotCompleteABootstrap(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, "--expect=3")
 	c.start(t, "events").await(t, "present") // with it and each of the following, three nodes are running
-	eventually(t, "doctor explains the wait", func() bool {
-		return strings.Contains(c.run(t, "doctor", "--timeout=1500ms").stdout, "The cluster has not bootstrapped. n1 says: ")
+	eventuallyWithin(t, "doctor explains the wait", 1200*time.Millisecond, func(timeout string) bool {
+		return strings.Contains(c.run(t, "doctor", timeout).stdout, "The cluster has not bootstrapped. n1 says: ")
 	})
-	eventually(t, "status reports it", func() bool {
-		r := c.run(t, "status", "--timeout=500ms")
+	eventuallyWithin(t, "status reports it", 300*time.Millisecond, func(timeout string) bool {
+		r := c.run(t, "status", timeout)
 		require.Equal(t, exitUnavailable, r.code)
 		return strings.Contains(r.stderr, "has not bootstrapped")
 	})

@@ -65,6 +65,9 @@ func (c *connection) tlsConfig() (*tls.Config, error) {
 		return nil, fmt.Errorf("--tls-ca: %s holds no certificate", c.tlsCA)
 	}
 	pair, err := tls.X509KeyPair(chain, key)
+	if err == nil {
+		pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0]) // GODEBUG can leave it unset
+	}
 	if err != nil {
 		return nil, fmt.Errorf("--tls-cert %s and --tls-key %s: %w", c.tlsCert, c.tlsKey, err)
 	}

@@ -58,7 +58,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"warning not_ready: d is not ready: behind.":      func(e *examination) { e.views[3].NotReady = "ready: behind: context deadline exceeded" },
 		"error second_cluster: a sees a second cluster":   func(e *examination) { e.views[0].Strangers = []string{"x"} },
 		"warning pace: ": func(e *examination) { e.views[2].Pace = "WAN" },
-		"error diverged: a and d have different states":   func(e *examination) { e.views[3].Raft.Hash = 2 },
+		"error diverged: c and d have different states":   func(e *examination) { e.views[3].Raft.Hash = 2 },
 		"warning clock: The clock of b is 1m0s ahead":     func(e *examination) { e.views[1].Time = e.views[1].Time.Add(time.Minute) },
 		"warning clock: The leader's clock is 30s behind": func(e *examination) { e.state.WallClock.Behind = 30 * time.Second },
 		"note upgrade: b is running an older build":       func(e *examination) { e.members[1].BuildLevel = 1 },

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,6 +36,8 @@ type app struct {
 	node    *node.Node
 	members *membership.List
 	wire    *transport.Transport
+
+	metNamesake atomic.Bool // a peer has presented a certificate for this node's name
 }
 
 // Sections of the help page, for cobra.Command.GroupID.

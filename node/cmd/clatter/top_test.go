@@ -15,12 +15,12 @@ import (
 func TestTopShowsTheLocksOfACluster(t *testing.T) {
 	t.Parallel()
 	c := shared(t)
-	hold, err := c.node(t).Mutex("top/\x1b[2J").Lock(t.Context())
+	hold, err := c.node(t).Mutex("top/\u202eevil").Lock(t.Context())
 	require.NoError(t, err)
 	eventually(t, "top shows the lock", func() bool {
 		out := c.ok(t, "top", "-n1")
-		require.NotContains(t, out, "\x1b")
-		return strings.Contains(out, `top/\x1b[2J`)
+		require.NotContains(t, out, "\u202e")
+		return strings.Contains(out, `top/\u202eevil`)
 	})
 	require.NoError(t, hold.Unlock(t.Context()))
 

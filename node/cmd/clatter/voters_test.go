@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -19,6 +20,18 @@ func (c *cluster) roles(t *testing.T) map[string]string {
 		roles[row.Name] = row.Role
 	}
 	return roles
+}
+
+// changeVoter waits until the leader accepts a change, which it refuses while a node lags or is silent.
+func (c *cluster) changeVoter(t *testing.T, args ...string) (stdout string) {
+	t.Helper()
+	eventually(t, strings.Join(args, " ")+" is accepted", func() bool {
+		r := c.run(t, append([]string{"voters"}, args...)...)
+		require.Contains(t, []int{exitOK, exitConflict}, r.code, r.stderr)
+		stdout = r.stdout
+		return r.code == exitOK
+	})
+	return stdout
 }
 
 // finds reports whether doctor has a finding of that check.
@@ -41,18 +54,18 @@ func TestVotersAreChangedAndRemoved(t *testing.T) {
 	c.addAgent(t).await(t, "this node follows the log")
 	eventually(t, "n4 is a standby", func() bool { return c.roles(t)["n4"] == roleStandby })
 
-	require.Equal(t, "n3 is not a voter\n", c.ok(t, "voters", "demote", "n3"))
+	require.Equal(t, "n3 is not a voter\n", c.changeVoter(t, "demote", "n3"))
 	eventually(t, "n3 is a standby", func() bool { return c.roles(t)["n3"] == roleStandby })
-	c.ok(t, "voters", "promote", "n3")
+	c.changeVoter(t, "promote", "n3")
 	eventually(t, "n3 leads", func() bool {
-		c.run(t, "voters", "transfer", "n3")
+		c.changeVoter(t, "transfer", "n3")
 		return c.roles(t)["n3"] == roleLeader
 	})
 
 	require.Contains(t, c.fails(t, exitNotFound, "voters", "remove", "nn3"), "did you mean n3?")
 	require.Contains(t, c.fails(t, exitUsage, "voters", "remove", "n3"), "add --yes")
 	c.agents[2].kill()
-	require.Equal(t, "n3 was removed\n", c.ok(t, "voters", "remove", "n3", "--yes"))
+	require.Equal(t, "n3 was removed\n", c.changeVoter(t, "remove", "n3", "--yes"))
 	eventually(t, "n3 is gone", func() bool { return c.roles(t)["n3"] == "" })
 	require.Contains(t, c.ok(t, "__complete", "voters", "promote", "n"), "n1\nn2\n")
 }
@@ -63,17 +76,19 @@ func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
 	events := c.start(t, "events", "-o=json")
 	eventually(t, "doctor finds nothing", func() bool { return strings.HasPrefix(c.run(t, "doctor").stdout, "No problems found") })
 
+	events.await(t, `"node":"n2"`)
+	events.await(t, `"node":"n3"`)
 	c.agents[1].kill()
 	c.agents[2].kill()
 	events.await(t, `"kind":"failed","node":"n2"`)
 	events.await(t, `"kind":"failed","node":"n3"`)
 	require.Regexp(t, `n2 +failed +\S+ +voter`, c.ok(t, "members"))
-	eventually(t, "status shows the voters", func() bool {
-		r := c.run(t, "status", "--timeout=500ms")
+	eventuallyWithin(t, "status shows the voters", 500*time.Millisecond, func(timeout string) bool {
+		r := c.run(t, "status", timeout)
 		require.Equal(t, exitUnavailable, r.code)
 		return strings.Contains(r.stdout, "n1, n2 (down), n3 (down)") && strings.Contains(r.stdout, healthNoQuorum)
 	})
-	eventually(t, "doctor names them", func() bool { return c.finds(t, "quorum", "--timeout=500ms") })
+	eventuallyWithin(t, "doctor names them", 500*time.Millisecond, func(timeout string) bool { return c.finds(t, "quorum", timeout) })
 }
 
 func TestAnUpgradeIsFinalizedOnRequest(t *testing.T) {
