@@ -33,11 +33,15 @@ func BenchmarkPages(b *testing.B) {
 	wg.Wait()
 	q, err := workqueue.Open[int](n, "q", workqueue.Config{})
 	require.NoError(b, err)
-	ids, err := q.SubmitAll(ctx, func(yield func(int, []workqueue.TaskOption) bool) {
-		for i := 0; i < tasks && yield(i, nil); i++ {
-		}
-	})
-	require.NoError(b, err)
+	var ids []workqueue.TaskID
+	for len(ids) < tasks {
+		batch, err := q.SubmitAll(ctx, func(yield func(int, []workqueue.TaskOption) bool) {
+			for i := 0; i < 10_000 && yield(i, nil); i++ {
+			}
+		})
+		require.NoError(b, err)
+		ids = append(ids, batch...)
+	}
 
 	c := newClient(b, n, Config{Authorize: AllowAll})
 	require.Equal(b, locks, read[locksView](c, "locks").Total)

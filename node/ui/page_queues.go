@@ -150,17 +150,21 @@ func (d *dashboard) steals(ctx context.Context, r request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return matrixOf(rows), nil
+	return matrixOf(rows, d.node.Name()), nil
 }
 
-func matrixOf(rows []workqueue.Steals) matrix {
+func matrixOf(rows []workqueue.Steals, self string) matrix {
 	activity := map[string]int{}
 	for _, row := range rows {
-		activity[row.From] += 0
+		given := 0
 		for _, by := range row.By {
-			activity[row.From] += by.Taken
+			given += by.Taken
 			activity[by.Node] += by.Taken
 		}
+		activity[row.From] += given
+	}
+	if activity[self] == 0 { // it may be there only to serve the dashboard
+		delete(activity, self)
 	}
 	names := slices.Sorted(maps.Keys(activity))
 	slices.SortStableFunc(names, func(a, b string) int { return activity[b] - activity[a] })

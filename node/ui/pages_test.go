@@ -123,7 +123,7 @@ func TestTheStealMatrixKeepsTheMostActiveNodes(t *testing.T) {
 	for i := range matrixNodes {
 		rows = append(rows, workqueue.Steals{From: fmt.Sprint("idle", i)})
 	}
-	m := matrixOf(rows)
+	m := matrixOf(append(rows, workqueue.Steals{From: "self"}), "self")
 	y, z := matrixNodes-2, matrixNodes-1
 	require.Equal(t, []string{"y", "z"}, m.Nodes[y:])
 	require.Equal(t, 2, m.Omitted)

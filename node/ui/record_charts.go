@@ -18,15 +18,16 @@ const (
 
 // clusterPoint is one sample of the overview's charts. A nil value is unknown. Times are in seconds.
 type clusterPoint struct {
-	Time    int64    `json:"t"` // Unix milliseconds
-	Commits *float32 `json:"commits,omitempty"`
-	Tasks   *float32 `json:"tasks,omitempty"`
-	Ready   *float32 `json:"ready,omitempty"`
-	Locks   *float32 `json:"locks,omitempty"`
-	Calls   *float32 `json:"calls,omitempty"`
-	Call    *spread  `json:"call,omitempty"`
-	Wait    *spread  `json:"wait,omitempty"`
-	Run     *spread  `json:"run,omitempty"`
+	Time     int64    `json:"t"` // Unix milliseconds
+	Commits  *float32 `json:"commits,omitempty"`
+	Tasks    *float32 `json:"tasks,omitempty"`
+	Ready    *float32 `json:"ready,omitempty"`
+	Locks    *float32 `json:"locks,omitempty"`
+	Sessions *float32 `json:"sessions,omitempty"`
+	Calls    *float32 `json:"calls,omitempty"`
+	Call     *spread  `json:"call,omitempty"`
+	Wait     *spread  `json:"wait,omitempty"`
+	Run      *spread  `json:"run,omitempty"`
 }
 
 type spread struct {
@@ -113,7 +114,8 @@ func (c *charts) addCluster(s *snapshot, ready int, a node.Activity) {
 		p.Commits = rate(int(now.applied)-int(old.applied), elapsed)
 	}
 	if s.quorum {
-		p.Tasks, p.Ready, p.Locks = rate(now.tasks-old.tasks, elapsed), new(float32(ready)), new(float32(s.state.Locks.Used))
+		p.Tasks, p.Ready = rate(now.tasks-old.tasks, elapsed), new(float32(ready))
+		p.Locks, p.Sessions = new(float32(s.state.Locks.Used)), new(float32(s.state.Sessions.Total))
 	}
 	calls := now.call.Sub(old.call)
 	p.Calls, p.Call = rate(int(calls.Count()), elapsed), spreadOf(calls)

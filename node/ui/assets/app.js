@@ -73,7 +73,7 @@ function notices() {
   if (offline) return notice('bad', 'Disconnected.', offline.message, s && ` This page shows the state at ${clock(s.time)}.`);
   if (!s) return null;
   return [
-    !s.quorum && notice('bad', 'No quorum.', `${s.node} cannot reach a majority of the voters, so calls wait. This page shows what ${s.node} knows, which may be out of date.`,
+    !s.quorum && notice('bad', 'No quorum.', `${s.node} is not in touch with a leader, so calls wait. Unless an election ends this within seconds, a majority of the voters is out of reach. This page shows what ${s.node} knows, which may be out of date.`,
       s.last_quorum && ` The quorum was last seen at ${clock(s.last_quorum)}.`),
     s.quorum && shown.data?.stale && notice('warn', 'Out of date.', 'The leader did not answer in time. This page shows an older state.'),
     s.disk_full && notice('bad', 'Disk full.', `Writes on ${s.node} wait for space.`),
@@ -118,7 +118,7 @@ function render() {
       h('nav', {'aria-label': 'Main'}, [...pages].filter(([, p]) => p.icon).map(([id, p]) =>
         h('a', {href: href(id), 'aria-current': id === (page.parent ?? name) && 'page'}, icon(p.icon), p.title))),
       h('div.settings',
-        s && h('p.note', `Served by ${s.node}`, !s.operate && ' · read-only'),
+        s && h('p.note', !s.operate && [badge('read-only'), h('br')], `Served by ${s.node}`),
         h('button', {id: 'pause', onclick: togglePause, 'aria-label': paused ? 'Resume live updates' : 'Pause live updates'}, icon(paused ? 'play' : 'pause'), paused ? 'Paused' : 'Live'),
         h('button', {id: 'theme', onclick: toggleTheme, 'aria-label': 'Switch between light and dark', title: 'Light or dark'}, icon('contrast')))),
     h('main', {'data-page': ready && name},

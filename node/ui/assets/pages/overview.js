@@ -34,15 +34,17 @@ function figures(data, nodes) {
 function charts(points) {
   const one = (name, color) => [{of: p => p[name], color}];
   const latency = (name, color) => [{label: 'p99', of: p => p[name]?.p99, color}, {label: 'p50', of: p => p[name]?.p50, color: 'gray'}];
-  const here = state.status.node, idle = {format: seconds, none: `none on ${here}`};
+  const idle = {format: seconds, none: 'none recorded'};
+  // A node without a replica sees no commits, and one that only serves the dashboard makes no calls.
+  const has = name => points?.some(p => p[name] != null);
   return {
     cluster: [
-      chart('Raft commits', points, one('commits', 'c0'), {unit: '/s', none: `no data on ${here}`}),
+      has('commits') ? chart('Raft commits', points, one('commits', 'c0'), {unit: '/s'}) : chart('Sessions', points, one('sessions', 'c0')),
       chart('Tasks finished', points, one('tasks', 'c1'), {unit: '/s'}),
       chart('Tasks ready', points, one('ready', 'c2')),
       chart('Locks in use', points, one('locks', 'c3')),
     ],
-    local: [
+    local: (has('call') || has('run')) && [
       chart('Calls', points, one('calls', 'c0'), {unit: '/s'}),
       chart('Call latency', points, latency('call', 'c3'), idle),
       chart('Lock wait', points, latency('wait', 'c2'), idle),
@@ -101,7 +103,7 @@ export default {
       figures(data, nodes),
       h('div.split', card('Topology', {note: `As ${state.status.node} sees it`, kind: 'picture'}, topology(nodes)),
         card('Cluster', {note: `Charts ${recordedSince()}`, kind: 'fill'}, h('div.charts.two', cluster))),
-      card(`Calls on ${state.status.node}`, {}, h('div.charts', local)),
+      local && card(`Calls on ${state.status.node}`, {}, h('div.charts', local)),
       nodeTable(nodes, data, params.all),
       h('div.split', card('Recent events', {tools: h('a', {href: href('events')}, 'All events')}, eventList(data.events)), limits(data.limits)),
     ];
