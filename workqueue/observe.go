@@ -99,7 +99,7 @@ func (a *attempt) begin(ctx context.Context, e *Engine, x *executor, j *job) (_ 
 			err = context.Cause(ctx)
 		}
 	}
-	if j.hand != nil || sampled(j.number) {
+	if x.metrics != nil && (j.hand != nil || sampled(j.number)) {
 		a.measure(x, j)
 	}
 	return ctx, err

@@ -27,13 +27,17 @@ func (s *Set) Call(ctx context.Context, op Op) Call {
 			})
 		}
 	}
-	c.began = time.Now()
+	if s.cfg.Recorder != nil {
+		c.began = time.Now()
+	}
 	return c
 }
 
 // End ends the call.
 func (c *Call) End(err error) {
-	c.set.cfg.Recorder.Call(c.op, time.Since(c.began))
+	if r := c.set.cfg.Recorder; r != nil {
+		r.Call(c.op, time.Since(c.began))
+	}
 	c.set.finish("Call", c.ends, err)
 }
 
