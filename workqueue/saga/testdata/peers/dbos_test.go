@@ -28,9 +28,9 @@ func orderWorkflow(ctx dbos.Context, o Order) (_ Order, err error) {
 }
 
 func startDBOS(b *testing.B) system {
-	dsn := os.Getenv("CLATTER_SQL")
+	dsn := os.Getenv("CLATTER_SQL_A")
 	if dsn == "" {
-		b.Skip("CLATTER_SQL names no database; the script run starts one")
+		b.Skip("CLATTER_SQL_A names no database; .ci/with-postgresql starts one")
 	}
 	// DBOS connects only to its database, unless these variables name a hosted service.
 	for _, variable := range os.Environ() {

@@ -1,8 +1,8 @@
 // Package peers measures three-step sagas on clatter and on the DBOS Go module in one run. It is a
-// module of its own, so that nobody else needs DBOS. The script starts a throwaway PostgreSQL server
-// on loopback, and passes its arguments to go test:
+// module of its own, so that nobody else needs DBOS. From the repository's root, with a throwaway
+// PostgreSQL server on loopback:
 //
-//	workqueue/saga/testdata/peers/run
+//	.ci/with-postgresql go -C workqueue/saga/testdata/peers test -bench . -benchtime 3s
 //
 // TMPDIR must be on a real disk.
 //
