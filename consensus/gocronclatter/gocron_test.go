@@ -111,7 +111,7 @@ func TestTheLockerRunsEachTickOnce(t *testing.T) {
 	for name, skews := range map[string][3]time.Duration{
 		"equal clocks":               {},
 		"skew within a period":       {period * 6 / 10, period * 3 / 10, 0},
-		"skew of more than a period": {period * 47 / 10, 0, -period * 23 / 10},
+		"skew of more than a period": {period * 47 / 10, 0, -period * 25 / 10},
 		"skew of a few milliseconds": {2 * time.Millisecond, time.Millisecond, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
