@@ -59,7 +59,7 @@ func TestEveryFieldOfConfigAndPeerIsConverted(t *testing.T) {
 	cfg := Config{
 		Name: "n", Boot: 1, Cluster: "c", FS: vfs.NewMem(), Dir: "d", Transport: new(transport.Transport), Roster: new(struct{ Roster }),
 		Barred: func(bool, []string) error { return nil }, Expect: 1, Voters: 1, Standbys: 1, ReplaceAfter: 1, FinalizeAfter: 1,
-		FoundAlone: true, NonVoter: true, Zone: "z", Pace: LAN, Retain: Retention{Keep: 1}, Logger: slog.Default(),
+		OnLeader: func(string, uint64) {}, FoundAlone: true, NonVoter: true, Zone: "z", Pace: LAN, Retain: Retention{Keep: 1}, Logger: slog.Default(),
 	}
 	requireAllSet(t, cfg)
 	requireAllSet(t, cfg.inner())

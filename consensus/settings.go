@@ -31,6 +31,7 @@ type Config struct {
 	Transport                   *transport.Transport
 	Roster                      Roster
 	Barred                      func(in bool, strangers []string) error
+	OnLeader                    func(name string, term uint64)
 	Expect, Voters, Standbys    int
 	ReplaceAfter, FinalizeAfter time.Duration
 	FoundAlone, NonVoter        bool

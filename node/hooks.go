@@ -43,4 +43,4 @@ func (o *observed) QueryStale(ctx context.Context, q *machine.Query, s consensus
 }
 
 // clusterVersion returns the version that this node knows of, or 0.
-func (n *Node) clusterVersion() int { return n.engine.Status().ClusterVersion }
+func (n *Node) clusterVersion() int { return n.engine.ClusterVersion() }

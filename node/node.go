@@ -179,7 +179,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config {
 	return consensus.Config{
 		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: cfg.consensusPath(),
-		Transport: n.wire, Roster: roster{n.members}, Barred: n.obstacles, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
+		Transport: n.wire, Roster: roster{n.members}, Barred: n.obstacles, OnLeader: n.hooks.Leader, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain),
 	}

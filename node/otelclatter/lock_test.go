@@ -78,6 +78,11 @@ func TestFailuresLossesAndLeaderChangesAreCounted(t *testing.T) {
 		require.Equal(t, codes.Error, hold.Status.Code)
 		require.Equal(t, "lost", attr(hold, "clatter.lock.end").AsString())
 		require.Equal(t, map[string]int{"class=m,kind=mutex": 1}, r.counts("clatter.lock.lost"))
+
+		r.Heal()
+		time.Sleep(30 * time.Second)
+		require.GreaterOrEqual(t, r.counts("clatter.raft.leader_changes")[""], 3, "one on each node")
+		require.Greater(t, r.metric("clatter.raft.leaderless").(metricdata.Sum[float64]).DataPoints[0].Value, 1.0)
 	})
 }
 

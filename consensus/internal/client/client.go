@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -28,13 +29,14 @@ const (
 // All its methods may be called from any number of goroutines. After the Engine's
 // Close every call ends with ErrClosed.
 type Client struct {
-	ctx     context.Context // ends when the node closes
-	cfg     *config.Config
-	host    Host
-	compass *protocol.LeaderHint
-	notices dispatcher
-	sieve   atomic.Pointer[sieve] // nil but in tests
-	served  atomic.Bool           // there was a link
+	ctx      context.Context // ends when the node closes
+	cfg      *config.Config
+	host     Host
+	compass  *protocol.LeaderHint
+	notices  dispatcher
+	sieve    atomic.Pointer[sieve] // nil but in tests
+	served   atomic.Bool           // there was a link
+	relinked mailbox.Signal        // link has changed
 
 	feeds    feeds
 	watching atomic.Int64  // watches under way
@@ -97,7 +99,7 @@ func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn
 // New returns a client and its driver. ctx ends when the node closes. The caller must call
 // Driver.Close.
 func New(ctx context.Context, cfg *config.Config, hint *protocol.LeaderHint, host Host) (*Client, Driver) {
-	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}}
+	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}, relinked: mailbox.NewSignal()}
 	// A goroutine runs from here on: whoever has the Client must close it.
 	c.notices.start()
 	return c, Driver{c}
@@ -287,6 +289,7 @@ func (c *Client) up(l link) {
 	defer c.mu.Unlock()
 	c.link = l
 	c.served.Store(true)
+	c.relinked.Notify()
 	// A session may have begun after the greeting, when there was no link yet to tell of it.
 	l.route(c.notices.sessions()...)
 	c.handWaiting(l)
@@ -320,6 +323,7 @@ func (c *Client) down(l link) {
 	defer c.mu.Unlock()
 	if c.link == l {
 		c.link = nil
+		c.relinked.Notify()
 	}
 	for _, k := range c.calls {
 		if k.link == l {

@@ -39,6 +39,9 @@ func (d Driver) Close() { d.client.close() }
 // Linked reports whether a leader takes the client's calls.
 func (d Driver) Linked() bool { return d.client.linked() }
 
+// Relinked receives a value after the link has come up or gone down. It is for one receiver.
+func (d Driver) Relinked() <-chan struct{} { return d.client.relinked }
+
 // WasLinked reports whether a leader has ever taken the client's calls.
 func (d Driver) WasLinked() bool { return d.client.served.Load() }
 

@@ -41,6 +41,10 @@ type Config struct {
 	// Calls that wait in vain say so, too. Default nil: nobody knows.
 	Barred func(in bool, strangers []string) error
 
+	// OnLeader is called with the Leader and Term of Status when they may have changed, by one
+	// goroutine and not after Close. It must not block. Default nil.
+	OnLeader func(name string, term uint64)
+
 	// Expect is the number of nodes that found a cluster together; 0 only joins. It must be the
 	// same on all of them. While more than that are in sight nobody founds, and more than half
 	// are always needed.

@@ -108,6 +108,9 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	e.wg.Go(func() { e.mind(e.ctx) })
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
+	if cfg.OnLeader != nil {
+		e.wg.Go(func() { e.reportLeader(e.ctx) })
+	}
 	return e, nil
 }
 

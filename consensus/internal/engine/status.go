@@ -1,10 +1,13 @@
 package engine
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -65,22 +68,8 @@ func (e *Engine) Status() Status {
 // wait for the state machine.
 func (e *Engine) quorumStatus() Status {
 	s := Status{Voters: e.voterNames(), Standbys: e.standbyNames()}
-	s.Term, _, _ = e.hint.Read()
-	follows := false
-	if v := e.replica(); v != nil {
-		term, leader, lag := v.LeaderStatus(e.driver.Linked())
-		s.Term = max(s.Term, term)
-		if follows = leader != ""; follows {
-			s.Term, s.Leader, s.Lag = term, leader, lag
-		}
-	}
 	member := e.member()
-	// A working replica notices the loss of its leader before a direct link to that leader does.
-	if l := e.driver.RemoteLink(); !follows && l != nil && (l.Relayed || member == nil || member.Silenced()) {
-		if term, leader := l.Leader(); leader != "" {
-			s.Term, s.Leader = term, leader
-		}
-	}
+	follows := e.findLeader(&s, member)
 	if s.Leader == "" || e.ctx.Err() != nil {
 		s.Leader, s.Lag = "", nil
 		return s
@@ -107,6 +96,53 @@ func (e *Engine) quorumStatus() Status {
 	}
 	return s
 }
+
+// findLeader sets the Term, Leader and Lag of s. It reports whether they come from this node's replica.
+func (e *Engine) findLeader(s *Status, member *voter.Voter) (follows bool) {
+	s.Term, _, _ = e.hint.Read()
+	if v := e.replica(); v != nil {
+		term, leader, lag := v.LeaderStatus(e.driver.Linked())
+		s.Term = max(s.Term, term)
+		if follows = leader != ""; follows {
+			s.Term, s.Leader, s.Lag = term, leader, lag
+		}
+	}
+	// A working replica notices the loss of its leader before a direct link to that leader does.
+	if l := e.driver.RemoteLink(); !follows && l != nil && (l.Relayed || member == nil || member.Silenced()) {
+		if term, leader := l.Leader(); leader != "" {
+			s.Term, s.Leader = term, leader
+		}
+	}
+	return follows
+}
+
+// reportLeader calls Config.OnLeader until ctx ends.
+func (e *Engine) reportLeader(ctx context.Context) {
+	for {
+		changed := e.changed()
+		_, _, hinted := e.hint.Read()
+		var s Status
+		if e.findLeader(&s, e.member()); ctx.Err() != nil {
+			return
+		}
+		e.cfg.OnLeader(s.Leader, s.Term)
+		// A replica also loses touch by silence, which no channel announces.
+		var again <-chan time.Time
+		if e.replica() != nil {
+			again = time.After(e.cfg.Pace.ElectionTimeout() / 2)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-hinted:
+		case <-e.driver.Relinked():
+		case <-again:
+		}
+	}
+}
+
+// ClusterVersion returns the ClusterVersion of Status, without waiting for the state machine.
+func (e *Engine) ClusterVersion() int { return e.versions.Cluster() }
 
 // runningVoters returns, in the form of Status.Lag, the nodes that gossip shows with a running
 // replica under the raft id of their seat.
