@@ -30,7 +30,8 @@ var errObserver = errors.New("an observer does not gossip")
 //
 // The List copies the view of one member, and changes to another when that one stops answering. If
 // none answers, all are shown as failed. It does not list this node. Its Note, Zone and Labels reach
-// nobody, and Leave is the same as Close. The seed "lan://" is refused.
+// nobody, and Leave is the same as Close. The seed "lan://" is refused. Behind a member of the
+// first release, Member.Since is zero until the member changes.
 //
 // Observe returns when it has the members, when every seed has been tried once, or when ctx ends.
 // In the last two cases the List is empty and goes on trying.
@@ -276,7 +277,7 @@ func (r *roster) mirror(members []*entry, now time.Time) (events []Event) {
 	}
 	for _, e := range r.sorted() {
 		was := old[e.name]
-		if e.since.IsZero() { // gossip has no times
+		if e.since.IsZero() && len(old) > 0 { // gossip has no times, so only later changes get one
 			if e.since = now; was != nil && was.boot == e.boot && was.state == e.state {
 				e.since = was.since
 			}
