@@ -80,6 +80,9 @@ func readPEM(flag, path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
+	if len(file) == 0 {
+		return nil, fmt.Errorf("%s: %s is empty", flag, path)
+	}
 	lines, err := textfile.Lines(file)
 	text := strings.Join(lines, "\n") + "\n"
 	if err != nil || !strings.Contains(text, "-----BEGIN ") {
