@@ -83,6 +83,35 @@ func TestLockMetricsCountTheCallsOfEachKindOfNode(t *testing.T) {
 	})
 }
 
+func TestAnOutageShowsInTheMetricsOfEachKindOfNode(t *testing.T) {
+	withEveryRole(t, func(t *testing.T, r *healthRig, roles []*node.Node) {
+		var before []node.Activity
+		for _, n := range roles {
+			require.NoError(t, errorOf(n.Mutex("m/"+n.Name()).Lock(t.Context())))
+			before = append(before, n.Activity())
+		}
+		time.Sleep(30 * time.Second)
+		for i, n := range roles {
+			require.Equal(t, before[i].Leaderless, n.Activity().Leaderless, n.Name())
+			require.Positive(t, metricOf(t, n, `call_seconds_count{op="renew"}`), n.Name())
+		}
+
+		require.NoError(t, r.Node(r.leader).Admin().Transfer(t.Context(), r.Node(r.other).Name()))
+		time.Sleep(healthSettle)
+		for i, n := range roles {
+			require.EqualValues(t, before[i].LeaderChanges+1, metricOf(t, n, "raft_leader_changes_total"), n.Name())
+		}
+
+		r.Isolate(r.follower)
+		r.Isolate(r.other)
+		time.Sleep(time.Minute)
+		for i, n := range roles {
+			require.InDelta(t, 60, (n.Activity().Leaderless - before[i].Leaderless).Seconds(), healthSettle.Seconds(), n.Name())
+			require.EqualValues(t, 1, metricOf(t, n, `lock_lost_total{kind="mutex",class="m"}`), n.Name())
+		}
+	})
+}
+
 // The candidate has the only session, so after its crash the cluster writes no entries.
 func TestAVacancyGrowsOnAnIdleCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

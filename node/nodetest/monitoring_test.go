@@ -1,0 +1,339 @@
+//go:build promtool
+
+// These tests need promtool on the PATH; .ci/run monitoring provides it.
+
+package nodetest_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/transport/memnet"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+const scrapeInterval = 15 * time.Second
+
+// object is a JSON object. JSON is also YAML, which promtool reads.
+type object = map[string]any
+
+func promtool(t *testing.T, stdin string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "promtool", args...)
+	cmd.Stdin = strings.NewReader(stdin)
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
+// scraped is a cluster of three voters and a client whose /metrics are recorded.
+type scraped struct {
+	*nodetest.Cluster
+	t                *testing.T
+	leader, follower int
+	client           *node.Node
+	jobs             *workqueue.Queue[string]
+
+	series  map[string][]string // a value for each scrape, in promtool's notation
+	scrapes int
+	pages   [4]string // of the last scrape
+}
+
+// record runs a scenario on a healthy cluster that has been scraped twice.
+func record(t *testing.T, scenario func(s *scraped)) (s *scraped) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
+			cfg.NonVoter, cfg.ReplaceAfter = i == 3, time.Hour
+		}))
+		leader := c.Index(c.WaitLeader(t.Context()))
+		s = &scraped{Cluster: c, t: t, leader: leader, follower: (leader + 1) % 3, client: c.Node(3), series: map[string][]string{}}
+		s.jobs = handle(t, s.client, workqueue.Config{}, workqueue.Workers{N: 1}, func(context.Context, *workqueue.Task[string]) error { return nil })
+		s.work()
+		time.Sleep(healthSettle)
+		s.run(2*scrapeInterval, nil)
+		scenario(s)
+	})
+	return s
+}
+
+// work takes a lock and runs a task.
+func (s *scraped) work() {
+	require.NoError(s.t, s.lock("orders/1").Unlock(s.t.Context()))
+	require.NoError(s.t, errorOf(s.jobs.Submit(s.t.Context(), "job")))
+}
+
+func (s *scraped) lock(name string) *lock.Hold {
+	h, err := s.client.Mutex(name).Lock(s.t.Context())
+	require.NoError(s.t, err)
+	return h
+}
+
+func (s *scraped) campaign(name string) *election.Leadership {
+	l, err := s.client.Election(name).Campaign(s.t.Context(), nil)
+	require.NoError(s.t, err)
+	return l
+}
+
+// run lets d pass. In each interval it calls step, if that is not nil, and scrapes every node.
+func (s *scraped) run(d time.Duration, step func()) {
+	for range d / scrapeInterval {
+		next := time.Now().Add(scrapeInterval)
+		if step != nil {
+			step()
+		}
+		var wg sync.WaitGroup
+		for i := range s.pages {
+			s.pages[i] = ""
+			if n := s.Node(i); n != nil {
+				wg.Go(func() { _, s.pages[i] = served(s.t, n, "/metrics") })
+			}
+		}
+		wg.Wait()
+		s.scrapes++
+		s.store()
+		time.Sleep(time.Until(next))
+	}
+}
+
+// store appends the last scrape to the series. Like Prometheus, it adds the target's labels and
+// marks a series that has disappeared as stale.
+func (s *scraped) store() {
+	for i, page := range s.pages {
+		for series, value := range seriesOf(s.t, page) {
+			name, labels, _ := strings.Cut(series, "{")
+			series = fmt.Sprintf(`%s{job="shop",instance="n%d",%s}`, name, i, strings.TrimSuffix(labels, "}"))
+			if s.series[series] == nil {
+				s.series[series] = slices.Repeat([]string{"_"}, s.scrapes-1)
+			}
+			s.series[series] = append(s.series[series], strconv.FormatFloat(value, 'f', -1, 64))
+		}
+	}
+	for series, values := range s.series {
+		if len(values) < s.scrapes {
+			s.series[series] = append(values, "stale")
+		}
+	}
+}
+
+// overwrite changes a metric in all scrapes but the first two. It is for faults of wall clocks,
+// which the nodes of a test share.
+func (s *scraped) overwrite(metric, value string) {
+	for series, values := range s.series {
+		if strings.HasPrefix(series, metric+"{") {
+			copy(values[2:], slices.Repeat([]string{value}, len(values)))
+		}
+	}
+}
+
+// expect has promtool evaluate alerts.yml over the recording, and checks that each query has the
+// value 1 at the last scrape.
+func (s *scraped) expect(t *testing.T, queries ...string) {
+	rules, err := filepath.Abs("../alerts.yml")
+	require.NoError(t, err)
+	var input, checks []object
+	for series, values := range s.series {
+		input = append(input, object{"series": series, "values": strings.Join(values, " ")})
+	}
+	for _, query := range queries {
+		checks = append(checks, object{
+			"expr": query, "eval_time": (time.Duration(s.scrapes-1) * scrapeInterval).String(),
+			"exp_samples": []object{{"labels": "{}", "value": 1}},
+		})
+	}
+	doc, err := json.Marshal(object{
+		"rule_files": []string{rules}, "evaluation_interval": scrapeInterval.String(),
+		"tests": []object{{"interval": scrapeInterval.String(), "input_series": input, "promql_expr_test": checks}},
+	})
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "test.yml")
+	require.NoError(t, os.WriteFile(path, doc, 0o600))
+	promtool(t, "", "test", "rules", path)
+}
+
+// alertFaults has, for each alert, a fault that fires it and no other alert.
+var alertFaults = []struct {
+	alert string
+	fault func(s *scraped)
+}{
+	{alert: "NoRaftLeader", fault: func(s *scraped) {
+		s.Isolate(3)
+		s.run(time.Minute, nil)
+	}},
+	{alert: "NoFailureTolerance", fault: func(s *scraped) {
+		s.Crash(s.follower)
+		s.run(3*time.Minute, nil)
+	}},
+	{alert: "FrequentRaftElections", fault: func(s *scraped) {
+		s.run(4*scrapeInterval, func() {
+			s.leader = (s.leader + 1) % 3
+			require.NoError(s.t, s.client.Admin().Transfer(s.t.Context(), s.Node(s.leader).Name()))
+		})
+		s.run(scrapeInterval, nil)
+	}},
+	{alert: "ReplicaFailed", fault: func(s *scraped) {
+		s.Disk(s.follower).Fault(func(vfs.Op) error { return syscall.EIO })
+		s.run(2*scrapeInterval, s.work)
+		s.Kill(s.follower)
+	}},
+	{alert: "DiskFull", fault: func(s *scraped) {
+		require.NoError(s.t, fillUp(s.t, s.Cluster, s.leader, s.follower))
+		s.run(2*scrapeInterval, nil)
+	}},
+	{alert: "FollowerLagging", fault: func(s *scraped) {
+		// Each scrape follows a burst of writes, larger each time, that is still on its way.
+		s.SetLink(s.leader, s.follower, memnet.Rule{Delay: 600 * time.Millisecond})
+		writes := 1100
+		s.run(150*time.Second, func() {
+			for range writes {
+				put(s.t, s.Node(s.leader), "k", "v")
+			}
+			writes += 20
+			time.Sleep(250 * time.Millisecond) // the leader measures the lag at its ticks
+		})
+	}},
+	{alert: "LimitNearlyReached", fault: func(s *scraped) {
+		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitKeys, 10))
+		for i := range 9 {
+			put(s.t, s.client, strconv.Itoa(i), "v")
+		}
+		s.run(2*time.Minute, nil)
+	}},
+	{alert: "WallClockWrong", fault: func(s *scraped) {
+		s.run(2*time.Minute, nil)
+		s.overwrite("clatter_wall_clock_ahead_seconds", "6")
+	}},
+	{alert: "WallClockWrong", fault: func(s *scraped) {
+		s.run(2*time.Minute, nil)
+		s.overwrite("clatter_wall_clock_behind_seconds", "6")
+	}},
+	{alert: "WallClockJumped", fault: func(s *scraped) {
+		s.run(scrapeInterval, nil)
+		s.overwrite("clatter_wall_clock_jumps_total", "1")
+	}},
+	{alert: "LockHeldTooLong", fault: func(s *scraped) {
+		s.lock("orders/2")
+		s.run(6*time.Minute, nil)
+	}},
+	{alert: "LockAcquisitionsFailing", fault: func(s *scraped) {
+		s.run(6*time.Minute, func() {
+			h := s.lock("orders/2")
+			require.ErrorIs(s.t, errorOf(s.Node(0).Mutex("orders/2").TryLock(s.t.Context())), lock.ErrLocked)
+			require.NoError(s.t, h.Unlock(s.t.Context()))
+		})
+	}},
+	{alert: "LockWaitsSlow", fault: func(s *scraped) {
+		s.run(6*time.Minute, func() {
+			h := s.lock("orders/1")
+			time.AfterFunc(2*time.Second, func() { _ = h.Unlock(s.t.Context()) }) // work fails unless this succeeds
+			s.work()
+		})
+	}},
+	{alert: "FrequentElections", fault: func(s *scraped) {
+		s.run(5*scrapeInterval, func() { require.NoError(s.t, s.campaign("cron").Resign(s.t.Context())) })
+	}},
+	{alert: "ElectionVacant", fault: func(s *scraped) {
+		s.campaign("cron")
+		s.Crash(3)
+		s.run(90*time.Second, nil)
+	}},
+	{alert: "QueueBacklog", fault: func(s *scraped) {
+		require.NoError(s.t, s.jobs.Pause(s.t.Context()))
+		s.work()
+		s.run(6*time.Minute, nil)
+	}},
+	{alert: "TasksFailed", fault: func(s *scraped) {
+		id, err := s.jobs.Submit(s.t.Context(), "job", workqueue.Delay(time.Hour))
+		require.NoError(s.t, err)
+		require.NoError(s.t, s.jobs.Cancel(s.t.Context(), id, "not needed"))
+		s.run(2*scrapeInterval, nil)
+	}},
+}
+
+func TestMonitoringFiresEveryAlert(t *testing.T) {
+	rules, err := os.ReadFile("../alerts.yml")
+	require.NoError(t, err)
+	untested := map[string]bool{}
+	for _, alert := range regexp.MustCompile(`alert: Clatter(\w+)`).FindAllStringSubmatch(string(rules), -1) {
+		untested[alert[1]] = true
+	}
+	for _, c := range alertFaults {
+		delete(untested, c.alert)
+		t.Run(c.alert, func(t *testing.T) {
+			t.Parallel()
+			others := fmt.Sprintf(`ALERTS{alertstate="firing",alertname!="Clatter%s"}`, c.alert)
+			record(t, c.fault).expect(t,
+				fmt.Sprintf(`count(ALERTS{alertstate="firing",alertname="Clatter%s"}) > bool 0`, c.alert),
+				others+" or absent(count("+others+"))")
+		})
+	}
+	require.Empty(t, slices.Sorted(maps.Keys(untested)), "alerts without a fault")
+}
+
+// recordHealthy runs work with a long leadership, a few busy locks and one change of the Raft leader.
+func recordHealthy(t *testing.T) *scraped {
+	return record(t, func(s *scraped) {
+		s.campaign(`a "b" \ ü/1`)
+		require.NoError(s.t, s.client.Admin().Transfer(s.t.Context(), s.Node(s.follower).Name()))
+		s.run(7*time.Minute, func() {
+			for range 5 {
+				s.work()
+			}
+			h := s.lock("orders/2")
+			require.ErrorIs(s.t, errorOf(s.client.Mutex("orders/2").TryLock(s.t.Context())), lock.ErrLocked)
+			require.NoError(s.t, h.Unlock(s.t.Context()))
+		})
+	})
+}
+
+func TestMonitoringOfAHealthyCluster(t *testing.T) {
+	s := recordHealthy(t)
+	t.Run("promtool accepts the metrics", func(t *testing.T) {
+		for _, page := range s.pages {
+			require.Contains(t, page, "clatter_node_info")
+			promtool(t, page, "check", "metrics")
+		}
+	})
+	t.Run("promtool accepts the rules", func(t *testing.T) {
+		promtool(t, "", "check", "rules", "--lint-fatal", "../alerts.yml")
+	})
+	t.Run("no alert is ever pending or firing", func(t *testing.T) {
+		s.expect(t, "count_over_time(ALERTS[1h]) or absent(count_over_time(ALERTS[1h]))")
+	})
+	t.Run("every query of the dashboard has data", func(t *testing.T) {
+		doc, err := os.ReadFile("../grafana.json")
+		require.NoError(t, err)
+		var dashboard struct {
+			Panels []struct{ Targets []struct{ Expr string } }
+		}
+		require.NoError(t, json.Unmarshal(doc, &dashboard))
+		variables := strings.NewReplacer("$job", "shop", "$instance", ".*", "$__rate_interval", "1m")
+		var queries []string
+		for _, panel := range dashboard.Panels {
+			for _, target := range panel.Targets {
+				queries = append(queries, "count("+variables.Replace(target.Expr)+") > bool 0")
+			}
+		}
+		require.NotEmpty(t, queries)
+		s.expect(t, queries...)
+	})
+}
