@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  build-tags: [procedures, upgrade]
+  build-tags: [procedures, upgrade, promtool]
 
 linters:
   default: standard # errcheck, govet, ineffassign, staticcheck, unused
