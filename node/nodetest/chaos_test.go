@@ -32,8 +32,8 @@ func TestAScheduleFollowsFromItsSeed(t *testing.T) {
 
 	_, err := nodetest.Schedule{Kinds: []nodetest.FaultKind{"kill"}}.Plan(3)
 	require.ErrorContains(t, err, `unknown fault kind "kill"`)
-	_, err = nodetest.Schedule{MaxGap: -1}.Plan(3)
-	require.ErrorContains(t, err, "must not be negative")
+	_, err = nodetest.Schedule{MaxLength: 20}.Plan(3)
+	require.ErrorContains(t, err, "MaxLength is 20ns")
 }
 
 func TestChaosInjectsEachKindOfFaultAndUndoesIt(t *testing.T) {

@@ -66,8 +66,12 @@ func (s Schedule) Plan(nodes int) ([]Fault, error) {
 	if nodes < 1 {
 		return nil, fmt.Errorf("schedule: a cluster of %d nodes: use 1 or more", nodes)
 	}
-	if s.Faults < 0 || s.MaxLength < 0 || s.MaxGap < 0 {
-		return nil, fmt.Errorf("schedule: Faults (%d), MaxLength (%v) and MaxGap (%v) must not be negative", s.Faults, s.MaxLength, s.MaxGap)
+	if s.Faults < 0 {
+		return nil, fmt.Errorf("schedule: Faults is %d: it must not be negative", s.Faults)
+	}
+	s.MaxLength, s.MaxGap = cmp.Or(s.MaxLength, defaultMaxLength), cmp.Or(s.MaxGap, defaultMaxGap)
+	if min(s.MaxLength, s.MaxGap) < time.Millisecond { // also a number without a unit
+		return nil, fmt.Errorf("schedule: MaxLength is %v and MaxGap is %v: each must be at least 1ms", s.MaxLength, s.MaxGap)
 	}
 	kinds := slices.Clone(s.Kinds)
 	if len(kinds) == 0 {
@@ -85,7 +89,7 @@ func (s Schedule) Plan(nodes int) ([]Fault, error) {
 		if i%len(kinds) == 0 {
 			rng.Shuffle(len(kinds), func(a, b int) { kinds[a], kinds[b] = kinds[b], kinds[a] })
 		}
-		f := Fault{Kind: kinds[i%len(kinds)], After: upTo(cmp.Or(s.MaxGap, defaultMaxGap)), Length: upTo(cmp.Or(s.MaxLength, defaultMaxLength))}
+		f := Fault{Kind: kinds[i%len(kinds)], After: upTo(s.MaxGap), Length: upTo(s.MaxLength)}
 		switch f.Kind {
 		case FaultPartition:
 			f.Nodes = rng.Perm(nodes)[:1+rng.IntN(max(nodes/2, 1))]
