@@ -78,9 +78,25 @@ var (
 
 // parseSeedLines returns the seeds of a file, and an error for everything else that is no comment.
 func parseSeedLines(lines []string, own netip.AddrPort) (entries []Discoverer, err error) {
+	if entries, err = parseSeeds(lines, own, true); len(entries) == 0 {
+		return parseSeeds(lines, own, false) // it may be another file, such as that of the secret
+	}
+	return entries, err
+}
+
+// shortLine is the length below which a line cannot be a secret.
+const shortLine = 16
+
+// parseSeeds is parseSeedLines. Its errors quote from long lines only if quoteAll is set.
+func parseSeeds(lines []string, own netip.AddrPort, quoteAll bool) (entries []Discoverer, err error) {
 	var errs []error
 	for i, line := range lines {
-		where := func(text string) string { return fmt.Sprintf("line %d: %s", i+1, display.Quote(text)) }
+		where := func(text string) string {
+			if !quoteAll && len(lines[i]) >= shortLine {
+				return fmt.Sprintf("line %d", i+1)
+			}
+			return fmt.Sprintf("line %d: %s", i+1, display.Quote(text))
+		}
 		if at := seedComment.FindStringIndex(line); at != nil {
 			comment := textfile.Trim(line[at[0]:])
 			if line = line[:at[0]]; line != "" && hidesSeed(comment) {

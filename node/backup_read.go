@@ -11,8 +11,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-
-	"github.com/clatter-go/clatter/internal/display"
 )
 
 const (
@@ -22,7 +20,8 @@ const (
 )
 
 // readBackup returns the state in a backup, which may be compressed with gzip. It reads r to its
-// end. What is wrong with the backup is a *BackupError, other errors are those of r.
+// end. What is wrong with the backup is a *BackupError, other errors are those of r. No error quotes
+// the input, which may be a secret that was given by mistake.
 func readBackup(r io.Reader) ([]byte, error) {
 	_, state, err := readWholeBackup(r)
 	return state, err
@@ -98,7 +97,7 @@ func readBackupHead(in *bufio.Reader, compressed bool) (line []byte, head backup
 	line = bytes.Clone(start[:end+1])
 	text := line[len(backupMagic):]
 	if err := json.Unmarshal(text, &head); err != nil || head.Bytes <= 0 || head.Bytes > maxBackup {
-		return nil, head, &BackupError{fmt.Sprintf("its first line is damaged, or it has more than %d bytes: %s", int64(maxBackup), display.Quote(string(text)))}
+		return nil, head, &BackupError{fmt.Sprintf("its first line is damaged, or it has more than %d bytes", int64(maxBackup))}
 	}
 	_, err = in.Discard(len(line))
 	return line, head, err
@@ -120,7 +119,7 @@ func trailingData(rest []byte, size int64) error {
 	if bytes.Contains(rest, []byte(backupMagic)) || bytes.HasPrefix(rest, []byte(gzipMagic)) {
 		return &BackupError{fmt.Sprintf("it has trailing data: a second backup follows the first, which has %d bytes; restore from a file that holds only one", size)}
 	}
-	return &BackupError{fmt.Sprintf("it has trailing data, starting with %.16q, after a valid backup of %d bytes; cut it to that length", rest, size)}
+	return &BackupError{fmt.Sprintf("it has trailing data after a valid backup of %d bytes; cut it to that length", size)}
 }
 
 // foreignFormats are what a backup may have been packed or converted into, by their signatures.
@@ -176,10 +175,9 @@ func notABackup(start []byte) string {
 		}
 	}
 	if at := strings.Index(text, backupMagic); at > 0 {
-		return fmt.Sprintf("%d bytes of other data, starting with %.40q, precede the backup; remove them", at, text[:at])
+		return fmt.Sprintf("%d bytes of other data precede the backup; remove them", at)
 	}
-	line, _, _ := strings.Cut(text, "\n")
-	return fmt.Sprintf("it begins with %.40q and not with %q", line, backupMagic)
+	return fmt.Sprintf("it does not begin with %q", backupMagic)
 }
 
 // gunzip decompresses a gzip file of any number of members. Its errors are a *BackupError for a
@@ -210,14 +208,14 @@ func (g *gunzip) Read(b []byte) (int, error) {
 // nextMember starts the next member, or returns io.EOF. gzip.Reader would do that by itself, but
 // reports trailing data as a truncated file or a bad header.
 func (g *gunzip) nextMember() error {
-	next, err := peek(g.in, 16)
+	next, err := peek(g.in, len(gzipMagic))
 	switch {
 	case err != nil:
 		return err
 	case len(next) == 0:
 		return io.EOF
 	case !bytes.HasPrefix(next, []byte(gzipMagic)):
-		return &BackupError{fmt.Sprintf("it has trailing data, starting with %q, after the end of its gzip stream", next)}
+		return &BackupError{"it has trailing data after the end of its gzip stream"}
 	}
 	if err := g.member.Reset(g.in); err != nil {
 		return gzipError(err)

@@ -78,7 +78,7 @@ func TestRestoreNamesWhatIsWrongWithItsInput(t *testing.T) {
 		{slices.Concat(file, zipped), "a second backup follows"},
 		{slices.Concat(zipped, zipped), "a second backup follows"},
 		{gzipOf(t, slices.Concat(file, file)), "a second backup follows"},
-		{slices.Concat(file, []byte("\n")), `trailing data, starting with "\n"`},
+		{slices.Concat(file, []byte("\n")), "trailing data after a valid backup"},
 		{slices.Concat(file, make([]byte, 8192)), "trailing data"},
 		{slices.Concat(zipped, []byte{0}), "trailing data"},
 		{slices.Concat(zipped, file), "trailing data"},

@@ -43,6 +43,9 @@ func fromJSON(doc []byte) ([]byte, error) {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok { // its text quotes the input, which may be a secret
+		err = errors.New("unexpected character")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("not valid JSON near byte %d: %w", d.InputOffset(), err)
 	}
@@ -117,7 +120,7 @@ func encodeNumber(e *msgpack.Encoder, text string) error {
 	if strings.ContainsAny(text, ".eE") {
 		f, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			return fmt.Errorf("%s does not fit a float64", display.Name(text))
+			return errors.New("a number does not fit a float64")
 		}
 		return e.EncodeFloat64(f)
 	}
@@ -126,7 +129,7 @@ func encodeNumber(e *msgpack.Encoder, text string) error {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return fmt.Errorf("%s does not fit a 64-bit integer", display.Name(text))
+		return errors.New("a number does not fit a 64-bit integer")
 	}
 	return e.EncodeUint(n)
 }
