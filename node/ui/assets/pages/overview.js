@@ -99,11 +99,12 @@ export default {
   load: () => get('overview'),
   view(data, params) {
     const nodes = nodesOf(data), {cluster, local} = charts(data.points);
+    const member = data.members.total > nodes.length || nodes.some(n => n.name === state.status.node); // the node of `clatter ui` is none, and its calls are the dashboard's
     return [
       figures(data, nodes),
       h('div.split', card('Topology', {note: `As ${state.status.node} sees it`, kind: 'picture'}, topology(nodes)),
         card('Cluster', {note: `Charts ${recordedSince()}`, kind: 'fill'}, h('div.charts.two', cluster))),
-      local && card(`Calls on ${state.status.node}`, {}, h('div.charts', local)),
+      member && local && card(`Calls on ${state.status.node}`, {}, h('div.charts', local)),
       nodeTable(nodes, data, params.all),
       h('div.split', card('Recent events', {tools: h('a', {href: href('events')}, 'All events')}, eventList(data.events)), limits(data.limits)),
     ];
