@@ -40,8 +40,9 @@ func agentCommand(a *app) *cobra.Command {
 		Short: "Run a standalone node, such as a dedicated voter",
 		Long: `Run a standalone node, such as a dedicated voter. It runs no tasks.
 
-Without --join it bootstraps a cluster of one. SIGTERM or SIGINT makes it hand over
-its vote and leave; a second signal cuts that short. The log goes to standard error.`,
+Without --join it bootstraps a new cluster of one; it never joins $CLATTER_ADDR.
+SIGTERM or SIGINT makes it hand over its vote and leave; a second signal cuts that
+short. The log goes to standard error.`,
 		Example: `  clatter agent --dir data
   clatter agent --name n1 --dir /var/lib/clatter --listen :7946 --expect 3 \
     --join n1:7946,n2:7946,n3:7946 --secret-file /etc/clatter/secret --http :8080`,
@@ -73,6 +74,12 @@ its vote and leave; a second signal cuts that short. The log goes to standard er
 	completeWith(cmd, "log-level", "debug", "info", "warn", "error")
 	completeWith(cmd, "log-format", "text", "json")
 	_ = cmd.MarkFlagDirname("dir") // fails only for an unknown flag
+	cmd.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		for _, unused := range []string{"addr", "timeout", "yes"} {
+			cmd.Root().PersistentFlags().Lookup(unused).Hidden = true
+		}
+		cmd.Root().HelpFunc()(cmd, args)
+	})
 	return cmd
 }
 
@@ -100,7 +107,7 @@ func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
 	}
 	if wait := strings.ToLower(f.finalizeAfter); wait == "manual" || wait == "manually" {
 		cfg.FinalizeAfter = node.FinalizeManually
-	} else if cfg.FinalizeAfter, err = time.ParseDuration(wait); err != nil || cfg.FinalizeAfter < time.Second {
+	} else if cfg.FinalizeAfter, err = time.ParseDuration(daysToHours(wait)); err != nil || cfg.FinalizeAfter < time.Second {
 		errs = append(errs, fmt.Errorf("--finalize-after %s: use 1s or more, such as 10m or 24h, or manual", display.Quote(f.finalizeAfter)))
 	}
 	cfg.Labels, err = parseNodeLabels(f.labels)
@@ -161,6 +168,10 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	if err != nil {
 		return err
 	}
+	bootstraps := len(cfg.Join) == 0 && cfg.Expect <= 1 && !cfg.NonVoter && !holdsCluster(cfg.Dir)
+	if err := a.checkAgentStart(&cfg, bootstraps); err != nil {
+		return err
+	}
 	var listener net.Listener
 	if f.http != "" { // first, so that a port in use does not restart a node in vain
 		if _, _, err := address.HostPort(f.http); err != nil {
@@ -173,7 +184,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	}
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
-		return configError(err, "--join")
+		return agentStartError(err, &cfg)
 	}
 	addrs := agentAddrs{Name: n.Name(), Addr: n.Addr()}
 	started := fmt.Sprintf("node %s is running at %s", addrs.Name, addrs.Addr)
@@ -186,6 +197,9 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	}
 	if err := a.printLine(addrs, "%s", started); err != nil {
 		cfg.Logger.Warn("standard output cannot be written", "err", err)
+	}
+	if bootstraps {
+		cfg.Logger.Info("there is no --join, so a new, empty cluster was bootstrapped", "node", n.Name(), "cluster", cfg.Cluster)
 	}
 	logReadiness(ctx, n, cfg.Logger)
 	<-ctx.Done()

@@ -55,6 +55,8 @@ func TestAnAgentTakesVariablesServesHTTPAndLeaves(t *testing.T) {
 	require.Contains(t, table, `disk=ssd, note=\x1b[2J`)
 	require.NotContains(t, table, "\x1b")
 
+	require.Contains(t, c.fails(t, exitConflict, "voters", "promote", "n2"), "n2 never votes")
+
 	require.Equal(t, exitOK, agent.stop(t).code)
 	events.await(t, "left       n2")
 }

@@ -47,6 +47,9 @@ func (a *app) writeBackupFile(path string, replace bool, write func(*backupWrite
 		return 0, err
 	}
 	temp, err := os.CreateTemp(filepath.Dir(path), ".clatter-partial-*") // mode 0600
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, withExit(exitNotFound, fmt.Errorf("cannot write %s: the directory %s does not exist", path, filepath.Dir(path)))
+	}
 	if err != nil {
 		return 0, fmt.Errorf("cannot write to the directory of %s: %w", path, errors.Unwrap(err))
 	}

@@ -77,14 +77,17 @@ func (a *app) boundedBy(ctx context.Context, limit time.Duration) (context.Conte
 	if a.given("timeout") {
 		limit = a.timeout
 	}
-	return context.WithTimeoutCause(ctx, limit, &timeoutError{limit})
+	return context.WithTimeoutCause(ctx, limit, &timeoutError{limit, "--timeout"})
 }
 
-// timeoutError is the cause of a context that --timeout has ended.
-type timeoutError struct{ after time.Duration }
+// timeoutError is the cause of a context that the limit of a flag has ended.
+type timeoutError struct {
+	after time.Duration
+	flag  string
+}
 
 func (e *timeoutError) Error() string {
-	return fmt.Sprintf("gave up after %v (see --timeout)", e.after)
+	return fmt.Sprintf("gave up after %v (see %s)", e.after, e.flag)
 }
 
 func (e *timeoutError) Is(target error) bool { return target == context.DeadlineExceeded }
@@ -179,9 +182,8 @@ func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
-	// A node would create a missing file. The error has no path, which may be the secret by mistake.
-	if _, err := os.Stat(cfg.SecretFile); cfg.SecretFile != "" && errors.Is(err, fs.ErrNotExist) {
-		return cfg, usageErrorf("--secret-file: the file does not exist: give the path of a copy of the cluster's secret file")
+	if err := checkSecretFile(cfg.SecretFile); err != nil {
+		return cfg, err
 	}
 	cfg.Join, cfg.NonVoter, cfg.Logger = seeds, true, slog.New(slog.DiscardHandler)
 	if a.verbose {
@@ -201,6 +203,15 @@ func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
 	}
 	cfg.Listen, cfg.Advertise = localAddrs(membership.ResolveSeeds(ctx, seeds), cfg.Secret == "" && cfg.SecretFile == "")
 	return cfg, nil
+}
+
+// checkSecretFile refuses a missing file, which a node would create. The error has no path, which may
+// be the secret by mistake.
+func checkSecretFile(path string) error {
+	if _, err := os.Stat(path); path != "" && errors.Is(err, fs.ErrNotExist) {
+		return usageErrorf("--secret-file: the file does not exist: give the path of a copy of the cluster's secret file")
+	}
+	return nil
 }
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9_-]`)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
@@ -37,6 +38,9 @@ The exit code is 9 if there is an error or a warning. Notes do not count.`,
 			for range up {
 				e.views = append(e.views, <-views)
 			}
+			if s.noQuorum == nil && s.state != nil {
+				e.backlogs = a.backlogs(ctx, inspect.New(n), s.state.Queues.First)
+			}
 			if interrupted(ctx) {
 				return context.Cause(ctx)
 			}
@@ -44,6 +48,24 @@ The exit code is 9 if there is an error or a warning. Notes do not count.`,
 			return a.printDiagnosis(e.diagnose(), s.summary(a.conn.cluster))
 		}),
 	}
+}
+
+// backlogs asks why the ready tasks of queues wait. It leaves out what it cannot learn in time.
+func (a *app) backlogs(ctx context.Context, in *inspect.Inspector, busiest []node.QueueReport) map[string]backlog {
+	if !slices.ContainsFunc(busiest, func(q node.QueueReport) bool { return q.Ready > 0 }) {
+		return nil
+	}
+	ctx, cancel := a.bounded(ctx)
+	defer cancel()
+	found := map[string]backlog{}
+	queues, _ := in.Queues(ctx, "")
+	for _, q := range queues {
+		if (q.Undecodable > 0 || q.Oldest > longWait) && slices.ContainsFunc(busiest, func(b node.QueueReport) bool { return b.Name == q.Name }) {
+			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
+			found[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks}
+		}
+	}
+	return found
 }
 
 // diagnosis is the output of "clatter doctor".

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 // Thresholds of the checks.
@@ -40,10 +43,17 @@ type finding struct {
 // examination is all that the checks look at. They do no I/O.
 type examination struct {
 	*survey
-	views []*nodeView // of the live members, by name
-	now   time.Time
+	views    []*nodeView        // of the live members, by name
+	backlogs map[string]backlog // by queue
+	now      time.Time
 
 	findings []finding
+}
+
+// backlog describes a queue whose ready tasks do not start.
+type backlog struct {
+	workers, undecodable int
+	oldest               []inspect.Task // the first ready tasks
 }
 
 // diagnose returns the findings, the most severe first.
@@ -51,6 +61,7 @@ func (e *examination) diagnose() []finding {
 	e.checkQuorum()
 	e.checkMembers()
 	e.checkNodes()
+	e.checkStrangers()
 	e.checkAgreement()
 	e.checkVersions()
 	if e.state != nil && !e.state.Stale {
@@ -189,7 +200,7 @@ func (e *examination) checkNodes() {
 	for _, v := range e.views {
 		switch {
 		case v.unsupported():
-			e.report(severityNote, "old_build", "Read its /report and /readyz instead.", "%s runs the first release, which does not report its disk, clock or readiness to this command.", v.name)
+			e.report(severityNote, "old_build", "Read its /report and /readyz instead.", "%s runs build level 1, which does not report its disk, clock or readiness to this command.", v.name)
 		case v.err != nil:
 			e.report(severityWarning, "unreachable", "If it has just stopped, it will soon be listed as failed. Otherwise check its advertised address and the firewall.",
 				"%s is listed as alive, but does not answer this command.", v.name)
@@ -201,10 +212,22 @@ func (e *examination) checkNodes() {
 		case v.NotReady != "" && e.noQuorum == nil:
 			e.report(severityWarning, "not_ready", "Do not stop another node until it is ready. Its log has more.", "%s is not ready: %s.", v.name, waitReason(v.NotReady))
 		}
+	}
+}
+
+func (e *examination) checkStrangers() {
+	var witnesses, strangers []string
+	for _, v := range e.views {
 		if len(v.Strangers) > 0 {
-			e.report(severityError, "second_cluster", "Keep one cluster. Back up the other if it has data, and restart its nodes with empty directories.",
-				"%s sees a second cluster with the same name and secret, which grants the same locks: %s.", v.name, someNames(v.Strangers))
+			witnesses, strangers = append(witnesses, v.name), append(strangers, v.Strangers...)
 		}
+	}
+	if len(witnesses) > 0 {
+		slices.Sort(strangers)
+		e.report(severityError, "second_cluster",
+			"Keep one cluster. Back up the other if it has data, and restart its nodes with empty directories. This finding clears 5 minutes after they have stopped.",
+			"A second cluster with the same name and secret, which grants the same locks, was seen in the last 5 minutes: %s (by %s).",
+			someNames(slices.Compact(strangers)), someNames(witnesses))
 	}
 }
 
@@ -269,21 +292,7 @@ func (e *examination) checkCapacity() {
 
 func (e *examination) checkWork() {
 	for _, q := range e.state.Queues.First {
-		name := display.Quote(q.Name)
-		switch {
-		case q.Paused:
-			e.report(severityNote, "queue_paused", "Run 'clatter queues resume' when it should continue.", "Queue %s is paused, with %s.", name, counted(q.Ready, "ready task"))
-		case q.Oldest > longWait && q.Running == 0:
-			e.report(severityWarning, "queue_stalled", "Start a worker for the queue. 'clatter tasks show' says why a task waits.",
-				"Queue %s runs nothing, although a task has been ready for %s.", name, shortDuration(q.Oldest))
-		case q.Oldest > longWait:
-			e.report(severityWarning, "queue_backlog", "Add workers, or raise their concurrency.",
-				"Queue %s has %s, and the oldest has waited for %s.", name, counted(q.Ready, "ready task"), shortDuration(q.Oldest))
-		}
-		if q.Dead > 0 {
-			e.report(severityNote, "dead_tasks", "Read their errors with 'clatter tasks list', fix the cause, and run 'clatter tasks redrive'.",
-				"Queue %s has %s.", name, counted(q.Dead, "dead task"))
-		}
+		e.checkQueue(q, e.backlogs[q.Name])
 	}
 	for _, l := range slices.Concat(e.state.Locks.First, e.state.Semaphores.First) {
 		if len(l.Holders) == 0 || len(l.Waiters) == 0 {
@@ -293,5 +302,51 @@ func (e *examination) checkWork() {
 			e.report(severityWarning, "lock_wait", "Check whether the holder is stuck. 'clatter locks revoke' takes a lock from it.",
 				"%s has held %s for %s, and has %s, the first for %s.", l.Holders[0].Node, display.Quote(l.Name), shortDuration(held), counted(l.Waiting, "waiter"), shortDuration(waited))
 		}
+	}
+}
+
+func (e *examination) checkQueue(q node.QueueReport, b backlog) {
+	name := display.Quote(q.Name)
+	if b.undecodable > 0 {
+		var ids []string
+		for _, t := range b.oldest {
+			if t.WaitReason == workqueue.WaitUndecodable && len(ids) < maxRepeats {
+				ids = append(ids, t.ID)
+			}
+		}
+		which := ""
+		if len(ids) > 0 {
+			which = ", such as " + strings.Join(ids, ", ")
+		}
+		e.report(severityWarning, "undecodable_tasks", "'clatter tasks show' has the error. Start a worker whose payload type fits, or run 'clatter tasks cancel' and submit again.",
+			"Queue %s has %s whose payload a worker cannot decode%s.", name, counted(b.undecodable, "task"), which)
+	}
+	var first inspect.Task
+	if len(b.oldest) > 0 {
+		first = b.oldest[0]
+	}
+	waits := fmt.Sprintf("Queue %s has %s, and the oldest has waited for %s.", name, counted(q.Ready, "ready task"), shortDuration(q.Oldest))
+	switch reason := first.WaitReason; {
+	case q.Paused:
+		e.report(severityNote, "queue_paused", "Run 'clatter queues resume' when it should continue.", "Queue %s is paused, with %s.", name, counted(q.Ready, "ready task"))
+	case q.Oldest <= longWait, reason == workqueue.WaitUndecodable:
+	case reason == workqueue.WaitRestore:
+		e.report(severityNote, "queue_restored", "Wait. The queue continues by itself.", "Queue %s has %s. %s", name, counted(q.Ready, "ready task"), first.Why)
+	case reason == workqueue.WaitAffinity:
+		e.report(severityWarning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
+	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
+		e.report(severityWarning, "queue_backlog", "Raise that limit, or submit less.", "%s %s", waits, first.Why)
+	case q.Running == 0:
+		action := "Start a worker for the queue. 'clatter tasks show' says why a task waits."
+		if b.workers > 0 {
+			action = "The queue has a worker. If this lasts, read its log; 'clatter tasks show' says why a task waits."
+		}
+		e.report(severityWarning, "queue_stalled", action, "Queue %s runs nothing, although a task has been ready for %s.", name, shortDuration(q.Oldest))
+	default:
+		e.report(severityWarning, "queue_backlog", "Add workers, or raise their concurrency.", "%s", waits)
+	}
+	if q.Dead > 0 {
+		e.report(severityNote, "dead_tasks", "Read their errors with 'clatter tasks list', fix the cause, and run 'clatter tasks redrive'.",
+			"Queue %s has %s.", name, counted(q.Dead, "dead task"))
 	}
 }

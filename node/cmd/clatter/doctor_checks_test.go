@@ -12,7 +12,9 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/transport"
+	"github.com/clatter-go/clatter/workqueue"
 )
 
 // healthyExamination has the voters a, b and c, and the client d.
@@ -35,6 +37,12 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		q.Name = "mail"
 		return func(e *examination) { e.state.Queues.First = []node.QueueReport{q} }
 	}
+	waiting := func(reason workqueue.WaitReason, undecodable int) func(*examination) {
+		return func(e *examination) {
+			queue(node.QueueReport{Ready: 1, Oldest: time.Hour})(e)
+			e.backlogs = map[string]backlog{"mail": {1, undecodable, []inspect.Task{{ID: "d7", WaitReason: reason, Why: "Because."}}}}
+		}
+	}
 	for want, change := range map[string]func(*examination){
 		"error quorum: There is no quorum, so all calls wait: 2 of 3 voters must run, and b, c are down": func(e *examination) {
 			e.noQuorum, e.members[1].State, e.members[2].State = consensus.ErrNoQuorum, membership.StateFailed, membership.StateFailed
@@ -51,13 +59,13 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"note member_failed: d is listed as failed":       func(e *examination) { e.members[3].State = membership.StateFailed },
 		"warning no_data_directory: b is voting":          func(e *examination) { e.members[1].note.NoDir, e.members[3].note.NoDir = true, true },
 		`note zones: Zone "x" has 2 of the 3`:             func(e *examination) { e.members[0].Zone, e.members[1].Zone, e.members[2].Zone = "x", "x", "y" },
-		"note old_build: d runs the first release":        func(e *examination) { e.views[3].err = &transport.RemoteError{Code: transport.NotFound} },
+		"note old_build: d runs build level 1":            func(e *examination) { e.views[3].err = &transport.RemoteError{Code: transport.NotFound} },
 		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
 		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
 		"error disk_full: The disk of b":                  func(e *examination) { e.views[1].Raft.DiskFull = true },
 		"warning not_ready: d is not ready: behind.":      func(e *examination) { e.views[3].NotReady = "ready: behind: context deadline exceeded" },
-		"error second_cluster: a sees a second cluster":   func(e *examination) { e.views[0].Strangers = []string{"x"} },
-		"warning pace: ": func(e *examination) { e.views[2].Pace = "WAN" },
+		"in the last 5 minutes: x, y (by a, b).":          func(e *examination) { e.views[0].Strangers, e.views[1].Strangers = []string{"x"}, []string{"x", "y"} },
+		"warning pace: ":                                  func(e *examination) { e.views[2].Pace = "WAN" },
 		"error diverged: c and d have different states":   func(e *examination) { e.views[3].Raft.Hash = 2 },
 		"warning clock: The clock of b is 1m0s ahead":     func(e *examination) { e.views[1].Time = e.views[1].Time.Add(time.Minute) },
 		"warning clock: The leader's clock is 30s behind": func(e *examination) { e.state.WallClock.Behind = 30 * time.Second },
@@ -65,6 +73,9 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		`warning limit: 81 of 100 are used of the limit "keys"`: func(e *examination) {
 			e.state.Limits = []node.LimitUsage{{Name: node.LimitKeys, Max: 100, Used: 81, Hard: true}, {Name: node.LimitIdleNames, Max: 1, Used: 1}}
 		},
+		`a worker cannot decode, such as d7.`:           waiting(workqueue.WaitUndecodable, 1),
+		`note queue_restored: Queue "mail"`:             waiting(workqueue.WaitRestore, 0),
+		`has waited for 1h0m. Because.`:                 waiting(workqueue.WaitRate, 0),
 		`note queue_paused: Queue "mail"`:               queue(node.QueueReport{Paused: true, Oldest: time.Hour}),
 		`warning queue_stalled: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Oldest: time.Hour}),
 		`warning queue_backlog: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Running: 1, Oldest: time.Hour}),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -76,7 +77,7 @@ func plainBool(value string) string {
 func valueError(f *pflag.Flag, err error) error {
 	switch f.Value.Type() {
 	case "duration":
-		return errors.New("use a number with a unit, such as 500ms, 30s, 5m or 24h")
+		return errors.New("use a number with a unit, such as 500ms, 30s, 5m, 24h or 7d")
 	case "int", "int64", "uint", "uint64":
 		return errors.New("use a whole number")
 	case "bool":
@@ -102,26 +103,58 @@ func flagError(cmd *cobra.Command, err error) error {
 		typed, _, _ = strings.Cut(letters, "=") // the value may be a secret
 		dashes = "-"
 	}
-	if similar := closest(typed, names); similar != "" {
+	if similar := settingMeant(typed, names); similar != "" {
+		if similar == "output" && typed == "json" {
+			similar += " json"
+		}
 		return fmt.Errorf("unknown flag %s%s; did you mean --%s?", dashes, display.Name(typed), similar)
 	}
 	return fmt.Errorf("unknown flag %s%s", dashes, display.Name(typed))
 }
 
-// warnOfMistypedVariables names variables that are nearly one of ours. Others may belong to the
-// user's service, or come from a Kubernetes Service named clatter.
-func (a *app) warnOfMistypedVariables(root *cobra.Command) {
+// foreignVariable matches the entries of the environment, without the prefix, that are no settings.
+var foreignVariable = regexp.MustCompile(`^(LOCK|ELECTION|TOKEN)=` + // lock and elect set them
+	`|^(SQL\w*|DEBUG|GOLDEN|EXAMPLE_PROCESS|PROCEDURES_NODE|TWOPHASE_JOB|(\w+_)?TEST(_\w+)?)=` + // the project's tests
+	`|^(\w+_)?(SERVICE_(HOST=|PORT)|PORT_\d+_|PORT=\w+://)`) // a Kubernetes Service named clatter
+
+// warnOfUnknownVariables names the variables with our prefix that no command reads.
+func (a *app) warnOfUnknownVariables(root *cobra.Command) {
 	known := variablesOf(root)
 	for _, entry := range os.Environ() {
 		variable, _, _ := strings.Cut(entry, "=")
 		rest, ours := strings.CutPrefix(strings.ToUpper(variable), envPrefix)
-		if !ours || slices.Contains(known, strings.TrimPrefix(variable, envPrefix)) {
+		if !ours || slices.Contains(known, strings.TrimPrefix(variable, envPrefix)) || foreignVariable.MatchString(entry[len(envPrefix):]) {
 			continue
 		}
-		if similar := closest(rest, known); similar != "" {
+		if similar := settingMeant(rest, known); similar != "" {
 			a.warn("%s is ignored; did you mean %s%s?", display.Name(variable), envPrefix, similar)
+		} else {
+			a.warn("%s is ignored; 'clatter --help' and 'clatter agent --help' list the variables", display.Name(variable))
 		}
 	}
+}
+
+// synonyms are the words that other programs have for our settings.
+var synonyms = map[string]string{
+	"address": "addr", "addresses": "addr", "endpoint": "addr", "endpoints": "addr", "host": "addr", "server": "addr", "url": "addr",
+	"data": "dir", "datadir": "dir", "directory": "dir", "bind": "listen", "port": "listen", "peers": "join", "seed": "join", "seeds": "join",
+	"json": "output", "format": "output", "force": "yes", "password": "secret", "cacert": "tls-ca", "ca": "tls-ca", "cert": "tls-cert",
+}
+
+// settingMeant returns the flag or variable among names that typed probably stands for, or "": a
+// misspelled one, or else one that a word of typed names.
+func settingMeant(typed string, names []string) string {
+	if similar := closest(typed, names); similar != "" {
+		return similar
+	}
+	for _, word := range strings.FieldsFunc(strings.ToLower(typed), func(r rune) bool { return r == '-' || r == '_' }) {
+		for _, name := range names {
+			if flag := strings.ToLower(strings.ReplaceAll(name, "_", "-")); flag == word || flag == synonyms[word] {
+				return name
+			}
+		}
+	}
+	return ""
 }
 
 // variablesOf returns the variables of cmd and its subcommands, without their prefix.

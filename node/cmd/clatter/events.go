@@ -21,7 +21,8 @@ func eventsCommand(a *app) *cobra.Command {
 		Long: `Follow changes of members and of the leader until interrupted. It needs no quorum.
 
 Each live member is first listed as "present". The other kinds are joined, updated,
-leaving, left, failed, restarted and leader. With -o json each event is one line.`,
+leaving, left, failed, restarted, leader, and no_leader when the leader has failed
+or stepped down. With -o json each event is one line.`,
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {
@@ -57,6 +58,12 @@ leaving, left, failed, restarted and leader. With -o json each event is one line
 	}
 }
 
+// Kinds of events about the leader.
+const (
+	kindLeader   = "leader"
+	kindNoLeader = "no_leader" // Node and Term are those of the last leader
+)
+
 // clusterEvent is a line of "clatter events".
 type clusterEvent struct {
 	Time   time.Time          `json:"time"`
@@ -68,6 +75,9 @@ type clusterEvent struct {
 
 func (e clusterEvent) String() string {
 	detail := fmt.Sprint("term ", e.Term)
+	if e.Kind == kindNoLeader {
+		detail = "was the leader in " + detail
+	}
 	if e.Member != nil {
 		if detail = e.Member.Addr; e.Member.Voter {
 			detail += ", voter"
@@ -96,23 +106,33 @@ func followMembers(ctx context.Context, n *node.Node, send func(clusterEvent), l
 	return nil
 }
 
-// followLeader sends an event for each higher term in which a member announces that it leads.
+// followLeader sends an event whenever the members' announcements show a new leader, or none.
 func (a *app) followLeader(ctx context.Context, send func(clusterEvent)) {
-	var term uint64
+	var last clusterEvent
 	for ctx.Err() == nil {
 		changed := a.members.Changed()
-		var leader string
-		for _, p := range a.members.Peers() {
-			if p.Note.Leader && p.Note.Term > term && p.State != membership.StateFailed {
-				leader, term = p.Name, p.Note.Term
-			}
-		}
-		if leader != "" {
-			send(clusterEvent{Kind: "leader", Node: leader, Term: term})
+		if e := leadership(last, a.members.Peers()); e != last {
+			last = e
+			send(e)
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
 	}
+}
+
+// leadership returns the event that describes who leads, given the last one. Leaders of earlier
+// terms do not count.
+func leadership(last clusterEvent, peers []membership.Peer) clusterEvent {
+	e := last
+	if e.Kind == kindLeader {
+		e.Kind = kindNoLeader
+	}
+	for _, p := range peers {
+		if p.Note.Leader && p.Note.Term >= e.Term && p.State != membership.StateFailed {
+			e = clusterEvent{Kind: kindLeader, Node: p.Name, Term: p.Note.Term}
+		}
+	}
+	return e
 }

@@ -35,6 +35,9 @@ const (
 	guardName    = "__guard"
 )
 
+// leastLease is the shortest TTL that [node.Node.Session] accepts.
+var leastLease = map[node.Pace]time.Duration{node.Fast: time.Second, node.LAN: 3 * time.Second, node.WAN: defaultLease}
+
 // guardCommand is the process that lock and elect put between themselves and their program.
 func guardCommand(a *app) *cobra.Command {
 	return &cobra.Command{
@@ -91,6 +94,9 @@ func (r *leasedRun) checkFlags(cmd *cobra.Command) error {
 			return usageErrorf("--%s %v: use a positive duration of at most ten years, such as 30s", name, d)
 		}
 	}
+	if least := leastLease[node.Pace(r.conn.pace)]; r.ttl != 0 && r.ttl < least {
+		return usageErrorf("--ttl must be at least %v at pace %s, so that the lease outlasts a change of leader", least, &r.conn.pace)
+	}
 	if r.ttl == 0 {
 		r.ttl = max(defaultLease, 3*r.grace)
 	}
@@ -116,7 +122,12 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 		return withExit(exitCannotRun, err)
 	}
 	ctx := cmd.Context()
-	n, err := r.connect(ctx)
+	reaching, cancel := r.reaching(ctx)
+	n, err := r.join(reaching)
+	if err == nil {
+		err = r.awaitQuorum(reaching, n)
+	}
+	cancel()
 	if err != nil {
 		return err
 	}
@@ -127,6 +138,9 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 		}
 		switch {
 		case err != nil:
+			if r.wait > 0 && !r.given("timeout") {
+				r.timeout = briefWait // for leaving, which waits in vain without a quorum
+			}
 			return err
 		case lost == nil:
 			return withExit(result.Code, nil)
@@ -135,6 +149,16 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 		}
 		r.warn("%v; waiting for it again", lost)
 	}
+}
+
+// reaching limits a wait for the cluster by --wait, unless the command line has a --timeout for it.
+// It allows a second, so that a very short --wait still gets a free lock.
+func (r *leasedRun) reaching(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.wait == 0 || r.flags.Changed("timeout") {
+		return r.bounded(ctx)
+	}
+	limit := max(r.wait, time.Second)
+	return context.WithTimeoutCause(ctx, limit, &timeoutError{limit, "--wait"})
 }
 
 // once waits for the lease, runs the program and releases the lease. lost says why the program was
@@ -181,8 +205,8 @@ func (r *leasedRun) once(ctx context.Context, n *node.Node, c *supervise.Command
 // session that an operator closes keeps the lease to its end.
 func (r *leasedRun) await(ctx context.Context, n *node.Node) (l lease, s *session.Session, done func(), err error) {
 	opening, cancel := ctx, func() {}
-	if !r.restart { // a restart outlasts an outage
-		opening, cancel = r.bounded(ctx)
+	if !r.restart || r.wait > 0 { // a restart outlasts an outage
+		opening, cancel = r.reaching(ctx)
 	}
 	s, err = n.Session(opening, r.ttl)
 	cancel()

@@ -42,7 +42,7 @@ func TestLockPassesOnStreamsTokenAndStatus(t *testing.T) {
 	require.Equal(t, result{"input run/io " + tokenText(h.Token()-1) + " \xff", "note\n", 42}, r)
 
 	require.Contains(t, c.fails(t, exitConflict, "lock", "run/io", "-n", "--", "echo"), "app")
-	require.Contains(t, c.fails(t, exitConflict, "lock", "run/io", "--wait=1s", "--", "echo"), "not granted")
+	require.Contains(t, c.fails(t, exitConflict, "lock", "run/io", "--wait=1s", "--timeout=1m", "--", "echo"), "not granted")
 	waiter := c.daemon(t, "lock", "run/io", "--ttl=1m", "--", "echo", "ran")
 	awaitWaiters(t, c, "run/io", 1)
 	r = waiter.stop(t)

@@ -286,7 +286,7 @@ or when their lease has ended.`,
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&semaphore, "semaphore", false, "the semaphore, if a lock has the same name")
-	flags.DurationVar(&grace, "grace", 0, "ask first, and end the holders' contexts only after this time")
+	flags.DurationVar(&grace, "grace", 0, "request the release, and end the holders' contexts only after this time")
 	flags.StringVar(&reason, "reason", operatorReason, "`text` that the holders are told")
 	flags.BoolVar(&unsafe, "unsafe", false, "free the lock at once; only a fence then keeps the old holder out")
 	cmd.MarkFlagsMutuallyExclusive("unsafe", "grace")

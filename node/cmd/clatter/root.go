@@ -111,6 +111,7 @@ in the environment.`,
 	for _, constructor := range commands {
 		root.AddCommand(constructor(a))
 	}
+	acceptDays(root)
 	root.InitDefaultCompletionCmd()
 	rejectUnknownSubcommands(root)
 	return root
@@ -122,7 +123,7 @@ func (a *app) prepare(cmd *cobra.Command, _ []string) error {
 	if cmd.Name() == cobra.ShellCompRequestCmd { // its flags are those of an unfinished command line
 		return nil
 	}
-	a.warnOfMistypedVariables(cmd.Root())
+	a.warnOfUnknownVariables(cmd.Root())
 	if err := a.applySettings(); err != nil {
 		return err
 	}

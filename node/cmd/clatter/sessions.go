@@ -41,7 +41,13 @@ func sessionsListCommand(a *app) *cobra.Command {
 				}
 				t.add(s.ID, s.Node, s.TTL, s.Left, ageOf(s.Since), s.Holds, s.Waits, state)
 			}
-			return a.print(all, t)
+			if err := a.print(all, t); err != nil {
+				return err
+			}
+			if !a.wantsJSON() && slices.ContainsFunc(all, func(s session.Info) bool { return s.Left > s.TTL }) {
+				a.note("LEFT can exceed TTL: the cluster adds a safety margin before it ends a session that is not renewed.")
+			}
+			return nil
 		}),
 	}
 	cmd.Flags().StringVar(&of, "node", "", "only the sessions of the node with this `name`")

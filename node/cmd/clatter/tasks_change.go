@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -77,8 +79,45 @@ func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
 	return rejectEmpty(cmd.Flags(), "order-key")
 }
 
+// obstacles says for each named task that the selection will miss why that is. It is called before
+// the change, and returns nothing if the tasks cannot be read.
+func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelection, args []string) (reasons []string) {
+	if len(s.IDs) == 0 {
+		return nil
+	}
+	named, err := a.searchTasks(ctx, in, args[0], inspect.Search{IDs: args[1:]})
+	if err != nil {
+		return nil
+	}
+	selected, err := a.searchTasks(ctx, in, args[0], inspect.Search{IDs: args[1:], States: s.States, Older: s.Older})
+	if err != nil {
+		return nil
+	}
+	for _, id := range s.IDs {
+		hasID := func(t inspect.Task) bool { return t.ID == string(id) }
+		var why string
+		switch i := slices.IndexFunc(named.Tasks, hasID); {
+		case i < 0:
+			why = "does not exist"
+		case s.OrderKey != "" && named.Tasks[i].OrderKey != s.OrderKey:
+			why = "does not have that --order-key"
+		case slices.ContainsFunc(selected.Tasks, hasID):
+			continue
+		case time.Since(named.Tasks[i].Submitted) < s.Older:
+			why = "is newer than --older-than"
+		case named.Tasks[i].State == "running":
+			why = "is running"
+		default:
+			why = fmt.Sprintf("is %s, not %s", named.Tasks[i].State, strings.Join(s.States, " or "))
+		}
+		reasons = append(reasons, fmt.Sprintf("task %s %s", display.Name(string(id)), why))
+	}
+	return reasons
+}
+
 // reportSweep prints how many tasks were affected, and fails if some that were named were not.
-func (a *app) reportSweep(s *taskSelection, verb, queue string, n int, others string) error {
+// otherwise is the reason for those that obstacles does not explain.
+func (a *app) reportSweep(s *taskSelection, verb, queue string, n int, obstacles []string, otherwise string) error {
 	result := struct {
 		Queue string `json:"queue"`
 		Tasks int    `json:"tasks"`
@@ -87,7 +126,10 @@ func (a *app) reportSweep(s *taskSelection, verb, queue string, n int, others st
 		return err
 	}
 	if n < len(s.IDs) && (s.Limit == 0 || n < s.Limit) {
-		return withExit(exitNotFound, fmt.Errorf("%d of the named tasks: %s", len(s.IDs)-n, others))
+		if rest := len(s.IDs) - n - len(obstacles); rest > 0 {
+			obstacles = append(obstacles, fmt.Sprintf("%d of the named tasks: %s", rest, otherwise))
+		}
+		return withExit(exitNotFound, errors.New(strings.Join(obstacles, "; ")))
 	}
 	return nil
 }
@@ -106,13 +148,14 @@ func tasksRedriveCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		obstacles := a.obstacles(ctx, in, &s, args)
 		ctx, cancel := a.bounded(ctx)
 		defer cancel()
 		n, err := in.Redrive(ctx, args[0], s.Filter)
 		if err != nil {
 			return err
 		}
-		return a.reportSweep(&s, "Redrove", args[0], n, "unknown, not dead, not selected by the flags, or another task has the unique key")
+		return a.reportSweep(&s, "Redrove", args[0], n, obstacles, "another task has the unique key, or the state has just changed")
 	}))
 	s.add(cmd)
 	return cmd
@@ -122,7 +165,7 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 	var s taskSelection
 	cmd := &cobra.Command{
 		Use: "purge QUEUE [ID...]", Aliases: []string{"delete", "rm"}, Short: "Delete tasks that are not running; without IDs the dead ones",
-		Example: "  clatter tasks purge mail --older-than 168h\n  clatter tasks purge mail --state ready,scheduled",
+		Example: "  clatter tasks purge mail --older-than 7d\n  clatter tasks purge mail --state ready,scheduled",
 		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask(),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
@@ -145,13 +188,14 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 		if err := a.confirmSweep(ctx, in, &s, "Delete", args); err != nil {
 			return err
 		}
+		obstacles := a.obstacles(ctx, in, &s, args)
 		ctx, cancel := a.bounded(ctx)
 		defer cancel()
 		n, err := in.Purge(ctx, args[0], s.Filter)
 		if err != nil {
 			return err
 		}
-		return a.reportSweep(&s, "Purged", args[0], n, "unknown, running, or not selected by the flags")
+		return a.reportSweep(&s, "Purged", args[0], n, obstacles, "the state has just changed")
 	}))
 	s.add(cmd)
 	cmd.Flags().StringSliceVar(&s.States, "state", nil, "tasks in these `states` (default dead, or any with IDs)")

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -133,14 +135,34 @@ same case. Write a time.Time as {"$time": "2030-01-02T15:04:05Z"}, a float32 as
 	options.add(flags)
 	flags.StringVarP(&file, "file", "f", "", "read the payload from this `file`")
 	flags.BoolVar(&create, "create", false, "create the queue if it does not exist")
-	flags.BoolVar(&wait, "wait", false, "wait for the task and show it; exit with 1 if it is dead or cancelled")
+	flags.BoolVar(&wait, "wait", false, "wait for the task and show it; exit with 1 if it is dead or cancelled, and with 3 after a --timeout that you set")
 	cmd.MarkFlagsMutuallyExclusive("delay", "at")
 	return cmd
 }
 
+// awaitTask shows a task when it has finished. Only a --timeout that the user has set limits the wait.
 func (a *app) awaitTask(ctx context.Context, in *inspect.Inspector, queue, id string) error {
 	a.note("Submitted %s.", id)
-	t, err := in.Wait(ctx, queue, id)
+	waiting, cancel := ctx, func() {}
+	if a.given("timeout") {
+		waiting, cancel = a.bounded(ctx)
+	}
+	defer cancel()
+	explaining, stop := context.WithCancel(waiting)
+	var explainer sync.WaitGroup
+	explainer.Go(func() { a.explainWait(explaining, in, queue, id) })
+	t, err := in.Wait(waiting, queue, id)
+	stop()
+	explainer.Wait()
+	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
+		err = fmt.Errorf("task %s stays in the queue: %w", id, context.Cause(waiting))
+		looking, cancel := context.WithTimeout(ctx, min(a.timeout, briefWait))
+		defer cancel()
+		if t, failed := in.Task(looking, queue, id); failed == nil {
+			err = fmt.Errorf("%w. %s", err, cmp.Or(whyWaiting(&t), "It is "+t.State+"."))
+		}
+		return withExit(exitUnavailable, err)
+	}
 	if err == nil {
 		err = a.printTask(&t)
 	}
@@ -148,4 +170,32 @@ func (a *app) awaitTask(ctx context.Context, in *inspect.Inspector, queue, id st
 		err = fmt.Errorf("task %s is %s: %s", id, t.State, t.Err)
 	}
 	return err
+}
+
+// explainWait says why a task is not running whenever the reason changes, until ctx ends.
+func (a *app) explainWait(ctx context.Context, in *inspect.Inspector, queue, id string) {
+	var told workqueue.WaitReason
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		page, err := in.Tasks(ctx, queue, inspect.Search{IDs: []string{id}}) // without the payload
+		if err != nil || len(page.Tasks) == 0 {
+			continue
+		}
+		if t := &page.Tasks[0]; t.Why != "" && t.WaitReason != told {
+			told = t.WaitReason
+			a.note("Waiting for %s. %s", id, whyWaiting(t))
+		}
+	}
+}
+
+// whyWaiting is the task's reason, with a worker's error if that is the cause.
+func whyWaiting(t *inspect.Task) string {
+	if t.WaitReason == workqueue.WaitUndecodable && t.Err != "" {
+		return t.Why + " (" + display.Text(t.Err) + ")"
+	}
+	return t.Why
 }

@@ -63,7 +63,9 @@ func TestTasksAreSubmittedShownAndRedriven(t *testing.T) {
 	var got []int64
 	require.NoError(t, r.Into(&got))
 	require.Equal(t, []int64{9007199254740993, 2030}, got)
-	c.fails(t, exitNotFound, "tasks", "redrive", "invoices", id)
+	missed := c.fails(t, exitNotFound, "tasks", "redrive", "invoices", id, "dffffffff")
+	require.Contains(t, missed, "task "+id+" is done, not dead")
+	require.Contains(t, missed, "task dffffffff does not exist")
 
 	var done struct{ Result []int64 }
 	c.json(t, &done, "tasks", "submit", "invoices", payload, "--wait")

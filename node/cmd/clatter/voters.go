@@ -93,6 +93,9 @@ func (c voterChange) command(a *app) *cobra.Command {
 			}
 			known := slices.Clone(raft.Superseded)
 			for _, m := range a.listMembers(raft) {
+				if m.Name == name && m.note.NonVoter && (c.verb == "promote" || c.verb == "transfer") {
+					return withExit(exitConflict, fmt.Errorf("%s never votes, because it runs with NonVoter (--non-voter): restart it without that, or choose another node", name))
+				}
 				known = append(known, m.Name)
 			}
 			if !slices.Contains(known, name) {

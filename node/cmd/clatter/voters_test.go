@@ -76,12 +76,16 @@ func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
 	events := c.start(t, "events", "-o=json")
 	eventually(t, "doctor finds nothing", func() bool { return strings.HasPrefix(c.run(t, "doctor").stdout, "No problems found") })
 
+	events.await(t, `"kind":"leader"`)
 	events.await(t, `"node":"n2"`)
 	events.await(t, `"node":"n3"`)
 	c.agents[1].kill()
 	c.agents[2].kill()
 	events.await(t, `"kind":"failed","node":"n2"`)
 	events.await(t, `"kind":"failed","node":"n3"`)
+	events.await(t, `"kind":"no_leader"`)
+	patient := c.with("CLATTER_TIMEOUT=1h")
+	patient.fails(t, exitUnavailable, "lock", "z", "--wait=1s", "--", binary, "help")
 	require.Regexp(t, `n2 +failed +\S+ +voter`, c.ok(t, "members"))
 	eventuallyWithin(t, "status shows the voters", 500*time.Millisecond, func(timeout string) bool {
 		r := c.run(t, "status", timeout)
