@@ -54,11 +54,88 @@ func (s *store) abort(ctx context.Context, id, reason string) error {
 
 func (s *store) redrive(ctx context.Context, id string) error {
 	return runError("redrive", s.name, id, s.update(ctx, id, func(r *record) error {
-		if status := r.status(); status != Stuck {
-			return fmt.Errorf("%w: it is %v", ErrNotStuck, status)
+		if r.status() != Stuck {
+			return notStuck(r)
 		}
 		return s.relaunch(ctx, r)
 	}))
+}
+
+func notStuck(r *record) error {
+	if r.Blocked != "" {
+		return fmt.Errorf("%w: it is %v, and %s", ErrNotStuck, r.status(), display.Text(r.Blocked))
+	}
+	return fmt.Errorf("%w: it is %v", ErrNotStuck, r.status())
+}
+
+// discard deletes a run that is stuck or damaged, or whose saga has no worker to make it stuck.
+func (s *store) discard(ctx context.Context, id string) error {
+	for {
+		r, rev, err := s.find(ctx, id)
+		switch {
+		case errors.Is(err, ErrDamaged):
+			err = s.remove(ctx, id, rev)
+		case err == nil:
+			err = s.discardRecord(ctx, r)
+		}
+		if !errors.Is(err, kv.ErrConflict) {
+			return runError("discard", s.name, id, err)
+		}
+	}
+}
+
+func (s *store) discardRecord(ctx context.Context, r *record) error {
+	if r.finished() {
+		return notStuck(r)
+	}
+	if !r.Stuck {
+		if q, err := s.stats(ctx); err != nil {
+			return err
+		} else if len(q.Workers) > 0 {
+			return notStuck(r)
+		}
+	}
+	if err := s.remove(ctx, r.id, r.rev); err != nil {
+		return err
+	}
+	s.purgeTask(ctx, r)
+	return nil
+}
+
+// remove deletes a run's keys, or returns kv.ErrConflict if its record has changed since rev.
+func (s *store) remove(ctx context.Context, id string, rev kv.Rev) error {
+	dir := openDir
+	if _, _, err := s.read(ctx, openDir, id); errors.Is(err, ErrNotFound) {
+		dir = finishedDir // only a damaged record still has rev there
+	}
+	_, err := s.txn(ctx, func(tx *kv.Tx) error {
+		tx.Delete(dir+id, kv.IfRev(rev))
+		tx.Delete(stuckDir + id)
+		return nil
+	})
+	return err
+}
+
+// purgeTask removes the task of a discarded run. If that fails, a dead task expires, and any other
+// ends when a worker takes it.
+func (s *store) purgeTask(ctx context.Context, r *record) {
+	q, err := s.queue(r.Lease)
+	if err != nil {
+		return
+	}
+	id, states := r.Task, []string{"ready", "scheduled", "dead"}
+	if id == "" { // no worker has committed
+		for task, err := range q.List(ctx, workqueue.Filter{States: states}) {
+			var t ticket
+			if err == nil && task.Payload(&t) == nil && t == (ticket{r.id, r.Ticket}) {
+				id = task.ID
+				break
+			}
+		}
+	}
+	if id != "" {
+		_, _ = q.Purge(ctx, workqueue.Filter{States: states, IDs: []workqueue.TaskID{id}})
+	}
 }
 
 // relaunch gives a stuck run a new task.

@@ -9,7 +9,7 @@
 //	)
 //
 // Every node that works on runs calls [Saga.Handle], and any node may call [Saga.Start]. An
-// [Inspector] lists, aborts and redrives runs without knowing their steps or their Go type.
+// [Inspector] lists, aborts, redrives and discards runs without knowing their steps or their Go type.
 //
 // # Guarantees
 //
@@ -18,16 +18,17 @@
 //     the step that failed: a call that timed out may have had an effect.
 //   - A call sees the last committed state. Its changes are committed only if it returns nil.
 //   - Once a Final step may have begun, Abort is refused and only that step's own Fail turns back.
-//   - A run that can go neither forward nor back is [Stuck] until [Saga.Redrive]. Unfinished runs
-//     never expire.
+//   - A run that can go neither forward nor back is [Stuck] until [Saga.Redrive] or
+//     [Inspector.Discard]. Unfinished runs never expire.
 //
 // A participant can see a repeated Do, an Undo without a Do, and a Do after its Undo. [SQLOnce]
 // settles all three. Sagas give no isolation: others see the effect of each step at once.
 //
 // # Changing a saga
 //
-// A run keeps the step names, their order and the Final step that it started with. A worker that
-// lacks a step which the run may still need, or that cannot decode its state, leaves the run to
-// other workers and says so in [Run].Err. State is encoded like the payload of a [workqueue.Queue],
-// so a worker drops the fields that its type does not have.
+// A run keeps the step names, their order, which of them have an Undo, and the Final step that it
+// started with. A worker that lacks a step or an Undo which the run may still need, or that cannot
+// decode its state, leaves the run to other workers and says so in [Run].Err. If none takes it within
+// [Config].StuckAfter, the run is [Stuck]. State is encoded like the payload of a [workqueue.Queue]:
+// unexported fields are dropped, and a worker drops the fields that its type does not have.
 package saga

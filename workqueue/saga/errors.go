@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -16,8 +17,12 @@ var (
 	ErrNotFound = errors.New("not found")
 	// ErrTooLate reports an Abort of a run that is done, or whose Final step may have begun.
 	ErrTooLate = errors.New("too late to abort")
-	// ErrNotStuck reports a Redrive of a run that is not stuck.
+	// ErrNotStuck reports a Redrive or a Discard of a run that is not stuck.
 	ErrNotStuck = errors.New("run is not stuck")
+	// ErrDamaged reports a run whose stored record cannot be read. [Inspector.Discard] removes it.
+	ErrDamaged = errors.New("the stored record is damaged")
+
+	errUnknownSaga = fmt.Errorf("%w: the saga is unknown: no worker or run has used this name", ErrNotFound)
 )
 
 // InvalidError reports a name, an ID, a step, a state or a setting that can never work. Nothing was
@@ -53,6 +58,17 @@ func checkText(what, s string, limit int) error {
 		return invalid(what, "is not UTF-8")
 	case strings.ContainsFunc(s, unicode.IsControl):
 		return invalid(what, "has control characters")
+	}
+	return nil
+}
+
+// checkDuration accepts zero, which stands for a default. least catches a number without a unit.
+func checkDuration(what string, d, least time.Duration) error {
+	switch {
+	case d < 0:
+		return invalid(what, "is negative (%v)", d)
+	case d > 0 && d < least:
+		return invalid(what, "is %v, and must be at least %v: give it a unit, such as time.Minute", d, least)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func TestOpenRefusesWhatCannotWork(t *testing.T) {
 		refuses(`step "a" is a duplicate`, n, "s", none, good, good)
 		refuses(`step "b" has a nil Do`, n, "s", none, good, step{Name: "b", Undo: nothing[int]})
 		refuses("negative Attempts", n, "s", none, step{Name: "a", Do: nothing[int], Attempts: -1})
-		refuses("negative Timeout", n, "s", none, step{Name: "a", Do: nothing[int], Timeout: -1})
+		refuses(`Timeout of step "a" is negative`, n, "s", none, step{Name: "a", Do: nothing[int], Timeout: -1})
 		refuses("Retain is negative", n, "s", saga.Config{Retain: -1}, good)
 		refuses("Lease", n, "s", saga.Config{Lease: time.Millisecond}, good)
 

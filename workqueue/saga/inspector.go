@@ -2,13 +2,13 @@ package saga
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
@@ -16,7 +16,7 @@ const (
 	maxPage     = 1000
 )
 
-// Inspector lists, aborts and redrives the runs of any saga, without its steps or its Go type. Its
+// Inspector lists, aborts, redrives and discards the runs of any saga, without its steps or its Go type. Its
 // methods may be called from any goroutine. The texts that it returns are exact, so escape them for
 // display.
 type Inspector struct{ host Host }
@@ -98,7 +98,7 @@ func (in *Inspector) Sagas(ctx context.Context, p Page) (sagas []Info, next stri
 func (in *Inspector) Saga(ctx context.Context, name string) (Info, error) {
 	info, used, err := in.describe(ctx, name)
 	if err == nil && !used {
-		err = ErrNotFound
+		err = errUnknownSaga
 	}
 	if err != nil {
 		return Info{}, fmt.Errorf("get saga %s: %w", display.Quote(name), err)
@@ -139,18 +139,34 @@ func (in *Inspector) describe(ctx context.Context, name string) (info Info, used
 	if err != nil {
 		return Info{}, false, err
 	}
-	// Opening the queue to ask would fix its Config on this node.
-	res, err := in.host.Consensus().Query(ctx, &machine.Query{Kind: machine.QueryStats, Name: Prefix + name})
-	var q machine.QueueStats
-	if err == nil {
-		err = decodeAnswer(res, &q)
-	}
+	q, err := s.stats(ctx)
 	info = Info{Name: name, Active: int(q.Ready + q.Scheduled + q.Running + q.Retry), Stuck: len(stuck), MoreStuck: more, Workers: len(q.Workers)}
 	return info, info != Info{Name: name} || q.Succeeded+q.Failed > 0, err
 }
 
+func (in *Inspector) checkKnown(ctx context.Context, saga string) error {
+	_, used, err := in.describe(ctx, saga)
+	if err == nil && !used {
+		return errUnknownSaga
+	}
+	return err
+}
+
+// onRun calls fn with a saga's store. If the run is not found, the error says whether the saga is unknown.
+func (in *Inspector) onRun(ctx context.Context, op, saga, id string, fn func(*store) error) error {
+	s, err := newStore(in.host, saga)
+	if err != nil {
+		return runError(op, saga, id, err)
+	}
+	if err = fn(s); errors.Is(err, ErrNotFound) && errors.Is(in.checkKnown(ctx, saga), errUnknownSaga) {
+		return runError(op, saga, id, errUnknownSaga)
+	}
+	return err
+}
+
 // Unfinished returns a page of a saga's running, undoing and stuck runs, sorted by ID. A page of runs
-// with large states can be shorter than its limit. next is "" after the last page.
+// with large states can be shorter than its limit. next is "" after the last page. The error is
+// [ErrNotFound] for a saga that is unknown to [Inspector.Saga].
 func (in *Inspector) Unfinished(ctx context.Context, saga string, p Page) (runs []RunInfo, next string, err error) {
 	return in.runs(ctx, saga, openDir, p)
 }
@@ -175,6 +191,9 @@ func (in *Inspector) runs(ctx context.Context, saga, dir string, p Page) (runs [
 		return nil, "", err
 	}
 	entries, more, err := s.page(ctx, dir, p.After, limit)
+	if err == nil && len(entries) == 0 { // a mistyped name must not look like a healthy saga
+		err = in.checkKnown(ctx, saga)
+	}
 	if err != nil {
 		return nil, "", err
 	}
@@ -193,34 +212,31 @@ func (in *Inspector) runs(ctx context.Context, saga, dir string, p Page) (runs [
 }
 
 // Run returns one run with its state, also a finished one. The error is [ErrNotFound] if there is none.
-func (in *Inspector) Run(ctx context.Context, saga, id string) (RunInfo, error) {
-	s, err := newStore(in.host, saga)
-	var r *record
-	if err == nil {
-		r, _, err = s.find(ctx, id)
-	}
-	if err != nil {
-		return RunInfo{}, runError("get", saga, id, err)
-	}
-	info := s.info(r)
-	info.State = r.State
-	return info, nil
+func (in *Inspector) Run(ctx context.Context, saga, id string) (info RunInfo, err error) {
+	err = in.onRun(ctx, "get", saga, id, func(s *store) error {
+		r, _, err := s.find(ctx, id)
+		if err == nil {
+			info = s.info(r)
+			info.State = r.State
+		}
+		return runError("get", saga, id, err)
+	})
+	return info, err
 }
 
 // Abort is [Saga.Abort] for the saga of that name.
 func (in *Inspector) Abort(ctx context.Context, saga, id, reason string) error {
-	s, err := newStore(in.host, saga)
-	if err != nil {
-		return runError("abort", saga, id, err)
-	}
-	return s.abort(ctx, id, reason)
+	return in.onRun(ctx, "abort", saga, id, func(s *store) error { return s.abort(ctx, id, reason) })
 }
 
 // Redrive is [Saga.Redrive] for the saga of that name.
 func (in *Inspector) Redrive(ctx context.Context, saga, id string) error {
-	s, err := newStore(in.host, saga)
-	if err != nil {
-		return runError("redrive", saga, id, err)
-	}
-	return s.redrive(ctx, id)
+	return in.onRun(ctx, "redrive", saga, id, func(s *store) error { return s.redrive(ctx, id) })
+}
+
+// Discard deletes a [Stuck] run with its state. Nothing is undone, and a Start with its ID begins a new
+// run. It also accepts a damaged record, and any unfinished run of a saga that has no worker, because
+// only a worker can make a run stuck. Errors: [ErrNotStuck], [ErrNotFound], and those of a transaction.
+func (in *Inspector) Discard(ctx context.Context, saga, id string) error {
+	return in.onRun(ctx, "discard", saga, id, func(s *store) error { return s.discard(ctx, id) })
 }

@@ -1,7 +1,6 @@
 package saga
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -16,6 +15,7 @@ import (
 type record struct {
 	Steps []string `msgpack:"steps"`
 	Final int      `msgpack:"final"` // index of the point of no return; len(Steps) if there is none
+	Undos uint64   `msgpack:"undos"` // bit i: step i had an Undo where the run was started, or where its Do was called
 	At    int      `msgpack:"at"`    // index of the next call; len(Steps) when done, -1 when undone
 	Undo  bool     `msgpack:"undo,omitempty"`
 	Stuck bool     `msgpack:"stuck,omitempty"`
@@ -25,6 +25,9 @@ type record struct {
 	Cause     string `msgpack:"cause,omitempty"`      // why the run turned back
 	CauseStep string `msgpack:"cause_step,omitempty"` // and where
 	Blocked   string `msgpack:"blocked,omitempty"`    // why the last worker could not take the run
+
+	BlockedFor time.Duration `msgpack:"blocked_for,omitempty"` // how long workers have been refusing the run
+	BlockedAt  int64         `msgpack:"blocked_at,omitempty"`  // when that was last counted, in Unix nanoseconds
 
 	State []byte `msgpack:"state,omitempty"`
 	Input []byte `msgpack:"input,omitempty"` // digest of the state that Start was given
@@ -43,19 +46,17 @@ type record struct {
 	rev kv.Rev // of the key, when it was read or written
 }
 
-var errDamaged = errors.New("the stored record is damaged")
-
 func decodeRecord(id string, value []byte, rev kv.Rev) (*record, error) {
 	r := &record{id: id, rev: rev}
 	if err := wire.Unmarshal(value, r); err != nil {
-		return nil, fmt.Errorf("%w: %w", errDamaged, display.Error(err))
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, display.Error(err))
 	}
 	first, last := 0, len(r.Steps)
 	if r.Undo {
 		first, last = -1, last-1
 	}
 	if len(r.Steps) == 0 || r.At < first || r.At > last || r.Final < 0 || r.Final > len(r.Steps) || r.Failures < 0 {
-		return nil, fmt.Errorf("%w: position %d of %d steps", errDamaged, r.At, len(r.Steps))
+		return nil, fmt.Errorf("%w: position %d of %d steps", ErrDamaged, r.At, len(r.Steps))
 	}
 	return r, nil
 }
@@ -99,15 +100,37 @@ func (r *record) errText() string {
 	return text
 }
 
-// needed returns the steps that the run may still call.
-func (r *record) needed() []string {
+// needs reports whether the run may still call step i, and whether it may have to call its Undo.
+func (r *record) needs(i int) (step, undo bool) {
+	hasUndo := r.Undos&(1<<i) != 0
 	switch {
 	case r.Undo:
-		return r.Steps[:r.At+1]
+		return i <= r.At, i <= r.At && hasUndo
 	case r.At > r.Final:
-		return r.Steps[r.At:]
+		return i >= r.At, false
 	}
-	return r.Steps
+	return true, i <= r.Final && hasUndo
+}
+
+// blockedTick is how often the time that a run has been refused is committed.
+const blockedTick = 30 * time.Second
+
+// block records that a worker cannot take the run, and makes the run stuck once that has lasted for
+// limit. A gap between two refusals counts as two ticks at most, so that an outage does not use up the limit.
+func (r *record) block(reason string, now time.Time, limit time.Duration) (changed bool) {
+	switch elapsed := now.Sub(time.Unix(0, r.BlockedAt)); {
+	case r.Blocked == "":
+		r.BlockedAt, r.BlockedFor = now.UnixNano(), 0
+	case elapsed >= blockedTick:
+		r.BlockedAt, r.BlockedFor = now.UnixNano(), r.BlockedFor+min(elapsed, 2*blockedTick)
+	case r.Blocked == reason:
+		return false
+	}
+	r.Blocked = reason
+	if r.BlockedFor >= limit {
+		r.Stuck, r.Blocked, r.Err = true, "", clip(fmt.Sprintf("gave up after %v of %s", limit, reason), maxText)
+	}
+	return true
 }
 
 // advance moves past the current call.

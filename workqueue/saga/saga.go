@@ -20,20 +20,29 @@ import (
 
 // Config holds the settings of a saga. The zero value has the defaults.
 type Config struct {
-	// Retain is how long a finished run is kept, and so how long Start recognizes its ID. The default is 1 h.
+	// Retain is how long a finished run is kept, and so how long Start recognizes its ID. The default is 1 h,
+	// and the minimum 1 s.
 	Retain time.Duration
+	// StuckAfter is how long workers may refuse a run, because they lack one of its steps or Undo functions
+	// or cannot decode its state, before it is [Stuck]. It should exceed the longest rolling deploy. The
+	// default is 1 h, and the minimum 1 min.
+	StuckAfter time.Duration
 	// Lease is how long the runs of a lost node wait before other nodes take them. It is the Lease of
 	// a [workqueue.Config], with the same default (10 s) and minimum.
 	Lease time.Duration
 }
 
-const defaultRetain = time.Hour
+const (
+	defaultRetain     = time.Hour
+	defaultStuckAfter = time.Hour
+)
 
 // Saga is a node's handle on a saga. Its methods may be called from any goroutine.
 type Saga[T any] struct {
 	cfg   Config
 	names []string
 	final int
+	undos uint64 // bit i: step i has an Undo
 	steps map[string]Step[T]
 	store *store
 	queue *workqueue.Queue[ticket]
@@ -69,18 +78,21 @@ func open[T any](h Host, name string, cfg Config, steps []Step[T]) (*Saga[T], er
 	if err := cmp.Or(err, checkSteps(steps)); err != nil {
 		return nil, err
 	}
-	if cfg.Retain < 0 {
-		return nil, invalid("Retain", "is negative (%v)", cfg.Retain)
+	if err := cmp.Or(checkDuration("Retain", cfg.Retain, time.Second), checkDuration("StuckAfter", cfg.StuckAfter, time.Minute)); err != nil {
+		return nil, err
 	}
 	if err := wire.Travels(reflect.TypeFor[T]()); err != nil {
 		return nil, invalid("the state's type", "cannot be encoded: %v", err)
 	}
-	cfg.Retain = cmp.Or(cfg.Retain, defaultRetain)
+	cfg.Retain, cfg.StuckAfter = cmp.Or(cfg.Retain, defaultRetain), cmp.Or(cfg.StuckAfter, defaultStuckAfter)
 	s := &Saga[T]{cfg: cfg, final: len(steps), steps: make(map[string]Step[T], len(steps)), store: st}
 	s.ends.store = st
 	for i, step := range steps {
 		step.Attempts, step.Timeout = cmp.Or(step.Attempts, defaultAttempts), cmp.Or(step.Timeout, defaultTimeout)
 		s.names, s.steps[step.Name] = append(s.names, step.Name), step
+		if step.Undo != nil {
+			s.undos |= 1 << i
+		}
 		if step.Final {
 			s.final = min(s.final, i)
 		}
@@ -91,7 +103,8 @@ func open[T any](h Host, name string, cfg Config, steps []Step[T]) (*Saga[T], er
 
 // Start begins a run, and returns when that is durable. An ID is 1 to [MaxID] bytes of UTF-8 without
 // control characters. While the run is kept, another Start with its ID and an equal state does nothing,
-// so Start can be repeated after any error.
+// so Start can be repeated after any error. Struct fields at their zero value are not compared, so
+// that holds across a deploy that adds one.
 //
 // Errors: [consensus.ErrKeyTaken] if the run was started with another state; [*InvalidError];
 // [consensus.ErrOverloaded] or [workqueue.ErrFull] at a limit of the cluster; [consensus.ErrNoQuorum]
@@ -99,8 +112,8 @@ func open[T any](h Host, name string, cfg Config, steps []Step[T]) (*Saga[T], er
 func (s *Saga[T]) Start(ctx context.Context, id string, state T) error {
 	encoded, err := encodeState(&state)
 	if err = cmp.Or(checkID(id), err); err == nil {
-		input := sha256.Sum256(wire.Canonical(encoded))
-		r := &record{id: id, Steps: s.names, Final: s.final, State: encoded, Input: input[:16], Lease: s.cfg.Lease, Started: time.Now().UnixNano()}
+		input := sha256.Sum256(wire.Canonical(wire.WithoutZeroFields(encoded, &state)))
+		r := &record{id: id, Steps: s.names, Final: s.final, Undos: s.undos, State: encoded, Input: input[:16], Lease: s.cfg.Lease, Started: time.Now().UnixNano()}
 		err = s.started(ctx, r, s.store.launch(ctx, s.queue, r))
 	}
 	return runError("start", s.store.name, id, err)
@@ -138,9 +151,13 @@ func (s *Saga[T]) Get(ctx context.Context, id string) (Run[T], error) {
 }
 
 // Wait returns a run once it is [Done], [Undone] or [Stuck]. None of these is an error: see
-// [Run].Status. Errors: [ErrNotFound], [consensus.ErrClosed], and the cause of ctx.
+// [Run].Status. Errors: [ErrNotFound], [consensus.ErrClosed], and the cause of ctx. After a deadline it
+// takes up to 250 ms more to add what the run is waiting for, such as a saga without workers.
 func (s *Saga[T]) Wait(ctx context.Context, id string) (Run[T], error) {
 	r, err := s.ends.wait(ctx, id)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) && errors.Is(err, context.Cause(ctx)) {
+		err = s.store.explainDelay(ctx, id, err)
+	}
 	return s.result("wait for", id, r, err)
 }
 

@@ -32,7 +32,7 @@ type Step[T any] struct {
 	Name     string                                            // unique in the saga, and stored with each run
 	Do, Undo func(ctx context.Context, c Call, state *T) error // Undo may be nil
 	Attempts int                                               // of Do, and again of Undo; default 5
-	Timeout  time.Duration                                     // of an attempt; default 1 min
+	Timeout  time.Duration                                     // of an attempt; default 1 min, at least 1 ms
 	Final    bool                                              // the point of no return; the first such step counts
 }
 
@@ -76,8 +76,9 @@ func checkSteps[T any](steps []Step[T]) error {
 			return invalid(what, "has a nil Do function")
 		case s.Attempts < 0:
 			return invalid(what, "has negative Attempts (%d)", s.Attempts)
-		case s.Timeout < 0:
-			return invalid(what, "has a negative Timeout (%v)", s.Timeout)
+		}
+		if err := checkDuration("the Timeout of "+what, s.Timeout, time.Millisecond); err != nil {
+			return err
 		}
 		seen[s.Name] = true
 	}

@@ -81,7 +81,17 @@ func (s *store) queue(lease time.Duration) (*workqueue.Queue[ticket], error) {
 	return workqueue.Open[ticket](s.host, Prefix+s.name, workqueue.Config{Lease: lease})
 }
 
+// stats describes the saga's queue. Opening the queue to ask would fix its Config on this node.
+func (s *store) stats(ctx context.Context) (q machine.QueueStats, err error) {
+	res, err := s.host.Consensus().Query(ctx, &machine.Query{Kind: machine.QueryStats, Name: Prefix + s.name})
+	if err == nil {
+		err = decodeAnswer(res, &q)
+	}
+	return q, err
+}
+
 // read returns a run's record from one directory, and the revision of the whole store at the read.
+// With ErrDamaged, the revision is that of the record's key.
 func (s *store) read(ctx context.Context, dir, id string) (*record, kv.Rev, error) {
 	res, err := s.host.Consensus().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: s.prefix + dir + id})
 	if err != nil {
@@ -95,7 +105,10 @@ func (s *store) read(ctx context.Context, dir, id string) (*record, kv.Rev, erro
 		return nil, 0, err
 	}
 	r, err := decodeRecord(id, e.Value, kv.Rev(e.Rev))
-	return r, kv.Rev(res.Rev), err
+	if err != nil {
+		return nil, kv.Rev(e.Rev), err
+	}
+	return r, kv.Rev(res.Rev), nil
 }
 
 // find is read for a run that may have finished. It reads in the order in which a record moves.

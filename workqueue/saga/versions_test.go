@@ -61,7 +61,7 @@ func TestAWorkerThatCannotDecodeTheStateLeavesTheRunToOthers(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *node.Node) {
 		s := open(t, n, new(script).steps("a")...)
 		require.NoError(t, s.Start(t.Context(), "o1", "text"))
-		other := open(t, n, saga.Step[int]{Name: "a", Do: func(context.Context, saga.Call, *int) error {
+		other := open(t, n, saga.Step[int]{Name: "a", Undo: nothing[int], Do: func(context.Context, saga.Call, *int) error {
 			t.Error("the step ran without its state")
 			return nil
 		}})

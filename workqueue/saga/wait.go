@@ -2,12 +2,14 @@ package saga
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
 // recheckInterval is how often a waiter reads its run without cause, in case the key was deleted.
@@ -57,6 +59,31 @@ func (e *endWatcher) wait(ctx context.Context, id string) (*record, error) {
 			return nil, context.Cause(ctx)
 		}
 	}
+}
+
+// explainGrace limits the reads that explain why a Wait reached its deadline.
+const explainGrace = 250 * time.Millisecond
+
+// explainDelay adds to the error of a Wait what the run is waiting for, if the cluster answers in time.
+func (s *store) explainDelay(ctx context.Context, id string, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), explainGrace)
+	defer cancel()
+	r, _, err := s.read(ctx, openDir, id)
+	if err != nil {
+		return cause
+	}
+	q, err := s.stats(ctx)
+	idle := err == nil && len(q.Workers) == 0
+	if idle && r.Task == "" {
+		return fmt.Errorf("no worker has taken the run, and no node calls Handle for a saga of this name: %w", cause)
+	}
+	where := fmt.Sprintf("the run is %v at step %s", r.status(), display.Quote(r.step()))
+	if idle {
+		where += ", and no node calls Handle for this saga"
+	} else if text := r.errText(); text != "" {
+		where += " (" + display.Text(text) + ")"
+	}
+	return fmt.Errorf("%s: %w", where, cause)
 }
 
 func (e *endWatcher) enter(id string, news chan kv.Entry) {

@@ -48,7 +48,7 @@ func (s *Saga[T]) drive(ctx, handling context.Context, t *workqueue.Task[ticket]
 			switch {
 			case errors.Is(err, ErrNotFound):
 				return nil
-			case errors.Is(err, errDamaged):
+			case errors.Is(err, ErrDamaged):
 				return workqueue.Dead(runError("read", s.store.name, t.Payload.ID, err))
 			case err != nil:
 				return workqueue.Snooze(storePause)
@@ -85,14 +85,20 @@ func (s *Saga[T]) drive(ctx, handling context.Context, t *workqueue.Task[ticket]
 // attempt makes the run's next call and applies the result to r. pause is the wait before the next.
 func (s *Saga[T]) attempt(ctx context.Context, r *record) (changed bool, pause time.Duration) {
 	state, blocked := s.prepare(r)
-	changed, r.Blocked = r.Blocked != blocked, blocked
 	if blocked != "" {
+		if changed = r.block(blocked, time.Now(), s.cfg.StuckAfter); r.Stuck {
+			return true, 0
+		}
 		return changed, jitter(blockedPause)
 	}
+	r.Blocked = ""
 	if s.skipNilUndos(r) { // only after Abort, which does not know the steps
 		return true, 0
 	}
 	step := s.steps[r.Steps[r.At]]
+	if step.Undo != nil {
+		r.Undos |= 1 << r.At
+	}
 	c := Call{Key: callKey(s.store.name, r.id, step.Name), Undo: r.Undo, Attempt: r.Failures + 1}
 	encoded, f := call(ctx, step, c, &state)
 	switch {
@@ -110,9 +116,13 @@ func (s *Saga[T]) attempt(ctx context.Context, r *record) (changed bool, pause t
 
 // prepare decodes the run's state, or says why this worker cannot take the run.
 func (s *Saga[T]) prepare(r *record) (state T, blocked string) {
-	for _, name := range r.needed() {
-		if _, ok := s.steps[name]; !ok {
+	for i, name := range r.Steps {
+		step, known := s.steps[name]
+		switch needed, undo := r.needs(i); {
+		case needed && !known:
 			return state, "waiting for a worker that has step " + display.Quote(name)
+		case undo && step.Undo == nil:
+			return state, "waiting for a worker that has the Undo of step " + display.Quote(name)
 		}
 	}
 	state, err := decodeState[T](r.State)
@@ -122,7 +132,8 @@ func (s *Saga[T]) prepare(r *record) (state T, blocked string) {
 	return state, ""
 }
 
-// skipNilUndos moves a run that is going back past the steps that have nothing to undo.
+// skipNilUndos moves a run that is going back past the steps that have nothing to undo. prepare has
+// made sure that this worker lacks no Undo that the run needs.
 func (s *Saga[T]) skipNilUndos(r *record) (moved bool) {
 	for r.Undo && r.At >= 0 && s.steps[r.Steps[r.At]].Undo == nil {
 		r.advance()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -17,8 +18,8 @@ import (
 func init() { register(sagasCommand) }
 
 func sagasCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "sagas", Aliases: []string{"saga"}, Short: "List, redrive and abort the runs of sagas", GroupID: groupData}
-	cmd.AddCommand(sagasListCommand(a), sagasShowCommand(a), sagasRedriveCommand(a), sagasAbortCommand(a))
+	cmd := &cobra.Command{Use: "sagas", Aliases: []string{"saga"}, Short: "List, redrive, abort and discard the runs of sagas", GroupID: groupData}
+	cmd.AddCommand(sagasListCommand(a), sagasShowCommand(a), sagasRedriveCommand(a), sagasAbortCommand(a), sagasDiscardCommand(a))
 	return cmd
 }
 
@@ -83,11 +84,11 @@ func (a *app) listSagaRuns(ctx context.Context, in *saga.Inspector, name string,
 		list, t.empty = in.Stuck, "No stuck runs."
 	}
 	runs, next, err := list(ctx, name, page)
-	if err == nil && len(runs) == 0 { // a mistyped name must not look like a healthy saga
-		_, err = in.Saga(ctx, name)
-	}
 	if err != nil {
 		return sagaExit(err)
+	}
+	if s, err := in.Saga(ctx, name); err == nil && s.Workers == 0 && s.Active > 0 {
+		a.warn("saga %s has no worker, so its runs wait; check the name that the program gives to saga.Open", display.Quote(name))
 	}
 	for _, r := range runs {
 		t.add(r.ID, sagaStatus(r.Status), r.Step, r.Updated, r.Err)
@@ -144,7 +145,7 @@ func sagasShowCommand(a *app) *cobra.Command {
 	}
 }
 
-// sagaAction is the JSON result of redrive and abort.
+// sagaAction is the JSON result of redrive, abort and discard.
 type sagaAction struct {
 	Saga   string `json:"saga"`
 	ID     string `json:"id"`
@@ -196,6 +197,49 @@ func sagasAbortCommand(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, as the run's error will say")
 	return cmd
+}
+
+func sagasDiscardCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "discard SAGA RUN", Short: "Delete a stuck run without undoing its steps", Args: cobra.ExactArgs(2),
+		Long: "Delete a stuck run and its state without undoing its steps. If the saga has no worker, any unfinished run can be discarded.",
+		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
+			in, name, id := saga.Inspect(n), args[0], args[1]
+			reading, cancel := a.bounded(ctx)
+			defer cancel()
+			why, err := discardReason(reading, in, name, id)
+			if err != nil {
+				return sagaExit(err)
+			}
+			if err := a.confirm(ctx, "Delete run %s of saga %s (%s) without undoing its steps", display.Quote(id), display.Quote(name), why); err != nil {
+				return err
+			}
+			writing, cancel := a.bounded(ctx)
+			defer cancel()
+			if err := in.Discard(writing, name, id); err != nil {
+				return sagaExit(err)
+			}
+			return a.printLine(sagaAction{name, id, "discard"}, "discarded run %s of saga %s", display.Quote(id), display.Quote(name))
+		}),
+	}
+}
+
+// discardReason says why a run can be discarded, or returns the error that Discard would.
+func discardReason(ctx context.Context, in *saga.Inspector, name, id string) (string, error) {
+	r, err := in.Run(ctx, name, id)
+	switch {
+	case errors.Is(err, saga.ErrDamaged):
+		return "its record is damaged", nil
+	case err != nil:
+		return "", err
+	case r.Status == saga.Stuck:
+		return "stuck at step " + display.Quote(r.Step), nil
+	case r.Status == saga.Running || r.Status == saga.Undoing:
+		if s, err := in.Saga(ctx, name); err != nil || s.Workers == 0 {
+			return fmt.Sprintf("%v at step %s, with no worker", r.Status, display.Quote(r.Step)), err
+		}
+	}
+	return "", fmt.Errorf("discard run %s of saga %s: %w: it is %v", display.Quote(id), display.Quote(name), saga.ErrNotStuck, r.Status)
 }
 
 func sagaExit(err error) error {

@@ -68,9 +68,30 @@ func TestSagasAreListedShownRedrivenAndAborted(t *testing.T) {
 	require.Contains(t, c.fails(t, exitConflict, "sagas", "abort", name, "o2"), "may have begun")
 	require.Contains(t, c.fails(t, exitUsage, "sagas", "abort", name, "o1"), "--yes")
 
+	require.NoError(t, s.Start(t.Context(), "o4", order{"cup"}))
+	require.Equal(t, saga.Stuck, end("o4").Status)
+	c.fails(t, exitConflict, "sagas", "discard", name, "o1")
+	require.Contains(t, c.fails(t, exitUsage, "sagas", "discard", name, "o4"), "--yes")
+	c.ok(t, "sagas", "discard", name, "o4", "--yes")
+	c.fails(t, exitNotFound, "sagas", "show", name, "o4")
+	require.Contains(t, c.fails(t, exitNotFound, "sagas", "discard", name+"x", "o4"), "the saga is unknown")
+
 	repaired.Store(true)
 	c.ok(t, "sagas", "redrive", name, "o2")
 	require.Equal(t, saga.Done, end("o2").Status)
 	c.ok(t, "sagas", "abort", name, "o1", "--yes", "--reason", "no stock")
 	require.Equal(t, "aborted: no stock", end("o1").Err)
+}
+
+func TestTheRunsOfASagaWithoutWorkersAreReportedAndCanBeDiscarded(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	name := "ordres/" + rand.Text()
+	s, err := saga.Open(c.node(t), name, saga.Config{}, saga.Step[int]{Name: "a", Do: func(context.Context, saga.Call, *int) error { return nil }})
+	require.NoError(t, err)
+	require.NoError(t, s.Start(t.Context(), "o1", 0))
+	require.Contains(t, c.run(t, "sagas", "list", name, "--stuck").stderr, "has no worker")
+	c.ok(t, "sagas", "discard", name, "o1", "--yes")
+	_, err = s.Get(t.Context(), "o1")
+	require.ErrorIs(t, err, saga.ErrNotFound)
 }

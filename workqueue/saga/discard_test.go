@@ -1,0 +1,90 @@
+package saga_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/workqueue/saga"
+)
+
+func TestARunThatWorkersKeepRefusingBecomesStuck(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		ctx := t.Context()
+		var sc script
+		v1 := open(t, n, sc.steps("ab")...)
+		_, err := saga.Open(n, "orders", saga.Config{StuckAfter: 3600}, sc.steps("xb")...)
+		requireInvalid(t, err, "StuckAfter")
+		v2, err := saga.Open(n, "orders", saga.Config{Lease: 3 * time.Second, StuckAfter: 2 * time.Minute}, sc.steps("xb")...)
+		require.NoError(t, err)
+		require.NoError(t, v1.Start(ctx, "forward", ""))
+		require.NoError(t, v1.Start(ctx, "back", ""))
+		require.NoError(t, v1.Abort(ctx, "back", ""))
+
+		stop := handle(t, v2, 1)
+		time.Sleep(5 * time.Second)
+		stop()
+		time.Sleep(3 * time.Minute) // an outage does not use up the limit
+		stop = handle(t, v2, 1)
+		time.Sleep(40 * time.Second)
+		require.ErrorIs(t, v2.Redrive(ctx, "forward"), saga.ErrNotStuck)
+		require.ErrorIs(t, v2.Redrive(ctx, "back"), saga.ErrNotStuck)
+
+		for _, id := range []string{"forward", "back"} {
+			run := wait(t, v2, id)
+			require.Equal(t, saga.Stuck, run.Status)
+			require.Contains(t, run.Err, `gave up after 2m0s of waiting for a worker that has step "a"`)
+		}
+		info, err := saga.Inspect(n).Saga(ctx, "orders")
+		require.NoError(t, err)
+		require.Equal(t, 2, info.Stuck)
+
+		require.NoError(t, v2.Redrive(ctx, "forward"))
+		require.NoError(t, v2.Redrive(ctx, "back"))
+		time.Sleep(5 * time.Second) // the limit starts again
+		stop()
+		handle(t, v1, 1)
+		require.Equal(t, saga.Done, wait(t, v1, "forward").Status)
+		require.Equal(t, saga.Undone, wait(t, v1, "back").Status)
+	})
+}
+
+func TestDiscardDeletesOnlyRunsThatCannotContinue(t *testing.T) {
+	inBubble(t, func(t *testing.T, n *node.Node) {
+		ctx, in := t.Context(), saga.Inspect(n)
+		slow, entered, release := gate()
+		sc := script{hooks: map[string]hook{"F": returns(errDown)}}
+		s := open(t, n, sc.steps("aF")...)
+		require.NoError(t, s.Start(ctx, "no worker", ""))
+		require.NoError(t, in.Discard(ctx, "orders", "no worker"))
+		sagas, _, err := in.Sagas(ctx, saga.Page{})
+		require.NoError(t, err)
+		require.Empty(t, sagas)
+		if info, err := in.Saga(ctx, "orders"); err == nil {
+			require.Zero(t, info.Active, "its task is gone")
+		}
+
+		handle(t, s, 1)
+		require.Equal(t, saga.Stuck, execute(t, s, "o1", "").Status)
+		_, err = n.KV(saga.Prefix).Put(ctx, "orders/open/damaged", []byte("not msgpack"))
+		require.NoError(t, err)
+		for _, id := range []string{"o1", "damaged"} {
+			require.NoError(t, in.Discard(ctx, "orders", id))
+			require.ErrorIs(t, in.Discard(ctx, "orders", id), saga.ErrNotFound)
+		}
+		for e, err := range n.KV(saga.Prefix).Scan(ctx, "") {
+			t.Errorf("left %q, %v", e.Key, err)
+		}
+		require.Equal(t, []string{"a", "F", "F"}, sc.calls())
+
+		sc.on("F", slow)
+		require.NoError(t, s.Start(ctx, "o1", "again "))
+		<-entered
+		require.ErrorIs(t, in.Discard(ctx, "orders", "o1"), saga.ErrNotStuck)
+		close(release)
+		require.Equal(t, "again aF", wait(t, s, "o1").State)
+		require.ErrorIs(t, in.Discard(ctx, "orders", "o1"), saga.ErrNotStuck)
+	})
+}
