@@ -5,14 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
 )
 
-// grace is how long the second phase may outlast the caller's context, and how long Do waits for
-// the deletion of a record. Recovery finishes whatever takes longer.
+// grace is how long the second phase may outlast the caller's context, and how long the deletion
+// of a record may take. Recovery finishes whatever takes longer.
 const grace = 2 * time.Second
 
 var errExpired = fmt.Errorf("its record has expired, was replaced by a restore or cannot be reached: %w", context.DeadlineExceeded)
@@ -24,14 +28,19 @@ var errExpired = fmt.Errorf("its record has expired, was replaced by a restore o
 // Test the result in this order, because an abort wraps whatever fn returned:
 //
 //   - nil: every branch has committed.
-//   - [ErrAborted]: no branch commits, and the transaction can be repeated. A panic in fn is
-//     returned this way, with its stack.
+//   - [ErrAborted]: no branch commits, so a repeat is safe. It cannot succeed if the error also Is
+//     [consensus.ErrClosed], [consensus.ErrInvalid] or [ErrDisabled]. A panic in fn is returned this
+//     way, with its stack.
+//   - [ErrEndedEarly]: changes in one database may have committed alone. Do not repeat it.
 //   - [ErrPending]: the transaction is committed, and recovery completes it.
 //   - [*consensus.UnknownError]: the decision was sent and not answered. Recovery commits all branches
 //     or none. The error's Retry asks for the decision, finishes the branches and returns as Do does.
 //
 // A nil fn is [consensus.ErrInvalid]. Do may return up to 4 s after ctx has ended, so that a
 // cancelled request does not leave its branches locked.
+//
+// A node that leaves waits for running calls. It refuses new ones with [consensus.ErrClosed] when it
+// refuses locks.
 func (c *Coordinator) Do(ctx context.Context, fn func(context.Context, *Tx) error) (err error) {
 	if err := c.check(); err != nil {
 		return err
@@ -41,25 +50,33 @@ func (c *Coordinator) Do(ctx context.Context, fn func(context.Context, *Tx) erro
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, c.timeout, timeoutError(c.timeout))
 	defer cancel()
-	tx, err := c.begin(limited)
+	s, err := c.admit(limited)
 	if err != nil {
-		return c.wrap(fmt.Errorf("%w before it began: %w", ErrAborted, err))
+		return c.notBegun(err)
+	}
+	defer s.Running()()
+	tx, err := c.begin(limited, s)
+	if err != nil {
+		return c.notBegun(err)
 	}
 
 	// The second phase is deferred so that it also runs after runtime.Goexit.
-	failed, decision := errGoexit, error(nil)
+	failed, decision, deciding := errGoexit, error(nil), false
 	defer func() {
 		_ = tx.close() // failed already includes its result
 		defer tx.release()
-		if failed != nil {
-			err = tx.abort(ctx, failed, false)
-		} else {
+		if failed == nil {
 			err = tx.conclude(ctx, decision)
+			return
+		}
+		if err = tx.abort(ctx, failed, false); !deciding && errors.Is(err, ErrAborted) {
+			err = also(err, tx.failedCondition(ctx))
 		}
 	}()
 	if cause := tx.run(limited, fn); cause != nil {
 		failed = cause
 	} else {
+		deciding = true
 		decision, failed = tx.decide(limited)
 	}
 	return nil // replaced above
@@ -73,16 +90,32 @@ func (e timeoutError) Error() string {
 
 func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
 
-// begin writes the open record. No ID exists before that write is acknowledged, so a prepared branch
-// without a record is never one whose record is still to come.
-func (c *Coordinator) begin(ctx context.Context) (*Tx, error) {
-	tx := &Tx{c: c, fields: fields{coordinator: c.records.coordinator, transaction: newTransaction()}}
-	var err error
-	tx.rev, err = c.records.store.Put(ctx, tx.key(), openRecord, kv.TTL(c.timeout))
+// admit returns the node's session, unless the node is leaving. Admitting every call would let a
+// busy caller keep Leave waiting.
+func (c *Coordinator) admit(ctx context.Context) (*session.Session, error) {
+	keeper := kv.KeeperOf(c.records.store)
+	s, err := keeper.Default(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s, hold.Admit(ctx, keeper)
+}
+
+// notBegun is the result of a transaction whose function was not called.
+func (c *Coordinator) notBegun(err error) error {
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		// The record expires if it was written, so the caller has no outcome to ask for.
-		return nil, consensus.NothingDone(fmt.Errorf("the cluster did not answer: %w", withoutOutcome(u)))
+		err = consensus.NothingDone(fmt.Errorf("the cluster did not answer: %w", withoutOutcome(u)))
 	}
+	return c.wrap(fmt.Errorf("%w before it began: %w", ErrAborted, err))
+}
+
+// begin writes the open record. No ID exists before that write is acknowledged, so a prepared branch
+// without a record is never one whose record is still to come.
+func (c *Coordinator) begin(ctx context.Context, s *session.Session) (*Tx, error) {
+	tx := &Tx{c: c, session: s, fields: fields{coordinator: c.records.coordinator, transaction: newTransaction()}}
+	var err error
+	tx.rev, err = c.records.store.Put(ctx, tx.key(), openRecord, kv.TTL(c.timeout))
 	if err != nil {
 		return nil, err
 	}
@@ -122,18 +155,20 @@ func also(err, more error) error {
 // fails, nothing is written and its error is returned as failed.
 func (tx *Tx) decide(ctx context.Context) (decision, failed error) {
 	rec := record{State: StateCommit, Cluster: tx.fields.cluster, Incarnation: tx.fields.incarnation, Decided: time.Now().UTC()}
+	rec.Identities = map[string]string{}
 	for _, b := range tx.branches {
 		rec.Participants = append(rec.Participants, b.part)
+		if b.identity != "" {
+			rec.Identities[b.part] = b.identity
+		}
 	}
 	value, err := json.Marshal(rec)
 	if err != nil {
 		return nil, err
 	}
 	_, decision = tx.c.records.store.Txn(ctx, func(t *kv.Tx) error {
-		for _, write := range tx.writes {
-			if failed = protect(func() error { return write(t) }); failed != nil {
-				return failed
-			}
+		if failed = tx.write(t); failed != nil {
+			return failed
 		}
 		// Without the condition, a coordinator that was paused would commit what recovery has rolled back.
 		stillOpen := kv.IfRev(tx.rev)
@@ -145,6 +180,30 @@ func (tx *Tx) decide(ctx context.Context) (decision, failed error) {
 		return nil
 	})
 	return decision, failed
+}
+
+// write calls the functions given to Tx.KV.
+func (tx *Tx) write(t *kv.Tx) error {
+	for _, write := range tx.writes {
+		if err := protect(func() error { return write(t) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// failedCondition returns the conflict that the decision would have met, or nil. A repeated request
+// often fails before the decision, for instance on a unique index.
+func (tx *Tx) failedCondition(ctx context.Context) error {
+	if len(tx.writes) == 0 || ctx.Err() != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	if err := kv.Check(ctx, tx.c.records.store, tx.write); errors.Is(err, kv.ErrConflict) {
+		return err
+	}
+	return nil
 }
 
 // conclude is the second phase, given the result of the decision's write.
@@ -164,7 +223,7 @@ func (tx *Tx) conclude(ctx context.Context, decision error) error {
 	if err := tx.finish(ctx, true); err != nil {
 		return tx.c.wrap(fmt.Errorf("transaction %s: %w: %w", tx.fields.transaction, ErrPending, err))
 	}
-	_ = tx.deleteRecord(ctx) // recovery deletes a record that stays
+	tx.c.cleanup.add(tx.session, tx.c.records.store, tx.key())
 	return nil
 }
 
@@ -174,7 +233,7 @@ func (tx *Tx) abort(ctx context.Context, cause error, conflict bool) error {
 	left := tx.finish(ctx, false)
 	// Without the record, recovery need not wait for the timeout to roll back a branch that is left
 	// or that is prepared late.
-	wasOpen := tx.deleteRecord(ctx, kv.IfRev(tx.rev)) == nil
+	wasOpen := tx.deleteOpenRecord(ctx) == nil
 	// Callers take ErrConflict to mean that their request has committed before. It is passed on only
 	// if the failed condition was certainly theirs.
 	if conflict && !wasOpen {
@@ -182,6 +241,13 @@ func (tx *Tx) abort(ctx context.Context, cause error, conflict bool) error {
 	}
 	if left != nil {
 		cause = fmt.Errorf("%w; left to recovery: %s", cause, left.Error())
+	}
+	for _, b := range tx.branches {
+		if b.ended {
+			// The cause is only text, because it may wrap errors that invite a repeat.
+			return tx.c.wrap(fmt.Errorf("participant %s: %w; no other branch commits (%s)", display.Quote(b.part), ErrEndedEarly,
+				strings.ReplaceAll(cause.Error(), ErrEndedEarly.Error(), "ended early")))
+		}
 	}
 	return tx.c.wrap(fmt.Errorf("%w: %w", ErrAborted, cause))
 }
@@ -195,20 +261,24 @@ func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
 		cancel()
 	})()
 	for _, failed := range inParallel(len(tx.branches), func(i int) error {
-		if b := tx.branches[i]; !b.absent {
-			return tx.c.finish(detached, b.part, b.id, commit)
+		b := tx.branches[i]
+		if b.absent {
+			return nil
 		}
-		return nil
+		if err := tx.c.finish(detached, b.part, b.id, commit); err != nil || !commit || b.direct.Load() {
+			return err
+		}
+		return tx.c.verify(detached, b.part, b.id, b.identity)
 	}) {
 		err = also(err, failed)
 	}
 	return err
 }
 
-func (tx *Tx) deleteRecord(ctx context.Context, opts ...kv.PutOption) error {
+func (tx *Tx) deleteOpenRecord(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
 	defer cancel()
-	_, err := tx.c.records.store.Delete(ctx, tx.key(), opts...)
+	_, err := tx.c.records.store.Delete(ctx, tx.key(), kv.IfRev(tx.rev))
 	return err
 }
 

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"sync"
@@ -309,6 +310,9 @@ func TestBadArgumentsAreRefusedBeforeAnythingRuns(t *testing.T) {
 			{open(n, "x", nil, 0), "no participants"},
 			{open(n, "x", manyBanks(twophase.MaxParticipants+1), 0), "too many participants"},
 			{open(n, "x", one, -time.Second), "negative"},
+			{open(n, "x", one, 10), "give it a unit"},
+			{open(n, "x", one, 30_000), "give it a unit"},
+			{open(n, "x", one, math.MaxInt64), "maximum"},
 			{open(n, "x", parts{"": r.a}, 0), "name of a participant"},
 			{open(n, "x", parts{"\xff": r.a}, 0), "UTF-8"},
 			{open(n, "x", parts{"a": nil}, 0), `"a" is nil`},

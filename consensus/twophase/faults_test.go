@@ -28,6 +28,9 @@ type moment struct {
 // hop is the network delay of the sweep. A follower's write takes four hops.
 const hop = time.Millisecond
 
+// batchDelay is the time from the end of a transaction to the deletion of its record.
+const batchDelay = 20 * time.Millisecond
+
 // moments lists the times before and after each write and each participant call, and each hop of a write.
 func moments() (all []moment) {
 	for _, point := range []string{"before open", "after open", "before decision"} {
@@ -44,8 +47,12 @@ func moments() (all []moment) {
 		all = append(all, moment{points: []string{side + "commit a", side + "commit b"}})
 	}
 	for _, write := range []string{"before open", "before decision", "after commit b"} {
+		var wait time.Duration
+		if write == "after commit b" {
+			wait = batchDelay
+		}
 		for _, hops := range []time.Duration{0, 1, 3} {
-			all = append(all, moment{points: []string{write}, later: hops*hop + hop/2})
+			all = append(all, moment{points: []string{write}, later: wait + hops*hop + hop/2})
 		}
 	}
 	return all

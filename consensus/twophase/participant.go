@@ -13,7 +13,7 @@ import (
 // restart of the resource, and must stay able to commit until it is committed or rolled back.
 //
 // The methods are called concurrently, from any node, and repeatedly for one ID. They must return
-// when ctx ends.
+// when ctx ends. A participant should also be an [Identifier].
 type Participant interface {
 	// Commit commits a prepared branch. It returns nil for an unknown ID.
 	Commit(ctx context.Context, id ID) error

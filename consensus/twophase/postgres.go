@@ -18,7 +18,21 @@ var (
 	ErrDisabled = errors.New("prepared transactions are disabled: set max_prepared_transactions above 0 and restart PostgreSQL")
 
 	// ErrNotPrepared reports that PostgreSQL accepted PREPARE TRANSACTION but has no such branch.
-	ErrNotPrepared = errors.New("PostgreSQL has no prepared transaction: the function ignored a failed statement or ended the transaction itself")
+	ErrNotPrepared = errors.New("PostgreSQL has no prepared transaction: the function ignored a failed statement")
+
+	// ErrEndedEarly reports that the function given to [SQL.Prepare] committed or rolled back its
+	// transaction, so its changes may have committed without the other branches. Do returns it
+	// instead of [ErrAborted]. Do not repeat the transaction.
+	ErrEndedEarly = errors.New("the function ended the database transaction itself (BeginTx, COMMIT or ROLLBACK), so its changes may have committed")
+)
+
+// markerSetting shows whether a session is still in the transaction that begin started. Its value is
+// markerOpen and the ID during that transaction, markerCommitted and the ID after its commit, and
+// an earlier value after its rollback. SET takes no snapshot, so SET TRANSACTION can follow it.
+const (
+	markerSetting   = "clatter.branch"
+	markerOpen      = "open "
+	markerCommitted = "committed "
 )
 
 // sqlStateBusy is PostgreSQL's answer while another session is finishing the same branch.
@@ -32,13 +46,18 @@ type SQL struct {
 	mu sync.Mutex
 	// held keeps the connection of each prepared branch for its second phase. Otherwise a limited
 	// pool could fill up with transactions that wait for the locks of that branch.
-	held map[ID]*sql.Conn
+	held map[ID]heldBranch
+}
+
+type heldBranch struct {
+	*branch
+	conn *sql.Conn
 }
 
 // Postgres returns a participant for the database of db, which may use any PostgreSQL driver. The
 // server needs max_prepared_transactions above 0. All nodes must connect as the same role, because only
 // that role or a superuser can finish a branch.
-func Postgres(db *sql.DB) *SQL { return &SQL{db: db, held: map[ID]*sql.Conn{}} }
+func Postgres(db *sql.DB) *SQL { return &SQL{db: db, held: map[ID]heldBranch{}} }
 
 func (p *SQL) self() *SQL { return p }
 
@@ -55,7 +74,7 @@ func (p *SQL) check() error {
 // work must not end the transaction, call conn.BeginTx, or keep conn. For another isolation level,
 // make SET TRANSACTION its first statement.
 //
-// Errors are those of [Tx.Prepare], [ErrDisabled] and [ErrNotPrepared].
+// Errors are those of [Tx.Prepare], [ErrDisabled], [ErrNotPrepared] and [ErrEndedEarly].
 func (p *SQL) Prepare(ctx context.Context, tx *Tx, work func(ctx context.Context, conn *sql.Conn) error) error {
 	if tx == nil || tx.c == nil {
 		return fmt.Errorf("prepare: %w", errNoTx)
@@ -70,48 +89,76 @@ func (p *SQL) Prepare(ctx context.Context, tx *Tx, work func(ctx context.Context
 	return tx.prepare(ctx, part, func(ctx context.Context, b *branch) error { return p.prepare(ctx, b, work) })
 }
 
-func (p *SQL) prepare(ctx context.Context, b *branch, work func(context.Context, *sql.Conn) error) error {
+func (p *SQL) prepare(ctx context.Context, b *branch, work func(context.Context, *sql.Conn) error) (err error) {
 	b.absent = true
-	conn, err := p.begin(ctx)
+	conn, err := p.begin(ctx, b.id)
 	if err != nil {
 		return err
 	}
-	prepared := false
+	held := false
 	defer func() {
-		if !prepared {
-			abandon(ctx, conn)
+		if !held {
+			abandon(ctx, conn, b)
+		}
+		if b.ended {
+			err = also(ErrEndedEarly, err)
 		}
 	}()
 	if err := runWork(ctx, conn, work); err != nil {
 		return err
 	}
-	b.absent = false
-	if _, err := conn.ExecContext(ctx, "PREPARE TRANSACTION '"+string(b.id)+"'"); err != nil {
-		var slots string
-		if conn.QueryRowContext(ctx, "SHOW max_prepared_transactions").Scan(&slots) == nil && slots == "0" {
-			b.absent = true
-			return fmt.Errorf("%w: %w", ErrDisabled, err)
-		}
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// After a failed statement, PREPARE TRANSACTION rolls back and reports success. The commit could
-	// not tell that from a branch that is already committed.
-	if prepared, err = isPrepared(ctx, conn, b.id); err != nil {
-		return fmt.Errorf("confirm the branch: %w", err)
+	b.absent, b.sent = false, true
+	// The first statement makes the marker's value outlast the transaction, which saves a round trip.
+	const keepMarker = "SELECT pg_catalog.set_config('" + markerSetting + "', pg_catalog.current_setting('" + markerSetting + "'), false); "
+	if _, err := conn.ExecContext(ctx, keepMarker+"PREPARE TRANSACTION '"+string(b.id)+"'"); err != nil {
+		return whyNotPrepared(ctx, conn, b, err)
 	}
-	if !prepared {
+	// PREPARE TRANSACTION can report success without a branch. The commit could not tell that from a
+	// branch that is already committed.
+	o, err := observe(ctx, conn, b.id)
+	switch {
+	case err != nil:
+		return fmt.Errorf("confirm the branch: %w", err)
+	case o.marker != markerOpen+string(b.id):
+		b.ended = true
+		return ErrEndedEarly
+	case !o.prepared:
 		b.absent = true
 		return ErrNotPrepared
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.held[b.id] = conn
+	held, p.held[b.id], b.identity = true, heldBranch{b, conn}, o.String()
 	b.release = func() {
-		if conn := p.take(b.id); conn != nil {
-			_ = conn.Close() // only returns it to the pool
+		if h, ok := p.take(b.id); ok {
+			_ = h.conn.Close() // only returns it to the pool
 		}
 	}
 	return nil
+}
+
+// whyNotPrepared explains the error of PREPARE TRANSACTION.
+func whyNotPrepared(ctx context.Context, conn *sql.Conn, b *branch, err error) error {
+	slots, failed := show(ctx, conn, "max_prepared_transactions")
+	if failed == nil && slots == "0" {
+		b.absent = true
+		return fmt.Errorf("%w: %w", ErrDisabled, err)
+	}
+	if failed != nil {
+		// A session that accepts nothing but ROLLBACK is in a failed transaction.
+		if _, failed := conn.ExecContext(ctx, "ROLLBACK"); failed == nil {
+			return fmt.Errorf("%w: %w", ErrNotPrepared, err)
+		}
+	}
+	return err
+}
+
+func show(ctx context.Context, conn *sql.Conn, setting string) (value string, err error) {
+	err = conn.QueryRowContext(ctx, "SHOW "+setting).Scan(&value)
+	return value, err
 }
 
 // runWork cancels the context of work when it returns. That closes any Rows that it left open,
@@ -123,13 +170,14 @@ func runWork(ctx context.Context, conn *sql.Conn, work func(context.Context, *sq
 }
 
 // begin returns a connection in a new transaction. Like sql.DB.BeginTx, it skips stale connections.
-func (p *SQL) begin(ctx context.Context) (*sql.Conn, error) {
+func (p *SQL) begin(ctx context.Context, id ID) (*sql.Conn, error) {
+	statements := "BEGIN; SET " + markerSetting + " = '" + markerCommitted + string(id) + "'; SET LOCAL " + markerSetting + " = '" + markerOpen + string(id) + "'"
 	for attempt := 1; ; attempt++ {
 		conn, err := p.db.Conn(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if _, err = conn.ExecContext(ctx, "BEGIN"); err == nil {
+		if _, err = conn.ExecContext(ctx, statements); err == nil {
 			return conn, nil
 		}
 		discard(conn)
@@ -140,12 +188,21 @@ func (p *SQL) begin(ctx context.Context) (*sql.Conn, error) {
 }
 
 // abandon returns a connection to the pool if it is certainly outside a transaction, and closes it otherwise.
-func abandon(ctx context.Context, conn *sql.Conn) {
+// It sets b.ended if the session shows that the work ended the transaction.
+func abandon(ctx context.Context, conn *sql.Conn, b *branch) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
 	defer cancel()
+	// Until PREPARE TRANSACTION is sent, only the work can have ended the transaction.
+	if marker, err := show(ctx, conn, markerSetting); err == nil && !b.sent && marker != markerOpen+string(b.id) {
+		b.ended = true
+	}
 	if _, err := conn.ExecContext(ctx, "ROLLBACK"); err != nil {
 		discard(conn)
 		return
+	}
+	// A failed transaction answers no SHOW, and may be one that the work began after a commit.
+	if marker, err := show(ctx, conn, markerSetting); err == nil && marker == markerCommitted+string(b.id) {
+		b.ended = true
 	}
 	_ = conn.Close() // only returns it to the pool
 }
@@ -155,12 +212,12 @@ func discard(conn *sql.Conn) {
 	_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 }
 
-func (p *SQL) take(id ID) *sql.Conn {
+func (p *SQL) take(id ID) (heldBranch, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	conn := p.held[id]
+	h, ok := p.held[id]
 	delete(p.held, id)
-	return conn
+	return h, ok
 }
 
 // querier is a *sql.DB or a *sql.Conn.
@@ -192,12 +249,13 @@ func (p *SQL) finish(ctx context.Context, command string, id ID) error {
 		return fmt.Errorf("%s: %w: %s is not a branch ID", command, consensus.ErrInvalid, display.Quote(string(id)))
 	}
 	statement := command + " '" + string(id) + "'"
-	if conn := p.take(id); conn != nil {
-		if finishOn(ctx, conn, statement, id) == nil {
-			_ = conn.Close() // only returns it to the pool
+	if h, ok := p.take(id); ok {
+		if finishOn(ctx, h.conn, statement, id) == nil {
+			h.direct.Store(true)
+			_ = h.conn.Close() // only returns it to the pool
 			return nil
 		}
-		discard(conn) // the server may have restarted, and another connection may work
+		discard(h.conn) // the server may have restarted, and another connection may work
 	}
 	return finishOn(ctx, p.db, statement, id)
 }

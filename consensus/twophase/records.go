@@ -31,11 +31,12 @@ const (
 
 // record is the value of a transaction's key, in JSON so that an operator can read it.
 type record struct {
-	State        State     `json:"state"`
-	Cluster      string    `json:"cluster,omitempty"`
-	Incarnation  string    `json:"incarnation,omitempty"`
-	Participants []string  `json:"participants,omitempty"`
-	Decided      time.Time `json:"decided,omitzero"`
+	State        State             `json:"state"`
+	Cluster      string            `json:"cluster,omitempty"`
+	Incarnation  string            `json:"incarnation,omitempty"`
+	Participants []string          `json:"participants,omitempty"`
+	Identities   map[string]string `json:"identities,omitempty"` // of the participants that have one
+	Decided      time.Time         `json:"decided,omitzero"`
 }
 
 var openRecord = []byte(`{"state":"open"}`)

@@ -1,6 +1,7 @@
 package twophase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -65,6 +66,8 @@ type round struct {
 	doubts   map[ID]Doubt      // those to report
 	records  map[string]record // by transaction
 	finished map[string]bool   // committed transactions that have no branch left in the participant
+
+	unverified string // why the participant's word that a branch is finished does not count
 }
 
 func (c *Coordinator) lead(ctx context.Context, l *election.Leadership) error {
@@ -148,7 +151,30 @@ func (r *recoverer) pass(ctx context.Context, part string, last *round) *round {
 			next.finished[transaction] = true
 		}
 	}
+	r.verifyFinished(ctx, part, last, next)
 	return next
+}
+
+// verifyFinished keeps in next.finished only the branches that this very participant prepared.
+// Any other database also reports that it does not have them.
+func (r *recoverer) verifyFinished(ctx context.Context, part string, last, next *round) {
+	call, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	for transaction, finished := range next.finished {
+		if !finished || last.finished[transaction] {
+			continue
+		}
+		rec := next.records[transaction]
+		err := r.verify(call, part, r.records.branch(transaction, rec, part), rec.Identities[part])
+		if err == nil {
+			continue
+		}
+		delete(next.finished, transaction)
+		if next.unverified = cmp.Or(next.unverified, last.unverified); next.unverified == "" && ctx.Err() == nil {
+			next.unverified = errorText(err)
+			r.log.Warn("twophase: recovery cannot confirm a commit and keeps its record", "participant", display.Name(part), "transaction", transaction, "err", next.unverified)
+		}
+	}
 }
 
 // survey lists a participant's branches and then reads the records. In the other order, a

@@ -154,6 +154,7 @@ func TestBranchesFromBeforeARestoreAreForeignAndLeftAlone(t *testing.T) {
 			p.recover(t)
 			time.Sleep(sessionTTL + 2*timeout)
 			require.NoError(t, p.transfer(t.Context(), nil))
+			time.Sleep(interval) // its record is deleted
 
 			branches, err := p.InDoubt(t.Context())
 			require.NoError(t, err)

@@ -44,7 +44,8 @@ type Doubt struct {
 	Err   string `json:"error,omitempty"` // why it could not be finished
 }
 
-// Unreachable is a participant whose branches the recoverer cannot list.
+// Unreachable is a participant whose branches the recoverer cannot list, or that is not the
+// database that prepared a committed branch.
 type Unreachable struct {
 	Participant string `json:"participant"`
 	Err         string `json:"error"`
@@ -79,8 +80,8 @@ func (r *recoverer) report(rounds map[string]*round, stored Report) Report {
 	doubts, unreachable := map[ID]Doubt{}, map[string]string{}
 	for _, part := range r.names {
 		one := cmp.Or(rounds[part], &round{err: "it has not answered yet"})
-		if one.err != "" {
-			unreachable[part] = one.err
+		if why := cmp.Or(one.err, one.unverified); why != "" {
+			unreachable[part] = why
 		}
 		for _, d := range stored.InDoubt {
 			if one.doubts == nil && d.Participant == part {

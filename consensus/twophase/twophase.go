@@ -10,7 +10,7 @@
 //  1. [Coordinator.Do] writes an open record that expires after [Config.Timeout].
 //  2. The caller's function prepares a branch in each participant.
 //  3. Do replaces the record with a commit record, unless it has expired. This write is the decision.
-//  4. Do commits every branch and deletes the record.
+//  4. Do commits every branch. The record is deleted in the background.
 //
 // One elected Run lists the prepared branches every second and then reads their records. It commits
 // a branch with a commit record, leaves one with an open record, and rolls back one without a record.
@@ -48,7 +48,11 @@ const (
 	MaxName         = 128 // bytes in the name of a coordinator or a participant
 )
 
-const defaultTimeout = 10 * time.Second
+const (
+	defaultTimeout = 10 * time.Second
+	minTimeout     = time.Millisecond // catches a number without a unit
+	maxTimeout     = session.MaxTTL
+)
 
 var (
 	// ErrAborted reports that no branch has committed and none will. The error also wraps the cause.
@@ -77,7 +81,7 @@ type Host interface {
 // Config configures a [Coordinator]. The zero value is valid.
 type Config struct {
 	// Timeout limits a transaction from its start to its decision. It is also how long the
-	// branches of a crashed coordinator keep their locks. Default 10 s.
+	// branches of a crashed coordinator keep their locks. Default 10 s; 1 ms to 10 years.
 	Timeout time.Duration
 }
 
@@ -87,6 +91,7 @@ type Coordinator struct {
 	name    string
 	timeout time.Duration
 	records records
+	cleanup cleanup
 
 	parts map[string]Participant
 	names []string          // of parts, sorted
@@ -117,6 +122,10 @@ func (c *Coordinator) init() error {
 		return fmt.Errorf("%w: the host is nil", consensus.ErrInvalid)
 	case c.timeout < 0:
 		return fmt.Errorf("%w: Timeout is negative (%v)", consensus.ErrInvalid, c.timeout)
+	case c.timeout < minTimeout:
+		return fmt.Errorf("%w: Timeout is %v, below the minimum of %v; give it a unit, as in 10*time.Second", consensus.ErrInvalid, c.timeout, minTimeout)
+	case c.timeout > maxTimeout:
+		return fmt.Errorf("%w: Timeout is %v, above the maximum of 10 years", consensus.ErrInvalid, c.timeout)
 	case len(c.parts) == 0:
 		return fmt.Errorf("%w: there are no participants", consensus.ErrInvalid)
 	case len(c.parts) > MaxParticipants:
@@ -142,11 +151,10 @@ func (c *Coordinator) register(name string, p Participant) error {
 		return fmt.Errorf("%w: participant %s is nil", consensus.ErrInvalid, display.Quote(name))
 	}
 	c.byTag[tag(name)] = name
-	embeds, ok := p.(interface{ self() *SQL })
+	s, ok := sqlOf(p)
 	if !ok {
 		return nil
 	}
-	s := embeds.self()
 	if err := s.check(); err != nil {
 		return fmt.Errorf("participant %s: %w", display.Quote(name), err)
 	}

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -20,9 +22,10 @@ var (
 // Tx is one transaction. It is valid until the function given to [Coordinator.Do] returns, and is
 // safe for concurrent use, so branches can be prepared in parallel.
 type Tx struct {
-	c      *Coordinator
-	fields fields // without a participant
-	rev    kv.Rev // of the open record
+	c       *Coordinator
+	session *session.Session // the node's own
+	fields  fields           // without a participant
+	rev     kv.Rev           // of the open record
 
 	preparing context.Context // ends at the timeout, at the first failure and when fn returns
 	stop      context.CancelCauseFunc
@@ -41,8 +44,13 @@ type branch struct {
 	done bool // its Prepare has returned; guarded by Tx.mu
 
 	// The work sets these, and Do reads them after it has returned.
-	absent  bool   // it was certainly never prepared
-	release func() // called when Do is finished with the branch
+	absent   bool   // it was certainly never prepared
+	release  func() // called when Do is finished with the branch
+	identity string // of the participant that prepared it; "" if it has none
+	sent     bool   // PREPARE TRANSACTION was sent
+	ended    bool   // the work ended its database transaction, so changes may have committed
+
+	direct atomic.Bool // it was finished on the connection that prepared it
 }
 
 // Prepare calls work, which must make its changes in the named participant and prepare them under
@@ -58,7 +66,13 @@ func (tx *Tx) Prepare(ctx context.Context, part string, work func(ctx context.Co
 	if work == nil {
 		return tx.fail(fmt.Errorf("prepare %s: %w: the function is nil", display.Quote(part), consensus.ErrInvalid))
 	}
-	return tx.prepare(ctx, part, func(ctx context.Context, b *branch) error { return work(ctx, b.id) })
+	return tx.prepare(ctx, part, func(ctx context.Context, b *branch) (err error) {
+		if err := work(ctx, b.id); err != nil {
+			return err
+		}
+		b.identity, err = tx.c.identify(ctx, part)
+		return err
+	})
 }
 
 func (tx *Tx) prepare(ctx context.Context, part string, work func(context.Context, *branch) error) (err error) {
@@ -113,6 +127,10 @@ func (tx *Tx) enlist(part string) (*branch, error) {
 // that it read has changed, so it must have no other effects. An error of fn or a failed condition
 // aborts the transaction. A key written with [kv.IfAbsent] therefore makes a repeated request commit
 // once: the repeat returns [ErrAborted] and [kv.ErrConflict].
+//
+// If the transaction aborts before its decision, fn runs only to test its conditions, and a failed
+// one is added to the error. Call KV before Prepare, so that a repeat is recognised even if its
+// statements fail.
 //
 // A nil fn aborts the transaction with [consensus.ErrInvalid]. A call after the transaction has
 // ended does nothing.

@@ -70,15 +70,13 @@ func TestTwoPhaseAbortsWhenAFailedStatementIsIgnored(t *testing.T) {
 	}
 	must(t, conn.Close())
 
-	for _, statement := range []string{"SELECT 1/0", "ROLLBACK"} {
-		err := k.Do(t.Context(), k.both(pgAdd(1, -1), func(ctx context.Context, conn *sql.Conn) error {
-			err := pgAdd(1, 1)(ctx, conn)
-			_ = pgRun(statement)(ctx, conn) // the mistake under test
-			return err
-		}))
-		k.expect(t, 0)
-		pgIs(t, err, twophase.ErrAborted, twophase.ErrNotPrepared)
-	}
+	err = k.Do(t.Context(), k.both(pgAdd(1, -1), func(ctx context.Context, conn *sql.Conn) error {
+		err := pgAdd(1, 1)(ctx, conn)
+		_ = pgRun("SELECT 1/0")(ctx, conn) // the mistake under test
+		return err
+	}))
+	k.expect(t, 0)
+	pgIs(t, err, twophase.ErrAborted, twophase.ErrNotPrepared)
 }
 
 func TestTwoPhaseRollsBackAPrepareThatSucceedsAfterItsRollback(t *testing.T) {

@@ -1,0 +1,39 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// KeeperOf returns the keeper that was passed to [New]. It is for packages that build on a store.
+func KeeperOf(k *KV) *session.Keeper { return k.keeper }
+
+// Check is a dry run of [KV.Txn]: it runs fn and tests the [IfRev] and [IfAbsent] conditions of its
+// writes, but writes nothing. A failed condition is [ErrConflict]. Guards are not tested.
+func Check(ctx context.Context, k *KV, fn func(*Tx) error) error {
+	if err := k.check(); err != nil {
+		return fmt.Errorf("check a transaction: %w", err)
+	}
+	if fn == nil {
+		return fmt.Errorf("check a transaction: %w: its function is nil", consensus.ErrInvalid)
+	}
+	for conflicts := 0; ; conflicts++ {
+		began := time.Now()
+		tx := &Tx{ctx: ctx, kv: k, reads: map[string]seen{}}
+		txn, err := tx.run(fn, &request{free: true})
+		if err != nil || len(txn.Checks) == len(tx.reads) {
+			return err
+		}
+		_, err = send(ctx, k, request{free: true}, &machine.Txn{Checks: txn.Checks}, last)
+		if c, ok := errors.AsType[*conflict](err); !ok || c.place >= len(tx.reads) {
+			return err
+		}
+		giveWay(ctx, conflicts, time.Since(began))
+	}
+}
