@@ -56,7 +56,7 @@ var floors = map[string][]string{
 	"consensus/barrier":                   {"consensus", "consensus/session", "consensus/kv"},
 	"consensus/limit":                     {"internal/machine", "consensus", "consensus/session", "consensus/internal/record"},
 	"consensus/once":                      {"internal/wire", "consensus", "consensus/kv", "consensus/lock", "consensus/session"},
-	"consensus/twophase":                  {"internal/machine", "consensus", "consensus/election", "consensus/kv", "consensus/session"},
+	"consensus/twophase":                  {"internal/machine", "consensus", "consensus/election", "consensus/internal/hold", "consensus/kv", "consensus/session"},
 	"consensus/synclock":                  {"consensus/lock"},
 	"workqueue":                           {"internal/machine", "internal/wire", "internal/deque", "internal/suspend", "consensus", "consensus/session", "consensus/lock", "consensus/kv", "workqueue/cron", "consensus/observe"},
 	"workqueue/forkjoin":                  {"internal/deque"},
