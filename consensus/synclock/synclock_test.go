@@ -123,6 +123,7 @@ func TestASecondUnlockIsReported(t *testing.T) {
 		var errs []error
 		mu := synclock.New(nodetest.Single(t).Mutex("m"), func(err error) { errs = append(errs, err) })
 		mu.Lock()
+		require.Empty(t, errs)
 		mu.Unlock()
 		mu.Unlock()
 		synctest.Wait()

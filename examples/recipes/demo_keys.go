@@ -70,10 +70,10 @@ func demoWindow(ctx context.Context, n *node.Node) ([]string, error) {
 	f := FixedWindow{Keys: n.KV("recipes/window/"), Limit: 3, Period: time.Minute}
 	minute := time.Now().Truncate(time.Minute)
 	var lines []string
-	for _, second := range []time.Duration{59, 61} {
+	for _, second := range []int{59, 61} {
 		allowed := 0
 		for range 5 {
-			ok, err := f.Allow(ctx, "alice", minute.Add(second*time.Second))
+			ok, err := f.Allow(ctx, "alice", minute.Add(time.Duration(second)*time.Second))
 			if err != nil {
 				return nil, err
 			}

@@ -138,7 +138,7 @@ func TestLeaderChangesAndLeaderlessTime(t *testing.T) {
 			leader     string
 			term       uint64
 			changes    uint64
-			leaderless time.Duration // a second after the step
+			leaderless int // seconds, a second after the step
 		}{
 			{"", 0, 0, 1}, {"a", 2, 0, 1}, {"", 2, 0, 2}, {"", 3, 0, 3}, {"a", 2, 0, 3}, {"a", 3, 1, 3}, {"b", 4, 2, 3}, {"b", 4, 2, 3},
 		} {
@@ -146,7 +146,7 @@ func TestLeaderChangesAndLeaderlessTime(t *testing.T) {
 			time.Sleep(time.Second)
 			changes, leaderless := r.Leadership()
 			require.Equal(t, step.changes, changes, "step %d", i)
-			require.Equal(t, step.leaderless*time.Second, leaderless, "step %d", i)
+			require.Equal(t, time.Duration(step.leaderless)*time.Second, leaderless, "step %d", i)
 		}
 	})
 }

@@ -72,7 +72,7 @@ func (h *Hold) report() {
 	h.observed = false
 	h.mu.Unlock()
 	if owed {
-		released := cause == ErrReleased
+		released := cause == ErrReleased //nolint:errorlint // only Unlock ends a hold with the bare sentinel
 		h.observers.End(cause, !released && errors.Is(cause, ErrLost) && !errors.Is(cause, consensus.ErrClosed), !released)
 	}
 }

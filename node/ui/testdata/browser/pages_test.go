@@ -192,7 +192,9 @@ func queues(t *testing.T, b *tab, nodes []*node.Node) {
 		}()
 		eventually(t, func() bool { return stats().Dead == dead })
 		stop()
-		<-done
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
 		eventually(t, func() bool { return len(stats().Nodes) == 0 })
 	}
 	one := submit(t, q)
