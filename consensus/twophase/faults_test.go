@@ -51,8 +51,8 @@ func moments() (all []moment) {
 		if write == "after commit b" {
 			wait = batchDelay
 		}
-		for _, hops := range []time.Duration{0, 1, 3} {
-			all = append(all, moment{points: []string{write}, later: wait + hops*hop + hop/2})
+		for _, hops := range []int{0, 1, 3} {
+			all = append(all, moment{points: []string{write}, later: wait + time.Duration(hops)*hop + hop/2})
 		}
 	}
 	return all

@@ -142,7 +142,7 @@ func TestTwoPhaseReturnsNoConnectionToThePoolInsideATransaction(t *testing.T) {
 			return pgRun("SELECT pg_sleep(600)")(ctx, conn)
 		},
 		"rows left open": func(ctx context.Context, conn *sql.Conn) error {
-			_, err := conn.QueryContext(ctx, "SELECT * FROM accounts")
+			_, err := conn.QueryContext(ctx, "SELECT * FROM accounts") //nolint:rowserrcheck // the rows are left open on purpose
 			return errors.Join(err, failure)
 		},
 	} {
@@ -218,7 +218,7 @@ func TestTwoPhaseFinishesABranchFromManySessionsAtOnce(t *testing.T) {
 				wg.Go(func() { errs[i] = p.Commit(t.Context(), id) })
 			}
 			wg.Wait()
-			must(t, errors.Join(append(errs, p.Rollback(t.Context(), id))...))
+			must(t, errors.Join(errors.Join(errs...), p.Rollback(t.Context(), id)))
 		}
 	}
 	k.expect(t, 10)
