@@ -171,8 +171,12 @@ func (s *sender) repeats(m *raftpb.Message) bool {
 	return false
 }
 
-// run is the goroutine of a sender. With an error all that was to go is lost, and the next message
-// opens a new stream: to keep it would bring the peer an old view of things first.
+// run is the goroutine of a sender. After an error the messages are dropped, because they would
+// reach the peer out of date, and the next one opens a new stream.
+//
+// The exception is a control stream that the peer had already reset, as it does while its replica
+// starts. That shows only when the next write fails at once. Those messages are still current, and
+// raft does not repeat a MsgTimeoutNow or a vote, so they are sent again on a new stream.
 func (s *sender) run(ctx context.Context) {
 	defer s.drop()
 	var buf []byte
@@ -184,9 +188,13 @@ func (s *sender) run(ctx context.Context) {
 		}
 		msgs := s.thin(s.take())
 		for len(msgs) > 0 {
+			reused, began := s.stream != nil, time.Now()
 			sent, err := s.write(ctx, &buf, msgs)
 			if err != nil {
 				s.drop()
+				if reused && s.class == transport.ClassRaftCtl && time.Since(began) < s.voter.pace.Tick {
+					continue
+				}
 				s.voter.undelivered(msgs...)
 				break
 			}
