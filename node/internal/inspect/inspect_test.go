@@ -80,6 +80,8 @@ func TestATypedWorkerRunsAJSONTaskUnderItsOwnSettings(t *testing.T) {
 		d, err := in.Queue(ctx, "mail")
 		require.NoError(t, err)
 		require.Equal(t, 3, d.Settings.Concurrency)
+		// A node is not counted between the end of its last task and its next request for one.
+		time.Sleep(time.Second)
 		all, err := in.Queues(ctx, "")
 		require.NoError(t, err)
 		require.Equal(t, 1, all[0].Workers)
