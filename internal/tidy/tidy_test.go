@@ -179,7 +179,7 @@ func TestLibrariesStayInTheirRooms(t *testing.T) {
 }
 
 // cores decide: same input, same output. What they may not touch.
-var cores = []string{"internal/machine", "internal/founding", "internal/voters", "internal/replica"}
+var cores = []string{"internal/machine", "internal/permit", "internal/founding", "internal/voters", "internal/replica"}
 
 var impure = []string{"os", "net", "sync", "sync/atomic", "context", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "io/fs", "syscall"}
 

@@ -1,0 +1,60 @@
+package permit
+
+import (
+	"net/url"
+	"strings"
+)
+
+// reserved lists where the primitives keep their keys, locks, elections and queues.
+var reserved = [...]struct {
+	stored  Kind
+	prefix  string
+	kind    Kind
+	segment bool // the name is escaped and ends at the next "/"; otherwise it is all the rest
+}{
+	{Key, "clatter.barrier/latch/", Barrier, true},
+	{Key, "clatter.barrier/barrier/", Barrier, true},
+	{Key, "clatter.once/", Once, false},
+	{Lock, "clatter.once/", Once, false},
+	{Key, "clatter.saga/", Saga, true},
+	{Queue, "clatter.saga/", Saga, false},
+	{Key, "clatter.service/", Service, true},
+	{Key, "clatter.twophase/tx/", Coordinator, true},
+	{Key, "clatter.twophase/report/", Coordinator, false},
+	{Election, "clatter.twophase/", Coordinator, false},
+}
+
+// AppendLogical appends a in the names that users chose: a write to the key
+// "clatter.saga/billing%2Frefund/open/7" is a write to the saga "billing/refund". A prefix that
+// reaches into reserved names, such as "c", also yields an access to all names of each such kind.
+func (a Access) AppendLogical(to []Access) []Access {
+	for i := range reserved {
+		r := &reserved[i]
+		if r.stored != a.Kind {
+			continue
+		}
+		rest, inside := strings.CutPrefix(a.Name, r.prefix)
+		switch {
+		case inside && r.segment:
+			return append(to, a.segment(r.kind, rest))
+		case inside:
+			return append(to, Access{a.Action, r.kind, rest, a.Prefix})
+		case a.Prefix && strings.HasPrefix(r.prefix, a.Name):
+			to = append(to, Access{a.Action, r.kind, "", true})
+		}
+	}
+	return append(to, a)
+}
+
+func (a Access) segment(kind Kind, rest string) Access {
+	escaped, _, whole := strings.Cut(rest, "/")
+	if a.Prefix && !whole { // it may end within an escape
+		start, _, _ := strings.Cut(escaped, "%")
+		return Access{a.Action, kind, start, true}
+	}
+	name, err := url.PathUnescape(escaped)
+	if err != nil { // no primitive uses such a key
+		return a
+	}
+	return Access{a.Action, kind, name, false}
+}
