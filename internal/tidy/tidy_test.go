@@ -22,6 +22,7 @@ var floors = map[string][]string{
 	"internal/vfs":      {},
 	"internal/suspend":  {},
 	"internal/tidy":     {},
+	"internal/scale":    {},
 	"internal/wire":     {},
 	"internal/seam":     {"internal/vfs"},
 	"internal/hostile":  {},
