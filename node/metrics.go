@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/series"
 )
 
 // Metric is one family of the metrics that [Node.Handler] serves at /metrics.
@@ -46,19 +47,22 @@ func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
 		return nil, err
 	}
 	activity := n.Activity()
-	return metricsOf(&report, &activity, n.metrics.Class), nil
+	all := metricsOf(&report, &activity, n.metrics.Class)
+	all.attached(series.Collect(n.sessions), false)
+	return all, nil
 }
 
 // DescribeMetrics returns every metric that [Node.Metrics] can return, without samples.
 func DescribeMetrics() []Metric {
 	all := metricsOf(&Report{State: &State{}}, &Activity{}, nil)
+	all.attached(nil, true)
 	for i := range all {
 		all[i].Samples = nil
 	}
 	return all
 }
 
-func metricsOf(r *Report, a *Activity, class func(name string) string) []Metric {
+func metricsOf(r *Report, a *Activity, class func(name string) string) exposition {
 	var t exposition
 	r.metrics(&t)
 	if r.State != nil {

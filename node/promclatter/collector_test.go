@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/promclatter"
+	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -38,6 +41,11 @@ func TestTheCollectorExportsWhatTheHandlerServes(t *testing.T) {
 		work, stop := context.WithTimeout(ctx, 5*time.Second)
 		defer stop()
 		require.NoError(t, q.Handle(work, func(context.Context, *workqueue.Task[int]) error { return nil }, workqueue.Workers{N: 1}))
+		catalog := service.Open(n, service.Config{})
+		_, err = catalog.Register(ctx, service.Instance{Name: "orders", Addr: ":80"})
+		require.NoError(t, err)
+		_, err = catalog.Lookup(ctx, "orders")
+		require.NoError(t, err)
 		time.Sleep(1234 * time.Millisecond)
 		synctest.Wait() // both scrapes read the local replica at the same instant
 
@@ -47,7 +55,8 @@ func TestTheCollectorExportsWhatTheHandlerServes(t *testing.T) {
 		require.NoError(t, registry.Register(promclatter.NewCollector(n)))
 		families, err := registry.Gather()
 		require.NoError(t, err)
-		require.Len(t, families, len(node.DescribeMetrics()), "every metric has a sample")
+		expected := slices.DeleteFunc(node.DescribeMetrics(), func(m node.Metric) bool { return strings.HasPrefix(m.Name, "clatter_site_") })
+		require.Len(t, families, len(expected), "every metric has a sample")
 
 		parser := expfmt.NewTextParser(model.LegacyValidation)
 		served, err := parser.TextToMetricFamilies(page.Body)

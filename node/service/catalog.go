@@ -35,6 +35,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/series"
 )
 
 // Prefix begins the key of every instance. The rest is <service>/<node>/<address>.
@@ -88,6 +89,8 @@ type Catalog struct {
 
 	gossip    gossip
 	registrar registrar
+	admission admission
+	counters  counters
 
 	mu     sync.RWMutex // guards tables, and orders tasks.Go before tasks.Wait
 	tables map[string]*table
@@ -100,6 +103,7 @@ func Open(h Host, cfg Config) *Catalog {
 	c := &Catalog{host: h, cfg: cfg, tables: map[string]*table{}}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.registrar = registrar{catalog: c, wake: make(chan struct{}, 1), changed: make(chan struct{}), all: map[string]*Registration{}, dirty: map[*Registration]bool{}}
+	c.admission.turn, c.counters.services = make(chan struct{}, 1), map[string]*counts{}
 	switch {
 	case isNil(h):
 		c.cancel(invalid("the catalogue was opened with a nil node"))
@@ -112,7 +116,8 @@ func Open(h Host, cfg Config) *Catalog {
 				c.self = m
 			}
 		}
-		c.tasks.Go(c.followGossip)
+		detach := series.Attach(kv.KeeperOf(c.keys), c.metrics)
+		c.tasks.Go(func() { defer detach(); c.followGossip() })
 	}
 	return c
 }

@@ -54,13 +54,13 @@ func (g *gossip) veto(r *record) string {
 	case !known || m.boot < r.Boot:
 		return ""
 	case m.boot > r.Boot:
-		return "its node has restarted"
+		return nodeRestarted
 	case m.state == membership.StateAlive:
 		return ""
 	case m.state == membership.StateFailed:
-		return "its node has failed"
+		return nodeFailed
 	}
-	return "its node is leaving"
+	return nodeLeaving
 }
 
 // followGossip keeps c.gossip current, and ends the catalogue when the node closes.

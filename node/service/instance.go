@@ -22,6 +22,17 @@ const (
 	MaxWeight = 10_000
 )
 
+// MaxInstances is the most instances of one service that [Catalog.Register] accepts.
+const MaxInstances = 10_000
+
+// The reasons that do not come from a probe.
+const (
+	drainPrefix   = "draining: "
+	nodeRestarted = "its node has restarted"
+	nodeFailed    = "its node has failed"
+	nodeLeaving   = "its node is leaving"
+)
+
 // Instance is one address at which a service is offered.
 type Instance struct {
 	// Name is the service's: a DNS label of letters, digits and hyphens. Case is ignored.
@@ -43,6 +54,14 @@ type Instance struct {
 	Site    string `json:"site,omitempty"`
 	Healthy bool   `json:"healthy"`
 	Reason  string `json:"reason,omitempty"` // why it is not healthy
+}
+
+// Draining reports whether the instance is unhealthy because of [Registration.Drain].
+func (in Instance) Draining() bool { return strings.HasPrefix(in.Reason, drainPrefix) }
+
+// NodeDown reports whether the instance is unhealthy because its node has failed, left or restarted.
+func (in Instance) NodeDown() bool {
+	return in.Reason == nodeFailed || in.Reason == nodeLeaving || in.Reason == nodeRestarted
 }
 
 func (in Instance) clone() Instance {

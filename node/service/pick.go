@@ -54,7 +54,13 @@ func (c *Catalog) pick(ctx context.Context, name string, opts []Option) (chosen 
 			return chosen, false, nil
 		}
 	}
-	return c.pickSlowly(ctx, name, s, slices.Clone(opts)) // the copy keeps the caller's options on its stack
+	chosen, remote, err = c.pickSlowly(ctx, name, s, slices.Clone(opts)) // the copy keeps the caller's options on its stack
+	if err != nil {
+		c.counters.update(name, func(n *counts) { n.unavailable++ })
+	} else if remote {
+		c.counters.update(name, func(n *counts) { n.failovers++ })
+	}
+	return chosen, remote, err
 }
 
 // pickSlowly goes through all tiers, leaving out the instances that are avoided.

@@ -38,7 +38,8 @@ type Registration struct {
 // An instance without checks is healthy as long as its node is.
 //
 // If the catalogue's session is lost, the instance is registered again. After an error nothing
-// stays registered.
+// stays registered. The error is consensus.ErrOverloaded if the service has [MaxInstances] or the
+// store is full.
 func (c *Catalog) Register(ctx context.Context, in Instance, checks ...Check) (*Registration, error) {
 	r, err := c.register(ctx, in.clone(), checks)
 	if err != nil {
@@ -67,10 +68,11 @@ func (c *Catalog) register(ctx context.Context, in Instance, checks []Check) (*R
 
 	var life context.Context
 	life, r.stop = context.WithCancel(c.ctx)
-	if err := c.registrar.add(r); err != nil {
+	if err := c.admit(ctx, r); err != nil {
 		r.stop()
 		return nil, err
 	}
+	c.counters.update(rec.Name, nil)
 	for i, p := range probers {
 		r.checks.Add(1)
 		report := func(reason string) { r.update(false, func() { r.verdicts[i] = reason }) }
@@ -132,6 +134,9 @@ func (r *Registration) update(urgent bool, change func()) (open bool) {
 	in := r.record.Instance
 	g.mu.Unlock()
 
+	if flipped {
+		r.catalog.counters.update(in.Name, func(n *counts) { n.healthChanges++ })
+	}
 	switch log := r.catalog.cfg.Logger; {
 	case flipped && in.Healthy:
 		log.Info("service instance is healthy", "service", in.Name, "addr", in.Addr)
@@ -146,7 +151,7 @@ func (r *Registration) update(urgent bool, change func()) (open bool) {
 // serving for about a second. If ctx ends first, the change is still made when there is a quorum.
 func (r *Registration) Drain(ctx context.Context, reason string) error {
 	if reason != "" {
-		reason = shortReason("draining: " + reason)
+		reason = shortReason(drainPrefix + reason)
 	}
 	err := consensus.ErrClosed
 	if r.update(true, func() { r.drain = reason }) {

@@ -70,6 +70,9 @@ func (c *Catalog) table(name string) (*table, error) {
 	if t = c.tables[name]; t == nil {
 		t = &table{name: name, opened: time.Now(), outdated: make(chan struct{}, 1), loaded: make(chan struct{})}
 		c.tables[name] = t
+		if name != allServices {
+			c.counters.update(name, nil)
+		}
 		ctx, cancel := context.WithCancel(c.ctx)
 		c.tasks.Go(func() { c.follow(ctx, t) })
 		c.tasks.Go(func() { defer cancel(); c.publish(ctx, t) })

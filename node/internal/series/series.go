@@ -1,0 +1,55 @@
+// Package series carries the metrics of packages that build on a node, such as service and site,
+// to Node.Metrics. Package node does not import those packages, so they attach a [Source] here.
+package series
+
+import "github.com/clatter-go/clatter/consensus/session"
+
+// ID is the index of a metric in [Families].
+type ID int
+
+// The metrics.
+const (
+	ServiceRegistered ID = iota
+	ServiceHealthChanges
+	ServiceInstances
+	ServiceUnavailable
+	ServiceFailovers
+	count
+)
+
+// Family describes a metric. One whose name ends in _total is a counter, and any other a gauge.
+type Family struct {
+	Name, Help string
+	Labels     []string
+	// Shared means that all sources of a node observe the same thing, so the largest of their
+	// values counts. Otherwise the values are added.
+	Shared bool
+}
+
+// Families lists the metrics here, and not in their packages, because a Prometheus collector must
+// describe all of them before any source is attached.
+var Families = [count]Family{
+	ServiceRegistered:    {"clatter_service_registered", "Instances that this node offers.", []string{"service", "state"}, false},
+	ServiceHealthChanges: {"clatter_service_health_changes_total", "Changes of health of this node's instances.", []string{"service"}, false},
+	ServiceInstances:     {"clatter_service_instances", "Instances of a service that this node looks up.", []string{"service", "state"}, true},
+	ServiceUnavailable:   {"clatter_service_unavailable_total", "Picks that found no healthy instance.", []string{"service"}, false},
+	ServiceFailovers:     {"clatter_service_failovers_total", "Picks that chose an instance at another site.", []string{"service"}, false},
+}
+
+// Sample is one series of a metric.
+type Sample struct {
+	ID     ID
+	Labels []string
+	Value  float64
+}
+
+// Collect returns the samples of the node with that keeper, sorted by metric and labels.
+func Collect(node *session.Keeper) []Sample {
+	attached.mu.Lock()
+	collect := attached.collect
+	attached.mu.Unlock()
+	if collect == nil {
+		return nil
+	}
+	return collect(node)
+}

@@ -1,0 +1,77 @@
+package series
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/clatter-go/clatter/consensus/session"
+)
+
+// maxSeries is the most series that a node reports of one metric.
+const maxSeries = 1000
+
+// Add reports the value of one series.
+type Add func(id ID, value float64, labels ...string)
+
+// Source reports its current values. It must not wait for the network.
+type Source func(Add)
+
+var attached struct {
+	mu      sync.Mutex
+	sources map[*Source]*session.Keeper
+	collect func(*session.Keeper) []Sample // set by Attach, so that other programs do not link it
+}
+
+// Attach adds a source to a node's metrics until detach is called. A node is identified by its
+// keeper, which kv.KeeperOf returns.
+func Attach(node *session.Keeper, source Source) (detach func()) {
+	attached.mu.Lock()
+	defer attached.mu.Unlock()
+	if attached.sources == nil {
+		attached.sources, attached.collect = map[*Source]*session.Keeper{}, collect
+	}
+	attached.sources[&source] = node
+	return func() {
+		attached.mu.Lock()
+		defer attached.mu.Unlock()
+		delete(attached.sources, &source)
+	}
+}
+
+func collect(node *session.Keeper) []Sample {
+	var sources []Source
+	attached.mu.Lock()
+	for source, owner := range attached.sources {
+		if owner == node {
+			sources = append(sources, *source)
+		}
+	}
+	attached.mu.Unlock()
+
+	var all []Sample
+	for _, source := range sources {
+		source(func(id ID, value float64, labels ...string) { all = append(all, Sample{id, labels, value}) })
+	}
+	return merge(all)
+}
+
+// merge sorts samples and combines those of one series.
+func merge(all []Sample) (merged []Sample) {
+	compare := func(a, b Sample) int { return cmp.Or(cmp.Compare(a.ID, b.ID), slices.Compare(a.Labels, b.Labels)) }
+	slices.SortFunc(all, compare)
+	var kept [count]int
+	for _, s := range all {
+		last := len(merged) - 1
+		switch same := last >= 0 && compare(merged[last], s) == 0; {
+		case same && Families[s.ID].Shared:
+			merged[last].Value = max(merged[last].Value, s.Value)
+		case same:
+			merged[last].Value += s.Value
+		case kept[s.ID] < maxSeries:
+			merged = append(merged, s)
+			kept[s.ID]++
+		}
+	}
+	return merged
+}
