@@ -29,16 +29,14 @@ func catalogOf(t testing.TB, instances ...service.Instance) *service.Catalog {
 	return c
 }
 
-// start serves c on loopback and returns its addresses by network.
-func start(t testing.TB, c *service.Catalog) map[string]string {
-	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
-	require.NoError(t, err)
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
+// start serves c on loopback and returns its address.
+func start(t testing.TB, c *service.Catalog) string {
+	udp, tcp, err := Listen(t.Context(), "127.0.0.1:0")
 	require.NoError(t, err)
 	done := make(chan error)
 	go func() { done <- Serve(t.Context(), c, udp, tcp) }()
 	t.Cleanup(func() { require.NoError(t, <-done) })
-	return map[string]string{"udp": udp.LocalAddr().String(), "tcp": tcp.Addr().String()}
+	return udp.LocalAddr().String()
 }
 
 var orders = []service.Instance{
@@ -53,9 +51,9 @@ func TestGosResolverReadsEveryRecordType(t *testing.T) {
 	for i := range 500 {
 		instances = append(instances, service.Instance{Name: "many", Addr: fmt.Sprintf("10.1.%d.%d:80", i/256, i%256)})
 	}
-	ctx, addrs := t.Context(), start(t, catalogOf(t, instances...))
+	ctx, addr := t.Context(), start(t, catalogOf(t, instances...))
 	r := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, addrs[network])
+		return new(net.Dialer).DialContext(ctx, network, addr)
 	}}
 	hosts, err := r.LookupHost(ctx, "Orders.service.clatter.")
 	require.NoError(t, err)
