@@ -41,6 +41,8 @@ var views = map[string]view{
 	"sagas":     (*dashboard).sagas,
 	"runs":      (*dashboard).sagaRuns,
 	"run":       (*dashboard).sagaRun,
+	"services":  (*dashboard).services,
+	"service":   (*dashboard).service,
 	"keys":      (*dashboard).keys,
 	"key":       (*dashboard).key,
 	"events":    (*dashboard).events,

@@ -31,8 +31,8 @@ type Permission string
 
 // The permissions.
 const (
-	// ReadValues shows the values of keys, task payloads and error texts, saga state, and what
-	// leaders announced.
+	// ReadValues shows the values of keys, task payloads and error texts, saga state, what
+	// leaders announced, and the metadata and check errors of service instances.
 	ReadValues Permission = "read_values"
 
 	// Operate allows actions, such as revoking a lock, pausing a queue or deleting a key.

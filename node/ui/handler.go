@@ -9,9 +9,11 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"sync"
 
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/node/service"
 )
 
 // marker separates the host's path prefix from the dashboard's own paths, so the handler does not
@@ -28,6 +30,7 @@ type dashboard struct {
 	log      *slog.Logger
 	origins  *http.CrossOriginProtection
 	recorder *recorder
+	catalog  func() *service.Catalog // opened at first use; it ends with the node
 }
 
 // Handler returns the dashboard of n. It works below any path that ends in a slash, with or
@@ -45,6 +48,7 @@ func Handler(n *node.Node, cfg Config) http.Handler {
 		node: n, queues: queues, cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()),
 		origins: http.NewCrossOriginProtection(), recorder: newRecorder(n, queues, cfg.Record),
 	}
+	d.catalog = sync.OnceValue(func() *service.Catalog { return service.Open(n, service.Config{Logger: d.log}) })
 	if cfg.Record {
 		d.recorder.use()
 	}

@@ -10,6 +10,8 @@ export const outlines = {
   clock: circle(12, 12, 8.5) + 'M12 7.5V12l3 2',
   layers: 'M12 4l9 4.5-9 4.5-9-4.5zM3 12.5l9 4.5 9-4.5M3 16.5l9 4.5 9-4.5',
   steps: 'M3 19h6v-6h6V7h6M18 4l3 3-3 3',
+  server: 'M4 4.5h16v6H4zM4 13.5h16v6H4zM7.5 7.5h.2M7.5 16.5h.2',
+  globe: circle(12, 12, 8.5) + 'M3.5 12h17M12 3.5q-8 8.5 0 17 8-8.5 0-17',
   key: circle(8, 16, 4) + 'M11 13l9-9M16 8l3 3',
   pulse: 'M3 12h4l3-7 4 14 3-7h4',
   folder: 'M3 6h6l2 2.5h10V19H3z',
