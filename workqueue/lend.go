@@ -82,7 +82,7 @@ func (e *Engine) onSpare(_ context.Context, _ string, _ uint64, req []byte) ([]b
 		return nil, err
 	}
 	d := e.durable(m.queue)
-	return pack(&feedAnswer{full: d == nil || !d.thief.fed(m.origin, 0)}), nil
+	return pack(&feedAnswer{full: d == nil || !e.into.fed(&d.thief, m.origin, 0)}), nil
 }
 
 func (e *Engine) onBorrow(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
@@ -92,14 +92,21 @@ func (e *Engine) onBorrow(ctx context.Context, from string, _ uint64, req []byte
 		return nil, err
 	}
 	var a borrowAnswer
-	// What is lent to a thief that waits no more would come back as lost.
-	if h := e.lender(m.queue); h != nil && h.durable.waiting() > 0 && h.license(ctx) && ctx.Err() == nil {
-		a = h.give(loanKey{from, m.loan}, &m, came)
+	if h := e.lender(m.queue); h != nil {
+		a = e.into.lend(h, ctx, from, &m, came)
 	}
 	if len(a.tasks) == 0 && a.transferred == 0 {
 		e.borrowers.remember(m.queue, from)
 	}
 	return pack(&a), nil
+}
+
+func (h *hand) answerBorrow(ctx context.Context, from string, m *borrowRequest, came time.Duration) borrowAnswer {
+	// What is lent to a thief that waits no more would come back as lost.
+	if h.durable.waiting() > 0 && h.license(ctx) && ctx.Err() == nil {
+		return h.give(loanKey{from, m.loan}, m, came)
+	}
+	return borrowAnswer{}
 }
 
 // lender returns the hand that has the node's own claims of a queue, or nil.

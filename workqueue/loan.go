@@ -156,11 +156,16 @@ func (e *Engine) onRenew(ctx context.Context, from string, _ uint64, req []byte)
 	if h == nil {
 		return pack(&renewAnswer{over: true}), nil
 	}
+	return e.into.renew(h, ctx, from, &m, came), nil
+}
+
+func (h *hand) answerRenew(ctx context.Context, from string, m *renewRequest, came time.Duration) []byte {
+	e := h.durable.engine
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	l := h.loans[loanKey{from, m.loan}]
 	if l == nil {
-		return pack(&renewAnswer{over: true}), nil
+		return pack(&renewAnswer{over: true})
 	}
 	h.relicense()
 	ctx, cancel := context.WithTimeout(ctx, min(max((l.lapses-came)/10, lendAfter), time.Second))
@@ -170,10 +175,10 @@ func (e *Engine) onRenew(ctx context.Context, from string, _ uint64, req []byte)
 	}
 	h.await(ctx, l, func() bool { return l.over || len(l.revoked) > m.revoked })
 	if l.over || h.ctx.Err() != nil {
-		return pack(&renewAnswer{over: true}), nil
+		return pack(&renewAnswer{over: true})
 	}
 	term := h.grant(l, came, h.durable.loanLease()+time.Second)
-	return pack(&renewAnswer{term: term, recalled: h.durable.impatient(), revoked: l.revoked[min(m.revoked, len(l.revoked)):]}), nil
+	return pack(&renewAnswer{term: term, recalled: h.durable.impatient(), revoked: l.revoked[min(m.revoked, len(l.revoked)):]})
 }
 
 // impatient reports whether the node leaves, and has waited for its thieves as long as for its own handlers.
@@ -198,9 +203,13 @@ func (e *Engine) onRepay(ctx context.Context, from string, _ uint64, req []byte)
 	if h == nil {
 		return nil, errNoLoan
 	}
+	return e.into.repay(h, ctx, loanKey{from, m.loan}, &f)
+}
+
+func (h *hand) answerRepay(ctx context.Context, key loanKey, f *machine.Finish) ([]byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	l := h.loans[loanKey{from, m.loan}]
+	l := h.loans[key]
 	if l == nil {
 		return nil, errNoLoan
 	}

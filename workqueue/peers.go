@@ -54,7 +54,7 @@ func (e *Engine) onSteal(_ context.Context, from string, boot uint64, req []byte
 		}
 		return pack(&stealAnswer{start: e.start}), nil
 	}
-	answer := v.give(from, boot, &m)
+	answer := e.into.give(v, from, boot, &m)
 	if answer == nil {
 		return nil, fmt.Errorf("ask %d of %s is out of date", m.ask, from)
 	}
@@ -76,7 +76,7 @@ func (e *Engine) onDone(_ context.Context, from string, _ uint64, req []byte) ([
 	// Otherwise an earlier start of this engine gave those tasks away: they went with it, and nobody
 	// waits for them.
 	if v := e.volatile(m.queue); v != nil && m.start == e.start {
-		v.settle(from, m)
+		e.into.settle(v, from, m)
 	}
 	return nil, nil
 }
@@ -87,7 +87,7 @@ func (e *Engine) onFeed(_ context.Context, from string, _ uint64, req []byte) ([
 		return nil, err
 	}
 	v := e.askedFor(m.queue, from)
-	return pack(&feedAnswer{full: v == nil || !v.thief.fed(m.origin, 0)}), nil
+	return pack(&feedAnswer{full: v == nil || !e.into.fed(&v.thief, m.origin, 0)}), nil
 }
 
 func (e *Engine) onRecall(_ context.Context, from string, _ uint64, req []byte) ([]byte, error) {
@@ -96,7 +96,7 @@ func (e *Engine) onRecall(_ context.Context, from string, _ uint64, req []byte) 
 		return nil, err
 	}
 	if v := e.volatile(m.queue); v != nil {
-		v.recalled(from, &m)
+		e.into.recalled(v, from, &m)
 	}
 	return nil, nil
 }
@@ -117,7 +117,7 @@ func (e *Engine) onWait(ctx context.Context, _ string, _ uint64, req []byte) ([]
 	}
 	ctx, cancel := context.WithTimeout(ctx, holdWait)
 	defer cancel()
-	r, err := v.waitHere(ctx, m.number)
+	r, err := e.into.waitHere(v, ctx, m.number)
 	if e.ctx.Err() != nil {
 		return nil, consensus.ErrClosed
 	}
@@ -188,7 +188,7 @@ func (e *Engine) watchPeers() {
 		e.borrowers.purge(peers)
 		wait := lookAgain
 		for _, t := range e.thieves() {
-			wait = min(wait, t.quarry.judgeAll(peers, time.Now()), t.judgeAll(peers, time.Now()))
+			wait = min(wait, e.into.judge(t, peers))
 		}
 		again.Reset(wait)
 		select {

@@ -177,10 +177,7 @@ func list[T any, P interface {
 	}
 	if !c.reading {
 		for i := range *v {
-			at := len(c.b)
-			c.b = append(c.b, 0)
-			P(&(*v)[i]).fields(c)
-			c.prefix(at)
+			c.element(P(&(*v)[i]))
 		}
 		return
 	}
@@ -189,18 +186,32 @@ func list[T any, P interface {
 		all = make([]T, 0, room)
 	}
 	for range n {
-		var one []byte
-		c.bytes(&one)
-		rest := c.b
-		c.b = one // an element cannot read on into the next
 		var zero T
 		all = append(all, zero)
-		if P(&all[len(all)-1]).fields(c); c.err != nil {
+		if c.element(P(&all[len(all)-1])); c.err != nil {
 			return
 		}
-		c.b = rest
 	}
 	*v = all
+}
+
+// element codes one element of a list. It is not generic, because list is compiled for every
+// element type.
+func (c *coder) element(e interface{ fields(*coder) }) {
+	if !c.reading {
+		at := len(c.b)
+		c.b = append(c.b, 0)
+		e.fields(c)
+		c.prefix(at)
+		return
+	}
+	var one []byte
+	c.bytes(&one)
+	rest := c.b
+	c.b = one // an element cannot read on into the next
+	if e.fields(c); c.err == nil {
+		c.b = rest
+	}
 }
 
 // prefix puts the length of what was written behind c.b[at] there: one byte was left
