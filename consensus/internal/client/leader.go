@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"encoding/binary"
 	"sync"
 
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 )
 
@@ -17,19 +19,39 @@ func (c *Client) whoLeads(ctx context.Context, name string) ([]byte, error) {
 func (c *Client) askWhoLeads(ctx context.Context, except string) {
 	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
 	defer cancel()
+	c.eachVoter(except, func(name string) { c.learn(c.whoLeads(ctx, name)) })
+}
+
+// awaitSuccessor has the other voters report a leader after the term of l as soon as they know one,
+// until ctx ends. It polls a voter of the first release, which cannot do that.
+func (c *Client) awaitSuccessor(ctx context.Context, l *RemoteLink) {
+	h := c.host.Hash()
+	req := binary.AppendUvarint(h[:], l.term.Load())
+	c.eachVoter(l.Name, func(name string) {
+		b, err := c.cfg.Transport.Call(ctx, name, protocol.MethodNextLeader, req)
+		c.learn(b, err)
+		for err != nil && mailbox.Sleep(ctx, lookEvery/2) == nil {
+			c.learn(c.whoLeads(ctx, name))
+		}
+	})
+}
+
+// eachVoter runs ask concurrently for all voters but this node and one other, and waits for it.
+func (c *Client) eachVoter(except string, ask func(name string)) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, name := range c.host.VoterNames() {
-		if name == except || name == c.cfg.Name {
-			continue
+		if name != except && name != c.cfg.Name {
+			wg.Go(func() { ask(name) })
 		}
-		wg.Go(func() {
-			b, err := c.whoLeads(ctx, name)
-			p := protocol.Parser{Rest: b}
-			if term, leader := p.Moved(); err == nil && p.Err() == nil {
-				c.compass.Learn(term, leader)
-			}
-		})
+	}
+}
+
+// learn records a voter's answer about the leader.
+func (c *Client) learn(answer []byte, err error) {
+	p := protocol.Parser{Rest: answer}
+	if term, leader := p.Moved(); err == nil && p.Err() == nil {
+		c.compass.Learn(term, leader)
 	}
 }
 

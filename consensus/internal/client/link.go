@@ -38,7 +38,7 @@ const (
 //
 //	it leads              the calls go there
 //	another one leads     the next link is to that one
-//	nothing for 100 ms    the voters are asked who leads, and whether it is there at all
+//	nothing for 100 ms    it is asked whether it is there, and the voters who leads or succeeds it
 //	nothing at all        a voter that reaches the leader is asked to pass the calls on (relay.go)
 func (c *Client) run(ctx context.Context) {
 	// A short first wait, because most changes of leader are over in one election; and a bounded

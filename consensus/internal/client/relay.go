@@ -28,11 +28,20 @@ const (
 
 // doubt asks the voters who leads, and the one whom l goes to whether it is there at
 // all. A leader that is there and says nothing keeps its link: its disk may hang, and
-// another way to it would be no better.
+// another way to it would be no better. While that node does not answer, the voters are
+// asked to report its successor.
 func (c *Client) doubt(ctx context.Context, l *RemoteLink) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { c.askWhoLeads(ctx, l.Name) })
+	silent, answered := context.WithCancel(ctx)
+	defer answered()
+	wg.Go(func() {
+		// A leader that is only busy mostly answers within this time, and the voters are spared the call.
+		if mailbox.Sleep(silent, c.cfg.Pace.Tick) == nil {
+			c.awaitSuccessor(silent, l)
+		}
+	})
 	before := l.heard.Load()
 	// A frame on the stream that came meanwhile is as good as an answer.
 	if !c.answers(ctx, l.Name) && ctx.Err() == nil && l.heard.Load() == before {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -67,6 +68,7 @@ func (srv *Server) Handle(t *transport.Transport) {
 	t.Answer(MethodFinalize, srv.AnswerFinalize)
 	t.Answer(MethodSettled, srv.AnswerSettled)
 	t.Answer(protocol.MethodLeader, srv.answerLeader)
+	t.Answer(protocol.MethodNextLeader, srv.answerNextLeader)
 	t.Answer(MethodShortfall, srv.AnswerShortfall)
 	t.Answer(protocol.MethodStaleRead, srv.answerGlance)
 	t.Handle(transport.ClassRaftCtl, srv.serveRaft)
@@ -84,6 +86,25 @@ func (srv *Server) answerLeader(_ context.Context, _ transport.Peer, req []byte)
 	}
 	term, leader, _ := srv.hint.Read()
 	return protocol.AppendMoved(nil, term, leader), nil
+}
+
+// answerNextLeader waits until this node has heard of a leader after the given term, so that a node
+// without a replica learns the result of an election at once and without polling.
+func (srv *Server) answerNextLeader(ctx context.Context, from transport.Peer, req []byte) ([]byte, error) {
+	p := protocol.Parser{Rest: req}
+	hash, after := p.Fixed(protocol.HashSize), p.Uvarint()
+	if p.Bad {
+		return nil, &transport.RemoteError{Code: transport.Invalid, Message: "the request needs a genesis hash and a term"}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*srv.cfg.Pace.ElectionTimeout())
+	defer cancel()
+	for {
+		term, leader, changed := srv.hint.Read()
+		answer, err := srv.answerLeader(ctx, from, hash)
+		if err != nil || term > after && leader != "" || !mailbox.Await(ctx, mailbox.Forever, changed, nil) {
+			return answer, err
+		}
+	}
 }
 
 // leading returns the replica and its term if this node is the leader and req is of its cluster,
