@@ -81,6 +81,11 @@ type far struct {
 	feed    *feed
 	id      uint64
 	batches chan batch // has room for the allowance and the end, so that the feed never waits
+
+	// reached is a revision up to which everything is in batches or was taken, by the last progress
+	// frame. The feed's lock guards it.
+	reached machine.Rev
+	seen    machine.Rev // of the last update that Next returned
 }
 
 // batch is what one frame brought for one watch: updates, or its end.
@@ -118,16 +123,30 @@ func (s *far) Next(ctx context.Context) ([]protocol.Update, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-late.C:
-		return nil, protocol.ErrMoved
+		return s.moved()
 	case b, ok := <-s.batches:
 		if !ok {
-			return nil, protocol.ErrMoved
+			return s.moved()
+		}
+		if n := len(b.updates); n > 0 {
+			s.seen = b.updates[n-1].Rev
 		}
 		s.feed.mu.Lock()
 		defer s.feed.mu.Unlock()
 		s.feed.say(protocol.FrameMore, binary.AppendUvarint(nil, s.id))
 		return b.updates, b.err
 	}
+}
+
+// moved ends a watch whose voter is gone or silent. If the watch got further than its watcher knows,
+// it also returns a mark, from which the next voter continues.
+func (s *far) moved() ([]protocol.Update, error) {
+	s.feed.mu.Lock()
+	defer s.feed.mu.Unlock()
+	if s.reached <= s.seen || len(s.batches) > 0 {
+		return nil, protocol.ErrMoved
+	}
+	return []protocol.Update{{Synced: true, Rev: s.reached}}, protocol.ErrMoved
 }
 
 // Close ends the watch, and with the last one the stream: who watches
@@ -156,7 +175,8 @@ func (f *feed) run(ctx context.Context, c *Client) {
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
-	if st.WriteFrames(wire.AppendFrame(nil, protocol.FrameWatch, protocol.AppendHello(nil, c.host.Hash(), nil))) != nil {
+	hello := append(protocol.AppendHello(nil, c.host.Hash(), nil), protocol.FeatureProgress)
+	if st.WriteFrames(wire.AppendFrame(nil, protocol.FrameWatch, hello)) != nil {
 		return
 	}
 	var wg sync.WaitGroup
@@ -218,6 +238,11 @@ func (f *feed) read(st *transport.Stream) {
 			id = p.Uvarint()
 			b.err = &outcome.CompactedError{Oldest: machine.Rev(p.Uvarint())}
 			err = p.Err()
+		case protocol.FrameProgress:
+			if f.advance(&p) {
+				continue
+			}
+			return
 		default:
 			err = protocol.ErrMalformed
 		}
@@ -225,6 +250,26 @@ func (f *feed) read(st *transport.Stream) {
 			return
 		}
 	}
+}
+
+// advance records a progress frame without waking any watcher. It reports whether the frame is valid.
+func (f *feed) advance(p *protocol.Parser) bool {
+	rev, newest := machine.Rev(p.Uvarint()), p.Uvarint()
+	except := map[uint64]bool{}
+	for p.More() {
+		except[p.Uvarint()] = true
+	}
+	if p.Bad {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id, s := range f.watches {
+		if id <= newest && !except[id] {
+			s.reached = rev
+		}
+	}
+	return true
 }
 
 // deliver reports false if a voter has sent more than it was allowed to.

@@ -82,9 +82,6 @@ func (c *Client) watchOnce(ctx context.Context, w *protocol.WatchRequest, attemp
 	defer src.Close()
 	for {
 		batch, err := src.Next(ctx)
-		if err != nil {
-			return true, err
-		}
 		for _, u := range batch {
 			// Each change once, although two voters may both have told it.
 			if !u.Synced && u.Rev <= w.From {
@@ -94,6 +91,9 @@ func (c *Client) watchOnce(ctx context.Context, w *protocol.WatchRequest, attemp
 			if !yield(u, nil) {
 				return false, nil
 			}
+		}
+		if err != nil {
+			return true, err
 		}
 	}
 }

@@ -21,13 +21,15 @@ import (
 //	events   body...                             encoded machine.Event
 //	relay    as hello                            instead of it: a voter that does not lead passes it on
 //
-//	watch    version, genesis hash               first frame of a watch stream: one for each node
+//	watch    version, genesis hash, features     first frame of a watch stream: one for each node
 //	follow   id, topic, now, from, name          a watch begins
 //	more     id...                               its watcher has taken a batch: one more may be sent
 //	drop     id...                               it ends
 //	news     id, body...                         a batch of encoded machine.Event; one without a kind
 //	                                             says that all up to its revision was sent
 //	gone     id, oldest revision                 history is compacted: it has ended
+//	progress revision, newest id, id...          all watches up to the newest, except those listed, were
+//	                                             sent everything up to the revision; see FeatureProgress
 const (
 	FrameHello byte = 1 + iota
 	FrameWelcome
@@ -44,7 +46,12 @@ const (
 	FrameNews
 	FrameGone
 	FrameRelay
+	FrameProgress
 )
+
+// FeatureProgress is the bit with which a node says that it reads FrameProgress. The first release
+// neither sends nor reads features.
+const FeatureProgress = 1
 
 const (
 	Version  = 1

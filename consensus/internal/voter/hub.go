@@ -19,10 +19,14 @@ const (
 	// So many times as much is queued of events that no history keeps, because a watcher that loses
 	// some of those has to read the whole state again.
 	unkept = 16
-	// After so much every watcher is told how far it is, or that of a quiet name could not go on at
-	// another voter: a quarter of the history that there is by default.
+	// After so much the progress of every watcher is recorded, or that of a quiet name could not go
+	// on at another voter: a quarter of the history that there is by default.
 	markAfter      = 2500
 	markAfterBytes = 16 << 20
+	// Watchers are woken for that only if there were this many changes for each of them, so that
+	// the cost of a change does not grow with their number. Otherwise they get the mark when they
+	// have to move.
+	changesPerMark = 16
 )
 
 // hub fans the observable events out to the watchers of this voter. publish runs
@@ -34,8 +38,38 @@ type hub struct {
 	mu       sync.Mutex // guards what follows
 	subs     map[protocol.Subject]map[*subscription]struct{}
 	prefixes map[int]int // how many of the places of keys have a name of that length
-	passed   int         // changes since the last mark
+	count    int         // subscriptions
+	passed   int         // changes since progress was last recorded
 	bytes    int         // of them
+	unmarked int         // changes since the last mark
+	reached  machine.Rev // every live subscription was given everything up to it
+	streams  []*audience // which record the progress of their watches at the other end
+}
+
+// attach has a stream told when progress is to be recorded, until detach is called.
+func (h *hub) attach(a *audience) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.streams = append(h.streams, a)
+}
+
+func (h *hub) detach(a *audience) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, have := range h.streams {
+		if last := len(h.streams) - 1; have == a {
+			h.streams[i], h.streams[last] = h.streams[last], nil
+			h.streams = h.streams[:last]
+			return
+		}
+	}
+}
+
+// catchUp gives one subscription a mark, if it has not been told how far the hub is.
+func (h *hub) catchUp(s *subscription) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s.markIfAfter(h.reached)
 }
 
 // add lets a subscription hear of its place, unless its watcher gave up before: then drop has been
@@ -57,6 +91,7 @@ func (h *hub) add(s *subscription) {
 		}
 	}
 	h.subs[at][s] = struct{}{}
+	h.count++
 	h.watched.Store(true)
 }
 
@@ -68,6 +103,9 @@ func (h *hub) drop(s *subscription) {
 	at := s.Subject
 	if _, there := h.subs[at][s]; !there {
 		return
+	}
+	if h.count--; h.count == 0 {
+		h.reached = 0 // nothing is published from now on, a restore included
 	}
 	if delete(h.subs[at], s); len(h.subs[at]) > 0 {
 		return
@@ -111,8 +149,26 @@ func (h *hub) publish(events []machine.Event) {
 			h.change(events[i:])
 		}
 	}
-	if h.passed >= markAfter || h.bytes >= markAfterBytes { // here, and not in the midst of a transaction
-		h.markAll(last)
+	// Here, and not in the midst of a transaction.
+	if last == 0 || h.count == 0 {
+		return
+	}
+	if h.reached = last; h.passed >= markAfter || h.bytes >= markAfterBytes {
+		h.recordProgress()
+	}
+}
+
+// recordProgress makes sure that watchers of quiet subjects can resume from h.reached. h.mu is held.
+func (h *hub) recordProgress() {
+	// Large values count as many changes as they push out of the history.
+	if h.unmarked += max(h.passed, markAfter); h.unmarked >= changesPerMark*h.count {
+		h.markAll(h.reached)
+		return
+	}
+	h.passed, h.bytes = 0, 0
+	for _, a := range h.streams {
+		a.progress.Store(uint64(h.reached))
+		a.bell.Notify()
 	}
 }
 
@@ -149,7 +205,7 @@ func (h *hub) mark(rev machine.Rev) {
 
 // markAll is mark with h.mu held.
 func (h *hub) markAll(rev machine.Rev) {
-	h.passed, h.bytes = 0, 0
+	h.passed, h.bytes, h.unmarked = 0, 0, 0
 	for _, all := range h.subs {
 		for s := range all {
 			s.push(protocol.Update{Synced: true, Rev: rev})
@@ -173,10 +229,11 @@ func (h *hub) end() {
 func (h *hub) endAll() {
 	for _, all := range h.subs {
 		for s := range all {
+			s.markIfAfter(h.reached)
 			s.end()
 		}
 	}
-	h.subs, h.prefixes = nil, nil
+	h.subs, h.prefixes, h.count, h.reached = nil, nil, 0, 0
 	h.watched.Store(false)
 }
 
@@ -252,6 +309,16 @@ func (s *subscription) over() bool {
 func (s *subscription) push(u protocol.Update) {
 	if s.keep(u) {
 		s.news()
+	}
+}
+
+// markIfAfter queues a mark unless the subscription is at rev already. The hub's lock is held.
+func (s *subscription) markIfAfter(rev machine.Rev) {
+	s.mu.Lock()
+	news := rev > s.at
+	s.mu.Unlock()
+	if news {
+		s.push(protocol.Update{Synced: true, Rev: rev})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
@@ -22,9 +23,13 @@ type audience struct {
 	bell   mailbox.Signal
 	wg     sync.WaitGroup // the openings
 
-	mu    sync.Mutex // guards what follows, and the fields of listeners
-	all   map[uint64]*listener
-	ready []*listener // in turn: those that have news and may be told
+	readsProgress bool          // the node announced protocol.FeatureProgress
+	progress      atomic.Uint64 // a revision to record at the node; 0 for none
+
+	mu     sync.Mutex // guards what follows, and the fields of listeners
+	all    map[uint64]*listener
+	ready  []*listener // in turn: those that have news and may be told
+	newest uint64      // the highest id of a watch so far
 }
 
 // listener is one watch of an audience.
@@ -49,6 +54,9 @@ func (srv *Server) serveWatch(ctx context.Context, _ transport.Peer, st *transpo
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(v.ctx, cancel)()
 	a := &audience{voter: v, stream: st, bell: mailbox.NewSignal(), all: map[uint64]*listener{}}
+	a.readsProgress = p.More() && p.Uvarint()&protocol.FeatureProgress != 0
+	v.hub.attach(a)
+	defer v.hub.detach(a)
 	a.wg.Go(func() {
 		defer st.Cancel() // ends read
 		a.write(ctx)
@@ -102,7 +110,7 @@ func (a *audience) admit(ctx context.Context, id uint64, w protocol.WatchRequest
 	if a.all[id] != nil || len(a.all) >= protocol.MaxWatches {
 		return false
 	}
-	a.all[id] = l
+	a.all[id], a.newest = l, max(a.newest, id)
 	a.wg.Go(func() {
 		ctx, done := context.WithTimeout(ctx, protocol.MarkTimeout)
 		defer done()
@@ -196,10 +204,40 @@ func (a *audience) write(ctx context.Context) {
 				out = out[:0]
 			}
 		}
+		if rev := a.progress.Swap(0); rev != 0 {
+			out = a.appendProgress(out, rev)
+		}
 		if len(out) > 0 && a.stream.WriteFrames(out) != nil {
 			return
 		}
 	}
+}
+
+// appendProgress tells the node in one frame which of its watches have been sent everything up to
+// rev. A node of the first release gets a mark for each watch instead.
+//
+// It runs on the writer, between two turns. The hub has published rev, so an open watch without
+// news has nothing left up to there.
+func (a *audience) appendProgress(out []byte, rev uint64) []byte {
+	var marked []*subscription
+	a.mu.Lock()
+	frame := binary.AppendUvarint(binary.AppendUvarint(nil, rev), a.newest)
+	for _, l := range a.all {
+		if l.sub == nil || l.news {
+			frame = binary.AppendUvarint(frame, l.id)
+		}
+		if l.sub != nil && !a.readsProgress {
+			marked = append(marked, l.sub)
+		}
+	}
+	a.mu.Unlock()
+	if a.readsProgress {
+		return wire.AppendFrame(out, protocol.FrameProgress, frame)
+	}
+	for _, s := range marked { // without the lock: the hub calls note under its own
+		a.voter.hub.catchUp(s)
+	}
+	return out
 }
 
 // tell appends the next batch of a watch.
@@ -260,7 +298,9 @@ func (n *near) Next(ctx context.Context) ([]protocol.Update, error) {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-late.C:
-			return nil, protocol.ErrMoved
+			// The next turns return how far the watch has come, and then its end.
+			n.sub.voter.hub.catchUp(n.sub)
+			n.sub.end()
 		case <-n.bell:
 		}
 	}
