@@ -213,7 +213,8 @@ func BenchmarkBackup(b *testing.B) {
 		"encode":  func() { l.m.Encode() },
 		"prepare": func() { _, err = Backup(state) },
 		"take over": func() {
-			t := arrival{size: uint64(len(backup)), sum: mixBytes(0, backup), data: backup}
+			t := arrival{size: uint64(len(backup)), sum: mixBytes(0, backup)}
+			t.add(backup)
 			var old *Machine
 			if old, err = t.open(1, l.m.version); err == nil {
 				old.keys.renumber(l.m.anew)

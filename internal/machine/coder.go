@@ -38,6 +38,9 @@ type coder struct {
 	reuse   bool    // a list is read into the capacity that it has
 	version uint8   // the cluster version whose fields are coded; 0 codes every field of this build
 	carried string  // the last carry that was coded in full
+
+	view   *View   // writing: the view that is being made or encoded; nil for all else
+	stream *stream // reading: what follows b; nil if b is all
 }
 
 // has reports whether the fields that cluster version v added are coded.
@@ -49,7 +52,7 @@ func (c *coder) fail(what string) {
 	if c.err == nil {
 		c.err = fmt.Errorf("machine: malformed message: %s", what)
 	}
-	c.b = nil
+	c.b, c.stream = nil, nil
 }
 
 // u64 codes an unsigned integer, seven bits to a byte. At the end of a message it reads
@@ -58,6 +61,9 @@ func (c *coder) u64(v *uint64) {
 	if !c.reading {
 		c.b = binary.AppendUvarint(c.b, *v)
 		return
+	}
+	if c.stream != nil && len(c.b) < binary.MaxVarintLen64 {
+		c.need(binary.MaxVarintLen64)
 	}
 	if len(c.b) == 0 {
 		*v = 0
@@ -124,6 +130,9 @@ func (c *coder) bytes(v *[]byte) {
 		c.b = append(c.b, *v...)
 		return
 	}
+	if n > uint64(len(c.b)) && n <= c.remaining() {
+		c.need(n)
+	}
 	if n > uint64(len(c.b)) {
 		c.fail("length beyond the message")
 		return
@@ -151,7 +160,7 @@ func (c *coder) str(v *string) {
 func (c *coder) count(have int) int {
 	n := uint64(have)
 	c.u64(&n)
-	if c.reading && n > uint64(len(c.b)) {
+	if c.reading && n > c.remaining() {
 		c.fail("count beyond the message")
 		return 0
 	}
@@ -207,10 +216,10 @@ func (c *coder) element(e interface{ fields(*coder) }) {
 	}
 	var one []byte
 	c.bytes(&one)
-	rest := c.b
-	c.b = one // an element cannot read on into the next
+	rest, more := c.b, c.stream
+	c.b, c.stream = one, nil // an element cannot read on into the next
 	if e.fields(c); c.err == nil {
-		c.b = rest
+		c.b, c.stream = rest, more
 	}
 }
 

@@ -15,6 +15,8 @@ type counters struct {
 	blocks map[string]uint64 // the last id given, with its incarnation on top
 	floor  uint64            // no id of a deleted name is above it; new names begin there
 	limit  *Bounds
+
+	savedValues, savedBlocks barrier[string]
 }
 
 func newCounters() counters {
@@ -61,6 +63,7 @@ func (t *counters) lacks(name string, v uint64) bool {
 
 // set keeps no record of a 0: it reads as a counter that was never used.
 func (t *counters) set(name string, v uint64) {
+	t.savedValues.before(name)
 	if v == 0 {
 		delete(t.values, name)
 		return
@@ -88,6 +91,7 @@ func (t *counters) block(a *apply, c *IDBlock) Result {
 	if last>>counterBits != a.m.incarnation {
 		return full("ids of one name", 1<<counterBits-1)
 	}
+	t.savedBlocks.before(c.Name)
 	t.blocks[c.Name] = last
 	return Result{N: first}
 }
@@ -97,30 +101,30 @@ func (t *counters) query(q *Query) Result { return Result{N: t.values[q.Name]} }
 func (t *counters) ended(*apply, SessionID, bool) {}
 
 func (t *counters) fields(k *coder) {
-	numbers(k, t.values)
-	numbers(k, t.blocks)
+	numbers(k, &t.savedValues, t.values)
+	numbers(k, &t.savedBlocks, t.blocks)
 	if k.has(version.Second) {
 		k.u64(&t.floor)
 	}
 }
 
 // numbers codes a map in the order of its names.
-func numbers(k *coder, m map[string]uint64) {
-	var names []string
+func numbers(k *coder, saved *barrier[string], m map[string]uint64) {
 	if !k.reading {
-		names = sortedKeys(m)
+		writeMap(k, saved, m, func(k *coder, name string, v uint64) any {
+			k.str(&name)
+			k.u64(&v)
+			return nil
+		})
+		return
 	}
-	n := k.count(len(names))
+	n := k.count(0)
 	for i := 0; i < n && k.err == nil; i++ {
 		var name string
 		var v uint64
-		if !k.reading {
-			name, v = names[i], m[names[i]]
-		}
+		k.recycle()
 		k.str(&name)
 		k.u64(&v)
-		if k.reading {
-			m[name] = v
-		}
+		m[name] = v
 	}
 }

@@ -41,6 +41,8 @@ func (m *Machine) deleteRecord(c *Delete) Result {
 // delete raises the floor, so that the name gives no id twice if it is used again.
 func (t *counters) delete(name string) {
 	t.floor = max(t.floor, t.blocks[name])
+	t.savedBlocks.before(name)
+	t.savedValues.before(name)
 	delete(t.blocks, name)
 	delete(t.values, name)
 }
@@ -50,6 +52,7 @@ func (t *keys) deleteDirectory(dir string) {
 	if last := t.appended[dir]; last != 0 {
 		t.floor = max(t.floor, last)
 		t.bytes -= dirSize(dir)
+		t.savedDirs.before(dir)
 		delete(t.appended, dir)
 	}
 }
@@ -82,6 +85,10 @@ func (t *fences) delete(name string) Result {
 func inDeleted(f *fence) *links[fence] { return f.deleted }
 
 func (t *fences) markDeleted(f *fence) {
+	t.saved.before(f.name)
+	if last := t.deleted.last; last != nil {
+		t.saved.before(last.name)
+	}
 	f.deleted = &links[fence]{}
 	t.deleted.push(f, inDeleted)
 	t.nDeleted++
@@ -90,6 +97,10 @@ func (t *fences) markDeleted(f *fence) {
 // unmark takes a fence off the list of deleted ones, if it is on it.
 func (t *fences) unmark(f *fence) {
 	if f.deleted != nil {
+		t.saved.before(f.name)
+		if prev := f.deleted.prev; prev != nil {
+			t.saved.before(prev.name)
+		}
 		t.deleted.remove(f, inDeleted)
 		f.deleted = nil
 		t.nDeleted--
@@ -115,12 +126,22 @@ func (t *fences) deletedNames() []string {
 	return names
 }
 
-// deletedFields codes the list of deleted fences. It follows the fences themselves.
-func (t *fences) deletedFields(k *coder) {
-	names := t.deletedNames()
-	if strs(k, &names); !k.reading {
-		return
-	}
+// writeDeleted writes the list of deleted fences. It follows the fences themselves.
+func (t *fences) writeDeleted(k *coder, im *nameImage) {
+	k.count(int(t.nDeleted))
+	first := t.deleted.first
+	k.later(func(k *coder) {
+		for f := first; f != nil && k.pause(); {
+			k.str(&f.name)
+			next, _ := im.link(k, f.name)
+			f, _ = next.(*fence)
+		}
+	})
+}
+
+func (t *fences) readDeleted(k *coder) {
+	var names []string
+	strs(k, &names)
 	for _, name := range names {
 		f := t.byName[name]
 		if f == nil || f.deleted != nil || len(f.line) > 0 {

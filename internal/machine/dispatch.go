@@ -51,6 +51,7 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 	case !s.obeys(c):
 		return Result{Code: NoSession} // it has ended for the process that sent this
 	}
+	s.changing()
 	// Acknowledgements count whatever becomes of the command: they are what empties a full
 	// window, and a sender that is refused would otherwise never get out of it.
 	s.window.acknowledge(c.Floor, c.Done, m.sessions.limit.Outstanding)

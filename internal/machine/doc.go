@@ -36,6 +36,7 @@
 //	upgrade, sections            the cluster version, and the snapshot layout of each version
 //	bounds*, *_room              how much of everything there may be
 //	snapshot, backup, restore    the whole state as bytes, and its way into another cluster
+//	view*                        snapshots that are encoded while entries are applied; write barriers
 //
 // Commands and queries are messages: each type has a method fields, by which it is written
 // and read. The scripts in testdata show what each command does, and are the place to try a
@@ -48,7 +49,8 @@
 // Machine.execute, a line in the table ops, and a verb for the scripts. State that it adds must
 // be in the fields of its part, or a replica that starts from a snapshot has another
 // state than one that applied the log; the tests restore a twin after every entry of
-// every script and compare.
+// every script and compare. Before it changes a record of a large table, a command calls the
+// table's write barrier (see barrier); the tests apply every entry under a [View] to find a missed one.
 //
 // # Invariants
 //
@@ -70,8 +72,8 @@
 // # Concurrency
 //
 // None: no goroutine, channel, lock, clock, randomness or map order gets in. A
-// Machine is not safe for concurrent use; queries may run beside each other but not
-// beside Apply.
+// Machine is not safe for concurrent use; queries and the slices of a [View] may run beside
+// each other but not beside Apply.
 //
 // # Failure
 //

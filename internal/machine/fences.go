@@ -62,6 +62,8 @@ type fences struct {
 
 	deleted  chain[fence] // the earliest first; see delete
 	nDeleted uint64
+
+	saved barrier[string]
 }
 
 // fence is one resource. Its line has only tokens that were the largest when they came,
@@ -95,6 +97,7 @@ func (t *fences) raise(name string, token Token) (*fence, Result) {
 	if token == 0 || token>>63 != 0 {
 		return nil, invalid("fence: no lock gives such a token")
 	}
+	t.saved.before(name)
 	f := t.byName[name]
 	switch {
 	case (f == nil || f.deleted != nil && token >= f.highest) && t.live() >= t.limit.Fences:
@@ -157,6 +160,7 @@ func (t *fences) join(r *run) {
 
 // leave takes a run or a wait out of its line and lets those begin that waited for it alone.
 func (t *fences) leave(a *apply, r *run) {
+	t.saved.before(r.fence.name)
 	f, first := r.fence, r.fence.line[0].token
 	at := slices.Index(f.line, r)
 	f.line = slices.Delete(f.line, at, at+1)
@@ -172,7 +176,9 @@ func (t *fences) leave(a *apply, r *run) {
 		if !next.begun() {
 			break
 		}
-		a.m.sessions.open(next.ref.Session).grants++
+		s := a.m.sessions.open(next.ref.Session)
+		s.changing()
+		s.grants++
 		a.tell(Event{Kind: EventGranted, Session: next.ref.Session, Seq: next.ref.Seq, Token: next.token, Name: f.name})
 	}
 }
@@ -269,31 +275,37 @@ func (t *fences) check() error {
 
 // fields codes the fences by name, each with its line.
 func (t *fences) fields(k *coder) {
-	names := sortedKeys(t.byName)
-	n := k.count(len(names))
+	n := k.count(len(t.byName))
+	if !k.reading {
+		im := freezeMap(k, &t.saved, t.byName, func(k *coder, _ string, f *fence) any {
+			if t.fenceFields(k, f); f.deleted == nil {
+				return nil
+			}
+			return f.deleted.next
+		})
+		if k.later(im.writeAll); k.has(version.Second) {
+			t.writeDeleted(k, im)
+		}
+		return
+	}
 	for i := 0; i < n && k.err == nil; i++ {
 		f := &fence{}
-		if !k.reading {
-			f = t.byName[names[i]]
+		k.recycle()
+		if t.fenceFields(k, f); t.byName[f.name] != nil {
+			k.fail("fence twice")
 		}
-		k.str(&f.name)
-		k.u64((*uint64)(&f.highest))
-		if k.reading {
-			if t.byName[f.name] != nil {
-				k.fail("fence twice")
-			}
-			t.byName[f.name] = f
-		}
-		t.lineFields(k, f)
+		t.byName[f.name] = f
 	}
 	if k.has(version.Second) {
-		t.deletedFields(k)
+		t.readDeleted(k)
 	}
 }
 
-// lineFields codes a line in its order. The runs of each session follow from the lines, so they
-// are filed by join and not written.
-func (t *fences) lineFields(k *coder, f *fence) {
+// fenceFields codes a fence and its line, in order. The runs of each session follow from the lines, so
+// they are filed by join and not written.
+func (t *fences) fenceFields(k *coder, f *fence) {
+	k.str(&f.name)
+	k.u64((*uint64)(&f.highest))
 	n := k.count(len(f.line))
 	for i := 0; i < n && k.err == nil; i++ {
 		r := &run{fence: f}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
@@ -33,7 +34,7 @@ func FuzzApply(f *testing.F) {
 			if raw {
 				before = m.Digest()
 			}
-			_, err := m.Apply(m.applied+1, term, entry)
+			_, err := applyUnderView(t, m, m.applied+1, term, entry)
 			_, err2 := twin.Apply(twin.applied+1, term, entry)
 			require.Equal(t, err, err2)
 			if raw && err != nil {
@@ -114,6 +115,8 @@ func FuzzRestore(f *testing.F) {
 		fresh := m.Digest()
 		var err error
 		hostile.Bounded(t, len(b), func() { err = m.Restore(b) })
+		_, loadErr := Load(bytes.NewReader(b), int64(len(b)))
+		require.Equal(t, err, loadErr)
 		if err != nil {
 			require.Equal(t, fresh, m.Digest(), "a refused snapshot changed the state")
 			return

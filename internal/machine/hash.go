@@ -28,8 +28,10 @@ func mix(h, v uint64) uint64 {
 }
 
 // mixBytes hashes bytes and how many they are, so that the same bytes cut elsewhere differ.
-func mixBytes(h uint64, b []byte) uint64 {
-	h = mix(h, uint64(len(b)))
+func mixBytes(h uint64, b []byte) uint64 { return mixMore(mix(h, uint64(len(b))), b) }
+
+// mixMore continues a hash of bytes. All parts but the last must have a multiple of 8 bytes.
+func mixMore(h uint64, b []byte) uint64 {
 	for ; len(b) >= 8; b = b[8:] {
 		h = mix(h, binary.LittleEndian.Uint64(b))
 	}

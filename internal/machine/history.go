@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/clatter-go/clatter/internal/version"
@@ -20,6 +21,7 @@ type history struct {
 	bytes  uint64 // of names and bodies
 	floor  Rev    // everything up to and with it may be gone
 	limit  *Bounds
+	views  sharing // of events
 
 	trimmed *trimmed // nil at version 1
 }
@@ -59,9 +61,16 @@ func (h *history) forgetOldest() {
 		h.trimmed.add(e)
 	}
 	h.bytes -= uint64(len(e.Name) + len(e.Body))
-	*e = Event{}
 	h.start++
+	shared := h.views.shared()
+	if !shared {
+		*e = Event{}
+	}
 	if h.start > 64 && h.start > len(h.events)/2 { // each event is moved at most once per time it was passed
+		if shared {
+			h.events, h.start = slices.Clone(h.kept()), 0
+			return
+		}
 		n := copy(h.events, h.kept())
 		clear(h.events[n:])
 		h.events, h.start = h.events[:n], 0
@@ -121,7 +130,17 @@ func (h *history) query(q *Query, now Rev) Result {
 func (h *history) fields(k *coder) {
 	k.u64((*uint64)(&h.floor))
 	kept := h.kept()
-	list(k, &kept)
+	if k.reading {
+		list(k, &kept)
+	} else {
+		k.count(len(kept))
+		h.views.freeze(k)
+		k.later(func(k *coder) {
+			for i := 0; i < len(kept) && k.pause(); i++ {
+				k.element(&kept[i])
+			}
+		})
+	}
 	if k.has(version.Second) {
 		if k.reading {
 			h.trimmed = &trimmed{}

@@ -160,18 +160,35 @@ func commonPrefix(a, b string) (n int) {
 }
 
 func (x *changeIndex) fields(k *coder) {
-	newest := x.listNewest()
+	if !k.reading {
+		frozen := *x // sealed and merged are replaced, never changed
+		if x.newest != nil && k.view != nil {
+			frozen.newest = x.newest.Clone()
+		}
+		k.later(frozen.write)
+		return
+	}
+	var newest []nameRange
 	for _, ranges := range []*[]nameRange{&newest, &x.sealed, &x.merged} {
 		list(k, ranges)
-		for i := 1; k.reading && i < len(*ranges); i++ {
+		for i := 1; i < len(*ranges); i++ {
 			if (*ranges)[i].lo <= (*ranges)[i-1].hi {
 				k.fail("trimmed history out of order")
 			}
 		}
 	}
-	if k.reading {
-		for _, r := range newest {
-			x.insert(r)
+	for _, r := range newest {
+		x.insert(r)
+	}
+}
+
+func (x *changeIndex) write(k *coder) {
+	var newest []nameRange
+	k.unlocked(func() { newest = x.listNewest() })
+	for _, ranges := range [][]nameRange{newest, x.sealed, x.merged} {
+		k.count(len(ranges))
+		for i := 0; i < len(ranges) && k.pause(); i++ {
+			k.element(&ranges[i])
 		}
 	}
 }

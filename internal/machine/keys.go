@@ -29,6 +29,9 @@ type keys struct {
 	appended map[string]uint64
 	floor    uint64 // no number of a deleted directory is above it; new directories begin there
 
+	saved     barrier[*record]
+	savedDirs barrier[string]
+
 	bytes uint64 // of all keys, and of the names in appended, see keySize and dirSize
 	limit *Bounds
 	real  *realClock
@@ -249,6 +252,7 @@ func (t *keys) operate(a *apply, op *KeyOp, made *changes) KeyDone {
 // number returns the next free key of a directory. A number that somebody put there
 // by hand is passed over, once, because an append never replaces.
 func (t *keys) number(m *Machine, dir string) string {
+	t.savedDirs.before(dir)
 	if t.appended[dir] == 0 {
 		t.bytes += dirSize(dir)
 		t.appended[dir] = t.floor
@@ -269,6 +273,7 @@ func (t *keys) put(a *apply, key string, op *KeyOp, r *record, made *changes) {
 		r = &record{KeyEntry: KeyEntry{Key: key, Created: made.next}}
 		t.byName.ReplaceOrInsert(r)
 	} else {
+		t.saved.before(r)
 		change.HadPrev, change.Prev = true, r.KeyEntry
 		t.detach(r) // before its session and its time change, by which it is filed
 	}
@@ -370,12 +375,13 @@ func (t *keys) fields(k *coder) {
 	n := k.count(t.byName.Len())
 	if k.reading {
 		for i := 0; i < n && k.err == nil; i++ {
+			k.recycle()
 			t.restore(k)
 		}
-	} else {
-		t.byName.Ascend(func(r *record) bool { r.fields(k); return true })
+	} else if n > 0 {
+		t.write(k)
 	}
-	numbers(k, t.appended)
+	numbers(k, &t.savedDirs, t.appended)
 	if k.has(version.Second) {
 		k.u64(&t.floor)
 	}
@@ -384,6 +390,17 @@ func (t *keys) fields(k *coder) {
 			t.bytes += dirSize(dir)
 		}
 	}
+}
+
+func (t *keys) write(k *coder) {
+	tree := t.byName
+	if k.view != nil {
+		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
+	}
+	im := t.saved.freeze(k, func(k *coder, r *record) (any, bool) { r.fields(k); return nil, true })
+	k.later(func(k *coder) {
+		tree.Ascend(func(r *record) bool { im.write(k, r); return k.pause() })
+	})
 }
 
 func (r *record) fields(k *coder) {

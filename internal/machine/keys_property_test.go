@@ -138,7 +138,7 @@ func (w *shadow) judge(t *rapid.T, c *Txn, answer *TxnAnswer) {
 }
 
 func (w *shadow) apply(t *rapid.T, c Cmd) Result {
-	out, err := w.m.Apply(w.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+	out, err := applyUnderView(t, w.m, w.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
 	require.NoError(t, err)
 	r := out.Answers[0].Result
 	changes := 0

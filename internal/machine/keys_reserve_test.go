@@ -29,7 +29,7 @@ func (b *upgraded) sendOnce(once string, op Op, body Message) Result {
 	b.seq++
 	cmd := Cmd{Session: b.ids[0], Seq: b.seq, Floor: b.seq, Op: op, Body: Encode(body), Once: OnceKey{Key: once}}
 	entry := AppendEntry(nil, Stamp{Clock: uint64(b.clock), Wall: int64(b.wall)}, [][]byte{cmd.Encode()})
-	out, err := b.m.Apply(b.m.applied+1, b.m.term, entry)
+	out, err := applyUnderView(b.tb, b.m, b.m.applied+1, b.m.term, entry)
 	require.NoError(b.tb, err)
 	require.NoError(b.tb, b.m.Check())
 	require.NoError(b.tb, b.m.Restore(b.m.Encode()))

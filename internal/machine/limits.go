@@ -97,6 +97,7 @@ type limiter struct {
 	was     []Limit // what it was before, the latest last: programs that say so are not wrong, only older
 	usedAt  uint64  // cluster time at which now was set, or last named by a Take
 	buckets map[string]*bucket
+	saved   barrier[string] // of buckets
 }
 
 // maxWas bounds what each change would add to the state for ever. Who goes by an older limit is told
@@ -158,6 +159,7 @@ func (t *limits) take(a *apply, s *session, c *Take) Result {
 	case c.N > l.now.Burst:
 		return Result{Code: TooMany, N: l.now.Burst}
 	}
+	l.saved.before(c.Key)
 	b := l.buckets[c.Key]
 	if b == nil && !t.room() {
 		return full("keys of limiters in use, and leases of them", t.limit.Buckets)
@@ -348,18 +350,15 @@ func (t *limits) fields(k *coder) {
 }
 
 func (t *limits) bucketFields(k *coder, l *limiter) {
-	keys := sortedKeys(l.buckets)
-	n := k.count(len(keys))
+	if !k.reading {
+		writeMap(k, &l.saved, l.buckets, func(k *coder, _ string, b *bucket) any { b.fields(k); return nil })
+		return
+	}
+	n := k.count(0)
 	for i := 0; i < n && k.err == nil; i++ {
 		b := &bucket{of: l}
-		if !k.reading {
-			b = l.buckets[keys[i]]
-		}
-		b.fields(k)
-		if !k.reading {
-			continue
-		}
-		if l.buckets[b.key] != nil {
+		k.recycle()
+		if b.fields(k); l.buckets[b.key] != nil {
 			k.fail("key of a limiter twice")
 			return
 		}

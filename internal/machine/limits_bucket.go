@@ -62,6 +62,7 @@ func (b *bucket) soonest() (at int) {
 // settle brings a bucket to the present. Leases that ended meanwhile count as spent at the
 // last moment.
 func (t *limits) settle(b *bucket, clock uint64) {
+	b.of.saved.before(b.key)
 	for len(b.leases) > 0 {
 		i := b.soonest()
 		end := b.leases[i].end

@@ -142,6 +142,7 @@ func (k *lock) grant(a *apply, asking *request) {
 	var free numbering
 	for k.first != nil && k.first.ready() {
 		r := k.first.whole()
+		a.m.locks.changingRequest(r)
 		if k.space == SpaceSemaphore {
 			free.choose(k, r.more.slots)
 		}
@@ -151,6 +152,7 @@ func (k *lock) grant(a *apply, asking *request) {
 		a.m.locks.begin(a, r)
 		if r != asking {
 			res := r.taken()
+			r.session.changing()
 			r.session.grants++
 			a.tell(Event{Kind: EventGranted, Session: r.session.id, Seq: r.seq, Token: r.token, Name: r.lock.name, Body: res.Body})
 		}

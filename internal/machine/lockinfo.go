@@ -136,12 +136,8 @@ func (l *locks) hangAll() {
 // write codes a lock, then those who have it and those in line, in their order.
 func (k *lock) write(c *coder) {
 	k.header(c)
-	var holders []*request
+	c.count(int(k.held))
 	for h := k.holder; h != nil; h = h.next {
-		holders = append(holders, h)
-	}
-	c.count(len(holders))
-	for _, h := range holders {
 		h.fields(c, nil)
 	}
 	c.count(int(k.waiting))

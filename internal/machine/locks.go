@@ -346,6 +346,7 @@ func (l *locks) cancelUnseen(s *session, c *CancelWait) Result {
 // withdraw takes a wait out of its lines. Who stood behind it may be able to go on:
 // settle finds out.
 func (l *locks) withdraw(r *request) {
+	l.changingRequest(r)
 	l.unhang(r)
 	for p := range r.places() {
 		p.lock.leave(p)
@@ -386,6 +387,7 @@ func (l *locks) release(a *apply, s *session, c *Release) Result {
 // its lock delay keeps the name taken first, for what the owner may have begun and nobody
 // can stop, such as a request to another system.
 func (l *locks) free(a *apply, r *request, lost bool) {
+	l.changingRequest(r)
 	l.untie(r)
 	var delay uint64
 	if more := r.detail(); more.timer != nil || lost {
@@ -421,6 +423,7 @@ func (l *locks) announce(a *apply, s *session, c *Announce) Result {
 	if r == nil || !r.held() || r.token != c.Token {
 		return Result{Code: StaleToken}
 	}
+	l.changingRequest(r)
 	more := r.fill()
 	was, will := uint64(len(more.value)), uint64(len(c.Value))
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
@@ -441,6 +444,7 @@ func (l *locks) downgrade(a *apply, s *session, c *Downgrade) Result {
 	if r.shared || r.detail().places != nil {
 		return invalid("downgrade: only a single lock held for writing can be")
 	}
+	l.changingRequest(r)
 	r.shared, r.token = true, r.lock.draw(a)
 	r.lock.grant(a, nil)
 	return Result{Token: r.token}

@@ -69,7 +69,7 @@ func (w *mixer) apply(t *rapid.T, c Cmd) Result {
 	for id, s := range w.m.sessions.byID {
 		before[id] = s.deadline
 	}
-	out, err := w.m.Apply(w.m.applied+1, w.term, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+	out, err := applyUnderView(t, w.m, w.m.applied+1, w.term, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
 	require.NoError(t, err)
 	require.NotEqual(t, Invalid, out.Answers[0].Result.Code, "%s", out.Answers[0].Result.Body)
 	for _, e := range out.Events {

@@ -21,6 +21,8 @@ type names struct {
 	ranked heap[*lock] // those with a use, the longest line first
 	idle   idleList
 	floor  Token // no token of a forgotten name is above it
+
+	saved barrier[*lock]
 }
 
 // idleList has the idle locks, the longest idle first.
@@ -110,7 +112,11 @@ func (l *locks) lookup(space Space, name string) *lock {
 // from then on until rest is called for it.
 func (l *locks) inUse(space Space, name string) *lock {
 	k := l.named(space, name)
+	l.changing(k)
 	if k.listed {
+		if prev := k.use.idle.prev; prev != nil {
+			l.changing(prev)
+		}
 		l.of(space).idle.remove(k)
 	}
 	return k
@@ -130,6 +136,9 @@ func (l *locks) rest(k *lock) {
 	}
 	l.used(k)
 	n := l.of(k.space)
+	if last := n.idle.last; last != nil {
+		l.changing(last)
+	}
 	n.idle.push(k)
 	n.trim(l.limit.Idle)
 }
@@ -140,6 +149,7 @@ func (l *locks) rest(k *lock) {
 func (n *names) trim(most uint64) {
 	for n.idle.n > most {
 		k := n.idle.first
+		n.saved.before(k)
 		n.idle.remove(k)
 		n.floor = max(n.floor, k.last)
 		n.ranked.remove(k.use.rank)
@@ -156,19 +166,37 @@ func (n *names) fields(k *coder, l *locks, space Space) {
 	if k.reading {
 		count := k.count(0)
 		for i := 0; i < count && k.err == nil; i++ {
+			k.recycle()
 			l.read(k, space)
 		}
 		return
 	}
-	k.count(n.len())
-	for one := range n.from("") {
-		if !one.listed {
-			one.write(k)
+	if k.count(n.len()) == 0 {
+		return
+	}
+	tree, firstIdle := n.byName, n.idle.first
+	if k.view != nil {
+		tree = tree.Clone() // copy-on-write
+	}
+	im := n.saved.freeze(k, func(k *coder, one *lock) (nextIdle any, inUse bool) {
+		if one.write(k); one.listed {
+			return one.use.idle.next, false
 		}
-	}
-	for one := n.idle.first; one != nil; one = one.use.idle.next {
-		one.write(k)
-	}
+		return nil, true
+	})
+	k.later(func(k *coder) {
+		tree.Ascend(func(one *lock) bool {
+			at := len(k.b)
+			if _, inUse := im.write(k, one); !inUse {
+				k.b = k.b[:at]
+			}
+			return k.pause()
+		})
+		for one := firstIdle; one != nil && k.pause(); {
+			next, _ := im.write(k, one)
+			one, _ = next.(*lock)
+		}
+	})
 }
 
 // check verifies that exactly the unused names are idle, and that the records are where

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"github.com/clatter-go/clatter/internal/version"
@@ -34,6 +35,7 @@ type onceKeys struct {
 	line  []*onceResult // the oldest first
 	bytes uint64
 	limit *Bounds
+	views sharing // of line
 }
 
 // In ns. A program that repeats a call after a crash does so within minutes;
@@ -109,7 +111,9 @@ func (t *onceKeys) trim(a *apply, age uint64, more int) {
 		}
 		delete(t.byKey, r.Key)
 		t.bytes -= r.size()
-		t.line[n] = nil // else the array keeps it alive
+		if !t.views.shared() {
+			t.line[n] = nil // else the array keeps it alive
+		}
 		n++
 	}
 	t.line = t.line[n:]
@@ -141,29 +145,37 @@ func (t *onceKeys) check(clock uint64) error {
 
 func (t *onceKeys) fields(k *coder) {
 	n := k.count(len(t.line))
+	if line := t.line; !k.reading {
+		t.views.freeze(k)
+		k.later(func(k *coder) {
+			for i := 0; i < n && k.pause(); i++ {
+				line[i].fields(k)
+			}
+		})
+		return
+	}
 	for i := 0; i < n && k.err == nil; i++ {
 		r := &onceResult{}
-		if !k.reading {
-			r = t.line[i]
-		}
-		r.OnceKey.fields(k)
-		if k.reading && !k.has(version.Second) { // one stored time stands for both
-			again := *k
-			again.realTime(&r.real)
-		}
-		k.instant(&r.clock)
-		if k.has(version.Second) {
-			k.realTime(&r.real)
-		}
-		r.result.fields(k)
-		if !k.reading {
-			continue
-		}
-		if t.byKey[r.Key] != nil {
+		k.recycle()
+		if r.fields(k); t.byKey[r.Key] != nil {
 			k.fail("once key twice")
 			return
 		}
 		r.Digest, r.result.Body = cloned(r.Digest), cloned(r.result.Body)
 		t.keep(r)
 	}
+}
+
+func (r *onceResult) fields(k *coder) {
+	r.OnceKey.fields(k)
+	if k.reading && !k.has(version.Second) { // one stored time stands for both
+		k.need(binary.MaxVarintLen64)
+		again := coder{b: k.b, reading: true, moved: k.moved}
+		again.realTime(&r.real)
+	}
+	k.instant(&r.clock)
+	if k.has(version.Second) {
+		k.realTime(&r.real)
+	}
+	r.result.fields(k)
 }

@@ -162,7 +162,7 @@ type locksOnly struct{ m *Machine }
 func (l locksOnly) fields(k *coder) { l.m.locks.fields(k) }
 
 func (w *witness) apply(t *rapid.T, c Cmd) Result {
-	out, err := w.m.Apply(w.m.applied+1, w.term, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+	out, err := applyUnderView(t, w.m, w.m.applied+1, w.term, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
 	require.NoError(t, err)
 	r := out.Answers[0].Result
 	me := HoldRef{c.Session, c.Seq}

@@ -140,6 +140,7 @@ func (t *tasks) postpone(last TaskID, by, now uint64) {
 		if x.more == nil || x.place >= stopping {
 			continue
 		}
+		x.changing()
 		if x.claim == 0 && x.more.at > now {
 			x.more.at = later(x.more.at, by)
 		}
@@ -150,6 +151,7 @@ func (t *tasks) postpone(last TaskID, by, now uint64) {
 	}
 	for _, u := range append([]*unique(nil), t.windows...) {
 		if u.id <= last {
+			u.queue.savedUniques.before(u.key)
 			u.until = later(u.until, by)
 			t.windows.fix(u.place)
 		}

@@ -38,7 +38,7 @@ func (r *timedRig) apply(c Cmd, body Message) Result {
 	entry := AppendEntry(nil, Stamp{Clock: r.clock, Wall: r.wall}, [][]byte{c.Encode()})
 	for _, m := range []*Machine{twin, r.m} {
 		var err error
-		r.last, err = m.Apply(m.applied+1, r.term, entry)
+		r.last, err = applyUnderView(r.t, m, m.applied+1, r.term, entry)
 		require.NoError(r.t, err)
 	}
 	require.NoError(r.t, r.m.Check())

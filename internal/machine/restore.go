@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -23,11 +26,27 @@ import (
 // so that what a node left half done does not stay in the state for ever.
 type arrival struct {
 	timeless
-	from  SessionID // 0: there is none
-	sum   uint64    // of the whole, as its sender says
-	size  uint64    // likewise
-	data  []byte    // the pieces so far
-	limit *Bounds
+	from   SessionID // 0: there is none
+	sum    uint64    // of the whole, as its sender says
+	size   uint64    // likewise
+	have   uint64    // bytes so far
+	blocks [][]byte  // those bytes; all but the last have blockBytes
+	limit  *Bounds
+}
+
+// blockBytes divides a backup in memory. One slice would be copied whole whenever it grows.
+const blockBytes = 1 << 20
+
+func (t *arrival) add(data []byte) {
+	for len(data) > 0 {
+		if t.have%blockBytes == 0 {
+			t.blocks = append(t.blocks, make([]byte, 0, min(blockBytes, t.size-min(t.have, t.size))))
+		}
+		last := &t.blocks[len(t.blocks)-1]
+		n := min(len(data), blockBytes-len(*last))
+		*last, data = append(*last, data[:n]...), data[n:]
+		t.have += uint64(n)
+	}
 }
 
 // take adds a piece, and with the last one replaces the state.
@@ -39,13 +58,11 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 		}
 		t.from, t.sum, t.size = s.id, c.Sum, c.Size
 	}
-	have := uint64(len(t.data))
-	if t.from != s.id || t.sum != c.Sum || t.size != c.Size || have != c.At {
-		return Result{Code: Conflict, N: have}
+	if t.from != s.id || t.sum != c.Sum || t.size != c.Size || t.have != c.At {
+		return Result{Code: Conflict, N: t.have}
 	}
-	t.data = append(t.data, c.Data...)
-	if have += uint64(len(c.Data)); have < t.size {
-		return Result{N: have}
+	if t.add(c.Data); t.have < t.size {
+		return Result{N: t.have}
 	}
 	// Let go before it is looked at: whatever is wrong with it, nothing of it stays in the state.
 	whole := *t
@@ -63,13 +80,20 @@ func (t *arrival) drop() { *t = arrival{limit: t.limit} }
 // open reads a backup that is complete, and finds whatever is wrong with it. A backup of a
 // version above the cluster's is refused, because some replica may be unable to read it.
 func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
-	if t.size != uint64(len(t.data)) || t.sum != mixBytes(0, t.data) {
+	sum := mix(0, t.have)
+	var parts []io.Reader
+	for _, b := range t.blocks {
+		sum = mixMore(sum, b)
+		parts = append(parts, bytes.NewReader(b))
+	}
+	if t.size != t.have || t.sum != sum {
 		return nil, errors.New("the backup fails its checksum")
 	}
-	if len(t.data) > 0 && t.data[0] > cluster {
+	if t.have > 0 && t.blocks[0][0] > cluster {
 		return nil, errors.New("the backup is of a newer version than the cluster")
 	}
-	old, err := decoded(t.data, &clocks{now: clock, keepReal: cluster >= version.Second})
+	t.blocks = nil // so that each is collected once it is read
+	old, err := decodedFrom(&coder{stream: &stream{from: io.MultiReader(parts...), left: t.have}}, &clocks{now: clock, keepReal: cluster >= version.Second})
 	if err == nil && len(old.sessions.byID) > 0 {
 		err = errors.New("the backup has sessions")
 	}
@@ -165,12 +189,14 @@ func (l *locks) recall(old *locks) {
 // recall keeps the larger token of each resource.
 func (t *fences) recall(old *fences) {
 	for _, name := range old.deletedNames() {
+		t.saved.before(name)
 		if t.byName[name] == nil {
 			t.byName[name] = &fence{name: name}
 			t.markDeleted(t.byName[name])
 		}
 	}
 	for name, f := range old.byName {
+		t.saved.before(name)
 		if t.byName[name] == nil {
 			t.byName[name] = &fence{name: name}
 		}
@@ -222,15 +248,27 @@ func (t *arrival) fields(k *coder) {
 	k.u64((*uint64)(&t.from))
 	k.u64(&t.sum)
 	k.u64(&t.size)
-	k.bytes(&t.data)
-	if k.reading {
-		t.data = cloned(t.data)
+	n := uint64(k.count(int(t.have)))
+	if !k.reading {
+		blocks := slices.Clone(t.blocks)
+		k.later(func(k *coder) {
+			for _, b := range blocks {
+				k.raw(b)
+			}
+		})
+		return
+	}
+	for t.have < n && k.err == nil {
+		k.recycle()
+		part := min(n-t.have, uint64(len(k.b)))
+		t.add(k.b[:part])
+		k.b = k.b[part:]
 	}
 }
 
 func (t *arrival) check(all *sessions) error {
-	if t.from != 0 && all.open(t.from) == nil || uint64(len(t.data)) > t.size {
-		return fmt.Errorf("L3: session %x brings %d of %d bytes of a backup and is not open", uint64(t.from), len(t.data), t.size)
+	if t.from != 0 && all.open(t.from) == nil || t.have > t.size {
+		return fmt.Errorf("L3: session %x brings %d of %d bytes of a backup and is not open", uint64(t.from), t.have, t.size)
 	}
 	return nil
 }

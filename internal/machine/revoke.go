@@ -50,6 +50,7 @@ func (x *timer) seq() uint64 {
 
 // arm sets the one timer of a hold.
 func (l *locks) arm(r *request, at uint64) {
+	l.changingRequest(r)
 	more := r.fill()
 	l.disarm(more)
 	more.timer = &timer{at: at, lock: r.lock, hold: r}
@@ -91,11 +92,13 @@ func (l *locks) due(a *apply) {
 		switch x := l.timers[0]; {
 		case x.hold == nil: // a lock delay is over
 			l.timers.remove(0)
+			l.changing(x.lock)
 			x.lock.use.delay = nil
 			l.delays--
 			x.lock.grant(a, nil)
 			l.rest(x.lock)
 		case x.hold.orphaned(): // of a process before, and the present one has not asked for it
+			x.hold.session.changing()
 			delete(x.hold.session.notes, x.hold.seq) // nobody would confirm them
 			l.free(a, x.hold, true)
 		case x.hold.more.ending: // its owner had its time
@@ -136,6 +139,7 @@ func (l *locks) take(a *apply, r *request) {
 
 // note keeps what the owner of a session must be told until it confirms.
 func (s *session) note(seq uint64, n Note) {
+	s.changing()
 	if s.notes == nil {
 		s.notes = map[uint64]Note{}
 	}
@@ -190,6 +194,7 @@ func (l *locks) revoke(a *apply, c *Revoke) Result {
 
 // demand revokes one hold. One that is ending already is freed earlier by force alone.
 func (l *locks) demand(a *apply, r *request, c *Revoke) {
+	l.changingRequest(r)
 	switch {
 	case c.Unsafe:
 		r.fill().lockDelay = 0 // at once
@@ -236,6 +241,7 @@ func (l *locks) transfer(a *apply, c *Transfer) Result {
 	if r == nil {
 		return Result{Code: NotFound}
 	}
+	l.changing(k)
 	k.leave(r)
 	r.fill().score = 1<<64 - 1 // nobody who comes later overtakes it
 	k.insert(r, k.first)       // nor does whoever an earlier transfer was for

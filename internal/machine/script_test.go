@@ -260,7 +260,7 @@ func (s *script) apply(c Cmd, more ...Cmd) Result {
 		cmds = append(cmds, Encode(&more[i]))
 	}
 	entry := AppendEntry(nil, Stamp{Clock: uint64(s.clock), Wall: int64(s.clock)}, cmds)
-	out, err := s.m.Apply(s.index, s.term, entry)
+	out, err := applyUnderView(s.t, s.m, s.index, s.term, entry)
 	if err != nil { // it stops the replica, so the script goes on as if it had not come
 		s.index--
 		s.printf("stops: %v", err)

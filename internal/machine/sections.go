@@ -69,8 +69,8 @@ func (m *Machine) fields(k *coder) {
 			s.write(k, tagged)
 		}
 	}
-	if k.reading && tagged && len(k.b) > 0 {
-		k.fail(fmt.Sprintf("%d bytes after the last section", len(k.b)))
+	if k.reading && tagged && k.remaining() > 0 {
+		k.fail(fmt.Sprintf("%d bytes after the last section", k.remaining()))
 	}
 }
 
@@ -83,11 +83,15 @@ func (s section) write(k *coder, tagged bool) {
 	}
 	at := len(k.b)
 	k.b = append(k.b, make([]byte, lengthBytes)...)
+	if k.view != nil {
+		k.view.length = at
+	}
 	s.fields(k)
 	binary.BigEndian.PutUint64(k.b[at:], uint64(len(k.b)-at-lengthBytes))
 }
 
 func (s section) read(k *coder, tagged bool) {
+	k.need(1 + lengthBytes)
 	if tagged {
 		if len(k.b) == 0 || k.b[0] != s.tag {
 			k.fail(fmt.Sprintf("section %d is missing", s.tag))
@@ -95,17 +99,20 @@ func (s section) read(k *coder, tagged bool) {
 		}
 		k.b = k.b[1:]
 	}
-	body := &coder{reading: true, moved: k.moved, version: k.version}
+	var length uint64
 	if tagged || len(k.b) > 0 {
-		if len(k.b) < lengthBytes || binary.BigEndian.Uint64(k.b) > uint64(len(k.b)-lengthBytes) {
+		if len(k.b) < lengthBytes || binary.BigEndian.Uint64(k.b) > k.remaining()-lengthBytes {
 			k.fail(fmt.Sprintf("section %d is longer than the snapshot", s.tag))
 			return
 		}
-		end := lengthBytes + int(binary.BigEndian.Uint64(k.b))
-		body.b, k.b = k.b[lengthBytes:end:end], k.b[end:]
+		length, k.b = binary.BigEndian.Uint64(k.b), k.b[lengthBytes:]
 	}
+	body := k.cut(length)
 	s.fields(body)
-	if k.err = body.err; tagged && len(body.b) > 0 {
-		k.fail(fmt.Sprintf("%d unread bytes in section %d", len(body.b), s.tag))
+	if tagged && body.remaining() > 0 {
+		body.fail(fmt.Sprintf("%d unread bytes in section %d", body.remaining(), s.tag))
+	}
+	if body.skip(); k.err == nil {
+		k.err = body.err
 	}
 }

@@ -1,5 +1,7 @@
 package machine
 
+import "sort"
+
 // How long a session lasts
 //
 // An owner counts its lease from when it sent its last acknowledged renewal and stops
@@ -33,10 +35,11 @@ type sessions struct {
 	parts     []part         // what hangs on sessions, in the order in which it is taken down
 	answers   uint64         // weight of all windows, as sum of session.counted
 	limit     *Bounds
+	saved     *barrier[*session]
 }
 
 func newSessions() sessions {
-	return sessions{byID: map[SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}}
+	return sessions{byID: map[SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}, saved: &barrier[*session]{}}
 }
 
 // opening names the OpenSession that made a session, so that its copies find it. Without
@@ -84,6 +87,8 @@ type session struct {
 
 	place int    // in sessions.deadlines
 	due   uint64 // where it stands there: its deadline, or an earlier one
+
+	saved *barrier[*session] // that of the table
 }
 
 func (s *session) before(t *session) bool {
@@ -144,6 +149,7 @@ func (t *sessions) replace(a *apply, from, boot uint64) bool {
 	}
 	for _, id := range sortedKeys(o.sessions) { // in one order on all replicas (R1)
 		s := o.sessions[id]
+		s.changing()
 		t.detach(s)
 		if s.origin = 0; s.seal == "" {
 			t.close(a, s, &CloseSession{Lost: true})
@@ -156,6 +162,7 @@ func (t *sessions) replace(a *apply, from, boot uint64) bool {
 
 // insert enters a session in all places where something looks for it; remove undoes it.
 func (t *sessions) insert(s *session) {
+	s.saved = t.saved
 	t.byID[s.id] = s
 	t.opened[s.opening] = s
 	s.due = s.deadline
@@ -215,6 +222,7 @@ func (s *session) lease(clock uint64) uint64 { return later(clock, later(s.ttl, 
 // begins begins the lease of a session anew, unless it is ending: whoever ended it waits
 // for the deadline as it stood then.
 func (s *session) begins(a *apply) {
+	s.changing()
 	if s.ending == "" {
 		s.deadline = s.lease(a.clock)
 	}
@@ -285,6 +293,7 @@ func (t *sessions) expire(a *apply, c *Expire) Result {
 // did not ask for it: its lock delays begin, and its tasks count as lost and not as
 // handed back.
 func (t *sessions) end(a *apply, s *session, crashed bool) {
+	s.changing()
 	s.ended = true
 	a.tell(Event{Kind: EventClosed, Session: s.id})
 	for _, p := range t.parts {
@@ -308,13 +317,19 @@ func (t *sessions) ended(*apply, SessionID, bool) {}
 // moved last and differs between replicas; order brings the front of them to the same place before
 // any session is ended.
 func (t *sessions) fields(k *coder) {
-	ids := sortedKeys(t.byID)
-	n := k.count(len(ids))
+	n := k.count(len(t.byID))
+	if !k.reading {
+		all := append([]*session(nil), t.deadlines...)
+		im := t.saved.freeze(k, func(k *coder, s *session) (any, bool) { s.fields(k); return nil, true })
+		k.later(func(k *coder) {
+			k.unlocked(func() { sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id }) })
+			for i := 0; i < n && k.pause(); i++ {
+				im.write(k, all[i])
+			}
+		})
+		return
+	}
 	for i := 0; i < n && k.err == nil; i++ {
-		if !k.reading {
-			t.byID[ids[i]].fields(k)
-			continue
-		}
 		s := &session{}
 		s.fields(k)
 		if k.err == nil && t.byID[s.id] != nil {
@@ -353,6 +368,7 @@ func (s *session) fields(k *coder) {
 // close ends a session for its owner. While others may still believe in what it has, the process
 // before or nodes that it has lent tasks to, the session is left to expire then.
 func (t *sessions) close(a *apply, s *session, c *CloseSession) Result {
+	s.changing()
 	if s.alone <= a.clock || s.seal == "" && a.m.tasks.claimsOf(s.id, 1) == 0 {
 		t.end(a, s, c.Lost)
 		return Result{}

@@ -21,6 +21,7 @@ func (l *locks) inherit(a *apply, s *session) {
 	l.abandon(a, s)
 	for _, seq := range sortedKeys(s.requests) {
 		r := s.requests[seq]
+		l.changingRequest(r)
 		more := r.fill()
 		more.under = nil // what was asked for in its context was asked for by nobody who is left
 		// It is free when nobody has asked for it in time, or sooner if somebody wanted it
@@ -89,6 +90,7 @@ func (l *locks) reclaim(a *apply, r *request, c *Acquire) Result {
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
 		return full(requestBytes, l.limit.RequestBytes)
 	}
+	l.changingRequest(r)
 	l.untie(r)
 	l.disarm(more)
 	for p := range r.places() {

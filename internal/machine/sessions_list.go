@@ -17,6 +17,7 @@ func (t *sessions) mark(a *apply, c *EndSession) Result {
 	case s == nil:
 		return Result{Code: NotFound}
 	case s.ending == "":
+		s.changing()
 		s.ending = c.Reason
 		a.m.tasks.retire(s.id)
 		a.tell(Event{Kind: EventEnding, Session: s.id, Body: []byte(c.Reason)})

@@ -125,6 +125,7 @@ func (t *sessions) resume(a *apply, c *Resume) Result {
 	if s == nil || s.seal == "" || s.seal != string(Seal(c.Proof)) || s.ending != "" || s.boot == maxBoot {
 		return Result{Code: NotFound} // for whatever reason: who guesses learns nothing
 	}
+	s.changing()
 	// The process before may believe until its last renewal has run out, unless it has said
 	// farewell or is the sender itself.
 	if !s.suspended && (c.Process == 0 || c.Process != s.process) {

@@ -1,6 +1,9 @@
 package machine
 
-import "fmt"
+import (
+	"fmt"
+	"io"
+)
 
 // A snapshot is the state of a replica as bytes. Others start from it in place of the log
 // that made it, and go on with the same log: so whatever a command can ever depend on must
@@ -9,7 +12,8 @@ import "fmt"
 //
 // It begins with the cluster version, which selects the layout; see sections.go.
 
-// Encode returns the whole state. Equal states give equal bytes.
+// Encode returns the whole state. Equal states give equal bytes. A replica that must go on applying
+// entries uses [Machine.Freeze] instead.
 func (m *Machine) Encode() []byte {
 	k := &coder{b: append(make([]byte, 0, m.storedSize()), m.version), version: m.version}
 	m.fields(k)
@@ -17,7 +21,7 @@ func (m *Machine) Encode() []byte {
 }
 
 // storedSize is a little more than a snapshot takes, as far as that is known without a look at everything.
-// Nothing is applied while one is encoded, and a buffer that grows is cleared and copied again and again.
+// A buffer that grows is cleared and copied again and again.
 func (m *Machine) storedSize() int {
 	const beside = 32 // of a key or an event
 	keys := int(m.keys.bytes) - (keyRoom-beside)*m.keys.byName.Len()
@@ -36,16 +40,34 @@ func (m *Machine) Restore(b []byte) error {
 	return nil
 }
 
+// Load returns the state that the next size bytes of r encode. It reads them in pieces. An error of
+// r is wrapped.
+func Load(r io.Reader, size int64) (*Machine, error) {
+	m, err := decodedFrom(&coder{stream: &stream{from: r, left: uint64(max(size, 0))}}, nil)
+	if err != nil {
+		return nil, fmt.Errorf("machine: snapshot: %w", err)
+	}
+	return m, nil
+}
+
 // decoded returns a state that Encode returned, if it holds the invariants.
-func decoded(b []byte, moved *clocks) (*Machine, error) {
-	v, err := VersionOf(b)
+func decoded(b []byte, moved *clocks) (*Machine, error) { return decodedFrom(&coder{b: b}, moved) }
+
+func decodedFrom(k *coder, moved *clocks) (*Machine, error) {
+	if k.need(1); k.err != nil {
+		return nil, k.err
+	}
+	v, err := VersionOf(k.b)
 	if err != nil {
 		return nil, err
 	}
 	m := New()
 	m.version = v
-	k := &coder{b: b[1:], reading: true, moved: moved, version: v}
-	if m.fields(k); k.err != nil {
+	k.b, k.reading, k.moved, k.version = k.b[1:], true, moved, v
+	if m.fields(k); k.err == nil {
+		k.skip()
+	}
+	if k.err != nil {
 		return nil, k.err
 	}
 	if moved != nil && moved.keepReal {

@@ -73,6 +73,9 @@ type queue struct {
 	succeeded uint64      // tasks that ever ended so, a redriven one each time
 	failed    uint64
 	dirty     bool // it is in tasks.dirty
+
+	savedTasks                             barrier[*task]
+	savedUniques, savedLanes, savedTenants barrier[string]
 }
 
 const (
@@ -165,6 +168,7 @@ type extras struct {
 }
 
 func (x *task) extra() *extras {
+	x.changing()
 	if x.more == nil {
 		x.more = &extras{}
 	}
@@ -231,6 +235,13 @@ func (x *task) list() *taskList {
 // only function that does, so T2 is kept here or nowhere.
 func (t *tasks) move(x *task, to place, w *worker) {
 	q := x.queue
+	x.changing()
+	if x.place == blocked || to == blocked {
+		q.savedLanes.before(x.lane.key)
+	}
+	if key := x.fairKey(); key != "" {
+		q.savedTenants.before(key)
+	}
 	if l := x.list(); l != nil {
 		l.remove(x)
 		q.count[x.place]--

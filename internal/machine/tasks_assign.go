@@ -234,6 +234,7 @@ func (q *queue) capped() bool {
 
 // claim makes w the one that works on x. It is the only place where a claim begins (T1).
 func (t *tasks) claim(a *apply, x *task, w *worker) {
+	x.changing()
 	t.claims = Token(a.m.follow(uint64(t.claims)))
 	x.claim = t.claims
 	x.attempt++
@@ -284,6 +285,7 @@ func (t *tasks) tell(a *apply, w *worker) {
 			t.batch = append(t.batch, w.untold.assigned())
 			size += int(w.untold.weight())
 		}
+		s.changing()
 		before := s.assigned
 		s.assigned += uint64(len(t.batch))
 		all := Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.assigned}

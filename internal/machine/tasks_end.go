@@ -52,6 +52,7 @@ func (e *End) wrong(v uint8) string {
 
 // end carries out the end of an attempt under the current claim.
 func (t *tasks) end(a *apply, x *task, e *End) {
+	x.changing()
 	x.noteProgress(e.Progress)
 	switch e.How {
 	case EndCheckpoint:
@@ -252,6 +253,7 @@ func (t *tasks) cancel(a *apply, _ *session, c *CancelTask) Result {
 func (t *tasks) stop(a *apply, x *task, reason string) {
 	w := x.owner
 	s := t.sessions.open(w.owner.id)
+	s.changing()
 	s.cancels++ // its owner finds a lost notice by this (protocol 15)
 	a.tell(Event{Kind: EventCancel, Session: s.id, Seq: s.cancels, Token: x.claim, N: uint64(x.id), Name: x.queue.settings.Queue})
 	was := x.weight()
@@ -325,6 +327,7 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 // so its number is spent. It is charged with the loss if it was alone there, or has lost the one before,
 // too: machines die, and to run all that one had, one after the other, would take hours.
 func (t *tasks) lose(a *apply, x *task, o *owner, alone bool) {
+	x.changing()
 	x.lost++
 	x.noteFailure(a, o.node, "its worker was lost")
 	again := x.rank <= lost
@@ -357,7 +360,9 @@ func (t *tasks) opened(node string, boot uint64) {
 			return false
 		}
 		if b.boot == boot {
-			t.byID.at(b.task).crashes--
+			x := t.byID.at(b.task)
+			x.changing()
+			x.crashes--
 		}
 		return true
 	})

@@ -135,6 +135,7 @@ func (q *queue) reorder(n *tenant, turn uint64) {
 	if turn == n.turn && capped == n.capped {
 		return
 	}
+	q.savedTenants.before(n.key)
 	for _, b := range n.backlogs {
 		b.heap().remove(b.place)
 	}
@@ -213,7 +214,7 @@ func (q *queue) matchInTurn(priority int) (*task, *worker) {
 	return nil, nil
 }
 
-// lists returns the lists of all backlogs, in the order of a snapshot. f may be nil.
+// lists returns the lists of all backlogs, in one order on all replicas. f may be nil.
 func (f *fairness) lists() (all []*taskList) {
 	if f == nil {
 		return nil
@@ -247,15 +248,31 @@ func (t *tasks) turnFields(k *coder) {
 			continue
 		}
 		k.u64(&q.fair.turns)
-		k.u64(&q.fair.unkeyed)
+		if k.u64(&q.fair.unkeyed); !k.reading {
+			k.later(q.freezeTenants(k).writeAll)
+			continue
+		}
 		for _, key := range sortedKeys(q.fair.tenants) {
-			n := q.fair.tenants[key]
-			turn := n.turn
-			if k.u64(&turn); k.reading {
-				q.reorder(n, turn)
-			}
+			var turn uint64
+			k.u64(&turn)
+			q.reorder(q.fair.tenants[key], turn)
 		}
 	}
+}
+
+// freezeTenants returns an image that writes the turn of a tenant, and links to the first task of
+// each of its backlogs.
+func (q *queue) freezeTenants(k *coder) *nameImage {
+	return freezeMap(k, &q.savedTenants, q.fair.tenants, func(k *coder, _ string, n *tenant) any {
+		if k.u64(&n.turn); len(n.backlogs) == 1 {
+			return n.backlogs[0].tasks.first
+		}
+		var heads []*task
+		for _, b := range n.backlogs {
+			heads = append(heads, b.tasks.first)
+		}
+		return heads
+	})
 }
 
 // checkTenants verifies the counts and turns of tenants, and the order of their backlogs.

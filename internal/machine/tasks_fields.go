@@ -2,7 +2,6 @@ package machine
 
 import (
 	"iter"
-	"slices"
 
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -36,11 +35,7 @@ func (t *tasks) fields(k *coder) {
 
 func (q *queue) fields(k *coder) {
 	q.settings.fields(k)
-	keys := sortedKeys(q.uniques)
-	k.count(len(keys))
-	for _, key := range keys {
-		q.uniques[key].fields(k)
-	}
+	writeMap(k, &q.savedUniques, q.uniques, func(k *coder, _ string, u *unique) any { u.fields(k); return nil })
 	names := sortedKeys(q.crons)
 	k.count(len(names))
 	for _, name := range names {
@@ -191,8 +186,7 @@ func (t *tasks) all() iter.Seq[*task] {
 	}
 }
 
-// lists yields every list of tasks, in the order of a snapshot. What is blocked
-// comes last, because a lane is known by its head.
+// lists yields every list of tasks.
 func (t *tasks) lists() iter.Seq[*taskList] {
 	return func(yield func(*taskList) bool) {
 		for _, name := range sortedKeys(t.queues) {
@@ -317,18 +311,12 @@ func (s *stored) fields(k *coder) {
 func (t *tasks) taskFields(k *coder) {
 	n := k.count(t.byID.n)
 	if !k.reading {
-		k.b = slices.Grow(k.b, t.storedSize()) // where locks and sessions have taken the room that Encode made
-		one := coder{version: k.version}       // each with its length in front, so that a task can gain fields
-		for x := range t.all() {
-			s := x.stored()
-			one.b = one.b[:0]
-			s.fields(&one)
-			k.bytes(&one.b)
-		}
+		t.writeTasks(k)
 		return
 	}
 	for i := 0; i < n && k.err == nil; i++ {
 		one := coder{reading: true, moved: k.moved, version: k.version}
+		k.recycle()
 		k.bytes(&one.b)
 		var s stored
 		if s.fields(&one); one.err != nil {

@@ -6,8 +6,19 @@ import "cmp"
 // one of them at a time.
 type taskList struct{ chain[task] }
 
-func (l *taskList) push(x *task)   { l.chain.push(x, inPlace) }
-func (l *taskList) remove(x *task) { l.chain.remove(x, inPlace) }
+func (l *taskList) push(x *task) {
+	if l.last != nil {
+		x.queue.savedTasks.before(l.last)
+	}
+	l.chain.push(x, inPlace)
+}
+
+func (l *taskList) remove(x *task) {
+	if prev := x.mates.prev; prev != nil {
+		x.queue.savedTasks.before(prev)
+	}
+	l.chain.remove(x, inPlace)
+}
 
 func inPlace(x *task) *links[task] { return &x.mates }
 func inQueue(x *task) *links[task] { return &x.peers }

@@ -182,7 +182,7 @@ func (w *clerk) apply(t *rapid.T, c Cmd) Result { return w.applyWith(t, c, func(
 
 // applyWith hears the answer before the events, as they may depend on it.
 func (w *clerk) applyWith(t *rapid.T, c Cmd, answered func(Result)) Result {
-	out, err := w.m.Apply(w.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+	out, err := applyUnderView(t, w.m, w.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
 	require.NoError(t, err)
 	r := out.Answers[0].Result
 	answered(r)

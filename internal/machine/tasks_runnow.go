@@ -19,6 +19,7 @@ func (t *tasks) runNow(a *apply, c *RunNow) Result {
 		return Result{Code: Conflict, Body: a.encode(new(x.result()), 64)}
 	case x.place == running, x.more == nil, x.place == ready && len(x.line().excluded) == 0:
 	case x.place == blocked:
+		x.changing()
 		x.more.at = 0
 		x.queue.readmit(x)
 	default:

@@ -217,6 +217,7 @@ func (t *tasks) advance(a *apply, x *task) {
 // take files a unique key. Only one with a window needs an alarm: the others go with the
 // end of their task.
 func (t *tasks) take(u *unique) {
+	u.queue.savedUniques.before(u.key)
 	u.queue.uniques[u.key] = u
 	t.uniques++
 	if u.until != 0 {
@@ -226,12 +227,14 @@ func (t *tasks) take(u *unique) {
 
 // free gives a unique key back.
 func (t *tasks) free(u *unique) {
+	u.queue.savedUniques.before(u.key)
 	delete(u.queue.uniques, u.key)
 	t.uniques--
 	if u.until != 0 {
 		t.windows.remove(u.place)
 	}
 	if x := t.byID.at(u.id); x != nil && x.more != nil {
+		x.changing()
 		x.more.unique = nil
 		t.rememberKey(x, u)
 	}

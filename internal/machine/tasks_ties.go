@@ -110,6 +110,7 @@ func (t *tasks) followed(a *apply, x *task, how place) {
 			t.orphan(a, y, x, how)
 			continue
 		}
+		y.changing()
 		y.more.ties.after = slices.DeleteFunc(y.more.ties.after, func(id TaskID) bool { return id == x.id })
 		if !y.held() && y.place == waiting {
 			t.enter(a, y, scheduled)

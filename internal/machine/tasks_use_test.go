@@ -50,7 +50,7 @@ type user struct {
 }
 
 func (u *user) apply(t *rapid.T, c Cmd) Result {
-	out, err := u.m.Apply(u.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: u.clock, Wall: int64(u.clock)}, [][]byte{Encode(&c)}))
+	out, err := applyUnderView(t, u.m, u.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: u.clock, Wall: int64(u.clock)}, [][]byte{Encode(&c)}))
 	require.NoError(t, err)
 	return out.Answers[0].Result
 }

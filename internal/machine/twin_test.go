@@ -60,7 +60,7 @@ func (c *chance) entry() []byte {
 }
 
 func (c *chance) apply(entry []byte) Outcome {
-	out, err := c.m.Apply(c.m.applied+1, 1, entry)
+	out, err := applyUnderView(c.t, c.m, c.m.applied+1, 1, entry)
 	require.NoError(c.t, err)
 	_, cmds, err := DecodeEntry(entry)
 	require.NoError(c.t, err)

@@ -41,6 +41,7 @@ func (m *Usage) fields(k *coder) {
 
 // used returns the sums for writing. Most names have none: they were taken once.
 func (l *locks) used(k *lock) *usage {
+	l.changing(k)
 	if k.use == nil {
 		k.use = &usage{}
 		l.of(k.space).ranked.push(k)

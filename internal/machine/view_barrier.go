@@ -1,0 +1,210 @@
+package machine
+
+import "slices"
+
+// barrier is the write barrier of one table: it has an image of the table for each open [View].
+// K identifies a record, by its name or its address.
+//
+// A command calls before ahead of the first change to anything that a snapshot stores of a record. In a
+// table of names, that includes adding and deleting one. Queries never call it.
+type barrier[K comparable] struct{ images []*image[K] }
+
+// image is a table as it was at a Freeze.
+type image[K comparable] struct {
+	// current writes a record as it is now. link leads to the records that follow it, in a table that
+	// has lists; ok is false if the record does not belong to the table. nil after release.
+	current func(k *coder, key K) (link any, ok bool)
+
+	newer   func(K) bool // optional: the record needs no saving, because it was added or saved since
+	old     map[K]oldRecord
+	version uint8
+}
+
+// oldRecord is the result of image.current before a record's first change.
+type oldRecord struct {
+	bytes []byte
+	link  any
+	ok    bool
+}
+
+// freeze returns an image of the table. For [Machine.Encode] that changes nothing.
+func (b *barrier[K]) freeze(k *coder, current func(*coder, K) (link any, ok bool)) *image[K] {
+	im := &image[K]{current: current, version: k.version}
+	if k.view != nil {
+		k.view.images = append(k.view.images, im)
+	}
+	b.share(k, im)
+	return im
+}
+
+// share makes b one more barrier of an image.
+func (b *barrier[K]) share(k *coder, im *image[K]) {
+	if k.view != nil {
+		b.open()
+		b.images = append(b.images, im)
+	}
+}
+
+func (im *image[K]) release() { *im = image[K]{} }
+
+// open reports whether a view still needs the table, and drops the images of those that have ended.
+func (b *barrier[K]) open() bool {
+	for i := len(b.images) - 1; i >= 0; i-- {
+		if last := len(b.images) - 1; b.images[i].current == nil {
+			b.images[i], b.images = b.images[last], b.images[:last]
+		}
+	}
+	return len(b.images) > 0
+}
+
+// before saves a record that is about to change, unless it was saved already.
+func (b *barrier[K]) before(key K) {
+	if len(b.images) > 0 {
+		b.save(key)
+	}
+}
+
+func (b *barrier[K]) save(key K) {
+	b.open()
+	for _, im := range b.images {
+		if im.newer != nil && im.newer(key) {
+			continue
+		}
+		if _, saved := im.old[key]; saved {
+			continue
+		}
+		if im.old == nil {
+			im.old = map[K]oldRecord{}
+		}
+		k := &coder{b: make([]byte, 0, 64), version: im.version}
+		link, ok := im.current(k, key)
+		im.old[key] = oldRecord{k.b, link, ok}
+	}
+}
+
+// write writes a record as it was at the Freeze.
+func (im *image[K]) write(k *coder, key K) (link any, ok bool) {
+	if old, saved := im.old[key]; saved {
+		k.b = append(k.b, old.bytes...)
+		return old.link, old.ok
+	}
+	return im.current(k, key)
+}
+
+// link is write without the bytes.
+func (im *image[K]) link(k *coder, key K) (link any, ok bool) {
+	at := len(k.b)
+	link, ok = im.write(k, key)
+	k.b = k.b[:at]
+	return link, ok
+}
+
+// nameImage is the image of a map.
+type nameImage struct {
+	*image[string]
+	size   int                     // of the map at the Freeze
+	live   func(func(string) bool) // the names in the map
+	sorted []string
+}
+
+// freezeMap returns an image of a map. current writes one entry, as for [image].
+func freezeMap[V any](k *coder, b *barrier[string], m map[string]V, current func(*coder, string, V) (link any)) *nameImage {
+	return &nameImage{
+		size: len(m),
+		image: b.freeze(k, func(k *coder, name string) (any, bool) {
+			v, ok := m[name]
+			if !ok {
+				return nil, false
+			}
+			return current(k, name, v), true
+		}),
+		live: func(yield func(string) bool) {
+			for name := range m {
+				if !yield(name) {
+					return
+				}
+			}
+		},
+	}
+}
+
+// names returns the names that the map had at the Freeze, in order. The map changes during pauses. Go
+// still visits each entry that stays, and any other entry has been saved by the barrier.
+func (im *nameImage) names(k *coder) []string {
+	if im.sorted != nil {
+		return im.sorted
+	}
+	var names []string
+	k.unlocked(func() { names = make([]string, 0, im.size+im.size/32) }) // a few are found in both places
+	for name := range im.live {
+		if _, saved := im.old[name]; !saved {
+			names = append(names, name)
+		}
+		if !k.pause() {
+			return nil
+		}
+	}
+	for name, old := range im.old {
+		if old.ok {
+			names = append(names, name)
+		}
+		if !k.pause() {
+			return nil
+		}
+	}
+	k.unlocked(func() {
+		slices.Sort(names)
+		im.sorted = slices.Compact(names)
+	})
+	return im.sorted
+}
+
+// writeAll writes the entries in the order of their names.
+func (im *nameImage) writeAll(k *coder) {
+	for _, name := range im.names(k) {
+		if !k.pause() {
+			return
+		}
+		im.write(k, name)
+	}
+}
+
+// writeMap writes the size of a map and its entries.
+func writeMap[V any](k *coder, b *barrier[string], m map[string]V, current func(*coder, string, V) (link any)) {
+	if k.count(len(m)); len(m) > 0 {
+		k.later(freezeMap(k, b, m, current).writeAll)
+	}
+}
+
+// sharing tells a table of records that never change whether a view reads its array.
+type sharing struct{ views barrier[string] }
+
+func (s *sharing) freeze(k *coder) {
+	s.views.freeze(k, func(*coder, string) (any, bool) { return nil, false })
+}
+
+func (s *sharing) shared() bool { return len(s.views.images) > 0 && s.views.open() }
+
+// changing is the write barrier of a task.
+func (x *task) changing() { x.queue.savedTasks.before(x) }
+
+// changing is the write barrier of a session.
+func (s *session) changing() {
+	if s.saved != nil {
+		s.saved.before(s)
+	}
+}
+
+// changing is the write barrier of a lock, with its holds and waits.
+func (l *locks) changing(k *lock) { l.of(k.space).saved.before(k) }
+
+// changingRequest is the write barrier of all locks that a hold or wait is for.
+func (l *locks) changingRequest(r *request) {
+	if r.more == nil || r.more.places == nil {
+		l.changing(r.lock)
+		return
+	}
+	for _, p := range r.more.places {
+		l.changing(p.lock)
+	}
+}
