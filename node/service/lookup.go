@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"reflect"
 	"slices"
 	"time"
 
@@ -39,39 +38,59 @@ func matches(in *candidate, opts []Option) bool {
 // The first use of a name reads it from the cluster, or from any replica if there is no quorum
 // within a second. Later calls answer from a local list that follows the cluster.
 func (c *Catalog) Lookup(ctx context.Context, name string, opts ...Option) ([]Instance, error) {
-	list, _, err := c.lookup(ctx, name, opts)
+	found, _, err := c.lookup(ctx, name, opts)
 	if err != nil {
 		return nil, fmt.Errorf("look up service %s: %w", display.Quote(name), err)
 	}
-	return list, nil
+	return found.instances(), nil
 }
 
-func (c *Catalog) lookup(ctx context.Context, name string, opts []Option) ([]Instance, *snapshot, error) {
+// selection is the result of a lookup. It shares its candidates with a snapshot.
+type selection struct {
+	candidates []*candidate
+	remote     bool
+}
+
+// instances returns copies that the caller may change.
+func (s selection) instances() []Instance {
+	list := slices.Grow([]Instance(nil), len(s.candidates))
+	for _, in := range s.candidates {
+		list = append(list, in.as(s.remote).clone())
+	}
+	return list
+}
+
+func (s selection) equal(other selection) bool {
+	return s.remote == other.remote && slices.EqualFunc(s.candidates, other.candidates, func(a, b *candidate) bool {
+		return a.value == b.value && a.Reason == b.Reason && a.Site == b.Site
+	})
+}
+
+func (c *Catalog) lookup(ctx context.Context, name string, opts []Option) (selection, *snapshot, error) {
 	name, err := normalName(name)
 	if err != nil {
-		return nil, nil, err
+		return selection{}, nil, err
 	}
 	s, err := c.snapshot(ctx, name)
 	if err != nil {
-		return nil, nil, err
+		return selection{}, nil, err
 	}
-	var list []Instance
 	if slices.Contains(opts, Nearest()) {
 		for t, remote := range c.tiers(ctx, name, s, opts) {
-			for _, in := range t.candidates {
-				list = append(list, in.as(remote).clone())
-			}
-			break
+			return selection{t.candidates, remote}, s, nil
 		}
-		return list, s, nil
+		return selection{}, s, nil
 	}
-	all := slices.Contains(opts, Unhealthy())
+	if !slices.Contains(opts, Unhealthy()) {
+		return selection{candidates: s.pool(opts, "").site.candidates}, s, nil
+	}
+	var found selection
 	for _, in := range s.all {
-		if (in.Healthy || all) && matches(in, opts) {
-			list = append(list, in.clone())
+		if matches(in, opts) {
+			found.candidates = append(found.candidates, in)
 		}
 	}
-	return list, s, nil
+	return found, s, nil
 }
 
 // Watch yields the result of [Catalog.Lookup], and again whenever it changes. A slow reader skips
@@ -84,9 +103,9 @@ func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.S
 		}
 		again := time.NewTicker(interval)
 		defer again.Stop()
-		var last []Instance
+		var last selection
 		for first := true; ; first = false {
-			list, s, err := c.lookup(ctx, name, opts)
+			found, s, err := c.lookup(ctx, name, opts)
 			if err == nil {
 				err = context.Cause(ctx)
 			}
@@ -94,15 +113,10 @@ func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.S
 				yield(nil, fmt.Errorf("watch service %s: %w", display.Quote(name), err))
 				return
 			}
-			if first || !reflect.DeepEqual(list, last) {
-				last = nil
-				for _, in := range list {
-					last = append(last, in.clone()) // the reader may change its list
-				}
-				if !yield(list, nil) {
-					return
-				}
+			if (first || !found.equal(last)) && !yield(found.instances(), nil) {
+				return
 			}
+			last = found
 			select {
 			case <-s.replaced:
 			case <-again.C:

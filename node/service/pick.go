@@ -111,7 +111,8 @@ func (c *Catalog) tiers(ctx context.Context, name string, s *snapshot, opts []Op
 // candidate is an instance as this node judges it.
 type candidate struct {
 	Instance
-	load *load
+	value string // the stored record
+	load  *load
 }
 
 // as returns the instance with the address that a local or a remote caller dials.

@@ -242,7 +242,7 @@ func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
 	}
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[key]
-		in := &candidate{e.Instance, e.load}
+		in := &candidate{e.Instance, e.value, e.load}
 		in.Site = c.cfg.Site
 		if reason := c.gossip.veto(&e.record); reason != "" {
 			in.Healthy, in.Reason = false, reason

@@ -30,17 +30,17 @@ const (
 
 // consulPath returns the program, or "" if there is none.
 func consulPath(b *testing.B) string {
-	named := os.Getenv("CLATTER_CONSUL")
+	named := os.Getenv("CLATTER_TEST_CONSUL")
 	path, err := exec.LookPath(cmp.Or(named, "consul"))
 	if named != "" {
-		require.NoError(b, err, "CLATTER_CONSUL")
+		require.NoError(b, err, "CLATTER_TEST_CONSUL")
 	}
 	return path
 }
 
 func needConsul(b *testing.B) {
 	if consulPath(b) == "" {
-		b.Skip("consul is not on PATH, and CLATTER_CONSUL is not set")
+		b.Skip("consul is not on PATH, and CLATTER_TEST_CONSUL is not set")
 	}
 }
 

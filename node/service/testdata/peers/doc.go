@@ -3,7 +3,7 @@
 //
 //	go -C node/service/testdata/peers test -bench 'DNS|Verdict|RemoteWrite'
 //
-// It runs the program that CLATTER_CONSUL names, or else "consul" from PATH; conda-forge has
+// It runs the program that CLATTER_TEST_CONSUL names, or else "consul" from PATH; conda-forge has
 // version 1.7.3. Without one, the comparisons are skipped. Every port of Consul is bound to
 // loopback, and it has no update check, recursor or telemetry. TMPDIR must be on a real disk.
 //
