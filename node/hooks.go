@@ -18,9 +18,6 @@ type observed struct {
 // Hooks makes observed a [hooks.Source].
 func (o *observed) Hooks() *hooks.Set { return o.hooks }
 
-// Hooks makes ledger a [hooks.Source].
-func (l ledger) Hooks() *hooks.Set { return hooks.Of(l.keeper.Cluster) }
-
 func (o *observed) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
 	call := o.hooks.Call(ctx, hooks.Op(cmd.Op))
 	res, err := o.Client.Do(ctx, cmd)

@@ -107,6 +107,7 @@ func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) er
 	late := plan.ctx[stageRelease]
 	defer context.AfterFunc(late, func() { cancel(context.Cause(late)) })()
 	running, unreleased := n.handOverWork(release, plan)
+	n.host.Leave(release)
 	var voteErr error
 	if !n.departure.observer {
 		voteErr = leaveStep("hand over the vote and the Raft leadership", n.engine.Leave(ctx))

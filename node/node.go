@@ -24,11 +24,13 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/ledger"
 	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/workqueue"
@@ -58,6 +60,7 @@ type Node struct {
 	hooks   *hooks.Set
 
 	departure departure
+	host      attach.Host
 
 	closing sync.Once
 	closed  chan struct{}
@@ -124,22 +127,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return fmt.Errorf("start consensus: %w", err)
 	}
-	conn, err := env.Listen(cfg.Listen)
-	if err != nil {
-		return fmt.Errorf("listen on %s: %w", cfg.Listen, err)
-	}
-	advertise, err := cfg.advertised(ctx, conn)
-	if err != nil {
-		conn.Close()
-		return err
-	}
-	cfg.warnOfUnheardAdvertise(conn.LocalAddr(), advertise)
-	n.wire, err = transport.New(transport.Config{
-		Conn: conn, Advertise: advertise, Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster,
-		Secrets: secrets, TLS: cfg.TLS, PeerName: cfg.PeerName, Logger: cfg.Logger,
-	})
-	if err != nil {
-		conn.Close()
+	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets); err != nil {
 		return err
 	}
 	n.stopReloading = cfg.watchSecrets(secrets, n.wire.SetSecrets)
@@ -168,9 +156,10 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		n.succeed(cfg.Logger)
 	}
 	n.queues = workqueue.NewEngine(workqueue.EngineConfig{
-		Ledger: ledger{n.sessions}, Peers: peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
+		Ledger: ledger.Ledger{Keeper: n.sessions}, Peers: peers{n.wire, n.members, consensus.NewPeerGate(n.engine)}, Labels: placed(cfg, id.Name), Zone: cfg.Zone, Logger: cfg.Logger,
 		LeastLease: cfg.Pace.leastTTL(),
 	})
+	n.offer(cfg, env)
 	return nil
 }
 
@@ -275,6 +264,7 @@ func (n *Node) stop() error {
 	if n.sessions != nil {
 		n.sessions.Close()
 	}
+	n.host.Close()
 	if n.queues != nil {
 		errs = append(errs, n.queues.Close())
 	}

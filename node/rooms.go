@@ -2,14 +2,10 @@ package node
 
 import (
 	"context"
-	"iter"
 	"maps"
 	"net/netip"
-	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/workqueue"
@@ -55,51 +51,6 @@ func consensusPeers(seen []membership.Peer) []consensus.Peer {
 
 func (r roster) Announce(a consensus.Announcement) { r.list.Note(membership.Note(a)) }
 
-// ledger is what workqueue needs of consensus.
-type ledger struct{ keeper *session.Keeper }
-
-func (l ledger) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
-	return l.keeper.Query(ctx, q)
-}
-
-func (l ledger) Unserved(ctx context.Context) error { return l.keeper.Unserved(ctx) }
-
-// Do sends a command under the node's own session, which is opened anew after a loss.
-func (l ledger) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
-	return l.DoOnce(ctx, machine.OnceKey{}, op, body)
-}
-
-func (l ledger) DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error) {
-	s, err := l.keeper.Default(ctx)
-	if err != nil {
-		return machine.Result{}, err
-	}
-	return s.DoOnce(ctx, once, op, body)
-}
-
-// Watch makes an event without a Kind of each sign that all was told.
-func (l ledger) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[machine.Event, error] {
-	return func(yield func(machine.Event, error) bool) {
-		for u, err := range l.keeper.Watch(ctx, topic, name, from) {
-			if err == nil && u.Synced {
-				u.Event = machine.Event{Rev: u.Rev}
-			}
-			if !yield(u.Event, err) {
-				return
-			}
-		}
-	}
-}
-
-// Open opens a session that claims hang on, apart from the node's own.
-func (l ledger) Open(ctx context.Context, ttl time.Duration) (workqueue.Claimer, error) {
-	s, err := l.keeper.OpenUnmanaged(ctx, ttl)
-	if err != nil {
-		return nil, err
-	}
-	return claimer{s}, nil
-}
-
 // placed are the labels that tasks can ask for. Name and zone are there without being said, so
 // that a task can be sent where its data is.
 func placed(cfg Config, name string) map[string]string {
@@ -107,12 +58,6 @@ func placed(cfg Config, name string) map[string]string {
 	maps.Copy(all, cfg.Labels)
 	return all
 }
-
-// claimer is a session that tasks are claimed under.
-type claimer struct{ *session.Session }
-
-func (c claimer) ID() machine.SessionID         { return machine.SessionID(c.Session.ID()) }
-func (c claimer) Events(fn func(machine.Event)) { c.Tasks(fn) }
 
 // peers is what workqueue needs of transport and membership. Queue messages do not name the
 // cluster, so every call passes the gate, in both directions.

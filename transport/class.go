@@ -25,6 +25,9 @@ const (
 	// ClassWatch carries changes to a watcher. Frames to 4 MiB, 256 streams a peer,
 	// 4096 in all.
 	ClassWatch Class = 0x31
+	// ClassSite carries calls to and between the gateways of sites. Frames to 4 MiB, 448 streams
+	// a peer, 2048 in all.
+	ClassSite Class = 0x38
 	// ClassBulk carries snapshots and large blobs on a connection of its own, so that
 	// they stand in front of nothing else. Frames to 1 MiB, 4 streams a peer, 16 in all.
 	ClassBulk Class = 0x40
@@ -54,6 +57,8 @@ var classes = map[Class]rules{
 	// More than a peer has calls in flight: a stream is free here a moment after its answer is there.
 	classRPC:   {"rpc", ctl, rpcFrame, 3 * maxCallsToPeer / 2, 4096, 4 << 10},
 	ClassWatch: {"watch", ctl, 4 << 20, 256, 4096, 4 << 10},
+	// One stream of a connection's 512 for each caller, which leaves some for calls and gossip.
+	ClassSite: {"site", ctl, 4 << 20, 448, 2048, 16 << 10},
 	// A frame of a snapshot is small compared with the window, so that a sender who must
 	// slow down can do so between two frames.
 	ClassBulk: {"bulk", bulk, 1 << 20, 4, 16, 64 << 10},

@@ -86,6 +86,9 @@ type EngineConfig struct {
 	// LeastLease is the shortest TTL that Ledger opens a session with; default none.
 	LeastLease time.Duration
 
+	// SubmitOnly is for the ledger of another site: it refuses workers and volatile queues.
+	SubmitOnly bool
+
 	clock func() time.Duration // of loans: time since any moment; default package time's and that of suspends
 }
 
@@ -101,6 +104,7 @@ type Engine struct {
 	start  uint64 // random: names the volatile tasks of this engine for ever
 
 	leastLease time.Duration
+	submitOnly bool
 	clock      func() time.Duration
 
 	ctx      context.Context // ends with Close
@@ -148,7 +152,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 	rand.Read(start[:])
 	e := &Engine{
 		ledger: cfg.Ledger, peers: cfg.Peers, log: cfg.Logger, hooks: hooks.Of(cfg.Ledger), self: cfg.Peers.Self(),
-		labels: sortedLabels(cfg.Labels), leastLease: cfg.LeastLease, clock: cfg.clock,
+		labels: sortedLabels(cfg.Labels), leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, clock: cfg.clock,
 		zone:      cfg.Zone,
 		start:     binary.BigEndian.Uint64(start[:]),
 		draining:  make(chan struct{}),
@@ -170,6 +174,9 @@ func (e *Engine) open(name string, cfg Config) (*executor, error) {
 	defer e.mu.Unlock()
 	if e.closed || e.sealed.Load() {
 		return nil, consensus.ErrClosed
+	}
+	if e.submitOnly && cfg.Mode != Durable {
+		return nil, invalid("Mode", "is %v, but only durable queues can be used from another site", cfg.Mode)
 	}
 	if x, ok := e.executors[name]; ok {
 		if x.cfg.Mode != cfg.Mode {
@@ -195,6 +202,14 @@ func (e *Engine) open(name string, cfg Config) (*executor, error) {
 	}
 	e.executors[name] = x
 	return x, nil
+}
+
+// checkWorker refuses a worker for the queue of another site.
+func (e *Engine) checkWorker() error {
+	if e.submitOnly {
+		return invalid("the queue", "belongs to another site, and only that site's nodes can run its tasks")
+	}
+	return nil
 }
 
 // keeper returns that of a queue; nil if it is not open here.

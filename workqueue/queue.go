@@ -224,7 +224,7 @@ func (s *spec) choose(opts []TaskOption) error {
 // are an [*InvalidError].
 func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	w = w.withDefaults()
-	if err := w.check(); err != nil {
+	if err := cmp.Or(q.engine.checkWorker(), w.check()); err != nil {
 		return q.failed("handle", err)
 	}
 	if h == nil {

@@ -67,6 +67,9 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	if _, err := q.durable("reserve"); err != nil {
 		return nil, err
 	}
+	if err := q.engine.checkWorker(); err != nil {
+		return nil, q.failed("reserve from", err)
+	}
 	if d <= 0 {
 		return nil, q.failed("reserve from", invalid("the time of a reservation", "is not positive"))
 	}

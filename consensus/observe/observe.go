@@ -54,7 +54,7 @@ type Hooks struct {
 // Call is a command or read sent to the cluster.
 type Call struct {
 	Op   string // "txn", "acquire", "renew", "read", ...
-	Site string // "" for this cluster
+	Site string // that decides the call (package site); "" for this cluster
 }
 
 // Kind says what is acquired.

@@ -21,7 +21,7 @@ func (s *Set) Call(ctx context.Context, op Op) Call {
 	for i := range s.cfg.Hooks {
 		if hook := s.cfg.Hooks[i].Call; hook != nil {
 			s.guard("Call", func() {
-				if done := hook(ctx, observe.Call{Op: c.op}); done != nil {
+				if done := hook(ctx, observe.Call{Op: c.op, Site: s.cfg.Site}); done != nil {
 					c.ends = append(c.ends, done)
 				}
 			})
@@ -35,7 +35,7 @@ func (s *Set) Call(ctx context.Context, op Op) Call {
 
 // End ends the call.
 func (c *Call) End(err error) {
-	if r := c.set.cfg.Recorder; r != nil {
+	if r := c.set.cfg.Recorder; r != nil && c.set.cfg.Site == "" { // the metric is the latency of the own cluster
 		r.Call(c.op, time.Since(c.began))
 	}
 	c.set.finish("Call", c.ends, err)

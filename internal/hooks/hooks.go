@@ -22,6 +22,7 @@ import (
 // Config describes the observers of one node.
 type Config struct {
 	Node     string
+	Site     string // that the calls go to; "" for the node's own cluster
 	Hooks    []observe.Hooks
 	Recorder *recorder.Recorder // also supplies classes, so it is required with Hooks
 	Version  func() int         // the cluster version without I/O; required with a Submit hook
@@ -54,6 +55,13 @@ func New(cfg Config) *Set {
 		s.leaders = s.leaders || h.Leader != nil
 	}
 	return s
+}
+
+// At returns a Set with the same observers, for calls to another site. Close ends it.
+func (s *Set) At(site string, version func() int) *Set {
+	cfg := s.cfg
+	cfg.Site, cfg.Version = site, version
+	return New(cfg)
 }
 
 // Source is implemented by the adapters through which a node hands its cluster to other

@@ -32,6 +32,10 @@
 //
 // Cuts and links act on what is sent from then on; what is under way still arrives.
 //
+// # Several clusters
+//
+// [NewWAN] puts several clusters on one network, with delays and cuts between them.
+//
 // # Random faults
 //
 // [Cluster.Chaos] runs a service under a random series of these faults, and [Explore] repeats
@@ -121,23 +125,39 @@ func New(t testing.TB, n int, opts ...Option) *Cluster {
 
 // laid is a cluster of which nothing runs yet.
 func laid(t testing.TB, n int, opts ...Option) *Cluster {
+	s := settingsOf(opts)
+	c := layOut(t, n, s, memnet.New(s.seed), 0)
+	c.net.SetAll(atLeast(s.link))
+	t.Cleanup(c.close)
+	return c
+}
+
+func settingsOf(opts []Option) settings {
 	s := settings{seed: 1}
 	for _, o := range opts {
 		o(&s)
 	}
+	return s
+}
+
+// layOut configures the nodes. subnet numbers the clusters of a WAN from 1, and is otherwise 0.
+func layOut(t testing.TB, n int, s settings, network *memnet.Net, subnet int) *Cluster {
 	if n < 1 {
 		t.Fatalf("nodetest: a cluster of %d nodes: use 1 or more", n)
 	}
-	c := &Cluster{t: t, net: memnet.New(s.seed), nodes: make([]*node.Node, n), link: s.link, links: map[[2]int]memnet.Rule{}, retain: s.retain}
-	c.net.SetAll(atLeast(s.link))
+	c := &Cluster{t: t, net: network, nodes: make([]*node.Node, n), link: s.link, links: map[[2]int]memnet.Rule{}, retain: s.retain}
 	var addrs []string
 	for i := range n {
-		addrs = append(addrs, addr(i))
+		addrs = append(addrs, fmt.Sprintf("127.0.%d.%d:7946", subnet, i+1))
+	}
+	name := "nodetest"
+	if subnet > 0 {
+		name = fmt.Sprint(name, subnet)
 	}
 	for i := range n {
 		cfg := node.Config{
-			Name: fmt.Sprintf("n%d", i), Cluster: "nodetest", Dir: "/data", Listen: addrs[i], Join: addrs, Expect: n,
-			Secret: "nodetest, in memory only", Logger: slog.New(slog.DiscardHandler),
+			Name: fmt.Sprintf("n%d", i), Cluster: name, Dir: "/data", Listen: addrs[i], Join: addrs, Expect: n,
+			Secret: name + ", in memory only", Logger: slog.New(slog.DiscardHandler),
 		}
 		for _, f := range s.tune {
 			f(i, &cfg)
@@ -147,7 +167,6 @@ func laid(t testing.TB, n int, opts ...Option) *Cluster {
 		}
 		c.cfgs, c.disks = append(c.cfgs, cfg), append(c.disks, vfs.NewMem())
 	}
-	t.Cleanup(c.close)
 	return c
 }
 
@@ -157,8 +176,6 @@ func Single(t testing.TB) *node.Node {
 	t.Helper()
 	return New(t, 1, Configure(func(_ int, c *node.Config) { c.Dir = "" })).Node(0)
 }
-
-func addr(i int) string { return fmt.Sprintf("127.0.0.%d:7946", i+1) }
 
 // patience is how long New, Restart and WaitLeader wait; inside a bubble it is fake time.
 const patience = time.Minute

@@ -95,7 +95,9 @@ func (c *Cluster) Partition(groups ...[]int) {
 func (c *Cluster) Isolate(i int) {
 	c.t.Helper()
 	c.known(i)
-	c.net.Isolate(c.addr(i))
+	for _, at := range c.sockets(i) {
+		c.net.Isolate(at)
+	}
 }
 
 // OneWay cuts what node from says to node to, and only that: from still hears to.
@@ -121,7 +123,9 @@ func (c *Cluster) Heal() { c.net.Heal() }
 func (c *Cluster) Pause(i int, d time.Duration) {
 	c.t.Helper()
 	c.running(i)
-	c.net.Hold(c.addr(i), d)
+	for _, at := range c.sockets(i) {
+		c.net.Hold(at, d)
+	}
 }
 
 // Crash stops nodes as a loss of power would: no word to the others, and what was not
@@ -134,7 +138,7 @@ func (c *Cluster) Crash(which ...int) {
 	for _, i := range which {
 		n := c.nodes[i]
 		c.nodes[i] = nil
-		c.net.Isolate(c.addr(i)) // not a word gets out
+		c.Isolate(i) // not a word gets out
 		if err := n.Close(); err != nil {
 			c.t.Errorf("nodetest: close n%d: %v", i, err)
 		}
@@ -156,7 +160,9 @@ func (c *Cluster) Restart(which ...int) {
 		}
 	}
 	for _, i := range which {
-		c.net.Rejoin(c.addr(i))
+		for _, at := range c.sockets(i) {
+			c.net.Rejoin(at)
+		}
 	}
 	c.start(which...)
 }

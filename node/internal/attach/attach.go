@@ -1,0 +1,95 @@
+// Package attach is what package site needs from a node beyond its public API.
+package attach
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// Of returns the Host of a *node.Node, or nil for one that was not started. Package node sets it.
+var Of func(node any) *Host
+
+// Host is the inside of one node.
+type Host struct {
+	Cluster   string
+	Transport *transport.Transport
+	Hooks     *hooks.Set
+	Logger    *slog.Logger
+
+	// Listen opens a second transport, by the same rules as the node's own. Its errors name the
+	// fields of node.Config. stop closes the transport.
+	Listen func(ctx context.Context, n *Network) (t *transport.Transport, stop func() error, err error)
+
+	mu     sync.Mutex
+	parts  []*Part
+	closed bool
+}
+
+// Network has the fields of node.Config that describe a socket and who may use it. Listen cleans Join.
+type Network struct {
+	Name, Cluster      string
+	Boot               uint64
+	Listen, Advertise  string
+	Join               []string
+	Secret, SecretFile string
+	TLS                *tls.Config
+	PeerName           func(*x509.Certificate) (string, error)
+	Logger             *slog.Logger
+}
+
+// Part is something that ends with its node.
+type Part struct {
+	// Leave, if set, gives back what the part holds while the node can still make calls.
+	Leave func(ctx context.Context)
+	// Close stops the part without a network call, and waits for its goroutines.
+	Close func()
+}
+
+// Add attaches p. It reports false if the node is closed.
+func (h *Host) Add(p *Part) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.closed {
+		h.parts = append(h.parts, p)
+	}
+	return !h.closed
+}
+
+// Remove detaches p.
+func (h *Host) Remove(p *Part) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if i := slices.Index(h.parts, p); i >= 0 {
+		h.parts = append(h.parts[:i:i], h.parts[i+1:]...) // a copy, because Leave and Close iterate without the lock
+	}
+}
+
+// Leave calls Leave of every part.
+func (h *Host) Leave(ctx context.Context) {
+	h.mu.Lock()
+	parts := h.parts
+	h.mu.Unlock()
+	for _, p := range parts {
+		if p.Leave != nil {
+			p.Leave(ctx)
+		}
+	}
+}
+
+// Close closes every part.
+func (h *Host) Close() {
+	h.mu.Lock()
+	parts := h.parts
+	h.closed = true
+	h.mu.Unlock()
+	for _, p := range parts {
+		p.Close()
+	}
+}

@@ -1,0 +1,254 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/issued"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// Limits of the calls that one Remote has outstanding.
+const (
+	maxCalls     = 16384
+	maxCallBytes = 64 << 20
+)
+
+// client is a session.Cluster whose calls another site decides. It keeps one stream, and sends every
+// unanswered call again on the next one.
+type client struct {
+	site  string
+	dir   *directory
+	hooks *hooks.Set
+
+	ctx     context.Context // its cause is the error of every call from then on
+	stop    context.CancelCauseFunc
+	once    sync.Once     // starts connect
+	genesis atomic.Uint64 // pinned by the first welcome
+	version atomic.Int32  // the highest cluster version that the site has shown
+
+	mu       sync.Mutex
+	calls    map[uint64]*call
+	bytes    int    // of calls
+	last     uint64 // id of the newest call or watch
+	routes   map[machine.SessionID]func(machine.Event)
+	link     *link         // nil while there is none
+	relinked chan struct{} // closed when there is a new link
+	why      error         // there is no link
+}
+
+// call is a command or read on its way.
+type call struct {
+	frame
+	op     machine.Op
+	asked  consensus.Staleness
+	issued time.Time // from when its task delays count; zero if it can have none
+	done   chan struct{}
+
+	// Guarded by client.mu until done is closed.
+	written bool // to the current link
+	unsure  bool // an earlier attempt may have been applied
+	result  machine.Result
+	err     error
+}
+
+func newClient(site string, dir *directory) *client {
+	c := &client{
+		site: site, dir: dir, calls: map[uint64]*call{}, routes: map[machine.SessionID]func(machine.Event){},
+		relinked: make(chan struct{}), why: errors.New("the connection is being made"),
+	}
+	c.ctx, c.stop = context.WithCancelCause(dir.ctx)
+	c.hooks = dir.host.Hooks.At(site, func() int { return int(c.version.Load()) })
+	return c
+}
+
+// Hooks makes client a hooks.Source.
+func (c *client) Hooks() *hooks.Set { return c.hooks }
+
+func (c *client) Genesis() uint64 { return c.genesis.Load() }
+
+func (c *client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+	k := &call{frame: frame{kind: frameDo, body: cmd.Encode()}, op: cmd.Op}
+	if len(k.body) > maxCommand {
+		return machine.Result{}, invalid("a command has %d bytes, and the limit is %d", len(k.body), maxCommand)
+	}
+	if cmd.Op.Timed() {
+		k.issued = issued.At(ctx)
+	}
+	return c.observe(ctx, hooks.Op(cmd.Op), k)
+}
+
+func (c *client) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+	return c.observe(ctx, hooks.Read, &call{frame: frame{kind: frameQuery, body: machine.Encode(q)}})
+}
+
+func (c *client) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
+	f := frame{kind: frameQuery, args: [3]uint64{uint64(s.MaxAge), uint64(s.AtLeast)}, body: machine.Encode(q)}
+	return c.observe(ctx, hooks.StaleRead, &call{frame: f, asked: s})
+}
+
+func (c *client) observe(ctx context.Context, op hooks.Op, k *call) (machine.Result, error) {
+	observed := c.hooks.Call(ctx, op)
+	res, err := c.send(ctx, k)
+	if u, ok := err.(*outcome.UnknownError); ok { //nolint:errorlint // send returns it unwrapped
+		err = (*consensus.UnknownError)(u)
+	}
+	observed.End(err)
+	return res, err
+}
+
+// RequireVersion asks the site only while it has not shown that version.
+func (c *client) RequireVersion(ctx context.Context, need int) error {
+	if int(c.version.Load()) >= need {
+		return nil
+	}
+	res, err := c.Query(ctx, &machine.Query{Kind: machine.QueryVersion})
+	if err != nil {
+		return err
+	}
+	have := max(int(min(res.N, 255)), version.First)
+	if c.version.Store(int32(have)); have < need {
+		return fmt.Errorf("site %s: %w", c.site, &consensus.VersionError{Need: need, Have: have})
+	}
+	return nil
+}
+
+func (c *client) Unserved(ctx context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.unserved(ctx)
+}
+
+// unserved is the error of a call that had done nothing when ctx ended. c.mu is held.
+func (c *client) unserved(ctx context.Context) error {
+	if c.link == nil {
+		return unreachable(ctx, c.site, c.why)
+	}
+	return outcome.StillWaiting(ctx, "", "site "+c.site+" has not answered")
+}
+
+// Route delivers a session's events to fn, on the goroutine that reads the stream.
+func (c *client) Route(id machine.SessionID, fn func(machine.Event)) (stop func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.routes[id] = fn
+	c.link.tell(frame{kind: frameRoute, id: uint64(id)})
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.routes, id)
+		c.link.tell(frame{kind: frameUnroute, id: uint64(id)})
+	}
+}
+
+// send returns when k is answered or given up. It never writes to the stream itself, which could
+// block beyond the end of ctx.
+func (c *client) send(ctx context.Context, k *call) (machine.Result, error) {
+	if err := c.add(ctx, k); err != nil {
+		return machine.Result{}, err
+	}
+	select {
+	case <-k.done:
+		return k.result, k.err
+	case <-ctx.Done():
+	case <-c.ctx.Done():
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.calls[k.id] == k {
+		if k.written {
+			c.link.tell(frame{kind: frameCancel, id: k.id})
+		}
+		c.finish(k, c.givenUp(ctx, k))
+	}
+	return k.result, k.err
+}
+
+func (c *client) add(ctx context.Context, k *call) error {
+	c.start()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case ctx.Err() != nil || c.ctx.Err() != nil:
+		return c.givenUp(ctx, k)
+	case !k.op.Urgent() && !k.unsure && (len(c.calls) >= maxCalls || c.bytes+len(k.body) > maxCallBytes):
+		return fmt.Errorf("%w: %d calls (%d bytes) to site %s are outstanding: wait for some of them", consensus.ErrOverloaded, len(c.calls), c.bytes, c.site)
+	}
+	c.last++
+	k.id, k.done = c.last, make(chan struct{})
+	c.calls[k.id] = k
+	c.bytes += len(k.body)
+	if l := c.link; l != nil {
+		l.queue = append(l.queue, k)
+		signal(l.ready)
+	}
+	return nil
+}
+
+// givenUp is the error of a call without an answer, after ctx or the client has ended. c.mu is held.
+func (c *client) givenUp(ctx context.Context, k *call) error {
+	sent, ended := k.kind == frameDo && (k.written || k.unsure), context.Cause(c.ctx)
+	switch {
+	case ended == nil && sent:
+		return c.unknown(k, outcome.ContextError(ctx))
+	case ended == nil:
+		return c.unserved(ctx)
+	case !sent:
+		return ended
+	case errors.Is(ended, ErrSiteChanged):
+		return outcome.OutcomeLost(ended)
+	}
+	return c.unknown(k, ended)
+}
+
+// finish wakes the caller of k. c.mu is held.
+func (c *client) finish(k *call, err error) {
+	delete(c.calls, k.id)
+	c.bytes -= len(k.body)
+	k.err = err
+	close(k.done)
+}
+
+// settle finishes k with a result or a failure. c.mu is held.
+func (c *client) settle(k *call, res machine.Result, err error) {
+	doubt := k.kind == frameDo && k.unsure
+	switch {
+	case errors.Is(err, consensus.ErrOutcomeLost) && k.kind == frameDo,
+		err == nil && doubt && res.Code == machine.NoSession && res.N == 0 && k.op != machine.OpCloseSession:
+		err = outcome.OutcomeLost(consensus.ErrSessionExpired)
+	case err != nil && doubt: // the refusal says nothing about the earlier attempt, so it stays out of the chain
+		err = c.unknown(k, fmt.Errorf("sending it again failed: %v", err))
+	}
+	k.result = res
+	c.finish(k, err)
+}
+
+// unknown is the error of a command that may have been applied. Its Retry sends the same bytes.
+func (c *client) unknown(k *call, cause error) *outcome.UnknownError {
+	return outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
+		res, err := c.send(ctx, &call{frame: frame{kind: frameDo, body: k.body}, op: k.op, issued: k.issued, unsure: true})
+		if err == nil && res.Code == machine.Stale {
+			err = outcome.OutcomeLost(errors.New("its answer was given up"))
+		}
+		return res, err
+	})
+}
+
+// outgoing returns the frame to send now. A command with task delays says how long it has waited.
+func (k *call) outgoing() frame {
+	f := k.frame
+	var cmd machine.Cmd
+	if !k.issued.IsZero() && time.Since(k.issued) >= 50*time.Millisecond && cmd.Decode(k.body) == nil {
+		cmd.Waited = uint64(time.Since(k.issued))
+		f.body = cmd.Encode()
+	}
+	return f
+}

@@ -1,0 +1,155 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/permit"
+)
+
+// maxSessions bounds the sessions that one stream routes or remembers.
+const maxSessions = 1 << 16
+
+// owns reports whether a session is open and the caller's. Another's is an error. A remote session
+// cannot be resumed, so its owner never changes.
+func (x *executor) owns(ctx context.Context, id machine.SessionID) (open bool, err error) {
+	x.mu.Lock()
+	known := x.sessions[id]
+	x.mu.Unlock()
+	if known {
+		return true, nil
+	}
+	res, err := x.cluster.Query(ctx, &machine.Query{Kind: machine.QuerySessions, Session: id - 1, Limit: 1})
+	var list machine.SessionList
+	if err == nil {
+		err = machine.Decode(res.Body, &list)
+	}
+	switch {
+	case err != nil || len(list.Sessions) == 0 || list.Sessions[0].ID != id:
+		return false, err
+	case list.Sessions[0].Node != x.caller:
+		return false, fmt.Errorf("%w by site %s: session %x does not belong to %s", ErrNotExported, x.g.cfg.Site, uint64(id), x.caller)
+	}
+	x.remember(id)
+	return true, nil
+}
+
+func (x *executor) remember(id machine.SessionID) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if len(x.sessions) >= maxSessions {
+		clear(x.sessions)
+	}
+	x.sessions[id] = true
+}
+
+// checkSessions refuses a request that names the session of another party.
+//
+// Ids are sequential, so one that is not open could be another's by the time the request is applied.
+// No command may therefore run under such a session, which ended reports, and none may renew it.
+func (x *executor) checkSessions(ctx context.Context, r *request) (ended bool, err error) {
+	gone := map[machine.SessionID]bool{}
+	for _, s := range r.Sessions {
+		open, err := x.owns(ctx, s.ID)
+		switch {
+		case err != nil:
+			return false, err
+		case open:
+		case s.Role == permit.Sender:
+			ended = true
+		case s.Role == permit.Renewed:
+			gone[s.ID] = true
+		}
+	}
+	if len(gone) > 0 {
+		var renewal machine.KeepAlive
+		_ = machine.Decode(r.cmd.Body, &renewal) // parseRequest has decoded it before
+		for i, id := range renewal.Sessions {
+			if gone[id] {
+				renewal.Sessions[i] = 0 // which the cluster answers as ended
+			}
+		}
+		r.cmd.Body = machine.Encode(&renewal)
+	}
+	return ended, nil
+}
+
+// checkDependencies refuses a task that waits for one of a queue that is not exported, whose
+// outcome it would reveal.
+func (x *executor) checkDependencies(ctx context.Context, r *request) error {
+	queues := x.g.cfg.Export.Queues
+	if len(r.Tasks) == 0 || slices.Contains(queues, All) {
+		return nil
+	}
+	in := func(id machine.TaskID, queue string) (bool, error) {
+		res, err := x.cluster.Query(ctx, &machine.Query{Kind: machine.QueryTask, Name: queue, N: uint64(id)})
+		return res.Code == machine.OK, err
+	}
+	slices.Sort(r.Tasks)
+	for _, id := range slices.Compact(r.Tasks) {
+		var found bool
+		var err error
+		for i := 0; i < len(queues) && !found && err == nil; i++ {
+			found, err = in(id, queues[i])
+		}
+		if err == nil && !found { // a task that does not exist is for the cluster to judge
+			if found, err = in(id, ""); found && err == nil {
+				err = fmt.Errorf("%w by site %s: a task waits for one of a queue outside its Export.Queues", ErrNotExported, x.g.cfg.Site)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// route sends the events of one of the caller's sessions to it. The first is EventResync, because
+// those since its last stream are lost.
+func (x *executor) route(id machine.SessionID) error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if _, routed := x.routes[id]; routed {
+		return nil
+	}
+	if len(x.routes) >= maxSessions {
+		return fmt.Errorf("%w: %s has %d sessions at site %s, which is the limit", consensus.ErrOverloaded, x.caller, maxSessions, x.g.cfg.Site)
+	}
+	x.routes[id] = nil
+	tell := func(e machine.Event) {
+		if !x.out.push(frame{kind: frameEvent, body: machine.Encode(&e)}) {
+			x.end()
+		}
+	}
+	x.tasks.Go(func() {
+		open, err := x.owns(x.ctx, id)
+		if err != nil && !errors.Is(err, ErrNotExported) {
+			x.end()
+			return
+		}
+		if !open {
+			tell(machine.Event{Kind: machine.EventClosed, Session: id})
+			return
+		}
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		if stop, wanted := x.routes[id]; wanted && stop == nil {
+			x.routes[id] = x.cluster.Route(id, tell)
+			tell(machine.Event{Kind: consensus.EventResync, Session: id})
+		}
+	})
+	return nil
+}
+
+func (x *executor) unroute(id machine.SessionID) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if stop := x.routes[id]; stop != nil {
+		stop()
+	}
+	delete(x.routes, id)
+}

@@ -1,0 +1,139 @@
+package site
+
+import (
+	"context"
+	"iter"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/counter"
+	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/ledger"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/service"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// SessionTTL is the lease of a node's session in another site, and the shortest that a lock there
+// can ask for.
+const SessionTTL = 15 * time.Second
+
+// Remote is another site. Its primitives have the same guarantees and errors as local ones, and in
+// addition [ErrUnreachable], [ErrNotExported] and [ErrSiteChanged]. The site lists this node as
+// "<site>/<node>".
+//
+// A Remote belongs to the cluster that it first reaches. Tokens and revisions of different sites
+// cannot be compared, and a transaction stays within one site.
+type Remote struct {
+	client *client
+	keeper *session.Keeper
+	queues *workqueue.Engine
+	ids    counter.IDs
+
+	once    sync.Once
+	catalog *service.Catalog
+}
+
+func newRemote(name string, dir *directory) *Remote {
+	self, boot := "", uint64(0)
+	if dir.node != nil {
+		self, boot = dir.node.Name(), dir.host.Transport.Self().Boot
+	}
+	log := dir.host.Logger.With("site", name)
+	r := &Remote{client: newClient(name, dir)}
+	r.keeper = session.NewKeeper(r.client, self, boot, 0, SessionTTL, SessionTTL, log)
+	r.queues = workqueue.NewEngine(workqueue.EngineConfig{Ledger: ledger.Ledger{Keeper: r.keeper}, Peers: noPeers(self), Logger: log, SubmitOnly: true})
+	return r
+}
+
+// closedRemote returns a Remote that has no goroutines, for a directory that has ended.
+func closedRemote(name string, dir *directory) *Remote {
+	r := newRemote(name, dir)
+	r.keeper.Close()
+	r.close()
+	return r
+}
+
+// close stops what is left after the client and the keeper have ended.
+func (r *Remote) close() {
+	_ = r.Services().Close() // it has no registrations
+	_ = r.queues.Close()     // it never fails
+	r.client.hooks.Close()
+}
+
+// Name returns the name of the site.
+func (r *Remote) Name() string { return r.client.site }
+
+// genesis returns the identity of the site's cluster. The first call waits until the site answers.
+func (r *Remote) genesis(ctx context.Context) (uint64, error) {
+	if r.client.Genesis() == 0 {
+		if _, err := r.client.Query(ctx, &machine.Query{Kind: machine.QueryVersion}); err != nil {
+			return 0, err
+		}
+	}
+	return r.client.Genesis(), context.Cause(r.client.ctx)
+}
+
+// KV returns the site's keys below prefix.
+func (r *Remote) KV(prefix string) *kv.KV { return kv.New(r.keeper, prefix) }
+
+// Mutex returns the site's lock of that name.
+func (r *Remote) Mutex(name string) *lock.Mutex { return lock.New(r.keeper, name) }
+
+// Election returns the site's election of that name.
+func (r *Remote) Election(name string) *election.Election { return election.New(r.keeper, name) }
+
+// Counter returns the site's counter of that name.
+func (r *Remote) Counter(name string) *counter.Counter { return counter.New(r.keeper, &r.ids, name) }
+
+// Queues makes r a [workqueue.Host]. Tasks of its durable queues can be submitted, awaited and
+// cancelled; they run in that site.
+func (r *Remote) Queues() *workqueue.Engine { return r.queues }
+
+// Services returns the site's exported services, for reading. [Sites.Close] closes the catalogue.
+// An instance whose node has died is listed until its record expires.
+func (r *Remote) Services() *service.Catalog {
+	r.once.Do(func() {
+		r.catalog = service.Open(catalogHost{r}, service.Config{Site: r.Name(), Logger: r.keeper.Logger()})
+	})
+	return r.catalog
+}
+
+// catalogHost is a site as a service.Host. It has no members, because gossip stays within a site.
+type catalogHost struct{ *Remote }
+
+func (catalogHost) Members() iter.Seq[membership.Member] {
+	return func(func(membership.Member) bool) {}
+}
+
+func (h catalogHost) Session(context.Context, time.Duration, ...session.Option) (*session.Session, error) {
+	return nil, invalid("services of site %s can be registered only by its own nodes", h.Name())
+}
+
+func (h catalogHost) Events(ctx context.Context) iter.Seq2[membership.Event, error] {
+	return func(yield func(membership.Event, error) bool) {
+		select {
+		case <-ctx.Done():
+			yield(membership.Event{}, context.Cause(ctx))
+		case <-h.client.ctx.Done():
+			yield(membership.Event{}, context.Cause(h.client.ctx))
+		}
+	}
+}
+
+// noPeers is the workqueue.Peers of a node of that name in another site, where it steals nothing.
+type noPeers string
+
+func (p noPeers) Self() string                                                               { return string(p) }
+func (noPeers) List() []workqueue.Peer                                                       { return nil }
+func (noPeers) Changed() <-chan struct{}                                                     { return nil }
+func (noPeers) Gossip(func() []byte, func(string, []byte))                                   {}
+func (noPeers) Answer(string, func(context.Context, string, uint64, []byte) ([]byte, error)) {}
+
+func (noPeers) Call(context.Context, string, string, []byte) ([]byte, error) {
+	return nil, invalid("nodes of another site cannot be called")
+}

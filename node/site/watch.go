@@ -1,0 +1,103 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// watch is a watch on one link. client.mu guards the fields that change.
+type watch struct {
+	ready      chan struct{}
+	events     []machine.Event // not taken yet
+	cost       uint64          // of events
+	unconsumed uint64          // received and not credited
+	err        error           // why it has ended, after events
+}
+
+func (w *watch) add(e machine.Event, cost uint64) error {
+	if w.unconsumed > watchWindow {
+		return errors.New("the gateway sent more of a watch than it was allowed to")
+	}
+	w.events, w.cost, w.unconsumed = append(w.events, e), w.cost+cost, w.unconsumed+cost
+	signal(w.ready)
+	return nil
+}
+
+// Watch resumes by revision on every new link, so it yields each event once.
+func (c *client) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[consensus.Update, error] {
+	return func(yield func(consensus.Update, error) bool) {
+		seen, more := from, true
+		deliver := func(e machine.Event) bool {
+			u := consensus.Update{Event: e, Rev: e.Rev}
+			if e.Kind == 0 {
+				u = consensus.Update{Synced: true, Rev: e.Rev}
+			}
+			seen, more = max(seen, e.Rev), yield(u, nil)
+			return more
+		}
+		var err error
+		for more && err == nil {
+			err = c.watchOnce(ctx, frame{kind: frameWatch, args: [3]uint64{uint64(topic), uint64(seen)}, body: []byte(name)}, deliver)
+		}
+		if more {
+			yield(consensus.Update{}, err)
+		}
+	}
+}
+
+// watchOnce waits for a link and watches on it. It returns nil if the link or the consumer is gone.
+func (c *client) watchOnce(ctx context.Context, request frame, deliver func(machine.Event) bool) error {
+	c.start()
+	w := &watch{ready: make(chan struct{}, 1)}
+	c.mu.Lock()
+	l, over := c.link, c.relinked
+	if l != nil {
+		c.last++
+		request.id, over = c.last, l.down
+		l.watches[request.id] = w
+		l.tell(request)
+		defer func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			delete(l.watches, request.id)
+			l.tell(frame{kind: frameCancel, id: request.id})
+		}()
+	}
+	c.mu.Unlock()
+
+	var consumed uint64
+	for {
+		select {
+		case <-w.ready:
+		case <-over:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-c.ctx.Done():
+			return context.Cause(c.ctx)
+		}
+		c.mu.Lock()
+		events, cost, err := w.events, w.cost, w.err
+		w.events, w.cost = nil, 0
+		c.mu.Unlock()
+		for _, e := range events {
+			if !deliver(e) {
+				return nil
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if consumed += cost; consumed >= watchWindow/4 {
+			c.mu.Lock()
+			w.unconsumed -= consumed
+			l.tell(frame{kind: frameCredit, id: request.id, args: [3]uint64{consumed}})
+			c.mu.Unlock()
+			consumed = 0
+		}
+	}
+}
