@@ -11,9 +11,9 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/ledger"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/workqueue"
 )
