@@ -34,6 +34,11 @@ var floors = map[string][]string{
 	"internal/replica":  {"internal/machine", "internal/wal"},
 	"internal/sim":      {"internal/machine", "internal/founding", "internal/voters", "internal/replica", "internal/wal", "internal/vfs"},
 
+	"consensus/bft":                 {"internal/machine", "internal/outcome", "consensus", "consensus/internal/mailbox", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/counter", "consensus/bft/internal/wire"},
+	"consensus/bft/internal/wire":   {"internal/machine"},
+	"consensus/bft/internal/app":    {"internal/machine", "consensus/bft", "consensus/bft/internal/wire"},
+	"consensus/bft/internal/server": {"internal/machine", "consensus/internal/mailbox", "consensus/bft", "consensus/bft/internal/wire", "consensus/bft/internal/app"},
+
 	"consensus/internal/mailbox":    {},
 	"consensus/internal/config":     {"internal/machine", "internal/outcome", "internal/vfs", "transport"},
 	"consensus/internal/protocol":   {"internal/machine"},

@@ -1,0 +1,255 @@
+// Package app is the replicated application of Byzantine mode. It stands between the blocks that
+// the engine orders, whose contents nobody vouches for, and the state machine, which trusts its
+// callers. It executes each signed batch once, checks permissions and quotas, counts time votes and
+// amends the charter.
+//
+// Like package machine, it is deterministic: it has no goroutines, clocks or I/O, and no result
+// depends on the order of a map. Any change to what Apply does needs a new [Rules] number.
+package app
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/clatter-go/clatter/consensus/bft"
+	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+const (
+	// Rules numbers the behavior of this package and the layout of its checkpoints.
+	Rules = 1
+
+	// MachineVersion is the cluster version at which the state machine runs, whatever newer ones the
+	// build has. Both numbers are in every checkpoint, and so in the application hash.
+	MachineVersion = version.Second
+)
+
+// App is the state of one replica. Methods that only read may run beside each other.
+type App struct {
+	charter bft.Charter
+	encoded []byte // the charter
+	height  uint64
+	step    uint64            // of cluster time
+	votes   map[wire.Key]bool // for each replica of the charter: whether it has voted that step is over
+
+	accounts map[string]*account   // by name, also of former members
+	members  map[wire.Key]*account // of the current ones
+	sessions map[machine.SessionID]*session
+	ledger   ledger
+	machine  *machine.Machine
+
+	block *block // during Apply
+}
+
+// Outcome is what a block has produced.
+type Outcome struct {
+	Mail    []*Mail
+	Changes []machine.Event // that can be watched
+	Amended bool
+
+	// Panics are those of the state machine. They would be the same on every replica, so the call is
+	// refused and the cluster goes on.
+	Panics []string
+}
+
+// Mail is what a replica signs and sends to one client.
+type Mail struct {
+	Letter wire.Letter
+	Grants []wire.Grant
+
+	eventBytes int
+}
+
+// block is the scratch state of one Apply.
+type block struct {
+	Outcome
+	mail  map[*stream]*Mail
+	spent map[*account]*spending
+}
+
+// New returns the state before the first block.
+func New(c bft.Charter) (*App, error) {
+	encoded, err := c.MarshalBinary()
+	if err != nil {
+		return nil, err
+	}
+	a := empty()
+	var canonical bft.Charter
+	if err := canonical.UnmarshalBinary(encoded); err != nil {
+		return nil, err
+	}
+	a.install(canonical, encoded)
+	a.block = &block{}
+	defer func() { a.block = nil }()
+	a.run(machine.OpVersion, &machine.SetVersion{To: MachineVersion})
+	// Bounds are set by a command, which needs a session.
+	id := machine.SessionID(a.run(machine.OpOpenSession, &machine.OpenSession{TTL: 1, Node: "genesis"}).N)
+	set := a.execute(&machine.Cmd{Session: id, Seq: 1, Op: machine.OpBounds, Body: machine.Encode(&bounds)}, nil)
+	a.execute(&machine.Cmd{Session: id, Seq: 2, Op: machine.OpCloseSession}, nil)
+	if set.Code != machine.OK || a.machine.Version() != MachineVersion {
+		return nil, fmt.Errorf("the state machine refuses its initial settings with code %d", set.Code)
+	}
+	return a, nil
+}
+
+func empty() *App {
+	return &App{accounts: map[string]*account{}, sessions: map[machine.SessionID]*session{}, ledger: newLedger(), machine: machine.New()}
+}
+
+// Height returns the height of the last block.
+func (a *App) Height() uint64 { return a.height }
+
+// Step returns the current step of cluster time.
+func (a *App) Step() uint64 { return a.step }
+
+// Charter returns the charter in force and its binary form. The caller must not change them.
+func (a *App) Charter() (bft.Charter, []byte) { return a.charter, a.encoded }
+
+// IsMember reports whether key is that of a member.
+func (a *App) IsMember(key wire.Key) bool { return a.members[key] != nil }
+
+// Why a transaction would be skipped.
+var (
+	ErrStranger = errors.New("the charter does not allow its signer to send it")
+	ErrReplayed = errors.New("it has been executed or is outdated")
+	ErrGone     = errors.New("its stream has been forgotten")
+	ErrEarly    = errors.New("it is a vote for a future step")
+)
+
+// Tx is a decoded transaction: a batch or a vote.
+type Tx struct {
+	wire.Signed
+	Batch wire.Batch
+	Vote  wire.Vote
+}
+
+// Parse decodes a transaction without verifying its signature. The result aliases raw.
+func Parse(raw []byte) (*Tx, error) {
+	if len(raw) > wire.MaxTx {
+		return nil, fmt.Errorf("%w: a transaction of %d bytes, at most %d are allowed", wire.ErrMalformed, len(raw), wire.MaxTx)
+	}
+	signed, err := wire.Open(raw)
+	if err != nil {
+		return nil, err
+	}
+	tx := &Tx{Signed: signed}
+	switch tx.Kind {
+	case wire.KindBatch:
+		return tx, tx.Batch.Decode(tx.Body)
+	case wire.KindVote:
+		return tx, tx.Vote.Decode(tx.Body)
+	}
+	return nil, fmt.Errorf("%w: a message of kind %d is not a transaction", wire.ErrMalformed, tx.Kind)
+}
+
+// Admit returns nil if tx is worth ordering, provided that its signature is valid. It allows for
+// this replica being a little behind.
+func (a *App) Admit(tx *Tx) error {
+	if tx.Kind == wire.KindVote {
+		return a.admitVote(tx.Signer, tx.Vote.Step)
+	}
+	acct := a.members[tx.Signer]
+	if acct == nil {
+		return ErrStranger
+	}
+	return acct.admit(&tx.Batch)
+}
+
+// Apply executes the next block and skips whatever is not valid in it. verify must report whether a
+// signature is valid; it lets the caller use a cache.
+func (a *App) Apply(txs [][]byte, verify func(*wire.Signed) bool) Outcome {
+	b := &block{mail: map[*stream]*Mail{}, spent: map[*account]*spending{}}
+	a.block = b
+	defer func() { a.block = nil }()
+	a.height++
+	for _, raw := range txs {
+		tx, err := Parse(raw)
+		switch {
+		case err != nil || a.Admit(tx) != nil || !verify(&tx.Signed):
+		case tx.Kind == wire.KindVote:
+			a.vote(tx.Signer, tx.Vote.Step)
+		default:
+			a.batch(a.members[tx.Signer], &tx.Batch)
+		}
+	}
+	a.catchUp()
+	for _, m := range b.Mail {
+		m.Letter.Step = a.step
+	}
+	return b.Outcome
+}
+
+// mailTo returns this block's mail for a stream.
+func (a *App) mailTo(acct *account, s *stream) *Mail {
+	m := a.block.mail[s]
+	if m == nil {
+		s.letters++
+		m = &Mail{Letter: wire.Letter{Member: wire.KeyOf(acct.Key), Stream: s.Stream, Number: s.letters}}
+		a.block.mail[s], a.block.Mail = m, append(a.block.Mail, m)
+	}
+	return m
+}
+
+// install puts a charter in force.
+func (a *App) install(c bft.Charter, encoded []byte) {
+	votes, members := map[wire.Key]bool{}, map[wire.Key]*account{}
+	for _, r := range c.Replicas {
+		votes[wire.KeyOf(r.Key)] = a.votes[wire.KeyOf(r.Key)]
+	}
+	for _, m := range c.Members {
+		acct := a.accounts[m.Name]
+		if acct == nil {
+			acct = &account{}
+			a.accounts[m.Name] = acct
+		}
+		if !bytes.Equal(acct.Key, m.Key) {
+			// The key may have been in an earlier charter, so its old batches must stay refused.
+			acct.streams, acct.minBirth = map[wire.ClientID]*stream{}, a.height
+		}
+		acct.Member, members[wire.KeyOf(m.Key)] = m, acct
+	}
+	for _, acct := range a.members {
+		if members[wire.KeyOf(acct.Key)] != acct {
+			acct.Member, acct.streams = bft.Member{Name: acct.Name}, nil // it keeps its charges
+		}
+	}
+	a.charter, a.encoded, a.votes, a.members = c, encoded, votes, members
+}
+
+// amend answers a CallAmend.
+func (a *App) amend(body []byte) wire.Answer {
+	var m wire.Amendment
+	var next bft.Charter
+	err := m.Decode(body)
+	switch {
+	case err != nil:
+	case bytes.Equal(m.Charter, a.encoded):
+		return wire.Answer{} // a copy of the call that has succeeded
+	case a.block.Amended:
+		return wire.Answer{Verdict: wire.Again} // the engine changes one replica at a time
+	default:
+		if err = next.UnmarshalBinary(m.Charter); err == nil {
+			err = a.charter.CheckAmendment(next, m.Approvals...)
+		}
+	}
+	var encoded []byte
+	if err == nil {
+		encoded, err = next.MarshalBinary()
+	}
+	if reason, ok := errors.AsType[*bft.AmendmentError](err); ok {
+		return refusal(wire.Rejected, reason.Reason)
+	}
+	if err != nil {
+		return refusal(wire.Rejected, "the amendment or its charter is malformed")
+	}
+	a.install(next, encoded)
+	a.block.Amended = true
+	return wire.Answer{}
+}
+
+func refusal(v wire.Verdict, reason string) wire.Answer {
+	return wire.Answer{Verdict: v, Result: machine.Result{Body: []byte(reason)}}
+}

@@ -1,0 +1,171 @@
+package bft
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	firstRedial = 50 * time.Millisecond
+	lastRedial  = time.Second
+)
+
+// link is the connection to one replica, and what that replica has claimed. Its size is fixed, so
+// a replica cannot fill the client's memory.
+type link struct {
+	Replica
+	key  wire.Key
+	stop context.CancelFunc
+
+	// cluster.mu guards the rest.
+	conn    *wire.Conn // nil until the replica has sent its charter
+	failure string     // why the last connection ended
+	height  uint64
+	charter [sha256.Size]byte
+	gone    bool // it says that the current stream has been forgotten
+	letters digests
+}
+
+func (l *link) up() bool { return l.conn != nil }
+
+// maintain keeps a link connected until ctx ends.
+func (c *cluster) maintain(ctx context.Context, l *link) {
+	for pause := firstRedial; ctx.Err() == nil; pause = min(2*pause, lastRedial) {
+		began := time.Now()
+		err := c.connect(ctx, l)
+		c.mu.Lock()
+		l.conn = nil
+		if ctx.Err() == nil {
+			l.failure = display.Text(err.Error())
+		}
+		c.mu.Unlock()
+		if time.Since(began) > wire.Heartbeat {
+			pause = firstRedial
+		}
+		_ = mailbox.Sleep(ctx, pause) // the loop checks ctx
+	}
+}
+
+// open calls the dialer, which may be the user's.
+func (c *cluster) open(ctx context.Context, addr string) (raw net.Conn, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the dialer panicked: %v", p)
+		}
+	}()
+	ctx, cancel := context.WithTimeout(ctx, wire.Patience)
+	defer cancel()
+	if raw, err = c.dial(ctx, addr); raw == nil && err == nil {
+		err = errors.New("the dialer returned no connection")
+	}
+	return raw, err
+}
+
+// connect runs one connection and returns why it ended.
+func (c *cluster) connect(ctx context.Context, l *link) error {
+	config, err := wire.TLS(c.key, func(peer wire.Key) error {
+		if peer != l.key {
+			return errors.New("it does not have the key that the charter lists for it")
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	raw, err := c.open(ctx, l.Addr)
+	if err != nil {
+		return err
+	}
+	secure := tls.Client(raw, config)
+	conn := wire.NewConn(secure, new(atomic.Int64))
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.Close)()
+	if err := raw.SetDeadline(time.Now().Add(wire.Patience)); err != nil {
+		return err
+	}
+	if err := secure.Handshake(); err != nil {
+		return err
+	}
+	writer.Go(conn.WriteLoop)
+	conn.Send(wire.FrameHello, c.id[:])
+	for {
+		typ, payload, err := conn.Read(wire.MaxLetter)
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
+			return fmt.Errorf("it refuses this key, which may not be a member's in its charter: %w", err)
+		}
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(c.receive(l, conn, typ, payload), raw.SetReadDeadline(time.Now().Add(wire.Patience))); err != nil {
+			return err
+		}
+	}
+}
+
+// receive handles one frame. An error ends the connection.
+func (c *cluster) receive(l *link, conn *wire.Conn, typ wire.Type, payload []byte) error {
+	switch typ {
+	case wire.FrameLetter:
+		return c.signedLetter(l, payload)
+	case wire.FrameGrant:
+		return c.signedGrant(l, payload)
+	case wire.FrameCharter:
+		return c.greeting(l, conn, payload)
+	}
+	n, err := wire.ReadNumber(payload)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch typ {
+	case wire.FrameHeight:
+		l.height = n
+	case wire.FrameGone:
+		c.heardGone(l, n)
+	case wire.FrameReady:
+		c.heardReady(l, n)
+	default:
+		return fmt.Errorf("%w: unknown frame %d", wire.ErrMalformed, typ)
+	}
+	return nil
+}
+
+func (c *cluster) greeting(l *link, conn *wire.Conn, charter []byte) error {
+	if len(charter) > wire.MaxCharter {
+		return fmt.Errorf("%w: a charter of %d bytes", wire.ErrMalformed, len(charter))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l.conn == nil {
+		l.conn = conn
+		for _, w := range c.waits {
+			conn.Send(wire.FrameWait, w.request)
+		}
+		c.sendable.Notify()
+	}
+	c.heardCharter(l, charter)
+	return nil
+}
+
+// broadcast queues a frame for every connected replica. c.mu is held.
+func (c *cluster) broadcast(typ wire.Type, payload []byte) {
+	for _, l := range c.links {
+		if l.up() {
+			l.conn.Send(typ, payload)
+		}
+	}
+}

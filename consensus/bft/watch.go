@@ -1,0 +1,114 @@
+package bft
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// syncEvery is how often a quiet watch confirms that it is current. Views rely on it.
+const syncEvery = 2 * time.Second
+
+// wait is a watch that has read all there is. cluster.mu guards it.
+type wait struct {
+	request []byte
+	ready   map[wire.Key]bool // the replicas that say there is more
+	done    chan struct{}
+}
+
+// Watch reads the history through the log, whenever f+1 replicas say that there is more and at
+// least every syncEvery.
+func (c *cluster) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[consensus.Update, error] {
+	return func(yield func(consensus.Update, error) bool) {
+		defer c.countWatch(-1)
+		if c.countWatch(1) > wire.MaxWaits {
+			yield(consensus.Update{}, fmt.Errorf("%w: this client has %d watches", consensus.ErrOverloaded, wire.MaxWaits))
+			return
+		}
+		err := c.follow(ctx, machine.Query{Kind: machine.QueryHistory, Topic: topic, Name: name, Rev: from}, yield)
+		if err != nil && ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		if err != nil {
+			yield(consensus.Update{}, err)
+		}
+	}
+}
+
+func (c *cluster) countWatch(n int) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.watches += n
+	return c.watches
+}
+
+// follow returns nil if the consumer has had enough. Replicas take revision 0 to mean now.
+func (c *cluster) follow(ctx context.Context, q machine.Query, yield func(consensus.Update, error) bool) error {
+	var synced time.Time
+	for {
+		res, err := c.Query(ctx, &q)
+		switch {
+		case err != nil:
+			return err
+		case res.Code == machine.Compacted:
+			return &consensus.CompactedError{Oldest: res.Rev}
+		case res.Code != machine.OK:
+			return session.Refused("read the history", res)
+		}
+		var list machine.EventList
+		if err := machine.Decode(res.Body, &list); err != nil {
+			return err
+		}
+		for _, e := range list.Events {
+			if !yield(consensus.Update{Event: e, Rev: e.Rev}, nil) {
+				return nil
+			}
+		}
+		if q.Rev = res.Rev; res.N != 0 {
+			continue
+		}
+		if time.Since(synced) >= syncEvery {
+			if synced = time.Now(); !yield(consensus.Update{Synced: true, Rev: q.Rev}, nil) {
+				return nil
+			}
+		}
+		c.await(ctx, &q, time.Until(synced.Add(syncEvery)))
+	}
+}
+
+// await returns when there may be events after q.Rev, or after patience.
+func (c *cluster) await(ctx context.Context, q *machine.Query, patience time.Duration) {
+	c.mu.Lock()
+	c.lastWait++
+	id := c.lastWait
+	w := &wait{request: (&wire.Wait{ID: id, Topic: q.Topic, Name: q.Name, After: q.Rev}).Encode(), ready: map[wire.Key]bool{}, done: make(chan struct{})}
+	c.waits[id] = w
+	c.broadcast(wire.FrameWait, w.request)
+	c.mu.Unlock()
+	select {
+	case <-w.done:
+	case <-time.After(patience):
+	case <-ctx.Done():
+	case <-c.ctx.Done():
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.waits, id)
+	c.broadcast(wire.FrameUnwait, wire.Number(id))
+}
+
+// heardReady needs f+1 hints, or a liar could keep every watch reading. c.mu is held.
+func (c *cluster) heardReady(l *link, id uint64) {
+	if w := c.waits[id]; w != nil {
+		if w.ready[l.key] = true; len(w.ready) >= c.enough() {
+			delete(c.waits, id)
+			close(w.done)
+		}
+	}
+}
