@@ -53,7 +53,7 @@ func (c *Config) inner() config.Config {
 	inner := config.Config{
 		Name: c.Name, Boot: c.Boot, Cluster: c.Cluster, FS: c.FS, Dir: c.Dir, Transport: c.Transport, Barred: c.Barred,
 		Expect: c.Expect, Voters: c.Voters, Standbys: c.Standbys, ReplaceAfter: c.ReplaceAfter, FinalizeAfter: c.FinalizeAfter,
-		FoundAlone: c.FoundAlone, NonVoter: c.NonVoter, Zone: c.Zone, OnLeader: c.OnLeader,
+		FoundAlone: c.FoundAlone, NonVoter: c.NonVoter, Zone: c.Zone, OnLeader: c.OnLeader, Access: c.Access,
 		Pace: config.Pace(c.Pace), Retain: config.Retention(c.Retain), Logger: c.Logger,
 	}
 	if c.Roster != nil {

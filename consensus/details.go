@@ -48,3 +48,6 @@ type VersionError = outcome.VersionError
 
 // Blocker is a Node that holds the version back, its BuildLevel and Reason.
 type Blocker = outcome.Blocker
+
+// DeniedError has the Node, the Action, Kind, Name, Prefix and Site that it lacks, and the Reason.
+type DeniedError = outcome.DeniedError

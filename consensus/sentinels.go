@@ -23,6 +23,8 @@ var (
 	ErrCompacted = outcome.ErrCompacted
 	// ErrVersion reports that the cluster version is too low. The error is a *VersionError.
 	ErrVersion = outcome.ErrVersion
+	// ErrDenied reports a missing permission. Nothing happened. The error is a *DeniedError.
+	ErrDenied = outcome.ErrDenied
 	// ErrClosed reports that the node was closed.
 	ErrClosed = outcome.ErrClosed
 	// ErrInvalid reports arguments that can never work. Nothing was sent.

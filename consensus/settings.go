@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -30,6 +31,7 @@ type Config struct {
 	Dir                         string
 	Transport                   *transport.Transport
 	Roster                      Roster
+	Access                      *access.Checker
 	Barred                      func(in bool, strangers []string) error
 	OnLeader                    func(name string, term uint64)
 	Expect, Voters, Standbys    int

@@ -19,6 +19,10 @@ type Activity struct {
 	Queues        []QueueActivity `json:"queues"`         // by name
 	LeaderChanges uint64          `json:"leader_changes"` // of Raft, as this node saw them
 	Leaderless    time.Duration   `json:"leaderless_ns"`  // total time without a Raft leader
+
+	// Denied counts the requests that this node has refused, by action. It is nil without
+	// [Config].Authorize.
+	Denied map[Action]uint64 `json:"denied,omitempty"`
 }
 
 // LockActivity covers this node's locks, semaphores or elections of one kind and class.
@@ -60,7 +64,11 @@ type QueueActivity struct {
 
 // Activity returns what this node has done so far. It does no I/O, and works without a quorum and
 // after Close.
-func (n *Node) Activity() Activity { return activityOf(n.metrics) }
+func (n *Node) Activity() Activity {
+	a := activityOf(n.metrics)
+	a.Denied = n.denied()
+	return a
+}
 
 func activityOf(r *recorder.Recorder) Activity {
 	a := Activity{Time: time.Now(), Locks: []LockActivity{}, Calls: []CallActivity{}, Queues: []QueueActivity{}}

@@ -1,5 +1,7 @@
 package node
 
+import "github.com/clatter-go/clatter/internal/access"
+
 // metrics adds what the node itself has done.
 func (a *Activity) metrics(t *exposition) {
 	t.family("histogram", "clatter_lock_wait_seconds", "Time that this node's successful acquisitions took.", "kind", "class")
@@ -35,6 +37,12 @@ func (a *Activity) metrics(t *exposition) {
 	t.sample(float64(a.LeaderChanges))
 	t.family("counter", "clatter_raft_leaderless_seconds_total", "Time that this node was in touch with no Raft leader.")
 	t.sample(a.Leaderless.Seconds())
+	t.family("counter", "clatter_denied_total", "Requests that this node has refused for lack of a permission.", "action")
+	for _, action := range access.Actions {
+		if count, ok := a.Denied[action]; ok {
+			t.sample(float64(count), string(action))
+		}
+	}
 	t.family("histogram", "clatter_call_seconds", "Duration of this node's calls to the cluster, retries included.", "op")
 	for _, c := range a.Calls {
 		t.histogram(c.Took, c.Op)

@@ -23,6 +23,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/internal/seam"
@@ -55,6 +56,8 @@ type Node struct {
 	ids    counter.IDs    // reserved for all Counters of this node
 	leases limit.Leases   // what all its Limiters have leased
 	places barrier.Places // at all its Barriers
+
+	access *access.Checker // nil without Config.Authorize
 
 	metrics *recorder.Recorder
 	hooks   *hooks.Set
@@ -127,7 +130,10 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return fmt.Errorf("start consensus: %w", err)
 	}
-	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets); err != nil {
+	if n.access, err = cfg.checker(id.Name); err != nil {
+		return err
+	}
+	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets, n.gate()); err != nil {
 		return err
 	}
 	n.stopReloading = cfg.watchSecrets(secrets, n.wire.SetSecrets)
@@ -170,7 +176,7 @@ func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config 
 		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: cfg.consensusPath(),
 		Transport: n.wire, Roster: roster{n.members}, Barred: n.obstacles, OnLeader: n.hooks.Leader, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
-		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain),
+		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain), Access: n.access,
 	}
 }
 

@@ -89,7 +89,7 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	state, err := n.currentState(ctx, status)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrDenied) {
 		state, err = n.lastState(ctx) // old news is better than none
 	}
 	// Reading the state takes seconds during an outage, which the status may show by now.

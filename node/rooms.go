@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/workqueue"
@@ -86,7 +87,11 @@ func (p peers) Gossip(tell func() []byte, hear func(from string, rumour []byte))
 }
 
 func (p peers) Call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
-	return p.wire.CallIf(ctx, to, method, req, p.gate.Check)
+	answer, err := p.wire.CallIf(ctx, to, method, req, p.gate.Check)
+	if denied := access.Remote(err); denied != nil {
+		return nil, denied
+	}
+	return answer, err
 }
 
 func (p peers) Answer(method string, h func(ctx context.Context, from string, boot uint64, req []byte) ([]byte, error)) {

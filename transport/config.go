@@ -69,6 +69,8 @@ type Config struct {
 	// PeerName returns the name of the node that a certificate is of. Default, with TLS:
 	// the last part of its one URI, which is spiffe://.../node/<name>.
 	PeerName func(*x509.Certificate) (string, error)
+	// Gate decides which calls and streams pass; nil lets all pass.
+	Gate Gate
 	// Logger receives what no caller is told; default slog.Default().
 	Logger *slog.Logger
 }

@@ -122,6 +122,9 @@ func (t *Transport) openAt(ctx context.Context, to target, c Class, p purpose) (
 		if l, err = t.connect(ctx, to, p); err != nil {
 			return nil, err
 		}
+		if err = l.admitOutgoing(c.String(), nil); err != nil {
+			return nil, err
+		}
 		var s *Stream
 		if s, err = l.open(ctx, c); err == nil {
 			return s, nil

@@ -172,6 +172,9 @@ func (l *link) readHello(cert identity.Node) error {
 	if l.greeting, err = parseHello(body, cert); err != nil {
 		return err
 	}
+	if l.t.cfg.TLS != nil { // Transport.certificate has found that there is one
+		l.certificate = l.conn.ConnectionState().TLS.PeerCertificates[0]
+	}
 	return l.t.checkVersions(l)
 }
 

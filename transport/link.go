@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/binary"
 	"io"
 	"sync"
@@ -34,6 +35,8 @@ type link struct {
 	control *quic.Stream
 	r       *bufio.Reader // of control
 	greeting
+	certificate *x509.Certificate // the peer's; nil without Config.TLS
+
 	dialed bool // by us
 	since  time.Time
 	calls  chan struct{} // a slot for each call in flight on it
@@ -169,10 +172,12 @@ func (l *link) serve(qs *quic.Stream) {
 	h := l.t.handlers[c]
 	l.t.roles.RUnlock()
 	code := streamUnknown
-	if h != nil {
+	if h != nil && l.admitIncoming(c.String(), nil) != nil {
+		code = streamCanceled
+	} else if h != nil {
 		if l.enter(c) {
 			defer l.leave(c)
-			h(qs.Context(), l.peer, newStream(l, qs, c, false))
+			h(l.context(qs.Context()), l.peer, newStream(l, qs, c, false))
 			return
 		}
 		code = streamOverloaded

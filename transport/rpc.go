@@ -73,8 +73,11 @@ func (t *Transport) call(ctx context.Context, to, method string, req []byte, all
 		if l, err = t.connect(ctx, target{name: to}, ctl); err != nil {
 			return nil, &unsentError{err}
 		}
+		if err := l.admitOutgoing(method, req); err != nil {
+			return nil, &unsentError{err}
+		}
 		if allow != nil {
-			if err := allow(ctx, l.peer); err != nil {
+			if err := allow(l.context(ctx), l.peer); err != nil {
 				return nil, &unsentError{err}
 			}
 		}
@@ -320,6 +323,12 @@ func (t *Transport) answer(ctx context.Context, from Peer, q wire.Request, req [
 	t.roles.RUnlock()
 	if h == nil {
 		return nil, &RemoteError{Code: NotFound, Message: fmt.Sprintf("no method %q", q.Method), refused: true}
+	}
+	if t.cfg.Gate != nil {
+		who, _ := IdentityOf(ctx)
+		if err := t.cfg.Gate.Incoming(who, string(q.Method), req); err != nil {
+			return nil, &RemoteError{Code: Invalid, Message: err.Error(), refused: true}
+		}
 	}
 	if q.Timeout > 0 {
 		var cancel context.CancelFunc

@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -179,6 +180,9 @@ func (a *awaited) follow(ctx context.Context) {
 			}
 			a.see(ctx, ev)
 			pause = 10 * time.Millisecond
+		}
+		if errors.Is(broke, consensus.ErrDenied) { // the waiters read their tasks, and are refused too
+			a.see(ctx, machine.Event{})
 		}
 		if !a.renew(ctx) {
 			return

@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -143,6 +144,9 @@ func (e *Engine) waitAt(ctx context.Context, node string, m *waitRequest) (Resul
 			case a.unknown:
 				return Result{}, ErrNotFound
 			}
+		}
+		if errors.Is(err, consensus.ErrDenied) {
+			return Result{}, err
 		}
 		timer := time.NewTimer(pause)
 		// The origin has held the call for holdWait already: there is no need for a pause as well.

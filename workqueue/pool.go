@@ -26,6 +26,7 @@ type pool struct {
 	run      func(ctx context.Context, j *job) *verdict
 	ctx      context.Context // of the handlers
 	stopping chan struct{}   // closed: nothing more is started
+	denied   chan error      // 1: the node may not work on the queue
 	over     atomic.Bool     // the same, for who looks before every job
 	single   bool            // its worker runs one task
 	work     sync.WaitGroup
@@ -42,7 +43,7 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	defer end(nil)
 	handlers, returned := handling.Begin(handlers)
 	defer returned()
-	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), single: w.single}
+	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), denied: make(chan error, 1), single: w.single}
 	// Counted before anything runs, so that Drain and Close wait for this call.
 	if !e.enter() {
 		return fmt.Errorf("handle %q: %w", x.queue, consensus.ErrClosed)
@@ -71,6 +72,8 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	var err error
 	select {
 	case <-ctx.Done():
+	case err = <-p.denied:
+		err = fmt.Errorf("handle %q: %w", x.queue, err)
 	case <-e.draining:
 		err = fmt.Errorf("handle %q: %w", x.queue, consensus.ErrClosed)
 	case <-e.ctx.Done():
@@ -97,6 +100,16 @@ func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx
 	x.mu.Unlock()
 	x.ending.Add(-1)
 	return err
+}
+
+// deny ends the Handle calls of the queue with err.
+func (x *executor) deny(err error) {
+	for _, w := range x.crew() {
+		select {
+		case w.pool.denied <- err:
+		default:
+		}
+	}
 }
 
 // dismiss takes the pool's workers off the executor, and with the last of them hands

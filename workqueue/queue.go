@@ -220,6 +220,7 @@ func (s *spec) choose(opts []TaskOption) error {
 // ctx ends: then nothing more is started, what was not started is handed back, and
 // Handle returns nil when the running handlers have returned; their ctx ends after
 // w.Drain. When the node is left or closed the error Is [consensus.ErrClosed].
+// It Is [consensus.ErrDenied] if the node may not work on a durable queue.
 // Several Handle calls of one queue share its tasks. A nil h, or Workers that cannot be,
 // are an [*InvalidError].
 func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {

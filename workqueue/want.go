@@ -2,8 +2,10 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -95,6 +97,13 @@ func (h *hand) ask() {
 			pause = 10 * time.Millisecond
 			continue
 		}
+		if errors.Is(err, consensus.ErrDenied) {
+			h.mu.Lock()
+			h.hunger, h.asking = 0, false
+			h.mu.Unlock()
+			h.durable.deny(err)
+			return
+		}
 		if h.ctx.Err() == nil {
 			h.durable.engine.retries(&said, "the ledger could not be asked for tasks", err, "queue", h.durable.queue, "again", pause)
 		}
@@ -157,7 +166,7 @@ func (h *hand) check() {
 		}
 		h.mu.Lock()
 		// Asked for again meanwhile: the answer may be older than the reason.
-		if h.ctx.Err() != nil || err == nil && !h.recheckd {
+		if h.ctx.Err() != nil || err == nil && !h.recheckd || errors.Is(err, consensus.ErrDenied) {
 			h.checking = false
 			h.mu.Unlock()
 			break

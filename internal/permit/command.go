@@ -224,7 +224,7 @@ func (r *Request) onTasks(c *machine.Cmd, clusterVersion int) bool {
 	case machine.OpQueue:
 		var m machine.Declaration
 		r.decode(c, &m)
-		if m.Worker {
+		if m.Worker || m.Withdraw && clusterVersion >= version.Second {
 			r.name(Work, Queue, m.Queue)
 		} else {
 			r.name(Write, Queue, m.Queue)
@@ -245,6 +245,7 @@ func (r *Request) onTasks(c *machine.Cmd, clusterVersion int) bool {
 		var m machine.Finish
 		r.decode(c, &m)
 		r.name(Work, Queue, m.Queue)
+		r.Releases = true
 		for i := range m.Ends {
 			r.session(m.Ends[i].To, Recipient)
 		}

@@ -111,7 +111,7 @@ type Request struct {
 	Node   string
 	Origin uint64
 
-	// Releases is set if the request only gives up or asks about a hold or wait of its own session.
+	// Releases is set if the request only gives up or asks about a hold, wait or claim of its own session.
 	// It is safe to allow whatever its Accesses are, and refusing it would leave a lock taken.
 	Releases bool
 

@@ -107,7 +107,7 @@ var commands = []struct {
 	{m.OpSubmit, &m.Submit{Queue: "q"}, "write queue q"},
 	{m.OpCron, &m.Cron{Queue: "q", Tasks: []m.TaskSpec{{After: []m.TaskID{9}}}}, "write queue q, tasks [9]"},
 	{m.OpWant, &m.Want{Queue: "q"}, "work queue q"},
-	{m.OpFinish, &m.Finish{Queue: "q", Ends: []m.End{{}, {To: 3}}}, "work queue q, recipient 3"},
+	{m.OpFinish, &m.Finish{Queue: "q", Ends: []m.End{{}, {To: 3}}}, "work queue q, recipient 3, releases"},
 	{m.OpCancelTask, &m.CancelTask{Queue: "q"}, "write queue q"},
 	{m.OpCancelTask, &m.CancelTask{}, "write queue*"},
 	{m.OpRunNow, &m.RunNow{Queue: "q"}, "write queue q"},

@@ -72,3 +72,8 @@ func (r *Request) topic(topic machine.Topic, name string) {
 		r.unknown = true
 	}
 }
+
+// SessionLookup returns the session that q looks up, if q lists just one, as Resume does.
+func SessionLookup(q *machine.Query) (machine.SessionID, bool) {
+	return q.Session + 1, q.Kind == machine.QuerySessions && q.Limit == 1
+}

@@ -68,7 +68,7 @@ var floors = map[string][]string{
 	"workqueue/forkjoin":                  {"internal/deque"},
 	"workqueue/progress":                  {"workqueue"},
 	"workqueue/saga":                      {"internal/machine", "internal/wire", "consensus", "consensus/session", "consensus/kv", "workqueue"},
-	"node":                                {"node/internal/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
+	"node":                                {"internal/outcome", "node/internal/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
 	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                             {"node/service", "internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
 	"node/internal/inspect":               {"internal/machine", "internal/wire", "consensus", "workqueue"},

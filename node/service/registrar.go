@@ -163,8 +163,8 @@ func (g *registrar) flush(ctx context.Context, s *session.Session) (ok bool) {
 	ok = true
 	for batch := range slices.Chunk(writes, kv.MaxOps) {
 		err := g.commit(ctx, s, batch)
-		if len(batch) > 1 && errors.Is(err, consensus.ErrOverloaded) {
-			// A full store refuses new keys, but must still take verdicts and deletes.
+		if len(batch) > 1 && (errors.Is(err, consensus.ErrOverloaded) || errors.Is(err, consensus.ErrDenied)) {
+			// A record that is refused must not hold up the verdicts and deletes of the others.
 			for one := range slices.Chunk(batch, 1) {
 				ok = g.settle(one, g.commit(ctx, s, one)) && ok
 			}
@@ -191,19 +191,22 @@ func (g *registrar) commit(ctx context.Context, s *session.Session, batch []writ
 
 // settle records the outcome of a batch and reports whether it was committed.
 func (g *registrar) settle(batch []write, err error) bool {
-	refused, news := errors.Is(err, consensus.ErrOverloaded) || errors.Is(err, consensus.ErrInvalid), false
+	denied := errors.Is(err, consensus.ErrDenied)
+	refused, news := denied || errors.Is(err, consensus.ErrOverloaded) || errors.Is(err, consensus.ErrInvalid), false
 	g.mu.Lock()
 	for _, w := range batch {
 		switch r := w.r; {
 		case g.all[r.key] != r: // replaced
-		case err == nil:
+		case err == nil, denied && w.value == "" && r.written == 0: // there is nothing to delete
 			r.written, r.refused = w.version, nil
 			if w.value == "" {
 				delete(g.all, r.key)
 				delete(g.dirty, r)
 			}
 		default:
-			g.dirty[r] = true
+			if !denied {
+				g.dirty[r] = true
+			}
 			if refused {
 				news, r.refused = news || r.refused == nil, err
 			}

@@ -32,6 +32,8 @@ type table struct {
 	opened   time.Time
 	outdated chan struct{} // asks for a new snapshot
 	loaded   chan struct{} // closed with the first snapshot
+	denied   chan struct{} // closed instead if the first read is refused; see refusal
+	refusal  error
 	current  atomic.Pointer[snapshot]
 	used     atomic.Bool
 
@@ -68,7 +70,7 @@ func (c *Catalog) table(name string) (*table, error) {
 		return nil, context.Cause(c.ctx)
 	}
 	if t = c.tables[name]; t == nil {
-		t = &table{name: name, opened: time.Now(), outdated: make(chan struct{}, 1), loaded: make(chan struct{})}
+		t = &table{name: name, opened: time.Now(), outdated: make(chan struct{}, 1), loaded: make(chan struct{}), denied: make(chan struct{})}
 		c.tables[name] = t
 		if name != allServices {
 			c.counters.update(name, nil)
@@ -93,6 +95,8 @@ func (c *Catalog) snapshot(ctx context.Context, name string) (*snapshot, error) 
 	select {
 	case <-t.loaded:
 		return t.current.Load(), nil
+	case <-t.denied:
+		return nil, t.refusal
 	case <-c.ctx.Done():
 		return nil, context.Cause(c.ctx)
 	case <-ctx.Done():
@@ -113,6 +117,10 @@ func (c *Catalog) follow(ctx context.Context, t *table) {
 	defer giveUp.Stop()
 	err := c.watch(t, c.keys.Watch(first, prefix, kv.Resync()), func() { giveUp.Stop() })
 	for ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
+		if errors.Is(err, consensus.ErrDenied) && t.current.Load() == nil {
+			c.dropDenied(t, err)
+			return
+		}
 		// Only the first read may be old: later it could undo changes that callers have seen.
 		opts := []kv.ReadOption{kv.Resync()}
 		if t.current.Load() == nil {
@@ -121,6 +129,15 @@ func (c *Catalog) follow(ctx context.Context, t *table) {
 		err = c.watch(t, c.keys.Watch(ctx, prefix, opts...), func() {})
 		sleep(ctx, retryPause)
 	}
+}
+
+// dropDenied removes a table that this node may not read. The next lookup asks again.
+func (c *Catalog) dropDenied(t *table, refusal error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.tables, t.name)
+	t.refusal = refusal
+	close(t.denied)
 }
 
 // watch applies the changes of one watch to t, and calls loaded after its initial entries.
@@ -185,6 +202,8 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 	for {
 		select {
 		case <-ctx.Done():
+			return
+		case <-t.denied:
 			return
 		case <-idle.C:
 			if c.dropIfIdle(t) {

@@ -153,7 +153,8 @@ func (s *Saga[T]) commit(ctx context.Context, r *record) error {
 	}
 	for {
 		err := s.store.save(ctx, r, s.cfg.Retain)
-		if err == nil || errors.Is(err, kv.ErrConflict) || errors.Is(err, consensus.ErrClosed) || !sleep(ctx, storePause) {
+		if err == nil || errors.Is(err, kv.ErrConflict) || errors.Is(err, consensus.ErrClosed) || errors.Is(err, consensus.ErrDenied) ||
+			!sleep(ctx, storePause) {
 			return err
 		}
 	}

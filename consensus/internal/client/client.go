@@ -118,8 +118,11 @@ func (c *Client) Genesis() uint64 {
 // A refusal by the machine is an answer: see the Code of the result. Errors are ErrNoQuorum
 // (nothing happened) or an *UnknownError when ctx ends, ErrOverloaded beyond 16 384 outstanding
 // calls or 64 MiB of them (commands that renew or give back are taken all the same), ErrInvalid for
-// a command above 2 MiB, ErrClosed.
+// a command above 2 MiB, ErrDenied, ErrClosed.
 func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+	if err := c.permittedCommand(&cmd); err != nil {
+		return machine.Result{}, err
+	}
 	// Encoded once and before anything else, so that every attempt sends the same command.
 	b := cmd.Encode()
 	if len(b) > protocol.MaxCommand {
@@ -132,6 +135,9 @@ func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error
 // during the call. It asks this node's replica if there is one and it is in touch with
 // the leader, else the leader, and is repeated until ctx ends, then with ErrNoQuorum.
 func (c *Client) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+	if err := c.permittedQuery(q); err != nil {
+		return machine.Result{}, err
+	}
 	if v := c.host.Reader(); v != nil {
 		r, err := v.Query(ctx, q)
 		if err != nil && ctx.Err() != nil {
@@ -262,7 +268,8 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 			continue
 		}
 		if r.Verdict == protocol.Answered {
-			k.result = r.Result
+			// A refusal stands for earlier attempts too: the leader refuses no copy of an applied command.
+			k.result, k.err = r.Result, denial(outcome.DeniedIn(&r.Result))
 			// With an N it is another session that has ended: that of this call lives, and its answer
 			// counts for all attempts.
 			if k.unsure && !k.query && !k.closing && r.Result.Code == machine.NoSession && r.Result.N == 0 {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,13 +20,16 @@ import (
 // voter, and is asked for again until it is here whole or ctx ends, then with [outcome.ErrNoQuorum].
 // Nothing is applied at the one that copies while it encodes, as for any snapshot.
 func (c *Client) Copy(ctx context.Context) (*protocol.Copy, error) {
+	if err := c.permittedCopy(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(c.ctx, func() { cancel(outcome.ErrClosed) })()
 	for attempt := 0; ctx.Err() == nil; attempt++ {
 		got, err := c.copyOnce(ctx, attempt)
-		if err == nil {
-			return got, nil
+		if err == nil || errors.Is(err, outcome.ErrDenied) {
+			return got, err
 		}
 		c.cfg.Logger.Debug("consensus: the state is not copied yet", "err", err)
 		_ = mailbox.Sleep(ctx, protocol.RetryWait)
@@ -68,6 +72,9 @@ func (c *Client) fetch(ctx context.Context, from string) (*protocol.Copy, error)
 	typ, payload, err := st.ReadFrame() // without a limit: to encode a large state takes a while
 	if err != nil {
 		return nil, err
+	}
+	if typ == protocol.FrameDenied {
+		return nil, cmp.Or(denial(outcome.ParseDenied(string(payload))), protocol.ErrMalformed)
 	}
 	p := protocol.Parser{Rest: payload}
 	got, size := p.CopyHeader()

@@ -237,6 +237,9 @@ func (f *feed) read(st *transport.Stream) {
 		case protocol.FrameGone:
 			id = p.Uvarint()
 			b.err = &outcome.CompactedError{Oldest: machine.Rev(p.Uvarint())}
+			if denied := outcome.ParseDenied(string(p.Rest)); denied != nil {
+				b.err = denied
+			}
 			err = p.Err()
 		case protocol.FrameProgress:
 			if f.advance(&p) {

@@ -18,7 +18,7 @@ func judge(s protocol.Staleness, seen protocol.StaleRead) (machine.Result, error
 	case seen.Rev < s.AtLeast:
 		return machine.Result{}, fmt.Errorf("query: %w: revision %d has not happened, the newest one is %d", outcome.ErrInvalid, s.AtLeast, seen.Rev)
 	}
-	return seen.Result, nil
+	return seen.Result, denial(outcome.DeniedIn(&seen.Result))
 }
 
 // QueryStale reads a state that may be old, within the bounds of s. This node's own replica
@@ -32,8 +32,11 @@ func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s protocol.St
 	if s == (protocol.Staleness{}) {
 		return c.Query(ctx, q)
 	}
+	err := c.permittedQuery(q)
+	if err != nil {
+		return machine.Result{}, err
+	}
 	var seen protocol.StaleRead
-	var err error
 	v := c.host.Reader()
 	if v != nil {
 		seen, err = v.QueryStale(ctx, q, s)

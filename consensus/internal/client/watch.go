@@ -21,7 +21,7 @@ import (
 // The watch is served by a voter, this node's own if it is one, and moves to
 // another by itself when that is cut off. A reader that is slow holds up nobody: what
 // it has not taken, beyond a few MiB, it is told out of history. It ends with the
-// cause of ctx, with ErrClosed, with ErrOverloaded at once where this node has 65 536
+// cause of ctx, with ErrClosed or ErrDenied, with ErrOverloaded at once where this node has 65 536
 // others, or with a *CompactedError when the history may have dropped an event that it
 // has not seen.
 func (c *Client) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[protocol.Update, error] {
@@ -29,6 +29,10 @@ func (c *Client) Watch(ctx context.Context, topic machine.Topic, name string, fr
 		defer c.watching.Add(-1)
 		if c.watching.Add(1) > protocol.MaxWatches {
 			yield(protocol.Update{}, fmt.Errorf("%w: this node has %d watches", outcome.ErrOverloaded, protocol.MaxWatches))
+			return
+		}
+		if err := c.permittedWatch(topic, name); err != nil {
+			yield(protocol.Update{}, err)
 			return
 		}
 		w := protocol.WatchRequest{Subject: protocol.Subject{Topic: topic, Name: name}, From: from, Now: from == 0}
@@ -61,6 +65,8 @@ func (c *Client) watchEnd(ctx context.Context, err error) error {
 	switch {
 	case errors.As(err, &gone):
 		return gone
+	case errors.Is(err, outcome.ErrDenied):
+		return err
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case c.ctx.Err() != nil:

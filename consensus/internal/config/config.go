@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
@@ -35,6 +36,9 @@ type Config struct {
 
 	// Roster knows who is in sight.
 	Roster Roster
+
+	// Access checks permissions, and must be the Gate of the Transport. Default nil: all is allowed.
+	Access *access.Checker
 
 	// Barred says why nodes in sight do not let this one in, nil if they do; strangers are those of
 	// another cluster. in: a leader has taken calls of this node before, so its own cluster let it in.
@@ -140,6 +144,10 @@ type Peer struct {
 	Zone    string
 	Dead    bool // gossip thinks it failed
 	Leaving bool // it has said farewell
+
+	// Unvetted says that permissions apply, and that it is not known yet whether the peer may vote.
+	Unvetted bool
+
 	Announcement
 }
 

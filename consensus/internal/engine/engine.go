@@ -87,6 +87,7 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
 	e := &Engine{cfg: cfg, store: s, hint: protocol.NewLeaderHint(), votersSetting: votersSetting, changes: make(chan struct{})}
+	vet := applyPermissions(&e.cfg)
 	e.redundancy.restored = make(chan struct{})
 	e.ctx, e.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	id, err := s.Resume(cfg.Logger, wal.Exists)
@@ -108,6 +109,9 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	e.wg.Go(func() { e.mind(e.ctx) })
 	e.wg.Go(func() { e.trackVersion(e.ctx) })
 	e.wg.Go(func() { e.checkHealth(e.ctx) })
+	if vet != nil {
+		e.wg.Go(func() { vet(e.ctx) })
+	}
 	if cfg.OnLeader != nil {
 		e.wg.Go(func() { e.reportLeader(e.ctx) })
 	}

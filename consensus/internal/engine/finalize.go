@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -68,7 +69,10 @@ func (e *Engine) Finalize(ctx context.Context) error {
 			return nil
 		}
 		if err == nil {
-			found, unsure := e.askToFinalize(ctx)
+			found, unsure, denied := e.askToFinalize(ctx)
+			if denied != nil {
+				return fmt.Errorf("finalize: %w", denied)
+			}
 			proposed, refusal = proposed || unsure, nil
 			if len(found) > 0 {
 				refusal = &outcome.VersionError{Need: to, Have: have, Blockers: found}
@@ -92,17 +96,20 @@ func (e *Engine) Finalize(ctx context.Context) error {
 	return outcome.NoQuorum(ctx, "finalize", e.why())
 }
 
-// askToFinalize asks the leader once. It returns the blockers, or whether the leader may have
-// proposed the new version.
-func (e *Engine) askToFinalize(ctx context.Context) (found []outcome.Blocker, unsure bool) {
+// askToFinalize asks the leader once. It returns the blockers, whether the leader may have
+// proposed the new version, or a missing permission.
+func (e *Engine) askToFinalize(ctx context.Context) (found []outcome.Blocker, unsure bool, denied *outcome.DeniedError) {
+	if denied = e.deniedAdmin(); denied != nil {
+		return nil, false, denied
+	}
 	b, err := e.askLeaderAboutVersion(ctx, voter.MethodFinalize, e.server.AnswerFinalize)
 	switch code := voter.RemoteCode(err); {
 	case code == transport.NotFound: // the leader runs the first release
-		return config.Blockers(e.versions.Level, e.members(), e.knownSeats(), false), false
+		return config.Blockers(e.versions.Level, e.members(), e.knownSeats(), false), false, nil
 	case code == transport.Unavailable || transport.Unsent(err):
-		return nil, false
+		return nil, false, access.Remote(err)
 	case err != nil || wire.Unmarshal(b, &found) != nil:
-		return nil, true
+		return nil, true, nil
 	}
-	return found, len(found) == 0
+	return found, len(found) == 0, nil
 }

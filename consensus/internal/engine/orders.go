@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
@@ -38,6 +39,9 @@ func (e *Engine) Transfer(ctx context.Context, name string) error {
 // a *[outcome.SeatError]; when ctx or the engine ends first [outcome.ErrNoQuorum] or [outcome.ErrClosed] if no leader
 // has heard of the order, else [outcome.ErrUnknown].
 func (e *Engine) command(ctx context.Context, what string, o voters.Order, name string) error {
+	if denied := e.deniedAdmin(); denied != nil {
+		return fmt.Errorf("%s %s: %w", what, name, denied)
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(e.ctx, func() { cancel(outcome.ErrClosed) })()
@@ -54,7 +58,9 @@ func (e *Engine) command(ctx context.Context, what string, o voters.Order, name 
 		}
 		b, err := e.askOrder(ctx, o, name)
 		refusal, _ := errors.AsType[*transport.RemoteError](err)
-		switch {
+		switch denied := access.Remote(err); {
+		case denied != nil:
+			return fmt.Errorf("%s %s: %w", what, name, denied)
 		case refusal != nil && refusal.Code == transport.Invalid:
 			return fmt.Errorf("%s %s: %w", what, name, err)
 		// Nobody has heard of it yet: the next leader is asked.

@@ -221,7 +221,8 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 // line for nobody. ErrUnknown says it, whatever else is in the error: it also
 // has the cause for which the caller's context ended.
 func sent(err error) bool {
-	return errors.Is(err, consensus.ErrUnknown) || !errors.Is(err, consensus.ErrNoQuorum) && !errors.Is(err, consensus.ErrOverloaded)
+	return errors.Is(err, consensus.ErrUnknown) || !errors.Is(err, consensus.ErrNoQuorum) && !errors.Is(err, consensus.ErrOverloaded) &&
+		!errors.Is(err, consensus.ErrDenied)
 }
 
 // queue waits for what ends a wait.

@@ -20,6 +20,7 @@ import (
 //	routes   sessions...                         their events go to this stream too
 //	events   body...                             encoded machine.Event
 //	relay    as hello                            instead of it: a voter that does not lead passes it on
+//	relayed  name, certificate, hello            instead of it, from that voter: whose stream it is
 //
 //	watch    version, genesis hash, features     first frame of a watch stream: one for each node
 //	follow   id, topic, now, from, name          a watch begins
@@ -27,7 +28,7 @@ import (
 //	drop     id...                               it ends
 //	news     id, body...                         a batch of encoded machine.Event; one without a kind
 //	                                             says that all up to its revision was sent
-//	gone     id, oldest revision                 history is compacted: it has ended
+//	gone     id, oldest revision, refusal        it has ended: history is compacted, or it was refused
 //	progress revision, newest id, id...          all watches up to the newest, except those listed, were
 //	                                             sent everything up to the revision; see FeatureProgress
 const (
@@ -47,6 +48,7 @@ const (
 	FrameGone
 	FrameRelay
 	FrameProgress
+	FrameRelayed
 )
 
 // FeatureProgress is the bit with which a node says that it reads FrameProgress. The first release
@@ -168,6 +170,17 @@ func AppendHello(b []byte, hash [HashSize]byte, sessions []machine.SessionID) []
 	b = append(b, Version)
 	b = append(b, hash[:]...)
 	return AppendSessions(b, sessions)
+}
+
+// AppendCaller appends the name and the DER certificate, which may be empty, of a relayed node.
+func AppendCaller(b []byte, name string, certificate []byte) []byte {
+	b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
+	return append(binary.AppendUvarint(b, uint64(len(certificate))), certificate...)
+}
+
+// Caller reads what AppendCaller wrote.
+func (p *Parser) Caller() (name string, certificate []byte) {
+	return string(p.Body()), bytes.Clone(p.Body())
 }
 
 // AppendSessions appends session IDs.

@@ -81,6 +81,7 @@ func (p *Parser) StaleRead() (s StaleRead, err error) {
 //	copy    hello                                                                who asks
 //	copied  index, revision, bytes of the state                                  voter
 //	part    the next bytes                                                       voter
+//	denied  the refusal, instead of copied or have                               voter
 const (
 	FrameOffer byte = 1 + iota
 	FrameHave
@@ -90,6 +91,7 @@ const (
 	FrameCopy
 	FrameCopied
 	FramePart
+	FrameDenied
 )
 
 // MaxSnapshot bounds the body of a snapshot that is received: its state is restored in

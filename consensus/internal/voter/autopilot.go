@@ -147,6 +147,10 @@ func (v *Voter) outlook() (*voters.View, uint64) {
 			out.Joining = out.Joining || !p.Dead && !p.Leaving && !p.NonVoter
 			continue
 		}
+		if p.Unvetted && !p.NonVoter && v.MemberStatus(p.RaftID) != MemberPresent {
+			out.Joining = out.Joining || !p.Dead && !p.Leaving
+			continue // no candidate until it is known that it may vote
+		}
 		out.Nodes = append(out.Nodes, voters.Node{
 			ID: p.RaftID, Name: p.Name, Zone: p.Zone, Durable: !p.NoDir, NonVoter: p.NonVoter, Alive: !p.Dead,
 			Leaving: p.Leaving, Drained: p.Leaving, Sick: p.Sick,

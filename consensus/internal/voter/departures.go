@@ -210,6 +210,8 @@ func (srv *Server) depart(ctx context.Context, from transport.Peer, req []byte, 
 	}
 	if name := v.peers.name(id); name != "" && name != from.Name {
 		return 0, &transport.RemoteError{Code: transport.Invalid, Message: "that raft id belongs to another node"}
+	} else if name == "" && !srv.mayVote(ctx) { // it has no seat, and must not speak for a newcomer's ID
+		return voters.Released, nil
 	}
 	q := v.leaving.ask(id, from, flags)
 	defer v.leaving.withdraw(q)

@@ -87,7 +87,7 @@ func (srv *Server) serveBulk(ctx context.Context, from transport.Peer, st *trans
 	_ = st.SetDeadline(time.Now().Add(protocol.BulkTimeout))
 	typ, payload, err := st.ReadFrame()
 	p := protocol.Parser{Rest: payload}
-	if err != nil || typ != protocol.FrameOffer && typ != protocol.FrameCopy || !p.Hello(v.hash) {
+	if err != nil || typ != protocol.FrameOffer && typ != protocol.FrameCopy || !p.Hello(v.hash) || !v.guardOf(ctx).bulk(st, typ) {
 		return
 	}
 	if typ == protocol.FrameCopy {

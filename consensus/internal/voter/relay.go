@@ -15,8 +15,8 @@ import (
 // with the leader passes the frames of its command stream on, both ways, as they are.
 // So nothing of what a command means depends on the way it took: it is applied once by
 // its sequence (L4), in the order of one stream, and leases count from the send of
-// their owner (S1). A relay makes one hop: what it opens is a plain command stream,
-// which a voter that does not lead refuses.
+// their owner (S1). A relay makes one hop: a voter that does not lead refuses the
+// stream that it opens. The leader checks the caller's permissions; see callerGuard.
 
 // maxRelays command streams are passed on by one voter at a time. The next is refused.
 const maxRelays = 64
@@ -54,8 +54,8 @@ func (srv *Server) relay(ctx context.Context, v *Voter, st *transport.Stream, he
 		return false
 	}
 	defer on.Cancel()
-	// A plain hello and never a relayed one: so there is no second hop and no circle.
-	if on.WriteFrames(wire.AppendFrame(nil, protocol.FrameHello, hello)) != nil {
+	// Never a FrameRelay: so there is no second hop and no circle.
+	if on.WriteFrames(srv.relayHello(ctx, hello)) != nil {
 		return false
 	}
 	defer context.AfterFunc(ctx, on.Cancel)()

@@ -25,9 +25,14 @@ func (srv *Server) serveCommands(ctx context.Context, from transport.Peer, st *t
 	defer st.Cancel()
 	typ, payload, err := st.ReadFrame()
 	p := protocol.Parser{Rest: payload}
+	var name string
+	var certificate []byte
+	if typ == protocol.FrameRelayed {
+		name, certificate = p.Caller()
+	}
 	// The hash of the genesis is part of the hello: a node of another cluster must not get a
 	// command into this log, even if it has the secret.
-	if err != nil || typ != protocol.FrameHello && typ != protocol.FrameRelay || !p.Hello(srv.host.Hash()) {
+	if err != nil || typ != protocol.FrameHello && typ != protocol.FrameRelay && typ != protocol.FrameRelayed || !p.Hello(srv.host.Hash()) {
 		return
 	}
 	sessions := p.Sessions()
@@ -47,9 +52,13 @@ func (srv *Server) serveCommands(ctx context.Context, from transport.Peer, st *t
 		part(st, wire.AppendFrame(nil, protocol.FrameMoved, protocol.AppendMoved(nil, term, leader)))
 		return
 	}
-	c := &caller{voter: v, stream: st, bell: mailbox.NewSignal(), office: o}
+	g, ok := v.callerGuard(ctx, st, typ, name, certificate)
+	if !ok {
+		return
+	}
+	c := &caller{voter: v, guard: g, stream: st, bell: mailbox.NewSignal(), office: o}
 	// Before the welcome, so that no event falls between the two.
-	v.owners.add(c, sessions...)
+	v.owners.add(c, g.routes(sessions)...)
 	defer v.owners.drop(c)
 	welcome := binary.AppendUvarint(nil, o.term)
 	if st.WriteFrames(wire.AppendFrame(nil, protocol.FrameWelcome, welcome)) != nil {
@@ -88,6 +97,7 @@ func (srv *Server) awaitOffice(ctx context.Context, v *Voter) *office {
 // other end of a remote link.
 type caller struct {
 	voter  *Voter
+	guard  *guard
 	stream *transport.Stream
 	office *office
 	bell   mailbox.Signal
@@ -212,7 +222,7 @@ func (c *caller) read(ctx context.Context) {
 		case protocol.FrameQueries:
 			err = c.queries(ctx, &p)
 		case protocol.FrameRoutes:
-			c.voter.owners.add(c, p.Sessions()...)
+			c.voter.owners.add(c, c.guard.routes(p.Sessions())...)
 			err = p.Err()
 		default:
 			err = protocol.ErrMalformed
@@ -244,6 +254,11 @@ func (c *caller) commands(ctx context.Context, p *protocol.Parser) error {
 			c.Flush()
 			continue
 		}
+		var no *refusal
+		if k.Cmd, no = c.guard.command(k.Cmd); no != nil {
+			no.send(c, k.ID)
+			continue
+		}
 		batch = append(batch, k)
 	}
 	if p.Bad {
@@ -266,6 +281,10 @@ func (c *caller) queries(ctx context.Context, p *protocol.Parser) error {
 		r := &reading{sink: c, id: p.Uvarint(), query: new(machine.Query)}
 		if err := machine.Decode(p.Body(), r.query); err != nil || p.Bad {
 			return protocol.ErrMalformed
+		}
+		if no := c.guard.query(r.query); no != nil {
+			no.send(c, r.id)
+			continue
 		}
 		for !c.voter.reads.Put(r) {
 			if err := mailbox.Sleep(ctx, protocol.RetryWait); err != nil {

@@ -64,6 +64,9 @@ func (srv *Server) answerGlance(ctx context.Context, _ transport.Peer, req []byt
 	if v == nil || !v.IsMember() {
 		return nil, protocol.ErrStopped
 	}
+	if no := v.guardOf(ctx).query(q); no != nil {
+		return protocol.AppendStaleRead(nil, protocol.StaleRead{TooOld: no.verdict != protocol.Answered, Age: outcome.AnyAge, Rev: s.AtLeast, Result: no.result}), nil
+	}
 	seen, err := v.QueryStale(ctx, q, s)
 	if err != nil {
 		return nil, err

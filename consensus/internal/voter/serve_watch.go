@@ -19,9 +19,12 @@ import (
 // audience is a node whose watches are served here, all over one stream.
 type audience struct {
 	voter  *Voter
+	guard  *guard
 	stream *transport.Stream
 	bell   mailbox.Signal
 	wg     sync.WaitGroup // the openings
+
+	writing sync.Mutex // held while stream is written
 
 	readsProgress bool          // the node announced protocol.FeatureProgress
 	progress      atomic.Uint64 // a revision to record at the node; 0 for none
@@ -53,7 +56,7 @@ func (srv *Server) serveWatch(ctx context.Context, _ transport.Peer, st *transpo
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(v.ctx, cancel)()
-	a := &audience{voter: v, stream: st, bell: mailbox.NewSignal(), all: map[uint64]*listener{}}
+	a := &audience{voter: v, guard: v.guardOf(ctx), stream: st, bell: mailbox.NewSignal(), all: map[uint64]*listener{}}
 	a.readsProgress = p.More() && p.Uvarint()&protocol.FeatureProgress != 0
 	v.hub.attach(a)
 	defer v.hub.detach(a)
@@ -103,6 +106,9 @@ func (a *audience) read(ctx context.Context) {
 
 // admit begins a watch. Its first state is awaited beside the others.
 func (a *audience) admit(ctx context.Context, id uint64, w protocol.WatchRequest) bool {
+	if gone := a.guard.watch(id, w); gone != nil {
+		return a.writeFrames(gone) == nil
+	}
 	l := &listener{id: id, allowed: protocol.WatchWindow}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -198,7 +204,7 @@ func (a *audience) write(ctx context.Context) {
 				return
 			}
 			if len(out) > protocol.FrameTarget {
-				if a.stream.WriteFrames(out) != nil {
+				if a.writeFrames(out) != nil {
 					return
 				}
 				out = out[:0]
@@ -207,7 +213,7 @@ func (a *audience) write(ctx context.Context) {
 		if rev := a.progress.Swap(0); rev != 0 {
 			out = a.appendProgress(out, rev)
 		}
-		if len(out) > 0 && a.stream.WriteFrames(out) != nil {
+		if len(out) > 0 && a.writeFrames(out) != nil {
 			return
 		}
 	}
@@ -238,6 +244,12 @@ func (a *audience) appendProgress(out []byte, rev uint64) []byte {
 		a.voter.hub.catchUp(s)
 	}
 	return out
+}
+
+func (a *audience) writeFrames(frames []byte) error {
+	a.writing.Lock()
+	defer a.writing.Unlock()
+	return a.stream.WriteFrames(frames)
 }
 
 // tell appends the next batch of a watch.

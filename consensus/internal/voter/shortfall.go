@@ -77,7 +77,7 @@ func (srv *Server) AnswerShortfall(ctx context.Context, from transport.Peer, req
 	a := voters.Arrival{
 		Node: voters.Node{
 			ID: binary.BigEndian.Uint64(req[protocol.HashSize:]), Name: from.Name, Alive: true,
-			Durable: flags&arrivalDurable != 0, NonVoter: flags&arrivalNonVoter != 0,
+			Durable: flags&arrivalDurable != 0, NonVoter: flags&arrivalNonVoter != 0 || !srv.mayVote(ctx),
 		},
 		Fresh: flags&arrivalFresh != 0, WasStandby: flags&arrivalWasStandby != 0, Voters: int(wantVoters), Standbys: int(wantStandbys),
 	}

@@ -88,7 +88,7 @@ func exitCodeOf(ctx context.Context, err error) int {
 	case stopped:
 		number, _ := stop.signal.(syscall.Signal)
 		return exitSignal + int(number)
-	case errors.Is(err, node.ErrRefused), errors.Is(err, node.ErrNameTaken):
+	case errors.Is(err, node.ErrRefused), errors.Is(err, node.ErrNameTaken), errors.Is(err, consensus.ErrDenied):
 		return exitRefused
 	case badConfig, errors.Is(err, consensus.ErrInvalid):
 		return exitUsage

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -22,6 +23,7 @@ type Host struct {
 	Transport *transport.Transport
 	Hooks     *hooks.Set
 	Logger    *slog.Logger
+	Access    *access.Checker // nil without Config.Authorize
 
 	// Listen opens a second transport, by the same rules as the node's own. Its errors name the
 	// fields of node.Config. stop closes the transport.

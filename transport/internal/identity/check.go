@@ -45,6 +45,17 @@ func (p *PKI) Own() (string, error) {
 	return name, nil
 }
 
+// Leaf returns the certificate that this node presents now.
+func (p *PKI) Leaf() (leaf *x509.Certificate, err error) {
+	ctx, c := context.Background(), p.Config
+	if c.RootCAs == nil || !hasCertificate(c) {
+		if c, err = p.dialing(ctx, p.Addr); err != nil {
+			return nil, err
+		}
+	}
+	return p.leaf(ctx, c)
+}
+
 // leaf returns this node's certificate.
 func (p *PKI) leaf(ctx context.Context, c *tls.Config) (*x509.Certificate, error) {
 	var cert *tls.Certificate

@@ -1,0 +1,57 @@
+package client
+
+import (
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// A node that may have a replica checks its own requests, because that replica serves them without
+// a peer's check. So a request is refused in the same way whichever node leads.
+
+func (c *Client) checksItself() bool { return c.cfg.Access != nil && !c.cfg.NonVoter }
+
+func (c *Client) permitted(r permit.Request, err error) error {
+	if err != nil { // the replica has a better answer for a request that it does not know
+		return nil //nolint:nilerr // see above
+	}
+	return denial(c.cfg.Access.Request(c.cfg.Access.Self(), r, nil))
+}
+
+func (c *Client) permittedCommand(cmd *machine.Cmd) error {
+	if !c.checksItself() {
+		return nil
+	}
+	copied := *cmd // or every command would be on the heap
+	return c.permitted(permit.Decoded(&copied, version.Second))
+}
+
+func (c *Client) permittedQuery(q *machine.Query) error {
+	if _, lookup := permit.SessionLookup(q); lookup || !c.checksItself() {
+		return nil
+	}
+	return c.permitted(permit.Query(q))
+}
+
+func (c *Client) permittedWatch(topic machine.Topic, name string) error {
+	if !c.checksItself() {
+		return nil
+	}
+	return c.permitted(permit.Watch(topic, name))
+}
+
+func (c *Client) permittedCopy() error {
+	if !c.checksItself() {
+		return nil
+	}
+	return denial(c.cfg.Access.Cluster(c.cfg.Access.Self(), permit.Backup))
+}
+
+// denial keeps a nil pointer from becoming an error.
+func denial(e *outcome.DeniedError) error {
+	if e == nil {
+		return nil
+	}
+	return e
+}

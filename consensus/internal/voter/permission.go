@@ -1,0 +1,304 @@
+package voter
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/binary"
+	"slices"
+
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// guard checks the requests of one node. It is nil without Authorize, and then allows everything.
+type guard struct {
+	voter  *Voter
+	access *access.Checker
+	who    transport.Identity
+}
+
+// guardOf returns the guard for the peer of a handler's context.
+func (v *Voter) guardOf(ctx context.Context) *guard {
+	if v.cfg.Access == nil {
+		return nil
+	}
+	who, _ := transport.IdentityOf(ctx)
+	return &guard{v, v.cfg.Access, who}
+}
+
+// mayVote reports whether the peer of a handler's context may vote. A local call has no peer.
+func (e *env) mayVote(ctx context.Context) bool {
+	who, remote := transport.IdentityOf(ctx)
+	return !remote || e.cfg.Access.Allows(who, permit.Vote)
+}
+
+// refusal is the answer that a request gets instead of being served.
+type refusal struct {
+	verdict protocol.Verdict
+	result  machine.Result
+}
+
+func refuse(denied *outcome.DeniedError) *refusal {
+	if denied == nil {
+		return nil
+	}
+	return &refusal{protocol.Answered, outcome.DeniedResult(denied)}
+}
+
+func (r *refusal) send(to protocol.Sink, id uint64) {
+	to.Answer(id, r.verdict, &r.result)
+	to.Flush()
+}
+
+// relation is how a session relates to the node that names it.
+type relation uint8
+
+const (
+	harmless  relation = iota // its own, or ended for good
+	unissued                  // it may be opened for anybody before the request is applied
+	takenOver                 // another node's by Resume, so it may have been this node's
+	foreign
+)
+
+func (g *guard) relation(id machine.SessionID) relation {
+	v := g.voter
+	v.mu.RLock()
+	node, resumed := v.machine.SessionOwner(id)
+	future := v.machine.Unissued(uint64(id))
+	v.mu.RUnlock()
+	switch {
+	case node == g.who.Name || node == "" && !future || g.access.Allows(g.who, permit.Admin):
+		return harmless
+	case node == "":
+		return unissued
+	case resumed:
+		return takenOver
+	}
+	return foreign
+}
+
+// sessions checks that a request names only the node's own sessions. It returns those that the
+// request must not renew.
+func (g *guard) sessions(r *permit.Request) (lost []machine.SessionID, _ *refusal) {
+	for _, s := range r.Sessions {
+		if !s.Role.Own() { // EndSession needs Admin, Resume a proof, and a recipient must want the task
+			continue
+		}
+		switch st := g.relation(s.ID); {
+		case st == harmless:
+		case st == unissued: // an honest caller has it from a newer leader, and will find that one
+			return nil, &refusal{verdict: protocol.NotTaken}
+		case st == takenOver && s.Role == permit.Renewed: // the node's other sessions are still renewed
+			lost = append(lost, s.ID)
+		case st == takenOver && (s.Role == permit.Sender || s.Role == permit.Queried):
+			return nil, &refusal{protocol.Answered, machine.Result{Code: machine.NoSession}}
+		default:
+			return nil, refuse(g.access.Refuse(g.who, permit.Admin, "the request names a session of another node"))
+		}
+	}
+	return lost, nil
+}
+
+// command returns the command to propose, or its refusal.
+func (g *guard) command(raw []byte) ([]byte, *refusal) {
+	if g == nil {
+		return raw, nil
+	}
+	var c machine.Cmd
+	if err := c.Decode(raw); err != nil {
+		return nil, refuse(g.access.Request(g.who, permit.Request{}, err))
+	}
+	v := g.voter
+	v.mu.RLock()
+	clusterVersion, settled := v.machine.Version(), v.machine.Settled(&c)
+	v.mu.RUnlock()
+	r, err := permit.Decoded(&c, clusterVersion)
+	// A copy of a command that was applied under an earlier policy gets its stored answer: a
+	// refusal would say that nothing had happened.
+	if settled && err == nil && g.relation(c.Session) == harmless {
+		return raw, nil
+	}
+	lost, no := g.sessions(&r)
+	if no != nil {
+		return nil, no
+	}
+	if r.Opens && !g.mayOpen(&r) {
+		return nil, refuse(g.access.Refuse(g.who, permit.Admin, "the session would have the name or the directory of another node"))
+	}
+	r.Accesses = g.appendAwaited(r.Accesses, r.Tasks)
+	if no := refuse(g.access.Request(g.who, r, err)); no != nil || len(lost) == 0 {
+		return raw, no
+	}
+	return withoutRenewals(&c, lost), nil
+}
+
+func (g *guard) mayOpen(r *permit.Request) bool {
+	v := g.voter
+	v.mu.RLock()
+	own := r.Node == g.who.Name && !v.machine.OriginShared(r.Origin, r.Node)
+	v.mu.RUnlock()
+	return own || g.access.Allows(g.who, permit.Admin)
+}
+
+// appendAwaited adds a read of the queue of each task that a submitted one waits for.
+func (g *guard) appendAwaited(to []permit.Access, tasks []machine.TaskID) []permit.Access {
+	if len(tasks) == 0 {
+		return to
+	}
+	v := g.voter
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	for _, id := range tasks {
+		a := permit.Access{Action: permit.Read, Kind: permit.Queue, Name: v.machine.QueueOf(id)}
+		if a.Prefix = a.Name == "" && v.machine.Unissued(uint64(id)); a.Prefix || a.Name != "" {
+			to = append(to, a)
+		}
+	}
+	return to
+}
+
+// withoutRenewals replaces sessions of a KeepAlive by 0, which is answered as not open.
+func withoutRenewals(c *machine.Cmd, lost []machine.SessionID) []byte {
+	var m machine.KeepAlive
+	_ = machine.Decode(c.Body, &m) // package permit has decoded it
+	gone := map[machine.SessionID]struct{}{}
+	for _, id := range lost {
+		gone[id] = struct{}{}
+	}
+	for i, id := range m.Sessions {
+		if _, ok := gone[id]; ok {
+			m.Sessions[i] = 0
+		}
+	}
+	c.Body = machine.Encode(&m)
+	return c.Encode()
+}
+
+// query returns the refusal of a read, or nil.
+func (g *guard) query(q *machine.Query) *refusal {
+	if g == nil {
+		return nil
+	}
+	// Resume looks its session up, which needs no permission if it is the node's own or has ended.
+	if id, ok := permit.SessionLookup(q); ok && !g.access.Allows(g.who, permit.Monitor) {
+		v := g.voter
+		v.mu.RLock()
+		node, _ := v.machine.SessionOwner(id)
+		v.mu.RUnlock()
+		switch node {
+		case g.who.Name:
+			return nil
+		case "":
+			return &refusal{protocol.Answered, machine.Result{Body: machine.Encode(&machine.SessionList{})}}
+		}
+	}
+	r, err := permit.Query(q)
+	if _, no := g.sessions(&r); no != nil {
+		return no
+	}
+	return refuse(g.access.Request(g.who, r, err))
+}
+
+// routes returns the sessions whose events the node may receive.
+func (g *guard) routes(ids []machine.SessionID) []machine.SessionID {
+	if g == nil {
+		return ids
+	}
+	own := ids[:0]
+	for _, id := range ids {
+		switch g.relation(id) {
+		case harmless:
+			own = append(own, id)
+		case foreign:
+			_ = g.access.Refuse(g.who, permit.Admin, "it asked for the events of another node's session")
+		case unissued, takenOver:
+		}
+	}
+	return own
+}
+
+// watch returns the frame that ends a refused watch, or nil. The first release takes it for
+// compaction, and is refused in words when it reads the state again.
+func (g *guard) watch(id uint64, w protocol.WatchRequest) []byte {
+	if g == nil {
+		return nil
+	}
+	r, err := permit.Watch(w.Topic, w.Name)
+	denied := g.access.Request(g.who, r, err)
+	if denied == nil {
+		return nil
+	}
+	return wire.AppendFrame(nil, protocol.FrameGone, append(append(binary.AppendUvarint(nil, id), 0), outcome.DeniedText(denied)...))
+}
+
+// bulk reports whether a bulk stream may begin with this frame, and tells the peer if not.
+func (g *guard) bulk(st *transport.Stream, first byte) bool {
+	if g == nil {
+		return true
+	}
+	action := permit.Vote
+	if first == protocol.FrameCopy {
+		action = permit.Backup
+	}
+	denied := g.access.Cluster(g.who, action)
+	if denied != nil {
+		part(st, wire.AppendFrame(nil, protocol.FrameDenied, []byte(outcome.DeniedText(denied))))
+	}
+	return denied == nil
+}
+
+// relayHello returns the first frame of a stream that is relayed for the peer of ctx. It names that
+// peer if the leader may need it: a leader with Authorize refuses an anonymous relay, and one of
+// the first release does not know the frame.
+func (srv *Server) relayHello(ctx context.Context, hello []byte) []byte {
+	if srv.cfg.Access == nil && srv.versions.Cluster() < version.Second {
+		return wire.AppendFrame(nil, protocol.FrameHello, hello)
+	}
+	who, _ := transport.IdentityOf(ctx)
+	var certificate []byte
+	if who.Certificate != nil {
+		certificate = who.Certificate.Raw
+	}
+	return wire.AppendFrame(nil, protocol.FrameRelayed, append(protocol.AppendCaller(nil, who.Name, certificate), hello...))
+}
+
+// callerGuard returns the guard of a command stream, and false if the stream is refused. name and
+// certificate are those of a FrameRelayed.
+//
+// Only a Raft member that may vote can speak for another node. That gives it nothing new, because as
+// the leader it could write any entry.
+func (v *Voter) callerGuard(ctx context.Context, st *transport.Stream, first byte, name string, certificate []byte) (*guard, bool) {
+	g := v.guardOf(ctx)
+	if g == nil || first != protocol.FrameRelayed && !st.Aside() { // every release relays aside
+		return g, true
+	}
+	if g.access.Cluster(g.who, permit.Vote) != nil {
+		return nil, false
+	}
+	var reason string
+	switch {
+	case first != protocol.FrameRelayed:
+		reason = "it relays requests without naming their caller: upgrade it and set Authorize"
+	case !slices.ContainsFunc(v.seats.Load().All, func(s machine.Seat) bool { return s.Name == g.who.Name }):
+		reason = "it relays requests and is neither a voter nor a standby"
+	default:
+		caller := transport.Identity{Name: name}
+		var err error
+		if len(certificate) > 0 {
+			caller.Certificate, err = x509.ParseCertificate(certificate)
+		}
+		if err == nil && name != "" && (caller.Certificate == nil) == (g.who.Certificate == nil) {
+			g.who = caller
+			return g, true
+		}
+		reason = "it relays requests for a malformed identity"
+	}
+	_ = g.access.Refuse(g.who, permit.Vote, reason)
+	return nil, false
+}

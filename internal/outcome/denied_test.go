@@ -1,0 +1,33 @@
+package outcome
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/permit"
+)
+
+func FuzzARefusalTravelsAsText(f *testing.F) {
+	f.Add("n1", "app/\"x\": y", "", "no role", true)
+	f.Add("n1", "\xff\x1b[2J", "fra", ` at site "x": `, false)
+	f.Add("", "", "", deniedHead+`"`, false)
+	f.Fuzz(func(t *testing.T, node, name, site, reason string, prefix bool) {
+		for _, e := range []*DeniedError{
+			{node, permit.Write, permit.OnceKey, name, prefix, site, reason},
+			{Node: node, Action: permit.Vote, Kind: permit.Cluster, Reason: reason},
+		} {
+			r := DeniedResult(e)
+			require.Equal(t, machine.Invalid, r.Code, "what the first release shows as text")
+			require.Equal(t, e, DeniedIn(&r))
+			require.NotContains(t, e.Error(), "\x1b")
+			r.N = 0
+			require.Nil(t, DeniedIn(&r))
+			for n := range min(len(r.Body), 200) {
+				_ = ParseDenied(string(r.Body[:n]))
+			}
+		}
+		_ = ParseDenied(deniedHead + reason)
+	})
+}

@@ -1,0 +1,110 @@
+package node
+
+import (
+	"crypto/x509"
+
+	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// Access is one thing that a node asks to do; see [Config].Authorize.
+type Access struct {
+	// Node is the name in the caller's certificate. For a relayed request it is the original caller.
+	Node string
+
+	// Certificate is the caller's verified certificate, which must not be changed. It is nil
+	// without [Config].TLS, and then any holder of the secret can have any name.
+	Certificate *x509.Certificate
+
+	Action Action
+	Kind   Kind
+
+	// Name is the name that the caller's program chose: a whole key, a lock, a queue, a saga. It is
+	// empty for [KindCluster].
+	Name string
+
+	// Prefix says that the request is for every name that begins with Name, as a scan or a watch is.
+	// Allow it only if all those names are allowed.
+	Prefix bool
+
+	// Site is the site that will serve the request, or "" for this cluster.
+	Site string
+}
+
+// Action is what a request does.
+type Action = permit.Action
+
+// The actions on names.
+const (
+	ActionRead   Action = permit.Read   // get, scan, watch, observe, wait for a result
+	ActionWrite  Action = permit.Write  // put, delete, lock, campaign, add, take, submit, cancel, schedule
+	ActionWork   Action = permit.Work   // claim, steal and finish tasks
+	ActionManage Action = permit.Manage // revoke, transfer an election, resize, set a limit, pause, purge, redrive
+)
+
+// The actions on [KindCluster].
+const (
+	ActionMonitor Action = permit.Monitor // read reports, status and the list of sessions
+	ActionBackup  Action = permit.Backup  // read the whole state
+	ActionAdmin   Action = permit.Admin   // restore, compact, set limits, change voters, finalize, use others' sessions
+	ActionVote    Action = permit.Vote    // be a voter or standby; such a node must be trusted with everything
+)
+
+// Kind says what a name is the name of.
+type Kind = permit.Kind
+
+// The kinds.
+const (
+	KindCluster     Kind = permit.Cluster
+	KindKey         Kind = permit.Key
+	KindLock        Kind = permit.Lock
+	KindElection    Kind = permit.Election
+	KindSemaphore   Kind = permit.Semaphore
+	KindFence       Kind = permit.Fence
+	KindCounter     Kind = permit.Counter
+	KindLimiter     Kind = permit.Limiter
+	KindQueue       Kind = permit.Queue
+	KindBarrier     Kind = permit.Barrier // also latches
+	KindOnce        Kind = permit.Once    // the key of once.Do
+	KindOnceKey     Kind = permit.OnceKey // the OnceKey option of a write or a submit
+	KindSaga        Kind = permit.Saga
+	KindService     Kind = permit.Service
+	KindCoordinator Kind = permit.Coordinator // of package twophase
+)
+
+// checker returns nil without Authorize.
+func (c *Config) checker(name string) (*access.Checker, error) {
+	authorize := c.Authorize
+	if authorize == nil {
+		return nil, nil
+	}
+	self, err := (&transport.Config{Name: name, TLS: c.TLS, PeerName: c.PeerName}).Own()
+	if err != nil {
+		return nil, &ConfigError{Field: "TLS", Reason: err.Error()}
+	}
+	if c.TLS == nil {
+		c.Logger.Warn("Authorize is set without TLS: it catches mistakes, but every holder of the secret can use any node's name", "node", name)
+	}
+	return access.New(func(q access.Question) error { return authorize(Access(q)) }, self, c.Logger.With("node", name)), nil
+}
+
+// gate keeps a nil pointer from becoming a Gate.
+func (n *Node) gate() transport.Gate {
+	if n.access == nil {
+		return nil
+	}
+	return n.access
+}
+
+// denied returns the counts of Activity.Denied.
+func (n *Node) denied() map[Action]uint64 {
+	if n.access == nil {
+		return nil
+	}
+	counts := map[Action]uint64{}
+	for i, count := range n.access.Refusals() {
+		counts[access.Actions[i]] = count
+	}
+	return counts
+}
