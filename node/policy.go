@@ -43,9 +43,12 @@ type Role struct {
 	// Kinds limits the prefixes to these kinds of names. Default: all kinds.
 	Kinds []Kind
 
-	// Sites are other sites in which the prefixes apply too.
+	// Sites are other sites in which the prefixes apply too. Such a role may look up the gateways.
 	Sites []string
 }
+
+// gatewayService is site.GatewayService.
+const gatewayService = "clatter-gateway"
 
 var (
 	errNoRole     = errors.New("the policy gives this node no role")
@@ -82,6 +85,9 @@ func (r *Role) allows(a *Access) bool {
 	}
 	if a.Site != "" && !slices.Contains(r.Sites, a.Site) {
 		return false
+	}
+	if len(r.Sites) > 0 && a.Action == ActionRead && a.Kind == KindService && a.Name == gatewayService && !a.Prefix {
+		return true
 	}
 	within := func(prefixes []string) bool {
 		return (len(r.Kinds) == 0 || slices.Contains(r.Kinds, a.Kind)) &&

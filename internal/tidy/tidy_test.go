@@ -74,7 +74,7 @@ var floors = map[string][]string{
 	"node/internal/inspect":               {"internal/machine", "internal/wire", "consensus", "workqueue"},
 	"node/internal/series":                {"consensus/session"},
 	"node/service":                        {"node/internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
-	"node/internal/attach":                {"internal/machine", "transport", "consensus/observe"},
+	"node/internal/attach":                {"internal/outcome", "internal/machine", "transport", "consensus/observe"},
 	"node/internal/ledger":                {"internal/machine", "consensus/observe", "consensus/session", "workqueue"},
 	"node/internal/sitetest":              {"consensus", "node/nodetest", "node/site"},
 	"node/site":                           {"internal/machine", "internal/outcome", "internal/wire", "transport", "membership", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue", "node", "node/internal/attach", "node/internal/ledger", "node/service"},

@@ -55,7 +55,7 @@ var sentinels = [...][]error{
 	failOverloaded:  {consensus.ErrOverloaded},
 	failInvalid:     {consensus.ErrInvalid},
 	failNotExported: {ErrNotExported},
-	failDenied:      {ErrNotExported},
+	failDenied:      {consensus.ErrDenied},
 	failLost:        {consensus.ErrOutcomeLost, consensus.ErrSessionExpired},
 }
 
@@ -66,6 +66,9 @@ const maxReason = 2048
 // for an error that says nothing about the call, such as that of a gateway that is closing.
 func failure(id uint64, err error) (f frame, ok bool) {
 	text := err.Error()
+	if denied, ok := errors.AsType[*consensus.DeniedError](err); ok {
+		text = outcome.DeniedText(denied)
+	}
 	f = frame{kind: frameFailure, id: id, body: []byte(text[:min(len(text), maxReason)])}
 	if stale, ok := errors.AsType[*consensus.StaleError](err); ok {
 		f.args = [3]uint64{failStale, uint64(stale.Age), uint64(stale.Rev)}
@@ -91,7 +94,9 @@ func failure(id uint64, err error) (f frame, ok bool) {
 // errorOf is the reverse of failure. asked is the staleness of the read that f answers.
 func errorOf(f frame, asked consensus.Staleness) error {
 	code, text := f.args[0], display.Text(string(f.body[:min(len(f.body), maxReason)]))
-	switch {
+	switch denied := outcome.ParseDenied(string(f.body[:min(len(f.body), maxReason)])); {
+	case code == failDenied && denied != nil:
+		return denied
 	case code == failStale:
 		return &consensus.StaleError{Age: time.Duration(f.args[1]), Rev: machine.Rev(f.args[2]), MaxAge: asked.MaxAge, AtLeast: asked.AtLeast}
 	case code == failCompacted:

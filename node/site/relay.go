@@ -84,7 +84,7 @@ func (g *gateway) serveNode(ctx context.Context, from transport.Peer, c conn) {
 		g.stats.outbound.Add(1)
 		defer g.stats.outbound.Add(-1)
 		h.node = from.Name
-		return g.relay(ctx, from, h, c)
+		return g.relay(ctx, h, c)
 	})
 }
 
@@ -121,7 +121,7 @@ func (g *gateway) dial(ctx context.Context, site string, leave func()) (c conn, 
 }
 
 // relay copies frames in both directions until either stream ends.
-func (g *gateway) relay(ctx context.Context, from transport.Peer, h hello, near conn) error {
+func (g *gateway) relay(ctx context.Context, h hello, near conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	far, stop, err := g.dial(ctx, h.site, cancel)
@@ -156,7 +156,7 @@ func (g *gateway) relay(ctx context.Context, from transport.Peer, h hello, near 
 	tasks.Go(func() { defer cancel(); down.run(ctx, near) })
 	// The read below has no context. A caller that has sent a malformed frame is still told of it.
 	interrupt := context.AfterFunc(ctx, near.Cancel)
-	fault := g.forward(ctx, from, h.site, version, near, up, down)
+	fault := g.forward(ctx, h.site, version, near, up, down)
 	interrupt()
 	cancel()
 	tasks.Wait()
@@ -164,7 +164,7 @@ func (g *gateway) relay(ctx context.Context, from transport.Peer, h hello, near 
 }
 
 // forward passes the caller's frames on, as far as this site's policy allows them.
-func (g *gateway) forward(ctx context.Context, from transport.Peer, site string, version int, near conn, up, down *outbox) error {
+func (g *gateway) forward(ctx context.Context, site string, version int, near conn, up, down *outbox) error {
 	for {
 		f, err := readFrame(near)
 		if err != nil {
@@ -174,7 +174,7 @@ func (g *gateway) forward(ctx context.Context, from transport.Peer, site string,
 		switch f.kind {
 		case frameCredit, frameCancel, frameRoute, frameUnroute:
 		case frameDo, frameQuery, frameWatch:
-			if err := g.authorize(from, site, version, f); err != nil {
+			if err := g.authorize(ctx, site, version, f); err != nil {
 				f, _ = failure(f.id, err)
 				to = down
 			} else {
@@ -189,8 +189,26 @@ func (g *gateway) forward(ctx context.Context, from transport.Peer, site string,
 	}
 }
 
-// authorize asks node.Config.Authorize whether a node may send f to another site.
-func (g *gateway) authorize(transport.Peer, string, int, frame) error { return nil }
+// authorize asks node.Config.Authorize whether the peer of ctx, or else this node, may send f to
+// another site. That site checks the sessions.
+func (g *gateway) authorize(ctx context.Context, site string, version int, f frame) error {
+	checker := g.host.Access
+	if checker == nil {
+		return nil
+	}
+	r, err := parseRequest(f, version)
+	if err != nil || r.Releases {
+		return err
+	}
+	who, remote := transport.IdentityOf(ctx)
+	if !remote {
+		who = checker.Self()
+	}
+	if denied := checker.Check(who, site, r.Accesses...); denied != nil {
+		return denied
+	}
+	return nil
+}
 
 func (g *gateway) unreached(err error) error {
 	if errors.Is(err, transport.ErrOverloaded) {
