@@ -1,335 +1,172 @@
-// Package peers makes clatter a peer of a benchmark harness that measures coordination
-// systems side by side: see beside.sh. It is no part of this module, since its rivals
-// would then be in go.mod.
-package peers
+package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/workqueue"
-
-	"peerbench/bench"
 )
 
-func init() {
-	bench.Register("clatter", func() bench.Peer { return &clatter{} })
-	bench.Register("clatter-proc", func() bench.Peer { return &clatter{proc: true} })
-	bench.RegisterNode("clatter", clatterNode)
-}
+const secret = "the secret of the benchmark"
 
-// clatterMember is what a member process needs; it travels as JSON.
+var discard = slog.New(slog.DiscardHandler)
+
+// clatterMember configures one node. The first three are the voters.
 type clatterMember struct {
-	I     int
-	Dir   string
-	At    []string
-	Tight bool
+	Number   int
+	Dir      string
+	Voters   []string // addresses
+	NonVoter bool
 }
 
-func (m clatterMember) config() node.Config {
+func memberName(i int) string { return fmt.Sprint("m", i) }
+
+func (m clatterMember) start(ctx context.Context) (*node.Node, error) {
 	cfg := node.Config{
-		Name: fmt.Sprintf("m%d", m.I), Cluster: "bench", Dir: filepath.Join(m.Dir, fmt.Sprintf("m%d", m.I)), Listen: m.At[m.I], Join: m.At[:3], Expect: 3,
-		Secret: "the benchmark's own secret", SessionTTL: 60 * time.Second, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Name: memberName(m.Number), Dir: filepath.Join(m.Dir, memberName(m.Number)), Listen: "127.0.0.1:0",
+		Join: m.Voters, NonVoter: m.NonVoter, Secret: secret, Logger: discard,
 	}
-	if m.I >= 3 {
-		cfg.NonVoter, cfg.Expect, cfg.Dir = true, 0, ""
+	if m.Number < members {
+		cfg.Listen, cfg.Expect = m.Voters[m.Number], members
 	}
-	if m.Tight {
-		cfg.Pace = node.Fast
-	}
-	return cfg
+	return node.Start(ctx, cfg)
 }
 
-func clatterNode(arg string) error {
-	var m clatterMember
-	if err := json.Unmarshal([]byte(arg), &m); err != nil {
-		return err
-	}
-	if _, err := node.Start(context.Background(), m.config()); err != nil {
-		return err
-	}
-	select {} // until it is killed
-}
-
-type clatter struct {
-	proc    bool
-	members []clatterMember
-	nodes   []*node.Node
-	procs   []*bench.Proc
-	outside []*node.Node // clients of the process form: nodes that do not vote
-	at      []string
-	mu      sync.Mutex
-}
-
-func (p *clatter) Info() bench.Info {
-	i := bench.Info{Name: "clatter", Version: "main", Workloads: "ABCDFGHI",
-		Topology:   "3 nodes in the benchmark process, UDP on loopback; a client is a session of the n-th node",
-		Durability: "fdatasync of the log on a majority before the ack",
-		Settings:   map[string]string{"pace": "LAN (20 ms tick, 40 ms heartbeat, 320-620 ms election); tight Fast", "snapshots": "default"}}
-	if p.proc {
-		i.Name, i.Workloads = "clatter-proc", "ABCDEFGI"
-		i.Topology = "3 member processes (self-exec); clients are sessions of 3 nodes in the benchmark process that do not vote"
-	}
-	return i
-}
-
-func (p *clatter) Start(_ context.Context, cfg bench.Config) error {
-	ports, err := bench.FreePorts(6)
+// serveClatter runs a voter in a process of its own.
+func serveClatter(ctx context.Context, m clatterMember) error {
+	n, err := m.start(ctx)
 	if err != nil {
 		return err
 	}
-	p.at = nil
-	for _, port := range ports {
-		p.at = append(p.at, fmt.Sprintf("127.0.0.1:%d", port))
+	<-ctx.Done()
+	return n.Close()
+}
+
+type clatterCluster struct {
+	processes
+	template clatterMember
+	nodes    []*node.Node // in this process: the voters, unless those are processes, and then the others
+}
+
+func startClatter(ctx context.Context, dir string, killable bool) (cluster, error) {
+	addresses, err := freeAddresses(members)
+	c := &clatterCluster{template: clatterMember{Dir: dir, Voters: addresses}}
+	if err != nil {
+		return c, err
 	}
-	for i := range 3 {
-		m := clatterMember{I: i, Dir: cfg.Dir, At: p.at, Tight: cfg.Tight}
-		p.members = append(p.members, m)
-		if p.proc {
-			arg, _ := json.Marshal(m)
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
-			c, err := bench.StartProc(cfg.Dir, fmt.Sprint("m", i), self, "node", "clatter", string(arg))
-			if err != nil {
-				return err
-			}
-			p.procs = append(p.procs, c)
-			continue
+	if !killable {
+		return c, c.add(ctx, members, false)
+	}
+	for i := range members {
+		m := c.template
+		m.Number = i
+		cmd, err := childCommand(ctx, roleClatter, m)
+		if err == nil {
+			err = c.launch(cmd, dir)
 		}
-		n, err := node.Start(context.Background(), m.config())
 		if err != nil {
-			return err
-		}
-		p.nodes = append(p.nodes, n)
-	}
-	return nil
-}
-
-// entry is the node that the n-th client uses.
-func (p *clatter) entry(n int) (*node.Node, error) {
-	if !p.proc {
-		return p.nodes[n%3], nil
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.outside) < 3 {
-		m := clatterMember{I: 3 + len(p.outside), At: p.at, Tight: p.members[0].Tight}
-		o, err := node.Start(context.Background(), m.config())
-		if err != nil {
-			return nil, err
-		}
-		p.outside = append(p.outside, o)
-	}
-	return p.outside[n%3], nil
-}
-
-func (p *clatter) NewClient(ctx context.Context, n int) (bench.Client, error) {
-	e, err := p.entry(n)
-	if err != nil {
-		return nil, err
-	}
-	return &clatterClient{node: e}, nil
-}
-
-func (p *clatter) KillLeader(ctx context.Context) (time.Time, error) {
-	if !p.proc {
-		return time.Time{}, bench.ErrUnsupported
-	}
-	e, err := p.entry(0)
-	if err != nil {
-		return time.Time{}, err
-	}
-	s, err := e.Status(ctx)
-	if err != nil {
-		return time.Time{}, err
-	}
-	for i := range p.procs {
-		if fmt.Sprint("m", i) == s.Leader {
-			at := time.Now()
-			p.procs[i].Kill()
-			return at, nil
+			return c, err
 		}
 	}
-	return time.Time{}, errors.New("no leader found")
+	return c, c.add(ctx, members, true)
 }
 
-func (p *clatter) PIDs() []int { return bench.PIDsOf(p.procs) }
+// add starts nodes in this process, all at once, until there are so many.
+func (c *clatterCluster) add(ctx context.Context, total int, nonVoters bool) error {
+	first := len(c.nodes)
+	c.nodes = append(c.nodes, make([]*node.Node, total-first)...)
+	return parallel(total-first, total, func(i int) (err error) {
+		m := c.template
+		m.Number, m.NonVoter = len(c.servers())+first+i, nonVoters
+		c.nodes[first+i], err = m.start(ctx)
+		return err
+	})
+}
 
-func (p *clatter) Stop() {
-	for _, c := range p.procs {
-		c.Kill()
+// grow is add, and returns when every node has written a key.
+func (c *clatterCluster) grow(ctx context.Context, total int, nonVoters bool) error {
+	if err := c.add(ctx, total, nonVoters); err != nil {
+		return err
 	}
-	var wg sync.WaitGroup
-	for _, n := range append(p.nodes, p.outside...) {
-		wg.Go(func() { n.Close() })
+	return parallel(total, total, func(i int) error {
+		_, err := c.nodes[i].KV("").Put(ctx, "probe", nil)
+		return err
+	})
+}
+
+func (c *clatterCluster) client(ctx context.Context, n int) (client, error) {
+	at := c.nodes[n%members]
+	s, err := at.Session(ctx, time.Minute)
+	return &clatterClient{node: at, keys: at.KV(""), session: s}, err
+}
+
+func (c *clatterCluster) leadAtFirst(ctx context.Context) error {
+	return c.nodes[0].Admin().Transfer(ctx, memberName(0))
+}
+
+func (c *clatterCluster) killLeader(ctx context.Context) error {
+	s, err := c.nodes[0].Status(ctx)
+	if err != nil {
+		return err
 	}
-	wg.Wait()
-	p.procs, p.nodes, p.outside = nil, nil, nil
+	for i, p := range c.servers() {
+		if s.Leader == memberName(i) {
+			p.kill()
+			return nil
+		}
+	}
+	return errors.New("no voter leads")
+}
+
+func (c *clatterCluster) stop() {
+	// Errors do not matter: the data is deleted.
+	_ = parallel(len(c.nodes), len(c.nodes)+1, func(i int) error {
+		if c.nodes[i] == nil {
+			return nil
+		}
+		return c.nodes[i].Close()
+	})
+	c.processes.stop()
 }
 
 type clatterClient struct {
-	node  *node.Node
-	mu    sync.Mutex
-	own   *session.Session // of locks: each client is a session of its own
-	queue *workqueue.Queue[[]byte]
+	node    *node.Node
+	keys    *kv.KV
+	session *session.Session // of its locks
 }
 
-func (c *clatterClient) Close() error {
-	if c.own != nil {
-		return c.own.Close(context.Background())
-	}
-	return nil
+func (c *clatterClient) put(ctx context.Context, key string, value []byte) error {
+	_, err := c.keys.Put(ctx, key, value)
+	return err
 }
 
-func (c *clatterClient) session(ctx context.Context) (*session.Session, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.own == nil {
-		s, err := c.node.Session(ctx, time.Minute)
-		if err != nil {
-			return nil, err
-		}
-		c.own = s
-	}
-	return c.own, nil
+func (c *clatterClient) get(ctx context.Context, key string) ([]byte, error) {
+	e, err := c.keys.Get(ctx, key)
+	return e.Value, err
 }
 
-func (c *clatterClient) Lock(ctx context.Context, key string) (bench.Unlock, error) {
-	s, err := c.session(ctx)
-	if err != nil {
-		return nil, err
-	}
-	h, err := c.node.Mutex(key).Lock(ctx, lock.WithSession(s))
+func (c *clatterClient) lock(ctx context.Context, name string) (func(context.Context) error, error) {
+	h, err := c.node.Mutex(name).Lock(ctx, lock.WithSession(c.session))
 	if err != nil {
 		return nil, err
 	}
 	return h.Unlock, nil
 }
 
-func (c *clatterClient) Put(ctx context.Context, key string, val []byte) error {
-	_, err := c.node.KV("").Put(ctx, key, val)
-	return err
-}
-
-func (c *clatterClient) Get(ctx context.Context, key string) ([]byte, error) {
-	e, err := c.node.KV("").Get(ctx, key)
-	return e.Value, err
-}
-
-func (c *clatterClient) Watch(ctx context.Context, key string) (<-chan []byte, error) {
-	out := make(chan []byte, 1024)
-	ready := make(chan struct{})
+func (c *clatterClient) watch(ctx context.Context, key string, seen func([]byte)) error {
 	go func() {
-		first := true
-		for e, err := range c.node.KV("").Watch(ctx, key) {
-			if err != nil {
-				return
-			}
-			if first {
-				first = false
-				close(ready)
-			}
-			if e.Entry.Value == nil {
-				continue
-			}
-			select {
-			case out <- e.Entry.Value:
-			case <-ctx.Done():
-				return
+		for change, err := range c.keys.Watch(ctx, key) {
+			if err == nil && change.Kind == kv.Put {
+				seen(change.Entry.Value)
 			}
 		}
 	}()
-	select {
-	case <-ready:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	return out, nil
-}
-
-func (c *clatterClient) q(ctx context.Context) (*workqueue.Queue[[]byte], error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.queue == nil {
-		q, err := workqueue.Open[[]byte](c.node, "bench", workqueue.Config{Retention: time.Second})
-		if err != nil {
-			return nil, err
-		}
-		c.queue = q
-	}
-	return c.queue, nil
-}
-
-func (c *clatterClient) Enqueue(ctx context.Context, payload []byte) error {
-	q, err := c.q(ctx)
-	if err != nil {
-		return err
-	}
-	_, err = q.Submit(ctx, payload)
-	return err
-}
-
-func (c *clatterClient) Consume(ctx context.Context, workers int, handle func(payload []byte)) error {
-	q, err := c.q(ctx)
-	if err != nil {
-		return err
-	}
-	return q.Handle(ctx, func(_ context.Context, t *workqueue.Task[[]byte]) error {
-		handle(t.Payload)
-		return nil
-	}, workqueue.Workers{N: workers})
-}
-
-func (c *clatterClient) Drained(ctx context.Context) (bool, error) {
-	q, err := c.q(ctx)
-	if err != nil {
-		return false, err
-	}
-	s, err := q.Stats(ctx)
-	return err == nil && s.Ready+s.Running+s.Retry+s.Scheduled == 0, err
-}
-
-func (c *clatterClient) Hold(ctx context.Context, n int) error {
-	s, err := c.session(ctx)
-	if err != nil {
-		return err
-	}
-	var wg sync.WaitGroup
-	errs := make(chan error, 64)
-	for w := range 64 {
-		wg.Go(func() {
-			for i := w; i < n; i += 64 {
-				if _, err := c.node.Mutex(fmt.Sprintf("held/%d", i)).Lock(ctx, lock.WithSession(s)); err != nil {
-					errs <- err
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	select {
-	case err := <-errs:
-		return err
-	default:
-		return nil
-	}
-}
-
-func (c *clatterClient) Lease(ctx context.Context, ttl time.Duration) error {
-	s, err := c.node.Session(ctx, ttl)
-	c.own = s
-	return err
+	return nil
 }
