@@ -18,6 +18,7 @@ type Limit string
 
 // At these limits a call fails with [consensus.ErrOverloaded], or workqueue.ErrFull for queues.
 const (
+	LimitMemoryBytes        Limit = "memory_bytes"         // estimated memory of the whole state; new data is refused at three quarters of it
 	LimitSessions           Limit = "sessions"             // open sessions
 	LimitSessionAnswers     Limit = "session_answers"      // unacknowledged results of one session
 	LimitSessionAnswerBytes Limit = "session_answer_bytes" // bytes of those results
@@ -58,6 +59,7 @@ const (
 	LimitClaimedBytes       Limit = "claimed_bytes"        // bytes of the tasks that one node has claimed from one queue
 	LimitWorkerLosses       Limit = "worker_losses"        // recent worker losses that can still be taken off the crash count of a task
 	LimitDeadlockEdges      Limit = "deadlock_edges"       // edges examined by one deadlock search; usage is not measured
+	LimitCleanupBatch       Limit = "cleanup_batch"        // records of each kind that one log entry expires or cleans up; usage is not measured
 )
 
 // LimitUsage is a limit and how much of it is used.

@@ -134,7 +134,7 @@ func (k *KV) entries(ctx context.Context, what string, kind machine.QueryKind, n
 	r := state(opts)
 	return func(yield func(Entry, error) bool) {
 		all, _, err := k.scan(ctx, kind, name, r)
-		for _, e := range all {
+		for e := range all.Drain() {
 			if !yield(k.entry(e), nil) {
 				return
 			}
@@ -151,19 +151,19 @@ const page = 1000
 // scan reads, page by page, all entries below name as they stood at one revision. Each
 // page also says what has changed in those before it, see [machine.KeyList]; where that
 // is forgotten by now, it begins again.
-func (k *KV) scan(ctx context.Context, kind machine.QueryKind, name string, r read) ([]machine.KeyEntry, machine.Rev, error) {
+func (k *KV) scan(ctx context.Context, kind machine.QueryKind, name string, r read) (machine.Scanned, machine.Rev, error) {
 	if r.bad == nil {
 		r.bad = k.fits("prefix", name, MaxKey)
 	}
 	if r.bad != nil {
-		return nil, 0, r.bad
+		return machine.Scanned{}, 0, r.bad
 	}
 	begin := machine.Query{Kind: kind, Name: k.prefix + name, Limit: page}
 	q, old, all := begin, r.staleness(), machine.Scanned{}
 	for {
 		res, err := k.keeper.QueryStale(ctx, &q, old)
 		if err != nil {
-			return nil, 0, err
+			return machine.Scanned{}, 0, err
 		}
 		switch res.Code {
 		case machine.OK:
@@ -171,14 +171,14 @@ func (k *KV) scan(ctx context.Context, kind machine.QueryKind, name string, r re
 			q, all = begin, machine.Scanned{}
 			continue
 		default:
-			return nil, 0, session.Refused("refused", res)
+			return machine.Scanned{}, 0, session.Refused("refused", res)
 		}
 		var list machine.KeyList
 		if err := machine.Decode(res.Body, &list); err != nil {
-			return nil, 0, err
+			return machine.Scanned{}, 0, err
 		}
 		if all.Add(&list); !list.More {
-			return all.All(), res.Rev, nil
+			return all, res.Rev, nil
 		}
 		q.After, q.Rev = list.After, res.Rev
 		if old.MaxAge > 0 { // the next replica that is asked may be behind this one

@@ -52,9 +52,9 @@ func (k *KV) resync(ctx context.Context, prefix string, known mirror, deliver fu
 	if err != nil {
 		return err
 	}
-	current := make([]Entry, len(all))
-	for i := range all {
-		current[i] = k.entry(all[i])
+	var current []Entry
+	for e := range all.Drain() {
+		current = append(current, k.entry(e))
 	}
 	for _, c := range append(known.difference(current, Rev(rev)), Change{Kind: Synced, Rev: Rev(rev)}) {
 		if c.Resynced = true; !deliver(c) {

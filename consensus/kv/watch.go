@@ -106,7 +106,7 @@ func (k *KV) watch(ctx context.Context, prefix string, o read, yield func(Change
 		if err != nil {
 			return err
 		}
-		for _, e := range all {
+		for e := range all.Drain() {
 			if !yield(Change{Kind: Init, Entry: k.entry(e)}) {
 				return nil
 			}

@@ -58,6 +58,7 @@ func Backup(state []byte) ([]byte, error) {
 	}
 	a := &apply{m: m, index: m.applied, clock: m.clock, wall: m.wall, out: &Outcome{}}
 	m.tasks.undeclareAll(a) // the backup keeps the settings in force
+	m.sessions.due(a)
 	for _, id := range sortedKeys(m.sessions.byID) {
 		m.sessions.end(a, m.sessions.byID[id], false)
 		// Nobody is there to hear them, and those of all sessions would only take memory.

@@ -63,6 +63,10 @@ type Bounds struct {
 	Dead    uint64 // dead letters kept by a queue, which do not count against Finished and Kept
 	AllKept uint64 // bytes of the finished tasks of all queues but the dead, and taskRoom for each
 	AllDead uint64 // likewise of the dead letters
+
+	// From version 2 on.
+	Memory uint64 // bytes of all tables together; see memory.go
+	Slice  uint64 // records of each kind that one entry expires or cleans up; see backlog.go
 }
 
 // defaultBounds are far above what the programs that this is made for need. They stop mistakes,
@@ -79,6 +83,7 @@ var defaultBounds = Bounds{
 	Ledger: 4 << 30, Queues: 10_000, Uniques: 2_000_000, Workers: 1_000_000, Blames: 1_000, Crons: 10_000,
 	Backup: 8 << 30, Limiters: 10_000, Buckets: 1_000_000,
 	Dead: 100_000, AllKept: 256 << 20, AllDead: 256 << 20,
+	Memory: 1 << 40, Slice: 1000,
 }
 
 func (b *Bounds) fields(k *coder) {
@@ -102,7 +107,7 @@ func (b *Bounds) all() []*uint64 {
 		&b.AllAnswers, &b.Keys, &b.KeyBytes, &b.Dirs, &b.Counters, &b.Blocks, &b.Requests, &b.RequestBytes,
 		&b.Ledger, &b.Queues, &b.Uniques, &b.Workers, &b.Blames, &b.Crons,
 		&b.Fences, &b.Runs, &b.Backup, &b.Claimed, &b.Limiters, &b.Buckets,
-		&b.Dead, &b.AllKept, &b.AllDead,
+		&b.Dead, &b.AllKept, &b.AllDead, &b.Memory, &b.Slice,
 	}
 }
 
@@ -125,13 +130,13 @@ func (b *Bounds) kept(k *coder) {
 }
 
 // bound changes the bounds.
-func (m *Machine) bound(c *Bounds) Result {
+func (m *Machine) bound(a *apply, c *Bounds) Result {
 	m.limit.set(c)
-	for i := range m.locks.names {
-		m.locks.names[i].trim(m.limit.Idle)
-	}
+	m.locks.trimIdle(a)
+	m.history.skipSummary(a, uint64(len(m.history.kept()))-min(uint64(len(m.history.kept())), m.limit.Events))
 	m.history.trim()
 	m.tasks.feedAll()
+	m.tasks.touchOverfull()
 	k := coder{version: m.version}
 	m.limit.fields(&k)
 	return Result{Body: k.b}

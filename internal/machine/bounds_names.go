@@ -21,13 +21,14 @@ type NamedBound struct {
 const fenceResources = "resources at fences, which are never forgotten"
 
 // Named lists the fields of b, without usage.
-func (b *Bounds) Named() []NamedBound { return b.named(&Machine{keys: newKeys()}) }
+func (b *Bounds) Named() []NamedBound { return b.named(&Machine{keys: newKeys(), tasks: newTasks()}) }
 
 // named lists the fields of b with what m uses of each. Of a bound that applies to each session,
 // name or queue, that is the highest use.
 func (b *Bounds) named(m *Machine) []NamedBound {
 	p := m.peaks()
 	return []NamedBound{
+		{Name: "memory_bytes", Max: &b.Memory, Used: m.memory(), Least: 64 << 20, refusals: []string{memoryFull}},
 		{Name: "sessions", Max: &b.Sessions, Used: uint64(len(m.sessions.byID)), Least: 100, refusals: []string{"sessions"}},
 		{Name: "session_answers", Max: &b.Outstanding, Used: p.answers, Least: 100, refusals: []string{"answers of the session are not acknowledged"}},
 		{Name: "session_answer_bytes", Max: &b.Answers, Used: p.answerBytes, Least: 1 << 20, refusals: []string{"bytes of answers of the session are not acknowledged"}},
@@ -43,7 +44,7 @@ func (b *Bounds) named(m *Machine) []NamedBound {
 		{Name: "counters", Max: &b.Counters, Used: uint64(len(m.counters.values)), refusals: []string{"counters that are not 0"}},
 		{Name: "id_counters", Max: &b.Blocks, Used: uint64(len(m.counters.blocks)), refusals: []string{"names of id blocks"}},
 		{Name: "limiters", Max: &b.Limiters, Used: uint64(len(m.limits.byName)), refusals: []string{"names of limiters"}},
-		{Name: "limiter_buckets", Max: &b.Buckets, Used: uint64(len(m.limits.used)) + m.limits.leases, refusals: []string{"keys of limiters in use, and leases of them"}},
+		{Name: "limiter_buckets", Max: &b.Buckets, Used: m.limits.buckets + m.limits.leases, refusals: []string{"keys of limiters in use, and leases of them"}},
 		{Name: "queues", Max: &b.Queues, Used: uint64(len(m.tasks.queues)), refusals: []string{"queues"}},
 		{Name: "queue_pending_bytes", Max: &b.Pending, Used: p.pending, refusals: []string{"bytes of unfinished tasks of the queue"}},
 		{Name: "pending_bytes", Max: &b.Ledger, Used: m.tasks.pending, refusals: []string{"bytes of unfinished tasks of all queues"}},
@@ -64,6 +65,7 @@ func (b *Bounds) named(m *Machine) []NamedBound {
 		{Name: "claimed_bytes", Max: &b.Claimed, Used: p.claimed},
 		{Name: "worker_losses", Max: &b.Blames, Used: uint64(len(m.tasks.blames))},
 		{Name: "deadlock_edges", Max: &b.Edges, Used: 0},
+		{Name: "cleanup_batch", Max: &b.Slice, Used: 0, Least: 10},
 	}
 }
 

@@ -102,7 +102,7 @@ func TestHolesInAWindowHaveABound(t *testing.T) {
 }
 
 func TestHistoryHasBothItsBounds(t *testing.T) {
-	h := history{limit: &Bounds{Events: 100, EventBytes: 1 << 20}}
+	h := history{limit: &Bounds{Events: 100, EventBytes: 1 << 20, Memory: defaultBounds.Memory}}
 	for rev := Rev(2); rev < 1000; rev++ {
 		h.add(Event{Kind: EventLeader, Name: "boss", Rev: rev})
 		require.LessOrEqual(t, len(h.events), 300, "what is forgotten is let go")

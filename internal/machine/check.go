@@ -3,6 +3,8 @@ package machine
 import (
 	"fmt"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Check returns the first invariant that the state breaks, or nil. It looks at
@@ -22,13 +24,16 @@ func (m *Machine) Check() error {
 	if err := m.sessions.check(SessionID(last)); err != nil {
 		return err
 	}
+	if err := m.sessions.checkRemains(SessionID(last)); err != nil {
+		return err
+	}
 	if err := m.onceKeys.check(m.clock); err != nil {
 		return err
 	}
-	if err := m.locks.check(); err != nil {
+	if err := m.locks.check(m.version); err != nil {
 		return err
 	}
-	if err := m.keys.check(func(s SessionID) bool { return m.sessions.open(s) != nil }); err != nil {
+	if err := m.keys.check(func(s SessionID) bool { return m.sessions.known(s) != nil }); err != nil {
 		return err
 	}
 	if err := m.locks.reserved.check(&m.sessions); err != nil {
@@ -95,7 +100,11 @@ func (w *window) check() error {
 }
 
 // check verifies L1 to L3, and the sums that commands rely on instead of counting.
-func (l *locks) check() error {
+func (l *locks) check(v uint8) error {
+	idle := l.limit.Idle
+	if v >= version.Second { // a lowered limit is reached over several entries
+		idle = 1<<64 - 1
+	}
 	var tied, delays, together uint64
 	for i := range l.names {
 		for one := range l.names[i].from("") {
@@ -108,12 +117,12 @@ func (l *locks) check() error {
 				delays++
 			}
 		}
-		if err := l.names[i].check(l.limit.Idle); err != nil {
+		if err := l.names[i].check(idle); err != nil {
 			return err
 		}
 	}
 	timers := delays
-	for _, s := range l.sessions.deadlines {
+	for _, s := range slices.Concat(l.sessions.deadlines, l.sessions.remains.turns) {
 		waits := 0
 		for _, r := range s.requests {
 			if r.detail().timer != nil {
@@ -213,9 +222,9 @@ func (k *lock) checkHolder(h *request, given map[uint64]bool) string {
 	return ""
 }
 
-// tied reports whether a place belongs to a request of an open session.
+// tied reports whether a place belongs to a request of a session that is open or being cleaned up.
 func (r *request) tied(k *lock, l *locks) bool {
-	if r.lock != k || l.sessions.open(r.session.id) != r.session {
+	if r.lock != k || l.sessions.known(r.session.id) != r.session {
 		return false
 	}
 	whole := r.session.requests[r.seq]

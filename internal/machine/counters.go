@@ -17,6 +17,8 @@ type counters struct {
 	limit  *Bounds
 
 	savedValues, savedBlocks barrier[string]
+
+	nameBytes uint64 // of both maps
 }
 
 func newCounters() counters {
@@ -64,11 +66,18 @@ func (t *counters) lacks(name string, v uint64) bool {
 // set keeps no record of a 0: it reads as a counter that was never used.
 func (t *counters) set(name string, v uint64) {
 	t.savedValues.before(name)
+	t.store(t.values, name, v)
+}
+
+// store sets a row of values or of blocks, or deletes it for a 0.
+func (t *counters) store(table map[string]uint64, name string, v uint64) {
+	rows := len(table)
 	if v == 0 {
-		delete(t.values, name)
-		return
+		delete(table, name)
+	} else {
+		table[name] = v
 	}
-	t.values[name] = v
+	t.nameBytes += uint64((len(table) - rows) * len(name))
 }
 
 // block reserves ids of one name: unique and growing for ever, also over recoveries. What
@@ -92,7 +101,7 @@ func (t *counters) block(a *apply, c *IDBlock) Result {
 		return full("ids of one name", 1<<counterBits-1)
 	}
 	t.savedBlocks.before(c.Name)
-	t.blocks[c.Name] = last
+	t.store(t.blocks, c.Name, last)
 	return Result{N: first}
 }
 
@@ -103,6 +112,13 @@ func (t *counters) ended(*apply, SessionID, bool) {}
 func (t *counters) fields(k *coder) {
 	numbers(k, &t.savedValues, t.values)
 	numbers(k, &t.savedBlocks, t.blocks)
+	if k.reading {
+		for _, table := range []map[string]uint64{t.values, t.blocks} {
+			for name := range table {
+				t.nameBytes += uint64(len(name))
+			}
+		}
+	}
 	if k.has(version.Second) {
 		k.u64(&t.floor)
 	}

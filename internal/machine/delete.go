@@ -43,8 +43,8 @@ func (t *counters) delete(name string) {
 	t.floor = max(t.floor, t.blocks[name])
 	t.savedBlocks.before(name)
 	t.savedValues.before(name)
-	delete(t.blocks, name)
-	delete(t.values, name)
+	t.store(t.blocks, name, 0)
+	t.store(t.values, name, 0)
 }
 
 // deleteDirectory raises the floor, so that the directory gives no number twice if it is used again.
@@ -62,10 +62,10 @@ func (t *limits) delete(name string) {
 	if l == nil {
 		return
 	}
-	for _, b := range l.buckets { // in any order: the heap is ordered by its contents
-		t.leases -= uint64(len(b.leases))
-		t.used.remove(b.place)
+	if len(l.used) > 0 {
+		t.used.remove(l.place)
 	}
+	t.buckets, t.leases, t.keyBytes = t.buckets-uint64(len(l.used)), t.leases-l.leases, t.keyBytes-l.keyBytes
 	delete(t.byName, name)
 }
 
@@ -115,6 +115,7 @@ func (t *fences) evict() {
 	for f := t.deleted.first; f != nil && uint64(len(t.byName)) >= t.limit.Fences; f = t.deleted.first {
 		t.unmark(f)
 		delete(t.byName, f.name)
+		t.nameBytes -= uint64(len(f.name))
 	}
 }
 

@@ -65,7 +65,12 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 		s.window.refuse(c.Seq) // the sender is told that nothing happened: no copy may happen after that
 		return refused
 	}
-	r := m.onceKeys.named(a, c, func() Result { return m.execute(a, s, c.Op, in) })
+	r := m.onceKeys.named(a, c, func() Result {
+		if r := m.admit(s, c.Op, c.Body); r.Code != OK {
+			return r
+		}
+		return m.execute(a, s, c.Op, in)
+	})
 	if !full { // those that bypass the window name what they end: a copy finds it gone
 		s.window.remember(c.Seq, r)
 	}
@@ -123,7 +128,13 @@ func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
 		return with(in, m.fences.admit)
 
 	case OpTxn:
-		return with(in, func(c *Txn) Result { return m.keys.txn(a, c) })
+		return with(in, func(c *Txn) Result {
+			m.keys.expireNamed(a, c)
+			for i := range c.Submits {
+				m.tasks.freeLapsed(a, c.Submits[i].Queue, c.Submits[i].Tasks)
+			}
+			return m.keys.txn(a, c)
+		})
 	case OpReserve:
 		return with(in, func(c *Reserve) Result { return m.keys.reserve(a, c) })
 	case OpDelete:
@@ -141,7 +152,7 @@ func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
 	case OpSetLimit:
 		return with(in, func(c *SetLimit) Result { return m.limits.set(a, c) })
 	case OpBounds:
-		return with(in, m.bound)
+		return with(in, func(c *Bounds) Result { return m.bound(a, c) })
 	case OpRestore:
 		return with(in, func(c *Restore) Result { return m.arrival.take(a, s, c) })
 	}
@@ -213,9 +224,9 @@ func (m *Machine) Query(q *Query) Result {
 	case QuerySessions:
 		return m.sessions.list(q, m.clock)
 	case QueryKey:
-		return m.keys.query(q, m.rev)
+		return m.keys.query(q, m.lapseAt(m.clock), m.rev)
 	case QueryScan, QueryChildren:
-		return m.keys.scan(q, &m.history, m.rev)
+		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.rev)
 	case QueryCounter:
 		return m.counters.query(q)
 	case QueryTask, QueryStats, QueryClaims, QueryTasks:

@@ -12,6 +12,7 @@
 // it stands while nobody leads. What falls due (lock delays, key lifetimes, delayed
 // tasks) is done by the next entry before its own commands, each at its own time and not
 // at that of the entry: so the outcome does not depend on when entries happen to come.
+// From version 2 on, what is too much for one entry is left to the next ones; see backlog.go.
 //
 // Sessions are the exception. They end by committed Expire commands only, because their
 // owners may have renewed them in an entry that is still on its way.
@@ -26,6 +27,8 @@
 //
 //	machine, dispatch            the way of an entry, and of one command, through the parts
 //	types, *commands*, queries   what is asked and answered; coder turns it into bytes
+//	backlog, *_cleanup           the limit on the work of one entry, and what it leaves for later
+//	memory*                      the estimate of the memory that all tables take, and its limit
 //	sessions*, window            who is there, and which of their commands were carried out
 //	locks*, line, names          locks, elections and semaphores; then revoke and waitgraph
 //	fences, keys*, counters, limits*, oncekeys
@@ -59,7 +62,8 @@
 //   - L1: a lock has at most one holder; between entries no first waiter is grantable.
 //   - L2: tokens of one name are consecutive while its record lives, never reused,
 //     never smaller than before: a forgotten name continues above all forgotten ones.
-//   - L3: only an open session holds, waits, leads or claims.
+//   - L3: only an open session holds, waits, leads or claims. What an ended one has left for
+//     later cleanup counts for nothing.
 //   - L4: a command is applied at most once per (session, sequence).
 //   - V1: a name has one vote at most, some seat votes, and an id that lost its seat
 //     never gets one again.

@@ -64,6 +64,8 @@ type fences struct {
 	nDeleted uint64
 
 	saved barrier[string]
+
+	nameBytes uint64
 }
 
 // fence is one resource. Its line has only tokens that were the largest when they came,
@@ -89,6 +91,12 @@ func newFences() fences {
 	return fences{byName: map[string]*fence{}, runs: map[SessionID]map[uint64]*run{}}
 }
 
+func (t *fences) add(f *fence) *fence {
+	t.byName[f.name] = f
+	t.nameBytes += uint64(len(f.name))
+	return f
+}
+
 // raise shows a token to a fence. Without a fence the Result says why it was refused.
 func (t *fences) raise(name string, token Token) (*fence, Result) {
 	if why := checkName(name); why != "" {
@@ -104,8 +112,7 @@ func (t *fences) raise(name string, token Token) (*fence, Result) {
 		return nil, full(fenceResources, t.limit.Fences)
 	case f == nil:
 		t.evict()
-		f = &fence{name: name}
-		t.byName[name] = f
+		f = t.add(&fence{name: name})
 	case token < f.highest:
 		return nil, Result{Code: StaleToken, Token: f.highest}
 	}
@@ -294,7 +301,7 @@ func (t *fences) fields(k *coder) {
 		if t.fenceFields(k, f); t.byName[f.name] != nil {
 			k.fail("fence twice")
 		}
-		t.byName[f.name] = f
+		t.add(f)
 	}
 	if k.has(version.Second) {
 		t.readDeleted(k)

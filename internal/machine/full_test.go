@@ -17,7 +17,7 @@ func (b *rig) count(who int, seq uint64) Result {
 // nothing takes it from the others, and its end, or an acknowledgement, gives it back.
 func TestTheAnswersOfAllSessionsHaveABound(t *testing.T) {
 	b := newRig(t, 3)
-	b.m.bound(&Bounds{AllAnswers: 3 * answerRoom})
+	b.m.bound(&apply{}, &Bounds{AllAnswers: 3 * answerRoom})
 	for seq := uint64(1); seq <= 3; seq++ {
 		require.Equal(t, OK, b.count(0, seq).Code)
 	}
@@ -50,7 +50,7 @@ func TestAFullTableOfAnswersLetsEndsThrough(t *testing.T) {
 	do(3, OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k"}}})
 	do(4, OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}, {Payload: []byte("p")}}})
 	do(5, OpWant, &Want{Queue: "q", N: 1})
-	b.m.bound(&Bounds{AllAnswers: b.m.sessions.answers})
+	b.m.bound(&apply{}, &Bounds{AllAnswers: b.m.sessions.answers})
 	drop := Txn{Ops: []KeyOp{{Kind: KeyDelete, Key: "k"}}}
 	for seq, one := range []struct {
 		op   Op
@@ -69,9 +69,9 @@ func TestAFullTableOfAnswersLetsEndsThrough(t *testing.T) {
 		require.Equal(t, one.want, do(uint64(10+seq), one.op, one.body).Code, "command %d", 10+seq)
 	}
 	require.Nil(t, b.m.keys.get("k"))
-	b.m.bound(&Bounds{AllAnswers: 1 << 20})
+	b.m.bound(&apply{}, &Bounds{AllAnswers: 1 << 20})
 	do(30, OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k"}}})
-	b.m.bound(&Bounds{AllAnswers: b.m.sessions.answers})
+	b.m.bound(&apply{}, &Bounds{AllAnswers: b.m.sessions.answers})
 	require.Equal(t, OK, do(13, OpTxn, &drop).Code)
 	require.NotNil(t, b.m.keys.get("k"), "a copy of a delete does not happen twice (L4)")
 	var a KeepAliveAnswer
@@ -89,7 +89,7 @@ func TestBoundsOutliveASnapshot(t *testing.T) {
 	for i, v := range set.all() {
 		*v = uint64(1000 + i)
 	}
-	m.bound(&set)
+	m.bound(&apply{}, &set)
 	copied := New()
 	require.NoError(t, copied.Restore(m.Encode()))
 	require.Equal(t, set, copied.limit)
@@ -102,7 +102,7 @@ func TestBoundsOutliveASnapshot(t *testing.T) {
 // Losses that nobody takes back are forgotten from the oldest on, and stay with their tasks.
 func TestBlamesHaveABound(t *testing.T) {
 	d := newDesk(t)
-	d.m.bound(&Bounds{Blames: 2})
+	d.m.bound(&apply{}, &Bounds{Blames: 2})
 	d.do(OpQueue, &QueueSettings{Queue: "q", MaxCrashes: 9})
 	d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}}})
 	for i := range 4 {

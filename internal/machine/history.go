@@ -47,7 +47,7 @@ func (h *history) add(e Event) {
 
 // trim forgets the oldest events until what is left is within the bounds.
 func (h *history) trim() {
-	for uint64(len(h.kept())) > h.limit.Events || h.bytes > h.limit.EventBytes {
+	for uint64(len(h.kept())) > h.limit.Events || h.bytes > h.limit.EventBytes || h.memory() > h.limit.historyMemory() {
 		h.forgetOldest()
 	}
 }
@@ -83,6 +83,7 @@ func (h *history) compact(a *apply, c *Compact) Result {
 	if c.Rev > a.m.rev {
 		return invalid("compact beyond the current revision")
 	}
+	h.skipSummary(a, uint64(len(h.kept())-len(h.after(c.Rev))))
 	for len(h.kept()) > 0 && h.kept()[0].Rev <= c.Rev {
 		h.forgetOldest()
 	}

@@ -209,3 +209,15 @@ func (r *nameRange) fields(k *coder) {
 func summariseHistory(m *Machine, _ uint64, _ int64) {
 	m.history.trimmed = &trimmed{since: m.history.floor}
 }
+
+// skipSummary drops the n oldest events without adding them to the summary, if that would take too long.
+func (h *history) skipSummary(a *apply, n uint64) {
+	const slices = 16
+	if a.allowed == 0 || n <= slices*uint64(h.limit.slice()) {
+		return
+	}
+	for h.trimmed = nil; n > 0; n-- {
+		h.forgetOldest()
+	}
+	h.trimmed = &trimmed{since: h.floor}
+}

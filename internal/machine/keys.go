@@ -333,10 +333,10 @@ func (t *keys) expire(a *apply, r *record) {
 }
 
 func (t *keys) due(a *apply) {
-	for len(t.mortal) > 0 && t.mortal[0].due <= a.clock {
+	for len(t.mortal) > 0 && t.mortal[0].due <= a.clock && a.spend(workKeyTimers) {
 		t.expire(a, t.mortal[0])
 	}
-	for len(t.aging) > 0 && t.aging[0].due <= a.now() {
+	for len(t.aging) > 0 && t.aging[0].due <= a.now() && a.spend(workKeyTimers) {
 		t.expire(a, t.aging[0])
 	}
 }
@@ -353,19 +353,19 @@ func (t *keys) next() (clock uint64, some bool) {
 
 // ended deletes the keys of a session, in the order of their names.
 func (t *keys) ended(a *apply, s SessionID, _ bool) {
-	for _, r := range t.of(s) {
+	for _, r := range t.of(s, t.owned.Len()) {
 		t.expire(a, r)
 	}
 }
 
-// of lists the keys of a session before any is deleted, because a tree must not change
+// of lists the first keys of a session before any is deleted, because a tree must not change
 // while it is walked.
-func (t *keys) of(s SessionID) (all []*record) {
+func (t *keys) of(s SessionID, most int) (all []*record) {
 	t.owned.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Session: s}}, func(r *record) bool {
 		if r.Session == s {
 			all = append(all, r)
 		}
-		return r.Session == s
+		return r.Session == s && len(all) < most
 	})
 	return all
 }

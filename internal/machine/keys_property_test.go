@@ -196,7 +196,7 @@ func (w *shadow) compare(t *rapid.T) {
 	var all Scanned
 	for w.read(t, &q, &all) {
 	}
-	require.Equal(t, w.below(&q), all.All())
+	require.Equal(t, w.below(&q), slices.Collect(all.Drain()))
 }
 
 // page reads one page of a scan that lasts while everything changes.
@@ -207,7 +207,7 @@ func (w *shadow) page(t *rapid.T) {
 	}
 	w.scan.Limit = uint64(rapid.IntRange(1, 3).Draw(t, "limit"))
 	if !w.read(t, w.scan, &w.scanned) {
-		require.Equal(t, w.below(w.scan), w.scanned.All())
+		require.Equal(t, w.below(w.scan), slices.Collect(w.scanned.Drain()))
 		w.scan = nil
 	}
 }
@@ -310,7 +310,7 @@ func BenchmarkScanAPage(b *testing.B) {
 			q := &Query{Kind: QueryScan, Name: "key/", After: fmt.Sprintf("key/%07d", n/2), Limit: 100}
 			b.ReportAllocs()
 			for b.Loop() {
-				if r := k.scan(q, &history{}, 1); r.Code != OK {
+				if r := k.scan(q, &history{}, nil, 1); r.Code != OK {
 					b.Fatal(r.Code)
 				}
 			}

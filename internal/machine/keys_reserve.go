@@ -34,6 +34,7 @@ func (r *reservations) set(hold HoldRef, key string) {
 
 func (t *keys) reserve(a *apply, c *Reserve) Result {
 	locks := &a.m.locks
+	t.expireLapsed(a, a.m.lapseAt(a.clock), c.Key)
 	switch {
 	case c.Key == "" || len(c.Key) > maxKey:
 		return invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", maxKey, len(c.Key)))
@@ -96,7 +97,7 @@ func (r *reservations) fields(k *coder) {
 
 func (r reservations) check(all *sessions) error {
 	for _, hold := range r.holds() {
-		if s := all.open(hold.Session); s == nil || s.requests[hold.Seq] == nil {
+		if s := all.known(hold.Session); s == nil || s.requests[hold.Seq] == nil {
 			return fmt.Errorf("L3: key %q is reserved for a hold that has ended", r[hold])
 		}
 	}

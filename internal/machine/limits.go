@@ -86,9 +86,10 @@ func (m *SetLimit) fields(k *coder) { k.str(&m.Name); m.First.fields(k); m.Limit
 // forgotten name first would set its limit anew, for all.
 type limits struct {
 	byName map[string]*limiter
-	used   heap[*bucket]
-	leases uint64 // of all buckets
+	used   heap[*limiter] // those with buckets, by the bucket that is due first
 	limit  *Bounds
+
+	buckets, leases, keyBytes uint64 // of all limiters
 }
 
 type limiter struct {
@@ -98,6 +99,15 @@ type limiter struct {
 	usedAt  uint64  // cluster time at which now was set, or last named by a Take
 	buckets map[string]*bucket
 	saved   barrier[string] // of buckets
+	used    heap[*bucket]
+	place   int // in limits.used
+
+	leases, keyBytes uint64 // of its buckets
+
+	// See limits_change.go.
+	former     []formerLimit // the latest last
+	generation uint32        // counts changes
+	outdated   int           // buckets of an earlier generation
 }
 
 // maxWas bounds what each change would add to the state for ever. Who goes by an older limit is told
@@ -165,17 +175,18 @@ func (t *limits) take(a *apply, s *session, c *Take) Result {
 		return full("keys of limiters in use, and leases of them", t.limit.Buckets)
 	}
 	if b == nil {
-		b = &bucket{of: l, key: c.Key, at: a.clock}
-		l.buckets[c.Key], t.byName[c.Name] = b, l
-		t.used.push(b)
+		b = &bucket{of: l, key: c.Key, at: a.clock, generation: l.generation}
+		t.byName[c.Name] = l
+		t.add(b)
 	}
+	t.update(b)
 	t.settle(b, a.clock)
 	r := t.serve(a, b, s.id, c)
 	t.file(b)
 	return r
 }
 
-func (t *limits) room() bool { return uint64(len(t.used))+t.leases < t.limit.Buckets }
+func (t *limits) room() bool { return t.buckets+t.leases < t.limit.Buckets }
 
 // serve decides by a bucket that is up to date.
 func (t *limits) serve(a *apply, b *bucket, s SessionID, c *Take) Result {
@@ -195,7 +206,7 @@ func (t *limits) serve(a *apply, b *bucket, s SessionID, c *Take) Result {
 		// Its owner leaves a tenth off, and a tenth is added here, as with sessions: so it has
 		// stopped before this clock is there, although either may run a tenth too fast or too slow.
 		b.leases = append(b.leases, lease{s, a.seq, n, later(a.clock, later(c.Lease, c.Lease/10))})
-		t.leases++
+		t.count(b.of, 1, 0)
 		b.owed += n * b.of.now.Span
 		r.Leased, r.Left = n, r.Left-n
 	}
@@ -220,7 +231,7 @@ func (t *limits) giveBack(b *bucket, s SessionID, seq, unused uint64) bool {
 
 func (t *limits) end(b *bucket, i int) {
 	b.leases = slices.Delete(b.leases, i, i+1)
-	t.leases--
+	t.count(b.of, -1, 0)
 }
 
 // set changes the limit of all buckets at once. They keep what they owe, but no more than
@@ -241,25 +252,13 @@ func (t *limits) set(a *apply, c *SetLimit) Result {
 	return Result{}
 }
 
-// change gives a limiter another limit.
-func (t *limits) change(a *apply, l *limiter, to Limit) {
-	was := l.now
-	l.usedAt = a.clock
-	// In any order: none of them sees another, and their places in the heap follow from what
-	// they are.
-	for _, b := range l.buckets {
-		t.settle(b, a.clock)
-	}
-	l.become(to)
-	for _, b := range l.buckets {
-		t.convert(b, was, to)
-		t.file(b) // they may be full sooner now
-	}
-}
-
 // due forgets what is full again.
 func (t *limits) due(a *apply) {
-	b := t.used[0]
+	if !a.spend(workBuckets) {
+		return
+	}
+	b := t.used[0].used[0]
+	t.update(b)
 	t.settle(b, a.clock)
 	t.file(b)
 }
@@ -268,7 +267,7 @@ func (t *limits) next() (uint64, bool) {
 	if len(t.used) == 0 {
 		return 0, false
 	}
-	return t.used[0].due, true
+	return t.used[0].used[0].due, true
 }
 
 // ended does nothing: a lease goes by time alone, whatever becomes of its owner's session.
@@ -277,9 +276,9 @@ func (t *limits) ended(*apply, SessionID, bool) {}
 // fill makes all buckets full, for a backup: whoever restores it has newer ones, or none.
 func (t *limits) fill() {
 	for _, l := range t.byName {
-		clear(l.buckets)
+		*l = limiter{name: l.name, now: l.now, was: l.was, usedAt: l.usedAt, buckets: map[string]*bucket{}}
 	}
-	t.used, t.leases = nil, 0
+	*t = limits{byName: t.byName, limit: t.limit}
 }
 
 // recall takes over the limits of the names that only the backup knows.
@@ -293,34 +292,39 @@ func (t *limits) recall(old *limits) {
 
 // check verifies P9: what is leased of a bucket is owed by it, so that nobody else can take it.
 func (t *limits) check(clock uint64) error {
-	var buckets int
-	var leases uint64
+	var buckets, leases uint64
 	for _, name := range sortedKeys(t.byName) {
 		l := t.byName[name]
 		if !l.now.valid() || slices.ContainsFunc(l.was, func(old Limit) bool { return !old.valid() || old == l.now }) || len(l.was) > maxWas {
 			return fmt.Errorf("limits: %q has none that can be", name)
 		}
+		for i, f := range l.former {
+			if !f.valid() || f.until > clock || i > 0 && f.until < l.former[i-1].until {
+				return fmt.Errorf("limits: a former limit of %q is invalid", name)
+			}
+		}
 		for _, key := range sortedKeys(l.buckets) {
 			b := l.buckets[key]
+			limit := b.limit()
 			var leased uint64
 			for _, one := range b.leases {
-				if one.tokens == 0 || one.tokens > l.now.Burst-leased || one.end <= b.at {
+				if one.tokens == 0 || one.tokens > limit.Burst-leased || one.end <= b.at {
 					return fmt.Errorf("P9: %d tokens of %q %q are leased until %d, and %d others", one.tokens, name, key, one.end, leased)
 				}
 				leased += one.tokens
 			}
-			if b.owed < leased*l.now.Span || b.owed > l.now.Burst*l.now.Span || b.at > clock {
+			if b.owed < leased*limit.Span || b.owed > limit.Burst*limit.Span || b.at > clock {
 				return fmt.Errorf("P9: %q %q owes %d at %d, with %d tokens leased", name, key, b.owed, b.at, leased)
 			}
-			if b.of != l || b.place >= len(t.used) || t.used[b.place] != b || b.place > 0 && b.before(t.used[(b.place-1)/2]) {
+			if b.of != l || int(b.place) >= len(l.used) || l.used[b.place] != b || b.place > 0 && b.before(l.used[(b.place-1)/2]) {
 				return fmt.Errorf("limits: %q %q is out of place", name, key)
 			}
 			buckets++
 			leases += uint64(len(b.leases))
 		}
 	}
-	if buckets != len(t.used) || leases != t.leases {
-		return fmt.Errorf("limits: %d buckets and %d leases are counted as %d and %d", buckets, leases, len(t.used), t.leases)
+	if buckets != t.buckets || leases != t.leases {
+		return fmt.Errorf("limits: %d buckets and %d leases are counted as %d and %d", buckets, leases, t.buckets, t.leases)
 	}
 	return nil
 }
@@ -338,6 +342,8 @@ func (t *limits) fields(k *coder) {
 		list(k, &l.was)
 		if k.has(version.Second) {
 			k.instant(&l.usedAt)
+			k.u32(&l.generation)
+			list(k, &l.former)
 		}
 		if k.reading {
 			if t.byName[l.name] != nil {
@@ -362,9 +368,13 @@ func (t *limits) bucketFields(k *coder, l *limiter) {
 			k.fail("key of a limiter twice")
 			return
 		}
-		l.buckets[b.key] = b
-		t.used.push(b)
-		t.leases += uint64(len(b.leases))
+		if uint64(b.lag()) > uint64(len(l.former)) {
+			k.fail("bucket of no limit")
+			return
+		}
+		if t.add(b); b.lag() > 0 {
+			l.outdated++
+		}
 	}
 }
 

@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/version"
+
 // bucket is what was taken of one key and has not come back yet.
 //
 // Tokens that are leased may be taken at any moment until their lease is over. So they never
@@ -14,8 +16,9 @@ type bucket struct {
 	at     uint64 // cluster time of owed
 	leases []lease
 
-	due   uint64 // when to look whether it is full
-	place int
+	due        uint64 // when to look whether it is full
+	place      int32  // in limiter.used
+	generation uint32 // of the limit that it is counted in
 }
 
 // lease is tokens that a node may give out by itself. One session has one of a key.
@@ -77,7 +80,7 @@ func (t *limits) settle(b *bucket, clock uint64) {
 
 // pay takes off what has come back until then.
 func (b *bucket) pay(clock uint64) {
-	l := &b.of.now
+	l := b.limit()
 	if passed := clock - b.at; passed > b.owed/l.Tokens {
 		b.owed = 0
 	} else {
@@ -107,8 +110,7 @@ func (t *limits) convert(b *bucket, from, to Limit) {
 // cost the log an entry for each.
 func (t *limits) file(b *bucket) {
 	if b.owed == 0 && len(b.leases) == 0 {
-		delete(b.of.buckets, b.key)
-		t.used.remove(b.place)
+		t.remove(b)
 		return
 	}
 	due := later(b.at, b.owed/b.of.now.Tokens+1)
@@ -116,7 +118,8 @@ func (t *limits) file(b *bucket) {
 		due = max(due, l.end)
 	}
 	b.due = later(due, second-1) / second * second
-	t.used.fix(b.place)
+	b.of.used.fix(int(b.place))
+	t.used.fix(b.of.place)
 }
 
 func (b *bucket) before(o *bucket) bool {
@@ -129,7 +132,7 @@ func (b *bucket) before(o *bucket) bool {
 	return b.key < o.key
 }
 
-func (b *bucket) placed(i int) { b.place = i }
+func (b *bucket) placed(i int) { b.place = int32(i) }
 
 // fields codes times as they are and not by instant, because a backup has no buckets: see fill.
 func (b *bucket) fields(k *coder) {
@@ -137,6 +140,9 @@ func (b *bucket) fields(k *coder) {
 	k.u64(&b.owed)
 	k.u64(&b.at)
 	k.u64(&b.due)
+	if k.has(version.Second) {
+		k.u32(&b.generation)
+	}
 	n := k.count(len(b.leases))
 	if k.reading && n > 0 {
 		b.leases = make([]lease, 0, min(n, 64))

@@ -122,6 +122,9 @@ func (k *lock) fits(r *request) bool {
 // everywhere: several locks are taken in one step or not at all. Whoever took them one by
 // one could meet another who does so in another order, and both would wait for ever.
 func (r *request) ready() bool {
+	if r.session.ended {
+		return false
+	}
 	for p := range r.places() {
 		if p.lock.first != p || !p.lock.fits(p) {
 			return false
@@ -140,8 +143,15 @@ func (r *request) ready() bool {
 // asking is the request that has the answer of this command for its news, if any.
 func (k *lock) grant(a *apply, asking *request) {
 	var free numbering
-	for k.first != nil && k.first.ready() {
+	for k.first != nil {
 		r := k.first.whole()
+		if r.session.ended && r.detail().places == nil { // one for several locks is left to the cleanup
+			a.m.locks.withdraw(r)
+			continue
+		}
+		if !r.ready() {
+			return
+		}
 		a.m.locks.changingRequest(r)
 		if k.space == SpaceSemaphore {
 			free.choose(k, r.more.slots)
@@ -269,6 +279,7 @@ func (l *locks) resize(a *apply, c *Resize) Result {
 	if c.Permits == 0 || max(c.Permits, c.First) > maxPermits {
 		return invalid("resize: a semaphore has 1 to 10 000 permits")
 	}
+	l.purge(a, SpaceSemaphore, c.Name)
 	k := l.inUse(SpaceSemaphore, c.Name)
 	if u := l.used(k); u.first == 0 {
 		u.first = cmp.Or(uint64(k.permits), c.First)

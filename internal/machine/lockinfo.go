@@ -62,6 +62,9 @@ func (l *locks) query(q *Query, now uint64) Result {
 		}
 		return r
 	}
+	if k.holder != nil && k.holder.session.ended {
+		return Result{Code: Busy}
+	}
 	most := uint32(everybody)
 	if q.Limit > 0 && q.Limit < uint64(most) {
 		most = uint32(q.Limit)
@@ -122,15 +125,16 @@ func (l *locks) fields(k *coder) {
 	}
 }
 
-// hangAll rebuilds the wait graph once all holds are known.
+// hangAll rebuilds the wait graph, and the order of the requests of each session, once all holds are known.
 func (l *locks) hangAll() {
-	for _, s := range l.sessions.deadlines {
+	l.sessions.each(func(s *session) {
 		for _, seq := range sortedKeys(s.requests) {
-			if r := s.requests[seq]; !r.held() {
+			r := s.requests[seq]
+			if s.enlist(r); !r.held() {
 				l.hang(r)
 			}
 		}
-	}
+	})
 }
 
 // write codes a lock, then those who have it and those in line, in their order.
@@ -271,7 +275,7 @@ func (r *request) fields(c *coder, l *locks) (together bool) {
 	c.flag(&d.ending)
 	c.flag(&together)
 	if c.reading {
-		r.session = l.sessions.open(id)
+		r.session = l.sessions.known(id)
 		r.restore(l, &d, due)
 	}
 	return together

@@ -79,13 +79,14 @@ func (k *lock) delay() *timer {
 type request struct {
 	lock       *lock
 	session    *session
-	seq        uint64   // of its Acquire
-	token      Token    // 0 while it waits
-	since      int64    // wall clock, for people
-	from       uint64   // cluster clock, of the wait and then of the hold
-	prev, next *request // in the line, or among the holders
-	shared     bool     // a reader
-	more       *details // nil if all of it is zero, as it mostly is
+	seq        uint64         // of its Acquire
+	token      Token          // 0 while it waits
+	since      int64          // wall clock, for people
+	from       uint64         // cluster clock, of the wait and then of the hold
+	prev, next *request       // in the line, or among the holders
+	siblings   links[request] // in session.bySeq
+	shared     bool           // a reader
+	more       *details       // nil if all of it is zero, as it mostly is
 }
 
 // details is what few requests have, kept apart because there may be very many holds.
@@ -160,6 +161,10 @@ func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
 	if why := c.check(); why != "" {
 		return invalid("acquire: " + why)
 	}
+	l.purge(a, c.Space, c.Name)
+	for _, name := range c.More {
+		l.purge(a, c.Space, name)
+	}
 	if r := l.inherited(s, c); r != nil {
 		return l.reclaim(a, r, c)
 	}
@@ -170,6 +175,7 @@ func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
 	r := &request{session: s, seq: a.seq, since: a.wall, from: a.clock, shared: c.Shared, more: c.details()}
 	place := l.stand(r, c)
 	l.tie(r)
+	s.enlist(r)
 	// It stands last everywhere, so that what lets it in at one name lets it in at all.
 	if r.lock.grant(a, r); r.held() {
 		return r.taken()
@@ -455,8 +461,8 @@ func (l *locks) downgrade(a *apply, s *session, c *Downgrade) Result {
 func (l *locks) ended(a *apply, id SessionID, crashed bool) {
 	s := l.sessions.byID[id]
 	left := l.withdrawAll(s)
-	for _, seq := range sortedKeys(s.requests) { // its holds are all that is left
-		l.free(a, s.requests[seq], crashed)
+	for s.bySeq.first != nil { // its holds are all that is left
+		l.free(a, s.bySeq.first, crashed)
 	}
 	for _, r := range left {
 		l.settle(a, r)
@@ -472,11 +478,13 @@ func (l *locks) abandon(a *apply, s *session) {
 
 // withdrawAll takes the waits of a session out of their lines and returns them.
 func (l *locks) withdrawAll(s *session) (left []*request) {
-	for _, seq := range sortedKeys(s.requests) {
-		if r := s.requests[seq]; !r.held() {
-			l.withdraw(r)
+	for r := s.bySeq.first; len(left) < s.waits; r = r.siblings.next {
+		if !r.held() {
 			left = append(left, r)
 		}
+	}
+	for _, r := range left {
+		l.withdraw(r)
 	}
 	return left
 }

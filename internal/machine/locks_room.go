@@ -92,6 +92,7 @@ func (l *locks) tie(r *request) {
 // untie undoes tie, before anything that the sums count has changed.
 func (l *locks) untie(r *request) {
 	delete(r.session.requests, r.seq)
+	r.session.bySeq.remove(r, inSession)
 	delete(l.reserved, r.ref())
 	if !r.held() {
 		r.session.waits--
@@ -105,11 +106,11 @@ func (r *request) names() uint64 { return uint64(max(1, len(r.detail().places)))
 
 // checkSums verifies what the bounds are held against.
 func (l *locks) checkSums() (requests, bytes uint64) {
-	for _, s := range l.sessions.deadlines {
-		for _, r := range s.requests {
+	l.sessions.each(func(s *session) {
+		for r := s.bySeq.first; r != nil; r = r.siblings.next {
 			requests += r.names()
 			bytes += r.size()
 		}
-	}
+	})
 	return requests, bytes
 }

@@ -104,6 +104,8 @@ type apply struct {
 
 	waited uint64 // Cmd.Waited of the command in hand
 
+	budget
+
 	// Readers of the command in hand and of its body, and a writer: the same for the whole entry,
 	// because each would otherwise be on the heap.
 	cmd, body, writer coder
@@ -205,13 +207,16 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Outcome, error) {
 	}
 	out := Outcome{Stamp: stamp, Answers: make([]Answer, len(cmds))}
 	a := &apply{m: m, index: index, clock: m.clock, wall: stamp.Wall, out: &out}
+	a.budget = m.budgetFor(cmds)
 	out.WallJump = m.followWall(&stamp, term)
 	m.runDue(a, stamp.Clock)
 	a.clock = stamp.Clock
+	produced := m.produced()
 	for i, raw := range cmds {
 		m.command(a, raw, &out.Answers[i])
 		m.tasks.settle(a)
 	}
+	m.catchUp(a, produced)
 	m.applied, m.term, m.clock, m.wall = index, term, stamp.Clock, stamp.Wall
 	m.chain(entry, &out)
 	return out, nil
@@ -223,21 +228,27 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Outcome, error) {
 // Without this a lock whose delay is over would be free and have waiters, until somebody
 // else happened to touch it. And were all of it done at the time of the entry, a hold of
 // 10 s at most, granted by a delay that was over 3 s ago, would last 13 s.
+//
+// A part that has used its budget is left for the next entry.
 func (m *Machine) runDue(a *apply, clock uint64) {
+	var spent uint // a bit for each part
 	for {
-		var first part
+		first := -1
 		var at uint64
-		for _, p := range m.parts {
-			if t, some := p.next(); some && t <= clock && (first == nil || t < at) {
-				first, at = p, t
+		for i, p := range m.parts {
+			if t, some := p.next(); some && t <= clock && spent>>i&1 == 0 && (first < 0 || t < at) {
+				first, at = i, t
 			}
 		}
-		if first == nil {
+		if first < 0 {
 			return
 		}
 		// Never back: a queue's shorter Retention, say, sets alarms for times that have passed.
 		a.clock = max(a.clock, at)
-		first.due(a)
+		a.refused = false
+		if m.parts[first].due(a); a.refused {
+			spent |= 1 << first
+		}
 	}
 }
 
@@ -256,7 +267,8 @@ func (m *Machine) Hash() uint64 { return m.hash }
 
 // NextDue returns the earliest cluster time at which an entry would do something by
 // itself. The leader stamps a Tick by then: on an idle cluster no other entry comes, and
-// a waiter would wait for ever behind a lock delay.
+// a waiter would wait for ever behind a lock delay. It is not after [Machine.Clock] while there
+// is a backlog, which only Ticks work off at full speed; see backlog.go.
 func (m *Machine) NextDue() (clock uint64, some bool) {
 	for _, p := range m.parts {
 		if t, ok := p.next(); ok && (!some || t < clock) {

@@ -16,6 +16,7 @@ import (
 type names struct {
 	// A tree alone, which lists need: a map beside it would be a seventh of what a held lock takes.
 	byName *btree.BTreeG[*lock] // nil before the first name
+	bytes  uint64               // of the names
 	probe  lock                 // what find asks the tree with
 
 	ranked heap[*lock] // those with a use, the longest line first
@@ -64,6 +65,7 @@ func (l *locks) named(space Space, name string) *lock {
 			n.byName = btree.NewG(keyDegree, func(a, b *lock) bool { return a.name < b.name })
 		}
 		n.byName.ReplaceOrInsert(k)
+		n.bytes += uint64(len(name))
 	}
 	return k
 }
@@ -140,7 +142,7 @@ func (l *locks) rest(k *lock) {
 		l.changing(last)
 	}
 	n.idle.push(k)
-	n.trim(l.limit.Idle)
+	n.trim(max(l.limit.Idle, n.idle.n-1)) // more are left to trimIdle
 }
 
 // trim forgets the names that were idle the longest until no more than most are idle. The
@@ -154,6 +156,7 @@ func (n *names) trim(most uint64) {
 		n.floor = max(n.floor, k.last)
 		n.ranked.remove(k.use.rank)
 		n.byName.Delete(k)
+		n.bytes -= uint64(len(k.name))
 		k.gone = true
 	}
 }

@@ -105,5 +105,5 @@ func TestForgettingNeverReusesAToken(t *testing.T) {
 // either is 16 bytes for each of very many, on each replica.
 func TestAHeldLockIsTwoSmallRecords(t *testing.T) {
 	require.LessOrEqual(t, int(reflect.TypeFor[lock]().Size()), 64)
-	require.LessOrEqual(t, int(reflect.TypeFor[request]().Size()), 80)
+	require.LessOrEqual(t, int(reflect.TypeFor[request]().Size()), 96)
 }

@@ -71,6 +71,9 @@ func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
 		return invalid("once key: " + why)
 	}
 	t.trim(a, onceKept, 0) // before the look: a result that is too old is not to be found
+	if r := t.byKey[c.Once.Key]; r != nil && r.older(a, onceKept) {
+		t.trim(&apply{m: a.m, clock: a.clock}, onceKept, 0) // the budget ended before it
+	}
 	if r := t.byKey[c.Once.Key]; r != nil {
 		if string(r.Digest) != string(c.Once.Digest) {
 			return Result{Code: KeyTaken}
@@ -78,7 +81,8 @@ func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
 		return r.result
 	}
 	t.trim(a, 0, 1) // room for one more, at the cost of the oldest that may go
-	if uint64(len(t.byKey)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceBytes {
+	// Above a lowered limit it is enough that one was forgotten.
+	if (uint64(len(t.byKey)) >= t.limit.OnceKeys || t.bytes >= t.limit.onceBytes()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
 		return Result{Code: KeysFull, N: t.limit.OnceKeys}
 	}
 	r := execute()
@@ -101,12 +105,12 @@ func (c *Cmd) unnamable() string {
 }
 
 // trim forgets the oldest that are at least so old in real time and past onceLeast: all of them if more is 0, else as
-// many as make room for that many more.
+// many as make room for that many more. Beyond the entry's budget it forgets two, so the table still shrinks.
 func (t *onceKeys) trim(a *apply, age uint64, more int) {
-	n, now := 0, a.now()
+	n := 0
 	for _, r := range t.line {
-		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceBytes
-		if a.clock-r.clock < onceLeast || now-min(now, r.real) < age || more > 0 && room {
+		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.onceBytes()
+		if !r.older(a, age) || more > 0 && room || n >= 2 && !a.spend(workEvict) {
 			break
 		}
 		delete(t.byKey, r.Key)
@@ -117,6 +121,11 @@ func (t *onceKeys) trim(a *apply, age uint64, more int) {
 		n++
 	}
 	t.line = t.line[n:]
+}
+
+// older reports whether the result is past onceLeast, and at least so old in real time.
+func (r *onceResult) older(a *apply, age uint64) bool {
+	return a.clock-r.clock >= onceLeast && a.now()-min(a.now(), r.real) >= age
 }
 
 // keep enters a result. Results come in the order of the cluster clock, so the line is

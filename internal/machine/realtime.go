@@ -149,12 +149,15 @@ func (t *tasks) postpone(last TaskID, by, now uint64) {
 		}
 		t.setAlarm(x)
 	}
-	for _, u := range append([]*unique(nil), t.windows...) {
-		if u.id <= last {
-			u.queue.savedUniques.before(u.key)
-			u.until = later(u.until, by)
-			t.windows.fix(u.place)
+	for _, w := range append([]*windows(nil), t.windows...) {
+		for _, u := range append([]*unique(nil), w.keys...) {
+			if u.id <= last {
+				u.queue.savedUniques.before(u.key)
+				u.until = later(u.until, by)
+				w.keys.fix(u.place)
+			}
 		}
+		t.windows.fix(w.place)
 	}
 }
 

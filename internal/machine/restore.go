@@ -56,6 +56,9 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 		if c.Size > t.limit.Backup {
 			return full("bytes of a backup", t.limit.Backup)
 		}
+		if c.Size > t.limit.Memory && a.m.version >= version.Second {
+			return full(memoryFull, t.limit.Memory)
+		}
 		t.from, t.sum, t.size = s.id, c.Sum, c.Size
 	}
 	if t.from != s.id || t.sum != c.Sum || t.size != c.Size || t.have != c.At {
@@ -94,7 +97,7 @@ func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
 	}
 	t.blocks = nil // so that each is collected once it is read
 	old, err := decodedFrom(&coder{stream: &stream{from: io.MultiReader(parts...), left: t.have}}, &clocks{now: clock, keepReal: cluster >= version.Second})
-	if err == nil && len(old.sessions.byID) > 0 {
+	if err == nil && len(old.sessions.byID)+len(old.sessions.remains.turns) > 0 {
 		err = errors.New("the backup has sessions")
 	}
 	return old, err
@@ -142,7 +145,10 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) Result {
 	old.tasks.retain(&m.tasks, a.clock)
 	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
 	m.wire()
-	m.bound(&old.limit)
+	if m.limit.Memory != defaultBounds.Memory { // it describes the present machines
+		old.limit.Memory = m.limit.Memory
+	}
+	m.bound(a, &old.limit)
 	m.keys.renumber(m.anew)
 	m.rev = m.anew(old.rev) + 1
 	m.history.restart(m.rev)
@@ -191,14 +197,13 @@ func (t *fences) recall(old *fences) {
 	for _, name := range old.deletedNames() {
 		t.saved.before(name)
 		if t.byName[name] == nil {
-			t.byName[name] = &fence{name: name}
-			t.markDeleted(t.byName[name])
+			t.markDeleted(t.add(&fence{name: name}))
 		}
 	}
 	for name, f := range old.byName {
 		t.saved.before(name)
 		if t.byName[name] == nil {
-			t.byName[name] = &fence{name: name}
+			t.add(&fence{name: name})
 		}
 		t.byName[name].highest = max(t.byName[name].highest, f.highest)
 	}
@@ -229,7 +234,7 @@ func (t *tasks) retain(present *tasks, clock uint64) {
 // lastBelief is when the lease of the last session is over that has claims of a queue.
 func (t *tasks) lastBelief(q *queue) (until uint64) {
 	for _, o := range t.owners {
-		if i, found := o.find(q.settings.Queue); found && o.workers[i].claims.first != nil {
+		if i, found := o.find(q.settings.Queue); found && !o.gone && o.workers[i].claims.first != nil {
 			until = max(until, t.sessions.open(o.id).deadline)
 		}
 	}

@@ -126,7 +126,7 @@ func TestEveryStateTakesTheBackupOfEveryOther(t *testing.T) {
 			require.NoError(t, b.m.Restore(into))
 			b.m.migrate(backup[0], b.m.clock, b.m.wall) // a backup above the cluster's version is refused
 			b.index, b.clock = b.m.applied, b.m.clock
-			b.m.bound(&Bounds{Sessions: 1000, AllAnswers: 1 << 30, Outstanding: 1000, Answers: 1 << 20, Backup: 1 << 30})
+			b.m.bound(&apply{}, &Bounds{Sessions: 1000, AllAnswers: 1 << 30, Outstanding: 1000, Answers: 1 << 20, Backup: 1 << 30})
 			b.add(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1 << 60, Node: "operator"})
 			b.ids = []SessionID{SessionID(b.apply(b.entry()).Answers[0].Result.N)}
 			require.Equal(t, OK, b.bring(backup).Code)

@@ -79,6 +79,9 @@ func (l *locks) postpone(k *lock, until uint64) {
 }
 
 func (l *locks) next() (uint64, bool) {
+	if l.tooManyIdle() {
+		return 0, true
+	}
 	if len(l.timers) == 0 {
 		return 0, false
 	}
@@ -88,7 +91,8 @@ func (l *locks) next() (uint64, bool) {
 // due does what time does to locks and holds. An orphan is freed without a note, whether it was
 // ending or not: the process that would have to confirm that is gone.
 func (l *locks) due(a *apply) {
-	for len(l.timers) > 0 && l.timers[0].at <= a.clock {
+	l.trimIdle(a)
+	for len(l.timers) > 0 && l.timers[0].at <= a.clock && a.spend(workLockTimers) {
 		switch x := l.timers[0]; {
 		case x.hold == nil: // a lock delay is over
 			l.timers.remove(0)
@@ -97,6 +101,8 @@ func (l *locks) due(a *apply) {
 			l.delays--
 			x.lock.grant(a, nil)
 			l.rest(x.lock)
+		case x.hold.session.ended:
+			l.drop(a, x.hold)
 		case x.hold.orphaned(): // of a process before, and the present one has not asked for it
 			x.hold.session.changing()
 			delete(x.hold.session.notes, x.hold.seq) // nobody would confirm them
@@ -164,11 +170,12 @@ func (l *locks) revoke(a *apply, c *Revoke) Result {
 	if len(c.Reason) > maxLabel {
 		return invalid("revoke: reason is longer than 1 KiB")
 	}
+	l.purge(a, c.Space, c.Name)
 	k := l.lookup(c.Space, c.Name)
 	var holds []*request
 	if k != nil {
 		for h := k.holder; h != nil; h = h.next {
-			if c.Token == 0 || h.token == c.Token {
+			if !h.session.ended && (c.Token == 0 || h.token == c.Token) {
 				holds = append(holds, h.whole())
 			}
 		}
@@ -227,6 +234,7 @@ func (l *locks) remind(a *apply, r *request) {
 // transfer makes a candidate the next leader and ends the hold of the present one. The
 // change of place comes first: when the hold ends, the first in line is the one.
 func (l *locks) transfer(a *apply, c *Transfer) Result {
+	l.purge(a, SpaceElection, c.Name)
 	k := l.lookup(SpaceElection, c.Name)
 	if k == nil {
 		return Result{Code: NotFound}
@@ -235,7 +243,7 @@ func (l *locks) transfer(a *apply, c *Transfer) Result {
 		return Result{Token: h.token}
 	}
 	r := k.first
-	for r != nil && r.session.opening.node != c.Node {
+	for r != nil && (r.session.ended || r.session.opening.node != c.Node) {
 		r = r.next
 	}
 	if r == nil {

@@ -1,8 +1,6 @@
 package machine
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -36,40 +34,10 @@ func (m *KeyList) fields(k *coder) {
 	k.flag(&m.More)
 }
 
-// Scanned gathers the pages of a scan, in their order. The zero value has none.
-type Scanned struct {
-	entries map[string]KeyEntry
-	after   string
-}
-
-// Add takes the next page.
-func (s *Scanned) Add(p *KeyList) {
-	if s.entries == nil {
-		s.entries = map[string]KeyEntry{}
-	}
-	if p.After < s.after {
-		maps.DeleteFunc(s.entries, func(name string, _ KeyEntry) bool { return name > p.After })
-	}
-	for _, e := range p.Entries {
-		s.entries[e.Key] = e
-	}
-	for _, e := range p.Gone {
-		delete(s.entries, e.Key)
-	}
-	s.after = p.After
-}
-
-// All returns what there was at the revision of the last page, by name.
-func (s *Scanned) All() []KeyEntry {
-	all := slices.Collect(maps.Values(s.entries))
-	slices.SortFunc(all, func(a, b KeyEntry) int { return cmp.Compare(a.Key, b.Key) })
-	return all
-}
-
 // query answers QueryKey; now is the revision of the whole state.
-func (t *keys) query(q *Query, now Rev) Result {
+func (t *keys) query(q *Query, lapsed *lapse, now Rev) Result {
 	r := t.get(q.Name)
-	if r == nil {
+	if r == nil || lapsed.has(r) {
 		return Result{Code: NotFound, Rev: now}
 	}
 	return Result{Rev: now, Body: Append(make([]byte, 0, entryBytes+len(r.Key)+len(r.Value)), &r.KeyEntry)}
@@ -77,7 +45,7 @@ func (t *keys) query(q *Query, now Rev) Result {
 
 // scan returns one page. It costs what it returns, wherever it starts and however much there
 // is below the directories that it names.
-func (t *keys) scan(q *Query, h *history, now Rev) Result {
+func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
 	p := page{limit: q.Limit}
 	from := q.first()
 	if q.After != "" { // a page that follows others: first what has changed among what they had
@@ -92,7 +60,11 @@ func (t *keys) scan(q *Query, h *history, now Rev) Result {
 		p.After, from = q.After, max(from, q.behind(q.After))
 	}
 	for on := true; on; {
-		from, on = t.read(q, from, &p)
+		from, on = t.read(q, from, &p, lapsed)
+	}
+	// Keys of earlier pages may have lapsed since they were read.
+	if p.busy || !p.More && q.After != "" && lapsed.mayCover(t, q.Name) {
+		return Result{Code: Busy}
 	}
 	return Result{Rev: now, Body: Encode(&p.KeyList)}
 }
@@ -100,9 +72,12 @@ func (t *keys) scan(q *Query, h *history, now Rev) Result {
 // read adds what there is from a key on. Behind a directory it stops, and says where to
 // go on: where the directory ends. So a directory of a million keys costs one look, and
 // not a million.
-func (t *keys) read(q *Query, from string, p *page) (behind string, on bool) {
+func (t *keys) read(q *Query, from string, p *page, lapsed *lapse) (behind string, on bool) {
 	t.byName.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Key: from}}, func(r *record) bool {
 		if !strings.HasPrefix(r.Key, q.Name) {
+			return false
+		}
+		if p.busy = lapsed.has(r); p.busy {
 			return false
 		}
 		name := q.entry(r.Key)
@@ -180,6 +155,7 @@ type page struct {
 	KeyList
 	limit uint64
 	size  int
+	busy  bool // it has met a lapsed key
 }
 
 // add reports false if there is no room. A page always has room for one entry.

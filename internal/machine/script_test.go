@@ -274,6 +274,7 @@ func (s *script) apply(c Cmd, more ...Cmd) Result {
 	copied := New()
 	require.NoError(s.t, copied.Restore(s.m.Encode()))
 	require.Equal(s.t, s.m.Digest(), copied.Digest(), "a snapshot changes the state")
+	require.Equal(s.t, s.m.memory(), copied.memory(), "a snapshot changes the memory usage")
 	s.twin = copied // so that it also plays on from every snapshot
 	r := out.Answers[0].Result
 	s.printResult(c, r)
@@ -338,7 +339,7 @@ var codeNames = map[Code]string{
 	OK: "ok", Queued: "queued", Locked: "locked", Deadlock: "deadlock", NoSession: "no session", Stale: "stale",
 	Conflict: "conflict", NotFound: "not found", StaleToken: "stale token", Full: "full", Invalid: "invalid",
 	Compacted: "compacted", Unknown: "unknown", Cancelled: "cancelled", WindowFull: "window full",
-	KeyTaken: "key taken", KeysFull: "keys full", TooMany: "too many", Mismatch: "mismatch", Refused: "refused", Limited: "limited",
+	KeyTaken: "key taken", KeysFull: "keys full", TooMany: "too many", Mismatch: "mismatch", Refused: "refused", Limited: "limited", Busy: "busy",
 }
 
 var eventNames = map[EventKind]string{

@@ -26,7 +26,7 @@ import "sort"
 // sessions is the table of the open sessions: who is there, until when, and which
 // of its commands were answered.
 type sessions struct {
-	timeless // a session's end waits for an Expire
+	remains remains
 
 	byID      map[SessionID]*session
 	opened    map[opening]*session
@@ -68,7 +68,9 @@ type session struct {
 
 	deadline uint64 // cluster time: from here on an Expire may end it
 	ending   string // why nothing extends it any more; "" if something does
-	ended    bool   // being taken down: not open any more. Never true between commands
+	ended    bool   // not open any more; between commands it is among the remains
+	crashed  bool   // of one that has ended: its owner did not ask for that
+	oneClaim bool   // likewise: it had exactly one claim
 
 	// Counts of what its owner was told by events, which may be lost. They are in the answer
 	// to every renewal: an owner that knows of less asks for what it has missed.
@@ -82,7 +84,8 @@ type session struct {
 	// By the sequence of an Acquire: holds and waits, which tie and untie alone change, and
 	// what its owner must be told until it confirms.
 	requests map[uint64]*request
-	waits    int // how many of the requests are not held yet
+	bySeq    chain[request] // the same, in order
+	waits    int            // how many of the requests are not held yet
 	notes    map[uint64]Note
 
 	place int    // in sessions.deadlines
@@ -127,6 +130,9 @@ func (t *sessions) begin(a *apply, c *OpenSession) Result {
 	if uint64(len(t.byID)) >= t.limit.Sessions {
 		return full("sessions", t.limit.Sessions)
 	}
+	if r := a.m.admitSession(); r.Code != OK {
+		return r
+	}
 	s := &session{id: SessionID(a.m.mint()), opening: key, ttl: c.TTL, origin: c.Origin, since: a.wall}
 	s.seal, s.window.floor = string(c.Seal), 1
 	s.begins(a)
@@ -151,11 +157,14 @@ func (t *sessions) replace(a *apply, from, boot uint64) bool {
 		s := o.sessions[id]
 		s.changing()
 		t.detach(s)
-		if s.origin = 0; s.seal == "" {
+		switch s.origin = 0; {
+		case s.seal != "":
+			s.vacate(a)
+		case t.endedEnough(a):
+			t.expireSoon(a, s)
+		default:
 			t.close(a, s, &CloseSession{Lost: true})
-			continue
 		}
-		s.vacate(a)
 	}
 	return true
 }
@@ -280,7 +289,7 @@ func (t *sessions) expire(a *apply, c *Expire) Result {
 	var n uint64
 	for range c.Limit {
 		t.order(a.clock)
-		if len(t.deadlines) == 0 || t.deadlines[0].due > a.clock {
+		if len(t.deadlines) == 0 || t.deadlines[0].due > a.clock || t.endedEnough(a) {
 			break
 		}
 		t.end(a, t.deadlines[0], true)
@@ -291,11 +300,15 @@ func (t *sessions) expire(a *apply, c *Expire) Result {
 
 // end closes a session and takes all that hangs on it down. crashed says that its owner
 // did not ask for it: its lock delays begin, and its tasks count as lost and not as
-// handed back.
+// handed back. What is too much for one entry is left to later ones; see sessions_cleanup.go.
 func (t *sessions) end(a *apply, s *session, crashed bool) {
 	s.changing()
 	s.ended = true
 	a.tell(Event{Kind: EventClosed, Session: s.id})
+	if !t.endsWhole(a, s) {
+		t.leaveRemains(a, s, crashed)
+		return
+	}
 	for _, p := range t.parts {
 		p.ended(a, s.id, crashed)
 	}

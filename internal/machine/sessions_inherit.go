@@ -19,8 +19,7 @@ func (s *session) asked(seq uint64) *request {
 // it, and would keep it for as long as it lives.
 func (l *locks) inherit(a *apply, s *session) {
 	l.abandon(a, s)
-	for _, seq := range sortedKeys(s.requests) {
-		r := s.requests[seq]
+	for r := s.bySeq.first; r != nil; r = r.siblings.next {
 		l.changingRequest(r)
 		more := r.fill()
 		more.under = nil // what was asked for in its context was asked for by nobody who is left
@@ -98,6 +97,7 @@ func (l *locks) reclaim(a *apply, r *request, c *Acquire) Result {
 	}
 	more.label, more.value, more.lockDelay = c.Label, cloned(c.Value), c.LockDelay
 	l.tie(r)
+	r.session.enlist(r)
 	if c.MaxHold > 0 {
 		l.arm(r, later(a.clock, c.MaxHold))
 	}

@@ -12,9 +12,9 @@ type tasks struct {
 	queues   map[string]*queue
 	byID     roll
 	owners   map[SessionID]*owner
-	alarms   heap[alarm]   // at most one for a task
-	paced    heap[*queue]  // that wait for the time of their next start
-	windows  heap[*unique] // of unique keys
+	alarms   heap[alarm]    // at most one for a task
+	paced    heap[*queue]   // that wait for the time of their next start
+	windows  heap[*windows] // of the queues that have any
 	blames   []blame
 	claims   Token  // the last one given
 	pending  uint64 // bytes of the unfinished tasks of all queues, and taskRoom for each
@@ -30,15 +30,20 @@ type tasks struct {
 	pausedEarly map[string]bool // names that were paused and are no queues yet
 	declarers   declarers
 
+	over []outcome // finished tasks whose successors have not been told, the oldest first
+
+	// For Bounds.Memory.
+	asides     uint64 // sum of extras.counted
+	indexBytes *int64 // sum of queue.indexBytes
+
 	// These are empty between commands.
 	dirty []*queue   // something may have become assignable
 	given []*worker  // were given tasks and not told yet
-	over  []outcome  // finished tasks that others wait for
 	batch []Assigned // room for what tell sends
 }
 
 func newTasks() tasks {
-	return tasks{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[SessionID]*owner{}}
+	return tasks{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[SessionID]*owner{}, indexBytes: new(int64)}
 }
 
 // queue is one name. It lives, with its settings, until it is deleted.
@@ -76,6 +81,10 @@ type queue struct {
 
 	savedTasks                             barrier[*task]
 	savedUniques, savedLanes, savedTenants barrier[string]
+
+	windows       windows
+	indexBytes    int64  // see index
+	allIndexBytes *int64 // tasks.indexBytes
 }
 
 const (
@@ -164,7 +173,8 @@ type extras struct {
 	started    int64    // wall clock of its last assignment
 	ended      int64    // wall clock of its last end
 
-	unconfirmed bool // its worker has yet to send EndReceived
+	unconfirmed bool   // its worker has yet to send EndReceived
+	counted     uint32 // task.aside, as it is in tasks.asides
 }
 
 func (x *task) extra() *extras {
@@ -253,6 +263,9 @@ func (t *tasks) move(x *task, to place, w *worker) {
 	if x.owner != nil && x.owner != w {
 		t.leave(x)
 	}
+	if w != nil && x.owner != w {
+		w.running++
+	}
 	from := x.place
 	x.place, x.owner = to, w
 	if x.fairKey() != "" {
@@ -267,6 +280,7 @@ func (t *tasks) move(x *task, to place, w *worker) {
 		}
 	}
 	t.setAlarm(x)
+	t.recount(x)
 }
 
 // wakes returns when time does something to the task; 0 is never.
@@ -304,14 +318,14 @@ func (t *tasks) setAlarm(x *task) {
 // due does all that is due before anything is assigned: of the tasks that become ready at one
 // instant the one with the highest priority goes first, and not the one whose alarm rang first.
 func (t *tasks) due(a *apply) {
-	for len(t.paced) > 0 && t.paced[0].opens <= a.clock {
+	for len(t.paced) > 0 && t.paced[0].opens <= a.clock && a.spend(workQueues) {
 		t.touch(t.paced[0])
 		t.pace(t.paced[0], 0)
 	}
-	for len(t.windows) > 0 && t.windows[0].until <= a.now() {
-		t.free(t.windows[0])
+	for u := t.firstWindow(); u != nil && u.until <= a.now() && a.spend(workWindows); u = t.firstWindow() {
+		t.free(u)
 	}
-	for len(t.alarms) > 0 && t.alarms[0].at <= a.now() {
+	for len(t.alarms) > 0 && t.alarms[0].at <= a.now() && a.spend(workAlarms) {
 		x := t.alarms[0].task
 		switch {
 		case x.place >= done:
@@ -332,8 +346,11 @@ func (x *task) late(a *apply) bool {
 }
 
 func (t *tasks) next() (clock uint64, some bool) {
-	if len(t.windows) > 0 {
-		clock, some = t.windows[0].until, true
+	if len(t.over) > 0 || t.overfull(resultPool) || t.overfull(letterPool) {
+		return 0, true
+	}
+	if u := t.firstWindow(); u != nil {
+		clock, some = u.until, true
 	}
 	if len(t.alarms) > 0 && (!some || t.alarms[0].at < clock) {
 		clock, some = t.alarms[0].at, true

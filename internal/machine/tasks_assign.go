@@ -18,17 +18,18 @@ type owner struct {
 
 // worker is a session at one queue.
 type worker struct {
-	owner  *owner
-	queue  *queue
-	want   uint64        // tasks that it is ready to be given beyond its claims
-	labels []string      // of its node, sorted
-	reader uint64        // see Want
-	bytes  uint64        // weight of its claims
-	claims taskList      // in the order of their claims
-	untold *task         // the first of its claims that it was not told of
-	ring   links[worker] // among the hungry
-	hungry bool
-	busy   bool // it had claims when it came among the hungry
+	owner   *owner
+	queue   *queue
+	want    uint64        // tasks that it is ready to be given beyond its claims
+	labels  []string      // of its node, sorted
+	reader  uint64        // see Want
+	bytes   uint64        // weight of its claims
+	running uint64        // number of its claims
+	claims  taskList      // in the order of their claims
+	untold  *task         // the first of its claims that it was not told of
+	ring    links[worker] // among the hungry
+	hungry  bool
+	busy    bool // it had claims when it came among the hungry
 }
 
 // weight is about what a task takes in an Assignment. It does not change while the task runs.
@@ -66,6 +67,7 @@ func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
 	default:
 		w = t.hire(s, t.queue(c.Queue))
 	}
+	w.queue.index(labelBytes(c.Labels) - labelBytes(w.labels))
 	w.want, w.labels, w.reader = c.N, c.Labels, c.Reader
 	w.queue.welcome(w)
 	t.feed(w)
@@ -116,9 +118,7 @@ func (o *owner) find(queue string) (int, bool) {
 func (t *tasks) claimsOf(id SessionID, most int) (n int) {
 	if o := t.owners[id]; o != nil {
 		for _, w := range o.workers {
-			for x := w.claims.first; x != nil && n < most; x = x.mates.next {
-				n++
-			}
+			n = min(n+int(w.running), most)
 		}
 	}
 	return n
@@ -157,6 +157,7 @@ func (t *tasks) feed(w *worker) {
 	if i, found := o.find(w.queue.settings.Queue); found {
 		o.workers = slices.Delete(o.workers, i, i+1)
 		t.workers--
+		w.queue.index(-labelBytes(w.labels))
 	}
 	if len(o.workers) == 0 {
 		delete(t.owners, o.id)
@@ -184,19 +185,17 @@ func (t *tasks) touch(q *queue) {
 // when a command is through, so that no task goes to a session that the same
 // command ends.
 func (t *tasks) settle(a *apply) {
-	for i := 0; i < len(t.over); i++ { // it grows: what waited for a dead task is dead, too
-		t.followed(a, t.over[i].task, t.over[i].how)
-	}
-	clear(t.over)
-	t.over = t.over[:0]
-	// Nothing in here may touch a queue: added to the list while that is walked, it would be dropped
-	// with it, and never be looked at again.
-	for _, q := range t.dirty {
+	t.followAll(a)
+	for i := 0; i < len(t.dirty); i++ { // it grows if assign finds a task past its deadline
+		q := t.dirty[i]
 		q.dirty = false
-		t.trim(q)
-		t.assign(a, q)
+		trimmed := t.trim(a, q)
+		if assigned := t.assign(a, q); !trimmed || !assigned {
+			t.revisit(a, q)
+		}
+		t.followAll(a)
 	}
-	t.trimPools()
+	t.trimPools(a)
 	for _, w := range t.given {
 		t.tell(a, w)
 	}
@@ -206,13 +205,21 @@ func (t *tasks) settle(a *apply) {
 }
 
 // assign gives the ready tasks of a queue to its hungry workers in turn, one each
-// time, so that the load spreads.
-func (t *tasks) assign(a *apply, q *queue) {
+// time, so that the load spreads. It returns false if it has run out of budget, which it does not
+// before the first task: the backlog of one queue does not stop the others.
+func (t *tasks) assign(a *apply, q *queue) (finished bool) {
 	refused := false // all hungry sessions have a suspect: none will be free before the end of this
-	for q.hungry.first() != nil && !q.capped() {
+	for n := 0; q.hungry.first() != nil && !q.capped(); {
 		x, w := q.match(&refused)
 		if x == nil {
-			return
+			return true
+		}
+		if x.late(a) && t.second() { // its alarm is in the backlog
+			if !a.spend(workAlarms) {
+				return false
+			}
+			t.conclude(a, x, dead, "deadline", nil)
+			continue
 		}
 		if t.sessions.open(w.owner.id).silent(a.clock) {
 			q.hungry.remove(w) // until it is heard
@@ -220,11 +227,16 @@ func (t *tasks) assign(a *apply, q *queue) {
 		}
 		if at := q.nextStart(); at > a.clock {
 			t.pace(q, at)
-			return
+			return true
 		}
+		if n++; n > 1 && !a.spend(workAssign) {
+			return false
+		}
+		a.spent[workAssign] += len(x.payload) >> 10 // it is copied into the event
 		q.passBy(int(x.priority))
 		t.claim(a, x, w)
 	}
+	return true
 }
 
 // capped reports whether no further task may be with a worker.
@@ -266,6 +278,7 @@ func (t *tasks) leave(x *task) {
 	t.touch(x.queue) // its place among the running is free
 	x.extra().node = w.owner.node
 	w.bytes -= x.weight()
+	w.running--
 	x.more.unconfirmed = false
 	t.unsuspect(x)
 	t.feed(w)

@@ -101,7 +101,7 @@ func TestAQueueHasBounds(t *testing.T) {
 func TestFinishedTasksAreBounded(t *testing.T) {
 	for _, b := range []Bounds{{Finished: 3}, {Kept: 30}} {
 		d := newDesk(t)
-		d.m.bound(&b)
+		d.m.bound(&apply{}, &b)
 		d.do(OpWant, &Want{Queue: "q", N: 100})
 		var ids []TaskID
 		for i := range 5 {
@@ -141,7 +141,7 @@ func TestResultsAndCheckpointsAreBounded(t *testing.T) {
 // the same submit is to follow: the log would stop every replica that reads it.
 func TestASubmitForgetsNothingThatItNames(t *testing.T) {
 	d := newDesk(t)
-	d.m.bound(&Bounds{Finished: 1})
+	d.m.bound(&apply{}, &Bounds{Finished: 1})
 	d.do(OpWant, &Want{Queue: "q", N: 1})
 	d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}}})
 	g := d.claims().Tasks[0]

@@ -84,10 +84,11 @@ func (t *tasks) checkTask(x *task, claims map[Token]bool) error {
 	return nil
 }
 
-// check verifies that nothing that may be started is left while somebody is hungry.
+// check verifies that nothing that may be started is left while somebody is hungry, unless the
+// queue is in the backlog.
 func (q *queue) check(now uint64) error {
 	refused := false
-	if w := q.hungry.first(); w != nil && !q.capped() && q.nextStart() <= now {
+	if w := q.hungry.first(); w != nil && !q.capped() && q.nextStart() <= now && (q.opens == 0 || q.opens > max(now, 1)) {
 		if x, _ := q.match(&refused); x != nil {
 			return fmt.Errorf("T2: task %x of %q is ready while session %x is hungry", uint64(x.id), q.settings.Queue, uint64(w.owner.id))
 		}
@@ -178,7 +179,7 @@ func (t *tasks) checkSums(pending uint64) error {
 func (t *tasks) checkOwners(now uint64) error {
 	for _, id := range sortedKeys(t.owners) {
 		o := t.owners[id]
-		if t.sessions.open(id) == nil || o.gone || o.id != id || len(o.workers) == 0 {
+		if t.sessions.known(id) == nil || o.gone != t.sessions.known(id).ended || o.id != id || len(o.workers) == 0 {
 			return fmt.Errorf("L3: session %x is not open and works", uint64(id))
 		}
 		suspicious := 0
@@ -192,9 +193,9 @@ func (t *tasks) checkOwners(now uint64) error {
 			}
 			hungry := w.want > 0 && bytes < t.limit.Claimed
 			if hungry && !w.hungry {
-				hungry = !t.sessions.open(id).silent(now)
+				hungry = !t.sessions.known(id).silent(now)
 			}
-			if bytes != w.bytes || w.hungry != hungry || hungry && w.busy != (w.claims.first != nil) || w.untold != nil {
+			if bytes != w.bytes || w.hungry != hungry || o.gone && w.want > 0 || hungry && w.busy != (w.claims.first != nil) || w.untold != nil {
 				return fmt.Errorf("T1: session %x has %d bytes of %q, not %d, or is hungry wrongly", uint64(id), bytes, w.queue.settings.Queue, w.bytes)
 			}
 		}

@@ -64,6 +64,7 @@ func (t *tasks) submitTicks(a *apply, e *cron, c *Cron) Result {
 		e.last = expired
 		return e.answer(a, OK, nil)
 	}
+	t.freeLapsed(a, c.Queue, c.Tasks)
 	submit := &Submit{Queue: c.Queue, Tasks: c.Tasks}
 	r := t.refuse(submit)
 	// Who has missed more ticks than the queue may hold would never get them in at once.

@@ -30,7 +30,9 @@ func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
 				t.stopped(a, x)
 			}
 		default:
+			a.m.economize(x, e)
 			t.end(a, x, e)
+			t.recount(x)
 		}
 	}
 	return Result{Body: Encode(&answer)}
@@ -183,6 +185,7 @@ func (t *tasks) settled(x *task, how place, err string, value []byte) {
 		t.free(u)
 	}
 	t.acquit(x)
+	t.recount(x)
 }
 
 // announce tells those who wait for a task how it has ended.
@@ -202,7 +205,8 @@ func (t *tasks) bury(a *apply, x *task, how place) {
 		x.lane = nil
 	}
 	if x.more.ties != nil && len(x.more.ties.next) > 0 {
-		t.over = append(t.over, outcome{x, how})
+		t.over = append(t.over, outcome{x.id, how, x.more.ties.next})
+		x.more.ties.next = nil
 	}
 	t.keep(x)
 	t.touch(q)
@@ -234,6 +238,10 @@ func (t *tasks) cancel(a *apply, _ *session, c *CancelTask) Result {
 	x := t.byID.at(c.ID)
 	if x == nil || c.Queue != "" && c.Queue != x.queue.settings.Queue {
 		return Result{Code: NotFound}
+	}
+	if x.place == running && x.owner.owner.gone {
+		s := t.sessions.known(x.owner.owner.id)
+		t.takeBack(a, x, s.crashed, s.oneClaim)
 	}
 	if x.place >= stopping {
 		result := x.result()
@@ -292,34 +300,50 @@ func (t *tasks) acquit(x *task) {
 	}
 }
 
-// ended puts the tasks of a session back: handed back by one that closed itself,
-// lost with one that did not, unless they cannot have started there.
+// ended puts the tasks of a session back.
 func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
-	t.withdraw(a, id)
-	o := t.owners[id]
+	o := t.dismiss(a, id)
 	if o == nil {
 		return
 	}
 	alone := t.claimsOf(id, 2) == 1
-	o.gone = true
 	delete(t.owners, id)
 	t.workers -= uint64(len(o.workers))
+	for _, w := range o.workers {
+		for w.claims.first != nil {
+			t.takeBack(a, w.claims.first, crashed, alone)
+		}
+	}
+}
+
+// dismiss ends the declarations and wishes of a session that has ended. It returns nil if that is no worker.
+func (t *tasks) dismiss(a *apply, id SessionID) *owner {
+	t.withdraw(a, id)
+	o := t.owners[id]
+	if o == nil {
+		return nil
+	}
+	o.gone = true
 	for _, w := range o.workers {
 		if w.hungry {
 			w.queue.hungry.remove(w)
 		}
+		w.queue.index(-labelBytes(w.labels))
+		w.want, w.labels = 0, nil
 	}
-	for _, w := range o.workers {
-		for w.claims.first != nil {
-			switch x := w.claims.first; {
-			case x.place == stopping:
-				t.stopped(a, x)
-			case crashed && !x.unconfirmed():
-				t.lose(a, x, o, alone)
-			default:
-				t.end(a, x, &End{How: EndRelease})
-			}
-		}
+	return o
+}
+
+// takeBack takes a task from a session that has ended: handed back by one that closed itself,
+// lost with one that did not, unless it cannot have started there.
+func (t *tasks) takeBack(a *apply, x *task, crashed, alone bool) {
+	switch {
+	case x.place == stopping:
+		t.stopped(a, x)
+	case crashed && !x.unconfirmed():
+		t.lose(a, x, x.owner.owner, alone)
+	default:
+		t.end(a, x, &End{How: EndRelease})
 	}
 }
 

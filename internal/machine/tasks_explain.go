@@ -79,7 +79,7 @@ type explainer struct {
 func (t *tasks) explainer(q *queue, now moment) *explainer {
 	e := &explainer{queue: q, now: now, unmet: map[*line]WaitReason{}}
 	for id, o := range t.owners {
-		if i, found := o.find(q.settings.Queue); found && !t.sessions.open(id).silent(now.clock) {
+		if i, found := o.find(q.settings.Queue); found && !o.gone && !t.sessions.open(id).silent(now.clock) {
 			e.workers = append(e.workers, o.workers[i])
 		}
 	}

@@ -108,6 +108,7 @@ func (q *queue) shift(x *task, from place) {
 	}
 	q.reorder(n, n.turn)
 	if n.busy == 0 && len(n.backlogs) == 0 {
+		q.index(-tenantMemory)
 		if delete(q.fair.tenants, n.key); len(q.fair.tenants) == 0 {
 			q.fair = nil
 		}
@@ -124,6 +125,7 @@ func (q *queue) tenant(key string) *tenant {
 		q.fair.turns++
 		n = &tenant{key: key, turn: q.fair.turns}
 		q.fair.tenants[key] = n
+		q.index(tenantMemory)
 	}
 	return n
 }
@@ -145,11 +147,20 @@ func (q *queue) reorder(n *tenant, turn uint64) {
 	}
 }
 
-// recap applies a changed MaxPerKey.
-func (q *queue) recap() {
-	if q.fair != nil {
-		for _, n := range q.fair.tenants { // in any order: heaps are ordered by their contents
-			q.reorder(n, n.turn)
+// recap applies a changed MaxPerKey, which concerns only the tenants that have running tasks.
+func (t *tasks) recap(q *queue) {
+	if q.fair == nil {
+		return
+	}
+	for id := range t.owners { // in any order: heaps are ordered by their contents
+		w := t.worker(id, q.settings.Queue)
+		if w == nil {
+			continue
+		}
+		for x := w.claims.first; x != nil; x = x.mates.next {
+			if n := q.fair.tenants[x.fairKey()]; n != nil {
+				q.reorder(n, n.turn)
+			}
 		}
 	}
 }
@@ -227,14 +238,21 @@ func (f *fairness) lists() (all []*taskList) {
 	return all
 }
 
-// oldest returns the longest time for which a task with a key has been ready. f may be nil.
-func (f *fairness) oldest(now moment) (ns uint64) {
-	if f == nil {
-		return 0
-	}
-	for _, n := range f.tenants {
-		for _, b := range n.backlogs {
-			ns = max(ns, b.tasks.first.readyFor(now))
+// oldestKeyed returns the longest time for which a task with a key has been ready. Of very many tenants
+// it looks at some whose turns come soon, which are those that have waited the longest for one.
+func (q *queue) oldestKeyed(now moment) (ns uint64) {
+	const sample = 1000 // of each heap
+	for i := 0; q.fair != nil && i <= len(q.choosy); i++ {
+		turns := q.lineAt(i).turns
+		if turns == nil {
+			continue
+		}
+		for p := range turns {
+			for _, h := range turns[p] {
+				for _, b := range h[:min(len(h), sample)] {
+					ns = max(ns, b.tasks.first.readyFor(now))
+				}
+			}
 		}
 	}
 	return ns

@@ -130,10 +130,12 @@ func (t *tasks) readOwner(k *coder) {
 		w := o.worker(q)
 		k.u64(&w.want)
 		strs(k, &w.labels)
+		q.index(labelBytes(w.labels))
 		if k.has(version.Second) {
 			k.u64(&w.reader)
 		}
 	}
+	o.gone = t.sessions.remains.byID[o.id] != nil
 	t.owners[o.id] = o
 	t.workers += uint64(len(o.workers))
 }
@@ -350,12 +352,24 @@ const storedRoom = 64 // of a task beside its payload
 
 // rejoin ties the tasks that were read to one another, in the order of their submits.
 func (t *tasks) rejoin(k *coder) {
+	ended := map[TaskID]int{} // places in t.over, from 1
+	for i, o := range t.over {
+		if y := t.byID.at(o.id); o.how < done || o.how >= places || y != nil && y.place < done {
+			k.fail("outcome of an unfinished task")
+			return
+		}
+		ended[o.id] = i + 1
+	}
 	for x := range t.byID.all() {
 		x.queue.all.push(x, inQueue)
 		if !x.held() || x.place == dead {
 			continue
 		}
 		for _, after := range x.more.ties.after {
+			if i := ended[after]; i > 0 {
+				t.over[i-1].next = append(t.over[i-1].next, x)
+				continue
+			}
 			y := t.byID.at(after)
 			if y == nil || y.place >= done {
 				k.fail("task that waits for nothing")

@@ -98,7 +98,7 @@ func (x *task) noteFailure(a *apply, node, err string) {
 		return
 	}
 	l := x.logged()
-	if len(l.failures) >= maxFailures {
+	if len(l.failures) >= maxFailures || len(l.failures) > 0 && a.m.memoryShort(0) {
 		l.failures = slices.Delete(l.failures, 0, 1)
 	}
 	l.failures = append(l.failures, TaskFailure{Attempt: uint64(x.attempt), At: a.wall, Node: node, Err: prefixOf(err, maxFailureText)})

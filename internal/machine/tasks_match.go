@@ -157,6 +157,7 @@ func (q *queue) join(x *task, l *line) {
 	i, found := q.find(l)
 	if !found {
 		q.choosy = slices.Insert(q.choosy, i, l)
+		q.index(l.memory())
 	}
 	x.tie().line = q.choosy[i]
 	q.choosy[i].tasks++
@@ -178,6 +179,7 @@ func (q *queue) unchoose(x *task) {
 	if l.tasks--; l.tasks == 0 {
 		i, _ := q.find(l)
 		q.choosy = slices.Delete(q.choosy, i, i+1)
+		q.index(-l.memory())
 	}
 }
 

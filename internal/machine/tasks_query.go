@@ -68,7 +68,7 @@ func (q *queue) stats(now moment) QueueStats {
 		Settings:  q.settings,
 
 		Undecodable: q.undecodable(),
-		Oldest:      q.fair.oldest(now),
+		Oldest:      q.oldestKeyed(now),
 	}
 	for i := range len(q.choosy) + 1 {
 		for _, ranked := range q.lineAt(i).ready {
@@ -83,11 +83,7 @@ func (q *queue) stats(now moment) QueueStats {
 }
 
 func (w *worker) load() WorkerLoad {
-	l := WorkerLoad{Node: w.owner.node, Want: w.want}
-	for x := w.claims.first; x != nil; x = x.mates.next {
-		l.Running++
-	}
-	return l
+	return WorkerLoad{Node: w.owner.node, Running: w.running, Want: w.want}
 }
 
 // claimed is all that a session has of a queue. Payloads, carries and checkpoints are left out, because

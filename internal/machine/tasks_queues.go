@@ -92,7 +92,7 @@ func (t *tasks) deleteQueue(a *apply, c *DeleteQueue) Result {
 	// First, so that no tick adds tasks between the parts.
 	t.crons -= uint64(len(q.crons))
 	clear(q.crons)
-	for n := 0; q.all.first != nil && n < looks; n++ {
+	for n := 0; q.all.first != nil && n < sweepSlices*t.limit.slice(); n++ {
 		x := q.all.first
 		if x.place < done {
 			t.conclude(a, x, cancelled, "queue deleted", nil)
@@ -106,9 +106,7 @@ func (t *tasks) deleteQueue(a *apply, c *DeleteQueue) Result {
 	if left > 0 {
 		return Result{N: left}
 	}
-	for _, u := range q.uniques { // in any order: the heap of windows is ordered by its contents
-		t.free(u)
-	}
+	t.dropUniques(q)
 	t.pace(q, 0)
 	t.undeclare(a, q)
 	delete(t.queues, c.Queue)

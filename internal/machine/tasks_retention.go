@@ -12,18 +12,13 @@ const (
 	pools
 )
 
-const (
-	defaultDeadRetention = 14 * 24 * 3600 * second
-
-	// maxEvictions bounds what one command forgets for the limit of a pool. It is more than a
-	// command can finish, so a lowered limit is reached over the commands that follow.
-	maxEvictions = 50_000
-)
+const defaultDeadRetention = 14 * 24 * 3600 * second
 
 // pool is the finished tasks of one kind in all queues.
 type pool struct {
 	shares heap[*share] // those that are not empty, the largest first
 	weight uint64       // of all shares
+	tasks  uint64
 }
 
 // share is what one queue has in a pool.
@@ -89,6 +84,7 @@ func (t *tasks) keep(x *task) {
 	size := x.keptBytes()
 	x.queue.kept += x.keeps()
 	p.weight += size + taskRoom
+	p.tasks++
 	s.bytes += size
 	if s.tasks++; s.tasks == 1 {
 		s.queue = x.queue
@@ -104,6 +100,7 @@ func (t *tasks) unkeep(x *task) {
 	size := x.keptBytes()
 	x.queue.kept -= x.keeps()
 	p.weight -= size + taskRoom
+	p.tasks--
 	s.bytes -= size
 	if s.tasks--; s.tasks == 0 {
 		p.shares.remove(s.place)
@@ -116,26 +113,53 @@ func (t *tasks) unkeep(x *task) {
 func (x *task) keptBytes() uint64 { return x.keeps() + x.more.memo.size() + x.more.log.size() }
 
 // trim forgets the oldest finished tasks of a queue that has too many. It waits until the command
-// is through, because the rest of that may name them: as predecessors, or to be redriven.
-func (t *tasks) trim(q *queue) {
+// is through, because the rest of that may name them: as predecessors, or to be redriven. It
+// returns false if it has run out of budget.
+func (t *tasks) trim(a *apply, q *queue) (finished bool) {
 	for s := &q.shares[resultPool]; s.tasks > t.limit.Finished || s.bytes > t.limit.Kept; {
+		if !a.spend(workEvict) {
+			return false
+		}
 		t.forget(q.finished.first)
 	}
 	for q.shares[letterPool].tasks > t.limit.Dead {
+		if !a.spend(workEvict) {
+			return false
+		}
 		t.forget(q.letters.first)
+	}
+	return true
+}
+
+// touchOverfull has the queues trimmed that are above a lowered limit. At version 1 that waits for their next use.
+func (t *tasks) touchOverfull() {
+	if !t.second() {
+		return
+	}
+	for _, name := range sortedKeys(t.queues) {
+		q := t.queues[name]
+		if s := &q.shares[resultPool]; s.tasks > t.limit.Finished || s.bytes > t.limit.Kept || q.shares[letterPool].tasks > t.limit.Dead {
+			t.touch(q)
+		}
 	}
 }
 
 // trimPools enforces the limits over all queues.
-func (t *tasks) trimPools() {
-	if !t.second() {
-		return
-	}
-	for i, limit := range [pools]uint64{t.limit.AllKept, t.limit.AllDead} {
-		for p, n := &t.pools[i], 0; p.weight > limit && n < maxEvictions; n++ {
-			t.forget(p.shares[0].queue.keptIn(i).first)
+func (t *tasks) trimPools(a *apply) {
+	for i := range t.pools {
+		for t.overfull(i) && a.spend(workEvict) {
+			t.forget(t.pools[i].shares[0].queue.keptIn(i).first)
 		}
 	}
+}
+
+// overfull reports whether a pool is above its limit, or above its share of the memory.
+func (t *tasks) overfull(pool int) bool {
+	p, limit := &t.pools[pool], t.limit.AllKept
+	if pool == letterPool {
+		limit = t.limit.AllDead
+	}
+	return t.second() && (p.weight > limit || p.memory() > t.limit.poolMemory())
 }
 
 // separateDeadLetters is the migration to version 2 that moves dead tasks to their own pool.

@@ -6,7 +6,7 @@ import "fmt"
 func (t *tasks) queue(name string) *queue {
 	q := t.queues[name]
 	if q == nil {
-		q = &queue{lanes: map[string]*lane{}, uniques: map[string]*unique{}, crons: map[string]*cron{}}
+		q = &queue{lanes: map[string]*lane{}, uniques: map[string]*unique{}, crons: map[string]*cron{}, allIndexBytes: t.indexBytes}
 		q.settings = withDefaults(QueueSettings{Queue: name})
 		q.deadApart, q.paused = t.second(), t.pausedEarly[name]
 		delete(t.pausedEarly, name)
@@ -37,7 +37,7 @@ func (t *tasks) enforce(a *apply, q *queue, s QueueSettings) {
 	recap := s.MaxPerKey != q.settings.MaxPerKey
 	q.settings = s
 	if recap {
-		q.recap()
+		t.recap(q)
 	}
 	q.repace(a.clock)
 	t.armRetention(q)
@@ -46,6 +46,7 @@ func (t *tasks) enforce(a *apply, q *queue, s QueueSettings) {
 
 // submit takes all tasks of the command or none of them.
 func (t *tasks) submit(a *apply, _ *session, c *Submit) Result {
+	t.freeLapsed(a, c.Queue, c.Tasks)
 	if r := t.refuse(c); r.Code != OK {
 		return r
 	}
@@ -160,7 +161,7 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 		t.enter(a, x, scheduled)
 	}
 	if broken != nil {
-		t.orphan(a, x, broken, broken.place)
+		t.orphan(a, x, broken.id, broken.place)
 	} else if a.lateOnArrival(spec) {
 		t.conclude(a, x, dead, "deadline", nil)
 	}
@@ -187,6 +188,7 @@ func (q *queue) lane(key string) *lane {
 	if l == nil {
 		l = &lane{key: key}
 		q.lanes[key] = l
+		q.index(laneMemory + int64(len(key)))
 	}
 	return l
 }
@@ -209,6 +211,7 @@ func (t *tasks) advance(a *apply, x *task) {
 	l.head = l.blocked.first
 	if l.head == nil {
 		delete(x.queue.lanes, l.key)
+		x.queue.index(-laneMemory - int64(len(l.key)))
 		return
 	}
 	t.enter(a, l.head, scheduled)
@@ -220,8 +223,9 @@ func (t *tasks) take(u *unique) {
 	u.queue.savedUniques.before(u.key)
 	u.queue.uniques[u.key] = u
 	t.uniques++
+	u.queue.index(uniqueMemory + int64(len(u.key)))
 	if u.until != 0 {
-		t.windows.push(u)
+		t.openWindow(u)
 	}
 }
 
@@ -230,8 +234,9 @@ func (t *tasks) free(u *unique) {
 	u.queue.savedUniques.before(u.key)
 	delete(u.queue.uniques, u.key)
 	t.uniques--
+	u.queue.index(-uniqueMemory - int64(len(u.key)))
 	if u.until != 0 {
-		t.windows.remove(u.place)
+		t.closeWindow(u)
 	}
 	if x := t.byID.at(u.id); x != nil && x.more != nil {
 		x.changing()

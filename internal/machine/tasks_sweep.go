@@ -38,6 +38,9 @@ var stateGroups = map[string]uint64{
 // looks is how many tasks one command or query looks at: it must not hold up the log.
 const looks = 10_000
 
+// sweepSlices times Bounds.Slice is how many tasks one command changes, from version 2 on.
+const sweepSlices = 2
+
 // search hands the tasks that a filter names to take, the oldest first, until that has no
 // more room. It begins with the task of an id, and returns that with which to go on; 0 is the end.
 func (t *tasks) search(q *queue, f *TaskFilter, from TaskID, wall int64, take func(*task) bool) (next TaskID) {
@@ -66,14 +69,27 @@ func (t *tasks) candidates(q *queue, f *TaskFilter, from TaskID) iter.Seq[*task]
 			return
 		}
 		x := t.byID.at(from)
-		if x == nil || x.queue != q { // forgotten meanwhile: those before it have to be passed
-			for x = q.all.first; x != nil && x.id < from; {
-				x = x.peers.next
-			}
+		if x == nil || x.queue != q { // forgotten meanwhile
+			x = t.firstFrom(q, from)
 		}
 		for ; x != nil && yield(x); x = x.peers.next {
 		}
 	}
+}
+
+// firstFrom returns the first task of a queue whose id is at least from, or nil. It walks the queue and
+// the ids around from at the same pace, and the shortest way ends the search.
+func (t *tasks) firstFrom(q *queue, from TaskID) *task {
+	x := q.all.first
+	for n := TaskID(1); x != nil && x.id < from; n, x = n+1, x.peers.next {
+		if y := t.byID.at(from + n); y != nil && y.queue == q && y.id > from {
+			return y
+		}
+		if y := t.byID.at(from - n); y != nil && y.queue == q {
+			return y.peers.next
+		}
+	}
+	return x
 }
 
 func (f *TaskFilter) names(x *task, wall int64) bool {
@@ -155,6 +171,13 @@ func (t *tasks) sweep(a *apply, c *Sweep) Result {
 	if !c.Purge {
 		c.Filter.States &= 1 << dead
 	}
+	if !c.Purge && len(t.over) > 0 { // tasks are still dying with their predecessors
+		answer.Next = max(c.From, 1)
+		return Result{Body: a.encode(&answer, 16)}
+	}
+	if most := sweepSlices * uint64(t.limit.slice()); t.second() && (c.Limit == 0 || c.Limit > most) {
+		c.Limit = most
+	}
 	var named []*task // first, because the end of one may forget others
 	answer.Next = t.search(q, &c.Filter, c.From, a.wall, func(x *task) bool {
 		if c.Limit > 0 && uint64(len(named)) >= c.Limit {
@@ -169,6 +192,9 @@ func (t *tasks) sweep(a *apply, c *Sweep) Result {
 			answer.Done++
 			t.purge(a, x)
 			continue
+		}
+		if m := x.more.memo; m != nil && m.unique != nil {
+			t.freeIfLapsed(a, q, m.unique.key)
 		}
 		if t.staysDead(x, skipped) {
 			skipped[x.id] = true

@@ -91,35 +91,69 @@ func (t *tasks) wait(x *task) {
 // held reports whether the task waits for others, or did when it died.
 func (x *task) held() bool { return x.more != nil && x.more.ties != nil && len(x.more.ties.after) > 0 }
 
-// outcome is how a task has ended that others wait for.
+// outcome is how a task has ended that others wait for. It may outlive the task.
 type outcome struct {
-	task *task
+	id   TaskID
 	how  place
+	next []*task // see ties; those that were not told yet
 }
 
-// followed lets those go that waited for a finished task, or ends them with it.
-func (t *tasks) followed(a *apply, x *task, how place) {
-	next := x.more.ties.next
-	x.more.ties.next = nil
-	for _, y := range next {
-		// It has ended meanwhile, or was redriven since and waits for others alone.
-		if y.place != waiting && y.place != blocked || !slices.Contains(y.more.ties.after, x.id) {
+// awaits reports whether the task waits for another. It does not if it has ended meanwhile, or was
+// redriven since and waits for others alone.
+func (x *task) awaits(id TaskID) bool {
+	return (x.place == waiting || x.place == blocked) && slices.Contains(x.more.ties.after, id)
+}
+
+// followAll lets those go that waited for finished tasks, or ends them too. It stops only at a task
+// that still waits, because a snapshot does not have the others.
+func (t *tasks) followAll(a *apply) {
+	for len(t.over) > 0 { // it grows: what waited for a dead task is dead, too
+		o := &t.over[0]
+		if len(o.next) == 0 {
+			t.over[0], t.over = outcome{}, t.over[1:]
 			continue
 		}
-		if how != done && how != discarded {
-			t.orphan(a, y, x, how)
-			continue
+		y := o.next[0]
+		waits := y.awaits(o.id)
+		if waits && !a.spend(workFollow) {
+			return
 		}
-		y.changing()
-		y.more.ties.after = slices.DeleteFunc(y.more.ties.after, func(id TaskID) bool { return id == x.id })
-		if !y.held() && y.place == waiting {
-			t.enter(a, y, scheduled)
+		if o.next = o.next[1:]; waits {
+			t.followed(a, y, o.id, o.how)
 		}
 	}
 }
 
+// followed tells a task how one that it waits for has ended.
+func (t *tasks) followed(a *apply, y *task, ended TaskID, how place) {
+	if how != done && how != discarded {
+		t.orphan(a, y, ended, how)
+		return
+	}
+	y.tie().after = slices.DeleteFunc(y.tie().after, func(id TaskID) bool { return id == ended })
+	if t.recount(y); !y.held() && y.place == waiting {
+		t.enter(a, y, scheduled)
+	}
+}
+
 // orphan ends a task that waited for one that has not succeeded.
-func (t *tasks) orphan(a *apply, x, broken *task, how place) {
+func (t *tasks) orphan(a *apply, x *task, broken TaskID, how place) {
 	// With the d that package workqueue puts before an id, so that people can look for it.
-	t.conclude(a, x, dead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken.id), placeNames[how]), nil)
+	t.conclude(a, x, dead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), placeNames[how]), nil)
+}
+
+func (o *outcome) fields(k *coder) { k.u64((*uint64)(&o.id)); k.u8((*uint8)(&o.how)) }
+
+// outcomeFields codes the outcomes that some task waits for. It precedes the tasks, and rejoin
+// finds who waits.
+func (t *tasks) outcomeFields(k *coder) {
+	var awaited []outcome
+	for _, o := range t.over {
+		if slices.ContainsFunc(o.next, func(y *task) bool { return y.awaits(o.id) }) {
+			awaited = append(awaited, o)
+		}
+	}
+	if list(k, &awaited); k.reading {
+		t.over = awaited
+	}
 }

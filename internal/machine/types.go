@@ -264,6 +264,10 @@ const (
 
 	// Limited: the key has fewer tokens left. N is after how many ns there may be enough.
 	Limited Code = 21
+
+	// Busy answers only queries, from version 2 on: the answer depends on a cleanup that is under way.
+	// The same query is answered once that is done.
+	Busy Code = 30
 )
 
 // Result answers a command or a query.

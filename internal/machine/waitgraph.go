@@ -50,6 +50,9 @@ type search struct {
 
 // wait follows a wait over all that it waits for.
 func (s *search) wait(w *request) []Edge {
+	if w.session.ended {
+		return nil
+	}
 	for p := range w.places() {
 		look := s.place
 		if p.lock.space == SpaceSemaphore {
@@ -85,7 +88,7 @@ func (s *search) place(p *request) []Edge {
 		if way != nil {
 			return nil
 		}
-		if seen || w.detail().places == nil {
+		if seen || w.detail().places == nil || w.session.ended {
 			continue
 		}
 		s.seen[w] = nil
@@ -113,7 +116,7 @@ func (s *search) permits(p *request) (way []Edge) {
 		}
 	}
 	for w := p; w != nil && way != nil; w = w.ahead() {
-		if len(w.more.slots) > room {
+		if len(w.more.slots) > room && !w.session.ended {
 			return way
 		}
 	}
@@ -130,7 +133,7 @@ func (s *search) holders(k *lock) iter.Seq[*request] {
 				return
 			}
 			s.left--
-			if len(h.detail().under) == 0 && !slices.Contains(s.goal.more.lineage, h.ref()) {
+			if h.session.ended || len(h.detail().under) == 0 && !slices.Contains(s.goal.more.lineage, h.ref()) {
 				continue
 			}
 			if free = false; !yield(h) {

@@ -20,7 +20,7 @@ type office struct {
 	clock0  uint64 // cluster time at mono0
 	mono0   uint64
 	last    uint64 // the last stamp
-	expires uint64 // stamp of an Expire that is not applied yet; 0 is none
+	expires uint64 // stamp of an Expire, or of a Tick for a backlog, that is not applied yet; 0 is none
 }
 
 // clock returns the cluster time. The base is set at the first call after the
@@ -64,17 +64,22 @@ func (r *Replica) prepare() {
 // chore returns the command that the leader itself adds to the entry stamped clock:
 // an Expire when a session is overdue, a Tick when something else is due that no
 // other entry would bring about, or when the cluster clock would otherwise not be
-// written down for too long while a timer runs (protocol 18).
+// written down for too long while a timer runs (protocol 18). While the machine has a backlog, one
+// Tick or Expire is in flight at a time (protocol 37).
 func (r *Replica) chore(clock uint64) (cmd []byte, expires bool) {
 	o, t := &r.office, &r.timers
 	if t.expiry <= clock && o.expires == 0 {
 		return r.expire, true
 	}
+	backlog := t.due <= t.clock
+	if backlog && o.expires == 0 {
+		return r.tick, true
+	}
 	if len(r.queues[Prompt].cmds) > 0 {
 		return nil, false // their entry is a stamp, too
 	}
 	stale := t.clock < o.last // an entry under way will do what is due until o.last
-	due := t.due <= clock && (t.due > o.last || !stale)
+	due := !backlog && t.due <= clock && (t.due > o.last || !stale)
 	if due || r.armed() && clock-o.last >= o.unwritten() {
 		return r.tick, false
 	}

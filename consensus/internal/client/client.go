@@ -138,6 +138,26 @@ func (c *Client) Query(ctx context.Context, q *machine.Query) (machine.Result, e
 	if err := c.permittedQuery(q); err != nil {
 		return machine.Result{}, err
 	}
+	for {
+		r, err := c.queryOnce(ctx, q)
+		if err != nil || r.Code != machine.Busy {
+			return r, err
+		}
+		if err := awaitCleanup(ctx); err != nil {
+			return machine.Result{}, err
+		}
+	}
+}
+
+// awaitCleanup pauses before a query that was answered Busy is repeated.
+func awaitCleanup(ctx context.Context) error {
+	if mailbox.Sleep(ctx, 10*time.Millisecond) != nil {
+		return outcome.NoQuorum(ctx, "query", errors.New("the cluster is still removing expired keys or locks that the answer depends on"))
+	}
+	return nil
+}
+
+func (c *Client) queryOnce(ctx context.Context, q *machine.Query) (machine.Result, error) {
 	if v := c.host.Reader(); v != nil {
 		r, err := v.Query(ctx, q)
 		if err != nil && ctx.Err() != nil {

@@ -48,6 +48,8 @@ func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s protocol.St
 	// Looked at last, because a replica that has ended still has its state.
 	case c.ctx.Err() != nil:
 		return machine.Result{}, outcome.ErrClosed
+	case err == nil && !seen.TooOld && seen.Result.Code == machine.Busy: // a replica has found that it is current
+		return c.Query(ctx, q)
 	case err == nil:
 		return judge(s, seen)
 	case ctx.Err() != nil:

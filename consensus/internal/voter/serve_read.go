@@ -36,6 +36,7 @@ func (v *Voter) QueryStale(ctx context.Context, q *machine.Query, s protocol.Sta
 	now.Rev = v.machine.Rev()
 	if now.TooOld = now.Age > s.MaxAge || now.Rev < s.AtLeast; !now.TooOld {
 		now.Result = v.machine.Query(q)
+		now.TooOld = now.Result.Code == machine.Busy // only later entries bring an answer
 	}
 	v.mu.RUnlock()
 	if !now.TooOld {

@@ -1,0 +1,103 @@
+package machine
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+var backlogSeeds = flag.Int("backlog-seeds", 6, "random histories of TestASnapshotKeepsTheBacklog")
+
+// With a slice of one record nearly everything goes through the backlog. A machine that is restored
+// from a snapshot now and then must do the same work in the same entries.
+func TestASnapshotKeepsTheBacklog(t *testing.T) {
+	seen := map[string]int{}
+	for seed := range uint64(*backlogSeeds) {
+		c := newChance(t, seed)
+		c.m.migrate(version.Second, 0, 0)
+		twin := New()
+		for step := range 400 {
+			if c.m.limit.Slice != 1 || c.IntN(8) == 0 {
+				c.m.limit.Slice = 1
+				twin = New()
+				require.NoError(t, twin.Restore(c.m.Encode()), "seed %d, step %d", seed, step)
+			}
+			entry := c.entry()
+			if c.IntN(4) == 0 {
+				entry = c.bulkEntry()
+			}
+			out, err := twin.Apply(twin.applied+1, 1, entry)
+			require.NoError(t, err)
+			require.Equal(t, c.apply(entry), out, "seed %d, step %d", seed, step)
+			require.NoError(t, c.m.Check(), "seed %d, step %d", seed, step)
+			require.Equal(t, c.m.Digest(), twin.Digest(), "seed %d, step %d", seed, step)
+			require.Equal(t, c.m.memory(), twin.memory(), "seed %d, step %d", seed, step)
+			noteBacklog(c.m, seen)
+		}
+		for n := 0; hasBacklog(c.m); n++ {
+			require.Less(t, n, 1000, "seed %d: ticks do not end the backlog", seed)
+			c.apply(AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, [][]byte{Encode(&Cmd{Op: OpTick})}))
+		}
+	}
+	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms"} {
+		require.Positive(t, seen[kind], "no backlog of %s came up", kind)
+	}
+}
+
+// bulkEntry gives one session several keys, tasks, buckets and locks, which are to end together.
+func (c *chance) bulkEntry() []byte {
+	s := c.m.sessions.open(c.session())
+	if s == nil {
+		return c.entry()
+	}
+	var cmds [][]byte
+	add := func(op Op, body Message) {
+		c.seqs[s.id] = max(c.seqs[s.id], Sequences(s.boot)) + 1
+		cmds = append(cmds, Encode(&Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: Encode(body)}))
+	}
+	kind, delay, first := c.IntN(5), c.duration(), c.task()
+	for i := range 12 {
+		name := fmt.Sprint(c.name(), i)[:1+c.IntN(2)]
+		switch spec := (TaskSpec{Delay: delay, Deadline: c.duration(), Unique: name, Window: delay}); {
+		case kind == 0:
+			add(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: name, Session: s.id, TTL: delay}}})
+		case kind == 1:
+			add(OpTake, &Take{Name: "a", Limit: Limit{1 + uint64(i/11), 5 * second, 20}, Key: name, N: 5, Policy: LimitAdopt})
+		case kind == 2:
+			add(OpAcquire, &Acquire{Space: SpaceLock, Name: name, MaxHold: delay})
+		case kind == 3 && first != nil:
+			add(OpSubmit, &Submit{Queue: "a", Tasks: []TaskSpec{{After: []TaskID{first.id}}}})
+		default:
+			add(OpSubmit, &Submit{Queue: "a", Tasks: []TaskSpec{spec}})
+			add(OpWant, &Want{Queue: "a", N: 5})
+		}
+	}
+	if c.IntN(4) == 0 {
+		add(OpCloseSession, &CloseSession{Lost: c.IntN(2) == 0})
+	}
+	return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds)
+}
+
+func hasBacklog(m *Machine) bool {
+	due, some := m.NextDue()
+	return some && due <= m.clock
+}
+
+func noteBacklog(m *Machine, seen map[string]int) {
+	for _, s := range m.sessions.remains.turns {
+		seen["requests"] += len(s.requests)
+		seen["claims"] += m.tasks.claimsOf(s.id, 1)
+		seen["keys"] += len(m.keys.of(s.id, 1))
+	}
+	seen["outcomes"] += len(m.tasks.over)
+	for _, l := range m.limits.byName {
+		seen["buckets"] += l.outdated
+	}
+	if len(m.tasks.alarms) > 0 && m.tasks.alarms[0].at <= m.now() {
+		seen["alarms"]++
+	}
+}

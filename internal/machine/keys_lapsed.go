@@ -1,0 +1,79 @@
+package machine
+
+import (
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// A key has lapsed if its lifetime or its session has ended and its deletion is in the backlog.
+// Nobody reads it as present:
+//
+//	a read of the key    NotFound
+//	a transaction        deletes it first, with the event that the backlog would have made
+//	a scan               Busy. To skip the key would start a watch from a state that no revision had.
+
+// lapse decides which keys have lapsed at one moment. A nil one says that none has.
+type lapse struct {
+	clock, now uint64
+	overdue    bool // some lifetime has ended
+	ended      *remains
+}
+
+// lapseAt returns nil unless a key may have lapsed at a cluster time.
+func (m *Machine) lapseAt(clock uint64) *lapse {
+	if m.version < version.Second {
+		return nil
+	}
+	t, now := &m.keys, m.real.at(clock)
+	overdue := len(t.mortal) > 0 && t.mortal[0].due <= clock || len(t.aging) > 0 && t.aging[0].due <= now
+	if !overdue && len(m.sessions.remains.turns) == 0 {
+		return nil
+	}
+	return &lapse{clock, now, overdue, &m.sessions.remains}
+}
+
+func (l *lapse) has(r *record) bool {
+	if l == nil || r == nil {
+		return false
+	}
+	return r.due != 0 && (r.real && r.due <= l.now || !r.real && r.due <= l.clock) || r.Session != 0 && l.ended.byID[r.Session] != nil
+}
+
+// mayCover reports whether a key with a prefix may have lapsed. It is exact for a few ended sessions.
+func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
+	const few = 256
+	if l == nil {
+		return false
+	}
+	if l.overdue || len(l.ended.turns) > few {
+		return true
+	}
+	for _, s := range l.ended.turns {
+		t.owned.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Session: s.id, Key: prefix}}, func(r *record) bool {
+			found = found || r.Session == s.id && strings.HasPrefix(r.Key, prefix)
+			return false
+		})
+	}
+	return found
+}
+
+// expireNamed deletes the lapsed keys that a transaction names.
+func (t *keys) expireNamed(a *apply, c *Txn) {
+	l := a.m.lapseAt(a.clock)
+	if l == nil || max(len(c.Checks), len(c.Ops)) > maxKeyOps {
+		return
+	}
+	for i := range c.Checks {
+		t.expireLapsed(a, l, c.Checks[i].Key)
+	}
+	for i := range c.Ops {
+		t.expireLapsed(a, l, c.Ops[i].Key)
+	}
+}
+
+func (t *keys) expireLapsed(a *apply, l *lapse, key string) {
+	if r := t.find(key); l.has(r) {
+		t.expire(a, r)
+	}
+}

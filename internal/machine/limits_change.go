@@ -1,0 +1,101 @@
+package machine
+
+// A limiter with more buckets than one entry may convert keeps its former limit, and converts each
+// bucket when it is next used or due. The result is the same.
+
+// formerLimit is a limit that some buckets are still counted in.
+type formerLimit struct {
+	Limit
+	until uint64 // cluster time at which it was replaced
+}
+
+func (f *formerLimit) fields(k *coder) { f.Limit.fields(k); k.u64(&f.until) }
+
+// maxFormer is the number of former limits at which a change converts all buckets at once.
+const maxFormer = 256
+
+// change gives a limiter another limit.
+func (t *limits) change(a *apply, l *limiter, to Limit) {
+	l.usedAt = a.clock
+	l.former = append(l.former, formerLimit{l.now, a.clock})
+	l.generation++
+	l.outdated = len(l.buckets)
+	l.become(to)
+	if a.allowed != 0 && len(l.buckets) > a.allowed-a.spent[workBuckets] && len(l.buckets) > 0 && len(l.former) < maxFormer {
+		return
+	}
+	a.spent[workBuckets] += len(l.buckets)
+	// In any order: no bucket depends on another, and heaps are ordered by their contents.
+	for _, b := range l.buckets {
+		t.update(b)
+		b.generation = 0
+		t.file(b) // it may be full sooner now
+	}
+	l.former, l.generation = nil, 0
+}
+
+// lag is how many changes of its limiter a bucket has missed.
+func (b *bucket) lag() uint32 { return b.of.generation - b.generation }
+
+// limit returns the limit that the bucket is counted in.
+func (b *bucket) limit() *Limit {
+	if n := b.lag(); n > 0 {
+		return &b.of.former[len(b.of.former)-int(n)].Limit
+	}
+	return &b.of.now
+}
+
+// update applies to a bucket the changes that it has missed.
+func (t *limits) update(b *bucket) {
+	l := b.of
+	if b.lag() == 0 {
+		return
+	}
+	for b.lag() > 0 {
+		was := l.former[len(l.former)-int(b.lag())]
+		t.settle(b, was.until)
+		b.generation++
+		t.convert(b, was.Limit, *b.limit())
+	}
+	if l.outdated--; l.outdated == 0 {
+		l.former = nil
+	}
+}
+
+// Each limiter has a heap of its own buckets, so that deleting it drops all of them in one step.
+
+func (l *limiter) before(o *limiter) bool { return l.used[0].before(o.used[0]) }
+
+func (l *limiter) placed(i int) { l.place = i }
+
+// add enters a new bucket.
+func (t *limits) add(b *bucket) {
+	l := b.of
+	l.buckets[b.key] = b
+	if l.used.push(b); len(l.used) == 1 {
+		t.used.push(l)
+	} else {
+		t.used.fix(l.place)
+	}
+	t.buckets++
+	t.count(l, len(b.leases), len(b.key))
+}
+
+// remove forgets a bucket that has no leases.
+func (t *limits) remove(b *bucket) {
+	l := b.of
+	delete(l.buckets, b.key)
+	if l.used.remove(int(b.place)); len(l.used) == 0 {
+		t.used.remove(l.place)
+	} else {
+		t.used.fix(l.place)
+	}
+	t.buckets--
+	t.count(l, 0, -len(b.key))
+}
+
+// count changes the sums of a limiter and of all.
+func (t *limits) count(l *limiter, leases, keyBytes int) {
+	l.leases, t.leases = l.leases+uint64(leases), t.leases+uint64(leases)
+	l.keyBytes, t.keyBytes = l.keyBytes+uint64(keyBytes), t.keyBytes+uint64(keyBytes)
+}

@@ -1,0 +1,87 @@
+package machine
+
+func inSession(r *request) *links[request] { return &r.siblings }
+
+// enlist puts a request in its place in session.bySeq, which is at or near the end.
+func (s *session) enlist(r *request) {
+	var next *request
+	for o := s.bySeq.last; o != nil && o.seq > r.seq; o = o.siblings.prev {
+		next = o
+	}
+	if next == nil {
+		s.bySeq.push(r, inSession)
+		return
+	}
+	r.siblings = links[request]{prev: next.siblings.prev, next: next}
+	if next.siblings.prev = r; r.siblings.prev == nil {
+		s.bySeq.first = r
+	} else {
+		r.siblings.prev.siblings.next = r
+	}
+}
+
+// drop removes a hold or a wait of a session that has ended.
+func (l *locks) drop(a *apply, r *request) {
+	if r.held() {
+		l.free(a, r, r.session.crashed)
+		return
+	}
+	l.withdraw(r)
+	l.settle(a, r)
+}
+
+// purgeDepth is how many holders, and how many waiters, purge looks at.
+const purgeDepth = 64
+
+// purge removes what ended sessions have of a name, ahead of their cleanup.
+func (l *locks) purge(a *apply, space Space, name string) {
+	if len(l.sessions.remains.turns) == 0 {
+		return
+	}
+	k := l.lookup(space, name)
+	if k == nil {
+		return
+	}
+	var left []*request
+	for _, r := range []*request{k.first, k.holder} {
+		for n := 0; r != nil && n < purgeDepth; n, r = n+1, r.next {
+			if r.session.ended {
+				left = append(left, r.whole())
+			}
+		}
+	}
+	for _, r := range left {
+		if r.session.requests[r.seq] == r { // a grant may have removed it meanwhile
+			l.drop(a, r)
+			a.spent[workCleanup]++
+		}
+	}
+}
+
+// purgeContended purges the names with the longest queues.
+func (l *locks) purgeContended(a *apply) {
+	for i := range l.names {
+		for _, k := range l.names[i].ranked.first(a.allowed/8 + 1) {
+			if k.use.line == 0 {
+				continue
+			}
+			if a.allowed != 0 && a.spent[workCleanup] >= a.allowed {
+				return
+			}
+			l.purge(a, k.space, k.name)
+		}
+	}
+}
+
+// trimIdle forgets idle names beyond a limit that was lowered.
+func (l *locks) trimIdle(a *apply) {
+	for i := range l.names {
+		for n := &l.names[i]; n.idle.n > l.limit.Idle && a.spend(workEvict); {
+			n.trim(n.idle.n - 1)
+		}
+	}
+}
+
+func (l *locks) tooManyIdle() bool {
+	return max(l.names[0].idle.n, l.names[1].idle.n, l.names[2].idle.n) > l.limit.Idle
+}

@@ -1,0 +1,130 @@
+package machine
+
+// Bounds.Memory limits all tables together. The usage is an estimate from counts and running sums,
+// because it must be equal on all replicas (protocol 34); a test compares it with the heap. The
+// limit is divided like this:
+//
+//	3/4    new data is refused beyond it
+//	1/32   more for locks, fences, rate limits, and what running tasks report
+//	1/32   more for sessions and workers, without which nothing could be deleted or finished
+//	1/16   the history, which drops its oldest changes
+//	1/8    finished tasks, likewise
+//
+// Dead letters and the results of once keys count as data, and also drop their oldest at 1/8 and 1/16.
+
+// The heap that one record takes beside its bytes, with its places in maps, trees and heaps.
+const (
+	sessionMemory  = 1536
+	holdMemory     = 352 // with details, which few have
+	nameMemory     = 208 // of a lock
+	keyMemory      = 48  // beyond keyRoom
+	counterMemory  = 72
+	fenceMemory    = 144
+	runMemory      = 160
+	limiterMemory  = 1024
+	bucketMemory   = 160
+	leaseMemory    = 48
+	onceMemory     = 80 // beyond what onceResult.size counts
+	eventMemory    = 224
+	taskMemory     = 64 // beyond taskRoom
+	tiesMemory     = 128
+	queueMemory    = 2048
+	workerMemory   = 256 // also of a declaration
+	scheduleMemory = 512
+	uniqueMemory   = 128
+	laneMemory     = 112
+	tenantMemory   = 208
+	lineMemory     = 1728
+)
+
+// allocated adds what the allocator rounds up, on average for the worst sizes.
+func allocated(bytes uint64) uint64 { return bytes + bytes/8 }
+
+func (b *Bounds) dataMemory() uint64    { return b.Memory / 32 * 24 }
+func (b *Bounds) lockMemory() uint64    { return b.Memory / 32 * 25 }
+func (b *Bounds) sessionMemory() uint64 { return b.Memory / 32 * 26 }
+func (b *Bounds) historyMemory() uint64 { return b.Memory / 16 }
+func (b *Bounds) poolMemory() uint64    { return b.Memory / 8 }
+func (b *Bounds) onceBytes() uint64     { return min(b.OnceBytes, b.Memory/16) }
+
+// memory estimates the heap that the whole state takes.
+func (m *Machine) memory() uint64 {
+	return m.storedMemory() + m.history.memory() + m.tasks.pools[resultPool].memory()
+}
+
+// storedMemory is memory without the history and the finished tasks, which have shares of their own.
+func (m *Machine) storedMemory() uint64 {
+	l, t := &m.locks, &m.tasks
+	bytes := m.sessions.answers + l.bytes + m.keys.bytes + m.counters.nameBytes + m.fences.nameBytes + m.limits.keyBytes +
+		m.onceKeys.bytes + t.pending + t.asides + uint64(*t.indexBytes) + m.arrival.size
+	n := uint64(len(m.sessions.byID)+len(m.sessions.remains.turns))*sessionMemory + l.requests*holdMemory + uint64(len(l.reserved))*reservedBytes
+	for i := range l.names {
+		bytes += l.names[i].bytes
+		n += uint64(l.names[i].len()) * nameMemory
+	}
+	n += uint64(m.keys.byName.Len())*keyMemory + uint64(len(m.counters.values)+len(m.counters.blocks))*counterMemory
+	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.byKey))*onceMemory
+	n += uint64(len(m.limits.byName))*limiterMemory + m.limits.buckets*bucketMemory + m.limits.leases*leaseMemory
+	n += uint64(len(t.queues)+len(t.pausedEarly))*queueMemory + (t.workers+t.declarers.n)*workerMemory + t.crons*scheduleMemory
+	n += (uint64(t.byID.n)-t.pools[resultPool].tasks-t.pools[letterPool].tasks)*taskMemory + uint64(len(t.byID.pages))*8*(rollSize+8)
+	return n + allocated(bytes) + t.pools[letterPool].memory() + m.history.trimmed.memory()
+}
+
+func (h *history) memory() uint64 { return allocated(h.bytes) + uint64(len(h.kept()))*eventMemory }
+
+func (t *trimmed) memory() (n uint64) {
+	if t == nil {
+		return 0
+	}
+	for _, x := range []*changeIndex{&t.keys, &t.elections} {
+		if n += 2*uint64(x.bytes) + 128*uint64(len(x.merged)); len(x.sealed) > 0 {
+			n += generationBytes * 3 / 2
+		}
+	}
+	return n
+}
+
+func (p *pool) memory() uint64 { return allocated(p.weight) + p.tasks*taskMemory }
+
+// index counts bytes of the queue's unique keys, lanes, tenants and lines.
+func (q *queue) index(bytes int64) {
+	q.indexBytes += bytes
+	*q.allIndexBytes += bytes
+}
+
+func (l *line) memory() int64 { return lineMemory + labelBytes(l.needs) + 8*int64(len(l.excluded)) }
+
+func labelBytes(labels []string) (n int64) {
+	for _, label := range labels {
+		n += 16 + int64(len(label))
+	}
+	return n
+}
+
+// aside is the bytes of a task that neither burden nor keptBytes counts. It depends only on what a
+// snapshot has.
+func (x *task) aside() (n uint64) {
+	more := x.more
+	if x.place == nowhere {
+		return 0
+	}
+	if x.place < done {
+		n = uint64(len(more.err)) + more.log.size()
+	}
+	if x.place == dead && x.lane != nil {
+		n += laneMemory + uint64(len(x.lane.key))
+	}
+	if s := more.ties; s != nil && (s.line != nil && x.place < stopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart) {
+		n += tiesMemory + uint64(len(s.fairKey)+24*len(s.after))
+	}
+	return n
+}
+
+// recount brings tasks.asides up to date after a task has changed.
+func (t *tasks) recount(x *task) {
+	if x.more != nil {
+		n := x.aside()
+		t.asides += n - uint64(x.more.counted)
+		x.more.counted = uint32(n)
+	}
+}

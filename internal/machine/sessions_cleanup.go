@@ -1,0 +1,193 @@
+package machine
+
+import "fmt"
+
+// A session that has more than one entry may clean up ends at once all the same, and leaves its
+// holds, waits, claims and keys to later entries. Meanwhile nobody can rely on them or is kept out by them:
+//
+//	holds, waits   are no guards and are never granted; a command for the name removes them first
+//	claims         refuse every end; the tasks become ready as the cleanup reaches them
+//	keys           read as deleted; see keys_lapsed.go
+//
+// Such sessions take turns, so a small one does not wait for a large one.
+
+// remains is the sessions that have ended and are not cleaned up.
+type remains struct {
+	byID  map[SessionID]*session
+	turns []*session // the next one first
+}
+
+const (
+	cleanupTurn = 64 // records of one session before the next has its turn
+	// A session with at most Bounds.Slice/smallSession records ends whole even if the entry has used its
+	// budget, up to endingSlices slices. At twice as many, an Expire stops.
+	smallSession = 64
+	endingSlices = 4
+)
+
+func (r *remains) add(s *session) {
+	if r.byID == nil {
+		r.byID = map[SessionID]*session{}
+	}
+	r.byID[s.id] = s
+	r.turns = append(r.turns, s)
+}
+
+// known returns a session that is open or has remains, or nil.
+func (t *sessions) known(id SessionID) *session {
+	if s := t.open(id); s != nil {
+		return s
+	}
+	return t.remains.byID[id]
+}
+
+// each calls do for every session that is open or has remains, in no particular order.
+func (t *sessions) each(do func(*session)) {
+	for _, s := range t.deadlines {
+		do(s)
+	}
+	for _, s := range t.remains.turns {
+		do(s)
+	}
+}
+
+// endsWhole reports whether the entry can clean up all that a session has, and counts that work.
+func (t *sessions) endsWhole(a *apply, s *session) bool {
+	if a.allowed == 0 {
+		return true
+	}
+	spent, slice := &a.spent[workEnding], t.limit.slice()
+	most := max(a.allowed-*spent, 0)
+	if *spent < endingSlices*slice {
+		most = max(most, slice/smallSession)
+	}
+	n := len(s.requests) + a.m.tasks.claimsOf(s.id, most+1)
+	if n <= most {
+		n += len(a.m.keys.of(s.id, most+1-n))
+	}
+	*spent += 1 + min(n, most) + a.m.tasks.queuesOf(s.id) + len(a.m.fences.runs[s.id])
+	return n <= most
+}
+
+// endedEnough reports whether the entry should end no more sessions.
+func (t *sessions) endedEnough(a *apply) bool {
+	return a.allowed != 0 && a.spent[workEnding] >= 2*endingSlices*t.limit.slice()
+}
+
+// leaveRemains ends a session and does only the cleanup that does not grow with what it has.
+func (t *sessions) leaveRemains(a *apply, s *session, crashed bool) {
+	m := a.m
+	s.crashed, s.oneClaim = crashed, m.tasks.claimsOf(s.id, 2) == 1
+	m.tasks.dismiss(a, s.id)
+	m.fences.ended(a, s.id, crashed)
+	m.arrival.ended(a, s.id, crashed)
+	t.remove(s)
+	s.window, s.notes = window{}, nil
+	t.remains.add(s)
+	a.behind = true
+}
+
+func (t *sessions) next() (uint64, bool) { return 0, len(t.remains.turns) > 0 }
+
+// due cleans up after ended sessions. Locks that somebody waits for come first.
+func (t *sessions) due(a *apply) {
+	r := &t.remains
+	if len(r.turns) > 0 && len(r.turns[0].requests) > 0 {
+		a.m.locks.purgeContended(a)
+	}
+	for len(r.turns) > 0 && a.spend(workCleanup) {
+		s := r.turns[0]
+		r.turns[0], r.turns = nil, r.turns[1:]
+		if a.m.cleanUp(a, s) {
+			delete(r.byID, s.id)
+		} else {
+			r.turns = append(r.turns, s)
+		}
+	}
+	a.m.tasks.settle(a)
+}
+
+// cleanUp gives an ended session one turn, whose first record is paid for. It reports whether nothing is left.
+func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
+	n := 0
+	more := func() bool { n++; return n == 1 || n <= cleanupTurn && a.spend(workCleanup) }
+	for s.bySeq.first != nil {
+		if !more() {
+			return false
+		}
+		told := len(a.out.Events)
+		m.locks.drop(a, s.bySeq.first)
+		a.spent[workCleanup] += len(a.out.Events) - told // one release may admit many readers
+	}
+	if o := m.tasks.owners[s.id]; o != nil {
+		for len(o.workers) > 0 {
+			for w := o.workers[0]; w.claims.first != nil; {
+				if !more() {
+					return false
+				}
+				m.tasks.takeBack(a, w.claims.first, s.crashed, s.oneClaim)
+			}
+			o.workers = o.workers[1:]
+			m.tasks.workers--
+		}
+		delete(m.tasks.owners, s.id)
+	}
+	for _, r := range m.keys.of(s.id, cleanupTurn+1) {
+		if !more() {
+			return false
+		}
+		m.keys.expire(a, r)
+	}
+	return true
+}
+
+// expireSoon leaves a session whose process is gone to the next Expire.
+func (t *sessions) expireSoon(a *apply, s *session) {
+	if s.ending == "" {
+		s.ending = "its node has restarted"
+	}
+	a.m.tasks.retire(s.id)
+	s.deadline = min(s.deadline, max(s.alone, a.clock))
+	s.due = s.deadline
+	t.deadlines.fix(s.place)
+}
+
+// fields codes the remains in the order of their turns. It precedes the sections that refer to them.
+func (r *remains) fields(k *coder) {
+	n := k.count(len(r.turns))
+	for i := 0; i < n && k.err == nil; i++ {
+		var s *session
+		if k.reading {
+			s = &session{ended: true}
+		} else {
+			s = r.turns[i]
+		}
+		k.u64((*uint64)(&s.id))
+		k.str(&s.opening.node)
+		k.u64(&s.boot)
+		k.flag(&s.crashed)
+		k.flag(&s.oneClaim)
+		if k.reading {
+			r.add(s)
+		}
+	}
+}
+
+// checkRemains verifies that no session is there twice. last is the last id that was minted.
+func (t *sessions) checkRemains(last SessionID) error {
+	for _, s := range t.remains.turns {
+		if s.id == 0 || s.id > last || t.byID[s.id] != nil || t.remains.byID[s.id] != s {
+			return fmt.Errorf("L3: ended session %x is out of place", uint64(s.id))
+		}
+	}
+	return nil
+}
+
+// queuesOf counts the queues that a session works at or configures.
+func (t *tasks) queuesOf(id SessionID) int {
+	n := len(t.declarers.queues[id])
+	if o := t.owners[id]; o != nil {
+		n += len(o.workers)
+	}
+	return n
+}
