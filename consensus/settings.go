@@ -31,7 +31,7 @@ type Config struct {
 	Dir                         string
 	Transport                   *transport.Transport
 	Roster                      Roster
-	Access                      *access.Checker
+	Access                      access.Checker
 	Barred                      func(in bool, strangers []string) error
 	OnLeader                    func(name string, term uint64)
 	Expect, Voters, Standbys    int

@@ -73,11 +73,20 @@ const (
 	KindCoordinator Kind = permit.Coordinator // of package twophase
 )
 
-// checker returns nil without Authorize.
-func (c *Config) checker(name string) (*access.Checker, error) {
-	authorize := c.Authorize
-	if authorize == nil {
-		return nil, nil
+// Authorizer is the type of [Config].Authorize: a [Policy] or an [AuthorizeFunc]. A program that
+// uses neither does not link the checks.
+type Authorizer interface {
+	checker(c *Config, name string) (access.Checker, error)
+}
+
+// AuthorizeFunc is an [Authorizer] that returns nil to allow an access, and otherwise an error whose
+// text the caller gets. It is called concurrently, for each name in each request, and must neither
+// block nor call the cluster. A panic refuses.
+type AuthorizeFunc func(Access) error
+
+func (f AuthorizeFunc) checker(c *Config, name string) (access.Checker, error) {
+	if f == nil {
+		return nil, &ConfigError{Field: "Authorize", Reason: "the AuthorizeFunc is nil: set a function, or leave Authorize unset to allow everything"}
 	}
 	self, err := (&transport.Config{Name: name, TLS: c.TLS, PeerName: c.PeerName}).Own()
 	if err != nil {
@@ -86,15 +95,7 @@ func (c *Config) checker(name string) (*access.Checker, error) {
 	if c.TLS == nil {
 		c.Logger.Warn("Authorize is set without TLS: it catches mistakes, but every holder of the secret can use any node's name", "node", name)
 	}
-	return access.New(func(q access.Question) error { return authorize(Access(q)) }, self, c.Logger.With("node", name)), nil
-}
-
-// gate keeps a nil pointer from becoming a Gate.
-func (n *Node) gate() transport.Gate {
-	if n.access == nil {
-		return nil
-	}
-	return n.access
+	return access.New(func(q access.Question) error { return f(Access(q)) }, self, c.Logger.With("node", name)), nil
 }
 
 // denied returns the counts of Activity.Denied.

@@ -148,14 +148,13 @@ type Config struct {
 	// spiffe://.../node/<name>.
 	PeerName func(*x509.Certificate) (string, error)
 
-	// Authorize returns nil if a node may do something, and otherwise an error, whose text the
-	// caller gets in a [consensus.DeniedError]. The node that serves a request asks it, so give
-	// every node the same one; [Policy] is ready-made. It is called concurrently, for each name in
-	// each request, and must neither block nor call the cluster. A panic refuses.
+	// Authorize decides what each node may do: a [Policy], or your own [AuthorizeFunc]. The node
+	// that serves a request asks it, so give every node the same one. A refused call returns
+	// [consensus.ErrDenied].
 	//
 	// It is a security boundary only with TLS: otherwise every holder of the secret can use any
 	// name. See docs/permissions.md. Default nil: every member may do everything.
-	Authorize func(Access) error
+	Authorize Authorizer
 
 	// Pace is the timing: LAN, Fast or WAN. Default LAN.
 	Pace Pace

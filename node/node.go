@@ -57,7 +57,7 @@ type Node struct {
 	leases limit.Leases   // what all its Limiters have leased
 	places barrier.Places // at all its Barriers
 
-	access *access.Checker // nil without Config.Authorize
+	access access.Checker // nil without Config.Authorize
 
 	metrics *recorder.Recorder
 	hooks   *hooks.Set
@@ -130,10 +130,12 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return fmt.Errorf("start consensus: %w", err)
 	}
-	if n.access, err = cfg.checker(id.Name); err != nil {
-		return err
+	if cfg.Authorize != nil {
+		if n.access, err = cfg.Authorize.checker(&cfg, id.Name); err != nil {
+			return err
+		}
 	}
-	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets, n.gate()); err != nil {
+	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets, n.access); err != nil {
 		return err
 	}
 	n.stopReloading = cfg.watchSecrets(secrets, n.wire.SetSecrets)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/access"
 )
 
 // Policy is a ready-made [Config].Authorize: it allows what any of a node's roles allows, and
@@ -13,7 +15,7 @@ import (
 //	cfg.Authorize = node.Policy{
 //		{Nodes: []string{"core-*"}, Vote: true},
 //		{Nodes: []string{"billing-*"}, Write: []string{"billing/"}, Read: []string{"config/"}},
-//	}.Authorize
+//	}
 type Policy []Role
 
 // Role gives permissions to the nodes that Nodes or Match selects.
@@ -67,6 +69,13 @@ func (p Policy) Authorize(a Access) error {
 		}
 	}
 	return err
+}
+
+func (p Policy) checker(c *Config, name string) (access.Checker, error) {
+	if len(p) == 0 {
+		return nil, &ConfigError{Field: "Authorize", Reason: "the Policy has no role, so nothing would be allowed: add one with Vote, or leave Authorize unset"}
+	}
+	return AuthorizeFunc(p.Authorize).checker(c, name)
 }
 
 func (r *Role) selects(a *Access) bool {

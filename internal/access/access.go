@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/transport"
@@ -39,8 +40,37 @@ const (
 	maxReason   = 256              // bytes
 )
 
-// Checker asks Authorize. A nil Checker allows everything.
-type Checker struct {
+// Checker asks Authorize. It is nil on a node without one.
+//
+// It is an interface, and includes the functions of package permit, so that the linker leaves all
+// of them out of a program that never reaches [New].
+type Checker interface {
+	transport.Gate
+
+	// Self returns the identity of this node.
+	Self() transport.Identity
+	// Refusals returns how many requests were refused, for each of [Actions].
+	Refusals() [len(Actions)]uint64
+
+	// Allows reports whether a node may do something to the cluster. It neither logs nor counts.
+	Allows(who transport.Identity, action permit.Action) bool
+	// Cluster returns the refusal if a node may not do something to the cluster, and otherwise nil.
+	Cluster(who transport.Identity, action permit.Action) *outcome.DeniedError
+	// Check returns the first refusal, or nil. The accesses have the names that are stored. site is
+	// the site that will serve them, or "" for this cluster.
+	Check(who transport.Identity, site string, accesses ...permit.Access) *outcome.DeniedError
+	// Request checks the names in a description, but not the sessions. It refuses nil.
+	Request(who transport.Identity, r *permit.Request) *outcome.DeniedError
+	// Refuse logs, counts and returns a refusal that the caller has decided on.
+	Refuse(who transport.Identity, action permit.Action, reason string) *outcome.DeniedError
+
+	// Command, Query and Watch describe a request, or return nil if package permit does not know it.
+	Command(c machine.Cmd, clusterVersion int) *permit.Request
+	Query(q machine.Query) *permit.Request
+	Watch(topic machine.Topic, name string) *permit.Request
+}
+
+type checker struct {
 	authorize func(Question) error
 	self      transport.Identity
 	log       *slog.Logger
@@ -61,23 +91,21 @@ func (c *counter) add() (total uint64, due bool) {
 }
 
 // New returns the Checker of the node self.
-func New(authorize func(Question) error, self transport.Identity, log *slog.Logger) *Checker {
-	return &Checker{authorize: authorize, self: self, log: log}
+func New(authorize func(Question) error, self transport.Identity, log *slog.Logger) Checker {
+	return &checker{authorize: authorize, self: self, log: log}
 }
 
-// Self returns the identity of this node.
-func (c *Checker) Self() transport.Identity { return c.self }
+func (c *checker) Self() transport.Identity { return c.self }
 
-// Refusals returns how many requests were refused, for each of [Actions].
-func (c *Checker) Refusals() (counts [len(Actions)]uint64) {
-	for i := 0; c != nil && i < len(counts); i++ {
+func (c *checker) Refusals() (counts [len(Actions)]uint64) {
+	for i := range counts {
 		counts[i] = c.refused[i].total.Load()
 	}
 	return counts
 }
 
 // ask returns Authorize's reason and false if it refuses. The error's own method may panic too.
-func (c *Checker) ask(who transport.Identity, a permit.Access, site string) (reason string, ok bool) {
+func (c *checker) ask(who transport.Identity, a permit.Access, site string) (reason string, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			reason, ok = "Authorize panicked", false
@@ -94,26 +122,16 @@ func (c *Checker) ask(who transport.Identity, a permit.Access, site string) (rea
 	return reason[:min(len(reason), maxReason)], false
 }
 
-// Allows reports whether a node may do something to the cluster. It neither logs nor counts.
-func (c *Checker) Allows(who transport.Identity, action permit.Action) bool {
-	if c == nil {
-		return true
-	}
+func (c *checker) Allows(who transport.Identity, action permit.Action) bool {
 	_, ok := c.ask(who, permit.Access{Action: action, Kind: permit.Cluster}, "")
 	return ok
 }
 
-// Cluster returns the refusal if a node may not do something to the cluster, and otherwise nil.
-func (c *Checker) Cluster(who transport.Identity, action permit.Action) *outcome.DeniedError {
+func (c *checker) Cluster(who transport.Identity, action permit.Action) *outcome.DeniedError {
 	return c.Check(who, "", permit.Access{Action: action, Kind: permit.Cluster})
 }
 
-// Check returns the first refusal, or nil. The accesses have the names that are stored. site is
-// the site that will serve them, or "" for this cluster.
-func (c *Checker) Check(who transport.Identity, site string, accesses ...permit.Access) *outcome.DeniedError {
-	if c == nil {
-		return nil
-	}
+func (c *checker) Check(who transport.Identity, site string, accesses ...permit.Access) *outcome.DeniedError {
 	denied := c.first(who, site, accesses)
 	if denied != nil {
 		c.record(denied)
@@ -121,7 +139,7 @@ func (c *Checker) Check(who transport.Identity, site string, accesses ...permit.
 	return denied
 }
 
-func (c *Checker) first(who transport.Identity, site string, accesses []permit.Access) *outcome.DeniedError {
+func (c *checker) first(who transport.Identity, site string, accesses []permit.Access) *outcome.DeniedError {
 	var buf [2]permit.Access
 	for _, stored := range accesses {
 		for _, a := range stored.AppendLogical(buf[:0]) {
@@ -133,25 +151,40 @@ func (c *Checker) first(who transport.Identity, site string, accesses []permit.A
 	return nil
 }
 
-// Request checks the names in what package permit has returned, but not the sessions.
-func (c *Checker) Request(who transport.Identity, r permit.Request, err error) *outcome.DeniedError {
+func (c *checker) Request(who transport.Identity, r *permit.Request) *outcome.DeniedError {
 	switch {
-	case c == nil || err == nil && r.Releases:
+	case r == nil:
+		return c.Refuse(who, Unknown, permit.ErrUnknown.Error())
+	case r.Releases:
 		return nil
-	case err != nil:
-		return c.Refuse(who, Unknown, err.Error())
 	}
 	return c.Check(who, "", r.Accesses...)
 }
 
-// Refuse logs, counts and returns a refusal that the caller has decided on.
-func (c *Checker) Refuse(who transport.Identity, action permit.Action, reason string) *outcome.DeniedError {
+func (*checker) Command(c machine.Cmd, clusterVersion int) *permit.Request {
+	return known(permit.Decoded(&c, clusterVersion))
+}
+
+func (*checker) Query(q machine.Query) *permit.Request { return known(permit.Query(&q)) }
+
+func (*checker) Watch(topic machine.Topic, name string) *permit.Request {
+	return known(permit.Watch(topic, name))
+}
+
+func known(r permit.Request, err error) *permit.Request {
+	if err != nil {
+		return nil
+	}
+	return &r
+}
+
+func (c *checker) Refuse(who transport.Identity, action permit.Action, reason string) *outcome.DeniedError {
 	denied := &outcome.DeniedError{Node: who.Name, Action: action, Kind: permit.Cluster, Reason: reason}
 	c.record(denied)
 	return denied
 }
 
-func (c *Checker) record(e *outcome.DeniedError) {
+func (c *checker) record(e *outcome.DeniedError) {
 	i := len(Actions) - 1
 	for i > 0 && Actions[i] != e.Action {
 		i--
@@ -168,8 +201,7 @@ func (c *Checker) record(e *outcome.DeniedError) {
 		"site", display.Text(e.Site), "reason", display.Text(e.Reason), "total", total)
 }
 
-// Incoming is half of [transport.Gate].
-func (c *Checker) Incoming(from transport.Identity, what string, req []byte) error {
+func (c *checker) Incoming(from transport.Identity, what string, req []byte) error {
 	var denied *outcome.DeniedError
 	if needs, err := permit.Call(what, req); err != nil {
 		denied = c.Refuse(from, Unknown, what+": "+err.Error())
@@ -182,9 +214,9 @@ func (c *Checker) Incoming(from transport.Identity, what string, req []byte) err
 	return errors.New(outcome.DeniedText(denied))
 }
 
-// Outgoing is the other half of [transport.Gate]. Its error is not ErrDenied, because the caller
-// has lacked no permission and may ask another node.
-func (c *Checker) Outgoing(to transport.Identity, what string, req []byte) error {
+// Outgoing does not return ErrDenied, because the caller has lacked no permission and may ask
+// another node.
+func (c *checker) Outgoing(to transport.Identity, what string, req []byte) error {
 	needs, err := permit.Call(what, req)
 	if err != nil || needs.Callee.Action == "" {
 		return err

@@ -89,7 +89,7 @@ func inCluster(t *testing.T, test func(*testing.T, context.Context, *nodetest.Cl
 				c.TLS = certify(c.Name, "app")
 			}
 			if i != unguarded {
-				c.Authorize = policy.Authorize
+				c.Authorize = policy
 			}
 		})}, tune...)...)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -341,7 +341,7 @@ func TestANodeThatMayVoteStillBecomesAStandby(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		assert.Equal(t, []string{"n3"}, must(c.Node(1).Status(ctx)).Standbys)
 	}, nodetest.Configure(func(i int, c *node.Config) {
-		if c.Authorize = append(node.Policy{{Nodes: []string{"n3"}, Vote: true}}, policy...).Authorize; i == app {
+		if c.Authorize = append(node.Policy{{Nodes: []string{"n3"}, Vote: true}}, policy...); i == app {
 			c.Expect = 0
 		}
 	}))
@@ -512,12 +512,12 @@ func TestAPanicRefusesAndTheLeaderChecksItsOwnRequests(t *testing.T) {
 			require.NoError(t, errOf(n.KV("").Put(ctx, "app/k", nil)))
 		}
 	}, nodetest.Configure(func(_ int, c *node.Config) {
-		c.Authorize = func(a node.Access) error {
+		c.Authorize = node.AuthorizeFunc(func(a node.Access) error {
 			if a.Name == "app/panic" || a.Action == node.ActionBackup || a.Action == node.ActionAdmin {
 				panic("test")
 			}
 			return policy.Authorize(a)
-		}
+		})
 	}))
 }
 
@@ -540,13 +540,20 @@ func TestAfterAPermissionIsWithdrawnHoldsEndAndCopiesKeepTheirAnswers(t *testing
 		require.NoError(t, errOf(n.Consensus().Do(ctx, machine.Cmd{Session: add.Session, Seq: 3, Done: []uint64{add.Seq}, Op: machine.OpLend})))
 		requireDenied(t, errOf(n.Consensus().Do(ctx, add)), "a command of the next process")
 	}, nodetest.Configure(func(_ int, c *node.Config) {
-		c.Authorize = func(a node.Access) error {
+		c.Authorize = node.AuthorizeFunc(func(a node.Access) error {
 			if withdrawn.Load() {
 				return policy[:1].Authorize(a)
 			}
 			return policy.Authorize(a)
-		}
+		})
 	}))
+}
+
+func TestAnEmptyAuthorizerIsRefusedAtStart(t *testing.T) {
+	for _, a := range []node.Authorizer{node.Policy{}, node.AuthorizeFunc(nil)} {
+		_, err := node.Start(t.Context(), node.Config{Authorize: a})
+		require.ErrorContains(t, err, "config: Authorize")
+	}
 }
 
 func TestPolicyAllowsWhatItsRolesSay(t *testing.T) {

@@ -20,7 +20,7 @@ func TestTheCallersGatewayAppliesItsPolicy(t *testing.T) {
 				{Nodes: []string{"n0"}, Vote: true},
 				{Nodes: []string{"n1"}, Write: []string{"shared/"}, Sites: []string{"nyc"}},
 				{Nodes: []string{"n1"}, Write: []string{"local/"}},
-			}.Authorize
+			}
 		})
 		fra := f.Add("fra", 2, 1, sitetest.Everything, restricted)
 		f.Add("nyc", 2, 1, sitetest.Everything, restricted)

@@ -12,33 +12,32 @@ import (
 
 func (c *Client) checksItself() bool { return c.cfg.Access != nil && !c.cfg.NonVoter }
 
-func (c *Client) permitted(r permit.Request, err error) error {
-	if err != nil { // the replica has a better answer for a request that it does not know
-		return nil //nolint:nilerr // see above
+func (c *Client) permitted(r *permit.Request) error {
+	if r == nil { // the replica has a better answer for a request that it does not know
+		return nil
 	}
-	return denial(c.cfg.Access.Request(c.cfg.Access.Self(), r, nil))
+	return denial(c.cfg.Access.Request(c.cfg.Access.Self(), r))
 }
 
 func (c *Client) permittedCommand(cmd *machine.Cmd) error {
 	if !c.checksItself() {
 		return nil
 	}
-	copied := *cmd // or every command would be on the heap
-	return c.permitted(permit.Decoded(&copied, version.Second))
+	return c.permitted(c.cfg.Access.Command(*cmd, version.Second))
 }
 
 func (c *Client) permittedQuery(q *machine.Query) error {
 	if _, lookup := permit.SessionLookup(q); lookup || !c.checksItself() {
 		return nil
 	}
-	return c.permitted(permit.Query(q))
+	return c.permitted(c.cfg.Access.Query(*q))
 }
 
 func (c *Client) permittedWatch(topic machine.Topic, name string) error {
 	if !c.checksItself() {
 		return nil
 	}
-	return c.permitted(permit.Watch(topic, name))
+	return c.permitted(c.cfg.Access.Watch(topic, name))
 }
 
 func (c *Client) permittedCopy() error {

@@ -38,7 +38,7 @@ type Config struct {
 	Roster Roster
 
 	// Access checks permissions, and must be the Gate of the Transport. Default nil: all is allowed.
-	Access *access.Checker
+	Access access.Checker
 
 	// Barred says why nodes in sight do not let this one in, nil if they do; strangers are those of
 	// another cluster. in: a leader has taken calls of this node before, so its own cluster let it in.

@@ -143,12 +143,8 @@ func (n *Node) Start() {
 		}
 		n.Config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("node", n.Config.Name)
 	}
-	var gate transport.Gate
-	if n.Config.Access != nil {
-		gate = n.Config.Access
-	}
 	n.Config.Transport, err = transport.New(transport.Config{
-		Gate: gate, Conn: conn, Advertise: addr, Name: n.Config.Name, Boot: n.Config.Boot, Cluster: "test",
+		Gate: n.Config.Access, Conn: conn, Advertise: addr, Name: n.Config.Name, Boot: n.Config.Boot, Cluster: "test",
 		Secrets: [][]byte{[]byte("0123456789abcdef")}, Logger: n.Config.Logger,
 	})
 	require.NoError(c.T, err)

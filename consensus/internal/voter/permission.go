@@ -19,7 +19,7 @@ import (
 // guard checks the requests of one node. It is nil without Authorize, and then allows everything.
 type guard struct {
 	voter  *Voter
-	access *access.Checker
+	access access.Checker
 	who    transport.Identity
 }
 
@@ -35,7 +35,7 @@ func (v *Voter) guardOf(ctx context.Context) *guard {
 // mayVote reports whether the peer of a handler's context may vote. A local call has no peer.
 func (e *env) mayVote(ctx context.Context) bool {
 	who, remote := transport.IdentityOf(ctx)
-	return !remote || e.cfg.Access.Allows(who, permit.Vote)
+	return !remote || e.cfg.Access == nil || e.cfg.Access.Allows(who, permit.Vote)
 }
 
 // refusal is the answer that a request gets instead of being served.
@@ -111,28 +111,29 @@ func (g *guard) command(raw []byte) ([]byte, *refusal) {
 		return raw, nil
 	}
 	var c machine.Cmd
-	if err := c.Decode(raw); err != nil {
-		return nil, refuse(g.access.Request(g.who, permit.Request{}, err))
-	}
+	_ = c.Decode(raw) // lawful has decoded it
 	v := g.voter
 	v.mu.RLock()
 	clusterVersion, settled := v.machine.Version(), v.machine.Settled(&c)
 	v.mu.RUnlock()
-	r, err := permit.Decoded(&c, clusterVersion)
+	r := g.access.Command(c, clusterVersion)
+	if r == nil {
+		return nil, refuse(g.access.Request(g.who, nil))
+	}
 	// A copy of a command that was applied under an earlier policy gets its stored answer: a
 	// refusal would say that nothing had happened.
-	if settled && err == nil && g.relation(c.Session) == harmless {
+	if settled && g.relation(c.Session) == harmless {
 		return raw, nil
 	}
-	lost, no := g.sessions(&r)
+	lost, no := g.sessions(r)
 	if no != nil {
 		return nil, no
 	}
-	if r.Opens && !g.mayOpen(&r) {
+	if r.Opens && !g.mayOpen(r) {
 		return nil, refuse(g.access.Refuse(g.who, permit.Admin, "the session would have the name or the directory of another node"))
 	}
 	r.Accesses = g.appendAwaited(r.Accesses, r.Tasks)
-	if no := refuse(g.access.Request(g.who, r, err)); no != nil || len(lost) == 0 {
+	if no := refuse(g.access.Request(g.who, r)); no != nil || len(lost) == 0 {
 		return raw, no
 	}
 	return withoutRenewals(&c, lost), nil
@@ -198,11 +199,13 @@ func (g *guard) query(q *machine.Query) *refusal {
 			return &refusal{protocol.Answered, machine.Result{Body: machine.Encode(&machine.SessionList{})}}
 		}
 	}
-	r, err := permit.Query(q)
-	if _, no := g.sessions(&r); no != nil {
-		return no
+	r := g.access.Query(*q)
+	if r != nil {
+		if _, no := g.sessions(r); no != nil {
+			return no
+		}
 	}
-	return refuse(g.access.Request(g.who, r, err))
+	return refuse(g.access.Request(g.who, r))
 }
 
 // routes returns the sessions whose events the node may receive.
@@ -229,12 +232,11 @@ func (g *guard) watch(id uint64, w protocol.WatchRequest) []byte {
 	if g == nil {
 		return nil
 	}
-	r, err := permit.Watch(w.Topic, w.Name)
-	denied := g.access.Request(g.who, r, err)
+	denied := g.access.Request(g.who, g.access.Watch(w.Topic, w.Name))
 	if denied == nil {
 		return nil
 	}
-	return wire.AppendFrame(nil, protocol.FrameGone, append(append(binary.AppendUvarint(nil, id), 0), outcome.DeniedText(denied)...))
+	return oneFrame(protocol.FrameGone, append(append(binary.AppendUvarint(nil, id), 0), outcome.DeniedText(denied)...))
 }
 
 // bulk reports whether a bulk stream may begin with this frame, and tells the peer if not.
@@ -248,7 +250,7 @@ func (g *guard) bulk(st *transport.Stream, first byte) bool {
 	}
 	denied := g.access.Cluster(g.who, action)
 	if denied != nil {
-		part(st, wire.AppendFrame(nil, protocol.FrameDenied, []byte(outcome.DeniedText(denied))))
+		part(st, oneFrame(protocol.FrameDenied, []byte(outcome.DeniedText(denied))))
 	}
 	return denied == nil
 }
@@ -258,14 +260,14 @@ func (g *guard) bulk(st *transport.Stream, first byte) bool {
 // the first release does not know the frame.
 func (srv *Server) relayHello(ctx context.Context, hello []byte) []byte {
 	if srv.cfg.Access == nil && srv.versions.Cluster() < version.Second {
-		return wire.AppendFrame(nil, protocol.FrameHello, hello)
+		return oneFrame(protocol.FrameHello, hello)
 	}
 	who, _ := transport.IdentityOf(ctx)
 	var certificate []byte
 	if who.Certificate != nil {
 		certificate = who.Certificate.Raw
 	}
-	return wire.AppendFrame(nil, protocol.FrameRelayed, append(protocol.AppendCaller(nil, who.Name, certificate), hello...))
+	return oneFrame(protocol.FrameRelayed, append(protocol.AppendCaller(nil, who.Name, certificate), hello...))
 }
 
 // callerGuard returns the guard of a command stream, and false if the stream is refused. name and
@@ -302,3 +304,6 @@ func (v *Voter) callerGuard(ctx context.Context, st *transport.Stream, first byt
 	_ = g.access.Refuse(g.who, permit.Vote, reason)
 	return nil, false
 }
+
+//go:noinline
+func oneFrame(typ byte, payload []byte) []byte { return wire.AppendFrame(nil, typ, payload) }

@@ -97,6 +97,11 @@ func TestARestrictedNodeCannotSpeakRaftOrRelay(t *testing.T) {
 			_, err := restricted.Config.Transport.Call(ctx, leader.Config.Name, method, nil)
 			assert.NotNil(c.T, access.Remote(err), "%s: %v", method, err)
 		}
+		for _, method := range []string{"steal", "done", "wait", "recall", "feed", "row", "borrow", "renew", "repay", "spare"} {
+			leader.Config.Transport.Answer("workqueue/"+method, func(context.Context, transport.Peer, []byte) ([]byte, error) { return nil, nil })
+			_, err := restricted.Config.Transport.Call(ctx, leader.Config.Name, "workqueue/"+method, []byte("\x01q"))
+			assert.ErrorContains(c.T, err, `on queue "q"`, method)
+		}
 		leader.Config.Transport.Answer("test/unlisted", func(context.Context, transport.Peer, []byte) ([]byte, error) { return nil, nil })
 		_, err := restricted.Config.Transport.Call(ctx, leader.Config.Name, "test/unlisted", nil)
 		assert.NotNil(c.T, access.Remote(err), err)
