@@ -219,37 +219,6 @@ func (a *App) install(c bft.Charter, encoded []byte) {
 	a.charter, a.encoded, a.votes, a.members = c, encoded, votes, members
 }
 
-// amend answers a CallAmend.
-func (a *App) amend(body []byte) wire.Answer {
-	var m wire.Amendment
-	var next bft.Charter
-	err := m.Decode(body)
-	switch {
-	case err != nil:
-	case bytes.Equal(m.Charter, a.encoded):
-		return wire.Answer{} // a copy of the call that has succeeded
-	case a.block.Amended:
-		return wire.Answer{Verdict: wire.Again} // the engine changes one replica at a time
-	default:
-		if err = next.UnmarshalBinary(m.Charter); err == nil {
-			err = a.charter.CheckAmendment(next, m.Approvals...)
-		}
-	}
-	var encoded []byte
-	if err == nil {
-		encoded, err = next.MarshalBinary()
-	}
-	if reason, ok := errors.AsType[*bft.AmendmentError](err); ok {
-		return refusal(wire.Rejected, reason.Reason)
-	}
-	if err != nil {
-		return refusal(wire.Rejected, "the amendment or its charter is malformed")
-	}
-	a.install(next, encoded)
-	a.block.Amended = true
-	return wire.Answer{}
-}
-
 func refusal(v wire.Verdict, reason string) wire.Answer {
 	return wire.Answer{Verdict: v, Result: machine.Result{Body: []byte(reason)}}
 }

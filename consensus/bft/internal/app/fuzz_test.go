@@ -1,0 +1,155 @@
+package app
+
+import (
+	"crypto/sha256"
+	"flag"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus/bft"
+	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+var seeds = flag.Uint64("seeds", 10, "runs of TestRandomCallsNeverMakeReplicasDiverge")
+
+const secret = "bob's secret"
+
+// populated returns a state in which bob has a secret, a counter and a lock, and alice waits for it.
+func populated(t testing.TB) (alice, bob *user) {
+	r := newRig(t)
+	alice, bob = r.login("alice"), r.login("bob")
+	bob.must(machine.OpAcquire, acquire("s"))
+	bob.must(machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "b", Value: []byte(secret), Session: bob.id}}})
+	bob.must(machine.OpAdd, &machine.Add{Name: "b", Delta: 7})
+	alice.must(machine.OpTxn, put("a", 3))
+	require.Equal(t, machine.Queued, alice.do(machine.OpAcquire, acquire("s")).Code)
+	r.twin = true
+	return alice, bob
+}
+
+// untouched checks that alice has neither changed nor learned what is bob's.
+func untouched(t testing.TB, bob *user) {
+	for _, letter := range letters(bob.last) {
+		require.NotContains(t, string(letter), secret)
+	}
+	require.Contains(t, string(bob.machine.Query(&machine.Query{Kind: machine.QueryKey, Name: "b"}).Body), secret)
+	require.EqualValues(t, 7, bob.machine.Query(&machine.Query{Kind: machine.QueryCounter, Name: "b"}).N)
+	require.True(t, bob.stands(bob.id, 1, hold{space: machine.SpaceLock, name: "s"}))
+}
+
+// randomCall returns a call that is mostly well-formed, with few names and many extreme numbers.
+func randomCall(random *rand.Rand, u *user) wire.Call {
+	name := func() string { return []string{"a", "a/", "b", "s", "s", "s2", ""}[random.IntN(7)] }
+	number := func() uint64 {
+		return []uint64{0, 0, 0, 1, 2, uint64(time.Second), math.MaxInt64, math.MaxUint64}[random.IntN(8)]
+	}
+	session := func() machine.SessionID { return []machine.SessionID{0, 0, u.id, 2, 3, 99}[random.IntN(6)] }
+	ref := machine.HoldRef{Session: session(), Seq: u.seq - random.Uint64N(6)}
+	space, token := machine.Space(1+random.IntN(2)), machine.Token(random.IntN(4))
+	keyOp := func() machine.KeyOp {
+		return machine.KeyOp{Kind: machine.KeyOpKind(1 + random.IntN(3)), Key: name(), Value: []byte("v"), Session: session(), TTL: number(), WantOld: number() > 0, RealTime: number() > 0}
+	}
+	var cmd machine.Cmd
+	switch random.IntN(13) {
+	case 0, 1:
+		cmd = u.next(machine.OpAcquire, &machine.Acquire{Space: space, Name: name(), MaxHold: number(), LockDelay: number(), Lineage: []machine.HoldRef{ref}})
+	case 2:
+		cmd = u.next(machine.OpAcquire, &machine.Acquire{Space: space, Name: name(), More: []string{name()}, Try: number() > 0})
+	case 3:
+		cmd = u.next(machine.OpRelease, &machine.Release{Space: space, Name: name(), Target: ref.Seq, Token: token})
+	case 4:
+		cmd = u.next(machine.OpCancelWait, &machine.CancelWait{Space: space, Name: name(), Target: ref.Seq + number()})
+	case 5, 6:
+		cmd = u.next(machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{keyOp(), keyOp()}[:1+random.IntN(2)]})
+	case 7:
+		cmd = u.next(machine.OpAdd, &machine.Add{Name: name(), Delta: int64(number())})
+		cmd.Once.Key = name()
+	case 8:
+		cmd = u.next(machine.OpDelete, &machine.Delete{Kind: machine.RecordKind(random.IntN(4)), Name: name()})
+	case 9:
+		cmd = u.next(machine.OpOpenSession, &machine.OpenSession{TTL: number(), Node: u.name, Nonce: number()})
+	case 10:
+		cmd = u.next(machine.Op(random.IntN(100)), &machine.IDBlock{Name: name(), Size: number()})
+	case 11:
+		return wire.Call{Kind: wire.CallCertify, Body: machine.Encode(&machine.Guard{Space: space, Name: name(), Hold: ref, Token: token})}
+	default:
+		kind := []machine.QueryKind{1, 2, 3, 10, 11, 12, 13, 20}[random.IntN(8)]
+		return queryCall(machine.Query{Kind: kind, Space: space, Session: session(), Name: name(), After: name(), Rev: machine.Rev(number()), Limit: number(), Topic: machine.Topic(space)})
+	}
+	if random.IntN(8) == 0 {
+		cmd.Seq, cmd.Done = ref.Seq+number(), []uint64{number(), u.seq + 2}
+	}
+	return commandCall(cmd)
+}
+
+func TestRandomCallsNeverMakeReplicasDiverge(t *testing.T) {
+	for seed := range *seeds {
+		random := rand.New(rand.NewPCG(seed, 0))
+		alice, bob := populated(t)
+		for range 3 { // time stands still, so bob keeps his lock
+			alice.apply(alice.tx("alice", randomCall(random, alice), randomCall(random, alice), randomCall(random, alice)))
+			untouched(t, bob)
+		}
+		for range 60 {
+			var txs [][]byte
+			for _, u := range []*user{alice, bob} {
+				txs = append(txs, u.tx(u.name, randomCall(random, u), randomCall(random, u)), voteOf(random.IntN(4), u.step))
+			}
+			alice.apply(txs...)
+		}
+	}
+}
+
+// FuzzCall is a dishonest member, who signs whatever the fuzzer makes.
+func FuzzCall(f *testing.F) {
+	alice, bob := populated(f)
+	start := alice.Checkpoint()
+	random := rand.New(rand.NewPCG(1, 1))
+	for range 60 {
+		c := randomCall(random, alice)
+		f.Add(uint8(c.Kind), c.Body)
+	}
+	f.Add(uint8(wire.CallAmend), alice.amendment(func(*bft.Charter) {}).Body)
+	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
+		a, err := decode(start)
+		require.NoError(t, err)
+		r := &rig{App: a, t: t, twin: true, batches: 100}
+		r.apply(r.tx("alice", wire.Call{Kind: wire.CallKind(kind), Body: body[:min(len(body), wire.MaxCommand+1)]}))
+		untouched(t, &user{rig: r, id: bob.id})
+		r.advance(wire.Step)
+	})
+}
+
+// FuzzBlock is a dishonest proposer who can also forge signatures.
+func FuzzBlock(f *testing.F) {
+	alice, _ := populated(f)
+	start := alice.Checkpoint()
+	f.Add(voteOf(0, 0), voteOf(1, 0))
+	f.Add(alice.tx("alice", commandCall(alice.next(machine.OpTxn, put("a", 1)))), streamTx(wire.Stream{Client: wire.ClientID{1}, Birth: 1}, math.MaxUint64))
+	f.Fuzz(func(t *testing.T, first, second []byte) {
+		a, err := decode(start)
+		require.NoError(t, err)
+		r := &rig{App: a, t: t, twin: true}
+		r.apply(first, second, first)
+		r.restored()
+	})
+}
+
+func FuzzRestore(f *testing.F) {
+	alice, _ := populated(f)
+	f.Add(alice.Checkpoint())
+	f.Fuzz(func(t *testing.T, checkpoint []byte) {
+		a, err := Restore(checkpoint, sha256.Sum256(checkpoint))
+		if err != nil {
+			require.ErrorAs(t, err, new(*CheckpointError))
+			return
+		}
+		a.Apply([][]byte{voteOf(0, a.step), voteOf(1, a.step), streamTx(wire.Stream{}, 1000)}, trusting)
+		require.NotEmpty(t, a.Checkpoint())
+	})
+}
