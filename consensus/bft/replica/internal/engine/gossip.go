@@ -1,0 +1,111 @@
+package engine
+
+import (
+	"encoding/hex"
+	"net"
+	"sync"
+
+	"github.com/cometbft/cometbft/consensus"
+	"github.com/cometbft/cometbft/libs/service"
+	"github.com/cometbft/cometbft/p2p"
+	"github.com/cometbft/cometbft/p2p/conn"
+	cmtcons "github.com/cometbft/cometbft/proto/tendermint/consensus"
+
+	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
+)
+
+// CometBFT's channels are kinds of frames.
+const (
+	stateChannel    = consensus.StateChannel
+	dataChannel     = consensus.DataChannel
+	voteChannel     = consensus.VoteChannel
+	voteBitsChannel = consensus.VoteSetBitsChannel
+
+	maxConsensusFrame = 128 << 10 // twice a block part
+)
+
+type wrapper = p2p.Wrapper
+
+func consensusFrame(channel byte, m wrapper) (mesh.Frame, bool) {
+	body, err := m.Wrap().(*cmtcons.Message).Marshal()
+	return mesh.Frame{Kind: channel, Body: body}, err == nil
+}
+
+// gossipPeer presents a link to CometBFT's consensus reactor.
+type gossipPeer struct {
+	service.BaseService
+	link   *mesh.Link
+	id     p2p.ID
+	values sync.Map
+}
+
+// join starts CometBFT's gossip on a link.
+func (c *chain) join(link *mesh.Link) (*gossipPeer, error) {
+	p := &gossipPeer{link: link, id: p2p.ID(hex.EncodeToString(link.Key))}
+	p.BaseService = *service.NewBaseService(nil, "peer", p)
+	c.reactor.InitPeer(p)
+	if err := p.Start(); err != nil {
+		return nil, err
+	}
+	p2p.AddPeerToSwitchPeerSet(c.switcher, p)
+	c.reactor.AddPeer(p)
+	return p, nil
+}
+
+func (c *chain) leave(p *gossipPeer) {
+	if p.IsRunning() {
+		c.switcher.StopPeerGracefully(p)
+	}
+}
+
+// announce repeats this replica's step. The reactor tells a new peer a cached
+// step, which can be outdated, and an idle chain takes no further one.
+func (c *chain) announce(p *gossipPeer) {
+	round := c.consensus.GetRoundState()
+	p.Send(p2p.Envelope{ChannelID: stateChannel, Message: &cmtcons.NewRoundStep{
+		Height: round.Height, Round: round.Round, Step: uint32(round.Step), LastCommitRound: round.LastCommit.GetRound(),
+	}})
+}
+
+func (p *gossipPeer) Send(e p2p.Envelope) bool {
+	m, ok := e.Message.(wrapper)
+	if !ok {
+		return false
+	}
+	f, ok := consensusFrame(e.ChannelID, m)
+	switch {
+	case !ok:
+	case e.ChannelID == stateChannel:
+		p.link.SendLazily(f)
+	default:
+		p.link.Send(f)
+	}
+	return ok
+}
+
+func (p *gossipPeer) Get(key string) any {
+	value, _ := p.values.Load(key)
+	return value
+}
+
+func (p *gossipPeer) CloseConn() error {
+	p.link.Close()
+	return nil
+}
+
+func (p *gossipPeer) TrySend(e p2p.Envelope) bool { return p.Send(e) }
+func (p *gossipPeer) Set(key string, value any)   { p.values.Store(key, value) }
+func (p *gossipPeer) ID() p2p.ID                  { return p.id }
+
+// The reactor has no use for the rest of p2p.Peer.
+
+func (*gossipPeer) FlushStop()                    {}
+func (*gossipPeer) RemoteIP() net.IP              { return nil }
+func (*gossipPeer) RemoteAddr() net.Addr          { return &net.TCPAddr{} }
+func (*gossipPeer) SocketAddr() *p2p.NetAddress   { return &p2p.NetAddress{} }
+func (*gossipPeer) IsOutbound() bool              { return false }
+func (*gossipPeer) IsPersistent() bool            { return false }
+func (*gossipPeer) NodeInfo() p2p.NodeInfo        { return p2p.DefaultNodeInfo{} }
+func (*gossipPeer) Status() conn.ConnectionStatus { return conn.ConnectionStatus{} }
+func (*gossipPeer) SetRemovalFailed()             {}
+func (*gossipPeer) GetRemovalFailed() bool        { return false }

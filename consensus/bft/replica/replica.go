@@ -1,0 +1,133 @@
+// Package replica runs one replica of a Byzantine fault-tolerant cluster, in
+// which 3f+1 replicas tolerate f that lie. Programs use the cluster through
+// package bft. CometBFT orders the requests.
+//
+// Give each replica its own process, because CometBFT exits or panics on some
+// corrupt stores. The command clatter-bft is such a process. See docs/byzantine.md.
+package replica
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/bft"
+	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
+	"github.com/clatter-go/clatter/consensus/bft/replica/internal/engine"
+)
+
+// Errors of [Start]. An invalid charter or key is bft.ErrCharter or bft.ErrKey.
+var (
+	// ErrNotReplica means that the charter has no replica with the key, or that an amendment removed it.
+	ErrNotReplica = engine.ErrNotReplica
+	// ErrInUse means that another replica runs in the directory.
+	ErrInUse = datadir.ErrInUse
+	// ErrNewerFormat means that a newer build wrote the directory.
+	ErrNewerFormat = datadir.ErrNewerFormat
+	// ErrWrongDir means that the directory is of another cluster, charter, key or program.
+	ErrWrongDir = datadir.ErrWrongDir
+	// ErrCorrupt means that a file that the replica cannot do without is corrupt.
+	ErrCorrupt = datadir.ErrCorrupt
+	// ErrSigningRecord means that the replica no longer knows what it has signed,
+	// and must be replaced by one with a new key. It can also appear in [Status.Err].
+	ErrSigningRecord = datadir.ErrSigningRecord
+)
+
+// ErrProof is the error of [VerifyProof].
+var ErrProof = engine.ErrProof
+
+// Config describes a replica. Charter, Key and Dir are required.
+type Config struct {
+	// Charter is the cluster's charter. With version 1 and an empty directory the
+	// replica begins a new cluster; with a later version it fetches the state from
+	// the others. After an amendment, the newer of this and the stored one applies.
+	Charter bft.Charter
+	// Key is the private key of one of the charter's replicas.
+	Key ed25519.PrivateKey
+	// Dir is the data directory. It is created if it is missing. Never restore it from a backup.
+	Dir string
+
+	// Listener and PeerListener accept TCP connections from clients and from
+	// replicas. By default the replica listens on its addresses in the charter.
+	// The replica closes them, also if Start fails.
+	Listener, PeerListener net.Listener
+	// Timeout is how long the replica waits for a proposal before it votes for the
+	// next proposer. It should be several round trips. The default is 200 ms.
+	Timeout time.Duration
+	// Logger is slog.Default() if nil.
+	Logger *slog.Logger
+}
+
+// Replica is a running replica. Its methods are safe for concurrent use.
+type Replica struct{ engine *engine.Engine }
+
+// Start opens the data directory, replays its blocks and starts to listen. It
+// does not wait for other replicas. ctx limits only the start.
+func Start(ctx context.Context, cfg Config) (*Replica, error) {
+	e, err := engine.Start(ctx, engine.Config{
+		Charter: cfg.Charter, Key: cfg.Key, Dir: cfg.Dir,
+		Listener: cfg.Listener, PeerListener: cfg.PeerListener, Timeout: cfg.Timeout, Log: cfg.Logger,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("start replica: %w", err)
+	}
+	return &Replica{e}, nil
+}
+
+// Status is what a replica knows at one moment. Counts begin at [Start].
+type Status struct {
+	Name    string
+	Charter bft.Charter // the newest one known
+
+	Height     uint64 // of the last applied block
+	Checkpoint uint64 // the height of the last checkpoint
+	Behind     uint64 // how many more blocks at least f+1 connected replicas claim to have
+	Joining    bool   // the replica is new and waits for its first checkpoint
+
+	ViewChanges uint64 // rounds that ended without a block
+	Transfers   uint64 // checkpoints fetched from other replicas
+
+	Peers   []string // the connected replicas, sorted
+	Clients int      // the number of connected clients
+	Liars   []Proof  // one for each replica of Charter that is known to have voted twice
+
+	Err error // why the replica stopped by itself, or nil
+}
+
+// Proof shows that a replica signed two different votes in one step.
+type Proof struct {
+	Name   string
+	Key    ed25519.PublicKey
+	Height uint64
+	Round  int
+	Votes  []byte // both votes, for [VerifyProof]
+}
+
+// VerifyProof checks [Proof.Votes] against a charter, without I/O.
+func VerifyProof(c bft.Charter, votes []byte) (Proof, error) {
+	p, err := engine.VerifyProof(c, votes)
+	return Proof(p), err
+}
+
+// Status returns the replica's status. It also works after Close.
+func (r *Replica) Status() Status {
+	s := r.engine.Status()
+	status := Status{
+		Name: s.Name, Charter: s.Charter, Height: s.Height, Checkpoint: s.Checkpoint, Behind: s.Behind, Joining: s.Joining,
+		ViewChanges: s.ViewChanges, Transfers: s.Transfers, Peers: s.Peers, Clients: s.Clients, Err: s.Err,
+	}
+	for _, p := range s.Liars {
+		status.Liars = append(status.Liars, Proof(p))
+	}
+	return status
+}
+
+// Done is closed when Close is called or the replica stops by itself, for
+// example on a disk error. [Status.Err] then has the cause.
+func (r *Replica) Done() <-chan struct{} { return r.engine.Stopped() }
+
+// Close stops the replica and releases its directory and addresses. It is idempotent.
+func (r *Replica) Close() error { return r.engine.Close() }
