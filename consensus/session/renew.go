@@ -270,33 +270,53 @@ func (s *Session) renewed(sent, now time.Duration, st machine.SessionState) {
 		return
 	}
 	s.mu.Lock()
-	ok, missed := s.extend(sent, now, &st)
+	ok := s.extend(sent, now, &st)
+	behind := s.lacksNotices(&st)
 	s.mu.Unlock()
 	if !ok {
 		s.lose(consensus.ErrSessionExpired)
 		return
 	}
 	s.ask(&st.Grants)
-	if missed != nil {
-		missed(machine.Event{Session: s.id})
+	if behind {
+		s.keeper.Go(func(ctx context.Context) { s.awaitNotices(ctx, st) })
+	}
+}
+
+// noticeGrace is how long task notices may arrive after the answer to a renewal that counts them.
+// They reach the session through another goroutine, so under load the answer often comes first.
+const noticeGrace = 50 * time.Millisecond
+
+// lacksNotices reports whether st counts task notices that have not arrived. s.mu is held.
+func (s *Session) lacksNotices(st *machine.SessionState) bool {
+	return s.tasks != nil && (st.Assigned > s.assigned || st.Cancels > s.cancels)
+}
+
+// awaitNotices has all claims read again if notices that st counts are still missing after
+// noticeGrace. That takes a read for each queue of the session.
+func (s *Session) awaitNotices(ctx context.Context, st machine.SessionState) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(noticeGrace):
+	}
+	s.mu.Lock()
+	lost, tasks := s.lost == nil && s.lacksNotices(&st), s.tasks
+	s.assigned, s.cancels = max(s.assigned, st.Assigned), max(s.cancels, st.Cancels)
+	s.mu.Unlock()
+	if lost {
+		tasks(machine.Event{Session: s.id})
 	}
 }
 
 // extend counts a renewal, from when it was sent and never from when its answer came, which
 // may have been under way for long (S1). It reports false if that came too late: whoever
 // relied on the session has been told that it has ended, or is about to be, and final is
-// final.
-//
-// missed is who has to read all tasks anew, because a notice of some was lost. From then on
-// it knows of all that st counts. s.mu is held.
-func (s *Session) extend(sent, now time.Duration, st *machine.SessionState) (ok bool, missed func(machine.Event)) {
+// final. s.mu is held.
+func (s *Session) extend(sent, now time.Duration, st *machine.SessionState) bool {
 	if !st.Open || s.lost != nil || now >= s.sent+s.life() {
-		return false, nil
+		return false
 	}
 	s.sent = max(s.sent, sent)
-	if s.tasks == nil || st.Assigned <= s.assigned && st.Cancels <= s.cancels {
-		return true, nil
-	}
-	s.assigned, s.cancels = max(s.assigned, st.Assigned), max(s.cancels, st.Cancels)
-	return true, s.tasks
+	return true
 }

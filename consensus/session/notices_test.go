@@ -1,0 +1,39 @@
+package session
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+func TestClaimsAreReadAgainOnlyIfANoticeStaysMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newFake().keeper(t, "a", ttl)
+		s, err := k.Default(t.Context())
+		require.NoError(t, err)
+		var rereads atomic.Int64
+		s.Tasks(func(e machine.Event) {
+			if e.Kind == 0 {
+				rereads.Add(1)
+			}
+		})
+		s.renewed(k.now(), k.now(), machine.SessionState{Open: true, Assigned: 1})
+		time.Sleep(noticeGrace / 2)
+		s.event(machine.Event{Kind: machine.EventAssigned, Seq: 0, N: 1})
+		time.Sleep(2 * noticeGrace)
+		require.Zero(t, rereads.Load(), "the renewal's answer has only overtaken the notice")
+
+		for i, lost := range []machine.SessionState{{Open: true, Assigned: 2}, {Open: true, Assigned: 2, Cancels: 1}} {
+			for range 2 {
+				s.renewed(k.now(), k.now(), lost)
+				time.Sleep(2 * noticeGrace)
+				require.EqualValues(t, i+1, rereads.Load())
+			}
+		}
+	})
+}
