@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,10 @@ func (d *durable) prospects(peers []*origin) (some []*origin, curious bool) {
 		return nil, false
 	}
 	if time.Since(d.counted) >= renewAfter {
+		if d.given.Load() < busyQueue && !d.engine.quietQueues.admit() {
+			return nil, true
+		}
+		d.given.Store(0)
 		ctx, cancel := context.WithTimeout(d.engine.ctx, askTimeout)
 		defer cancel()
 		if s, err := d.counts(ctx); err == nil { // else the last ones will do
@@ -48,6 +53,41 @@ func (d *durable) prospects(peers []*origin) (some []*origin, curious bool) {
 		d.counted = time.Now()
 	}
 	return slices.DeleteFunc(slices.Clone(peers), func(o *origin) bool { return !d.colleagues[o.name] }), true
+}
+
+// Finding a queue's other workers and leaving lifelines with them takes a read and a few calls in each
+// renewAfter. A node spends that on every queue that has given it busyQueue tasks since the last time,
+// and on maxQuietQueues others. For the rest, it learns of waiting tasks by gossip, and their node
+// hands them back after shedAfter.
+const (
+	busyQueue      = 100
+	maxQuietQueues = 64
+)
+
+// quietQueues counts the queues with few tasks that have looked for other workers within renewAfter.
+type quietQueues struct {
+	mu    sync.Mutex // guards what follows
+	since time.Time
+	count int
+}
+
+// admit reports whether one more may do so.
+func (q *quietQueues) admit() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if time.Since(q.since) >= renewAfter {
+		q.since, q.count = time.Now(), 0
+	}
+	q.count++
+	return q.count <= maxQuietQueues
+}
+
+// supply notes that the node was given n tasks.
+func (d *durable) supply(n int) {
+	d.supplied.Store(new(time.Now()))
+	if total := d.given.Add(int64(n)); total >= busyQueue && total-int64(n) < busyQueue {
+		d.thief.calm.Store(false) // it may have been refused as a quiet queue
+	}
 }
 
 // prowl has the thief look around, unless that is in vain: workers run out of tasks thousands of times a second.

@@ -26,6 +26,7 @@ type durable struct {
 
 	borrowed atomic.Int64              // tasks of other nodes' claims that wait or run here
 	supplied atomic.Pointer[time.Time] // when the node was last given tasks
+	given    atomic.Int64              // tasks, since the thief last looked for other workers
 	debts    atomic.Uint64             // that were asked for
 	drain    atomic.Int64              // Workers.Drain of the last Handle call
 

@@ -133,6 +133,8 @@ type Engine struct {
 	lifelines lifelines // of volatile queues
 	borrowers lifelines // of durable ones
 
+	quietQueues quietQueues
+
 	loans   atomic.Int64 // that its hands have open
 	upgrade upgradeWatch
 }

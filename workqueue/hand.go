@@ -202,7 +202,7 @@ func (h *hand) assigned(a machine.Assignment) {
 	if len(fresh) > 0 {
 		h.durable.addForeign(fresh...)
 	}
-	h.durable.supplied.Store(new(time.Now()))
+	h.durable.supply(len(a.Tasks))
 	h.adjust()
 }
 

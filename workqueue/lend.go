@@ -57,7 +57,8 @@ func (d *durable) waiting() int {
 
 // advertise sees to it that idle nodes are told while there is something to spare. h.mu is held.
 func (h *hand) advertise() {
-	if h.spare == 0 || h.advertising {
+	// Tasks for which there are free workers do not wait.
+	if h.spare == 0 || h.advertising || h.busy() <= h.durable.hands() {
 		return
 	}
 	d, e := h.durable, h.durable.engine

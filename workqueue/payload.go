@@ -22,6 +22,25 @@ func checkType(what string, t reflect.Type) error {
 	return nil
 }
 
+// encodePayload encodes a payload of a type that Open has checked.
+func encodePayload[T any](payload T) ([]byte, error) {
+	if raw, ok := any(&payload).(*[]byte); ok {
+		if b, ok := wire.MarshalBytes(*raw); ok {
+			return b, nil
+		}
+	}
+	return encodeChecked("payload", new(payload), maxPayload) // a copy, so that only this path allocates one
+}
+
+func decodePayload[T any](b []byte, into *T) error {
+	if raw, ok := any(into).(*[]byte); ok {
+		if *raw, ok = wire.UnmarshalBytes(b); ok {
+			return nil
+		}
+	}
+	return wire.Unmarshal(b, into)
+}
+
 // unencodable turns an error of the encoder into an [*InvalidError]. The error of a value's own
 // MarshalBinary stays in the chain.
 func unencodable(what string, limit int, err error) error {

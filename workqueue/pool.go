@@ -14,7 +14,6 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/handling"
-	"github.com/clatter-go/clatter/internal/wire"
 )
 
 // pool is the workers of one Handle call.
@@ -239,7 +238,7 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 				q.executor.keeper.end(j, q.failure(ctx, t, errGoexit))
 			}
 		}()
-		if err := wire.Unmarshal(j.payload, &t.Payload); err != nil {
+		if err := decodePayload(j.payload, &t.Payload); err != nil {
 			v := q.declineInPool(ctx, j, err)
 			returned = true
 			return v

@@ -191,7 +191,7 @@ func (q *Queue[T]) spec(payload T, common, own []TaskOption) (s spec, err error)
 		}
 	}
 	if err = cmp.Or(s.check(q.cfg.Mode), s.applyExpiry()); err == nil {
-		s.payload, err = encode("payload", &payload, maxPayload)
+		s.payload, err = encodePayload(payload)
 	}
 	return s, err
 }

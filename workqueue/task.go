@@ -46,9 +46,14 @@ func newNamer(node string, start uint64) namer {
 }
 
 func (n *namer) id(number uint64) TaskID {
-	var room [96]byte
-	b := strconv.AppendUint(append(room[:0], n.head...), number, 36)
-	return TaskID(append(b, n.tail...))
+	// strconv divides by a variable base, which takes several times as long.
+	var digits [13]byte
+	at := len(digits)
+	for more := true; more; more = number > 0 {
+		at--
+		digits[at], number = "0123456789abcdefghijklmnopqrstuvwxyz"[number%36], number/36
+	}
+	return TaskID(n.head + string(digits[at:]) + n.tail)
 }
 
 func (id TaskID) volatile() (node string, start, number uint64, ok bool) {
@@ -124,6 +129,11 @@ func encode(what string, v any, limit int) ([]byte, error) {
 	if err := checkType(what, reflect.TypeOf(v)); err != nil {
 		return nil, err
 	}
+	return encodeChecked(what, v, limit)
+}
+
+// encodeChecked is encode for a value whose type is known to be encodable.
+func encodeChecked(what string, v any, limit int) ([]byte, error) {
 	b, err := wire.MarshalLimit(v, limit)
 	if err != nil {
 		return nil, unencodable(what, limit, err)

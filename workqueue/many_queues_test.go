@@ -1,0 +1,58 @@
+package workqueue
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestOnlyBusyQueuesAndAFewOthersLookForWorkersToStealFrom(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		calls := func() (n int) {
+			w.set(func() { n = w.calls })
+			return n
+		}
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		queues := make([]*Queue[load], 3*maxQuietQueues)
+		for i := range queues {
+			for _, n := range nodes {
+				q, err := Open[load](n, fmt.Sprint("q", i), Config{})
+				require.NoError(t, err)
+				queues[i] = q
+				brief := func(context.Context, *Task[load]) error { pass(time.Millisecond); return nil }
+				wg.Go(func() { assert.NoError(t, q.Handle(ctx, brief, Workers{N: 2})) })
+			}
+		}
+		pass(time.Second)
+		for _, q := range queues {
+			submitAll(t, q, 2)
+			pass(5 * time.Millisecond)
+		}
+		require.Positive(t, calls())
+		require.LessOrEqual(t, calls(), len(nodes)*maxQuietQueues)
+
+		before := calls()
+		for range busyQueue + 1 {
+			submitAll(t, queues[len(queues)-1], 2)
+			pass(5 * time.Millisecond)
+		}
+		require.Greater(t, calls(), before, "a queue that has become busy")
+	})
+}
+
+func TestAVolatileIDHasItsNumberInBase36(t *testing.T) {
+	names := newNamer("a-b", 7)
+	for _, number := range []uint64{0, 35, 36, 1 << 63, math.MaxUint64} {
+		require.Equal(t, TaskID("v7-"+strconv.FormatUint(number, 36)+"-a-b"), names.id(number))
+	}
+}
