@@ -43,9 +43,10 @@ var peers = [...]struct {
 	{"bulk", Cluster, "", Vote},
 	{"consensus/glance", Cluster, "", Vote},
 
-	// A gateway checks each request that it forwards. Callers know it from the service catalogue.
-	{"site", Cluster, "", ""},
-	{"site/report", Cluster, "", ""},
+	// A gateway checks each request that it forwards. Callers find it in the service catalogue, where
+	// a restricted node might register.
+	{"site", Cluster, "", Admin},
+	{"site/report", Cluster, "", Admin},
 	{"site/ping", Cluster, "", ""}, // only between gateways
 
 	{"raft-ctl", Cluster, Vote, Vote},

@@ -228,17 +228,21 @@ func (s shared) step(a ask, got *told) (shared, bool) {
 	return s, got == nil || got.token == s.last
 }
 
+func (x *contest) lockTurn(mutex func(string) *lock.Mutex, rng *rand.Rand) {
+	object, id := x.turn()
+	x.take(object, ask{"write", id}, rng, func(ctx context.Context) (held, error) {
+		if rng.IntN(4) == 0 {
+			return holding(mutex(object).TryLock(ctx))
+		}
+		return holding(mutex(object).Lock(ctx))
+	})
+}
+
 // Seen to fail: with sessions whose owners believe for three TTLs, and with an Unlock that is
 // acknowledged before it is sent.
 func TestMutexesAreLinearizable(t *testing.T) {
 	log := contend(t, 1, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
-		object, id := x.turn()
-		x.take(object, ask{"write", id}, rng, func(ctx context.Context) (held, error) {
-			if rng.IntN(4) == 0 {
-				return holding(n.Mutex(object).TryLock(ctx))
-			}
-			return holding(n.Mutex(object).Lock(ctx))
-		})
+		x.lockTurn(n.Mutex, rng)
 	})
 	require.NoError(t, history.Check(log, shared{}, shared.step))
 }
@@ -354,38 +358,42 @@ func (s seat) step(a ask, got *told) (seat, bool) {
 	return s, got == nil || got.token == s.epoch
 }
 
+func (x *contest) electionTurn(named func(string) *election.Election, rng *rand.Rand) {
+	object, id := x.turn()
+	e := named(object)
+	if rng.IntN(4) == 0 {
+		ctx, cancel := context.WithTimeout(x.Context(), 3*time.Second)
+		defer cancel()
+		x.call(object, ask{"leader", id}, func() (told, error) {
+			l, err := e.Leader(ctx)
+			if errors.Is(err, election.ErrNoLeader) {
+				err = nil
+			}
+			return told{ok: !l.Vacant, token: l.Epoch, value: string(l.Value)}, err
+		})
+		return
+	}
+	x.take(object, ask{"campaign", id}, rng, func(ctx context.Context) (held, error) {
+		l, err := e.Campaign(ctx, fmt.Append(nil, id))
+		if err != nil {
+			return held{}, err
+		}
+		return held{token: l.Epoch(), believes: l.IsLeader, free: l.Resign, during: func(ctx context.Context) {
+			x.call(object, ask{"announce", id}, func() (told, error) {
+				err := l.Announce(ctx, fmt.Append(nil, id, " announces"))
+				if errors.Is(err, lock.ErrLost) {
+					return told{}, nil
+				}
+				return told{ok: true}, err
+			})
+		}}, nil
+	})
+}
+
 // Seen to fail: with an Announce that changes nothing.
 func TestElectionsAreLinearizable(t *testing.T) {
 	log := contend(t, 4, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
-		object, id := x.turn()
-		e := n.Election(object)
-		if rng.IntN(4) == 0 {
-			ctx, cancel := context.WithTimeout(x.Context(), 3*time.Second)
-			defer cancel()
-			x.call(object, ask{"leader", id}, func() (told, error) {
-				l, err := e.Leader(ctx)
-				if errors.Is(err, election.ErrNoLeader) {
-					err = nil
-				}
-				return told{ok: !l.Vacant, token: l.Epoch, value: string(l.Value)}, err
-			})
-			return
-		}
-		x.take(object, ask{"campaign", id}, rng, func(ctx context.Context) (held, error) {
-			l, err := e.Campaign(ctx, fmt.Append(nil, id))
-			if err != nil {
-				return held{}, err
-			}
-			return held{token: l.Epoch(), believes: l.IsLeader, free: l.Resign, during: func(ctx context.Context) {
-				x.call(object, ask{"announce", id}, func() (told, error) {
-					err := l.Announce(ctx, fmt.Append(nil, id, " announces"))
-					if errors.Is(err, lock.ErrLost) {
-						return told{}, nil
-					}
-					return told{ok: true}, err
-				})
-			}}, nil
-		})
+		x.electionTurn(n.Election, rng)
 	})
 	require.NoError(t, history.Check(log, seat{}, seat.step))
 }

@@ -92,8 +92,9 @@ type Catalog struct {
 	admission admission
 	counters  counters
 
-	mu     sync.RWMutex // guards tables, and orders tasks.Go before tasks.Wait
-	tables map[string]*table
+	mu       sync.RWMutex // guards what follows, and orders tasks.Go before tasks.Wait
+	tables   map[string]*table
+	refusals map[string]time.Time // by service; see refusalPause
 }
 
 // Open returns the catalogue of h's cluster. It makes no network call. If h or cfg is invalid,

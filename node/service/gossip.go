@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -68,6 +69,9 @@ func (c *Catalog) followGossip() {
 	defer c.cancel(consensus.ErrClosed)
 	for e, err := range c.host.Events(c.ctx) {
 		switch {
+		case errors.Is(err, consensus.ErrClosed): // it may say more, as of a site that has changed
+			c.cancel(err)
+			return
 		case err != nil:
 			return
 		case e.Kind == membership.Conflict || e.Kind == membership.Resync:

@@ -2,11 +2,13 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -163,7 +165,7 @@ func (c *Catalog) failover(ctx context.Context, name string) iter.Seq[*snapshot]
 			return
 		}
 		for other := range c.cfg.Failover {
-			if other == nil || other == c {
+			if other == nil || other == c || other.refuses(name) {
 				continue
 			}
 			t, err := other.table(name)
@@ -173,9 +175,35 @@ func (c *Catalog) failover(ctx context.Context, name string) iter.Seq[*snapshot]
 			wait, cancel := context.WithDeadline(ctx, t.opened.Add(2*quorumWait))
 			s, err := other.snapshot(wait, name)
 			cancel()
+			if errors.Is(err, consensus.ErrDenied) {
+				other.noteRefusal(name)
+			}
 			if err == nil && !yield(s) {
 				return
 			}
 		}
 	}
+}
+
+// A failover catalogue that refuses a name, as a site does that does not export it, is skipped for
+// refusalPause. Otherwise every call would wait for its round trip.
+const (
+	refusalPause = 30 * time.Second
+	maxRefusals  = 4096
+)
+
+func (c *Catalog) refuses(name string) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	at, refused := c.refusals[name]
+	return refused && time.Since(at) < refusalPause
+}
+
+func (c *Catalog) noteRefusal(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.refusals == nil || len(c.refusals) >= maxRefusals {
+		c.refusals = map[string]time.Time{}
+	}
+	c.refusals[name] = time.Now()
 }

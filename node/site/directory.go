@@ -21,7 +21,7 @@ type directory struct {
 	node  *node.Node
 	host  *attach.Host
 	ctx   context.Context
-	spawn func(func()) bool // starts a goroutine that Sites.Close waits for
+	spawn func(func()) bool // starts a goroutine that Sites.Close waits for, unless that has begun
 
 	once  sync.Once
 	paths paths
@@ -37,7 +37,6 @@ type directory struct {
 // view is the state of a directory at one moment. It never changes.
 type view struct {
 	sites    []Info // nearest first
-	genesis  map[string]uint64
 	order    []string
 	settled  bool  // every registered gateway was asked once
 	problem  error // why no gateway of the own site can be used, or nil
@@ -155,14 +154,14 @@ func (d *directory) publish() {
 	defer d.mu.Unlock()
 	now, old := time.Now(), d.view.Load()
 	sites := d.paths.summary(now)
-	v := &view{order: nearestFirst(old.order, sites), genesis: map[string]uint64{}, replaced: make(chan struct{})}
+	v := &view{order: nearestFirst(old.order, sites), replaced: make(chan struct{})}
 	v.settled, v.problem = d.state()
 	var unreachable []Info
 	for _, name := range v.order {
 		s := sites[name]
 		info := Info{Name: name, Gateways: s.gateways, RTT: s.rtt, Reachable: s.rank(now) != unusable, Local: name == d.site, Conflict: s.conflict}
 		if info.Reachable {
-			v.sites, v.genesis[name] = append(v.sites, info), s.genesis
+			v.sites = append(v.sites, info)
 		} else {
 			unreachable = append(unreachable, info)
 		}

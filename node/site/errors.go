@@ -16,7 +16,8 @@ var (
 	// ErrUnreachable reports that no gateway reached the site before the call's context ended.
 	// Nothing has happened, and the error also matches [consensus.ErrNoQuorum].
 	ErrUnreachable = errors.New("site unreachable")
-	// ErrNotExported reports that the site's [Export] does not allow the call. Nothing has happened.
+	// ErrNotExported reports that the site's [Export] does not allow the call. Nothing has happened,
+	// and the error also matches [consensus.ErrDenied].
 	ErrNotExported = errors.New("not exported")
 	// ErrSiteChanged reports that another cluster has taken the site's name, so its revisions, tokens
 	// and sessions mean nothing to this [Remote]. The Remote has ended, and the error also matches
@@ -97,6 +98,8 @@ func errorOf(f frame, asked consensus.Staleness) error {
 	switch denied := outcome.ParseDenied(string(f.body[:min(len(f.body), maxReason)])); {
 	case code == failDenied && denied != nil:
 		return denied
+	case code == failNotExported:
+		return &reasonError{text, []error{ErrNotExported, &consensus.DeniedError{Reason: text}}}
 	case code == failStale:
 		return &consensus.StaleError{Age: time.Duration(f.args[1]), Rev: machine.Rev(f.args[2]), MaxAge: asked.MaxAge, AtLeast: asked.AtLeast}
 	case code == failCompacted:

@@ -19,6 +19,8 @@ const (
 	// requestWeight, so there are 8,192 at most, and the node's own calls keep half of its capacity.
 	maxPending    = 32 << 20
 	requestWeight = 4 << 10
+	// maxAllWatches likewise leaves the node half of its own limit.
+	maxAllWatches = 1 << 15
 	// maxReads bounds the answers to reads that one stream has in memory.
 	maxReads = 64
 )
@@ -33,6 +35,8 @@ type executor struct {
 	end     context.CancelFunc
 	tasks   sync.WaitGroup
 	reads   chan struct{} // a token for each read
+
+	checking atomic.Int64 // routes whose owner is being looked up
 
 	mu       sync.Mutex
 	running  map[uint64]*job
@@ -158,7 +162,7 @@ func (x *executor) start(f frame) error {
 		var err error
 		switch f.kind {
 		case frameDo:
-			err = x.command(ctx, f.id, r)
+			err = x.command(ctx, f, r)
 		case frameQuery:
 			err = x.query(ctx, f, r, filter)
 		default:
@@ -185,8 +189,13 @@ func (x *executor) reserve(f frame, r *request) (release func(), err error) {
 		if x.watches >= maxWatches {
 			return nil, fmt.Errorf("%w: %s has %d watches at site %s, which is the limit", consensus.ErrOverloaded, x.caller, maxWatches, g.cfg.Site)
 		}
+		if g.watches.Add(1) > maxAllWatches {
+			g.watches.Add(-1)
+			return nil, fmt.Errorf("%w: gateway %s serves %d watches, which is its limit", consensus.ErrOverloaded, g.name, maxAllWatches)
+		}
 		x.watches++
 		return func() {
+			g.watches.Add(-1)
 			x.mu.Lock()
 			defer x.mu.Unlock()
 			x.watches--
@@ -221,16 +230,16 @@ func (x *executor) answer(ctx context.Context, id uint64, res machine.Result) {
 	x.out.send(ctx, frame{kind: frameResult, id: id, body: machine.Encode(&res)})
 }
 
-func (x *executor) command(ctx context.Context, id uint64, r *request) error {
+func (x *executor) command(ctx context.Context, f frame, r *request) error {
 	ended, err := x.checkSessions(ctx, r)
 	if err == nil {
-		err = x.checkDependencies(ctx, r)
+		err = x.checkDependencies(ctx, r, f.args[0])
 	}
 	if err != nil {
 		return err
 	}
 	if ended {
-		x.answer(ctx, id, machine.Result{Code: machine.NoSession})
+		x.answer(ctx, f.id, machine.Result{Code: machine.NoSession})
 		return nil
 	}
 	cmd := r.cmd
@@ -251,7 +260,7 @@ func (x *executor) command(ctx context.Context, id uint64, r *request) error {
 	if r.Opens && res.Code == machine.OK {
 		x.remember(machine.SessionID(res.N))
 	}
-	x.answer(ctx, id, res)
+	x.answer(ctx, f.id, res)
 	return nil
 }
 

@@ -20,7 +20,7 @@ import (
 const (
 	// From the caller.
 	frameHello   byte = 1 // protocolVersion, genesis of the caller's cluster; body "site/node"
-	frameDo      byte = 2 // body machine.Cmd
+	frameDo      byte = 2 // flags; body machine.Cmd
 	frameQuery   byte = 3 // MaxAge, AtLeast; body machine.Query
 	frameWatch   byte = 4 // topic, revision; body is the name
 	frameCredit  byte = 5 // bytes of a watch that the caller has consumed
@@ -36,12 +36,17 @@ const (
 	frameUpdate  byte = 20 // body machine.Event of a watch; without a Kind it is a progress mark
 )
 
+// ownQueuesOnly is a flag of a frameDo: its tasks may depend only on tasks of the queues that it
+// submits to. The caller's gateway sets it, because it cannot tell which queue a task is in.
+const ownQueuesOnly = 1
+
 const (
 	protocolVersion = 1
 
 	maxFrame    = 4 << 20 // as transport.ClassSite
 	maxCommand  = 2 << 20 // as in the caller's own cluster
 	maxWatches  = 4096    // on one stream
+	maxName     = 8 << 10 // of a watch
 	watchWindow = 1 << 20 // bytes of one watch that may be unconsumed; one more update may follow
 
 	helloTimeout = 5 * time.Second
@@ -98,7 +103,7 @@ func parseRequest(f frame, clusterVersion int) (*request, error) {
 		r.Request, err = permit.Decoded(&r.cmd, clusterVersion)
 	case f.kind == frameQuery && machine.Decode(f.body, &r.query) == nil:
 		r.Request, err = permit.Query(&r.query)
-	case f.kind == frameWatch && f.args[0] <= 255:
+	case f.kind == frameWatch && f.args[0] <= 255 && len(f.body) <= maxName:
 		r.Request, err = permit.Watch(machine.Topic(f.args[0]), string(f.body))
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
@@ -33,6 +34,7 @@ type gateway struct {
 	version atomic.Int32 // of its cluster
 	stats   counters
 	pending atomic.Int64 // weight of the calls under way; see maxPending
+	watches atomic.Int64
 
 	mu      sync.Mutex // guards what follows, and orders tasks.Add before tasks.Wait
 	open    bool       // it takes streams
@@ -54,13 +56,19 @@ func gatewayOf(n *node.Node) *gateway {
 // begins to serve once its own cluster has a quorum; it does not wait for other sites.
 //
 // Every fault of cfg is a [*node.ConfigError], and so is a Site that differs from that of the
-// cluster's other gateways. When the node is closed, the error is [consensus.ErrClosed].
+// cluster's other gateways. With node.Config.Authorize, n needs the action admin, or the error is
+// [consensus.ErrDenied]. When the node is closed, the error is [consensus.ErrClosed].
 func Serve(ctx context.Context, n *node.Node, cfg Config) error {
 	host := attach.Of(n)
 	if host == nil {
 		return fmt.Errorf("serve as a gateway: %w", invalid("the node is nil or was not started"))
 	}
 	err := cfg.normalize(n.Name(), host.Cluster)
+	if checker := host.Access; err == nil && checker != nil { // it keeps sessions for the nodes of other sites
+		if denied := checker.Cluster(checker.Self(), permit.Admin); denied != nil {
+			err = denied
+		}
+	}
 	if err == nil {
 		g := &gateway{node: n, host: host, cfg: cfg, name: cfg.Site + "." + n.Name(), warned: map[string]time.Time{}}
 		g.log = host.Logger.With("gateway", g.name)

@@ -79,10 +79,17 @@ func (x *executor) checkSessions(ctx context.Context, r *request) (ended bool, e
 }
 
 // checkDependencies refuses a task that waits for one of a queue that is not exported, whose
-// outcome it would reveal.
-func (x *executor) checkDependencies(ctx context.Context, r *request) error {
-	queues := x.g.cfg.Export.Queues
-	if len(r.Tasks) == 0 || slices.Contains(queues, All) {
+// outcome it would reveal. flags are those of the frameDo.
+func (x *executor) checkDependencies(ctx context.Context, r *request, flags uint64) error {
+	queues, others := x.g.cfg.Export.Queues, "outside its Export.Queues"
+	if flags&ownQueuesOnly != 0 {
+		queues, others = nil, "other than its own, which takes the permission admin"
+		for _, a := range r.Accesses {
+			if a.Kind == permit.Queue {
+				queues = append(queues, a.Name)
+			}
+		}
+	} else if slices.Contains(queues, All) {
 		return nil
 	}
 	in := func(id machine.TaskID, queue string) (bool, error) {
@@ -98,7 +105,7 @@ func (x *executor) checkDependencies(ctx context.Context, r *request) error {
 		}
 		if err == nil && !found { // a task that does not exist is for the cluster to judge
 			if found, err = in(id, ""); found && err == nil {
-				err = fmt.Errorf("%w by site %s: a task waits for one of a queue outside its Export.Queues", ErrNotExported, x.g.cfg.Site)
+				err = fmt.Errorf("%w by site %s: a task waits for one of a queue %s", ErrNotExported, x.g.cfg.Site, others)
 			}
 		}
 		if err != nil {
@@ -116,7 +123,7 @@ func (x *executor) route(id machine.SessionID) error {
 	if _, routed := x.routes[id]; routed {
 		return nil
 	}
-	if len(x.routes) >= maxSessions {
+	if len(x.routes) >= maxSessions || x.checking.Load() >= maxSessions {
 		return fmt.Errorf("%w: %s has %d sessions at site %s, which is the limit", consensus.ErrOverloaded, x.caller, maxSessions, x.g.cfg.Site)
 	}
 	x.routes[id] = nil
@@ -125,7 +132,9 @@ func (x *executor) route(id machine.SessionID) error {
 			x.end()
 		}
 	}
+	x.checking.Add(1)
 	x.tasks.Go(func() {
+		defer x.checking.Add(-1)
 		open, err := x.owns(x.ctx, id)
 		if err != nil && !errors.Is(err, ErrNotExported) {
 			x.end()

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -174,7 +175,7 @@ func (g *gateway) forward(ctx context.Context, site string, version int, near co
 		switch f.kind {
 		case frameCredit, frameCancel, frameRoute, frameUnroute:
 		case frameDo, frameQuery, frameWatch:
-			if err := g.authorize(ctx, site, version, f); err != nil {
+			if err := g.authorize(ctx, site, version, &f); err != nil {
 				f, _ = failure(f.id, err)
 				to = down
 			} else {
@@ -190,19 +191,25 @@ func (g *gateway) forward(ctx context.Context, site string, version int, near co
 }
 
 // authorize asks node.Config.Authorize whether the peer of ctx, or else this node, may send f to
-// another site. That site checks the sessions.
-func (g *gateway) authorize(ctx context.Context, site string, version int, f frame) error {
+// a site. That site checks the sessions, and the dependencies of tasks, which f is marked for.
+func (g *gateway) authorize(ctx context.Context, site string, version int, f *frame) error {
 	checker := g.host.Access
 	if checker == nil {
 		return nil
 	}
-	r, err := parseRequest(f, version)
+	r, err := parseRequest(*f, version)
 	if err != nil || r.Releases {
 		return err
 	}
 	who, remote := transport.IdentityOf(ctx)
 	if !remote {
 		who = checker.Self()
+	}
+	if site == g.cfg.Site {
+		site = ""
+	}
+	if len(r.Tasks) > 0 && !checker.Allows(who, permit.Admin) {
+		f.args[0] |= ownQueuesOnly
 	}
 	if denied := checker.Check(who, site, r.Accesses...); denied != nil {
 		return denied

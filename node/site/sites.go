@@ -52,7 +52,7 @@ type Info struct {
 
 // Open returns the sites that n can call. It makes no network call, and n need not be a gateway.
 // They are closed with the node, and [node.Node.Leave] gives back what they hold. If n is nil, every
-// call returns an error that is [consensus.ErrInvalid].
+// call returns an error.
 func Open(n *node.Node) *Sites {
 	s := &Sites{remotes: map[string]*Remote{}}
 	d := &s.dir
@@ -91,6 +91,8 @@ func (s *Sites) List(ctx context.Context) ([]Info, error) {
 		switch {
 		case d.ctx.Err() != nil:
 			return nil, fmt.Errorf("list sites: %w", context.Cause(d.ctx))
+		case errors.Is(v.problem, consensus.ErrDenied):
+			return nil, fmt.Errorf("list sites: %w", v.problem)
 		case errors.Is(v.problem, errNoGateways):
 			return nil, nil
 		case v.problem == nil && (v.settled || ctx.Err() != nil):

@@ -1,0 +1,335 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// onGateway runs a test in fake time against a site "nyc" of one node, which exports every name.
+func onGateway(t *testing.T, test func(t *testing.T, g *gateway)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.NewWAN(t).Cluster(1)
+		n, cfg := c.Node(0), Config{Site: "nyc", Listen: c.GatewayAddr(0), Export: Export{Write: []string{All}, Queues: []string{All}}}
+		go func() { _ = Serve(t.Context(), n, cfg) }() // it ends with the node
+		time.Sleep(200 * time.Millisecond)
+		test(t, gatewayOf(n))
+	})
+}
+
+// rawCaller writes frames to a gateway by hand.
+type rawCaller struct {
+	*testing.T
+	conn
+	id, seq uint64
+}
+
+// connectAs opens a stream of a node of site fra, or with site "" one of a node of the gateway's own
+// site, and returns the first answer.
+func connectAs(t *testing.T, g *gateway, site, node string) (*rawCaller, frame) {
+	c, err := g.pipeTo(func(c conn) {
+		if site == "" {
+			g.serveNode(g.ctx, transport.Peer{Name: node}, c)
+		} else {
+			g.serveSite(g.ctx, site+".gateway", c)
+		}
+	})
+	require.NoError(t, err)
+	t.Cleanup(c.Cancel)
+	first, err := exchange(c, hello{site: "nyc", node: node, genesis: g.genesis()}.frame())
+	require.NoError(t, err)
+	return &rawCaller{T: t, conn: c}, first
+}
+
+func (c *rawCaller) ask(f frame) (machine.Result, error) {
+	c.id++
+	f.id = c.id
+	answer, err := exchange(c.conn, &f)
+	require.NoError(c, err)
+	if answer.kind == frameFailure {
+		return machine.Result{}, errorOf(answer, consensus.Staleness{})
+	}
+	var res machine.Result
+	require.NoError(c, machine.Decode(answer.body, &res))
+	return res, nil
+}
+
+func (c *rawCaller) do(session machine.SessionID, op machine.Op, body machine.Message) (machine.Result, error) {
+	c.seq++
+	return c.ask(frame{kind: frameDo, body: (&machine.Cmd{Session: session, Seq: c.seq, Op: op, Body: machine.Encode(body)}).Encode()})
+}
+
+func (c *rawCaller) open(m machine.OpenSession) machine.SessionID {
+	m.TTL = uint64(time.Minute)
+	res, err := c.do(0, machine.OpOpenSession, &m)
+	require.NoError(c, err)
+	require.Equal(c, machine.OK, res.Code)
+	return machine.SessionID(res.N)
+}
+
+func TestACallerCannotUseTheSessionOfAnotherParty(t *testing.T) {
+	onGateway(t, func(t *testing.T, g *gateway) {
+		res, err := g.node.Consensus().Do(t.Context(), machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: uint64(time.Minute), Node: "local", Boot: 1, Origin: 7})})
+		require.NoError(t, err)
+		neighbour, _ := connectAs(t, g, "fra", "b")
+		namesake, _ := connectAs(t, g, "ams", "a")
+		victims := map[string]machine.SessionID{
+			"a local node": machine.SessionID(res.N), "fra/b": neighbour.open(machine.OpenSession{}), "ams/a": namesake.open(machine.OpenSession{}),
+		}
+		c, _ := connectAs(t, g, "fra", "a")
+		own := c.open(machine.OpenSession{Node: "local", Boot: 2, Origin: 7}) // as if it were that node's next start
+		for who, id := range victims {
+			refused := func(_ machine.Result, err error) {
+				t.Helper()
+				assert.ErrorIs(t, err, ErrNotExported, who)
+			}
+			hold := machine.HoldRef{Session: id, Seq: 1}
+			refused(c.do(id, machine.OpCloseSession, &machine.CloseSession{}))
+			refused(c.do(id, machine.OpRelease, &machine.Release{Space: machine.SpaceLock, Name: "m"}))
+			refused(c.do(0, machine.OpKeepAlive, &machine.KeepAlive{Sessions: []machine.SessionID{own, id}}))
+			refused(c.do(0, machine.OpResume, &machine.Resume{Session: id}))
+			refused(c.do(own, machine.OpEndSession, &machine.EndSession{Session: id, Reason: "x"}))
+			refused(c.do(own, machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "k", Session: id}}}))
+			refused(c.do(own, machine.OpTxn, &machine.Txn{Guards: []machine.Guard{{Space: machine.SpaceLock, Name: "m", Hold: hold}}}))
+			refused(c.ask(frame{kind: frameQuery, body: machine.Encode(&machine.Query{Kind: machine.QuerySession, Session: id})}))
+
+			answer, err := exchange(c.conn, &frame{kind: frameRoute, id: uint64(id)})
+			require.NoError(t, err)
+			var e machine.Event
+			require.NoError(t, machine.Decode(answer.body, &e))
+			assert.Equal(t, machine.EventClosed, e.Kind, "it gets none of the events of %s", who)
+			res, err := g.node.Consensus().Query(t.Context(), &machine.Query{Kind: machine.QuerySessions, Session: id - 1, Limit: 1})
+			var list machine.SessionList
+			require.NoError(t, err)
+			require.NoError(t, machine.Decode(res.Body, &list))
+			assert.Equal(t, id, list.Sessions[0].ID, "the session of %s is still open", who)
+		}
+
+		before, err := g.node.Status(t.Context())
+		require.NoError(t, err)
+		res, err = c.do(own+1, machine.OpCloseSession, &machine.CloseSession{})
+		require.NoError(t, err)
+		require.Equal(t, machine.NoSession, res.Code)
+		after, err := g.node.Status(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, before.Applied, after.Applied, "a command for a session that may yet be opened must not reach the log")
+	})
+}
+
+// A new operation is refused until somebody adds it here and to exportableOps.
+func TestOnlyTheListedOperationsCanBeExported(t *testing.T) {
+	e := Export{Read: []string{All}, Write: []string{All}, Queues: []string{All}, Services: []string{All}}
+	var ops []machine.Op
+	var queries []machine.QueryKind
+	for i := 1; i < 256; i++ {
+		if _, err := e.check("nyc", &permit.Request{Op: machine.Op(i), Releases: true}); err == nil {
+			ops = append(ops, machine.Op(i))
+		}
+		if _, err := e.check("nyc", &permit.Request{Query: machine.QueryKind(i), Releases: true}); err == nil {
+			queries = append(queries, machine.QueryKind(i))
+		}
+	}
+	require.Equal(t, []machine.Op{2, 3, 4, 10, 11, 12, 13, 14, 20, 30, 31, 32, 41, 44, 90, 91}, ops)
+	require.Equal(t, []machine.QueryKind{1, 2, 3, 10, 11, 12, 13, 20, 30, 41}, queries)
+	for _, a := range []permit.Access{
+		{Action: permit.Write, Kind: permit.Semaphore}, {Action: permit.Write, Kind: permit.Fence}, {Action: permit.Manage, Kind: permit.Limiter},
+		{Action: permit.Work, Kind: permit.Queue}, {Action: permit.Admin, Kind: permit.Cluster},
+	} {
+		_, err := e.check("nyc", &permit.Request{Op: machine.OpAcquire, Accesses: []permit.Access{a}})
+		require.ErrorIs(t, err, ErrNotExported, a)
+	}
+}
+
+func TestMalformedFramesGetAnErrorAndHarmNothing(t *testing.T) {
+	onGateway(t, func(t *testing.T, g *gateway) {
+		bystander := Open(g.node).At("nyc")
+		hold, err := bystander.Mutex("m").Lock(t.Context())
+		require.NoError(t, err)
+		for _, site := range []string{"fra", ""} {
+			c, _ := connectAs(t, g, site, "a")
+			for _, f := range []frame{
+				{kind: frameDo, body: []byte{0xff}},
+				{kind: frameDo, body: (&machine.Cmd{Op: machine.OpTxn, Body: []byte{200, 1}}).Encode()},
+				{kind: frameDo, body: (&machine.Cmd{Op: machine.OpExpire}).Encode()},
+				{kind: frameQuery, body: []byte{99}},
+				{kind: frameWatch, args: [3]uint64{256 + uint64(machine.TopicKeys)}},
+				{kind: frameWatch, args: [3]uint64{uint64(machine.TopicKeys)}, body: make([]byte, maxName+1)},
+			} {
+				_, err := c.ask(f)
+				require.ErrorIs(t, err, consensus.ErrInvalid, "%+v", f.args)
+			}
+			c.open(machine.OpenSession{}) // the stream is still usable
+
+			for name, bytes := range map[string][]byte{
+				"a short header":  wire.AppendFrame(nil, frameDo, []byte{1, 0x80}),
+				"an unknown type": frame{kind: 99, id: 1}.append(nil),
+				"a second hello":  hello{site: "nyc", node: "b"}.frame().append(nil),
+				"no id":           frame{kind: frameQuery}.append(nil),
+			} {
+				c, _ := connectAs(t, g, site, "a")
+				require.NoError(t, c.WriteFrames(bytes))
+				answer, err := exchange(c.conn, nil)
+				require.NoError(t, err, name)
+				require.Zero(t, answer.id)
+				require.ErrorIs(t, errorOf(answer, consensus.Staleness{}), consensus.ErrInvalid, name)
+			}
+		}
+		for _, first := range []*frame{{kind: frameDo}, {kind: frameHello, args: [3]uint64{2}}, hello{site: "nyc", node: "a/b"}.frame(), hello{site: "sfo", node: "a"}.frame()} {
+			c, err := g.pipeTo(func(c conn) { g.serveSite(g.ctx, "fra.gateway", c) })
+			require.NoError(t, err)
+			answer, err := exchange(c, first)
+			require.NoError(t, err)
+			require.ErrorIs(t, errorOf(answer, consensus.Staleness{}), consensus.ErrInvalid)
+			c.Cancel()
+		}
+		require.NoError(t, hold.Unlock(t.Context()))
+		stats, _ := GatewayStats(g.node)
+		require.GreaterOrEqual(t, stats.Malformed, uint64(24))
+	})
+}
+
+func TestANodeOfAnotherClusterWithTheSameSecretIsRefused(t *testing.T) {
+	onGateway(t, func(t *testing.T, g *gateway) {
+		c, err := g.pipeTo(func(c conn) { g.serveNode(g.ctx, transport.Peer{Name: "stranger"}, c) })
+		require.NoError(t, err)
+		defer c.Cancel()
+		answer, err := exchange(c, hello{site: "nyc", node: "stranger", genesis: g.genesis() + 1}.frame())
+		require.NoError(t, err)
+		require.ErrorContains(t, errorOf(answer, consensus.Staleness{}), "do not belong to the same cluster")
+	})
+}
+
+func TestAGatewayIsOverloadedBeyondItsLimits(t *testing.T) {
+	onGateway(t, func(t *testing.T, g *gateway) {
+		var last *rawCaller
+		for i := range MaxStreams {
+			var first frame
+			last, first = connectAs(t, g, "fra", fmt.Sprint("n", i))
+			require.Equal(t, frameWelcome, first.kind)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		counter := Open(g.node).At("nyc").Counter("n")
+		_, err := counter.Add(ctx, 1)
+		require.ErrorIs(t, err, consensus.ErrOverloaded)
+		require.ErrorContains(t, err, "serves 1024 streams")
+
+		session := last.open(machine.OpenSession{})
+		synctest.Wait()
+		g.pending.Add(maxPending)
+		_, err = last.do(session, machine.OpAdd, &machine.Add{Name: "n"})
+		require.ErrorIs(t, err, consensus.ErrOverloaded)
+		_, err = last.do(0, machine.OpKeepAlive, &machine.KeepAlive{Sessions: []machine.SessionID{session}})
+		require.NoError(t, err, "renewals pass")
+		g.watches.Add(maxAllWatches)
+		_, err = last.ask(frame{kind: frameWatch, args: [3]uint64{uint64(machine.TopicKeys)}})
+		require.ErrorIs(t, err, consensus.ErrOverloaded)
+	})
+}
+
+func TestGatewaysBeyondTheLimitsAreIgnoredAndFailedOnesFirst(t *testing.T) {
+	peers := []membership.Peer{{Name: "s0.dead", State: membership.StateFailed}, {Name: "nameless", State: membership.StateAlive}}
+	for site := range MaxSites {
+		for i := range MaxGateways + 1 {
+			peers = append(peers, membership.Peer{Name: fmt.Sprintf("s%d.n%d", site, i), State: membership.StateAlive})
+		}
+	}
+	wanted, ignored := withinLimits("own", peers)
+	require.Len(t, wanted, (MaxSites-1)*MaxGateways)
+	require.NotContains(t, wanted, "s0.dead")
+	require.Len(t, ignored, len(peers)-len(wanted)-1)
+}
+
+func TestTheOrderOfSitesChangesOnlyForAFifth(t *testing.T) {
+	var order []string
+	for _, step := range []struct {
+		rtts map[string]time.Duration
+		want []string
+	}{
+		{map[string]time.Duration{"a": 101, "b": 100}, []string{"b", "a"}},
+		{map[string]time.Duration{"a": 81, "b": 100}, []string{"b", "a"}},
+		{map[string]time.Duration{"a": 81, "b": 100, "c": 200}, []string{"b", "a", "c"}},
+		{map[string]time.Duration{"a": 90, "b": 100, "c": 75}, []string{"c", "b", "a"}},
+		{map[string]time.Duration{"a": 80, "b": 100}, []string{"a", "b"}},
+	} {
+		sites := map[string]sighting{}
+		for name, ms := range step.rtts {
+			sites[name] = sighting{heard: time.Now(), rtt: ms * 1e6}
+		}
+		order = nearestFirst(order, sites)
+		require.Equal(t, step.want, order, step.rtts)
+	}
+}
+
+func addFrames(f *testing.F) {
+	for _, seed := range []frame{
+		*hello{site: "nyc", node: "a", genesis: 1}.frame(),
+		{kind: frameDo, id: 1, body: (&machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: 1e9, Node: "a"}), Waited: math.MaxUint64}).Encode()},
+		{kind: frameDo, id: 1, body: (&machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&machine.KeepAlive{Sessions: []machine.SessionID{1, 99}})}).Encode()},
+		{kind: frameQuery, id: 1, args: [3]uint64{math.MaxUint64, 9}, body: machine.Encode(&machine.Query{Kind: machine.QueryScan, Name: wholeCatalogue.Name})},
+		{kind: frameWatch, id: 2, args: [3]uint64{1, 1}, body: []byte("k")},
+		{kind: frameCredit, id: 2, args: [3]uint64{math.MaxUint64}},
+		{kind: frameRoute, id: 1},
+		{kind: frameResult, id: 1, body: machine.Encode(&machine.Result{N: 1})},
+		{kind: frameFailure, id: 1, args: [3]uint64{failDenied}, body: []byte(`permission denied: node "a" lacks read on key "k": no`)},
+		{kind: frameUpdate, id: 2, body: machine.Encode(&machine.Event{Kind: machine.EventPut, Name: "k", Rev: 2})},
+	} {
+		f.Add(seed.kind, seed.append(nil)[wire.FrameOverhead:])
+	}
+}
+
+func FuzzDecodersAndTheClientSurviveAnyFrame(f *testing.F) {
+	addFrames(f)
+	b, err := wire.Marshal(&report{Site: "fra", Sites: []siteReport{{Name: "nyc", Genesis: 1, Gateways: []string{"a"}}}})
+	require.NoError(f, err)
+	f.Add(byte(0), b)
+	f.Fuzz(func(t *testing.T, kind byte, payload []byte) {
+		export := Export{Services: []string{"orders"}}
+		if r, err := parseReport(payload); err == nil {
+			require.True(t, isLabel(r.Site))
+		}
+		_, _ = export.filterPage(payload)
+		got, err := parseFrame(kind, payload)
+		if err != nil {
+			require.ErrorIs(t, err, consensus.ErrInvalid)
+			return
+		}
+		again, err := parseFrame(kind, got.append(nil)[wire.FrameOverhead:])
+		require.NoError(t, err)
+		require.Equal(t, got, again)
+		_, _ = parseHello(got)
+		if r, err := parseRequest(got, 2); err == nil {
+			_, _ = export.check("nyc", &r.Request)
+		}
+		require.Error(t, errorOf(got, consensus.Staleness{}))
+		c := &client{calls: map[uint64]*call{1: {frame: frame{kind: frameDo, id: 1}, unsure: true, done: make(chan struct{})}}}
+		_ = c.receive(&link{watches: map[uint64]*watch{2: {}}}, got)
+	})
+}
+
+func FuzzAGatewayServesOthersAfterAnyFrame(f *testing.F) {
+	addFrames(f)
+	f.Fuzz(func(t *testing.T, kind byte, payload []byte) {
+		onGateway(t, func(t *testing.T, g *gateway) {
+			c, _ := connectAs(t, g, "", "a")
+			go func() { _ = c.WriteFrames(wire.AppendFrame(nil, kind, payload)) }()
+			time.Sleep(10 * time.Millisecond)
+			other, _ := connectAs(t, g, "fra", "b")
+			other.open(machine.OpenSession{})
+		})
+	})
+}
