@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"slices"
 	"time"
@@ -62,9 +63,10 @@ var ErrOvertaken = errors.New("another restore has begun")
 // one moment during the call. Every write that was answered before it is in it. Any node
 // can make one. Whoever can read a backup reads all values in it.
 //
-// The state is copied in memory, on this node and on the voter that it comes from, which
-// applies nothing while it encodes, as for each snapshot of its own: 3 s for 1 GiB in values of
-// 1 KiB. Only then is w written, at its own speed. After an error what was written is of no use.
+// The cluster goes on serving meanwhile. A voter or standby writes to w in pieces, and keeps the
+// old version of each record that changes until w has taken all. Any other node first fetches the
+// whole state, into a temporary file in its Dir or, without one, into memory. After an error what
+// was written is of no use.
 //
 // It needs a quorum: [consensus.ErrNoQuorum] when ctx ends first. So backups are made while
 // all is well, and kept elsewhere. Other errors are those of w.
@@ -72,42 +74,69 @@ func (a *Admin) Snapshot(ctx context.Context, w io.Writer) error {
 	if w == nil {
 		return fmt.Errorf("snapshot: %w: there is nothing to write to", consensus.ErrInvalid)
 	}
-	c, err := a.node.engine.Client().Copy(ctx)
-	if err != nil {
-		return fmt.Errorf("snapshot: %w", err)
+	out := &backupWriter{ctx: ctx, to: w, sum: sha256.New()}
+	err := a.node.engine.Client().CopyTo(ctx, func(index uint64, rev machine.Rev, size int64) (io.Writer, error) {
+		out.head = backupHead{Cluster: a.node.cluster, Index: index, Revision: uint64(rev), Time: time.Now().UTC(), Bytes: size}
+		return out, nil
+	})
+	if err == nil {
+		err = out.finish()
 	}
-	head := backupHead{Cluster: a.node.cluster, Index: c.Index, Revision: uint64(c.Rev), Time: time.Now().UTC(), Bytes: int64(len(c.State))}
-	if err := writeBackup(ctx, w, head, c.State); err != nil {
+	if err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	return nil
 }
 
-// writeBackup writes the first line, the state and the checksum. It looks at ctx between
-// parts, because w may be slow.
-func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte) error {
-	if v, err := machine.VersionOf(state); err == nil && v > version.First {
-		head.Version = int(v)
-	}
-	line, err := json.Marshal(head)
-	if err != nil {
-		return err
-	}
-	sum := sha256.New()
-	both := io.MultiWriter(w, sum)
-	if _, err := fmt.Fprintf(both, "%s%s\n", backupMagic, line); err != nil {
-		return err
+// backupWriter puts the first line before a state, and the checksum after it. It looks at ctx between
+// parts, because the destination may be slow.
+type backupWriter struct {
+	ctx   context.Context
+	to    io.Writer
+	head  backupHead
+	sum   hash.Hash
+	begun bool
+}
+
+func (w *backupWriter) Write(state []byte) (n int, err error) {
+	both := io.MultiWriter(w.to, w.sum)
+	if !w.begun {
+		w.begun = true
+		if v, err := machine.VersionOf(state); err == nil && v > version.First {
+			w.head.Version = int(v)
+		}
+		line, err := json.Marshal(w.head)
+		if err != nil {
+			return 0, err
+		}
+		if _, err := fmt.Fprintf(both, "%s%s\n", backupMagic, line); err != nil {
+			return 0, err
+		}
 	}
 	for part := range slices.Chunk(state, backupChunk) {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
+		if w.ctx.Err() != nil {
+			return n, context.Cause(w.ctx)
 		}
 		if _, err := both.Write(part); err != nil {
-			return err
+			return n, err
 		}
+		n += len(part)
 	}
-	_, err = w.Write(sum.Sum(nil))
+	return n, nil
+}
+
+func (w *backupWriter) finish() error {
+	_, err := w.to.Write(w.sum.Sum(nil))
 	return err
+}
+
+// writeBackup writes the backup of a state that is in memory.
+func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte) error {
+	out := &backupWriter{ctx: ctx, to: w, head: head, sum: sha256.New()}
+	if _, err := out.Write(state); err != nil {
+		return err
+	}
+	return out.finish()
 }
 
 // Restore brings what [Admin.Snapshot] has written to r into this cluster, which may be the
@@ -136,10 +165,10 @@ func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte
 // its work: its locks would be given twice.
 //
 // r must hold exactly one backup, plain or compressed with gzip, and is read until io.EOF.
-// The backup is checked first, whole, which takes about four times its size in memory here.
+// The backup is checked first, whole, which takes its size and that of the decoded state in memory here.
 // Then it goes through the log, and until the last piece has come nothing has changed: a
 // change of leader costs a moment, a longer cut makes it begin again. With the last piece each
-// voter applies nothing else while it reads the state, for about as long as Snapshot does.
+// voter applies nothing else while it reads the state, for about as long as a restart takes.
 //
 // The cluster keeps its version. A backup of a higher version is refused with a
 // [*consensus.VersionError], and one of any lower version is accepted.
@@ -152,11 +181,11 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
 	if r == nil {
 		return fmt.Errorf("restore: %w: there is nothing to read from", consensus.ErrInvalid)
 	}
-	state, err := readBackup(&upload{ctx, r})
+	_, m, err := loadBackup(&upload{ctx, r})
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	backup, err := machine.Backup(state)
+	backup, err := m.IntoBackup()
 	if err != nil {
 		return fmt.Errorf("restore: %w", &BackupError{err.Error()})
 	}

@@ -23,22 +23,15 @@ type BackupInfo struct {
 }
 
 // InspectBackup verifies a backup without a cluster, and describes it. r is what [Admin.Restore]
-// accepts, and is read to its end, which takes about three times the size of the state in memory.
+// accepts, and is read to its end, which takes the memory of the decoded state.
 // The error is a [*BackupError], or one of r.
 func InspectBackup(r io.Reader) (BackupInfo, error) {
-	head, state, err := readWholeBackup(r)
+	head, m, err := loadBackup(r)
 	if err != nil {
 		return BackupInfo{}, fmt.Errorf("inspect: %w", err)
 	}
-	m := machine.New()
 	var summary machine.Summary
-	if err = m.Restore(state); err == nil {
-		err = m.Check()
-	}
-	if err == nil {
-		err = decoded(m.Query(&machine.Query{Kind: machine.QuerySummary}), &summary)
-	}
-	if err != nil {
+	if err := decoded(m.Query(&machine.Query{Kind: machine.QuerySummary}), &summary); err != nil {
 		return BackupInfo{}, fmt.Errorf("inspect: %w", &BackupError{err.Error()})
 	}
 	contents := stateOf(&summary)

@@ -10,7 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
@@ -19,16 +22,35 @@ const (
 	textAdvice = "a backup is binary, so copy it again without a text conversion, a terminal or a PowerShell redirection"
 )
 
-// readBackup returns the state in a backup, which may be compressed with gzip. It reads r to its
-// end. What is wrong with the backup is a *BackupError, other errors are those of r. No error quotes
-// the input, which may be a secret that was given by mistake.
-func readBackup(r io.Reader) ([]byte, error) {
-	_, state, err := readWholeBackup(r)
-	return state, err
+// loadBackup returns the first line of a backup and its decoded state. Errors are as for readWholeBackup.
+func loadBackup(r io.Reader) (backupHead, *machine.Machine, error) {
+	head, state, err := readWholeBackup(r)
+	if err != nil {
+		return head, nil, err
+	}
+	m, err := machine.Load(&state, head.Bytes) // each block is dropped once it is read
+	if err != nil {
+		return head, nil, &BackupError{err.Error()}
+	}
+	return head, m, nil
 }
 
-// readWholeBackup is readBackup that also returns the first line.
-func readWholeBackup(r io.Reader) (head backupHead, _ []byte, _ error) {
+// blocks collects bytes without ever copying what it has.
+type blocks struct{ net.Buffers }
+
+func (b *blocks) Write(p []byte) (int, error) {
+	if last := len(b.Buffers) - 1; last >= 0 && len(b.Buffers[last]) < 4<<10 { // of a reader that gives little at a time
+		b.Buffers[last] = append(b.Buffers[last], p...)
+	} else {
+		b.Buffers = append(b.Buffers, bytes.Clone(p))
+	}
+	return len(p), nil
+}
+
+// readWholeBackup returns the first line and the state of a backup, which may be compressed with gzip.
+// It reads r to its end. What is wrong with the backup is a *BackupError, other errors are those of r.
+// No error quotes the input, which may be a secret that was given by mistake.
+func readWholeBackup(r io.Reader) (head backupHead, _ net.Buffers, _ error) {
 	in := bufio.NewReaderSize(r, maxBackupHead)
 	start, err := peek(in, len(gzipMagic))
 	if err != nil {
@@ -44,7 +66,7 @@ func readWholeBackup(r io.Reader) (head backupHead, _ []byte, _ error) {
 	}
 	sum := sha256.New()
 	sum.Write(line)
-	var state bytes.Buffer // grows with what comes: the length is only a claim
+	var state blocks // grows with what comes: the length is only a claim
 	n, err := io.CopyN(io.MultiWriter(&state, sum), in, head.Bytes)
 	want := make([]byte, sha256.Size)
 	if err == nil {
@@ -69,7 +91,7 @@ func readWholeBackup(r io.Reader) (head backupHead, _ []byte, _ error) {
 	case len(rest) > 0:
 		return head, nil, trailingData(rest, int64(len(line))+head.Bytes+sha256.Size)
 	}
-	return head, state.Bytes(), nil
+	return head, state.Buffers, nil
 }
 
 // readBackupHead reads the first line.

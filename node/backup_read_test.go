@@ -36,6 +36,11 @@ func packedBy(t testing.TB, data []byte, open func(io.Writer) (io.Writer, io.Clo
 	return b.Bytes()
 }
 
+func readBackup(r io.Reader) ([]byte, error) {
+	_, state, err := readWholeBackup(r)
+	return slices.Concat(state...), err
+}
+
 func gzipOf(t testing.TB, data []byte) []byte {
 	return packedBy(t, data, func(w io.Writer) (io.Writer, io.Closer) { z := gzip.NewWriter(w); return z, z })
 }

@@ -56,6 +56,11 @@ func Backup(state []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("machine: backup: %w", err)
 	}
+	return m.IntoBackup()
+}
+
+// IntoBackup is [Backup] of a decoded state. It changes m, which must not be used any more.
+func (m *Machine) IntoBackup() ([]byte, error) {
 	a := &apply{m: m, index: m.applied, clock: m.clock, wall: m.wall, out: &Outcome{}}
 	m.tasks.undeclareAll(a) // the backup keeps the settings in force
 	m.sessions.due(a)

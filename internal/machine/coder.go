@@ -286,7 +286,16 @@ func Append(b []byte, m Message) []byte {
 
 // Encode returns the encoding of m. Most messages fit in what it begins with: growing
 // from nothing would allocate four times on the way there.
-func Encode(m Message) []byte { return Append(make([]byte, 0, 64), m) }
+func Encode(m Message) []byte {
+	size := 64
+	if c, ok := m.(*Txn); ok { // values are often larger
+		size = 16
+		for i := range c.Ops {
+			size += 16 + len(c.Ops[i].Key) + len(c.Ops[i].Value)
+		}
+	}
+	return Append(make([]byte, 0, size), m)
+}
 
 // Decode reads m from b. Byte slices in m alias b.
 func Decode(b []byte, m Message) error {

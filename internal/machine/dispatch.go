@@ -128,12 +128,15 @@ func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
 		return with(in, m.fences.admit)
 
 	case OpTxn:
-		return with(in, func(c *Txn) Result {
+		c := &m.scratch.txn
+		return withScratch(in, c, &c.Ops, func() Result {
 			m.keys.expireNamed(a, c)
 			for i := range c.Submits {
 				m.tasks.freeLapsed(a, c.Submits[i].Queue, c.Submits[i].Tasks)
 			}
-			return m.keys.txn(a, c)
+			r := m.keys.txn(a, c)
+			c.Submits = nil // their payloads alias the log entry
+			return r
 		})
 	case OpReserve:
 		return with(in, func(c *Reserve) Result { return m.keys.reserve(a, c) })

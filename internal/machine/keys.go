@@ -20,6 +20,7 @@ import (
 // No old versions are kept: who needs them watches, or reads the history.
 type keys struct {
 	byName *btree.BTreeG[*record]
+	index  map[string]*record     // the same records: a look-up in the tree misses the cache at every level
 	owned  *btree.BTreeG[*record] // ephemeral ones, by (session, key)
 	mortal heap[*record]          // those with a lifetime, the next to go first
 	aging  heap[*record]          // likewise those whose lifetime is in real time
@@ -39,7 +40,6 @@ type keys struct {
 	// Of the transaction in hand, kept for the next one: nothing of it is state.
 	made   []keyChange
 	answer TxnAnswer
-	probe  record // what find asks the tree with
 }
 
 // record is a key and what ends it.
@@ -76,21 +76,14 @@ func newKeys() keys {
 		owned: btree.NewG(keyDegree, func(a, b *record) bool {
 			return a.Session < b.Session || a.Session == b.Session && a.Key < b.Key
 		}),
-		appended: map[string]uint64{},
+		index: map[string]*record{}, appended: map[string]uint64{},
 	}
 }
 
-func (t *keys) get(key string) *record {
-	r, _ := t.byName.Get(&record{KeyEntry: KeyEntry{Key: key}})
-	return r
-}
+func (t *keys) get(key string) *record { return t.index[key] }
 
-// find is get for commands, beside which no query runs. It allocates nothing.
-func (t *keys) find(key string) *record {
-	t.probe.Key = key
-	r, _ := t.byName.Get(&t.probe)
-	return r
-}
+// find is get for commands.
+func (t *keys) find(key string) *record { return t.index[key] }
 
 // txn carries a transaction out.
 func (t *keys) txn(a *apply, c *Txn) Result {
@@ -272,6 +265,7 @@ func (t *keys) put(a *apply, key string, op *KeyOp, r *record, made *changes) {
 	if r == nil {
 		r = &record{KeyEntry: KeyEntry{Key: key, Created: made.next}}
 		t.byName.ReplaceOrInsert(r)
+		t.index[key] = r
 	} else {
 		t.saved.before(r)
 		change.HadPrev, change.Prev = true, r.KeyEntry
@@ -291,6 +285,7 @@ func (t *keys) put(a *apply, key string, op *KeyOp, r *record, made *changes) {
 // remove deletes a key; expired says that a session or a lifetime ended it.
 func (t *keys) remove(r *record, expired bool, made *changes) {
 	t.byName.Delete(r)
+	delete(t.index, r.Key)
 	t.detach(r)
 	made.add(EventDelete, Change{Entry: KeyEntry{Key: r.Key, Rev: made.next}, HadPrev: true, Prev: r.KeyEntry, Expired: expired})
 }
@@ -298,6 +293,7 @@ func (t *keys) remove(r *record, expired bool, made *changes) {
 // link files a record in all places where something looks for it.
 func (t *keys) link(r *record) {
 	t.byName.ReplaceOrInsert(r)
+	t.index[r.Key] = r
 	t.attach(r)
 }
 
@@ -374,6 +370,7 @@ func (t *keys) of(s SessionID, most int) (all []*record) {
 func (t *keys) fields(k *coder) {
 	n := k.count(t.byName.Len())
 	if k.reading {
+		t.index = make(map[string]*record, min(uint64(n), k.remaining()/16)) // n is only a claim
 		for i := 0; i < n && k.err == nil; i++ {
 			k.recycle()
 			t.restore(k)
@@ -394,10 +391,11 @@ func (t *keys) fields(k *coder) {
 
 func (t *keys) write(k *coder) {
 	tree := t.byName
-	if k.view != nil {
-		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
-	}
 	im := t.saved.freeze(k, func(k *coder, r *record) (any, bool) { r.fields(k); return nil, true })
+	if v := k.view; v != nil {
+		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
+		im.newer = func(r *record) bool { return r.Created > v.rev }
+	}
 	k.later(func(k *coder) {
 		tree.Ascend(func(r *record) bool { im.write(k, r); return k.pause() })
 	})
@@ -455,6 +453,9 @@ func (t *keys) check(open func(SessionID) bool) error {
 	})
 	if err == nil && (owned != t.owned.Len() || mortal != len(t.mortal)+len(t.aging)) {
 		err = fmt.Errorf("L3: %d of %d keys have sessions and %d lifetimes; %d and %d are filed", owned, t.byName.Len(), mortal, t.owned.Len(), len(t.mortal)+len(t.aging))
+	}
+	if err == nil && len(t.index) != t.byName.Len() {
+		err = fmt.Errorf("keys: %d of %d are in the index", len(t.index), t.byName.Len())
 	}
 	for dir := range t.appended {
 		bytes += dirSize(dir)

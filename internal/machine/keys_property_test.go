@@ -320,14 +320,23 @@ func BenchmarkScanAPage(b *testing.B) {
 
 // BenchmarkApplyPut is one put of 256 bytes over one of 1 000 keys; an entry has 64.
 func BenchmarkApplyPut(b *testing.B) {
+	for _, v := range []uint64{1, 2} {
+		for _, keys := range []uint64{1000, 100_000} {
+			b.Run(fmt.Sprintf("version=%d/keys=%d", v, keys), func(b *testing.B) { benchmarkPut(b, v, keys) })
+		}
+	}
+}
+
+func benchmarkPut(b *testing.B, version, keys uint64) {
 	l := newLoad(b)
 	s := l.open(1)[0]
+	l.add(Cmd{Op: OpVersion}, &SetVersion{To: version})
 	value := make([]byte, 256)
 	var seq uint64
 	b.ReportAllocs()
 	for b.Loop() {
 		seq++
-		l.add(Cmd{Session: s, Seq: seq, Floor: seq, Op: OpTxn}, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: fmt.Sprint("key/", seq%1000), Value: value}}})
+		l.add(Cmd{Session: s, Seq: seq, Floor: seq, Op: OpTxn}, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: fmt.Sprint("key/", seq*7919%keys), Value: value}}})
 		if seq%64 == 0 {
 			l.apply(l.entry())
 		}

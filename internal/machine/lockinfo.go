@@ -174,7 +174,7 @@ func (k *lock) header(c *coder) (freeAt uint64) {
 	}
 	k.permits = uint16(permits)
 	if use != (usage{}) {
-		k.use = &use
+		k.use = new(use) // a copy, so that writing allocates nothing
 	}
 	return freeAt
 }
@@ -289,7 +289,7 @@ func (r *request) restore(l *locks, d *details, due uint64) {
 	if plain && d.lockDelay == 0 && d.score == 0 && d.maxHold == 0 && due == 0 {
 		return
 	}
-	r.more = d
+	r.more = new(*d) // a copy, so that a plain request allocates nothing
 	if due != 0 && r.session != nil {
 		l.arm(r, due)
 	}

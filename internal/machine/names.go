@@ -187,6 +187,7 @@ func (n *names) fields(k *coder, l *locks, space Space) {
 		}
 		return nil, true
 	})
+	im.newer = func(one *lock) bool { frozen, _ := tree.Get(one); return frozen != one }
 	k.later(func(k *coder) {
 		tree.Ascend(func(one *lock) bool {
 			at := len(k.b)

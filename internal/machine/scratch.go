@@ -3,11 +3,12 @@ package machine
 // maxScratch is the number of elements above which a decoded list is not kept for the next command.
 const maxScratch = 4096
 
-// scratch holds the lists of the two commands that carry tasks in bulk. Every replica decodes each
+// scratch holds the lists of the most frequent commands. Every replica decodes each
 // of them, and new lists would be a fifth of all that a task allocates. It is not part of the state.
 type scratch struct {
 	submit Submit
 	finish Finish
+	txn    Txn
 }
 
 // withScratch is [with] for a message c that is used again, and whose list is *elements. do must

@@ -336,6 +336,11 @@ func (t *sessions) fields(k *coder) {
 		im := t.saved.freeze(k, func(k *coder, s *session) (any, bool) { s.fields(k); return nil, true })
 		k.later(func(k *coder) {
 			k.unlocked(func() { sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id }) })
+			var newest SessionID
+			if n > 0 {
+				newest = all[n-1].id
+			}
+			im.newer = func(s *session) bool { return s.id > newest }
 			for i := 0; i < n && k.pause(); i++ {
 				im.write(k, all[i])
 			}

@@ -18,6 +18,7 @@ type View struct {
 	tables  []table
 	images  []interface{ release() }
 	version uint8
+	rev     Rev
 	length  int // while freezing: where the length of the current section is in head
 
 	// While encoding.
@@ -49,9 +50,9 @@ var ErrViewChanged = errors.New("machine: the state changed under a view: missed
 
 // Freeze returns a view of the present state. Like Apply, it needs exclusive access. Its cost
 // grows with the number of queues, workers, schedules and limiters, but not with their contents.
-// The caller must call [View.Encode], once; until that returns, Apply keeps old records for it.
+// Apply keeps old records for the view until [View.Encode] has returned or [View.Release] is called.
 func (m *Machine) Freeze() *View {
-	v := &View{version: m.version}
+	v := &View{version: m.version, rev: m.rev}
 	k := &coder{b: []byte{m.version}, version: m.version, view: v}
 	m.fields(k)
 	v.head = k.b
@@ -64,7 +65,7 @@ func (m *Machine) Freeze() *View {
 // Encode. write must not keep a piece.
 //
 // Encode holds lock whenever it reads the machine, each time briefly, and never while it calls begin or
-// write. Queries and other views may run beside it.
+// write. Queries and other views may run beside it. A view can be encoded only once.
 func (v *View) Encode(lock Locker, begin func(size int64) error, write func([]byte) error) error {
 	lock.Lock()
 	defer lock.Unlock()
@@ -105,6 +106,13 @@ func (v *View) Encode(lock Locker, begin func(size int64) error, write func([]by
 		return ErrViewChanged
 	}
 	return k.err
+}
+
+// Release ends a view. It does nothing after Encode.
+func (v *View) Release(lock Locker) {
+	lock.Lock()
+	defer lock.Unlock()
+	v.release()
 }
 
 func (v *View) release() {

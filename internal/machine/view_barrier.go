@@ -15,7 +15,7 @@ type image[K comparable] struct {
 	// has lists; ok is false if the record does not belong to the table. nil after release.
 	current func(k *coder, key K) (link any, ok bool)
 
-	newer   func(K) bool // optional: the record needs no saving, because it was added or saved since
+	newer   func(K) bool // optional: the record was added since, so a slow view need not grow by it
 	old     map[K]oldRecord
 	version uint8
 }
@@ -67,10 +67,7 @@ func (b *barrier[K]) before(key K) {
 func (b *barrier[K]) save(key K) {
 	b.open()
 	for _, im := range b.images {
-		if im.newer != nil && im.newer(key) {
-			continue
-		}
-		if _, saved := im.old[key]; saved {
+		if _, saved := im.old[key]; saved || im.newer != nil && im.newer(key) {
 			continue
 		}
 		if im.old == nil {
@@ -156,6 +153,10 @@ func (im *nameImage) names(k *coder) []string {
 		slices.Sort(names)
 		im.sorted = slices.Compact(names)
 	})
+	im.newer = func(name string) bool {
+		_, found := slices.BinarySearch(im.sorted, name)
+		return !found
+	}
 	return im.sorted
 }
 

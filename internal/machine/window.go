@@ -173,7 +173,10 @@ func (w *window) weight() uint64 {
 func (w *window) fields(k *coder) {
 	k.u64(&w.floor)
 	list(k, &w.done)
-	seqs := sortedKeys(w.answers)
+	var seqs []uint64
+	if len(w.answers) > 0 {
+		seqs = sortedKeys(w.answers)
+	}
 	n := k.count(len(seqs))
 	for i := 0; i < n && k.err == nil; i++ {
 		var seq uint64

@@ -43,7 +43,7 @@ var floors = map[string][]string{
 	"consensus/internal/config":     {"internal/machine", "internal/outcome", "internal/vfs", "transport"},
 	"consensus/internal/protocol":   {"internal/machine"},
 	"consensus/internal/bootstrap":  {"internal/outcome", "internal/founding", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol"},
-	"consensus/internal/client":     {"internal/machine", "internal/outcome", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol"},
+	"consensus/internal/client":     {"internal/machine", "internal/vfs", "internal/outcome", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol"},
 	"consensus/internal/voter":      {"internal/machine", "internal/outcome", "internal/founding", "internal/voters", "internal/replica", "internal/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap"},
 	"consensus/internal/engine":     {"internal/machine", "internal/outcome", "internal/founding", "internal/voters", "internal/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter"},
 	"consensus/internal/enginetest": {"internal/machine", "internal/vfs", "transport", "transport/memnet", "consensus/internal/config", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter", "consensus/internal/engine"},

@@ -112,11 +112,8 @@ func (l *Log) release(gone []*segment, before uint64) error {
 	if err := l.letGo(gone); err != nil {
 		return err
 	}
-	l.files.Lock() // nobody is between reading the mark and opening its file
-	defer l.files.Unlock()
-	path := l.opts.path(snapshotName(before))
-	if err := l.opts.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return l.poison("remove", path, err)
+	if err := l.removeSnapshot(before); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return l.poison("remove", l.opts.path(snapshotName(before)), err)
 	}
 	return nil
 }

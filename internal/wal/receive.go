@@ -17,7 +17,7 @@ import (
 
 const (
 	receiptTmp = "incoming" + tmpSuffix
-	// syncBytes of a snapshot are received between two syncs. One sync at the end would
+	// syncBytes of a snapshot are written between two syncs. One sync at the end would
 	// keep the disk busy for so long that appends to the log had to wait for it.
 	syncBytes = 4 << 20
 )

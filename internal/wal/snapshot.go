@@ -59,13 +59,19 @@ func (l *Log) SaveSnapshot(index uint64, conf *raftpb.ConfState, write func(io.W
 		}
 		return err
 	}
-	l.files.Lock() // nobody is between reading the mark and opening its file
-	defer l.files.Unlock()
-	path := l.opts.path(snapshotName(old))
-	if err := l.opts.FS.Remove(path); err != nil {
+	if err := l.removeSnapshot(old); err != nil {
 		return fmt.Errorf("remove the snapshot before this one: %w", err)
 	}
 	return nil
+}
+
+// removeSnapshot removes a snapshot that the mark no longer names. Freeing a large file takes a while,
+// so readers of the log are not locked out meanwhile.
+func (l *Log) removeSnapshot(index uint64) error {
+	l.files.Lock() // waits for whoever is between reading the old mark and opening its file
+	path := l.opts.path(snapshotName(index))
+	l.files.Unlock()
+	return l.opts.FS.Remove(path)
 }
 
 // nextMark takes the term from the log: raft goes on behind a snapshot only if the leader's log has
@@ -165,6 +171,7 @@ type snapshotWriter struct {
 	file   vfs.File
 	chunk  int   // bytes of a whole one
 	off    int64 // where buf goes in the file
+	synced int64
 	buf    []byte
 	start  int
 	sum    uint32 // the chain behind the last chunk
@@ -215,6 +222,9 @@ func (w *snapshotWriter) write() {
 	if w.err == nil {
 		_, w.err = w.file.WriteAt(w.buf, w.off)
 		w.off += int64(len(w.buf))
+	}
+	if w.err == nil && w.off-w.synced >= syncBytes {
+		w.err, w.synced = w.file.Sync(), w.off
 	}
 	w.buf = w.buf[:0]
 }

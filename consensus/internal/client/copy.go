@@ -1,98 +1,135 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
 
-// Copy copies the state linearizably: all that was answered before the call is in it. It
-// comes from this node's own replica if that is in touch with the leader, else from another
-// voter, and is asked for again until it is here whole or ctx ends, then with [outcome.ErrNoQuorum].
-// Nothing is applied at the one that copies while it encodes, as for any snapshot.
+// Copy is CopyTo into memory.
 func (c *Client) Copy(ctx context.Context) (*protocol.Copy, error) {
-	if err := c.permittedCopy(); err != nil {
+	var got protocol.Copy
+	var state bytes.Buffer
+	err := c.CopyTo(ctx, func(index uint64, rev machine.Rev, size int64) (io.Writer, error) {
+		got.Index, got.Rev = index, rev
+		state.Grow(int(size))
+		return &state, nil
+	})
+	if err != nil {
 		return nil, err
+	}
+	got.State = state.Bytes()
+	return &got, nil
+}
+
+// CopyTo copies the state linearizably, to the writer that to returns: all that was answered before
+// the call is in it. This node's own replica writes it in pieces, if that is in touch with the leader.
+// Otherwise it is fetched from another voter, again and again until it is here whole or ctx ends,
+// then with [outcome.ErrNoQuorum]. to is called at most once, and its errors and those of its writer
+// are returned as they are.
+func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
+	if err := c.permittedCopy(); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(c.ctx, func() { cancel(outcome.ErrClosed) })()
+	begun := false
 	for attempt := 0; ctx.Err() == nil; attempt++ {
-		got, err := c.copyOnce(ctx, attempt)
-		if err == nil || errors.Is(err, outcome.ErrDenied) {
-			return got, err
+		err := c.copyOnce(ctx, attempt, func(index uint64, rev machine.Rev, size int64) (io.Writer, error) {
+			begun = true
+			return to(index, rev, size)
+		})
+		if begun && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			return context.Cause(ctx)
+		}
+		if begun || errors.Is(err, outcome.ErrDenied) {
+			return err
 		}
 		c.cfg.Logger.Debug("consensus: the state is not copied yet", "err", err)
 		_ = mailbox.Sleep(ctx, protocol.RetryWait)
 	}
 	if errors.Is(context.Cause(ctx), outcome.ErrClosed) {
-		return nil, outcome.ErrClosed
+		return outcome.ErrClosed
 	}
-	return nil, outcome.NoQuorum(ctx, "copy the state", c.host.Why())
+	return outcome.NoQuorum(ctx, "copy the state", c.host.Why())
 }
 
 // copyOnce asks the own replica first, which costs no network, and else another voter with each
 // attempt: the one before may be the one that is cut off.
-func (c *Client) copyOnce(ctx context.Context, attempt int) (*protocol.Copy, error) {
+func (c *Client) copyOnce(ctx context.Context, attempt int, to protocol.CopyTarget) error {
 	if v := c.host.Reader(); v != nil {
-		got, err := v.Copy(ctx)
-		if !errors.Is(err, protocol.ErrStopped) {
-			return got, err
+		if err := v.Copy(ctx, to); !errors.Is(err, protocol.ErrStopped) {
+			return err
 		}
 	}
 	names := slices.DeleteFunc(c.host.VoterNames(), func(name string) bool { return name == c.cfg.Name })
 	if len(names) == 0 {
-		return nil, protocol.ErrMoved
+		return protocol.ErrMoved
 	}
-	return c.fetch(ctx, names[attempt%len(names)])
+	state := newSpool(c.cfg.FS, c.cfg.Dir)
+	defer state.close()
+	got, size, err := c.fetch(ctx, names[attempt%len(names)], state)
+	if err != nil {
+		return err
+	}
+	w, err := to(got.Index, got.Rev, int64(size))
+	if err != nil {
+		return err
+	}
+	return state.writeTo(w)
 }
 
 // fetch gets a copy from another voter.
-func (c *Client) fetch(ctx context.Context, from string) (*protocol.Copy, error) {
+func (c *Client) fetch(ctx context.Context, from string, state *spool) (*protocol.Copy, uint64, error) {
 	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
 	st, err := c.cfg.Transport.Open(opening, from, transport.ClassBulk)
 	opened()
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
 	if err := st.WriteFrames(wire.AppendFrame(nil, protocol.FrameCopy, protocol.AppendHello(nil, c.host.Hash(), nil))); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	typ, payload, err := st.ReadFrame() // without a limit: to encode a large state takes a while
+	typ, payload, err := st.ReadFrame() // without a limit: to measure a large state takes a while
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if typ == protocol.FrameDenied {
-		return nil, cmp.Or(denial(outcome.ParseDenied(string(payload))), protocol.ErrMalformed)
+		return nil, 0, cmp.Or(denial(outcome.ParseDenied(string(payload))), protocol.ErrMalformed)
 	}
 	p := protocol.Parser{Rest: payload}
 	got, size := p.CopyHeader()
 	if typ != protocol.FrameCopied || p.Bad {
-		return nil, protocol.ErrMalformed
+		return nil, 0, protocol.ErrMalformed
 	}
-	// Memory is taken for what has come, not for what was announced.
-	for uint64(len(got.State)) < size {
+	// Space is taken for what has come, not for what was announced.
+	for have := uint64(0); have < size; {
 		_ = st.SetReadDeadline(time.Now().Add(protocol.BulkTimeout))
 		typ, data, err := st.ReadFrame()
 		if err != nil {
-			return nil, fmt.Errorf("%d of %d bytes came from %s: %w", len(got.State), size, from, err)
+			return nil, 0, fmt.Errorf("%d of %d bytes came from %s: %w", have, size, from, err)
 		}
 		// An empty part would keep us here without an end.
-		if typ != protocol.FramePart || len(data) == 0 || uint64(len(got.State)+len(data)) > size {
-			return nil, protocol.ErrMalformed
+		if typ != protocol.FramePart || len(data) == 0 || have+uint64(len(data)) > size {
+			return nil, 0, protocol.ErrMalformed
 		}
-		got.State = append(got.State, data...)
+		state.add(data)
+		have += uint64(len(data))
 	}
-	return got, nil
+	return got, size, nil
 }

@@ -242,8 +242,8 @@ const defaultFinalizeAfter = 10 * time.Minute
 // Retention says how much of its log a voter keeps. The log of a voter without a Dir is
 // the host's memory, so its defaults are smaller. A zero field has its default.
 type Retention struct {
-	// Entries or Snapshot bytes after the last snapshot the next one is due: a restart
-	// replays no more than about that. Default 10 000 and 64 MiB, without a Dir 8 MiB.
+	// Entries or Snapshot bytes after the last snapshot the next one is due, or later if
+	// the state is large. Default 10 000 and 64 MiB, without a Dir 8 MiB.
 	Entries  int
 	Snapshot int64
 	// Trail bytes are kept whoever needs them, for voters that are back soon and catch up

@@ -3,6 +3,7 @@ package protocol
 import (
 	"encoding/binary"
 	"errors"
+	"io"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
@@ -104,6 +105,9 @@ type Copy struct {
 	Rev   machine.Rev
 	State []byte // as the machine encodes it
 }
+
+// CopyTarget returns the writer for the size bytes of the state at a log index.
+type CopyTarget = func(index uint64, rev machine.Rev, size int64) (io.Writer, error)
 
 // AppendCopyHeader appends index, revision and the size of the state, as varints. The state follows
 // in parts, between which the sender can wait.

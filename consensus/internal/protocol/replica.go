@@ -58,8 +58,8 @@ type Reader interface {
 	QueryStale(ctx context.Context, q *machine.Query, s Staleness) (StaleRead, error)
 	// Watch starts a watch.
 	Watch(ctx context.Context, w WatchRequest) (Subscription, error)
-	// Copy returns a linearizable copy of the whole state.
-	Copy(ctx context.Context) (*Copy, error)
+	// Copy writes a linearizable copy of the whole state.
+	Copy(ctx context.Context, to CopyTarget) error
 	// Behind reports whether the replica reaches the leader but has not caught up.
 	Behind() bool
 }

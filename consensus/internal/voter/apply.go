@@ -39,6 +39,7 @@ func (v *Voter) applier(ctx context.Context) {
 // else, so that an answer always means that a majority has the entry on disk and that a read which
 // begins now sees it (P1, P2).
 func (v *Voter) apply(m *raftpb.Message) error {
+	began := time.Now()
 	outs, responses, err := v.carryOut(m)
 	if err != nil {
 		return err
@@ -49,6 +50,7 @@ func (v *Voter) apply(m *raftpb.Message) error {
 	v.deliver(responses)
 	var touched sinks
 	now := time.Now()
+	v.snap.replay += now.Sub(began)
 	for i := range outs {
 		v.answer(&outs[i], &touched)
 		v.wall.observe(v.cfg.Logger, &outs[i], outs[i].Stamp.Proposer == v.proposer, now)

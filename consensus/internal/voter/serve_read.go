@@ -3,13 +3,11 @@ package voter
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -73,48 +71,4 @@ func (srv *Server) answerGlance(ctx context.Context, _ transport.Peer, req []byt
 		return nil, err
 	}
 	return protocol.AppendStaleRead(nil, seen), nil
-}
-
-// Copy returns a linearizable copy of the whole state. It encodes outside the reader's goroutine, so
-// that other reads continue.
-func (v *Voter) Copy(ctx context.Context) (*protocol.Copy, error) {
-	if err := v.look(ctx, func(*machine.Machine) {}); err != nil {
-		return nil, err
-	}
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return &protocol.Copy{Index: v.machine.Applied(), Rev: v.machine.Rev(), State: v.machine.Encode()}, nil
-}
-
-// give sends a copy to a node that asks for one. One at a time does: each takes as much
-// memory as the state.
-func (v *Voter) give(ctx context.Context, st *transport.Stream) error {
-	select {
-	case v.copying <- struct{}{}:
-		defer func() { <-v.copying }()
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-v.ctx.Done():
-		return protocol.ErrStopped
-	}
-	made, err := v.Copy(ctx)
-	if err != nil {
-		return err
-	}
-	_ = st.SetWriteDeadline(time.Now().Add(protocol.BulkTimeout))
-	if err := st.WriteFrames(wire.AppendFrame(nil, protocol.FrameCopied, protocol.AppendCopyHeader(nil, made, uint64(len(made.State))))); err != nil {
-		return err
-	}
-	pace := newPacer(time.Now())
-	for data := range slices.Chunk(made.State, carryChunk) {
-		if err := pace.wait(ctx, st, len(data)); err != nil {
-			return err
-		}
-		_ = st.SetWriteDeadline(time.Now().Add(protocol.BulkTimeout))
-		if err := st.WriteFrames(wire.AppendFrame(nil, protocol.FramePart, data)); err != nil {
-			return err
-		}
-	}
-	part(st, nil)
-	return nil
 }

@@ -21,21 +21,33 @@ import (
 // snapshotter writes the machine to disk now and then, so that a restart replays
 // little, and lets the log go that no voter needs.
 type snapshotter struct {
-	since int // entries applied since the last one; the applier's
+	// Since the last one; the applier's.
+	since  int           // entries applied
+	replay time.Duration // spent on them, which a restart would spend again
 
 	asked atomic.Bool // a newcomer has its seat in no snapshot: one is due now
 
-	mu      sync.Mutex    // guards what follows; the applier alone changes at and took
-	took    time.Duration // the machine stood still for the last one
+	mu      sync.Mutex    // guards what follows
+	took    time.Duration // to encode the last one
 	at      time.Time     // of the last one
 	written int64         // bytes of the log at the last one
 	size    int64         // of the last one, whoever made it, in bytes
 	running bool
 }
 
-// consider starts a snapshot if it is time. The applier calls it: the machine
-// stands still meanwhile, and is encoded here; only the writing is left to a
-// goroutine of its own.
+const (
+	// A snapshot that is due by entries or bytes waits until the last one has taken at most one part in
+	// snapshotShare of the time since. On a full disk it is hurriedShare.
+	snapshotShare = 100
+	hurriedShare  = 10
+
+	// maxReplay is the work of the applier after which a snapshot is made regardless, unless that would
+	// take longer.
+	maxReplay = time.Second
+)
+
+// consider starts a snapshot if it is time. The applier calls it, and only freezes the machine: a
+// goroutine of its own encodes and writes the view.
 func (s *snapshotter) consider(v *Voter, entries int) {
 	s.since += entries
 	s.mu.Lock()
@@ -44,38 +56,38 @@ func (s *snapshotter) consider(v *Voter, entries int) {
 		return
 	}
 	s.asked.Store(false)
-	s.since, s.running, s.at, s.written = 0, true, time.Now(), v.log.Written()
-	// Readers may go on: nobody but the applier changes the machine, and that is here.
-	v.mu.RLock()
-	index, state, conf := v.machine.Applied(), v.machine.Encode(), v.loop.rep.Configuration()
-	v.mu.RUnlock()
-	s.took, s.size = time.Since(s.at), int64(len(state))
-	v.spawn(func(context.Context) {
-		err := v.saveSnapshot(index, conf, state)
+	s.since, s.replay, s.running, s.at, s.written = 0, 0, true, time.Now(), v.log.Written()
+	view, at := v.freeze()
+	conf, still := v.loop.rep.Configuration(), time.Since(s.at) // the applier alone changes it
+	v.spawn(func(ctx context.Context) {
+		err := v.saveSnapshot(ctx, at.Index, conf, view, still)
 		s.mu.Lock()
 		s.running = false
 		s.mu.Unlock()
 		if err != nil { // at once: an idle voter would not hear of it otherwise
 			v.poison(err)
 		}
+		if s.asked.Load() {
+			v.applies.Ready.Notify()
+		}
 	})
 }
 
-// due reports whether enough was written since the last snapshot. s.mu is held.
+// due reports whether enough has happened since the last snapshot. s.mu is held.
 func (s *snapshotter) due(v *Voter) bool {
-	// A large machine takes a while to encode, and nothing is applied meanwhile: by waiting a
-	// hundred times as long, that costs one percent at most, unless the log grows out of bounds.
-	return v.cfg.Retention().SnapshotDue(s.since, v.log.Written()-s.written, s.size, s.rested())
+	return s.replay >= max(maxReplay, s.took) ||
+		v.cfg.Retention().SnapshotDue(s.since, v.log.Written()-s.written, s.size, s.rested(snapshotShare))
 }
 
-// rested reports whether a snapshot may stop the machine again. s.mu is held.
-func (s *snapshotter) rested() bool { return time.Since(s.at) >= stallShare*s.took }
+// rested reports whether the last snapshot has taken at most one part in share of the time since it
+// began. s.mu is held.
+func (s *snapshotter) rested(share time.Duration) bool { return time.Since(s.at)/share >= s.took }
 
 // hurry asks for a snapshot out of turn, on a full disk: more of the log can go then than the last
 // one covers.
 func (v *Voter) hurry() {
 	v.snap.mu.Lock()
-	rested := v.snap.rested()
+	rested := v.snap.rested(hurriedShare)
 	v.snap.mu.Unlock()
 	last, err := v.log.Snapshot()
 	if rested && err == nil && last.GetMetadata().GetIndex() < v.applied.Load() {
@@ -84,11 +96,9 @@ func (v *Voter) hurry() {
 	}
 }
 
-const stallShare = 100 // a snapshot may stop the machine for one part in so many of the time
-
 // jumped begins to count anew: the snapshot that was installed is as good as one made here.
 func (s *snapshotter) jumped(v *Voter) {
-	s.since = 0
+	s.since, s.replay = 0, 0
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = v.log.Written()
@@ -97,11 +107,18 @@ func (s *snapshotter) jumped(v *Voter) {
 // saveSnapshot writes a snapshot, and only then lets the log before it go: until it is durable the
 // log is the only way to this state. A full disk is no failure. The log is then shortened by what
 // the last snapshot covers, and the next one may find room.
-func (v *Voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte) error {
+func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.ConfState, view *machine.View, still time.Duration) error {
+	var size int64
+	began := time.Now()
 	err := v.log.SaveSnapshot(index, conf, func(w io.Writer) error {
-		_, err := w.Write(state)
+		from := time.Now()
+		err := v.encode(ctx, view, func(n int64) (io.Writer, error) { size = n; return w, nil })
+		v.snap.mu.Lock()
+		defer v.snap.mu.Unlock()
+		v.snap.took, v.snap.size = time.Since(from), size
 		return err
 	})
+	view.Release(v.mu.RLocker()) // the log may have refused before it was encoded
 	var full *wal.FullError
 	switch {
 	case errors.As(err, &full):
@@ -109,11 +126,15 @@ func (v *Voter) saveSnapshot(index uint64, conf *raftpb.ConfState, state []byte)
 		return v.makeRoom()
 	case errors.Is(err, raft.ErrSnapOutOfDate):
 		return nil // a newer one was installed meanwhile
+	case errors.Is(err, context.Canceled):
+		return nil // the voter is stopping
+	case errors.Is(err, machine.ErrViewChanged): // the log still has everything
+		v.cfg.Logger.Error("consensus: a snapshot was discarded; please report this bug", "index", index, "err", err)
+		return nil
 	case err != nil:
 		return fmt.Errorf("save the snapshot at %d: %w", index, err)
 	}
-	// at and took stay what they are until this one is done.
-	v.cfg.Logger.Debug("consensus: a snapshot is on disk", "index", index, "bytes", len(state), "still", v.snap.took, "after", time.Since(v.snap.at))
+	v.cfg.Logger.Debug("consensus: a snapshot is on disk", "index", index, "bytes", size, "still", still, "after", time.Since(began))
 	if !v.heeds(index) {
 		return nil
 	}
@@ -180,24 +201,28 @@ type restored struct {
 	size    int64 // of the state, in bytes
 }
 
-// readSnapshot reads the newest one of a log. The one that every log begins with is empty.
+// readSnapshot reads the newest one of a log, in pieces. The one that every log begins with is empty.
 func readSnapshot(log *wal.Log, g *founding.Genesis) (*restored, error) {
 	meta, r, err := log.OpenSnapshot()
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	state, err := r.ReadAll() // verified to its last byte before any of it is used
+	size, err := r.Bytes()
 	if err != nil {
 		return nil, err
 	}
 	m := machine.New()
 	m.Found(InitialMembers(g))
-	if len(state) > 0 {
-		err = m.Restore(state)
+	if size > 0 {
+		m, err = machine.Load(r, size)
+	}
+	// Only the end of the file proves it whole, and damage explains any other error.
+	if _, err := io.Copy(io.Discard, r); err != nil {
+		return nil, err
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore the snapshot at %d: %w", meta.GetIndex(), err)
 	}
-	return &restored{meta, m, int64(len(state))}, nil
+	return &restored{meta, m, size}, nil
 }

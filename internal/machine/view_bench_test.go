@@ -1,0 +1,66 @@
+package machine
+
+import (
+	"bytes"
+	"flag"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var tableSize = flag.Int("size", 1_000_000, "records in each table of BenchmarkView")
+
+// holdTimer is a Locker that measures the longest time for which it was held.
+type holdTimer struct {
+	since   time.Time
+	longest time.Duration
+}
+
+func (h *holdTimer) Lock()   { h.since = time.Now() }
+func (h *holdTimer) Unlock() { h.longest = max(h.longest, time.Since(h.since)) }
+
+func memory() (s runtime.MemStats) {
+	runtime.GC()
+	runtime.ReadMemStats(&s)
+	return s
+}
+
+// BenchmarkView encodes and loads a state with one large table. It reports the longest time for which
+// no entry could be applied, and all that the view allocates as a share of the state.
+func BenchmarkView(b *testing.B) {
+	for _, table := range largeTables {
+		b.Run(table.name, func(b *testing.B) {
+			empty, n := memory(), uint64(*tableSize)
+			f := newTables(b)
+			f.do(OpBounds, &Bounds{
+				Sessions: n + 1, OnceKeys: n, OnceBytes: 1 << 40, Finished: n, AllKept: 1 << 40, Keys: n, Counters: n, Fences: n, Buckets: n, Requests: n,
+			})
+			for i := range *tableSize {
+				table.add(f, tableName(i))
+			}
+			full := memory()
+
+			lock, began := &holdTimer{}, time.Now()
+			view := f.m.Freeze()
+			frozen := time.Since(began)
+			require.NoError(b, view.Encode(lock, func(int64) error { return nil }, func([]byte) error { return nil }))
+			encoded := time.Since(began)
+			allocated := memory().TotalAlloc - full.TotalAlloc
+
+			state := f.m.Encode()
+			runtime.GC() // f is not used any more
+			began = time.Now()
+			_, err := Load(bytes.NewReader(state), int64(len(state)))
+			require.NoError(b, err)
+
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(time.Since(began).Seconds(), "load-s")
+			b.ReportMetric(encoded.Seconds(), "encode-s")
+			b.ReportMetric(max(frozen, lock.longest).Seconds()*1e3, "pause-ms")
+			b.ReportMetric(float64(full.HeapAlloc-empty.HeapAlloc)/(1<<20), "state-MiB")
+			b.ReportMetric(100*float64(allocated)/float64(full.HeapAlloc-empty.HeapAlloc), "extra-%")
+		})
+	}
+}
