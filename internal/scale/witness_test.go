@@ -26,7 +26,11 @@ type observed struct {
 
 // witness runs fn while a bystander locks and unlocks every 5 ms, and holds another lock under the
 // shortest lease. The bystander is at the voter after the leader.
-func (c *cluster) witness(fn func()) (o observed) {
+func (c *cluster) witness(fn func()) observed { return c.witnessUntil(fn, false) }
+
+// witnessUntil is witness. With restore, the bystander stops at the last piece of a restore, which ends
+// all sessions: a round of lock and unlock counts only if the next round gets the next token.
+func (c *cluster) witnessUntil(fn func(), restore bool) (o observed) {
 	n := c.at(c.leader() + 1)
 	name := fmt.Sprint("witness/", time.Now().UnixNano())
 	before := liveHeap()
@@ -39,15 +43,24 @@ func (c *cluster) witness(fn func()) (o observed) {
 	over := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
+		var last *lock.Hold
+		var pending time.Duration
+		var lost bool
 		for failed == nil {
 			from := time.Now()
 			var h *lock.Hold
 			h, failed = n.Mutex(name).Lock(c.ctx)
 			locked := time.Now()
-			if failed == nil {
+			if restore && (failed != nil || last != nil && h.Token() != last.Token()+1) {
+				return
+			}
+			o.longest, o.leaseLost = max(o.longest, pending), lost
+			if last = h; failed == nil {
 				failed = h.Unlock(c.ctx)
 			}
-			o.longest = max(o.longest, locked.Sub(from), time.Since(locked))
+			if pending, lost = max(locked.Sub(from), time.Since(locked)), !held.Valid(); !restore {
+				o.longest = max(o.longest, pending)
+			}
 			o.peakHeap = max(o.peakHeap, heapInUse()-before)
 			select {
 			case <-over:
@@ -63,7 +76,9 @@ func (c *cluster) witness(fn func()) (o observed) {
 		fn()
 		o.took = time.Since(from)
 	}()
-	o.leaseLost = failed != nil || !held.Valid()
+	if !restore {
+		o.leaseLost = failed != nil || !held.Valid()
+	}
 	_ = short.Close(c.ctx) // it may have expired
 	return o
 }

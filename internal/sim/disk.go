@@ -278,8 +278,13 @@ func (n *node) save() {
 		return
 	}
 	n.w.note("snapshot", n.at, index, 0)
+	if err := n.lastView.verify(); err != nil {
+		n.w.fail("R1: node %d: %v", n.id, err)
+	}
+	state := n.machine.Encode()
+	n.lastView = &openView{n.machine.Freeze(), index, state}
 	err := n.log.SaveSnapshot(index, n.rep.Configuration(), func(out io.Writer) error {
-		_, err := out.Write(n.machine.Encode())
+		_, err := out.Write(state)
 		return err
 	})
 	var full *wal.FullError

@@ -60,9 +60,10 @@ type node struct {
 
 // process is what a crash takes away.
 type process struct {
-	log     *wal.Log
-	machine *machine.Machine
-	rep     *replica.Replica
+	log      *wal.Log
+	machine  *machine.Machine
+	lastView *openView // at the last snapshot
+	rep      *replica.Replica
 
 	waking, ticked    bool
 	acks, inbox       []*raftpb.Message

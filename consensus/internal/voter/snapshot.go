@@ -75,9 +75,11 @@ func (s *snapshotter) consider(v *Voter, entries int) {
 
 // due reports whether enough has happened since the last snapshot. s.mu is held.
 func (s *snapshotter) due(v *Voter) bool {
-	return s.replay >= max(maxReplay, s.took) ||
+	return s.replaysLong() ||
 		v.cfg.Retention().SnapshotDue(s.since, v.log.Written()-s.written, s.size, s.rested(snapshotShare))
 }
+
+func (s *snapshotter) replaysLong() bool { return s.replay >= max(maxReplay, s.took) }
 
 // rested reports whether the last snapshot has taken at most one part in share of the time since it
 // began. s.mu is held.
