@@ -106,15 +106,13 @@ func (c *cluster) join(nonVoter bool) *node.Node {
 func (c *cluster) at(i int) *node.Node { return c.nodes[i%voters] }
 
 // leader returns the number of the leader. All voters must be running.
-func (c *cluster) leader() int {
-	for {
+func (c *cluster) leader() (i int) {
+	require.Eventually(c.tb, func() bool {
 		status, err := c.nodes[0].Status(c.ctx)
-		require.NoError(c.tb, err)
-		if i := slices.IndexFunc(c.nodes, func(n *node.Node) bool { return n.Name() == status.Leader }); i >= 0 {
-			return i
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		i = slices.IndexFunc(c.nodes, func(n *node.Node) bool { return n.Name() == status.Leader })
+		return err == nil && i >= 0
+	}, time.Minute, 10*time.Millisecond)
+	return i
 }
 
 // key has 16 bytes. Consecutive numbers give names that are far apart.

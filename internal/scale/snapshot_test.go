@@ -83,11 +83,10 @@ func BenchmarkRestart(b *testing.B) {
 			require.NoError(b, c.stop(i))
 			from := time.Now()
 			require.NoError(b, c.start(i))
-			for caughtUp := false; !caughtUp; time.Sleep(5 * time.Millisecond) {
+			require.Eventually(b, func() bool {
 				status, err := c.nodes[i].Status(c.ctx)
-				require.NoError(b, err)
-				caughtUp = status.Applied >= before.Applied
-			}
+				return err == nil && status.Applied >= before.Applied
+			}, time.Minute, 5*time.Millisecond)
 			b.ReportMetric(time.Since(from).Seconds(), "ready-s")
 		}).report(b, "restart")
 	})
