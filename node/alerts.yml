@@ -64,6 +64,18 @@ groups:
           summary: The limit {{ $labels.limit }} is {{ $value | humanizePercentage }} used. At 100% calls are refused.
           description: Delete data, or raise the limit with Admin.SetLimit.
 
+      - alert: ClatterMemoryNearlyFull
+        expr: |
+          max by (job) (
+            clatter_limit_used{limit="memory_bytes"} / (clatter_limit_max > 0)
+            and on (job, instance) clatter_state_stale == 0
+          ) > 0.65
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The state takes {{ $value | humanizePercentage }} of memory_bytes. From 75% new data may be refused.
+          description: Delete data, or give the voters more memory and raise the limit with Admin.SetLimit.
+
       - alert: ClatterWallClockWrong
         expr: |
           max by (job) (

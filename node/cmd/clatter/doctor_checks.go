@@ -276,10 +276,14 @@ func (e *examination) checkVersions() {
 
 func (e *examination) checkCapacity() {
 	for _, l := range e.state.Limits {
-		if !l.Hard || l.Max <= 0 || float64(l.Used)*100 <= float64(l.Max)*limitPercent {
+		refusesAt, when := l.Max, "when it is reached"
+		if l.Name == node.LimitMemoryBytes {
+			refusesAt, when = l.Max/4*3, "from three quarters of it"
+		}
+		if !l.Hard || l.Max <= 0 || float64(l.Used)*100 <= float64(refusesAt)*limitPercent {
 			continue
 		}
-		level, effect := severityWarning, "Calls will be refused when it is reached"
+		level, effect := severityWarning, "Calls will be refused "+when
 		if l.Used >= l.Max {
 			level, effect = severityError, "Calls that need more are refused"
 		}

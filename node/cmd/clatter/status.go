@@ -125,6 +125,11 @@ func (s *clusterStatus) table() *table {
 		tasks += fmt.Sprintf(" in the %d busiest queues", listed)
 	}
 	t.add("Tasks", tasks)
+	for _, l := range s.State.Limits {
+		if l.Name == node.LimitMemoryBytes {
+			t.add("Memory", fmt.Sprintf("%s of %s", byteSize(l.Used), byteSize(l.Max)))
+		}
+	}
 	return t
 }
 
