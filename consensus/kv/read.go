@@ -173,14 +173,14 @@ func (k *KV) scan(ctx context.Context, kind machine.QueryKind, name string, r re
 		default:
 			return machine.Scanned{}, 0, session.Refused("refused", res)
 		}
-		var list machine.KeyList
-		if err := machine.Decode(res.Body, &list); err != nil {
+		after, more, err := all.Add(res.Body)
+		if err != nil {
 			return machine.Scanned{}, 0, err
 		}
-		if all.Add(&list); !list.More {
+		if !more {
 			return all, res.Rev, nil
 		}
-		q.After, q.Rev = list.After, res.Rev
+		q.After, q.Rev = after, res.Rev
 		if old.MaxAge > 0 { // the next replica that is asked may be behind this one
 			old.AtLeast = res.Rev
 		}

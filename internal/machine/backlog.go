@@ -22,8 +22,9 @@ const (
 	workWindows
 	workQueues // that wait for their next start
 	workBuckets
-	workEnding  // sessions that end
-	workCleanup // sessions that have ended
+	workEnding   // sessions that end
+	workCleanup  // sessions that have ended
+	workHandover // holds of resumed sessions
 	workAssign
 	workFollow // tasks whose predecessor has ended
 	workEvict

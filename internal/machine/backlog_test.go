@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -104,6 +105,7 @@ var massEvents = []struct {
 	}, func(c *bulk) {
 		c.add(0, OpOpenSession, &OpenSession{Node: "owner", TTL: 3600 * second, Origin: 1, Boot: 1})
 	}, func(c *bulk) int { return c.sessions() - 1 }},
+	{"resume", (*bulk).holdResumable, (*bulk).resume, func(c *bulk) int { return c.requests() - len(c.m.locks.timers) }},
 	{"key_lifetimes", func(c *bulk, name string) { c.put(KeyOp{Key: name, TTL: second, RealTime: c.seq%2 == 0}) }, (*bulk).anHourLater, (*bulk).keys},
 	{"lock_delays", func(c *bulk, name string) {
 		c.do(c.owner, OpAcquire, &Acquire{Space: SpaceLock, Name: name, LockDelay: second})
@@ -127,6 +129,77 @@ var massEvents = []struct {
 	}, func(c *bulk) int { return c.count(ready) }},
 	{"successors", func(c *bulk, _ string) { c.submitAfter(firstTask) }, (*bulk).cancelFirst, func(c *bulk) int { return c.count(waiting) }},
 	{"chain", func(c *bulk, _ string) { c.submitAfter(TaskID(c.m.ids)) }, (*bulk).cancelFirst, func(c *bulk) int { return c.count(waiting) }},
+}
+
+// resumable is the id of the session of holdResumable.
+const resumable = 3
+
+func (c *bulk) holdResumable(name string) {
+	if c.m.sessions.open(resumable) == nil {
+		c.do(0, OpOpenSession, &OpenSession{Node: "first", TTL: 10 * second, Seal: Seal(Proof(nil, 1))})
+	}
+	c.do(resumable, OpAcquire, &Acquire{Space: SpaceLock, Name: name})
+}
+
+func (c *bulk) resume() {
+	c.add(0, OpResume, &Resume{Session: resumable, Node: "second", Proof: Proof(nil, 1), Seal: Seal(Proof(nil, 2))})
+}
+
+func TestAHoldThatAwaitsItsHandoverGetsANewTokenAndKeepsNoOldTimer(t *testing.T) {
+	c := newBulk(t, Bounds{Slice: 1})
+	for i := range 20 {
+		c.holdResumable(fmt.Sprint(i))
+	}
+	c.do(resumable, OpAcquire, &Acquire{Space: SpaceLock, Name: "timed", MaxHold: second})
+	c.resume()
+	c.apply()
+	c.seq, c.clock = Sequences(1), 2*second
+	require.EqualValues(t, 2, c.do(resumable, OpAcquire, &Acquire{Space: SpaceLock, Name: "19"}).Token)
+	require.NotEmpty(t, c.m.sessions.resumed)
+	require.Equal(t, 21, c.requests(), "a hold was freed while the process before may believe in it")
+	c.clock = 22 * second
+	c.do(0, OpKeepAlive, &KeepAlive{Sessions: []SessionID{resumable}, Boots: []uint64{1}})
+	for c.lead() {
+		c.apply()
+	}
+	require.Equal(t, 1, c.requests())
+}
+
+func TestAScanAllocatesLittleMoreThanItsEntries(t *testing.T) {
+	const n = 5000
+	c := newBulk(t, Bounds{})
+	for i := range n {
+		c.put(KeyOp{Key: tableName(i), Value: tableValue})
+	}
+	found := 0
+	allocations := testing.AllocsPerRun(1, func() {
+		var all Scanned
+		for q, more := (Query{Kind: QueryScan, Limit: 1000}), true; more; {
+			r := c.m.Query(&q)
+			var err error
+			q.After, more, err = all.Add(r.Body)
+			require.NoError(t, err)
+			q.Rev = r.Rev
+		}
+		for range all.Drain() {
+			found++
+		}
+	})
+	require.Equal(t, 2*n, found)
+	require.Less(t, allocations, n*1.1, "one for each key")
+}
+
+func TestAPageThatIsCutShortIsAnErrorOrAPrefix(t *testing.T) {
+	page := Encode(&KeyList{Entries: []KeyEntry{{Key: "a", Value: tableValue}, {Key: "b"}}, Gone: []KeyEntry{{Key: "c"}}, After: "c"})
+	for n := range len(page) + 1 {
+		var all Scanned
+		var want KeyList
+		_, _, err := all.Add(page[:n])
+		require.Equal(t, Decode(page[:n], &want), err, "%d bytes", n)
+		if err == nil {
+			require.Subset(t, want.Entries, slices.Collect(all.Drain()))
+		}
+	}
 }
 
 func (c *bulk) closeLost() {

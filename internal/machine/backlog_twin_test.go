@@ -43,7 +43,7 @@ func TestASnapshotKeepsTheBacklog(t *testing.T) {
 			c.apply(AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, [][]byte{Encode(&Cmd{Op: OpTick})}))
 		}
 	}
-	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms"} {
+	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms", "handovers"} {
 		require.Positive(t, seen[kind], "no backlog of %s came up", kind)
 	}
 }
@@ -76,7 +76,11 @@ func (c *chance) bulkEntry() []byte {
 			add(OpWant, &Want{Queue: "a", N: 5})
 		}
 	}
-	if c.IntN(4) == 0 {
+	if s.seal != "" && c.IntN(2) == 0 {
+		resume := &Resume{Session: s.id, Node: "a"}
+		c.fit(nil, resume)
+		cmds = append(cmds, Encode(&Cmd{Op: OpResume, Body: Encode(resume)}))
+	} else if c.IntN(4) == 0 {
 		add(OpCloseSession, &CloseSession{Lost: c.IntN(2) == 0})
 	}
 	return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds)
@@ -93,6 +97,7 @@ func noteBacklog(m *Machine, seen map[string]int) {
 		seen["claims"] += m.tasks.claimsOf(s.id, 1)
 		seen["keys"] += len(m.keys.of(s.id, 1))
 	}
+	seen["handovers"] += len(m.sessions.resumed)
 	seen["outcomes"] += len(m.tasks.over)
 	for _, l := range m.limits.byName {
 		seen["buckets"] += l.outdated

@@ -219,7 +219,9 @@ func (w *shadow) read(t *rapid.T, q *Query, all *Scanned) (more bool) {
 	var page KeyList
 	require.NoError(t, Decode(r.Body, &page))
 	require.LessOrEqual(t, len(page.Entries)+len(page.Gone), int(q.Limit))
-	all.Add(&page)
+	after, more, err := all.Add(r.Body)
+	require.NoError(t, err)
+	require.Equal(t, []any{page.After, page.More}, []any{after, more})
 	q.After, q.Rev = page.After, r.Rev
 	return page.More
 }

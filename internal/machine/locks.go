@@ -1,6 +1,9 @@
 package machine
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // The life of an Acquire. It is let in as a request, which waits in the line of each name that
 // it is for. Once it is first everywhere, and there is room, it gets a token and is a hold. It
@@ -478,11 +481,12 @@ func (l *locks) abandon(a *apply, s *session) {
 
 // withdrawAll takes the waits of a session out of their lines and returns them.
 func (l *locks) withdrawAll(s *session) (left []*request) {
-	for r := s.bySeq.first; len(left) < s.waits; r = r.siblings.next {
+	for r := s.bySeq.last; len(left) < s.waits; r = r.siblings.prev { // waits are mostly the newest
 		if !r.held() {
 			left = append(left, r)
 		}
 	}
+	slices.Reverse(left)
 	for _, r := range left {
 		l.withdraw(r)
 	}

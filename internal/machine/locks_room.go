@@ -92,6 +92,9 @@ func (l *locks) tie(r *request) {
 // untie undoes tie, before anything that the sums count has changed.
 func (l *locks) untie(r *request) {
 	delete(r.session.requests, r.seq)
+	if r.seq == r.session.handover.from {
+		r.session.handover.skip(r)
+	}
 	r.session.bySeq.remove(r, inSession)
 	delete(l.reserved, r.ref())
 	if !r.held() {

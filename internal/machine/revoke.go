@@ -103,6 +103,8 @@ func (l *locks) due(a *apply) {
 			l.rest(x.lock)
 		case x.hold.session.ended:
 			l.drop(a, x.hold)
+		case x.hold.awaitsHandover() && !x.hold.more.ending && x.hold.unaskedUntil() > a.clock: // a timer of the process before
+			l.arm(x.hold, x.hold.unaskedUntil())
 		case x.hold.orphaned(): // of a process before, and the present one has not asked for it
 			x.hold.session.changing()
 			delete(x.hold.session.notes, x.hold.seq) // nobody would confirm them

@@ -1,8 +1,10 @@
 package machine
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // A scan is read page by page, at different moments, and is to be one revision. So each page
@@ -46,7 +48,9 @@ func (t *keys) query(q *Query, lapsed *lapse, now Rev) Result {
 // scan returns one page. It costs what it returns, wherever it starts and however much there
 // is below the directories that it names.
 func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
-	p := page{limit: q.Limit}
+	p := page{limit: q.Limit, entries: pageBuffers.Get().(*coder)}
+	defer pageBuffers.Put(p.entries)
+	p.entries.b = p.entries.b[:0]
 	from := q.first()
 	if q.After != "" { // a page that follows others: first what has changed among what they had
 		if !h.covers(TopicKeys, q.Name, q.Rev, now) {
@@ -54,7 +58,7 @@ func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
 		}
 		for _, name := range h.touched(q) {
 			if e, there := t.found(q, name); !p.add(e, there) { // so much has changed that it fills a page
-				return Result{Rev: now, Body: Encode(&p.KeyList)}
+				return Result{Rev: now, Body: p.encode()}
 			}
 		}
 		p.After, from = q.After, max(from, q.behind(q.After))
@@ -66,7 +70,7 @@ func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
 	if p.busy || !p.More && q.After != "" && lapsed.mayCover(t, q.Name) {
 		return Result{Code: Busy}
 	}
-	return Result{Rev: now, Body: Encode(&p.KeyList)}
+	return Result{Rev: now, Body: p.encode()}
 }
 
 // read adds what there is from a key on. Behind a directory it stops, and says where to
@@ -152,24 +156,41 @@ func (q *Query) behind(name string) string {
 
 // page is a KeyList in the making.
 type page struct {
-	KeyList
-	limit uint64
-	size  int
-	busy  bool // it has met a lapsed key
+	KeyList        // but for Entries
+	entries *coder // has them encoded
+	n       int    // how many they are
+	limit   uint64
+	size    int
+	busy    bool // it has met a lapsed key
 }
 
 // add reports false if there is no room. A page always has room for one entry.
 func (p *page) add(e KeyEntry, there bool) bool {
 	const head = 32 // of an entry beside key and value, at most
 	p.size += len(e.Key) + len(e.Value) + head
-	if n := len(p.Entries) + len(p.Gone); p.limit > 0 && uint64(n) >= p.limit || n > 0 && p.size > maxBytes {
+	if n := p.n + len(p.Gone); p.limit > 0 && uint64(n) >= p.limit || n > 0 && p.size > maxBytes {
 		p.More = true
 		return false
 	}
 	if p.After = e.Key; there {
-		p.Entries = append(p.Entries, e)
+		at := len(p.entries.b)
+		p.entries.b = append(p.entries.b, 0)
+		e.fields(p.entries)
+		p.entries.prefix(at)
+		p.n++
 	} else {
 		p.Gone = append(p.Gone, e)
 	}
 	return true
+}
+
+// pageBuffers lets a page allocate only its answer, and that once.
+var pageBuffers = sync.Pool{New: func() any { return &coder{} }}
+
+// encode returns the page as an encoded KeyList.
+func (p *page) encode() []byte {
+	rest := Encode(&p.KeyList)[1:] // without the count of its empty Entries
+	k := coder{b: make([]byte, 0, binary.MaxVarintLen32+len(p.entries.b)+len(rest))}
+	k.count(p.n)
+	return append(append(k.b, p.entries.b...), rest...)
 }

@@ -1,15 +1,14 @@
 package machine
 
 import (
-	"encoding/binary"
 	"iter"
 	"sort"
 )
 
 // Scanned gathers the pages of a scan, in their order. The zero value has none.
 //
-// It keeps the entries encoded, in sorted runs: a million small ones take about a third of what
-// their structs would, and the garbage collector has no pointers to follow.
+// It keeps the pages as they came and decodes an entry when it yields it. So a scan takes little more
+// memory than its keys and values, and leaves the garbage collector no pointers to follow.
 type Scanned struct {
 	runs  []scanRun
 	after string
@@ -18,51 +17,75 @@ type Scanned struct {
 // scanRun is the new entries of one page, and the later changes of the keys from first to the next run.
 type scanRun struct {
 	first   string
-	encoded []byte
+	encoded []byte               // elements of a list of KeyEntry
 	changed map[string]*KeyEntry // nil values are deletions
 }
 
-// Add takes the next page.
-func (s *Scanned) Add(p *KeyList) {
-	if p.After < s.after {
-		s.cut(p.After)
+// Add takes the next page, an encoded KeyList, which it keeps. It returns the After and More of the page.
+func (s *Scanned) Add(page []byte) (after string, more bool, err error) {
+	k := &coder{b: page, reading: true}
+	n := k.count(0)
+	entries := k.b
+	var changed []KeyEntry
+	for i := 0; i < n && k.err == nil; i++ {
+		one, key := coder{reading: true}, []byte(nil)
+		k.bytes(&one.b)
+		whole := one
+		if one.bytes(&key); string(key) <= s.after && len(changed) == i {
+			var e KeyEntry
+			e.fields(&whole)
+			e.Value = cloned(e.Value) // the page may have nothing else worth keeping
+			changed, entries = append(changed, e), k.b
+		}
+		var number uint64
+		one.bytes(&key)
+		for range 3 {
+			one.u64(&number)
+		}
+		if one.err != nil {
+			return "", false, one.err
+		}
 	}
-	fresh := sort.Search(len(p.Entries), func(i int) bool { return p.Entries[i].Key > s.after })
-	for _, e := range p.Entries[:fresh] {
-		e.Value = cloned(e.Value) // or it would keep the whole page in memory
-		s.change(e.Key, &e)
+	entries = entries[:len(entries)-len(k.b)]
+	var gone []KeyEntry
+	list(k, &gone)
+	k.str(&after)
+	if k.flag(&more); k.err != nil {
+		return "", false, k.err
 	}
-	for _, e := range p.Gone {
-		s.change(e.Key, nil)
+
+	if after < s.after {
+		s.cut(after)
 	}
-	s.append(p.Entries[fresh:])
-	s.after = p.After
+	for i := range changed {
+		s.change(changed[i].Key, &changed[i])
+	}
+	for i := range gone {
+		s.change(gone[i].Key, nil)
+	}
+	s.append(entries)
+	s.after = after
+	return after, more, nil
 }
 
-// append adds a run of entries that follow s.after.
-func (s *Scanned) append(entries []KeyEntry) {
-	if len(entries) == 0 {
-		return
+// append adds a run of entries that follow all others.
+func (s *Scanned) append(encoded []byte) {
+	r := scanRun{encoded: encoded}
+	if !r.each(func(e KeyEntry) bool { r.first = e.Key; return false }) {
+		s.runs = append(s.runs, r)
 	}
-	size := 0
-	for i := range entries {
-		size += len(entries[i].Key) + len(entries[i].Value) + 5*binary.MaxVarintLen64
-	}
-	k := coder{b: make([]byte, 0, size)}
-	for i := range entries {
-		entries[i].fields(&k)
-	}
-	if len(k.b) < size-size/16 {
-		k.b = cloned(k.b)
-	}
-	s.runs = append(s.runs, scanRun{first: entries[0].Key, encoded: k.b})
+}
+
+// runOf returns the place of the run that a key belongs to.
+func (s *Scanned) runOf(key string) int {
+	return max(sort.Search(len(s.runs), func(i int) bool { return s.runs[i].first > key })-1, 0)
 }
 
 func (s *Scanned) change(key string, e *KeyEntry) {
 	if len(s.runs) == 0 {
 		s.runs = []scanRun{{}}
 	}
-	r := &s.runs[max(sort.Search(len(s.runs), func(i int) bool { return s.runs[i].first > key })-1, 0)]
+	r := &s.runs[s.runOf(key)]
 	if r.changed == nil {
 		r.changed = map[string]*KeyEntry{}
 	}
@@ -71,19 +94,18 @@ func (s *Scanned) change(key string, e *KeyEntry) {
 
 // cut drops the entries behind a key.
 func (s *Scanned) cut(after string) {
-	n := max(sort.Search(len(s.runs), func(i int) bool { return s.runs[i].first > after })-1, 0)
-	var kept []KeyEntry
+	n, kept := s.runOf(after), &coder{}
 	if n < len(s.runs) {
 		s.runs[n].each(func(e KeyEntry) bool {
 			if e.Key <= after {
-				kept = append(kept, e)
+				kept.element(&e)
 			}
 			return e.Key < after
 		})
 	}
 	clear(s.runs[n:])
-	s.runs, s.after = s.runs[:n], after
-	s.append(kept)
+	s.runs = s.runs[:n]
+	s.append(kept.b)
 }
 
 // each yields the present entries of the run in order, and reports whether yield took all.
@@ -94,7 +116,9 @@ func (r *scanRun) each(yield func(KeyEntry) bool) bool {
 		var e KeyEntry
 		stored := len(k.b) > 0
 		if stored {
-			e.fields(&k)
+			one := coder{reading: true}
+			k.bytes(&one.b)
+			e.fields(&one)
 		}
 		replaced := false
 		for ; len(changed) > 0 && (!stored || changed[0] <= e.Key); changed = changed[1:] {

@@ -33,6 +33,7 @@ func (m *Machine) sections() []section {
 		{3, version.First, m.sessions.fields},
 		{30, version.Second, m.sessions.remains.fields},
 		{4, version.First, m.locks.fields},
+		{32, version.Second, m.sessions.handoverFields},
 		{5, version.First, m.keys.fields},
 		{6, version.First, m.counters.fields},
 		{31, version.Second, m.tasks.outcomeFields},

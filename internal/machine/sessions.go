@@ -27,6 +27,7 @@ import "sort"
 // of its commands were answered.
 type sessions struct {
 	remains remains
+	resumed []*session // whose handover is under way
 
 	byID      map[SessionID]*session
 	opened    map[opening]*session
@@ -85,7 +86,8 @@ type session struct {
 	// what its owner must be told until it confirms.
 	requests map[uint64]*request
 	bySeq    chain[request] // the same, in order
-	waits    int            // how many of the requests are not held yet
+	handover handover
+	waits    int // how many of the requests are not held yet
 	notes    map[uint64]Note
 
 	place int    // in sessions.deadlines
@@ -304,6 +306,7 @@ func (t *sessions) expire(a *apply, c *Expire) Result {
 func (t *sessions) end(a *apply, s *session, crashed bool) {
 	s.changing()
 	s.ended = true
+	t.stopHandover(s)
 	a.tell(Event{Kind: EventClosed, Session: s.id})
 	if !t.endsWhole(a, s) {
 		t.leaveRemains(a, s, crashed)

@@ -87,10 +87,11 @@ func (t *sessions) leaveRemains(a *apply, s *session, crashed bool) {
 	a.behind = true
 }
 
-func (t *sessions) next() (uint64, bool) { return 0, len(t.remains.turns) > 0 }
+func (t *sessions) next() (uint64, bool) { return 0, len(t.remains.turns)+len(t.resumed) > 0 }
 
-// due cleans up after ended sessions. Locks that somebody waits for come first.
+// due continues handovers, and cleans up after ended sessions. Locks that somebody waits for come first.
 func (t *sessions) due(a *apply) {
+	t.handOverAll(a)
 	r := &t.remains
 	if len(r.turns) > 0 && len(r.turns[0].requests) > 0 {
 		a.m.locks.purgeContended(a)

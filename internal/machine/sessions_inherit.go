@@ -19,30 +19,45 @@ func (s *session) asked(seq uint64) *request {
 // it, and would keep it for as long as it lives.
 func (l *locks) inherit(a *apply, s *session) {
 	l.abandon(a, s)
-	for r := s.bySeq.first; r != nil; r = r.siblings.next {
-		l.changingRequest(r)
-		more := r.fill()
-		more.under = nil // what was asked for in its context was asked for by nobody who is left
-		// It is free when nobody has asked for it in time, or sooner if somebody wanted it
-		// back. One that is ending has its timer already.
-		if !more.ending {
-			at := later(max(s.alone, a.clock), s.ttl)
-			if more.wanted != 0 {
-				at = min(at, max(s.alone, more.wanted))
-			}
-			l.arm(r, at)
-		}
-		for p := range r.places() {
-			k := p.lock
-			if p.shared && k.holder.next != nil {
-				continue // readers who are together have one token
-			}
-			p.token, p.since = k.draw(a), a.wall
-			k.unseat(p)
-			k.seat(p) // behind those with lower tokens
-			k.observed(a)
-		}
+	l.sessions.stopHandover(s)
+	if s.bySeq.first == nil {
+		return
 	}
+	s.handover = handover{from: s.bySeq.first.seq, until: later(max(s.alone, a.clock), s.ttl)}
+	if !l.handOver(a, s) {
+		l.sessions.resumed = append(l.sessions.resumed, s)
+	}
+}
+
+// inheritHold hands one hold to the next process.
+func (l *locks) inheritHold(a *apply, r *request) {
+	l.changingRequest(r)
+	more := r.fill()
+	more.under = nil // what was asked for in its context was asked for by nobody who is left
+	// One that is ending has its timer already.
+	if !more.ending {
+		l.arm(r, r.unaskedUntil())
+	}
+	for p := range r.places() {
+		k := p.lock
+		if p.shared && k.holder.next != nil {
+			continue // readers who are together have one token
+		}
+		p.token, p.since = k.draw(a), a.wall
+		k.unseat(p)
+		k.seat(p) // behind those with lower tokens
+		k.observed(a)
+	}
+}
+
+// unaskedUntil returns when an inherited hold is free: if nobody has asked for it in time, or sooner
+// if somebody wanted it back.
+func (r *request) unaskedUntil() uint64 {
+	s := r.session
+	if wanted := r.detail().wanted; wanted != 0 {
+		return min(s.handover.until, max(s.alone, wanted))
+	}
+	return s.handover.until
 }
 
 // orphaned reports whether a hold is still that of a process before.
@@ -90,6 +105,10 @@ func (l *locks) reclaim(a *apply, r *request, c *Acquire) Result {
 		return full(requestBytes, l.limit.RequestBytes)
 	}
 	l.changingRequest(r)
+	if r.awaitsHandover() {
+		l.inheritHold(a, r)
+		more = r.more
+	}
 	l.untie(r)
 	l.disarm(more)
 	for p := range r.places() {

@@ -133,7 +133,7 @@ func (s *search) holders(k *lock) iter.Seq[*request] {
 				return
 			}
 			s.left--
-			if h.session.ended || len(h.detail().under) == 0 && !slices.Contains(s.goal.more.lineage, h.ref()) {
+			if h.session.ended || h.awaitsHandover() || len(h.detail().under) == 0 && !slices.Contains(s.goal.more.lineage, h.ref()) {
 				continue
 			}
 			if free = false; !yield(h) {

@@ -2,6 +2,7 @@ package scale
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"testing"
 	"time"
@@ -85,20 +86,22 @@ func BenchmarkEndOfSessionWithLocks(b *testing.B) {
 	}).report(b, "end")
 }
 
+var fillPace = flag.Duration("fill", 25*time.Microsecond, "time allowed for adding one record that is to expire")
+
 // fillTime is a time by which a cluster is filled.
 func fillTime() time.Time {
-	return time.Now().Add(3*time.Second + time.Duration(*size)*25*time.Microsecond)
+	return time.Now().Add(3*time.Second + time.Duration(*size)**fillPace)
 }
 
 func sleepUntilJustBefore(b *testing.B, at time.Time) {
-	require.Positive(b, time.Until(at), "the machine is too slow to fill the cluster in time")
+	require.Positive(b, time.Until(at), "the cluster was not filled in time: raise -fill")
 	time.Sleep(time.Until(at) - time.Second)
 }
 
 func BenchmarkKeysExpireTogether(b *testing.B) {
 	c, value := startCluster(b), make([]byte, *valueSize)
 	at := fillTime()
-	c.forKeys(c.at(c.leader()), *size, func(tx *kv.Tx, key string) { tx.Put(key, value, kv.TTL(time.Until(at))) })
+	c.forKeys(c.at(c.leader()), *size, func(tx *kv.Tx, key string) { tx.Put(key, value, kv.TTL(max(time.Until(at), 1))) })
 	sleepUntilJustBefore(b, at)
 	c.witness(func() { c.awaitUsage(node.LimitKeys, 0) }).report(b, "expiry")
 }

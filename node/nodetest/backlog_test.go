@@ -19,7 +19,7 @@ import (
 func TestALargeSessionEndsAtOnceAndItsCleanupOutlivesTheLeader(t *testing.T) {
 	const keys = 1000
 	synctest.Test(t, func(t *testing.T) {
-		c, ctx := nodetest.New(t, 4, nodetest.Links(memnet.Rule{Latency: 5 * time.Millisecond})), t.Context()
+		c, ctx := nodetest.New(t, 4, nodetest.Links(memnet.Rule{Delay: 5 * time.Millisecond})), t.Context()
 		leader := c.Index(c.WaitLeader(ctx))
 		owner, heir, watcher := c.Node((leader+1)%4), c.Node((leader+2)%4), c.Node((leader+3)%4)
 		require.NoError(t, owner.Admin().SetLimit(ctx, node.LimitCleanupBatch, 10))

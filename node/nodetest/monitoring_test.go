@@ -211,6 +211,13 @@ var alertFaults = []struct {
 			time.Sleep(250 * time.Millisecond) // the leader measures the lag at its ticks
 		})
 	}},
+	{alert: "MemoryNearlyFull", fault: func(s *scraped) {
+		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitMemoryBytes, 64<<20))
+		for i := range 37 {
+			put(s.t, s.client, strconv.Itoa(i), strings.Repeat("v", 1<<20))
+		}
+		s.run(2*time.Minute, nil)
+	}},
 	{alert: "LimitNearlyReached", fault: func(s *scraped) {
 		require.NoError(s.t, s.client.Admin().SetLimit(s.t.Context(), node.LimitKeys, 10))
 		for i := range 9 {

@@ -1,0 +1,78 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A Resume passes on as many holds as its entry may, and later entries pass on the rest. Those are
+// useless to the process before all the same, because its boot is over. A hold that the new process asks
+// for, or whose timer rings, is passed on first.
+
+// handover is how far the holds of a resumed session are passed on.
+type handover struct {
+	from  uint64 // sequence of the first hold that is not; 0 if all are
+	until uint64 // cluster time at which those are free that the new process has not asked for
+}
+
+// awaitsHandover reports whether a hold still has the token and the timer of the process before.
+func (r *request) awaitsHandover() bool {
+	from := r.session.handover.from
+	return from != 0 && r.seq >= from && r.orphaned()
+}
+
+// skip moves a handover past its next hold.
+func (h *handover) skip(r *request) {
+	if h.from = 0; r.siblings.next != nil && r.siblings.next.orphaned() {
+		h.from = r.siblings.next.seq
+	}
+}
+
+// handOver passes on holds while the budget lasts, and reports whether all are done.
+func (l *locks) handOver(a *apply, s *session) bool {
+	for s.handover.from != 0 {
+		if !a.spend(workHandover) {
+			return false
+		}
+		r := s.requests[s.handover.from]
+		s.handover.skip(r)
+		l.inheritHold(a, r)
+	}
+	return true
+}
+
+// handOverAll continues the handovers, the oldest first.
+func (t *sessions) handOverAll(a *apply) {
+	for len(t.resumed) > 0 && a.m.locks.handOver(a, t.resumed[0]) {
+		t.resumed = t.resumed[1:]
+	}
+}
+
+// stopHandover forgets the handover of a session that ends or is resumed again.
+func (t *sessions) stopHandover(s *session) {
+	s.handover = handover{}
+	t.resumed = slices.DeleteFunc(t.resumed, func(o *session) bool { return o == s })
+}
+
+// handoverFields follows the sessions and their holds.
+func (t *sessions) handoverFields(k *coder) {
+	n := k.count(len(t.resumed))
+	for i := 0; i < n && k.err == nil; i++ {
+		var id SessionID
+		var h handover
+		if !k.reading {
+			id, h = t.resumed[i].id, t.resumed[i].handover
+		}
+		k.u64((*uint64)(&id))
+		k.u64(&h.from)
+		if k.u64(&h.until); !k.reading {
+			continue
+		}
+		s := t.open(id)
+		if s == nil || h.from != 0 && (s.requests[h.from] == nil || !s.requests[h.from].orphaned()) {
+			k.fail(fmt.Sprintf("handover of session %x", uint64(id)))
+			return
+		}
+		s.handover, t.resumed = h, append(t.resumed, s)
+	}
+}
