@@ -70,20 +70,20 @@ var floors = map[string][]string{
 	"workqueue/saga":                      {"internal/machine", "internal/wire", "consensus", "consensus/session", "consensus/kv", "workqueue"},
 	"node":                                {"internal/outcome", "node/internal/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
 	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
-	"node/ui":                             {"node/service", "internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
+	"node/ui":                             {"node/site", "node/service", "internal/machine", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect"},
 	"node/internal/inspect":               {"internal/machine", "internal/wire", "consensus", "workqueue"},
 	"node/internal/series":                {"consensus/session"},
 	"node/service":                        {"node/internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
 	"node/internal/attach":                {"internal/outcome", "internal/machine", "transport", "consensus/observe"},
 	"node/internal/ledger":                {"internal/machine", "consensus/observe", "consensus/session", "workqueue"},
 	"node/internal/sitetest":              {"consensus", "node/nodetest", "node/site"},
-	"node/site":                           {"internal/machine", "internal/outcome", "internal/wire", "transport", "membership", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue", "node", "node/internal/attach", "node/internal/ledger", "node/service"},
+	"node/site":                           {"node/internal/series", "internal/machine", "internal/outcome", "internal/wire", "transport", "membership", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue", "node", "node/internal/attach", "node/internal/ledger", "node/service"},
 	"node/service/dns":                    {"consensus", "node/service"},
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter":                    {"internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},
+	"node/cmd/clatter":                    {"node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},
 	"node/cmd/clatter/internal/supervise": {},
-	"examples":                            {"node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
+	"examples":                            {"node/site", "node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
 }
 
 func floorOf(room string) ([]string, bool) {
@@ -330,12 +330,14 @@ var realTime = map[string]string{
 	"node/history_test.go": "the same",
 
 	"node/schedule_bench_test.go": "a benchmark of real nodes waits for their ticks; it has no test",
+
+	"node/service/testdata/peers/verdict_test.go": "a benchmark lets another program's watchers reconnect; it has no test",
 }
 
-// usesFakeTime reports whether a file uses synctest, directly or through a helper named inBubble.
+// usesFakeTime reports whether a file uses synctest, directly or through a helper named inBubble or bubble.
 func usesFakeTime(f *source) bool {
 	for n := range ast.Preorder(f.text) {
-		if id, ok := n.(*ast.Ident); ok && id.Name == "inBubble" {
+		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble") {
 			return true
 		}
 	}

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/series"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -141,6 +143,7 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 	g.host.Transport.Answer(methodReport, g.answerReport)
 	g.host.Transport.Handle(transport.ClassSite, func(ctx context.Context, from transport.Peer, s *transport.Stream) { g.serveNode(ctx, from, s) })
 	g.tasks.Go(g.monitor)
+	defer series.Attach(kv.KeeperOf(g.node.KV("")), g.metrics)()
 
 	members, err := membership.Start(g.ctx, membership.Config{Transport: wan, Join: network.Join, Pace: membership.WAN, Logger: g.log})
 	if err == nil {

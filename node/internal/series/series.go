@@ -14,6 +14,12 @@ const (
 	ServiceInstances
 	ServiceUnavailable
 	ServiceFailovers
+	SiteReachable
+	SiteRoundTrip
+	SiteStreams
+	SiteRequests
+	SiteMirrorSynced
+	SiteMirrorAge
 	count
 )
 
@@ -34,6 +40,13 @@ var Families = [count]Family{
 	ServiceInstances:     {"clatter_service_instances", "Instances of a service that this node looks up.", []string{"service", "state"}, true},
 	ServiceUnavailable:   {"clatter_service_unavailable_total", "Picks that found no healthy instance.", []string{"service"}, false},
 	ServiceFailovers:     {"clatter_service_failovers_total", "Picks that chose an instance at another site.", []string{"service"}, false},
+
+	SiteReachable:    {"clatter_site_reachable", "1 while this gateway reaches the site.", []string{"site"}, false},
+	SiteRoundTrip:    {"clatter_site_round_trip_seconds", "Last known round trip from this gateway to the site.", []string{"site"}, false},
+	SiteStreams:      {"clatter_site_streams", "Open streams of this gateway.", []string{"direction"}, false},
+	SiteRequests:     {"clatter_site_requests_total", "Commands, reads and watches at this gateway.", []string{"result"}, false},
+	SiteMirrorSynced: {"clatter_site_mirror_synced", "0 during the first copy or a repair of a mirror that this node runs.", []string{"site", "prefix"}, true},
+	SiteMirrorAge:    {"clatter_site_mirror_age_seconds", "Time since the source confirmed a mirror that this node runs.", []string{"site", "prefix"}, true},
 }
 
 // Sample is one series of a metric.

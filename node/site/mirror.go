@@ -1,0 +1,158 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/series"
+)
+
+// mirrorRetry is the pause after a mirror has failed for a reason that may pass.
+const mirrorRetry = time.Second
+
+// Mirror copies the site's keys below from to the local prefix to, and keeps them current until ctx
+// ends; then it returns nil. Any number of nodes may call it: an election lets one work, and the
+// next continues where that one stopped. The site must export from for reading.
+//
+// The copy takes the source's transactions whole and in order, and never goes back. If the source's
+// history no longer reaches the copy, Mirror compares both and repairs the differences. Copies have
+// no TTL or session; they go when the source deletes them. Do not write below to.
+//
+// to must end in "/", and at the first call must hold no key and overlap no other mirror. Otherwise,
+// or if it mirrors something else, the error is [consensus.ErrInvalid]. The error is [ErrSiteChanged]
+// if the site is not the cluster that the copy came from, which would erase it. Mirror waits out
+// a cut, a loss of quorum and a full store.
+func (r *Remote) Mirror(ctx context.Context, from, to string) error {
+	if err := r.mirror(ctx, from, to); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("mirror %s of site %s to %s: %w", display.Quote(from), display.Name(r.Name()), display.Quote(to), err)
+	}
+	return nil
+}
+
+func (r *Remote) mirror(ctx context.Context, from, to string) error {
+	switch {
+	case r.client.ctx.Err() != nil:
+		return context.Cause(r.client.ctx)
+	case !strings.HasSuffix(to, "/") || strings.HasPrefix(to, "clatter."):
+		return invalid(`the local prefix must end in "/", and must not begin with "clatter."`)
+	case !utf8.ValidString(from):
+		return invalid("the prefix in the other site must be UTF-8 text")
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.client.ctx, cancel)()
+
+	dir := r.client.dir
+	log := dir.host.Logger.With("site", r.Name(), "from", display.Name(from), "to", display.Name(to))
+	var warned time.Time
+	for {
+		// Each attempt has a leadership of its own, which fences the last one's unanswered writes.
+		err := dir.node.Election(MirrorPrefix+to).Run(ctx, func(ctx context.Context, l *election.Leadership) error {
+			m := &mirror{remote: r, from: from, to: to, local: dir.node.KV(""), guard: kv.Guard(l), log: log}
+			return m.run(ctx)
+		})
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(r.client.ctx)
+		case slices.ContainsFunc(endsMirror, func(target error) bool { return errors.Is(err, target) }):
+			return err
+		case err != nil && time.Since(warned) >= time.Minute:
+			warned = time.Now()
+			log.Warn("a mirror has failed and tries again", "error", err)
+		}
+		await(ctx, mirrorRetry, nil)
+	}
+}
+
+// endsMirror lists the errors that another attempt would meet again.
+var endsMirror = []error{consensus.ErrInvalid, consensus.ErrClosed, consensus.ErrDenied, ErrNotExported, ErrSiteChanged}
+
+// mirror is the work of one leadership.
+type mirror struct {
+	remote   *Remote
+	from, to string
+	local    *kv.KV // without a prefix
+	guard    kv.PutOption
+	log      *slog.Logger
+
+	cursor atomic.Pointer[cursor] // as it is stored; without a Genesis before the first write
+}
+
+func (m *mirror) run(ctx context.Context) error {
+	if err := m.load(ctx); err != nil {
+		return err
+	}
+	defer series.Attach(kv.KeeperOf(m.local), m.metrics)()
+	if err := m.checkGenesis(ctx); err != nil {
+		return err
+	}
+	for {
+		if !m.cursor.Load().Synced {
+			if err := m.repair(ctx); err != nil {
+				return err
+			}
+		}
+		err := m.follow(ctx)
+		if errors.Is(err, errLongKey) { // the source may delete the key, but its history would keep it
+			return errors.Join(err, m.markUnsynced(ctx))
+		}
+		if !errors.Is(err, kv.ErrCompacted) {
+			return err
+		}
+		m.log.Warn("the source's history no longer reaches a mirror, so it compares all keys", "rev", m.cursor.Load().Rev)
+		if err := m.markUnsynced(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// load reads the cursor. For a new mirror it makes sure that no repair would delete others' keys.
+func (m *mirror) load(ctx context.Context) error {
+	for c, err := range cursors(ctx, m.local) {
+		switch {
+		case err != nil:
+			return err
+		case c.To == m.to && c.malformed != nil:
+			return c.malformed
+		case c.To == m.to && c.Site == m.remote.Name() && c.From == m.from:
+			m.cursor.Store(&c)
+			return nil
+		case strings.HasPrefix(c.To, m.to) || strings.HasPrefix(m.to, c.To):
+			return invalid("%s already mirrors %s of site %s: use another prefix, or delete those keys and the key %s",
+				display.Quote(c.To), display.Quote(c.From), display.Name(c.Site), display.Quote(MirrorPrefix+c.To))
+		}
+	}
+	for e, err := range m.local.Scan(ctx, m.to) {
+		if err != nil {
+			return err
+		}
+		return invalid("the local prefix has keys that a mirror would delete, such as %s: use an empty one", display.Quote(e.Key))
+	}
+	m.cursor.Store(&cursor{MirrorInfo: MirrorInfo{Site: m.remote.Name(), From: m.from, To: m.to}})
+	return nil
+}
+
+// checkGenesis compares the site with the one that the copy came from. The Remote keeps to the
+// cluster that answers here, so once is enough.
+func (m *mirror) checkGenesis(ctx context.Context) error {
+	genesis, err := m.remote.genesis(ctx)
+	if err != nil {
+		return err
+	}
+	if known := m.cursor.Load().Genesis; known != 0 && known != genesis {
+		return fmt.Errorf("%w, and the copy is of the old one: mirror into a new prefix, or delete the copy and the key %s",
+			ErrSiteChanged, display.Quote(MirrorPrefix+m.to))
+	}
+	return nil
+}

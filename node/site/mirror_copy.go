@@ -1,0 +1,211 @@
+package site
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	// cursorRoom is the most bytes of a cursor without its two prefixes.
+	cursorRoom = 512
+	// heardInterval is the least time between writes that only say that the source was heard.
+	heardInterval = time.Second
+)
+
+var errLongKey = invalid("a key is too long for the copy")
+
+// edit is the change of one key, which is relative to the mirror's prefixes.
+type edit struct {
+	key    string
+	value  []byte
+	delete bool
+}
+
+// step leads the copy to the source's state at rev. It has whole transactions.
+type step struct {
+	edits []edit
+	bytes int // of the values
+	rev   kv.Rev
+	heard time.Time
+}
+
+func (s *step) add(e edit) { s.edits, s.bytes = append(s.edits, e), s.bytes+len(e.value) }
+
+// fitsWithCursor reports whether that much fits into one transaction beside the cursor.
+func (m *mirror) fitsWithCursor(edits, size int) bool {
+	return edits < kv.MaxOps && size+cursorRoom+6*(len(m.from)+len(m.to)) <= kv.MaxValue // JSON makes at most 6 bytes of one
+}
+
+// follow applies the source's changes after the cursor until it fails.
+func (m *mirror) follow(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	steps := make(chan step, kv.MaxOps)
+	var ended error // read after steps is closed
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	defer cancel()
+	from := m.cursor.Load().Rev
+	reader.Go(func() {
+		defer close(steps)
+		ended = m.read(ctx, from, steps)
+	})
+
+	for next, open := <-steps; open; {
+		// Whatever arrived during the last commit shares the next one.
+		batch, carried := next, false
+		for !carried && len(steps) > 0 {
+			next = <-steps
+			if carried = !m.fitsWithCursor(len(batch.edits)+len(next.edits), batch.bytes+next.bytes); !carried {
+				batch = step{append(batch.edits, next.edits...), batch.bytes + next.bytes, next.rev, next.heard}
+			}
+		}
+		if len(batch.edits) > 0 || batch.heard.Sub(m.cursor.Load().Heard).Abs() >= heardInterval {
+			if err := m.apply(ctx, batch); err != nil {
+				return err
+			}
+		}
+		if !carried {
+			next, open = <-steps
+		}
+	}
+	return ended
+}
+
+// read sends each transaction of the source, and each sign of life, as a step.
+func (m *mirror) read(ctx context.Context, from kv.Rev, steps chan<- step) error {
+	var s step
+	for c, err := range m.remote.KV(m.from).Watch(ctx, "", kv.From(from)) {
+		if err != nil {
+			return err
+		}
+		if c.Kind != kv.Synced {
+			s.add(edit{c.Entry.Key, c.Entry.Value, c.Kind == kv.Delete})
+		}
+		if len(s.edits) > 0 && !c.Last {
+			continue
+		}
+		from = max(from, c.Rev)
+		s.rev, s.heard = from, time.Now()
+		select {
+		case steps <- s:
+			s = step{}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// repair makes the copy equal to the source's current state, and writes only the differences.
+func (m *mirror) repair(ctx context.Context) error {
+	var s step
+	source := map[string][]byte{}
+	for c, err := range m.remote.KV(m.from).Watch(ctx, "") { // unlike Scan, it tells the revision
+		if err != nil {
+			return err
+		}
+		if c.Kind == kv.Synced {
+			s.rev, s.heard = c.Rev, time.Now()
+			break
+		}
+		source[c.Entry.Key] = c.Entry.Value
+	}
+	for e, err := range m.local.Scan(ctx, m.to) { // deletes come first, to make room
+		if err != nil {
+			return err
+		}
+		key := e.Key[len(m.to):]
+		if value, exists := source[key]; !exists {
+			s.add(edit{key: key, delete: true})
+		} else if bytes.Equal(value, e.Value) {
+			delete(source, key)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(source)) {
+		s.add(edit{key: key, value: source[key]})
+	}
+	if err := m.apply(ctx, s); err != nil {
+		return err
+	}
+	m.log.Info("a mirror is in sync", "rev", s.rev, "changed_keys", len(s.edits))
+	return nil
+}
+
+// apply commits a step, so that a crash after any of its writes leaves a state to continue from.
+//
+// A step that fits into a transaction only without the cursor is one transaction of the source. It
+// is committed before the cursor: a successor repeats it, which changes nothing. A larger one, as of
+// a repair, is split, and the copy counts as not synced meanwhile.
+func (m *mirror) apply(ctx context.Context, s step) error {
+	for _, e := range s.edits {
+		if len(m.to)+len(e.key) > kv.MaxKey {
+			return fmt.Errorf("%w: %s would have more than %d bytes: delete it, or use a shorter local prefix", errLongKey, display.Quote(m.from+e.key), kv.MaxKey)
+		}
+	}
+	status := MirrorStatus{Rev: s.rev, Synced: true, Heard: s.heard}
+	if m.fitsWithCursor(len(s.edits), s.bytes) {
+		return m.commit(ctx, s.edits, &status)
+	}
+	if c := m.cursor.Load(); c.Genesis == 0 || c.Synced && (len(s.edits) > kv.MaxOps || s.bytes > kv.MaxValue) {
+		if err := m.markUnsynced(ctx); err != nil {
+			return err
+		}
+	}
+	for rest := s.edits; len(rest) > 0; {
+		n, size := 1, len(rest[0].value)
+		for ; n < min(len(rest), kv.MaxOps) && size+len(rest[n].value) <= kv.MaxValue; n++ {
+			size += len(rest[n].value)
+		}
+		if err := m.commit(ctx, rest[:n], nil); err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	return m.commit(ctx, nil, &status)
+}
+
+// markUnsynced makes this mirror, or its successor, repair the copy.
+func (m *mirror) markUnsynced(ctx context.Context) error {
+	status := m.cursor.Load().MirrorStatus
+	status.Synced = false
+	return m.commit(ctx, nil, &status)
+}
+
+// commit writes edits and, unless it is nil, the status in one transaction under the leadership.
+func (m *mirror) commit(ctx context.Context, edits []edit, status *MirrorStatus) error {
+	next := *m.cursor.Load()
+	var encoded []byte
+	if status != nil {
+		next.MirrorStatus, next.Genesis = *status, m.remote.client.Genesis()
+		encoded = next.encode()
+	}
+	_, err := m.local.Txn(ctx, func(tx *kv.Tx) error {
+		guard := []kv.PutOption{m.guard} // one guards the whole transaction
+		if status != nil {
+			tx.Put(MirrorPrefix+m.to, encoded, guard...)
+			guard = nil
+		}
+		for _, e := range edits {
+			if e.delete {
+				tx.Delete(m.to+e.key, guard...)
+			} else {
+				tx.Put(m.to+e.key, e.value, guard...)
+			}
+			guard = nil
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("write the copy: %w", err)
+	}
+	m.cursor.Store(&next)
+	return nil
+}

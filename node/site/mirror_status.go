@@ -1,0 +1,124 @@
+package site
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+// MirrorPrefix, followed by a mirror's local prefix, names its election and the key of its progress.
+const MirrorPrefix = "clatter.mirror/"
+
+// MirrorStatus says how current a mirror is.
+type MirrorStatus struct {
+	// Rev is the revision of the source up to which every change has been copied.
+	Rev kv.Rev `json:"rev"`
+	// Synced is false while the copy may be a mix of several states of the source: during the first
+	// copy and during a repair. It stays true during a cut.
+	Synced bool `json:"synced"`
+	// Heard is when the source last confirmed Rev, by the clock of the node that mirrors. It advances
+	// every few seconds while the mirror runs and the source has a quorum.
+	Heard time.Time `json:"heard"`
+}
+
+// MirrorInfo describes a mirror in this cluster.
+type MirrorInfo struct {
+	Site string `json:"site"`
+	From string `json:"from"`
+	To   string `json:"to"`
+	MirrorStatus
+}
+
+// mirrorSilence is how long a working mirror may go without advancing Heard.
+const mirrorSilence = 15 * time.Second
+
+// Stale reports whether the source has not been heard for 15 s: the site is cut off or has no
+// quorum, or no node runs the mirror.
+func (s MirrorStatus) Stale() bool { return time.Since(s.Heard) > mirrorSilence }
+
+// cursor is the value of a mirror's key, as JSON.
+type cursor struct {
+	MirrorInfo
+	Genesis uint64 `json:"genesis,string"`
+
+	malformed error // if set, only To is valid
+}
+
+func (c *cursor) encode() []byte {
+	b, _ := json.Marshal(c) // strings, numbers and a current time always encode
+	return b
+}
+
+func decodeCursor(e kv.Entry) (c cursor) {
+	to := strings.TrimPrefix(e.Key, MirrorPrefix)
+	if json.Unmarshal(e.Value, &c) != nil || c.To != to || !isLabel(c.Site) || c.Genesis == 0 || c.Synced && c.Rev == 0 {
+		c = cursor{malformed: invalid("the key %s is not the status of a mirror: delete it and the copy to start over", display.Quote(e.Key))}
+		c.To = to
+	}
+	return c
+}
+
+// cursors yields the cursors in a cluster's store, by local prefix.
+func cursors(ctx context.Context, store *kv.KV, opts ...kv.ReadOption) iter.Seq2[cursor, error] {
+	return func(yield func(cursor, error) bool) {
+		for e, err := range store.Scan(ctx, MirrorPrefix, opts...) {
+			if err != nil {
+				yield(cursor{}, err)
+				return
+			}
+			if strings.HasSuffix(strings.TrimPrefix(e.Key, MirrorPrefix), "/") && !yield(decodeCursor(e), nil) {
+				return
+			}
+		}
+	}
+}
+
+// Mirrored returns the status of this site's mirror at the local prefix to. It reads only the local
+// cluster, so it works on any node and during a cut. The error is [kv.ErrNotFound] until
+// [Remote.Mirror] has first reached the site.
+func (r *Remote) Mirrored(ctx context.Context, to string) (MirrorStatus, error) {
+	c, err := r.readCursor(ctx, to)
+	if err != nil {
+		return MirrorStatus{}, fmt.Errorf("status of the mirror at %s: %w", display.Quote(to), err)
+	}
+	return c.MirrorStatus, nil
+}
+
+func (r *Remote) readCursor(ctx context.Context, to string) (cursor, error) {
+	dir := r.client.dir
+	if dir.ctx.Err() != nil {
+		return cursor{}, context.Cause(dir.ctx)
+	}
+	e, err := dir.node.KV("").Get(ctx, MirrorPrefix+to)
+	if err != nil {
+		return cursor{}, err
+	}
+	c := decodeCursor(e)
+	if c.malformed == nil && c.Site != r.Name() {
+		return c, invalid("it mirrors site %s, not %s", c.Site, display.Name(r.Name()))
+	}
+	return c, c.malformed
+}
+
+// Mirrors lists the mirrors in this cluster by local prefix, including those that no node runs now.
+// With kv.Stale it needs no quorum.
+func (s *Sites) Mirrors(ctx context.Context, opts ...kv.ReadOption) (all []MirrorInfo, err error) {
+	if s.dir.ctx.Err() != nil {
+		return nil, fmt.Errorf("list mirrors: %w", context.Cause(s.dir.ctx))
+	}
+	for c, err := range cursors(ctx, s.dir.node.KV(""), opts...) {
+		if err != nil {
+			return nil, fmt.Errorf("list mirrors: %w", err)
+		}
+		if c.malformed == nil {
+			all = append(all, c.MirrorInfo)
+		}
+	}
+	return all, nil
+}
