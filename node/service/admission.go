@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -66,6 +67,9 @@ func (c *Catalog) countOthers(ctx context.Context, r *Registration) (int, error)
 	for e, err := range c.keys.Scan(ctx, r.record.Name+"/") {
 		if c.ctx.Err() != nil {
 			return 0, context.Cause(c.ctx)
+		}
+		if errors.Is(err, consensus.ErrDenied) { // a node that may only write counts its own
+			break
 		}
 		if err != nil {
 			return 0, fmt.Errorf("count its instances: %w", err)
