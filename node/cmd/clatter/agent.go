@@ -31,6 +31,7 @@ type agentFlags struct {
 	logLevel      string
 	logFormat     string
 	leaveTimeout  time.Duration
+	duties        dutyFlags
 }
 
 func agentCommand(a *app) *cobra.Command {
@@ -39,6 +40,7 @@ func agentCommand(a *app) *cobra.Command {
 		Use:   "agent",
 		Short: "Run a standalone node, such as a dedicated voter",
 		Long: `Run a standalone node, such as a dedicated voter. It runs no tasks.
+It can also be a gateway to other sites, mirror their keys, and answer DNS.
 
 Without --join it bootstraps a new cluster of one; it never joins $CLATTER_ADDR.
 SIGTERM or SIGINT makes it hand over its vote and leave; a second signal cuts that
@@ -71,6 +73,7 @@ short. The log goes to standard error.`,
 	flags.DurationVar(&f.leaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
 	fromEnv(flags, "name", "dir", "listen", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
 		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout")
+	f.duties.add(flags)
 	completeWith(cmd, "log-level", "debug", "info", "warn", "error")
 	completeWith(cmd, "log-format", "text", "json")
 	_ = cmd.MarkFlagDirname("dir") // fails only for an unknown flag
@@ -161,6 +164,7 @@ type agentAddrs struct {
 	Name string `json:"name"`
 	Addr string `json:"addr"`
 	HTTP string `json:"http,omitempty"`
+	DNS  string `json:"dns,omitempty"`
 }
 
 func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
@@ -182,6 +186,11 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		}
 		defer func() { _ = listener.Close() }()
 	}
+	duties, err := a.prepareDuties(ctx, &f.duties)
+	if err != nil {
+		return err
+	}
+	defer duties.close()
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		return agentStartError(err, &cfg)
@@ -195,6 +204,11 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		ctx, stopServing = serveHTTP(ctx, listener, n.Handler(), cfg.Logger)
 		defer stopServing()
 	}
+	if duties.udp != nil {
+		addrs.DNS = duties.udp.LocalAddr().String()
+		started += ", with DNS at " + addrs.DNS
+	}
+	ctx, awaitDuties := duties.start(ctx, n, cfg.Logger)
 	if err := a.printLine(addrs, "%s", started); err != nil {
 		cfg.Logger.Warn("standard output cannot be written", "err", err)
 	}
@@ -209,8 +223,12 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	leave, cancel := context.WithTimeout(leave, f.leaveTimeout)
 	defer cancel()
 	cfg.Logger.Info("the node is leaving", "node", n.Name(), "cause", context.Cause(ctx))
+	awaitDuties()
 	if err = n.Leave(leave); !interrupted(ctx) {
 		err = errors.Join(context.Cause(ctx), err)
+	}
+	if errors.Is(err, errGatewayFlags) {
+		return withExit(exitUsage, err)
 	}
 	if err != nil {
 		return withExit(exitError, err)

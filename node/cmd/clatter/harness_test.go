@@ -232,8 +232,8 @@ func (s shell) json(t *testing.T, value any, args ...string) {
 // agentProcess is a running "clatter agent".
 type agentProcess struct {
 	*process
-	Name, Addr, HTTP string
-	dir              string
+	Name, Addr, HTTP, DNS string
+	dir                   string
 }
 
 // cluster is a set of agents on loopback. Its shell has their address and secret.

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/site"
+)
+
+const defaultGatewayPort = "7948"
+
+// gatewayFlags make an agent a gateway of its site.
+type gatewayFlags struct {
+	config                 site.Config
+	tlsCA, tlsCert, tlsKey string
+}
+
+// gatewayOnly names the flags that need --site.
+var gatewayOnly = []string{
+	"site-listen", "site-advertise", "site-join", "site-federation", "site-secret", "site-secret-file", "site-tls-ca", "site-tls-cert", "site-tls-key",
+	"export-read", "export-write", "export-queues", "export-services",
+}
+
+func (f *gatewayFlags) add(flags *pflag.FlagSet) {
+	c := &f.config
+	flags.StringVar(&c.Site, "site", "", "`name` of this cluster among the sites; it makes the agent a gateway")
+	flags.StringVar(&c.Listen, "site-listen", "127.0.0.1:"+defaultGatewayPort, "UDP `host:port` for traffic between gateways")
+	flags.StringVar(&c.Advertise, "site-advertise", "", "`host:port` that other gateways dial (default: from --site-listen)")
+	flags.StringArrayVar(&c.Join, "site-join", nil, "`seeds` among the gateways of other sites, in the forms of --join")
+	flags.StringVar(&c.Federation, "site-federation", "", "`name` of the network of gateways (default \"clatter-wan\")")
+	flags.StringVar(&c.Secret, "site-secret", "", "the gateways' `secret`; prefer the variable or a file")
+	flags.StringVar(&c.SecretFile, "site-secret-file", "", "`file` with the gateways' secret")
+	flags.StringVar(&f.tlsCA, "site-tls-ca", "", "PEM `file` of the gateways' certificate authority")
+	flags.StringVar(&f.tlsCert, "site-tls-cert", "", "PEM `file` of the certificate for the name SITE.NODE")
+	flags.StringVar(&f.tlsKey, "site-tls-key", "", "PEM `file` of that certificate's key")
+	flags.StringArrayVar(&c.Export.Read, "export-read", nil, "key `prefixes` that other sites may read, separated by commas; * is all")
+	flags.StringArrayVar(&c.Export.Write, "export-write", nil, "`prefixes` of keys, locks, elections and counters that they may change")
+	flags.StringArrayVar(&c.Export.Queues, "export-queues", nil, "`queues` that they may submit to")
+	flags.StringArrayVar(&c.Export.Services, "export-services", nil, "`services` that they may look up")
+	fromEnv(flags, append([]string{"site"}, gatewayOnly...)...)
+}
+
+// gatewayConfig returns nil if the agent is no gateway.
+func (a *app) gatewayConfig(f *gatewayFlags) (*site.Config, error) {
+	if !a.given("site") {
+		if i := slices.IndexFunc(gatewayOnly, a.given); i >= 0 {
+			return nil, fmt.Errorf("--%s is for a gateway: name this site with --site", gatewayOnly[i])
+		}
+		return nil, nil
+	}
+	cfg, e := f.config, &f.config.Export
+	cfg.Export = site.Export{Read: splitCommas(e.Read), Write: splitCommas(e.Write), Queues: splitCommas(e.Queues), Services: splitCommas(e.Services)}
+	var err error
+	if cfg.TLS, err = (&connection{tlsCA: f.tlsCA, tlsCert: f.tlsCert, tlsKey: f.tlsKey}).tlsConfig(); err != nil {
+		return nil, errors.New(strings.ReplaceAll(err.Error(), "--tls-", "--site-tls-"))
+	}
+	return &cfg, nil
+}
+
+// splitCommas returns the elements of repeated flags that are themselves lists.
+func splitCommas(lists []string) (all []string) {
+	for element := range strings.SplitSeq(strings.Join(lists, ","), ",") {
+		if element = address.Trim(element); element != "" {
+			all = append(all, element)
+		}
+	}
+	return all
+}
+
+var errGatewayFlags = errors.New("the gateway cannot start")
+
+var gatewayField = regexp.MustCompile(`(^| )(Site|Federation|Listen|Advertise|Join|SecretFile|Secret|TLS|Export\.[A-Z][a-z]+)\b`)
+
+// gatewayError rewrites the faults of a site.Config in terms of flags, and returns other errors as they are.
+func gatewayError(err error) error {
+	if _, ok := errors.AsType[*node.ConfigError](err); !ok {
+		return err
+	}
+	flags := map[string]string{"Site": "--site", "SecretFile": "--site-secret-file", "TLS": "--site-tls-cert"}
+	var faults []string
+	for line := range strings.Lines(err.Error()) {
+		_, fault, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "config: ")
+		faults = append(faults, gatewayField.ReplaceAllStringFunc(fault, func(match string) string {
+			field := strings.TrimSpace(match)
+			flag, special := flags[field]
+			if kind, isExport := strings.CutPrefix(field, "Export."); isExport {
+				flag = "--export-" + strings.ToLower(kind)
+			} else if !special {
+				flag = "--site-" + strings.ToLower(field)
+			}
+			return strings.Replace(match, field, flag, 1)
+		}))
+	}
+	return fmt.Errorf("%w: %s", errGatewayFlags, strings.Join(faults, "; "))
+}
+
+// mirrorFlag is one element of --mirror.
+type mirrorFlag struct{ site, from, to string }
+
+func parseMirrors(lists []string) (all []mirrorFlag, err error) {
+	for _, text := range splitCommas(lists) {
+		name, prefixes, _ := strings.Cut(text, ":")
+		from, to, ok := strings.Cut(prefixes, "=")
+		m := mirrorFlag{address.Trim(name), address.Trim(from), address.Trim(to)}
+		if !ok || m.site == "" || !strings.HasSuffix(m.to, "/") {
+			return nil, fmt.Errorf("--mirror %s: use SITE:FROM=TO, where TO ends in a slash, as in nyc:config/=nyc/config/", display.Quote(text))
+		}
+		all = append(all, m)
+	}
+	return all, nil
+}
