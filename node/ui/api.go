@@ -43,6 +43,7 @@ var views = map[string]view{
 	"run":       (*dashboard).sagaRun,
 	"services":  (*dashboard).services,
 	"service":   (*dashboard).service,
+	"sites":     (*dashboard).sites,
 	"keys":      (*dashboard).keys,
 	"key":       (*dashboard).key,
 	"events":    (*dashboard).events,

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/node/service"
+	"github.com/clatter-go/clatter/node/site"
 )
 
 // marker separates the host's path prefix from the dashboard's own paths, so the handler does not
@@ -30,7 +31,10 @@ type dashboard struct {
 	log      *slog.Logger
 	origins  *http.CrossOriginProtection
 	recorder *recorder
-	catalog  func() *service.Catalog // opened at first use; it ends with the node
+
+	// These are opened at first use, and end with the node.
+	catalog    func() *service.Catalog
+	federation func() *site.Sites
 }
 
 // Handler returns the dashboard of n. It works below any path that ends in a slash, with or
@@ -49,6 +53,7 @@ func Handler(n *node.Node, cfg Config) http.Handler {
 		origins: http.NewCrossOriginProtection(), recorder: newRecorder(n, queues, cfg.Record),
 	}
 	d.catalog = sync.OnceValue(func() *service.Catalog { return service.Open(n, service.Config{Logger: d.log}) })
+	d.federation = sync.OnceValue(func() *site.Sites { return site.Open(n) })
 	if cfg.Record {
 		d.recorder.use()
 	}

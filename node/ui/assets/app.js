@@ -25,10 +25,11 @@ import sagas from './pages/sagas.js';
 import run from './pages/run.js';
 import services from './pages/services.js';
 import service from './pages/service.js';
+import sites from './pages/sites.js';
 import keys from './pages/keys.js';
 import events from './pages/events.js';
 
-const pages = new Map(Object.entries({overview, locks, lock, elections, sessions, queues, queue, task, sagas, run, services, service, keys, events}));
+const pages = new Map(Object.entries({overview, locks, lock, elections, sessions, queues, queue, task, sagas, run, services, service, sites, keys, events}));
 const missing = {title: 'Page not found', load: async () => ({}), view: () => empty('Choose a page from the navigation.')};
 const INTERVAL = 1000, MAX_REST = 10_000;
 

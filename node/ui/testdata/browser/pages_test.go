@@ -33,6 +33,7 @@ func TestEveryPageAndAction(t *testing.T) {
 	}{
 		{"locks", locks}, {"elections", elections}, {"sessions", sessions}, {"tasks", tasks}, {"queues", queues},
 		{"steals", steals}, {"sagas", sagas}, {"services", services}, {"keys", keys}, {"events", events}, {"keyboard", keyboard},
+		{"sites", sites},
 	} {
 		t.Run(page.name, func(t *testing.T) { page.test(t, b.in(t), nodes) })
 	}
