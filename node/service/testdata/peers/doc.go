@@ -19,6 +19,9 @@
 // Verdict changes a TTL check of one of 100 instances, and stops the clock when all 30 watchers, ten
 // on each server, have decoded a list that shows it.
 //
+// RemoteWrite puts 100 bytes from one site into another, through one hop in each, and returns when
+// a majority there has synced them. No delay is added between the sites.
+//
 // # What is not
 //
 // clatter's nodes run in the benchmark's process and encrypt their traffic. Consul's servers are
