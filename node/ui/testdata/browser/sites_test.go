@@ -41,5 +41,5 @@ func sites(t *testing.T, b *tab, nodes []*node.Node) {
 	require.NoError(t, far.Close())
 	b.see("tbody tr", "nycunreachable")
 	b.click("td a", hostile)
-	b.see("tbody tr", "colour")
+	b.see(".tree", "colour")
 }
