@@ -222,12 +222,13 @@ func (c *cluster) sendLoop() {
 			armed = false
 			c.expire(time.Now())
 		}
-		for batch, pause := c.nextBatch(); batch != nil; batch, pause = c.nextBatch() {
+		if batch, pause := c.nextBatch(); batch != nil {
 			tx := wire.Sign(wire.KindBatch, c.name, c.key, batch.Encode())
 			c.mu.Lock()
 			c.broadcast(wire.FrameBatch, tx)
 			c.mu.Unlock()
 			time.Sleep(pause)
+			c.sendable.Notify() // there may be more, but the timer gets its turn
 		}
 		if !armed && c.busy() {
 			timer.Reset(tick)

@@ -39,7 +39,7 @@ func TestOnlyACurrentHoldOfOnesOwnIsCertified(t *testing.T) {
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
 		stolen := guard{h.Guard()}
-		stolen.of.Session, err = bob.Keeper().Default(r.ctx)
+		stolen.of.Session, err = bob.Session(r.ctx, testTTL)
 		require.NoError(t, err)
 		_, err = bob.Certify(r.ctx, stolen)
 		require.ErrorIs(t, err, bft.ErrDenied)

@@ -130,6 +130,13 @@ func (c *Client) KV(prefix string) *kv.KV { return kv.New(c.keeper, prefix) }
 // Counter returns the counter of that name.
 func (c *Client) Counter(name string) *counter.Counter { return counter.New(c.keeper, &c.ids, name) }
 
+// Session opens a session with a TTL of 2 s to 1 min, for ephemeral keys or a group of holds. Close
+// closes it, and it cannot be resumed. A member may have 64 sessions, including one for each client
+// and one for each hold with [lock.WithTTL].
+func (c *Client) Session(ctx context.Context, ttl time.Duration) (*session.Session, error) {
+	return c.keeper.Open(ctx, ttl)
+}
+
 // Charter returns the newest charter that f+1 replicas have confirmed. Store it for the next Dial:
 // an old one stops working once too many of its replicas have been replaced.
 func (c *Client) Charter() Charter {

@@ -198,15 +198,22 @@ func TestACallDuringAnOutageIsKnownToHaveDoneNothing(t *testing.T) {
 	})
 }
 
-func TestCloseFreesTheHoldsAtOnce(t *testing.T) {
+func TestCloseFreesHoldsAndEphemeralKeysAtOnce(t *testing.T) {
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		alice := r.dial("alice")
 		h, err := alice.Mutex("shared/m").Lock(r.ctx)
 		require.NoError(t, err)
+		s, err := alice.Session(r.ctx, testTTL)
+		require.NoError(t, err)
+		_, err = alice.KV("shared/").Put(r.ctx, "k", nil, kv.Ephemeral(s))
+		require.NoError(t, err)
 		require.NoError(t, alice.Close())
 		require.False(t, h.Valid())
-		_, err = r.dial("bob").Mutex("shared/m").TryLock(r.ctx)
+		bob := r.dial("bob")
+		_, err = bob.Mutex("shared/m").TryLock(r.ctx)
 		require.NoError(t, err)
+		_, err = bob.KV("shared/").Get(r.ctx, "k")
+		require.ErrorIs(t, err, kv.ErrNotFound)
 	})
 }
 
@@ -379,4 +386,27 @@ func BenchmarkWrites(b *testing.B) {
 	b.StopTimer()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "writes/s")
 	b.ReportMetric(float64(b.N)/float64(len(r.ordered())), "writes/signature")
+	b.ReportMetric(float64(len(slices.Concat(r.ordered()...)))/float64(b.N), "block-B/write")
+}
+
+func TestALostBatchIsSentAgainWhileOtherCallsKeepComing(t *testing.T) {
+	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
+		n := r.dial("alice").Counter("alice/n")
+		_, err := n.Add(r.ctx, 1)
+		require.NoError(t, err)
+		var callers sync.WaitGroup
+		r.setCensor(func([]byte) bool { return true })
+		for i := range 3300 {
+			ctx := r.within(1300 * time.Millisecond)
+			callers.Go(func() {
+				if _, err := n.Get(ctx); i == 0 {
+					assert.NoError(t, err)
+				}
+			})
+			if time.Sleep(400 * time.Microsecond); i == 10 {
+				r.setCensor(nil)
+			}
+		}
+		callers.Wait()
+	})
 }

@@ -2,5 +2,5 @@ package bft
 
 import "github.com/clatter-go/clatter/consensus/session"
 
-// Keeper gives tests the client's sessions, and its Do and Query for requests that no primitive makes.
+// Keeper gives tests Do and Query, for requests that no primitive makes.
 func (c *Client) Keeper() *session.Keeper { return c.keeper }

@@ -19,7 +19,7 @@ func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
 		alice, bob := r.dial("alice"), r.dial("bob")
 		h, err := alice.Mutex("shared/m").Lock(r.ctx)
 		require.NoError(t, err)
-		own, err := bob.Keeper().Default(r.ctx)
+		own, err := bob.Session(r.ctx, testTTL)
 		require.NoError(t, err)
 		hers := h.Guard().Guard
 		her := hers.Hold.Session

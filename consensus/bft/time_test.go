@@ -132,7 +132,7 @@ func TestMaxHoldEndsTheHoldOfAMemberThatDoesNotLetGo(t *testing.T) {
 	c.MaxHold = 2 * time.Second
 	withCharter(t, c, func(t *testing.T, r *rig) {
 		alice, bob := r.dial("alice"), r.dial("bob")
-		s, err := alice.Keeper().Default(r.ctx)
+		s, err := alice.Session(r.ctx, testTTL)
 		require.NoError(t, err)
 		began := time.Now()
 		// No Hold exists that would release it, and the session is renewed.

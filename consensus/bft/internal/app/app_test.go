@@ -289,3 +289,33 @@ func TestAFailureOfTheMachineIsReportedAndSurvived(t *testing.T) {
 	require.Len(t, r.block.Panics, 2)
 	r.login("alice")
 }
+
+func TestALargeExpiryIsWorkedOffWithoutFurtherCalls(t *testing.T) {
+	defer func(was uint64) { bounds.Slice = was }(bounds.Slice)
+	bounds.Slice = 1
+	r := newRig(t)
+	alice := r.login("alice")
+	for i := range 3 * maxSlices {
+		txn := put(fmt.Sprint("a", i), 0)
+		txn.Ops[0].TTL = 1
+		alice.must(machine.OpTxn, txn)
+	}
+	r.twin = true
+	r.advance(2 * wire.Step)
+	scan := queryCall(machine.Query{Kind: machine.QueryScan, Name: "a"})
+	require.Equal(t, wire.Answer{Verdict: wire.Again}, r.ask("alice", scan))
+	r.apply()
+	require.Zero(t, r.accounts["alice"].storage)
+	require.Equal(t, wire.Answered, r.ask("alice", scan).Verdict)
+}
+
+func TestCommandsThatAreCostlyToDecodeUseUpTheirMembersShareOfABlock(t *testing.T) {
+	r := newRig(t)
+	alice := r.login("alice")
+	const n = 140_000
+	body := append(append([]byte{0, 0}, wire.Number(n)...), make([]byte, n)...) // a Txn of n empty operations
+	costly := commandCall(machine.Cmd{Session: alice.id, Seq: 1, Op: machine.OpTxn, Body: body})
+	answers := r.apply(r.tx("alice", costly, costly, costly)).Mail[0].Letter.Answers
+	require.Equal(t, machine.Invalid, answers[0].Result.Code)
+	require.Equal(t, wire.Again, answers[2].Verdict)
+}

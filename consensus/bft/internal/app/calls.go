@@ -18,6 +18,8 @@ const (
 	amendWork  = blockWork / 2
 	bytesAWork = 1 << 10
 
+	elementsAWork = 16 // of the lists in a command, which cost far more to decode than to send
+
 	maxAnswer     = 3 << 20
 	maxEventBytes = 1 << 20 // in one letter
 	eventOverhead = 64
@@ -109,7 +111,11 @@ func (a *App) query(c *caller, body []byte) wire.Answer {
 	if q.Kind == machine.QueryHistory && q.Rev == 0 {
 		return wire.Answer{Result: machine.Result{Rev: a.machine.Rev()}} // a watch that begins now
 	}
-	return wire.Answer{Result: a.read(&q)}
+	res := a.read(&q)
+	if res.Code == machine.Busy {
+		return wire.Answer{Verdict: wire.Again} // every block continues the cleanup that it waits for
+	}
+	return wire.Answer{Result: res}
 }
 
 func (a *App) certify(c *caller, body []byte) wire.Answer {

@@ -18,6 +18,7 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 	if cmd.Decode(body) != nil {
 		return invalid("malformed command")
 	}
+	c.work += len(cmd.Done) / elementsAWork
 	if why := a.foreign(c.account, cmd.Session); why != "" {
 		return refusal(wire.Denied, why)
 	}
@@ -26,8 +27,10 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 	}
 	req, err := permit.Decoded(&cmd, MachineVersion)
 	if err != nil {
+		c.work += len(body) / elementsAWork // each byte may have been decoded as an element
 		return a.refuse(&cmd, invalid("malformed command"))
 	}
+	c.work += (len(req.Accesses) + len(req.Sessions) + len(req.Tasks)) / elementsAWork
 	if why := a.forbidden(c.account, &req); why != "" {
 		return a.refuse(&cmd, refusal(wire.Denied, why))
 	}
@@ -186,7 +189,7 @@ func (a *App) acquire(c *caller, cmd *machine.Cmd, m *machine.Acquire) wire.Answ
 	m.MaxHold, m.LockDelay = padded(m.MaxHold), padded(m.LockDelay)
 	cmd.Body = machine.Encode(m)
 	if len(m.Lineage) > 0 {
-		c.work += heavyWork // the search for a deadlock
+		c.work += len(m.Lineage)/elementsAWork + heavyWork // the search for a deadlock
 	}
 	answer := a.pass(c, cmd)
 	if s := a.sessions[cmd.Session]; s != nil && a.stands(cmd.Session, cmd.Seq, h) && s.add(cmd.Seq, h) && m.LockDelay > 0 {

@@ -88,7 +88,9 @@ func randomCall(random *rand.Rand, u *user) wire.Call {
 }
 
 func TestRandomCallsNeverMakeReplicasDiverge(t *testing.T) {
+	defer func(was uint64) { bounds.Slice = was }(bounds.Slice)
 	for seed := range *seeds {
+		bounds.Slice = 1 + seed%2*999 // 1 leaves a backlog in the machine
 		random := rand.New(rand.NewPCG(seed, 0))
 		alice, bob := populated(t)
 		for range 3 { // time stands still, so bob keeps his lock

@@ -35,7 +35,7 @@ var bounds = machine.Bounds{
 	Waiters: 40_000, Edges: 10_000, Idle: 10_000, Requests: 4_000_000, RequestBytes: 1 << 30,
 	Events: 10_000, EventBytes: 16 << 20,
 	Keys: 4_000_000, KeyBytes: 1 << 30, Dirs: 4_000_000, Counters: 4_000_000, Blocks: 4_000_000,
-	OnceKeys: 200_000, OnceBytes: 128 << 20,
+	OnceKeys: 200_000, OnceBytes: 128 << 20, Slice: 1000,
 }
 
 // account is a member with what it uses. A former member has only its name, and no permissions.
