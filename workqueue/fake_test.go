@@ -9,6 +9,7 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -672,12 +673,19 @@ func serve(t testing.TB, nodes []*node, cfg Config, workers int, h func(node str
 		q, err := Open[load](n, "jobs", cfg)
 		require.NoError(t, err)
 		qs = append(qs, q)
+		before := q.executor.workers.Load()
+		var returned atomic.Bool
 		wg.Go(func() {
+			defer returned.Store(true)
 			err := q.Handle(ctx, h(n.peer.name), Workers{N: workers})
 			if err != nil && !errors.Is(err, consensus.ErrClosed) {
 				t.Errorf("handle on %s: %v", n.peer.name, err)
 			}
 		})
+		// Tests rely on the workers being registered. synctest.Wait would not do in a benchmark.
+		for q.executor.workers.Load() == before && !returned.Load() {
+			runtime.Gosched()
+		}
 	}
 	return qs, func() { cancel(); wg.Wait() }
 }
