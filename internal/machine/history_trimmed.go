@@ -4,8 +4,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-
-	"github.com/google/btree"
 )
 
 // trimmed summarises the events that the history has dropped, so that a watcher can resume from
@@ -48,10 +46,12 @@ func (t *trimmed) fields(k *coder) {
 // exact names. The third has ranges, which join the names that share the longest prefixes, so a busy
 // directory does not cover a quiet one.
 type changeIndex struct {
-	newest *btree.BTreeG[nameRange] // nil while empty
-	bytes  int                      // of newest
-	sealed []nameRange              // sorted
-	merged []nameRange              // sorted and disjoint
+	newest map[string]Rev  // nil while empty
+	order  nameOrder       // of newest
+	saved  barrier[string] // of newest
+	bytes  int             // of newest
+	sealed []nameRange     // sorted
+	merged []nameRange     // sorted and disjoint
 }
 
 const (
@@ -67,26 +67,28 @@ type nameRange struct {
 }
 
 func (x *changeIndex) add(name string, rev Rev) {
-	if x.insert(nameRange{name, name, rev}); x.bytes >= generationBytes {
+	if x.insert(name, rev); x.bytes >= generationBytes {
 		*x = changeIndex{sealed: x.listNewest(), merged: coarsen(union(x.merged, x.sealed))}
 	}
 }
 
-func (x *changeIndex) insert(r nameRange) {
+func (x *changeIndex) insert(name string, rev Rev) {
 	if x.newest == nil {
-		x.newest = btree.NewG(keyDegree, func(a, b nameRange) bool { return a.lo < b.lo })
+		x.newest = map[string]Rev{}
 	}
-	if _, replaced := x.newest.ReplaceOrInsert(r); !replaced {
-		x.bytes += len(r.lo) + nameOverhead
+	x.saved.before(name)
+	had := len(x.newest)
+	if x.newest[name] = rev; len(x.newest) > had {
+		x.order.add(name)
+		x.bytes += len(name) + nameOverhead
 	}
 }
 
 func (x *changeIndex) listNewest() []nameRange {
-	if x.newest == nil {
-		return nil
+	all := make([]nameRange, 0, len(x.newest))
+	for _, name := range x.order.sorted() {
+		all = append(all, nameRange{name, name, x.newest[name]})
 	}
-	all := make([]nameRange, 0, x.newest.Len())
-	x.newest.Ascend(func(r nameRange) bool { all = append(all, r); return true })
 	return all
 }
 
@@ -98,9 +100,7 @@ func (x *changeIndex) changed(name string, prefix bool, rev Rev) (found bool) {
 		found = found || overlaps && r.rev > rev
 		return overlaps && !found
 	}
-	if x.newest != nil {
-		x.newest.AscendGreaterOrEqual(nameRange{lo: name}, visit)
-	}
+	found = x.newest[name] > rev || prefix && x.order.anyWithPrefix(name, func(one string) bool { return x.newest[one] > rev })
 	for _, ranges := range [][]nameRange{x.sealed, x.merged} {
 		i := sort.Search(len(ranges), func(i int) bool { return ranges[i].hi >= name })
 		for i < len(ranges) && visit(ranges[i]) {
@@ -161,11 +161,7 @@ func commonPrefix(a, b string) (n int) {
 
 func (x *changeIndex) fields(k *coder) {
 	if !k.reading {
-		frozen := *x // sealed and merged are replaced, never changed
-		if x.newest != nil && k.view != nil {
-			frozen.newest = x.newest.Clone()
-		}
-		k.later(frozen.write)
+		x.write(k)
 		return
 	}
 	var newest []nameRange
@@ -178,18 +174,26 @@ func (x *changeIndex) fields(k *coder) {
 		}
 	}
 	for _, r := range newest {
-		x.insert(r)
+		x.insert(r.lo, r.rev)
 	}
 }
 
 func (x *changeIndex) write(k *coder) {
-	var newest []nameRange
-	k.unlocked(func() { newest = x.listNewest() })
-	for _, ranges := range [][]nameRange{newest, x.sealed, x.merged} {
-		k.count(len(ranges))
-		for i := 0; i < len(ranges) && k.pause(); i++ {
-			k.element(&ranges[i])
+	var one nameRange
+	writeMap(k, &x.saved, x.newest, func(k *coder, name string, rev Rev) any {
+		one = nameRange{name, name, rev}
+		k.element(&one)
+		return nil
+	})
+	for _, ranges := range [][]nameRange{x.sealed, x.merged} { // they are replaced, never changed
+		if k.count(len(ranges)) == 0 {
+			continue
 		}
+		k.later(func(k *coder) {
+			for i := 0; i < len(ranges) && k.pause(); i++ {
+				k.element(&ranges[i])
+			}
+		})
 	}
 }
 

@@ -397,8 +397,38 @@ func (t *keys) write(k *coder) {
 		im.newer = func(r *record) bool { return r.Created > v.rev }
 	}
 	k.later(func(k *coder) {
-		tree.Ascend(func(r *record) bool { im.write(k, r); return k.pause() })
+		batch := make([]*record, 0, 32)
+		flush := func() {
+			prefetch(batch)
+			for i := 0; i < len(batch) && k.pause(); i++ {
+				im.write(k, batch[i])
+			}
+			batch = batch[:0]
+		}
+		tree.Ascend(func(r *record) bool {
+			if batch = append(batch, r); len(batch) == cap(batch) {
+				flush()
+			}
+			return k.err == nil
+		})
+		flush()
 	})
+}
+
+// prefetch reads records into the cache. They are scattered in memory, and in a short loop the
+// processor waits for many of them at once.
+//
+//go:noinline
+func prefetch(records []*record) (sum byte) {
+	for _, r := range records {
+		sum += byte(len(r.Key)) + byte(r.due)
+	}
+	for _, r := range records {
+		if len(r.Key) > 0 && len(r.Value) > 0 {
+			sum += r.Key[0] + r.Value[0] + r.Value[len(r.Value)-1]
+		}
+	}
+	return sum
 }
 
 func (r *record) fields(k *coder) {
