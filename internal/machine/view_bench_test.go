@@ -64,3 +64,23 @@ func BenchmarkView(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkFreeze measures the part of a snapshot during which no entry is applied, at the default limit of
+// queues, each with a task and with workers.
+func BenchmarkFreeze(b *testing.B) {
+	const workers = 10
+	f := newTables(b)
+	for i := range workers {
+		f.owner = SessionID(f.do(OpOpenSession, &OpenSession{Node: tableName(i), TTL: 3600 * second}).N)
+		for q := range int(defaultBounds.Queues) {
+			f.do(OpWant, &Want{Queue: tableName(q), N: 1})
+			if i == workers-1 {
+				f.do(OpSubmit, &Submit{Queue: tableName(q), Tasks: []TaskSpec{{}}})
+			}
+		}
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		f.m.Freeze().Release(&holdTimer{})
+	}
+}

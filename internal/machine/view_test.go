@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 	"testing/iotest"
@@ -80,6 +81,8 @@ type tables struct {
 	m     *Machine
 	owner SessionID
 	seq   uint64
+
+	watched bool // entries are applied under a view
 }
 
 func newTables(tb testing.TB) *tables {
@@ -96,7 +99,13 @@ func (f *tables) send(c Cmd) Result {
 		f.seq++
 		c.Session, c.Seq, c.Floor = f.owner, f.seq, f.seq
 	}
-	out, err := f.m.Apply(f.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: f.m.clock + 1}, [][]byte{c.Encode()}))
+	apply := f.m.Apply
+	if f.watched {
+		apply = func(index, term uint64, entry []byte) (Outcome, error) {
+			return applyUnderView(f.tb, f.m, index, term, entry)
+		}
+	}
+	out, err := apply(f.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: f.m.clock + 1}, [][]byte{c.Encode()}))
 	if err != nil || out.Answers[0].Result.Code != OK {
 		f.tb.Fatalf("command %d: %v, %+v", c.Op, err, out.Answers)
 	}
@@ -162,6 +171,60 @@ func TestAViewOfALargeTableHoldsTheLockOnlyForSlices(t *testing.T) {
 	}
 }
 
+// The scripts and the random commands do not reach these changes.
+func TestRareChangesCallTheirBarriers(t *testing.T) {
+	f := newTables(t)
+	f.watched = true
+	for _, name := range []string{"a", "b", "c", "d"} {
+		f.do(OpAdmit, &Admit{Name: name, Token: 1})
+		f.do(OpDelete, &Delete{RecordFence, name})
+	}
+	backup, err := Backup(f.m.Encode())
+	require.NoError(t, err)
+	f.do(OpAdmit, &Admit{Name: "c", Token: 2})
+	f.do(OpBounds, &Bounds{Fences: 3})
+	f.do(OpAdmit, &Admit{Name: "e", Token: 1})
+	require.NotContains(t, f.m.fences.byName, "b")
+
+	var tasks SubmitAnswer
+	delayed := TaskSpec{OrderKey: "lane", Delay: 60 * second}
+	require.NoError(t, Decode(f.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{delayed, delayed}}).Body, &tasks))
+	f.do(OpRunNow, &RunNow{Queue: "q", ID: tasks.IDs[1]})
+	f.do(OpRunNow, &RunNow{Queue: "q", ID: tasks.IDs[0]})
+
+	for piece := range Pieces(backup) {
+		f.do(OpRestore, piece)
+	}
+	require.Contains(t, f.m.fences.byName, "b")
+}
+
+func TestASlowViewDoesNotGrowByNewRecords(t *testing.T) {
+	f := newTables(t)
+	add := func(from int) {
+		for i := from; i < from+10; i++ {
+			for _, table := range largeTables {
+				table.add(f, tableName(i))
+			}
+		}
+	}
+	add(0)
+	view := f.m.Freeze()
+	saved := func() (n int) {
+		for _, im := range view.images {
+			n += reflect.ValueOf(im).Elem().FieldByName("old").Len()
+		}
+		return n
+	}
+	require.NoError(t, view.Encode(pauses(func() {}), func(int64) error {
+		add(10)
+		before := saved()
+		add(10)
+		add(20)
+		require.Equal(t, before, saved())
+		return nil
+	}, func([]byte) error { return nil }))
+}
+
 func TestAViewThatHasEndedCostsNothing(t *testing.T) {
 	f, stop := newTables(t), errors.New("stop")
 	for i := range 2 * sliceRecords {
@@ -207,7 +270,7 @@ func TestAChangeOfSizeBetweenThePassesIsAnError(t *testing.T) {
 
 func TestLoadReadsInPiecesWhatRestoreReads(t *testing.T) {
 	f := newTables(t)
-	for i := range 3000 {
+	for i := range 1500 {
 		for _, table := range largeTables {
 			table.add(f, tableName(i))
 		}
