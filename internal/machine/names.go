@@ -23,7 +23,7 @@ type names struct {
 	idle   idleList
 	floor  Token // no token of a forgotten name is above it
 
-	saved barrier[*lock]
+	saved barrier[any]
 }
 
 // idleList has the idle locks, the longest idle first.
@@ -181,13 +181,14 @@ func (n *names) fields(k *coder, l *locks, space Space) {
 	if k.view != nil {
 		tree = tree.Clone() // copy-on-write
 	}
-	im := n.saved.freeze(k, func(k *coder, one *lock) (nextIdle any, inUse bool) {
+	im := n.saved.freeze(k, func(k *coder, record any) (nextIdle any, inUse bool) {
+		one := record.(*lock)
 		if one.write(k); one.listed {
 			return one.use.idle.next, false
 		}
 		return nil, true
 	})
-	im.newer = func(one *lock) bool { frozen, _ := tree.Get(one); return frozen != one }
+	im.newer = func(one any) bool { frozen, _ := tree.Get(one.(*lock)); return frozen != one }
 	k.later(func(k *coder) {
 		tree.Ascend(func(one *lock) bool {
 			at := len(k.b)

@@ -128,6 +128,7 @@ func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 				}
 				m.tasks.takeBack(a, w.claims.first, s.crashed, s.oneClaim)
 			}
+			o.changing()
 			o.workers = o.workers[1:]
 			m.tasks.workers--
 		}

@@ -81,6 +81,7 @@ type queue struct {
 
 	savedTasks                             barrier[*task]
 	savedUniques, savedLanes, savedTenants barrier[string]
+	savedTurns, savedDeclared              barrier[any] // of the queue itself
 
 	windows       windows
 	indexBytes    int64  // see index
@@ -246,6 +247,8 @@ func (x *task) list() *taskList {
 func (t *tasks) move(x *task, to place, w *worker) {
 	q := x.queue
 	x.changing()
+	x.owner.changing()
+	w.changing()
 	if x.place == blocked || to == blocked {
 		q.savedLanes.before(x.lane.key)
 	}

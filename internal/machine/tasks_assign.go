@@ -11,9 +11,10 @@ type owner struct {
 	id       SessionID
 	node     string
 	boot     uint64
-	suspects int       // among its claims, of all queues: 0 or 1
-	workers  []*worker // one for each queue, by name
-	gone     bool      // its session has ended: feed must not put it in line for work again
+	suspects int          // among its claims, of all queues: 0 or 1
+	workers  []*worker    // one for each queue, by name
+	gone     bool         // its session has ended: feed must not put it in line for work again
+	saved    barrier[any] // of itself and its workers
 }
 
 // worker is a session at one queue.
@@ -68,6 +69,7 @@ func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
 		w = t.hire(s, t.queue(c.Queue))
 	}
 	w.queue.index(labelBytes(c.Labels) - labelBytes(w.labels))
+	w.changing()
 	w.want, w.labels, w.reader = c.N, c.Labels, c.Reader
 	w.queue.welcome(w)
 	t.feed(w)
@@ -79,6 +81,7 @@ func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
 func (t *tasks) retire(id SessionID) {
 	if o := t.owners[id]; o != nil {
 		for _, w := range slices.Clone(o.workers) { // feed drops those without claims
+			w.changing()
 			w.want = 0
 			t.feed(w)
 		}
@@ -127,6 +130,7 @@ func (t *tasks) claimsOf(id SessionID, most int) (n int) {
 func (o *owner) worker(q *queue) *worker {
 	i, found := o.find(q.settings.Queue)
 	if !found {
+		o.changing()
 		o.workers = slices.Insert(o.workers, i, &worker{owner: o, queue: q})
 	}
 	return o.workers[i]
@@ -155,6 +159,7 @@ func (t *tasks) feed(w *worker) {
 	}
 	o := w.owner
 	if i, found := o.find(w.queue.settings.Queue); found {
+		o.changing()
 		o.workers = slices.Delete(o.workers, i, i+1)
 		t.workers--
 		w.queue.index(-labelBytes(w.labels))

@@ -329,6 +329,7 @@ func (t *tasks) dismiss(a *apply, id SessionID) *owner {
 			w.queue.hungry.remove(w)
 		}
 		w.queue.index(-labelBytes(w.labels))
+		w.changing()
 		w.want, w.labels = 0, nil
 	}
 	return o

@@ -260,8 +260,7 @@ func (q *queue) oldestKeyed(now moment) (ns uint64) {
 
 // turnFields codes whose turn it is. The tenants themselves come with their tasks.
 func (t *tasks) turnFields(k *coder) {
-	for _, name := range sortedKeys(t.queues) {
-		q := t.queues[name]
+	for _, q := range t.sortedQueues(k) {
 		if q.fair == nil {
 			continue
 		}

@@ -11,26 +11,33 @@ import (
 func (t *tasks) fields(k *coder) {
 	k.u64((*uint64)(&t.claims))
 	list(k, &t.blames)
-	names := sortedKeys(t.queues)
-	n := k.count(len(names))
-	for i := 0; i < n && k.err == nil; i++ {
-		if k.reading {
-			t.readQueue(k)
-		} else {
-			t.queues[names[i]].fields(k)
-		}
+	if !k.reading {
+		t.write(k)
+		return
 	}
-	ids := sortedKeys(t.owners)
-	n = k.count(len(ids))
-	for i := 0; i < n && k.err == nil; i++ {
-		if k.reading {
-			t.readOwner(k)
-		} else {
-			t.owners[ids[i]].fields(k)
-		}
+	for n := k.count(0); n > 0 && k.err == nil; n-- {
+		t.readQueue(k)
 	}
-	t.taskFields(k)
-	t.turns(k)
+	for n := k.count(0); n > 0 && k.err == nil; n-- {
+		t.readOwner(k)
+	}
+	t.readTasks(k)
+	t.readTurns(k)
+}
+
+// sortedQueues returns the queues by name. A view sorts them once for all sections.
+func (t *tasks) sortedQueues(k *coder) []*queue {
+	if k.view != nil && k.view.queues != nil {
+		return k.view.queues
+	}
+	all := make([]*queue, 0, len(t.queues))
+	for _, name := range sortedKeys(t.queues) {
+		all = append(all, t.queues[name])
+	}
+	if k.view != nil {
+		k.view.queues = all
+	}
+	return all
 }
 
 func (q *queue) fields(k *coder) {
@@ -96,22 +103,7 @@ func (u *unique) fields(k *coder) {
 	k.realTime(&u.until)
 }
 
-func (o *owner) fields(k *coder) {
-	k.u64((*uint64)(&o.id))
-	k.str(&o.node)
-	k.u64(&o.boot)
-	k.count(len(o.workers))
-	for _, w := range o.workers {
-		k.str(&w.queue.settings.Queue)
-		k.u64(&w.want)
-		strs(k, &w.labels)
-		if k.has(version.Second) {
-			k.u64(&w.reader)
-		}
-	}
-}
-
-// readOwner reads what owner.fields has written and must change with it. Claims, their weight and
+// readOwner reads what writeOwners has written and must change with it. Claims, their weight and
 // suspects come with the tasks.
 func (t *tasks) readOwner(k *coder) {
 	o := &owner{}
@@ -140,18 +132,12 @@ func (t *tasks) readOwner(k *coder) {
 	t.workers += uint64(len(o.workers))
 }
 
-// turns codes the rings of the hungry: whose turn it is outlives a snapshot.
-func (t *tasks) turns(k *coder) {
+// readTurns reads the rings of the hungry: whose turn it is outlives a snapshot.
+func (t *tasks) readTurns(k *coder) {
 	for _, name := range sortedKeys(t.queues) {
 		q := t.queues[name]
 		var ids []SessionID
-		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
-			ids = append(ids, w.owner.id)
-		}
 		u64s(k, &ids)
-		if !k.reading {
-			continue
-		}
 		for _, id := range ids {
 			w := t.worker(id, name)
 			if w == nil || w.hungry {
@@ -307,15 +293,11 @@ func (s *stored) fields(k *coder) {
 	}
 }
 
-// taskFields codes the tasks in the order of lists: each is read to the end of its place, so that
+// readTasks reads what writeTasks has written. Each task goes to the end of its place, so that
 // the order there outlives a snapshot. A unique key comes with its queue, since it may outlive its
 // task, and is tied to that at the end.
-func (t *tasks) taskFields(k *coder) {
-	n := k.count(t.byID.n)
-	if !k.reading {
-		t.writeTasks(k)
-		return
-	}
+func (t *tasks) readTasks(k *coder) {
+	n := k.count(0)
 	for i := 0; i < n && k.err == nil; i++ {
 		one := coder{reading: true, moved: k.moved, version: k.version}
 		k.recycle()

@@ -37,11 +37,13 @@ func (r *workerRing) next(w *worker) *worker {
 }
 
 func (r *workerRing) push(w *worker) {
+	w.queue.savedTurns.before(w.queue)
 	w.hungry, w.busy = true, w.claims.first != nil
 	r.among(w).push(w, inRing)
 }
 
 func (r *workerRing) remove(w *worker) {
+	w.queue.savedTurns.before(w.queue)
 	r.among(w).remove(w, inRing)
 	w.hungry = false
 }

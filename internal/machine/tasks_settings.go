@@ -167,6 +167,7 @@ func (t *tasks) set(a *apply, s *session, c *Declaration) Result {
 		return full("sessions that configure queues", t.limit.Workers)
 	}
 	q := t.queue(c.Queue)
+	q.savedDeclared.before(q)
 	switch {
 	case known: // a repeated declaration keeps its place
 		q.declared[q.declarationOf(s.id)].Declaration = *c
@@ -206,6 +207,7 @@ func (t *tasks) withdraw(a *apply, id SessionID) {
 }
 
 func (t *tasks) withdrawFrom(a *apply, q *queue, s *session) {
+	q.savedDeclared.before(q)
 	i := q.declarationOf(s.id)
 	set := q.declared[i].Set
 	q.declared = slices.Delete(q.declared, i, i+1)
@@ -234,6 +236,7 @@ func (t *tasks) hasLiveWorker(q *queue, clock uint64) bool {
 // undeclare drops the declarations for a queue and leaves its settings as they are. Their sessions
 // get an EventSettings without a Body.
 func (t *tasks) undeclare(a *apply, q *queue) {
+	q.savedDeclared.before(q)
 	for i := range q.declared {
 		t.declarers.remove(q.declared[i].session, q.settings.Queue)
 		a.tell(Event{Kind: EventSettings, Session: q.declared[i].session, Name: q.settings.Queue})
@@ -250,10 +253,14 @@ func (t *tasks) undeclareAll(a *apply) {
 
 // declarationFields codes the declarations of each queue, the oldest first.
 func (t *tasks) declarationFields(k *coder) {
+	if !k.reading {
+		t.writeQueues(k, func(q *queue) *barrier[any] { return &q.savedDeclared }, func(k *coder, q *queue) { list(k, &q.declared) })
+		return
+	}
 	for _, name := range sortedKeys(t.queues) {
 		q := t.queues[name]
 		list(k, &q.declared)
-		for i := 0; k.reading && i < len(q.declared); i++ {
+		for i := range q.declared {
 			if t.declarers.has(q.declared[i].session, name) {
 				k.fail("two declarations of one session")
 				return

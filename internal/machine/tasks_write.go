@@ -1,5 +1,96 @@
 package machine
 
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+func (t *tasks) write(k *coder) {
+	queues := t.sortedQueues(k)
+	k.count(len(queues))
+	for _, q := range queues {
+		q.fields(k)
+	}
+	owners := t.writeOwners(k)
+	t.writeTasks(k, owners)
+	t.writeQueues(k, func(q *queue) *barrier[any] { return &q.savedTurns }, func(k *coder, q *queue) {
+		n := 0
+		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
+			n++
+		}
+		k.count(n)
+		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
+			k.u64((*uint64)(&w.owner.id))
+		}
+	})
+}
+
+// writeQueues writes a part of each queue that has a barrier of its own.
+func (t *tasks) writeQueues(k *coder, saved func(*queue) *barrier[any], part func(*coder, *queue)) {
+	queues := t.sortedQueues(k)
+	im := new(barrier[any]).freeze(k, func(k *coder, q any) (any, bool) { part(k, q.(*queue)); return nil, true })
+	for _, q := range queues {
+		saved(q).share(k, im)
+	}
+	k.later(func(k *coder) {
+		for i := 0; i < len(queues) && k.pause(); i++ {
+			im.write(k, queues[i])
+		}
+	})
+}
+
+// ownerImage is the sessions that work at queues. An owner links to its workers, and a worker to its first claim.
+type ownerImage struct {
+	*image[any]
+	owners []*owner
+}
+
+func (t *tasks) writeOwners(k *coder) *ownerImage {
+	im := &ownerImage{image: new(barrier[any]).freeze(k, writeOwnerOrWorker)}
+	for _, id := range sortedKeys(t.owners) {
+		im.owners = append(im.owners, t.owners[id])
+		t.owners[id].saved.share(k, im.image)
+	}
+	im.newer = func(record any) bool {
+		w, ok := record.(*worker)
+		if !ok {
+			return false
+		}
+		workers, changed := im.old[w.owner].link.([]*worker)
+		return changed && !slices.Contains(workers, w)
+	}
+	k.count(len(im.owners))
+	k.later(func(k *coder) {
+		for i := 0; i < len(im.owners) && k.pause(); i++ {
+			link, _ := im.write(k, im.owners[i])
+			for _, w := range link.([]*worker) {
+				im.write(k, w)
+				k.pause()
+			}
+		}
+	})
+	return im
+}
+
+func writeOwnerOrWorker(k *coder, record any) (link any, ok bool) {
+	if o, ok := record.(*owner); ok {
+		k.u64((*uint64)(&o.id))
+		k.str(&o.node)
+		k.u64(&o.boot)
+		k.count(len(o.workers))
+		return slices.Clone(o.workers), true
+	}
+	w := record.(*worker)
+	k.str(&w.queue.settings.Queue)
+	k.u64(&w.want)
+	strs(k, &w.labels)
+	if k.has(version.Second) {
+		k.u64(&w.reader)
+	}
+	return w.claims.first, true
+}
+
 // taskWriter writes lists of tasks. It notes where each list begins at once, and follows the lists later.
 type taskWriter struct {
 	k     *coder
@@ -9,23 +100,20 @@ type taskWriter struct {
 
 // writeTasks writes all tasks: by queue and place, then by worker. Blocked tasks come last, because
 // a lane is known by its head.
-func (t *tasks) writeTasks(k *coder) {
+func (t *tasks) writeTasks(k *coder, owners *ownerImage) {
+	k.count(t.byID.n)
 	w := &taskWriter{k: k, image: new(barrier[*task]).freeze(k, writeTask)}
 	var queues []*queue
 	var newest TaskID
-	for _, name := range sortedKeys(t.queues) {
-		if q := t.queues[name]; q.all.last != nil {
+	for _, q := range t.sortedQueues(k) {
+		if q.all.last != nil {
 			queues, newest = append(queues, q), max(newest, q.all.last.id)
 			q.savedTasks.share(k, w.image)
 			w.addQueue(q)
 		}
 	}
 	w.image.newer = func(x *task) bool { return x.id > newest }
-	for _, id := range sortedKeys(t.owners) {
-		for _, one := range t.owners[id].workers {
-			w.add(&one.claims)
-		}
-	}
+	w.addClaims(owners)
 	for _, q := range queues {
 		if q.count[blocked] > 0 { // a lane without blocked tasks adds nothing, so only move needs the barrier
 			w.addLinked(freezeMap(k, &q.savedLanes, q.lanes, func(_ *coder, _ string, l *lane) any { return l.blocked.first }))
@@ -79,6 +167,20 @@ func (w *taskWriter) addLinked(owners *nameImage) {
 				w.follow(k, heads)
 			case []*task:
 				w.follow(k, heads...)
+			}
+		}
+	})
+}
+
+func (w *taskWriter) addClaims(im *ownerImage) {
+	w.flush()
+	w.k.later(func(k *coder) {
+		for i := 0; i < len(im.owners) && k.pause(); i++ {
+			workers, _ := im.link(k, im.owners[i])
+			for _, one := range workers.([]*worker) {
+				first, _ := im.link(k, one)
+				w.follow(k, first.(*task))
+				k.pause()
 			}
 		}
 	})

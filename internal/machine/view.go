@@ -21,6 +21,8 @@ type View struct {
 	rev     Rev
 	length  int // while freezing: where the length of the current section is in head
 
+	queues []*queue // see tasks.sortedQueues
+
 	// While encoding.
 	lock    Locker
 	emit    func([]byte) error
@@ -49,7 +51,7 @@ const (
 var ErrViewChanged = errors.New("machine: the state changed under a view: missed write barrier")
 
 // Freeze returns a view of the present state. Like Apply, it needs exclusive access. Its cost
-// grows with the number of queues, workers, schedules and limiters, but not with their contents.
+// grows with the number of queues, schedules, limiters and sessions, but not with their contents.
 // Apply keeps old records for the view until [View.Encode] has returned or [View.Release] is called.
 func (m *Machine) Freeze() *View {
 	v := &View{version: m.version, rev: m.rev}

@@ -3,7 +3,8 @@ package machine
 import "slices"
 
 // barrier is the write barrier of one table: it has an image of the table for each open [View].
-// K identifies a record, by its name or its address.
+// K identifies a record, by its name or its address. Each K adds code to a binary, so only keys
+// and tasks have their own, and other addresses are of type any.
 //
 // A command calls before ahead of the first change to anything that a snapshot stores of a record. In a
 // table of names, that includes adding and deleting one. Queries never call it.
@@ -188,6 +189,16 @@ func (s *sharing) shared() bool { return len(s.views.images) > 0 && s.views.open
 
 // changing is the write barrier of a task.
 func (x *task) changing() { x.queue.savedTasks.before(x) }
+
+// changing is the write barrier of an owner and its list of workers.
+func (o *owner) changing() { o.saved.before(o) }
+
+// changing is the write barrier of a worker and the start of its claims. w may be nil.
+func (w *worker) changing() {
+	if w != nil {
+		w.owner.saved.before(w)
+	}
+}
 
 // changing is the write barrier of a session.
 func (s *session) changing() {
