@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"flag"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -241,4 +242,43 @@ func TestAReplicaWhoseDirectoryWasEmptiedStops(t *testing.T) {
 	require.NoError(t, h.Close())
 	assert.ErrorIs(t, h.launch(c.charter), datadir.ErrSigningRecord)
 	c.hosts[1].start()
+}
+
+// The error comes between storing a block and storing the state after it, where a crash can come too.
+func TestADiskErrorStopsOnlyThatReplicaUntilItIsRepaired(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 4, 5)
+	const height = 5
+	h := c.hosts[0]
+	obstacle := filepath.Join(h.path, fmt.Sprintf("checkpoint-%020d.tmp", height))
+	require.NoError(t, os.MkdirAll(filepath.Join(obstacle, "x"), 0o700))
+	client := c.dial("alice")
+	c.grow(client, height-c.top())
+	c.await("it stops", func() bool { return h.Err() != nil })
+	assert.ErrorContains(t, h.Err(), fmt.Sprint("store checkpoint ", height))
+	require.NoError(t, h.Close())
+	h.Engine = nil
+
+	require.NoError(t, os.RemoveAll(obstacle))
+	h.start()
+	assert.GreaterOrEqual(t, h.Status().Checkpoint, uint64(height))
+	c.hosts[1].halt()
+	c.grow(client, 6)
+}
+
+func TestAReplicaWhoseStateDiffersStopsAtTheNextCheckpoint(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 4, 10)
+	c.await("the first block", func() bool { return c.top() > 0 })
+	c.level(c.hosts...) // without a client, no block follows
+	h := c.hosts[0]
+	forged := server.Forge(h.server.Checkpoint())
+	require.NoError(t, h.server.Restore(forged, sha256.Sum256(forged)))
+
+	client := c.dial("alice")
+	c.grow(client, 12)
+	c.await("it stops", func() bool { return h.Err() != nil })
+	assert.ErrorContains(t, h.Err(), "AppHash")
+	require.NoError(t, h.Close())
+	h.Engine = nil
 }

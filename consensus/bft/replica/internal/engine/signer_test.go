@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"log/slog"
+	"os"
 	"testing"
 	"time"
 
@@ -78,6 +79,28 @@ func TestAReplicaThatLostItsLockAbstainsFromThatHeight(t *testing.T) {
 	require.NoError(t, prepareWAL(s.dir, 4, log))
 	assert.ErrorIs(t, s.SignVote("c", newVote(s.key, 5, 2, cmtproto.PrevoteType, 2)), errConflict)
 	assert.NoError(t, s.SignVote("c", newVote(s.key, 6, 0, cmtproto.PrevoteType, 2)))
+}
+
+func TestTheLogIsSearchedAcrossFilesRepairedAndPruned(t *testing.T) {
+	s := openSigner(t, t.TempDir())
+	defer func() { require.NoError(t, s.dir.Close()) }()
+	require.NoError(t, prepareWAL(s.dir, 4, slog.New(slog.DiscardHandler)))
+	head := walPath(s.dir)
+	mark, err := os.ReadFile(head)
+	require.NoError(t, err)
+	for suffix, data := range map[string][]byte{".998": nil, ".999": mark, ".1000": nil, "": mark[:len(mark)-1]} {
+		require.NoError(t, os.WriteFile(head+suffix, data, 0o600))
+	}
+	require.NoError(t, pruneWAL(s.dir))
+	assert.Equal(t, []string{head + ".999", head + ".1000"}, fullWALFiles(s.dir))
+	for height, want := range map[int64]bool{3: false, 4: true, 5: false} {
+		found, err := findMark(s.dir, height)
+		require.NoError(t, err)
+		assert.Equal(t, want, found, height)
+	}
+	torn, err := os.ReadFile(head)
+	require.NoError(t, err)
+	assert.Empty(t, torn)
 }
 
 func signedPair(chain string, key ed25519.PrivateKey, a, b *cmtproto.Vote) []byte {
