@@ -56,9 +56,7 @@ func (e *Engine) follow() error {
 }
 
 func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
-	f.mu.Lock()
-	c := f.chain
-	f.mu.Unlock()
+	c := f.currentChain()
 	var ahead []*peer
 	pruned := 0
 	for _, p := range f.currentPeers() {

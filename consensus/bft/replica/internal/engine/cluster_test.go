@@ -235,10 +235,7 @@ func (c *cluster) String() string {
 	for _, h := range c.running() {
 		s := h.Status()
 		_, _ = fmt.Fprintf(&b, "%s: height %d, view changes %d, peers %v, error %v", h.Name, s.Height, s.ViewChanges, s.Peers, s.Err)
-		h.mu.Lock()
-		chain := h.chain
-		h.mu.Unlock()
-		if chain != nil {
+		if chain := h.currentChain(); chain != nil {
 			round := chain.consensus.GetRoundState()
 			_, _ = fmt.Fprintf(&b, ", round %d %v %v %v", round.Round, round.Step, round.Votes.Prevotes(round.Round).BitArray(), round.Votes.Precommits(round.Round).BitArray())
 		}

@@ -4,8 +4,10 @@
 // The engine is assembled from CometBFT's parts instead of its node, and
 // replaces four of them:
 //
-//   - Transport (package mesh). CometBFT's can stop redialing a peer, and panics
-//     when Accept fails.
+//   - Transport (package mesh). A CometBFT node that is stopping can accept a
+//     redial and leave it open. The peer then refuses the restarted node as a
+//     duplicate until a ping times out, after 105 s. Here a new connection replaces
+//     the old one. CometBFT's transport also panics when Accept fails.
 //   - Block sync and state sync (catchup.go, transfer.go). CometBFT's run only at
 //     start and believe the height that any one peer claims, and its state sync
 //     needs RPC servers.
@@ -341,6 +343,12 @@ func (e *Engine) currentCharter() bft.Charter {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.charter
+}
+
+func (e *Engine) currentChain() *chain {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.chain
 }
 
 // adopt takes an applied charter, unless the configured one is newer.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"flag"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,7 +50,7 @@ func TestARestartedReplicaCatchesUp(t *testing.T) {
 
 // forgeCheckpoints makes h claim a huge height, offer a forged checkpoint that
 // is newer than all others, and send a false state for the true ones.
-func (h *host) forgeCheckpoints(t *testing.T, falseChunks *atomic.Int64) {
+func (h *host) forgeCheckpoints(t *testing.T) {
 	dir, id := h.dir, h.chainID
 	forged := server.Forge(h.server.Checkpoint())
 	h.tamper(func(_ string, f mesh.Frame) []mesh.Frame {
@@ -71,7 +71,6 @@ func (h *host) forgeCheckpoints(t *testing.T, falseChunks *atomic.Int64) {
 			cp.Header = header.Bytes()
 			body = cp.Append(cp.Append(cp.Append(body)))
 		case kindChunk:
-			falseChunks.Add(1)
 			if len(body) == 8+len(forged) {
 				copy(body[8:], forged)
 			} else {
@@ -95,20 +94,19 @@ func TestAReplicaBehindThePrunedLogRefusesFalseCheckpoints(t *testing.T) {
 		late.isolate()
 		c.grow(client, 20)
 		c.level(append(slices.Clone(faulty), honest[1:]...)...)
-		assert.Nil(t, honest[1].chain.blocks.LoadBlock(late.height.Load()+1), "the log was not pruned")
+		assert.Nil(t, honest[1].currentChain().blocks.LoadBlock(late.height.Load()+1), "the log was not pruned")
 		files, err := filepath.Glob(filepath.Join(honest[1].path, "checkpoint-*[0-9]"))
 		require.NoError(t, err)
 		assert.LessOrEqual(t, len(files), 4) // three, and one while it is written
 
 		// The honest replicas send no state until each liar has sent a false one.
-		lies := make([]atomic.Int64, len(faulty))
-		for i, h := range faulty {
-			h.forgeCheckpoints(t, &lies[i])
+		for _, h := range faulty {
+			h.forgeCheckpoints(t)
 		}
 		for _, h := range honest[1:] {
 			h.tamper(func(_ string, f mesh.Frame) []mesh.Frame {
-				for i := range lies {
-					if f.Kind == kindChunk && lies[i].Load() < 2 {
+				for _, liar := range faulty {
+					if f.Kind == kindChunk && c.log.Count(`false checkpoint" replica=`+late.Name+" peer="+liar.Name) == 0 {
 						f.Body = f.Body[:8]
 					}
 				}
@@ -118,7 +116,6 @@ func TestAReplicaBehindThePrunedLogRefusesFalseCheckpoints(t *testing.T) {
 		late.rejoin()
 		c.level(late)
 		assert.NotZero(t, late.Status().Transfers)
-		assert.NotZero(t, c.log.Count("a replica sent a false checkpoint"))
 
 		// Its votes are needed now, and it casts none if its state differs at a checkpoint.
 		for _, h := range faulty {
@@ -245,16 +242,21 @@ func TestAReplicaWhoseDirectoryWasEmptiedStops(t *testing.T) {
 }
 
 // The error comes between storing a block and storing the state after it, where a crash can come too.
-func TestADiskErrorStopsOnlyThatReplicaUntilItIsRepaired(t *testing.T) {
+func TestADiskErrorStopsAReplicaUntilItIsRepaired(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4, 5)
 	const height = 5
 	h := c.hosts[0]
 	obstacle := filepath.Join(h.path, fmt.Sprintf("checkpoint-%020d.tmp", height))
 	require.NoError(t, os.MkdirAll(filepath.Join(obstacle, "x"), 0o700))
+	c.hosts[1].halt() // so that h cannot fall behind and skip that checkpoint
 	client := c.dial("alice")
-	c.grow(client, height-c.top())
-	c.await("it stops", func() bool { return h.Err() != nil })
+	c.await("it stops", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, _ = client.KV("").Put(ctx, "filler", nil) // the last one has no quorum
+		return h.Err() != nil
+	})
 	assert.ErrorContains(t, h.Err(), fmt.Sprint("store checkpoint ", height))
 	require.NoError(t, h.Close())
 	h.Engine = nil
@@ -262,7 +264,6 @@ func TestADiskErrorStopsOnlyThatReplicaUntilItIsRepaired(t *testing.T) {
 	require.NoError(t, os.RemoveAll(obstacle))
 	h.start()
 	assert.GreaterOrEqual(t, h.Status().Checkpoint, uint64(height))
-	c.hosts[1].halt()
 	c.grow(client, 6)
 }
 
