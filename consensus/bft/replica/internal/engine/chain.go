@@ -50,6 +50,7 @@ type chain struct {
 	reactor   *consensus.Reactor
 	switcher  *p2p.Switch
 	events    *types.EventBus
+	wal       io.Closer
 
 	// The rest belongs to the goroutine that applies blocks.
 	timeouts   *config.ConsensusConfig
@@ -242,7 +243,7 @@ func (c *chain) start() error {
 	if err := c.reactor.Start(); err != nil {
 		return err
 	}
-	releaseSIGHUP(c.consensus)
+	c.wal = adoptWAL(c.consensus)
 	return nil
 }
 
@@ -252,6 +253,9 @@ func (c *chain) close() error {
 	var errs []error
 	if c.reactor != nil && c.reactor.IsRunning() {
 		errs = append(errs, c.reactor.Stop())
+	}
+	if c.wal != nil {
+		errs = append(errs, c.wal.Close())
 	}
 	if c.events != nil {
 		errs = append(errs, c.events.Stop())

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"math"
@@ -112,12 +113,13 @@ func pruneWAL(dir *datadir.Dir) (err error) {
 	return err
 }
 
-// releaseSIGHUP undoes the subscription of CometBFT's log to that signal. The log
-// closes its channel without unsubscribing, so the next SIGHUP would panic the
-// process. Only unexported fields lead to the channel.
-func releaseSIGHUP(state *consensus.State) {
+// adoptWAL returns the open file of CometBFT's log, which only unexported fields
+// lead to. CometBFT never closes it, which leaks two goroutines. The file also
+// subscribes to SIGHUP, which is the host's business; this unsubscribes it.
+func adoptWAL(state *consensus.State) io.Closer {
 	head := unexported[consensus.WAL](state, "wal").(*consensus.BaseWAL).Group().Head
 	signal.Stop(unexported[chan os.Signal](head, "hupc"))
+	return head
 }
 
 func unexported[T, S any](owner *S, name string) T {
