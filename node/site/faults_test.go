@@ -335,16 +335,17 @@ func TestASlowWatcherDelaysNoCallAndMissesNothing(t *testing.T) {
 			}
 		}()
 		time.Sleep(time.Second)
+		before, _ := site.GatewayStats(nyc.Node(0))
 		for i := range cap(keys) { // three times the window
 			must(nyc.Node(0).KV("").Put(ctx, fmt.Sprint("k", i), make([]byte, 100<<10)))(t)
 		}
 		time.Sleep(3 * time.Second)
-		must(remote.Counter("n").Add(within(t, time.Second), 1))(t)
+		require.ErrorIs(t, errOf(remote.KV("").Get(within(t, 100*time.Millisecond), "other")), kv.ErrNotFound)
 		close(release)
 		for i := range cap(keys) {
 			require.Equal(t, fmt.Sprint("k", i), <-keys)
 		}
 		stats, _ := site.GatewayStats(nyc.Node(0))
-		require.Less(t, stats.Executed, uint64(12), "the watch was not started again and again")
+		require.Equal(t, before.Executed+1, stats.Executed, "the watch was not started again")
 	})
 }
