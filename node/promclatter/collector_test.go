@@ -55,7 +55,9 @@ func TestTheCollectorExportsWhatTheHandlerServes(t *testing.T) {
 		require.NoError(t, registry.Register(promclatter.NewCollector(n)))
 		families, err := registry.Gather()
 		require.NoError(t, err)
-		expected := slices.DeleteFunc(node.DescribeMetrics(), func(m node.Metric) bool { return strings.HasPrefix(m.Name, "clatter_site_") })
+		expected := slices.DeleteFunc(node.DescribeMetrics(), func(m node.Metric) bool {
+			return strings.HasPrefix(m.Name, "clatter_site_") || m.Name == "clatter_denied_total" // it has no gateway and no policy
+		})
 		require.Len(t, families, len(expected), "every metric has a sample")
 
 		parser := expfmt.NewTextParser(model.LegacyValidation)

@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/node/site"
 )
 
-const defaultGatewayPort = "7948"
+const defaultGatewayPort = "7947"
 
 // gatewayFlags make an agent a gateway of its site.
 type gatewayFlags struct {
