@@ -181,21 +181,21 @@ func TestSteadyInstancesWriteNothingAndADeletedRecordReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		c := open(t, n)
-		entriesInAWhile := func() uint64 {
-			before, err := n.Status(t.Context())
-			require.NoError(t, err)
-			time.Sleep(70 * time.Second)
-			after, err := n.Status(t.Context())
-			require.NoError(t, err)
-			return after.Applied - before.Applied
+		commands := func() (count uint64) { // other than renewals of the session
+			for _, call := range n.Activity().Calls {
+				if call.Op != "renew" && !strings.Contains(call.Op, "read") {
+					count += call.Took.Count()
+				}
+			}
+			return count
 		}
-		require.NoError(t, register(t, c, "a:1").Close(t.Context()))
-		idle := entriesInAWhile() // with the catalogue's session, and no instance
 		for i := range 1000 {
 			register(t, c, fmt.Sprint("a:", i+1), service.Check{Every: 20 * time.Second, Probe: func(context.Context) error { return nil }})
 		}
-		before := nextRevision(t, n)
-		require.InDelta(t, idle, entriesInAWhile(), 3)
+		before, sent := nextRevision(t, n), commands()
+		require.Greater(t, sent, uint64(1000))
+		time.Sleep(70 * time.Second)
+		require.Equal(t, sent, commands())
 		require.Equal(t, before+1, nextRevision(t, n))
 
 		_, err := n.KV(service.Prefix).Delete(t.Context(), "orders/n0/a:7")

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -26,7 +27,7 @@ func startMirror(t testing.TB, r *site.Remote, to string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- r.Mirror(ctx, "src/", to) }()
-	stop = sync.OnceFunc(func() { cancel(); require.NoError(t, <-done) })
+	stop = sync.OnceFunc(func() { cancel(); assert.NoError(t, <-done) })
 	t.Cleanup(stop)
 	return stop
 }
@@ -163,6 +164,22 @@ func TestAMirrorKeepsItsCopyWhenTheSourceIsBootstrappedAgain(t *testing.T) {
 		startMirror(t, r, "fresh/")
 		awaitMirror(t, r, "fresh/", rev)
 		require.Len(t, keysOf(t, fra.Node(0), "fresh/"), 20)
+	})
+}
+
+func TestAMirrorFollowsItsSourceThroughARestore(t *testing.T) {
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra, nyc, r := pair(f, exportSource)
+		ctx, source := t.Context(), nyc.Node(0).KV("src/")
+		putAll(t, source, "k", 1, "saved")
+		var backup bytes.Buffer
+		require.NoError(t, nyc.Node(0).Admin().Snapshot(ctx, &backup))
+		startMirror(t, r, "copy/")
+		awaitMirror(t, r, "copy/", putAll(t, source, "k", 2, "later"))
+
+		require.NoError(t, nyc.Node(0).Admin().Restore(ctx, &backup))
+		awaitMirror(t, r, "copy/", must(source.Get(ctx, "k0"))(t).Rev)
+		require.Equal(t, map[string]string{"k0": "saved"}, keysOf(t, fra.Node(0), "copy/"))
 	})
 }
 
