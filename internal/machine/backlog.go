@@ -35,7 +35,7 @@ const (
 	// minorShare divides Bounds.Slice for an entry that finds a backlog and has no Tick or Expire.
 	minorShare = 32
 	// assignShare is how many assignments count as one record. They are cheap, and the normal work of a queue.
-	assignShare = 8
+	assignShare = 4
 )
 
 // budget is the work of one entry. The zero value has no limit.

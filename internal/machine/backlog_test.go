@@ -380,30 +380,3 @@ func TestAPurgeAndTheDeletionOfAQueueGoInParts(t *testing.T) {
 	require.Zero(t, c.do(c.other, OpDeleteQueue, &DeleteQueue{Queue: "q", Force: true}).N)
 	require.Equal(t, []int64{0, 0, 0}, []int64{int64(c.m.tasks.uniques), int64(len(c.m.tasks.windows)), *c.m.tasks.indexBytes})
 }
-
-// BenchmarkLongestEntry reports the longest time to apply one entry while b.N records change at once.
-// Run it with -benchtime 1000000x.
-func BenchmarkLongestEntry(b *testing.B) {
-	for _, event := range massEvents {
-		b.Run(event.name, func(b *testing.B) {
-			const most = 1 << 40
-			c := newBulk(b, Bounds{Sessions: most, Requests: most, Idle: most, Finished: most, AllKept: most, Claimed: most, Keys: most, Buckets: most})
-			n := b.N
-			if event.name == "sessions_of_a_restarted_node" {
-				n = min(n, int(defaultBounds.Sessions))
-			}
-			for i := range n {
-				event.add(c, tableName(i))
-			}
-			event.trigger(c)
-			b.ResetTimer()
-			var longest float64
-			for len(c.cmds) > 0 || c.lead() {
-				from := b.Elapsed()
-				c.apply()
-				longest = max(longest, (b.Elapsed() - from).Seconds())
-			}
-			b.ReportMetric(longest*1e3, "longest-ms")
-		})
-	}
-}

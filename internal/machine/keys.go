@@ -323,9 +323,14 @@ func (t *keys) detach(r *record) {
 
 // expire deletes a key whose session or lifetime has ended: a change of its own.
 func (t *keys) expire(a *apply, r *record) {
-	made := changes{next: a.m.rev + 1}
+	if n := len(a.out.Events); n >= 64 && n == cap(a.out.Events) { // a whole slice may follow
+		a.expect(max(n, min(a.allowed, 1024)))
+	}
+	made := changes{next: a.m.rev + 1, all: t.made[:0]}
 	t.remove(r, true, &made)
 	made.tell(a)
+	clear(made.all)
+	t.made = made.all
 }
 
 func (t *keys) due(a *apply) {

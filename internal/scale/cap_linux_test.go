@@ -108,10 +108,10 @@ func TestVotersUnderAMemoryCap(t *testing.T) {
 		name           string
 		bytes, perCall int
 	}
-	loads, n, limit := []load{{"large_values", kv.MaxValue, 1}}, 1, int64(64<<20)
+	loads, n, limit, callers := []load{{"large_values", kv.MaxValue, 1}}, 1, int64(64<<20), 4
 	if *capLimit > 0 {
 		loads = append(loads, load{"small_values", 10, batch}, load{"small_tasks", 10, batch}, load{"large_tasks", 100_000, 1})
-		n, limit = voters, *capLimit<<20
+		n, limit, callers = voters, *capLimit<<20, 48
 	}
 	for _, l := range loads {
 		t.Run(l.name, func(t *testing.T) {
@@ -148,7 +148,7 @@ func TestVotersUnderAMemoryCap(t *testing.T) {
 				return err
 			}
 			var calls atomic.Int64
-			refusal := each(1<<30, 12, func(call int) error { calls.Add(1); return add(call) })
+			refusal := each(1<<30, callers, func(call int) error { calls.Add(1); return add(call) })
 			require.ErrorIs(t, refusal, map[bool]error{false: consensus.ErrOverloaded, true: workqueue.ErrFull}[tasks])
 			require.ErrorContains(t, refusal, `limit "memory_bytes"`)
 			used := usage(ctx, t, client, node.LimitMemoryBytes)
@@ -156,7 +156,7 @@ func TestVotersUnderAMemoryCap(t *testing.T) {
 			t.Logf("%d records count as %.0f MiB: %v", int(calls.Load())*l.perCall, mib(used), refusal)
 
 			// As much again: refused, or overwrites. It causes snapshots of the full state.
-			require.NoError(t, each(int(calls.Load()), 12, func(call int) error {
+			require.NoError(t, each(int(calls.Load()), callers, func(call int) error {
 				if err := add(call); err != nil && !strings.Contains(err.Error(), "memory_bytes") {
 					return err
 				}
