@@ -85,11 +85,19 @@ func TestMistypedInputGetsAClearErrorAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	succeed(t, dir, "init @")
+	var addrs []string // the test's own, in case a command gets further than it should
+	for port := 7400; port < 7408; port++ {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer func() { _ = l.Close() }()
+		addrs = append(addrs, fmt.Sprint("127.0.0.1:", port), l.Addr().String())
+	}
+	edit(t, dir, "charter", "charter", addrs...)
 	key := succeed(t, dir, "pubkey @r1.key")
 	edit(t, dir, "charter", "next", "version 1", "version 2")
 	edit(t, dir, "charter", "skips", "version 1", "version 3")
 	edit(t, dir, "charter", "typo", "replica r2", "replcia r2")
-	edit(t, dir, "next", "two", ":7400", ":7500", ":7402", ":7502")
+	edit(t, dir, "next", "two", "replica r1", "replica s1", "replica r2", "replica s2")
 	succeed(t, dir, "approve --charter @charter --key @r1.key --out @r1.ok @next")
 
 	for _, c := range []struct {
