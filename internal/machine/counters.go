@@ -16,7 +16,7 @@ type counters struct {
 	floor  uint64            // no id of a deleted name is above it; new names begin there
 	limit  *Bounds
 
-	savedValues, savedBlocks barrier[string]
+	savedValues, savedBlocks nameBarrier
 
 	nameBytes uint64 // of both maps
 }
@@ -125,7 +125,7 @@ func (t *counters) fields(k *coder) {
 }
 
 // numbers codes a map in the order of its names.
-func numbers(k *coder, saved *barrier[string], m map[string]uint64) {
+func numbers(k *coder, saved *nameBarrier, m map[string]uint64) {
 	if !k.reading {
 		writeMap(k, saved, m, func(k *coder, name string, v uint64) any {
 			k.str(&name)

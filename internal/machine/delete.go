@@ -134,7 +134,7 @@ func (t *fences) writeDeleted(k *coder, im *nameImage) {
 	k.later(func(k *coder) {
 		for f := first; f != nil && k.pause(); {
 			k.str(&f.name)
-			next, _ := im.link(k, f.name)
+			next, _ := im.link(k, recordID{name: f.name})
 			f, _ = next.(*fence)
 		}
 	})

@@ -63,7 +63,7 @@ type fences struct {
 	deleted  chain[fence] // the earliest first; see delete
 	nDeleted uint64
 
-	saved barrier[string]
+	saved nameBarrier
 
 	nameBytes uint64
 }

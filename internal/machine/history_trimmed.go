@@ -46,12 +46,12 @@ func (t *trimmed) fields(k *coder) {
 // exact names. The third has ranges, which join the names that share the longest prefixes, so a busy
 // directory does not cover a quiet one.
 type changeIndex struct {
-	newest map[string]Rev  // nil while empty
-	order  nameOrder       // of newest
-	saved  barrier[string] // of newest
-	bytes  int             // of newest
-	sealed []nameRange     // sorted
-	merged []nameRange     // sorted and disjoint
+	newest map[string]Rev // nil while empty
+	order  nameOrder      // of newest
+	saved  nameBarrier    // of newest
+	bytes  int            // of newest
+	sealed []nameRange    // sorted
+	merged []nameRange    // sorted and disjoint
 }
 
 const (

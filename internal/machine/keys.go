@@ -30,8 +30,8 @@ type keys struct {
 	appended map[string]uint64
 	floor    uint64 // no number of a deleted directory is above it; new directories begin there
 
-	saved     barrier[*record]
-	savedDirs barrier[string]
+	saved     barrier
+	savedDirs nameBarrier
 
 	bytes uint64 // of all keys, and of the names in appended, see keySize and dirSize
 	limit *Bounds
@@ -396,17 +396,17 @@ func (t *keys) fields(k *coder) {
 
 func (t *keys) write(k *coder) {
 	tree := t.byName
-	im := t.saved.freeze(k, func(k *coder, r *record) (any, bool) { r.fields(k); return nil, true })
+	im := t.saved.freeze(k, func(k *coder, id recordID) (any, bool) { id.at.(*record).fields(k); return nil, true })
 	if v := k.view; v != nil {
 		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
-		im.newer = func(r *record) bool { return r.Created > v.rev }
+		im.newer = func(id recordID) bool { return id.at.(*record).Created > v.rev }
 	}
 	k.later(func(k *coder) {
 		batch := make([]*record, 0, 32)
 		flush := func() {
 			prefetch(batch)
 			for i := 0; i < len(batch) && k.pause(); i++ {
-				im.write(k, batch[i])
+				im.write(k, recordID{at: batch[i]})
 			}
 			batch = batch[:0]
 		}

@@ -98,7 +98,7 @@ type limiter struct {
 	was     []Limit // what it was before, the latest last: programs that say so are not wrong, only older
 	usedAt  uint64  // cluster time at which now was set, or last named by a Take
 	buckets map[string]*bucket
-	saved   barrier[string] // of buckets
+	saved   nameBarrier // of buckets
 	used    heap[*bucket]
 	place   int // in limits.used
 

@@ -23,7 +23,7 @@ type names struct {
 	idle   idleList
 	floor  Token // no token of a forgotten name is above it
 
-	saved barrier[any]
+	saved barrier
 }
 
 // idleList has the idle locks, the longest idle first.
@@ -181,24 +181,24 @@ func (n *names) fields(k *coder, l *locks, space Space) {
 	if k.view != nil {
 		tree = tree.Clone() // copy-on-write
 	}
-	im := n.saved.freeze(k, func(k *coder, record any) (nextIdle any, inUse bool) {
-		one := record.(*lock)
+	im := n.saved.freeze(k, func(k *coder, id recordID) (nextIdle any, inUse bool) {
+		one := id.at.(*lock)
 		if one.write(k); one.listed {
 			return one.use.idle.next, false
 		}
 		return nil, true
 	})
-	im.newer = func(one any) bool { frozen, _ := tree.Get(one.(*lock)); return frozen != one }
+	im.newer = func(id recordID) bool { frozen, _ := tree.Get(id.at.(*lock)); return frozen != id.at }
 	k.later(func(k *coder) {
 		tree.Ascend(func(one *lock) bool {
 			at := len(k.b)
-			if _, inUse := im.write(k, one); !inUse {
+			if _, inUse := im.write(k, recordID{at: one}); !inUse {
 				k.b = k.b[:at]
 			}
 			return k.pause()
 		})
 		for one := firstIdle; one != nil && k.pause(); {
-			next, _ := im.write(k, one)
+			next, _ := im.write(k, recordID{at: one})
 			one, _ = next.(*lock)
 		}
 	})

@@ -36,11 +36,11 @@ type sessions struct {
 	parts     []part         // what hangs on sessions, in the order in which it is taken down
 	answers   uint64         // weight of all windows, as sum of session.counted
 	limit     *Bounds
-	saved     *barrier[any]
+	saved     *barrier
 }
 
 func newSessions() sessions {
-	return sessions{byID: map[SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}, saved: &barrier[any]{}}
+	return sessions{byID: map[SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}, saved: &barrier{}}
 }
 
 // opening names the OpenSession that made a session, so that its copies find it. Without
@@ -93,7 +93,7 @@ type session struct {
 	place int    // in sessions.deadlines
 	due   uint64 // where it stands there: its deadline, or an earlier one
 
-	saved *barrier[any] // that of the table
+	saved *barrier // that of the table
 }
 
 func (s *session) before(t *session) bool {
@@ -336,16 +336,16 @@ func (t *sessions) fields(k *coder) {
 	n := k.count(len(t.byID))
 	if !k.reading {
 		all := append([]*session(nil), t.deadlines...)
-		im := t.saved.freeze(k, func(k *coder, s any) (any, bool) { s.(*session).fields(k); return nil, true })
+		im := t.saved.freeze(k, func(k *coder, id recordID) (any, bool) { id.at.(*session).fields(k); return nil, true })
 		k.later(func(k *coder) {
 			k.unlocked(func() { sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id }) })
 			var newest SessionID
 			if n > 0 {
 				newest = all[n-1].id
 			}
-			im.newer = func(s any) bool { return s.(*session).id > newest }
+			im.newer = func(id recordID) bool { return id.at.(*session).id > newest }
 			for i := 0; i < n && k.pause(); i++ {
-				im.write(k, all[i])
+				im.write(k, recordID{at: all[i]})
 			}
 		})
 		return

@@ -79,9 +79,9 @@ type queue struct {
 	failed    uint64
 	dirty     bool // it is in tasks.dirty
 
-	savedTasks                             barrier[*task]
-	savedUniques, savedLanes, savedTenants barrier[string]
-	savedTurns, savedDeclared              barrier[any] // of the queue itself
+	savedTasks                             barrier
+	savedUniques, savedLanes, savedTenants nameBarrier
+	savedTurns, savedDeclared              barrier // of the queue itself
 
 	windows       windows
 	indexBytes    int64  // see index

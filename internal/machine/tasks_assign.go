@@ -11,10 +11,10 @@ type owner struct {
 	id       SessionID
 	node     string
 	boot     uint64
-	suspects int          // among its claims, of all queues: 0 or 1
-	workers  []*worker    // one for each queue, by name
-	gone     bool         // its session has ended: feed must not put it in line for work again
-	saved    barrier[any] // of itself and its workers
+	suspects int       // among its claims, of all queues: 0 or 1
+	workers  []*worker // one for each queue, by name
+	gone     bool      // its session has ended: feed must not put it in line for work again
+	saved    barrier   // of itself and its workers
 }
 
 // worker is a session at one queue.

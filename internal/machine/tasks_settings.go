@@ -254,7 +254,7 @@ func (t *tasks) undeclareAll(a *apply) {
 // declarationFields codes the declarations of each queue, the oldest first.
 func (t *tasks) declarationFields(k *coder) {
 	if !k.reading {
-		t.writeQueues(k, func(q *queue) *barrier[any] { return &q.savedDeclared }, func(k *coder, q *queue) { list(k, &q.declared) })
+		t.writeQueues(k, func(q *queue) *barrier { return &q.savedDeclared }, func(k *coder, q *queue) { list(k, &q.declared) })
 		return
 	}
 	for _, name := range sortedKeys(t.queues) {

@@ -14,7 +14,7 @@ func (t *tasks) write(k *coder) {
 	}
 	owners := t.writeOwners(k)
 	t.writeTasks(k, owners)
-	t.writeQueues(k, func(q *queue) *barrier[any] { return &q.savedTurns }, func(k *coder, q *queue) {
+	t.writeQueues(k, func(q *queue) *barrier { return &q.savedTurns }, func(k *coder, q *queue) {
 		n := 0
 		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
 			n++
@@ -27,45 +27,45 @@ func (t *tasks) write(k *coder) {
 }
 
 // writeQueues writes a part of each queue that has a barrier of its own.
-func (t *tasks) writeQueues(k *coder, saved func(*queue) *barrier[any], part func(*coder, *queue)) {
+func (t *tasks) writeQueues(k *coder, saved func(*queue) *barrier, part func(*coder, *queue)) {
 	queues := t.sortedQueues(k)
-	im := new(barrier[any]).freeze(k, func(k *coder, q any) (any, bool) { part(k, q.(*queue)); return nil, true })
+	im := new(barrier).freeze(k, func(k *coder, id recordID) (any, bool) { part(k, id.at.(*queue)); return nil, true })
 	for _, q := range queues {
 		saved(q).share(k, im)
 	}
 	k.later(func(k *coder) {
 		for i := 0; i < len(queues) && k.pause(); i++ {
-			im.write(k, queues[i])
+			im.write(k, recordID{at: queues[i]})
 		}
 	})
 }
 
 // ownerImage is the sessions that work at queues. An owner links to its workers, and a worker to its first claim.
 type ownerImage struct {
-	*image[any]
+	*image
 	owners []*owner
 }
 
 func (t *tasks) writeOwners(k *coder) *ownerImage {
-	im := &ownerImage{image: new(barrier[any]).freeze(k, writeOwnerOrWorker)}
+	im := &ownerImage{image: new(barrier).freeze(k, writeOwnerOrWorker)}
 	for _, id := range sortedKeys(t.owners) {
 		im.owners = append(im.owners, t.owners[id])
 		t.owners[id].saved.share(k, im.image)
 	}
-	im.newer = func(record any) bool {
-		w, ok := record.(*worker)
+	im.newer = func(id recordID) bool {
+		w, ok := id.at.(*worker)
 		if !ok {
 			return false
 		}
-		workers, changed := im.old[w.owner].link.([]*worker)
+		workers, changed := im.old[recordID{at: w.owner}].link.([]*worker)
 		return changed && !slices.Contains(workers, w)
 	}
 	k.count(len(im.owners))
 	k.later(func(k *coder) {
 		for i := 0; i < len(im.owners) && k.pause(); i++ {
-			link, _ := im.write(k, im.owners[i])
+			link, _ := im.write(k, recordID{at: im.owners[i]})
 			for _, w := range link.([]*worker) {
-				im.write(k, w)
+				im.write(k, recordID{at: w})
 				k.pause()
 			}
 		}
@@ -73,15 +73,15 @@ func (t *tasks) writeOwners(k *coder) *ownerImage {
 	return im
 }
 
-func writeOwnerOrWorker(k *coder, record any) (link any, ok bool) {
-	if o, ok := record.(*owner); ok {
+func writeOwnerOrWorker(k *coder, id recordID) (link any, ok bool) {
+	if o, ok := id.at.(*owner); ok {
 		k.u64((*uint64)(&o.id))
 		k.str(&o.node)
 		k.u64(&o.boot)
 		k.count(len(o.workers))
 		return slices.Clone(o.workers), true
 	}
-	w := record.(*worker)
+	w := id.at.(*worker)
 	k.str(&w.queue.settings.Queue)
 	k.u64(&w.want)
 	strs(k, &w.labels)
@@ -94,7 +94,7 @@ func writeOwnerOrWorker(k *coder, record any) (link any, ok bool) {
 // taskWriter writes lists of tasks. It notes where each list begins at once, and follows the lists later.
 type taskWriter struct {
 	k     *coder
-	image *image[*task]
+	image *image
 	heads []*task // of the lists that were added since the last flush
 }
 
@@ -102,7 +102,7 @@ type taskWriter struct {
 // a lane is known by its head.
 func (t *tasks) writeTasks(k *coder, owners *ownerImage) {
 	k.count(t.byID.n)
-	w := &taskWriter{k: k, image: new(barrier[*task]).freeze(k, writeTask)}
+	w := &taskWriter{k: k, image: new(barrier).freeze(k, writeTask)}
 	var queues []*queue
 	var newest TaskID
 	for _, q := range t.sortedQueues(k) {
@@ -112,7 +112,7 @@ func (t *tasks) writeTasks(k *coder, owners *ownerImage) {
 			w.addQueue(q)
 		}
 	}
-	w.image.newer = func(x *task) bool { return x.id > newest }
+	w.image.newer = func(id recordID) bool { return id.at.(*task).id > newest }
 	w.addClaims(owners)
 	for _, q := range queues {
 		if q.count[blocked] > 0 { // a lane without blocked tasks adds nothing, so only move needs the barrier
@@ -123,7 +123,8 @@ func (t *tasks) writeTasks(k *coder, owners *ownerImage) {
 }
 
 // writeTask writes a task with its length in front, so that it can gain fields.
-func writeTask(k *coder, x *task) (next any, ok bool) {
+func writeTask(k *coder, id recordID) (next any, ok bool) {
+	x := id.at.(*task)
 	s, at := x.stored(), len(k.b)
 	k.b = append(k.b, 0)
 	s.fields(k)
@@ -162,7 +163,7 @@ func (w *taskWriter) addLinked(owners *nameImage) {
 			if !k.pause() {
 				return
 			}
-			switch link, _ := owners.link(k, name); heads := link.(type) {
+			switch link, _ := owners.link(k, recordID{name: name}); heads := link.(type) {
 			case *task:
 				w.follow(k, heads)
 			case []*task:
@@ -176,9 +177,9 @@ func (w *taskWriter) addClaims(im *ownerImage) {
 	w.flush()
 	w.k.later(func(k *coder) {
 		for i := 0; i < len(im.owners) && k.pause(); i++ {
-			workers, _ := im.link(k, im.owners[i])
+			workers, _ := im.link(k, recordID{at: im.owners[i]})
 			for _, one := range workers.([]*worker) {
-				first, _ := im.link(k, one)
+				first, _ := im.link(k, recordID{at: one})
 				w.follow(k, first.(*task))
 				k.pause()
 			}
@@ -195,7 +196,7 @@ func (w *taskWriter) flush() {
 func (w *taskWriter) follow(k *coder, heads ...*task) {
 	for _, x := range heads {
 		for x != nil && k.pause() {
-			next, _ := w.image.write(k, x)
+			next, _ := w.image.write(k, recordID{at: x})
 			x, _ = next.(*task)
 		}
 	}

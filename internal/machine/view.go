@@ -16,7 +16,7 @@ import (
 type View struct {
 	head    []byte // all but the tables
 	tables  []table
-	images  []interface{ release() }
+	images  []*image
 	version uint8
 	rev     Rev
 	length  int // while freezing: where the length of the current section is in head
@@ -119,13 +119,15 @@ func (v *View) Release(lock Locker) {
 
 func (v *View) release() {
 	for _, im := range v.images {
-		im.release()
+		*im = image{}
 	}
 	*v = View{}
 }
 
 // later writes a table. For a view, write runs after Freeze has returned, and twice. So it may use only
 // images and what was copied beforehand, and it calls [coder.pause] before each record.
+//
+//go:noinline
 func (k *coder) later(write func(*coder)) {
 	if v := k.view; v != nil {
 		v.tables = append(v.tables, table{len(k.b), v.length, write})

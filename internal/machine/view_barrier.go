@@ -3,21 +3,28 @@ package machine
 import "slices"
 
 // barrier is the write barrier of one table: it has an image of the table for each open [View].
-// K identifies a record, by its name or its address. Each K adds code to a binary, so only keys
-// and tasks have their own, and other addresses are of type any.
 //
-// A command calls before ahead of the first change to anything that a snapshot stores of a record. In a
-// table of names, that includes adding and deleting one. Queries never call it.
-type barrier[K comparable] struct{ images []*image[K] }
+// A command calls before ahead of the first change to anything that a snapshot stores of a record.
+// Queries never call it. It is not generic, because each record type would add 10 KB to a binary.
+type barrier struct{ images []*image }
+
+// nameBarrier is the barrier of a map. Adding and deleting a name are changes, too.
+type nameBarrier struct{ barrier }
+
+// recordID identifies a record, by its address or its name.
+type recordID struct {
+	at   any
+	name string
+}
 
 // image is a table as it was at a Freeze.
-type image[K comparable] struct {
+type image struct {
 	// current writes a record as it is now. link leads to the records that follow it, in a table that
 	// has lists; ok is false if the record does not belong to the table. nil after release.
-	current func(k *coder, key K) (link any, ok bool)
+	current func(k *coder, id recordID) (link any, ok bool)
 
-	newer   func(K) bool // optional: the record was added since, so a slow view need not grow by it
-	old     map[K]oldRecord
+	newer   func(recordID) bool // optional: the record was added since, so a slow view need not grow by it
+	old     map[recordID]oldRecord
 	version uint8
 }
 
@@ -29,8 +36,10 @@ type oldRecord struct {
 }
 
 // freeze returns an image of the table. For [Machine.Encode] that changes nothing.
-func (b *barrier[K]) freeze(k *coder, current func(*coder, K) (link any, ok bool)) *image[K] {
-	im := &image[K]{current: current, version: k.version}
+//
+//go:noinline
+func (b *barrier) freeze(k *coder, current func(*coder, recordID) (link any, ok bool)) *image {
+	im := &image{current: current, version: k.version}
 	if k.view != nil {
 		k.view.images = append(k.view.images, im)
 	}
@@ -39,17 +48,17 @@ func (b *barrier[K]) freeze(k *coder, current func(*coder, K) (link any, ok bool
 }
 
 // share makes b one more barrier of an image.
-func (b *barrier[K]) share(k *coder, im *image[K]) {
+//
+//go:noinline
+func (b *barrier) share(k *coder, im *image) {
 	if k.view != nil {
 		b.open()
 		b.images = append(b.images, im)
 	}
 }
 
-func (im *image[K]) release() { *im = image[K]{} }
-
 // open reports whether a view still needs the table, and drops the images of those that have ended.
-func (b *barrier[K]) open() bool {
+func (b *barrier) open() bool {
 	for i := len(b.images) - 1; i >= 0; i-- {
 		if last := len(b.images) - 1; b.images[i].current == nil {
 			b.images[i], b.images = b.images[last], b.images[:last]
@@ -59,20 +68,26 @@ func (b *barrier[K]) open() bool {
 }
 
 // before saves a record that is about to change, unless it was saved already.
-func (b *barrier[K]) before(key K) {
+func (b *barrier) before(record any) {
 	if len(b.images) > 0 {
-		b.save(key)
+		b.save(recordID{at: record})
 	}
 }
 
-func (b *barrier[K]) save(key K) {
+func (b *nameBarrier) before(name string) {
+	if len(b.images) > 0 {
+		b.save(recordID{name: name})
+	}
+}
+
+func (b *barrier) save(key recordID) {
 	b.open()
 	for _, im := range b.images {
 		if _, saved := im.old[key]; saved || im.newer != nil && im.newer(key) {
 			continue
 		}
 		if im.old == nil {
-			im.old = map[K]oldRecord{}
+			im.old = map[recordID]oldRecord{}
 		}
 		k := &coder{b: make([]byte, 0, 64), version: im.version}
 		link, ok := im.current(k, key)
@@ -81,16 +96,18 @@ func (b *barrier[K]) save(key K) {
 }
 
 // write writes a record as it was at the Freeze.
-func (im *image[K]) write(k *coder, key K) (link any, ok bool) {
-	if old, saved := im.old[key]; saved {
-		k.b = append(k.b, old.bytes...)
-		return old.link, old.ok
+func (im *image) write(k *coder, key recordID) (link any, ok bool) {
+	if len(im.old) > 0 {
+		if old, saved := im.old[key]; saved {
+			k.b = append(k.b, old.bytes...)
+			return old.link, old.ok
+		}
 	}
 	return im.current(k, key)
 }
 
 // link is write without the bytes.
-func (im *image[K]) link(k *coder, key K) (link any, ok bool) {
+func (im *image) link(k *coder, key recordID) (link any, ok bool) {
 	at := len(k.b)
 	link, ok = im.write(k, key)
 	k.b = k.b[:at]
@@ -99,22 +116,22 @@ func (im *image[K]) link(k *coder, key K) (link any, ok bool) {
 
 // nameImage is the image of a map.
 type nameImage struct {
-	*image[string]
+	*image
 	size   int                     // of the map at the Freeze
 	live   func(func(string) bool) // the names in the map
 	sorted []string
 }
 
 // freezeMap returns an image of a map. current writes one entry, as for [image].
-func freezeMap[V any](k *coder, b *barrier[string], m map[string]V, current func(*coder, string, V) (link any)) *nameImage {
+func freezeMap[V any](k *coder, b *nameBarrier, m map[string]V, current func(*coder, string, V) (link any)) *nameImage {
 	return &nameImage{
 		size: len(m),
-		image: b.freeze(k, func(k *coder, name string) (any, bool) {
-			v, ok := m[name]
+		image: b.freeze(k, func(k *coder, id recordID) (any, bool) {
+			v, ok := m[id.name]
 			if !ok {
 				return nil, false
 			}
-			return current(k, name, v), true
+			return current(k, id.name, v), true
 		}),
 		live: func(yield func(string) bool) {
 			for name := range m {
@@ -135,16 +152,16 @@ func (im *nameImage) names(k *coder) []string {
 	var names []string
 	k.unlocked(func() { names = make([]string, 0, im.size+im.size/32) }) // a few are found in both places
 	for name := range im.live {
-		if _, saved := im.old[name]; !saved {
+		if _, saved := im.old[recordID{name: name}]; !saved {
 			names = append(names, name)
 		}
 		if !k.pause() {
 			return nil
 		}
 	}
-	for name, old := range im.old {
+	for id, old := range im.old {
 		if old.ok {
-			names = append(names, name)
+			names = append(names, id.name)
 		}
 		if !k.pause() {
 			return nil
@@ -154,8 +171,8 @@ func (im *nameImage) names(k *coder) []string {
 		slices.Sort(names)
 		im.sorted = slices.Compact(names)
 	})
-	im.newer = func(name string) bool {
-		_, found := slices.BinarySearch(im.sorted, name)
+	im.newer = func(id recordID) bool {
+		_, found := slices.BinarySearch(im.sorted, id.name)
 		return !found
 	}
 	return im.sorted
@@ -167,22 +184,22 @@ func (im *nameImage) writeAll(k *coder) {
 		if !k.pause() {
 			return
 		}
-		im.write(k, name)
+		im.write(k, recordID{name: name})
 	}
 }
 
 // writeMap writes the size of a map and its entries.
-func writeMap[V any](k *coder, b *barrier[string], m map[string]V, current func(*coder, string, V) (link any)) {
+func writeMap[V any](k *coder, b *nameBarrier, m map[string]V, current func(*coder, string, V) (link any)) {
 	if k.count(len(m)); len(m) > 0 {
 		k.later(freezeMap(k, b, m, current).writeAll)
 	}
 }
 
 // sharing tells a table of records that never change whether a view reads its array.
-type sharing struct{ views barrier[string] }
+type sharing struct{ views barrier }
 
 func (s *sharing) freeze(k *coder) {
-	s.views.freeze(k, func(*coder, string) (any, bool) { return nil, false })
+	s.views.freeze(k, func(*coder, recordID) (any, bool) { return nil, false })
 }
 
 func (s *sharing) shared() bool { return len(s.views.images) > 0 && s.views.open() }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"testing"
 	"testing/iotest"
@@ -211,7 +210,7 @@ func TestASlowViewDoesNotGrowByNewRecords(t *testing.T) {
 	view := f.m.Freeze()
 	saved := func() (n int) {
 		for _, im := range view.images {
-			n += reflect.ValueOf(im).Elem().FieldByName("old").Len()
+			n += len(im.old)
 		}
 		return n
 	}
