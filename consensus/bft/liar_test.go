@@ -111,6 +111,7 @@ func TestALetterWithoutAValidSignatureDoesNotCount(t *testing.T) {
 		r.replicas[2].Lie(server.Faults{Withhold: true})
 		r.replicas[3].Lie(server.Faults{Withhold: true})
 		n := r.dial("alice").Counter("alice/n")
+		time.Sleep(time.Millisecond) // Dial does not wait for the last replica, which may be r0
 		_, err := n.Get(r.within(time.Second))
 		require.NoError(t, err)
 		damage.Store(1)
