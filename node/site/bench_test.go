@@ -99,3 +99,28 @@ func BenchmarkRemoteWrite(b *testing.B) {
 		})
 	}
 }
+
+// In fake time only the protocol limits the rate: windows, batches and congestion control.
+func TestManyCallersShareEachRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, _, remote := pair(sitetest.New(t), sitetest.Everything)
+		const callers = 512
+		writes := func(rounds int) (perSecond float64) {
+			began := time.Now()
+			var wg sync.WaitGroup
+			for caller := range callers {
+				wg.Go(func() {
+					for range rounds {
+						assert.NoError(t, errOf(remote.KV("").Put(t.Context(), fmt.Sprint(caller), make([]byte, 100))))
+					}
+				})
+			}
+			wg.Wait()
+			return float64(callers*rounds) / time.Since(began).Seconds()
+		}
+		writes(8) // opens the congestion window
+		rate := writes(12)
+		t.Logf("%.0f writes/s", rate)
+		require.Greater(t, rate, 5000.0)
+	})
+}
