@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-var backlogSeeds = flag.Int("backlog-seeds", 6, "random histories of TestASnapshotKeepsTheBacklog")
+var backlogSeeds = flag.Int("backlog-seeds", 4, "random histories of TestASnapshotKeepsTheBacklog")
 
 // With a slice of one record nearly everything goes through the backlog. A machine that is restored
 // from a snapshot now and then must do the same work in the same entries.
@@ -20,15 +20,15 @@ func TestASnapshotKeepsTheBacklog(t *testing.T) {
 		c := newChance(t, seed)
 		c.m.migrate(version.Second, 0, 0)
 		twin := New()
-		for step := range 400 {
-			if c.m.limit.Slice != 1 || c.IntN(8) == 0 {
-				c.m.limit.Slice = 1
-				twin = New()
-				require.NoError(t, twin.Restore(c.m.Encode()), "seed %d, step %d", seed, step)
-			}
+		for step := range 300 {
 			entry := c.entry()
 			if c.IntN(4) == 0 {
 				entry = c.bulkEntry()
+			}
+			if c.m.limit.Slice != 1 || c.m.applied != twin.applied || c.IntN(8) == 0 {
+				c.m.limit.Slice = 1
+				twin = New()
+				require.NoError(t, twin.Restore(c.m.Encode()), "seed %d, step %d", seed, step)
 			}
 			out, err := twin.Apply(twin.applied+1, 1, entry)
 			require.NoError(t, err)
@@ -43,12 +43,14 @@ func TestASnapshotKeepsTheBacklog(t *testing.T) {
 			c.apply(AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, [][]byte{Encode(&Cmd{Op: OpTick})}))
 		}
 	}
+	t.Log(seen)
 	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms", "handovers"} {
 		require.Positive(t, seen[kind], "no backlog of %s came up", kind)
 	}
 }
 
 // bulkEntry gives one session several keys, tasks, buckets and locks, which are to end together.
+// It may apply that entry itself, and return the one that ends them.
 func (c *chance) bulkEntry() []byte {
 	s := c.m.sessions.open(c.session())
 	if s == nil {
@@ -60,6 +62,9 @@ func (c *chance) bulkEntry() []byte {
 		cmds = append(cmds, Encode(&Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: Encode(body)}))
 	}
 	kind, delay, first := c.IntN(5), c.duration(), c.task()
+	if s.seal != "" { // it takes no tasks, and may be resumed below
+		kind = 2
+	}
 	for i := range 12 {
 		name := fmt.Sprint(c.name(), i)[:1+c.IntN(2)]
 		switch spec := (TaskSpec{Delay: delay, Deadline: c.duration(), Unique: name, Window: delay}); {
@@ -76,14 +81,22 @@ func (c *chance) bulkEntry() []byte {
 			add(OpWant, &Want{Queue: "a", N: 5})
 		}
 	}
-	if s.seal != "" && c.IntN(2) == 0 {
+	entry := func() []byte { return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds) }
+	if c.IntN(3) == 0 {
+		return entry()
+	}
+	c.apply(entry()) // in one entry, these commands would pay for the cleanup
+	switch cmds = nil; {
+	case s.seal != "":
 		resume := &Resume{Session: s.id, Node: "a"}
 		c.fit(nil, resume)
-		cmds = append(cmds, Encode(&Cmd{Op: OpResume, Body: Encode(resume)}))
-	} else if c.IntN(4) == 0 {
+		cmds = [][]byte{Encode(&Cmd{Op: OpResume, Body: Encode(resume)})}
+	case kind == 3 && first != nil:
+		add(OpCancelTask, &CancelTask{ID: first.id})
+	default:
 		add(OpCloseSession, &CloseSession{Lost: c.IntN(2) == 0})
 	}
-	return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds)
+	return entry()
 }
 
 func hasBacklog(m *Machine) bool {

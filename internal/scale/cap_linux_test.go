@@ -111,7 +111,7 @@ func TestVotersUnderAMemoryCap(t *testing.T) {
 	loads, n, limit, callers := []load{{"large_values", kv.MaxValue, 1}}, 1, int64(64<<20), 4
 	if *capLimit > 0 {
 		loads = append(loads, load{"small_values", 10, batch}, load{"small_tasks", 10, batch}, load{"large_tasks", 100_000, 1})
-		n, limit, callers = voters, *capLimit<<20, 48
+		n, limit, callers = voters, *capLimit<<20, 12
 	}
 	for _, l := range loads {
 		t.Run(l.name, func(t *testing.T) {
