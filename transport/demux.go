@@ -39,6 +39,27 @@ type udpFilter struct {
 	*net.UDPConn
 	batch *ipv4.PacketConn
 	t     *Transport
+
+	// What follows belongs to quic-go's only reader.
+	fullReads int
+	coalesced *coalesced // nil until the socket has been busy, because its buffers are large
+}
+
+// busyReads is after how many full batches a socket counts as busy.
+const busyReads = 16
+
+// read reads from the socket, and switches a busy one to coalesced datagrams.
+func (f *udpFilter) read(ms []ipv4.Message, flags int) (int, error) {
+	if f.coalesced != nil {
+		return f.coalesced.ReadBatch(ms, flags)
+	}
+	n, err := f.batch.ReadBatch(ms, flags)
+	if n == len(ms) {
+		if f.fullReads++; f.fullReads == busyReads && receiveCoalesced(f.UDPConn) {
+			f.coalesced = newCoalesced(f.batch)
+		}
+	}
+	return n, err
 }
 
 // ReadBatch is preferred by quic-go where the system has recvmmsg.
@@ -46,7 +67,7 @@ func (f *udpFilter) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 	for {
 		// A batch that held nothing but gossip is not handed on as an empty one, which no socket
 		// ever returns: it reads again.
-		n, err := f.batch.ReadBatch(ms, flags)
+		n, err := f.read(ms, flags)
 		if err != nil && f.t.readsOn(err) {
 			continue
 		}

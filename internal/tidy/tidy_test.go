@@ -159,7 +159,7 @@ var homes = map[string][]string{
 	"github.com/google/btree":           {"internal/machine"},
 	"golang.org/x/crypto":               {"transport"},
 	"golang.org/x/net":                  {"transport", "membership"},
-	"golang.org/x/sys":                  {"internal/vfs", "internal/suspend", "workqueue/progress", "node/cmd/clatter"},
+	"golang.org/x/sys":                  {"transport", "internal/vfs", "internal/suspend", "workqueue/progress", "node/cmd/clatter"},
 	"github.com/miekg/dns":              {"node/service/dns"},
 	"github.com/spf13/cobra":            {"node/cmd/clatter"},
 	"github.com/spf13/pflag":            {"node/cmd/clatter"},
