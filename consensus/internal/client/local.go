@@ -19,6 +19,7 @@ type local struct {
 
 	mu      sync.Mutex // guards what follows
 	replies []protocol.Reply
+	spare   []protocol.Reply // the emptied array of an earlier Flush
 	events  []machine.Event
 }
 
@@ -117,9 +118,15 @@ func (l *local) Flush() {
 	// Taken out under the lock and delivered without it: settle takes the Client's lock, under
 	// which others call take.
 	replies, events := l.replies, l.events
-	l.replies, l.events = nil, nil
+	l.replies, l.spare, l.events = l.spare, nil, nil
 	l.mu.Unlock()
 	if l.client.receive(l, replies, events) {
 		l.refused.Notify()
+	}
+	if cap(replies) <= protocol.MaxBatch {
+		clear(replies)
+		l.mu.Lock()
+		l.spare = replies[:0]
+		l.mu.Unlock()
 	}
 }

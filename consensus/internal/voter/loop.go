@@ -20,6 +20,7 @@ type loop struct {
 	lead    uint64                             // raft id of the leader, 0 for none
 	role    raft.StateType
 	herald  herald
+	beats   readBeats
 	ticks   uint64
 	elected uint64            // tick at which this replica was first seen to lead
 	active  map[uint64]uint64 // at the leader: tick at which each follower was last known active
@@ -66,6 +67,7 @@ func (v *Voter) run(ctx context.Context) {
 		v.loop.rest = v.restful()
 		// One that fires too early does no harm, so it is only set when it would be too late.
 		next := v.loop.herald.next(v.loop.ticked.Add(time.Duration(v.loop.rest) * v.pace.Tick))
+		next = v.loop.beats.next(next)
 		// What is due between two ticks, a delayed task perhaps, is not to wait for the second.
 		if due := v.loop.rep.Rest(); v.loop.role == raft.StateLeader && due > 0 && due < uint64(v.pace.Tick) {
 			if at := time.Now().Add(time.Duration(due)); at.Before(next) {
@@ -97,6 +99,7 @@ func (v *Voter) take() {
 		}
 		if !v.quiet.Load() {
 			v.loop.herald.hear(m)
+			v.loop.beats.hear(m, v.conf.Load())
 			v.step(m)
 		}
 	}
@@ -138,6 +141,7 @@ func (v *Voter) work() {
 		}
 		if w.Conf != nil {
 			v.regroup(w.Conf)
+			v.loop.beats = readBeats{}
 		}
 		if w.Lost {
 			v.leaveOffice()
@@ -161,7 +165,9 @@ func (v *Voter) work() {
 			}
 		}
 	}
-	v.send(v.loop.herald.release(time.Now())...)
+	now := time.Now()
+	v.send(v.loop.herald.release(now)...)
+	v.send(v.loop.beats.release(now)...)
 	v.landed(nil, true)
 	v.settle()
 }
@@ -191,10 +197,10 @@ func (l *loop) leave(heads [replica.Lines]int) (batch []protocol.Proposal) {
 	return batch
 }
 
-// announce sends the messages of w, but for news of commits that can wait.
+// announce sends the messages of w, but for commit notices and heartbeats that can wait.
 func (v *Voter) announce(w *replica.Work) {
 	l, now := &v.loop, time.Now()
-	v.send(l.herald.sift(w.Send, len(l.queued[replica.Prompt]) > 0, now)...)
+	v.send(l.herald.sift(l.beats.sift(w.Send, now), len(l.queued[replica.Prompt]) > 0, now)...)
 	if slices.ContainsFunc(w.Apply, regroups) {
 		v.send(l.herald.reset(now)...)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -16,9 +17,10 @@ type reading struct {
 	id    uint64
 	query *machine.Query
 	look  func(*machine.Machine) // instead of query; the machine does not change while it runs
-	done  chan error             // with look: gets nil after it, or why it was not called; one deep
+	done  chan error             // instead of sink: gets nil after the read, or why it was not made; one deep
 
-	caller context.Context // with look: once it has ended, look is not called
+	caller context.Context // with done: once it has ended, the read is not made
+	result machine.Result  // with done and query
 }
 
 // confirmed is the answer to one round: the state at index is current enough for
@@ -49,6 +51,8 @@ func (v *Voter) reader(ctx context.Context) {
 	defer retry.Stop()
 	var batch []*reading
 	for v.awaitReadings(ctx, len(batch) > 0, retry) {
+		// Callers that the last round has woken ask again at the same time: one round is enough for all.
+		mailbox.Yield()
 		batch = append(batch, v.reads.Take()...)
 		if len(batch) == 0 && !v.deaf.Load() {
 			continue
@@ -214,11 +218,14 @@ func (v *Voter) runSlice(batch []*reading) (n int) {
 	began := time.Now()
 	for _, r := range batch {
 		switch {
-		case r.look == nil:
-			answer := v.machine.Query(r.query)
-			r.sink.Answer(r.id, protocol.Answered, &answer)
+		case r.sink != nil:
+			r.result = v.machine.Query(r.query)
+			r.sink.Answer(r.id, protocol.Answered, &r.result)
 		case r.caller.Err() != nil:
 			r.done <- r.caller.Err()
+		case r.look == nil:
+			r.result = v.machine.Query(r.query)
+			r.done <- nil
 		default:
 			r.look(v.machine)
 			r.done <- nil
@@ -233,7 +240,7 @@ func (v *Voter) runSlice(batch []*reading) (n int) {
 // sendAway has readings made elsewhere: this replica is silent until its disk answers.
 func sendAway(batch []*reading) {
 	for _, r := range batch {
-		if r.look != nil {
+		if r.sink == nil {
 			r.done <- protocol.ErrStopped
 			continue
 		}
@@ -261,10 +268,14 @@ func flushAll(batch []*reading) {
 // look runs fn on the machine in a state that is at least as new as this call. fn runs on the
 // goroutine of the reader with the machine locked: it must neither block nor look again.
 func (v *Voter) look(ctx context.Context, fn func(*machine.Machine)) error {
+	return v.read(ctx, &reading{caller: ctx, look: fn, done: make(chan error, 1)})
+}
+
+// read queues r and waits for it. After an error the reader may still have r.
+func (v *Voter) read(ctx context.Context, r *reading) error {
 	if v.quiet.Load() || v.deaf.Load() {
 		return protocol.ErrStopped
 	}
-	r := &reading{caller: ctx, look: fn, done: make(chan error, 1)}
 	if !v.reads.Put(r) {
 		return outcome.ErrOverloaded
 	}
@@ -280,15 +291,21 @@ func (v *Voter) look(ctx context.Context, fn func(*machine.Machine)) error {
 	}
 }
 
-// Query makes a linearizable read. The result channel has a buffer, so that the reader never waits
-// for a caller that has given up.
+// Query makes a linearizable read. It reuses readings that were answered. The reader may still look
+// at the sink of one, so that field is never written.
 func (v *Voter) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
-	answer := make(chan machine.Result, 1)
-	err := v.look(ctx, func(m *machine.Machine) { answer <- m.Query(q) })
-	if err != nil {
+	r, _ := v.spareReads.Get().(*reading)
+	if r == nil {
+		r = &reading{done: make(chan error, 1)}
+	}
+	r.caller, r.query = ctx, q
+	if err := v.read(ctx, r); err != nil {
 		return machine.Result{}, err
 	}
-	return <-answer, nil
+	result := r.result
+	r.caller, r.query, r.result = nil, nil, machine.Result{}
+	v.spareReads.Put(r)
+	return result, nil
 }
 
 // marker tells watchers how far they are, as long as this voter is in touch with

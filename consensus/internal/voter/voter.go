@@ -69,6 +69,7 @@ type Voter struct {
 	applies mailbox.Mailbox[*raftpb.Message]   // for the applier, in the order of the log
 
 	reads       mailbox.Mailbox[*reading] // of callers, watchers and this node itself
+	spareReads  sync.Pool                 // of *reading, for Query
 	confirmed   chan confirmed            // from the loop to the reader; a round that finds no room is lost
 	applied     atomic.Uint64             // index of the last entry in the machine
 	appliedBell mailbox.Signal            // rung when applied has moved
