@@ -55,7 +55,8 @@ type Config struct {
 	// The replica closes them, also if Start fails.
 	Listener, PeerListener net.Listener
 	// Timeout is how long the replica waits for a proposal before it votes for the
-	// next proposer. It should be several round trips. The default is 200 ms.
+	// next proposer. It should be several round trips. The default is 200 ms. While
+	// blocks are slow to commit, the replica waits up to 25 times as long.
 	Timeout time.Duration
 	// Logger is slog.Default() if nil.
 	Logger *slog.Logger

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"time"
 
 	abci "github.com/cometbft/cometbft/abci/types"
 	"github.com/cometbft/cometbft/proxy"
@@ -113,6 +114,7 @@ func (c *chain) saving(state sm.State) error {
 	}
 	if c.consensus != nil {
 		e.viewChanges.Add(uint64(c.consensus.CommitRound))
+		c.latency.applied(time.Now())
 		c.expect(state.Validators.GetProposer(), 0)
 	}
 	e.height.Store(state.LastBlockHeight)

@@ -54,6 +54,7 @@ type chain struct {
 
 	// The rest belongs to the goroutine that applies blocks.
 	timeouts   *config.ConsensusConfig
+	latency    latency
 	charter    bft.Charter
 	appHash    []byte // of the last checkpoint
 	checkpoint []byte // taken, and not stored yet

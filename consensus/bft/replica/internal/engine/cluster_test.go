@@ -147,7 +147,12 @@ func (c *cluster) newHost() *host {
 
 func (h *host) launch(charter bft.Charter) (err error) {
 	c := h.cluster
+	timeout := 2 * DefaultTimeout // halves the polling of the many replicas that tests run at once
+	if _, benchmark := c.tb.(*testing.B); benchmark {
+		timeout = DefaultTimeout
+	}
 	h.Engine, err = Start(context.Background(), Config{
+		Timeout: timeout,
 		Charter: charter, Key: h.private, Dir: h.path, Listener: h.client.open(), PeerListener: h.peer.open(),
 		Log: slog.New(slog.NewTextHandler(&c.log, nil)), checkpointEvery: c.every, rewrite: h.send, propose: h.propose,
 	})

@@ -18,22 +18,49 @@ import (
 // proposal that arrives only through other replicas is accepted in the end.
 const maxSkippedRound = 4
 
+// The timeout grows to a multiple of the measured latency, within a limit.
+// CometBFT's own grows only within one height, so an overloaded cluster would
+// waste the first rounds of every block, and add to its load.
+const (
+	latencyFactor = 5
+	maxStretch    = 25
+)
+
 func consensusConfig(timeout time.Duration) *config.ConsensusConfig {
-	return &config.ConsensusConfig{
-		TimeoutPropose: timeout, TimeoutProposeDelta: timeout / 2,
-		TimeoutPrevote: timeout / 4, TimeoutPrevoteDelta: timeout / 4,
-		TimeoutPrecommit: timeout / 40, TimeoutPrecommitDelta: timeout / 10,
-		SkipTimeoutCommit:           true,
-		PeerGossipSleepDuration:     timeout / 10,
-		PeerQueryMaj23SleepDuration: 2 * timeout,
+	c := &config.ConsensusConfig{SkipTimeoutCommit: true, PeerGossipSleepDuration: timeout / 10, PeerQueryMaj23SleepDuration: 2 * timeout}
+	setTimeouts(c, timeout)
+	return c
+}
+
+func setTimeouts(c *config.ConsensusConfig, timeout time.Duration) {
+	c.TimeoutPropose, c.TimeoutProposeDelta = timeout, timeout/2
+	c.TimeoutPrevote, c.TimeoutPrevoteDelta = timeout/4, timeout/4
+	c.TimeoutPrecommit, c.TimeoutPrecommitDelta = timeout/40, timeout/10
+}
+
+// latency is the average time from this replica's precommit for a block until
+// the block is applied. A silent proposer does not raise it.
+type latency struct {
+	precommitted time.Time // zero unless the last precommit was for a block
+	average      time.Duration
+}
+
+func (l *latency) applied(now time.Time) {
+	if !l.precommitted.IsZero() {
+		l.average += (now.Sub(l.precommitted) - l.average) / 4
+		l.precommitted = time.Time{}
 	}
 }
 
-// expect sets the timeout for a round's proposal. There is no point in waiting
-// for a proposer that is not connected.
+func (l *latency) timeout(least time.Duration) time.Duration {
+	return min(max(least, latencyFactor*l.average), maxStretch*least)
+}
+
+// expect sets the timeouts of a round. There is no point in waiting for a
+// proposer that is not connected.
 func (c *chain) expect(proposer *types.Validator, round int32) {
 	e := c.engine
-	c.timeouts.TimeoutPropose, c.timeouts.TimeoutProposeDelta = e.cfg.Timeout, e.cfg.Timeout/2
+	setTimeouts(c.timeouts, c.latency.timeout(e.cfg.Timeout))
 	key := proposer.PubKey.Bytes()
 	if round > maxSkippedRound || bytes.Equal(key, e.key) {
 		return
@@ -53,7 +80,12 @@ func (c *chain) voted(v *cmtproto.Vote) {
 	if f, ok := consensusFrame(voteChannel, &cmtcons.Vote{Vote: v}); ok {
 		c.engine.mesh.Broadcast(f)
 	}
-	if v.Type == cmtproto.PrecommitType && len(v.BlockID.Hash) == 0 {
+	switch {
+	case v.Type != cmtproto.PrecommitType:
+	case len(v.BlockID.Hash) > 0:
+		c.latency.precommitted = time.Now()
+	default:
+		c.latency.precommitted = time.Time{}
 		c.expect(c.consensus.Validators.CopyIncrementProposerPriority(1).GetProposer(), v.Round+1)
 	}
 }
