@@ -332,12 +332,17 @@ var realTime = map[string]string{
 	"node/schedule_bench_test.go": "a benchmark of real nodes waits for their ticks; it has no test",
 
 	"node/service/testdata/peers/verdict_test.go": "a benchmark lets another program's watchers reconnect; it has no test",
+	"internal/scale/cleanup_test.go":              "benchmarks of real nodes wait for expiry; it has no test",
+
+	"consensus/bft/replica/internal/engine/cluster_test.go":  "replicas on real sockets are polled until a condition holds",
+	"consensus/bft/replica/internal/engine/workload_test.go": "a lock on real replicas is held for a moment, so that an overlap would show",
+	"consensus/bft/replica/internal/engine/stock_test.go":    "a benchmark lets CometBFT's own nodes connect; it has no test",
 }
 
-// usesFakeTime reports whether a file uses synctest, directly or through a helper named inBubble or bubble.
+// usesFakeTime reports whether a file uses synctest, directly or through one of the helpers that start a bubble.
 func usesFakeTime(f *source) bool {
 	for n := range ast.Preorder(f.text) {
-		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble") {
+		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble" || id.Name == "withCharter") {
 			return true
 		}
 	}
