@@ -176,6 +176,7 @@ func TestAScanAllocatesLittleMoreThanItsEntries(t *testing.T) {
 		var all Scanned
 		for q, more := (Query{Kind: QueryScan, Limit: 1000}), true; more; {
 			r := c.m.Query(&q)
+			require.Less(t, cap(r.Body)-len(r.Body), 8, "the page was measured wrongly")
 			var err error
 			q.After, more, err = all.Add(r.Body)
 			require.NoError(t, err)

@@ -2,9 +2,9 @@ package machine
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
 	"strings"
-	"sync"
 )
 
 // A scan is read page by page, at different moments, and is to be one revision. So each page
@@ -48,29 +48,41 @@ func (t *keys) query(q *Query, lapsed *lapse, now Rev) Result {
 // scan returns one page. It costs what it returns, wherever it starts and however much there
 // is below the directories that it names.
 func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
-	p := page{limit: q.Limit, entries: pageBuffers.Get().(*coder)}
-	defer pageBuffers.Put(p.entries)
-	p.entries.b = p.entries.b[:0]
-	from := q.first()
-	if q.After != "" { // a page that follows others: first what has changed among what they had
+	var changed []string
+	if q.After != "" {
 		if !h.covers(TopicKeys, q.Name, q.Rev, now) {
 			return Result{Code: Compacted, Rev: h.floor}
 		}
-		for _, name := range h.touched(q) {
+		changed = h.touched(q)
+	}
+	// The first pass only measures, so that the answer is the one large allocation.
+	measured := page{limit: q.Limit}
+	t.fill(q, changed, &measured, lapsed)
+	// Keys of earlier pages may have lapsed since they were read.
+	if measured.busy || !measured.More && q.After != "" && lapsed.mayCover(t, q.Name) {
+		return Result{Code: Busy}
+	}
+	rest := Encode(&measured.KeyList)[1:] // without the count of its empty Entries
+	p := page{limit: q.Limit, entries: &coder{b: make([]byte, 0, binary.MaxVarintLen32+measured.bytes+len(rest))}}
+	p.entries.count(measured.n)
+	t.fill(q, changed, &p, lapsed)
+	return Result{Rev: now, Body: append(p.entries.b, rest...)}
+}
+
+// fill adds to a page first what has changed among the entries of earlier pages, and then the next ones.
+func (t *keys) fill(q *Query, changed []string, p *page, lapsed *lapse) {
+	from := q.first()
+	if q.After != "" {
+		for _, name := range changed {
 			if e, there := t.found(q, name); !p.add(e, there) { // so much has changed that it fills a page
-				return Result{Rev: now, Body: p.encode()}
+				return
 			}
 		}
 		p.After, from = q.After, max(from, q.behind(q.After))
 	}
 	for on := true; on; {
-		from, on = t.read(q, from, &p, lapsed)
+		from, on = t.read(q, from, p, lapsed)
 	}
-	// Keys of earlier pages may have lapsed since they were read.
-	if p.busy || !p.More && q.After != "" && lapsed.mayCover(t, q.Name) {
-		return Result{Code: Busy}
-	}
-	return Result{Rev: now, Body: p.encode()}
 }
 
 // read adds what there is from a key on. Behind a directory it stops, and says where to
@@ -157,7 +169,8 @@ func (q *Query) behind(name string) string {
 // page is a KeyList in the making.
 type page struct {
 	KeyList        // but for Entries
-	entries *coder // has them encoded
+	entries *coder // has them encoded; nil if they are only measured
+	bytes   int    // of that
 	n       int    // how many they are
 	limit   uint64
 	size    int
@@ -172,25 +185,24 @@ func (p *page) add(e KeyEntry, there bool) bool {
 		p.More = true
 		return false
 	}
-	if p.After = e.Key; there {
+	switch p.After = e.Key; {
+	case !there:
+		p.Gone = append(p.Gone, e)
+		return true
+	case p.entries == nil:
+		n := len(e.Key) + len(e.Value)
+		for _, v := range [...]uint64{uint64(len(e.Key)), uint64(len(e.Value)), uint64(e.Rev), uint64(e.Created), uint64(e.Session)} {
+			n += varintLen(v)
+		}
+		p.bytes += varintLen(uint64(n)) + n
+	default:
 		at := len(p.entries.b)
 		p.entries.b = append(p.entries.b, 0)
 		e.fields(p.entries)
 		p.entries.prefix(at)
-		p.n++
-	} else {
-		p.Gone = append(p.Gone, e)
 	}
+	p.n++
 	return true
 }
 
-// pageBuffers lets a page allocate only its answer, and that once.
-var pageBuffers = sync.Pool{New: func() any { return &coder{} }}
-
-// encode returns the page as an encoded KeyList.
-func (p *page) encode() []byte {
-	rest := Encode(&p.KeyList)[1:] // without the count of its empty Entries
-	k := coder{b: make([]byte, 0, binary.MaxVarintLen32+len(p.entries.b)+len(rest))}
-	k.count(p.n)
-	return append(append(k.b, p.entries.b...), rest...)
-}
+func varintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
