@@ -29,9 +29,8 @@ func withState(b *testing.B, run func(b *testing.B, c *cluster)) {
 	} {
 		b.Run(state.name, func(b *testing.B) {
 			c := startCluster(b)
-			empty := liveHeap()
 			state.fill(c)
-			b.ReportMetric(mib(liveHeap()-empty)/voters, "MiB/voter")
+			b.ReportMetric(mib(liveHeap())/voters, "MiB/voter")
 			run(b, c)
 		})
 	}
