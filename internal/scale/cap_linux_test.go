@@ -95,7 +95,7 @@ func startCapped(t *testing.T, n int, limit int64) (context.Context, *node.Node)
 	}
 	t.Cleanup(func() { cancel(nil) })
 	cfg := cappedConfig(addrs)
-	cfg.NonVoter = true
+	cfg.NonVoter, cfg.SessionTTL = true, time.Minute // on a busy machine, renewals wait behind the large values
 	client, err := node.Start(ctx, cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() })
