@@ -117,6 +117,7 @@ func manyWatchers(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+	b.Settings.Time = max(b.Settings.Time, 2*time.Second) // the interval of the watchers' progress marks
 	voters := c.nodes
 	if err := c.grow(ctx, members+1, true); err != nil {
 		return err
