@@ -86,11 +86,13 @@ func TestManyQuietWatchersSleepThroughOtherChangesAndStillResume(t *testing.T) {
 
 				if watcher == voter {
 					voter.Replica().Hub().End()
+					synctest.Wait()
 				} else { // the voter has no last word
 					c.Net.Isolate(watcher.Addr)
+					time.Sleep(protocol.MarkTimeout + time.Second)
 				}
+				require.EqualValues(t, manyWatchers, marks.Load(), "each learns how far it is before it moves")
 				require.NoError(t, voter.Put(t.Context(), "quiet/7/key", "v"))
-				time.Sleep(protocol.MarkTimeout + time.Second)
 				c.Net.Heal()
 				time.Sleep(2 * protocol.MarkTimeout)
 				require.EqualValues(t, 1, events.Load())
