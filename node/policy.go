@@ -3,10 +3,13 @@ package node
 import (
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/textfile"
 )
 
 // Policy is a ready-made [Config].Authorize: it allows what any of a node's roles allows, and
@@ -45,7 +48,8 @@ type Role struct {
 	// Kinds limits the prefixes to these kinds of names. Default: all kinds.
 	Kinds []Kind
 
-	// Sites are other sites in which the prefixes apply too. Such a role may look up the gateways.
+	// Sites are other sites in which the prefixes apply too; case is ignored. Such a role may look up
+	// the gateways. Service failover needs it.
 	Sites []string
 }
 
@@ -55,6 +59,8 @@ const gatewayService = "clatter-gateway"
 var (
 	errNoRole     = errors.New("the policy gives this node no role")
 	errNotInRoles = errors.New("none of the node's roles allows it")
+	errNotInSites = errors.New("a role of the node allows it only at home: add the site to its Role.Sites")
+	errNoSites    = errors.New("none of the node's roles has Role.Sites, which calls to other sites need")
 )
 
 // Authorize returns nil if one of the node's roles allows a.
@@ -68,14 +74,77 @@ func (p Policy) Authorize(a Access) error {
 			err = errNotInRoles
 		}
 	}
+	if errors.Is(err, errNoRole) {
+		return err
+	}
+	if a.findsGateways() {
+		return errNoSites
+	}
+	if a.Site != "" {
+		if a.Site = ""; p.Authorize(a) == nil {
+			return errNotInSites
+		}
+	}
 	return err
+}
+
+func (a *Access) findsGateways() bool {
+	return a.Action == ActionRead && a.Kind == KindService && a.Name == gatewayService && !a.Prefix
 }
 
 func (p Policy) checker(c *Config, name string) (access.Checker, error) {
 	if len(p) == 0 {
 		return nil, &ConfigError{Field: "Authorize", Reason: "the Policy has no role, so nothing would be allowed: add one with Vote, or leave Authorize unset"}
 	}
+	for i := range p {
+		if mistake := p[i].mistake(); mistake != "" {
+			return nil, &ConfigError{Field: "Authorize", Reason: fmt.Sprintf("Policy[%d]: %s", i, mistake)}
+		}
+	}
 	return AuthorizeFunc(p.Authorize).checker(c, name)
+}
+
+// mistake describes the first part of r that would silently match nothing, or returns "".
+func (r *Role) mistake() string {
+	has := func(field, value, advice string) string {
+		return field + " has " + display.Quote(value) + ": " + advice
+	}
+	if len(r.Nodes) == 0 && r.Match == nil {
+		return "it selects no node: set Nodes or Match"
+	}
+	if !r.Vote && !r.Admin && !r.Backup && !r.Monitor && len(r.Read)+len(r.Write)+len(r.Manage)+len(r.Sites) == 0 {
+		return `it allows nothing: give prefixes in Read, Write or Manage, where "" is every name`
+	}
+	for _, name := range r.Nodes {
+		if n := strings.TrimSpace(name); n == "" || strings.ContainsAny(strings.TrimSuffix(n, "*"), "*, ") {
+			return has("Nodes", name, "give one name in each element, with * only at its end")
+		}
+	}
+	for _, site := range r.Sites {
+		if s := strings.TrimSpace(site); s == "" || strings.ContainsAny(s, "*,. ") {
+			return has("Sites", site, "give the name of one site in each element")
+		}
+	}
+	for _, kind := range r.Kinds {
+		switch kind {
+		case KindCluster, KindKey, KindLock, KindElection, KindSemaphore, KindFence, KindCounter, KindLimiter,
+			KindQueue, KindBarrier, KindOnce, KindOnceKey, KindSaga, KindService, KindCoordinator:
+		default:
+			return has("Kinds", string(kind), "use the Kind constants of package node")
+		}
+	}
+	for i, prefixes := range [...][]string{r.Read, r.Write, r.Manage} {
+		field := [...]string{"Read", "Write", "Manage"}[i]
+		for _, prefix := range prefixes {
+			if strings.HasSuffix(prefix, "*") {
+				return has(field, prefix, `these are prefixes, not patterns: remove the *; "" is every name`)
+			}
+			if textfile.Trim(prefix) != prefix {
+				return has(field, prefix, "it begins or ends with white space or an invisible character")
+			}
+		}
+	}
+	return ""
 }
 
 func (r *Role) selects(a *Access) bool {
@@ -92,10 +161,10 @@ func (r *Role) allows(a *Access) bool {
 	if r.Vote || r.Admin && a.Action != ActionVote {
 		return true
 	}
-	if a.Site != "" && !slices.Contains(r.Sites, a.Site) {
+	if a.Site != "" && !slices.ContainsFunc(r.Sites, func(site string) bool { return strings.EqualFold(strings.TrimSpace(site), a.Site) }) {
 		return false
 	}
-	if len(r.Sites) > 0 && a.Action == ActionRead && a.Kind == KindService && a.Name == gatewayService && !a.Prefix {
+	if len(r.Sites) > 0 && a.findsGateways() {
 		return true
 	}
 	within := func(prefixes []string) bool {

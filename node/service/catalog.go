@@ -66,7 +66,7 @@ type Config struct {
 	// after 1.1 TTL. The default is 15 s.
 	TTL time.Duration
 	// Failover yields the catalogues of other clusters, nearest first. They are used while this
-	// cluster has no healthy instance.
+	// cluster has no healthy instance. See also [Unavailable].
 	Failover iter.Seq[*Catalog]
 	// Site is reported in the instances that this catalogue lists.
 	Site string
@@ -94,17 +94,13 @@ type Catalog struct {
 
 	mu       sync.RWMutex // guards what follows, and orders tasks.Go before tasks.Wait
 	tables   map[string]*table
-	refusals map[string]time.Time // by service; see refusalPause
+	refusals map[string]refusal // by service; see refusalPause
 }
 
 // Open returns the catalogue of h's cluster. It makes no network call. If h or cfg is invalid,
 // every call returns an error that is consensus.ErrInvalid.
 func Open(h Host, cfg Config) *Catalog {
-	cfg.TTL, cfg.Logger = cmp.Or(cfg.TTL, defaultTTL), cmp.Or(cfg.Logger, slog.Default())
-	c := &Catalog{host: h, cfg: cfg, tables: map[string]*table{}}
-	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	c.registrar = registrar{catalog: c, wake: make(chan struct{}, 1), changed: make(chan struct{}), all: map[string]*Registration{}, dirty: map[*Registration]bool{}}
-	c.admission.turn, c.counters.services = make(chan struct{}, 1), map[string]*counts{}
+	c := newCatalog(h, cfg)
 	switch {
 	case isNil(h):
 		c.cancel(invalid("the catalogue was opened with a nil node"))
@@ -120,6 +116,15 @@ func Open(h Host, cfg Config) *Catalog {
 		detach := series.Attach(kv.KeeperOf(c.keys), c.metrics)
 		c.tasks.Go(func() { defer detach(); c.followGossip() })
 	}
+	return c
+}
+
+func newCatalog(h Host, cfg Config) *Catalog {
+	cfg.TTL, cfg.Logger = cmp.Or(cfg.TTL, defaultTTL), cmp.Or(cfg.Logger, slog.Default())
+	c := &Catalog{host: h, cfg: cfg, tables: map[string]*table{}}
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	c.registrar = registrar{catalog: c, wake: make(chan struct{}, 1), changed: make(chan struct{}), all: map[string]*Registration{}, dirty: map[*Registration]bool{}}
+	c.admission.turn, c.counters.services = make(chan struct{}, 1), map[string]*counts{}
 	return c
 }
 

@@ -2,13 +2,11 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -78,9 +76,11 @@ func (c *Catalog) lookup(ctx context.Context, name string, opts []Option) (selec
 		return selection{}, nil, err
 	}
 	if slices.Contains(opts, Nearest()) {
-		for t, remote := range c.tiers(ctx, name, s, opts) {
+		var missed skipped
+		for t, remote := range c.tiers(ctx, name, s, opts, &missed) {
 			return selection{t.candidates, remote}, s, nil
 		}
+		c.logSkipped(ctx, name, missed)
 		return selection{}, s, nil
 	}
 	if !slices.Contains(opts, Unhealthy()) {
@@ -149,61 +149,12 @@ func (c *Catalog) Exists(ctx context.Context, name string) (bool, error) {
 	if _, found := slices.BinarySearch(s.names, name); found {
 		return true, nil
 	}
-	for s := range c.failover(ctx, allServices) {
+	var missed skipped
+	for s := range c.failover(ctx, allServices, &missed) {
 		if _, found := slices.BinarySearch(s.names, name); found {
 			return true, nil
 		}
 	}
+	c.logSkipped(ctx, allServices, missed.refusals()) // an unknown name is otherwise no sign of a fault
 	return false, nil
-}
-
-// failover yields the snapshots of a service in the failover catalogues. One that cannot be read
-// delays calls only for the first seconds after its first use.
-func (c *Catalog) failover(ctx context.Context, name string) iter.Seq[*snapshot] {
-	return func(yield func(*snapshot) bool) {
-		if c.cfg.Failover == nil {
-			return
-		}
-		for other := range c.cfg.Failover {
-			if other == nil || other == c || other.refuses(name) {
-				continue
-			}
-			t, err := other.table(name)
-			if err != nil {
-				continue
-			}
-			wait, cancel := context.WithDeadline(ctx, t.opened.Add(2*quorumWait))
-			s, err := other.snapshot(wait, name)
-			cancel()
-			if errors.Is(err, consensus.ErrDenied) {
-				other.noteRefusal(name)
-			}
-			if err == nil && !yield(s) {
-				return
-			}
-		}
-	}
-}
-
-// A failover catalogue that refuses a name, as a site does that does not export it, is skipped for
-// refusalPause. Otherwise every call would wait for its round trip.
-const (
-	refusalPause = 30 * time.Second
-	maxRefusals  = 4096
-)
-
-func (c *Catalog) refuses(name string) bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	at, refused := c.refusals[name]
-	return refused && time.Since(at) < refusalPause
-}
-
-func (c *Catalog) noteRefusal(name string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.refusals == nil || len(c.refusals) >= maxRefusals {
-		c.refusals = map[string]time.Time{}
-	}
-	c.refusals[name] = time.Now()
 }

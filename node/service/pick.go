@@ -26,7 +26,8 @@ const (
 // this catalogue avoid the instance for 1 s, doubling to 30 s, unless it avoids all of them. So
 // pass only errors that are the instance's fault.
 //
-// The error is [ErrNoInstance], or one of [Catalog.Lookup].
+// The error is [ErrNoInstance], or one of [Catalog.Lookup]. The text of the first also says which
+// failover catalogues could not be read, and why.
 func (c *Catalog) Pick(ctx context.Context, name string, opts ...Option) (in Instance, done func(error), err error) {
 	chosen, remote, err := c.pick(ctx, name, opts)
 	if err != nil {
@@ -65,7 +66,8 @@ func (c *Catalog) pick(ctx context.Context, name string, opts []Option) (chosen 
 
 // pickSlowly goes through all tiers, leaving out the instances that are avoided.
 func (c *Catalog) pickSlowly(ctx context.Context, name string, s *snapshot, opts []Option) (chosen *candidate, remote bool, err error) {
-	for t, isRemote := range c.tiers(ctx, name, s, opts) {
+	var missed skipped
+	for t, isRemote := range c.tiers(ctx, name, s, opts, &missed) {
 		var rest tier
 		for _, in := range t.candidates {
 			if !in.load.avoided() {
@@ -82,17 +84,26 @@ func (c *Catalog) pickSlowly(ctx context.Context, name string, s *snapshot, opts
 	if chosen != nil {
 		return chosen, remote, nil
 	}
+	if err = s.noInstance(opts); len(missed) > 0 {
+		c.logSkipped(ctx, name, missed)
+		err = fmt.Errorf("%w; %s", err, missed)
+	}
+	return nil, false, err
+}
+
+// noInstance says why s has no healthy instance that matches opts.
+func (s *snapshot) noInstance(opts []Option) error {
 	if i := slices.IndexFunc(s.all, func(in *candidate) bool { return matches(in, opts) }); i >= 0 {
-		return nil, false, fmt.Errorf("%w: %s is unhealthy: %s", ErrNoInstance, s.all[i].Addr, s.all[i].Reason)
+		return fmt.Errorf("%w: %s is unhealthy: %s", ErrNoInstance, s.all[i].Addr, s.all[i].Reason)
 	}
 	if len(s.all) > 0 {
-		return nil, false, fmt.Errorf("%w: none of the %d registered has the wanted tags", ErrNoInstance, len(s.all))
+		return fmt.Errorf("%w: none of the %d registered has the wanted tags", ErrNoInstance, len(s.all))
 	}
-	return nil, false, fmt.Errorf("%w: none is registered", ErrNoInstance)
+	return fmt.Errorf("%w: none is registered", ErrNoInstance)
 }
 
 // tiers yields the tiers that are not empty, nearest first, and whether each is another cluster's.
-func (c *Catalog) tiers(ctx context.Context, name string, s *snapshot, opts []Option) iter.Seq2[*tier, bool] {
+func (c *Catalog) tiers(ctx context.Context, name string, s *snapshot, opts []Option, missed *skipped) iter.Seq2[*tier, bool] {
 	return func(yield func(*tier, bool) bool) {
 		p := s.pool(opts, c.self.Zone)
 		for _, t := range []*tier{&p.zone, &p.site} {
@@ -100,7 +111,7 @@ func (c *Catalog) tiers(ctx context.Context, name string, s *snapshot, opts []Op
 				return
 			}
 		}
-		for s := range c.failover(ctx, name) {
+		for s := range c.failover(ctx, name, missed) {
 			if t := &s.pool(opts, "").site; len(t.candidates) > 0 && !yield(t, true) {
 				return
 			}

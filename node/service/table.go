@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,14 +33,16 @@ type table struct {
 	opened   time.Time
 	outdated chan struct{} // asks for a new snapshot
 	loaded   chan struct{} // closed with the first snapshot
-	denied   chan struct{} // closed instead if the first read is refused; see refusal
+	denied   chan struct{} // closed if a read is refused; see refusal
 	refusal  error
 	current  atomic.Pointer[snapshot]
 	used     atomic.Bool
 
 	mu      sync.Mutex
 	entries map[string]*entry // by key; nil until the first read is complete
-	warned  time.Time
+	warned  time.Time         // of a malformed record
+
+	warnedOfFailover time.Time
 }
 
 // entry is a record with the load that this process puts on it. It never changes.
@@ -117,8 +120,8 @@ func (c *Catalog) follow(ctx context.Context, t *table) {
 	defer giveUp.Stop()
 	err := c.watch(t, c.keys.Watch(first, prefix, kv.Resync()), func() { giveUp.Stop() })
 	for ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
-		if errors.Is(err, consensus.ErrDenied) && t.current.Load() == nil {
-			c.dropDenied(t, err)
+		if errors.Is(err, consensus.ErrDenied) {
+			c.dropDenied(t, cmp.Or(errors.Unwrap(err), err)) // without the prefix that was watched
 			return
 		}
 		// Only the first read may be old: later it could undo changes that callers have seen.
@@ -131,11 +134,13 @@ func (c *Catalog) follow(ctx context.Context, t *table) {
 	}
 }
 
-// dropDenied removes a table that this node may not read. The next lookup asks again.
+// dropDenied removes a table that this node may not read, or no longer may. The next lookup asks again.
 func (c *Catalog) dropDenied(t *table, refusal error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.tables, t.name)
+	if c.tables[t.name] == t {
+		delete(c.tables, t.name)
+	}
 	t.refusal = refusal
 	close(t.denied)
 }
@@ -204,6 +209,9 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 		case <-ctx.Done():
 			return
 		case <-t.denied:
+			if s := t.current.Load(); s != nil {
+				close(s.replaced)
+			}
 			return
 		case <-idle.C:
 			if c.dropIfIdle(t) {
@@ -231,7 +239,7 @@ func (c *Catalog) dropIfIdle(t *table) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := t.current.Load()
-	if t.used.Swap(false) || s == nil {
+	if t.used.Swap(false) || s == nil || c.tables[t.name] != t {
 		return false
 	}
 	delete(c.tables, t.name)

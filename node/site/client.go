@@ -34,6 +34,7 @@ type client struct {
 	once    sync.Once     // starts connect
 	genesis atomic.Uint64 // pinned by the first welcome
 	version atomic.Int32  // the highest cluster version that the site has shown
+	watches atomic.Int32  // under way, with or without a link
 
 	mu       sync.Mutex
 	calls    map[uint64]*call

@@ -92,6 +92,9 @@ func (e *Export) check(site string, r *permit.Request) (filter bool, err error) 
 			filter = true
 		case field == "":
 			return refuse("only its own nodes can %s a %s", a.Action, a.Kind)
+		case field == "Services":
+			name, _, _ := strings.Cut(strings.TrimPrefix(a.Name, service.Prefix), "/")
+			return refuse("read of service %s is outside its Export.Services", display.Quote(name))
 		default:
 			return refuse("%s of %s %s is outside its Export.%s", a.Action, a.Kind, display.Quote(a.Name), field)
 		}

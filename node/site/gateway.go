@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
@@ -133,7 +134,10 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 
 	catalog := service.Open(g.node, service.Config{Logger: g.log})
 	defer func() { _ = catalog.Close() }() // without a quorum the record expires by itself
-	if err := g.register(catalog); err != nil {
+	slow := time.AfterFunc(2*silentAfter, func() { g.log.Warn("the gateway does not serve yet: it waits for a quorum of its own cluster") })
+	err = g.register(catalog)
+	slow.Stop()
+	if err != nil {
 		return err
 	}
 	g.checkHealth(time.Now())
@@ -145,7 +149,11 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 	g.tasks.Go(g.monitor)
 	defer series.Attach(kv.KeeperOf(g.node.KV("")), g.metrics)()
 
-	members, err := membership.Start(g.ctx, membership.Config{Transport: wan, Join: network.Join, Pace: membership.WAN, Logger: g.log})
+	log := g.log
+	if c.SecretFile != "" { // for the warning about a gateway that has another secret
+		log = log.With("secret_file", display.Name(c.SecretFile))
+	}
+	members, err := membership.Start(g.ctx, membership.Config{Transport: wan, Join: network.Join, Pace: membership.WAN, Logger: log})
 	if err == nil {
 		wan.Use(members)
 		g.log.Info("the node serves as a gateway", "site", c.Site, "addr", wan.Self().Addr.String())

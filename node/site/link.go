@@ -39,7 +39,12 @@ const (
 )
 
 // start begins to connect, on the first call.
-func (c *client) start() { c.once.Do(func() { c.dir.spawn(c.connect) }) }
+func (c *client) start() {
+	c.once.Do(func() {
+		c.dir.spawn(c.connect)
+		c.dir.spawn(c.logStalls)
+	})
+}
 
 // connect keeps a link until the client ends, and then ends its sessions.
 func (c *client) connect() {

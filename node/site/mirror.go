@@ -30,9 +30,10 @@ const mirrorRetry = time.Second
 // no TTL or session; they go when the source deletes them. Do not write below to.
 //
 // to must end in "/", and at the first call must hold no key and overlap no other mirror. Otherwise,
-// or if it mirrors something else, the error is [consensus.ErrInvalid]. The error is [ErrSiteChanged]
-// if the site is not the cluster that the copy came from, which would erase it. Mirror waits out
-// a cut, a loss of quorum and a full store.
+// or if it mirrors something else, the error is [consensus.ErrInvalid]. So it is for a mirror of the
+// own site that would copy its own output, directly or through other mirrors of the own site. The
+// error is [ErrSiteChanged] if the site is not the cluster that the copy came from, which would erase
+// it. Mirror waits out a cut, an unknown site, a loss of quorum and a full store, and logs the cause.
 func (r *Remote) Mirror(ctx context.Context, from, to string) error {
 	if err := r.mirror(ctx, from, to); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("mirror %s of site %s to %s: %w", display.Quote(from), display.Name(r.Name()), display.Quote(to), err)
@@ -64,6 +65,9 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 		})
 		switch {
 		case ctx.Err() != nil:
+			if why := r.client.neverReached(); why != nil {
+				log.Warn("a mirror has ended without reaching its site", "error", why)
+			}
 			return context.Cause(r.client.ctx)
 		case slices.ContainsFunc(endsMirror, func(target error) bool { return errors.Is(err, target) }):
 			return err
@@ -97,9 +101,15 @@ func (m *mirror) run(ctx context.Context) error {
 	if err := m.checkGenesis(ctx); err != nil {
 		return err
 	}
+	if err := m.checkCycle(ctx); err != nil {
+		return err
+	}
 	for {
 		if !m.cursor.Load().Synced {
 			if err := m.repair(ctx); err != nil {
+				return err
+			}
+			if err := m.checkCycle(ctx); err != nil { // mirrors that start together see each other only now
 				return err
 			}
 		}
@@ -128,7 +138,7 @@ func (m *mirror) load(ctx context.Context) error {
 		case c.To == m.to && c.Site == m.remote.Name() && c.From == m.from:
 			m.cursor.Store(&c)
 			return nil
-		case strings.HasPrefix(c.To, m.to) || strings.HasPrefix(m.to, c.To):
+		case overlap(c.To, m.to):
 			return invalid("%s already mirrors %s of site %s: use another prefix, or delete those keys and the key %s",
 				display.Quote(c.To), display.Quote(c.From), display.Name(c.Site), display.Quote(MirrorPrefix+c.To))
 		}
@@ -153,6 +163,46 @@ func (m *mirror) checkGenesis(ctx context.Context) error {
 	if known := m.cursor.Load().Genesis; known != 0 && known != genesis {
 		return fmt.Errorf("%w, and the copy is of the old one: mirror into a new prefix, or delete the copy and the key %s",
 			ErrSiteChanged, display.Quote(MirrorPrefix+m.to))
+	}
+	return nil
+}
+
+// overlap reports whether a key can have both prefixes.
+func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+
+// checkCycle refuses a mirror of the own site whose output would reach its source. A cycle through
+// another site is not found, because that site's cursors are not exported.
+func (m *mirror) checkCycle(ctx context.Context) error {
+	own := m.remote.client.dir.node.Consensus().Genesis()
+	switch {
+	case m.remote.client.Genesis() != own:
+		return nil
+	case overlap(m.from, m.to):
+		return invalid("this is the node's own site, so the prefixes must not overlap: the mirror would copy its own output")
+	case overlap(m.from, MirrorPrefix):
+		return invalid("this is the node's own site, so the source must not include %s: the mirror would copy its own status", MirrorPrefix)
+	}
+	var others []cursor
+	for c, err := range cursors(ctx, m.local) {
+		if err != nil {
+			return err
+		}
+		if c.Genesis == own && c.To != m.to {
+			others = append(others, c)
+		}
+	}
+	for reached := []string{m.to}; len(reached) > 0; reached = reached[1:] {
+		for _, c := range others {
+			switch {
+			case !overlap(c.From, reached[0]):
+			case overlap(c.To, m.from):
+				return invalid("it would form a cycle with the mirror of %s to %s: use another prefix, or remove that mirror and the key %s",
+					display.Quote(c.From), display.Quote(c.To), display.Quote(MirrorPrefix+c.To))
+			default:
+				reached = append(reached, c.To)
+			}
+		}
+		others = slices.DeleteFunc(others, func(c cursor) bool { return overlap(c.From, reached[0]) })
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -82,12 +83,12 @@ func (m *mirror) follow(ctx context.Context) error {
 // read sends each transaction of the source, and each sign of life, as a step.
 func (m *mirror) read(ctx context.Context, from kv.Rev, steps chan<- step) error {
 	var s step
-	for c, err := range m.remote.KV(m.from).Watch(ctx, "", kv.From(from)) {
+	for c, err := range m.remote.KV("").Watch(ctx, m.from, kv.From(from)) {
 		if err != nil {
 			return err
 		}
 		if c.Kind != kv.Synced {
-			s.add(edit{c.Entry.Key, c.Entry.Value, c.Kind == kv.Delete})
+			s.add(edit{strings.TrimPrefix(c.Entry.Key, m.from), c.Entry.Value, c.Kind == kv.Delete})
 		}
 		if len(s.edits) > 0 && !c.Last {
 			continue
@@ -108,7 +109,7 @@ func (m *mirror) read(ctx context.Context, from kv.Rev, steps chan<- step) error
 func (m *mirror) repair(ctx context.Context) error {
 	var s step
 	source := map[string][]byte{}
-	for c, err := range m.remote.KV(m.from).Watch(ctx, "") { // unlike Scan, it tells the revision
+	for c, err := range m.remote.KV("").Watch(ctx, m.from) { // unlike Scan, it tells the revision
 		if err != nil {
 			return err
 		}
@@ -116,7 +117,7 @@ func (m *mirror) repair(ctx context.Context) error {
 			s.rev, s.heard = c.Rev, time.Now()
 			break
 		}
-		source[c.Entry.Key] = c.Entry.Value
+		source[strings.TrimPrefix(c.Entry.Key, m.from)] = c.Entry.Value
 	}
 	for e, err := range m.local.Scan(ctx, m.to) { // deletes come first, to make room
 		if err != nil {

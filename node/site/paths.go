@@ -120,6 +120,15 @@ func best(all map[string]*path, now time.Time) (b sighting) {
 	return b
 }
 
+// rankOf returns the rank of the best path to a site.
+func (t *paths) rankOf(site string) rank {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	b := best(t.sites[site], now)
+	return b.rank(now)
+}
+
 // review ends the streams of every path that is unusable or worse than another to its site.
 func (t *paths) review(now time.Time) {
 	t.mu.Lock()

@@ -161,6 +161,9 @@ const firstReportWait = time.Second
 // Nearest returns the service catalogues of the other reachable sites, nearest first, for
 // [service.Config].Failover. Each iteration yields the current ones. The order changes only for a
 // difference of 20 % in the round trip.
+//
+// After them comes a [service.Unavailable] catalogue for each unreachable site, or a single one if no
+// gateway of the own site can be used.
 func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 	d := &s.dir
 	d.start()
@@ -171,11 +174,28 @@ func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 			v = d.view.Load()
 		}
 		for _, info := range v.sites {
-			if d.ctx.Err() != nil || info.Reachable && !info.Local && !yield(s.At(info.Name).Services()) {
+			if info.Local || !info.Reachable && v.problem != nil {
+				continue
+			}
+			if d.ctx.Err() != nil || !yield(s.catalogOf(info)) {
 				return
 			}
 		}
+		if v.problem != nil && d.ctx.Err() == nil {
+			yield(service.Unavailable("", v.problem))
+		}
 	}
+}
+
+func (s *Sites) catalogOf(info Info) *service.Catalog {
+	if info.Reachable {
+		return s.At(info.Name).Services()
+	}
+	why := errSilent
+	if info.Conflict {
+		why = errConflict
+	}
+	return service.Unavailable(info.Name, fmt.Errorf("%w: %w", ErrUnreachable, why))
 }
 
 // Close ends every hold, leadership, watch and call in other sites, and asks those sites to free

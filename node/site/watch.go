@@ -30,6 +30,8 @@ func (w *watch) add(e machine.Event, cost uint64) error {
 // Watch resumes by revision on every new link, so it yields each event once.
 func (c *client) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[consensus.Update, error] {
 	return func(yield func(consensus.Update, error) bool) {
+		c.watches.Add(1)
+		defer c.watches.Add(-1)
 		seen, more := from, true
 		deliver := func(e machine.Event) bool {
 			u := consensus.Update{Event: e, Rev: e.Rev}

@@ -3,6 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,12 +61,35 @@ func (a *app) gatewayConfig(f *gatewayFlags) (*site.Config, error) {
 	}
 	cfg, e := f.config, &f.config.Export
 	cfg.Export = site.Export{Read: splitCommas(e.Read), Write: splitCommas(e.Write), Queues: splitCommas(e.Queues), Services: splitCommas(e.Services)}
-	var err error
+	err := checkSiteSecretFile(&cfg)
+	if err != nil {
+		return nil, err
+	}
 	if cfg.TLS, err = (&connection{tlsCA: f.tlsCA, tlsCert: f.tlsCert, tlsKey: f.tlsKey}).tlsConfig(); err != nil {
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "--tls-", "--site-tls-"))
 	}
 	return &cfg, nil
 }
+
+// checkSiteSecretFile refuses a missing file if the gateway joins others, which cannot have the secret
+// that it would generate.
+func checkSiteSecretFile(cfg *site.Config) error {
+	path := cfg.SecretFile
+	if _, err := os.Stat(path); path == "" || len(cfg.Join) == 0 || !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	file := display.Quote(path)
+	if maybeSecret.MatchString(path) {
+		if _, err := os.Stat(filepath.Dir(path)); err != nil || filepath.Base(path) == path {
+			file = "the file"
+		}
+	}
+	return fmt.Errorf("--site-secret-file: %s does not exist: give the path of a copy of the other gateways' secret file; "+
+		"only a gateway without --site-join creates one", file)
+}
+
+// maybeSecret matches hex and base64, which an error must not repeat.
+var maybeSecret = regexp.MustCompile(`^[A-Za-z0-9+/=_-]{16,}$`)
 
 // splitCommas returns the elements of repeated flags that are themselves lists.
 func splitCommas(lists []string) (all []string) {

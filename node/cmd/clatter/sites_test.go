@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -58,4 +59,24 @@ func TestAnAgentNamesTheSiteFlagsThatAreWrong(t *testing.T) {
 	} {
 		require.Contains(t, shell{}.fails(t, exitUsage, strings.Fields("agent --listen=127.0.0.1:0 "+args)...), want)
 	}
+}
+
+func TestAGatewayThatJoinsDoesNotCreateItsSecretFile(t *testing.T) {
+	t.Parallel()
+	args := []string{"agent", "--listen=127.0.0.1:0", "--site=fra", "--site-listen=127.0.0.1:0", "--site-join=127.0.0.1:0", "--site-secret-file"}
+	file := filepath.Join(t.TempDir(), "typo")
+	require.Regexp(t, `--site-secret-file.*typo.* does not exist`, shell{}.fails(t, exitUsage, append(args, file)...))
+	require.NoFileExists(t, file)
+	require.NotContains(t, shell{}.fails(t, exitUsage, append(args, testSiteSecret)...), testSiteSecret)
+}
+
+func TestSpacesAroundTheElementsOfListFlagsAreIgnored(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	submit := func(args ...string) string {
+		return strings.TrimSpace(c.ok(t, append([]string{"tasks", "submit", "spaced", "{}", "--create"}, args...)...))
+	}
+	last := submit("--after", " "+submit()+" , "+submit())
+	require.Contains(t, c.ok(t, "tasks", "list", "spaced", "--state=dead, waiting "), last)
+	require.Contains(t, c.fails(t, exitUsage, "tasks", "purge", "spaced", "--state=dead, running", "--yes"), "running tasks cannot be purged")
 }

@@ -67,7 +67,7 @@ func tasksListCommand(a *app) *cobra.Command {
 		return nil
 	}))
 	flags := cmd.Flags()
-	flags.StringSliceVar(&search.States, "state", nil, "only these `states`: ready, scheduled, retry, waiting, running, done, dead, discarded, cancelled")
+	listFlag(flags, &search.States, "state", "only these `states`: ready, scheduled, retry, waiting, running, done, dead, discarded, cancelled")
 	flags.StringVar(&search.Key, "key", "", "only tasks with this order, unique or fair `key`")
 	flags.DurationVar(&search.Older, "older-than", 0, "only tasks submitted at least this long ago")
 	flags.StringVar(&search.From, "from", "", "begin with the task of this `ID`")

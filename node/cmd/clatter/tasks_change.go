@@ -198,7 +198,7 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 		return a.reportSweep(&s, "Purged", args[0], n, obstacles, "the state has just changed")
 	}))
 	s.add(cmd)
-	cmd.Flags().StringSliceVar(&s.States, "state", nil, "tasks in these `states` (default dead, or any with IDs)")
+	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default dead, or any with IDs)")
 	completeWith(cmd, "state", inspect.States...)
 	return cmd
 }

@@ -36,7 +36,7 @@ func (f *submitFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.unique, "unique", "", "exit with 5 if an unfinished task has this `key`")
 	flags.DurationVar(&f.uniqueFor, "unique-for", 0, "keep the --unique key for this time instead")
 	flags.StringVar(&f.onceKey, "once-key", "", "`name` of this submit, so that repeating it within an hour adds no task")
-	flags.StringSliceVar(&f.after, "after", nil, "start only when the tasks with these `IDs` are done")
+	listFlag(flags, &f.after, "after", "start only when the tasks with these `IDs` are done")
 }
 
 func (f *submitFlags) options(flags *pflag.FlagSet) (opts []workqueue.TaskOption, err error) {
