@@ -42,7 +42,7 @@ func (f *gatewayFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&c.Secret, "site-secret", "", "the gateways' `secret`; prefer the variable or a file")
 	flags.StringVar(&c.SecretFile, "site-secret-file", "", "`file` with the gateways' secret")
 	flags.StringVar(&f.tlsCA, "site-tls-ca", "", "PEM `file` of the gateways' certificate authority")
-	flags.StringVar(&f.tlsCert, "site-tls-cert", "", "PEM `file` of the certificate for the name SITE.NODE")
+	flags.StringVar(&f.tlsCert, "site-tls-cert", "", "PEM `file` of the certificate, with the URI spiffe://DOMAIN/node/SITE.NODE")
 	flags.StringVar(&f.tlsKey, "site-tls-key", "", "PEM `file` of that certificate's key")
 	flags.StringArrayVar(&c.Export.Read, "export-read", nil, "key `prefixes` that other sites may read, separated by commas; * is all")
 	flags.StringArrayVar(&c.Export.Write, "export-write", nil, "`prefixes` of keys, locks, elections and counters that they may change")
