@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
@@ -60,6 +61,7 @@ func TestEveryFieldOfConfigAndPeerIsConverted(t *testing.T) {
 		Name: "n", Boot: 1, Cluster: "c", FS: vfs.NewMem(), Dir: "d", Transport: new(transport.Transport), Roster: new(struct{ Roster }),
 		Barred: func(bool, []string) error { return nil }, Expect: 1, Voters: 1, Standbys: 1, ReplaceAfter: 1, FinalizeAfter: 1,
 		OnLeader: func(string, uint64) {}, FoundAlone: true, NonVoter: true, Zone: "z", Pace: LAN, Retain: Retention{Keep: 1}, Logger: slog.Default(),
+		Access: new(struct{ access.Checker }),
 	}
 	requireAllSet(t, cfg)
 	requireAllSet(t, cfg.inner())
