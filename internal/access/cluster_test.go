@@ -255,21 +255,21 @@ func TestEveryPrimitiveWorksWithinThePrefixesAndIsRefusedOutside(t *testing.T) {
 
 		q := must(workqueue.Open[int](n, "other/q", workqueue.Config{}))
 		id := must(must(workqueue.Open[int](c.Node(0), "other/q", workqueue.Config{})).Submit(ctx, 1))
-		requireDenied(t, q.Handle(ctx, succeed, workqueue.Workers{}), "handle")
-		requireDenied(t, errOf(q.Reserve(ctx, time.Minute)), "reserve")
-		requireDenied(t, errOf(q.Wait(ctx, id)), "wait")
+		_ = requireDenied(t, q.Handle(ctx, succeed, workqueue.Workers{}), "handle")
+		_ = requireDenied(t, errOf(q.Reserve(ctx, time.Minute)), "reserve")
+		_ = requireDenied(t, errOf(q.Wait(ctx, id)), "wait")
 		own := must(workqueue.Open[int](n, "app/q", workqueue.Config{}))
-		requireDenied(t, errOf(own.Submit(ctx, 1, workqueue.After(id))), "after")
-		requireDenied(t, own.Pause(ctx), "pause")
-		requireDenied(t, errOf(n.KV("").Put(ctx, "config/x", nil)), "read only")
+		_ = requireDenied(t, errOf(own.Submit(ctx, 1, workqueue.After(id))), "after")
+		_ = requireDenied(t, own.Pause(ctx), "pause")
+		_ = requireDenied(t, errOf(n.KV("").Put(ctx, "config/x", nil)), "read only")
 		require.ErrorIs(t, errOf(n.KV("").Get(ctx, "config/x")), kv.ErrNotFound)
-		requireDenied(t, first(n.KV("").Scan(ctx, "ap")), "a wider prefix")
-		requireDenied(t, errOf(n.KV(barrier.Prefix).Put(ctx, "x", nil)), "a reserved key")
+		_ = requireDenied(t, first(n.KV("").Scan(ctx, "ap")), "a wider prefix")
+		_ = requireDenied(t, errOf(n.KV(barrier.Prefix).Put(ctx, "x", nil)), "a reserved key")
 		_, err := n.KV("").Txn(ctx, func(tx *kv.Tx) error {
 			tx.Put("app/half", nil)
 			return errOf(q.Submit(ctx, 1, workqueue.InTx(tx)))
 		})
-		requireDenied(t, err, "a submit in a transaction")
+		_ = requireDenied(t, err, "a submit in a transaction")
 		require.ErrorIs(t, errOf(n.KV("").Get(ctx, "app/half")), kv.ErrNotFound)
 
 		var wg sync.WaitGroup
@@ -319,7 +319,7 @@ func TestARestrictedNodeCannotAdministrate(t *testing.T) {
 
 func TestOnlyAnAdminFinalizes(t *testing.T) {
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
-		requireDenied(t, c.Node(unguarded).Admin().Finalize(ctx), "finalize")
+		_ = requireDenied(t, c.Node(unguarded).Admin().Finalize(ctx), "finalize")
 		require.NoError(t, c.Node(1).Admin().Finalize(ctx))
 	}, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
 }
@@ -373,7 +373,7 @@ func TestARestrictedNodeCannotUseAnothersSession(t *testing.T) {
 		require.NoError(t, errOf(c.Node(app).Consensus().Do(ctx, machine.Cmd{
 			Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: 1e11, Node: "n3", Boot: 1, Origin: 7}),
 		})))
-		requireDenied(t, send(0, machine.OpOpenSession, &machine.OpenSession{TTL: 1e9, Node: "n4", Boot: 2, Origin: 7}), "origin")
+		_ = requireDenied(t, send(0, machine.OpOpenSession, &machine.OpenSession{TTL: 1e9, Node: "n4", Boot: 2, Origin: 7}), "origin")
 
 		// A session that does not exist yet could be anybody's when the command is applied.
 		brief, cancel := context.WithTimeout(ctx, time.Second)
@@ -421,7 +421,7 @@ func TestARelayedRequestHasItsCallersPermissions(t *testing.T) {
 				n := c.Node(unguarded)
 				require.NoError(t, errOf(n.KV("").Put(ctx, "app/k", nil)))
 				assert.Equal(t, "n4", requireDenied(t, errOf(n.KV("").Put(ctx, "other/k", nil)), "put").Node)
-				requireDenied(t, errOf(n.KV("").Get(ctx, "other/k")), "get")
+				_ = requireDenied(t, errOf(n.KV("").Get(ctx, "other/k")), "get")
 				assert.Equal(t, "n0", c.WaitLeader(ctx))
 			}, nodetest.Configure(func(i int, c *node.Config) {
 				if i == 1 || i == 2 {
@@ -455,7 +455,7 @@ func TestVolatileTasksMoveOnlyBetweenPermittedNodes(t *testing.T) {
 
 		id := must(must(workqueue.Open[int](c.Node(0), "other/w", workqueue.Config{Mode: workqueue.Volatile})).Submit(ctx, 1))
 		q := must(workqueue.Open[int](c.Node(unguarded), "other/w", workqueue.Config{Mode: workqueue.Volatile}))
-		requireDenied(t, errOf(q.Wait(ctx, id)), "wait")
+		_ = requireDenied(t, errOf(q.Wait(ctx, id)), "wait")
 	})
 }
 
@@ -531,14 +531,14 @@ func TestAfterAPermissionIsWithdrawnHoldsEndAndCopiesKeepTheirAnswers(t *testing
 		withdrawn.Store(true)
 		assert.EqualValues(t, 7, must(n.Consensus().Do(ctx, add)).N)
 		add.Seq++
-		requireDenied(t, errOf(n.Consensus().Do(ctx, add)), "a new command")
+		_ = requireDenied(t, errOf(n.Consensus().Do(ctx, add)), "a new command")
 		require.NoError(t, held.Unlock(ctx))
 		require.NoError(t, errOf(c.Node(0).Mutex("app/m").TryLock(ctx)))
 
 		// Acknowledging the numbers of the session's next process does not make its commands copies.
 		add.Seq = machine.Sequences(1) + 1
 		require.NoError(t, errOf(n.Consensus().Do(ctx, machine.Cmd{Session: add.Session, Seq: 3, Done: []uint64{add.Seq}, Op: machine.OpLend})))
-		requireDenied(t, errOf(n.Consensus().Do(ctx, add)), "a command of the next process")
+		_ = requireDenied(t, errOf(n.Consensus().Do(ctx, add)), "a command of the next process")
 	}, nodetest.Configure(func(_ int, c *node.Config) {
 		c.Authorize = node.AuthorizeFunc(func(a node.Access) error {
 			if withdrawn.Load() {

@@ -141,7 +141,8 @@ func BenchmarkScan(b *testing.B) {
 		}).report(b, where)
 		require.Equal(b, *size, found)
 		before := liveHeap()
-		for range n.KV("").Scan(c.ctx, "") {
+		for _, err := range n.KV("").Scan(c.ctx, "") {
+			require.NoError(b, err)
 			b.ReportMetric(mib(liveHeap()-before), fmt.Sprint(where, "-held-MiB"))
 			break
 		}

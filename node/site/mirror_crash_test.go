@@ -54,7 +54,10 @@ func (c *crasher) record() {
 		case kv.Synced:
 			return
 		case kv.Put:
-			state[key], c.at[key] = shortened(change.Entry.Value), c.at[key]
+			state[key] = shortened(change.Entry.Value)
+			if _, known := c.at[key]; !known {
+				c.at[key] = 0
+			}
 		default:
 			delete(state, key)
 		}

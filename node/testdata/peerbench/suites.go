@@ -35,6 +35,10 @@ var suites = []suite{
 		name: "two-phase", title: "Transactions on two databases, with and without a coordinator", needs: []program{postgreSQL},
 		command: ".ci/with-postgresql go -C consensus/lock/testdata/databases test -run ^$ -bench TwoPhase -benchtime 4s .",
 	},
+	{
+		name: "byzantine", title: "Byzantine mode beside CometBFT's key-value example",
+		command: "go -C consensus/bft/replica test ./internal/engine -tags stock -run ^$ -bench . -benchtime 30x",
+	},
 }
 
 func runSuites(ctx context.Context, selected []suite) (err error) {
