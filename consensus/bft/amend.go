@@ -42,6 +42,10 @@ func (c Charter) approvalsOf(next Charter, approvals [][]byte) ([][]byte, error)
 	switch changed := max(missing(c.Replicas, next.Replicas), missing(next.Replicas, c.Replicas)); {
 	case next.Name != c.Name:
 		return nil, &AmendmentError{fmt.Sprintf("it renames cluster %q to %q", c.Name, next.Name)}
+	case next.Hash() == c.Hash():
+		return nil, &AmendmentError{fmt.Sprintf("it is the current charter: version %d is already in force", c.Version)}
+	case next.Version <= c.Version:
+		return nil, &AmendmentError{fmt.Sprintf("it has version %d, but version %d is already in force: an amendment must have version %d", next.Version, c.Version, c.Version+1)}
 	case next.Version != c.Version+1:
 		return nil, &AmendmentError{fmt.Sprintf("it has version %d, but version %d follows the current charter", next.Version, c.Version+1)}
 	case changed > 1:
@@ -97,7 +101,8 @@ func (r Replica) equal(o Replica) bool {
 // current charter, so it can be repeated after an unknown outcome.
 //
 // Connected clients learn the new charter by themselves. Resources that verify certificates, and
-// the charter files of all parties, must be given it.
+// the charter files of all parties, must be given it. After a change of replicas, holders must
+// call [Client.Certify] again.
 func (c *Client) Amend(ctx context.Context, next Charter, approvals ...[]byte) error {
 	const what = "amend the charter"
 	current := c.Charter()

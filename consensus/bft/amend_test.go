@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
@@ -134,7 +133,7 @@ func TestAnAmendmentChangesWhatMembersMayDo(t *testing.T) {
 		require.NoError(t, alice.Amend(r.ctx, next, approvals(r.charter, next, 3)...), "a member removes itself")
 		time.Sleep(blockTime)
 		_, err = alice.Counter("shared/n").Add(r.within(time.Second), 1)
-		require.ErrorIs(t, err, consensus.ErrNoQuorum)
+		require.ErrorIs(t, err, bft.ErrKey)
 		_, err = bob.Counter("shared/n").Add(r.ctx, 1)
 		require.ErrorIs(t, err, bft.ErrDenied)
 		require.NoError(t, h.Unlock(r.ctx), "a hold outside the new prefixes can be released")

@@ -50,6 +50,10 @@ type call struct {
 
 func (k *call) mayHaveRun() bool { return k.writes && (k.copies > 0 || k.unsure) }
 
+// refusable reports whether the call fails at once for a removed member. The others wait for their
+// contexts, because they renew or release, or their outcome is unknown.
+func (k *call) refusable() bool { return !k.urgent && !k.mayHaveRun() }
+
 func (k *call) size() int { return len(k.Body) + callOverhead }
 
 // calls are the outstanding calls.
@@ -141,13 +145,15 @@ func (c *cluster) enqueue(ctx context.Context, k *call) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := &c.calls
-	switch {
+	switch removed := c.removed(); {
 	case c.closed && k.unsure:
 		return c.unknown(k, consensus.ErrClosed)
 	case c.closed:
 		return consensus.ErrClosed
 	case ctx.Err() != nil:
 		return c.abandoned(ctx, k)
+	case removed != nil && k.refusable():
+		return removed
 	case !k.urgent && (len(t.byID) >= maxCalls || t.bytes+k.size() > maxCallBytes):
 		return fmt.Errorf("%w: %d calls (%d bytes) of this client are outstanding: wait for some of them", consensus.ErrOverloaded, len(t.byID), t.bytes)
 	}

@@ -49,7 +49,8 @@ func (c Charter) Verify(certificate []byte) (Grant, error) {
 		}
 	}
 	if len(signers) <= c.Faults() {
-		return Grant{}, &CertificateError{fmt.Sprintf("%d replicas of charter version %d have signed it, and %d must", len(signers), c.Version, c.Faults()+1)}
+		return Grant{}, &CertificateError{fmt.Sprintf("%d replicas of charter version %d have signed it, and %d must: "+
+			"if an amendment has changed the replicas, the holder must call Certify again, and the verifier needs the current charter", len(signers), c.Version, c.Faults()+1)}
 	}
 	holder, ok := c.member(cert.Grant.Holder)
 	if !ok {
@@ -61,6 +62,9 @@ func (c Charter) Verify(certificate []byte) (Grant, error) {
 // Certify returns a certificate for a hold or a leadership of this client: the signatures of f+1
 // replicas over the cluster, the name, the token and the member's key. It returns [lock.ErrLost] if
 // the hold has ended.
+//
+// An amendment that changes the replicas can invalidate the certificate, because only the signatures
+// of the verifier's charter count. The hold is not affected: call Certify again.
 func (c *Client) Certify(ctx context.Context, h consensus.Guarded) ([]byte, error) {
 	var g consensus.Guard
 	if h != nil {

@@ -33,6 +33,9 @@ type Charter struct {
 	// MaxHold is how long a lock or a leadership may be held before its holder is told to stop. If
 	// the holder does not release it, it is freed when its session's current lease ends. Zero means
 	// no limit.
+	//
+	// The limit is in cluster time, like a session's TTL. In real time both last 1 + L/250ms times
+	// as long, where L is the commit latency: twice as long at 250 ms. Neither runs without a quorum.
 	MaxHold time.Duration
 }
 
@@ -150,7 +153,12 @@ func validName(name string) bool {
 type owners map[string]string
 
 func (o owners) claim(party, what, value string) *CharterError {
-	if other, taken := o[what+"\x00"+value]; taken {
+	switch other, taken := o[what+"\x00"+value]; {
+	case other == party && what == "address":
+		return charterError("%s has the same address for addr and peer: give each its own port", party)
+	case other == party:
+		return charterError("%s is listed twice", party)
+	case taken:
 		return charterError("%s has the same %s as %s", party, what, other)
 	}
 	o[what+"\x00"+value] = party
@@ -182,6 +190,9 @@ func (o owners) addReplica(r Replica) *CharterError {
 		odd := strings.ContainsFunc(addr, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`/"@,`, r) })
 		if splitErr != nil || portErr != nil || host == "" || n == 0 || odd || len(addr) > maxAddr {
 			return charterError("%s: address %s is not of the form host:port", party, display.Quote(addr))
+		}
+		if net.ParseIP(host).IsUnspecified() {
+			return charterError("%s: address %s cannot be dialed: give the address at which others reach the replica (--listen and --peer-listen set where it listens)", party, display.Quote(addr))
 		}
 		if err := o.claim(party, "address", fmt.Sprint(strings.ToLower(host), " ", n)); err != nil {
 			return err

@@ -41,6 +41,10 @@ func TestAnInvalidCharterNamesItsFault(t *testing.T) {
 		"32 bytes, not 0":              func(c *bft.Charter) { c.Replicas[0].Key = nil },
 		"weak":                         func(c *bft.Charter) { c.Members[0].Key = make([]byte, 32) },
 		`same address as replica "r0"`: func(c *bft.Charter) { c.Replicas[1].PeerAddr = "R0.test:01" },
+		`"0.0.0.0:1" cannot be dialed`: func(c *bft.Charter) { c.Replicas[1].Addr = "0.0.0.0:1" },
+		`"[::]:1" cannot be dialed`:    func(c *bft.Charter) { c.Replicas[1].PeerAddr = "[::]:1" },
+		"for addr and peer":            func(c *bft.Charter) { c.Replicas[1].PeerAddr = c.Replicas[1].Addr },
+		`"r0" is listed twice`:         func(c *bft.Charter) { c.Replicas[1].Name = "r0" },
 		`address ":1"`:                 func(c *bft.Charter) { c.Replicas[1].Addr = ":1" },
 		`address "tcp://h:1"`:          func(c *bft.Charter) { c.Replicas[1].Addr = "tcp://h:1" },
 		`address "h:65536"`:            func(c *bft.Charter) { c.Replicas[1].Addr = "h:65536" },
@@ -134,6 +138,7 @@ func TestAFaultyCharterFileNamesTheLine(t *testing.T) {
 		"replica r9 addr=h:1" + key:             "peer is missing",
 		"version 2":                             "version is set twice",
 		"max-hold 60":                           "not a duration",
+		strings.Repeat("QUJD", 50):              "is it an approval or a key",
 		`{"Name": "test"}`:                      "unknown keyword",
 	} {
 		_, err := bft.ParseCharter([]byte(text + line))

@@ -91,6 +91,9 @@ func ParseCharter(file []byte) (Charter, error) {
 	return p.charter, nil
 }
 
+// maxKeyword is the longest word that may be a mistyped keyword. A longer one is not quoted.
+const maxKeyword = 24
+
 type parser struct {
 	charter  Charter
 	owners   owners
@@ -175,7 +178,12 @@ func (p *parser) setting(keyword, value string) {
 			p.fail("max-hold %s is not a duration such as 90s or 5m", display.Quote(value))
 		}
 	default:
-		p.err = charterError("unknown keyword %s: a line begins with cluster, version, max-hold, replica or member", display.Quote(keyword))
+		const rule = "a line begins with cluster, version, max-hold, replica or member"
+		if len(keyword) > maxKeyword {
+			p.err = charterError("this is not a line of a charter (is it an approval or a key?): %s", rule)
+		} else {
+			p.err = charterError("unknown keyword %s: %s", display.Quote(keyword), rule)
+		}
 	}
 	if p.settings[keyword] {
 		p.fail("%s is set twice", keyword)

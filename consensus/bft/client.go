@@ -36,7 +36,7 @@ type options struct {
 }
 
 // WithSessionTTL sets how long the client's holds outlast its silence, from 2 s to 1 min. The
-// default is 10 s.
+// default is 10 s. It is cluster time, which runs slower than real time; see [Charter.MaxHold].
 func WithSessionTTL(ttl time.Duration) Option { return func(o *options) { o.ttl = ttl } }
 
 // WithLogger sets the logger. The default is [slog.Default].
@@ -63,6 +63,10 @@ type Client struct {
 //
 // Errors: *[CharterError] if the charter is invalid or differs from the cluster's, *[KeyError] if the
 // key is malformed or not a member's, and [consensus.ErrNoQuorum] when ctx ends.
+//
+// A member that an amendment has removed gets the *[KeyError] once f+1 replicas have refused its key,
+// from Dial and from the calls of a connected client. A replica whose charter is older than the
+// client's does not count.
 func Dial(ctx context.Context, c Charter, key ed25519.PrivateKey, opts ...Option) (*Client, error) {
 	o := options{ttl: defaultTTL}
 	for _, opt := range opts {

@@ -242,8 +242,8 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 		edited = r.charter.Clone()
 		edited.Members[0].Key = publicOf("mallory")
 		_, err = r.tryDial(edited, "mallory")
-		require.ErrorIs(t, err, consensus.ErrNoQuorum)
-		require.ErrorContains(t, err, "refuses this key")
+		require.ErrorIs(t, err, bft.ErrKey)
+		require.ErrorContains(t, err, "replicas refuse the key")
 
 		edited = r.charter.Clone()
 		edited.Replicas[0].Addr, edited.Replicas[1].Addr = edited.Replicas[1].Addr, edited.Replicas[0].Addr

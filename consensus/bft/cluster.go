@@ -1,6 +1,7 @@
 package bft
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -32,7 +33,7 @@ type cluster struct {
 	stop     context.CancelFunc
 	work     sync.WaitGroup
 	sendable mailbox.Signal // the sender has something to do
-	greeted  mailbox.Signal // a replica has sent its charter
+	greeted  mailbox.Signal // a replica has sent its charter, or refused the key
 	routes   routes
 
 	mu          sync.Mutex
@@ -101,7 +102,7 @@ func (c *cluster) count(f func(*link) bool) (n int) {
 func (c *cluster) connected(ctx context.Context) error {
 	for {
 		c.mu.Lock()
-		ready, err := c.confirmed && c.count((*link).up) >= c.charter.Quorum(), c.mismatch
+		ready, err := c.confirmed && c.count((*link).up) >= c.charter.Quorum(), cmp.Or(c.mismatch, c.removed())
 		c.mu.Unlock()
 		if ready || err != nil {
 			return err
@@ -216,6 +217,9 @@ func (c *cluster) Unserved(ctx context.Context) error {
 
 // trouble says why calls may not be answered, or nil if nothing is known. c.mu is held.
 func (c *cluster) trouble() error {
+	if err := c.removed(); err != nil {
+		return err
+	}
 	up := c.count((*link).up)
 	if up >= c.charter.Quorum() {
 		if !c.confirmed {
@@ -225,9 +229,20 @@ func (c *cluster) trouble() error {
 	}
 	text := fmt.Sprintf("%d of %d replicas are connected, and %d are needed", up, len(c.links), c.charter.Quorum())
 	for _, r := range c.charter.Replicas {
-		if l := c.links[wire.KeyOf(r.Key)]; l != nil && !l.up() && l.failure != "" {
+		switch l := c.links[wire.KeyOf(r.Key)]; {
+		case l == nil || l.up():
+		case l.silent:
+			text += fmt.Sprintf("; %s: it accepts connections but does not answer", r.Name)
+		case l.failure != "":
 			text += fmt.Sprintf("; %s: %s", r.Name, l.failure)
 		}
+	}
+	switch silent := c.count(func(l *link) bool { return l.silent }); {
+	case c.confirmed || silent == 0:
+	case c.charter.Version > 1 && silent >= c.charter.Quorum():
+		text += fmt.Sprintf("; they may all be waiting for a checkpoint: a new cluster must begin with charter version 1, not %d", c.charter.Version)
+	default:
+		text += "; a new replica does not answer until it has joined the others: see its log"
 	}
 	return errors.New(text)
 }

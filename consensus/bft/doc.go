@@ -6,7 +6,8 @@
 // member may use. [Dial] connects a member to all replicas. The [Client] signs its requests and
 // accepts an answer only when f+1 replicas have signed the same one. Reads are ordered like writes,
 // so every call is linearizable. Leases run on cluster time, which advances when f+1 replicas vote
-// that a step of 250 ms is over.
+// that a step of 250 ms is over. Each step also takes one commit, so with a commit latency of L, a
+// TTL or [Charter.MaxHold] lasts 1 + L/250ms times as long in real time.
 //
 // [Client.Certify] turns a hold into a certificate, which a resource checks offline with
 // [Charter.Verify]. [Charter.Approve] and [Client.Amend] change the charter.

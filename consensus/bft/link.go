@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,8 @@ const (
 	lastRedial  = time.Second
 )
 
+var errRefused = errors.New("it refuses this key, which is not a member's in its charter")
+
 // link is the connection to one replica, and what that replica has claimed. Its size is fixed, so
 // a replica cannot fill the client's memory.
 type link struct {
@@ -31,6 +34,8 @@ type link struct {
 	// cluster.mu guards the rest.
 	conn    *wire.Conn // nil until the replica has sent its charter
 	failure string     // why the last connection ended
+	refused uint64     // the client's charter version, if the last connection ended with a refusal of the key
+	silent  bool       // it has accepted a connection and not answered the handshake
 	height  uint64
 	charter [sha256.Size]byte
 	gone    bool // it says that the current stream has been forgotten
@@ -43,11 +48,17 @@ func (l *link) up() bool { return l.conn != nil }
 func (c *cluster) maintain(ctx context.Context, l *link) {
 	for pause := firstRedial; ctx.Err() == nil; pause = min(2*pause, lastRedial) {
 		began := time.Now()
-		err := c.connect(ctx, l)
 		c.mu.Lock()
-		l.conn = nil
+		version := c.charter.Version
+		c.mu.Unlock()
+		err := c.connect(ctx, l, version)
+		c.mu.Lock()
+		l.conn, l.refused = nil, 0
 		if ctx.Err() == nil {
 			l.failure = display.Text(err.Error())
+			if errors.Is(err, errRefused) {
+				c.heardRefusal(l, version)
+			}
 		}
 		c.mu.Unlock()
 		if time.Since(began) > wire.Heartbeat {
@@ -72,8 +83,8 @@ func (c *cluster) open(ctx context.Context, addr string) (raw net.Conn, err erro
 	return raw, err
 }
 
-// connect runs one connection and returns why it ended.
-func (c *cluster) connect(ctx context.Context, l *link) error {
+// connect runs one connection and returns why it ended. version is that of the client's charter.
+func (c *cluster) connect(ctx context.Context, l *link, version uint64) error {
 	config, err := wire.TLS(c.key, func(peer wire.Key) error {
 		if peer != l.key {
 			return errors.New("it does not have the key that the charter lists for it")
@@ -83,8 +94,9 @@ func (c *cluster) connect(ctx context.Context, l *link) error {
 	if err != nil {
 		return err
 	}
+	wire.OfferVersion(config, version)
 	raw, err := c.open(ctx, l.Addr)
-	if err != nil {
+	if c.setSilent(l, err == nil); err != nil {
 		return err
 	}
 	secure := tls.Client(raw, config)
@@ -96,23 +108,59 @@ func (c *cluster) connect(ctx context.Context, l *link) error {
 	if err := raw.SetDeadline(time.Now().Add(wire.Patience)); err != nil {
 		return err
 	}
-	if err := secure.Handshake(); err != nil {
+	err = secure.Handshake()
+	c.setSilent(l, errors.Is(err, os.ErrDeadlineExceeded))
+	if err != nil {
 		return err
 	}
 	writer.Go(conn.WriteLoop)
 	conn.Send(wire.FrameHello, c.id[:])
-	for {
+	for first := true; ; first = false {
 		typ, payload, err := conn.Read(wire.MaxLetter)
-		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-			return fmt.Errorf("it refuses this key, which may not be a member's in its charter: %w", err)
-		}
-		if err != nil {
+		switch {
+		case wire.KeyRefused(err):
+			return errRefused
+		case err != nil && first:
+			return fmt.Errorf("it did not admit this client (it may not have charter version %d yet, or the member has too many clients): %w", version, err)
+		case err != nil:
 			return err
 		}
 		if err := errors.Join(c.receive(l, conn, typ, payload), raw.SetReadDeadline(time.Now().Add(wire.Patience))); err != nil {
 			return err
 		}
 	}
+}
+
+func (c *cluster) setSilent(l *link, silent bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l.silent = silent
+}
+
+// heardRefusal counts a replica's refusal of the key. c.mu is held.
+func (c *cluster) heardRefusal(l *link, version uint64) {
+	l.refused = version
+	err := c.removed()
+	if err == nil {
+		return
+	}
+	c.greeted.Notify()
+	for _, k := range c.calls.byID {
+		if k.refusable() {
+			k.err = err
+			c.calls.finish(k)
+		}
+	}
+}
+
+// removed returns a *KeyError while f+1 replicas refuse the key. One of them is honest, and its
+// charter is at least as new as the client's. c.mu is held.
+func (c *cluster) removed() error {
+	n := c.count(func(l *link) bool { return l.refused == c.charter.Version })
+	if n < c.enough() {
+		return nil
+	}
+	return &KeyError{fmt.Sprintf("%d replicas refuse the key of member %s: an amendment has removed it, or the cluster's charter never had it", n, display.Quote(c.member))}
 }
 
 // receive handles one frame. An error ends the connection.
@@ -151,7 +199,7 @@ func (c *cluster) greeting(l *link, conn *wire.Conn, charter []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if l.conn == nil {
-		l.conn = conn
+		l.conn, l.refused = conn, 0
 		for _, w := range c.waits {
 			conn.Send(wire.FrameWait, w.request)
 		}

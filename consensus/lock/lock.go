@@ -82,8 +82,12 @@ func (e *LockedError) Error() string {
 	if e.Holder.Label != "" {
 		by += " (" + display.Text(e.Holder.Label) + ")"
 	}
-	return fmt.Sprintf("lock %s is held by %s since %s with token %d, %d waiting: use Lock to stand in line",
-		display.Quote(e.Lock), by, e.Holder.Since.Format(time.RFC3339), e.Holder.Token, e.Waiters)
+	// Byzantine mode has no wall clock and counts from 1970, which is no date to show.
+	if e.Holder.Since.Year() >= 1990 {
+		by += " since " + e.Holder.Since.Format(time.RFC3339)
+	}
+	return fmt.Sprintf("lock %s is held by %s with token %d, %d waiting: use Lock to stand in line",
+		display.Quote(e.Lock), by, e.Holder.Token, e.Waiters)
 }
 
 // Is makes the error an ErrLocked.

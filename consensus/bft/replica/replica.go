@@ -23,6 +23,10 @@ import (
 var (
 	// ErrNotReplica means that the charter has no replica with the key, or that an amendment removed it.
 	ErrNotReplica = engine.ErrNotReplica
+	// ErrNoReplica means that the directory is missing or empty and [Config.New] is not set.
+	ErrNoReplica = datadir.ErrNoReplica
+	// ErrNotNew means that [Config.New] is set for a replica that has already taken part.
+	ErrNotNew = datadir.ErrNotNew
 	// ErrInUse means that another replica runs in the directory.
 	ErrInUse = datadir.ErrInUse
 	// ErrNewerFormat means that a newer build wrote the directory.
@@ -31,24 +35,34 @@ var (
 	ErrWrongDir = datadir.ErrWrongDir
 	// ErrCorrupt means that a file that the replica cannot do without is corrupt.
 	ErrCorrupt = datadir.ErrCorrupt
-	// ErrSigningRecord means that the replica no longer knows what it has signed,
-	// and must be replaced by one with a new key. It can also appear in [Status.Err].
+	// ErrSigningRecord means that the replica no longer knows what it has signed.
+	// Check first that Dir is the directory with which the key last ran. If it is,
+	// the replica must be replaced by one with a new key. It can also appear in [Status.Err].
 	ErrSigningRecord = datadir.ErrSigningRecord
 )
+
+// ErrCharterDiffers appears in [Status.Err] of a new replica if more than f others
+// have a different version 1 of the charter. Start it again with the agreed one.
+var ErrCharterDiffers = engine.ErrCharterDiffers
 
 // ErrProof is the error of [VerifyProof].
 var ErrProof = engine.ErrProof
 
 // Config describes a replica. Charter, Key and Dir are required.
 type Config struct {
-	// Charter is the cluster's charter. With version 1 and an empty directory the
-	// replica begins a new cluster; with a later version it fetches the state from
-	// the others. After an amendment, the newer of this and the stored one applies.
+	// Charter is the cluster's charter. With version 1, a new replica takes part once
+	// a quorum has the same charter; with a later version it fetches the state from
+	// the others. Until then it can be restarted with a corrected charter. After an
+	// amendment, the newer of this and the stored one applies.
 	Charter bft.Charter
 	// Key is the private key of one of the charter's replicas.
 	Key ed25519.PrivateKey
-	// Dir is the data directory. It is created if it is missing. Never restore it from a backup.
+	// Dir is the data directory. Never restore it from a backup.
 	Dir string
+	// New creates the replica in a missing or empty Dir. Set it only for a key's first
+	// start, on an operator's request. Never derive it from whether Dir exists: a
+	// mistyped path would then start a replica that has forgotten its votes.
+	New bool
 
 	// Listener and PeerListener accept TCP connections from clients and from
 	// replicas. By default the replica listens on its addresses in the charter.
@@ -69,7 +83,7 @@ type Replica struct{ engine *engine.Engine }
 // does not wait for other replicas. ctx limits only the start.
 func Start(ctx context.Context, cfg Config) (*Replica, error) {
 	e, err := engine.Start(ctx, engine.Config{
-		Charter: cfg.Charter, Key: cfg.Key, Dir: cfg.Dir,
+		Charter: cfg.Charter, Key: cfg.Key, Dir: cfg.Dir, New: cfg.New,
 		Listener: cfg.Listener, PeerListener: cfg.PeerListener, Timeout: cfg.Timeout, Log: cfg.Logger,
 	})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/replica"
+	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
 )
 
 func key(i int) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, 32)) }
@@ -33,12 +34,20 @@ func config(t *testing.T) replica.Config {
 		c.Replicas = append(c.Replicas, bft.Replica{Name: fmt.Sprint("r", i), Key: key(i).Public().(ed25519.PublicKey),
 			Addr: listen(t).Addr().String(), PeerAddr: listen(t).Addr().String()})
 	}
-	return replica.Config{Charter: c, Key: key(1), Dir: filepath.Join(t.TempDir(), "data"), Logger: slog.New(slog.DiscardHandler)}
+	return replica.Config{Charter: c, Key: key(1), Dir: filepath.Join(t.TempDir(), "data"), New: true, Logger: slog.New(slog.DiscardHandler)}
 }
 
 func start(t *testing.T, cfg replica.Config) (*replica.Replica, error) {
 	cfg.Listener, cfg.PeerListener = listen(t), listen(t)
 	return replica.Start(t.Context(), cfg)
+}
+
+// sign records a vote in the directory.
+func sign(t *testing.T, cfg replica.Config) {
+	dir, err := datadir.Open(cfg.Dir, cfg.Charter, cfg.Key.Public().(ed25519.PublicKey), false)
+	require.NoError(t, err)
+	require.NoError(t, dir.SetRecord(datadir.Record{Height: 1}))
+	require.NoError(t, dir.Close())
 }
 
 func TestStartRefusesWhatCouldMakeAReplicaUnsafe(t *testing.T) {
@@ -65,10 +74,13 @@ func TestStartRefusesWhatCouldMakeAReplicaUnsafe(t *testing.T) {
 	}{
 		"newer format":     {file("identity", newer), replica.ErrNewerFormat, "format 2"},
 		"corrupt identity": {file("identity", flip), replica.ErrCorrupt, "checksum"},
-		"lost identity":    {file("identity", remove), replica.ErrWrongDir, "no identity file"},
+		"lost identity":    {func(t *testing.T, cfg *replica.Config) { file("identity", remove)(t, cfg); cfg.New = true }, replica.ErrCorrupt, "no identity file"},
 		"lost record":      {file("signed", remove), replica.ErrSigningRecord, "new key"},
 		"corrupt record":   {file("signed", flip), replica.ErrSigningRecord, "new key"},
 		"empty record":     {file("signed", func(b []byte) []byte { return b[:0] }), replica.ErrSigningRecord, "new key"},
+		"mistyped path":    {func(_ *testing.T, cfg *replica.Config) { cfg.Dir += "x" }, replica.ErrNoReplica, "check the path"},
+		"empty directory":  {func(t *testing.T, cfg *replica.Config) { cfg.Dir = t.TempDir() }, replica.ErrNoReplica, "check the path"},
+		"new again":        {func(_ *testing.T, cfg *replica.Config) { cfg.New = true }, replica.ErrNotNew, "start without it"},
 		"another key":      {func(_ *testing.T, cfg *replica.Config) { cfg.Key = key(2) }, replica.ErrWrongDir, "created with key"},
 		"another cluster":  {func(_ *testing.T, cfg *replica.Config) { cfg.Charter.Name = "other" }, replica.ErrWrongDir, `"other"`},
 		"edited charter":   {func(_ *testing.T, cfg *replica.Config) { cfg.Charter.Members[0].Write = []string{""} }, replica.ErrWrongDir, "amendment"},
@@ -82,6 +94,8 @@ func TestStartRefusesWhatCouldMakeAReplicaUnsafe(t *testing.T) {
 			r, err := start(t, cfg)
 			require.NoError(t, err)
 			require.NoError(t, r.Close())
+			sign(t, cfg)
+			cfg.New = false
 			c.change(t, &cfg)
 			for range 2 { // the first refusal must not change the directory or keep its lock
 				_, err = start(t, cfg)

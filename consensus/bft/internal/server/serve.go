@@ -86,9 +86,31 @@ func (s *Server) admitClient(key wire.Key) error {
 	return nil
 }
 
+// tlsFor returns the settings for one connection. A client takes the alert that refuses its key as
+// evidence that it was removed. So if the client's charter is newer, and may have added the key, the
+// replica hangs up without the alert.
+func (s *Server) tlsFor(raw net.Conn) *tls.Config {
+	config, behind := s.tls.Clone(), false
+	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		charter, _ := s.app.Charter()
+		behind = charter.Version < wire.OfferedVersion(hello)
+		return config, nil
+	}
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		err := s.tls.VerifyConnection(state)
+		if err != nil && behind {
+			_ = raw.Close()
+		}
+		return err
+	}
+	return config
+}
+
 // handshake authenticates a member and reads its Hello.
 func (s *Server) handshake(raw net.Conn) (*client, error) {
-	secure := tls.Server(raw, s.tls)
+	secure := tls.Server(raw, s.tlsFor(raw))
 	if err := raw.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, err
 	}

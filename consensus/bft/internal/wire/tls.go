@@ -8,10 +8,43 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"net"
+	"strconv"
+	"strings"
 	"time"
 )
 
-const alpn = "clatter-bft/1"
+const (
+	alpn = "clatter-bft/1"
+	// versionProto precedes a client's charter version in its list of protocols. The handshake
+	// authenticates the list, and a replica sees it before it decides on the key.
+	versionProto = "clatter-charter/"
+
+	badCertificate tls.AlertError = 42
+)
+
+// OfferVersion makes a client's settings name the version of its charter.
+func OfferVersion(config *tls.Config, version uint64) {
+	config.NextProtos = append(config.NextProtos, versionProto+strconv.FormatUint(version, 10))
+}
+
+// OfferedVersion returns the version of a client's charter, or 0.
+func OfferedVersion(hello *tls.ClientHelloInfo) uint64 {
+	for _, proto := range hello.SupportedProtos {
+		if number, ok := strings.CutPrefix(proto, versionProto); ok {
+			version, _ := strconv.ParseUint(number, 10, 64) // a false one harms only the client
+			return version
+		}
+	}
+	return 0
+}
+
+// KeyRefused reports whether a read after the handshake failed because the peer did not admit the
+// key. The alert is authenticated, and damage in transit causes other alerts.
+func KeyRefused(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error" && op.Err.Error() == badCertificate.Error() // the alert's type is not exported
+}
 
 // TLS returns the settings of either end. The certificate only carries the key: no name, date or
 // issuer is checked. admit decides on the peer's key, and the handshake proves that the peer has it.

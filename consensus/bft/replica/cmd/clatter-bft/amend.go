@@ -99,8 +99,10 @@ func amendCommand() *cobra.Command {
 			}
 			approvals = append(approvals, approval)
 		}
-		if err := current.CheckAmendment(next, approvals...); err != nil {
-			return err
+		if current.Hash() != next.Hash() { // otherwise only the cluster knows whether it is in force
+			if err := current.CheckAmendment(next, approvals...); err != nil {
+				return err
+			}
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
 		defer cancel()
@@ -109,6 +111,10 @@ func amendCommand() *cobra.Command {
 			return err
 		}
 		defer func() { _ = client.Close() }()
+		if client.Charter().Hash() == next.Hash() {
+			printf(cmd, "Version %d of the charter is already in force. Nothing was changed.\n", next.Version)
+			return nil
+		}
 		if err := client.Amend(ctx, next, approvals...); err != nil {
 			return err
 		}

@@ -83,7 +83,7 @@ func (d *demo) start(ctx context.Context) error {
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	for i, r := range d.charter.Replicas {
-		e, err := engine.Start(ctx, engine.Config{Charter: d.charter, Key: keys[r.Name], Dir: filepath.Join(dir, r.Name),
+		e, err := engine.Start(ctx, engine.Config{Charter: d.charter, Key: keys[r.Name], Dir: filepath.Join(dir, r.Name), New: true,
 			Listener: listeners[2*i], PeerListener: listeners[2*i+1], Log: quiet})
 		if err != nil {
 			return err

@@ -84,7 +84,7 @@ func TestTheDemoPrintsWhatTheManualShows(t *testing.T) {
 func TestMistypedInputGetsAClearErrorAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	succeed(t, dir, "init @")
+	assert.Contains(t, succeed(t, dir, "init @"), "--dir r1.data --new")
 	var addrs []string // the test's own, in case a command gets further than it should
 	for port := 7400; port < 7408; port++ {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -121,6 +121,10 @@ func TestMistypedInputGetsAClearErrorAndChangesNothing(t *testing.T) {
 		{"init @new --members a,a", 1, "used twice"},
 		{"init @new --members ../a", 1, "file name"},
 		{"run --charter @charter --key @r1.key", 2, `"dir" not set`},
+		{"run --charter @charter --key @r1.key --dir @new", 1, "holds no replica"},
+		{"check @r1.ok", 1, "is it an approval"},
+		{"init @new --host 0.0.0.0", 1, "cannot be dialed"},
+		{"approve --charter @next --key @r1.key --out @new @next", 1, "already in force"},
 		{"run --chatrer @charter", 2, "--chatrer"},
 		{"run --charter @r1.key --key @charter --dir @new", 1, "invalid charter"},
 		{"run --charter @charter --key @alice.key --dir @new", 1, "not that of a replica"},
@@ -154,9 +158,9 @@ type process struct {
 	log *logtest.Buffer
 }
 
-func spawn(t *testing.T, dir, charter, name string) process {
+func spawn(t *testing.T, dir, charter, name string, flags ...string) process {
 	line := fmt.Sprintf("run --charter @%s --key @%s.key --dir @%[2]s.data", charter, name)
-	p := process{exec.Command(os.Args[0], arguments(dir, line)...), new(logtest.Buffer)}
+	p := process{exec.Command(os.Args[0], append(arguments(dir, line), flags...)...), new(logtest.Buffer)}
 	p.Env, p.Stderr = append(os.Environ(), asCommand+"=1"), p.log
 	_, err := p.StdinPipe()
 	require.NoError(t, err)
@@ -187,7 +191,7 @@ func TestAnOperatorSurvivesKillsAndReplacesAReplica(t *testing.T) {
 	succeed(t, dir, fmt.Sprintf("init @ --host %s --port 17400", host))
 	running := map[string]process{}
 	for _, name := range []string{"r1", "r2", "r3", "r4"} {
-		running[name] = spawn(t, dir, "charter", name)
+		running[name] = spawn(t, dir, "charter", name, "--new")
 	}
 	charter, err := bft.ReadCharter(filepath.Join(dir, "charter"))
 	require.NoError(t, err)
@@ -236,7 +240,10 @@ func TestAnOperatorSurvivesKillsAndReplacesAReplica(t *testing.T) {
 	}
 	edit(t, dir, "r1.ok", "r1.ok", "\n", " \r\n\r\n", "A", "A\r\n")
 	assert.Contains(t, succeed(t, dir, "amend --charter @charter --key @bob.key --timeout 3m @next @r1.ok @r2.ok @r3.ok"), "Version 2")
-	r5 := spawn(t, dir, "next", "r5")
+	for _, current := range []string{"charter", "next"} {
+		assert.Contains(t, succeed(t, dir, "amend --charter @"+current+" --key @bob.key --timeout 3m @next @r1.ok @r2.ok @r3.ok"), "in force")
+	}
+	r5 := spawn(t, dir, "next", "r5", "--new")
 	require.Eventually(t, func() bool { return r5.log.Count("restored a checkpoint") > 0 }, patience, 10*time.Millisecond)
 
 	// From here on there is no quorum without r5.

@@ -21,6 +21,7 @@ func runCommand() *cobra.Command {
 	charterFile := requiredFlag(cmd, "charter", "the charter `file`")
 	keyFile := requiredFlag(cmd, "key", "the replica's private key `file`")
 	dir := requiredFlag(cmd, "dir", "the data `directory`")
+	isNew := cmd.Flags().Bool("new", false, "create the replica in a missing or empty directory; only for a key's first start")
 	listen := cmd.Flags().String("listen", "", "where to listen for clients, if not on the charter's `address`")
 	peerListen := cmd.Flags().String("peer-listen", "", "where to listen for replicas, if not on the charter's `address`")
 	timeout := cmd.Flags().Duration("timeout", 200*time.Millisecond, "how long to wait for a proposal; several round trips")
@@ -30,7 +31,7 @@ func runCommand() *cobra.Command {
 		if *verbose {
 			level = slog.LevelDebug
 		}
-		cfg := replica.Config{Dir: *dir, Timeout: *timeout, Logger: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))}
+		cfg := replica.Config{Dir: *dir, New: *isNew, Timeout: *timeout, Logger: slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: level}))}
 		if cfg.Charter, err = bft.ReadCharter(*charterFile); err != nil {
 			return err
 		}

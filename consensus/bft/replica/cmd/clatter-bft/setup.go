@@ -100,8 +100,9 @@ func initCommand() *cobra.Command {
 		}
 		printf(cmd, "Wrote the charter and %d keys. In %s, start each replica:\n", len(keys), display.Text(dir))
 		for _, r := range charter.Replicas {
-			printf(cmd, "  clatter-bft run --charter charter --key %s.key --dir %[1]s.data\n", r.Name)
+			printf(cmd, "  clatter-bft run --charter charter --key %s.key --dir %[1]s.data --new\n", r.Name)
 		}
+		printf(cmd, "Leave out --new when you start a replica again.\n")
 		return nil
 	})
 	return cmd

@@ -34,8 +34,16 @@ const (
 	identityMagic = "clatter bft replica "
 )
 
+// The subdirectories, which belong to the engine.
+const (
+	BlocksDir = "blocks.db"
+	WALDir    = "wal"
+)
+
 // Package replica documents these errors.
 var (
+	ErrNoReplica     = errors.New("the data directory holds no replica")
+	ErrNotNew        = errors.New("the data directory already holds a replica")
 	ErrInUse         = errors.New("the data directory is in use")
 	ErrNewerFormat   = errors.New("the data directory has a newer format")
 	ErrWrongDir      = errors.New("the data directory does not belong to this replica")
@@ -45,7 +53,7 @@ var (
 
 // Dir is an open, locked data directory.
 type Dir struct {
-	// First is the charter with which the directory was created.
+	// First is the charter with which the replica began.
 	First bft.Charter
 
 	path   string
@@ -58,11 +66,17 @@ type Dir struct {
 	checkpoints []Checkpoint // oldest first
 }
 
-// Open locks the directory, and creates it if it is missing or empty.
-func Open(path string, charter bft.Charter, key ed25519.PublicKey) (*Dir, error) {
+// Open locks the directory. If isNew is set, the directory must be missing,
+// empty or [Dir.Unused]; otherwise it must hold a replica. An unused directory
+// takes the given charter in place of its own.
+func Open(path string, charter bft.Charter, key ed25519.PublicKey, isNew bool) (*Dir, error) {
 	d := &Dir{path: filepath.Clean(path)}
-	if err := vfs.OS().MkdirAll(d.path); err != nil {
-		return nil, err
+	if isNew {
+		if err := vfs.OS().MkdirAll(d.path); err != nil {
+			return nil, err
+		}
+	} else if _, err := os.Stat(d.Path(identityFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, d.noReplica()
 	}
 	if err := d.checkOwnership(); err != nil {
 		return nil, err
@@ -78,7 +92,25 @@ func Open(path string, charter bft.Charter, key ed25519.PublicKey) (*Dir, error)
 	if err := d.load(charter, key); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
+	// Otherwise the setting would stay in a start script, where it voids the check above.
+	if isNew && !d.Unused() {
+		return nil, errors.Join(fmt.Errorf("%w: --new (Config.New) is only for the first start; start without it", ErrNotNew), d.Close())
+	}
 	return d, nil
+}
+
+// noReplica is the error for a directory without an identity.
+func (d *Dir) noReplica() error {
+	if err := d.checkOwnership(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return fmt.Errorf("%w: check the path and the working directory; only if this key has never run, start with --new (Config.New)", ErrNoReplica)
+}
+
+// Unused reports whether the replica has never signed anything, run consensus or stored a checkpoint.
+func (d *Dir) Unused() bool {
+	_, err := os.Stat(d.Path(WALDir))
+	return errors.Is(err, fs.ErrNotExist) && d.Record() == Record{} && len(d.Checkpoints()) == 0
 }
 
 // checkOwnership refuses a directory with files but no identity, before
@@ -100,7 +132,7 @@ func (d *Dir) checkOwnership() error {
 		}
 	}
 	if foreign != "" {
-		return fmt.Errorf("%w: it contains %s but no %s file; a new replica needs an empty directory", ErrWrongDir, display.Quote(foreign), identityFile)
+		return fmt.Errorf("%w: it contains %s but no %s file; check the path (a new replica needs an empty directory)", ErrWrongDir, display.Quote(foreign), identityFile)
 	}
 	return nil
 }
@@ -117,25 +149,40 @@ func (d *Dir) load(charter bft.Charter, key ed25519.PublicKey) error {
 	if d.First, owner, err = decodeIdentity(file); err != nil {
 		return err
 	}
-	if d.First.Name != charter.Name {
-		return fmt.Errorf("%w: it is of cluster %s, and the charter is of cluster %s", ErrWrongDir, display.Quote(d.First.Name), display.Quote(charter.Name))
-	}
 	if !owner.Equal(key) {
-		return fmt.Errorf("%w: it was created with key %s, not %s; a new key needs an empty directory", ErrWrongDir, bft.FormatPublicKey(owner), bft.FormatPublicKey(key))
-	}
-	if err := CheckCharter(d.First, charter); err != nil {
-		return err
+		return fmt.Errorf("%w: it was created with key %s, not %s; check the path (a new key needs an empty directory)", ErrWrongDir, bft.FormatPublicKey(owner), bft.FormatPublicKey(key))
 	}
 	if err := d.openRecord(); err != nil {
 		return err
 	}
-	return d.findCheckpoints()
+	if err := d.findCheckpoints(); err != nil {
+		return err
+	}
+	if d.Unused() && d.First.Hash() != charter.Hash() {
+		return d.replaceCharter(charter, key)
+	}
+	if d.First.Name != charter.Name {
+		return fmt.Errorf("%w: it is of cluster %s, and the charter is of cluster %s", ErrWrongDir, display.Quote(d.First.Name), display.Quote(charter.Name))
+	}
+	return CheckCharter(d.First, charter)
+}
+
+// replaceCharter first removes the block store, which may hold the old charter's initial state.
+func (d *Dir) replaceCharter(charter bft.Charter, key ed25519.PublicKey) error {
+	if err := d.Discard(BlocksDir); err != nil {
+		return err
+	}
+	file, err := d.create(charter, key)
+	if err == nil {
+		d.First, _, err = decodeIdentity(file)
+	}
+	return err
 }
 
 // CheckCharter refuses a charter that has the version of a stored one but other contents.
 func CheckCharter(stored, given bft.Charter) error {
 	if stored.Version == given.Version && stored.Hash() != given.Hash() {
-		return fmt.Errorf("%w: it holds a different version %d of the charter; restore the charter file, and make changes by an amendment", ErrWrongDir, stored.Version)
+		return fmt.Errorf("%w: the replica has run with a different version %d of the charter; restore the charter file, and make changes by an amendment", ErrWrongDir, stored.Version)
 	}
 	return nil
 }

@@ -21,7 +21,8 @@ type Record struct {
 	Digest  [32]byte // of the message without its timestamp
 }
 
-const replaceAdvice = "without it the replica could vote twice; replace it by an amendment, with a new key and an empty directory"
+const replaceAdvice = "first check that this is the directory with which the key last ran, and if not, start with that one; " +
+	"if the record is really lost, the replica could vote twice, so replace it by an amendment, with a new key and an empty directory"
 
 func (r Record) encode() []byte {
 	b, _ := binary.Append(nil, binary.BigEndian, r) // the size is fixed
@@ -47,7 +48,7 @@ func (d *Dir) openRecord() error {
 	return err
 }
 
-var errOutdated = fmt.Errorf("%w: another replica holds a later vote by this key, so the directory was emptied or restored from a copy, or the key is in use elsewhere; %s", ErrSigningRecord, replaceAdvice)
+var errOutdated = fmt.Errorf("%w: another replica holds a later vote by this key, so the directory is the wrong one, was emptied or was restored from a copy, or the key is in use elsewhere; %s", ErrSigningRecord, replaceAdvice)
 
 // Record returns the signing record.
 func (d *Dir) Record() Record {

@@ -31,11 +31,13 @@ type follower struct {
 	// cost is the time that each peer has taken during the current catch-up. The
 	// cheapest is asked next, so a slow or lying one is soon passed over.
 	cost map[string]time.Duration
+
+	began time.Time
 }
 
 // follow returns when the replica stops.
 func (e *Engine) follow() error {
-	f := &follower{Engine: e, cost: map[string]time.Duration{}}
+	f := &follower{Engine: e, cost: map[string]time.Duration{}, began: time.Now()}
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
 	previous := int64(-1)
@@ -57,6 +59,17 @@ func (e *Engine) follow() error {
 
 func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 	c := f.currentChain()
+	if height == 0 {
+		if err := f.checkFirstCharter(); err != nil {
+			return false, err
+		}
+	}
+	if c == nil {
+		if f.dir.First.Version == 1 {
+			return f.bootstrap()
+		}
+		f.warnIfAllWait()
+	}
 	var ahead []*peer
 	pruned := 0
 	for _, p := range f.currentPeers() {

@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	blocksDir     = "blocks.db"
+	blocksDir     = datadir.BlocksDir
 	maxBlockBytes = 2 << 20
 	// votingPower is above 1 so that CometBFT's legacy median of vote times, which rounds down, is never a liar's.
 	votingPower = 10

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -116,6 +117,18 @@ func newKey() (ed25519.PublicKey, ed25519.PrivateKey) {
 
 // newCluster starts n replicas that take a checkpoint after every so many blocks.
 func newCluster(tb testing.TB, n int, every int64) *cluster {
+	c := planCluster(tb, n, every)
+	for _, h := range c.hosts {
+		h.start()
+	}
+	for _, h := range c.hosts {
+		c.await("all run consensus", func() bool { return h.currentChain() != nil })
+	}
+	return c
+}
+
+// planCluster is newCluster without the start.
+func planCluster(tb testing.TB, n int, every int64) *cluster {
 	c := &cluster{tb: tb, charter: bft.Charter{Name: "test", Version: 1}, members: map[string]ed25519.PrivateKey{}, every: every}
 	tb.Cleanup(func() {
 		if tb.Failed() {
@@ -130,9 +143,6 @@ func newCluster(tb testing.TB, n int, every int64) *cluster {
 	for range n {
 		c.charter.Replicas = append(c.charter.Replicas, c.newHost().Replica)
 	}
-	for _, h := range c.hosts {
-		h.start()
-	}
 	return c
 }
 
@@ -145,6 +155,11 @@ func (c *cluster) newHost() *host {
 	return h
 }
 
+func isEmpty(dir string) bool {
+	entries, _ := os.ReadDir(dir)
+	return len(entries) == 0
+}
+
 func (h *host) launch(charter bft.Charter) (err error) {
 	c := h.cluster
 	timeout := 2 * DefaultTimeout // halves the polling of the many replicas that tests run at once
@@ -153,7 +168,7 @@ func (h *host) launch(charter bft.Charter) (err error) {
 	}
 	h.Engine, err = Start(context.Background(), Config{
 		Timeout: timeout,
-		Charter: charter, Key: h.private, Dir: h.path, Listener: h.client.open(), PeerListener: h.peer.open(),
+		Charter: charter, Key: h.private, Dir: h.path, New: isEmpty(h.path), Listener: h.client.open(), PeerListener: h.peer.open(),
 		Log: slog.New(slog.NewTextHandler(&c.log, nil)), checkpointEvery: c.every, rewrite: h.send, propose: h.propose,
 	})
 	return err

@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -57,6 +58,7 @@ type Config struct {
 	Charter                bft.Charter
 	Key                    ed25519.PrivateKey
 	Dir                    string
+	New                    bool
 	Listener, PeerListener net.Listener
 	Timeout                time.Duration
 	Log                    *slog.Logger
@@ -79,6 +81,9 @@ type Engine struct {
 	pool    *pool
 	proofs  *proofs
 
+	// firstCharter is the hash of version 1, or zero if the replica joined later.
+	firstCharter [sha256.Size]byte
+
 	ctx      context.Context
 	stop     context.CancelCauseFunc
 	done     chan struct{}
@@ -88,6 +93,7 @@ type Engine struct {
 	applied     chan struct{} // signaled when height rises
 	viewChanges atomic.Uint64
 	transfers   atomic.Uint64
+	warnings    throttle
 
 	settingPeers sync.Mutex // keeps an older list from overwriting a newer one
 
@@ -122,7 +128,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	if err := e.configure(); err != nil {
 		return err
 	}
-	if e.dir, err = datadir.Open(e.cfg.Dir, e.cfg.Charter, e.key); err != nil {
+	if e.dir, err = datadir.Open(e.cfg.Dir, e.cfg.Charter, e.key, e.cfg.New); err != nil {
 		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
 	}
 	if e.server, err = server.New(server.Config{Charter: e.dir.First, Key: e.cfg.Key, Log: e.log}); err != nil {
@@ -130,8 +136,13 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	}
 	e.pool = newPool(e.server.Check)
 	e.proofs = &proofs{engine: e, byKey: map[string]Proof{}}
-	if e.chain, err = openChain(ctx, e); err != nil {
-		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
+	if e.dir.First.Version == 1 {
+		e.firstCharter = e.dir.First.Hash()
+	}
+	if !e.dir.Unused() {
+		if e.chain, err = openChain(ctx, e); err != nil {
+			return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
+		}
 	}
 	if err := datadir.CheckCharter(e.server.Charter(), e.cfg.Charter); err != nil {
 		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
@@ -143,7 +154,11 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	e.proofs.load()
 	if e.chain == nil {
 		e.setPeers(nil)
-		e.log.Info("waiting for a checkpoint from the other replicas", "charter_version", e.charter.Version)
+		if e.dir.First.Version == 1 {
+			e.log.Info("waiting for the other replicas to confirm the charter", "needed", e.charter.Quorum()-1)
+		} else {
+			e.log.Info("waiting for a checkpoint from the other replicas", "charter_version", e.charter.Version)
+		}
 	} else {
 		if err := e.run(e.swap(nil)); err != nil {
 			return err
@@ -164,6 +179,9 @@ func (e *Engine) configure() error {
 	}
 	if cfg.Dir == "" {
 		return errors.New("the data directory is not set; a replica must remember what it has signed")
+	}
+	if abs, err := filepath.Abs(cfg.Dir); err == nil {
+		cfg.Dir = abs // so that errors reveal a wrong working directory
 	}
 	if cfg.Timeout == 0 {
 		cfg.Timeout = DefaultTimeout
@@ -372,7 +390,12 @@ func (e *Engine) setPeers(leaving []bft.Replica) {
 	e.mesh.SetPeers(peers)
 }
 
+// currentPeers returns the peers that this replica works with.
 func (e *Engine) currentPeers() []*peer {
+	return slices.DeleteFunc(e.linkedPeers(), func(p *peer) bool { return !p.admitted.Load() })
+}
+
+func (e *Engine) linkedPeers() []*peer {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	peers := make([]*peer, 0, len(e.peers))

@@ -26,6 +26,7 @@ const (
 	kindTx        = 2  // a transaction
 	kindProof     = 3  // two conflicting votes
 	kindYourVote  = 4  // a recent vote of the receiver
+	kindHello     = 5  // the hash of the first charter, or zeros if the sender joined later
 	kindGetBlocks = 10 // first height
 	kindBlocks    = 11 // pairs of commit and block, each after its length
 	kindGetOffers = 12
@@ -49,6 +50,10 @@ type peer struct {
 	link   *mesh.Link
 	chain  *chain // nil if the replica had none when the link came up
 	gossip *gossipPeer
+
+	// After the hello, either admitted or differs is set.
+	admitted, differs atomic.Bool
+	agrees            atomic.Bool // it has the same first charter
 
 	// What the peer claims.
 	height, base atomic.Int64
@@ -80,6 +85,9 @@ func (e *Engine) serve(link *mesh.Link) error {
 }
 
 func (p *peer) run() (err error) {
+	if err := p.hello(); err != nil {
+		return err
+	}
 	if p.chain != nil {
 		p.remind()
 		if p.gossip, err = p.chain.join(p.link); err != nil {

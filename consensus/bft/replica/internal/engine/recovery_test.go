@@ -232,13 +232,19 @@ func TestAReplicaWhoseDirectoryWasEmptiedStops(t *testing.T) {
 	c.grow(c.dial("alice"), 3)
 	c.level(c.running()...)
 	h.halt()
+	right := h.path
 	h.path = t.TempDir()
 	h.start()
 	c.await("it stops", func() bool { return h.Err() != nil })
 	assert.ErrorIs(t, h.Err(), datadir.ErrSigningRecord)
 	require.NoError(t, h.Close())
+	assert.ErrorContains(t, h.Err(), "first check that this is the directory")
+	assert.Zero(t, h.dir.Record().Height, "it signed in the wrong directory")
 	assert.ErrorIs(t, h.launch(c.charter), datadir.ErrSigningRecord)
-	c.hosts[1].start()
+
+	h.path = right
+	h.start()
+	c.grow(c.dial("bob"), 2)
 }
 
 // The error comes between storing a block and storing the state after it, where a crash can come too.

@@ -38,7 +38,7 @@ func newVote(key ed25519.PrivateKey, height int64, round int32, kind cmtproto.Si
 
 func openSigner(t *testing.T, path string) *signer {
 	charter, key := fixedCharter()
-	dir, err := datadir.Open(path, charter, charter.Replicas[0].Key)
+	dir, err := datadir.Open(path, charter, charter.Replicas[0].Key, isEmpty(path))
 	require.NoError(t, err)
 	return &signer{key: key, dir: dir, fail: func(err error) { t.Error(err) }, voted: func(*cmtproto.Vote) {}}
 }

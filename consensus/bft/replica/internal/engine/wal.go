@@ -23,7 +23,7 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-const walDir = "wal"
+const walDir = datadir.WALDir
 
 func walPath(dir *datadir.Dir) string { return filepath.Join(dir.Path(walDir), "wal") }
 
