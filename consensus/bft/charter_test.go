@@ -134,7 +134,7 @@ func TestAFaultyCharterFileNamesTheLine(t *testing.T) {
 		"member dave" + key + key:               "key is set twice",
 		"member dave":                           "key is missing",
 		"member dave key=AAAA":                  "32 bytes",
-		"member alice" + key:                    "same name",
+		"member alice" + key:                    "is listed twice",
 		"replica r9 addr=h:1" + key:             "peer is missing",
 		"version 2":                             "version is set twice",
 		"max-hold 60":                           "not a duration",

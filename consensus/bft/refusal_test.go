@@ -22,7 +22,7 @@ func TestARemovedMemberGetsAKeyErrorAtOnce(t *testing.T) {
 		require.NoError(t, err)
 		waited := make(chan error, 1)
 		go func() {
-			_, err := alice.Mutex("shared/m").Lock(r.within(time.Minute))
+			_, err := alice.Mutex("shared/m").Lock(r.within(5 * time.Second))
 			waited <- err
 		}()
 		time.Sleep(time.Second)
