@@ -133,6 +133,8 @@ func TestEveryStateTakesTheBackupOfEveryOther(t *testing.T) {
 			copied := New()
 			require.NoError(t, copied.Restore(b.m.Encode()))
 			require.Equal(t, b.m.Digest(), copied.Digest())
+			// The backup brings its own cleanup batch, which a script may have made too small for one entry.
+			b.m.bound(&apply{}, &Bounds{Slice: defaultBounds.Slice})
 			before := b.m.Applied()
 			b.clock += 1 << 50 // all that hung on sessions and on time comes to its end
 			b.do(Cmd{Op: OpExpire}, &Expire{Limit: 1000})
