@@ -93,14 +93,19 @@ func (c *dragonboatCluster) stop() {
 	}
 }
 
-// dragonboatTimeout is the deadline that the library requires of every call.
+// dragonboatTimeout limits a call. The library requires a deadline.
 const dragonboatTimeout = 10 * time.Second
 
+// put proposes again after a second, because some proposals get no answer when there are many callers.
 func (h dragonboatHost) put(ctx context.Context, key string, value []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, dragonboatTimeout)
-	defer cancel()
-	_, err := h.host.SyncPropose(ctx, h.host.GetNoOPSession(shard), encodePut(key, value))
-	return err
+	for began := time.Now(); ; {
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		_, err := h.host.SyncPropose(attempt, h.host.GetNoOPSession(shard), encodePut(key, value))
+		cancel()
+		if !errors.Is(err, dragonboat.ErrTimeout) || ctx.Err() != nil || time.Since(began) > dragonboatTimeout {
+			return err
+		}
+	}
 }
 
 func (h dragonboatHost) get(ctx context.Context, key string) ([]byte, error) {
