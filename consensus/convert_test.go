@@ -69,5 +69,7 @@ func TestEveryFieldOfConfigAndPeerIsConverted(t *testing.T) {
 
 	peer := Peer{Name: "n", Boot: 1, Addr: netip.MustParseAddrPort("127.0.0.1:1"), Zone: "z", Dead: true, Leaving: true, Announcement: Announcement{RaftID: 1}}
 	requireAllSet(t, peer)
-	requireAllSet(t, innerPeers([]Peer{peer})[0])
+	inner := innerPeers([]Peer{peer})[0]
+	inner.Unvetted = true // the engine sets it, so the public type lacks it
+	requireAllSet(t, inner)
 }
