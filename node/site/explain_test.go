@@ -116,7 +116,9 @@ func TestAMirrorOfTheOwnSiteCannotCopyItsOwnOutput(t *testing.T) {
 		go func() { ended <- own.Mirror(ctx, "x/", "y/") }()
 		go func() { ended <- own.Mirror(ctx, "y/", "x/again/") }()
 		require.ErrorContains(t, <-ended, "cycle", "of two that start together")
-		<-ended
+		if err := <-ended; err != nil { // the other may see the cycle too, or run until ctx ends
+			require.ErrorContains(t, err, "cycle")
+		}
 	})
 }
 
@@ -143,8 +145,10 @@ func TestWaitingForASiteIsLoggedOnceAMinute(t *testing.T) {
 
 		ctx := within(t, time.Minute)
 		go func() {
-			for range fra.Sites(0).At("nyc").KV("").Watch(ctx, "") {
-				continue
+			for _, err := range fra.Sites(0).At("nyc").KV("").Watch(ctx, "") {
+				if err != nil {
+					return
+				}
 			}
 		}()
 		time.Sleep(10 * time.Second)
