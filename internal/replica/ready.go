@@ -120,6 +120,7 @@ func (r *Replica) dispatch(w *Work, m *raftpb.Message) {
 		r.testify(m)
 		w.Send = append(w.Send, m)
 	default:
+		r.tie.sent(m)
 		w.Send = append(w.Send, m)
 	}
 }

@@ -74,6 +74,7 @@ type Replica struct {
 	election uint64 // ns an election timeout lasts at least
 	patience int    // the same in ticks
 	hint     hint
+	tie      tiebreak
 	depth    int
 	flight   flight
 	queues   [Lines]queue
@@ -183,6 +184,7 @@ func (r *Replica) Tick() {
 	defer r.contain("tick")
 	if r.err == nil {
 		r.held = false
+		r.tie.tick()
 		r.adopt()
 		r.raw.Tick()
 	}
@@ -245,6 +247,10 @@ func (r *Replica) Step(m *raftpb.Message) (err error) {
 		return r.stepApplied(m)
 	case raftpb.MsgSnap:
 		m = r.readdress(m)
+	case raftpb.MsgPreVote:
+		if r.tie.drops(m) {
+			return nil
+		}
 	case raftpb.MsgReadIndex:
 		if r.fresh() {
 			r.hold(m) // raft would keep any number of them
