@@ -210,6 +210,12 @@ func (d *detector) answered(seq uint32, now time.Time) (back sight, ok bool) {
 	return m.sight, true
 }
 
+// awaits reports whether an answer to the ping would still change something.
+func (d *detector) awaits(seq uint32) bool {
+	m := d.bySeq[seq]
+	return m != nil && (m.check != nil || m.failed)
+}
+
 // start begins a check unless one is running. Answers to earlier pings do not count for it.
 func (d *detector) start(m *monitored, c check) {
 	if m.check != nil {

@@ -46,6 +46,7 @@ type List struct {
 	news   chan struct{}  // holds a token when own was changed
 
 	stirred chan struct{} // holds a token when the detector was told something
+	dials   chan struct{} // holds a token for each ping that needs a new connection
 
 	rumours atomic.Pointer[rumours] // see Piggyback
 
@@ -156,6 +157,7 @@ func newList(cfg Config, w wire) *List {
 		logs:       newLogs(cfg.Logger),
 		news:       make(chan struct{}, 1),
 		stirred:    make(chan struct{}, 1),
+		dials:      make(chan struct{}, maxPingDials),
 		detector:   newDetector(incarnation{self.Name, self.Boot}, tunings[cfg.Pace], cmp.Or(cfg.Seed, rand.Uint64())),
 		own:        meta{note: Note{Cluster: cfg.ClusterID}, zone: cfg.Zone, labels: maps.Clone(cfg.Labels)},
 		home:       cfg.ClusterID,
@@ -171,7 +173,7 @@ func newList(cfg Config, w wire) *List {
 	w.SetGossipName(l.name)
 	l.writer.Go(func() { l.logs.run(l.ctx) })
 	l.port = newPort(w, l.logs)
-	l.port.shuns, l.port.expects = l.shuns, l.expects
+	l.port.shuns, l.port.expects, l.port.pace = l.shuns, l.expects, l.pace
 	answered := l.answered
 	l.port.answered.Store(&answered)
 	l.conf = gossipConfig(l.name, tunings[cfg.Pace], l.port, &gossip{l}, l.logs)
@@ -268,6 +270,9 @@ func (l *List) Lookup(name string) (addr netip.AddrPort, boot uint64, ok bool) {
 func (l *List) Peers() (out []Peer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if others := len(l.roster.members) - 1; others > 0 {
+		out = make([]Peer, 0, others)
+	}
 	for _, e := range l.roster.sorted() {
 		// Failed ones are listed, because who builds on membership must decide for itself
 		// whether a failure is one: to a voter, gossip is only a rumour.

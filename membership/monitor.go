@@ -8,6 +8,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
+// maxPingDials limits the handshakes that pings over streams cause at a time. An overloaded node
+// suspects all members, and would otherwise dial them all.
+const maxPingDials = 2
+
 // monitor runs the detector until the List ends.
 func (l *List) monitor() {
 	tick := l.detector.tick()
@@ -83,11 +87,21 @@ func (l *List) perform(do actions) {
 
 // pingOverStream reaches a member behind a NAT or a firewall through the connection that it has dialed.
 func (l *List) pingOverStream(p ping) {
+	if !l.port.wire.Connected(p.to.name) {
+		select {
+		case l.dials <- struct{}{}:
+			defer func() { <-l.dials }()
+		case <-time.After(exchangeTimeout):
+			return
+		case <-l.ctx.Done():
+			return
+		}
+	}
 	l.mu.Lock()
-	shown := l.roster.shows(p.to) != nil
-	l.mu.Unlock()
 	// The transport has no connection to a start that a later one has replaced.
-	if !shown {
+	wanted := l.roster.shows(p.to) != nil && l.detector.awaits(p.seq)
+	l.mu.Unlock()
+	if !wanted {
 		return
 	}
 	c, err := l.port.DialAddressTimeout(p.to.address(), exchangeTimeout)

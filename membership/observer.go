@@ -48,6 +48,7 @@ func Observe(ctx context.Context, cfg Config) (*List, error) {
 	l := newList(cfg, cfg.Transport)
 	l.observer = true
 	delete(l.roster.members, l.self.Name)
+	l.roster.byName = nil
 	o := &observer{
 		seeker: seeker{list: l, sources: sources, pace: tunings[cfg.Pace]},
 		wire:   cfg.Transport, met: map[netip.AddrPort]string{},
@@ -263,7 +264,7 @@ func decodeListing(b []byte) (members []*entry) {
 func (r *roster) mirror(members []*entry, now time.Time) (events []Event) {
 	before := r.sorted()
 	old := r.members
-	r.members = make(map[string]*entry, len(members))
+	r.members, r.byName = make(map[string]*entry, len(members)), nil
 	for _, e := range members {
 		if other := r.members[e.name]; other == nil || other.boot < e.boot {
 			r.members[e.name] = e

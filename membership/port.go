@@ -22,6 +22,7 @@ type wire interface {
 	WritePacket(b []byte, to netip.AddrPort, name string) error
 	Packets() <-chan transport.Packet
 	DialGossip(ctx context.Context, to netip.AddrPort, name string) (net.Conn, error)
+	Connected(name string) bool
 	GossipConns() <-chan net.Conn
 }
 
@@ -39,9 +40,10 @@ type port struct {
 
 	foreign foreigners
 
-	// shuns and expects are the methods of List. They are replaced before memberlist starts.
+	// shuns, expects and pace are the methods of List. They are replaced before memberlist starts.
 	shuns   func(gossipName string, addr netip.AddrPort) bool
 	expects func(addr netip.AddrPort, met transport.Peer) bool
+	pace    func(packet []byte)
 
 	// answered is given the answers to the detector's pings.
 	answered atomic.Pointer[func(seq uint32)]
@@ -61,6 +63,7 @@ func newPort(w wire, l *logs) *port {
 		wire:    w,
 		shuns:   func(string, netip.AddrPort) bool { return false },
 		expects: func(netip.AddrPort, transport.Peer) bool { return true },
+		pace:    func([]byte) {},
 		packets: make(chan *memberlist.Packet, 256),
 		streams: make(chan net.Conn),
 		conns:   map[*gossipConn]struct{}{},
@@ -144,6 +147,7 @@ func (p *port) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error
 	// Sealed for the name, which contains the boot: the packet is of no use to a node that has
 	// taken over the address.
 	err = p.wire.WritePacket(b, addr, to.Name)
+	p.pace(b)
 	if refused, ok := err.(*net.OpError); ok && refused.Net == "udp" && refused.Op == "write" {
 		return time.Now(), refused
 	}

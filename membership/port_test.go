@@ -37,6 +37,8 @@ func (f *fakeWire) SetGossipName(string)                             {}
 func (f *fakeWire) WritePacket([]byte, netip.AddrPort, string) error { return f.write }
 func (f *fakeWire) Packets() <-chan transport.Packet                 { return f.packets }
 func (f *fakeWire) GossipConns() <-chan net.Conn                     { return f.conns }
+func (f *fakeWire) Connected(string) bool                            { return false }
+
 func (f *fakeWire) DialGossip(ctx context.Context, _ netip.AddrPort, _ string) (net.Conn, error) {
 	return f.dial(ctx)
 }

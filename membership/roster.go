@@ -37,6 +37,7 @@ type roster struct {
 	boot uint64
 
 	members map[string]*entry     // by name; those who are gone are kept for a while
+	byName  []*entry              // cache of sorted; nil after a change of members
 	ghosts  map[incarnation]ghost // boots other than the shown one that gossip holds alive
 
 	// twins are the incarnations that were told as conflicts, so that each is told once.
@@ -125,7 +126,7 @@ func (r *roster) add(s sight, now time.Time) []Event {
 	}
 	r.forgetGhost(s.incarnation)
 	e := &entry{name: s.name, boot: s.boot, addr: s.addr, meta: s.meta, state: stateOf(s.meta), since: now}
-	r.members[s.name] = e
+	r.members[s.name], r.byName = e, nil
 	return []Event{{kind, e.member()}}
 }
 
@@ -273,6 +274,7 @@ func (r *roster) forget(now time.Time) {
 	for i, e := range gone {
 		if len(gone)-i > maxGone || now.Sub(e.since) > keepGone {
 			delete(r.members, e.name)
+			r.byName = nil
 		}
 	}
 }
@@ -299,9 +301,12 @@ func (r *roster) lost(now time.Time) (out []netip.AddrPort) {
 	return out
 }
 
-// sorted lists all entries by name.
+// sorted lists all entries by name. The caller must not change the slice.
 func (r *roster) sorted() []*entry {
-	return slices.SortedFunc(maps.Values(r.members), func(a, b *entry) int { return cmp.Compare(a.name, b.name) })
+	if r.byName == nil {
+		r.byName = slices.SortedFunc(maps.Values(r.members), func(a, b *entry) int { return cmp.Compare(a.name, b.name) })
+	}
+	return r.byName
 }
 
 // others counts the members in sight but for ourselves.

@@ -122,6 +122,9 @@ func (t *Transport) DialGossip(ctx context.Context, to netip.AddrPort, name stri
 	return &gossipConn{Stream: s}, nil
 }
 
+// Connected reports whether there is a connection to the named node, so that DialGossip needs no handshake.
+func (t *Transport) Connected(name string) bool { return t.current(name, ctl) != nil }
+
 // serveGossip hands a stream to membership and lasts until that has closed it: ctx
 // would end too early, when the peer stops reading after its last byte.
 func (t *Transport) serveGossip(_ context.Context, _ Peer, s *Stream) {

@@ -1,0 +1,55 @@
+package membership
+
+import "time"
+
+// memberlist's types of news about a member.
+const (
+	wireSuspect = 3
+	wireAlive   = 4
+	wireDead    = 5
+)
+
+// The gossip interval is short, so that a small cluster forms quickly. In a large one there is
+// often news, and every node passes all of it on many times. Fewer and fuller packets cost less, and
+// newer news of a member replaces the older before that is sent. memberlist cannot change its
+// interval, so its gossip goroutine is held up after each packet.
+const (
+	pacedFrom = 64  // members
+	pacedMost = 200 // members at which the rate has fallen to memberlist's default of 15 packets a second
+)
+
+// newsPause returns the time between two packets of news in a cluster of so many members.
+func newsPause(members int) time.Duration {
+	if members <= pacedFrom {
+		return 0
+	}
+	return time.Duration(min(members, pacedMost)) * time.Millisecond / 3
+}
+
+// isNews reports whether a packet begins with news about a member. Only memberlist's gossip goroutine
+// sends those: a probe or its answer comes first in its packet.
+func isNews(packet []byte) bool {
+	if len(packet) > 5 && packet[0] == wireChecksum {
+		packet = packet[5:]
+	}
+	if len(packet) > 2 && packet[0] == wireCompound {
+		packet = packet[min(len(packet), 2+2*int(packet[1])):]
+	}
+	return len(packet) > 0 && (packet[0] == wireSuspect || packet[0] == wireAlive || packet[0] == wireDead)
+}
+
+// pace is called for each packet that has been sent.
+func (l *List) pace(packet []byte) {
+	if !isNews(packet) {
+		return
+	}
+	l.mu.Lock()
+	pause := newsPause(len(l.detector.nodes) + 1)
+	l.mu.Unlock()
+	if pause > 0 {
+		select {
+		case <-time.After(pause):
+		case <-l.ctx.Done():
+		}
+	}
+}
