@@ -83,7 +83,7 @@ var defaultBounds = Bounds{
 	Ledger: 4 << 30, Queues: 10_000, Uniques: 2_000_000, Workers: 1_000_000, Blames: 1_000, Crons: 10_000,
 	Backup: 8 << 30, Limiters: 10_000, Buckets: 1_000_000,
 	Dead: 100_000, AllKept: 256 << 20, AllDead: 256 << 20,
-	Memory: 1 << 40, Slice: 1000,
+	Memory: 1 << 40, Slice: 250,
 }
 
 func (b *Bounds) fields(k *coder) {

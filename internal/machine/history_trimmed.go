@@ -55,7 +55,7 @@ type changeIndex struct {
 }
 
 const (
-	generationBytes = 2 << 20 // about 40,000 short names
+	generationBytes = 256 << 10 // about 5,000 short names; sealing a generation delays the entry that fills it
 	nameOverhead    = 32
 	maxRanges       = 2048
 )

@@ -32,7 +32,8 @@ func TestAChangeIndexMissesNoChangeAndStaysBounded(t *testing.T) {
 		require.False(t, restored.changed(quiet, true, 0), quiet)
 	}
 	require.False(t, restored.changed("", true, 20_000))
-	require.False(t, restored.changed("a/25000/quiet", true, 17_000), "recent generations are exact")
+	generation := Rev(generationBytes / (len(names[0]) + 2*nameOverhead))
+	require.False(t, restored.changed("a/25000/quiet", true, 20_000-generation), "recent generations are exact")
 }
 
 func TestOnlyAWatchThatMissedAChangeIsCompacted(t *testing.T) {
