@@ -24,6 +24,7 @@ type clatterMember struct {
 	Dir      string
 	Voters   []string // addresses
 	NonVoter bool
+	Pace     node.Pace
 }
 
 func memberName(i int) string { return fmt.Sprint("m", i) }
@@ -31,7 +32,7 @@ func memberName(i int) string { return fmt.Sprint("m", i) }
 func (m clatterMember) start(ctx context.Context) (*node.Node, error) {
 	cfg := node.Config{
 		Name: memberName(m.Number), Dir: filepath.Join(m.Dir, memberName(m.Number)), Listen: "127.0.0.1:0",
-		Join: m.Voters, NonVoter: m.NonVoter, Secret: secret, Logger: discard,
+		Join: m.Voters, NonVoter: m.NonVoter, Pace: m.Pace, Secret: secret, Logger: discard,
 	}
 	if m.Number < members {
 		cfg.Listen, cfg.Expect = m.Voters[m.Number], members
@@ -56,8 +57,12 @@ type clatterCluster struct {
 }
 
 func startClatter(ctx context.Context, dir string, killable bool) (cluster, error) {
+	return startClatterAt(ctx, dir, killable, node.LAN)
+}
+
+func startClatterAt(ctx context.Context, dir string, killable bool, pace node.Pace) (cluster, error) {
 	addresses, err := freeAddresses(members)
-	c := &clatterCluster{template: clatterMember{Dir: dir, Voters: addresses}}
+	c := &clatterCluster{template: clatterMember{Dir: dir, Voters: addresses, Pace: pace}}
 	if err != nil {
 		return c, err
 	}
@@ -90,13 +95,14 @@ func (c *clatterCluster) add(ctx context.Context, total int, nonVoters bool) err
 	})
 }
 
-// grow is add, and returns when every node has written a key.
+// grow is add, and returns when every new node has written a key.
 func (c *clatterCluster) grow(ctx context.Context, total int, nonVoters bool) error {
+	first := len(c.nodes)
 	if err := c.add(ctx, total, nonVoters); err != nil {
 		return err
 	}
-	return parallel(total, total, func(i int) error {
-		_, err := c.nodes[i].KV("").Put(ctx, "probe", nil)
+	return parallel(total-first, total, func(i int) error {
+		_, err := c.nodes[first+i].KV("").Put(ctx, "probe", nil)
 		return err
 	})
 }

@@ -187,7 +187,7 @@ func manyWriters(ctx context.Context, b *bench) error {
 		if err := awaitMembers(ctx, c.nodes, size); err != nil {
 			return err
 		}
-		time.Sleep(2 * time.Second) // for the gossip about the joins to end
+		awaitCalm(ctx)
 		loads[i], err = b.closedLoop(ctx, 64, func(ctx context.Context, caller, i int) error {
 			_, err := c.nodes[(caller+i*64)*7919%size].KV("").Put(ctx, keys[(caller+i*64)%len(keys)], value)
 			return err
@@ -247,49 +247,4 @@ func volatileTasks(ctx context.Context, b *bench) error {
 		return err
 	}
 	return b.report("", 1e9/l.rate/burst, "ns", fmt.Sprintf("(%.0f ns of CPU each)", l.cpu*1000/burst))
-}
-
-// largeCluster starts 297 nodes at once beside three voters. The voters are processes of their own,
-// so that the leader's CPU time can be told apart.
-func largeCluster(ctx context.Context, b *bench) error {
-	const size, idle = 300, 10 * time.Second
-	began := time.Now()
-	c, err := b.openClatter(ctx, true)
-	if err != nil {
-		return err
-	}
-	if err := c.grow(ctx, size-members, false); err != nil {
-		return err
-	}
-	if err := b.report("until each has written", time.Since(began).Seconds(), "s", ""); err != nil {
-		return err
-	}
-	if err := awaitMembers(ctx, c.nodes, size); err != nil {
-		return err
-	}
-	if err := b.report("until each sees all", time.Since(began).Seconds(), "s", ""); err != nil {
-		return err
-	}
-	time.Sleep(idle) // for the gossip about the joins to end
-	if err := retry(ctx, c.leadAtFirst); err != nil {
-		return err
-	}
-	before, err := c.nodes[0].Status(ctx)
-	if err != nil {
-		return err
-	}
-	leader := c.servers()[0]
-	leaderCPU, othersCPU := leader.cpu(), cpuTime(nil)
-	time.Sleep(idle)
-	leaderCPU, othersCPU = leader.cpu()-leaderCPU, cpuTime(nil)-othersCPU
-	after, err := c.nodes[0].Status(ctx)
-	if err != nil {
-		return err
-	}
-	if after.Term != before.Term {
-		return fmt.Errorf("%d elections took place while the cluster was idle", after.Term-before.Term)
-	}
-	return errors.Join(
-		b.report("idle leader", 100*leaderCPU.Seconds()/idle.Seconds(), ofACore, ""),
-		b.report("each other idle node", 100*othersCPU.Seconds()/idle.Seconds()/float64(len(c.nodes)), ofACore, ""))
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/clatter-go/clatter/node"
 )
 
 // measurement runs a row and reports its results.
@@ -41,7 +43,8 @@ var rows = []row{
 	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, target: "ratio 1.2"},
 	{name: "nodes", title: "Writes from 100 nodes", alone: manyWriters, own: true, target: "ratio 0.8"},
 	{name: "volatile", title: "An empty volatile task", alone: volatileTasks, own: true, target: "400 ns"},
-	{name: "cluster", title: "300 nodes", alone: largeCluster, own: true, once: true},
+	{name: "cluster/100", title: "100 nodes that start together", alone: largeCluster(100, 100, node.LAN), own: true, once: true},
+	{name: "cluster/300", title: "300 nodes at WAN pace, 20 at a time", alone: largeCluster(300, 20, node.WAN), own: true, once: true},
 }
 
 const maxClients = 16 // over which the callers of writes and reads are spread
