@@ -20,11 +20,12 @@ func TestContestedElectionsBreakNoPromise(t *testing.T) {
 }
 
 // hintSeed is a contested run that produces figure 8 of the Raft paper around a refused vote. Such seeds
-// are rare. If a change to the simulator spoils this one, the test searches on and logs a replacement.
-const hintSeed = 2167
+// are rare: about one in 20,000. If a change to the simulator or the replica spoils this one, the test
+// searches on, which takes minutes, and logs a replacement.
+const hintSeed = 30877
 
 func TestContestedElectionsCatchACommitHintWithoutATerm(t *testing.T) {
-	for seed := uint64(hintSeed); seed < hintSeed+10_000; seed++ {
+	for seed := uint64(hintSeed); seed < hintSeed+100_000; seed++ {
 		cfg := Config{Seed: seed, Steps: 20_000, Contested: true, mutant: hintWithoutTerm}
 		err := runs(t, cfg).Err
 		if err == nil {

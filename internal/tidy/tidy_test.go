@@ -342,7 +342,7 @@ var realTime = map[string]string{
 // usesFakeTime reports whether a file uses synctest, directly or through one of the helpers that start a bubble.
 func usesFakeTime(f *source) bool {
 	for n := range ast.Preorder(f.text) {
-		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble" || id.Name == "withCharter") {
+		if id, ok := n.(*ast.Ident); ok && (id.Name == "inBubble" || id.Name == "bubble" || id.Name == "withCharter" || id.Name == "trials") {
 			return true
 		}
 	}
