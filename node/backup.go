@@ -192,6 +192,9 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
 	if err := a.node.engine.Client().RequireVersion(ctx, int(backup[0])); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
+	if err := a.checkRoom(ctx, m); err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
 	for {
 		err := a.bring(ctx, backup)
 		// The error of a ctx that has ended has its cause, which may be the loss of another session.

@@ -17,6 +17,9 @@ type BackupInfo struct {
 	Revision uint64    `json:"revision,string"`
 	Bytes    int64     `json:"bytes"` // of the state, uncompressed
 
+	// MemoryBytes is the lowest limit memory_bytes under which it can be restored, counting its sessions too.
+	MemoryBytes int64 `json:"memory_bytes"`
+
 	Keys     int                  `json:"keys"` // including ephemeral ones, which a restore leaves out
 	Counters int                  `json:"counters"`
 	Queues   Excerpt[QueueReport] `json:"queues"`
@@ -37,7 +40,7 @@ func InspectBackup(r io.Reader) (BackupInfo, error) {
 	contents := stateOf(&summary)
 	info := BackupInfo{
 		Cluster: head.Cluster, Time: head.Time, Version: m.Version(), Index: head.Index, Revision: head.Revision, Bytes: head.Bytes,
-		Queues: contents.Queues,
+		MemoryBytes: int64(m.MemoryToRestore()), Queues: contents.Queues,
 	}
 	for _, l := range contents.Limits {
 		switch l.Name {

@@ -73,6 +73,10 @@ type LimitUsage struct {
 
 	// Hard reports that calls fail at the limit. For the others it is normal to be fully used.
 	Hard bool `json:"hard"`
+
+	// Full reports that a hard limit is reached. For memory_bytes it means that a value of 1 MiB would
+	// be refused, which happens well below Max.
+	Full bool `json:"full"`
 }
 
 // maxLimit keeps limits exact in JSON and in metrics.
@@ -101,10 +105,12 @@ func (a *Admin) Limits(ctx context.Context) ([]LimitUsage, error) {
 }
 
 // SetLimit changes a limit for the whole cluster. The value is replicated: it survives restarts, is
-// part of backups, and is replaced by a restore. Every voter and standby must have the memory for it.
+// part of backups, and is replaced by a restore, except for a memory_bytes that was set. Every voter
+// and standby must have the memory for it.
 //
 // A hard limit below the present usage deletes nothing, and refuses what would add to it. Lowering
-// any other limit drops the oldest records beyond it.
+// any other limit drops the oldest records beyond it. memory_bytes does both: it also bounds the
+// history, the finished tasks other than dead letters, and the results of once keys.
 //
 // It is idempotent. Errors: [consensus.ErrInvalid] for an unknown name or a value out of range,
 // [consensus.ErrVersion] for a limit that the cluster's version does not have, and
@@ -127,6 +133,19 @@ func (a *Admin) SetLimit(ctx context.Context, name Limit, value int64) error {
 		a.node.sessions.Logger().Info("cluster limit set", "limit", string(name), "value", value)
 	}
 	return err
+}
+
+// checkRoom refuses a backup that does not fit into memory_bytes. The replicas check that too, but
+// only after they have decoded it, which may take more memory than they have.
+func (a *Admin) checkRoom(ctx context.Context, backup *machine.Machine) error {
+	limits, _ := a.Limits(ctx) // if they cannot be read, the restore fails too, or the replicas decide
+	for _, l := range limits {
+		if need := backup.MemoryToRestore(); l.Name == LimitMemoryBytes && need > uint64(l.Max) {
+			return fmt.Errorf("%w: the backup needs a memory limit of at least %d bytes, and the cluster has %d (limit %q; raise it with Admin.SetLimit)",
+				consensus.ErrOverloaded, need, l.Max, l.Name)
+		}
+	}
+	return nil
 }
 
 // limitChange returns the command that sets a limit, and the cluster version that it needs.
@@ -152,7 +171,7 @@ func limitChange(name Limit, value int64) (change *machine.Bounds, since int, er
 func limitsOf(bounds []machine.BoundUsage) []LimitUsage {
 	all := make([]LimitUsage, len(bounds))
 	for i, b := range bounds {
-		all[i] = LimitUsage{Name: Limit(b.Name), Max: int64(min(b.Max, maxLimit)), Used: int64(b.Used), Hard: b.Refuses}
+		all[i] = LimitUsage{Name: Limit(b.Name), Max: int64(min(b.Max, maxLimit)), Used: int64(b.Used), Hard: b.Refuses, Full: b.Full}
 	}
 	return all
 }

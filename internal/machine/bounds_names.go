@@ -28,7 +28,7 @@ func (b *Bounds) Named() []NamedBound { return b.named(&Machine{keys: newKeys(),
 func (b *Bounds) named(m *Machine) []NamedBound {
 	p := m.peaks()
 	return []NamedBound{
-		{Name: "memory_bytes", Max: &b.Memory, Used: m.memory(), Least: 64 << 20, refusals: []string{memoryFull}},
+		{Name: "memory_bytes", Max: &b.Memory, Used: m.memory(), Least: 64 << 20, refusals: []string{memoryFull, backupTooLarge}},
 		{Name: "sessions", Max: &b.Sessions, Used: uint64(len(m.sessions.byID)), Least: 100, refusals: []string{"sessions"}},
 		{Name: "session_answers", Max: &b.Outstanding, Used: p.answers, Least: 100, refusals: []string{"answers of the session are not acknowledged"}},
 		{Name: "session_answer_bytes", Max: &b.Answers, Used: p.answerBytes, Least: 1 << 20, refusals: []string{"bytes of answers of the session are not acknowledged"}},
@@ -119,6 +119,7 @@ type BoundUsage struct {
 	Name      string
 	Max, Used uint64
 	Refuses   bool // commands are refused when it is reached
+	Full      bool // and it is
 }
 
 func (m *BoundUsage) fields(k *coder) {
@@ -126,13 +127,18 @@ func (m *BoundUsage) fields(k *coder) {
 	k.u64(&m.Max)
 	k.u64(&m.Used)
 	k.flag(&m.Refuses)
+	k.flag(&m.Full)
 }
 
 // boundUsage lists the bounds of the present cluster version.
 func (m *Machine) boundUsage() (all []BoundUsage) {
 	for _, b := range m.limit.named(m) {
 		if m.limit.Since(b.Max) <= m.Version() {
-			all = append(all, BoundUsage{b.Name, *b.Max, b.Used, len(b.refusals) > 0})
+			refuses, reached := len(b.refusals) > 0, b.Used >= *b.Max
+			if b.Max == &m.limit.Memory {
+				reached = m.memoryExhausted()
+			}
+			all = append(all, BoundUsage{b.Name, *b.Max, b.Used, refuses, refuses && reached})
 		}
 	}
 	return all

@@ -10,7 +10,7 @@ package machine
 //	1/16   the history, which drops its oldest changes
 //	1/8    finished tasks, likewise
 //
-// Dead letters and the results of once keys count as data, and also drop their oldest at 1/8 and 1/16.
+// Dead letters and the results of once keys count as data. The latter also drop their oldest at 1/16.
 
 // The heap that one record takes beside its bytes, with its places in maps, trees and heaps.
 const (
@@ -46,6 +46,23 @@ func (b *Bounds) sessionMemory() uint64 { return b.Memory / 32 * 26 }
 func (b *Bounds) historyMemory() uint64 { return b.Memory / 16 }
 func (b *Bounds) poolMemory() uint64    { return b.Memory / 8 }
 func (b *Bounds) onceBytes() uint64     { return min(b.OnceBytes, b.Memory/16) }
+
+// MemoryLimit returns Bounds.Memory, or 0 if it was never set.
+func (m *Machine) MemoryLimit() uint64 {
+	if m.limit.Memory == defaultBounds.Memory {
+		return 0
+	}
+	return m.limit.Memory
+}
+
+// MemoryToRestore returns the lowest Bounds.Memory under which this state is restored. A cluster that
+// has filled up to its limit can restore its own backup.
+func (m *Machine) MemoryToRestore() uint64 { return (m.storedMemory() + 25) / 26 * 32 }
+
+// memoryExhausted reports whether a value of the largest size would be refused for memory.
+func (m *Machine) memoryExhausted() bool {
+	return m.storedMemory()+allocated(maxBytes) > m.limit.dataMemory()
+}
 
 // memory estimates the heap that the whole state takes.
 func (m *Machine) memory() uint64 {

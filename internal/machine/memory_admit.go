@@ -3,7 +3,10 @@ package machine
 import "github.com/clatter-go/clatter/internal/version"
 
 // memoryFull is the body of the answer that Bounds.Memory causes. N is the share that is used up.
-const memoryFull = "bytes of memory for this kind of call, which is its share of the cluster's memory limit"
+const memoryFull = "bytes of state may be stored before calls of this kind are refused; delete data to make room"
+
+// backupTooLarge is the body of the answer to a backup that does not fit. N is Bounds.Memory.
+const backupTooLarge = "bytes of memory, and the backup needs more"
 
 // alwaysAdmitted is how many sessions, and how many workers, are admitted at any usage. After the limit
 // was lowered far below the usage, a new node can still delete, finish tasks or raise it again.

@@ -154,3 +154,52 @@ func TestARestoreKeepsAMemoryLimitThatWasSet(t *testing.T) {
 		require.Equal(t, Full, c.try(c.owner, OpRestore, &Restore{Size: want + 1}).Code)
 	}
 }
+
+// withDeadLetters returns a state whose dead letters take half of testMemory.
+func withDeadLetters(t *testing.T) (c *bulk, letters uint64) {
+	c, letters = newBulk(t, Bounds{}), 100
+	c.do(c.owner, OpWant, &Want{Queue: "q", N: letters})
+	for i := range letters {
+		c.submit(TaskSpec{Payload: make([]byte, testMemory/2/letters)})
+		c.do(c.owner, OpFinish, &Finish{Queue: "q", Ends: []End{{ID: TaskID(firstTask + i), Claim: Token(i + 1), How: EndDead}}})
+	}
+	require.Equal(t, letters, c.m.tasks.pools[letterPool].tasks)
+	return c, letters
+}
+
+func (c *bulk) restoreFrom(t *testing.T, other *bulk) (last Result) {
+	backup, err := Backup(other.m.Encode())
+	require.NoError(t, err)
+	for piece := range Pieces(backup) {
+		if last = c.try(c.owner, OpRestore, piece); last.Code != OK {
+			break
+		}
+	}
+	return last
+}
+
+func TestNoDeadLetterIsDroppedForMemory(t *testing.T) {
+	c, letters := withDeadLetters(t)
+	smaller := newBulk(t, Bounds{Memory: testMemory})
+	require.Equal(t, OK, smaller.restoreFrom(t, c).Code)
+	c.do(c.owner, OpBounds, &Bounds{Memory: testMemory / 4})
+	for _, c := range []*bulk{c, smaller} {
+		c.do(c.owner, OpWant, &Want{Queue: "q", N: 1})
+		require.Equal(t, letters, c.m.tasks.pools[letterPool].tasks)
+	}
+	require.Equal(t, Full, c.try(c.owner, OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{}}}).Code)
+}
+
+func TestABackupIsRestoredOnlyIfItsStateFits(t *testing.T) {
+	full := newBulk(t, Bounds{Memory: testMemory})
+	require.False(t, full.m.boundUsage()[0].Full)
+	full.fill("counters")
+	full.fill("fences")
+	require.True(t, full.m.boundUsage()[0].Full)
+	require.Less(t, len(full.m.Encode()), testMemory/2, "the file alone would fit")
+
+	smaller := newBulk(t, Bounds{Memory: testMemory / 2})
+	require.Contains(t, smaller.restoreFrom(t, full).Exhausted(), `the backup needs more (limit "memory_bytes"`)
+	require.Empty(t, smaller.m.counters.values)
+	require.Equal(t, OK, newBulk(t, Bounds{Memory: testMemory}).restoreFrom(t, full).Code)
+}

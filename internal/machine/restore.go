@@ -57,7 +57,7 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 			return full("bytes of a backup", t.limit.Backup)
 		}
 		if c.Size > t.limit.Memory && a.m.version >= version.Second {
-			return full(memoryFull, t.limit.Memory)
+			return full(backupTooLarge, t.limit.Memory)
 		}
 		t.from, t.sum, t.size = s.id, c.Sum, c.Size
 	}
@@ -75,6 +75,9 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 		return invalid("restore: it is no backup")
 	}
 	old.migrate(a.m.version, a.clock, a.wall)
+	if old.MemoryToRestore() > t.limit.Memory && a.m.version >= version.Second {
+		return full(backupTooLarge, t.limit.Memory)
+	}
 	return a.m.inherit(a, s, old)
 }
 
@@ -145,7 +148,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) Result {
 	old.tasks.retain(&m.tasks, a.clock)
 	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
 	m.wire()
-	if m.limit.Memory != defaultBounds.Memory { // it describes the present machines
+	if m.MemoryLimit() != 0 { // it describes the present machines
 		old.limit.Memory = m.limit.Memory
 	}
 	m.bound(a, &old.limit)

@@ -153,13 +153,14 @@ func (t *tasks) trimPools(a *apply) {
 	}
 }
 
-// overfull reports whether a pool is above its limit, or above its share of the memory.
+// overfull reports whether a pool is above its limit. Results also have a share of the memory. Dead
+// letters are never dropped for memory: they count as data, so new data is refused instead.
 func (t *tasks) overfull(pool int) bool {
-	p, limit := &t.pools[pool], t.limit.AllKept
+	p := &t.pools[pool]
 	if pool == letterPool {
-		limit = t.limit.AllDead
+		return t.second() && p.weight > t.limit.AllDead
 	}
-	return t.second() && (p.weight > limit || p.memory() > t.limit.poolMemory())
+	return t.second() && (p.weight > t.limit.AllKept || p.memory() > t.limit.poolMemory())
 }
 
 // separateDeadLetters is the migration to version 2 that moves dead tasks to their own pool.

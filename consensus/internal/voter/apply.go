@@ -74,6 +74,7 @@ func (v *Voter) carryOut(m *raftpb.Message) ([]machine.Outcome, []*raftpb.Messag
 		v.hub.publish(outs[i].Events)
 	}
 	v.readSeats(false)
+	v.memory.observe(v.cfg.Logger, v.machine.MemoryLimit())
 	if err == nil {
 		v.applied.Store(v.machine.Applied())
 	}

@@ -97,6 +97,7 @@ type Voter struct {
 	waiting waiting
 	snap    snapshotter
 	wall    wallMonitor
+	memory  memoryMonitor
 
 	seats     atomic.Pointer[Members]
 	heard     atomic.Bool    // something came from a leader

@@ -12,6 +12,7 @@ import (
 var commandAdvice = strings.NewReplacer(
 	"call Admin.Remove", "run 'clatter voters remove'",
 	"call Admin.Finalize", "run 'clatter version finalize'",
+	"with Admin.SetLimit", "with 'clatter limits set'",
 	"see node.Recover", "see 'clatter recover --help'",
 	"(call Decommission on it, or stop it first)", "(stop it first)",
 	"ready: no quorum", "no quorum",

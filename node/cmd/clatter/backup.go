@@ -139,6 +139,7 @@ func backupTables(info *node.BackupInfo) []*table {
 	t.add("Log index", info.Index)
 	t.add("Revision", info.Revision)
 	t.add("Size", byteSize(info.Bytes))
+	t.add("Memory limit needed", byteSize(info.MemoryBytes))
 	t.add("Checksum", cell{"valid", green})
 	t.add("Keys", info.Keys)
 	t.add("Counters", info.Counters)

@@ -280,14 +280,14 @@ func (e *examination) checkCapacity() {
 		if l.Name == node.LimitMemoryBytes {
 			refusesAt, when = l.Max/4*3, "from three quarters of it"
 		}
-		if !l.Hard || l.Max <= 0 || float64(l.Used)*100 <= float64(refusesAt)*limitPercent {
+		if !l.Hard || l.Max <= 0 || !l.Full && float64(l.Used)*100 <= float64(refusesAt)*limitPercent {
 			continue
 		}
 		level, effect := severityWarning, "Calls will be refused "+when
-		if l.Used >= l.Max {
+		if l.Full || l.Used >= l.Max {
 			level, effect = severityError, "Calls that need more are refused"
 		}
-		e.report(level, "limit", "Delete data, or raise the limit with Admin.SetLimit.", "%d of %d are used of the limit %q. %s.", l.Used, l.Max, l.Name, effect)
+		e.report(level, "limit", "Delete data, or raise the limit with 'clatter limits set'.", "%d of %d are used of the limit %q. %s.", l.Used, l.Max, l.Name, effect)
 	}
 	if behind := e.state.WallClock.Behind; behind > maxClockSkew {
 		e.report(severityWarning, "clock", "Fix time synchronization on the voters.", "The leader's clock is %s behind earlier readings in the log.", shortDuration(behind))

@@ -92,7 +92,7 @@ func exitCodeOf(ctx context.Context, err error) int {
 		return exitRefused
 	case badConfig, errors.Is(err, consensus.ErrInvalid):
 		return exitUsage
-	case seat, errors.Is(err, consensus.ErrVersion), errors.Is(err, node.ErrDirInUse):
+	case seat, errors.Is(err, consensus.ErrVersion), errors.Is(err, node.ErrDirInUse), errors.Is(err, consensus.ErrOverloaded):
 		return exitConflict
 	case errors.Is(err, consensus.ErrNoQuorum), errors.Is(err, context.DeadlineExceeded):
 		return exitUnavailable

@@ -130,6 +130,11 @@ func (s *clusterStatus) table() *table {
 			t.add("Memory", fmt.Sprintf("%s of %s", byteSize(l.Used), byteSize(l.Max)))
 		}
 	}
+	for _, l := range s.State.Limits {
+		if l.Full {
+			t.add("Limit reached", cell{string(l.Name) + ": calls that need more are refused", red})
+		}
+	}
 	return t
 }
 

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+)
+
+func init() { register(limitsCommand) }
+
+func limitsCommand(a *app) *cobra.Command {
+	cmd := &cobra.Command{Use: "limits", Short: "List and change the cluster's limits", GroupID: groupOperate, RunE: a.online(a.listLimits)}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "set NAME VALUE",
+		Short: "Change a limit on all nodes",
+		Long: `Change a limit on all nodes. Lowering one asks first, because calls may be refused
+or the oldest records dropped.
+
+VALUE is a number such as 2000000, 2,000,000 or 2e6. It may have a unit:
+k, M, G and T (or kB, MB, ...) are powers of 1000, and Ki, Mi, Gi and Ti
+(or KiB, MiB, ...) are powers of 1024.`,
+		Example: "  clatter limits set memory_bytes 1GiB",
+		Args:    cobra.ExactArgs(2),
+		PreRunE: func(_ *cobra.Command, args []string) error {
+			_, err := parseQuantity(args[1])
+			return err
+		},
+		RunE: a.streaming(a.setLimit),
+	})
+	return cmd
+}
+
+func (a *app) listLimits(ctx context.Context, n *node.Node, _ []string) error {
+	limits, err := n.Admin().Limits(ctx)
+	if err != nil {
+		return err
+	}
+	t := newTable("NAME", "USED", "LIMIT", "WHEN REACHED")
+	for _, l := range limits {
+		effect := cell{text: "drops or defers"}
+		switch {
+		case l.Full:
+			effect = cell{"refuses now", red}
+		case l.Hard:
+			effect.text = "refuses"
+		}
+		t.add(string(l.Name), limitAmount(l.Name, l.Used), limitAmount(l.Name, l.Max), effect)
+	}
+	return a.print(limits, t)
+}
+
+func (a *app) setLimit(ctx context.Context, n *node.Node, args []string) error {
+	name := node.Limit(strings.ReplaceAll(strings.ToLower(strings.TrimSpace(args[0])), "-", "_"))
+	value, err := parseQuantity(args[1])
+	if err != nil {
+		return err
+	}
+	reading, cancel := a.bounded(ctx)
+	defer cancel()
+	limits, err := n.Admin().Limits(reading)
+	if err != nil {
+		return err
+	}
+	// SetLimit explains an unknown name.
+	if i := slices.IndexFunc(limits, func(l node.LimitUsage) bool { return l.Name == name }); i >= 0 && value < limits[i].Max {
+		err := a.confirm(ctx, "Lower %s from %s to %s, with %s in use", name,
+			limitAmount(name, limits[i].Max), limitAmount(name, value), limitAmount(name, limits[i].Used))
+		if err != nil {
+			return err
+		}
+	}
+	setting, cancel := a.bounded(ctx)
+	defer cancel()
+	if err := n.Admin().SetLimit(setting, name, value); err != nil {
+		return err
+	}
+	return a.printLine(map[node.Limit]int64{name: value}, "%s is %s", name, limitAmount(name, value))
+}
+
+func limitAmount(name node.Limit, n int64) string {
+	if strings.HasSuffix(string(name), "_bytes") {
+		return byteSize(n)
+	}
+	return fmt.Sprint(n)
+}
+
+// quantity matches a number and its unit in lower case. Commas count only between groups of three
+// digits, so that "1,5G" is not read as 15.
+var quantity = regexp.MustCompile(`^((?:\d{1,3}(?:[,_ ]\d{3})+|\d+)(?:\.\d+)?(?:e\d+)?) *(?:([kmgt])(i?))?b?$`)
+
+// parseQuantity reads a count or a size.
+func parseQuantity(text string) (int64, error) {
+	parts := quantity.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
+	if parts == nil {
+		return 0, usageErrorf("%s is not a positive number: write it like 2000000, 2M or 512MiB", display.Quote(text))
+	}
+	value, err := strconv.ParseFloat(strings.NewReplacer(",", "", "_", "", " ", "").Replace(parts[1]), 64)
+	if parts[2] != "" {
+		base := 1000.0
+		if parts[3] != "" {
+			base = 1024
+		}
+		value = math.Round(value * math.Pow(base, float64(1+strings.Index("kmgt", parts[2]))))
+	}
+	if err != nil || value < 1 || value > 1<<53 || value != math.Trunc(value) {
+		return 0, usageErrorf("%s is not a whole number from 1 to 2^53", display.Quote(text))
+	}
+	return int64(value), nil
+}
