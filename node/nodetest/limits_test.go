@@ -84,7 +84,7 @@ func TestAFullTableNamesItsLimitAndDeleteFreesIt(t *testing.T) {
 		} {
 			require.NoError(t, n.Admin().SetLimit(ctx, name, 1))
 			require.NoError(t, c.use("a"), name)
-			require.Equal(t, node.LimitUsage{Name: name, Max: 1, Used: 1, Hard: true}, limitUsage(t, n, name))
+			require.Equal(t, node.LimitUsage{Name: name, Max: 1, Used: 1, Hard: true, Full: true}, limitUsage(t, n, name))
 			err := c.use("b")
 			require.ErrorIs(t, err, consensus.ErrOverloaded, name)
 			require.ErrorContains(t, err, fmt.Sprintf("limit %q; raise it with Admin.SetLimit", name))
