@@ -44,7 +44,8 @@ type link struct {
 
 func (l *link) up() bool { return l.conn != nil }
 
-// maintain keeps a link connected until ctx ends.
+// maintain keeps a link connected until ctx ends. It backs off only while the replica does not admit
+// the client: on a network that keeps cutting connections, longer pauses would cost the sessions.
 func (c *cluster) maintain(ctx context.Context, l *link) {
 	for pause := firstRedial; ctx.Err() == nil; pause = min(2*pause, lastRedial) {
 		began := time.Now()
@@ -53,6 +54,7 @@ func (c *cluster) maintain(ctx context.Context, l *link) {
 		c.mu.Unlock()
 		err := c.connect(ctx, l, version)
 		c.mu.Lock()
+		admitted := l.up()
 		l.conn, l.refused = nil, 0
 		if ctx.Err() == nil {
 			l.failure = display.Text(err.Error())
@@ -61,7 +63,7 @@ func (c *cluster) maintain(ctx context.Context, l *link) {
 			}
 		}
 		c.mu.Unlock()
-		if time.Since(began) > wire.Heartbeat {
+		if admitted || time.Since(began) > wire.Heartbeat {
 			pause = firstRedial
 		}
 		_ = mailbox.Sleep(ctx, pause) // the loop checks ctx

@@ -93,6 +93,18 @@ func TestDamageInTransitIsNoRefusal(t *testing.T) {
 	})
 }
 
+func TestShortConnectionsDoNotSlowDownReconnecting(t *testing.T) {
+	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
+		alice := r.dial("alice")
+		for cut := range 10 {
+			r.isolate("alice", false)
+			time.Sleep(200 * time.Millisecond)
+			_, err := alice.Counter("shared/n").Add(r.within(300*time.Millisecond), 1)
+			require.NoError(t, err, "after cut %d", cut)
+		}
+	})
+}
+
 func TestDialNamesTheCauseWhenNoReplicaAnswers(t *testing.T) {
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		second := amended(r.charter, func(*bft.Charter) {})
