@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -166,14 +167,36 @@ func (w *witness) apply(t *rapid.T, c Cmd) Result {
 	require.NoError(t, err)
 	r := out.Answers[0].Result
 	me := HoldRef{c.Session, c.Seq}
+	// Timers run before the command, so the entry may grant a wait and then end that hold.
+	early := 1 + slices.IndexFunc(out.Events, func(e Event) bool {
+		return e.Kind == EventGranted && HoldRef{e.Session, e.Seq} == endedBy(t, c)
+	})
+	for i := range early {
+		w.event(t, &out.Events[i])
+	}
 	if _, again := w.answered[me]; !again && c.Session != 0 && r.Code != Stale && r.Code != NoSession {
 		w.answered[me] = r
 		w.told(t, c, r)
 	}
-	for i := range out.Events {
+	for i := early; i < len(out.Events); i++ {
 		w.event(t, &out.Events[i])
 	}
 	return r
+}
+
+// endedBy returns the hold or wait that a Release or CancelWait names.
+func endedBy(t *rapid.T, c Cmd) HoldRef {
+	switch c.Op {
+	case OpRelease:
+		var b Release
+		require.NoError(t, Decode(c.Body, &b))
+		return HoldRef{c.Session, b.Target}
+	case OpCancelWait:
+		var b CancelWait
+		require.NoError(t, Decode(c.Body, &b))
+		return HoldRef{c.Session, b.Target}
+	}
+	return HoldRef{}
 }
 
 // told takes in an answer that was not given before.
