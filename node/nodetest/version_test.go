@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,6 +122,24 @@ func TestANewClusterHasTheNewestVersionWhenItIsReady(t *testing.T) {
 			for range size {
 				assert.Equal(t, 2, <-versions)
 			}
+		})
+	}
+}
+
+func TestACallBeforeReadyWaitsForTheVersionOfANewCluster(t *testing.T) {
+	for _, size := range []int{1, 3, 7} {
+		synctest.Test(t, func(t *testing.T) {
+			u := upgrading{nodetest.Empty(t, size, nodetest.Links(memnet.Rule{Delay: 10 * time.Millisecond})), t, size}
+			var calls sync.WaitGroup
+			for i := range size {
+				ctx := u.ctx()
+				calls.Go(func() {
+					if assert.NoError(t, u.Begin(ctx, i)) {
+						assert.NoError(t, u.Node(i).Admin().SetLimit(ctx, node.LimitMemoryBytes, 1<<30), "on n%d of %d", i, size)
+					}
+				})
+			}
+			calls.Wait()
 		})
 	}
 }

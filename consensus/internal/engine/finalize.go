@@ -26,8 +26,8 @@ func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local
 	return local(ctx, transport.Peer{}, req)
 }
 
-// settleVersion is the last step of the first Ready. It reads the cluster version, and in a new
-// cluster first waits for the leader to set it.
+// settleVersion reads the cluster version, and in a new cluster first waits for the leader to set it.
+// After it has succeeded once, it returns at once.
 func (e *Engine) settleVersion(ctx context.Context) error {
 	if e.versionRead.Load() || e.versions.Cluster() >= e.versions.Level {
 		return nil

@@ -103,6 +103,11 @@ func (e *Engine) requireVersion(ctx context.Context, need int) error {
 		return nil
 	}
 	have, err := e.readVersion(ctx)
+	if err == nil && have < need && e.versions.Fresh.Load() {
+		// The call may have come before Ready, when a new cluster is still setting its version.
+		err = e.settleVersion(ctx)
+		have = max(have, e.versions.Cluster())
+	}
 	if err != nil || have >= need {
 		return err
 	}
