@@ -23,8 +23,11 @@ func BenchmarkLongestEntry(b *testing.B) {
 			const most = 1 << 40
 			c := newBulk(b, Bounds{Sessions: most, Requests: most, Idle: most, Finished: most, AllKept: most, Claimed: most, Keys: most, Buckets: most})
 			n := b.N
-			if event.name == "sessions_of_a_restarted_node" {
+			switch event.name {
+			case "sessions_of_a_restarted_node":
 				n = min(n, int(defaultBounds.Sessions))
+			case "session_runs":
+				n = min(n, int(defaultBounds.Runs))
 			}
 			for i := range n {
 				event.add(c, tableName(i))
@@ -44,4 +47,39 @@ func BenchmarkLongestEntry(b *testing.B) {
 			b.ReportMetric(float64(all)/float64(n), "ns/op")
 		})
 	}
+}
+
+// BenchmarkStepsOfOneEntry reports the CPU time of the steps that are not divided among entries, for b.N
+// records. Run it with -benchtime 10000x.
+func BenchmarkStepsOfOneEntry(b *testing.B) {
+	measure := func(b *testing.B, step func()) {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		from := threadTime(b)
+		step()
+		took := threadTime(b) - from
+		b.ReportMetric(took.Seconds()*1e3, "longest-cpu-ms")
+		b.ReportMetric(float64(took)/float64(b.N), "ns/op")
+	}
+	b.Run("revoke_readers", func(b *testing.B) {
+		c := newBulk(b, Bounds{})
+		for i := range b.N {
+			if i%maxNotes == 0 {
+				c.owner = SessionID(c.do(0, OpOpenSession, &OpenSession{Node: "reader", TTL: second, Nonce: c.seq}).N)
+			}
+			c.do(c.owner, OpAcquire, &Acquire{Space: SpaceLock, Name: "l", Shared: true})
+		}
+		measure(b, func() { c.do(c.other, OpRevoke, &Revoke{Space: SpaceLock, Name: "l"}) })
+	})
+	b.Run("upgrade_dead_letters", func(b *testing.B) {
+		c := &bulk{tb: b, m: New(), clock: 1}
+		c.other = SessionID(c.do(0, OpOpenSession, &OpenSession{Node: "other", TTL: 1000 * 3600 * second}).N)
+		for range b.N {
+			c.submit(TaskSpec{Deadline: second})
+		}
+		c.clock += 2 * second
+		c.do(0, OpTick, &Suspend{})
+		require.Equal(b, min(b.N, int(defaultBounds.Finished)), c.count(dead))
+		measure(b, func() { c.do(0, OpVersion, &SetVersion{To: 2}) })
+	})
 }

@@ -13,6 +13,7 @@ type bulk struct {
 	tb    testing.TB
 	m     *Machine
 	clock uint64
+	skew  int64     // of the wall clock
 	owner SessionID // has what the test adds
 	other SessionID
 	seq   uint64
@@ -34,7 +35,7 @@ func (c *bulk) add(s SessionID, op Op, body Message) {
 }
 
 func (c *bulk) apply() Outcome {
-	out, err := c.m.Apply(c.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, c.cmds))
+	out, err := c.m.Apply(c.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock) + c.skew}, c.cmds))
 	if c.cmds = nil; err != nil {
 		c.tb.Fatal(err)
 	}
@@ -106,6 +107,27 @@ var massEvents = []struct {
 		c.add(0, OpOpenSession, &OpenSession{Node: "owner", TTL: 3600 * second, Origin: 1, Boot: 1})
 	}, func(c *bulk) int { return c.sessions() - 1 }},
 	{"resume", (*bulk).holdResumable, (*bulk).resume, func(c *bulk) int { return c.requests() - len(c.m.locks.timers) }},
+	{"waits_at_suspend", (*bulk).waitResumable, func(c *bulk) { c.add(resumable, OpSuspend, &Suspend{}) }, (*bulk).resumableWaits},
+	{"waits_at_resume", (*bulk).waitResumable, (*bulk).resume, (*bulk).resumableWaits},
+	{"session_runs", func(c *bulk, name string) {
+		c.do(c.owner, OpAcquire, &Acquire{Space: SpaceFence, Name: name, Score: 1})
+	}, (*bulk).closeOwner, func(c *bulk) int { return int(c.m.fences.inLine) }},
+	{"corrected_tasks", func(c *bulk, _ string) { c.submit(TaskSpec{Delay: 3600 * second}) }, (*bulk).jumpAndCorrect, func(c *bulk) (n int) {
+		for _, l := range c.m.tasks.alarms {
+			if l.at < 4000*second {
+				n++
+			}
+		}
+		return n
+	}},
+	{"corrected_windows", func(c *bulk, name string) { c.submit(TaskSpec{Unique: name, Window: 3600 * second}) }, (*bulk).jumpAndCorrect, func(c *bulk) (n int) {
+		for _, u := range c.m.tasks.queues["q"].uniques {
+			if u.until < 4000*second {
+				n++
+			}
+		}
+		return n
+	}},
 	{"key_lifetimes", func(c *bulk, name string) { c.put(KeyOp{Key: name, TTL: second, RealTime: c.seq%2 == 0}) }, (*bulk).anHourLater, (*bulk).keys},
 	{"lock_delays", func(c *bulk, name string) {
 		c.do(c.owner, OpAcquire, &Acquire{Space: SpaceLock, Name: name, LockDelay: second})
@@ -141,6 +163,25 @@ func (c *bulk) holdResumable(name string) {
 	c.do(resumable, OpAcquire, &Acquire{Space: SpaceLock, Name: name})
 }
 
+// waitResumable has the session of holdResumable wait for a lock.
+func (c *bulk) waitResumable(name string) {
+	if c.m.sessions.open(resumable) == nil {
+		c.holdResumable("held")
+	}
+	c.do(c.other, OpAcquire, &Acquire{Space: SpaceLock, Name: name})
+	c.holdResumable(name)
+}
+
+func (c *bulk) resumableWaits() int { return c.m.sessions.open(resumable).waits }
+
+// jumpAndCorrect sets the wall clock half an hour ahead, and right again a little over half an hour later.
+func (c *bulk) jumpAndCorrect() {
+	c.skew = 1800 * second
+	c.do(0, OpTick, &Suspend{})
+	c.clock, c.skew = c.clock+1801*second, 0
+	c.add(0, OpTick, &Suspend{})
+}
+
 func (c *bulk) resume() {
 	c.add(0, OpResume, &Resume{Session: resumable, Node: "second", Proof: Proof(nil, 1), Seal: Seal(Proof(nil, 2))})
 }
@@ -163,6 +204,52 @@ func TestAHoldThatAwaitsItsHandoverGetsANewTokenAndKeepsNoOldTimer(t *testing.T)
 		c.apply()
 	}
 	require.Equal(t, 1, c.requests())
+}
+
+func TestAnAbandonedWaitIsNeverGrantedAndKeepsNobodyOut(t *testing.T) {
+	for name, abandon := range map[string]func(*bulk){
+		"suspend": func(c *bulk) { c.add(resumable, OpSuspend, &Suspend{}) },
+		"resume":  (*bulk).resume,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newBulk(t, Bounds{Slice: 1})
+			c.holdResumable("held")
+			c.do(c.other, OpAcquire, &Acquire{Space: SpaceLock, Name: "read", Shared: true})
+			c.holdResumable("read")
+			c.waitResumable("handed on")
+			hold := c.seq - 1
+			c.do(c.owner, OpAcquire, &Acquire{Space: SpaceLock, Name: "handed on"})
+			for i := range 40 {
+				c.waitResumable(fmt.Sprint(i))
+			}
+			abandon(c)
+			c.apply()
+
+			c.do(c.other, OpRelease, &Release{SpaceLock, "handed on", hold, 1})
+			require.Equal(t, c.owner, c.m.locks.lookup(SpaceLock, "handed on").holder.session.id)
+			require.Equal(t, OK, c.try(c.owner, OpAcquire, &Acquire{Space: SpaceLock, Name: "read", Shared: true, Try: true}).Code)
+			require.Positive(t, c.resumableWaits(), "the backlog ended before the checks")
+			require.NoError(t, c.m.Check())
+		})
+	}
+}
+
+func TestARunOfAnEndedSessionIsNotReportedAndLetsTheNextBegin(t *testing.T) {
+	c := newBulk(t, Bounds{Slice: 1})
+	for i := range 20 {
+		c.do(c.owner, OpAcquire, &Acquire{Space: SpaceFence, Name: "f", Score: uint64(1 + i/10)})
+	}
+	last := c.seq
+	c.do(c.other, OpAcquire, &Acquire{Space: SpaceFence, Name: "f", Score: 3})
+	c.do(c.owner, OpCloseSession, &CloseSession{})
+	require.Equal(t, NoSession, c.m.Query(&Query{Kind: QueryWait, Space: SpaceFence, Name: "f", Session: c.owner, Seq: last}).Code)
+	var granted []SessionID
+	for c.lead() {
+		for _, e := range c.apply().Events {
+			granted = append(granted, e.Session)
+		}
+	}
+	require.Equal(t, []SessionID{c.other}, granted)
 }
 
 func TestAScanAllocatesLittleMoreThanItsEntries(t *testing.T) {

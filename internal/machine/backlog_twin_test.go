@@ -44,7 +44,7 @@ func TestASnapshotKeepsTheBacklog(t *testing.T) {
 		}
 	}
 	t.Log(seen)
-	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms", "handovers"} {
+	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms", "handovers", "abandoned waits", "runs"} {
 		require.Positive(t, seen[kind], "no backlog of %s came up", kind)
 	}
 }
@@ -61,9 +61,16 @@ func (c *chance) bulkEntry() []byte {
 		c.seqs[s.id] = max(c.seqs[s.id], Sequences(s.boot)) + 1
 		cmds = append(cmds, Encode(&Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: Encode(body)}))
 	}
-	kind, delay, first := c.IntN(5), c.duration(), c.task()
+	var first *task
+	kind, delay := c.IntN(6), c.duration()
 	if s.seal != "" { // it takes no tasks, and may be resumed below
 		kind = 2
+	}
+	entry := func() []byte { return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds) }
+	if kind == 3 { // a predecessor that is sure to be unfinished
+		add(OpSubmit, &Submit{Queue: "a", Tasks: []TaskSpec{{Delay: 3600 * second}}})
+		c.apply(entry())
+		cmds, first = nil, c.m.tasks.byID.at(TaskID(c.m.numbered(c.m.ids)))
 	}
 	for i := range 12 {
 		name := fmt.Sprint(c.name(), i)[:1+c.IntN(2)]
@@ -74,6 +81,8 @@ func (c *chance) bulkEntry() []byte {
 			add(OpTake, &Take{Name: "a", Limit: Limit{1 + uint64(i/11), 5 * second, 20}, Key: name, N: 5, Policy: LimitAdopt})
 		case kind == 2:
 			add(OpAcquire, &Acquire{Space: SpaceLock, Name: name, MaxHold: delay})
+		case kind == 5:
+			add(OpAcquire, &Acquire{Space: SpaceFence, Name: c.name(), Score: c.clock + uint64(1+i/4)})
 		case kind == 3 && first != nil:
 			add(OpSubmit, &Submit{Queue: "a", Tasks: []TaskSpec{{After: []TaskID{first.id}}}})
 		default:
@@ -81,12 +90,13 @@ func (c *chance) bulkEntry() []byte {
 			add(OpWant, &Want{Queue: "a", N: 5})
 		}
 	}
-	entry := func() []byte { return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds) }
 	if c.IntN(3) == 0 {
 		return entry()
 	}
 	c.apply(entry()) // in one entry, these commands would pay for the cleanup
 	switch cmds = nil; {
+	case s.seal != "" && c.IntN(3) == 0:
+		add(OpSuspend, &Suspend{})
 	case s.seal != "":
 		resume := &Resume{Session: s.id, Node: "a"}
 		c.fit(nil, resume)
@@ -108,9 +118,15 @@ func noteBacklog(m *Machine, seen map[string]int) {
 	for _, s := range m.sessions.remains.turns {
 		seen["requests"] += len(s.requests)
 		seen["claims"] += m.tasks.claimsOf(s.id, 1)
+		seen["runs"] += len(m.fences.runs[s.id])
 		seen["keys"] += len(m.keys.of(s.id, 1))
 	}
 	seen["handovers"] += len(m.sessions.resumed)
+	for _, s := range m.sessions.resumed {
+		if s.handover.waits != 0 {
+			seen["abandoned waits"]++
+		}
+	}
 	seen["outcomes"] += len(m.tasks.over)
 	for _, l := range m.limits.byName {
 		seen["buckets"] += l.outdated

@@ -184,6 +184,9 @@ func (t *fences) leave(a *apply, r *run) {
 			break
 		}
 		s := a.m.sessions.open(next.ref.Session)
+		if s == nil { // it has ended, and its cleanup will remove the run
+			continue
+		}
 		s.changing()
 		s.grants++
 		a.tell(Event{Kind: EventGranted, Session: next.ref.Session, Seq: next.ref.Seq, Token: next.token, Name: f.name})
@@ -230,7 +233,7 @@ func (t *fences) release(a *apply, s *session, c *Release) Result {
 func (t *fences) queryWait(q *Query) Result {
 	r := t.find(q.Session, q.Seq, q.Name)
 	switch {
-	case r == nil:
+	case r == nil || t.locks.sessions.open(q.Session) == nil:
 		return t.locks.queryWait(q)
 	case r.begun():
 		return Result{Token: r.token}
@@ -251,7 +254,7 @@ func (t *fences) ended(a *apply, id SessionID, _ bool) {
 }
 
 // check verifies that each line is in the order of its tokens and belongs to sessions
-// that are open.
+// that are open or being cleaned up.
 func (t *fences) check() error {
 	var inLine, runs uint64
 	for _, name := range sortedKeys(t.byName) {
@@ -261,7 +264,7 @@ func (t *fences) check() error {
 			if r.token < last || r.token > f.highest || t.find(r.ref.Session, r.ref.Seq, name) != r {
 				return fmt.Errorf("fences: the line of %q is out of order", name)
 			}
-			if t.locks.sessions.open(r.ref.Session) == nil {
+			if t.locks.sessions.known(r.ref.Session) == nil {
 				return fmt.Errorf("L3: a session that is not open runs at the fence %q", name)
 			}
 			last = r.token

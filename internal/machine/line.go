@@ -122,7 +122,7 @@ func (k *lock) fits(r *request) bool {
 // everywhere: several locks are taken in one step or not at all. Whoever took them one by
 // one could meet another who does so in another order, and both would wait for ever.
 func (r *request) ready() bool {
-	if r.session.ended {
+	if r.void() {
 		return false
 	}
 	for p := range r.places() {
@@ -145,7 +145,7 @@ func (k *lock) grant(a *apply, asking *request) {
 	var free numbering
 	for k.first != nil {
 		r := k.first.whole()
-		if r.session.ended && r.detail().places == nil { // one for several locks is left to the cleanup
+		if r.void() && r.detail().places == nil { // one for several locks is left to the cleanup
 			a.m.locks.withdraw(r)
 			continue
 		}
@@ -288,7 +288,9 @@ func (l *locks) resize(a *apply, c *Resize) Result {
 	for r := k.first; r != nil; {
 		// Read first, because withdraw cuts it.
 		next := r.next
-		if uint64(len(r.more.slots)) > c.Permits {
+		if tooMany := uint64(len(r.more.slots)) > c.Permits; tooMany && r.void() {
+			l.withdraw(r)
+		} else if tooMany {
 			l.withdraw(r)
 			r.session.note(r.seq, Note{What: NoteTooMany, N: c.Permits})
 			a.tell(Event{Kind: EventTurnedAway, Session: r.session.id, Seq: r.seq, N: c.Permits})

@@ -472,13 +472,6 @@ func (l *locks) ended(a *apply, id SessionID, crashed bool) {
 	}
 }
 
-// abandon ends the waits of a session and leaves it its holds.
-func (l *locks) abandon(a *apply, s *session) {
-	for _, r := range l.withdrawAll(s) {
-		l.settle(a, r)
-	}
-}
-
 // withdrawAll takes the waits of a session out of their lines and returns them.
 func (l *locks) withdrawAll(s *session) (left []*request) {
 	for r := s.bySeq.last; len(left) < s.waits; r = r.siblings.prev { // waits are mostly the newest

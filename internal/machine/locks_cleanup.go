@@ -20,7 +20,7 @@ func (s *session) enlist(r *request) {
 	}
 }
 
-// drop removes a hold or a wait of a session that has ended.
+// drop removes a hold or a wait that is void.
 func (l *locks) drop(a *apply, r *request) {
 	if r.held() {
 		l.free(a, r, r.session.crashed)
@@ -33,9 +33,9 @@ func (l *locks) drop(a *apply, r *request) {
 // purgeDepth is how many holders, and how many waiters, purge looks at.
 const purgeDepth = 64
 
-// purge removes what ended sessions have of a name, ahead of their cleanup.
+// purge removes the void holds and waits of a name, ahead of their cleanup.
 func (l *locks) purge(a *apply, space Space, name string) {
-	if len(l.sessions.remains.turns) == 0 {
+	if len(l.sessions.remains.turns)+len(l.sessions.resumed) == 0 {
 		return
 	}
 	k := l.lookup(space, name)
@@ -45,7 +45,7 @@ func (l *locks) purge(a *apply, space Space, name string) {
 	var left []*request
 	for _, r := range []*request{k.first, k.holder} {
 		for n := 0; r != nil && n < purgeDepth; n, r = n+1, r.next {
-			if r.session.ended {
+			if r.void() {
 				left = append(left, r.whole())
 			}
 		}

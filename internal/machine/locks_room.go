@@ -95,6 +95,9 @@ func (l *locks) untie(r *request) {
 	if r.seq == r.session.handover.from {
 		r.session.handover.skip(r)
 	}
+	if r.seq == r.session.handover.waits {
+		r.session.handover.stepBack(r)
+	}
 	r.session.bySeq.remove(r, inSession)
 	delete(l.reserved, r.ref())
 	if !r.held() {

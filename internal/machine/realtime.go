@@ -116,7 +116,7 @@ func (m *Machine) followWall(s *Stamp, term uint64) (jump int64) {
 	case max(lag, r.leap)-min(lag, r.leap) < wallSlack:
 		// The clock is back where it was before the last leap, which therefore was no outage.
 		r.adjust(m.clock, 0, lead)
-		m.tasks.postpone(r.leapID, lag, m.now())
+		m.tasks.corrections.add(correction{last: r.leapID, by: lag, now: m.now()})
 		r.leap, r.leapID = 0, 0
 	case r.behindSince != 0 && s.Clock-r.behindSince >= wallPatience:
 		r.adjust(m.clock, 0, lead)
@@ -128,37 +128,6 @@ func (m *Machine) followWall(s *Stamp, term uint64) (jump int64) {
 	}
 	r.behindSince = 0
 	return jump
-}
-
-// postpone gives back the time that a wrong wall clock took from the tasks up to last: to the
-// start times, deadlines and unique windows that were set at their submit and are still pending.
-func (t *tasks) postpone(last TaskID, by, now uint64) {
-	for x := range t.byID.all() {
-		if x.id > last {
-			break
-		}
-		if x.more == nil || x.place >= stopping {
-			continue
-		}
-		x.changing()
-		if x.claim == 0 && x.more.at > now {
-			x.more.at = later(x.more.at, by)
-		}
-		if x.more.deadline != 0 {
-			x.more.deadline = later(x.more.deadline, by)
-		}
-		t.setAlarm(x)
-	}
-	for _, w := range append([]*windows(nil), t.windows...) {
-		for _, u := range append([]*unique(nil), w.keys...) {
-			if u.id <= last {
-				u.queue.savedUniques.before(u.key)
-				u.until = later(u.until, by)
-				w.keys.fix(u.place)
-			}
-		}
-		t.windows.fix(w.place)
-	}
 }
 
 // inheritRealTime continues the real time of a backup, plus the wall time since it was taken.

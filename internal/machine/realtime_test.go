@@ -235,6 +235,44 @@ func TestPendingTimesRecoverWhenAClockThatLeaptIsCorrected(t *testing.T) {
 	}
 }
 
+// Each use comes after the stored time and before the corrected one.
+func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
+	const hour = uint64(time.Hour)
+	r := newTimedRig(t, version.Second)
+	first := r.submit("lane", TaskSpec{OrderKey: "k"})
+	behind := r.submit("lane", TaskSpec{OrderKey: "k", Delay: hour})
+	runs := r.submit("runs", TaskSpec{Deadline: hour})
+	r.do(OpWant, &Want{Queue: "runs", N: 1})
+	letter := r.ran("dead", TaskSpec{Unique: "k", Window: hour}, EndDead)
+	for range 2 {
+		r.elect(20 * time.Minute)
+		r.elect(-20 * time.Minute)
+	}
+	r.pass(30 * time.Minute)
+
+	x := r.m.tasks.byID.at(runs)
+	require.Equal(t, r.m.now()+hour/2, r.m.tasks.assigned(x).Deadline)
+	r.do(OpFinish, &Finish{Queue: "runs", Ends: []End{{ID: runs, Claim: x.claim, How: EndRetry, Delay: hour / 4}}})
+	require.Equal(t, "scheduled", r.state(runs))
+	r.finish(first, End{How: EndDone})
+	require.Equal(t, "scheduled", r.state(behind))
+	y := r.m.tasks.byID.at(behind)
+	require.Equal(t, r.wall+int64(hour/2), r.m.tasks.explainer(y.queue, r.m.moment()).details(y).Next)
+	r.redrive("dead", letter)
+
+	restored := newTimedRig(t, version.Second)
+	restored.wall = r.wall
+	restored.restore(r)
+	for _, r := range []*timedRig{r, restored} {
+		r.pass(30*time.Minute - 1)
+		require.Equal(t, [2]string{"ready", "scheduled"}, [2]string{r.state(runs), r.state(behind)})
+		require.EqualValues(t, 1, r.m.tasks.uniques)
+		r.pass(1)
+		require.Equal(t, [2]string{"dead", "ready"}, [2]string{r.state(runs), r.state(behind)})
+		require.Zero(t, r.m.tasks.uniques)
+	}
+}
+
 func TestAClockThatStaysBehindIsReportedAndThenAccepted(t *testing.T) {
 	r := newTimedRig(t, version.Second)
 	r.elect(time.Minute)

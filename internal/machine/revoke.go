@@ -245,7 +245,7 @@ func (l *locks) transfer(a *apply, c *Transfer) Result {
 		return Result{Token: h.token}
 	}
 	r := k.first
-	for r != nil && (r.session.ended || r.session.opening.node != c.Node) {
+	for r != nil && (r.void() || r.session.opening.node != c.Node) {
 		r = r.next
 	}
 	if r == nil {

@@ -48,6 +48,7 @@ func (m *Machine) sections() []section {
 		{19, version.Second, m.locks.reserved.fields},
 		{15, version.Second, m.tasks.declarationFields},
 		{16, version.Second, m.tasks.turnFields},
+		{33, version.Second, m.tasks.corrections.fields},
 	}
 }
 

@@ -67,11 +67,12 @@ type session struct {
 	since   int64   // wall clock, for people
 	heir            // who may resume it
 
-	deadline uint64 // cluster time: from here on an Expire may end it
-	ending   string // why nothing extends it any more; "" if something does
-	ended    bool   // not open any more; between commands it is among the remains
-	crashed  bool   // of one that has ended: its owner did not ask for that
-	oneClaim bool   // likewise: it had exactly one claim
+	deadline uint64   // cluster time: from here on an Expire may end it
+	ending   string   // why nothing extends it any more; "" if something does
+	ended    bool     // not open any more; between commands it is among the remains
+	crashed  bool     // of one that has ended: its owner did not ask for that
+	oneClaim bool     // likewise: it had exactly one claim
+	runs     []uint64 // likewise: its runs at fences in order, once the cleanup has reached them
 
 	// Counts of what its owner was told by events, which may be lost. They are in the answer
 	// to every renewal: an owner that knows of less asks for what it has missed.

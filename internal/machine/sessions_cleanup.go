@@ -3,9 +3,10 @@ package machine
 import "fmt"
 
 // A session that has more than one entry may clean up ends at once all the same, and leaves its
-// holds, waits, claims and keys to later entries. Meanwhile nobody can rely on them or is kept out by them:
+// holds, waits, runs, claims and keys to later entries. Meanwhile nobody can rely on them or is kept out by them:
 //
 //	holds, waits   are no guards and are never granted; a command for the name removes them first
+//	runs           at fences only delay the runs behind them
 //	claims         refuse every end; the tasks become ready as the cleanup reaches them
 //	keys           read as deleted; see keys_lapsed.go
 //
@@ -61,11 +62,11 @@ func (t *sessions) endsWhole(a *apply, s *session) bool {
 	if *spent < endingSlices*slice {
 		most = max(most, slice/smallSession)
 	}
-	n := len(s.requests) + a.m.tasks.claimsOf(s.id, most+1)
+	n := len(s.requests) + len(a.m.fences.runs[s.id]) + a.m.tasks.claimsOf(s.id, most+1)
 	if n <= most {
 		n += len(a.m.keys.of(s.id, most+1-n))
 	}
-	*spent += 1 + min(n, most) + a.m.tasks.queuesOf(s.id) + len(a.m.fences.runs[s.id])
+	*spent += 1 + min(n, most) + a.m.tasks.queuesOf(s.id)
 	return n <= most
 }
 
@@ -79,7 +80,6 @@ func (t *sessions) leaveRemains(a *apply, s *session, crashed bool) {
 	m := a.m
 	s.crashed, s.oneClaim = crashed, m.tasks.claimsOf(s.id, 2) == 1
 	m.tasks.dismiss(a, s.id)
-	m.fences.ended(a, s.id, crashed)
 	m.arrival.ended(a, s.id, crashed)
 	t.remove(s)
 	s.window, s.notes = window{}, nil
@@ -112,6 +112,15 @@ func (t *sessions) due(a *apply) {
 func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 	n := 0
 	more := func() bool { n++; return n == 1 || n <= cleanupTurn && a.spend(workCleanup) }
+	if s.runs == nil {
+		s.runs = sortedKeys(m.fences.runs[s.id])
+	}
+	for ; len(s.runs) > 0; s.runs = s.runs[1:] {
+		if !more() {
+			return false
+		}
+		m.fences.leave(a, m.fences.runs[s.id][s.runs[0]])
+	}
 	for s.bySeq.first != nil {
 		if !more() {
 			return false

@@ -9,10 +9,12 @@ import (
 // useless to the process before all the same, because its boot is over. A hold that the new process asks
 // for, or whose timer rings, is passed on first.
 
-// handover is how far the holds of a resumed session are passed on.
+// handover is what is left to do for a session that was suspended or resumed.
 type handover struct {
-	from  uint64 // sequence of the first hold that is not; 0 if all are
-	until uint64 // cluster time at which those are free that the new process has not asked for
+	listed bool   // in sessions.resumed
+	waits  uint64 // sequence of the last request that may be a void wait; 0 if there is none
+	from   uint64 // sequence of the first hold that is not passed on; 0 if all are
+	until  uint64 // cluster time at which those are free that the new process has not asked for
 }
 
 // awaitsHandover reports whether a hold still has the token and the timer of the process before.
@@ -28,8 +30,23 @@ func (h *handover) skip(r *request) {
 	}
 }
 
-// handOver passes on holds while the budget lasts, and reports whether all are done.
+// continueHandover does what the entry may of a handover, and leaves the rest to later entries.
+func (l *locks) continueHandover(a *apply, s *session) {
+	switch {
+	case s.handover.listed:
+	case l.handOver(a, s):
+		s.handover = handover{}
+	default:
+		s.handover.listed = true
+		l.sessions.resumed = append(l.sessions.resumed, s)
+	}
+}
+
+// handOver removes waits and then passes on holds while the budget lasts. It reports whether all are done.
 func (l *locks) handOver(a *apply, s *session) bool {
+	if !l.removeAbandoned(a, s) {
+		return false
+	}
 	for s.handover.from != 0 {
 		if !a.spend(workHandover) {
 			return false
@@ -44,14 +61,17 @@ func (l *locks) handOver(a *apply, s *session) bool {
 // handOverAll continues the handovers, the oldest first.
 func (t *sessions) handOverAll(a *apply) {
 	for len(t.resumed) > 0 && a.m.locks.handOver(a, t.resumed[0]) {
+		t.resumed[0].handover = handover{}
 		t.resumed = t.resumed[1:]
 	}
 }
 
 // stopHandover forgets the handover of a session that ends or is resumed again.
 func (t *sessions) stopHandover(s *session) {
+	if s.handover.listed {
+		t.resumed = slices.DeleteFunc(t.resumed, func(o *session) bool { return o == s })
+	}
 	s.handover = handover{}
-	t.resumed = slices.DeleteFunc(t.resumed, func(o *session) bool { return o == s })
 }
 
 // handoverFields follows the sessions and their holds.
@@ -59,17 +79,19 @@ func (t *sessions) handoverFields(k *coder) {
 	n := k.count(len(t.resumed))
 	for i := 0; i < n && k.err == nil; i++ {
 		var id SessionID
-		var h handover
+		h := handover{listed: true}
 		if !k.reading {
 			id, h = t.resumed[i].id, t.resumed[i].handover
 		}
 		k.u64((*uint64)(&id))
+		k.u64(&h.waits)
 		k.u64(&h.from)
 		if k.u64(&h.until); !k.reading {
 			continue
 		}
 		s := t.open(id)
-		if s == nil || h.from != 0 && (s.requests[h.from] == nil || !s.requests[h.from].orphaned()) {
+		if s == nil || s.handover.listed || h.waits != 0 && s.requests[h.waits] == nil ||
+			h.from != 0 && (s.requests[h.from] == nil || !s.requests[h.from].orphaned()) {
 			k.fail(fmt.Sprintf("handover of session %x", uint64(id)))
 			return
 		}

@@ -18,15 +18,13 @@ func (s *session) asked(seq uint64) *request {
 // What it does not ask for within a TTL, from when it may, is free: it may not know of
 // it, and would keep it for as long as it lives.
 func (l *locks) inherit(a *apply, s *session) {
-	l.abandon(a, s)
 	l.sessions.stopHandover(s)
+	l.abandon(a, s)
 	if s.bySeq.first == nil {
 		return
 	}
-	s.handover = handover{from: s.bySeq.first.seq, until: later(max(s.alone, a.clock), s.ttl)}
-	if !l.handOver(a, s) {
-		l.sessions.resumed = append(l.sessions.resumed, s)
-	}
+	s.handover.from, s.handover.until = s.bySeq.first.seq, later(max(s.alone, a.clock), s.ttl)
+	l.continueHandover(a, s)
 }
 
 // inheritHold hands one hold to the next process.

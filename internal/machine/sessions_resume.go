@@ -99,6 +99,7 @@ func (t *sessions) suspend(a *apply, s *session) Result {
 func (s *session) vacate(a *apply) {
 	s.suspended = true
 	a.m.locks.abandon(a, s)
+	a.m.locks.continueHandover(a, s)
 }
 
 // resume makes the sender the owner of a session.
@@ -149,8 +150,8 @@ func (s *session) resumed(a *apply) Result {
 	return Result{N: max(s.alone, a.clock) - a.clock, Body: Encode(&info)}
 }
 
-// checkHeir verifies that nothing of a process before is left but holds that the present
-// one may ask for: an answer of it would be given to a command of the next one (L4).
+// checkHeir verifies that an earlier process has left only holds that the present one may ask for,
+// and waits that are being removed. A stored answer would be given to a command of the next one (L4).
 func (s *session) checkHeir() error {
 	if s.boot > maxBoot || s.seal != "" && len(s.seal) != sealSize {
 		return fmt.Errorf("L3: session %x of boot %d has a seal of %d bytes", uint64(s.id), s.boot, len(s.seal))
@@ -159,7 +160,8 @@ func (s *session) checkHeir() error {
 		return fmt.Errorf("L4: session %x of boot %d keeps answers of the process before", uint64(s.id), s.boot)
 	}
 	for _, r := range s.requests {
-		if s.suspended && !r.held() || bootOf(r.seq) > s.boot || !r.held() && bootOf(r.seq) < s.boot {
+		abandoned := !r.held() && (s.suspended || r.orphaned())
+		if abandoned && r.seq > s.handover.waits || bootOf(r.seq) > s.boot {
 			return fmt.Errorf("L3: session %x of boot %d waits for nobody: %d", uint64(s.id), s.boot, r.seq)
 		}
 	}

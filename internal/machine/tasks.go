@@ -29,6 +29,7 @@ type tasks struct {
 	pools       [pools]pool     // of finished tasks
 	pausedEarly map[string]bool // names that were paused and are no queues yet
 	declarers   declarers
+	corrections corrections
 
 	over []outcome // finished tasks whose successors have not been told, the oldest first
 
@@ -174,7 +175,8 @@ type extras struct {
 	started    int64    // wall clock of its last assignment
 	ended      int64    // wall clock of its last end
 
-	unconfirmed bool   // its worker has yet to send EndReceived
+	unconfirmed bool // its worker has yet to send EndReceived
+	corrected   corrected
 	counted     uint32 // task.aside, as it is in tasks.asides
 }
 
@@ -199,14 +201,16 @@ type unique struct {
 	key   string
 	id    TaskID
 	until uint64
-	place int // in windows
+	place int32 // in windows
+
+	corrected corrected
 }
 
 func (u *unique) before(v *unique) bool {
 	return u.until < v.until || u.until == v.until && u.id < v.id
 }
 
-func (u *unique) placed(i int) { u.place = i }
+func (u *unique) placed(i int) { u.place = int32(i) }
 
 // alarm is the next thing that time does to a task.
 type alarm struct {
@@ -326,13 +330,16 @@ func (t *tasks) due(a *apply) {
 		t.pace(t.paced[0], 0)
 	}
 	for u := t.firstWindow(); u != nil && u.until <= a.now() && a.spend(workWindows); u = t.firstWindow() {
-		t.free(u)
+		if !t.correctWindow(u) {
+			t.free(u)
+		}
 	}
 	for len(t.alarms) > 0 && t.alarms[0].at <= a.now() && a.spend(workAlarms) {
 		x := t.alarms[0].task
 		switch {
 		case x.place >= done:
 			t.forget(x)
+		case t.correctTask(x):
 		case x.late(a):
 			t.conclude(a, x, dead, "deadline", nil)
 		default:
@@ -345,7 +352,8 @@ func (t *tasks) due(a *apply) {
 
 // late reports whether the task may not be started any more.
 func (x *task) late(a *apply) bool {
-	return x.more != nil && x.more.deadline != 0 && x.more.deadline <= a.now()
+	_, deadline := a.m.tasks.corrections.times(x)
+	return deadline != 0 && deadline <= a.now()
 }
 
 func (t *tasks) next() (clock uint64, some bool) {

@@ -300,7 +300,7 @@ func (t *tasks) tell(a *apply, w *worker) {
 		size := 64
 		t.batch = t.batch[:0]
 		for ; w.untold != nil && size < toldBytes; w.untold = w.untold.mates.next {
-			t.batch = append(t.batch, w.untold.assigned())
+			t.batch = append(t.batch, t.assigned(w.untold))
 			size += int(w.untold.weight())
 		}
 		s.changing()
@@ -312,14 +312,15 @@ func (t *tasks) tell(a *apply, w *worker) {
 	}
 }
 
-func (x *task) assigned() Assigned {
+func (t *tasks) assigned(x *task) Assigned {
 	g := Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == stopping, Own: x.own()}
 	g.Lendable, g.Confirm, g.Carry = x.lendable(), x.unconfirmed(), x.carry()
 	if x.lane != nil {
 		g.OrderKey = x.lane.key
 	}
 	if x.more != nil {
-		g.Deadline, g.Checkpoint = x.more.deadline, x.more.checkpoint
+		_, g.Deadline = t.corrections.times(x)
+		g.Checkpoint = x.more.checkpoint
 	}
 	return g
 }

@@ -74,10 +74,12 @@ type explainer struct {
 	now     moment
 	workers []*worker
 	unmet   map[*line]WaitReason
+
+	corrections corrections
 }
 
 func (t *tasks) explainer(q *queue, now moment) *explainer {
-	e := &explainer{queue: q, now: now, unmet: map[*line]WaitReason{}}
+	e := &explainer{queue: q, now: now, unmet: map[*line]WaitReason{}, corrections: t.corrections}
 	for id, o := range t.owners {
 		if i, found := o.find(q.settings.Queue); found && !o.gone && !t.sessions.open(id).silent(now.clock) {
 			e.workers = append(e.workers, o.workers[i])
@@ -94,8 +96,8 @@ func (e *explainer) details(x *task) TaskDetails {
 		}
 		if x.place >= stopping {
 			d.Ended = more.ended
-		} else if more.at > e.now.real && x.place != running {
-			d.Next = wallPlus(e.now.wall, more.at-e.now.real)
+		} else if at, _ := e.corrections.times(x); at > e.now.real && x.place != running {
+			d.Next = wallPlus(e.now.wall, at-e.now.real)
 		}
 		if more.log != nil {
 			d.Failures, d.Progress = more.log.failures, more.log.progress

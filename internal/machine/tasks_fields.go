@@ -100,7 +100,9 @@ func (t *tasks) readQueue(k *coder) {
 func (u *unique) fields(k *coder) {
 	k.str(&u.key)
 	k.u64((*uint64)(&u.id))
-	k.realTime(&u.until)
+	if k.realTime(&u.until); k.has(version.Second) {
+		u.corrected.fields(k)
+	}
 }
 
 // readOwner reads what writeOwners has written and must change with it. Claims, their weight and
@@ -279,6 +281,7 @@ func (s *stored) fields(k *coder) {
 	}
 	if k.has(version.Second) {
 		k.flag(&s.extras.unconfirmed)
+		s.corrected.fields(k)
 		u64s(k, &s.excluded)
 		k.str(&s.fairKey)
 		k.flag(&s.untilStart)
@@ -377,7 +380,7 @@ func (t *tasks) restore(s *stored) bool {
 		x.payload = cloned(s.payload)
 	}
 	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed ||
-		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || to >= done {
+		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || s.corrected != 0 || to >= done {
 		more := s.extras
 		more.checkpoint, more.value = cloned(more.checkpoint), cloned(more.value)
 		x.more = &more

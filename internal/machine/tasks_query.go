@@ -98,7 +98,7 @@ func (t *tasks) claimed(s *session, queue string) Assignment {
 		w := o.workers[i]
 		all.Want = w.want
 		for x := w.claims.first; x != nil; x = x.mates.next {
-			one := x.assigned()
+			one := t.assigned(x)
 			one.Payload, one.Checkpoint, one.Carry = nil, nil, ""
 			all.Tasks = append(all.Tasks, one)
 		}

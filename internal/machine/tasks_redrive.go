@@ -111,7 +111,7 @@ func (t *tasks) reclaim(a *apply, x *task) {
 	x.queue.choose(x, m.needs, m.soft)
 	if u := m.unique; u != nil && x.more.unique == nil {
 		u.queue, u.id = x.queue, x.id
-		if u.until <= a.now() {
+		if t.corrections.until(u) <= a.now() {
 			u.until = 0
 		}
 		x.more.unique = u

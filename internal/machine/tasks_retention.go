@@ -168,7 +168,7 @@ func separateDeadLetters(m *Machine, _ uint64, _ int64) {
 	t := &m.tasks
 	for _, q := range t.queues { // in any order: no queue depends on another
 		var letters []*task
-		for x := q.finished.first; x != nil; x = x.mates.next {
+		for x := q.finished.first; x != nil && uint64(len(letters)) < q.count[dead]; x = x.mates.next {
 			if x.place == dead {
 				letters = append(letters, x)
 			}

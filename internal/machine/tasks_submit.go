@@ -171,10 +171,10 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 // enter puts an unfinished task in line, or at first where it waits or is delayed.
 func (t *tasks) enter(a *apply, x *task, delayed place) {
 	to := ready
-	switch {
+	switch at, _ := t.corrections.times(x); {
 	case x.held():
 		to = waiting
-	case x.more != nil && x.more.at > a.now():
+	case at > a.now():
 		to = delayed
 	default:
 		x.markReady(a)

@@ -22,7 +22,7 @@ func (t *tasks) openWindow(u *unique) {
 
 func (t *tasks) closeWindow(u *unique) {
 	w := &u.queue.windows
-	if w.keys.remove(u.place); len(w.keys) == 0 {
+	if w.keys.remove(int(u.place)); len(w.keys) == 0 {
 		t.windows.remove(w.place)
 	} else {
 		t.windows.fix(w.place)
@@ -58,7 +58,7 @@ func (t *tasks) freeLapsed(a *apply, queue string, tasks []TaskSpec) {
 }
 
 func (t *tasks) freeIfLapsed(a *apply, q *queue, key string) {
-	if u := q.uniques[key]; u != nil && u.until != 0 && u.until <= a.now() && t.second() {
+	if u := q.uniques[key]; u != nil && u.until != 0 && t.corrections.until(u) <= a.now() && t.second() {
 		t.free(u)
 	}
 }

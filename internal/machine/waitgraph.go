@@ -50,7 +50,7 @@ type search struct {
 
 // wait follows a wait over all that it waits for.
 func (s *search) wait(w *request) []Edge {
-	if w.session.ended {
+	if w.void() {
 		return nil
 	}
 	for p := range w.places() {
@@ -88,7 +88,7 @@ func (s *search) place(p *request) []Edge {
 		if way != nil {
 			return nil
 		}
-		if seen || w.detail().places == nil || w.session.ended {
+		if seen || w.detail().places == nil || w.void() {
 			continue
 		}
 		s.seen[w] = nil
@@ -116,7 +116,7 @@ func (s *search) permits(p *request) (way []Edge) {
 		}
 	}
 	for w := p; w != nil && way != nil; w = w.ahead() {
-		if len(w.more.slots) > room && !w.session.ended {
+		if len(w.more.slots) > room && !w.void() {
 			return way
 		}
 	}
