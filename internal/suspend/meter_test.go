@@ -24,3 +24,15 @@ func TestTheSystemIsAskedAgainOnceEitherClockHasMoved(t *testing.T) {
 		require.Equal(t, c.seen, m.read(c.later), name)
 	}
 }
+
+func TestAPauseBetweenTheClockReadsIsNoSuspend(t *testing.T) {
+	var pause time.Duration
+	m := &sleepMeter{ask: func() time.Duration {
+		defer func() { pause = 0 }()
+		return time.Hour + pause
+	}}
+	for i := range time.Duration(3) {
+		pause = 30 * time.Millisecond
+		require.Equal(t, time.Hour, m.read(instant{mono: i * recall}))
+	}
+}

@@ -43,8 +43,22 @@ func (m *sleepMeter) read(now instant) time.Duration {
 	r := m.last.Load()
 	// The monotonic clock as well, for a wall clock that was set back by as much as the suspend took.
 	if r == nil || (now.wall-r.at.wall).Abs() >= recall || (now.mono-r.at.mono).Abs() >= recall {
-		r = &sleepReading{at: now, slept: m.ask()}
+		r = &sleepReading{at: now, slept: m.measure(r)}
 		m.last.Store(r)
 	}
 	return r.slept
+}
+
+// measure asks the system. A thread that is preempted between the two clock reads gets too high an
+// answer, so any increase is confirmed before it counts as a suspend.
+func (m *sleepMeter) measure(last *sleepReading) time.Duration {
+	var known time.Duration
+	if last != nil {
+		known = last.slept
+	}
+	slept := m.ask()
+	if slept > known {
+		slept = min(slept, m.ask(), m.ask())
+	}
+	return slept
 }
