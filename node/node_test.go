@@ -16,35 +16,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/internal/netns"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
 
-// TestMain fails the run if a closed node left a goroutine behind. A probe of
-// memberlist that was under way at Close ends by itself after at most some seconds,
-// so Find, which looks for a second or so, is asked more than once.
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if code == 0 {
-		var err error
-		for range 15 {
-			if err = goleak.Find(); err == nil {
-				break
-			}
-		}
-		if err != nil {
-			fmt.Println("goroutines are left after every node was closed:", err)
-			code = 1
-		}
-	}
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 

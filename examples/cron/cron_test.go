@@ -5,13 +5,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
+
+	"github.com/clatter-go/clatter/internal/leaktest"
 )
 
-// A probe of memberlist that was under way when its node was killed ends by itself within seconds.
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
-}
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestEachTickIsOneTaskThoughLeadersDie(t *testing.T) {
 	var out bytes.Buffer

@@ -164,7 +164,7 @@ var homes = map[string][]string{
 	"github.com/spf13/cobra":            {"node/cmd/clatter"},
 	"github.com/spf13/pflag":            {"node/cmd/clatter"},
 	"github.com/stretchr/testify":       {"consensus/internal/enginetest"},
-	"go.uber.org/goleak":                nil, // tests only
+	"go.uber.org/goleak":                {"internal/leaktest"}, // tests only
 	"pgregory.net/rapid":                nil,
 	"github.com/anishathalye/porcupine": {"internal/history"},
 	"github.com/ncruces/go-sqlite3":     nil,

@@ -4,36 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
-// TestMain fails the run if a closed cluster left a goroutine behind. The example runs
-// in real time, where a probe of memberlist that is under way at Close ends by itself
-// after some seconds; Find looks for about one.
-func TestMain(m *testing.M) {
-	code := m.Run()
-	var err error
-	for range 15 {
-		if err = goleak.Find(); err == nil {
-			os.Exit(code)
-		}
-	}
-	fmt.Println("goroutines are left after every cluster was closed:", err)
-	os.Exit(1)
-}
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func index(c *nodetest.Cluster, n int, name string) int {
 	for i := range n {
