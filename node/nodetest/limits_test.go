@@ -161,6 +161,8 @@ func TestAnOutageCountsForOnceResultsButNotForTTLs(t *testing.T) {
 		c.Crash(0)
 		time.Sleep(2 * time.Hour)
 		c.Restart(0)
+		_, err = c.Node(0).KV("").Put(ctx, "first", nil) // its entry tells the state how long the outage was
+		require.NoError(t, err)
 		require.False(t, replayed("short", time.Hour))
 		require.True(t, replayed("long", time.Hour))
 		_, err = c.Node(0).KV("").Get(ctx, "lease")
