@@ -24,6 +24,7 @@ const (
 	workBuckets
 	workEnding   // sessions that end
 	workCleanup  // sessions that have ended
+	workRestart  // sessions of a process that is gone
 	workHandover // holds of resumed sessions
 	workAssign
 	workFollow // tasks whose predecessor has ended

@@ -234,6 +234,24 @@ func TestAnAbandonedWaitIsNeverGrantedAndKeepsNobodyOut(t *testing.T) {
 	}
 }
 
+func TestASessionInTheBacklogOfARestartIsResumedWithoutAWait(t *testing.T) {
+	c := newBulk(t, Bounds{Slice: 1})
+	for range 40 {
+		c.do(0, OpOpenSession, &OpenSession{Node: "n", TTL: second, Origin: 2, Nonce: c.seq})
+	}
+	last := SessionID(c.do(0, OpOpenSession, &OpenSession{Node: "n", TTL: second, Origin: 2, Seal: Seal(Proof(nil, 1))}).N)
+	r := c.do(0, OpResume, &Resume{Session: last, Node: "n", Origin: 2, Boot: 1, Proof: Proof(nil, 1), Seal: Seal(Proof(nil, 2))})
+	require.Zero(t, r.N, "ns to wait")
+	require.NotEmpty(t, c.m.sessions.restarted)
+	require.NoError(t, c.m.Restore(c.m.Encode()))
+	require.Equal(t, Stale, c.try(0, OpOpenSession, &OpenSession{Node: "n", TTL: second, Origin: 2, Nonce: c.seq}).Code)
+	for c.lead() {
+		c.apply()
+	}
+	require.Equal(t, 2, c.sessions())
+	require.False(t, c.m.sessions.open(last).suspended)
+}
+
 func TestARunOfAnEndedSessionIsNotReportedAndLetsTheNextBegin(t *testing.T) {
 	c := newBulk(t, Bounds{Slice: 1})
 	for i := range 20 {

@@ -44,7 +44,7 @@ func TestASnapshotKeepsTheBacklog(t *testing.T) {
 		}
 	}
 	t.Log(seen)
-	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms", "handovers", "abandoned waits", "runs"} {
+	for _, kind := range []string{"requests", "claims", "keys", "outcomes", "buckets", "alarms", "handovers", "abandoned waits", "runs", "restarts"} {
 		require.Positive(t, seen[kind], "no backlog of %s came up", kind)
 	}
 }
@@ -62,7 +62,7 @@ func (c *chance) bulkEntry() []byte {
 		cmds = append(cmds, Encode(&Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: Encode(body)}))
 	}
 	var first *task
-	kind, delay := c.IntN(6), c.duration()
+	kind, delay := c.IntN(7), c.duration()
 	if s.seal != "" { // it takes no tasks, and may be resumed below
 		kind = 2
 	}
@@ -81,6 +81,9 @@ func (c *chance) bulkEntry() []byte {
 			add(OpTake, &Take{Name: "a", Limit: Limit{1 + uint64(i/11), 5 * second, 20}, Key: name, N: 5, Policy: LimitAdopt})
 		case kind == 2:
 			add(OpAcquire, &Acquire{Space: SpaceLock, Name: name, MaxHold: delay})
+		case kind == 6: // sessions of one directory, and then its next boot
+			open := &OpenSession{Node: "a", TTL: 3600 * second, Origin: 77, Boot: c.m.applied + uint64(i/11), Nonce: uint64(i)}
+			cmds = append(cmds, Encode(&Cmd{Op: OpOpenSession, Body: Encode(open)}))
 		case kind == 5:
 			add(OpAcquire, &Acquire{Space: SpaceFence, Name: c.name(), Score: c.clock + uint64(1+i/4)})
 		case kind == 3 && first != nil:
@@ -121,6 +124,7 @@ func noteBacklog(m *Machine, seen map[string]int) {
 		seen["runs"] += len(m.fences.runs[s.id])
 		seen["keys"] += len(m.keys.of(s.id, 1))
 	}
+	seen["restarts"] += len(m.sessions.restarted)
 	seen["handovers"] += len(m.sessions.resumed)
 	for _, s := range m.sessions.resumed {
 		if s.handover.waits != 0 {

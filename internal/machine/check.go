@@ -72,7 +72,7 @@ func (t *sessions) check(last SessionID) error {
 		if err := s.checkHeir(); err != nil {
 			return err
 		}
-		if o := t.origins[s.origin]; s.origin != 0 && (o == nil || o.boot != s.opening.boot || o.sessions[s.id] != s) {
+		if o := t.origins[s.origin]; s.origin != 0 && (o == nil || !o.checkBoot(s) || o.sessions[s.id] != s) {
 			return fmt.Errorf("L3: session %x of boot %d is beside those of another boot of its directory", uint64(s.id), s.opening.boot)
 		}
 	}

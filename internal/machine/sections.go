@@ -32,6 +32,7 @@ func (m *Machine) sections() []section {
 		{2, version.First, m.history.fields},
 		{3, version.First, m.sessions.fields},
 		{30, version.Second, m.sessions.remains.fields},
+		{34, version.Second, m.sessions.restartFields},
 		{4, version.First, m.locks.fields},
 		{32, version.Second, m.sessions.handoverFields},
 		{5, version.First, m.keys.fields},

@@ -26,8 +26,9 @@ import "sort"
 // sessions is the table of the open sessions: who is there, until when, and which
 // of its commands were answered.
 type sessions struct {
-	remains remains
-	resumed []*session // whose handover is under way
+	remains   remains
+	resumed   []*session // whose handover is under way
+	restarted []*origin  // that have former sessions
 
 	byID      map[SessionID]*session
 	opened    map[opening]*session
@@ -51,11 +52,12 @@ type opening struct {
 	boot, nonce uint64
 }
 
-// origin is a data directory that open sessions were opened from. They are all of one
-// boot, because the first opening of a higher one replaces those before.
+// origin is a data directory that open sessions were opened from. They are of its latest
+// boot, except for those that are yet to be replaced; see sessions_replace.go.
 type origin struct {
-	boot     uint64
+	id, boot uint64
 	sessions map[SessionID]*session
+	former   []SessionID // of earlier boots, in order; nil if none is left
 }
 
 // session is one open session.
@@ -144,34 +146,6 @@ func (t *sessions) begin(a *apply, c *OpenSession) Result {
 	return Result{N: uint64(s.id)}
 }
 
-// replace ends the sessions of the process that a newer one has replaced: what they hold
-// is free before its TTL is over, since nobody is left who could believe in it. A process
-// has its directory locked for as long as it lives, so a later boot on it proves that.
-//
-// Those that can be resumed wait for that. It reports false if the newer one was here
-// before: then the sender is a late copy of a process that is gone, and must not open
-// anything.
-func (t *sessions) replace(a *apply, from, boot uint64) bool {
-	o := t.origins[from]
-	if o == nil || o.boot >= boot {
-		return o == nil || o.boot == boot
-	}
-	for _, id := range sortedKeys(o.sessions) { // in one order on all replicas (R1)
-		s := o.sessions[id]
-		s.changing()
-		t.detach(s)
-		switch s.origin = 0; {
-		case s.seal != "":
-			s.vacate(a)
-		case t.endedEnough(a):
-			t.expireSoon(a, s)
-		default:
-			t.close(a, s, &CloseSession{Lost: true})
-		}
-	}
-	return true
-}
-
 // insert enters a session in all places where something looks for it; remove undoes it.
 func (t *sessions) insert(s *session) {
 	s.saved = t.saved
@@ -185,7 +159,7 @@ func (t *sessions) insert(s *session) {
 	}
 	o := t.origins[s.origin]
 	if o == nil {
-		o = &origin{boot: s.opening.boot, sessions: map[SessionID]*session{}}
+		o = &origin{id: s.origin, boot: s.opening.boot, sessions: map[SessionID]*session{}}
 		t.origins[s.origin] = o
 	}
 	o.sessions[s.id] = s
@@ -223,6 +197,7 @@ func (t *sessions) detach(s *session) {
 	if o := t.origins[s.origin]; o != nil {
 		if delete(o.sessions, s.id); len(o.sessions) == 0 {
 			delete(t.origins, s.origin)
+			t.forgetFormer(o)
 		}
 	}
 }

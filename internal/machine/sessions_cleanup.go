@@ -87,10 +87,13 @@ func (t *sessions) leaveRemains(a *apply, s *session, crashed bool) {
 	a.behind = true
 }
 
-func (t *sessions) next() (uint64, bool) { return 0, len(t.remains.turns)+len(t.resumed) > 0 }
+func (t *sessions) next() (uint64, bool) {
+	return 0, len(t.remains.turns)+len(t.resumed)+len(t.restarted) > 0
+}
 
-// due continues handovers, and cleans up after ended sessions. Locks that somebody waits for come first.
+// due continues restarts and handovers, and cleans up after ended sessions. Locks that somebody waits for come first.
 func (t *sessions) due(a *apply) {
+	t.replaceAll(a)
 	t.handOverAll(a)
 	r := &t.remains
 	if len(r.turns) > 0 && len(r.turns[0].requests) > 0 {
@@ -150,17 +153,6 @@ func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 		m.keys.expire(a, r)
 	}
 	return true
-}
-
-// expireSoon leaves a session whose process is gone to the next Expire.
-func (t *sessions) expireSoon(a *apply, s *session) {
-	if s.ending == "" {
-		s.ending = "its node has restarted"
-	}
-	a.m.tasks.retire(s.id)
-	s.deadline = min(s.deadline, max(s.alone, a.clock))
-	s.due = s.deadline
-	t.deadlines.fix(s.place)
 }
 
 // fields codes the remains in the order of their turns. It precedes the sections that refer to them.

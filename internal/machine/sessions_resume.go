@@ -126,6 +126,7 @@ func (t *sessions) resume(a *apply, c *Resume) Result {
 	if s == nil || s.seal == "" || s.seal != string(Seal(c.Proof)) || s.ending != "" || s.boot == maxBoot {
 		return Result{Code: NotFound} // for whatever reason: who guesses learns nothing
 	}
+	t.replaceOne(a, s) // it may be in the backlog of its node's restart
 	s.changing()
 	// The process before may believe until its last renewal has run out, unless it has said
 	// farewell or is the sender itself.
