@@ -54,6 +54,18 @@ func TestWhoWakesUpFromASuspendDoesNotBelieve(t *testing.T) {
 	})
 }
 
+// A release that took the hold for valid would wait for a quorum, without limit on a node that is cut off.
+func TestAReleaseAfterTheDeadlineFindsTheHoldLostBeforeAnyTimerDoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := session.NewSleeper(t, ttl)
+		a := take(t, k)
+		synctest.Wait()
+		k.Suspend(time.Hour)
+		require.NoError(t, a.h.Unlock(t.Context()))
+		require.ErrorIs(t, context.Cause(a.h.Context()), lock.ErrLost)
+	})
+}
+
 func TestContextsEndAtWakeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := session.NewSleeper(t, ttl)

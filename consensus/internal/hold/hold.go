@@ -333,6 +333,10 @@ func (h *Hold) Release(ctx context.Context) error {
 	}
 	h.sess.Owe(1)
 	defer h.sess.Owe(-1)
+	// A caller that has stopped at the deadline can be here before the session's timer has fired.
+	if err := h.sess.Err(); err != nil {
+		h.Lost(err)
+	}
 	// Belief ends before anything is sent: the name may be another's as soon as the command is
 	// applied, which is before its answer is here.
 	h.sess.Drop(h.seq)
