@@ -134,6 +134,14 @@ func TestErrorsSayWhatWasMissing(t *testing.T) {
 			})
 		}
 		all.Wait()
+
+		// A deadline can also fall between two steps of a call.
+		late, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		delete(calls, "submit") // it checks the context before its first step
+		for name, call := range calls {
+			require.ErrorContains(t, call(late), "n1, n2", name)
+		}
 	})
 }
 

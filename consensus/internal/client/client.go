@@ -175,7 +175,9 @@ func (c *Client) queryOnce(ctx context.Context, q *machine.Query) (machine.Resul
 // send returns when a call is answered, refused or given up. The caller's goroutine only waits: it
 // never writes to a stream itself, because one that hangs would keep it beyond the end of ctx (P6).
 func (c *Client) send(ctx context.Context, k *call) (machine.Result, error) {
-	if err := c.add(ctx, k); err != nil {
+	if err := c.add(ctx, k); errors.Is(err, errTooLate) {
+		return machine.Result{}, c.tooLate(ctx, k)
+	} else if err != nil {
 		return machine.Result{}, err
 	}
 	select {
@@ -198,8 +200,7 @@ func (c *Client) add(ctx context.Context, k *call) error {
 		return outcome.ErrClosed
 	// Before it is in the books: nothing was sent, so the answer is that nothing happened.
 	case ctx.Err() != nil:
-		c.conclude(k, ctx, nil)
-		return k.err
+		return errTooLate
 	// What gives back or renews is never refused here, or a busy node would lose its sessions to
 	// its own load.
 	case !k.urgent && (len(c.calls) >= maxOutstanding || c.bytes+len(k.cmd) > maxOutstandingBytes):
@@ -213,6 +214,22 @@ func (c *Client) add(ctx context.Context, k *call) error {
 		c.hand(c.link, k)
 	}
 	return nil
+}
+
+// errTooLate is how add reports a context that has already ended.
+var errTooLate = errors.New("the context ended before the call")
+
+// tooLate returns the error of such a call. After a deadline it names a missing quorum, because an
+// earlier step of the caller may have used up the time waiting for one.
+func (c *Client) tooLate(ctx context.Context, k *call) error {
+	var why error
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		why = c.host.Why() // asks the roster, so not under the lock
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.conclude(k, ctx, why)
+	return k.err
 }
 
 // hand gives calls to a link, which only queues them. c.mu is held.
