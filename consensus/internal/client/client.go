@@ -223,7 +223,7 @@ var errTooLate = errors.New("the context ended before the call")
 // earlier step of the caller may have used up the time waiting for one.
 func (c *Client) tooLate(ctx context.Context, k *call) error {
 	var why error
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if errors.Is(outcome.ContextError(ctx), context.DeadlineExceeded) { // also as the cause of a cancellation
 		why = c.host.Why() // asks the roster, so not under the lock
 	}
 	c.mu.Lock()
