@@ -273,6 +273,21 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 	}
 }
 
+func TestTheLastCorrectionThatARecordCanCountIsAppliedAndTheNextIsNot(t *testing.T) {
+	r := newTimedRig(t, version.Second)
+	r.m.tasks.corrections = make(corrections, math.MaxUint16-1) // they cover no task
+	id := r.submit("q", TaskSpec{Delay: uint64(time.Hour)})
+	r.elect(20 * time.Minute)
+	r.elect(-20 * time.Minute)
+	r.elect(10 * time.Minute)
+	r.elect(-10 * time.Minute)
+
+	r.pass(50*time.Minute - 1)
+	require.Equal(t, "scheduled", r.state(id))
+	r.pass(1)
+	require.Equal(t, "ready", r.state(id))
+}
+
 func TestAClockThatStaysBehindIsReportedAndThenAccepted(t *testing.T) {
 	r := newTimedRig(t, version.Second)
 	r.elect(time.Minute)
