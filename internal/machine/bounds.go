@@ -122,11 +122,13 @@ func (b *Bounds) set(c *Bounds) {
 }
 
 // kept codes the bounds of a snapshot. One that is older than a bound leaves it at its
-// default, because a bound of 0 would refuse everything.
+// default, because a bound of 0 would refuse everything. Encoding must not write to b: it runs
+// beside other readers of the state.
 func (b *Bounds) kept(k *coder) {
 	c := *b
-	c.fields(k)
-	b.set(&c)
+	if c.fields(k); k.reading {
+		b.set(&c)
+	}
 }
 
 // bound changes the bounds.
