@@ -12,7 +12,6 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/smallsort"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -380,7 +379,7 @@ func (d *durable) queryStats(ctx context.Context, q *machine.Query) (Stats, erro
 	for _, w := range m.Workers {
 		s.Nodes = append(s.Nodes, NodeLoad{Node: w.Node, Running: int(w.Running), Wants: int(w.Want)})
 	}
-	smallsort.Func(s.Nodes, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(s.Nodes, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
 	for _, c := range m.Crons {
 		s.Schedules = append(s.Schedules, CronInfo{Name: c.Name, Schedule: c.Schedule, Last: time.Unix(0, c.Last)})
 	}

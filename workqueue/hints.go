@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"hash/crc32"
 	"slices"
-
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // hint says by gossip how many tasks of a queue wait at a node. By hints a thief chooses between two
@@ -39,7 +37,7 @@ func (e *Engine) hints() []byte {
 	if len(m.hints) == 0 {
 		return nil
 	}
-	smallsort.Func(m.hints, func(a, b hint) int { return cmp.Compare(b.tasks, a.tasks) })
+	slices.SortFunc(m.hints, func(a, b hint) int { return cmp.Compare(b.tasks, a.tasks) })
 	m.hints = m.hints[:min(len(m.hints), maxHints)]
 	return pack(&m)
 }

@@ -3,11 +3,11 @@ package workqueue
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/machine"
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // A node takes brief tasks ahead, and may find them waiting behind a long one while others are idle.
@@ -275,7 +275,7 @@ func (d *durable) thieves() (all []NodeLoad) {
 	for node, n := range d.taken {
 		all = append(all, NodeLoad{Node: node, Running: running[node], Taken: n})
 	}
-	smallsort.Func(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
 	return all
 }
 

@@ -2,11 +2,11 @@ package workqueue
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // Steals is a row of the matrix of who took tasks from whom.
@@ -48,7 +48,7 @@ func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
 		})
 	}
 	asked.Wait()
-	smallsort.Func(rows, func(a, b Steals) int { return strings.Compare(a.From, b.From) })
+	slices.SortFunc(rows, func(a, b Steals) int { return strings.Compare(a.From, b.From) })
 	return rows
 }
 

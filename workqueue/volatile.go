@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // volatile is a queue whose tasks are kept by the node where they were submitted,
@@ -503,6 +502,6 @@ func (v *volatile) thieves() (all []NodeLoad) {
 		}
 		l.mu.Unlock()
 	}
-	smallsort.Func(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(all, func(a, b NodeLoad) int { return strings.Compare(a.Node, b.Node) })
 	return all
 }
