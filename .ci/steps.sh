@@ -3,6 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export GOFLAGS=-mod=readonly GOWORK=off
+. .ci/modules.sh
 
 fail() {
 	echo "ci: $*" >&2
@@ -66,16 +67,6 @@ apt_install() {
 
 # The race detector needs cgo.
 need_gcc() { command -v gcc >/dev/null || apt_install gcc libc6-dev; }
-
-# files PATTERN prints the matching files that git does not ignore, committed or not.
-files() {
-	local file
-	git -c core.quotePath=false ls-files --cached --others --exclude-standard -- "$@" | sort -u |
-		while IFS= read -r file; do [ ! -e "$file" ] || echo "$file"; done
-}
-
-# modules prints the directory of every module, including those under testdata.
-modules() { files go.mod '*/go.mod' | xargs -d '\n' dirname; }
 
 # readme_tests runs the test command of README.md, word for word, with any further flags.
 readme_tests() {
