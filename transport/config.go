@@ -54,9 +54,11 @@ type Config struct {
 	// and New refuses values with which no two nodes could connect. In particular:
 	//
 	//   - VerifyPeerCertificate and VerifyConnection get the verified chains on both sides.
-	//   - GetConfigForClient is also called before each dial, with an empty ServerName. The dial
-	//     takes RootCAs and the certificate from the result, and runs its verification hooks after
-	//     those of TLS. GetClientCertificate of TLS takes precedence over that certificate.
+	//   - GetConfigForClient is also called before each dial, with an empty ServerName. Unlike in
+	//     crypto/tls, its result changes only the fields that it sets, and its verification hooks and
+	//     ServerName are checked in addition to those of TLS. Its RootCAs also replace ClientCAs that
+	//     equal the RootCAs of TLS. For a dial, GetClientCertificate of TLS takes precedence over its
+	//     certificate.
 	//   - Without Certificates, either of GetCertificate and GetClientCertificate serves both sides.
 	//   - ServerName, if set, must be in the certificate of every node. It is not sent: the server
 	//     name on the wire identifies the cluster.

@@ -118,13 +118,12 @@ func tryHello(c *tls.Config) error {
 	return nil
 }
 
-// warnOfOverrides logs the settings that give way to the cluster's stricter rules. They are not
-// refused, because they are usual in a configuration that also serves HTTPS or gRPC.
-func (p *PKI) warnOfOverrides() {
+// warnOfOverrides logs, once each, the settings of c that give way to the cluster's stricter rules.
+// They are not refused, because they are usual in a configuration that also serves HTTPS or gRPC.
+func (p *PKI) warnOfOverrides(c *tls.Config) {
 	if p.Logger == nil {
 		return
 	}
-	c := p.Config
 	for _, o := range []struct {
 		set         bool
 		field, rule string
@@ -136,7 +135,10 @@ func (p *PKI) warnOfOverrides() {
 		{c.WrapSession != nil, "WrapSession", "sessions are never resumed"},
 		{c.UnwrapSession != nil, "UnwrapSession", "sessions are never resumed"},
 	} {
-		if o.set {
+		if !o.set {
+			continue
+		}
+		if _, logged := p.warned.LoadOrStore(o.field, true); !logged {
 			p.Logger.Warn("a field of TLS is overridden for connections between nodes", "field", o.field, "rule", o.rule)
 		}
 	}

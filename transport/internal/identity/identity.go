@@ -29,7 +29,6 @@
 package identity
 
 import (
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/hkdf"
@@ -105,7 +104,7 @@ func New(cluster string, self Node, secrets [][]byte, pki *PKI) (*Identity, erro
 		return nil, err
 	}
 	if pki != nil {
-		pki.warnOfOverrides()
+		pki.warnOfOverrides(pki.Config)
 	}
 	return i, nil
 }
@@ -232,12 +231,12 @@ func (i *Identity) Server(protocol string, refused func(error)) *tls.Config {
 			return nil, err
 		}
 		// Made for each handshake, because the certificate changes with the first secret.
-		return i.server(cmp.Or(user, i.userConfig()), protocol, refused), nil
+		return i.server(user, protocol, refused), nil
 	}
 	return config
 }
 
-// accepting returns the user's configuration for this client, if it has one of its own.
+// accepting returns the user's configuration for this client, or nil without a PKI.
 func (i *Identity) accepting(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	// The server name is no secret once used, so it authenticates nobody. It keeps
 	// the price of a stray client low: 0.19 ms instead of 0.79 ms of this node.
@@ -247,7 +246,7 @@ func (i *Identity) accepting(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	if i.pki == nil {
 		return nil, nil
 	}
-	return i.pki.accepting(hello)
+	return i.pki.current(hello)
 }
 
 func (i *Identity) server(user *tls.Config, protocol string, refused func(error)) *tls.Config {

@@ -2,7 +2,6 @@ package identity
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -27,6 +27,7 @@ type PKI struct {
 	Logger   *slog.Logger   // may be nil
 
 	panicked atomic.Bool // a hook's panic was logged
+	warned   sync.Map    // has the names of the overridden fields that were logged
 }
 
 // SPIFFE reads the name of a node from the one URI that a certificate has, as in
@@ -50,70 +51,6 @@ func (p *PKI) name(leaf *x509.Certificate) (string, error) {
 
 func hasCertificate(c *tls.Config) bool {
 	return len(c.Certificates) > 0 || c.GetCertificate != nil || c.GetClientCertificate != nil
-}
-
-func copyCertificate(to, from *tls.Config) {
-	to.Certificates, to.GetCertificate, to.GetClientCertificate = from.Certificates, from.GetCertificate, from.GetClientCertificate
-}
-
-// configForClient calls the user's GetConfigForClient, if there is one.
-func (p *PKI) configForClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	if p.Config.GetConfigForClient == nil {
-		return nil, nil
-	}
-	c, err := guarded(p, "GetConfigForClient", func() (*tls.Config, error) { return p.Config.GetConfigForClient(hello) })
-	if err != nil {
-		return nil, fmt.Errorf("no configuration from GetConfigForClient: %w", err)
-	}
-	return c, nil
-}
-
-// accepting returns the user's configuration for an accepted connection, or nil for Config. As in
-// crypto/tls the result of GetConfigForClient replaces Config, but one without authorities or without
-// a certificate gets those of Config.
-func (p *PKI) accepting(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	c, err := p.configForClient(hello)
-	if c == nil {
-		return nil, err
-	}
-	c = c.Clone()
-	if c.ClientCAs == nil && c.RootCAs == nil {
-		c.ClientCAs, c.RootCAs = p.Config.ClientCAs, p.Config.RootCAs
-	}
-	if !hasCertificate(c) {
-		copyCertificate(c, p.Config)
-	}
-	return c, nil
-}
-
-// dialing returns the user's configuration for a connection to remote. crypto/tls has no hook that
-// changes a client's authorities, and any node dials any other, so GetConfigForClient is asked here
-// too. Its result is meant for a server: a dial takes only its RootCAs and its certificate, and runs its
-// verification hooks after those of Config.
-func (p *PKI) dialing(ctx context.Context, remote netip.AddrPort) (*tls.Config, error) {
-	if p.Config.GetConfigForClient == nil {
-		return p.Config, nil
-	}
-	current, err := withHello(ctx, p, remote, p.configForClient)
-	if err != nil {
-		return nil, err
-	}
-	if current == nil {
-		return p.Config, nil
-	}
-	c := p.Config.Clone()
-	c.RootCAs = cmp.Or(current.RootCAs, c.RootCAs)
-	if hasCertificate(current) && c.GetClientCertificate == nil {
-		copyCertificate(c, current)
-	}
-	c.VerifyPeerCertificate = nil
-	c.VerifyConnection = func(cs tls.ConnectionState) error {
-		if err := p.runVerifiers(p.Config, cs); err != nil {
-			return err
-		}
-		return p.runVerifiers(current, cs)
-	}
-	return c, nil
 }
 
 var errNoCertificate = errors.New("there is no certificate")
