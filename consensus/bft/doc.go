@@ -2,6 +2,8 @@
 // that do not trust each other. A cluster of 3f+1 replicas tolerates f that lie. The replicas run
 // in the nested module consensus/bft/replica, so this package adds no dependency.
 //
+// Byzantine mode is experimental and has had no security audit. See docs/byzantine.md.
+//
 // A [Charter] lists the replicas and the members with their Ed25519 keys, and the names that each
 // member may use. [Dial] connects a member to all replicas. The [Client] signs its requests and
 // accepts an answer only when f+1 replicas have signed the same one. Reads are ordered like writes,

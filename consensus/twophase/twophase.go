@@ -1,5 +1,8 @@
 // Package twophase commits a transaction in several databases, or in none of them.
 //
+// It is not yet for production: known faults can commit only part of a transaction. See
+// docs/two-phase-commit.md.
+//
 // The coordinator's state is a replicated key, so any node finishes what a crashed one began.
 // Every node calls [Open] with the same name and participants, and keeps [Coordinator.Run] running.
 //

@@ -43,7 +43,7 @@ func action(f func(cmd *cobra.Command, args []string) error) func(*cobra.Command
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := &cobra.Command{
 		Use:           "clatter-bft",
-		Short:         "Run a cluster whose replicas do not trust each other",
+		Short:         "Run a cluster whose replicas do not trust each other (experimental and unaudited)",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
