@@ -111,9 +111,9 @@ func (e *Engine) answerInvite(_ context.Context, from transport.Peer, req []byte
 	return nil, nil
 }
 
-// mind looks after this node's own seat until ctx ends. A replica that was removed
-// hears nothing any more, and nobody can tell it by the log: it asks. The directory
-// then gets a new raft id and is a newcomer (protocol 29).
+// mind watches this node's own membership until ctx ends. A removed member hears nothing any more,
+// so it has to ask. That includes a node that was added and removed while it was away, and never
+// started a replica. The directory then gets a new Raft ID and is a newcomer (protocol 29).
 func (e *Engine) mind(ctx context.Context) {
 	ticker := time.NewTicker(askSeated)
 	defer ticker.Stop()
@@ -126,24 +126,17 @@ func (e *Engine) mind(ctx context.Context) {
 		case <-ticker.C:
 		}
 		strangers = e.warnOfStrangers(strangers)
-		v := e.replica()
-		if v == nil {
-			if turn%askGroup == 0 {
-				asked++
-				e.askSeats(ctx, e.founder.Identity().RaftID, asked)
-			}
-			continue
-		}
-		lost := v.MemberStatus(v.ID()) == voter.MemberRemoved
-		// No leader for a second. There may be none, or this replica may have been removed.
-		if !v.HeardLeader() && v.Leader() == nil {
+		v, id := e.replica(), e.founder.Identity().RaftID
+		lost := v != nil && v.MemberStatus(id) == voter.MemberRemoved
+		// A replica asks after a second without a leader. There may be none, or it may have been removed.
+		if v == nil && turn%askGroup == 0 || v != nil && !v.HeardLeader() && v.Leader() == nil {
 			asked++
-			lost = e.askSeats(ctx, v.ID(), asked) == voter.MemberRemoved || lost
+			lost = e.askSeats(ctx, id, asked) == voter.MemberRemoved || lost
 		}
 		// A leaving node keeps its log: it may be needed for a recovery.
 		if lost && !e.departure.active() {
 			if err := e.retire(ctx, v); err != nil {
-				e.fail(fmt.Errorf("give the seat up: %w", err))
+				e.fail(fmt.Errorf("replace the removed Raft ID: %w", err))
 			}
 		}
 	}
@@ -167,24 +160,26 @@ func (e *Engine) askSeats(ctx context.Context, id uint64, turn int) byte {
 	return knows
 }
 
-// retire ends a replica that lost its seat, and gives the directory a new raft id. The
-// new one is on disk before the old log goes: a crash in between leaves a log that is
-// not of this id, and is dropped when the next one is made.
+// retire gives the directory a new Raft ID after its ID was removed, and ends the replica v, if there
+// is one. The new ID is on disk before the old log goes: a crash in between leaves a log that is not
+// of this ID, and is dropped when the next one is made. A replica that has failed keeps its log.
 func (e *Engine) retire(ctx context.Context, v *voter.Voter) error {
 	e.entry.Lock()
 	defer e.entry.Unlock()
 	e.mu.Lock()
-	if e.voter != v || e.ctx.Err() != nil {
+	if e.voter != v || e.err != nil || e.ctx.Err() != nil {
 		e.mu.Unlock()
 		return nil
 	}
 	e.voter = nil
 	e.broadcast()
 	e.mu.Unlock()
-	e.cfg.Logger.Info("consensus: the group has removed this node's replica, which comes back as a newcomer", "id", v.ID())
-	// No more than a warning, because the log goes in any case.
-	if err := v.Stop(); err != nil {
-		e.cfg.Logger.Warn("consensus: the log of the removed replica", "err", err)
+	e.cfg.Logger.Info("consensus: the group has removed this node's replica, which comes back as a newcomer", "id", e.founder.Identity().RaftID)
+	if v != nil {
+		// No more than a warning, because the log goes in any case.
+		if err := v.Stop(); err != nil {
+			e.cfg.Logger.Warn("consensus: the log of the removed replica", "err", err)
+		}
 	}
 	err := e.founder.Renew()
 	for vfs.IsFull(err) {

@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -134,7 +135,7 @@ func ReadIDRequest(h [protocol.HashSize]byte, req []byte) (id uint64, err error)
 }
 
 // AnswerMembers answers MethodMembers with what the local replica has applied.
-func (srv *Server) AnswerMembers(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+func (srv *Server) AnswerMembers(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 	id, err := ReadIDRequest(srv.host.Hash(), req)
 	if err != nil {
 		return nil, err
@@ -143,7 +144,23 @@ func (srv *Server) AnswerMembers(_ context.Context, _ transport.Peer, req []byte
 	if v == nil {
 		return []byte{MemberUnknown}, nil
 	}
-	return appendSeated(nil, v.MemberStatus(id), v.seats.Load()), nil
+	status := v.MemberStatus(id)
+	if status == MemberUnknown && v.forgotten(ctx, id) {
+		status = MemberRemoved
+	}
+	return appendSeated(nil, status, v.seats.Load()), nil
+}
+
+// forgotten reports whether a Raft ID was removed so long ago that the state no longer lists it. A
+// node starts a replica only after its addition is committed. So if gossip shows that it has, and a
+// linearizable read that begins afterwards does not find the ID, the ID has been removed.
+func (v *Voter) forgotten(ctx context.Context, id uint64) bool {
+	if !slices.ContainsFunc(v.cfg.Roster.Peers(), func(p config.Peer) bool { return p.RaftID == id && p.Spoken }) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout/2)
+	defer cancel()
+	return v.Barrier(ctx) == nil && v.MemberStatus(id) != MemberPresent
 }
 
 func appendSeated(b []byte, knows byte, s *Members) []byte {
