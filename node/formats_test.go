@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -95,7 +96,7 @@ func TestAReleasedDirectoryOpensAndUpgrades(t *testing.T) {
 			require.NoError(t, n.Admin().Finalize(t.Context()))
 			require.NoError(t, n.Close())
 			n = startOnDir(t, dir)
-			require.Equal(t, 2, clusterVersion(t, n))
+			require.Equal(t, version.Newest, clusterVersion(t, n))
 			requireGoldenData(t, n)
 			info, err := n.Mutex("held").Info(t.Context())
 			require.NoError(t, err)

@@ -10,15 +10,18 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
-var recordLogs = flag.Bool("record", false, "write testdata/v1/logs.gob.gz; run it with this file copied into a checkout of the release")
+var recordLogs = flag.Bool("record", false, "record the logs of this build's newest cluster version; run it in a checkout of the release")
 
-const releasedLogsFile = "testdata/v1/logs.gob.gz"
+func releasedLogsFile(v int) string { return fmt.Sprintf("testdata/v%d/logs.gob.gz", v) }
 
-// releasedLog is a log, and what the first release made of it.
+// releasedLog is a log, and what a release made of it.
 type releasedLog struct {
 	Name    string
 	Entries [][]byte
@@ -32,12 +35,18 @@ func (l *releasedLog) add(t *testing.T, m *Machine, entry []byte) {
 	l.Entries, l.Hashes = append(l.Entries, entry), append(l.Hashes, m.Hash())
 }
 
-// Replicas of this build and of the release apply one log until the cluster version rises.
-func TestVersion1AnswersAndStoresWhatTheReleaseDoes(t *testing.T) {
+// Replicas of this build and of a release apply one log until the cluster version rises.
+func TestAReleasedVersionAnswersAndStoresWhatItsReleaseDoes(t *testing.T) {
 	if *recordLogs {
 		recordReleasedLogs(t)
 	}
-	file, err := os.ReadFile(releasedLogsFile)
+	for v := version.First; v <= version.Released; v++ {
+		t.Run(fmt.Sprint("v", v), func(t *testing.T) { replayReleasedLogs(t, v) })
+	}
+}
+
+func replayReleasedLogs(t *testing.T, v int) {
+	file, err := os.ReadFile(releasedLogsFile(v))
 	require.NoError(t, err)
 	plain, err := gzip.NewReader(bytes.NewReader(file))
 	require.NoError(t, err)
@@ -55,7 +64,8 @@ func TestVersion1AnswersAndStoresWhatTheReleaseDoes(t *testing.T) {
 	}
 }
 
-// recordReleasedLogs records the scripts and some random histories.
+// recordReleasedLogs records the scripts and some random histories. Each is recorded from the first
+// version, which covers the upgrade if it has one, and again from the newest.
 func recordReleasedLogs(t *testing.T) {
 	var logs []releasedLog
 	keep := func(name string, entries [][]byte) {
@@ -71,16 +81,28 @@ func recordReleasedLogs(t *testing.T) {
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
-		s := newScript(t)
-		s.play(string(text))
-		keep(path, s.log)
+		for _, v := range []int{version.First, version.Newest} {
+			s := newScript(t)
+			s.play(fmt.Sprintf("version %d\n%s", v, text))
+			keep(fmt.Sprintf("%s from version %d", path, v), s.log)
+		}
 	}
-	for seed := range uint64(16) {
+	for seed := range uint64(32) {
 		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[SessionID]uint64{}, done: map[Op]bool{}}
 		var entries [][]byte
-		for range 300 {
-			entries = append(entries, c.entry())
-			c.apply(entries[len(entries)-1])
+		var wallOffset int64
+		for step := range 300 {
+			stamp, cmds, err := DecodeEntry(c.entry())
+			require.NoError(t, err)
+			if step == int(seed%4)*50 {
+				cmds = append(cmds, Encode(&Cmd{Op: OpVersion, Body: Encode(&SetVersion{To: version.Newest})}))
+			}
+			if c.IntN(50) == 0 { // the wall clock steps
+				wallOffset += (c.Int64N(90) - 30) * int64(time.Second)
+			}
+			stamp.Version, stamp.Wall = uint8(c.m.Version()), stamp.Wall+int64(time.Hour)+wallOffset
+			entries = append(entries, AppendEntry(nil, stamp, cmds))
+			c.apply(entries[step])
 		}
 		keep(fmt.Sprint("seed ", seed), entries)
 	}
@@ -88,6 +110,6 @@ func recordReleasedLogs(t *testing.T) {
 	packed := gzip.NewWriter(&file)
 	require.NoError(t, gob.NewEncoder(packed).Encode(logs))
 	require.NoError(t, packed.Close())
-	require.NoError(t, os.MkdirAll(filepath.Dir(releasedLogsFile), 0o755))
-	require.NoError(t, os.WriteFile(releasedLogsFile, file.Bytes(), 0o644))
+	require.NoError(t, os.MkdirAll(filepath.Dir(releasedLogsFile(version.Newest)), 0o755))
+	require.NoError(t, os.WriteFile(releasedLogsFile(version.Newest), file.Bytes(), 0o644))
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // TestASnapshotForgetsNothing lets a machine and one that was restored from its snapshot go on under
@@ -201,7 +203,7 @@ func (c *chance) fit(cmd *Cmd, body any) {
 			*all[c.IntN(len(all))] = 10 + c.Uint64N(40)
 		}
 	case *SetVersion:
-		b.To = c.Uint64N(3)
+		b.To = c.Uint64N(version.Newest + 1)
 	case *Restore:
 		c.fitRestore(b)
 	case *Finish, *Cron, *Sweep:

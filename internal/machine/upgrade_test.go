@@ -67,7 +67,7 @@ func TestARestoreKeepsTheClusterVersion(t *testing.T) {
 		require.Equal(t, byte(v), backup[0], "a backup keeps its own version")
 		return backup
 	}
-	for _, c := range []struct{ backup, cluster uint64 }{{1, 1}, {1, 2}, {2, 2}, {2, 1}} {
+	for _, c := range []struct{ backup, cluster uint64 }{{1, 1}, {1, 2}, {1, 3}, {2, 1}, {2, 2}, {2, 3}, {3, 1}, {3, 2}, {3, 3}} {
 		b := newRig(t, 1)
 		b.setVersion(c.cluster)
 		answer, counter := b.bring(backupAt(c.backup)), b.m.Query(&Query{Kind: QueryCounter, Name: "c"}).N

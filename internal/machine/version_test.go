@@ -20,13 +20,13 @@ func TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped(t *testing
 	before := m.Digest()
 	require.ErrorContains(t, do(OpTick, OpRestore+1), "entry 2 has command 52, which this version does not know")
 	require.Equal(t, before, m.Digest(), "nothing of the entry is done")
-	const newer = "cluster version 3 is newer than this build, which supports up to version 2"
+	const newer = "cluster version 4 is newer than this build, which supports up to version 3"
 	entry := AppendEntry(nil, Stamp{Clock: 9}, [][]byte{Encode(&Cmd{Op: OpTick})})
-	entry[0] = 3
+	entry[0] = 4
 	_, err := m.Apply(2, 1, entry)
 	require.ErrorContains(t, err, newer)
 	snapshot := m.Encode()
-	snapshot[0] = 3
+	snapshot[0] = 4
 	require.ErrorContains(t, m.Restore(snapshot), newer)
 	require.Equal(t, before, m.Digest())
 	require.NoError(t, do(OpTick), "what it knows it goes on doing")

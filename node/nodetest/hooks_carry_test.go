@@ -89,7 +89,7 @@ func TestACarryThatCannotTravelIsDroppedAndCounted(t *testing.T) {
 		require.Nil(t, arrives(), "at cluster version 1")
 		requireDropped(t, n, 1)
 		require.NoError(t, n.Admin().Finalize(t.Context()))
-		until(t, time.Minute, "n0 hears of version 2", func() bool { return status(t, n).ClusterVersion == 2 })
+		until(t, time.Minute, "n0 hears of the new version", func() bool { return status(t, n).ClusterVersion > 1 })
 		require.Equal(t, carry, arrives())
 		carry["k"] += "!"
 		require.Nil(t, arrives(), "one byte too many")

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -120,7 +121,7 @@ func TestANewClusterHasTheNewestVersionWhenItIsReady(t *testing.T) {
 				}()
 			}
 			for range size {
-				assert.Equal(t, 2, <-versions)
+				assert.Equal(t, version.Newest, <-versions)
 			}
 		})
 	}
@@ -321,7 +322,8 @@ func TestPowerLossDuringFinalizationLeavesOneVersion(t *testing.T) {
 	for step := range 10 {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				u := startAtLevels(t, []int{2, 2, 2}, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
+				const newest = version.Newest
+				u := startAtLevels(t, []int{newest, newest, newest}, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
 				leader := u.Node(u.Index(u.WaitLeader(u.ctx())))
 				_, err := leader.Counter("c").Add(u.ctx(), 7)
 				require.NoError(t, err)
@@ -343,13 +345,13 @@ func TestPowerLossDuringFinalizationLeavesOneVersion(t *testing.T) {
 				version := u.status(0).ClusterVersion
 				outcomes[version]++
 				u.requireVersion(version)
-				require.True(t, version == 2 || !finalized, "an acknowledged finalization was lost")
+				require.True(t, version == newest || !finalized, "an acknowledged finalization was lost")
 				require.NoError(t, u.Node(1).Admin().Finalize(u.ctx()))
 				got, err := u.Node(2).Counter("c").Get(u.ctx())
 				require.NoError(t, err)
 				require.EqualValues(t, 7, got)
 				time.Sleep(time.Second)
-				u.requireVersion(2)
+				u.requireVersion(newest)
 			})
 		})
 	}

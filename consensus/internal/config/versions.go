@@ -17,8 +17,8 @@ type Versions struct {
 	Level int          // of this build
 	known atomic.Int32 // the highest committed version that this node has seen; 0 if none
 
-	// Fresh is true if this process started without a cluster, until it sees a node that is older
-	// or holds the version. A cluster that such a node has bootstrapped has no build to roll back to.
+	// Fresh is true if this process started without a cluster, until it sees a node that keeps the
+	// cluster at its version. A cluster that such a node has bootstrapped has no build to roll back to.
 	Fresh atomic.Bool
 }
 
@@ -35,12 +35,29 @@ func (vs *Versions) Learn(v int) bool {
 	return false
 }
 
-// NoteOlderMembers ends the shortcut for new clusters if a member needs or wants an older version.
+// NoteOlderMembers ends the shortcut for new clusters if a member needs or wants the cluster to stay
+// at its version.
 func (vs *Versions) NoteOlderMembers(members []Peer) {
-	if slices.ContainsFunc(members, func(p Peer) bool { return p.Outdated(vs.Level) || p.FinalizeAfter < 0 }) {
+	next := vs.next()
+	if slices.ContainsFunc(members, func(p Peer) bool { return p.Outdated(next) || p.FinalizeAfter < 0 }) {
 		vs.Fresh.Store(false)
 	}
 }
+
+// Target returns the version that the leader works towards: the highest that this build and all
+// members support. If that is no rise, it returns the next version, which some member then blocks.
+func (vs *Versions) Target(members []Peer) int {
+	to := vs.Level
+	for _, p := range members {
+		if p.Outdated(to) {
+			to = p.Level()
+		}
+	}
+	return max(to, vs.next())
+}
+
+// next returns the version after the cluster's, or the build level if that is lower.
+func (vs *Versions) next() int { return min(max(vs.Cluster(), version.First)+1, vs.Level) }
 
 // VersionGrace is how long gossip may take to describe a node that has just started.
 func (p Pace) VersionGrace() time.Duration { return max(3*time.Second, 5*p.ElectionTimeout()) }

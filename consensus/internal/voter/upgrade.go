@@ -31,7 +31,8 @@ type upgrader struct {
 	office *office
 
 	began      time.Time // of the leadership
-	clearSince time.Time // since when no node has blocked; zero while one does
+	target     int       // the version that the last step worked towards
+	clearSince time.Time // since when no node has blocked the target; zero while one does
 	logged     string    // the state that was logged last
 }
 
@@ -76,11 +77,16 @@ func (u *upgrader) bootstrapping() bool {
 	return v.versions.Fresh.Load() && v.genesis.Has(v.id)
 }
 
-// step raises the version if no node has blocked it for long enough.
+// step raises the version to the highest that all members support, if no node has blocked that
+// version for long enough.
 func (u *upgrader) step(ctx context.Context) {
-	v, to := u.voter, u.voter.versions.Level
+	v := u.voter
 	members := v.host.Members()
 	v.versions.NoteOlderMembers(members)
+	to := v.versions.Target(members)
+	if to != u.target {
+		u.target, u.clearSince, u.logged = to, time.Time{}, ""
+	}
 	if found := config.Blockers(to, members, v.seats.Load().All, true); len(found) > 0 {
 		u.blocked(found)
 		return

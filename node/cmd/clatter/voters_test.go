@@ -97,16 +97,16 @@ func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
 
 func TestAnUpgradeIsFinalizedOnRequest(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, shell{}.ok(t, "version"), "build level 2")
+	require.Contains(t, shell{}.ok(t, "version"), "build level 3")
 	c := newCluster(t, 1, "--finalize-after=manual")
 	var info versionInfo
 	c.json(t, &info, "version")
 	require.Equal(t, 1, info.ClusterVersion)
-	require.Equal(t, map[string]int{"n1": 2}, info.BuildLevels)
+	require.Equal(t, map[string]int{"n1": 3}, info.BuildLevels)
 	require.True(t, c.finds(t, "upgrade"))
 
-	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), "from 1 to 2")
+	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), "from 1 to 3")
 	c.ok(t, "version", "finalize", "-y")
 	c.json(t, &info, "version")
-	require.Equal(t, 2, info.ClusterVersion)
+	require.Equal(t, 3, info.ClusterVersion)
 }
