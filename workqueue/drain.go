@@ -82,16 +82,6 @@ func (e *Engine) beginDrain() {
 // is kept from other nodes for a Lease, and the error says so.
 func (e *Engine) HandBack(ctx context.Context) error {
 	e.mu.Lock()
-	opened := len(e.executors) > 0
-	e.mu.Unlock()
-	if !opened {
-		return nil
-	}
-	return e.into.handBack(e, ctx)
-}
-
-func (e *Engine) handBack(ctx context.Context) error {
-	e.mu.Lock()
 	leases, executors := slices.Collect(maps.Values(e.leases)), slices.Collect(maps.Values(e.executors))
 	e.mu.Unlock()
 	var errs []error

@@ -122,7 +122,6 @@ type Engine struct {
 
 	mu        sync.Mutex // guards what follows
 	executors map[string]*executor
-	into      entryPoints // set once, before the first executor is added
 	leases    map[time.Duration]*lease
 	closed    bool
 	drained   bool
@@ -191,9 +190,6 @@ func (e *Engine) open(name string, cfg Config) (*executor, error) {
 			e.log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
 		}
 		return x, nil
-	}
-	if e.into.close == nil {
-		e.into = newEntryPoints()
 	}
 	x := newExecutor(name, cfg)
 	x.metrics = e.hooks.Queue(name)
@@ -331,11 +327,11 @@ func (e *Engine) Close() error {
 	e.mu.Lock()
 	// Only after the work has ended, because that sets these timers again.
 	for _, b := range e.executors {
-		e.into.close(b)
+		b.close()
 	}
 	e.mu.Unlock()
 	for _, v := range e.volatiles() {
-		e.into.stopTimers(v)
+		v.stopTimers()
 	}
 	if e.abandoned.Load() {
 		return nil

@@ -52,7 +52,7 @@ func (e *Engine) hinted(from string, raw []byte) {
 	for _, t := range e.thieves() {
 		queue := t.checksum()
 		if i := slices.IndexFunc(m.hints, func(h hint) bool { return h.queue == queue }); i >= 0 {
-			e.into.fed(t, from, m.hints[i].tasks)
+			t.fed(from, m.hints[i].tasks)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (e *Engine) onSpare(_ context.Context, _ string, _ uint64, req []byte) ([]b
 		return nil, err
 	}
 	d := e.durable(m.queue)
-	return pack(&feedAnswer{full: d == nil || !e.into.fed(&d.thief, m.origin, 0)}), nil
+	return pack(&feedAnswer{full: d == nil || !d.thief.fed(m.origin, 0)}), nil
 }
 
 func (e *Engine) onBorrow(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
@@ -94,7 +94,7 @@ func (e *Engine) onBorrow(ctx context.Context, from string, _ uint64, req []byte
 	}
 	var a borrowAnswer
 	if h := e.lender(m.queue); h != nil {
-		a = e.into.lend(h, ctx, from, &m, came)
+		a = h.answerBorrow(ctx, from, &m, came)
 	}
 	if len(a.tasks) == 0 && a.transferred == 0 {
 		e.borrowers.remember(m.queue, from)

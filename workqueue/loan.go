@@ -156,7 +156,7 @@ func (e *Engine) onRenew(ctx context.Context, from string, _ uint64, req []byte)
 	if h == nil {
 		return pack(&renewAnswer{over: true}), nil
 	}
-	return e.into.renew(h, ctx, from, &m, came), nil
+	return h.answerRenew(ctx, from, &m, came), nil
 }
 
 func (h *hand) answerRenew(ctx context.Context, from string, m *renewRequest, came time.Duration) []byte {
@@ -203,7 +203,7 @@ func (e *Engine) onRepay(ctx context.Context, from string, _ uint64, req []byte)
 	if h == nil {
 		return nil, errNoLoan
 	}
-	return e.into.repay(h, ctx, loanKey{from, m.loan}, &f)
+	return h.answerRepay(ctx, loanKey{from, m.loan}, &f)
 }
 
 func (h *hand) answerRepay(ctx context.Context, key loanKey, f *machine.Finish) ([]byte, error) {

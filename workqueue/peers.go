@@ -55,7 +55,7 @@ func (e *Engine) onSteal(_ context.Context, from string, boot uint64, req []byte
 		}
 		return pack(&stealAnswer{start: e.start}), nil
 	}
-	answer := e.into.give(v, from, boot, &m)
+	answer := v.give(from, boot, &m)
 	if answer == nil {
 		return nil, fmt.Errorf("ask %d of %s is out of date", m.ask, from)
 	}
@@ -77,7 +77,7 @@ func (e *Engine) onDone(_ context.Context, from string, _ uint64, req []byte) ([
 	// Otherwise an earlier start of this engine gave those tasks away: they went with it, and nobody
 	// waits for them.
 	if v := e.volatile(m.queue); v != nil && m.start == e.start {
-		e.into.settle(v, from, m)
+		v.settle(from, m)
 	}
 	return nil, nil
 }
@@ -88,7 +88,7 @@ func (e *Engine) onFeed(_ context.Context, from string, _ uint64, req []byte) ([
 		return nil, err
 	}
 	v := e.askedFor(m.queue, from)
-	return pack(&feedAnswer{full: v == nil || !e.into.fed(&v.thief, m.origin, 0)}), nil
+	return pack(&feedAnswer{full: v == nil || !v.thief.fed(m.origin, 0)}), nil
 }
 
 func (e *Engine) onRecall(_ context.Context, from string, _ uint64, req []byte) ([]byte, error) {
@@ -97,7 +97,7 @@ func (e *Engine) onRecall(_ context.Context, from string, _ uint64, req []byte) 
 		return nil, err
 	}
 	if v := e.volatile(m.queue); v != nil {
-		e.into.recalled(v, from, &m)
+		v.recalled(from, &m)
 	}
 	return nil, nil
 }
@@ -118,7 +118,7 @@ func (e *Engine) onWait(ctx context.Context, _ string, _ uint64, req []byte) ([]
 	}
 	ctx, cancel := context.WithTimeout(ctx, holdWait)
 	defer cancel()
-	r, err := e.into.waitHere(v, ctx, m.number)
+	r, err := v.waitHere(ctx, m.number)
 	if e.ctx.Err() != nil {
 		return nil, consensus.ErrClosed
 	}
@@ -192,7 +192,7 @@ func (e *Engine) watchPeers() {
 		e.borrowers.purge(peers)
 		wait := lookAgain
 		for _, t := range e.thieves() {
-			wait = min(wait, e.into.judge(t, peers))
+			wait = min(wait, t.quarry.judgeAll(peers, time.Now()), t.judgeAll(peers, time.Now()))
 		}
 		again.Reset(wait)
 		select {
