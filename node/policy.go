@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/textfile"
 )
 
@@ -53,9 +54,6 @@ type Role struct {
 	Sites []string
 }
 
-// gatewayService is site.GatewayService.
-const gatewayService = "clatter-gateway"
-
 var (
 	errNoRole     = errors.New("the policy gives this node no role")
 	errNotInRoles = errors.New("none of the node's roles allows it")
@@ -89,7 +87,7 @@ func (p Policy) Authorize(a Access) error {
 }
 
 func (a *Access) findsGateways() bool {
-	return a.Action == ActionRead && a.Kind == KindService && a.Name == gatewayService && !a.Prefix
+	return a.Action == ActionRead && a.Kind == KindService && a.Name == permit.GatewayService && !a.Prefix
 }
 
 func (p Policy) checker(c *Config, name string) (access.Checker, error) {

@@ -26,6 +26,9 @@ const (
 	// limit has asked the cluster for a minute. So the two versions of a rolling deploy do not take
 	// turns, and a rollback takes effect a minute after the newer version has stopped. It also undoes a
 	// [Limiter.Set] after a minute. Below cluster version 2, only new limits are adopted.
+	//
+	// With node.Config.Authorize, a node that lacks the action manage on the limiter gets UseStored
+	// instead, or below cluster version 2 a refusal.
 	Adopt
 
 	// Refuse returns a [*MismatchError] and admits nothing, unless the limit is one of the name's last 16.
@@ -70,7 +73,7 @@ func (l *Limiter) warn(stored machine.Limit) {
 	}
 	fix := "call Limiter.Set, or create the limiter with OnMismatch: limit.Adopt"
 	if l.limit.OnMismatch == Adopt {
-		fix = "none needed: this limit is adopted once the stored one has been out of use for a minute"
+		fix = "this limit is adopted once the stored one has been out of use for a minute, unless the node lacks the permission manage on the limiter"
 	}
 	l.keeper.Logger().Warn("rate limiter uses the stored limit instead of its own",
 		"limiter", display.Text(l.name), "stored", l.limit.like(&stored).String(), "requested", l.limit.String(), "fix", fix)

@@ -54,6 +54,10 @@ type Checker interface {
 
 	// Allows reports whether a node may do something to the cluster. It neither logs nor counts.
 	Allows(who transport.Identity, action permit.Action) bool
+	// Permits is Allows for an access to a name, with the site of Check.
+	Permits(who transport.Identity, site string, a permit.Access) bool
+	// Override reports whether a node may use the field that o describes, and logs and counts a refusal.
+	Override(who transport.Identity, o *permit.Override) bool
 	// Cluster returns the refusal if a node may not do something to the cluster, and otherwise nil.
 	Cluster(who transport.Identity, action permit.Action) *outcome.DeniedError
 	// Check returns the first refusal, or nil. The accesses have the names that are stored. site is
@@ -127,6 +131,19 @@ func (c *checker) Allows(who transport.Identity, action permit.Action) bool {
 	return ok
 }
 
+func (c *checker) Permits(who transport.Identity, site string, a permit.Access) bool {
+	return c.first(who, site, []permit.Access{a}) == nil
+}
+
+func (c *checker) Override(who transport.Identity, o *permit.Override) bool {
+	denied := c.first(who, "", []permit.Access{o.Needs})
+	if denied != nil && !o.Idle {
+		denied.Reason += "; " + o.Field + " needs manage, so the request is served without it"
+		c.record(denied)
+	}
+	return denied == nil
+}
+
 func (c *checker) Cluster(who transport.Identity, action permit.Action) *outcome.DeniedError {
 	return c.Check(who, "", permit.Access{Action: action, Kind: permit.Cluster})
 }
@@ -195,7 +212,7 @@ func (c *checker) record(e *outcome.DeniedError) {
 	}
 	name := display.Name(e.Name)
 	if e.Kind == permit.Once || e.Kind == permit.OnceKey { // whoever knows such a key may get its result
-		name = "(hidden)"
+		name = permit.Hidden
 	}
 	c.log.Warn("permission denied", "peer", e.Node, "action", string(e.Action), "kind", string(e.Kind), "name", name, "prefix", e.Prefix,
 		"site", display.Text(e.Site), "reason", display.Text(e.Reason), "total", total)

@@ -24,10 +24,22 @@ var reserved = [...]struct {
 	{Election, "clatter.twophase/", Coordinator, false},
 }
 
+// GatewayService is the service under which gateways register.
+const GatewayService = "clatter-gateway"
+
+// mirrorPrefix, followed by a mirror's local prefix, names its election and the key of its progress.
+const mirrorPrefix = "clatter.mirror/"
+
 // AppendLogical appends a in the names that users chose: a write to the key
 // "clatter.saga/billing%2Frefund/open/7" is a write to the saga "billing/refund". A prefix that
 // reaches into reserved names, such as "c", also yields an access to all names of each such kind.
+//
+// Two names belong to the library itself. Changing the gateways' service is [Admin], as being a
+// gateway is. Changing a mirror's election or progress is a change of all keys of its copy.
 func (a Access) AppendLogical(to []Access) []Access {
+	if local, ok := strings.CutPrefix(a.Name, mirrorPrefix); ok && a.Action != Read && (a.Kind == Key || a.Kind == Election) {
+		return append(to, Access{a.Action, Key, local, true})
+	}
 	for i := range reserved {
 		r := &reserved[i]
 		if r.stored != a.Kind {
@@ -55,6 +67,9 @@ func (a Access) segment(kind Kind, rest string) Access {
 	name, err := url.PathUnescape(escaped)
 	if err != nil { // no primitive uses such a key
 		return a
+	}
+	if kind == Service && name == GatewayService && a.Action != Read {
+		return Access{Action: Admin, Kind: Cluster}
 	}
 	return Access{a.Action, kind, name, false}
 }

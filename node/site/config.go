@@ -20,7 +20,8 @@ const (
 	MaxStreams  = 1024 // of one gateway; a node has one for each site that it calls
 )
 
-// GatewayService is the service under which gateways register in their own site.
+// GatewayService is the service under which gateways register in their own site. With
+// node.Config.Authorize, registering it needs the action admin. No other site can register it.
 const GatewayService = "clatter-gateway"
 
 // Config configures a gateway.

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/permit"
 )
 
 const (
@@ -260,7 +261,7 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 	if r.Opens && res.Code == machine.OK {
 		x.remember(machine.SessionID(res.N))
 	}
-	x.answer(ctx, f.id, res)
+	x.answer(ctx, f.id, *permit.Redact(&res, func(name string) bool { return under(x.g.cfg.Export.Write, name) }))
 	return nil
 }
 

@@ -87,6 +87,8 @@ func (e *Export) check(site string, r *permit.Request) (filter bool, err error) 
 	for _, a := range r.Accesses {
 		allowed, field := e.allows(a)
 		switch {
+		case a.Kind == permit.Key && a.Action != permit.Read && strings.HasPrefix(a.Name, service.Prefix+GatewayService+"/"):
+			return refuse("only its own gateways can register the service %s", GatewayService)
 		case allowed:
 		case r.Op == 0 && (r.Query == 0 || r.Query == machine.QueryScan) && a == wholeCatalogue:
 			filter = true

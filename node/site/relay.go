@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -149,7 +150,7 @@ func (g *gateway) relay(ctx context.Context, h hello, near conn) error {
 		defer cancel()
 		for {
 			f, err := readFrame(far)
-			if err != nil || !down.send(ctx, f) {
+			if err != nil || !down.send(ctx, g.redact(ctx, h.site, f)) {
 				return
 			}
 		}
@@ -201,13 +202,7 @@ func (g *gateway) authorize(ctx context.Context, site string, version int, f *fr
 	if err != nil || r.Releases {
 		return err
 	}
-	who, remote := transport.IdentityOf(ctx)
-	if !remote {
-		who = checker.Self()
-	}
-	if site == g.cfg.Site {
-		site = ""
-	}
+	who, site := g.subject(ctx, site)
 	if len(r.Tasks) > 0 && !checker.Allows(who, permit.Admin) {
 		f.args[0] |= ownQueuesOnly
 	}
@@ -215,6 +210,31 @@ func (g *gateway) authorize(ctx context.Context, site string, version int, f *fr
 		return denied
 	}
 	return nil
+}
+
+// subject returns the caller of ctx and the site that it calls, as Authorize is asked about them.
+func (g *gateway) subject(ctx context.Context, site string) (transport.Identity, string) {
+	who, remote := transport.IdentityOf(ctx)
+	if !remote {
+		who = g.host.Access.Self()
+	}
+	if site == g.cfg.Site {
+		site = ""
+	}
+	return who, site
+}
+
+// redact removes the names that the caller of ctx may not read from a frame of a site.
+func (g *gateway) redact(ctx context.Context, site string, f frame) frame {
+	var res machine.Result
+	if g.host.Access == nil || f.kind != frameResult || machine.Decode(f.body, &res) != nil || res.Code != machine.Deadlock {
+		return f
+	}
+	who, site := g.subject(ctx, site)
+	f.body = machine.Encode(permit.Redact(&res, func(name string) bool {
+		return g.host.Access.Permits(who, site, permit.Access{Action: permit.Read, Kind: permit.Lock, Name: name})
+	}))
+	return f
 }
 
 func (g *gateway) unreached(err error) error {

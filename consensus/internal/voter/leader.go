@@ -15,9 +15,12 @@ func (v *Voter) Leader() protocol.Leader {
 
 func (o *office) Term() uint64                                    { return o.term }
 func (o *office) Done() <-chan struct{}                           { return o.over }
-func (o *office) Propose(batch ...protocol.Proposal) bool         { return o.voter.propose(batch...) }
 func (o *office) Route(s protocol.Sink, ids ...machine.SessionID) { o.voter.owners.add(s, ids...) }
 func (o *office) Drop(s protocol.Sink)                            { o.voter.owners.drop(s) }
+
+func (o *office) Propose(batch ...protocol.Proposal) bool {
+	return o.voter.propose(o.voter.restrictOwn(batch)...)
+}
 
 func (o *office) Read(s protocol.Sink, id uint64, q *machine.Query) bool {
 	return o.voter.reads.Put(&reading{sink: s, id: id, query: q})

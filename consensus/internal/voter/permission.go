@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
@@ -132,11 +133,72 @@ func (g *guard) command(raw []byte) ([]byte, *refusal) {
 	if r.Opens && !g.mayOpen(r) {
 		return nil, refuse(g.access.Refuse(g.who, permit.Admin, "the session would have the name or the directory of another node"))
 	}
-	r.Accesses = g.appendAwaited(r.Accesses, r.Tasks)
-	if no := refuse(g.access.Request(g.who, r)); no != nil || len(lost) == 0 {
-		return raw, no
+	denied := g.access.Request(g.who, r)
+	if denied == nil {
+		denied = g.awaited(r.Tasks)
 	}
-	return withoutRenewals(&c, lost), nil
+	switch {
+	case denied != nil:
+		return nil, refuse(denied)
+	case len(lost) > 0:
+		return withoutRenewals(&c, lost), nil
+	}
+	return g.restrict(c.Op, raw), nil
+}
+
+// restrict returns a command without the field that needs an action which the node lacks.
+func (g *guard) restrict(op machine.Op, raw []byte) []byte {
+	if !permit.MayOverride(op) {
+		return raw
+	}
+	var c machine.Cmd
+	_ = c.Decode(raw) // a malformed one has no override
+	v := g.voter
+	v.mu.RLock()
+	o := permit.OverrideOf(&c, v.machine)
+	v.mu.RUnlock()
+	if o == nil || g.access.Override(g.who, o) {
+		return raw
+	}
+	c.Body = o.Without
+	return c.Encode()
+}
+
+// restrictOwn restricts the leader's own commands. Its client has checked them, but without the state.
+func (v *Voter) restrictOwn(batch []protocol.Proposal) []protocol.Proposal {
+	if checker := v.cfg.Access; checker != nil {
+		g := guard{v, checker, checker.Self()}
+		for i := range batch {
+			batch[i].Cmd = g.restrict(batch[i].Op, batch[i].Cmd)
+		}
+	}
+	return batch
+}
+
+// redact returns an answer without the names that the node may not read. The caller does not hold v.mu.
+func (g *guard) redact(r *machine.Result) *machine.Result {
+	if g == nil {
+		return r
+	}
+	return permit.Redact(r, g.seesLock)
+}
+
+// seesLock reports whether the node may read a name of a deadlock. That does not say which kind the
+// name is of, so every kind in which the name is in use must be readable.
+func (g *guard) seesLock(name string) (readable bool) {
+	v := g.voter
+	for space, kind := range map[machine.Space]permit.Kind{
+		machine.SpaceLock: permit.Lock, machine.SpaceElection: permit.Election, machine.SpaceSemaphore: permit.Semaphore,
+	} {
+		v.mu.RLock()
+		used := v.machine.Query(&machine.Query{Kind: machine.QueryLock, Space: space, Name: name, Limit: 1}).Code != machine.NotFound
+		v.mu.RUnlock()
+		if used && !g.access.Permits(g.who, "", permit.Access{Action: permit.Read, Kind: kind, Name: name}) {
+			return false
+		}
+		readable = readable || used
+	}
+	return readable
 }
 
 func (g *guard) mayOpen(r *permit.Request) bool {
@@ -147,21 +209,21 @@ func (g *guard) mayOpen(r *permit.Request) bool {
 	return own || g.access.Allows(g.who, permit.Admin)
 }
 
-// appendAwaited adds a read of the queue of each task that a submitted one waits for.
-func (g *guard) appendAwaited(to []permit.Access, tasks []machine.TaskID) []permit.Access {
-	if len(tasks) == 0 {
-		return to
-	}
+// awaited checks a read of the queue of each task that a submitted one waits for. Task IDs are easy to
+// guess, so only the log names the queue, and has Authorize's reason, which may name it too.
+func (g *guard) awaited(tasks []machine.TaskID) *outcome.DeniedError {
 	v := g.voter
-	v.mu.RLock()
-	defer v.mu.RUnlock()
 	for _, id := range tasks {
+		v.mu.RLock()
 		a := permit.Access{Action: permit.Read, Kind: permit.Queue, Name: v.machine.QueueOf(id)}
-		if a.Prefix = a.Name == "" && v.machine.Unissued(uint64(id)); a.Prefix || a.Name != "" {
-			to = append(to, a)
+		a.Prefix = a.Name == "" && v.machine.Unissued(uint64(id))
+		v.mu.RUnlock()
+		if (a.Prefix || a.Name != "") && g.access.Check(g.who, "", a) != nil {
+			reason := fmt.Sprintf("After names task d%x, which is not in a queue that the node may read", uint64(id))
+			return &outcome.DeniedError{Node: g.who.Name, Action: a.Action, Kind: a.Kind, Name: permit.Hidden, Reason: reason}
 		}
 	}
-	return to
+	return nil
 }
 
 // withoutRenewals replaces sessions of a KeepAlive by 0, which is answered as not open.
