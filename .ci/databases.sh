@@ -1,6 +1,9 @@
 # Sourced by .ci/run: throwaway database servers on loopback, for consensus/lock/testdata/databases.
 # Each with_ function runs its arguments with CLATTER_SQL set, and then stops its servers.
 
+need_postgresql() { compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || apt_install postgresql; }
+need_mariadb() { PATH=$PATH:/usr/sbin command -v mariadbd >/dev/null || apt_install mariadb-server; }
+
 free_port() {
 	local port
 	# Below the ephemeral range. The kernel's table shows what is in use.
@@ -14,7 +17,7 @@ free_port() {
 # default, and fsync off. CLATTER_SQL_A and CLATTER_SQL_B have both on, for two-phase commit.
 # CLATTER_SQL_CRASH_A is a program that stops A without a checkpoint and starts it again.
 with_postgresql() (
-	compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || apt_install postgresql
+	need_postgresql
 	bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
 	dir=$tmp/postgresql as=(env)
 	mkdir "$dir"
@@ -48,7 +51,7 @@ with_postgresql() (
 
 with_mariadb() (
 	PATH=$PATH:/usr/sbin
-	command -v mariadbd >/dev/null || apt_install mariadb-server
+	need_mariadb
 	dir=$tmp/mariadb port=$(free_port)
 	settings=(--no-defaults --datadir="$dir" --user="$(id -un)" --skip-name-resolve --innodb-flush-log-at-trx-commit=0)
 	mariadb-install-db "${settings[@]}" --auth-root-authentication-method=normal --skip-test-db >"$dir.log" 2>&1 ||

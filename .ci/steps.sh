@@ -98,12 +98,16 @@ simulate() {
 }
 sweeps='^(TestNoSeed|TestVotesChange|TestAMajority)'
 
+# test_files [FLAG]... PACKAGE... prints the paths of the packages' test files.
+test_files() {
+	go list -f '{{range .TestGoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}' "$@" | sed '/^$/d'
+}
+
 # fuzz_targets prints "./package FuzzName" for every fuzz target of the main module.
 fuzz_targets() {
 	local dir file
-	go list -f '{{range .TestGoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}' ./... |
+	test_files ./... |
 		while IFS= read -r file; do
-			[ -n "$file" ] || continue
 			dir=${file%/*}
 			sed -nE "s|^func (Fuzz\w*)\(.*|.${dir#"$PWD"} \1|p" "$file"
 		done | sort
