@@ -10,8 +10,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // maxForeign bounds the addresses that are remembered. Seeds may name others again and
@@ -142,7 +140,7 @@ func (l *List) Foreign() []netip.AddrPort {
 	defer f.mu.Unlock()
 	now := maps.Clone(f.at)
 	maps.DeleteFunc(now, gone)
-	return smallsort.Collect(maps.Keys(now), netip.AddrPort.Compare)
+	return slices.SortedFunc(maps.Keys(now), netip.AddrPort.Compare)
 }
 
 // ForeignReason says what differs at an address that [List.Foreign] returns, as in "has a different

@@ -2,10 +2,10 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/recorder"
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // Activity is what one node has done since it started. Unlike the [State] of a [Report], it differs
@@ -90,10 +90,10 @@ func activityOf(r *recorder.Recorder) Activity {
 	for _, q := range r.Queues() {
 		a.Queues = append(a.Queues, QueueActivity{q.Name, histogramOf(&q.Delay), histogramOf(&q.Run), q.NoCarry.Load()})
 	}
-	smallsort.Func(a.Locks, func(x, y LockActivity) int {
+	slices.SortFunc(a.Locks, func(x, y LockActivity) int {
 		return cmp.Or(cmp.Compare(x.Class, y.Class), cmp.Compare(x.Kind, y.Kind))
 	})
-	smallsort.Func(a.Calls, func(x, y CallActivity) int { return cmp.Compare(x.Op, y.Op) })
-	smallsort.Func(a.Queues, func(x, y QueueActivity) int { return cmp.Compare(x.Queue, y.Queue) })
+	slices.SortFunc(a.Calls, func(x, y CallActivity) int { return cmp.Compare(x.Op, y.Op) })
+	slices.SortFunc(a.Queues, func(x, y QueueActivity) int { return cmp.Compare(x.Queue, y.Queue) })
 	return a
 }

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-
-	"github.com/clatter-go/clatter/internal/smallsort"
+	"slices"
 )
 
 // Ballot orders proposals. The id keeps those of two proposers in one round apart: with
@@ -186,7 +185,7 @@ func (p *Round) OnVote(rep Reply) *Genesis {
 	for _, v := range p.votes {
 		ids = append(ids, v)
 	}
-	smallsort.Func(ids, byID)
+	slices.SortFunc(ids, byID)
 	if p.rules.enough(ids) != nil {
 		return nil
 	}

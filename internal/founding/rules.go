@@ -5,8 +5,6 @@ import (
 	"hash/fnv"
 	"slices"
 	"time"
-
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // Settle is how long a view that holds a quorum, but not all of the population, must
@@ -74,7 +72,7 @@ func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
 	if err := r.enough(ids); err != nil {
 		return err
 	}
-	smallsort.Func(ids, byID)
+	slices.SortFunc(ids, byID)
 	rank := time.Duration(slices.IndexFunc(ids, func(i Identity) bool { return i.ID == r.Self.ID }))
 	wait := rank * time.Second // the first in order proposes; the next only if nothing came of it
 	if len(ids) < r.Expect {

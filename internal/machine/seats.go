@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 // A voter is replaced in three changes, while a majority votes at any moment:
@@ -126,7 +124,7 @@ func (t *seats) sorted() []Seat {
 	for _, s := range t.byID {
 		all = append(all, s)
 	}
-	smallsort.Func(all, func(a, b Seat) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b Seat) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 

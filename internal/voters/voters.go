@@ -41,8 +41,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/clatter-go/clatter/internal/smallsort"
 )
 
 const (
@@ -320,7 +318,7 @@ func (v *View) where(is func(*Seat) bool) (some []Seat) {
 			some = append(some, v.Seats[i])
 		}
 	}
-	smallsort.Func(some, func(a, b Seat) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(some, func(a, b Seat) int { return cmp.Compare(a.ID, b.ID) })
 	return some
 }
 

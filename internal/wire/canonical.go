@@ -2,8 +2,7 @@ package wire
 
 import (
 	"bytes"
-
-	"github.com/clatter-go/clatter/internal/smallsort"
+	"slices"
 )
 
 // Canonical returns b with the entries of all maps in one order, for digests: [Marshal] writes those of
@@ -32,6 +31,6 @@ func canonical(out, b []byte) (all, rest []byte) {
 		entries[i], rest = canonical(nil, rest)
 		entries[i], rest = canonical(entries[i], rest)
 	}
-	smallsort.Func(entries, bytes.Compare)
+	slices.SortFunc(entries, bytes.Compare)
 	return append(out, bytes.Join(entries, nil)...), rest
 }

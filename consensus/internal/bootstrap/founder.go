@@ -15,7 +15,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/outcome"
-	"github.com/clatter-go/clatter/internal/smallsort"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -306,7 +305,7 @@ func (f *Bootstrapper) candidates() []founding.Candidate {
 		all = append(all, founding.Candidate{Digest: p.Digest, Identity: founding.Identity{
 			ID: p.RaftID, Name: p.Name, Addr: p.Addr.String(), Durable: !p.NoDir}})
 	}
-	smallsort.Func(all, func(a, b founding.Candidate) int {
+	slices.SortFunc(all, func(a, b founding.Candidate) int {
 		if a.ID < b.ID {
 			return -1
 		}
