@@ -126,8 +126,6 @@ func (v *View) release() {
 
 // later writes a table. For a view, write runs after Freeze has returned, and twice. So it may use only
 // images and what was copied beforehand, and it calls [coder.pause] before each record.
-//
-//go:noinline
 func (k *coder) later(write func(*coder)) {
 	if v := k.view; v != nil {
 		v.tables = append(v.tables, table{len(k.b), v.length, write})

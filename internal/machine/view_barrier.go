@@ -5,7 +5,7 @@ import "slices"
 // barrier is the write barrier of one table: it has an image of the table for each open [View].
 //
 // A command calls before ahead of the first change to anything that a snapshot stores of a record.
-// Queries never call it. It is not generic, because each record type would add 10 KB to a binary.
+// Queries never call it.
 type barrier struct{ images []*image }
 
 // nameBarrier is the barrier of a map. Adding and deleting a name are changes, too.
@@ -36,8 +36,6 @@ type oldRecord struct {
 }
 
 // freeze returns an image of the table. For [Machine.Encode] that changes nothing.
-//
-//go:noinline
 func (b *barrier) freeze(k *coder, current func(*coder, recordID) (link any, ok bool)) *image {
 	im := &image{current: current, version: k.version}
 	if k.view != nil {
@@ -48,8 +46,6 @@ func (b *barrier) freeze(k *coder, current func(*coder, recordID) (link any, ok 
 }
 
 // share makes b one more barrier of an image.
-//
-//go:noinline
 func (b *barrier) share(k *coder, im *image) {
 	if k.view != nil {
 		b.open()

@@ -29,7 +29,6 @@ func Decoded(c *machine.Cmd, clusterVersion int) (Request, error) {
 	return r.result()
 }
 
-//go:noinline
 func (r *Request) decode(c *machine.Cmd, m machine.Message) {
 	if machine.Decode(c.Body, m) != nil {
 		r.unknown = true

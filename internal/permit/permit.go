@@ -118,28 +118,20 @@ type Request struct {
 	unknown bool // a part has a number that this build does not know
 }
 
-// The helpers below have many callers. Inlined, they would add 25 KB to a program.
-
-//go:noinline
 func (r *Request) name(a Action, k Kind, name string) { r.add(Access{a, k, name, false}) }
 
-//go:noinline
 func (r *Request) prefix(a Action, k Kind, prefix string) { r.add(Access{a, k, prefix, true}) }
 
-//go:noinline
 func (r *Request) cluster(a Action) { r.add(Access{Action: a, Kind: Cluster}) }
 
-//go:noinline
 func (r *Request) add(a Access) { r.Accesses = append(r.Accesses, a) }
 
-//go:noinline
 func (r *Request) session(id machine.SessionID, role Role) {
 	if id != 0 {
 		r.Sessions = append(r.Sessions, Session{id, role})
 	}
 }
 
-//go:noinline
 func (r *Request) space(s machine.Space) Kind {
 	switch s {
 	case machine.SpaceLock:

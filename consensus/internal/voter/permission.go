@@ -367,5 +367,4 @@ func (v *Voter) callerGuard(ctx context.Context, st *transport.Stream, first byt
 	return nil, false
 }
 
-//go:noinline
 func oneFrame(typ byte, payload []byte) []byte { return wire.AppendFrame(nil, typ, payload) }
