@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 )
 
@@ -99,7 +100,7 @@ func (c *coder) instant(v *uint64) {
 	switch m := c.moved; {
 	case !c.reading || m == nil || *v == 0:
 	case *v >= m.then:
-		*v = later(m.now, *v-m.then)
+		*v = m.now + min(*v-m.then, math.MaxUint64-m.now)
 	default: // what was longer ago than this cluster exists was at its beginning
 		ago := m.then - *v
 		*v = max(m.now, ago+1) - ago

@@ -11,61 +11,58 @@ import (
 type NamedBound struct {
 	Name  string  // public, and never changed
 	Max   *uint64 // the field of Bounds
-	Used  uint64
-	Least uint64 // with less, the command that raises it again could be refused
+	Least uint64  // with less, the command that raises it again could be refused
 
 	refusals []string // the bodies of the answers that it causes; none if it evicts instead
 }
 
+// Refuses reports whether commands are refused when the bound is reached. Other bounds evict.
+func (b NamedBound) Refuses() bool { return len(b.refusals) > 0 }
+
 // fenceResources is part of a hashed answer.
 const fenceResources = "resources at fences, which are never forgotten"
 
-// Named lists the fields of b, without usage.
-func (b *Bounds) Named() []NamedBound { return b.named(&Machine{keys: newKeys(), tasks: newTasks()}) }
-
-// named lists the fields of b with what m uses of each. Of a bound that applies to each session,
-// name or queue, that is the highest use.
-func (b *Bounds) named(m *Machine) []NamedBound {
-	p := m.peaks()
+// Named lists the fields of b, always in the same order.
+func (b *Bounds) Named() []NamedBound {
 	return []NamedBound{
-		{Name: "memory_bytes", Max: &b.Memory, Used: m.memory(), Least: 64 << 20, refusals: []string{memoryFull, backupTooLarge}},
-		{Name: "sessions", Max: &b.Sessions, Used: uint64(len(m.sessions.byID)), Least: 100, refusals: []string{"sessions"}},
-		{Name: "session_answers", Max: &b.Outstanding, Used: p.answers, Least: 100, refusals: []string{"answers of the session are not acknowledged"}},
-		{Name: "session_answer_bytes", Max: &b.Answers, Used: p.answerBytes, Least: 1 << 20, refusals: []string{"bytes of answers of the session are not acknowledged"}},
-		{Name: "answer_bytes", Max: &b.AllAnswers, Used: m.sessions.answers, Least: 16 << 20, refusals: []string{"bytes of answers of all sessions are not acknowledged"}},
-		{Name: "waiters", Max: &b.Waiters, Used: p.waiters, refusals: []string{"waiters of one name", "runs at one fence"}},
-		{Name: "holds", Max: &b.Requests, Used: m.locks.requests + m.locks.delays, refusals: []string{"holds and waits of locks and elections"}},
-		{Name: "hold_bytes", Max: &b.RequestBytes, Used: m.locks.bytes, refusals: []string{requestBytes}},
-		{Name: "fences", Max: &b.Fences, Used: m.fences.live(), refusals: []string{fenceResources}},
-		{Name: "fence_runs", Max: &b.Runs, Used: m.fences.inLine, refusals: []string{"runs at fences"}},
-		{Name: "keys", Max: &b.Keys, Used: uint64(p.store.keys), refusals: []string{"keys"}},
-		{Name: "key_bytes", Max: &b.KeyBytes, Used: uint64(p.store.bytes), refusals: []string{"bytes of keys and values"}},
-		{Name: "directories", Max: &b.Dirs, Used: uint64(p.store.dirs), refusals: []string{"directories with numbered keys"}},
-		{Name: "counters", Max: &b.Counters, Used: uint64(len(m.counters.values)), refusals: []string{"counters that are not 0"}},
-		{Name: "id_counters", Max: &b.Blocks, Used: uint64(len(m.counters.blocks)), refusals: []string{"names of id blocks"}},
-		{Name: "limiters", Max: &b.Limiters, Used: uint64(len(m.limits.byName)), refusals: []string{"names of limiters"}},
-		{Name: "limiter_buckets", Max: &b.Buckets, Used: m.limits.buckets + m.limits.leases, refusals: []string{"keys of limiters in use, and leases of them"}},
-		{Name: "queues", Max: &b.Queues, Used: uint64(len(m.tasks.queues)), refusals: []string{"queues"}},
-		{Name: "queue_pending_bytes", Max: &b.Pending, Used: p.pending, refusals: []string{"bytes of unfinished tasks of the queue"}},
-		{Name: "pending_bytes", Max: &b.Ledger, Used: m.tasks.pending, refusals: []string{"bytes of unfinished tasks of all queues"}},
-		{Name: "unique_keys", Max: &b.Uniques, Used: m.tasks.uniques, refusals: []string{"unique keys of all queues"}},
-		{Name: "workers", Max: &b.Workers, Used: m.tasks.workers, refusals: []string{"sessions that work at queues", "sessions that configure queues"}},
-		{Name: "schedules", Max: &b.Crons, Used: m.tasks.crons, refusals: []string{"schedules of all queues"}},
-		{Name: "backup_bytes", Max: &b.Backup, Used: m.arrival.size, refusals: []string{"bytes of a backup"}},
-		{Name: "history_changes", Max: &b.Events, Used: uint64(len(m.history.kept()))},
-		{Name: "history_bytes", Max: &b.EventBytes, Used: m.history.bytes},
-		{Name: "idle_names", Max: &b.Idle, Used: p.idle},
-		{Name: "once_keys", Max: &b.OnceKeys, Used: uint64(len(m.onceKeys.byKey))},
-		{Name: "once_key_bytes", Max: &b.OnceBytes, Used: m.onceKeys.bytes},
-		{Name: "queue_finished_tasks", Max: &b.Finished, Used: p.finished},
-		{Name: "queue_finished_bytes", Max: &b.Kept, Used: p.finishedBytes},
-		{Name: "finished_bytes", Max: &b.AllKept, Used: m.tasks.pools[resultPool].weight},
-		{Name: "queue_dead_tasks", Max: &b.Dead, Used: p.dead},
-		{Name: "dead_bytes", Max: &b.AllDead, Used: m.tasks.pools[letterPool].weight},
-		{Name: "claimed_bytes", Max: &b.Claimed, Used: p.claimed},
-		{Name: "worker_losses", Max: &b.Blames, Used: uint64(len(m.tasks.blames))},
-		{Name: "deadlock_edges", Max: &b.Edges, Used: 0},
-		{Name: "cleanup_batch", Max: &b.Slice, Used: 0, Least: 10},
+		{Name: "memory_bytes", Max: &b.Memory, Least: 64 << 20, refusals: []string{memoryFull, backupTooLarge}},
+		{Name: "sessions", Max: &b.Sessions, Least: 100, refusals: []string{"sessions"}},
+		{Name: "session_answers", Max: &b.Outstanding, Least: 100, refusals: []string{"answers of the session are not acknowledged"}},
+		{Name: "session_answer_bytes", Max: &b.Answers, Least: 1 << 20, refusals: []string{"bytes of answers of the session are not acknowledged"}},
+		{Name: "answer_bytes", Max: &b.AllAnswers, Least: 16 << 20, refusals: []string{"bytes of answers of all sessions are not acknowledged"}},
+		{Name: "waiters", Max: &b.Waiters, refusals: []string{"waiters of one name", "runs at one fence"}},
+		{Name: "holds", Max: &b.Requests, refusals: []string{"holds and waits of locks and elections"}},
+		{Name: "hold_bytes", Max: &b.RequestBytes, refusals: []string{requestBytes}},
+		{Name: "fences", Max: &b.Fences, refusals: []string{fenceResources}},
+		{Name: "fence_runs", Max: &b.Runs, refusals: []string{"runs at fences"}},
+		{Name: "keys", Max: &b.Keys, refusals: []string{"keys"}},
+		{Name: "key_bytes", Max: &b.KeyBytes, refusals: []string{"bytes of keys and values"}},
+		{Name: "directories", Max: &b.Dirs, refusals: []string{"directories with numbered keys"}},
+		{Name: "counters", Max: &b.Counters, refusals: []string{"counters that are not 0"}},
+		{Name: "id_counters", Max: &b.Blocks, refusals: []string{"names of id blocks"}},
+		{Name: "limiters", Max: &b.Limiters, refusals: []string{"names of limiters"}},
+		{Name: "limiter_buckets", Max: &b.Buckets, refusals: []string{"keys of limiters in use, and leases of them"}},
+		{Name: "queues", Max: &b.Queues, refusals: []string{"queues"}},
+		{Name: "queue_pending_bytes", Max: &b.Pending, refusals: []string{"bytes of unfinished tasks of the queue"}},
+		{Name: "pending_bytes", Max: &b.Ledger, refusals: []string{"bytes of unfinished tasks of all queues"}},
+		{Name: "unique_keys", Max: &b.Uniques, refusals: []string{"unique keys of all queues"}},
+		{Name: "workers", Max: &b.Workers, refusals: []string{"sessions that work at queues", "sessions that configure queues"}},
+		{Name: "schedules", Max: &b.Crons, refusals: []string{"schedules of all queues"}},
+		{Name: "backup_bytes", Max: &b.Backup, refusals: []string{"bytes of a backup"}},
+		{Name: "history_changes", Max: &b.Events},
+		{Name: "history_bytes", Max: &b.EventBytes},
+		{Name: "idle_names", Max: &b.Idle},
+		{Name: "once_keys", Max: &b.OnceKeys},
+		{Name: "once_key_bytes", Max: &b.OnceBytes},
+		{Name: "queue_finished_tasks", Max: &b.Finished},
+		{Name: "queue_finished_bytes", Max: &b.Kept},
+		{Name: "finished_bytes", Max: &b.AllKept},
+		{Name: "queue_dead_tasks", Max: &b.Dead},
+		{Name: "dead_bytes", Max: &b.AllDead},
+		{Name: "claimed_bytes", Max: &b.Claimed},
+		{Name: "worker_losses", Max: &b.Blames},
+		{Name: "deadlock_edges", Max: &b.Edges},
+		{Name: "cleanup_batch", Max: &b.Slice, Least: 10},
 	}
 }
 
@@ -75,6 +72,50 @@ func (b *Bounds) Since(field *uint64) int {
 		return version.First
 	}
 	return version.Second
+}
+
+// used returns what m uses of each bound. Of a bound that applies to each session, name or queue,
+// that is the highest use.
+func (m *Machine) used() *Bounds {
+	p := m.peaks()
+	return &Bounds{
+		Memory:       m.memory(),
+		Sessions:     uint64(len(m.sessions.byID)),
+		Outstanding:  p.answers,
+		Answers:      p.answerBytes,
+		AllAnswers:   m.sessions.answers,
+		Waiters:      p.waiters,
+		Requests:     m.locks.requests + m.locks.delays,
+		RequestBytes: m.locks.bytes,
+		Fences:       m.fences.live(),
+		Runs:         m.fences.inLine,
+		Keys:         uint64(p.store.keys),
+		KeyBytes:     uint64(p.store.bytes),
+		Dirs:         uint64(p.store.dirs),
+		Counters:     uint64(len(m.counters.values)),
+		Blocks:       uint64(len(m.counters.blocks)),
+		Limiters:     uint64(len(m.limits.byName)),
+		Buckets:      m.limits.buckets + m.limits.leases,
+		Queues:       uint64(len(m.tasks.queues)),
+		Pending:      p.pending,
+		Ledger:       m.tasks.pending,
+		Uniques:      m.tasks.uniques,
+		Workers:      m.tasks.workers,
+		Crons:        m.tasks.crons,
+		Backup:       m.arrival.size,
+		Events:       uint64(len(m.history.kept())),
+		EventBytes:   m.history.bytes,
+		Idle:         p.idle,
+		OnceKeys:     uint64(len(m.onceKeys.byKey)),
+		OnceBytes:    m.onceKeys.bytes,
+		Finished:     p.finished,
+		Kept:         p.finishedBytes,
+		AllKept:      m.tasks.pools[resultPool].weight,
+		Dead:         p.dead,
+		AllDead:      m.tasks.pools[letterPool].weight,
+		Claimed:      p.claimed,
+		Blames:       uint64(len(m.tasks.blames)),
+	}
 }
 
 // peaks has the usage that is not kept as a running sum.
@@ -132,13 +173,14 @@ func (m *BoundUsage) fields(k *coder) {
 
 // boundUsage lists the bounds of the present cluster version.
 func (m *Machine) boundUsage() (all []BoundUsage) {
-	for _, b := range m.limit.named(m) {
+	used := m.used().Named()
+	for i, b := range m.limit.Named() {
 		if m.limit.Since(b.Max) <= m.Version() {
-			refuses, reached := len(b.refusals) > 0, b.Used >= *b.Max
+			refuses, reached := b.Refuses(), *used[i].Max >= *b.Max
 			if b.Max == &m.limit.Memory {
 				reached = m.memoryExhausted()
 			}
-			all = append(all, BoundUsage{b.Name, *b.Max, b.Used, refuses, refuses && reached})
+			all = append(all, BoundUsage{b.Name, *b.Max, *used[i].Max, refuses, refuses && reached})
 		}
 	}
 	return all

@@ -44,3 +44,11 @@ func TestEveryRefusalByABoundNamesIt(t *testing.T) {
 	}
 	require.Greater(t, found, 15)
 }
+
+// boundFields returns the fields of b in the order of their declaration.
+func boundFields(b *Bounds) (all []*uint64) {
+	for _, field := range reflect.ValueOf(b).Elem().Fields() {
+		all = append(all, field.Addr().Interface().(*uint64))
+	}
+	return all
+}

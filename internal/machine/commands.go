@@ -260,20 +260,6 @@ type IDBlock struct {
 
 func (m *IDBlock) fields(k *coder) { k.str(&m.Name); k.u64(&m.Size) }
 
-// The life of a task, by the commands that move it:
-//
-//	Submit       it is ready, or waits: for its time (Delay), for others (After), or for
-//	             the task before it that has the same OrderKey
-//	Want         a session is ready for work: an EventAssigned brings it the task, with a claim
-//	Finish       EndDone, EndDiscard and EndDead end it; EndRetry and EndRelease make it ready again
-//	CancelTask   ends it; a worker that has it is told to stop
-//	Expire       of its worker's session: it is ready again, as a suspect
-//	Sweep        makes a dead one ready again, or forgets it
-//
-// What a worker says counts under the claim that it has, and only as long as that is the
-// current one. So a worker that was cut off for so long that its task went to another can
-// neither end nor undo it.
-
 // QueueSettings are replicated, because apply consults them: where each node had its own, one
 // would refuse a task that another takes.
 type QueueSettings struct {
@@ -314,6 +300,20 @@ func (m *QueueSettings) fields(k *coder) {
 		k.u64(&m.MaxPerKey)
 	}
 }
+
+// The life of a task, by the commands that move it:
+//
+//	Submit       it is ready, or waits: for its time (Delay), for others (After), or for
+//	             the task before it that has the same OrderKey
+//	Want         a session is ready for work: an EventAssigned brings it the task, with a claim
+//	Finish       EndDone, EndDiscard and EndDead end it; EndRetry and EndRelease make it ready again
+//	CancelTask   ends it; a worker that has it is told to stop
+//	Expire       of its worker's session: it is ready again, as a suspect
+//	Sweep        makes a dead one ready again, or forgets it
+//
+// What a worker says counts under the claim that it has, and only as long as that is the
+// current one. So a worker that was cut off for so long that its task went to another can
+// neither end nor undo it.
 
 // Submit puts tasks in a queue. The answer's Body is a SubmitAnswer. All are taken or
 // none is: Full, or NotFound if one of them is to wait for a task that is forgotten.

@@ -37,7 +37,7 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 	}
 	in := &a.body
 	*in = coder{b: c.Body, reading: true, version: m.version}
-	if c.Op.has(sessionless) {
+	if c.Op.Sessionless() {
 		return m.sessionless(a, c.Op, in)
 	}
 	s := m.sessions.open(c.Session)

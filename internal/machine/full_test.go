@@ -86,7 +86,7 @@ func TestBoundsOutliveASnapshot(t *testing.T) {
 	m := New()
 	m.migrate(2, 0, 0)
 	var set Bounds
-	for i, v := range set.all() {
+	for i, v := range boundFields(&set) {
 		*v = uint64(1000 + i)
 	}
 	m.bound(&apply{}, &set)

@@ -62,13 +62,15 @@ func (r *record) before(o *record) bool { return r.due < o.due || r.due == o.due
 
 func (r *record) placed(i int) { r.place = int32(i) }
 
+// The limits of a transaction.
 const (
 	maxKey    = 1 << 10 // bytes
 	maxBytes  = 1 << 20 // of one value, and of all values of a transaction
 	maxKeyOps = 128     // likewise conditions of each kind
 	keyDigits = 20      // of a number made by KeyAppend: the longest uint64
-	keyDegree = 32      // of the trees
 )
+
+const keyDegree = 32 // of the trees
 
 func newKeys() keys {
 	return keys{
@@ -399,7 +401,7 @@ func (t *keys) write(k *coder) {
 	im := t.saved.freeze(k, func(k *coder, id recordID) (any, bool) { id.at.(*record).fields(k); return nil, true })
 	if v := k.view; v != nil {
 		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
-		im.newer = func(id recordID) bool { return id.at.(*record).Created > v.rev }
+		im.newer = func(id recordID) bool { return id.at.(*record).Created > Rev(v.rev) }
 	}
 	k.later(func(k *coder) {
 		batch := make([]*record, 0, 32)

@@ -44,7 +44,7 @@ func (t *keys) reserve(a *apply, c *Reserve) Result {
 		return Result{Code: Conflict, Rev: t.revision(c.Key)}
 	}
 	if _, has := locks.reserved[c.Guard.Hold]; !has {
-		if refused := t.limit.lets(t.used(locks.reserved), size{keys: 1, bytes: reservedBytes}); refused != nil {
+		if refused := lets(t.limit, t.used(locks.reserved), size{keys: 1, bytes: reservedBytes}); refused != nil {
 			return *refused
 		}
 	}

@@ -27,10 +27,10 @@ func (t *keys) lacks(c *Txn, reserved reservations) Result {
 		most.add(&c.Ops[i])
 	}
 	now := t.used(reserved)
-	if t.limit.lets(now, most) == nil {
+	if lets(t.limit, now, most) == nil {
 		return Result{}
 	}
-	if broken := t.limit.lets(now, t.growth(c)); broken != nil {
+	if broken := lets(t.limit, now, t.growth(c)); broken != nil {
 		return *broken
 	}
 	return Result{}
@@ -53,7 +53,7 @@ func (s *size) add(op *KeyOp) {
 }
 
 // lets returns the answer that says which bound forbids more, or nil.
-func (l *Bounds) lets(now, more size) *Result {
+func lets(l *Bounds, now, more size) *Result {
 	for _, one := range []struct {
 		now, more int64
 		most      uint64

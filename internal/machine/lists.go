@@ -47,20 +47,20 @@ func (l *locks) list(q *Query, now uint64) Result {
 			break
 		}
 		info := k.info(now, everybody)
-		size += info.size()
+		size += lockInfoSize(&info)
 		page.Locks = append(page.Locks, info)
 	}
 	return Result{Body: Append(make([]byte, 0, size), &page)}
 }
 
-// size is about what an Owner takes in a message.
-func (o *Owner) size() int { return len(o.Node) + len(o.Label) + len(o.Value) + 32 }
+// ownerSize is about what an Owner takes in a message.
+func ownerSize(o *Owner) int { return len(o.Node) + len(o.Label) + len(o.Value) + 32 }
 
-func (i *LockInfo) size() int {
+func lockInfoSize(i *LockInfo) int {
 	n := len(i.Name) + 32
 	for _, some := range [][]Owner{i.Holders, i.Waiters} {
 		for j := range some {
-			n += some[j].size()
+			n += ownerSize(&some[j])
 		}
 	}
 	return n
@@ -136,7 +136,7 @@ func (n *names) summary(now uint64, most int) NameSummary {
 		for i := range info.Holders {
 			info.Holders[i].Value = nil
 		}
-		if size += info.size(); size > someBytes {
+		if size += lockInfoSize(&info); size > someBytes {
 			break
 		}
 		s.First = append(s.First, info)

@@ -35,7 +35,7 @@ func owners(r *request, n uint32) []Owner {
 	all := make([]Owner, 0, n)
 	for size := 0; len(all) < int(n) && size < listBytes; r = r.next {
 		all = append(all, r.owner())
-		size += all[len(all)-1].size()
+		size += ownerSize(&all[len(all)-1])
 	}
 	return all
 }

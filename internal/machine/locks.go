@@ -34,6 +34,7 @@ type locks struct {
 	bytes    uint64 // of their details
 }
 
+// The limits of an Acquire.
 const (
 	maxLabel   = 1 << 10  // bytes; shown in each answer that says who is in the way
 	maxValue   = 64 << 10 // bytes that a leader announces; they go to everybody who watches
@@ -175,7 +176,7 @@ func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
 		return r
 	}
 	c.Lineage = l.known(c.Lineage)
-	r := &request{session: s, seq: a.seq, since: a.wall, from: a.clock, shared: c.Shared, more: c.details()}
+	r := &request{session: s, seq: a.seq, since: a.wall, from: a.clock, shared: c.Shared, more: detailsOf(c)}
 	place := l.stand(r, c)
 	l.tie(r)
 	s.enlist(r)
@@ -253,8 +254,8 @@ func (c *Acquire) check() string {
 	return checkName(c.Name)
 }
 
-// details copies what would alias the entry.
-func (c *Acquire) details() *details {
+// detailsOf copies what would alias the entry.
+func detailsOf(c *Acquire) *details {
 	plain := c.Label == "" && len(c.Value) == 0 && len(c.Lineage) == 0
 	if plain && c.LockDelay == 0 && c.Score == 0 && c.MaxHold == 0 && c.Permits == 0 && len(c.More) == 0 {
 		return nil

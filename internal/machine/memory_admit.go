@@ -15,7 +15,7 @@ const alwaysAdmitted = 1000
 // admit refuses a command that would take the state beyond its share of Bounds.Memory. One that adds
 // nothing is never refused.
 func (m *Machine) admit(s *session, op Op, body []byte) Result {
-	if m.version < version.Second || op.has(endsByName|endsWork) {
+	if m.version < version.Second || op.EndsByName() || op.EndsWork() {
 		return Result{}
 	}
 	// No command adds more than this, so far from the limit none is decoded twice.

@@ -79,6 +79,16 @@ func (op Op) Known() bool { return op.Since() != 0 }
 // that it does not know, so a client sends one only after the cluster has reached this version.
 func (op Op) Since() int { return int(ops[op].since) }
 
+// Sessionless reports whether the command needs no session or sequence number.
+func (op Op) Sessionless() bool { return op.has(sessionless) }
+
+// EndsByName reports whether the command names what it ends, so that it is applied even if its
+// answer cannot be stored.
+func (op Op) EndsByName() bool { return op.has(endsByName) }
+
+// EndsWork reports whether the command always ends a task or an attempt.
+func (op Op) EndsWork() bool { return op.has(endsWork) }
+
 // Ledger reports whether a command is about tasks and their queues.
 func (op Op) Ledger() bool { return op.has(onTasks) }
 

@@ -23,7 +23,7 @@ func (m *Machine) KeepRetentions(d *Declaration) (changed bool) {
 	defaults, declared := &queue{settings: withDefaults(QueueSettings{})}, &queue{settings: q.settings}
 	for pool, field := range [pools]*uint64{resultPool: &d.Retention, letterPool: &d.DeadRetention} {
 		// Inside the loop, because the default for dead letters depends on the other retention.
-		declared.settings.adopt(&d.QueueSettings, set)
+		adoptSettings(&declared.settings, &d.QueueSettings, set)
 		declared.settings = withDefaults(declared.settings)
 		inForce := q.retention(pool)
 		unused := d.Worker && q.keptIn(pool).first == nil && inForce == defaults.retention(pool)

@@ -37,7 +37,7 @@ func (m *Machine) QueueOf(id TaskID) string {
 // Settled reports whether c will never be executed from now on, because its session has ended or
 // already has an answer for it.
 func (m *Machine) Settled(c *Cmd) bool {
-	if c.Op.has(sessionless) || m.Unissued(uint64(c.Session)) {
+	if c.Op.Sessionless() || m.Unissued(uint64(c.Session)) {
 		return false
 	}
 	s := m.sessions.open(c.Session)

@@ -27,9 +27,10 @@ type realClock struct {
 	leapID TaskID
 }
 
+// WallTolerance is the largest error of a wall clock that is not reported, in ns.
+const WallTolerance = 5 * second
+
 const (
-	// WallTolerance is the largest error of a wall clock that is not reported, in ns.
-	WallTolerance = 5 * second
 
 	// wallSlack separates a wall clock that was set to another time from ordinary skew.
 	wallSlack = 60 * second

@@ -95,7 +95,7 @@ func (r *timedRig) ran(queue string, spec TaskSpec, how TaskEnd) TaskID {
 
 func (r *timedRig) state(id TaskID) string {
 	if x := r.m.tasks.byID.at(id); x != nil {
-		return placeNames[x.place]
+		return x.place.name()
 	}
 	return "forgotten"
 }

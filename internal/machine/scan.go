@@ -71,14 +71,14 @@ func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
 
 // fill adds to a page first what has changed among the entries of earlier pages, and then the next ones.
 func (t *keys) fill(q *Query, changed []string, p *page, lapsed *lapse) {
-	from := q.first()
+	from := scanFirst(q)
 	if q.After != "" {
 		for _, name := range changed {
 			if e, there := t.found(q, name); !p.add(e, there) { // so much has changed that it fills a page
 				return
 			}
 		}
-		p.After, from = q.After, max(from, q.behind(q.After))
+		p.After, from = q.After, max(from, scanBehind(q, q.After))
 	}
 	for on := true; on; {
 		from, on = t.read(q, from, p, lapsed)
@@ -96,11 +96,11 @@ func (t *keys) read(q *Query, from string, p *page, lapsed *lapse) (behind strin
 		if p.busy = lapsed.has(r); p.busy {
 			return false
 		}
-		name := q.entry(r.Key)
-		if !q.dir(name) {
+		name := scanEntry(q, r.Key)
+		if !scanDir(q, name) {
 			return p.add(r.KeyEntry, true)
 		}
-		behind, on = q.behind(name), p.add(KeyEntry{Key: name}, true)
+		behind, on = scanBehind(q, name), p.add(KeyEntry{Key: name}, true)
 		return false
 	})
 	return behind, on
@@ -108,7 +108,7 @@ func (t *keys) read(q *Query, from string, p *page, lapsed *lapse) (behind strin
 
 // found is an entry as it stands now.
 func (t *keys) found(q *Query, name string) (e KeyEntry, there bool) {
-	if !q.dir(name) {
+	if !scanDir(q, name) {
 		if r := t.get(name); r != nil {
 			return r.KeyEntry, true
 		}
@@ -128,7 +128,7 @@ func (h *history) touched(q *Query) (names []string) {
 		if !TopicKeys.Matches(q.Name, &e) {
 			continue
 		}
-		if name := q.entry(e.Name); name <= q.After && name >= q.first() {
+		if name := scanEntry(q, e.Name); name <= q.After && name >= scanFirst(q) {
 			names = append(names, name)
 		}
 	}
@@ -136,8 +136,8 @@ func (h *history) touched(q *Query) (names []string) {
 	return slices.Compact(names)
 }
 
-// entry is what stands for a key below q.Name: the key, or the directory that it is in.
-func (q *Query) entry(key string) string {
+// scanEntry is what stands for a key below q.Name: the key, or the directory that it is in.
+func scanEntry(q *Query, key string) string {
 	if q.Kind == QueryChildren {
 		if i := strings.IndexByte(key[len(q.Name):], '/'); i >= 0 {
 			return key[:len(q.Name)+i+1]
@@ -146,21 +146,23 @@ func (q *Query) entry(key string) string {
 	return key
 }
 
-// dir reports whether an entry is a directory.
-func (q *Query) dir(name string) bool { return q.Kind == QueryChildren && strings.HasSuffix(name, "/") }
+// scanDir reports whether an entry is a directory.
+func scanDir(q *Query, name string) bool {
+	return q.Kind == QueryChildren && strings.HasSuffix(name, "/")
+}
 
-// first is where the keys begin. A key with the name of the directory is not in it.
-func (q *Query) first() string {
+// scanFirst is where the keys begin. A key with the name of the directory is not in it.
+func scanFirst(q *Query) string {
 	if q.Kind == QueryChildren {
 		return q.Name + "\x00"
 	}
 	return q.Name
 }
 
-// behind is the first key that can follow an entry: for a directory that of the byte
+// scanBehind is the first key that can follow an entry: for a directory that of the byte
 // after "/".
-func (q *Query) behind(name string) string {
-	if q.dir(name) {
+func scanBehind(q *Query, name string) string {
+	if scanDir(q, name) {
 		return name[:len(name)-1] + string('/'+1)
 	}
 	return name + "\x00"

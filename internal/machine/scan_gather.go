@@ -2,6 +2,8 @@ package machine
 
 import (
 	"iter"
+	"maps"
+	"slices"
 	"sort"
 )
 
@@ -34,7 +36,7 @@ func (s *Scanned) Add(page []byte) (after string, more bool, err error) {
 		if one.bytes(&key); string(key) <= s.after && len(changed) == i {
 			var e KeyEntry
 			e.fields(&whole)
-			e.Value = cloned(e.Value) // the page may have nothing else worth keeping
+			e.Value = append([]byte(nil), e.Value...) // the page may have nothing else worth keeping
 			changed, entries = append(changed, e), k.b
 		}
 		var number uint64
@@ -110,7 +112,7 @@ func (s *Scanned) cut(after string) {
 
 // each yields the present entries of the run in order, and reports whether yield took all.
 func (r *scanRun) each(yield func(KeyEntry) bool) bool {
-	changed := sortedKeys(r.changed)
+	changed := slices.Sorted(maps.Keys(r.changed))
 	k := coder{b: r.encoded, reading: true}
 	for len(k.b) > 0 || len(changed) > 0 {
 		var e KeyEntry

@@ -151,8 +151,8 @@ func init() {
 		require.NoError(s.t, Decode(r.Body, &b))
 		var parts []string // only what is not as it was at first: there are many
 		first := defaultBounds
-		for i, v := range b.all() {
-			if *v != 0 && *v != *first.all()[i] { // 0: not a bound of this cluster version
+		for i, v := range boundFields(&b) {
+			if *v != 0 && *v != *boundFields(&first)[i] { // 0: not a bound of this cluster version
 				parts = append(parts, fmt.Sprintf("%s=%d", reflect.TypeFor[Bounds]().Field(i).Name, *v))
 			}
 		}

@@ -26,7 +26,7 @@ func (t *sessions) crammed(s *session, c *Cmd) (full bool, refused Result) {
 	switch {
 	case refused.Code == OK:
 		return false, refused
-	case c.Op.has(endsByName):
+	case c.Op.EndsByName():
 		return true, Result{}
 	case c.ends():
 		return false, t.bound(s, 2)

@@ -89,12 +89,16 @@ type queue struct {
 	allIndexBytes *int64 // tasks.indexBytes
 }
 
+// The limits of a task.
 const (
-	priorities       = 10
-	maxPayload       = 1 << 20 // of a payload and of a result
-	maxCheckpoint    = 256 << 10
+	priorities    = 10
+	maxPayload    = 1 << 20 // of a payload and of a result
+	maxCheckpoint = 256 << 10
+	maxOrderKey   = 256 // likewise of a unique key
+)
+
+const (
 	maxErr           = 4 << 10 // of an error text; what is longer is cut
-	maxOrderKey      = 256     // likewise of a unique key
 	taskWeight       = 128     // of a task in a message, beside its bytes
 	defaultReady     = 1_000_000
 	defaultRetention = 3600 * 1_000_000_000
@@ -123,6 +127,9 @@ const (
 // busy reports whether a worker has the task: it counts against the queue's cap, and
 // the next of its lane waits.
 func (p place) busy() bool { return p == running || p == stopping }
+
+// name returns the state as a TaskResult reports it.
+func (p place) name() string { return placeNames[p] }
 
 var placeNames = [places]string{"", "ready", "ready", "scheduled", "scheduled", "waiting", "running", "cancelled", "done", "dead", "discarded", "cancelled"}
 

@@ -72,7 +72,7 @@ func (t *tasks) checkTask(x *task, claims map[Token]bool) error {
 	case t.byID.at(x.id) != x:
 		return fmt.Errorf("T2: task %x is in two places or in none", uint64(x.id))
 	case (x.owner != nil) != x.place.busy():
-		return fmt.Errorf("T1: task %x is %s and its owner does not fit", uint64(x.id), placeNames[x.place])
+		return fmt.Errorf("T1: task %x is %s and its owner does not fit", uint64(x.id), x.place.name())
 	case x.claim > t.claims || claims[x.claim] && x.claim != 0 || x.place.busy() && (x.claim == 0 || x.attempt == 0):
 		return fmt.Errorf("T1: claim %d of task %x is not its own", x.claim, uint64(x.id))
 	case (at != 0) != (i >= 0) || i >= 0 && (t.alarms[i].task != x || t.alarms[i].at != at):
@@ -124,7 +124,7 @@ func (q *queue) checkOrder() error {
 			return fmt.Errorf("T2: task %x is out of the order of the submits to %q", uint64(x.id), q.settings.Queue)
 		}
 		if x.held() != (x.place == waiting) && x.place != blocked && x.place != dead {
-			return fmt.Errorf("T2: task %x is %s and waits for others: %v", uint64(x.id), placeNames[x.place], x.held())
+			return fmt.Errorf("T2: task %x is %s and waits for others: %v", uint64(x.id), x.place.name(), x.held())
 		}
 		asks[x.line()]++
 		if x.place == ready {

@@ -60,7 +60,7 @@ func (t *tasks) submitTicks(a *apply, e *cron, c *Cron) Result {
 	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.last || last > a.wall {
 		return e.answer(a, Conflict, nil)
 	}
-	if expired := c.dropExpired(a.wall); len(c.Ticks) == 0 {
+	if expired := dropExpired(c, a.wall); len(c.Ticks) == 0 {
 		e.last = expired
 		return e.answer(a, OK, nil)
 	}

@@ -147,7 +147,7 @@ func (e *cron) rewind(wall int64) {
 
 // dropExpired removes the ticks of a command that have expired, and sets the deadlines of the
 // others. It returns the last tick that it removed, or 0.
-func (c *Cron) dropExpired(wall int64) (last int64) {
+func dropExpired(c *Cron, wall int64) (last int64) {
 	if c.Expire == 0 {
 		return 0
 	}

@@ -59,8 +59,8 @@ func (m *TaskDetails) fields(k *coder) {
 	nested(k, &m.Wait)
 }
 
-// size is about what the details take in a message.
-func (m *TaskDetails) size() int {
+// detailsSize is about what the details take in a message.
+func detailsSize(m *TaskDetails) int {
 	n := len(m.FairKey) + 9*len(m.Wait.Tasks) + int((&taskLog{m.Failures, m.Progress}).size())
 	for _, label := range m.Wait.Labels {
 		n += len(label) + 1

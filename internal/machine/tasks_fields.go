@@ -27,15 +27,15 @@ func (t *tasks) fields(k *coder) {
 
 // sortedQueues returns the queues by name. A view sorts them once for all sections.
 func (t *tasks) sortedQueues(k *coder) []*queue {
-	if k.view != nil && k.view.queues != nil {
-		return k.view.queues
+	if k.view != nil && k.view.cache != nil {
+		return k.view.cache.([]*queue)
 	}
 	all := make([]*queue, 0, len(t.queues))
 	for _, name := range sortedKeys(t.queues) {
 		all = append(all, t.queues[name])
 	}
 	if k.view != nil {
-		k.view.queues = all
+		k.view.cache = all
 	}
 	return all
 }

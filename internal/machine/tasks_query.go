@@ -28,7 +28,7 @@ func (t *tasks) query(q *Query, now moment) Result {
 }
 
 func (x *task) result() TaskResult {
-	r := TaskResult{ID: x.id, State: placeNames[x.place], Attempts: uint64(x.attempt)}
+	r := TaskResult{ID: x.id, State: x.place.name(), Attempts: uint64(x.attempt)}
 	if x.more != nil {
 		r.Node, r.Err, r.Value = x.more.node, x.more.err, x.more.value
 	}

@@ -107,7 +107,7 @@ func init() {
 		s.show(&Query{Kind: QueryStats, Name: a.word(1)}, func(b []byte) string {
 			var q QueueStats
 			require.NoError(s.t, Decode(b, &q))
-			return q.text()
+			return statsText(&q)
 		})
 	}
 	queries["tasks"] = func(s *script, a args) {
@@ -117,7 +117,7 @@ func init() {
 			require.NoError(s.t, Decode(b, &l))
 			text := fmt.Sprintf("next %d", l.Next)
 			for _, x := range l.Tasks {
-				text += fmt.Sprintf("\n    %d %s %s attempts %d", x.ID, x.State, x.Payload, x.Attempts) + x.Own.text()
+				text += fmt.Sprintf("\n    %d %s %s attempts %d", x.ID, x.State, x.Payload, x.Attempts) + allowanceText(&x.Own)
 			}
 			return text
 		})
@@ -127,8 +127,8 @@ func init() {
 	}
 }
 
-// text shows what is not always 0 only where it is not.
-func (m *QueueStats) text() string {
+// statsText shows what is not always 0 only where it is not.
+func statsText(m *QueueStats) string {
 	s := fmt.Sprintf("{Ready:%d Scheduled:%d Running:%d Retry:%d Dead:%d Done:%d}", m.Ready, m.Scheduled, m.Running, m.Retry, m.Dead, m.Done)
 	if m.Waiting > 0 {
 		s += fmt.Sprintf(" waiting %d", m.Waiting)
@@ -139,7 +139,7 @@ func (m *QueueStats) text() string {
 	return s
 }
 
-func (m *Allowance) text() string {
+func allowanceText(m *Allowance) string {
 	if *m == (Allowance{}) {
 		return ""
 	}
@@ -220,7 +220,7 @@ func (s *script) assignment(b []byte) string {
 		if x.Lendable && x.Lost > 0 {
 			text += " cleared"
 		}
-		text += x.Own.text()
+		text += allowanceText(&x.Own)
 	}
 	return text
 }

@@ -28,8 +28,8 @@ const (
 	SetMaxPerKey
 )
 
-// adopt copies some settings from another value.
-func (m *QueueSettings) adopt(from *QueueSettings, some Setting) {
+// adoptSettings copies some settings from another value.
+func adoptSettings(m, from *QueueSettings, some Setting) {
 	if some&SetMaxReady != 0 {
 		m.MaxReady = from.MaxReady
 	}
@@ -183,7 +183,7 @@ func (t *tasks) set(a *apply, s *session, c *Declaration) Result {
 // the sessions with a declaration if the settings differ.
 func (t *tasks) configure(a *apply, q *queue, base QueueSettings, change *SettingsChange) {
 	for i := range q.declared {
-		base.adopt(&q.declared[i].QueueSettings, q.declared[i].Set)
+		adoptSettings(&base, &q.declared[i].QueueSettings, q.declared[i].Set)
 	}
 	change.Before, change.After = q.settings, withDefaults(base)
 	t.enforce(a, q, change.After)
@@ -219,7 +219,7 @@ func (t *tasks) withdrawFrom(a *apply, q *queue, s *session) {
 		if base.DeadRetention > defaultDeadRetention {
 			defaults.DeadRetention = base.DeadRetention
 		}
-		base.adopt(&defaults, set)
+		adoptSettings(&base, &defaults, set)
 	}
 	t.configure(a, q, base, &SettingsChange{Node: s.opening.node, Ended: true})
 }

@@ -31,7 +31,7 @@ func init() {
 		s.show(&Query{Kind: QueryStats, Name: a.word(1)}, func(b []byte) string {
 			var q QueueStats
 			require.NoError(s.t, Decode(b, &q))
-			return q.Settings.text()
+			return settingsText(&q.Settings)
 		})
 	}
 }
@@ -39,10 +39,10 @@ func init() {
 func (s *script) settingsChange(b []byte) string {
 	var c SettingsChange
 	require.NoError(s.t, Decode(b, &c))
-	return c.After.text()
+	return settingsText(&c.After)
 }
 
-func (m *QueueSettings) text() string {
+func settingsText(m *QueueSettings) string {
 	if m.Queue == "" {
 		return ""
 	}

@@ -46,7 +46,7 @@ const sweepSlices = 2
 func (t *tasks) search(q *queue, f *TaskFilter, from TaskID, wall int64, take func(*task) bool) (next TaskID) {
 	looked := 0
 	for x := range t.candidates(q, f, from) {
-		if looked++; looked > looks || f.names(x, wall) && !take(x) {
+		if looked++; looked > looks || filterNames(f, x, wall) && !take(x) {
 			return x.id
 		}
 	}
@@ -92,7 +92,7 @@ func (t *tasks) firstFrom(q *queue, from TaskID) *task {
 	return x
 }
 
-func (f *TaskFilter) names(x *task, wall int64) bool {
+func filterNames(f *TaskFilter, x *task, wall int64) bool {
 	return f.States&(1<<x.place) != 0 && (f.OrderKey == "" || x.lane != nil && x.lane.key == f.OrderKey) &&
 		(f.Older == 0 || uint64(max(wall-x.submitted, 0)) >= f.Older)
 }
@@ -125,7 +125,7 @@ func (t *tasks) list(q *Query, now moment) Result {
 			one.Payload, one.Value = nil, nil
 		}
 		one.Details = explain.details(x)
-		size += one.size()
+		size += infoSize(&one)
 		if n := len(page.Tasks); n > 0 && (size > maxPayload || q.Limit > 0 && uint64(n) >= q.Limit) {
 			return false
 		}
@@ -135,9 +135,9 @@ func (t *tasks) list(q *Query, now moment) Result {
 	return Result{Body: Encode(&page)}
 }
 
-// size is about what the task takes in a message.
-func (i *TaskInfo) size() int {
-	return taskWeight + len(i.Payload) + len(i.Value) + len(i.Err) + len(i.Node) + len(i.OrderKey) + len(i.Unique) + i.Details.size()
+// infoSize is about what the task takes in a message.
+func infoSize(i *TaskInfo) int {
+	return taskWeight + len(i.Payload) + len(i.Value) + len(i.Err) + len(i.Node) + len(i.OrderKey) + len(i.Unique) + detailsSize(&i.Details)
 }
 
 func (x *task) info() TaskInfo {

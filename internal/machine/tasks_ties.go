@@ -139,7 +139,7 @@ func (t *tasks) followed(a *apply, y *task, ended TaskID, how place) {
 // orphan ends a task that waited for one that has not succeeded.
 func (t *tasks) orphan(a *apply, x *task, broken TaskID, how place) {
 	// With the d that package workqueue puts before an id, so that people can look for it.
-	t.conclude(a, x, dead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), placeNames[how]), nil)
+	t.conclude(a, x, dead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), how.name()), nil)
 }
 
 func (o *outcome) fields(k *coder) { k.u64((*uint64)(&o.id)); k.u8((*uint8)(&o.how)) }

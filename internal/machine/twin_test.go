@@ -199,7 +199,7 @@ func (c *chance) fit(cmd *Cmd, body any) {
 		b.First = Limit{3, second, 20}
 	case *Bounds:
 		*b = defaultBounds
-		if all := b.all(); c.IntN(3) == 0 {
+		if all := boundFields(b); c.IntN(3) == 0 {
 			*all[c.IntN(len(all))] = 10 + c.Uint64N(40)
 		}
 	case *SetVersion:

@@ -18,10 +18,12 @@ type View struct {
 	tables  []table
 	images  []*image
 	version uint8
-	rev     Rev
-	length  int // while freezing: where the length of the current section is in head
+	rev     uint64 // the revision of the state
+	length  int    // while freezing: where the length of the current section is in head
 
-	queues []*queue // see tasks.sortedQueues
+	cache any // what the sections of the state share while they are frozen
+
+	slice int // records after which the lock is released
 
 	// While encoding.
 	lock    Locker
@@ -41,11 +43,11 @@ type Locker interface {
 	Unlock()
 }
 
-// The lock is released after this much work.
-const (
-	sliceBytes   = 64 << 10
-	sliceRecords = 512
-)
+// The lock is released after this many bytes at the latest.
+const sliceBytes = 64 << 10
+
+// sliceRecords is how many records a view encodes before it releases the lock.
+const sliceRecords = 512
 
 // ErrViewChanged reports a bug: the two passes over a view gave different sizes.
 var ErrViewChanged = errors.New("machine: the state changed under a view: missed write barrier")
@@ -54,7 +56,7 @@ var ErrViewChanged = errors.New("machine: the state changed under a view: missed
 // grows with the number of queues, schedules, limiters and sessions, but not with their contents.
 // Apply keeps old records for the view until [View.Encode] has returned or [View.Release] is called.
 func (m *Machine) Freeze() *View {
-	v := &View{version: m.version, rev: m.rev}
+	v := &View{version: m.version, rev: uint64(m.rev), slice: sliceRecords}
 	k := &coder{b: []byte{m.version}, version: m.version, view: v}
 	m.fields(k)
 	v.head = k.b
@@ -137,7 +139,7 @@ func (k *coder) later(write func(*coder)) {
 // pause lets entries be applied if the lock was held for long enough. It reports whether to go on.
 func (k *coder) pause() bool {
 	if v := k.view; v != nil {
-		if v.records++; v.records >= sliceRecords || len(k.b) >= sliceBytes {
+		if v.records++; v.records >= v.slice || len(k.b) >= sliceBytes {
 			k.flush()
 		}
 	}

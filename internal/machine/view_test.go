@@ -63,7 +63,7 @@ func TestAViewKeepsItsStateWhileEntriesAreApplied(t *testing.T) {
 			want, view := c.m.Encode(), c.m.Freeze()
 			if older != nil { // two views at a time
 				requireSameSnapshot(t, olderWant, encodeView(t, older, func() {
-					older.records = sliceRecords - 1 - c.IntN(3) // the next pause comes within three records
+					older.slice = 1 + c.IntN(3) // the next pause comes within three records
 					if c.IntN(3) == 0 {
 						c.applyUnwatched()
 					}
@@ -94,7 +94,7 @@ func newTables(tb testing.TB) *tables {
 func (f *tables) do(op Op, body Message) Result { return f.send(Cmd{Op: op, Body: Encode(body)}) }
 
 func (f *tables) send(c Cmd) Result {
-	if !c.Op.has(sessionless) {
+	if !c.Op.Sessionless() {
 		f.seq++
 		c.Session, c.Seq, c.Floor = f.owner, f.seq, f.seq
 	}
