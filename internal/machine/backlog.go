@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/version"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // From version 2 on, one entry does a limited amount of the work that no command bounds: timers,
 // the cleanup after a session, assignments and evictions. What is left stays in the state as a
@@ -47,20 +50,17 @@ type budget struct {
 	behind  bool // likewise since the entry began
 }
 
-// slice returns Bounds.Slice as a count.
-func (b *Bounds) slice() int { return int(min(b.Slice, 1<<24)) }
-
 // budgetFor returns the budget of an entry that is about to be applied.
 func (m *Machine) budgetFor(cmds [][]byte) budget {
 	if m.version < version.Second {
 		return budget{}
 	}
-	full := budget{allowed: m.limit.slice()}
+	full := budget{allowed: m.limit.BatchSize()}
 	if due, some := m.NextDue(); !some || due > m.clock {
 		return full
 	}
 	for _, raw := range cmds {
-		if op, ok := opOf(raw); ok && (op == OpTick || op == OpExpire) {
+		if op, ok := command.OpOf(raw); ok && (op == command.OpTick || op == command.OpExpire) {
 			return full
 		}
 	}
@@ -82,7 +82,7 @@ func (b *budget) spend(w work) bool {
 }
 
 // produced grows with every change of a key, and with every task that is submitted or finished.
-func (m *Machine) produced() uint64 { return uint64(m.rev)&(1<<counterBits-1) + m.ids }
+func (m *Machine) produced() uint64 { return uint64(m.rev)&(1<<command.CounterBits-1) + m.ids }
 
 // catchUp does as much more of a backlog as the commands of the entry may have added to it. Otherwise
 // writers could outrun the cleanup for ever.
@@ -92,7 +92,7 @@ func (m *Machine) catchUp(a *apply, before uint64) {
 	}
 	const most = 64 // slices; a restore also moves the revision
 	now := m.produced()
-	a.allowed += int(min(now-min(now, before)+uint64(len(a.out.Answers)), most*uint64(m.limit.slice())))
+	a.allowed += int(min(now-min(now, before)+uint64(len(a.out.Answers)), most*uint64(m.limit.BatchSize())))
 	m.runDue(a, a.clock)
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func threadTime(tb testing.TB) time.Duration {
@@ -21,7 +23,7 @@ func BenchmarkLongestEntry(b *testing.B) {
 	for _, event := range massEvents {
 		b.Run(event.name, func(b *testing.B) {
 			const most = 1 << 40
-			c := newBulk(b, Bounds{Sessions: most, Requests: most, Idle: most, Finished: most, AllKept: most, Claimed: most, Keys: most, Buckets: most})
+			c := newBulk(b, command.Bounds{Sessions: most, Requests: most, Idle: most, Finished: most, AllKept: most, Claimed: most, Keys: most, Buckets: most})
 			n := b.N
 			switch event.name {
 			case "sessions_of_a_restarted_node":
@@ -62,24 +64,24 @@ func BenchmarkStepsOfOneEntry(b *testing.B) {
 		b.ReportMetric(float64(took)/float64(b.N), "ns/op")
 	}
 	b.Run("revoke_readers", func(b *testing.B) {
-		c := newBulk(b, Bounds{})
+		c := newBulk(b, command.Bounds{})
 		for i := range b.N {
 			if i%maxNotes == 0 {
-				c.owner = SessionID(c.do(0, OpOpenSession, &OpenSession{Node: "reader", TTL: second, Nonce: c.seq}).N)
+				c.owner = command.SessionID(c.do(0, command.OpOpenSession, &command.OpenSession{Node: "reader", TTL: second, Nonce: c.seq}).N)
 			}
-			c.do(c.owner, OpAcquire, &Acquire{Space: SpaceLock, Name: "l", Shared: true})
+			c.do(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "l", Shared: true})
 		}
-		measure(b, func() { c.do(c.other, OpRevoke, &Revoke{Space: SpaceLock, Name: "l"}) })
+		measure(b, func() { c.do(c.other, command.OpRevoke, &command.Revoke{Space: command.SpaceLock, Name: "l"}) })
 	})
 	b.Run("upgrade_dead_letters", func(b *testing.B) {
 		c := &bulk{tb: b, m: New(), clock: 1}
-		c.other = SessionID(c.do(0, OpOpenSession, &OpenSession{Node: "other", TTL: 1000 * 3600 * second}).N)
+		c.other = command.SessionID(c.do(0, command.OpOpenSession, &command.OpenSession{Node: "other", TTL: 1000 * 3600 * second}).N)
 		for range b.N {
-			c.submit(TaskSpec{Deadline: second})
+			c.submit(command.TaskSpec{Deadline: second})
 		}
 		c.clock += 2 * second
-		c.do(0, OpTick, &Suspend{})
-		require.Equal(b, min(b.N, int(defaultBounds.Finished)), c.count(dead))
-		measure(b, func() { c.do(0, OpVersion, &SetVersion{To: 2}) })
+		c.do(0, command.OpTick, &command.Suspend{})
+		require.Equal(b, min(b.N, int(defaultBounds.Finished)), c.count(command.StateDead))
+		measure(b, func() { c.do(0, command.OpVersion, &command.SetVersion{To: 2}) })
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -40,7 +41,7 @@ func TestASnapshotKeepsTheBacklog(t *testing.T) {
 		}
 		for n := 0; hasBacklog(c.m); n++ {
 			require.Less(t, n, 1000, "seed %d: ticks do not end the backlog", seed)
-			c.apply(AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, [][]byte{Encode(&Cmd{Op: OpTick})}))
+			c.apply(command.AppendEntry(nil, command.Stamp{Clock: c.clock, Wall: int64(c.clock)}, [][]byte{command.Encode(&command.Cmd{Op: command.OpTick})}))
 		}
 	}
 	t.Log(seen)
@@ -57,40 +58,42 @@ func (c *chance) bulkEntry() []byte {
 		return c.entry()
 	}
 	var cmds [][]byte
-	add := func(op Op, body Message) {
-		c.seqs[s.id] = max(c.seqs[s.id], Sequences(s.boot)) + 1
-		cmds = append(cmds, Encode(&Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: Encode(body)}))
+	add := func(op command.Op, body command.Message) {
+		c.seqs[s.id] = max(c.seqs[s.id], command.Sequences(s.boot)) + 1
+		cmds = append(cmds, command.Encode(&command.Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: command.Encode(body)}))
 	}
 	var first *task
 	kind, delay := c.IntN(7), c.duration()
 	if s.seal != "" { // it takes no tasks, and may be resumed below
 		kind = 2
 	}
-	entry := func() []byte { return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds) }
+	entry := func() []byte {
+		return command.AppendEntry(nil, command.Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds)
+	}
 	if kind == 3 { // a predecessor that is sure to be unfinished
-		add(OpSubmit, &Submit{Queue: "a", Tasks: []TaskSpec{{Delay: 3600 * second}}})
+		add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{{Delay: 3600 * second}}})
 		c.apply(entry())
-		cmds, first = nil, c.m.tasks.byID.at(TaskID(c.m.numbered(c.m.ids)))
+		cmds, first = nil, c.m.tasks.byID.at(command.TaskID(c.m.numbered(c.m.ids)))
 	}
 	for i := range 12 {
 		name := fmt.Sprint(c.name(), i)[:1+c.IntN(2)]
-		switch spec := (TaskSpec{Delay: delay, Deadline: c.duration(), Unique: name, Window: delay}); {
+		switch spec := (command.TaskSpec{Delay: delay, Deadline: c.duration(), Unique: name, Window: delay}); {
 		case kind == 0:
-			add(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: name, Session: s.id, TTL: delay}}})
+			add(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: name, Session: s.id, TTL: delay}}})
 		case kind == 1:
-			add(OpTake, &Take{Name: "a", Limit: Limit{1 + uint64(i/11), 5 * second, 20}, Key: name, N: 5, Policy: LimitAdopt})
+			add(command.OpTake, &command.Take{Name: "a", Limit: command.Limit{Tokens: 1 + uint64(i/11), Span: 5 * second, Burst: 20}, Key: name, N: 5, Policy: command.LimitAdopt})
 		case kind == 2:
-			add(OpAcquire, &Acquire{Space: SpaceLock, Name: name, MaxHold: delay})
+			add(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: name, MaxHold: delay})
 		case kind == 6: // sessions of one directory, and then its next boot
-			open := &OpenSession{Node: "a", TTL: 3600 * second, Origin: 77, Boot: c.m.applied + uint64(i/11), Nonce: uint64(i)}
-			cmds = append(cmds, Encode(&Cmd{Op: OpOpenSession, Body: Encode(open)}))
+			open := &command.OpenSession{Node: "a", TTL: 3600 * second, Origin: 77, Boot: c.m.applied + uint64(i/11), Nonce: uint64(i)}
+			cmds = append(cmds, command.Encode(&command.Cmd{Op: command.OpOpenSession, Body: command.Encode(open)}))
 		case kind == 5:
-			add(OpAcquire, &Acquire{Space: SpaceFence, Name: c.name(), Score: c.clock + uint64(1+i/4)})
+			add(command.OpAcquire, &command.Acquire{Space: command.SpaceFence, Name: c.name(), Score: c.clock + uint64(1+i/4)})
 		case kind == 3 && first != nil:
-			add(OpSubmit, &Submit{Queue: "a", Tasks: []TaskSpec{{After: []TaskID{first.id}}}})
+			add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{{After: []command.TaskID{first.id}}}})
 		default:
-			add(OpSubmit, &Submit{Queue: "a", Tasks: []TaskSpec{spec}})
-			add(OpWant, &Want{Queue: "a", N: 5})
+			add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{spec}})
+			add(command.OpWant, &command.Want{Queue: "a", N: 5})
 		}
 	}
 	if c.IntN(3) == 0 {
@@ -99,15 +102,15 @@ func (c *chance) bulkEntry() []byte {
 	c.apply(entry()) // in one entry, these commands would pay for the cleanup
 	switch cmds = nil; {
 	case s.seal != "" && c.IntN(3) == 0:
-		add(OpSuspend, &Suspend{})
+		add(command.OpSuspend, &command.Suspend{})
 	case s.seal != "":
-		resume := &Resume{Session: s.id, Node: "a"}
+		resume := &command.Resume{Session: s.id, Node: "a"}
 		c.fit(nil, resume)
-		cmds = [][]byte{Encode(&Cmd{Op: OpResume, Body: Encode(resume)})}
+		cmds = [][]byte{command.Encode(&command.Cmd{Op: command.OpResume, Body: command.Encode(resume)})}
 	case kind == 3 && first != nil:
-		add(OpCancelTask, &CancelTask{ID: first.id})
+		add(command.OpCancelTask, &command.CancelTask{ID: first.id})
 	default:
-		add(OpCloseSession, &CloseSession{Lost: c.IntN(2) == 0})
+		add(command.OpCloseSession, &command.CloseSession{Lost: c.IntN(2) == 0})
 	}
 	return entry()
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // load feeds a machine entries of many commands, as the leader packs them.
@@ -21,39 +23,39 @@ type load struct {
 
 func newLoad(tb testing.TB) *load { return &load{tb: tb, m: New()} }
 
-func (l *load) add(c Cmd, body Message) {
-	c.Body = Encode(body)
-	l.cmds = append(l.cmds, Encode(&c))
+func (l *load) add(c command.Cmd, body command.Message) {
+	c.Body = command.Encode(body)
+	l.cmds = append(l.cmds, command.Encode(&c))
 }
 
 func (l *load) entry() []byte {
 	l.clock += 1_000_000
-	e := AppendEntry(nil, Stamp{Clock: l.clock, Wall: cmp.Or(l.wall, int64(l.clock))}, l.cmds)
+	e := command.AppendEntry(nil, command.Stamp{Clock: l.clock, Wall: cmp.Or(l.wall, int64(l.clock))}, l.cmds)
 	l.cmds = nil
 	return e
 }
 
-func (l *load) apply(entry []byte) Outcome {
+func (l *load) apply(entry []byte) command.Outcome {
 	l.index++
 	out, err := l.m.Apply(l.index, 1, entry)
 	require.NoError(l.tb, err)
 	return out
 }
 
-func (l *load) open(n int) (ids []SessionID) {
+func (l *load) open(n int) (ids []command.SessionID) {
 	for i := range n {
-		l.add(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1 << 40, Node: fmt.Sprintf("node-%d", i)})
+		l.add(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1 << 40, Node: fmt.Sprintf("node-%d", i)})
 	}
 	for _, a := range l.apply(l.entry()).Answers {
-		ids = append(ids, SessionID(a.Result.N))
+		ids = append(ids, command.SessionID(a.Result.N))
 	}
 	return ids
 }
 
 // renew has sessions renewed by the next entry if that begins a second, as their owners would.
-func (l *load) renew(ids []SessionID) {
+func (l *load) renew(ids []command.SessionID) {
 	if l.index%1000 == 0 {
-		l.add(Cmd{Op: OpKeepAlive}, &KeepAlive{Sessions: ids})
+		l.add(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: ids})
 	}
 }
 
@@ -69,15 +71,15 @@ func BenchmarkApplyLock(b *testing.B) {
 		for i := range callers {
 			who := i % 3
 			seq[who]++
-			l.add(Cmd{Session: ids[who], Seq: seq[who], Floor: max(seq[who], 64) - 63, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: fmt.Sprintf("invoice/%06d", i)})
+			l.add(command.Cmd{Session: ids[who], Seq: seq[who], Floor: max(seq[who], 64) - 63, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: fmt.Sprintf("invoice/%06d", i)})
 		}
 		entries = append(entries, l.entry())
 		for i := range callers {
 			who := i % 3
 			acquired := uint64(r*2*(callers/3+b2u(who < callers%3)) + i/3 + 1)
 			seq[who]++
-			l.add(Cmd{Session: ids[who], Seq: seq[who], Floor: max(seq[who], 64) - 63, Op: OpRelease},
-				&Release{Space: SpaceLock, Name: fmt.Sprintf("invoice/%06d", i), Target: acquired, Token: Token(r + 1)})
+			l.add(command.Cmd{Session: ids[who], Seq: seq[who], Floor: max(seq[who], 64) - 63, Op: command.OpRelease},
+				&command.Release{Space: command.SpaceLock, Name: fmt.Sprintf("invoice/%06d", i), Target: acquired, Token: command.Token(r + 1)})
 		}
 		entries = append(entries, l.entry())
 	}
@@ -94,7 +96,7 @@ func BenchmarkApplyLock(b *testing.B) {
 		}
 		out := l.apply(entries[n])
 		for i := range out.Answers {
-			if out.Answers[i].Result.Code != OK {
+			if out.Answers[i].Result.Code != command.OK {
 				b.Fatalf("entry %d: %+v", n, out.Answers[i])
 			}
 		}
@@ -118,17 +120,17 @@ func BenchmarkApplyHandOver(b *testing.B) {
 	const line = 32
 	ids := l.open(line)
 	for _, id := range ids {
-		l.add(Cmd{Session: id, Seq: 1, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: "x"})
+		l.add(command.Cmd{Session: id, Seq: 1, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: "x"})
 	}
 	l.apply(l.entry())
-	held, token := uint64(1), Token(1)
+	held, token := uint64(1), command.Token(1)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		who := ids[i%line]
-		l.add(Cmd{Session: who, Seq: held + 1, Floor: held + 1, Op: OpRelease}, &Release{Space: SpaceLock, Name: "x", Target: held, Token: token})
-		l.add(Cmd{Session: who, Seq: held + 2, Floor: held + 2, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: "x"})
+		l.add(command.Cmd{Session: who, Seq: held + 1, Floor: held + 1, Op: command.OpRelease}, &command.Release{Space: command.SpaceLock, Name: "x", Target: held, Token: token})
+		l.add(command.Cmd{Session: who, Seq: held + 2, Floor: held + 2, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: "x"})
 		out := l.apply(l.entry())
-		if len(out.Events) != 1 || out.Answers[1].Result.Code != Queued {
+		if len(out.Events) != 1 || out.Answers[1].Result.Code != command.Queued {
 			b.Fatalf("%+v", out)
 		}
 		token++
@@ -147,7 +149,7 @@ func BenchmarkApplyKeepAlive(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		for i := 0; i < sessions; i += 500 {
-			l.add(Cmd{Op: OpKeepAlive}, &KeepAlive{Sessions: ids[i : i+500]})
+			l.add(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: ids[i : i+500]})
 		}
 		entry := l.entry()
 		b.StartTimer()
@@ -169,7 +171,7 @@ func BenchmarkSnapshot(b *testing.B) {
 func hold(l *load, n uint64) {
 	ids := l.open(3)
 	for seq := uint64(1); seq <= n; seq++ {
-		l.add(Cmd{Session: ids[seq%3], Seq: seq, Floor: seq, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: fmt.Sprintf("invoice/%08d", seq)})
+		l.add(command.Cmd{Session: ids[seq%3], Seq: seq, Floor: seq, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: fmt.Sprintf("invoice/%08d", seq)})
 		if seq%500 == 0 || seq == n {
 			l.apply(l.entry())
 		}
@@ -199,11 +201,11 @@ func BenchmarkBackup(b *testing.B) {
 	l := newLoad(b)
 	id := l.open(1)[0]
 	for i := range 1000 {
-		var ops []KeyOp
+		var ops []command.KeyOp
 		for j := range 100 {
-			ops = append(ops, KeyOp{Kind: KeyPut, Key: fmt.Sprintf("key/%06d", 100*i+j), Value: make([]byte, 1<<10)})
+			ops = append(ops, command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprintf("key/%06d", 100*i+j), Value: make([]byte, 1<<10)})
 		}
-		l.add(Cmd{Session: id, Seq: uint64(i) + 1, Floor: uint64(i) + 1, Op: OpTxn}, &Txn{Ops: ops})
+		l.add(command.Cmd{Session: id, Seq: uint64(i) + 1, Floor: uint64(i) + 1, Op: command.OpTxn}, &command.Txn{Ops: ops})
 		l.apply(l.entry())
 	}
 	state := l.m.Encode()

@@ -1,77 +1,13 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/version"
-
-// Bounds are what the tables of the machine hold at most, so that no caller, by mistake or
-// by malice, can fill the memory of every node. Beyond one a command is answered Full and
-// changes nothing; commands that only end something are let through at any time, because a
-// full table could not be emptied otherwise.
-//
-// They are part of the state and changed by this command alone. A node that took them from a
-// configuration of its own would forget or refuse where another does not, and the two would
-// have different states from one log.
-//
-// As a command a 0 leaves a bound as it is. A lower one turns away what comes next; what is
-// there already stays, but for idle names and history, which are forgotten at once. The
-// answer's Body is the Bounds that hold from now on.
-//
-// Each field has a row in bounds_names.go, which gives it its public name.
-type Bounds struct {
-	Sessions    uint64 // open at one time
-	Outstanding uint64 // answers kept for a session that has not acknowledged them
-	Answers     uint64 // bytes of those answers, of one session
-	Waiters     uint64 // of one lock or election
-	Edges       uint64 // looked at in one search for a deadlock; beyond it the wait is let in
-	Idle        uint64 // names of locks, and as many of elections, that are not in use and keep their tokens
-	Events      uint64 // of history
-	EventBytes  uint64
-	Pending     uint64 // bytes of the unfinished tasks of a queue: payloads and checkpoints
-	Finished    uint64 // finished tasks kept by a queue, however long they should be
-	Kept        uint64 // bytes of those
-	OnceKeys    uint64 // results of calls with a OnceKey
-	OnceBytes   uint64 // of those results
-
-	// AllAnswers bounds the bytes of the answers kept for all sessions, and some for each answer.
-	// What ends something may take as much again, see sessions.crammed.
-	AllAnswers uint64
-
-	Keys         uint64
-	KeyBytes     uint64 // of keys and values, and keyRoom for each key and each directory
-	Dirs         uint64 // directories of keys that have a last number
-	Counters     uint64 // that are not 0
-	Blocks       uint64 // names from which ids were reserved
-	Requests     uint64 // holds, waits and lock delays of all names
-	RequestBytes uint64 // of their labels, values and lineages
-	Ledger       uint64 // as Pending, of all queues together, and taskRoom for each task
-	Queues       uint64
-	Uniques      uint64 // unique keys that are taken, of all queues
-	Workers      uint64 // sessions that want or have tasks, counted at each queue
-	Blames       uint64 // losses of workers that may still turn out to have been none; the oldest are forgotten
-	Crons        uint64 // schedules of all queues
-	Fences       uint64 // resources that have had a token and are not deleted
-	Runs         uint64 // at fences, and waits for one
-	Backup       uint64 // bytes of one that is brought in
-
-	// Claimed is the weight of a worker's claims from which on it is given no more: its node is sent all
-	// of them, and has them in memory.
-	Claimed uint64
-
-	Limiters uint64 // names of limiters
-	Buckets  uint64 // their keys of which something was taken that has not come back, and leases of such
-
-	// From version 2 on. These evict the oldest finished tasks and refuse nothing; see resultPool.
-	Dead    uint64 // dead letters kept by a queue, which do not count against Finished and Kept
-	AllKept uint64 // bytes of the finished tasks of all queues but the dead, and taskRoom for each
-	AllDead uint64 // likewise of the dead letters
-
-	// From version 2 on.
-	Memory uint64 // bytes of all tables together; see memory.go
-	Slice  uint64 // records of each kind that one entry expires or cleans up; see backlog.go
-}
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // defaultBounds are far above what the programs that this is made for need. They stop mistakes,
 // and say nothing of what a node usually takes.
-var defaultBounds = Bounds{
+var defaultBounds = command.Bounds{
 	Sessions: 100_000, Outstanding: 4096, Answers: 16 << 20, AllAnswers: 1 << 30,
 	Waiters: 10_000, Edges: 10_000, Idle: 10_000, Requests: 1_000_000, RequestBytes: 256 << 20,
 	Events: 10_000, EventBytes: 64 << 20,
@@ -86,65 +22,20 @@ var defaultBounds = Bounds{
 	Memory: 1 << 40, Slice: 250,
 }
 
-func (b *Bounds) fields(k *coder) {
-	all := b.all()
-	if !k.has(version.Second) {
-		all = all[:firstBounds]
-	}
-	for _, v := range all {
-		k.u64(v)
-	}
-}
-
-// firstBounds is how many bounds cluster version 1 has.
-const firstBounds = 33
-
-// all is the bounds in the order of the message, which only grows at its end.
-func (b *Bounds) all() []*uint64 {
-	return []*uint64{
-		&b.Sessions, &b.Outstanding, &b.Answers, &b.Waiters, &b.Edges, &b.Idle, &b.Events, &b.EventBytes,
-		&b.Pending, &b.Finished, &b.Kept, &b.OnceKeys, &b.OnceBytes,
-		&b.AllAnswers, &b.Keys, &b.KeyBytes, &b.Dirs, &b.Counters, &b.Blocks, &b.Requests, &b.RequestBytes,
-		&b.Ledger, &b.Queues, &b.Uniques, &b.Workers, &b.Blames, &b.Crons,
-		&b.Fences, &b.Runs, &b.Backup, &b.Claimed, &b.Limiters, &b.Buckets,
-		&b.Dead, &b.AllKept, &b.AllDead, &b.Memory, &b.Slice,
-	}
-}
-
-// set takes over what c names.
-func (b *Bounds) set(c *Bounds) {
-	named := c.all()
-	for i, at := range b.all() {
-		if *named[i] != 0 {
-			*at = *named[i]
-		}
-	}
-}
-
-// kept codes the bounds of a snapshot. One that is older than a bound leaves it at its
-// default, because a bound of 0 would refuse everything. Encoding must not write to b: it runs
-// beside other readers of the state.
-func (b *Bounds) kept(k *coder) {
-	c := *b
-	if c.fields(k); k.reading {
-		b.set(&c)
-	}
-}
-
 // bound changes the bounds.
-func (m *Machine) bound(a *apply, c *Bounds) Result {
-	m.limit.set(c)
+func (m *Machine) bound(a *apply, c *command.Bounds) command.Result {
+	m.limit.Merge(c)
 	m.locks.trimIdle(a)
 	m.history.skipSummary(a, uint64(len(m.history.kept()))-min(uint64(len(m.history.kept())), m.limit.Events))
 	m.history.trim()
 	m.tasks.feedAll()
 	m.tasks.touchOverfull()
-	k := coder{version: m.version}
-	m.limit.fields(&k)
-	return Result{Body: k.b}
+	k := codec.Coder{Version: m.version}
+	m.limit.Fields(&k)
+	return command.Result{Body: k.Buf}
 }
 
 // full refuses for want of room, and says where.
-func full(table string, bound uint64) Result {
-	return Result{Code: Full, N: bound, Body: []byte(table)}
+func full(table string, bound uint64) command.Result {
+	return command.Result{Code: command.Full, N: bound, Body: []byte(table)}
 }

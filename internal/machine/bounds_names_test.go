@@ -9,10 +9,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestEveryBoundHasAPublicName(t *testing.T) {
-	var b Bounds
+	var b command.Bounds
 	for _, named := range b.Named() {
 		*named.Max++
 	}
@@ -26,7 +28,7 @@ func TestEveryRefusalByABoundNamesIt(t *testing.T) {
 	paths, err := filepath.Glob("*.go")
 	require.NoError(t, err)
 	refusal, found := regexp.MustCompile(`full\("([^"]+)", [\w.]+\.limit\.(\w+)\)`), 0
-	var b Bounds
+	var b command.Bounds
 	names := map[any]string{}
 	for _, named := range b.Named() {
 		names[named.Max] = named.Name
@@ -46,7 +48,7 @@ func TestEveryRefusalByABoundNamesIt(t *testing.T) {
 }
 
 // boundFields returns the fields of b in the order of their declaration.
-func boundFields(b *Bounds) (all []*uint64) {
+func boundFields(b *command.Bounds) (all []*uint64) {
 	for _, field := range reflect.ValueOf(b).Elem().Fields() {
 		all = append(all, field.Addr().Interface().(*uint64))
 	}

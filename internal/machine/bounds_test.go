@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // rig is a machine with sessions 1 to n on which single commands are tried.
 type rig struct {
 	*load
-	ids []SessionID
+	ids []command.SessionID
 	seq uint64 // of bring
 }
 
@@ -20,70 +22,70 @@ func newRig(t *testing.T, sessions int) *rig {
 	return &rig{load: l, ids: l.open(sessions)}
 }
 
-func (b *rig) do(c Cmd, body Message) (Result, []Event) {
+func (b *rig) do(c command.Cmd, body command.Message) (command.Result, []command.Event) {
 	b.add(c, body)
 	out := b.apply(b.entry())
 	require.NoError(b.tb, b.m.Check())
 	return out.Answers[0].Result, out.Events
 }
 
-func (b *rig) acquire(who int, seq uint64, name string, under ...HoldRef) Result {
-	r, _ := b.do(Cmd{Session: b.ids[who], Seq: seq, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: name, Lineage: under})
+func (b *rig) acquire(who int, seq uint64, name string, under ...command.HoldRef) command.Result {
+	r, _ := b.do(command.Cmd{Session: b.ids[who], Seq: seq, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: name, Lineage: under})
 	return r
 }
 
 func TestALineHasABound(t *testing.T) {
 	b := newRig(t, 4)
 	b.m.locks.limit.Waiters = 2
-	require.Equal(t, OK, b.acquire(0, 1, "x").Code)
-	require.Equal(t, Queued, b.acquire(1, 1, "x").Code)
-	require.Equal(t, Queued, b.acquire(2, 1, "x").Code)
+	require.Equal(t, command.OK, b.acquire(0, 1, "x").Code)
+	require.Equal(t, command.Queued, b.acquire(1, 1, "x").Code)
+	require.Equal(t, command.Queued, b.acquire(2, 1, "x").Code)
 	require.Equal(t, full("waiters of one name", 2), b.acquire(3, 1, "x"))
-	require.Equal(t, OK, b.acquire(3, 2, "y").Code)
+	require.Equal(t, command.OK, b.acquire(3, 2, "y").Code)
 }
 
 func TestSessionsHaveABound(t *testing.T) {
 	b := newRig(t, 2)
 	b.m.sessions.limit.Sessions = 2
-	r, _ := b.do(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1, Node: "late"})
+	r, _ := b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1, Node: "late"})
 	require.Equal(t, full("sessions", 2), r)
-	b.do(Cmd{Session: 1, Seq: 1, Op: OpCloseSession}, &CloseSession{})
-	r, _ = b.do(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1, Node: "late"})
-	require.Equal(t, OK, r.Code)
+	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpCloseSession}, &command.CloseSession{})
+	r, _ = b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1, Node: "late"})
+	require.Equal(t, command.OK, r.Code)
 }
 
 // What frees something is never refused for want of room (protocol 25).
 func TestAFullWindowRefusesWhatTakesOnly(t *testing.T) {
 	b := newRig(t, 2)
 	b.m.sessions.limit.Outstanding = 3
-	require.Equal(t, OK, b.acquire(1, 1, "z").Code)
+	require.Equal(t, command.OK, b.acquire(1, 1, "z").Code)
 	for seq, name := range []string{"", "x", "y", "z"} {
 		if seq > 0 {
 			b.acquire(0, uint64(seq), name)
 		}
 	}
 	r := b.acquire(0, 4, "w")
-	require.Equal(t, Result{Code: WindowFull, N: 3, Body: []byte("answers of the session are not acknowledged")}, r)
-	r, _ = b.do(Cmd{Session: 1, Seq: 5, Op: OpRelease}, &Release{SpaceLock, "x", 1, 1})
-	require.Equal(t, OK, r.Code)
-	r, _ = b.do(Cmd{Session: 1, Seq: 5, Op: OpRelease}, &Release{SpaceLock, "x", 1, 1})
-	require.Equal(t, NotFound, r.Code, "not remembered: its copy finds nothing left")
-	r, _ = b.do(Cmd{Session: 1, Seq: 6, Op: OpCancelWait}, &CancelWait{SpaceLock, "z", 3})
-	require.Equal(t, Cancelled, r.Code)
+	require.Equal(t, command.Result{Code: command.WindowFull, N: 3, Body: []byte("answers of the session are not acknowledged")}, r)
+	r, _ = b.do(command.Cmd{Session: 1, Seq: 5, Op: command.OpRelease}, &command.Release{Space: command.SpaceLock, Name: "x", Target: 1, Token: 1})
+	require.Equal(t, command.OK, r.Code)
+	r, _ = b.do(command.Cmd{Session: 1, Seq: 5, Op: command.OpRelease}, &command.Release{Space: command.SpaceLock, Name: "x", Target: 1, Token: 1})
+	require.Equal(t, command.NotFound, r.Code, "not remembered: its copy finds nothing left")
+	r, _ = b.do(command.Cmd{Session: 1, Seq: 6, Op: command.OpCancelWait}, &command.CancelWait{Space: command.SpaceLock, Name: "z", Target: 3})
+	require.Equal(t, command.Cancelled, r.Code)
 	for target := uint64(100); ; target++ { // tombstones have a bound of their own
-		r, _ = b.do(Cmd{Session: 1, Seq: target + 1000, Op: OpCancelWait}, &CancelWait{SpaceLock, "z", target})
-		if r.Code != Cancelled {
+		r, _ = b.do(command.Cmd{Session: 1, Seq: target + 1000, Op: command.OpCancelWait}, &command.CancelWait{Space: command.SpaceLock, Name: "z", Target: target})
+		if r.Code != command.Cancelled {
 			break
 		}
 		require.Less(t, target, uint64(110))
 	}
-	require.Equal(t, WindowFull, r.Code)
-	r, _ = b.do(Cmd{Session: 1, Seq: 2004, Floor: 4, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: "w"})
-	require.Equal(t, WindowFull, r.Code, "three tombstones are left")
-	r, _ = b.do(Cmd{Session: 1, Seq: 2005, Floor: 2000, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: "w"})
-	require.Equal(t, OK, r.Code)
-	r, _ = b.do(Cmd{Session: 1, Seq: 2004, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: "w"})
-	require.Equal(t, Stale, r.Code, "a copy of what was refused is not let in later")
+	require.Equal(t, command.WindowFull, r.Code)
+	r, _ = b.do(command.Cmd{Session: 1, Seq: 2004, Floor: 4, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: "w"})
+	require.Equal(t, command.WindowFull, r.Code, "three tombstones are left")
+	r, _ = b.do(command.Cmd{Session: 1, Seq: 2005, Floor: 2000, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: "w"})
+	require.Equal(t, command.OK, r.Code)
+	r, _ = b.do(command.Cmd{Session: 1, Seq: 2004, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: "w"})
+	require.Equal(t, command.Stale, r.Code, "a copy of what was refused is not let in later")
 }
 
 // A sender that acknowledges every other command leaves holes without end.
@@ -102,39 +104,39 @@ func TestHolesInAWindowHaveABound(t *testing.T) {
 }
 
 func TestHistoryHasBothItsBounds(t *testing.T) {
-	h := history{limit: &Bounds{Events: 100, EventBytes: 1 << 20, Memory: defaultBounds.Memory}}
-	for rev := Rev(2); rev < 1000; rev++ {
-		h.add(Event{Kind: EventLeader, Name: "boss", Rev: rev})
+	h := history{limit: &command.Bounds{Events: 100, EventBytes: 1 << 20, Memory: defaultBounds.Memory}}
+	for rev := command.Rev(2); rev < 1000; rev++ {
+		h.add(command.Event{Kind: command.EventLeader, Name: "boss", Rev: rev})
 		require.LessOrEqual(t, len(h.events), 300, "what is forgotten is let go")
 	}
 	require.Len(t, h.kept(), 100)
-	q := Query{Topic: TopicElection, Name: "boss", Rev: 898}
-	require.Equal(t, Result{Code: Compacted, Rev: 899}, h.query(&q, 999))
+	q := command.Query{Topic: command.TopicElection, Name: "boss", Rev: 898}
+	require.Equal(t, command.Result{Code: command.Compacted, Rev: 899}, h.query(&q, 999))
 	q.Rev = 899
-	var l EventList
-	require.NoError(t, Decode(h.query(&q, 999).Body, &l))
+	var l command.EventList
+	require.NoError(t, command.Decode(h.query(&q, 999).Body, &l))
 	require.Len(t, l.Events, 100)
-	h.add(Event{Kind: EventLeader, Name: "boss", Rev: 1000, Body: make([]byte, 1<<20-50)})
+	h.add(command.Event{Kind: command.EventLeader, Name: "boss", Rev: 1000, Body: make([]byte, 1<<20-50)})
 	require.Less(t, len(h.kept()), 15)
 }
 
 func TestCompactForgetsWhatHasNoEventToo(t *testing.T) {
 	b := newRig(t, 1)
-	b.do(Cmd{Session: 1, Seq: 1, Op: OpAcquire}, &Acquire{Space: SpaceElection, Name: "boss"})
-	a := &apply{m: b.m, out: &Outcome{}}
+	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceElection, Name: "boss"})
+	a := &apply{m: b.m, out: &command.Outcome{}}
 	for range 3 {
-		a.change(Event{Kind: EventTask, Name: "queue", Last: true}) // observable, but not kept
+		a.change(command.Event{Kind: command.EventTask, Name: "queue", Last: true}) // observable, but not kept
 	}
 	require.Len(t, b.m.history.kept(), 1)
-	r, _ := b.do(Cmd{Session: 1, Seq: 2, Op: OpCompact}, &Compact{Rev: 4})
-	require.Equal(t, Result{Rev: 4}, r)
+	r, _ := b.do(command.Cmd{Session: 1, Seq: 2, Op: command.OpCompact}, &command.Compact{Rev: 4})
+	require.Equal(t, command.Result{Rev: 4}, r)
 	require.Empty(t, b.m.history.kept())
-	q := &Query{Kind: QueryHistory, Topic: TopicElection, Name: "boss", Rev: 3}
-	require.Equal(t, Result{Code: Compacted, Rev: 4}, b.m.Query(q))
+	q := &command.Query{Kind: command.QueryHistory, Topic: command.TopicElection, Name: "boss", Rev: 3}
+	require.Equal(t, command.Result{Code: command.Compacted, Rev: 4}, b.m.Query(q))
 	q.Rev = 4
-	require.Equal(t, OK, b.m.Query(q).Code)
-	q.Topic = TopicTasks
-	require.Equal(t, Result{Code: Compacted}, b.m.Query(q))
+	require.Equal(t, command.OK, b.m.Query(q).Code)
+	q.Topic = command.TopicTasks
+	require.Equal(t, command.Result{Code: command.Compacted}, b.m.Query(q))
 }
 
 // Two ways on from each of 20 holds would be a million paths to nowhere: each hold
@@ -144,22 +146,22 @@ func TestADeadlockIsFoundBesideManyPaths(t *testing.T) {
 	b := newRig(t, layers+3)
 	name := func(i int) string { return fmt.Sprintf("layer %02d", i) }
 	for i := range layers + 1 {
-		require.Equal(t, OK, b.acquire(i, 1, name(i)).Code)
+		require.Equal(t, command.OK, b.acquire(i, 1, name(i)).Code)
 	}
 	for i := range layers {
 		for seq := uint64(2); seq < 4; seq++ {
-			require.Equal(t, Queued, b.acquire(i, seq, name(i+1), HoldRef{b.ids[i], 1}).Code)
+			require.Equal(t, command.Queued, b.acquire(i, seq, name(i+1), command.HoldRef{Session: b.ids[i], Seq: 1}).Code)
 		}
 	}
 	one, two := layers+1, layers+2
 	b.acquire(one, 1, "x")
 	b.acquire(two, 1, "y")
-	b.acquire(one, 2, name(0), HoldRef{b.ids[one], 1}) // looked at first
-	b.acquire(one, 3, "y", HoldRef{b.ids[one], 1})
-	r := b.acquire(two, 2, "x", HoldRef{b.ids[two], 1})
-	require.Equal(t, Deadlock, r.Code)
-	var c Cycle
-	require.NoError(t, Decode(r.Body, &c))
+	b.acquire(one, 2, name(0), command.HoldRef{Session: b.ids[one], Seq: 1}) // looked at first
+	b.acquire(one, 3, "y", command.HoldRef{Session: b.ids[one], Seq: 1})
+	r := b.acquire(two, 2, "x", command.HoldRef{Session: b.ids[two], Seq: 1})
+	require.Equal(t, command.Deadlock, r.Code)
+	var c command.Cycle
+	require.NoError(t, command.Decode(r.Body, &c))
 	require.Len(t, c.Edges, 2)
 	for i, e := range c.Edges {
 		require.Equal(t, e.Holder.Hold.Session, c.Edges[1-i].Waiter.Hold.Session)
@@ -172,22 +174,22 @@ func TestASearchForADeadlockHasABound(t *testing.T) {
 	b.m.locks.limit.Edges = 0
 	b.acquire(0, 1, "x")
 	b.acquire(1, 1, "y")
-	b.acquire(0, 2, "y", HoldRef{b.ids[0], 1})
-	require.Equal(t, Queued, b.acquire(1, 2, "x", HoldRef{b.ids[1], 1}).Code)
+	b.acquire(0, 2, "y", command.HoldRef{Session: b.ids[0], Seq: 1})
+	require.Equal(t, command.Queued, b.acquire(1, 2, "x", command.HoldRef{Session: b.ids[1], Seq: 1}).Code)
 }
 
 // What falls due between two entries happens at its own time, whichever part it
 // belongs to (protocol 22).
 func TestDueThingsHappenInTheOrderOfTheirTimes(t *testing.T) {
 	b := newRig(t, 2)
-	b.do(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1, Node: "short"})
-	stand := &Acquire{Space: SpaceElection, Name: "boss", LockDelay: 9_000_000}
-	b.do(Cmd{Session: 3, Seq: 1, Op: OpAcquire}, stand)
-	b.do(Cmd{Session: 1, Seq: 1, Op: OpAcquire}, stand)
-	r, _ := b.do(Cmd{Op: OpExpire}, &Expire{Limit: 1})
+	b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1, Node: "short"})
+	stand := &command.Acquire{Space: command.SpaceElection, Name: "boss", LockDelay: 9_000_000}
+	b.do(command.Cmd{Session: 3, Seq: 1, Op: command.OpAcquire}, stand)
+	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpAcquire}, stand)
+	r, _ := b.do(command.Cmd{Op: command.OpExpire}, &command.Expire{Limit: 1})
 	require.Equal(t, uint64(1), r.N)
 	put := func(seq, ttl uint64) {
-		b.do(Cmd{Session: 2, Seq: seq, Op: OpTxn}, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: fmt.Sprint("k", seq), TTL: ttl}}})
+		b.do(command.Cmd{Session: 2, Seq: seq, Op: command.OpTxn}, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: fmt.Sprint("k", seq), TTL: ttl}}})
 	}
 	put(1, 20_000_000)
 	put(2, 1_500_000)
@@ -195,12 +197,12 @@ func TestDueThingsHappenInTheOrderOfTheirTimes(t *testing.T) {
 	require.True(t, some)
 	require.Equal(t, b.clock+1_500_000, due)
 	b.clock += 1 << 30
-	_, events := b.do(Cmd{Op: OpTick}, &CloseSession{})
-	var kinds []EventKind
+	_, events := b.do(command.Cmd{Op: command.OpTick}, &command.CloseSession{})
+	var kinds []command.EventKind
 	for _, e := range events {
 		kinds = append(kinds, e.Kind)
 	}
-	require.Equal(t, []EventKind{EventDelete, EventGranted, EventLeader, EventDelete}, kinds)
+	require.Equal(t, []command.EventKind{command.EventDelete, command.EventGranted, command.EventLeader, command.EventDelete}, kinds)
 	_, some = b.m.NextDue()
 	require.False(t, some)
 }
@@ -208,11 +210,13 @@ func TestDueThingsHappenInTheOrderOfTheirTimes(t *testing.T) {
 func TestABrokenLogIsRefusedWhole(t *testing.T) {
 	b := newRig(t, 1)
 	before := b.m.Digest()
-	for name, try := range map[string]func() (Outcome, error){
-		"term back":    func() (Outcome, error) { return b.m.Apply(9, 0, nil) },
-		"clock back":   func() (Outcome, error) { return b.m.Apply(9, 1, AppendEntry(nil, Stamp{}, nil)) },
-		"not an entry": func() (Outcome, error) { return b.m.Apply(9, 1, []byte("hello")) },
-		"cut off":      func() (Outcome, error) { return b.m.Apply(9, 1, []byte{1, 1, 1, 1, 1, 9, 1}) },
+	for name, try := range map[string]func() (command.Outcome, error){
+		"term back": func() (command.Outcome, error) { return b.m.Apply(9, 0, nil) },
+		"clock back": func() (command.Outcome, error) {
+			return b.m.Apply(9, 1, command.AppendEntry(nil, command.Stamp{}, nil))
+		},
+		"not an entry": func() (command.Outcome, error) { return b.m.Apply(9, 1, []byte("hello")) },
+		"cut off":      func() (command.Outcome, error) { return b.m.Apply(9, 1, []byte{1, 1, 1, 1, 1, 9, 1}) },
 	} {
 		_, err := try()
 		require.Error(t, err, name)
@@ -229,20 +233,20 @@ func TestABrokenLogIsRefusedWhole(t *testing.T) {
 // A new incarnation, as after a restore, starts above every token, id and revision.
 func TestAnIncarnationIsOnTop(t *testing.T) {
 	b := newRig(t, 1)
-	require.Equal(t, Token(1), b.acquire(0, 1, "x").Token)
-	b.do(Cmd{Session: 1, Seq: 2, Op: OpRelease}, &Release{SpaceLock, "x", 1, 1})
+	require.Equal(t, command.Token(1), b.acquire(0, 1, "x").Token)
+	b.do(command.Cmd{Session: 1, Seq: 2, Op: command.OpRelease}, &command.Release{Space: command.SpaceLock, Name: "x", Target: 1, Token: 1})
 	b.m.incarnation = 7
-	require.Equal(t, Token(7<<counterBits|1), b.acquire(0, 3, "x").Token)
-	b.do(Cmd{Session: 1, Seq: 4, Op: OpRelease}, &Release{SpaceLock, "x", 3, 7<<counterBits | 1})
-	require.Equal(t, Token(7<<counterBits|2), b.acquire(0, 5, "x").Token)
-	require.Equal(t, Token(7<<counterBits|1), b.acquire(0, 6, "y").Token)
+	require.Equal(t, command.Token(7<<command.CounterBits|1), b.acquire(0, 3, "x").Token)
+	b.do(command.Cmd{Session: 1, Seq: 4, Op: command.OpRelease}, &command.Release{Space: command.SpaceLock, Name: "x", Target: 3, Token: 7<<command.CounterBits | 1})
+	require.Equal(t, command.Token(7<<command.CounterBits|2), b.acquire(0, 5, "x").Token)
+	require.Equal(t, command.Token(7<<command.CounterBits|1), b.acquire(0, 6, "y").Token)
 }
 
 func TestNamesThatAreRefused(t *testing.T) {
 	for _, name := range []string{"", "a\nb", "\x00", "\xff", string(make([]byte, 257))} {
-		require.Equal(t, Invalid, newRig(t, 1).acquire(0, 1, name).Code, "%q", name)
+		require.Equal(t, command.Invalid, newRig(t, 1).acquire(0, 1, name).Code, "%q", name)
 	}
-	require.Equal(t, OK, newRig(t, 1).acquire(0, 1, "Füße / 7\uFFFD").Code)
+	require.Equal(t, command.OK, newRig(t, 1).acquire(0, 1, "Füße / 7\uFFFD").Code)
 }
 
 func TestExpirableIsTheEarliestDeadline(t *testing.T) {
@@ -250,32 +254,32 @@ func TestExpirableIsTheEarliestDeadline(t *testing.T) {
 	_, some := b.m.Expirable()
 	require.False(t, some)
 	for _, ttl := range []uint64{50, 20, 40} {
-		b.do(Cmd{Op: OpOpenSession}, &OpenSession{TTL: ttl * 1_000_000, Node: "n", Nonce: ttl})
+		b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: ttl * 1_000_000, Node: "n", Nonce: ttl})
 	}
 	at, some := b.m.Expirable()
 	require.True(t, some)
 	require.Equal(t, uint64(3_000_000+22_000_000), at, "opened at 3 ms, for 20 ms and a tenth")
-	b.do(Cmd{Op: OpKeepAlive}, &KeepAlive{Sessions: []SessionID{2, 77}})
+	b.do(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: []command.SessionID{2, 77}})
 	at, _ = b.m.Expirable()
 	require.Equal(t, b.m.Clock()+22_000_000, at)
 }
 
 func TestSizesThatAreRefused(t *testing.T) {
 	b := newRig(t, 1)
-	for seq, a := range []Acquire{
+	for seq, a := range []command.Acquire{
 		{Space: 3, Name: "x"},
-		{Space: SpaceLock, Name: "x", Label: string(make([]byte, maxLabel+1))},
-		{Space: SpaceElection, Name: "x", Value: make([]byte, maxValue+1)},
-		{Space: SpaceLock, Name: "x", Lineage: make([]HoldRef, maxLineage+1)},
+		{Space: command.SpaceLock, Name: "x", Label: string(make([]byte, command.MaxLabel+1))},
+		{Space: command.SpaceElection, Name: "x", Value: make([]byte, command.MaxValue+1)},
+		{Space: command.SpaceLock, Name: "x", Lineage: make([]command.HoldRef, command.MaxLineage+1)},
 	} {
-		r, _ := b.do(Cmd{Session: 1, Seq: uint64(seq + 1), Op: OpAcquire}, &a)
-		require.Equal(t, Invalid, r.Code)
+		r, _ := b.do(command.Cmd{Session: 1, Seq: uint64(seq + 1), Op: command.OpAcquire}, &a)
+		require.Equal(t, command.Invalid, r.Code)
 		require.NotEmpty(t, r.Body)
 	}
-	r, _ := b.do(Cmd{Session: 1, Seq: 9, Op: OpAnnounce}, &Announce{Name: "x", Value: make([]byte, maxValue+1)})
-	require.Equal(t, Invalid, r.Code)
-	r, _ = b.do(Cmd{Session: 1, Seq: 10, Op: OpKeepAlive}, &CloseSession{})
-	require.Equal(t, OK, r.Code)
+	r, _ := b.do(command.Cmd{Session: 1, Seq: 9, Op: command.OpAnnounce}, &command.Announce{Name: "x", Value: make([]byte, command.MaxValue+1)})
+	require.Equal(t, command.Invalid, r.Code)
+	r, _ = b.do(command.Cmd{Session: 1, Seq: 10, Op: command.OpKeepAlive}, &command.CloseSession{})
+	require.Equal(t, command.OK, r.Code)
 }
 
 // Of n who wait for several locks each was looked at by all behind it: with 4000 of them the search
@@ -283,14 +287,14 @@ func TestSizesThatAreRefused(t *testing.T) {
 func TestALongLineIsSearchedOnce(t *testing.T) {
 	b := newRig(t, 3)
 	names := []string{"m1", "m2", "m3", "m4", "m5", "m6", "m7", "m8", "m9"}
-	require.Equal(t, OK, b.acquire(0, 1, "m9").Code)
+	require.Equal(t, command.OK, b.acquire(0, 1, "m9").Code)
 	for seq := range uint64(4000) {
-		b.add(Cmd{Session: b.ids[1], Seq: seq + 1, Floor: seq + 1, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: "m0", More: names})
+		b.add(command.Cmd{Session: b.ids[1], Seq: seq + 1, Floor: seq + 1, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: "m0", More: names})
 	}
 	b.apply(b.entry())
-	require.Equal(t, OK, b.acquire(2, 1, "own").Code)
+	require.Equal(t, command.OK, b.acquire(2, 1, "own").Code)
 	began := time.Now()
-	require.Equal(t, Queued, b.acquire(2, 2, "m9", HoldRef{b.ids[2], 1}).Code)
+	require.Equal(t, command.Queued, b.acquire(2, 2, "m9", command.HoldRef{Session: b.ids[2], Seq: 1}).Code)
 	require.Less(t, time.Since(began), time.Second)
 }
 
@@ -298,11 +302,11 @@ func TestALongLineIsSearchedOnce(t *testing.T) {
 func TestATransactionMakesFewQueues(t *testing.T) {
 	b := newRig(t, 1)
 	b.m.limit.Queues = 10
-	c := &Txn{}
+	c := &command.Txn{}
 	for i := range 1000 {
-		c.Submits = append(c.Submits, Submit{Queue: fmt.Sprint("q", i)})
+		c.Submits = append(c.Submits, command.Submit{Queue: fmt.Sprint("q", i)})
 	}
-	r, _ := b.do(Cmd{Session: b.ids[0], Seq: 1, Op: OpTxn}, c)
-	require.Equal(t, Invalid, r.Code)
+	r, _ := b.do(command.Cmd{Session: b.ids[0], Seq: 1, Op: command.OpTxn}, c)
+	require.Equal(t, command.Invalid, r.Code)
 	require.Empty(t, b.m.tasks.queues)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -17,14 +18,14 @@ func (m *Machine) Check() error {
 	if err := m.seats.check(); err != nil {
 		return err
 	}
-	if m.ids>>counterBits != 0 {
+	if m.ids>>command.CounterBits != 0 {
 		return fmt.Errorf("%d ids do not fit beside an incarnation", m.ids)
 	}
 	last := m.numbered(m.ids)
-	if err := m.sessions.check(SessionID(last)); err != nil {
+	if err := m.sessions.check(command.SessionID(last)); err != nil {
 		return err
 	}
-	if err := m.sessions.checkRemains(SessionID(last)); err != nil {
+	if err := m.sessions.checkRemains(command.SessionID(last)); err != nil {
 		return err
 	}
 	if err := m.onceKeys.check(m.clock); err != nil {
@@ -33,7 +34,7 @@ func (m *Machine) Check() error {
 	if err := m.locks.check(m.version); err != nil {
 		return err
 	}
-	if err := m.keys.check(func(s SessionID) bool { return m.sessions.known(s) != nil }); err != nil {
+	if err := m.keys.check(func(s command.SessionID) bool { return m.sessions.known(s) != nil }); err != nil {
 		return err
 	}
 	if err := m.locks.reserved.check(&m.sessions); err != nil {
@@ -48,12 +49,12 @@ func (m *Machine) Check() error {
 	if err := m.arrival.check(&m.sessions); err != nil {
 		return err
 	}
-	return m.tasks.check(TaskID(last), m.clock)
+	return m.tasks.check(command.TaskID(last), m.clock)
 }
 
 // check verifies L3 and L4 as far as the sessions go. last is the last id that was
 // minted: one above it would be given to two.
-func (t *sessions) check(last SessionID) error {
+func (t *sessions) check(last command.SessionID) error {
 	if len(t.deadlines) != len(t.byID) || len(t.opened) != len(t.byID) {
 		return fmt.Errorf("L3: %d sessions, %d deadlines, %d openings", len(t.byID), len(t.deadlines), len(t.opened))
 	}
@@ -201,7 +202,7 @@ func (k *lock) check(l *locks) (tied uint64, err error) {
 // holders of a lock have its last token, all of them or the one. Those of a semaphore have
 // one each, growing, and no number of a permit twice: given has those of the ones before.
 func (k *lock) checkHolder(h *request, given map[uint64]bool) string {
-	if k.space != SpaceSemaphore {
+	if k.space != command.SpaceSemaphore {
 		if h.token != k.last || h.token == 0 {
 			return "L2"
 		}

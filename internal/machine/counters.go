@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -14,7 +16,7 @@ type counters struct {
 	values map[string]uint64 // two's complement
 	blocks map[string]uint64 // the last id given, with its incarnation on top
 	floor  uint64            // no id of a deleted name is above it; new names begin there
-	limit  *Bounds
+	limit  *command.Bounds
 
 	savedValues, savedBlocks nameBarrier
 
@@ -29,8 +31,8 @@ func newCounters() counters {
 const maxBlock = 1 << 30
 
 // add wraps around at the ends of int64, as Go's own addition does.
-func (t *counters) add(c *Add) Result {
-	if why := checkName(c.Name); why != "" {
+func (t *counters) add(c *command.Add) command.Result {
+	if why := command.NameProblem(c.Name); why != "" {
 		return invalid("counter " + why)
 	}
 	v := t.values[c.Name] + uint64(c.Delta)
@@ -38,23 +40,23 @@ func (t *counters) add(c *Add) Result {
 		return full("counters that are not 0", t.limit.Counters)
 	}
 	t.set(c.Name, v)
-	return Result{N: v}
+	return command.Result{N: v}
 }
 
 // swap compares before it looks for room: whoever holds a wrong idea of the value learns
 // the right one even where one more counter would be refused.
-func (t *counters) swap(c *SwapCounter) Result {
-	if why := checkName(c.Name); why != "" {
+func (t *counters) swap(c *command.SwapCounter) command.Result {
+	if why := command.NameProblem(c.Name); why != "" {
 		return invalid("counter " + why)
 	}
 	if v := t.values[c.Name]; v != uint64(c.Old) {
-		return Result{Code: Conflict, N: v}
+		return command.Result{Code: command.Conflict, N: v}
 	}
 	if t.lacks(c.Name, uint64(c.New)) {
 		return full("counters that are not 0", t.limit.Counters)
 	}
 	t.set(c.Name, uint64(c.New))
-	return Result{N: uint64(c.New)}
+	return command.Result{N: uint64(c.New)}
 }
 
 // lacks reports whether v would need a record for which there is no room. A 0 needs none,
@@ -83,8 +85,8 @@ func (t *counters) store(table map[string]uint64, name string, v uint64) {
 // block reserves ids of one name: unique and growing for ever, also over recoveries. What
 // a caller does not use of its block is lost, because nobody could say whether it was
 // used.
-func (t *counters) block(a *apply, c *IDBlock) Result {
-	if why := checkName(c.Name); why != "" {
+func (t *counters) block(a *apply, c *command.IDBlock) command.Result {
+	if why := command.NameProblem(c.Name); why != "" {
 		return invalid("id block " + why)
 	}
 	if c.Size == 0 || c.Size > maxBlock {
@@ -97,50 +99,50 @@ func (t *counters) block(a *apply, c *IDBlock) Result {
 	first := a.m.follow(cmp.Or(t.blocks[c.Name], t.floor))
 	last := first + c.Size - 1
 	// Behind the last id of an incarnation begin those of the next, which must not be given before it.
-	if last>>counterBits != a.m.incarnation {
-		return full("ids of one name", 1<<counterBits-1)
+	if last>>command.CounterBits != a.m.incarnation {
+		return full("ids of one name", 1<<command.CounterBits-1)
 	}
 	t.savedBlocks.before(c.Name)
 	t.store(t.blocks, c.Name, last)
-	return Result{N: first}
+	return command.Result{N: first}
 }
 
-func (t *counters) query(q *Query) Result { return Result{N: t.values[q.Name]} }
+func (t *counters) query(q *command.Query) command.Result { return command.Result{N: t.values[q.Name]} }
 
-func (t *counters) ended(*apply, SessionID, bool) {}
+func (t *counters) ended(*apply, command.SessionID, bool) {}
 
-func (t *counters) fields(k *coder) {
+func (t *counters) Fields(k *codec.Coder) {
 	numbers(k, &t.savedValues, t.values)
 	numbers(k, &t.savedBlocks, t.blocks)
-	if k.reading {
+	if k.Reading {
 		for _, table := range []map[string]uint64{t.values, t.blocks} {
 			for name := range table {
 				t.nameBytes += uint64(len(name))
 			}
 		}
 	}
-	if k.has(version.Second) {
-		k.u64(&t.floor)
+	if k.Has(version.Second) {
+		k.Uint64(&t.floor)
 	}
 }
 
 // numbers codes a map in the order of its names.
-func numbers(k *coder, saved *nameBarrier, m map[string]uint64) {
-	if !k.reading {
-		writeMap(k, saved, m, func(k *coder, name string, v uint64) any {
-			k.str(&name)
-			k.u64(&v)
+func numbers(k *codec.Coder, saved *nameBarrier, m map[string]uint64) {
+	if !k.Reading {
+		writeMap(k, saved, m, func(k *codec.Coder, name string, v uint64) any {
+			k.String(&name)
+			k.Uint64(&v)
 			return nil
 		})
 		return
 	}
-	n := k.count(0)
-	for i := 0; i < n && k.err == nil; i++ {
+	n := k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
 		var name string
 		var v uint64
-		k.recycle()
-		k.str(&name)
-		k.u64(&v)
+		k.Recycle()
+		k.String(&name)
+		k.Uint64(&v)
 		m[name] = v
 	}
 }

@@ -1,41 +1,26 @@
 package machine
 
-import "slices"
+import (
+	"slices"
 
-// Delete removes a record that would otherwise count against a bound for ever. A name that has none
-// is answered OK. Locked: the fence has runs or waits.
-type Delete struct {
-	Kind RecordKind
-	Name string
-}
-
-func (m *Delete) fields(k *coder) { k.u8((*uint8)(&m.Kind)); k.str(&m.Name) }
-
-// RecordKind says what a Delete removes.
-type RecordKind uint8
-
-// The kinds of records; stored in logs.
-const (
-	RecordCounter   RecordKind = 1 // its value and its last id
-	RecordDirectory RecordKind = 2 // its last number, not its keys
-	RecordLimiter   RecordKind = 3 // its limit and its buckets
-	RecordFence     RecordKind = 4
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
-func (m *Machine) deleteRecord(c *Delete) Result {
+func (m *Machine) deleteRecord(c *command.Delete) command.Result {
 	switch c.Kind {
-	case RecordCounter:
+	case command.RecordCounter:
 		m.counters.delete(c.Name)
-	case RecordDirectory:
+	case command.RecordDirectory:
 		m.keys.deleteDirectory(c.Name)
-	case RecordLimiter:
+	case command.RecordLimiter:
 		m.limits.delete(c.Name)
-	case RecordFence:
+	case command.RecordFence:
 		return m.fences.delete(c.Name)
 	default:
 		return invalid("delete: unknown kind of record")
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // delete raises the floor, so that the name gives no id twice if it is used again.
@@ -71,15 +56,15 @@ func (t *limits) delete(name string) {
 
 // delete only marks a fence. Tokens of different locks cannot be compared, so no floor can stand in
 // for its highest token: it goes on refusing smaller ones until a new fence needs its capacity.
-func (t *fences) delete(name string) Result {
+func (t *fences) delete(name string) command.Result {
 	switch f := t.byName[name]; {
 	case f == nil || f.deleted != nil:
 	case len(f.line) > 0:
-		return Result{Code: Locked}
+		return command.Result{Code: command.Locked}
 	default:
 		t.markDeleted(f)
 	}
-	return Result{}
+	return command.Result{}
 }
 
 func inDeleted(f *fence) *links[fence] { return f.deleted }
@@ -128,25 +113,25 @@ func (t *fences) deletedNames() []string {
 }
 
 // writeDeleted writes the list of deleted fences. It follows the fences themselves.
-func (t *fences) writeDeleted(k *coder, im *nameImage) {
-	k.count(int(t.nDeleted))
+func (t *fences) writeDeleted(k *codec.Coder, im *nameImage) {
+	k.Count(int(t.nDeleted))
 	first := t.deleted.first
-	k.later(func(k *coder) {
-		for f := first; f != nil && k.pause(); {
-			k.str(&f.name)
-			next, _ := im.link(k, recordID{name: f.name})
+	k.Defer(func(k *codec.Coder) {
+		for f := first; f != nil && k.Yield(); {
+			k.String(&f.name)
+			next, _ := im.Link(k, codec.RecordID{Name: f.name})
 			f, _ = next.(*fence)
 		}
 	})
 }
 
-func (t *fences) readDeleted(k *coder) {
+func (t *fences) readDeleted(k *codec.Coder) {
 	var names []string
-	strs(k, &names)
+	codec.Strings(k, &names)
 	for _, name := range names {
 		f := t.byName[name]
 		if f == nil || f.deleted != nil || len(f.line) > 0 {
-			k.fail("deleted fence")
+			k.Fail("deleted fence")
 			return
 		}
 		t.markDeleted(f)

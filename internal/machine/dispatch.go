@@ -1,5 +1,10 @@
 package machine
 
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
+
 // The way of a command through the machine:
 //
 //	command    decodes it
@@ -11,14 +16,14 @@ package machine
 // that was carried out has its answer kept for its copies, down to the refusal.
 
 // command carries out one encoded command and fills its answer in.
-func (m *Machine) command(a *apply, raw []byte, answer *Answer) {
-	var c Cmd
+func (m *Machine) command(a *apply, raw []byte, answer *command.Answer) {
+	var c command.Cmd
 	k := &a.cmd
-	*k = coder{b: raw, reading: true, version: m.version}
-	c.fields(k)
+	*k = codec.Coder{Buf: raw, Reading: true, Version: m.version}
+	c.Fields(k)
 	answer.Session, answer.Seq = c.Session, c.Seq
-	if k.err != nil {
-		answer.Result = invalid(k.err.Error())
+	if k.Err != nil {
+		answer.Result = invalid(k.Err.Error())
 		return
 	}
 	a.seq, a.waited = c.Seq, c.Waited
@@ -31,12 +36,12 @@ func (m *Machine) command(a *apply, raw []byte, answer *Answer) {
 // answered before, because its window is gone. Acknowledgements are taken before the window is
 // looked at, since they may make room in it. And a copy is recognised before the command is
 // refused for want of room: it was carried out, whatever room there is now.
-func (m *Machine) once(a *apply, c *Cmd) Result {
+func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 	if c.Op.Since() > m.Version() {
-		return Result{Code: Unknown}
+		return command.Result{Code: command.Unknown}
 	}
 	in := &a.body
-	*in = coder{b: c.Body, reading: true, version: m.version}
+	*in = codec.Coder{Buf: c.Body, Reading: true, Version: m.version}
 	if c.Op.Sessionless() {
 		return m.sessionless(a, c.Op, in)
 	}
@@ -45,11 +50,11 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 	case s == nil && c.Session == 0:
 		return invalid("a write needs a session")
 	case s == nil:
-		return Result{Code: NoSession}
+		return command.Result{Code: command.NoSession}
 	case c.Seq == 0:
 		return invalid("a write needs a sequence")
 	case !s.obeys(c):
-		return Result{Code: NoSession} // it has ended for the process that sent this
+		return command.Result{Code: command.NoSession} // it has ended for the process that sent this
 	}
 	s.changing()
 	// Acknowledgements count whatever becomes of the command: they are what empties a full
@@ -61,12 +66,12 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 		return r
 	}
 	full, refused := m.sessions.crammed(s, c)
-	if refused.Code != OK {
+	if refused.Code != command.OK {
 		s.window.refuse(c.Seq) // the sender is told that nothing happened: no copy may happen after that
 		return refused
 	}
-	r := m.onceKeys.named(a, c, func() Result {
-		if r := m.admit(s, c.Op, c.Body); r.Code != OK {
+	r := m.onceKeys.named(a, c, func() command.Result {
+		if r := m.admit(s, c.Op, c.Body); r.Code != command.OK {
 			return r
 		}
 		return m.execute(a, s, c.Op, in)
@@ -80,56 +85,56 @@ func (m *Machine) once(a *apply, c *Cmd) Result {
 // sessionless carries out the commands that need no sequence, because a copy of one does no
 // harm: it finds the session that the first has opened, renewed, ended or resumed, or the
 // cluster version that it has set.
-func (m *Machine) sessionless(a *apply, op Op, in *coder) Result {
+func (m *Machine) sessionless(a *apply, op command.Op, in *codec.Coder) command.Result {
 	switch op {
-	case OpTick:
-		return Result{}
-	case OpOpenSession:
-		return with(in, func(c *OpenSession) Result { return m.sessions.begin(a, c) })
-	case OpKeepAlive:
-		return with(in, func(c *KeepAlive) Result { return m.sessions.renew(a, c) })
-	case OpExpire:
-		return with(in, func(c *Expire) Result { return m.sessions.expire(a, c) })
-	case OpResume:
-		return with(in, func(c *Resume) Result { return m.sessions.resume(a, c) })
-	case OpVersion:
-		return with(in, func(c *SetVersion) Result { return m.setVersion(a, c) })
+	case command.OpTick:
+		return command.Result{}
+	case command.OpOpenSession:
+		return with(in, func(c *command.OpenSession) command.Result { return m.sessions.begin(a, c) })
+	case command.OpKeepAlive:
+		return with(in, func(c *command.KeepAlive) command.Result { return m.sessions.renew(a, c) })
+	case command.OpExpire:
+		return with(in, func(c *command.Expire) command.Result { return m.sessions.expire(a, c) })
+	case command.OpResume:
+		return with(in, func(c *command.Resume) command.Result { return m.sessions.resume(a, c) })
+	case command.OpVersion:
+		return with(in, func(c *command.SetVersion) command.Result { return m.setVersion(a, c) })
 	}
-	return Result{Code: Unknown}
+	return command.Result{Code: command.Unknown}
 }
 
 // execute carries out a command of an open session.
-func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
+func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) command.Result {
 	switch op {
-	case OpCloseSession:
-		return with(in, func(c *CloseSession) Result { return m.sessions.close(a, s, c) })
-	case OpEndSession:
-		return with(in, func(c *EndSession) Result { return m.sessions.mark(a, c) })
-	case OpSuspend:
+	case command.OpCloseSession:
+		return with(in, func(c *command.CloseSession) command.Result { return m.sessions.close(a, s, c) })
+	case command.OpEndSession:
+		return with(in, func(c *command.EndSession) command.Result { return m.sessions.mark(a, c) })
+	case command.OpSuspend:
 		return m.sessions.suspend(a, s)
 
-	case OpAcquire:
-		return with(in, func(c *Acquire) Result { return m.lines(c.Space).acquire(a, s, c) })
-	case OpCancelWait:
-		return with(in, func(c *CancelWait) Result { return m.lines(c.Space).cancel(a, s, c) })
-	case OpRelease:
-		return with(in, func(c *Release) Result { return m.lines(c.Space).release(a, s, c) })
-	case OpAnnounce:
-		return with(in, func(c *Announce) Result { return m.locks.announce(a, s, c) })
-	case OpDowngrade:
-		return with(in, func(c *Downgrade) Result { return m.locks.downgrade(a, s, c) })
-	case OpRevoke:
-		return with(in, func(c *Revoke) Result { return m.locks.revoke(a, c) })
-	case OpTransfer:
-		return with(in, func(c *Transfer) Result { return m.locks.transfer(a, c) })
-	case OpResize:
-		return with(in, func(c *Resize) Result { return m.locks.resize(a, c) })
-	case OpAdmit:
+	case command.OpAcquire:
+		return with(in, func(c *command.Acquire) command.Result { return m.lines(c.Space).acquire(a, s, c) })
+	case command.OpCancelWait:
+		return with(in, func(c *command.CancelWait) command.Result { return m.lines(c.Space).cancel(a, s, c) })
+	case command.OpRelease:
+		return with(in, func(c *command.Release) command.Result { return m.lines(c.Space).release(a, s, c) })
+	case command.OpAnnounce:
+		return with(in, func(c *command.Announce) command.Result { return m.locks.announce(a, s, c) })
+	case command.OpDowngrade:
+		return with(in, func(c *command.Downgrade) command.Result { return m.locks.downgrade(a, s, c) })
+	case command.OpRevoke:
+		return with(in, func(c *command.Revoke) command.Result { return m.locks.revoke(a, c) })
+	case command.OpTransfer:
+		return with(in, func(c *command.Transfer) command.Result { return m.locks.transfer(a, c) })
+	case command.OpResize:
+		return with(in, func(c *command.Resize) command.Result { return m.locks.resize(a, c) })
+	case command.OpAdmit:
 		return with(in, m.fences.admit)
 
-	case OpTxn:
+	case command.OpTxn:
 		c := &m.scratch.txn
-		return withScratch(in, c, &c.Ops, func() Result {
+		return withScratch(in, c, &c.Ops, func() command.Result {
 			m.keys.expireNamed(a, c)
 			for i := range c.Submits {
 				m.tasks.freeLapsed(a, c.Submits[i].Queue, c.Submits[i].Tasks)
@@ -138,73 +143,73 @@ func (m *Machine) execute(a *apply, s *session, op Op, in *coder) Result {
 			c.Submits = nil // their payloads alias the log entry
 			return r
 		})
-	case OpReserve:
-		return with(in, func(c *Reserve) Result { return m.keys.reserve(a, c) })
-	case OpDelete:
+	case command.OpReserve:
+		return with(in, func(c *command.Reserve) command.Result { return m.keys.reserve(a, c) })
+	case command.OpDelete:
 		return with(in, m.deleteRecord)
-	case OpCompact:
-		return with(in, func(c *Compact) Result { return m.history.compact(a, c) })
-	case OpAdd:
+	case command.OpCompact:
+		return with(in, func(c *command.Compact) command.Result { return m.history.compact(a, c) })
+	case command.OpAdd:
 		return with(in, m.counters.add)
-	case OpSwapCounter:
+	case command.OpSwapCounter:
 		return with(in, m.counters.swap)
-	case OpIDBlock:
-		return with(in, func(c *IDBlock) Result { return m.counters.block(a, c) })
-	case OpTake:
-		return with(in, func(c *Take) Result { return m.limits.take(a, s, c) })
-	case OpSetLimit:
-		return with(in, func(c *SetLimit) Result { return m.limits.set(a, c) })
-	case OpBounds:
-		return with(in, func(c *Bounds) Result { return m.bound(a, c) })
-	case OpRestore:
-		return with(in, func(c *Restore) Result { return m.arrival.take(a, s, c) })
+	case command.OpIDBlock:
+		return with(in, func(c *command.IDBlock) command.Result { return m.counters.block(a, c) })
+	case command.OpTake:
+		return with(in, func(c *command.Take) command.Result { return m.limits.take(a, s, c) })
+	case command.OpSetLimit:
+		return with(in, func(c *command.SetLimit) command.Result { return m.limits.set(a, c) })
+	case command.OpBounds:
+		return with(in, func(c *command.Bounds) command.Result { return m.bound(a, c) })
+	case command.OpRestore:
+		return with(in, func(c *command.Restore) command.Result { return m.arrival.take(a, s, c) })
 	}
 	return m.executeTask(a, s, op, in)
 }
 
 // executeTask is execute for the ledger.
-func (m *Machine) executeTask(a *apply, s *session, op Op, in *coder) Result {
+func (m *Machine) executeTask(a *apply, s *session, op command.Op, in *codec.Coder) command.Result {
 	switch op {
-	case OpQueue:
-		return with(in, func(c *Declaration) Result { return m.tasks.set(a, s, c) })
-	case OpSubmit:
+	case command.OpQueue:
+		return with(in, func(c *command.Declaration) command.Result { return m.tasks.set(a, s, c) })
+	case command.OpSubmit:
 		c := &m.scratch.submit
-		return withScratch(in, c, &c.Tasks, func() Result { return m.tasks.submit(a, s, c) })
-	case OpWant:
+		return withScratch(in, c, &c.Tasks, func() command.Result { return m.tasks.submit(a, s, c) })
+	case command.OpWant:
 		if s.seal != "" { // nobody could tell the claims of its processes apart
 			return invalid("want: a session that can be resumed takes no tasks")
 		}
-		return with(in, func(c *Want) Result { return m.tasks.wish(a, s, c) })
-	case OpLend:
-		return with(in, func(c *Lend) Result { return m.sessions.lend(a, s, c) })
-	case OpFinish:
+		return with(in, func(c *command.Want) command.Result { return m.tasks.wish(a, s, c) })
+	case command.OpLend:
+		return with(in, func(c *command.Lend) command.Result { return m.sessions.lend(a, s, c) })
+	case command.OpFinish:
 		c := &m.scratch.finish
-		return withScratch(in, c, &c.Ends, func() Result { return m.tasks.finish(a, s, c) })
-	case OpCancelTask:
-		return with(in, func(c *CancelTask) Result { return m.tasks.cancel(a, s, c) })
-	case OpRunNow:
-		return with(in, func(c *RunNow) Result { return m.tasks.runNow(a, c) })
-	case OpPause:
+		return withScratch(in, c, &c.Ends, func() command.Result { return m.tasks.finish(a, s, c) })
+	case command.OpCancelTask:
+		return with(in, func(c *command.CancelTask) command.Result { return m.tasks.cancel(a, s, c) })
+	case command.OpRunNow:
+		return with(in, func(c *command.RunNow) command.Result { return m.tasks.runNow(a, c) })
+	case command.OpPause:
 		return with(in, m.tasks.pause)
-	case OpDeleteQueue:
-		return with(in, func(c *DeleteQueue) Result { return m.tasks.deleteQueue(a, c) })
-	case OpSweep:
-		return with(in, func(c *Sweep) Result { return m.tasks.sweep(a, c) })
-	case OpCron:
-		return with(in, func(c *Cron) Result { return m.tasks.tick(a, s, c) })
+	case command.OpDeleteQueue:
+		return with(in, func(c *command.DeleteQueue) command.Result { return m.tasks.deleteQueue(a, c) })
+	case command.OpSweep:
+		return with(in, func(c *command.Sweep) command.Result { return m.tasks.sweep(a, c) })
+	case command.OpCron:
+		return with(in, func(c *command.Cron) command.Result { return m.tasks.tick(a, s, c) })
 	}
-	return Result{Code: Unknown}
+	return command.Result{Code: command.Unknown}
 }
 
 // with reads the body of a command and does what it asks for. Nothing is done for a
 // malformed one, whatever could be read of it.
 func with[T any, P interface {
 	*T
-	Message
-}](in *coder, do func(P) Result) Result {
+	command.Message
+}](in *codec.Coder, do func(P) command.Result) command.Result {
 	c := P(new(T))
-	if c.fields(in); in.err != nil {
-		return invalid(in.err.Error())
+	if c.Fields(in); in.Err != nil {
+		return invalid(in.Err.Error())
 	}
 	return do(c)
 }
@@ -212,38 +217,38 @@ func with[T any, P interface {
 // Query reads the state as of [Machine.Applied]. That the state is new enough for a
 // linearizable answer is for the caller to know; a Kind that this version does not know
 // is answered Unknown.
-func (m *Machine) Query(q *Query) Result {
+func (m *Machine) Query(q *command.Query) command.Result {
 	switch q.Kind {
-	case QueryLock:
+	case command.QueryLock:
 		r := m.locks.query(q, m.clock)
 		r.Rev = m.rev // where to watch on from
 		return r
-	case QueryLocks:
+	case command.QueryLocks:
 		return m.locks.list(q, m.clock)
-	case QueryWait:
+	case command.QueryWait:
 		return m.lines(q.Space).queryWait(q)
-	case QuerySession:
+	case command.QuerySession:
 		return m.sessions.query(q)
-	case QuerySessions:
+	case command.QuerySessions:
 		return m.sessions.list(q, m.clock)
-	case QueryKey:
+	case command.QueryKey:
 		return m.keys.query(q, m.lapseAt(m.clock), m.rev)
-	case QueryScan, QueryChildren:
+	case command.QueryScan, command.QueryChildren:
 		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.rev)
-	case QueryCounter:
+	case command.QueryCounter:
 		return m.counters.query(q)
-	case QueryTask, QueryStats, QueryClaims, QueryTasks:
+	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks:
 		return m.tasks.query(q, m.moment())
-	case QueryQueues:
+	case command.QueryQueues:
 		return m.tasks.listQueues(q, m.moment())
-	case QuerySchedule:
+	case command.QuerySchedule:
 		return m.tasks.querySchedule(q, m.wall)
-	case QueryHistory:
+	case command.QueryHistory:
 		return m.history.query(q, m.rev)
-	case QuerySummary:
+	case command.QuerySummary:
 		return m.summary(q)
-	case QueryVersion:
-		return Result{N: uint64(m.version)}
+	case command.QueryVersion:
+		return command.Result{N: uint64(m.version)}
 	}
-	return Result{Code: Unknown}
+	return command.Result{Code: command.Unknown}
 }

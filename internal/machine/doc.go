@@ -53,7 +53,7 @@
 // be in the fields of its part, or a replica that starts from a snapshot has another
 // state than one that applied the log; the tests restore a twin after every entry of
 // every script and compare. Before it changes a record of a large table, a command calls the
-// table's write barrier (see barrier); the tests apply every entry under a [View] to find a missed one.
+// table's write barrier (see barrier); the tests apply every entry under a [codec.View] to find a missed one.
 //
 // # Invariants
 //
@@ -76,7 +76,7 @@
 // # Concurrency
 //
 // None: no goroutine, channel, lock, clock, randomness or map order gets in. A
-// Machine is not safe for concurrent use; queries and the slices of a [View] may run beside
+// Machine is not safe for concurrent use; queries and the slices of a [codec.View] may run beside
 // each other but not beside Apply.
 //
 // # Failure

@@ -4,35 +4,23 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// SpaceFence is where sessions run at fences. A run is asked for by an Acquire whose
-// Score is the token; what CancelWait, Release and QueryWait say of holds and waits is
-// true of runs and of those that wait for one.
-const SpaceFence Space = 10
-
-// Admit shows a token to a fence. StaleToken: a larger one, which is in the answer, was
-// there before. Locked: it is admitted, but a run under a smaller one is not over.
-type Admit struct {
-	Name  string
-	Token Token
-}
-
-func (m *Admit) fields(k *coder) { k.str(&m.Name); k.u64((*uint64)(&m.Token)) }
-
 // lines are where a session stands: at locks and elections, or at fences.
 type lines interface {
-	acquire(*apply, *session, *Acquire) Result
-	cancel(*apply, *session, *CancelWait) Result
-	release(*apply, *session, *Release) Result
-	queryWait(*Query) Result
+	acquire(*apply, *session, *command.Acquire) command.Result
+	cancel(*apply, *session, *command.CancelWait) command.Result
+	release(*apply, *session, *command.Release) command.Result
+	queryWait(*command.Query) command.Result
 }
 
 // lines returns where the names of a space are. So whoever asks what became of a wait,
 // cancels or releases it need not know of which kind it is.
-func (m *Machine) lines(space Space) lines {
-	if space == SpaceFence {
+func (m *Machine) lines(space command.Space) lines {
+	if space == command.SpaceFence {
 		return &m.fences
 	}
 	return &m.locks
@@ -55,10 +43,10 @@ func (m *Machine) lines(space Space) lines {
 type fences struct {
 	timeless
 	byName map[string]*fence
-	runs   map[SessionID]map[uint64]*run // and waits, by the sequence of their Acquire
-	inLine uint64                        // how many these are
+	runs   map[command.SessionID]map[uint64]*run // and waits, by the sequence of their Acquire
+	inLine uint64                                // how many these are
 	locks  *locks
-	limit  *Bounds
+	limit  *command.Bounds
 
 	deleted  chain[fence] // the earliest first; see delete
 	nDeleted uint64
@@ -72,7 +60,7 @@ type fences struct {
 // so it is in their order; all that have the token of the first in it run.
 type fence struct {
 	name    string
-	highest Token
+	highest command.Token
 	line    []*run
 	deleted *links[fence] // nil unless it is deleted
 }
@@ -80,15 +68,15 @@ type fence struct {
 // run is one run at a fence, or a wait for one.
 type run struct {
 	fence *fence
-	ref   HoldRef
-	token Token
+	ref   command.HoldRef
+	token command.Token
 }
 
 // begun reports whether the run goes on, and is no wait any more.
 func (r *run) begun() bool { return r.token == r.fence.line[0].token }
 
 func newFences() fences {
-	return fences{byName: map[string]*fence{}, runs: map[SessionID]map[uint64]*run{}}
+	return fences{byName: map[string]*fence{}, runs: map[command.SessionID]map[uint64]*run{}}
 }
 
 func (t *fences) add(f *fence) *fence {
@@ -98,8 +86,8 @@ func (t *fences) add(f *fence) *fence {
 }
 
 // raise shows a token to a fence. Without a fence the Result says why it was refused.
-func (t *fences) raise(name string, token Token) (*fence, Result) {
-	if why := checkName(name); why != "" {
+func (t *fences) raise(name string, token command.Token) (*fence, command.Result) {
+	if why := command.NameProblem(name); why != "" {
 		return nil, invalid("fence: " + why)
 	}
 	if token == 0 || token>>63 != 0 {
@@ -109,23 +97,23 @@ func (t *fences) raise(name string, token Token) (*fence, Result) {
 	f := t.byName[name]
 	switch {
 	case (f == nil || f.deleted != nil && token >= f.highest) && t.live() >= t.limit.Fences:
-		return nil, full(fenceResources, t.limit.Fences)
+		return nil, full(command.TextFences, t.limit.Fences)
 	case f == nil:
 		t.evict()
 		f = t.add(&fence{name: name})
 	case token < f.highest:
-		return nil, Result{Code: StaleToken, Token: f.highest}
+		return nil, command.Result{Code: command.StaleToken, Token: f.highest}
 	}
 	t.unmark(f)
 	f.highest = token
-	return f, Result{}
+	return f, command.Result{}
 }
 
 // admit shows a token without a run, for a resource that looks at tokens itself.
-func (t *fences) admit(c *Admit) Result {
+func (t *fences) admit(c *command.Admit) command.Result {
 	f, r := t.raise(c.Name, c.Token)
 	if f != nil && len(f.line) > 0 && f.line[0].token < c.Token {
-		return Result{Code: Locked}
+		return command.Result{Code: command.Locked}
 	}
 	return r
 }
@@ -134,7 +122,7 @@ func (t *fences) admit(c *Admit) Result {
 //
 // The token counts as seen from then on, also while the run waits: the holder before must
 // not begin anything more, or the wait would never end.
-func (t *fences) acquire(a *apply, s *session, c *Acquire) Result {
+func (t *fences) acquire(a *apply, s *session, c *command.Acquire) command.Result {
 	if s.seal != "" { // the next process would not know of the run, and nobody would end it
 		return invalid("fence: a session that can be resumed runs at none")
 	}
@@ -144,16 +132,16 @@ func (t *fences) acquire(a *apply, s *session, c *Acquire) Result {
 	if t.inLine >= t.limit.Runs {
 		return full("runs at fences", t.limit.Runs)
 	}
-	f, refused := t.raise(c.Name, Token(c.Score))
+	f, refused := t.raise(c.Name, command.Token(c.Score))
 	if f == nil {
 		return refused
 	}
-	r := &run{f, HoldRef{s.id, a.seq}, f.highest}
+	r := &run{f, command.HoldRef{Session: s.id, Seq: a.seq}, f.highest}
 	t.join(r)
 	if r.begun() {
-		return Result{Token: r.token}
+		return command.Result{Token: r.token}
 	}
-	return Result{Code: Queued, N: uint64(len(f.line)) - 1}
+	return command.Result{Code: command.Queued, N: uint64(len(f.line)) - 1}
 }
 
 func (t *fences) join(r *run) {
@@ -189,12 +177,12 @@ func (t *fences) leave(a *apply, r *run) {
 		}
 		s.changing()
 		s.grants++
-		a.tell(Event{Kind: EventGranted, Session: next.ref.Session, Seq: next.ref.Seq, Token: next.token, Name: f.name})
+		a.tell(command.Event{Kind: command.EventGranted, Session: next.ref.Session, Seq: next.ref.Seq, Token: next.token, Name: f.name})
 	}
 }
 
 // find returns the run or wait that an Acquire of a session became.
-func (t *fences) find(s SessionID, seq uint64, name string) *run {
+func (t *fences) find(s command.SessionID, seq uint64, name string) *run {
 	if r := t.runs[s][seq]; r != nil && r.fence.name == name {
 		return r
 	}
@@ -202,7 +190,7 @@ func (t *fences) find(s SessionID, seq uint64, name string) *run {
 }
 
 // cancel leaves what was never let in to the locks: copies of it find themselves cancelled.
-func (t *fences) cancel(a *apply, s *session, c *CancelWait) Result {
+func (t *fences) cancel(a *apply, s *session, c *command.CancelWait) command.Result {
 	r := t.find(s.id, c.Target, c.Name)
 	if r == nil {
 		return t.locks.cancel(a, s, c)
@@ -210,40 +198,40 @@ func (t *fences) cancel(a *apply, s *session, c *CancelWait) Result {
 	begun := r.begun()
 	t.leave(a, r)
 	if begun {
-		return Result{Token: r.token}
+		return command.Result{Token: r.token}
 	}
-	s.window.replace(c.Target, Result{Code: Cancelled})
-	return Result{Code: Cancelled}
+	s.window.replace(c.Target, command.Result{Code: command.Cancelled})
+	return command.Result{Code: command.Cancelled}
 }
 
 // release ends a run. A wait for one is NotFound here, as at a lock: CancelWait ends that.
-func (t *fences) release(a *apply, s *session, c *Release) Result {
+func (t *fences) release(a *apply, s *session, c *command.Release) command.Result {
 	r := t.find(s.id, c.Target, c.Name)
 	switch {
 	case r == nil || !r.begun():
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	case r.token != c.Token:
-		return Result{Code: StaleToken}
+		return command.Result{Code: command.StaleToken}
 	}
 	t.leave(a, r)
-	return Result{Token: r.token}
+	return command.Result{Token: r.token}
 }
 
 // queryWait says what became of an Acquire at a fence, as that of locks does.
-func (t *fences) queryWait(q *Query) Result {
+func (t *fences) queryWait(q *command.Query) command.Result {
 	r := t.find(q.Session, q.Seq, q.Name)
 	switch {
 	case r == nil || t.locks.sessions.open(q.Session) == nil:
 		return t.locks.queryWait(q)
 	case r.begun():
-		return Result{Token: r.token}
+		return command.Result{Token: r.token}
 	}
-	return Result{Code: Queued, N: uint64(slices.Index(r.fence.line, r))}
+	return command.Result{Code: command.Queued, N: uint64(slices.Index(r.fence.line, r))}
 }
 
 // ended takes the waits of a session out first, so that none of them begins when its
 // runs are over.
-func (t *fences) ended(a *apply, id SessionID, _ bool) {
+func (t *fences) ended(a *apply, id command.SessionID, _ bool) {
 	for _, begun := range []bool{false, true} {
 		for _, seq := range sortedKeys(t.runs[id]) {
 			if r := t.runs[id][seq]; r.begun() == begun {
@@ -259,7 +247,7 @@ func (t *fences) check() error {
 	var inLine, runs uint64
 	for _, name := range sortedKeys(t.byName) {
 		f := t.byName[name]
-		var last Token = 1
+		var last command.Token = 1
 		for _, r := range f.line {
 			if r.token < last || r.token > f.highest || t.find(r.ref.Session, r.ref.Seq, name) != r {
 				return fmt.Errorf("fences: the line of %q is out of order", name)
@@ -283,52 +271,52 @@ func (t *fences) check() error {
 	return nil
 }
 
-// fields codes the fences by name, each with its line.
-func (t *fences) fields(k *coder) {
-	n := k.count(len(t.byName))
-	if !k.reading {
-		im := freezeMap(k, &t.saved, t.byName, func(k *coder, _ string, f *fence) any {
+// Fields codes the fences by name, each with its line.
+func (t *fences) Fields(k *codec.Coder) {
+	n := k.Count(len(t.byName))
+	if !k.Reading {
+		im := freezeMap(k, &t.saved, t.byName, func(k *codec.Coder, _ string, f *fence) any {
 			if t.fenceFields(k, f); f.deleted == nil {
 				return nil
 			}
 			return f.deleted.next
 		})
-		if k.later(im.writeAll); k.has(version.Second) {
+		if k.Defer(im.writeAll); k.Has(version.Second) {
 			t.writeDeleted(k, im)
 		}
 		return
 	}
-	for i := 0; i < n && k.err == nil; i++ {
+	for i := 0; i < n && k.Err == nil; i++ {
 		f := &fence{}
-		k.recycle()
+		k.Recycle()
 		if t.fenceFields(k, f); t.byName[f.name] != nil {
-			k.fail("fence twice")
+			k.Fail("fence twice")
 		}
 		t.add(f)
 	}
-	if k.has(version.Second) {
+	if k.Has(version.Second) {
 		t.readDeleted(k)
 	}
 }
 
 // fenceFields codes a fence and its line, in order. The runs of each session follow from the lines, so
 // they are filed by join and not written.
-func (t *fences) fenceFields(k *coder, f *fence) {
-	k.str(&f.name)
-	k.u64((*uint64)(&f.highest))
-	n := k.count(len(f.line))
-	for i := 0; i < n && k.err == nil; i++ {
+func (t *fences) fenceFields(k *codec.Coder, f *fence) {
+	k.String(&f.name)
+	k.Uint64((*uint64)(&f.highest))
+	n := k.Count(len(f.line))
+	for i := 0; i < n && k.Err == nil; i++ {
 		r := &run{fence: f}
-		if !k.reading {
+		if !k.Reading {
 			r = f.line[i]
 		}
-		r.ref.fields(k)
-		k.u64((*uint64)(&r.token))
-		if !k.reading {
+		r.ref.Fields(k)
+		k.Uint64((*uint64)(&r.token))
+		if !k.Reading {
 			continue
 		}
 		if t.runs[r.ref.Session][r.ref.Seq] != nil {
-			k.fail("run twice")
+			k.Fail("run twice")
 			return
 		}
 		t.join(r)

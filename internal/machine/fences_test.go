@@ -7,14 +7,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func init() {
-	verbs["admit"] = func(_ *script, a args) (Op, Message) {
-		return OpAdmit, &Admit{Name: a.word(0), Token: Token(a.number(a.word(1)))}
+	verbs["admit"] = func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpAdmit, &command.Admit{Name: a.word(0), Token: command.Token(a.number(a.word(1)))}
 	}
-	verbs["run"] = func(_ *script, a args) (Op, Message) {
-		return OpAcquire, &Acquire{Space: SpaceFence, Name: a.word(0), Score: a.number(a.word(1))}
+	verbs["run"] = func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpAcquire, &command.Acquire{Space: command.SpaceFence, Name: a.word(0), Score: a.number(a.word(1))}
 	}
 }
 
@@ -26,9 +28,9 @@ func init() {
 func TestRunsUnderTwoTokensNeverOverlap(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		b := newRig(t, 3)
-		seqs, last := map[SessionID]uint64{}, Token(0)
-		running, waiting := map[HoldRef]Token{}, map[HoldRef]bool{}
-		begin := func(ref HoldRef, token Token) {
+		seqs, last := map[command.SessionID]uint64{}, command.Token(0)
+		running, waiting := map[command.HoldRef]command.Token{}, map[command.HoldRef]bool{}
+		begin := func(ref command.HoldRef, token command.Token) {
 			for _, other := range running {
 				require.Equal(rt, other, token, "two tokens run at once")
 			}
@@ -42,34 +44,34 @@ func TestRunsUnderTwoTokensNeverOverlap(t *testing.T) {
 			}
 			s := rapid.SampledFrom(b.ids).Draw(rt, "session")
 			seqs[s]++
-			me := HoldRef{s, seqs[s]}
-			c, ended := Cmd{Session: s, Seq: me.Seq, Op: OpAcquire}, HoldRef{}
-			var body Message = &Acquire{Space: SpaceFence, Name: "r", Score: uint64(max(int(last)+rapid.IntRange(-1, 3).Draw(rt, "ahead"), 1))}
+			me := command.HoldRef{Session: s, Seq: seqs[s]}
+			c, ended := command.Cmd{Session: s, Seq: me.Seq, Op: command.OpAcquire}, command.HoldRef{}
+			var body command.Message = &command.Acquire{Space: command.SpaceFence, Name: "r", Score: uint64(max(int(last)+rapid.IntRange(-1, 3).Draw(rt, "ahead"), 1))}
 			switch rapid.IntRange(0, 5).Draw(rt, "what") {
 			case 0:
-				c.Op, body = OpCloseSession, &CloseSession{}
-				b.ids = slices.DeleteFunc(b.ids, func(id SessionID) bool { return id == s })
+				c.Op, body = command.OpCloseSession, &command.CloseSession{}
+				b.ids = slices.DeleteFunc(b.ids, func(id command.SessionID) bool { return id == s })
 			case 1, 2, 3:
-				ended = HoldRef{s, uint64(rapid.IntRange(1, int(me.Seq)).Draw(rt, "target"))}
-				c.Op, body = OpCancelWait, &CancelWait{SpaceFence, "r", ended.Seq}
+				ended = command.HoldRef{Session: s, Seq: uint64(rapid.IntRange(1, int(me.Seq)).Draw(rt, "target"))}
+				c.Op, body = command.OpCancelWait, &command.CancelWait{Space: command.SpaceFence, Name: "r", Target: ended.Seq}
 			}
 			r, events := b.do(c, body)
 			delete(running, ended)
 			delete(waiting, ended)
-			if c.Op == OpCloseSession {
-				maps.DeleteFunc(running, func(ref HoldRef, _ Token) bool { return ref.Session == s })
-				maps.DeleteFunc(waiting, func(ref HoldRef, _ bool) bool { return ref.Session == s })
+			if c.Op == command.OpCloseSession {
+				maps.DeleteFunc(running, func(ref command.HoldRef, _ command.Token) bool { return ref.Session == s })
+				maps.DeleteFunc(waiting, func(ref command.HoldRef, _ bool) bool { return ref.Session == s })
 			}
 			switch {
-			case c.Op == OpAcquire && r.Code == OK:
+			case c.Op == command.OpAcquire && r.Code == command.OK:
 				begin(me, r.Token)
-			case c.Op == OpAcquire && r.Code == Queued:
+			case c.Op == command.OpAcquire && r.Code == command.Queued:
 				waiting[me] = true
 			}
 			for _, e := range events {
-				if e.Kind == EventGranted {
-					require.Contains(rt, waiting, HoldRef{e.Session, e.Seq})
-					begin(HoldRef{e.Session, e.Seq}, e.Token)
+				if e.Kind == command.EventGranted {
+					require.Contains(rt, waiting, command.HoldRef{Session: e.Session, Seq: e.Seq})
+					begin(command.HoldRef{Session: e.Session, Seq: e.Seq}, e.Token)
 				}
 			}
 			require.True(rt, len(waiting) == 0 || len(running) > 0, "%d wait for nobody", len(waiting))

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // BenchmarkPutBesideABound replaces a value in a store that has room, and in one that is
@@ -15,10 +17,10 @@ func BenchmarkPutBesideABound(b *testing.B) {
 			l := newLoad(b)
 			id := l.open(1)[0]
 			seq := uint64(0)
-			put := func() Result {
+			put := func() command.Result {
 				seq++
-				ops := []KeyOp{{Kind: KeyPut, Key: fmt.Sprintf("key/%06d", seq%10_000), Value: make([]byte, 64)}}
-				l.add(Cmd{Session: id, Seq: seq, Floor: seq, Op: OpTxn}, &Txn{Ops: ops})
+				ops := []command.KeyOp{{Kind: command.KeyPut, Key: fmt.Sprintf("key/%06d", seq%10_000), Value: make([]byte, 64)}}
+				l.add(command.Cmd{Session: id, Seq: seq, Floor: seq, Op: command.OpTxn}, &command.Txn{Ops: ops})
 				return l.apply(l.entry()).Answers[0].Result
 			}
 			for range 10_000 {
@@ -27,7 +29,7 @@ func BenchmarkPutBesideABound(b *testing.B) {
 			l.m.keys.limit.Keys = most
 			b.ReportAllocs()
 			for b.Loop() {
-				if r := put(); r.Code != OK {
+				if r := put(); r.Code != command.OK {
 					b.Fatal(r.Code)
 				}
 			}
@@ -43,7 +45,7 @@ func BenchmarkOpenBesideLosses(b *testing.B) {
 			l := newLoad(b)
 			t := &l.m.tasks
 			for i := range losses {
-				t.blames = append(t.blames, blame{node: fmt.Sprint("gone ", i), boot: 1, task: TaskID(i)})
+				t.blames = append(t.blames, blame{node: fmt.Sprint("gone ", i), boot: 1, task: command.TaskID(i)})
 				t.trimBlames()
 			}
 			n := 0
@@ -65,15 +67,15 @@ func BenchmarkLongestLine(b *testing.B) {
 			l.m.sessions.limit.Outstanding = 1 << 20
 			id := l.open(1)[0]
 			for seq := uint64(1); seq <= waiting; seq++ { // the first one leads
-				l.add(Cmd{Session: id, Seq: seq, Floor: seq, Op: OpAcquire}, &Acquire{Space: SpaceElection, Name: "boss"})
+				l.add(command.Cmd{Session: id, Seq: seq, Floor: seq, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceElection, Name: "boss"})
 			}
 			l.apply(l.entry())
 			seq := waiting
-			q := &Query{Kind: QueryWait, Session: id, Seq: waiting, Space: SpaceElection, Name: "boss"}
+			q := &command.Query{Kind: command.QueryWait, Session: id, Seq: waiting, Space: command.SpaceElection, Name: "boss"}
 			for b.Loop() {
 				seq += 2
-				l.add(Cmd{Session: id, Seq: seq, Floor: seq, Op: OpAcquire}, &Acquire{Space: SpaceElection, Name: "boss", Score: 1})
-				l.add(Cmd{Session: id, Seq: seq + 1, Floor: seq, Op: OpCancelWait}, &CancelWait{SpaceElection, "boss", seq})
+				l.add(command.Cmd{Session: id, Seq: seq, Floor: seq, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceElection, Name: "boss", Score: 1})
+				l.add(command.Cmd{Session: id, Seq: seq + 1, Floor: seq, Op: command.OpCancelWait}, &command.CancelWait{Space: command.SpaceElection, Name: "boss", Target: seq})
 				out := l.apply(l.entry())
 				if out.Answers[0].Result.N != 1 || l.m.Query(q).N != waiting-1 {
 					b.Fatal(out.Answers[0].Result)

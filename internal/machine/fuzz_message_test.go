@@ -11,23 +11,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
 )
 
 // travelling are all messages that other rooms send, receive or keep.
-var travelling = []Message{
-	&OpenSession{}, &KeepAlive{}, &KeepAliveAnswer{}, &SessionState{}, &CloseSession{}, &Expire{}, &HoldRef{},
-	&EndSession{}, &Suspend{}, &Resume{}, &SessionInfo{}, &SessionList{},
-	&Acquire{}, &CancelWait{}, &Release{}, &Announce{}, &Guard{}, &Txn{}, &Check{}, &KeyOp{}, &TxnAnswer{}, &KeyDone{},
-	&KeyEntry{}, &Change{}, &Compact{}, &Admit{}, &Add{}, &SwapCounter{}, &IDBlock{}, &QueueSettings{}, &Submit{}, &TaskSpec{},
-	&SubmitAnswer{}, &Want{}, &Assignment{}, &Assigned{}, &Finish{}, &End{}, &FinishAnswer{}, &CancelTask{}, &TaskResult{},
-	&Query{}, &Owner{}, &LockInfo{}, &LeaderInfo{}, &Edge{}, &Cycle{}, &KeyList{}, &EventList{}, &QueueStats{},
-	&Note{}, &Grants{}, &Grant{}, &Downgrade{}, &Revoke{}, &Transfer{}, &Resize{}, &LockList{}, &Usage{},
-	&DeleteQueue{}, &QueueUse{}, &Pause{}, &Sweep{}, &SweepAnswer{}, &Cron{}, &CronAnswer{}, &CronState{}, &TaskFilter{}, &TaskList{}, &QueueList{}, &QueueEntry{}, &TaskInfo{}, &WorkerLoad{},
-	&Seat{}, &SeatRecord{}, &Bounds{}, &Restore{}, &OnceKey{}, &Cmd{}, &Stamp{}, &Result{}, &Event{},
-	&Summary{}, &NameSummary{}, &QueueSummary{}, &Limit{}, &Take{}, &Taken{}, &SetLimit{}, &Allowance{}, &Lend{}, &SetVersion{},
-	&Reserve{}, &Delete{}, &BoundUsage{}, &CronRecord{}, &WallClock{},
-	&CronDefinition{}, &CronRunner{}, &CronRequest{}, &TaskWait{}, &TaskDetails{}, &TaskFailure{}, &TaskProgress{}, &RunNow{}, &Declaration{}, &SettingsChange{},
+var travelling = []command.Message{
+	&command.OpenSession{}, &command.KeepAlive{}, &command.KeepAliveAnswer{}, &command.SessionState{}, &command.CloseSession{}, &command.Expire{}, &command.HoldRef{},
+	&command.EndSession{}, &command.Suspend{}, &command.Resume{}, &command.SessionInfo{}, &command.SessionList{},
+	&command.Acquire{}, &command.CancelWait{}, &command.Release{}, &command.Announce{}, &command.Guard{}, &command.Txn{}, &command.Check{}, &command.KeyOp{}, &command.TxnAnswer{}, &command.KeyDone{},
+	&command.KeyEntry{}, &command.Change{}, &command.Compact{}, &command.Admit{}, &command.Add{}, &command.SwapCounter{}, &command.IDBlock{}, &command.QueueSettings{}, &command.Submit{}, &command.TaskSpec{},
+	&command.SubmitAnswer{}, &command.Want{}, &command.Assignment{}, &command.Assigned{}, &command.Finish{}, &command.End{}, &command.FinishAnswer{}, &command.CancelTask{}, &command.TaskResult{},
+	&command.Query{}, &command.Owner{}, &command.LockInfo{}, &command.LeaderInfo{}, &command.Edge{}, &command.Cycle{}, &command.KeyList{}, &command.EventList{}, &command.QueueStats{},
+	&command.Note{}, &command.Grants{}, &command.Grant{}, &command.Downgrade{}, &command.Revoke{}, &command.Transfer{}, &command.Resize{}, &command.LockList{}, &command.Usage{},
+	&command.DeleteQueue{}, &command.QueueUse{}, &command.Pause{}, &command.Sweep{}, &command.SweepAnswer{}, &command.Cron{}, &command.CronAnswer{}, &command.CronState{}, &command.TaskFilter{}, &command.TaskList{}, &command.QueueList{}, &command.QueueEntry{}, &command.TaskInfo{}, &command.WorkerLoad{},
+	&command.Seat{}, &command.SeatRecord{}, &command.Bounds{}, &command.Restore{}, &command.OnceKey{}, &command.Cmd{}, &command.Stamp{}, &command.Result{}, &command.Event{},
+	&command.Summary{}, &command.NameSummary{}, &command.QueueSummary{}, &command.Limit{}, &command.Take{}, &command.Taken{}, &command.SetLimit{}, &command.Allowance{}, &command.Lend{}, &command.SetVersion{},
+	&command.Reserve{}, &command.Delete{}, &command.BoundUsage{}, &command.CronRecord{}, &command.WallClock{},
+	&command.CronDefinition{}, &command.CronRunner{}, &command.CronRequest{}, &command.TaskWait{}, &command.TaskDetails{}, &command.TaskFailure{}, &command.TaskProgress{}, &command.RunNow{}, &command.Declaration{}, &command.SettingsChange{},
 }
 
 func TestEveryMessageIsFuzzed(t *testing.T) {
@@ -35,16 +36,16 @@ func TestEveryMessageIsFuzzed(t *testing.T) {
 	for _, m := range travelling {
 		fuzzed[reflect.TypeOf(m).Elem().Name()] = true
 	}
-	pkgs, err := parser.ParseDir(token.NewFileSet(), ".", func(f fs.FileInfo) bool { return !strings.HasSuffix(f.Name(), "_test.go") }, 0)
+	pkgs, err := parser.ParseDir(token.NewFileSet(), "../command", func(f fs.FileInfo) bool { return !strings.HasSuffix(f.Name(), "_test.go") }, 0)
 	require.NoError(t, err)
-	for _, file := range pkgs["machine"].Files {
+	for _, file := range pkgs["command"].Files {
 		for _, d := range file.Decls {
 			fn, ok := d.(*ast.FuncDecl)
-			if !ok || fn.Recv == nil || fn.Name.Name != "fields" {
+			if !ok || fn.Recv == nil || fn.Name.Name != "Fields" {
 				continue
 			}
 			name := strings.TrimPrefix(types(fn.Recv.List[0].Type), "*")
-			if ast.IsExported(name) && name != "Machine" { // FuzzRestore has the state
+			if ast.IsExported(name) {
 				require.True(t, fuzzed[name], "%s is not in the list of messages that FuzzMessage tries", name)
 			}
 		}
@@ -59,10 +60,10 @@ func types(e ast.Expr) string {
 }
 
 // filled returns a message of the type with something in every field, lists included.
-func filled(m Message) Message {
+func filled(m command.Message) command.Message {
 	v := reflect.New(reflect.TypeOf(m).Elem())
 	fill(v.Elem(), 3)
-	return v.Interface().(Message)
+	return v.Interface().(command.Message)
 }
 
 func fill(v reflect.Value, depth int) {
@@ -96,8 +97,8 @@ func fill(v reflect.Value, depth int) {
 // again; nothing costs memory out of proportion. The first byte chooses the message.
 func FuzzMessage(f *testing.F) {
 	for i, m := range travelling {
-		f.Add(append([]byte{byte(i)}, Encode(filled(m))...))
-		f.Add(append([]byte{byte(i)}, Encode(m)...))
+		f.Add(append([]byte{byte(i)}, command.Encode(filled(m))...))
+		f.Add(append([]byte{byte(i)}, command.Encode(m)...))
 	}
 	f.Add([]byte("\x12\xff\xff\xff\xff\xff\xff\xff\xff\x7f"))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -105,22 +106,22 @@ func FuzzMessage(f *testing.F) {
 			return
 		}
 		kind := reflect.TypeOf(travelling[int(b[0])%len(travelling)]).Elem()
-		m := reflect.New(kind).Interface().(Message)
+		m := reflect.New(kind).Interface().(command.Message)
 		var err error
 		hostile.Bounded(t, len(b), func() {
-			m = reflect.New(kind).Interface().(Message)
-			err = Decode(b[1:], m)
+			m = reflect.New(kind).Interface().(command.Message)
+			err = command.Decode(b[1:], m)
 		})
 		if err != nil {
 			return
 		}
-		again := reflect.New(kind).Interface().(Message)
-		enc := Encode(m)
-		require.NoError(t, Decode(enc, again))
+		again := reflect.New(kind).Interface().(command.Message)
+		enc := command.Encode(m)
+		require.NoError(t, command.Decode(enc, again))
 		require.Equal(t, m, again)
-		require.Equal(t, enc, Encode(again))
-		if kind == reflect.TypeFor[Query]() {
-			New().Query(m.(*Query))
+		require.Equal(t, enc, command.Encode(again))
+		if kind == reflect.TypeFor[command.Query]() {
+			New().Query(m.(*command.Query))
 		}
 	})
 }
@@ -128,17 +129,17 @@ func FuzzMessage(f *testing.F) {
 // FuzzEntry: an entry that decodes is made of a stamp and commands that make the same
 // entry again, and costs memory in proportion.
 func FuzzEntry(f *testing.F) {
-	f.Add(AppendEntry(nil, Stamp{Proposer: 1, Number: 2, Clock: 3, Wall: -4}, [][]byte{[]byte("a"), {}, []byte("ccc")}))
+	f.Add(command.AppendEntry(nil, command.Stamp{Proposer: 1, Number: 2, Clock: 3, Wall: -4}, [][]byte{[]byte("a"), {}, []byte("ccc")}))
 	f.Add([]byte{1, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var s Stamp
+		var s command.Stamp
 		var cmds [][]byte
 		var err error
-		hostile.Bounded(t, len(b), func() { s, cmds, err = DecodeEntry(b) })
+		hostile.Bounded(t, len(b), func() { s, cmds, err = command.DecodeEntry(b) })
 		if err != nil {
 			return
 		}
-		s2, cmds2, err := DecodeEntry(AppendEntry(nil, s, cmds))
+		s2, cmds2, err := command.DecodeEntry(command.AppendEntry(nil, s, cmds))
 		require.NoError(t, err)
 		require.Equal(t, s, s2)
 		require.Equal(t, len(cmds), len(cmds2))

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
 )
 
@@ -25,10 +27,10 @@ func FuzzApply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input []byte) {
 		m, twin := New(), New()
 		term := uint64(1)
-		k := coder{b: input, reading: true}
-		for step := 0; len(k.b) > 0 && k.err == nil; step++ {
+		k := codec.Coder{Buf: input, Reading: true}
+		for step := 0; len(k.Buf) > 0 && k.Err == nil; step++ {
 			var chunk []byte
-			k.bytes(&chunk)
+			k.Bytes(&chunk)
 			entry, raw := fuzzedEntry(m, chunk, &term)
 			var before uint64
 			if raw {
@@ -42,11 +44,11 @@ func FuzzApply(f *testing.F) {
 			}
 			require.NoError(t, m.Check())
 			require.Equal(t, m.Hash(), twin.Hash())
-			var q Query
-			if Decode(chunk, &q) == nil {
+			var q command.Query
+			if command.Decode(chunk, &q) == nil {
 				require.Equal(t, m.Query(&q), twin.Query(&q))
 			}
-			if step%8 == 7 || len(k.b) == 0 {
+			if step%8 == 7 || len(k.Buf) == 0 {
 				twin = New()
 				require.NoError(t, twin.Restore(m.Encode()))
 				require.Equal(t, m.Digest(), twin.Digest())
@@ -60,11 +62,11 @@ func fuzzedEntry(m *Machine, chunk []byte, term *uint64) (entry []byte, raw bool
 		return chunk[min(1, len(chunk)):], true
 	}
 	*term += uint64(chunk[0] >> 7)
-	c := coder{b: chunk[1:], reading: true}
+	c := codec.Coder{Buf: chunk[1:], Reading: true}
 	var passed uint64
-	c.u64(&passed)
+	c.Uint64(&passed)
 	clock := later(m.clock, passed)
-	return AppendEntry(nil, Stamp{Clock: clock, Wall: int64(clock)}, [][]byte{c.b}), false
+	return command.AppendEntry(nil, command.Stamp{Clock: clock, Wall: int64(clock)}, [][]byte{c.Buf}), false
 }
 
 // recordedLogs are the entries of the scripts.
@@ -79,13 +81,13 @@ func recordedLogs(f testing.TB) (logs [][]byte) {
 		var all [][]byte
 		clock := uint64(0)
 		for _, entry := range s.log {
-			stamp, cmds, err := DecodeEntry(entry)
+			stamp, cmds, err := command.DecodeEntry(entry)
 			require.NoError(f, err)
-			c := coder{b: []byte{1}}
+			c := codec.Coder{Buf: []byte{1}}
 			passed := stamp.Clock - clock
 			clock = stamp.Clock
-			c.u64(&passed)
-			all = append(all, append(c.b, cmds[0]...))
+			c.Uint64(&passed)
+			all = append(all, append(c.Buf, cmds[0]...))
 		}
 		logs = append(logs, chunks(all))
 	}
@@ -93,11 +95,11 @@ func recordedLogs(f testing.TB) (logs [][]byte) {
 }
 
 func chunks(all [][]byte) []byte {
-	k := coder{}
+	k := codec.Coder{}
 	for i := range all {
-		k.bytes(&all[i])
+		k.Bytes(&all[i])
 	}
-	return k.b
+	return k.Buf
 }
 
 // FuzzRestore restores arbitrary bytes: an error, or a state that holds the

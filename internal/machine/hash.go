@@ -1,11 +1,15 @@
 package machine
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // chain adds an entry and what came of it to the hash. Answers and events are in it
 // because the entries alone are equal by the rules of raft: what must be compared is what
 // the replicas made of them.
-func (m *Machine) chain(entry []byte, out *Outcome) {
+func (m *Machine) chain(entry []byte, out *command.Outcome) {
 	h := mixBytes(mix(m.hash, m.applied), entry)
 	for i := range out.Answers {
 		r := &out.Answers[i].Result

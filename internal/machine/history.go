@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -16,11 +18,11 @@ import (
 // Revisions that are missing in between were given to events that nobody can watch again.
 // From version 2 on, a watcher below the floor can resume too if no dropped event was for it.
 type history struct {
-	events []Event // by Rev, from start on
+	events []command.Event // by Rev, from start on
 	start  int
-	bytes  uint64 // of names and bodies
-	floor  Rev    // everything up to and with it may be gone
-	limit  *Bounds
+	bytes  uint64      // of names and bodies
+	floor  command.Rev // everything up to and with it may be gone
+	limit  *command.Bounds
 	views  sharing // of events
 
 	trimmed *trimmed // nil at version 1
@@ -31,15 +33,15 @@ type history struct {
 const historyPage = 1 << 20
 
 // kept returns the events that are there, the oldest first.
-func (h *history) kept() []Event { return h.events[h.start:] }
+func (h *history) kept() []command.Event { return h.events[h.start:] }
 
 // after returns the kept events that are later than rev.
-func (h *history) after(rev Rev) []Event {
+func (h *history) after(rev command.Rev) []command.Event {
 	kept := h.kept()
 	return kept[sort.Search(len(kept), func(i int) bool { return kept[i].Rev > rev }):]
 }
 
-func (h *history) add(e Event) {
+func (h *history) add(e command.Event) {
 	h.events = append(h.events, e)
 	h.bytes += uint64(len(e.Name) + len(e.Body))
 	h.trim()
@@ -47,7 +49,7 @@ func (h *history) add(e Event) {
 
 // trim forgets the oldest events until what is left is within the bounds.
 func (h *history) trim() {
-	for uint64(len(h.kept())) > h.limit.Events || h.bytes > h.limit.EventBytes || h.memory() > h.limit.historyMemory() {
+	for uint64(len(h.kept())) > h.limit.Events || h.bytes > h.limit.EventBytes || h.memory() > h.limit.HistoryMemory() {
 		h.forgetOldest()
 	}
 }
@@ -64,7 +66,7 @@ func (h *history) forgetOldest() {
 	h.start++
 	shared := h.views.shared()
 	if !shared {
-		*e = Event{}
+		*e = command.Event{}
 	}
 	if h.start > 64 && h.start > len(h.events)/2 { // each event is moved at most once per time it was passed
 		if shared {
@@ -79,7 +81,7 @@ func (h *history) forgetOldest() {
 
 // compact forgets everything up to and with rev, for an operator who needs the memory:
 // watchers that have missed one of those events have to read everything anew.
-func (h *history) compact(a *apply, c *Compact) Result {
+func (h *history) compact(a *apply, c *command.Compact) command.Result {
 	if c.Rev > a.m.rev {
 		return invalid("compact beyond the current revision")
 	}
@@ -88,27 +90,27 @@ func (h *history) compact(a *apply, c *Compact) Result {
 		h.forgetOldest()
 	}
 	h.floor = max(h.floor, c.Rev)
-	return Result{Rev: h.floor}
+	return command.Result{Rev: h.floor}
 }
 
 // covers reports whether every event of the topic and name after rev is still kept. A revision
 // above now is of another cluster, or of a state that is lost.
-func (h *history) covers(topic Topic, name string, rev, now Rev) bool {
+func (h *history) covers(topic command.Topic, name string, rev, now command.Rev) bool {
 	return rev <= now && (rev >= h.floor || h.trimmed.quiet(topic, name, rev))
 }
 
 // query answers a QueryHistory: Rev of the answer is how far the list is complete. Events
 // that do not match count as read, so that a watcher of a quiet prefix does not fall
 // behind the floor.
-func (h *history) query(q *Query, now Rev) Result {
-	if q.Topic == TopicTasks {
-		return Result{Code: Compacted} // it keeps none: an empty list would be a lie
+func (h *history) query(q *command.Query, now command.Rev) command.Result {
+	if q.Topic == command.TopicTasks {
+		return command.Result{Code: command.Compacted} // it keeps none: an empty list would be a lie
 	}
 	if !h.covers(q.Topic, q.Name, q.Rev, now) {
-		return Result{Code: Compacted, Rev: h.floor}
+		return command.Result{Code: command.Compacted, Rev: h.floor}
 	}
 	later := h.after(q.Rev)
-	var list EventList
+	var list command.EventList
 	size := 0
 	for i := range later {
 		e := &later[i]
@@ -116,39 +118,39 @@ func (h *history) query(q *Query, now Rev) Result {
 			continue
 		}
 		if size > historyPage || q.Limit > 0 && uint64(len(list.Events)) >= q.Limit {
-			return Result{Rev: list.Events[len(list.Events)-1].Rev, N: 1, Body: Encode(&list)}
+			return command.Result{Rev: list.Events[len(list.Events)-1].Rev, N: 1, Body: command.Encode(&list)}
 		}
 		one := *e
-		one.Last = q.Topic == TopicKeys && EndOf(q.Name, later[i:])
+		one.Last = q.Topic == command.TopicKeys && command.EndOf(q.Name, later[i:])
 		list.Events = append(list.Events, one)
 		size += len(e.Name) + len(e.Body)
 	}
-	return Result{Rev: now, Body: Encode(&list)}
+	return command.Result{Rev: now, Body: command.Encode(&list)}
 }
 
-// fields copies the bodies that it reads: each of them would keep the whole snapshot in memory for
+// Fields copies the bodies that it reads: each of them would keep the whole snapshot in memory for
 // as long as the event is kept.
-func (h *history) fields(k *coder) {
-	k.u64((*uint64)(&h.floor))
+func (h *history) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&h.floor))
 	kept := h.kept()
-	if k.reading {
-		list(k, &kept)
+	if k.Reading {
+		codec.List(k, &kept)
 	} else {
-		k.count(len(kept))
+		k.Count(len(kept))
 		h.views.freeze(k)
-		k.later(func(k *coder) {
-			for i := 0; i < len(kept) && k.pause(); i++ {
-				k.element(&kept[i])
+		k.Defer(func(k *codec.Coder) {
+			for i := 0; i < len(kept) && k.Yield(); i++ {
+				k.Element(&kept[i])
 			}
 		})
 	}
-	if k.has(version.Second) {
-		if k.reading {
+	if k.Has(version.Second) {
+		if k.Reading {
 			h.trimmed = &trimmed{}
 		}
-		h.trimmed.fields(k)
+		h.trimmed.Fields(k)
 	}
-	if !k.reading {
+	if !k.Reading {
 		return
 	}
 	h.events, h.start, h.bytes = kept, 0, 0
@@ -159,7 +161,7 @@ func (h *history) fields(k *coder) {
 }
 
 // restart forgets all there was up to and with rev.
-func (h *history) restart(rev Rev) {
+func (h *history) restart(rev command.Rev) {
 	summarised := h.trimmed != nil
 	if *h = (history{limit: h.limit, floor: rev}); summarised {
 		h.trimmed = &trimmed{since: rev}

@@ -4,19 +4,22 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // trimmed summarises the events that the history has dropped, so that a watcher can resume from
 // below the floor if none of them was for it. The summary is bounded. It may report a change where
 // there was none, and never the reverse.
 type trimmed struct {
-	since     Rev // every dropped event above this revision is in the summary
+	since     command.Rev // every dropped event above this revision is in the summary
 	keys      changeIndex
 	elections changeIndex
 }
 
-func (t *trimmed) add(e *Event) {
-	if e.Topic() == TopicKeys {
+func (t *trimmed) add(e *command.Event) {
+	if e.Topic() == command.TopicKeys {
 		t.keys.add(e.Name, e.Rev)
 	} else {
 		t.elections.add(e.Name, e.Rev)
@@ -25,20 +28,20 @@ func (t *trimmed) add(e *Event) {
 
 // quiet reports whether it is certain that no dropped event after rev matches the topic and name.
 // A nil summary is certain of nothing.
-func (t *trimmed) quiet(topic Topic, name string, rev Rev) bool {
+func (t *trimmed) quiet(topic command.Topic, name string, rev command.Rev) bool {
 	switch {
 	case t == nil || rev < t.since:
 		return false
-	case topic == TopicKeys:
+	case topic == command.TopicKeys:
 		return !t.keys.changed(name, true, rev)
 	}
 	return !t.elections.changed(name, false, rev)
 }
 
-func (t *trimmed) fields(k *coder) {
-	k.u64((*uint64)(&t.since))
-	t.keys.fields(k)
-	t.elections.fields(k)
+func (t *trimmed) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&t.since))
+	t.keys.Fields(k)
+	t.elections.Fields(k)
 }
 
 // changeIndex maps names to the revision of their last change, in three generations. When the
@@ -46,12 +49,12 @@ func (t *trimmed) fields(k *coder) {
 // exact names. The third has ranges, which join the names that share the longest prefixes, so a busy
 // directory does not cover a quiet one.
 type changeIndex struct {
-	newest map[string]Rev // nil while empty
-	order  nameOrder      // of newest
-	saved  nameBarrier    // of newest
-	bytes  int            // of newest
-	sealed []nameRange    // sorted
-	merged []nameRange    // sorted and disjoint
+	newest map[string]command.Rev // nil while empty
+	order  nameOrder              // of newest
+	saved  nameBarrier            // of newest
+	bytes  int                    // of newest
+	sealed []nameRange            // sorted
+	merged []nameRange            // sorted and disjoint
 }
 
 const (
@@ -63,18 +66,18 @@ const (
 // nameRange says that no name from lo to hi, inclusive, has changed after rev.
 type nameRange struct {
 	lo, hi string
-	rev    Rev
+	rev    command.Rev
 }
 
-func (x *changeIndex) add(name string, rev Rev) {
+func (x *changeIndex) add(name string, rev command.Rev) {
 	if x.insert(name, rev); x.bytes >= generationBytes {
 		*x = changeIndex{sealed: x.listNewest(), merged: coarsen(union(x.merged, x.sealed))}
 	}
 }
 
-func (x *changeIndex) insert(name string, rev Rev) {
+func (x *changeIndex) insert(name string, rev command.Rev) {
 	if x.newest == nil {
-		x.newest = map[string]Rev{}
+		x.newest = map[string]command.Rev{}
 	}
 	x.saved.before(name)
 	had := len(x.newest)
@@ -93,7 +96,7 @@ func (x *changeIndex) listNewest() []nameRange {
 }
 
 // changed reports whether name, or with prefix any name that starts with it, may have changed after rev.
-func (x *changeIndex) changed(name string, prefix bool, rev Rev) (found bool) {
+func (x *changeIndex) changed(name string, prefix bool, rev command.Rev) (found bool) {
 	// visit is given the ranges that end at name or later, in order, until it returns false.
 	visit := func(r nameRange) bool {
 		overlaps := r.lo <= name || prefix && strings.HasPrefix(r.lo, name)
@@ -159,17 +162,17 @@ func commonPrefix(a, b string) (n int) {
 	return n
 }
 
-func (x *changeIndex) fields(k *coder) {
-	if !k.reading {
+func (x *changeIndex) Fields(k *codec.Coder) {
+	if !k.Reading {
 		x.write(k)
 		return
 	}
 	var newest []nameRange
 	for _, ranges := range []*[]nameRange{&newest, &x.sealed, &x.merged} {
-		list(k, ranges)
+		codec.List(k, ranges)
 		for i := 1; i < len(*ranges); i++ {
 			if (*ranges)[i].lo <= (*ranges)[i-1].hi {
-				k.fail("trimmed history out of order")
+				k.Fail("trimmed history out of order")
 			}
 		}
 	}
@@ -178,33 +181,33 @@ func (x *changeIndex) fields(k *coder) {
 	}
 }
 
-func (x *changeIndex) write(k *coder) {
+func (x *changeIndex) write(k *codec.Coder) {
 	var one nameRange
-	writeMap(k, &x.saved, x.newest, func(k *coder, name string, rev Rev) any {
+	writeMap(k, &x.saved, x.newest, func(k *codec.Coder, name string, rev command.Rev) any {
 		one = nameRange{name, name, rev}
-		k.element(&one)
+		k.Element(&one)
 		return nil
 	})
 	for _, ranges := range [][]nameRange{x.sealed, x.merged} { // they are replaced, never changed
-		if k.count(len(ranges)) == 0 {
+		if k.Count(len(ranges)) == 0 {
 			continue
 		}
-		k.later(func(k *coder) {
-			for i := 0; i < len(ranges) && k.pause(); i++ {
-				k.element(&ranges[i])
+		k.Defer(func(k *codec.Coder) {
+			for i := 0; i < len(ranges) && k.Yield(); i++ {
+				k.Element(&ranges[i])
 			}
 		})
 	}
 }
 
-// fields writes a single name only once.
-func (r *nameRange) fields(k *coder) {
-	k.str(&r.lo)
-	k.u64((*uint64)(&r.rev))
-	if k.reading || r.hi != r.lo {
-		k.str(&r.hi)
+// Fields writes a single name only once.
+func (r *nameRange) Fields(k *codec.Coder) {
+	k.String(&r.lo)
+	k.Uint64((*uint64)(&r.rev))
+	if k.Reading || r.hi != r.lo {
+		k.String(&r.hi)
 	}
-	if k.reading {
+	if k.Reading {
 		r.hi = max(r.hi, r.lo)
 	}
 }
@@ -217,7 +220,7 @@ func summariseHistory(m *Machine, _ uint64, _ int64) {
 // skipSummary drops the n oldest events without adding them to the summary, if that would take too long.
 func (h *history) skipSummary(a *apply, n uint64) {
 	const slices = 16
-	if a.allowed == 0 || n <= slices*uint64(h.limit.slice()) {
+	if a.allowed == 0 || n <= slices*uint64(h.limit.BatchSize()) {
 		return
 	}
 	for h.trimmed = nil; n > 0; n-- {

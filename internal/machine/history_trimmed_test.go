@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestAChangeIndexMissesNoChangeAndStaysBounded(t *testing.T) {
@@ -14,69 +16,69 @@ func TestAChangeIndexMissesNoChangeAndStaysBounded(t *testing.T) {
 	padding := strings.Repeat("x", 500) // so that generations fill quickly
 	var x changeIndex
 	var names []string // the revision of names[i] is i+1
-	for rev := Rev(1); rev <= 20_000; rev++ {
+	for rev := command.Rev(1); rev <= 20_000; rev++ {
 		names = append(names, fmt.Sprintf("%c/%d/%s", "acz"[random.IntN(3)], random.IntN(50_000), padding))
 		x.add(names[rev-1], rev)
 	}
 	require.NotEmpty(t, x.merged)
 	require.LessOrEqual(t, len(x.merged), maxRanges)
 	var restored changeIndex
-	require.NoError(t, Decode(Encode(&x), &restored))
+	require.NoError(t, command.Decode(command.Encode(&x), &restored))
 	require.Equal(t, x.bytes, restored.bytes)
 
 	for i, name := range names {
-		require.True(t, restored.changed(name, false, Rev(i)))
-		require.True(t, restored.changed(name[:random.IntN(10)], true, Rev(i)))
+		require.True(t, restored.changed(name, false, command.Rev(i)))
+		require.True(t, restored.changed(name[:random.IntN(10)], true, command.Rev(i)))
 	}
 	for _, quiet := range []string{"b/", "a0", "config/", "zz"} {
 		require.False(t, restored.changed(quiet, true, 0), quiet)
 	}
 	require.False(t, restored.changed("", true, 20_000))
-	generation := Rev(generationBytes / (len(names[0]) + 2*nameOverhead))
+	generation := command.Rev(generationBytes / (len(names[0]) + 2*nameOverhead))
 	require.False(t, restored.changed("a/25000/quiet", true, 20_000-generation), "recent generations are exact")
 }
 
 func TestOnlyAWatchThatMissedAChangeIsCompacted(t *testing.T) {
 	b := newRig(t, 1)
 	b.m.limit.Events = 2
-	write := func(kind KeyOpKind, key string) Rev {
+	write := func(kind command.KeyOpKind, key string) command.Rev {
 		b.seq++
-		r, _ := b.do(Cmd{Session: b.ids[0], Seq: b.seq, Op: OpTxn}, &Txn{Ops: []KeyOp{{Kind: kind, Key: key}}})
+		r, _ := b.do(command.Cmd{Session: b.ids[0], Seq: b.seq, Op: command.OpTxn}, &command.Txn{Ops: []command.KeyOp{{Kind: kind, Key: key}}})
 		return r.Rev
 	}
 	churn := func() {
 		for i := range 3 {
-			write(KeyPut, fmt.Sprint("busy/", i))
+			write(command.KeyPut, fmt.Sprint("busy/", i))
 		}
 	}
-	resume := func(topic Topic, name string, rev Rev) Code {
+	resume := func(topic command.Topic, name string, rev command.Rev) command.Code {
 		restored := New()
 		require.NoError(t, restored.Restore(b.m.Encode()))
-		return restored.Query(&Query{Kind: QueryHistory, Topic: topic, Name: name, Rev: rev}).Code
+		return restored.Query(&command.Query{Kind: command.QueryHistory, Topic: topic, Name: name, Rev: rev}).Code
 	}
-	early := write(KeyPut, "quiet/a")
+	early := write(command.KeyPut, "quiet/a")
 	churn()
-	require.Equal(t, Compacted, resume(TopicKeys, "quiet/", early), "version 1")
+	require.Equal(t, command.Compacted, resume(command.TopicKeys, "quiet/", early), "version 1")
 	b.setVersion(2)
-	require.Equal(t, Compacted, resume(TopicKeys, "quiet/", early), "dropped before the upgrade")
+	require.Equal(t, command.Compacted, resume(command.TopicKeys, "quiet/", early), "dropped before the upgrade")
 
-	from := write(KeyPut, "quiet/a")
-	write(KeyPut, "brief/a")
-	deleted := write(KeyDelete, "brief/a")
+	from := write(command.KeyPut, "quiet/a")
+	write(command.KeyPut, "brief/a")
+	deleted := write(command.KeyDelete, "brief/a")
 	b.seq++
-	b.do(Cmd{Session: b.ids[0], Seq: b.seq, Op: OpAcquire}, &Acquire{Space: SpaceElection, Name: "quiet/boss"})
+	b.do(command.Cmd{Session: b.ids[0], Seq: b.seq, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceElection, Name: "quiet/boss"})
 	churn()
-	require.Equal(t, OK, resume(TopicKeys, "quiet/", from))
-	require.Equal(t, Compacted, resume(TopicKeys, "quiet/", from-1))
-	require.Equal(t, Compacted, resume(TopicKeys, "brief/", from), "created and deleted in the gap")
-	require.Equal(t, OK, resume(TopicKeys, "brief/", deleted))
-	require.Equal(t, Compacted, resume(TopicElection, "quiet/boss", from))
-	require.Equal(t, OK, resume(TopicElection, "quiet/", from), "election names match exactly")
-	require.Equal(t, OK, b.m.Query(&Query{Kind: QueryScan, Name: "quiet/", After: "quiet/a", Rev: from}).Code)
-	require.Equal(t, Compacted, b.m.Query(&Query{Kind: QueryScan, Name: "brief/", After: "brief/a", Rev: from}).Code)
+	require.Equal(t, command.OK, resume(command.TopicKeys, "quiet/", from))
+	require.Equal(t, command.Compacted, resume(command.TopicKeys, "quiet/", from-1))
+	require.Equal(t, command.Compacted, resume(command.TopicKeys, "brief/", from), "created and deleted in the gap")
+	require.Equal(t, command.OK, resume(command.TopicKeys, "brief/", deleted))
+	require.Equal(t, command.Compacted, resume(command.TopicElection, "quiet/boss", from))
+	require.Equal(t, command.OK, resume(command.TopicElection, "quiet/", from), "election names match exactly")
+	require.Equal(t, command.OK, b.m.Query(&command.Query{Kind: command.QueryScan, Name: "quiet/", After: "quiet/a", Rev: from}).Code)
+	require.Equal(t, command.Compacted, b.m.Query(&command.Query{Kind: command.QueryScan, Name: "brief/", After: "brief/a", Rev: from}).Code)
 
 	backup, err := Backup(b.m.Encode())
 	require.NoError(t, err)
-	require.Equal(t, OK, b.bring(backup).Code)
-	require.Equal(t, Compacted, resume(TopicKeys, "quiet/", from), "a restore")
+	require.Equal(t, command.OK, b.bring(backup).Code)
+	require.Equal(t, command.Compacted, resume(command.TopicKeys, "quiet/", from), "a restore")
 }

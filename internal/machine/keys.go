@@ -5,6 +5,8 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -34,17 +36,17 @@ type keys struct {
 	savedDirs nameBarrier
 
 	bytes uint64 // of all keys, and of the names in appended, see keySize and dirSize
-	limit *Bounds
+	limit *command.Bounds
 	real  *realClock
 
 	// Of the transaction in hand, kept for the next one: nothing of it is state.
 	made   []keyChange
-	answer TxnAnswer
+	answer command.TxnAnswer
 }
 
 // record is a key and what ends it.
 type record struct {
-	KeyEntry
+	command.KeyEntry
 	due   uint64 // cluster time at which it goes, ns; 0 stays
 	place int32  // in keys.mortal or keys.aging
 	real  bool   // due is a real time
@@ -61,14 +63,6 @@ func (t *keys) lifetimes(r *record) *heap[*record] {
 func (r *record) before(o *record) bool { return r.due < o.due || r.due == o.due && r.Key < o.Key }
 
 func (r *record) placed(i int) { r.place = int32(i) }
-
-// The limits of a transaction.
-const (
-	maxKey    = 1 << 10 // bytes
-	maxBytes  = 1 << 20 // of one value, and of all values of a transaction
-	maxKeyOps = 128     // likewise conditions of each kind
-	keyDigits = 20      // of a number made by KeyAppend: the longest uint64
-)
 
 const keyDegree = 32 // of the trees
 
@@ -88,8 +82,8 @@ func (t *keys) get(key string) *record { return t.index[key] }
 func (t *keys) find(key string) *record { return t.index[key] }
 
 // txn carries a transaction out.
-func (t *keys) txn(a *apply, c *Txn) Result {
-	if r := t.refuse(a, c); r.Code != OK {
+func (t *keys) txn(a *apply, c *command.Txn) command.Result {
+	if r := t.refuse(a, c); r.Code != command.OK {
 		return r
 	}
 	if hold, ok := a.m.locks.reserved.covering(c); ok {
@@ -107,10 +101,10 @@ func (t *keys) txn(a *apply, c *Txn) Result {
 	for i := range c.Submits {
 		answer.Submitted = append(answer.Submitted, a.m.tasks.put(a, &c.Submits[i]))
 	}
-	r := Result{Rev: rev, Body: a.encode(answer, size)}
+	r := command.Result{Rev: rev, Body: a.encode(answer, size)}
 	clear(answer.Done) // what they point to is not kept alive
 	clear(made.all)
-	t.answer, t.made = TxnAnswer{Done: answer.Done[:0]}, made.all
+	t.answer, t.made = command.TxnAnswer{Done: answer.Done[:0]}, made.all
 	return r
 }
 
@@ -119,34 +113,34 @@ func (t *keys) txn(a *apply, c *Txn) Result {
 //
 // The order of the checks is part of the answer. A caller whose lock is gone is told that,
 // and not that a key has changed, which the next holder may have done.
-func (t *keys) refuse(a *apply, c *Txn) Result {
-	if why := c.wrong(); why != "" {
+func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
+	if why := c.Problem(); why != "" {
 		return invalid(why)
 	}
 	for i := range c.Guards {
 		if !a.m.locks.holds(&c.Guards[i]) {
-			return Result{Code: StaleToken}
+			return command.Result{Code: command.StaleToken}
 		}
 	}
 	for i := range c.Ops {
 		if s := c.Ops[i].Session; s != 0 && a.m.sessions.open(s) == nil {
-			return Result{Code: NoSession, N: uint64(s)}
+			return command.Result{Code: command.NoSession, N: uint64(s)}
 		}
 	}
 	for i := range c.Checks {
 		if now := t.revision(c.Checks[i].Key); now != c.Checks[i].Rev {
-			return Result{Code: Conflict, Rev: now, N: uint64(i)}
+			return command.Result{Code: command.Conflict, Rev: now, N: uint64(i)}
 		}
 	}
-	if r := t.lacks(c, a.m.locks.reserved); r.Code != OK {
+	if r := t.lacks(c, a.m.locks.reserved); r.Code != command.OK {
 		return r
 	}
 	for i := range c.Submits {
-		if r := a.m.tasks.refuse(&c.Submits[i]); r.Code != OK {
-			return Result{Code: Refused, N: uint64(i), Body: Encode(&r)}
+		if r := a.m.tasks.refuse(&c.Submits[i]); r.Code != command.OK {
+			return command.Result{Code: command.Refused, N: uint64(i), Body: command.Encode(&r)}
 		}
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // entryBytes is what an encoded entry takes beside its key and value, mostly. The buffer
@@ -154,41 +148,8 @@ func (t *keys) refuse(a *apply, c *Txn) Result {
 // again as it grows.
 const entryBytes = 32
 
-// wrong says what is wrong with a transaction, whatever the state is.
-func (c *Txn) wrong() string {
-	if max(len(c.Ops), len(c.Checks), len(c.Guards), len(c.Submits)) > maxKeyOps {
-		return fmt.Sprintf("a transaction has at most %d operations, checks, guards and queues each", maxKeyOps)
-	}
-	size := 0
-	for i := range c.Ops {
-		op := &c.Ops[i]
-		longest := maxKey
-		if op.Kind == KeyAppend {
-			longest -= keyDigits
-		}
-		size += len(op.Value)
-		switch {
-		case op.Kind < KeyPut || op.Kind > KeyAppend:
-			return fmt.Sprintf("key operation %d is not known", op.Kind)
-		case op.Key == "" || len(op.Key) > longest:
-			return fmt.Sprintf("a key has 1 to %d bytes, not %d", longest, len(op.Key))
-		case size > maxBytes:
-			return fmt.Sprintf("the values of a transaction have at most %d bytes", maxBytes)
-		}
-	}
-	for i := range c.Submits {
-		for j := range c.Submits[i].Tasks {
-			size += len(c.Submits[i].Tasks[j].Payload)
-		}
-	}
-	if size > maxBytes {
-		return fmt.Sprintf("the values and tasks of a transaction have at most %d bytes", maxBytes)
-	}
-	return ""
-}
-
 // revision returns 0 for a key that does not exist.
-func (t *keys) revision(key string) Rev {
+func (t *keys) revision(key string) command.Rev {
 	if r := t.find(key); r != nil {
 		return r.Rev
 	}
@@ -197,44 +158,44 @@ func (t *keys) revision(key string) Rev {
 
 // changes collects what a transaction changes, so that the last event can be marked.
 type changes struct {
-	next Rev // of the change after those in all
+	next command.Rev // of the change after those in all
 	all  []keyChange
 }
 
 type keyChange struct {
-	kind EventKind
-	Change
+	kind command.EventKind
+	command.Change
 }
 
-func (c *changes) add(kind EventKind, one Change) {
+func (c *changes) add(kind command.EventKind, one command.Change) {
 	c.all = append(c.all, keyChange{kind, one})
 	c.next++
 }
 
 // tell records the events and returns the revision of the last change; 0 if there was none.
-func (c *changes) tell(a *apply) (last Rev) {
+func (c *changes) tell(a *apply) (last command.Rev) {
 	for i := range c.all {
 		one := &c.all[i]
 		size := 2*(len(one.Entry.Key)+entryBytes) + len(one.Entry.Value) + len(one.Prev.Value)
 		body := a.encode(&one.Change, size)
-		last = a.change(Event{Kind: one.kind, Name: one.Entry.Key, Body: body, Last: i == len(c.all)-1})
+		last = a.change(command.Event{Kind: one.kind, Name: one.Entry.Key, Body: body, Last: i == len(c.all)-1})
 	}
 	return last
 }
 
 // operate does one operation. Those before it in the transaction have happened for it.
-func (t *keys) operate(a *apply, op *KeyOp, made *changes) KeyDone {
+func (t *keys) operate(a *apply, op *command.KeyOp, made *changes) command.KeyDone {
 	key := op.Key
-	if op.Kind == KeyAppend {
+	if op.Kind == command.KeyAppend {
 		key = t.number(a.m, op.Key)
 	}
-	done := KeyDone{Key: key}
+	done := command.KeyDone{Key: key}
 	old := t.find(key)
 	if old != nil && op.WantOld {
 		done.HadOld, done.Old = true, old.KeyEntry
 	}
 	switch {
-	case op.Kind != KeyDelete:
+	case op.Kind != command.KeyDelete:
 		done.Rev = made.next
 		t.put(a, key, op, old, made)
 	case old != nil:
@@ -254,7 +215,7 @@ func (t *keys) number(m *Machine, dir string) string {
 	}
 	for {
 		t.appended[dir] = m.follow(t.appended[dir])
-		if key := fmt.Sprintf("%s%0*d", dir, keyDigits, t.appended[dir]); t.get(key) == nil {
+		if key := fmt.Sprintf("%s%0*d", dir, command.KeyDigits, t.appended[dir]); t.get(key) == nil {
 			return key
 		}
 	}
@@ -262,10 +223,10 @@ func (t *keys) number(m *Machine, dir string) string {
 
 // put changes the record of a key, or makes one if r is nil. It replaces the value and never writes
 // into it: events and answers of the transaction share the old one.
-func (t *keys) put(a *apply, key string, op *KeyOp, r *record, made *changes) {
-	var change Change
+func (t *keys) put(a *apply, key string, op *command.KeyOp, r *record, made *changes) {
+	var change command.Change
 	if r == nil {
-		r = &record{KeyEntry: KeyEntry{Key: key, Created: made.next}}
+		r = &record{KeyEntry: command.KeyEntry{Key: key, Created: made.next}}
 		t.byName.ReplaceOrInsert(r)
 		t.index[key] = r
 	} else {
@@ -281,7 +242,7 @@ func (t *keys) put(a *apply, key string, op *KeyOp, r *record, made *changes) {
 	}
 	t.attach(r)
 	change.Entry = r.KeyEntry
-	made.add(EventPut, change)
+	made.add(command.EventPut, change)
 }
 
 // remove deletes a key; expired says that a session or a lifetime ended it.
@@ -289,7 +250,7 @@ func (t *keys) remove(r *record, expired bool, made *changes) {
 	t.byName.Delete(r)
 	delete(t.index, r.Key)
 	t.detach(r)
-	made.add(EventDelete, Change{Entry: KeyEntry{Key: r.Key, Rev: made.next}, HadPrev: true, Prev: r.KeyEntry, Expired: expired})
+	made.add(command.EventDelete, command.Change{Entry: command.KeyEntry{Key: r.Key, Rev: made.next}, HadPrev: true, Prev: r.KeyEntry, Expired: expired})
 }
 
 // link files a record in all places where something looks for it.
@@ -355,7 +316,7 @@ func (t *keys) next() (clock uint64, some bool) {
 }
 
 // ended deletes the keys of a session, in the order of their names.
-func (t *keys) ended(a *apply, s SessionID, _ bool) {
+func (t *keys) ended(a *apply, s command.SessionID, _ bool) {
 	for _, r := range t.of(s, t.owned.Len()) {
 		t.expire(a, r)
 	}
@@ -363,8 +324,8 @@ func (t *keys) ended(a *apply, s SessionID, _ bool) {
 
 // of lists the first keys of a session before any is deleted, because a tree must not change
 // while it is walked.
-func (t *keys) of(s SessionID, most int) (all []*record) {
-	t.owned.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Session: s}}, func(r *record) bool {
+func (t *keys) of(s command.SessionID, most int) (all []*record) {
+	t.owned.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Session: s}}, func(r *record) bool {
 		if r.Session == s {
 			all = append(all, r)
 		}
@@ -373,42 +334,42 @@ func (t *keys) of(s SessionID, most int) (all []*record) {
 	return all
 }
 
-// fields codes the records by key; the other trees follow from them.
-func (t *keys) fields(k *coder) {
-	n := k.count(t.byName.Len())
-	if k.reading {
-		t.index = make(map[string]*record, min(uint64(n), k.remaining()/16)) // n is only a claim
-		for i := 0; i < n && k.err == nil; i++ {
-			k.recycle()
+// Fields codes the records by key; the other trees follow from them.
+func (t *keys) Fields(k *codec.Coder) {
+	n := k.Count(t.byName.Len())
+	if k.Reading {
+		t.index = make(map[string]*record, min(uint64(n), k.Remaining()/16)) // n is only a claim
+		for i := 0; i < n && k.Err == nil; i++ {
+			k.Recycle()
 			t.restore(k)
 		}
 	} else if n > 0 {
 		t.write(k)
 	}
 	numbers(k, &t.savedDirs, t.appended)
-	if k.has(version.Second) {
-		k.u64(&t.floor)
+	if k.Has(version.Second) {
+		k.Uint64(&t.floor)
 	}
-	if k.reading {
+	if k.Reading {
 		for dir := range t.appended {
 			t.bytes += dirSize(dir)
 		}
 	}
 }
 
-func (t *keys) write(k *coder) {
+func (t *keys) write(k *codec.Coder) {
 	tree := t.byName
-	im := t.saved.freeze(k, func(k *coder, id recordID) (any, bool) { id.at.(*record).fields(k); return nil, true })
-	if v := k.view; v != nil {
+	im := t.saved.freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { id.Addr.(*record).Fields(k); return nil, true })
+	if v := k.View; v != nil {
 		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
-		im.newer = func(id recordID) bool { return id.at.(*record).Created > Rev(v.rev) }
+		im.Newer = func(id codec.RecordID) bool { return id.Addr.(*record).Created > command.Rev(v.Rev) }
 	}
-	k.later(func(k *coder) {
+	k.Defer(func(k *codec.Coder) {
 		batch := make([]*record, 0, 32)
 		flush := func() {
 			prefetch(batch)
-			for i := 0; i < len(batch) && k.pause(); i++ {
-				im.write(k, recordID{at: batch[i]})
+			for i := 0; i < len(batch) && k.Yield(); i++ {
+				im.Write(k, codec.RecordID{Addr: batch[i]})
 			}
 			batch = batch[:0]
 		}
@@ -416,7 +377,7 @@ func (t *keys) write(k *coder) {
 			if batch = append(batch, r); len(batch) == cap(batch) {
 				flush()
 			}
-			return k.err == nil
+			return k.Err == nil
 		})
 		flush()
 	})
@@ -438,27 +399,27 @@ func prefetch(records []*record) (sum byte) {
 	return sum
 }
 
-func (r *record) fields(k *coder) {
-	r.KeyEntry.fields(k)
-	if k.has(version.Second) {
-		k.flag(&r.real)
+func (r *record) Fields(k *codec.Coder) {
+	r.KeyEntry.Fields(k)
+	if k.Has(version.Second) {
+		k.Bool(&r.real)
 	}
 	if r.real {
-		k.realTime(&r.due)
+		k.RealTime(&r.due)
 	} else {
-		k.instant(&r.due)
+		k.ClusterTime(&r.due)
 	}
 }
 
 // restore reads one record. A second one of the same key must be refused: link would replace the
 // first in the tree only, and the end of its lifetime would delete the second.
-func (t *keys) restore(k *coder) {
+func (t *keys) restore(k *codec.Coder) {
 	r := &record{}
-	if r.fields(k); k.err != nil {
+	if r.Fields(k); k.Err != nil {
 		return
 	}
 	if t.get(r.Key) != nil {
-		k.fail("key twice")
+		k.Fail("key twice")
 		return
 	}
 	r.Value = cloned(r.Value)
@@ -468,7 +429,7 @@ func (t *keys) restore(k *coder) {
 // check looks for keys that nothing would ever end, or that end twice (L3), and for a sum
 // that has drifted from what it counts: a store that is thought to be full refuses
 // everybody.
-func (t *keys) check(open func(SessionID) bool) error {
+func (t *keys) check(open func(command.SessionID) bool) error {
 	owned, mortal := 0, 0
 	var bytes uint64
 	var err error

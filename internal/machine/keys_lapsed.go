@@ -3,6 +3,7 @@ package machine
 import (
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -50,7 +51,7 @@ func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 		return true
 	}
 	for _, s := range l.ended.turns {
-		t.owned.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Session: s.id, Key: prefix}}, func(r *record) bool {
+		t.owned.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Session: s.id, Key: prefix}}, func(r *record) bool {
 			found = found || r.Session == s.id && strings.HasPrefix(r.Key, prefix)
 			return false
 		})
@@ -59,9 +60,9 @@ func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 }
 
 // expireNamed deletes the lapsed keys that a transaction names.
-func (t *keys) expireNamed(a *apply, c *Txn) {
+func (t *keys) expireNamed(a *apply, c *command.Txn) {
 	l := a.m.lapseAt(a.clock)
-	if l == nil || max(len(c.Checks), len(c.Ops)) > maxKeyOps {
+	if l == nil || max(len(c.Checks), len(c.Ops)) > command.MaxKeyOps {
 		return
 	}
 	for i := range c.Checks {

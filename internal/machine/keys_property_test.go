@@ -10,6 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // TestAnyHistoryOfKeysIsThatOfAMap holds the store against a plain map: whatever
@@ -23,7 +26,7 @@ import (
 // changes: what was deleted, what was changed, a directory that is empty now.
 func TestAnyHistoryOfKeysIsThatOfAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &shadow{m: New(), rev: 1, keys: map[string]shadowKey{}, seqs: map[SessionID]uint64{}, appended: map[string]int{}}
+		w := &shadow{m: New(), rev: 1, keys: map[string]shadowKey{}, seqs: map[command.SessionID]uint64{}, appended: map[string]int{}}
 		w.open(t)
 		w.open(t)
 		t.Repeat(map[string]func(*rapid.T){
@@ -33,11 +36,11 @@ func TestAnyHistoryOfKeysIsThatOfAMap(t *testing.T) {
 			"close": func(t *rapid.T) {
 				s := rapid.SampledFrom(w.sessions).Draw(t, "session")
 				w.seqs[s]++
-				w.apply(t, Cmd{Session: s, Seq: w.seqs[s], Op: OpCloseSession})
+				w.apply(t, command.Cmd{Session: s, Seq: w.seqs[s], Op: command.OpCloseSession})
 			},
 			"time": func(t *rapid.T) {
 				w.clock += uint64(rapid.IntRange(0, 5).Draw(t, "ns"))
-				w.apply(t, Cmd{Op: OpTick})
+				w.apply(t, command.Cmd{Op: command.OpTick})
 			},
 			"restore": func(t *rapid.T) {
 				m := New()
@@ -53,36 +56,36 @@ func TestAnyHistoryOfKeysIsThatOfAMap(t *testing.T) {
 type shadow struct {
 	m        *Machine
 	clock    uint64
-	rev      Rev
+	rev      command.Rev
 	nonce    uint64
-	sessions []SessionID
-	seqs     map[SessionID]uint64
-	closed   []SessionID
+	sessions []command.SessionID
+	seqs     map[command.SessionID]uint64
+	closed   []command.SessionID
 	keys     map[string]shadowKey
 	appended map[string]int
 
-	scan    *Query // under way while all the rest happens
-	scanned Scanned
+	scan    *command.Query // under way while all the rest happens
+	scanned command.Scanned
 }
 
 type shadowKey struct {
-	KeyEntry
+	command.KeyEntry
 	due uint64
 }
 
 func (w *shadow) open(t *rapid.T) {
 	w.nonce++
-	r := w.apply(t, Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 1 << 50, Node: "n", Nonce: w.nonce})})
-	w.sessions = append(w.sessions, SessionID(r.N))
+	r := w.apply(t, command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 1 << 50, Node: "n", Nonce: w.nonce})})
+	w.sessions = append(w.sessions, command.SessionID(r.N))
 }
 
 func (w *shadow) txn(t *rapid.T) {
 	key := func() string {
 		return rapid.SampledFrom([]string{"a", "b", "d/", "d/x", "d/e/1", "d/e/2", "d/e", "d/e!", "d/e0"}).Draw(t, "key")
 	}
-	c := &Txn{}
+	c := &command.Txn{}
 	for range rapid.IntRange(0, 4).Draw(t, "ops") {
-		op := KeyOp{Kind: KeyOpKind(rapid.IntRange(1, 3).Draw(t, "kind")), Key: key(), Value: []byte(rapid.StringN(1, 3, 3).Draw(t, "value")), WantOld: rapid.Bool().Draw(t, "old")}
+		op := command.KeyOp{Kind: command.KeyOpKind(rapid.IntRange(1, 3).Draw(t, "kind")), Key: key(), Value: []byte(rapid.StringN(1, 3, 3).Draw(t, "value")), WantOld: rapid.Bool().Draw(t, "old")}
 		op.TTL = uint64(rapid.SampledFrom([]int{0, 0, 3, 7}).Draw(t, "ttl"))
 		if rapid.IntRange(0, 3).Draw(t, "ephemeral") == 0 {
 			op.Session = rapid.SampledFrom(w.sessions).Draw(t, "of")
@@ -91,7 +94,7 @@ func (w *shadow) txn(t *rapid.T) {
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "checks") {
 		k := key()
-		c.Checks = append(c.Checks, Check{k, w.keys[k].Rev + Rev(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "off"))})
+		c.Checks = append(c.Checks, command.Check{Key: k, Rev: w.keys[k].Rev + command.Rev(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "off"))})
 	}
 	s := rapid.SampledFrom(w.sessions).Draw(t, "session")
 	w.seqs[s]++
@@ -102,28 +105,28 @@ func (w *shadow) txn(t *rapid.T) {
 	for _, k := range c.Checks {
 		refused = refused || w.keys[k.Key].Rev != k.Rev
 	}
-	r := w.apply(t, Cmd{Session: s, Seq: w.seqs[s], Op: OpTxn, Body: Encode(c)})
-	require.Equal(t, refused, r.Code != OK)
+	r := w.apply(t, command.Cmd{Session: s, Seq: w.seqs[s], Op: command.OpTxn, Body: command.Encode(c)})
+	require.Equal(t, refused, r.Code != command.OK)
 	if refused {
 		return
 	}
-	var answer TxnAnswer
-	require.NoError(t, Decode(r.Body, &answer))
+	var answer command.TxnAnswer
+	require.NoError(t, command.Decode(r.Body, &answer))
 	w.judge(t, c, &answer)
 }
 
 // judge checks the answer against the keys as the events left them.
-func (w *shadow) judge(t *rapid.T, c *Txn, answer *TxnAnswer) {
+func (w *shadow) judge(t *rapid.T, c *command.Txn, answer *command.TxnAnswer) {
 	require.Len(t, answer.Done, len(c.Ops))
 	for i, op := range c.Ops {
 		d := answer.Done[i]
 		require.Equal(t, op.WantOld && d.HadOld, d.HadOld)
-		if op.Kind == KeyAppend {
+		if op.Kind == command.KeyAppend {
 			w.appended[op.Key]++
 			require.Equal(t, fmt.Sprintf("%s%020d", op.Key, w.appended[op.Key]), d.Key)
 		}
-		overwritten := slices.ContainsFunc(answer.Done[i+1:], func(o KeyDone) bool { return o.Key == d.Key })
-		if op.Kind == KeyDelete || overwritten {
+		overwritten := slices.ContainsFunc(answer.Done[i+1:], func(o command.KeyDone) bool { return o.Key == d.Key })
+		if op.Kind == command.KeyDelete || overwritten {
 			continue
 		}
 		now := w.keys[d.Key]
@@ -137,41 +140,41 @@ func (w *shadow) judge(t *rapid.T, c *Txn, answer *TxnAnswer) {
 	}
 }
 
-func (w *shadow) apply(t *rapid.T, c Cmd) Result {
-	out, err := applyUnderView(t, w.m, w.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+func (w *shadow) apply(t *rapid.T, c command.Cmd) command.Result {
+	out, err := applyUnderView(t, w.m, w.m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: w.clock}, [][]byte{command.Encode(&c)}))
 	require.NoError(t, err)
 	r := out.Answers[0].Result
 	changes := 0
 	for i := range out.Events {
 		switch e := &out.Events[i]; e.Kind {
-		case EventClosed:
+		case command.EventClosed:
 			w.closed = append(w.closed, e.Session)
-		case EventPut, EventDelete:
+		case command.EventPut, command.EventDelete:
 			w.changed(t, e)
-			if changes++; c.Op == OpTxn {
+			if changes++; c.Op == command.OpTxn {
 				require.Equal(t, e.Rev == r.Rev, e.Last)
 			} else {
 				require.True(t, e.Last)
 			}
 		}
 	}
-	if c.Op == OpTxn && r.Code == OK {
+	if c.Op == command.OpTxn && r.Code == command.OK {
 		require.Equal(t, changes == 0, r.Rev == 0)
 	}
 	return r
 }
 
 // changed follows one event.
-func (w *shadow) changed(t *rapid.T, e *Event) {
-	var c Change
-	require.NoError(t, Decode(e.Body, &c))
+func (w *shadow) changed(t *rapid.T, e *command.Event) {
+	var c command.Change
+	require.NoError(t, command.Decode(e.Body, &c))
 	w.rev++
 	require.Equal(t, w.rev, e.Rev)
 	require.Equal(t, w.rev, c.Entry.Rev)
 	before, had := w.keys[e.Name]
 	require.Equal(t, had, c.HadPrev)
 	require.Equal(t, before.KeyEntry, c.Prev)
-	if e.Kind == EventDelete {
+	if e.Kind == command.EventDelete {
 		over := before.due != 0 && before.due <= w.clock || slices.Contains(w.closed, before.Session)
 		require.Equal(t, over, c.Expired)
 		delete(w.keys, e.Name)
@@ -192,8 +195,8 @@ func (w *shadow) compare(t *rapid.T) {
 		require.True(t, e.due == 0 || e.due > w.clock, "%q has outlived its time", key)
 		require.NotContains(t, w.closed, e.Session, "%q has outlived its session", key)
 	}
-	q := Query{Kind: QueryScan, Name: rapid.SampledFrom([]string{"", "d/"}).Draw(t, "prefix"), Limit: uint64(rapid.IntRange(1, 3).Draw(t, "limit"))}
-	var all Scanned
+	q := command.Query{Kind: command.QueryScan, Name: rapid.SampledFrom([]string{"", "d/"}).Draw(t, "prefix"), Limit: uint64(rapid.IntRange(1, 3).Draw(t, "limit"))}
+	var all command.Scanned
 	for w.read(t, &q, &all) {
 	}
 	require.Equal(t, w.below(&q), slices.Collect(all.Drain()))
@@ -202,8 +205,8 @@ func (w *shadow) compare(t *rapid.T) {
 // page reads one page of a scan that lasts while everything changes.
 func (w *shadow) page(t *rapid.T) {
 	if w.scan == nil {
-		w.scanned = Scanned{}
-		w.scan = &Query{Kind: rapid.SampledFrom([]QueryKind{QueryScan, QueryChildren}).Draw(t, "kind"), Name: rapid.SampledFrom([]string{"", "d/", "d/e/"}).Draw(t, "prefix")}
+		w.scanned = command.Scanned{}
+		w.scan = &command.Query{Kind: rapid.SampledFrom([]command.QueryKind{command.QueryScan, command.QueryChildren}).Draw(t, "kind"), Name: rapid.SampledFrom([]string{"", "d/", "d/e/"}).Draw(t, "prefix")}
 	}
 	w.scan.Limit = uint64(rapid.IntRange(1, 3).Draw(t, "limit"))
 	if !w.read(t, w.scan, &w.scanned) {
@@ -212,12 +215,12 @@ func (w *shadow) page(t *rapid.T) {
 	}
 }
 
-func (w *shadow) read(t *rapid.T, q *Query, all *Scanned) (more bool) {
+func (w *shadow) read(t *rapid.T, q *command.Query, all *command.Scanned) (more bool) {
 	r := w.m.Query(q)
-	require.Equal(t, OK, r.Code)
+	require.Equal(t, command.OK, r.Code)
 	require.Equal(t, w.rev, r.Rev)
-	var page KeyList
-	require.NoError(t, Decode(r.Body, &page))
+	var page command.KeyList
+	require.NoError(t, command.Decode(r.Body, &page))
 	require.LessOrEqual(t, len(page.Entries)+len(page.Gone), int(q.Limit))
 	after, more, err := all.Add(r.Body)
 	require.NoError(t, err)
@@ -227,74 +230,76 @@ func (w *shadow) read(t *rapid.T, q *Query, all *Scanned) (more bool) {
 }
 
 // below is what a scan is to find.
-func (w *shadow) below(q *Query) []KeyEntry {
-	found := map[string]KeyEntry{}
+func (w *shadow) below(q *command.Query) []command.KeyEntry {
+	found := map[string]command.KeyEntry{}
 	for key, e := range w.keys {
 		rest, in := strings.CutPrefix(key, q.Name)
 		name, _, deep := strings.Cut(rest, "/")
 		switch {
-		case !in || q.Kind == QueryChildren && rest == "":
-		case q.Kind == QueryChildren && deep:
-			found[q.Name+name+"/"] = KeyEntry{Key: q.Name + name + "/"}
+		case !in || q.Kind == command.QueryChildren && rest == "":
+		case q.Kind == command.QueryChildren && deep:
+			found[q.Name+name+"/"] = command.KeyEntry{Key: q.Name + name + "/"}
 		default:
 			found[key] = e.KeyEntry
 		}
 	}
 	all := slices.Collect(maps.Values(found))
-	slices.SortFunc(all, func(a, b KeyEntry) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(all, func(a, b command.KeyEntry) int { return cmp.Compare(a.Key, b.Key) })
 	return all
 }
 
 func TestATransactionHasBounds(t *testing.T) {
-	many := func(n int) []KeyOp { return slices.Repeat([]KeyOp{{Kind: KeyPut, Key: "k"}}, n) }
+	many := func(n int) []command.KeyOp {
+		return slices.Repeat([]command.KeyOp{{Kind: command.KeyPut, Key: "k"}}, n)
+	}
 	for name, c := range map[string]struct {
-		txn Txn
+		txn command.Txn
 		ok  bool
 	}{
-		"128 operations":        {Txn{Ops: many(128)}, true},
-		"129 operations":        {Txn{Ops: many(129)}, false},
-		"129 checks":            {Txn{Checks: make([]Check, 129)}, false},
-		"no key":                {Txn{Ops: []KeyOp{{Kind: KeyPut}}}, false},
-		"no directory":          {Txn{Ops: []KeyOp{{Kind: KeyAppend}}}, false},
-		"longest key":           {Txn{Ops: []KeyOp{{Kind: KeyPut, Key: strings.Repeat("k", 1024)}}}, true},
-		"longer key":            {Txn{Ops: []KeyOp{{Kind: KeyDelete, Key: strings.Repeat("k", 1025)}}}, false},
-		"longest directory":     {Txn{Ops: []KeyOp{{Kind: KeyAppend, Key: strings.Repeat("k", 1004)}}}, true},
-		"longer directory":      {Txn{Ops: []KeyOp{{Kind: KeyAppend, Key: strings.Repeat("k", 1005)}}}, false},
-		"largest value":         {Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k", Value: make([]byte, 1<<20)}}}, true},
-		"larger value":          {Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k", Value: make([]byte, 1<<20+1)}}}, false},
-		"two values, too large": {Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k", Value: make([]byte, 1<<20)}, {Kind: KeyPut, Key: "l", Value: []byte("v")}}}, false},
-		"unknown operation":     {Txn{Ops: []KeyOp{{Kind: 9, Key: "k"}}}, false},
+		"128 operations":        {command.Txn{Ops: many(128)}, true},
+		"129 operations":        {command.Txn{Ops: many(129)}, false},
+		"129 checks":            {command.Txn{Checks: make([]command.Check, 129)}, false},
+		"no key":                {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut}}}, false},
+		"no directory":          {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyAppend}}}, false},
+		"longest key":           {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: strings.Repeat("k", 1024)}}}, true},
+		"longer key":            {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyDelete, Key: strings.Repeat("k", 1025)}}}, false},
+		"longest directory":     {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyAppend, Key: strings.Repeat("k", 1004)}}}, true},
+		"longer directory":      {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyAppend, Key: strings.Repeat("k", 1005)}}}, false},
+		"largest value":         {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: make([]byte, 1<<20)}}}, true},
+		"larger value":          {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: make([]byte, 1<<20+1)}}}, false},
+		"two values, too large": {command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: make([]byte, 1<<20)}, {Kind: command.KeyPut, Key: "l", Value: []byte("v")}}}, false},
+		"unknown operation":     {command.Txn{Ops: []command.KeyOp{{Kind: 9, Key: "k"}}}, false},
 	} {
 		l := newLoad(t)
 		s := l.open(1)[0]
-		before := Encode(keysOnly{l.m})
-		l.add(Cmd{Session: s, Seq: 1, Op: OpTxn}, &c.txn)
+		before := command.Encode(keysOnly{l.m})
+		l.add(command.Cmd{Session: s, Seq: 1, Op: command.OpTxn}, &c.txn)
 		r := l.apply(l.entry()).Answers[0].Result
-		require.Equal(t, c.ok, r.Code == OK, "%s: %d %s", name, r.Code, r.Body)
+		require.Equal(t, c.ok, r.Code == command.OK, "%s: %d %s", name, r.Code, r.Body)
 		if !c.ok {
-			require.Equal(t, Invalid, r.Code, name)
-			require.Equal(t, before, Encode(keysOnly{l.m}), name)
+			require.Equal(t, command.Invalid, r.Code, name)
+			require.Equal(t, before, command.Encode(keysOnly{l.m}), name)
 		}
 	}
 }
 
 type keysOnly struct{ m *Machine }
 
-func (k keysOnly) fields(c *coder) { k.m.keys.fields(c) }
+func (k keysOnly) Fields(c *codec.Coder) { k.m.keys.Fields(c) }
 
 func TestAPageOfAScanHasAtMostOneMiB(t *testing.T) {
 	l := newLoad(t)
 	s := l.open(1)[0]
 	for i := range uint64(5) {
-		l.add(Cmd{Session: s, Seq: i + 1, Op: OpTxn}, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: fmt.Sprint(i), Value: make([]byte, 400<<10)}}})
+		l.add(command.Cmd{Session: s, Seq: i + 1, Op: command.OpTxn}, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: fmt.Sprint(i), Value: make([]byte, 400<<10)}}})
 		l.apply(l.entry())
 	}
-	var page KeyList
-	q := Query{Kind: QueryScan}
+	var page command.KeyList
+	q := command.Query{Kind: command.QueryScan}
 	var sizes []int
 	for page.More = true; page.More; q.After = page.After {
 		r := l.m.Query(&q)
-		require.NoError(t, Decode(r.Body, &page))
+		require.NoError(t, command.Decode(r.Body, &page))
 		sizes = append(sizes, len(page.Entries))
 		q.Rev = r.Rev
 	}
@@ -307,12 +312,12 @@ func BenchmarkScanAPage(b *testing.B) {
 		b.Run(fmt.Sprintf("%d keys", n), func(b *testing.B) {
 			k := newKeys()
 			for i := range n {
-				k.link(&record{KeyEntry: KeyEntry{Key: fmt.Sprintf("key/%07d", i), Value: []byte("value"), Rev: 1, Created: 1}})
+				k.link(&record{KeyEntry: command.KeyEntry{Key: fmt.Sprintf("key/%07d", i), Value: []byte("value"), Rev: 1, Created: 1}})
 			}
-			q := &Query{Kind: QueryScan, Name: "key/", After: fmt.Sprintf("key/%07d", n/2), Limit: 100}
+			q := &command.Query{Kind: command.QueryScan, Name: "key/", After: fmt.Sprintf("key/%07d", n/2), Limit: 100}
 			b.ReportAllocs()
 			for b.Loop() {
-				if r := k.scan(q, &history{}, nil, 1); r.Code != OK {
+				if r := k.scan(q, &history{}, nil, 1); r.Code != command.OK {
 					b.Fatal(r.Code)
 				}
 			}
@@ -332,13 +337,13 @@ func BenchmarkApplyPut(b *testing.B) {
 func benchmarkPut(b *testing.B, version, keys uint64) {
 	l := newLoad(b)
 	s := l.open(1)[0]
-	l.add(Cmd{Op: OpVersion}, &SetVersion{To: version})
+	l.add(command.Cmd{Op: command.OpVersion}, &command.SetVersion{To: version})
 	value := make([]byte, 256)
 	var seq uint64
 	b.ReportAllocs()
 	for b.Loop() {
 		seq++
-		l.add(Cmd{Session: s, Seq: seq, Floor: seq, Op: OpTxn}, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: fmt.Sprint("key/", seq*7919%keys), Value: value}}})
+		l.add(command.Cmd{Session: s, Seq: seq, Floor: seq, Op: command.OpTxn}, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: fmt.Sprint("key/", seq*7919%keys), Value: value}}})
 		if seq%64 == 0 {
 			l.apply(l.entry())
 		}

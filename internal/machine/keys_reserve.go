@@ -6,42 +6,35 @@ import (
 	"maps"
 	"slices"
 	"sort"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
-
-// Reserve sets capacity aside for a key that does not exist yet. A later Txn that only puts that key,
-// guarded by the same hold, is never answered Full. The reservation ends with that Txn or with the
-// hold, and replaces an earlier one of the hold. Conflict: the key exists. StaleToken, Full.
-type Reserve struct {
-	Guard Guard
-	Key   string
-}
-
-func (m *Reserve) fields(k *coder) { m.Guard.fields(k); k.str(&m.Key) }
 
 // reservedBytes is what a reservation counts for. The value may be larger and take the store above
 // its bound: to set the largest value aside would allow only a thousand reservations at a time.
 const reservedBytes = 4 << 10
 
 // reservations has the key that each hold has reserved.
-type reservations map[HoldRef]string
+type reservations map[command.HoldRef]string
 
-func (r *reservations) set(hold HoldRef, key string) {
+func (r *reservations) set(hold command.HoldRef, key string) {
 	if *r == nil {
 		*r = reservations{}
 	}
 	(*r)[hold] = key
 }
 
-func (t *keys) reserve(a *apply, c *Reserve) Result {
+func (t *keys) reserve(a *apply, c *command.Reserve) command.Result {
 	locks := &a.m.locks
 	t.expireLapsed(a, a.m.lapseAt(a.clock), c.Key)
 	switch {
-	case c.Key == "" || len(c.Key) > maxKey:
-		return invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", maxKey, len(c.Key)))
+	case c.Key == "" || len(c.Key) > command.MaxKey:
+		return invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", command.MaxKey, len(c.Key)))
 	case !locks.holds(&c.Guard):
-		return Result{Code: StaleToken}
+		return command.Result{Code: command.StaleToken}
 	case t.find(c.Key) != nil:
-		return Result{Code: Conflict, Rev: t.revision(c.Key)}
+		return command.Result{Code: command.Conflict, Rev: t.revision(c.Key)}
 	}
 	if _, has := locks.reserved[c.Guard.Hold]; !has {
 		if refused := lets(t.limit, t.used(locks.reserved), size{keys: 1, bytes: reservedBytes}); refused != nil {
@@ -49,7 +42,7 @@ func (t *keys) reserve(a *apply, c *Reserve) Result {
 		}
 	}
 	locks.reserved.set(c.Guard.Hold, c.Key)
-	return Result{}
+	return command.Result{}
 }
 
 // used is what counts against the bounds of the store.
@@ -59,8 +52,8 @@ func (t *keys) used(r reservations) size {
 }
 
 // covering returns the hold whose reservation a transaction uses.
-func (r reservations) covering(c *Txn) (hold HoldRef, ok bool) {
-	if len(c.Ops) != 1 || c.Ops[0].Kind != KeyPut {
+func (r reservations) covering(c *command.Txn) (hold command.HoldRef, ok bool) {
+	if len(c.Ops) != 1 || c.Ops[0].Kind != command.KeyPut {
 		return hold, false
 	}
 	for i := range c.Guards {
@@ -71,7 +64,7 @@ func (r reservations) covering(c *Txn) (hold HoldRef, ok bool) {
 	return hold, false
 }
 
-func (r reservations) holds() []HoldRef {
+func (r reservations) holds() []command.HoldRef {
 	refs := slices.Collect(maps.Keys(r))
 	sort.Slice(refs, func(i, j int) bool {
 		return cmp.Or(cmp.Compare(refs[i].Session, refs[j].Session), cmp.Compare(refs[i].Seq, refs[j].Seq)) < 0
@@ -79,17 +72,17 @@ func (r reservations) holds() []HoldRef {
 	return refs
 }
 
-func (r *reservations) fields(k *coder) {
+func (r *reservations) Fields(k *codec.Coder) {
 	holds := r.holds()
-	n := k.count(len(holds))
-	for i := 0; i < n && k.err == nil; i++ {
-		var hold HoldRef
-		if !k.reading {
+	n := k.Count(len(holds))
+	for i := 0; i < n && k.Err == nil; i++ {
+		var hold command.HoldRef
+		if !k.Reading {
 			hold = holds[i]
 		}
 		key := (*r)[hold]
-		hold.fields(k)
-		if k.str(&key); k.reading {
+		hold.Fields(k)
+		if k.String(&key); k.Reading {
 			r.set(hold, key)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // upgraded is a rig at version 2 with one session, whose clocks the test moves.
@@ -22,13 +24,15 @@ func newUpgraded(t *testing.T) *upgraded {
 
 func (b *upgraded) run(d time.Duration) { b.clock, b.wall = b.clock+d, b.wall+d }
 
-func (b *upgraded) send(op Op, body Message) Result { return b.sendOnce("", op, body) }
+func (b *upgraded) send(op command.Op, body command.Message) command.Result {
+	return b.sendOnce("", op, body)
+}
 
 // sendOnce applies a command and then goes on from a snapshot.
-func (b *upgraded) sendOnce(once string, op Op, body Message) Result {
+func (b *upgraded) sendOnce(once string, op command.Op, body command.Message) command.Result {
 	b.seq++
-	cmd := Cmd{Session: b.ids[0], Seq: b.seq, Floor: b.seq, Op: op, Body: Encode(body), Once: OnceKey{Key: once}}
-	entry := AppendEntry(nil, Stamp{Clock: uint64(b.clock), Wall: int64(b.wall)}, [][]byte{cmd.Encode()})
+	cmd := command.Cmd{Session: b.ids[0], Seq: b.seq, Floor: b.seq, Op: op, Body: command.Encode(body), Once: command.OnceKey{Key: once}}
+	entry := command.AppendEntry(nil, command.Stamp{Clock: uint64(b.clock), Wall: int64(b.wall)}, [][]byte{cmd.Encode()})
 	out, err := applyUnderView(b.tb, b.m, b.m.applied+1, b.m.term, entry)
 	require.NoError(b.tb, err)
 	require.NoError(b.tb, b.m.Check())
@@ -36,33 +40,33 @@ func (b *upgraded) sendOnce(once string, op Op, body Message) Result {
 	return out.Answers[0].Result
 }
 
-func (b *upgraded) hold(name string) Guard {
-	r := b.send(OpAcquire, &Acquire{Space: SpaceLock, Name: name})
-	return Guard{Space: SpaceLock, Name: name, Hold: HoldRef{b.ids[0], b.seq}, Token: r.Token}
+func (b *upgraded) hold(name string) command.Guard {
+	r := b.send(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: name})
+	return command.Guard{Space: command.SpaceLock, Name: name, Hold: command.HoldRef{Session: b.ids[0], Seq: b.seq}, Token: r.Token}
 }
 
-func (b *upgraded) put(key string, bytes int, guards ...Guard) Code {
-	return b.send(OpTxn, &Txn{Guards: guards, Ops: []KeyOp{{Kind: KeyPut, Key: key, Value: make([]byte, bytes)}}}).Code
+func (b *upgraded) put(key string, bytes int, guards ...command.Guard) command.Code {
+	return b.send(command.OpTxn, &command.Txn{Guards: guards, Ops: []command.KeyOp{{Kind: command.KeyPut, Key: key, Value: make([]byte, bytes)}}}).Code
 }
 
 func TestAReservationKeepsItsCapacityUntilItIsUsedOrItsHoldEnds(t *testing.T) {
-	for name, bounds := range map[string]Bounds{"keys": {Keys: 1}, "bytes": {KeyBytes: reservedBytes}} {
+	for name, bounds := range map[string]command.Bounds{"keys": {Keys: 1}, "bytes": {KeyBytes: reservedBytes}} {
 		t.Run(name, func(t *testing.T) {
 			b := newUpgraded(t)
-			b.send(OpBounds, &bounds)
+			b.send(command.OpBounds, &bounds)
 			first, other := b.hold("first"), b.hold("other")
-			require.Equal(t, OK, b.send(OpReserve, &Reserve{first, "a"}).Code)
-			require.Equal(t, Full, b.send(OpReserve, &Reserve{other, "b"}).Code)
-			require.Equal(t, Full, b.put("b", 0))
-			require.Equal(t, Full, b.put("b", 0, first), "it is for another key")
+			require.Equal(t, command.OK, b.send(command.OpReserve, &command.Reserve{Guard: first, Key: "a"}).Code)
+			require.Equal(t, command.Full, b.send(command.OpReserve, &command.Reserve{Guard: other, Key: "b"}).Code)
+			require.Equal(t, command.Full, b.put("b", 0))
+			require.Equal(t, command.Full, b.put("b", 0, first), "it is for another key")
 
-			b.send(OpRelease, &Release{SpaceLock, "first", first.Hold.Seq, first.Token})
-			require.Equal(t, StaleToken, b.send(OpReserve, &Reserve{first, "a"}).Code)
-			require.Equal(t, OK, b.send(OpReserve, &Reserve{other, "b"}).Code)
-			require.Equal(t, OK, b.put("b", 10*reservedBytes, other))
+			b.send(command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "first", Target: first.Hold.Seq, Token: first.Token})
+			require.Equal(t, command.StaleToken, b.send(command.OpReserve, &command.Reserve{Guard: first, Key: "a"}).Code)
+			require.Equal(t, command.OK, b.send(command.OpReserve, &command.Reserve{Guard: other, Key: "b"}).Code)
+			require.Equal(t, command.OK, b.put("b", 10*reservedBytes, other))
 			require.Empty(t, b.m.locks.reserved)
-			require.Equal(t, Conflict, b.send(OpReserve, &Reserve{other, "b"}).Code)
-			require.Equal(t, Full, b.send(OpReserve, &Reserve{other, "c"}).Code)
+			require.Equal(t, command.Conflict, b.send(command.OpReserve, &command.Reserve{Guard: other, Key: "b"}).Code)
+			require.Equal(t, command.Full, b.send(command.OpReserve, &command.Reserve{Guard: other, Key: "c"}).Code)
 		})
 	}
 }
@@ -70,12 +74,12 @@ func TestAReservationKeepsItsCapacityUntilItIsUsedOrItsHoldEnds(t *testing.T) {
 func TestAnOutageCountsForStoredResultsButNotForKeyTTLs(t *testing.T) {
 	b := newUpgraded(t)
 	hour := uint64(time.Hour)
-	b.send(OpTxn, &Txn{Ops: []KeyOp{
-		{Kind: KeyPut, Key: "lease", TTL: hour},
-		{Kind: KeyPut, Key: "short", TTL: hour, RealTime: true},
-		{Kind: KeyPut, Key: "long", TTL: 3 * hour, RealTime: true},
+	b.send(command.OpTxn, &command.Txn{Ops: []command.KeyOp{
+		{Kind: command.KeyPut, Key: "lease", TTL: hour},
+		{Kind: command.KeyPut, Key: "short", TTL: hour, RealTime: true},
+		{Kind: command.KeyPut, Key: "long", TTL: 3 * hour, RealTime: true},
 	}})
-	add := func() uint64 { return b.sendOnce("call", OpAdd, &Add{Name: "c", Delta: 1}).N }
+	add := func() uint64 { return b.sendOnce("call", command.OpAdd, &command.Add{Name: "c", Delta: 1}).N }
 	add()
 
 	b.wall += 2 * time.Hour

@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // keyRoom is charged for a key beside its bytes, about what its record and its places
 // in the trees take. Without it a million keys of one byte would be free.
 const keyRoom = 128
@@ -18,9 +20,9 @@ func dirSize(dir string) uint64 { return uint64(len(dir)) + keyRoom }
 //
 // First it looks at the transaction alone, as if all keys were new. That is nearly always
 // enough, and saves a look-up for each key; growth counts exactly.
-func (t *keys) lacks(c *Txn, reserved reservations) Result {
+func (t *keys) lacks(c *command.Txn, reserved reservations) command.Result {
 	if _, ok := reserved.covering(c); ok {
-		return Result{}
+		return command.Result{}
 	}
 	var most size
 	for i := range c.Ops {
@@ -28,32 +30,32 @@ func (t *keys) lacks(c *Txn, reserved reservations) Result {
 	}
 	now := t.used(reserved)
 	if lets(t.limit, now, most) == nil {
-		return Result{}
+		return command.Result{}
 	}
 	if broken := lets(t.limit, now, t.growth(c)); broken != nil {
 		return *broken
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // size is what there is of keys, or how much more of them there will be.
 type size struct{ keys, bytes, dirs int64 }
 
 // add counts what an operation leaves behind.
-func (s *size) add(op *KeyOp) {
+func (s *size) add(op *command.KeyOp) {
 	switch op.Kind {
-	case KeyAppend:
+	case command.KeyAppend:
 		s.dirs++
-		s.bytes += int64(dirSize(op.Key) + keySize(len(op.Key)+keyDigits, len(op.Value)))
+		s.bytes += int64(dirSize(op.Key) + keySize(len(op.Key)+command.KeyDigits, len(op.Value)))
 		s.keys++
-	case KeyPut:
+	case command.KeyPut:
 		s.bytes += int64(keySize(len(op.Key), len(op.Value)))
 		s.keys++
 	}
 }
 
 // lets returns the answer that says which bound forbids more, or nil.
-func lets(l *Bounds, now, more size) *Result {
+func lets(l *command.Bounds, now, more size) *command.Result {
 	for _, one := range []struct {
 		now, more int64
 		most      uint64
@@ -73,11 +75,11 @@ func lets(l *Bounds, now, more size) *Result {
 
 // growth is by how much a transaction makes the store larger. A key counts as its last
 // operation leaves it, less what it was before.
-func (t *keys) growth(c *Txn) (g size) {
-	last, numbered := map[string]*KeyOp{}, map[string]bool{}
+func (t *keys) growth(c *command.Txn) (g size) {
+	last, numbered := map[string]*command.KeyOp{}, map[string]bool{}
 	for i := range c.Ops {
 		op := &c.Ops[i]
-		if op.Kind != KeyAppend {
+		if op.Kind != command.KeyAppend {
 			last[op.Key] = op
 			continue
 		}

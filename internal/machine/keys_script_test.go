@@ -5,28 +5,30 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func init() {
 	// txn put k v, del k, append dir v; if k=rev; options of the operation before: ttl=1s session=s1 old; guard=s1/1:x:1
-	verbs["txn"] = func(s *script, a args) (Op, Message) { return OpTxn, s.txn(a) }
-	verbs["add"] = func(_ *script, a args) (Op, Message) {
-		return OpAdd, &Add{Name: a.word(0), Delta: a.signed(a.word(1))}
+	verbs["txn"] = func(s *script, a args) (command.Op, command.Message) { return command.OpTxn, s.txn(a) }
+	verbs["add"] = func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpAdd, &command.Add{Name: a.word(0), Delta: a.signed(a.word(1))}
 	}
-	verbs["swap"] = func(_ *script, a args) (Op, Message) {
-		return OpSwapCounter, &SwapCounter{Name: a.word(0), Old: a.signed(a.word(1)), New: a.signed(a.word(2))}
+	verbs["swap"] = func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpSwapCounter, &command.SwapCounter{Name: a.word(0), Old: a.signed(a.word(1)), New: a.signed(a.word(2))}
 	}
-	verbs["ids"] = func(_ *script, a args) (Op, Message) {
-		return OpIDBlock, &IDBlock{Name: a.word(0), Size: a.number(a.word(1))}
+	verbs["ids"] = func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpIDBlock, &command.IDBlock{Name: a.word(0), Size: a.number(a.word(1))}
 	}
-	answers[OpTxn] = func(s *script, r Result) string {
-		if r.Code == Refused {
-			var why Result
-			require.NoError(s.t, Decode(r.Body, &why))
+	answers[command.OpTxn] = func(s *script, r command.Result) string {
+		if r.Code == command.Refused {
+			var why command.Result
+			require.NoError(s.t, command.Decode(r.Body, &why))
 			return fmt.Sprint(codeNames[why.Code], " ", why.N)
 		}
-		var b TxnAnswer
-		require.NoError(s.t, Decode(r.Body, &b))
+		var b command.TxnAnswer
+		require.NoError(s.t, command.Decode(r.Body, &b))
 		var parts []string
 		for _, d := range b.Done {
 			text := fmt.Sprintf("%s@%d", d.Key, d.Rev)
@@ -40,21 +42,21 @@ func init() {
 		}
 		return strings.Join(parts, ", ")
 	}
-	told[EventPut] = func(s *script, e *Event) string { return s.change(e) }
-	told[EventDelete] = told[EventPut]
+	told[command.EventPut] = func(s *script, e *command.Event) string { return s.change(e) }
+	told[command.EventDelete] = told[command.EventPut]
 	queries["key"] = func(s *script, a args) {
-		s.show(&Query{Kind: QueryKey, Name: a.word(1)}, func(b []byte) string {
-			var e KeyEntry
-			require.NoError(s.t, Decode(b, &e))
+		s.show(&command.Query{Kind: command.QueryKey, Name: a.word(1)}, func(b []byte) string {
+			var e command.KeyEntry
+			require.NoError(s.t, command.Decode(b, &e))
 			return keyText(&e)
 		})
 	}
-	for name, kind := range map[string]QueryKind{"scan": QueryScan, "children": QueryChildren} {
+	for name, kind := range map[string]command.QueryKind{"scan": command.QueryScan, "children": command.QueryChildren} {
 		queries[name] = func(s *script, a args) {
-			q := &Query{Kind: kind, Name: a.option("prefix", ""), After: a.option("after", ""), Rev: Rev(a.number(a.option("rev", "0"))), Limit: a.number(a.option("limit", "0"))}
+			q := &command.Query{Kind: kind, Name: a.option("prefix", ""), After: a.option("after", ""), Rev: command.Rev(a.number(a.option("rev", "0"))), Limit: a.number(a.option("limit", "0"))}
 			s.show(q, func(b []byte) string {
-				var l KeyList
-				require.NoError(s.t, Decode(b, &l))
+				var l command.KeyList
+				require.NoError(s.t, command.Decode(b, &l))
 				var parts []string
 				for i := range l.Entries {
 					parts = append(parts, keyText(&l.Entries[i]))
@@ -70,36 +72,36 @@ func init() {
 		}
 	}
 	queries["counter"] = func(s *script, a args) {
-		s.show(&Query{Kind: QueryCounter, Name: a.word(1)}, func([]byte) string { return "" })
+		s.show(&command.Query{Kind: command.QueryCounter, Name: a.word(1)}, func([]byte) string { return "" })
 	}
 }
 
-func (s *script) txn(a args) *Txn {
-	c := &Txn{}
+func (s *script) txn(a args) *command.Txn {
+	c := &command.Txn{}
 	for i := 0; i < len(a.words); i++ {
 		w := a.words[i]
 		name, value, option := strings.Cut(w, "=")
-		last := func() *KeyOp {
+		last := func() *command.KeyOp {
 			require.NotEmpty(s.t, c.Ops, "%s belongs to no operation", w)
 			return &c.Ops[len(c.Ops)-1]
 		}
 		switch {
 		case w == "put":
-			c.Ops = append(c.Ops, KeyOp{Kind: KeyPut, Key: a.word(i + 1), Value: []byte(a.word(i + 2))})
+			c.Ops = append(c.Ops, command.KeyOp{Kind: command.KeyPut, Key: a.word(i + 1), Value: []byte(a.word(i + 2))})
 			i += 2
 		case w == "append":
-			c.Ops = append(c.Ops, KeyOp{Kind: KeyAppend, Key: a.word(i + 1), Value: []byte(a.word(i + 2))})
+			c.Ops = append(c.Ops, command.KeyOp{Kind: command.KeyAppend, Key: a.word(i + 1), Value: []byte(a.word(i + 2))})
 			i += 2
 		case w == "del":
-			c.Ops = append(c.Ops, KeyOp{Kind: KeyDelete, Key: a.word(i + 1)})
+			c.Ops = append(c.Ops, command.KeyOp{Kind: command.KeyDelete, Key: a.word(i + 1)})
 			i++
 		case w == "submit": // queue, payload, perhaps after=
-			c.Submits = append(c.Submits, Submit{Queue: a.word(i + 1), Tasks: []TaskSpec{{Payload: []byte(a.word(i + 2)), After: a.ids("after")}}})
+			c.Submits = append(c.Submits, command.Submit{Queue: a.word(i + 1), Tasks: []command.TaskSpec{{Payload: []byte(a.word(i + 2)), After: a.ids("after")}}})
 			i += 2
 		case name == "after":
 		case w == "if":
 			key, rev, _ := strings.Cut(a.word(i+1), "=")
-			c.Checks = append(c.Checks, Check{Key: key, Rev: Rev(a.number(rev))})
+			c.Checks = append(c.Checks, command.Check{Key: key, Rev: command.Rev(a.number(rev))})
 			i++
 		case w == "old":
 			last().WantOld = true
@@ -111,7 +113,7 @@ func (s *script) txn(a args) *Txn {
 			hold, rest, _ := strings.Cut(value, ":")
 			who, seq, _ := strings.Cut(hold, "/")
 			lock, token, _ := strings.Cut(rest, ":")
-			c.Guards = append(c.Guards, Guard{Space: SpaceLock, Name: lock, Hold: HoldRef{s.sessions[who], a.number(seq)}, Token: Token(a.number(token))})
+			c.Guards = append(c.Guards, command.Guard{Space: command.SpaceLock, Name: lock, Hold: command.HoldRef{Session: s.sessions[who], Seq: a.number(seq)}, Token: command.Token(a.number(token))})
 		default:
 			require.True(s.t, option && name == "seq", "unknown word %q", w)
 		}
@@ -126,7 +128,7 @@ func (a args) signed(w string) int64 {
 	return n
 }
 
-func keyText(e *KeyEntry) string {
+func keyText(e *command.KeyEntry) string {
 	if e.Rev == 0 {
 		return e.Key // a directory
 	}
@@ -140,9 +142,9 @@ func keyText(e *KeyEntry) string {
 	return text
 }
 
-func (s *script) change(e *Event) string {
-	var c Change
-	require.NoError(s.t, Decode(e.Body, &c))
+func (s *script) change(e *command.Event) string {
+	var c command.Change
+	require.NoError(s.t, command.Decode(e.Body, &c))
 	require.Equal(s.t, e.Name, c.Entry.Key)
 	require.Equal(s.t, e.Rev, c.Entry.Rev)
 	text := string(c.Entry.Value)

@@ -1,6 +1,10 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/version"
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // bucket is what was taken of one key and has not come back yet.
 //
@@ -23,8 +27,8 @@ type bucket struct {
 
 // lease is tokens that a node may give out by itself. One session has one of a key.
 type lease struct {
-	session SessionID // 0: of a limit that was changed since, so that none of it is given back
-	seq     uint64    // of its Take
+	session command.SessionID // 0: of a limit that was changed since, so that none of it is given back
+	seq     uint64            // of its Take
 	tokens  uint64
 	end     uint64 // cluster time
 }
@@ -92,7 +96,7 @@ func (b *bucket) pay(clock uint64) {
 // convert brings what a bucket owes under another limit. It is counted in parts of a token whose
 // size depends on the limit, and rounded up, so that a change never gives a token away. Leases are
 // cut to what the new burst can hold.
-func (t *limits) convert(b *bucket, from, to Limit) {
+func (t *limits) convert(b *bucket, from, to command.Limit) {
 	left := to.Burst
 	for i := 0; i < len(b.leases); i++ {
 		l := &b.leases[i]
@@ -134,27 +138,27 @@ func (b *bucket) before(o *bucket) bool {
 
 func (b *bucket) placed(i int) { b.place = int32(i) }
 
-// fields codes times as they are and not by instant, because a backup has no buckets: see fill.
-func (b *bucket) fields(k *coder) {
-	k.str(&b.key)
-	k.u64(&b.owed)
-	k.u64(&b.at)
-	k.u64(&b.due)
-	if k.has(version.Second) {
-		k.u32(&b.generation)
+// Fields codes times as they are and not by instant, because a backup has no buckets: see fill.
+func (b *bucket) Fields(k *codec.Coder) {
+	k.String(&b.key)
+	k.Uint64(&b.owed)
+	k.Uint64(&b.at)
+	k.Uint64(&b.due)
+	if k.Has(version.Second) {
+		k.Uint32(&b.generation)
 	}
-	n := k.count(len(b.leases))
-	if k.reading && n > 0 {
+	n := k.Count(len(b.leases))
+	if k.Reading && n > 0 {
 		b.leases = make([]lease, 0, min(n, 64))
 	}
-	for i := 0; i < n && k.err == nil; i++ {
-		if k.reading {
+	for i := 0; i < n && k.Err == nil; i++ {
+		if k.Reading {
 			b.leases = append(b.leases, lease{})
 		}
 		l := &b.leases[i]
-		k.u64((*uint64)(&l.session))
-		k.u64(&l.seq)
-		k.u64(&l.tokens)
-		k.u64(&l.end)
+		k.Uint64((*uint64)(&l.session))
+		k.Uint64(&l.seq)
+		k.Uint64(&l.tokens)
+		k.Uint64(&l.end)
 	}
 }

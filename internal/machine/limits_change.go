@@ -1,21 +1,26 @@
 package machine
 
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
+
 // A limiter with more buckets than one entry may convert keeps its former limit, and converts each
 // bucket when it is next used or due. The result is the same.
 
 // formerLimit is a limit that some buckets are still counted in.
 type formerLimit struct {
-	Limit
+	command.Limit
 	until uint64 // cluster time at which it was replaced
 }
 
-func (f *formerLimit) fields(k *coder) { f.Limit.fields(k); k.u64(&f.until) }
+func (f *formerLimit) Fields(k *codec.Coder) { f.Limit.Fields(k); k.Uint64(&f.until) }
 
 // maxFormer is the number of former limits at which a change converts all buckets at once.
 const maxFormer = 256
 
 // change gives a limiter another limit.
-func (t *limits) change(a *apply, l *limiter, to Limit) {
+func (t *limits) change(a *apply, l *limiter, to command.Limit) {
 	l.usedAt = a.clock
 	l.former = append(l.former, formerLimit{l.now, a.clock})
 	l.generation++
@@ -38,7 +43,7 @@ func (t *limits) change(a *apply, l *limiter, to Limit) {
 func (b *bucket) lag() uint32 { return b.of.generation - b.generation }
 
 // limit returns the limit that the bucket is counted in.
-func (b *bucket) limit() *Limit {
+func (b *bucket) limit() *command.Limit {
 	if n := b.lag(); n > 0 {
 		return &b.of.former[len(b.of.former)-int(n)].Limit
 	}

@@ -1,15 +1,6 @@
 package machine
 
-// LimitPolicy says how a Take is answered whose Limit is not the limiter's present one. Version 1
-// ignores it.
-type LimitPolicy uint8
-
-// The policies; stored in logs.
-const (
-	LimitRefuse    LimitPolicy = 0 // Mismatch, unless it is one of the former limits
-	LimitUseStored LimitPolicy = 1 // it is decided under the present limit
-	LimitAdopt     LimitPolicy = 2 // its Limit becomes the present one; see adopt
-)
+import "github.com/clatter-go/clatter/internal/command"
 
 // adoptAfter is for how long, in ns of cluster time, a limit must be out of use before a former
 // limit replaces it.
@@ -18,7 +9,7 @@ const adoptAfter = 60 * second
 // adopt changes a limiter to the limit of a Take. A limit that it has not had is adopted at once. A
 // former one belongs to the old half of a deploy or to a rollback, which differ only in whether the
 // present limit is still in use. So two versions that both serve requests never take turns.
-func (t *limits) adopt(a *apply, l *limiter, to Limit) {
+func (t *limits) adopt(a *apply, l *limiter, to command.Limit) {
 	if to != l.now && (!l.knows(to) || a.clock >= later(l.usedAt, adoptAfter)) {
 		t.change(a, l, to)
 	}

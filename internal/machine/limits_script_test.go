@@ -7,27 +7,29 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func init() {
 	// take name key n of=tokens/span/burst, with lease=5s unused=1 want=4
-	verbs["take"] = func(s *script, a args) (Op, Message) {
-		return OpTake, &Take{
+	verbs["take"] = func(s *script, a args) (command.Op, command.Message) {
+		return command.OpTake, &command.Take{
 			Name: a.word(0), Key: a.word(1), N: a.number(a.word(2)), Limit: a.limit(a.option("of", "10/1s/10")),
 			Lease: a.duration("lease"), Unused: a.number(a.option("unused", "0")), Want: a.number(a.option("want", "0")),
 		}
 	}
-	verbs["limit"] = func(s *script, a args) (Op, Message) {
-		return OpSetLimit, &SetLimit{Name: a.word(0), Limit: a.limit(a.word(1)), First: a.limit(a.option("first", "10/1s/10"))}
+	verbs["limit"] = func(s *script, a args) (command.Op, command.Message) {
+		return command.OpSetLimit, &command.SetLimit{Name: a.word(0), Limit: a.limit(a.word(1)), First: a.limit(a.option("first", "10/1s/10"))}
 	}
-	answers[OpTake] = func(s *script, r Result) string {
-		if r.Code == Mismatch {
-			var l Limit
-			require.NoError(s.t, Decode(r.Body, &l))
+	answers[command.OpTake] = func(s *script, r command.Result) string {
+		if r.Code == command.Mismatch {
+			var l command.Limit
+			require.NoError(s.t, command.Decode(r.Body, &l))
 			return fmt.Sprintf("it is %d/%v/%d", l.Tokens, time.Duration(l.Span), l.Burst)
 		}
-		var b Taken
-		require.NoError(s.t, Decode(r.Body, &b))
+		var b command.Taken
+		require.NoError(s.t, command.Decode(r.Body, &b))
 		return fmt.Sprintf("leased %d left %d", b.Leased, b.Left)
 	}
 	queries["buckets"] = func(s *script, _ args) { // the state, not a query: what is forgotten has no other trace
@@ -43,48 +45,48 @@ func init() {
 	}
 }
 
-func (a args) limit(w string) Limit {
+func (a args) limit(w string) command.Limit {
 	parts := strings.Split(w, "/")
 	require.Len(a.t, parts, 3)
-	return Limit{Tokens: a.number(parts[0]), Span: uint64(mustDuration(a.t, parts[1])), Burst: a.number(parts[2])}
+	return command.Limit{Tokens: a.number(parts[0]), Span: uint64(mustDuration(a.t, parts[1])), Burst: a.number(parts[2])}
 }
 
 // A backup of last night must not give a customer what it has taken since.
 func TestARestoreKeepsWhatWasTakenAndAddsLimits(t *testing.T) {
-	ten, one := Limit{Tokens: 10, Span: second, Burst: 10}, Limit{Tokens: 1, Span: second, Burst: 1}
+	ten, one := command.Limit{Tokens: 10, Span: second, Burst: 10}, command.Limit{Tokens: 1, Span: second, Burst: 1}
 	before := newRig(t, 1)
-	before.as(0, 1, OpTake, &Take{Name: "both", Limit: ten, Key: "k", N: 1})
-	before.as(0, 2, OpSetLimit, &SetLimit{Name: "old", First: ten, Limit: one})
+	before.as(0, 1, command.OpTake, &command.Take{Name: "both", Limit: ten, Key: "k", N: 1})
+	before.as(0, 2, command.OpSetLimit, &command.SetLimit{Name: "old", First: ten, Limit: one})
 	backup, err := Backup(before.m.Encode())
 	require.NoError(t, err)
 
 	b := newRig(t, 1)
-	r, _ := b.as(0, 100, OpTake, &Take{Name: "both", Limit: ten, Key: "k", N: 10})
-	require.Equal(t, OK, r.Code)
-	require.Equal(t, OK, b.bring(backup).Code)
-	r, _ = b.as(0, 101, OpTake, &Take{Name: "both", Limit: ten, Key: "k", N: 1})
-	require.Equal(t, Limited, r.Code)
-	r, _ = b.as(0, 102, OpTake, &Take{Name: "old", Limit: ten, Key: "k", N: 2})
-	require.Equal(t, Result{Code: TooMany, N: 1}, r)
+	r, _ := b.as(0, 100, command.OpTake, &command.Take{Name: "both", Limit: ten, Key: "k", N: 10})
+	require.Equal(t, command.OK, r.Code)
+	require.Equal(t, command.OK, b.bring(backup).Code)
+	r, _ = b.as(0, 101, command.OpTake, &command.Take{Name: "both", Limit: ten, Key: "k", N: 1})
+	require.Equal(t, command.Limited, r.Code)
+	r, _ = b.as(0, 102, command.OpTake, &command.Take{Name: "old", Limit: ten, Key: "k", N: 2})
+	require.Equal(t, command.Result{Code: command.TooMany, N: 1}, r)
 }
 
 func TestARefusedUseMakesNoLimiter(t *testing.T) {
 	l := newLimits()
-	l.limit = &Bounds{Limiters: 1, Buckets: 10}
+	l.limit = &command.Bounds{Limiters: 1, Buckets: 10}
 	a := &apply{clock: second, seq: 1}
-	one := Limit{Tokens: 1, Span: second, Burst: 1}
-	require.Equal(t, TooMany, l.take(a, &session{id: 1}, &Take{Name: "mistaken", Limit: one, Key: "k", N: 2}).Code)
-	require.Equal(t, OK, l.take(a, &session{id: 1}, &Take{Name: "meant", Limit: one, Key: "k", N: 1}).Code)
+	one := command.Limit{Tokens: 1, Span: second, Burst: 1}
+	require.Equal(t, command.TooMany, l.take(a, &session{id: 1}, &command.Take{Name: "mistaken", Limit: one, Key: "k", N: 2}).Code)
+	require.Equal(t, command.OK, l.take(a, &session{id: 1}, &command.Take{Name: "meant", Limit: one, Key: "k", N: 1}).Code)
 }
 
 // A key that a slow limit had emptied is full soon under a fast one, and forgotten then.
 func TestARaisedLimitForgetsItsKeysSooner(t *testing.T) {
 	l := newLimits()
-	l.limit = &Bounds{Limiters: 10, Buckets: 10}
+	l.limit = &command.Bounds{Limiters: 10, Buckets: 10}
 	a := &apply{clock: second, seq: 1}
-	slow, fast := Limit{Tokens: 1, Span: 86_400 * second, Burst: 10}, Limit{Tokens: 1000, Span: second, Burst: 10}
-	require.Equal(t, OK, l.take(a, &session{id: 1}, &Take{Name: "x", Limit: slow, Key: "k", N: 10}).Code)
-	require.Equal(t, OK, l.set(a, &SetLimit{Name: "x", First: slow, Limit: fast}).Code)
+	slow, fast := command.Limit{Tokens: 1, Span: 86_400 * second, Burst: 10}, command.Limit{Tokens: 1000, Span: second, Burst: 10}
+	require.Equal(t, command.OK, l.take(a, &session{id: 1}, &command.Take{Name: "x", Limit: slow, Key: "k", N: 10}).Code)
+	require.Equal(t, command.OK, l.set(a, &command.SetLimit{Name: "x", First: slow, Limit: fast}).Code)
 	due, some := l.next()
 	require.True(t, some && due <= 3*second, "%d", due)
 	a.clock = due

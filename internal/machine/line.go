@@ -1,6 +1,10 @@
 package machine
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // A line in action, with the tokens that are given:
 //
@@ -112,7 +116,7 @@ func (k *lock) fits(r *request) bool {
 		return false
 	case k.holder == nil:
 		return true
-	case k.space == SpaceSemaphore:
+	case k.space == command.SpaceSemaphore:
 		return int(k.given)+len(r.more.slots) <= int(k.permits)
 	}
 	return r.shared && k.holder.shared
@@ -153,7 +157,7 @@ func (k *lock) grant(a *apply, asking *request) {
 			return
 		}
 		a.m.locks.changingRequest(r)
-		if k.space == SpaceSemaphore {
+		if k.space == command.SpaceSemaphore {
 			free.choose(k, r.more.slots)
 		}
 		for p := range r.places() {
@@ -164,7 +168,7 @@ func (k *lock) grant(a *apply, asking *request) {
 			res := r.taken()
 			r.session.changing()
 			r.session.grants++
-			a.tell(Event{Kind: EventGranted, Session: r.session.id, Seq: r.seq, Token: r.token, Name: r.lock.name, Body: res.Body})
+			a.tell(command.Event{Kind: command.EventGranted, Session: r.session.id, Seq: r.seq, Token: r.token, Name: r.lock.name, Body: res.Body})
 		}
 		k.observed(a)
 	}
@@ -182,7 +186,7 @@ func (k *lock) admit(a *apply, r *request, waited bool) {
 	if k.use != nil {
 		k.use.occupied(a, k)
 	}
-	if k.holder == nil || k.space == SpaceSemaphore {
+	if k.holder == nil || k.space == command.SpaceSemaphore {
 		k.draw(a)
 	}
 	r.token, r.since, r.from = k.last, a.wall, a.clock
@@ -191,8 +195,8 @@ func (k *lock) admit(a *apply, r *request, waited bool) {
 
 // draw gives the lock its next token: consecutive within an incarnation, and above all of
 // the incarnations before (L2).
-func (k *lock) draw(a *apply) Token {
-	k.last = Token(a.m.follow(uint64(k.last)))
+func (k *lock) draw(a *apply) command.Token {
+	k.last = command.Token(a.m.follow(uint64(k.last)))
 	return k.last
 }
 
@@ -215,15 +219,15 @@ func (l *locks) begin(a *apply, r *request) {
 
 // observed tells those who watch an election how it stands. Locks and semaphores change
 // too often for that.
-func (k *lock) observed(a *apply) Rev {
-	if k.space != SpaceElection {
+func (k *lock) observed(a *apply) command.Rev {
+	if k.space != command.SpaceElection {
 		return 0
 	}
-	info := LeaderInfo{Epoch: k.last, Vacant: k.holder == nil}
+	info := command.LeaderInfo{Epoch: k.last, Vacant: k.holder == nil}
 	if r := k.holder; r != nil {
 		info.Node, info.Value = r.session.opening.node, r.detail().value
 	}
-	return a.change(Event{Kind: EventLeader, Name: k.name, Token: k.last, Last: true, Body: Encode(&info)})
+	return a.change(command.Event{Kind: command.EventLeader, Name: k.name, Token: k.last, Last: true, Body: command.Encode(&info)})
 }
 
 // Permits of a semaphore have numbers. With three of them:
@@ -272,15 +276,15 @@ func (n *numbering) choose(k *lock, slots []uint64) {
 // resize changes how many permits a semaphore has. Waits for more than that would stop
 // the line for ever, so they are turned away. What is held stays held: where that is more
 // than there are now, nobody is granted until enough were given back.
-func (l *locks) resize(a *apply, c *Resize) Result {
-	if why := checkName(c.Name); why != "" {
+func (l *locks) resize(a *apply, c *command.Resize) command.Result {
+	if why := command.NameProblem(c.Name); why != "" {
 		return invalid("resize: " + why)
 	}
-	if c.Permits == 0 || max(c.Permits, c.First) > maxPermits {
+	if c.Permits == 0 || max(c.Permits, c.First) > command.MaxPermits {
 		return invalid("resize: a semaphore has 1 to 10 000 permits")
 	}
-	l.purge(a, SpaceSemaphore, c.Name)
-	k := l.inUse(SpaceSemaphore, c.Name)
+	l.purge(a, command.SpaceSemaphore, c.Name)
+	k := l.inUse(command.SpaceSemaphore, c.Name)
 	if u := l.used(k); u.first == 0 {
 		u.first = cmp.Or(uint64(k.permits), c.First)
 	}
@@ -292,12 +296,12 @@ func (l *locks) resize(a *apply, c *Resize) Result {
 			l.withdraw(r)
 		} else if tooMany {
 			l.withdraw(r)
-			r.session.note(r.seq, Note{What: NoteTooMany, N: c.Permits})
-			a.tell(Event{Kind: EventTurnedAway, Session: r.session.id, Seq: r.seq, N: c.Permits})
+			r.session.note(r.seq, command.Note{What: command.NoteTooMany, N: c.Permits})
+			a.tell(command.Event{Kind: command.EventTurnedAway, Session: r.session.id, Seq: r.seq, N: c.Permits})
 		}
 		r = next
 	}
 	k.grant(a, nil)
 	l.rest(k)
-	return Result{N: c.Permits}
+	return command.Result{N: c.Permits}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // What people and their graphs ask for. Nothing can be applied while a question is being
@@ -25,7 +27,7 @@ const (
 // list returns a page of the names that are held or waited for, and of all elections that
 // are remembered: one without a leader is what somebody may be looking for. It goes on by
 // name and not by number, because names come and go between two pages.
-func (l *locks) list(q *Query, now uint64) Result {
+func (l *locks) list(q *command.Query, now uint64) command.Result {
 	n := l.of(q.Space)
 	if n == nil {
 		return invalid("list: unknown space")
@@ -34,13 +36,13 @@ func (l *locks) list(q *Query, now uint64) Result {
 	if q.Limit > 0 && q.Limit < listPage {
 		most = int(q.Limit)
 	}
-	page := LockList{Locks: make([]LockInfo, 0, min(most, n.len()))}
+	page := command.LockList{Locks: make([]command.LockInfo, 0, min(most, n.len()))}
 	size := 0
 	for k := range n.from(max(q.Name, q.After)) {
 		if !strings.HasPrefix(k.name, q.Name) {
 			break
 		}
-		if k.name == q.After || k.listed && q.Space != SpaceElection {
+		if k.name == q.After || k.listed && q.Space != command.SpaceElection {
 			continue
 		}
 		if page.More = len(page.Locks) == most || size > listBytes; page.More {
@@ -50,15 +52,15 @@ func (l *locks) list(q *Query, now uint64) Result {
 		size += lockInfoSize(&info)
 		page.Locks = append(page.Locks, info)
 	}
-	return Result{Body: Append(make([]byte, 0, size), &page)}
+	return command.Result{Body: command.Append(make([]byte, 0, size), &page)}
 }
 
 // ownerSize is about what an Owner takes in a message.
-func ownerSize(o *Owner) int { return len(o.Node) + len(o.Label) + len(o.Value) + 32 }
+func ownerSize(o *command.Owner) int { return len(o.Node) + len(o.Label) + len(o.Value) + 32 }
 
-func lockInfoSize(i *LockInfo) int {
+func lockInfoSize(i *command.LockInfo) int {
 	n := len(i.Name) + 32
-	for _, some := range [][]Owner{i.Holders, i.Waiters} {
+	for _, some := range [][]command.Owner{i.Holders, i.Waiters} {
 		for j := range some {
 			n += ownerSize(&some[j])
 		}
@@ -66,54 +68,13 @@ func lockInfoSize(i *LockInfo) int {
 	return n
 }
 
-// Summary is the Body of QuerySummary: what there is, and the first of each kind. Values
-// of leaders are left out.
-type Summary struct {
-	Clock    uint64        // cluster time, ns
-	Names    []NameSummary // of locks, elections and semaphores: in the order of their spaces
-	Sessions uint64
-	Nearest  []SessionInfo // of those, to the end of their time
-	Queues   uint64
-	Busiest  []QueueSummary // of those, the most tasks that are ready first
-	Wall     WallClock
-	Bounds   []BoundUsage
-}
-
-func (m *Summary) fields(k *coder) {
-	k.u64(&m.Clock)
-	list(k, &m.Names)
-	k.u64(&m.Sessions)
-	list(k, &m.Nearest)
-	k.u64(&m.Queues)
-	list(k, &m.Busiest)
-	m.Wall.fields(k)
-	list(k, &m.Bounds)
-}
-
-// NameSummary is one space of names.
-type NameSummary struct {
-	Used  uint64 // held, waited for or delayed
-	Idle  uint64 // remembered beside those
-	First []LockInfo
-}
-
-func (m *NameSummary) fields(k *coder) { k.u64(&m.Used); k.u64(&m.Idle); list(k, &m.First) }
-
-// QueueSummary is one queue.
-type QueueSummary struct {
-	Name string
-	QueueStats
-}
-
-func (m *QueueSummary) fields(k *coder) { k.str(&m.Name); m.QueueStats.fields(k) }
-
 // summary answers QuerySummary.
-func (m *Machine) summary(q *Query) Result {
+func (m *Machine) summary(q *command.Query) command.Result {
 	most := someNames
 	if q.Limit > 0 && q.Limit < someNames {
 		most = int(q.Limit)
 	}
-	all := Summary{Clock: m.clock, Sessions: uint64(len(m.sessions.byID)), Queues: uint64(len(m.tasks.queues))}
+	all := command.Summary{Clock: m.clock, Sessions: uint64(len(m.sessions.byID)), Queues: uint64(len(m.tasks.queues))}
 	for i := range m.locks.names {
 		all.Names = append(all.Names, m.locks.names[i].summary(m.clock, most))
 	}
@@ -123,13 +84,13 @@ func (m *Machine) summary(q *Query) Result {
 	all.Busiest = m.tasks.busiest(most, m.moment())
 	all.Wall = m.wallClock()
 	all.Bounds = m.boundUsage()
-	return Result{Rev: m.rev, Body: Encode(&all)}
+	return command.Result{Rev: m.rev, Body: command.Encode(&all)}
 }
 
 // summary describes the names of a space. Values of leaders may have 64 KiB each, so they
 // are left out.
-func (n *names) summary(now uint64, most int) NameSummary {
-	s := NameSummary{Used: uint64(n.len()) - n.idle.n, Idle: n.idle.n}
+func (n *names) summary(now uint64, most int) command.NameSummary {
+	s := command.NameSummary{Used: uint64(n.len()) - n.idle.n, Idle: n.idle.n}
 	size := 0
 	for _, k := range n.notable(most) {
 		info := k.info(now, someOwners)
@@ -180,13 +141,13 @@ func (n *names) notable(most int) (some []*lock) {
 func (k *lock) contended() bool { return k.use != nil && (k.use.line > 0 || k.use.Waited > 0) }
 
 // busiest returns the queues with the most tasks that are ready, without their workers.
-func (t *tasks) busiest(most int, now moment) []QueueSummary {
-	var first []QueueSummary
-	order := func(a, b QueueSummary) int {
+func (t *tasks) busiest(most int, now moment) []command.QueueSummary {
+	var first []command.QueueSummary
+	order := func(a, b command.QueueSummary) int {
 		return cmp.Or(cmp.Compare(b.Ready, a.Ready), cmp.Compare(a.Name, b.Name))
 	}
 	for name, q := range t.queues {
-		one := QueueSummary{Name: name, QueueStats: QueueStats{Ready: q.count[ready] + q.count[blocked]}}
+		one := command.QueueSummary{Name: name, QueueStats: command.QueueStats{Ready: q.count[command.StateReady] + q.count[command.StateBlocked]}}
 		if len(first) == most && order(first[most-1], one) < 0 {
 			continue // before its other figures are looked up: there may be 10 000
 		}

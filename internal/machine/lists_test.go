@@ -8,13 +8,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func init() {
 	queries["summary"] = func(s *script, a args) {
-		s.show(&Query{Kind: QuerySummary, Limit: a.number(a.option("limit", "0"))}, func(b []byte) string {
-			var all Summary
-			require.NoError(s.t, Decode(b, &all))
+		s.show(&command.Query{Kind: command.QuerySummary, Limit: a.number(a.option("limit", "0"))}, func(b []byte) string {
+			var all command.Summary
+			require.NoError(s.t, command.Decode(b, &all))
 			text := fmt.Sprintf("%d sessions:", all.Sessions)
 			for _, one := range all.Nearest {
 				text += fmt.Sprintf(" %s %gs", one.Node, float64(one.Left)/1e9)
@@ -39,7 +41,7 @@ func init() {
 	}
 }
 
-func usageText(i *LockInfo) string {
+func usageText(i *command.LockInfo) string {
 	var nodes []string
 	for _, o := range slices.Concat(i.Holders, i.Waiters) {
 		nodes = append(nodes, o.Node)
@@ -57,7 +59,7 @@ func TestTheFirstOfAHeapAreThoseOfTheSortedList(t *testing.T) {
 		var h heap[*session]
 		all := []*session{}
 		for i, d := range rapid.SliceOfN(rapid.Uint64Range(0, 20), 0, 60).Draw(t, "deadlines") {
-			all = append(all, &session{id: SessionID(i + 1), deadline: d})
+			all = append(all, &session{id: command.SessionID(i + 1), deadline: d})
 			h.push(all[i])
 		}
 		slices.SortFunc(all, func(a, b *session) int {
@@ -76,25 +78,25 @@ func TestAListFitsAMessageWhateverTheLabels(t *testing.T) {
 	l := newLoad(t)
 	s := l.open(1)[0]
 	l.m.sessions.limit.Outstanding = 1 << 20
-	label := strings.Repeat("x", maxLabel)
+	label := strings.Repeat("x", command.MaxLabel)
 	for seq := uint64(1); seq <= 9_000; seq++ {
 		name := fmt.Sprint("m", max(seq, 6_000))
-		l.add(Cmd{Session: s, Seq: seq, Floor: seq, Op: OpAcquire}, &Acquire{Space: SpaceLock, Name: name, Label: label})
+		l.add(command.Cmd{Session: s, Seq: seq, Floor: seq, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceLock, Name: name, Label: label})
 	}
 	l.apply(l.entry())
-	one := l.m.Query(&Query{Kind: QueryLock, Space: SpaceLock, Name: "m6000"})
-	var info LockInfo
-	require.NoError(t, Decode(one.Body, &info))
+	one := l.m.Query(&command.Query{Kind: command.QueryLock, Space: command.SpaceLock, Name: "m6000"})
+	var info command.LockInfo
+	require.NoError(t, command.Decode(one.Body, &info))
 	require.Equal(t, uint64(5_999), info.Waiting)
 	require.Less(t, len(info.Waiters), 1_100)
 	require.Less(t, len(one.Body), 3<<20)
-	require.Less(t, len(l.m.Query(&Query{Kind: QuerySummary}).Body), 3<<20)
+	require.Less(t, len(l.m.Query(&command.Query{Kind: command.QuerySummary}).Body), 3<<20)
 	names, after := 0, ""
 	for more := true; more; {
-		r := l.m.Query(&Query{Kind: QueryLocks, Space: SpaceLock, After: after})
+		r := l.m.Query(&command.Query{Kind: command.QueryLocks, Space: command.SpaceLock, After: after})
 		require.Less(t, len(r.Body), 3<<20)
-		var page LockList
-		require.NoError(t, Decode(r.Body, &page))
+		var page command.LockList
+		require.NoError(t, command.Decode(r.Body, &page))
 		names += len(page.Locks)
 		more, after = page.More, page.Locks[len(page.Locks)-1].Name
 	}

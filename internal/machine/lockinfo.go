@@ -1,5 +1,10 @@
 package machine
 
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
+
 // tryInfo is how many holders and waiters the answer of a failed Try names; N counts all
 // who wait.
 const tryInfo = 16
@@ -9,8 +14,8 @@ const everybody = 1<<32 - 1
 
 // info describes a lock at a cluster time, with at most as many holders and as many
 // waiters.
-func (k *lock) info(now uint64, most uint32) LockInfo {
-	info := LockInfo{
+func (k *lock) info(now uint64, most uint32) command.LockInfo {
+	info := command.LockInfo{
 		Name: k.name, Last: k.last, Permits: uint64(k.permits), Held: uint64(k.held), Waiting: uint64(k.waiting),
 		Holders: owners(k.holder, min(k.held, most)), Waiters: owners(k.first, min(k.waiting, most)),
 	}
@@ -28,11 +33,11 @@ func (k *lock) info(now uint64, most uint32) LockInfo {
 
 // owners describes those who have a lock, or wait for it, from the first on: as many as fit
 // in an answer, because 10 000 labels of 1 KiB do not.
-func owners(r *request, n uint32) []Owner {
+func owners(r *request, n uint32) []command.Owner {
 	if n == 0 {
 		return nil
 	}
-	all := make([]Owner, 0, n)
+	all := make([]command.Owner, 0, n)
 	for size := 0; len(all) < int(n) && size < listBytes; r = r.next {
 		all = append(all, r.owner())
 		size += ownerSize(&all[len(all)-1])
@@ -41,9 +46,9 @@ func owners(r *request, n uint32) []Owner {
 }
 
 // owner describes a holder or a waiter. The value of a candidate is not told before it leads.
-func (r *request) owner() Owner {
+func (r *request) owner() command.Owner {
 	d := r.detail()
-	o := Owner{
+	o := command.Owner{
 		Node: r.session.opening.node, Label: d.label, Hold: r.ref(), Token: r.token, Since: r.since,
 		Permits: uint64(len(d.slots)), Shared: r.shared, Ending: d.ending,
 	}
@@ -53,43 +58,43 @@ func (r *request) owner() Owner {
 	return o
 }
 
-func (l *locks) query(q *Query, now uint64) Result {
+func (l *locks) query(q *command.Query, now uint64) command.Result {
 	k := l.lookup(q.Space, q.Name)
 	if k == nil {
-		r := Result{Code: NotFound}
+		r := command.Result{Code: command.NotFound}
 		if n := l.of(q.Space); n != nil {
 			r.Token = n.floor // it may have been forgotten: no token of it is larger
 		}
 		return r
 	}
 	if k.holder != nil && k.holder.session.ended {
-		return Result{Code: Busy}
+		return command.Result{Code: command.Busy}
 	}
 	most := uint32(everybody)
 	if q.Limit > 0 && q.Limit < uint64(most) {
 		most = uint32(q.Limit)
 	}
 	info := k.info(now, most)
-	return Result{Token: k.last, N: uint64(k.waiting), Body: Encode(&info)}
+	return command.Result{Token: k.last, N: uint64(k.waiting), Body: command.Encode(&info)}
 }
 
 // queryWait says what an Acquire has become. It is asked instead of sending the Acquire
 // again: a copy is answered with what the first one was, which stays Queued for ever.
-func (l *locks) queryWait(q *Query) Result {
+func (l *locks) queryWait(q *command.Query) command.Result {
 	s := l.sessions.open(q.Session)
 	if s == nil {
-		return Result{Code: NoSession}
+		return command.Result{Code: command.NoSession}
 	}
 	r := s.request(q.Space, q.Name, q.Seq)
 	switch {
 	case r == nil:
-		if n := s.notes[q.Seq]; n.What == NoteTooMany {
-			return Result{Code: TooMany, N: n.N}
+		if n := s.notes[q.Seq]; n.What == command.NoteTooMany {
+			return command.Result{Code: command.TooMany, N: n.N}
 		}
-		if done, seen := s.window.seen(q.Seq); seen && done.Code == Cancelled {
+		if done, seen := s.window.seen(q.Seq); seen && done.Code == command.Cancelled {
 			return done
 		}
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	case r.held():
 		return r.taken()
 	}
@@ -97,7 +102,7 @@ func (l *locks) queryWait(q *Query) Result {
 	for p := r.ahead(); p != nil && place != q.Limit; p = p.ahead() {
 		place++
 	}
-	return Result{Code: Queued, N: place}
+	return command.Result{Code: command.Queued, N: place}
 }
 
 // In a snapshot a lock stands with its holders and its line, and a request refers to its
@@ -110,17 +115,17 @@ func (l *locks) queryWait(q *Query) Result {
 // What follows from the rest is not written: the wait graph, the timers and their order, who is
 // idle, and all sums. So it cannot be wrong in a snapshot that is read.
 
-// fields codes the names, each with those who have it and those in line. Requests are
+// Fields codes the names, each with those who have it and those in line. Requests are
 // coded here and not with their sessions, because their order in the line is part of the
 // state.
-func (l *locks) fields(k *coder) {
+func (l *locks) Fields(k *codec.Coder) {
 	for i := range l.names {
-		l.names[i].fields(k, l, Space(i+1))
+		l.names[i].Fields(k, l, command.Space(i+1))
 	}
 	for i := range l.names {
-		k.u64((*uint64)(&l.names[i].floor))
+		k.Uint64((*uint64)(&l.names[i].floor))
 	}
-	if k.reading && k.err == nil {
+	if k.Reading && k.Err == nil {
 		l.hangAll()
 	}
 }
@@ -138,20 +143,20 @@ func (l *locks) hangAll() {
 }
 
 // write codes a lock, then those who have it and those in line, in their order.
-func (k *lock) write(c *coder) {
+func (k *lock) write(c *codec.Coder) {
 	k.header(c)
-	c.count(int(k.held))
+	c.Count(int(k.held))
 	for h := k.holder; h != nil; h = h.next {
-		h.fields(c, nil)
+		h.Fields(c, nil)
 	}
-	c.count(int(k.waiting))
+	c.Count(int(k.waiting))
 	for r := k.first; r != nil; r = r.next {
-		r.fields(c, nil)
+		r.Fields(c, nil)
 	}
 }
 
 // header codes what a lock is without its holders and its line, and returns when its delay ends, or 0.
-func (k *lock) header(c *coder) (freeAt uint64) {
+func (k *lock) header(c *codec.Coder) (freeAt uint64) {
 	var permits uint64
 	var use usage
 	if delay := k.delay(); delay != nil {
@@ -161,16 +166,16 @@ func (k *lock) header(c *coder) (freeAt uint64) {
 	if k.use != nil {
 		use = *k.use
 	}
-	c.str(&k.name)
-	c.u64((*uint64)(&k.last))
-	c.u64(&freeAt)
-	c.u64(&permits)
-	use.fields(c)
-	if !c.reading {
+	c.String(&k.name)
+	c.Uint64((*uint64)(&k.last))
+	c.Uint64(&freeAt)
+	c.Uint64(&permits)
+	use.Fields(c)
+	if !c.Reading {
 		return freeAt
 	}
-	if permits > maxPermits {
-		c.fail("permits")
+	if permits > command.MaxPermits {
+		c.Fail("permits")
 	}
 	k.permits = uint16(permits)
 	if use != (usage{}) {
@@ -180,11 +185,11 @@ func (k *lock) header(c *coder) (freeAt uint64) {
 }
 
 // read reads one lock and ties it to the sessions, which are read before the locks.
-func (l *locks) read(c *coder, space Space) {
+func (l *locks) read(c *codec.Coder, space command.Space) {
 	var head lock
 	freeAt := head.header(c)
-	if c.err != nil || l.lookup(space, head.name) != nil {
-		c.fail("lock")
+	if c.Err != nil || l.lookup(space, head.name) != nil {
+		c.Fail("lock")
 		return
 	}
 	k := l.named(space, head.name)
@@ -196,12 +201,12 @@ func (l *locks) read(c *coder, space Space) {
 	if freeAt != 0 {
 		l.postpone(k, freeAt)
 	}
-	for range c.count(0) { // a request in the wrong list stands nowhere, and Check refuses the state
+	for range c.Count(0) { // a request in the wrong list stands nowhere, and Check refuses the state
 		if r := l.readRequest(c, k); r != nil && r.held() {
 			k.seat(r)
 		}
 	}
-	for range c.count(0) {
+	for range c.Count(0) {
 		if r := l.readRequest(c, k); r != nil && !r.held() {
 			k.join(r)
 		}
@@ -215,11 +220,11 @@ func (l *locks) read(c *coder, space Space) {
 
 // readRequest reads a request, or one more place of one that is for several locks: those
 // come in the order of their names, as its places are.
-func (l *locks) readRequest(c *coder, k *lock) *request {
+func (l *locks) readRequest(c *codec.Coder, k *lock) *request {
 	r := &request{lock: k}
-	together := r.fields(c, l)
-	if c.err != nil || r.session == nil {
-		c.fail("hold or wait of no session")
+	together := r.Fields(c, l)
+	if c.Err != nil || r.session == nil {
+		c.Fail("hold or wait of no session")
 		return nil
 	}
 	first := r.session.requests[r.seq]
@@ -238,43 +243,43 @@ func (l *locks) readRequest(c *coder, k *lock) *request {
 		r.more.places = append(r.more.places, r)
 		l.requests++
 	default:
-		c.fail("one request twice")
+		c.Fail("one request twice")
 		return nil
 	}
 	return r
 }
 
-// fields codes a request; l, needed for reading only, knows the sessions.
-func (r *request) fields(c *coder, l *locks) (together bool) {
-	var id SessionID
+// Fields codes a request; l, needed for reading only, knows the sessions.
+func (r *request) Fields(c *codec.Coder, l *locks) (together bool) {
+	var id command.SessionID
 	var due uint64
 	d := *r.detail()
-	if !c.reading {
+	if !c.Reading {
 		id = r.session.id
 	}
 	if d.timer != nil {
 		due = d.timer.at
 	}
 	together = d.places != nil
-	c.u64((*uint64)(&id))
-	c.u64(&r.seq)
-	c.u64((*uint64)(&r.token))
-	c.i64(&r.since)
-	c.u64(&r.from)
-	c.flag(&r.shared)
-	c.str(&d.label)
-	c.bytes(&d.value)
-	list(c, &d.lineage)
-	c.u64(&d.lockDelay)
-	c.u64(&d.score)
-	c.u64(&d.maxHold)
-	u64s(c, &d.slots)
-	c.u64(&due)
-	c.u64(&d.wanted)
-	c.str(&d.reason)
-	c.flag(&d.ending)
-	c.flag(&together)
-	if c.reading {
+	c.Uint64((*uint64)(&id))
+	c.Uint64(&r.seq)
+	c.Uint64((*uint64)(&r.token))
+	c.Int64(&r.since)
+	c.Uint64(&r.from)
+	c.Bool(&r.shared)
+	c.String(&d.label)
+	c.Bytes(&d.value)
+	codec.List(c, &d.lineage)
+	c.Uint64(&d.lockDelay)
+	c.Uint64(&d.score)
+	c.Uint64(&d.maxHold)
+	codec.Uint64s(c, &d.slots)
+	c.Uint64(&due)
+	c.Uint64(&d.wanted)
+	c.String(&d.reason)
+	c.Bool(&d.ending)
+	c.Bool(&together)
+	if c.Reading {
 		r.session = l.sessions.known(id)
 		r.restore(l, &d, due)
 	}

@@ -3,6 +3,8 @@ package machine
 import (
 	"iter"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // The life of an Acquire. It is let in as a request, which waits in the line of each name that
@@ -24,7 +26,7 @@ type locks struct {
 	names    [3]names     // by Space
 	timers   heap[*timer] // what time does to locks and holds
 	sessions *sessions
-	limit    *Bounds
+	limit    *command.Bounds
 	reserved reservations // capacity of the key store that holds have set aside
 
 	// Sums, so that nothing has to be counted for a command.
@@ -34,21 +36,12 @@ type locks struct {
 	bytes    uint64 // of their details
 }
 
-// The limits of an Acquire.
-const (
-	maxLabel   = 1 << 10  // bytes; shown in each answer that says who is in the way
-	maxValue   = 64 << 10 // bytes that a leader announces; they go to everybody who watches
-	maxLineage = 64       // holds in whose context a call is made
-	maxMore    = 127      // further names of one Acquire
-	maxPermits = 10_000   // of a semaphore: to grant one costs a look at all that are held
-)
-
 // lock is one name. Its record outlives its holders, because last does (L2), until
 // it has been idle for longer than many others. It has 64 bytes, and the next size that the
 // allocator knows is 80: what a name that was taken once does without belongs in its usage.
 type lock struct {
 	name string
-	last Token // the last one given; draw alone raises it
+	last command.Token // the last one given; draw alone raises it
 
 	// holder is the first of those who have it, linked by next; nil while it is free. Its
 	// prev is the last of them, because a new one goes to the end.
@@ -60,7 +53,7 @@ type lock struct {
 	held    uint32   // how many have it
 	permits uint16   // of a semaphore; 0 before its first use
 	given   uint16   // permits that are held
-	space   Space
+	space   command.Space
 	listed  bool // among the idle, see names
 	gone    bool // forgotten, by a command that may still have it in hand
 }
@@ -84,7 +77,7 @@ type request struct {
 	lock       *lock
 	session    *session
 	seq        uint64         // of its Acquire
-	token      Token          // 0 while it waits
+	token      command.Token  // 0 while it waits
 	since      int64          // wall clock, for people
 	from       uint64         // cluster clock, of the wait and then of the hold
 	prev, next *request       // in the line, or among the holders
@@ -98,7 +91,7 @@ type details struct {
 	// As in Acquire.
 	label     string
 	value     []byte
-	lineage   []HoldRef
+	lineage   []command.HoldRef
 	lockDelay uint64 // ns
 	score     uint64
 	maxHold   uint64 // ns
@@ -129,7 +122,7 @@ func (r *request) fill() *details {
 	return r.more
 }
 
-func (r *request) ref() HoldRef { return HoldRef{r.session.id, r.seq} }
+func (r *request) ref() command.HoldRef { return command.HoldRef{Session: r.session.id, Seq: r.seq} }
 
 func (r *request) held() bool { return r.token != 0 }
 
@@ -161,8 +154,8 @@ func (r *request) whole() *request {
 //
 // Whoever is granted at once has that as the answer; who is queued hears of it by an
 // event. A wait that could never end is taken out again and answered Deadlock.
-func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
-	if why := c.check(); why != "" {
+func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result {
+	if why := c.Problem(); why != "" {
 		return invalid("acquire: " + why)
 	}
 	l.purge(a, c.Space, c.Name)
@@ -172,7 +165,7 @@ func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
 	if r := l.inherited(s, c); r != nil {
 		return l.reclaim(a, r, c)
 	}
-	if r := l.refuse(a.clock, c); r.Code != OK {
+	if r := l.refuse(a.clock, c); r.Code != command.OK {
 		return r
 	}
 	c.Lineage = l.known(c.Lineage)
@@ -187,17 +180,17 @@ func (l *locks) acquire(a *apply, s *session, c *Acquire) Result {
 	if cycle := l.deadlock(r); cycle != nil {
 		l.withdraw(r)
 		l.settle(a, r)
-		return Result{Code: Deadlock, Body: Encode(cycle)}
+		return command.Result{Code: command.Deadlock, Body: command.Encode(cycle)}
 	}
 	l.hang(r)
 	for p := range r.places() {
 		l.rank(p.lock)
 	}
-	return Result{Code: Queued, N: place}
+	return command.Result{Code: command.Queued, N: place}
 }
 
 // stand puts a request in the line of each of its names and returns its hindmost place.
-func (l *locks) stand(r *request, c *Acquire) (place uint64) {
+func (l *locks) stand(r *request, c *command.Acquire) (place uint64) {
 	r.lock = l.inUse(c.Space, c.Name)
 	if r.lock.permits == 0 {
 		r.lock.permits = uint16(c.Limit)
@@ -217,45 +210,8 @@ func (l *locks) stand(r *request, c *Acquire) (place uint64) {
 	return place
 }
 
-// check says what is wrong with an Acquire, whatever the state is. The names must be in
-// order, because places and snapshots are, and unique, because a request that stands
-// behind itself is never granted.
-func (c *Acquire) check() string {
-	switch {
-	case c.Space < SpaceLock || c.Space > SpaceSemaphore:
-		return "unknown space"
-	case len(c.Label) > maxLabel:
-		return "label is longer than 1 KiB"
-	case len(c.Value) > maxValue:
-		return "value is larger than 64 KiB"
-	case len(c.Lineage) > maxLineage:
-		return "more than 64 holds in the lineage"
-	case c.Space != SpaceLock && (c.Shared || len(c.More) > 0):
-		return "only locks can be shared or taken together"
-	case c.Shared && len(c.More) > 0:
-		return "several locks are taken for writing"
-	case len(c.More) > maxMore:
-		return "more than 128 names"
-	case c.Space == SpaceSemaphore && (c.Permits == 0 || c.Limit == 0 || c.Limit > maxPermits):
-		return "a semaphore has 1 to 10 000 permits, and one is taken at least"
-	case c.Space != SpaceSemaphore && (c.Permits != 0 || c.Limit != 0):
-		return "only semaphores have permits"
-	}
-	last := c.Name
-	for _, name := range c.More {
-		if name <= last {
-			return "the names are not in order, or one is there twice"
-		}
-		if why := checkName(name); why != "" {
-			return why
-		}
-		last = name
-	}
-	return checkName(c.Name)
-}
-
 // detailsOf copies what would alias the entry.
-func detailsOf(c *Acquire) *details {
+func detailsOf(c *command.Acquire) *details {
 	plain := c.Label == "" && len(c.Value) == 0 && len(c.Lineage) == 0
 	if plain && c.LockDelay == 0 && c.Score == 0 && c.MaxHold == 0 && c.Permits == 0 && len(c.More) == 0 {
 		return nil
@@ -268,26 +224,26 @@ func detailsOf(c *Acquire) *details {
 }
 
 // taken answers whoever was granted: several locks, and permits, are listed one by one.
-func (r *request) taken() Result {
-	res := Result{Token: r.token}
+func (r *request) taken() command.Result {
+	res := command.Result{Token: r.token}
 	if r.more == nil || r.more.places == nil && r.more.slots == nil {
 		return res
 	}
-	var g Grants
+	var g command.Grants
 	for p := range r.places() {
 		for _, slot := range r.more.slots {
-			g.Each = append(g.Each, Grant{Name: p.lock.name, Slot: slot, Token: p.token})
+			g.Each = append(g.Each, command.Grant{Name: p.lock.name, Slot: slot, Token: p.token})
 		}
 		if r.more.slots == nil {
-			g.Each = append(g.Each, Grant{Name: p.lock.name, Token: p.token})
+			g.Each = append(g.Each, command.Grant{Name: p.lock.name, Token: p.token})
 		}
 	}
-	res.Body = Encode(&g)
+	res.Body = command.Encode(&g)
 	return res
 }
 
 // request finds what Acquire seq of s became, if it still holds or waits.
-func (s *session) request(space Space, name string, seq uint64) *request {
+func (s *session) request(space command.Space, name string, seq uint64) *request {
 	if r := s.asked(seq); r != nil && r.lock.space == space && r.lock.name == name {
 		return r
 	}
@@ -297,7 +253,7 @@ func (s *session) request(space Space, name string, seq uint64) *request {
 // holds reports whether a hold is current: the check of guards. It is made in the same
 // apply as the write that they guard, so that no clock matters: between check and write
 // there is nothing in which the hold could be lost.
-func (l *locks) holds(g *Guard) bool {
+func (l *locks) holds(g *command.Guard) bool {
 	s := l.sessions.open(g.Hold.Session)
 	if s == nil {
 		return false
@@ -310,7 +266,7 @@ func (l *locks) holds(g *Guard) bool {
 // and copies of its target arrive, the target does not hold or wait afterwards. OK with a
 // token: the target had been granted and is released now. Cancelled: it never held.
 // NotFound: it had ended before.
-func (l *locks) cancel(a *apply, s *session, c *CancelWait) Result {
+func (l *locks) cancel(a *apply, s *session, c *command.CancelWait) command.Result {
 	if c.Target == 0 {
 		return invalid("cancel: the target is no sequence")
 	}
@@ -320,13 +276,13 @@ func (l *locks) cancel(a *apply, s *session, c *CancelWait) Result {
 		return l.cancelUnseen(s, c)
 	}
 	if r.held() {
-		l.release(a, s, &Release{c.Space, c.Name, c.Target, r.token})
-		return Result{Token: r.token}
+		l.release(a, s, &command.Release{Space: c.Space, Name: c.Name, Target: c.Target, Token: r.token})
+		return command.Result{Token: r.token}
 	}
 	l.withdraw(r)
-	s.window.replace(c.Target, Result{Code: Cancelled})
+	s.window.replace(c.Target, command.Result{Code: command.Cancelled})
 	l.settle(a, r)
-	return Result{Code: Cancelled}
+	return command.Result{Code: command.Cancelled}
 }
 
 // cancelUnseen makes every copy of the target that is still to come find itself
@@ -336,21 +292,21 @@ func (l *locks) cancel(a *apply, s *session, c *CancelWait) Result {
 //
 // Such an answer is kept until the sender acknowledges it, as all others, and may take as
 // much room again as they: a sender whose window is full has to be able to cancel.
-func (l *locks) cancelUnseen(s *session, c *CancelWait) Result {
+func (l *locks) cancelUnseen(s *session, c *command.CancelWait) command.Result {
 	if s.asked(c.Target) != nil {
 		return invalid("cancel: the target is for another name")
 	}
 	if r, seen := s.window.seen(c.Target); seen {
-		if r.Code == Cancelled {
+		if r.Code == command.Cancelled {
 			return r
 		}
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	}
 	if uint64(len(s.window.answers)) >= 2*l.sessions.limit.Outstanding {
-		return Result{Code: WindowFull, N: l.sessions.limit.Outstanding}
+		return command.Result{Code: command.WindowFull, N: l.sessions.limit.Outstanding}
 	}
-	s.window.remember(c.Target, Result{Code: Cancelled})
-	return Result{Code: Cancelled}
+	s.window.remember(c.Target, command.Result{Code: command.Cancelled})
+	return command.Result{Code: command.Cancelled}
 }
 
 // withdraw takes a wait out of its lines. Who stood behind it may be able to go on:
@@ -380,17 +336,17 @@ func (l *locks) settle(a *apply, r *request) {
 //
 // It names the hold and its token. So a copy that comes late, when the same session has
 // the lock again, frees nothing.
-func (l *locks) release(a *apply, s *session, c *Release) Result {
+func (l *locks) release(a *apply, s *session, c *command.Release) command.Result {
 	r := s.request(c.Space, c.Name, c.Target)
 	if r != nil && r.held() && r.token != c.Token {
-		return Result{Code: StaleToken} // it is ending as before, if it was: its owner must go on hearing that
+		return command.Result{Code: command.StaleToken} // it is ending as before, if it was: its owner must go on hearing that
 	}
 	delete(s.notes, c.Target) // whoever was told to let go has
 	if r == nil || !r.held() {
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	}
 	l.free(a, r, false)
-	return Result{Token: r.token}
+	return command.Result{Token: r.token}
 }
 
 // free takes a hold away and hands over. lost says that its owner did not give it back:
@@ -425,31 +381,31 @@ func (l *locks) free(a *apply, r *request, lost bool) {
 }
 
 // announce changes what a leader says of itself.
-func (l *locks) announce(a *apply, s *session, c *Announce) Result {
-	if len(c.Value) > maxValue {
+func (l *locks) announce(a *apply, s *session, c *command.Announce) command.Result {
+	if len(c.Value) > command.MaxValue {
 		return invalid("announce: value is larger than 64 KiB")
 	}
-	r := s.request(SpaceElection, c.Name, c.Target)
+	r := s.request(command.SpaceElection, c.Name, c.Target)
 	if r == nil || !r.held() || r.token != c.Token {
-		return Result{Code: StaleToken}
+		return command.Result{Code: command.StaleToken}
 	}
 	l.changingRequest(r)
 	more := r.fill()
 	was, will := uint64(len(more.value)), uint64(len(c.Value))
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
-		return full(requestBytes, l.limit.RequestBytes)
+		return full(command.TextHoldBytes, l.limit.RequestBytes)
 	}
 	l.bytes += will - was
 	more.value = cloned(c.Value)
-	return Result{Token: r.token, Rev: r.lock.observed(a)}
+	return command.Result{Token: r.token, Rev: r.lock.observed(a)}
 }
 
 // downgrade makes a reader of a writer, under the next token: the old one stays that of a
 // writer, and a late release by it frees nothing.
-func (l *locks) downgrade(a *apply, s *session, c *Downgrade) Result {
-	r := s.request(SpaceLock, c.Name, c.Target)
+func (l *locks) downgrade(a *apply, s *session, c *command.Downgrade) command.Result {
+	r := s.request(command.SpaceLock, c.Name, c.Target)
 	if r == nil || !r.held() || r.token != c.Token {
-		return Result{Code: StaleToken}
+		return command.Result{Code: command.StaleToken}
 	}
 	if r.shared || r.detail().places != nil {
 		return invalid("downgrade: only a single lock held for writing can be")
@@ -457,12 +413,12 @@ func (l *locks) downgrade(a *apply, s *session, c *Downgrade) Result {
 	l.changingRequest(r)
 	r.shared, r.token = true, r.lock.draw(a)
 	r.lock.grant(a, nil)
-	return Result{Token: r.token}
+	return command.Result{Token: r.token}
 }
 
 // ended takes a session out of all lines first, so that none of its own waits is
 // granted what its holds leave.
-func (l *locks) ended(a *apply, id SessionID, crashed bool) {
+func (l *locks) ended(a *apply, id command.SessionID, crashed bool) {
 	s := l.sessions.byID[id]
 	left := l.withdrawAll(s)
 	for s.bySeq.first != nil { // its holds are all that is left

@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 func inSession(r *request) *links[request] { return &r.siblings }
 
 // enlist puts a request in its place in session.bySeq, which is at or near the end.
@@ -34,7 +36,7 @@ func (l *locks) drop(a *apply, r *request) {
 const purgeDepth = 64
 
 // purge removes the void holds and waits of a name, ahead of their cleanup.
-func (l *locks) purge(a *apply, space Space, name string) {
+func (l *locks) purge(a *apply, space command.Space, name string) {
 	if len(l.sessions.remains.turns)+len(l.sessions.resumed) == 0 {
 		return
 	}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // TestAnyMixOfHoldsKeepsTheLaw lets three owners take locks alone, together, for reading
@@ -18,7 +20,7 @@ import (
 // first in it has left, an ending hold freed at once.
 func TestAnyMixOfHoldsKeepsTheLaw(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &mixer{witness: newWitness(t), ends: map[HoldRef]uint64{}}
+		w := &mixer{witness: newWitness(t), ends: map[command.HoldRef]uint64{}}
 		t.Repeat(map[string]func(*rapid.T){
 			"acquire":   w.acquire,
 			"release":   w.release,
@@ -26,13 +28,15 @@ func TestAnyMixOfHoldsKeepsTheLaw(t *testing.T) {
 			"revoke":    w.revoke,
 			"downgrade": w.downgrade,
 			"resize": func(t *rapid.T) {
-				w.order(t, OpResize, &Resize{Name: "x", Permits: uint64(rapid.IntRange(1, 3).Draw(t, "permits"))})
+				w.order(t, command.OpResize, &command.Resize{Name: "x", Permits: uint64(rapid.IntRange(1, 3).Draw(t, "permits"))})
 			},
 			"open":  func(t *rapid.T) { w.openBy(t, w.apply) },
-			"close": func(t *rapid.T) { w.order(t, OpCloseSession, &CloseSession{}) },
-			"renew": func(t *rapid.T) { w.apply(t, Cmd{Op: OpKeepAlive, Body: Encode(&KeepAlive{Sessions: w.sessions})}) },
+			"close": func(t *rapid.T) { w.order(t, command.OpCloseSession, &command.CloseSession{}) },
+			"renew": func(t *rapid.T) {
+				w.apply(t, command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{Sessions: w.sessions})})
+			},
 			"expire": func(t *rapid.T) {
-				w.apply(t, Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 10})})
+				w.apply(t, command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 10})})
 			},
 			"time": func(t *rapid.T) { w.clock += uint64(rapid.IntRange(0, 8).Draw(t, "ns")) },
 			"":     w.check,
@@ -42,7 +46,7 @@ func TestAnyMixOfHoldsKeepsTheLaw(t *testing.T) {
 
 type mixer struct {
 	*witness
-	ends map[HoldRef]uint64 // when a hold that is ending may be taken away
+	ends map[command.HoldRef]uint64 // when a hold that is ending may be taken away
 }
 
 // some draws a request that is there, or one that never was.
@@ -54,26 +58,26 @@ func (w *mixer) some(t *rapid.T) *request {
 	return s.requests[rapid.SampledFrom(sortedKeys(s.requests)).Draw(t, "request")]
 }
 
-func (w *mixer) order(t *rapid.T, op Op, body Message) {
+func (w *mixer) order(t *rapid.T, op command.Op, body command.Message) {
 	w.sendBy(t, rapid.SampledFrom(w.sessions).Draw(t, "by"), op, body)
 }
 
-func (w *mixer) sendBy(t *rapid.T, s SessionID, op Op, body Message) {
+func (w *mixer) sendBy(t *rapid.T, s command.SessionID, op command.Op, body command.Message) {
 	w.seqs[s]++
-	w.apply(t, Cmd{Session: s, Seq: w.seqs[s], Floor: w.seqs[s], Op: op, Body: Encode(body)})
+	w.apply(t, command.Cmd{Session: s, Seq: w.seqs[s], Floor: w.seqs[s], Op: op, Body: command.Encode(body)})
 }
 
 // apply is that of a machine; what the witness makes of single holds does not fit here.
-func (w *mixer) apply(t *rapid.T, c Cmd) Result {
-	before := map[SessionID]uint64{} // what falls due is done before the command, which may be a renewal
+func (w *mixer) apply(t *rapid.T, c command.Cmd) command.Result {
+	before := map[command.SessionID]uint64{} // what falls due is done before the command, which may be a renewal
 	for id, s := range w.m.sessions.byID {
 		before[id] = s.deadline
 	}
-	out, err := applyUnderView(t, w.m, w.m.applied+1, w.term, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+	out, err := applyUnderView(t, w.m, w.m.applied+1, w.term, command.AppendEntry(nil, command.Stamp{Clock: w.clock}, [][]byte{command.Encode(&c)}))
 	require.NoError(t, err)
-	require.NotEqual(t, Invalid, out.Answers[0].Result.Code, "%s", out.Answers[0].Result.Body)
+	require.NotEqual(t, command.Invalid, out.Answers[0].Result.Code, "%s", out.Answers[0].Result.Body)
 	for _, e := range out.Events {
-		if ref := (HoldRef{e.Session, e.Seq}); e.Kind == EventRevoked && e.N == 1 {
+		if ref := (command.HoldRef{Session: e.Session, Seq: e.Seq}); e.Kind == command.EventRevoked && e.N == 1 {
 			w.ends[ref] = before[e.Session]
 		}
 	}
@@ -81,8 +85,8 @@ func (w *mixer) apply(t *rapid.T, c Cmd) Result {
 }
 
 func (w *mixer) acquire(t *rapid.T) {
-	a := &Acquire{
-		Space: SpaceLock, Name: rapid.SampledFrom([]string{"x", "y", "z"}).Draw(t, "name"),
+	a := &command.Acquire{
+		Space: command.SpaceLock, Name: rapid.SampledFrom([]string{"x", "y", "z"}).Draw(t, "name"),
 		Try: rapid.IntRange(0, 4).Draw(t, "try") == 0, LockDelay: uint64(rapid.IntRange(0, 5).Draw(t, "delay")),
 		MaxHold: uint64(rapid.SampledFrom([]int{0, 0, 7}).Draw(t, "most")),
 	}
@@ -95,38 +99,38 @@ func (w *mixer) acquire(t *rapid.T) {
 			a.More = append(a.More, "z")
 		}
 	case 2:
-		a.Space, a.Name, a.Limit = SpaceSemaphore, "x", 2
-		if k := w.m.locks.lookup(SpaceSemaphore, "x"); k != nil {
+		a.Space, a.Name, a.Limit = command.SpaceSemaphore, "x", 2
+		if k := w.m.locks.lookup(command.SpaceSemaphore, "x"); k != nil {
 			a.Limit = uint64(k.permits)
 		}
 		a.Permits = uint64(rapid.IntRange(1, int(a.Limit)).Draw(t, "permits"))
 	}
-	w.order(t, OpAcquire, a)
+	w.order(t, command.OpAcquire, a)
 }
 
 func (w *mixer) release(t *rapid.T) {
 	r := w.some(t)
-	w.sendBy(t, r.session.id, OpRelease, &Release{r.lock.space, r.lock.name, r.seq, r.token})
+	w.sendBy(t, r.session.id, command.OpRelease, &command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token})
 	delete(w.ends, r.ref())
 }
 
 func (w *mixer) cancel(t *rapid.T) {
 	r := w.some(t)
-	w.sendBy(t, r.session.id, OpCancelWait, &CancelWait{r.lock.space, r.lock.name, r.seq})
+	w.sendBy(t, r.session.id, command.OpCancelWait, &command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq})
 	delete(w.ends, r.ref())
 }
 
 func (w *mixer) revoke(t *rapid.T) {
 	r := w.some(t)
-	w.order(t, OpRevoke, &Revoke{Space: r.lock.space, Name: r.lock.name, Token: r.token, Grace: uint64(rapid.IntRange(0, 4).Draw(t, "grace"))})
+	w.order(t, command.OpRevoke, &command.Revoke{Space: r.lock.space, Name: r.lock.name, Token: r.token, Grace: uint64(rapid.IntRange(0, 4).Draw(t, "grace"))})
 }
 
 func (w *mixer) downgrade(t *rapid.T) {
 	r := w.some(t)
-	if r.shared || !r.held() || r.lock.space != SpaceLock || r.detail().places != nil {
+	if r.shared || !r.held() || r.lock.space != command.SpaceLock || r.detail().places != nil {
 		t.Skip("not a writer")
 	}
-	w.sendBy(t, r.session.id, OpDowngrade, &Downgrade{r.lock.name, r.seq, r.token})
+	w.sendBy(t, r.session.id, command.OpDowngrade, &command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token})
 }
 
 func (w *mixer) check(t *rapid.T) {

@@ -1,11 +1,10 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // refSize is charged for each hold in a lineage: the reference, and the place that the
 // wait takes among those under that hold.
 const refSize = 32
-
-// requestBytes says what the bound of bytes is about.
-const requestBytes = "bytes of labels and values of locks and elections"
 
 // size is what a request takes beside its record. What a wait has to know of its lineage
 // goes when it is granted.
@@ -19,15 +18,15 @@ func (r *request) size() uint64 {
 // refuse answers what is not even let into the line, with a Code other than OK. It
 // makes no record of the name: a name that was only refused must not push another one,
 // which somebody did use, out of the idle.
-func (l *locks) refuse(now uint64, c *Acquire) Result {
-	if c.Space == SpaceSemaphore && c.Permits > c.Limit && l.lookup(c.Space, c.Name) == nil {
-		return Result{Code: TooMany, N: c.Limit}
+func (l *locks) refuse(now uint64, c *command.Acquire) command.Result {
+	if c.Space == command.SpaceSemaphore && c.Permits > c.Limit && l.lookup(c.Space, c.Name) == nil {
+		return command.Result{Code: command.TooMany, N: c.Limit}
 	}
-	if r := l.refuseAt(now, c, c.Name); r.Code != OK {
+	if r := l.refuseAt(now, c, c.Name); r.Code != command.OK {
 		return r
 	}
 	for _, name := range c.More {
-		if r := l.refuseAt(now, c, name); r.Code != OK {
+		if r := l.refuseAt(now, c, name); r.Code != command.OK {
 			return r
 		}
 	}
@@ -38,39 +37,39 @@ func (l *locks) refuse(now uint64, c *Acquire) Result {
 	}
 	more := uint64(len(c.Label)+len(c.Value)) + 8*c.Permits + refSize*uint64(len(c.Lineage))
 	if more > 0 && l.bytes+more > l.limit.RequestBytes {
-		return full(requestBytes, l.limit.RequestBytes)
+		return full(command.TextHoldBytes, l.limit.RequestBytes)
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // refuseAt looks at one of the names that are asked for.
-func (l *locks) refuseAt(now uint64, c *Acquire, name string) Result {
+func (l *locks) refuseAt(now uint64, c *command.Acquire, name string) command.Result {
 	k := l.of(c.Space).find(name)
 	if k == nil {
-		return Result{}
+		return command.Result{}
 	}
-	if c.Space == SpaceSemaphore {
+	if c.Space == command.SpaceSemaphore {
 		has := uint64(k.permits)
 		if c.Limit != has && (k.use == nil || c.Limit != k.use.first) {
-			return Result{Code: Mismatch, N: has}
+			return command.Result{Code: command.Mismatch, N: has}
 		}
 		if c.Permits > has {
-			return Result{Code: TooMany, N: has}
+			return command.Result{Code: command.TooMany, N: has}
 		}
 	}
 	if c.Try && !k.takes(c) {
 		info := k.info(now, tryInfo)
-		return Result{Code: Locked, N: uint64(k.waiting), Body: Encode(&info)}
+		return command.Result{Code: command.Locked, N: uint64(k.waiting), Body: command.Encode(&info)}
 	}
 	if uint64(k.waiting) >= l.limit.Waiters {
 		return full("waiters of one name", l.limit.Waiters)
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // takes reports whether whoever asks now is granted at once. Nobody passes a line, or a
 // writer could wait for ever behind readers who try.
-func (k *lock) takes(c *Acquire) bool {
+func (k *lock) takes(c *command.Acquire) bool {
 	asks := request{shared: c.Shared, more: &details{slots: make([]uint64, c.Permits)}}
 	return k.first == nil && k.fits(&asks)
 }

@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -30,8 +29,8 @@ type Machine struct {
 	// costs nothing, and a replica that differs in state differs in an answer sooner or later.
 	hash uint64
 
-	rev Rev    // last revision given
-	ids uint64 // ids minted so far, whatever the incarnation
+	rev command.Rev // last revision given
+	ids uint64      // ids minted so far, whatever the incarnation
 
 	// incarnation is on top of every token, id and revision. It is raised when a backup is
 	// restored, because the cluster has forgotten what it gave out since the backup: a lock
@@ -39,7 +38,7 @@ type Machine struct {
 	// while, would pass for the newer one at every fence.
 	incarnation uint64
 
-	limit    Bounds // of all parts, each of which points to it
+	limit    command.Bounds // of all parts, each of which points to it
 	history  history
 	sessions sessions
 	locks    locks
@@ -74,7 +73,7 @@ func New() *Machine {
 }
 
 // Rev is the revision of the newest observable event.
-func (m *Machine) Rev() Rev { return m.rev }
+func (m *Machine) Rev() command.Rev { return m.rev }
 
 // wire sets the pointers between the parts. Whoever puts a part of another machine in the
 // place of one of this must call it again, or the part goes on reading the sessions and
@@ -100,7 +99,7 @@ type apply struct {
 	clock uint64 // cluster time, ns: of the entry, or of what falls due before it
 	wall  int64  // the leader's wall clock, Unix ns: for people and schedules only
 	seq   uint64 // of the command in hand
-	out   *Outcome
+	out   *command.Outcome
 
 	waited uint64 // Cmd.Waited of the command in hand
 
@@ -108,15 +107,15 @@ type apply struct {
 
 	// Readers of the command in hand and of its body, and a writer: the same for the whole entry,
 	// because each would otherwise be on the heap.
-	cmd, body, writer coder
+	cmd, body, writer codec.Coder
 }
 
-// encode is [Encode] for an answer or event of about size bytes. It writes only the fields of the
+// encode is [command.Encode] for an answer or event of about size bytes. It writes only the fields of the
 // cluster version, because the hash covers the result.
-func (a *apply) encode(m Message, size int) []byte {
-	a.writer = coder{b: make([]byte, 0, size), version: a.m.version}
-	m.fields(&a.writer)
-	return a.writer.b
+func (a *apply) encode(m command.Message, size int) []byte {
+	a.writer = codec.Coder{Buf: make([]byte, 0, size), Version: a.m.version}
+	m.Fields(&a.writer)
+	return a.writer.Buf
 }
 
 // part is one noun of the machine: sessions, locks, keys, counters, tasks, fences, limits.
@@ -126,9 +125,9 @@ type part interface {
 	// next is the cluster time at which something will be due.
 	next() (clock uint64, some bool)
 	// ended drops what hangs on a session that has just ended.
-	ended(a *apply, s SessionID, crashed bool)
-	// fields codes the whole part for a snapshot, in one order whatever its history.
-	fields(k *coder)
+	ended(a *apply, s command.SessionID, crashed bool)
+	// Fields codes the whole part for a snapshot, in one order whatever its history.
+	Fields(k *codec.Coder)
 }
 
 // timeless is embedded by the parts to which time does nothing.
@@ -142,9 +141,9 @@ func (timeless) next() (clock uint64, some bool) { return 0, false }
 func (a *apply) expect(n int) { a.out.Events = slices.Grow(a.out.Events, n+len(a.out.Answers)) }
 
 // tell records an event.
-func (a *apply) tell(e Event) {
+func (a *apply) tell(e command.Event) {
 	if a.out.Events == nil { // where one command has news the others mostly have, too
-		a.out.Events = make([]Event, 0, len(a.out.Answers))
+		a.out.Events = make([]command.Event, 0, len(a.out.Answers))
 	}
 	a.out.Events = append(a.out.Events, e)
 }
@@ -152,11 +151,11 @@ func (a *apply) tell(e Event) {
 // change records an observable event under the next revision and returns that. Events of
 // finished tasks are told to those who watch now and not kept: they are as many as the
 // tasks, and whoever missed one asks for its task.
-func (a *apply) change(e Event) Rev {
+func (a *apply) change(e command.Event) command.Rev {
 	a.m.rev++
 	e.Rev = a.m.rev
 	a.tell(e)
-	if e.Kind != EventTask {
+	if e.Kind != command.EventTask {
 		a.m.history.add(e)
 	}
 	return e.Rev
@@ -169,7 +168,9 @@ func (m *Machine) mint() uint64 {
 }
 
 // numbered puts the incarnation on top of a counter of the machine.
-func (m *Machine) numbered(counter uint64) uint64 { return m.incarnation<<counterBits | counter }
+func (m *Machine) numbered(counter uint64) uint64 {
+	return m.incarnation<<command.CounterBits | counter
+}
 
 // follow returns the number after last: consecutive within an incarnation, and the first
 // of the present one after a number of an earlier.
@@ -181,31 +182,31 @@ func (m *Machine) follow(last uint64) uint64 {
 // changes nothing, and neither does an empty one, raft's own. An error means that
 // the entry, or what it would do, breaks the log's rules: nothing of it is kept and
 // the replica must stop. The Outcome does not alias entry.
-func (m *Machine) Apply(index, term uint64, entry []byte) (Outcome, error) {
+func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, error) {
 	if index <= m.applied {
-		return Outcome{}, nil
+		return command.Outcome{}, nil
 	}
 	if term < m.term {
-		return Outcome{}, fmt.Errorf("machine: entry %d has term %d after term %d", index, term, m.term)
+		return command.Outcome{}, fmt.Errorf("machine: entry %d has term %d after term %d", index, term, m.term)
 	}
 	if len(entry) == 0 {
 		m.applied, m.term = index, term
-		return Outcome{}, nil
+		return command.Outcome{}, nil
 	}
-	stamp, cmds, err := DecodeEntry(entry)
+	stamp, cmds, err := command.DecodeEntry(entry)
 	if err != nil {
-		return Outcome{}, fmt.Errorf("machine: entry %d: %w", index, err)
+		return command.Outcome{}, fmt.Errorf("machine: entry %d: %w", index, err)
 	}
 	if stamp.Clock < m.clock {
-		return Outcome{}, fmt.Errorf("machine: entry %d: the cluster clock goes back from %d to %d ns", index, m.clock, stamp.Clock)
+		return command.Outcome{}, fmt.Errorf("machine: entry %d: the cluster clock goes back from %d to %d ns", index, m.clock, stamp.Clock)
 	}
 	if stamp.Version > m.version {
-		return Outcome{}, fmt.Errorf("machine: entry %d is of cluster version %d, but the state is at version %d", index, stamp.Version, m.version)
+		return command.Outcome{}, fmt.Errorf("machine: entry %d is of cluster version %d, but the state is at version %d", index, stamp.Version, m.version)
 	}
 	if err := foreign(index, cmds); err != nil {
-		return Outcome{}, err
+		return command.Outcome{}, err
 	}
-	out := Outcome{Stamp: stamp, Answers: make([]Answer, len(cmds))}
+	out := command.Outcome{Stamp: stamp, Answers: make([]command.Answer, len(cmds))}
 	a := &apply{m: m, index: index, clock: m.clock, wall: stamp.Wall, out: &out}
 	a.budget = m.budgetFor(cmds)
 	out.WallJump = m.followWall(&stamp, term)
@@ -288,18 +289,8 @@ func (m *Machine) Expirable() (clock uint64, some bool) {
 	return m.sessions.deadlines[0].due, true
 }
 
-func invalid(why string) Result { return Result{Code: Invalid, Body: []byte(why)} }
-
-// checkName says what is wrong with a name of a lock, an election, a node or a queue.
-// Names are shown in logs and on terminals, which control characters would forge.
-func checkName(name string) string {
-	if len(name) == 0 || len(name) > 256 {
-		return "name must have 1 to 256 bytes"
-	}
-	if !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
-		return "name must be UTF-8 without control characters"
-	}
-	return ""
+func invalid(why string) command.Result {
+	return command.Result{Code: command.Invalid, Body: []byte(why)}
 }
 
 // later adds a duration to a cluster time; the end of time is the latest. Durations come

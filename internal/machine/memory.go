@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // Bounds.Memory limits all tables together. The usage is an estimate from counts and running sums,
 // because it must be equal on all replicas (protocol 34); a test compares it with the heap. The
 // limit is divided like this:
@@ -40,13 +42,6 @@ const (
 // allocated adds what the allocator rounds up, on average for the worst sizes.
 func allocated(bytes uint64) uint64 { return bytes + bytes/8 }
 
-func (b *Bounds) dataMemory() uint64    { return b.Memory / 32 * 24 }
-func (b *Bounds) lockMemory() uint64    { return b.Memory / 32 * 25 }
-func (b *Bounds) sessionMemory() uint64 { return b.Memory / 32 * 26 }
-func (b *Bounds) historyMemory() uint64 { return b.Memory / 16 }
-func (b *Bounds) poolMemory() uint64    { return b.Memory / 8 }
-func (b *Bounds) onceBytes() uint64     { return min(b.OnceBytes, b.Memory/16) }
-
 // MemoryLimit returns Bounds.Memory, or 0 if it was never set.
 func (m *Machine) MemoryLimit() uint64 {
 	if m.limit.Memory == defaultBounds.Memory {
@@ -61,7 +56,7 @@ func (m *Machine) MemoryToRestore() uint64 { return (m.storedMemory() + 25) / 26
 
 // memoryExhausted reports whether a value of the largest size would be refused for memory.
 func (m *Machine) memoryExhausted() bool {
-	return m.storedMemory()+allocated(maxBytes) > m.limit.dataMemory()
+	return m.storedMemory()+allocated(command.MaxTxnBytes) > m.limit.DataMemory()
 }
 
 // memory estimates the heap that the whole state takes.
@@ -122,16 +117,16 @@ func labelBytes(labels []string) (n int64) {
 // snapshot has.
 func (x *task) aside() (n uint64) {
 	more := x.more
-	if x.place == nowhere {
+	if x.place == command.StateNone {
 		return 0
 	}
-	if x.place < done {
+	if x.place < command.StateDone {
 		n = uint64(len(more.err)) + more.log.size()
 	}
-	if x.place == dead && x.lane != nil {
+	if x.place == command.StateDead && x.lane != nil {
 		n += laneMemory + uint64(len(x.lane.key))
 	}
-	if s := more.ties; s != nil && (s.line != nil && x.place < stopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart) {
+	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart) {
 		n += tiesMemory + uint64(len(s.fairKey)+24*len(s.after))
 	}
 	return n

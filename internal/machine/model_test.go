@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // TestCancelledAcquireNeverStays searches all orders in which the commands of one
@@ -28,7 +30,7 @@ func TestCancelledAcquireNeverStays(t *testing.T) {
 // move is one delivery to the machine.
 type move struct {
 	name   string
-	cmd    Cmd
+	cmd    command.Cmd
 	copies int // how often it may be delivered
 }
 
@@ -44,18 +46,18 @@ func newExplorer(t *testing.T) *explorer {
 	l := newLoad(t)
 	ids := l.open(2)
 	me, other := ids[0], ids[1]
-	acquire := Encode(&Acquire{Space: SpaceLock, Name: "x"})
+	acquire := command.Encode(&command.Acquire{Space: command.SpaceLock, Name: "x"})
 	cancel := func(target uint64) []byte {
-		return Encode(&CancelWait{Space: SpaceLock, Name: "x", Target: target})
+		return command.Encode(&command.CancelWait{Space: command.SpaceLock, Name: "x", Target: target})
 	}
 	return &explorer{t: t, start: l.m.Encode(), seen: map[string]bool{}, moves: []move{
-		{"acquire 1", Cmd{Session: me, Seq: 1, Op: OpAcquire, Body: acquire}, 2},
-		{"cancel 1", Cmd{Session: me, Seq: 2, Op: OpCancelWait, Body: cancel(1)}, 2},
-		{"acquire 3", Cmd{Session: me, Seq: 3, Floor: 1, Op: OpAcquire, Body: acquire}, 2},
-		{"release 3", Cmd{Session: me, Seq: 4, Op: OpRelease}, 2}, // its body needs the token
-		{"tick 5, 1 to 4 done", Cmd{Session: me, Seq: 5, Floor: 5, Op: OpCancelWait, Body: cancel(9)}, 1},
-		{"other acquires", Cmd{Session: other, Seq: 1, Op: OpAcquire, Body: acquire}, 1},
-		{"other releases", Cmd{Session: other, Seq: 2, Op: OpRelease}, 1},
+		{"acquire 1", command.Cmd{Session: me, Seq: 1, Op: command.OpAcquire, Body: acquire}, 2},
+		{"cancel 1", command.Cmd{Session: me, Seq: 2, Op: command.OpCancelWait, Body: cancel(1)}, 2},
+		{"acquire 3", command.Cmd{Session: me, Seq: 3, Floor: 1, Op: command.OpAcquire, Body: acquire}, 2},
+		{"release 3", command.Cmd{Session: me, Seq: 4, Op: command.OpRelease}, 2}, // its body needs the token
+		{"tick 5, 1 to 4 done", command.Cmd{Session: me, Seq: 5, Floor: 5, Op: command.OpCancelWait, Body: cancel(9)}, 1},
+		{"other acquires", command.Cmd{Session: other, Seq: 1, Op: command.OpAcquire, Body: acquire}, 1},
+		{"other releases", command.Cmd{Session: other, Seq: 2, Op: command.OpRelease}, 1},
 	}}
 }
 
@@ -108,7 +110,7 @@ func (e *explorer) allowed(i int, path []int) bool {
 // facts are what the client was told.
 type facts struct {
 	cancelled, released bool
-	token               Token // of acquire 3
+	token               command.Token // of acquire 3
 }
 
 // replay delivers a path to a fresh machine and checks after each step.
@@ -120,18 +122,18 @@ func (e *explorer) replay(path []int) (*Machine, facts) {
 		c := e.moves[i].cmd
 		switch e.moves[i].name {
 		case "release 3":
-			c.Body = Encode(&Release{Space: SpaceLock, Name: "x", Target: 3, Token: f.token})
+			c.Body = command.Encode(&command.Release{Space: command.SpaceLock, Name: "x", Target: 3, Token: f.token})
 		case "other releases":
 			if r := m.sessions.open(2).requests[1]; r != nil {
-				c.Body = Encode(&Release{Space: SpaceLock, Name: "x", Target: 1, Token: r.token})
+				c.Body = command.Encode(&command.Release{Space: command.SpaceLock, Name: "x", Target: 1, Token: r.token})
 			}
 		}
 		others := held(m)
-		out, err := m.Apply(m.applied+1, 1, AppendEntry(nil, Stamp{Clock: m.clock}, [][]byte{Encode(&c)}))
+		out, err := m.Apply(m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: m.clock}, [][]byte{command.Encode(&c)}))
 		require.NoError(e.t, err)
 		code := out.Answers[0].Result.Code
 		f.cancelled = f.cancelled || e.moves[i].name == "cancel 1"
-		f.released = f.released || e.moves[i].name == "release 3" && code == OK
+		f.released = f.released || e.moves[i].name == "release 3" && code == command.OK
 		if holder(m) == 3 {
 			f.token = held(m).token
 		}
@@ -163,7 +165,7 @@ func (e *explorer) story(path []int) string {
 }
 
 func held(m *Machine) *request {
-	if k := m.locks.lookup(SpaceLock, "x"); k != nil {
+	if k := m.locks.lookup(command.SpaceLock, "x"); k != nil {
 		return k.holder
 	}
 	return nil

@@ -5,6 +5,9 @@ import (
 	"iter"
 
 	"github.com/google/btree"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // names are all locks, or all elections, by their names. A name that nobody holds,
@@ -21,7 +24,7 @@ type names struct {
 
 	ranked heap[*lock] // those with a use, the longest line first
 	idle   idleList
-	floor  Token // no token of a forgotten name is above it
+	floor  command.Token // no token of a forgotten name is above it
 
 	saved barrier
 }
@@ -48,15 +51,15 @@ func inIdle(k *lock) *links[lock] { return &k.use.idle }
 
 // of returns the names of a space, or nil if there is no such space: the number comes
 // from a sender.
-func (l *locks) of(space Space) *names {
-	if space < SpaceLock || space > SpaceSemaphore {
+func (l *locks) of(space command.Space) *names {
+	if space < command.SpaceLock || space > command.SpaceSemaphore {
 		return nil
 	}
 	return &l.names[space-1]
 }
 
 // named returns the record of a name and makes one for a name that has none.
-func (l *locks) named(space Space, name string) *lock {
+func (l *locks) named(space command.Space, name string) *lock {
 	n := l.of(space)
 	k := n.find(name)
 	if k == nil {
@@ -103,7 +106,7 @@ func (n *names) from(name string) iter.Seq[*lock] {
 	}
 }
 
-func (l *locks) lookup(space Space, name string) *lock {
+func (l *locks) lookup(space command.Space, name string) *lock {
 	if n := l.of(space); n != nil {
 		return n.get(name)
 	}
@@ -112,7 +115,7 @@ func (l *locks) lookup(space Space, name string) *lock {
 
 // inUse returns the record of a name that is about to be used. It cannot be forgotten
 // from then on until rest is called for it.
-func (l *locks) inUse(space Space, name string) *lock {
+func (l *locks) inUse(space command.Space, name string) *lock {
 	k := l.named(space, name)
 	l.changing(k)
 	if k.listed {
@@ -161,44 +164,44 @@ func (n *names) trim(most uint64) {
 	}
 }
 
-// fields codes the names in use by name, then the idle ones in the order in which they
+// Fields codes the names in use by name, then the idle ones in the order in which they
 // will be forgotten, so that it survives a snapshot. In another order a replica that
 // began with the snapshot would forget another name than the others, and give it other
 // tokens.
-func (n *names) fields(k *coder, l *locks, space Space) {
-	if k.reading {
-		count := k.count(0)
-		for i := 0; i < count && k.err == nil; i++ {
-			k.recycle()
+func (n *names) Fields(k *codec.Coder, l *locks, space command.Space) {
+	if k.Reading {
+		count := k.Count(0)
+		for i := 0; i < count && k.Err == nil; i++ {
+			k.Recycle()
 			l.read(k, space)
 		}
 		return
 	}
-	if k.count(n.len()) == 0 {
+	if k.Count(n.len()) == 0 {
 		return
 	}
 	tree, firstIdle := n.byName, n.idle.first
-	if k.view != nil {
+	if k.View != nil {
 		tree = tree.Clone() // copy-on-write
 	}
-	im := n.saved.freeze(k, func(k *coder, id recordID) (nextIdle any, inUse bool) {
-		one := id.at.(*lock)
+	im := n.saved.freeze(k, func(k *codec.Coder, id codec.RecordID) (nextIdle any, inUse bool) {
+		one := id.Addr.(*lock)
 		if one.write(k); one.listed {
 			return one.use.idle.next, false
 		}
 		return nil, true
 	})
-	im.newer = func(id recordID) bool { frozen, _ := tree.Get(id.at.(*lock)); return frozen != id.at }
-	k.later(func(k *coder) {
+	im.Newer = func(id codec.RecordID) bool { frozen, _ := tree.Get(id.Addr.(*lock)); return frozen != id.Addr }
+	k.Defer(func(k *codec.Coder) {
 		tree.Ascend(func(one *lock) bool {
-			at := len(k.b)
-			if _, inUse := im.write(k, recordID{at: one}); !inUse {
-				k.b = k.b[:at]
+			at := len(k.Buf)
+			if _, inUse := im.Write(k, codec.RecordID{Addr: one}); !inUse {
+				k.Buf = k.Buf[:at]
 			}
-			return k.pause()
+			return k.Yield()
 		})
-		for one := firstIdle; one != nil && k.pause(); {
-			next, _ := im.write(k, recordID{at: one})
+		for one := firstIdle; one != nil && k.Yield(); {
+			next, _ := im.Write(k, codec.RecordID{Addr: one})
 			one, _ = next.(*lock)
 		}
 	})

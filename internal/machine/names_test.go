@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // LK-21: one lock name per job, for ever. After the first ten thousand nothing grows.
@@ -16,17 +18,17 @@ func TestNamesUsedOnceLeaveNothingBehind(t *testing.T) {
 	l := newLoad(t)
 	s := l.open(1)[0]
 	seq, jobs := uint64(0), 0
-	send := func(op Op, body Message) {
+	send := func(op command.Op, body command.Message) {
 		seq++
-		l.add(Cmd{Session: s, Seq: seq, Floor: seq, Op: op}, body)
+		l.add(command.Cmd{Session: s, Seq: seq, Floor: seq, Op: op}, body)
 	}
 	use := func(names int) (snapshot int) {
 		for range names / 100 {
 			for n := range 100 {
-				send(OpAcquire, &Acquire{Space: SpaceLock, Name: fmt.Sprintf("job/%012d", jobs+n)})
+				send(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: fmt.Sprintf("job/%012d", jobs+n)})
 			}
 			for n, a := range l.apply(l.entry()).Answers {
-				send(OpRelease, &Release{SpaceLock, fmt.Sprintf("job/%012d", jobs+n), a.Seq, a.Result.Token})
+				send(command.OpRelease, &command.Release{Space: command.SpaceLock, Name: fmt.Sprintf("job/%012d", jobs+n), Target: a.Seq, Token: a.Result.Token})
 			}
 			l.apply(l.entry())
 			jobs += 100
@@ -41,7 +43,7 @@ func TestNamesUsedOnceLeaveNothingBehind(t *testing.T) {
 }
 
 // tokens is what a resource remembers of a name: the largest token that it has seen.
-type tokens map[string]Token
+type tokens map[string]command.Token
 
 // TestForgettingNeverReusesAToken takes and frees a few names under a bound so low
 // that most are forgotten at once, with snapshots and changes of the bound between.
@@ -54,14 +56,14 @@ type tokens map[string]Token
 func TestForgettingNeverReusesAToken(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m, seq := New(), uint64(0)
-		do := func(op Op, body Message) Result {
+		do := func(op command.Op, body command.Message) command.Result {
 			seq++
-			c := Cmd{Session: 1, Seq: seq, Op: op, Body: Encode(body)}
-			out, err := m.Apply(m.applied+1, 1, AppendEntry(nil, Stamp{}, [][]byte{Encode(&c)}))
+			c := command.Cmd{Session: 1, Seq: seq, Op: op, Body: command.Encode(body)}
+			out, err := m.Apply(m.applied+1, 1, command.AppendEntry(nil, command.Stamp{}, [][]byte{command.Encode(&c)}))
 			require.NoError(t, err)
 			return out.Answers[0].Result
 		}
-		do(OpOpenSession, &OpenSession{TTL: 1, Node: "n"})
+		do(command.OpOpenSession, &command.OpenSession{TTL: 1, Node: "n"})
 		seen, held := tokens{}, map[string]uint64{}
 		m.locks.limit.Idle = 1
 		name := rapid.SampledFrom([]string{"a", "b", "c", "d"})
@@ -71,9 +73,9 @@ func TestForgettingNeverReusesAToken(t *testing.T) {
 				if held[n] != 0 {
 					t.Skip("held")
 				}
-				kept := m.locks.lookup(SpaceLock, n) != nil
-				r := do(OpAcquire, &Acquire{Space: SpaceLock, Name: n})
-				require.Equal(t, OK, r.Code)
+				kept := m.locks.lookup(command.SpaceLock, n) != nil
+				r := do(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: n})
+				require.Equal(t, command.OK, r.Code)
 				require.Greater(t, r.Token, seen[n], "L2: a token again")
 				if kept {
 					require.Equal(t, seen[n]+1, r.Token, "L2: a gap")
@@ -85,11 +87,11 @@ func TestForgettingNeverReusesAToken(t *testing.T) {
 				if held[n] == 0 {
 					t.Skip("free")
 				}
-				do(OpRelease, &Release{SpaceLock, n, held[n], seen[n]})
+				do(command.OpRelease, &command.Release{Space: command.SpaceLock, Name: n, Target: held[n], Token: seen[n]})
 				delete(held, n)
 			},
 			"bound": func(t *rapid.T) {
-				do(OpBounds, &Bounds{Idle: uint64(rapid.IntRange(1, 3).Draw(t, "idle"))})
+				do(command.OpBounds, &command.Bounds{Idle: uint64(rapid.IntRange(1, 3).Draw(t, "idle"))})
 			},
 			"snapshot": func(t *rapid.T) {
 				copied := New()

@@ -4,26 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
-
-// OnceKey names a call for the whole cluster, beyond any session: of all commands with
-// one Key the first that succeeds is carried out, and each later one is answered with its
-// result, whoever sends it. Digest is of what was asked for: a command with the key of
-// another call is refused (KeyTaken).
-//
-// Session and sequence recognise the copies that the network makes, for as long as a
-// session lives. A program that crashed and begins again has another session: only a name
-// that follows from its work, such as that of an invoice, keeps it from doing that twice.
-type OnceKey struct {
-	Key    string
-	Digest []byte
-}
-
-func (m *OnceKey) fields(k *coder) { k.str(&m.Key); k.bytes(&m.Digest) }
-
-// maxDigest is the length of a SHA-256, in bytes.
-const maxDigest = 32
 
 // onceKeys are the results of the calls that were named, in the order in which they
 // were made. A result is kept for onceKept of real time. Where there are more than the bounds
@@ -34,7 +18,7 @@ type onceKeys struct {
 	byKey map[string]*onceResult
 	line  []*onceResult // the oldest first
 	bytes uint64
-	limit *Bounds
+	limit *command.Bounds
 	views sharing // of line
 }
 
@@ -49,10 +33,10 @@ func newOnceKeys() onceKeys { return onceKeys{byKey: map[string]*onceResult{}} }
 
 // onceResult is what the first call of a key was answered with.
 type onceResult struct {
-	OnceKey
+	command.OnceKey
 	clock  uint64 // when it was made
 	real   uint64 // the same in real time
-	result Result
+	result command.Result
 }
 
 // size is about what a result takes; 128 bytes are for its places in the map and in the
@@ -63,11 +47,11 @@ func (r *onceResult) size() uint64 {
 
 // named carries a command out under its OnceKey. Only success takes the key: after a
 // refusal nothing has happened, and the same call may be made again.
-func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
+func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result) command.Result {
 	if c.Once.Key == "" {
 		return execute()
 	}
-	if why := c.unnamable(); why != "" {
+	if why := c.OnceProblem(); why != "" {
 		return invalid("once key: " + why)
 	}
 	t.trim(a, onceKept, 0) // before the look: a result that is too old is not to be found
@@ -76,32 +60,20 @@ func (t *onceKeys) named(a *apply, c *Cmd, execute func() Result) Result {
 	}
 	if r := t.byKey[c.Once.Key]; r != nil {
 		if string(r.Digest) != string(c.Once.Digest) {
-			return Result{Code: KeyTaken}
+			return command.Result{Code: command.KeyTaken}
 		}
 		return r.result
 	}
 	t.trim(a, 0, 1) // room for one more, at the cost of the oldest that may go
 	// Above a lowered limit it is enough that one was forgotten.
-	if (uint64(len(t.byKey)) >= t.limit.OnceKeys || t.bytes >= t.limit.onceBytes()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
-		return Result{Code: KeysFull, N: t.limit.OnceKeys}
+	if (uint64(len(t.byKey)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceMemory()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
+		return command.Result{Code: command.KeysFull, N: t.limit.OnceKeys}
 	}
 	r := execute()
-	if r.Code == OK {
-		t.keep(&onceResult{OnceKey: OnceKey{c.Once.Key, cloned(c.Once.Digest)}, clock: a.clock, real: a.now(), result: r})
+	if r.Code == command.OK {
+		t.keep(&onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: cloned(c.Once.Digest)}, clock: a.clock, real: a.now(), result: r})
 	}
 	return r
-}
-
-// unnamable says why a command cannot have its OnceKey. What names itself by its session
-// and sequence (a hold, a wait, an end) would get the answer of another's.
-func (c *Cmd) unnamable() string {
-	switch {
-	case !c.Op.has(takesOnce):
-		return "this command takes none"
-	case len(c.Once.Digest) > maxDigest:
-		return "a digest has at most 32 bytes"
-	}
-	return checkName(c.Once.Key)
 }
 
 // trim forgets the oldest that are at least so old in real time and past onceLeast: all of them if more is 0, else as
@@ -109,7 +81,7 @@ func (c *Cmd) unnamable() string {
 func (t *onceKeys) trim(a *apply, age uint64, more int) {
 	n := 0
 	for _, r := range t.line {
-		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.onceBytes()
+		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceMemory()
 		if !r.older(a, age) || more > 0 && room || n >= 2 && !a.spend(workEvict) {
 			break
 		}
@@ -152,22 +124,22 @@ func (t *onceKeys) check(clock uint64) error {
 	return nil
 }
 
-func (t *onceKeys) fields(k *coder) {
-	n := k.count(len(t.line))
-	if line := t.line; !k.reading {
+func (t *onceKeys) Fields(k *codec.Coder) {
+	n := k.Count(len(t.line))
+	if line := t.line; !k.Reading {
 		t.views.freeze(k)
-		k.later(func(k *coder) {
-			for i := 0; i < n && k.pause(); i++ {
-				line[i].fields(k)
+		k.Defer(func(k *codec.Coder) {
+			for i := 0; i < n && k.Yield(); i++ {
+				line[i].Fields(k)
 			}
 		})
 		return
 	}
-	for i := 0; i < n && k.err == nil; i++ {
+	for i := 0; i < n && k.Err == nil; i++ {
 		r := &onceResult{}
-		k.recycle()
-		if r.fields(k); t.byKey[r.Key] != nil {
-			k.fail("once key twice")
+		k.Recycle()
+		if r.Fields(k); t.byKey[r.Key] != nil {
+			k.Fail("once key twice")
 			return
 		}
 		r.Digest, r.result.Body = cloned(r.Digest), cloned(r.result.Body)
@@ -175,16 +147,16 @@ func (t *onceKeys) fields(k *coder) {
 	}
 }
 
-func (r *onceResult) fields(k *coder) {
-	r.OnceKey.fields(k)
-	if k.reading && !k.has(version.Second) { // one stored time stands for both
-		k.need(binary.MaxVarintLen64)
-		again := coder{b: k.b, reading: true, moved: k.moved}
-		again.realTime(&r.real)
+func (r *onceResult) Fields(k *codec.Coder) {
+	r.OnceKey.Fields(k)
+	if k.Reading && !k.Has(version.Second) { // one stored time stands for both
+		k.Need(binary.MaxVarintLen64)
+		again := codec.Coder{Buf: k.Buf, Reading: true, Shift: k.Shift}
+		again.RealTime(&r.real)
 	}
-	k.instant(&r.clock)
-	if k.has(version.Second) {
-		k.realTime(&r.real)
+	k.ClusterTime(&r.clock)
+	if k.Has(version.Second) {
+		k.RealTime(&r.real)
 	}
-	r.result.fields(k)
+	r.result.Fields(k)
 }

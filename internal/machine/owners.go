@@ -1,10 +1,12 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // These reads let a server check who owns what a request names. They are no part of the rules.
 
 // SessionOwner returns the node of an open session, and whether the session was ever resumed. The
 // node is "" if the session is not open.
-func (m *Machine) SessionOwner(id SessionID) (node string, resumed bool) {
+func (m *Machine) SessionOwner(id command.SessionID) (node string, resumed bool) {
 	if s := m.sessions.open(id); s != nil {
 		return s.opening.node, s.boot > 0
 	}
@@ -27,7 +29,7 @@ func (m *Machine) OriginShared(origin uint64, node string) bool {
 }
 
 // QueueOf returns the queue of a task, or "" if there is no such task.
-func (m *Machine) QueueOf(id TaskID) string {
+func (m *Machine) QueueOf(id command.TaskID) string {
 	if x := m.tasks.byID.at(id); x != nil {
 		return x.queue.settings.Queue
 	}
@@ -36,7 +38,7 @@ func (m *Machine) QueueOf(id TaskID) string {
 
 // Settled reports whether c will never be executed from now on, because its session has ended or
 // already has an answer for it.
-func (m *Machine) Settled(c *Cmd) bool {
+func (m *Machine) Settled(c *command.Cmd) bool {
 	if c.Op.Sessionless() || m.Unissued(uint64(c.Session)) {
 		return false
 	}

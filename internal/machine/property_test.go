@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // TestAnyHistoryKeepsTheLaw drives a machine with whatever three owners, their
@@ -25,14 +28,16 @@ func TestAnyHistoryKeepsTheLaw(t *testing.T) {
 			"acquire": w.acquire,
 			"cancel":  w.cancel,
 			"release": w.release,
-			"close":   func(t *rapid.T) { w.send(t, OpCloseSession, &CloseSession{}) },
+			"close":   func(t *rapid.T) { w.send(t, command.OpCloseSession, &command.CloseSession{}) },
 			"renew":   w.renew,
-			"expire":  func(t *rapid.T) { w.apply(t, Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 10})}) },
-			"copy":    w.copy,
-			"time":    func(t *rapid.T) { w.clock += uint64(rapid.IntRange(0, 8).Draw(t, "ns")) },
-			"leap":    func(*rapid.T) { w.clock += 2 * second },
-			"term":    func(*rapid.T) { w.term++ },
-			"":        func(t *rapid.T) { require.NoError(t, w.m.Check()) },
+			"expire": func(t *rapid.T) {
+				w.apply(t, command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 10})})
+			},
+			"copy": w.copy,
+			"time": func(t *rapid.T) { w.clock += uint64(rapid.IntRange(0, 8).Draw(t, "ns")) },
+			"leap": func(*rapid.T) { w.clock += 2 * second },
+			"term": func(*rapid.T) { w.term++ },
+			"":     func(t *rapid.T) { require.NoError(t, w.m.Check()) },
 		})
 	})
 }
@@ -42,21 +47,21 @@ type witness struct {
 	m        *Machine
 	clock    uint64
 	term     uint64
-	sessions []SessionID
-	seqs     map[SessionID]uint64
-	sent     []Cmd
-	answered map[HoldRef]Result
-	closed   map[SessionID]bool
-	holder   map[string]HoldRef
-	asked    map[HoldRef]string // the name that an Acquire asked for
-	last     map[string]Token
+	sessions []command.SessionID
+	seqs     map[command.SessionID]uint64
+	sent     []command.Cmd
+	answered map[command.HoldRef]command.Result
+	closed   map[command.SessionID]bool
+	holder   map[string]command.HoldRef
+	asked    map[command.HoldRef]string // the name that an Acquire asked for
+	last     map[string]command.Token
 	nonce    uint64
 }
 
 func newWitness(t *rapid.T) *witness {
 	w := &witness{
-		m: New(), term: 1, seqs: map[SessionID]uint64{}, answered: map[HoldRef]Result{}, closed: map[SessionID]bool{},
-		holder: map[string]HoldRef{}, asked: map[HoldRef]string{}, last: map[string]Token{},
+		m: New(), term: 1, seqs: map[command.SessionID]uint64{}, answered: map[command.HoldRef]command.Result{}, closed: map[command.SessionID]bool{},
+		holder: map[string]command.HoldRef{}, asked: map[command.HoldRef]string{}, last: map[string]command.Token{},
 	}
 	for range 3 {
 		w.open(t)
@@ -66,23 +71,23 @@ func newWitness(t *rapid.T) *witness {
 
 func (w *witness) open(t *rapid.T) { w.openBy(t, w.apply) }
 
-func (w *witness) openBy(t *rapid.T, apply func(*rapid.T, Cmd) Result) {
+func (w *witness) openBy(t *rapid.T, apply func(*rapid.T, command.Cmd) command.Result) {
 	w.nonce++
 	if len(w.sessions) > 8 {
 		t.Skip("enough")
 	}
-	r := apply(t, Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 20, Node: "n", Nonce: w.nonce})})
-	w.sessions = append(w.sessions, SessionID(r.N))
+	r := apply(t, command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 20, Node: "n", Nonce: w.nonce})})
+	w.sessions = append(w.sessions, command.SessionID(r.N))
 }
 
-func (w *witness) send(t *rapid.T, op Op, body Message) {
+func (w *witness) send(t *rapid.T, op command.Op, body command.Message) {
 	s := rapid.SampledFrom(w.sessions).Draw(t, "session")
 	w.sendAs(t, s, op, body)
 }
 
-func (w *witness) sendAs(t *rapid.T, s SessionID, op Op, body Message) {
+func (w *witness) sendAs(t *rapid.T, s command.SessionID, op command.Op, body command.Message) {
 	w.seqs[s]++
-	c := Cmd{Session: s, Seq: w.seqs[s], Op: op, Body: Encode(body)}
+	c := command.Cmd{Session: s, Seq: w.seqs[s], Op: op, Body: command.Encode(body)}
 	if rapid.Bool().Draw(t, "acknowledge") {
 		c.Floor = uint64(rapid.IntRange(0, int(c.Seq)).Draw(t, "floor"))
 		c.Done = []uint64{uint64(rapid.IntRange(1, int(c.Seq)).Draw(t, "done"))}
@@ -90,8 +95,8 @@ func (w *witness) sendAs(t *rapid.T, s SessionID, op Op, body Message) {
 			c.Done = nil
 		}
 	}
-	if a, ok := body.(*Acquire); ok {
-		w.asked[HoldRef{s, c.Seq}] = fmt.Sprint(a.Space, a.Name)
+	if a, ok := body.(*command.Acquire); ok {
+		w.asked[command.HoldRef{Session: s, Seq: c.Seq}] = fmt.Sprint(a.Space, a.Name)
 	}
 	w.sent = append(w.sent, c)
 	if rapid.IntRange(0, 9).Draw(t, "fate") == 0 {
@@ -101,27 +106,27 @@ func (w *witness) sendAs(t *rapid.T, s SessionID, op Op, body Message) {
 }
 
 func (w *witness) acquire(t *rapid.T) {
-	a := &Acquire{
-		Space: Space(rapid.IntRange(1, 2).Draw(t, "space")), Name: rapid.SampledFrom([]string{"x", "y"}).Draw(t, "name"),
+	a := &command.Acquire{
+		Space: command.Space(rapid.IntRange(1, 2).Draw(t, "space")), Name: rapid.SampledFrom([]string{"x", "y"}).Draw(t, "name"),
 		Try: rapid.IntRange(0, 4).Draw(t, "try") == 0, LockDelay: uint64(rapid.IntRange(0, 9).Draw(t, "delay")),
 		Score: uint64(rapid.IntRange(0, 2).Draw(t, "score")),
 	}
 	if h, ok := w.holder[fmt.Sprint(1, "x")]; ok && rapid.Bool().Draw(t, "under") {
-		a.Lineage = []HoldRef{h}
+		a.Lineage = []command.HoldRef{h}
 	}
-	w.send(t, OpAcquire, a)
+	w.send(t, command.OpAcquire, a)
 }
 
-func (w *witness) target(t *rapid.T) (s SessionID, seq uint64, space Space, name string) {
+func (w *witness) target(t *rapid.T) (s command.SessionID, seq uint64, space command.Space, name string) {
 	s = rapid.SampledFrom(w.sessions).Draw(t, "session")
 	seq = uint64(rapid.IntRange(1, int(w.seqs[s])+2).Draw(t, "target"))
-	space = Space(rapid.IntRange(1, 2).Draw(t, "space"))
+	space = command.Space(rapid.IntRange(1, 2).Draw(t, "space"))
 	return s, seq, space, rapid.SampledFrom([]string{"x", "y"}).Draw(t, "name")
 }
 
 func (w *witness) cancel(t *rapid.T) {
 	s, seq, space, name := w.target(t)
-	w.sendAs(t, s, OpCancelWait, &CancelWait{space, name, seq})
+	w.sendAs(t, s, command.OpCancelWait, &command.CancelWait{Space: space, Name: name, Target: seq})
 }
 
 func (w *witness) release(t *rapid.T) {
@@ -129,11 +134,11 @@ func (w *witness) release(t *rapid.T) {
 	if h, ok := w.holder[fmt.Sprint(space, name)]; ok && rapid.IntRange(0, 3).Draw(t, "own") > 0 {
 		s, seq = h.Session, h.Seq
 	}
-	w.sendAs(t, s, OpRelease, &Release{space, name, seq, w.last[fmt.Sprint(space, name)]})
+	w.sendAs(t, s, command.OpRelease, &command.Release{Space: space, Name: name, Target: seq, Token: w.last[fmt.Sprint(space, name)]})
 }
 
 func (w *witness) renew(t *rapid.T) {
-	w.apply(t, Cmd{Op: OpKeepAlive, Body: Encode(&KeepAlive{Sessions: w.sessions[rapid.IntRange(0, len(w.sessions)-1).Draw(t, "from"):]})})
+	w.apply(t, command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{Sessions: w.sessions[rapid.IntRange(0, len(w.sessions)-1).Draw(t, "from"):]})})
 }
 
 // copy delivers a command that was sent before once more: it changes nothing but
@@ -143,15 +148,15 @@ func (w *witness) copy(t *rapid.T) {
 		t.Skip("nothing sent")
 	}
 	c := rapid.SampledFrom(w.sent).Draw(t, "copy")
-	if first, ok := w.answered[HoldRef{c.Session, c.Seq}]; ok {
-		locks := Encode(locksOnly{w.m})
+	if first, ok := w.answered[command.HoldRef{Session: c.Session, Seq: c.Seq}]; ok {
+		locks := command.Encode(locksOnly{w.m})
 		due, some := w.m.NextDue()
 		r := w.apply(t, c)
-		if r.Code != Stale && r.Code != NoSession && r.Code != Cancelled {
+		if r.Code != command.Stale && r.Code != command.NoSession && r.Code != command.Cancelled {
 			require.Equal(t, first, r)
 		}
 		if !some || due > w.clock {
-			require.Equal(t, locks, Encode(locksOnly{w.m}), "a copy changed the locks")
+			require.Equal(t, locks, command.Encode(locksOnly{w.m}), "a copy changed the locks")
 		}
 		return
 	}
@@ -160,21 +165,21 @@ func (w *witness) copy(t *rapid.T) {
 
 type locksOnly struct{ m *Machine }
 
-func (l locksOnly) fields(k *coder) { l.m.locks.fields(k) }
+func (l locksOnly) Fields(k *codec.Coder) { l.m.locks.Fields(k) }
 
-func (w *witness) apply(t *rapid.T, c Cmd) Result {
-	out, err := applyUnderView(t, w.m, w.m.applied+1, w.term, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+func (w *witness) apply(t *rapid.T, c command.Cmd) command.Result {
+	out, err := applyUnderView(t, w.m, w.m.applied+1, w.term, command.AppendEntry(nil, command.Stamp{Clock: w.clock}, [][]byte{command.Encode(&c)}))
 	require.NoError(t, err)
 	r := out.Answers[0].Result
-	me := HoldRef{c.Session, c.Seq}
+	me := command.HoldRef{Session: c.Session, Seq: c.Seq}
 	// Timers run before the command, so the entry may grant a wait and then end that hold.
-	early := 1 + slices.IndexFunc(out.Events, func(e Event) bool {
-		return e.Kind == EventGranted && HoldRef{e.Session, e.Seq} == endedBy(t, c)
+	early := 1 + slices.IndexFunc(out.Events, func(e command.Event) bool {
+		return e.Kind == command.EventGranted && command.HoldRef{Session: e.Session, Seq: e.Seq} == endedBy(t, c)
 	})
 	for i := range early {
 		w.event(t, &out.Events[i])
 	}
-	if _, again := w.answered[me]; !again && c.Session != 0 && r.Code != Stale && r.Code != NoSession {
+	if _, again := w.answered[me]; !again && c.Session != 0 && r.Code != command.Stale && r.Code != command.NoSession {
 		w.answered[me] = r
 		w.told(t, c, r)
 	}
@@ -185,55 +190,55 @@ func (w *witness) apply(t *rapid.T, c Cmd) Result {
 }
 
 // endedBy returns the hold or wait that a Release or CancelWait names.
-func endedBy(t *rapid.T, c Cmd) HoldRef {
+func endedBy(t *rapid.T, c command.Cmd) command.HoldRef {
 	switch c.Op {
-	case OpRelease:
-		var b Release
-		require.NoError(t, Decode(c.Body, &b))
-		return HoldRef{c.Session, b.Target}
-	case OpCancelWait:
-		var b CancelWait
-		require.NoError(t, Decode(c.Body, &b))
-		return HoldRef{c.Session, b.Target}
+	case command.OpRelease:
+		var b command.Release
+		require.NoError(t, command.Decode(c.Body, &b))
+		return command.HoldRef{Session: c.Session, Seq: b.Target}
+	case command.OpCancelWait:
+		var b command.CancelWait
+		require.NoError(t, command.Decode(c.Body, &b))
+		return command.HoldRef{Session: c.Session, Seq: b.Target}
 	}
-	return HoldRef{}
+	return command.HoldRef{}
 }
 
 // told takes in an answer that was not given before.
-func (w *witness) told(t *rapid.T, c Cmd, r Result) {
+func (w *witness) told(t *rapid.T, c command.Cmd, r command.Result) {
 	var name string
 	switch {
-	case c.Op == OpAcquire && r.Code == OK:
-		w.granted(t, HoldRef{c.Session, c.Seq}, r.Token)
-	case c.Op == OpRelease && r.Code == OK:
-		var b Release
-		require.NoError(t, Decode(c.Body, &b))
+	case c.Op == command.OpAcquire && r.Code == command.OK:
+		w.granted(t, command.HoldRef{Session: c.Session, Seq: c.Seq}, r.Token)
+	case c.Op == command.OpRelease && r.Code == command.OK:
+		var b command.Release
+		require.NoError(t, command.Decode(c.Body, &b))
 		name = fmt.Sprint(b.Space, b.Name)
-		require.Equal(t, HoldRef{c.Session, b.Target}, w.holder[name])
-	case c.Op == OpCancelWait && r.Code == OK:
-		var b CancelWait
-		require.NoError(t, Decode(c.Body, &b))
+		require.Equal(t, command.HoldRef{Session: c.Session, Seq: b.Target}, w.holder[name])
+	case c.Op == command.OpCancelWait && r.Code == command.OK:
+		var b command.CancelWait
+		require.NoError(t, command.Decode(c.Body, &b))
 		name = fmt.Sprint(b.Space, b.Name)
-		require.Equal(t, HoldRef{c.Session, b.Target}, w.holder[name])
+		require.Equal(t, command.HoldRef{Session: c.Session, Seq: b.Target}, w.holder[name])
 	}
 	delete(w.holder, name)
 }
 
-func (w *witness) event(t *rapid.T, e *Event) {
+func (w *witness) event(t *rapid.T, e *command.Event) {
 	switch e.Kind {
-	case EventClosed:
+	case command.EventClosed:
 		w.closed[e.Session] = true
 		for name, h := range w.holder {
 			if h.Session == e.Session {
 				delete(w.holder, name)
 			}
 		}
-	case EventGranted:
-		w.granted(t, HoldRef{e.Session, e.Seq}, e.Token)
+	case command.EventGranted:
+		w.granted(t, command.HoldRef{Session: e.Session, Seq: e.Seq}, e.Token)
 	}
 }
 
-func (w *witness) granted(t *rapid.T, ref HoldRef, token Token) {
+func (w *witness) granted(t *rapid.T, ref command.HoldRef, token command.Token) {
 	name := w.asked[ref]
 	require.NotContains(t, w.holder, name, "L1: a second holder")
 	require.Equal(t, w.last[name]+1, token, "L2: tokens are not consecutive")

@@ -3,6 +3,8 @@ package machine
 import (
 	"math"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -24,11 +26,8 @@ type realClock struct {
 
 	// The last step forward of more than wallSlack, and the last id that was minted before it.
 	leap   uint64
-	leapID TaskID
+	leapID command.TaskID
 }
-
-// WallTolerance is the largest error of a wall clock that is not reported, in ns.
-const WallTolerance = 5 * second
 
 const (
 
@@ -92,14 +91,14 @@ func startRealTime(m *Machine, clock uint64, wall int64) {
 // followWall brings real time up to the wall clock of an entry. It runs before anything else of
 // the entry, so that no task starts whose deadline passed during an outage. It returns the step of
 // the wall clock since the previous entry if that is to be reported, and otherwise 0.
-func (m *Machine) followWall(s *Stamp, term uint64) (jump int64) {
+func (m *Machine) followWall(s *command.Stamp, term uint64) (jump int64) {
 	if m.version < version.Second {
 		return 0
 	}
 	r := &m.real
 	// Between two terms a step forward cannot be told from an outage.
 	step := wallMinus(s.Wall, wallPlus(m.wall, s.Clock-m.clock))
-	if step < -WallTolerance || step > WallTolerance && term == r.term {
+	if step < -command.WallTolerance || step > command.WallTolerance && term == r.term {
 		jump = step
 		r.jumps++
 	}
@@ -111,7 +110,7 @@ func (m *Machine) followWall(s *Stamp, term uint64) (jump int64) {
 		// The upper half of the range is left for the durations that are added to real time.
 		r.adjust(m.clock, min(uint64(lead), math.MaxInt64-min(m.now(), math.MaxInt64)), lead)
 		if lead > wallSlack {
-			r.leap, r.leapID = uint64(lead), TaskID(m.numbered(m.ids))
+			r.leap, r.leapID = uint64(lead), command.TaskID(m.numbered(m.ids))
 		}
 	case lag <= wallSlack:
 	case max(lag, r.leap)-min(lag, r.leap) < wallSlack:
@@ -142,37 +141,19 @@ func (m *Machine) inheritRealTime(a *apply, old *Machine) {
 	m.real.leap, m.real.leapID = 0, 0
 }
 
-// realTime codes a real time; 0 is none. Only a cluster at version 1 moves those of a backup.
-func (c *coder) realTime(v *uint64) {
-	if c.moved != nil && c.moved.keepReal {
-		c.u64(v)
-		return
-	}
-	c.instant(v)
+func (r *realClock) Fields(k *codec.Coder) {
+	k.Uint64(&r.clock)
+	k.Uint64(&r.now)
+	k.Int64(&r.wall)
+	k.Uint64(&r.term)
+	k.Uint64(&r.behindSince)
+	k.Uint64(&r.jumps)
+	k.Uint64(&r.leap)
+	k.Uint64((*uint64)(&r.leapID))
 }
 
-func (r *realClock) fields(k *coder) {
-	k.u64(&r.clock)
-	k.u64(&r.now)
-	k.i64(&r.wall)
-	k.u64(&r.term)
-	k.u64(&r.behindSince)
-	k.u64(&r.jumps)
-	k.u64(&r.leap)
-	k.u64((*uint64)(&r.leapID))
-}
-
-// WallClock describes the leader's wall clock as of the last entry.
-type WallClock struct {
-	Time   int64  // Unix ns
-	Behind uint64 // ns by which it is behind the wall clocks of earlier entries
-	Jumps  uint64 // steps of more than WallTolerance that no outage explains
-}
-
-func (m *WallClock) fields(k *coder) { k.i64(&m.Time); k.u64(&m.Behind); k.u64(&m.Jumps) }
-
-func (m *Machine) wallClock() WallClock {
-	c := WallClock{Time: m.wall, Jumps: m.real.jumps}
+func (m *Machine) wallClock() command.WallClock {
+	c := command.WallClock{Time: m.wall, Jumps: m.real.jumps}
 	if m.version >= version.Second {
 		c.Behind = uint64(max(-m.real.lead(m.clock, m.wall), 0))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -19,23 +20,23 @@ type timedRig struct {
 	clock     uint64
 	wall      int64
 	term, seq uint64
-	session   SessionID
-	last      Outcome
+	session   command.SessionID
+	last      command.Outcome
 }
 
 func newTimedRig(t *testing.T, v uint64) *timedRig {
 	r := &timedRig{t: t, m: New(), clock: second, wall: 1_800_000_000 * second, term: 1}
-	r.apply(Cmd{Op: OpVersion}, &SetVersion{To: v})
-	r.session = SessionID(r.apply(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1000 * 3600 * second, Node: "n"}).N)
+	r.apply(command.Cmd{Op: command.OpVersion}, &command.SetVersion{To: v})
+	r.session = command.SessionID(r.apply(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1000 * 3600 * second, Node: "n"}).N)
 	return r
 }
 
-func (r *timedRig) apply(c Cmd, body Message) Result {
+func (r *timedRig) apply(c command.Cmd, body command.Message) command.Result {
 	r.t.Helper()
 	twin := New()
 	require.NoError(r.t, twin.Restore(r.m.Encode()))
-	c.Body = Encode(body)
-	entry := AppendEntry(nil, Stamp{Clock: r.clock, Wall: r.wall}, [][]byte{c.Encode()})
+	c.Body = command.Encode(body)
+	entry := command.AppendEntry(nil, command.Stamp{Clock: r.clock, Wall: r.wall}, [][]byte{c.Encode()})
 	for _, m := range []*Machine{twin, r.m} {
 		var err error
 		r.last, err = applyUnderView(r.t, m, m.applied+1, r.term, entry)
@@ -46,17 +47,19 @@ func (r *timedRig) apply(c Cmd, body Message) Result {
 	return r.last.Answers[0].Result
 }
 
-func (r *timedRig) do(op Op, body Message) Result { return r.doAfter(0, op, body) }
+func (r *timedRig) do(op command.Op, body command.Message) command.Result {
+	return r.doAfter(0, op, body)
+}
 
-func (r *timedRig) doAfter(waited time.Duration, op Op, body Message) Result {
+func (r *timedRig) doAfter(waited time.Duration, op command.Op, body command.Message) command.Result {
 	r.seq++
-	return r.apply(Cmd{Session: r.session, Seq: r.seq, Floor: r.seq, Op: op, Waited: uint64(waited)}, body)
+	return r.apply(command.Cmd{Session: r.session, Seq: r.seq, Floor: r.seq, Op: op, Waited: uint64(waited)}, body)
 }
 
 // pass lets time pass under a leader.
 func (r *timedRig) pass(d time.Duration) {
 	r.clock, r.wall = r.clock+uint64(d), r.wall+int64(d)
-	r.apply(Cmd{Op: OpKeepAlive}, &KeepAlive{Sessions: []SessionID{r.session}})
+	r.apply(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: []command.SessionID{r.session}})
 }
 
 // elect begins a term whose wall clock is d ahead: after an outage, or because it is wrong.
@@ -65,43 +68,43 @@ func (r *timedRig) elect(d time.Duration) {
 	r.pass(0)
 }
 
-func (r *timedRig) submit(queue string, spec TaskSpec) TaskID {
+func (r *timedRig) submit(queue string, spec command.TaskSpec) command.TaskID {
 	r.t.Helper()
-	var a SubmitAnswer
-	res := r.do(OpSubmit, &Submit{Queue: queue, Tasks: []TaskSpec{spec}})
-	require.Equal(r.t, OK, res.Code, "%s", res.Body)
-	require.NoError(r.t, Decode(res.Body, &a))
+	var a command.SubmitAnswer
+	res := r.do(command.OpSubmit, &command.Submit{Queue: queue, Tasks: []command.TaskSpec{spec}})
+	require.Equal(r.t, command.OK, res.Code, "%s", res.Body)
+	require.NoError(r.t, command.Decode(res.Body, &a))
 	return a.IDs[0]
 }
 
 // finish runs one attempt of a task that is first in its queue.
-func (r *timedRig) finish(id TaskID, e End) {
+func (r *timedRig) finish(id command.TaskID, e command.End) {
 	r.t.Helper()
 	x := r.m.tasks.byID.at(id)
 	queue := x.queue.settings.Queue
-	r.do(OpWant, &Want{Queue: queue, N: 1, Labels: x.line().needs})
+	r.do(command.OpWant, &command.Want{Queue: queue, N: 1, Labels: x.line().needs})
 	require.Equal(r.t, "running", r.state(id))
 	e.ID, e.Claim = id, x.claim
-	r.do(OpFinish, &Finish{Queue: queue, Ends: []End{e}})
+	r.do(command.OpFinish, &command.Finish{Queue: queue, Ends: []command.End{e}})
 }
 
 // ran submits a task and ends it.
-func (r *timedRig) ran(queue string, spec TaskSpec, how TaskEnd) TaskID {
+func (r *timedRig) ran(queue string, spec command.TaskSpec, how command.TaskEnd) command.TaskID {
 	r.t.Helper()
 	id := r.submit(queue, spec)
-	r.finish(id, End{How: how})
+	r.finish(id, command.End{How: how})
 	return id
 }
 
-func (r *timedRig) state(id TaskID) string {
+func (r *timedRig) state(id command.TaskID) string {
 	if x := r.m.tasks.byID.at(id); x != nil {
-		return x.place.name()
+		return x.place.Name()
 	}
 	return "forgotten"
 }
 
-func (r *timedRig) stats(queue string) (s QueueStats) {
-	require.NoError(r.t, Decode(r.m.Query(&Query{Kind: QueryStats, Name: queue}).Body, &s))
+func (r *timedRig) stats(queue string) (s command.QueueStats) {
+	require.NoError(r.t, command.Decode(r.m.Query(&command.Query{Kind: command.QueryStats, Name: queue}).Body, &s))
 	return s
 }
 
@@ -109,36 +112,36 @@ func (r *timedRig) restore(from *timedRig) {
 	backup, err := Backup(from.m.Encode())
 	require.NoError(r.t, err)
 	for p := range Pieces(backup) {
-		require.Equal(r.t, OK, r.do(OpRestore, p).Code)
+		require.Equal(r.t, command.OK, r.do(command.OpRestore, p).Code)
 	}
 }
 
 // hourTimers start something that takes an hour, and return whether it has happened.
 var hourTimers = map[string]func(r *timedRig) func() bool{
 	"delay": func(r *timedRig) func() bool {
-		id := r.submit("q", TaskSpec{Delay: uint64(time.Hour)})
+		id := r.submit("q", command.TaskSpec{Delay: uint64(time.Hour)})
 		return func() bool { return r.state(id) == "ready" }
 	},
 	"deadline": func(r *timedRig) func() bool {
-		id := r.submit("q", TaskSpec{Deadline: uint64(time.Hour)})
+		id := r.submit("q", command.TaskSpec{Deadline: uint64(time.Hour)})
 		return func() bool { return r.state(id) == "dead" }
 	},
 	"window": func(r *timedRig) func() bool {
-		r.submit("q", TaskSpec{Unique: "k", Window: uint64(time.Hour)})
+		r.submit("q", command.TaskSpec{Unique: "k", Window: uint64(time.Hour)})
 		return func() bool { return r.m.tasks.uniques == 0 }
 	},
 	"retry": func(r *timedRig) func() bool {
-		id := r.submit("q", TaskSpec{})
-		r.finish(id, End{How: EndRetry, Delay: uint64(time.Hour)})
+		id := r.submit("q", command.TaskSpec{})
+		r.finish(id, command.End{How: command.EndRetry, Delay: uint64(time.Hour)})
 		return func() bool { return r.state(id) == "ready" }
 	},
 	"snooze": func(r *timedRig) func() bool {
-		id := r.submit("q", TaskSpec{})
-		r.finish(id, End{How: EndRelease, Delay: uint64(time.Hour)})
+		id := r.submit("q", command.TaskSpec{})
+		r.finish(id, command.End{How: command.EndRelease, Delay: uint64(time.Hour)})
 		return func() bool { return r.state(id) == "ready" }
 	},
 	"retention": func(r *timedRig) func() bool {
-		id := r.ran("q", TaskSpec{}, EndDone)
+		id := r.ran("q", command.TaskSpec{}, command.EndDone)
 		return func() bool { return r.state(id) == "forgotten" }
 	},
 }
@@ -160,7 +163,7 @@ func TestTaskTimesFollowTheWallClock(t *testing.T) {
 		"outage":              {2, func(r *timedRig) { r.elect(gap) }, gap},
 		"outage at version 1": {1, func(r *timedRig) { r.elect(gap) }, 0},
 		"outage after upgrade": {1, func(r *timedRig) {
-			r.apply(Cmd{Op: OpVersion}, &SetVersion{To: version.Second})
+			r.apply(command.Cmd{Op: command.OpVersion}, &command.SetVersion{To: version.Second})
 			r.elect(gap)
 		}, gap},
 		"backup":               {2, elsewhere, gap},
@@ -194,8 +197,8 @@ func TestTaskTimesFollowTheWallClock(t *testing.T) {
 
 func TestNoTaskStartsWhoseDeadlinePassedDuringAnOutage(t *testing.T) {
 	r := newTimedRig(t, version.Second)
-	r.do(OpWant, &Want{Queue: "q", N: 1})
-	id := r.submit("q", TaskSpec{Delay: second, Deadline: 60 * second})
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
+	id := r.submit("q", command.TaskSpec{Delay: second, Deadline: 60 * second})
 	r.elect(time.Hour)
 	require.Equal(t, "dead", r.state(id))
 	require.Zero(t, r.m.tasks.claims)
@@ -203,16 +206,16 @@ func TestNoTaskStartsWhoseDeadlinePassedDuringAnOutage(t *testing.T) {
 
 func TestTheWaitOfACommandCountsTowardsDelaysAndDeadlines(t *testing.T) {
 	r := newTimedRig(t, version.Second)
-	r.do(OpWant, &Want{Queue: "q", N: 9})
-	var a SubmitAnswer
-	tasks := []TaskSpec{{Delay: 30 * second}, {Delay: 70 * second}, {Deadline: 30 * second}, {Deadline: 70 * second}}
-	require.NoError(t, Decode(r.doAfter(time.Minute, OpSubmit, &Submit{Queue: "q", Tasks: tasks}).Body, &a))
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 9})
+	var a command.SubmitAnswer
+	tasks := []command.TaskSpec{{Delay: 30 * second}, {Delay: 70 * second}, {Deadline: 30 * second}, {Deadline: 70 * second}}
+	require.NoError(t, command.Decode(r.doAfter(time.Minute, command.OpSubmit, &command.Submit{Queue: "q", Tasks: tasks}).Body, &a))
 	for i, want := range []string{"running", "scheduled", "dead", "running"} {
 		require.Equal(t, want, r.state(a.IDs[i]), "task %d", i)
 	}
 	r.pass(10 * time.Second)
 	require.Equal(t, "running", r.state(a.IDs[1]))
-	require.Equal(t, "dead", r.state(r.submit("q", TaskSpec{Deadline: deadlinePassed})))
+	require.Equal(t, "dead", r.state(r.submit("q", command.TaskSpec{Deadline: command.DeadlinePassed})))
 }
 
 func TestPendingTimesRecoverWhenAClockThatLeaptIsCorrected(t *testing.T) {
@@ -221,7 +224,7 @@ func TestPendingTimesRecoverWhenAClockThatLeaptIsCorrected(t *testing.T) {
 			r := newTimedRig(t, version.Second)
 			happened := hourTimers[timer](r)
 			r.elect(30 * time.Minute)
-			meanwhile := r.submit("other", TaskSpec{Delay: uint64(20 * time.Minute)})
+			meanwhile := r.submit("other", command.TaskSpec{Delay: uint64(20 * time.Minute)})
 			r.pass(10 * time.Minute)
 			r.elect(-30 * time.Minute)
 			require.Zero(t, r.m.wallClock().Behind)
@@ -239,11 +242,11 @@ func TestPendingTimesRecoverWhenAClockThatLeaptIsCorrected(t *testing.T) {
 func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 	const hour = uint64(time.Hour)
 	r := newTimedRig(t, version.Second)
-	first := r.submit("lane", TaskSpec{OrderKey: "k"})
-	behind := r.submit("lane", TaskSpec{OrderKey: "k", Delay: hour})
-	runs := r.submit("runs", TaskSpec{Deadline: hour})
-	r.do(OpWant, &Want{Queue: "runs", N: 1})
-	letter := r.ran("dead", TaskSpec{Unique: "k", Window: hour}, EndDead)
+	first := r.submit("lane", command.TaskSpec{OrderKey: "k"})
+	behind := r.submit("lane", command.TaskSpec{OrderKey: "k", Delay: hour})
+	runs := r.submit("runs", command.TaskSpec{Deadline: hour})
+	r.do(command.OpWant, &command.Want{Queue: "runs", N: 1})
+	letter := r.ran("dead", command.TaskSpec{Unique: "k", Window: hour}, command.EndDead)
 	for range 2 {
 		r.elect(20 * time.Minute)
 		r.elect(-20 * time.Minute)
@@ -252,9 +255,9 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 
 	x := r.m.tasks.byID.at(runs)
 	require.Equal(t, r.m.now()+hour/2, r.m.tasks.assigned(x).Deadline)
-	r.do(OpFinish, &Finish{Queue: "runs", Ends: []End{{ID: runs, Claim: x.claim, How: EndRetry, Delay: hour / 4}}})
+	r.do(command.OpFinish, &command.Finish{Queue: "runs", Ends: []command.End{{ID: runs, Claim: x.claim, How: command.EndRetry, Delay: hour / 4}}})
 	require.Equal(t, "scheduled", r.state(runs))
-	r.finish(first, End{How: EndDone})
+	r.finish(first, command.End{How: command.EndDone})
 	require.Equal(t, "scheduled", r.state(behind))
 	y := r.m.tasks.byID.at(behind)
 	require.Equal(t, r.wall+int64(hour/2), r.m.tasks.explainer(y.queue, r.m.moment()).details(y).Next)
@@ -276,7 +279,7 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 func TestTheLastCorrectionThatARecordCanCountIsAppliedAndTheNextIsNot(t *testing.T) {
 	r := newTimedRig(t, version.Second)
 	r.m.tasks.corrections = make(corrections, math.MaxUint16-1) // they cover no task
-	id := r.submit("q", TaskSpec{Delay: uint64(time.Hour)})
+	id := r.submit("q", command.TaskSpec{Delay: uint64(time.Hour)})
 	r.elect(20 * time.Minute)
 	r.elect(-20 * time.Minute)
 	r.elect(10 * time.Minute)
@@ -299,7 +302,7 @@ func TestAClockThatStaysBehindIsReportedAndThenAccepted(t *testing.T) {
 	require.EqualValues(t, -24*time.Hour, r.last.WallJump)
 	r.pass(time.Minute)
 	require.Zero(t, r.last.WallJump)
-	require.Equal(t, WallClock{Time: r.wall, Behind: uint64(24 * time.Hour), Jumps: 2}, r.m.wallClock())
+	require.Equal(t, command.WallClock{Time: r.wall, Behind: uint64(24 * time.Hour), Jumps: 2}, r.m.wallClock())
 
 	r.pass(time.Hour)
 	require.Zero(t, r.m.wallClock().Behind)
@@ -312,53 +315,53 @@ func TestNoWallClockEndsALeaseOrLeavesATickDue(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 10 {
 		r := newTimedRig(t, version.Second)
-		r.do(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k", TTL: uint64(time.Hour)}}})
-		r.do(OpWant, &Want{Queue: "held", N: 1})
-		held := r.submit("held", TaskSpec{})
+		r.do(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", TTL: uint64(time.Hour)}}})
+		r.do(command.OpWant, &command.Want{Queue: "held", N: 1})
+		held := r.submit("held", command.TaskSpec{})
 		for range 40 {
 			span := func() uint64 { return rnd.Uint64() >> rnd.IntN(64) }
-			r.submit("q", TaskSpec{Delay: span(), Deadline: span(), Unique: string(rune('a' + rnd.IntN(26))), Window: span()})
+			r.submit("q", command.TaskSpec{Delay: span(), Deadline: span(), Unique: string(rune('a' + rnd.IntN(26))), Window: span()})
 			was := r.m.now()
 			r.wall = []int64{math.MinInt64, math.MaxInt64, 0, int64(rnd.Uint64()), r.wall + int64(span()>>20), r.wall - int64(span()>>20)}[rnd.IntN(6)]
 			r.term += rnd.Uint64N(2)
 			r.clock += second
-			r.apply(Cmd{Op: OpExpire}, &Expire{Limit: 9})
+			r.apply(command.Cmd{Op: command.OpExpire}, &command.Expire{Limit: 9})
 			require.Greater(t, r.m.now(), was, "real time must not stop")
 			due, _ := r.m.NextDue()
 			require.Greater(t, due, r.clock, "the leader would tick again at once")
 		}
 		require.Equal(t, "running", r.state(held))
-		require.Equal(t, OK, r.m.Query(&Query{Kind: QueryKey, Name: "k"}).Code)
+		require.Equal(t, command.OK, r.m.Query(&command.Query{Kind: command.QueryKey, Name: "k"}).Code)
 	}
 }
 
 func TestTheAgeOfAReadyTaskCountsFromWhenItBecameReady(t *testing.T) {
 	const hour = uint64(time.Hour)
 	for name, wait := range map[string]func(r *timedRig){
-		"submit": func(r *timedRig) { r.pass(time.Hour); r.submit("q", TaskSpec{}) },
-		"delay":  func(r *timedRig) { r.submit("q", TaskSpec{Delay: hour}); r.pass(time.Hour) },
+		"submit": func(r *timedRig) { r.pass(time.Hour); r.submit("q", command.TaskSpec{}) },
+		"delay":  func(r *timedRig) { r.submit("q", command.TaskSpec{Delay: hour}); r.pass(time.Hour) },
 		"retry": func(r *timedRig) {
-			r.finish(r.submit("q", TaskSpec{}), End{How: EndRetry, Delay: hour})
+			r.finish(r.submit("q", command.TaskSpec{}), command.End{How: command.EndRetry, Delay: hour})
 			r.pass(time.Hour)
 		},
 		"retry at once": func(r *timedRig) {
-			id := r.submit("q", TaskSpec{})
+			id := r.submit("q", command.TaskSpec{})
 			r.pass(time.Hour)
-			r.finish(id, End{How: EndRetry})
+			r.finish(id, command.End{How: command.EndRetry})
 		},
 		"dependency": func(r *timedRig) {
-			id := r.submit("other", TaskSpec{})
-			r.submit("q", TaskSpec{After: []TaskID{id}})
+			id := r.submit("other", command.TaskSpec{})
+			r.submit("q", command.TaskSpec{After: []command.TaskID{id}})
 			r.pass(time.Hour)
-			r.finish(id, End{How: EndDone})
+			r.finish(id, command.End{How: command.EndDone})
 		},
 		"order key": func(r *timedRig) {
-			id := r.submit("q", TaskSpec{OrderKey: "k"})
-			r.submit("q", TaskSpec{OrderKey: "k"})
+			id := r.submit("q", command.TaskSpec{OrderKey: "k"})
+			r.submit("q", command.TaskSpec{OrderKey: "k"})
 			r.pass(time.Hour)
-			r.finish(id, End{How: EndDone})
+			r.finish(id, command.End{How: command.EndDone})
 		},
-		"redrive": func(r *timedRig) { r.ran("q", TaskSpec{}, EndDead); r.pass(time.Hour); r.redrive("q") },
+		"redrive": func(r *timedRig) { r.ran("q", command.TaskSpec{}, command.EndDead); r.pass(time.Hour); r.redrive("q") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTimedRig(t, version.Second)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -88,20 +89,20 @@ func recordReleasedLogs(t *testing.T) {
 		}
 	}
 	for seed := range uint64(32) {
-		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[SessionID]uint64{}, done: map[Op]bool{}}
+		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: map[command.Op]bool{}}
 		var entries [][]byte
 		var wallOffset int64
 		for step := range 300 {
-			stamp, cmds, err := DecodeEntry(c.entry())
+			stamp, cmds, err := command.DecodeEntry(c.entry())
 			require.NoError(t, err)
 			if step == int(seed%4)*50 {
-				cmds = append(cmds, Encode(&Cmd{Op: OpVersion, Body: Encode(&SetVersion{To: version.Newest})}))
+				cmds = append(cmds, command.Encode(&command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Newest})}))
 			}
 			if c.IntN(50) == 0 { // the wall clock steps
 				wallOffset += (c.Int64N(90) - 30) * int64(time.Second)
 			}
 			stamp.Version, stamp.Wall = uint8(c.m.Version()), stamp.Wall+int64(time.Hour)+wallOffset
-			entries = append(entries, AppendEntry(nil, stamp, cmds))
+			entries = append(entries, command.AppendEntry(nil, stamp, cmds))
 			c.apply(entries[step])
 		}
 		keep(fmt.Sprint("seed ", seed), entries)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -26,12 +28,12 @@ import (
 // so that what a node left half done does not stay in the state for ever.
 type arrival struct {
 	timeless
-	from   SessionID // 0: there is none
-	sum    uint64    // of the whole, as its sender says
-	size   uint64    // likewise
-	have   uint64    // bytes so far
-	blocks [][]byte  // those bytes; all but the last have blockBytes
-	limit  *Bounds
+	from   command.SessionID // 0: there is none
+	sum    uint64            // of the whole, as its sender says
+	size   uint64            // likewise
+	have   uint64            // bytes so far
+	blocks [][]byte          // those bytes; all but the last have blockBytes
+	limit  *command.Bounds
 }
 
 // blockBytes divides a backup in memory. One slice would be copied whole whenever it grows.
@@ -50,22 +52,22 @@ func (t *arrival) add(data []byte) {
 }
 
 // take adds a piece, and with the last one replaces the state.
-func (t *arrival) take(a *apply, s *session, c *Restore) Result {
+func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result {
 	if c.At == 0 {
 		t.drop()
 		if c.Size > t.limit.Backup {
 			return full("bytes of a backup", t.limit.Backup)
 		}
 		if c.Size > t.limit.Memory && a.m.version >= version.Second {
-			return full(backupTooLarge, t.limit.Memory)
+			return full(command.TextBackupTooLarge, t.limit.Memory)
 		}
 		t.from, t.sum, t.size = s.id, c.Sum, c.Size
 	}
 	if t.from != s.id || t.sum != c.Sum || t.size != c.Size || t.have != c.At {
-		return Result{Code: Conflict, N: t.have}
+		return command.Result{Code: command.Conflict, N: t.have}
 	}
 	if t.add(c.Data); t.have < t.size {
-		return Result{N: t.have}
+		return command.Result{N: t.have}
 	}
 	// Let go before it is looked at: whatever is wrong with it, nothing of it stays in the state.
 	whole := *t
@@ -76,7 +78,7 @@ func (t *arrival) take(a *apply, s *session, c *Restore) Result {
 	}
 	old.migrate(a.m.version, a.clock, a.wall)
 	if old.MemoryToRestore() > t.limit.Memory && a.m.version >= version.Second {
-		return full(backupTooLarge, t.limit.Memory)
+		return full(command.TextBackupTooLarge, t.limit.Memory)
 	}
 	return a.m.inherit(a, s, old)
 }
@@ -99,7 +101,7 @@ func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
 		return nil, errors.New("the backup is of a newer version than the cluster")
 	}
 	t.blocks = nil // so that each is collected once it is read
-	old, err := decodedFrom(&coder{stream: &stream{from: io.MultiReader(parts...), left: t.have}}, &clocks{now: clock, keepReal: cluster >= version.Second})
+	old, err := decodedFrom(&codec.Coder{Stream: &codec.Stream{Reader: io.MultiReader(parts...), Left: t.have}}, &codec.ClockShift{Now: clock, KeepReal: cluster >= version.Second})
 	if err == nil && len(old.sessions.byID)+len(old.sessions.remains.turns) > 0 {
 		err = errors.New("the backup has sessions")
 	}
@@ -107,8 +109,8 @@ func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
 }
 
 const (
-	maxIncarnation = 1<<(63-counterBits) - 1 // by the hour it lasts for 119 years
-	firstHour      = 1_767_225_600           // 2026-01-01, Unix s
+	maxIncarnation = 1<<(63-command.CounterBits) - 1 // by the hour it lasts for 119 years
+	firstHour      = 1_767_225_600                   // 2026-01-01, Unix s
 )
 
 // nextIncarnation is above those of the cluster and of the backup, or 0 if there is none
@@ -133,7 +135,7 @@ func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
 // The sessions are marked as ending, but for the one that brings the backup. So what they
 // hold stays taken until their owners have stopped to believe in it, and those
 // begin anew on the state that there is now. Watchers find their history gone.
-func (m *Machine) inherit(a *apply, by *session, old *Machine) Result {
+func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	next := m.nextIncarnation(old, a.wall)
 	if next == 0 {
 		return full("incarnations", maxIncarnation)
@@ -155,22 +157,24 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) Result {
 	m.keys.renumber(m.anew)
 	m.rev = m.anew(old.rev) + 1
 	m.history.restart(m.rev)
-	a.tell(Event{Kind: EventRestored, Rev: m.rev})
+	a.tell(command.Event{Kind: command.EventRestored, Rev: m.rev})
 	for _, id := range sortedKeys(m.sessions.byID) {
 		if id != by.id {
-			m.sessions.mark(a, &EndSession{Session: id, Reason: "a backup was restored"})
+			m.sessions.mark(a, &command.EndSession{Session: id, Reason: "a backup was restored"})
 		}
 	}
-	return Result{Rev: m.rev}
+	return command.Result{Rev: m.rev}
 }
 
 // anew moves a revision of a backup into the present incarnation. They keep their order, and
 // none is equal to one that somebody has read before.
-func (m *Machine) anew(r Rev) Rev { return Rev(m.numbered(uint64(r) & (1<<counterBits - 1))) }
+func (m *Machine) anew(r command.Rev) command.Rev {
+	return command.Rev(m.numbered(uint64(r) & (1<<command.CounterBits - 1)))
+}
 
 // renumber gives each key a revision of the present incarnation. It does not touch the
 // order of the tree.
-func (t *keys) renumber(anew func(Rev) Rev) {
+func (t *keys) renumber(anew func(command.Rev) command.Rev) {
 	t.byName.Ascend(func(r *record) bool {
 		r.Rev, r.Created = anew(r.Rev), anew(r.Created)
 		return true
@@ -244,33 +248,33 @@ func (t *tasks) lastBelief(q *queue) (until uint64) {
 	return until
 }
 
-func (t *arrival) ended(_ *apply, s SessionID, _ bool) {
+func (t *arrival) ended(_ *apply, s command.SessionID, _ bool) {
 	if t.from == s {
 		t.drop()
 	}
 }
 
-// fields codes the pieces, too: a replica that starts from a snapshot in the middle of a restore
+// Fields codes the pieces, too: a replica that starts from a snapshot in the middle of a restore
 // must have the whole backup when the last piece comes.
-func (t *arrival) fields(k *coder) {
-	k.u64((*uint64)(&t.from))
-	k.u64(&t.sum)
-	k.u64(&t.size)
-	n := uint64(k.count(int(t.have)))
-	if !k.reading {
+func (t *arrival) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&t.from))
+	k.Uint64(&t.sum)
+	k.Uint64(&t.size)
+	n := uint64(k.Count(int(t.have)))
+	if !k.Reading {
 		blocks := slices.Clone(t.blocks)
-		k.later(func(k *coder) {
+		k.Defer(func(k *codec.Coder) {
 			for _, b := range blocks {
-				k.raw(b)
+				k.Raw(b)
 			}
 		})
 		return
 	}
-	for t.have < n && k.err == nil {
-		k.recycle()
-		part := min(n-t.have, uint64(len(k.b)))
-		t.add(k.b[:part])
-		k.b = k.b[part:]
+	for t.have < n && k.Err == nil {
+		k.Recycle()
+		part := min(n-t.have, uint64(len(k.Buf)))
+		t.add(k.Buf[:part])
+		k.Buf = k.Buf[part:]
 	}
 }
 

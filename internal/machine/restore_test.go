@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
 )
 
@@ -22,9 +24,9 @@ func init() {
 		s.m, s.twin, s.index, s.log, s.clock = fresh.m, fresh.twin, 0, nil, 0
 		s.sessions, s.names, s.seqs, s.sent = fresh.sessions, fresh.names, fresh.seqs, fresh.sent
 	}
-	verbs["restores"] = func(s *script, a args) (Op, Message) {
+	verbs["restores"] = func(s *script, a args) (command.Op, command.Message) {
 		b := s.saved
-		c := &Restore{Sum: mixBytes(0, b), Size: uint64(len(b))}
+		c := &command.Restore{Sum: mixBytes(0, b), Size: uint64(len(b))}
 		piece, of, _ := strings.Cut(a.option("piece", "1/1"), "/")
 		i, n := int(a.number(piece)), int(a.number(of))
 		c.At, c.Data = uint64(len(b)*(i-1)/n), b[len(b)*(i-1)/n:len(b)*i/n]
@@ -32,10 +34,10 @@ func init() {
 			c.Data = cloned(c.Data)
 			c.Data[len(c.Data)/2] ^= 1
 		}
-		return OpRestore, c
+		return command.OpRestore, c
 	}
-	answers[OpRestore] = func(_ *script, r Result) string { return string(r.Body) }
-	eventNames[EventRestored] = "restored"
+	answers[command.OpRestore] = func(_ *script, r command.Result) string { return string(r.Body) }
+	eventNames[command.EventRestored] = "restored"
 }
 
 func TestABackupComesInPiecesThatMakeTheWhole(t *testing.T) {
@@ -44,30 +46,30 @@ func TestABackupComesInPiecesThatMakeTheWhole(t *testing.T) {
 	for p := range Pieces(backup) {
 		require.Equal(t, uint64(len(got)), p.At)
 		require.Equal(t, uint64(len(backup)), p.Size)
-		require.LessOrEqual(t, len(Encode(p)), pieceBytes+64)
+		require.LessOrEqual(t, len(command.Encode(p)), pieceBytes+64)
 		got = append(got, p.Data...)
 	}
 	require.Equal(t, backup, got)
 }
 
 // bring restores a backup into a machine and returns the answer to its last piece.
-func (b *rig) bring(backup []byte) (r Result) {
+func (b *rig) bring(backup []byte) (r command.Result) {
 	for p := range Pieces(backup) {
 		b.seq++
-		r, _ = b.do(Cmd{Session: b.ids[0], Seq: b.seq, Floor: b.seq, Op: OpRestore}, p)
+		r, _ = b.do(command.Cmd{Session: b.ids[0], Seq: b.seq, Floor: b.seq, Op: command.OpRestore}, p)
 	}
 	return r
 }
 
 func TestARestoreLeavesTheVotersOfItsClusterAlone(t *testing.T) {
 	old, b := newRig(t, 1), newRig(t, 1)
-	old.m.Found([]Seat{{ID: 1, Name: "old"}})
-	b.m.Found([]Seat{{ID: 7, Name: "a"}, {ID: 8, Name: "b"}})
+	old.m.Found([]command.Seat{{ID: 1, Name: "old"}})
+	b.m.Found([]command.Seat{{ID: 7, Name: "a"}, {ID: 8, Name: "b"}})
 	b.m.seats.removed = []uint64{9}
 	backup, err := Backup(old.m.Encode())
 	require.NoError(t, err)
 	seats := b.m.Seats()
-	require.Equal(t, OK, b.bring(backup).Code)
+	require.Equal(t, command.OK, b.bring(backup).Code)
 	require.Equal(t, seats, b.m.Seats())
 	require.True(t, b.m.Removed(9))
 }
@@ -77,17 +79,17 @@ func TestARestoreLeavesTheVotersOfItsClusterAlone(t *testing.T) {
 func TestTwoClustersOfOneBackupGiveDifferentTokens(t *testing.T) {
 	backup, err := Backup(newRig(t, 1).m.Encode())
 	require.NoError(t, err)
-	last := Token(0)
+	last := command.Token(0)
 	for hour := range int64(5) {
 		b := newRig(t, 1)
 		b.wall = (firstHour + 3600*(1000+hour)) * second
-		require.Equal(t, OK, b.bring(backup).Code)
+		require.Equal(t, command.OK, b.bring(backup).Code)
 		b.seq++
 		next := b.acquire(0, b.seq, "x").Token
-		require.Equal(t, Token((1000+uint64(hour))<<counterBits|1), next)
+		require.Equal(t, command.Token((1000+uint64(hour))<<command.CounterBits|1), next)
 		require.Greater(t, next, last)
 		last = next
-		require.Equal(t, OK, b.bring(backup).Code)
+		require.Equal(t, command.OK, b.bring(backup).Code)
 		require.Equal(t, 1001+uint64(hour), b.m.incarnation, "twice in an hour")
 		b.m.incarnation = maxIncarnation
 		before := b.m.keys
@@ -100,10 +102,10 @@ func TestTwoClustersOfOneBackupGiveDifferentTokens(t *testing.T) {
 func scripted(tb testing.TB) (states [][]byte) {
 	for _, log := range recordedLogs(tb) {
 		m := New()
-		k := coder{b: log, reading: true}
-		for term := uint64(1); len(k.b) > 0; {
+		k := codec.Coder{Buf: log, Reading: true}
+		for term := uint64(1); len(k.Buf) > 0; {
 			var chunk []byte
-			k.bytes(&chunk)
+			k.Bytes(&chunk)
 			entry, _ := fuzzedEntry(m, chunk, &term)
 			_, err := m.Apply(m.applied+1, term, entry)
 			require.NoError(tb, err)
@@ -126,19 +128,19 @@ func TestEveryStateTakesTheBackupOfEveryOther(t *testing.T) {
 			require.NoError(t, b.m.Restore(into))
 			b.m.migrate(backup[0], b.m.clock, b.m.wall) // a backup above the cluster's version is refused
 			b.index, b.clock = b.m.applied, b.m.clock
-			b.m.bound(&apply{}, &Bounds{Sessions: 1000, AllAnswers: 1 << 30, Outstanding: 1000, Answers: 1 << 20, Backup: 1 << 30})
-			b.add(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1 << 60, Node: "operator"})
-			b.ids = []SessionID{SessionID(b.apply(b.entry()).Answers[0].Result.N)}
-			require.Equal(t, OK, b.bring(backup).Code)
+			b.m.bound(&apply{}, &command.Bounds{Sessions: 1000, AllAnswers: 1 << 30, Outstanding: 1000, Answers: 1 << 20, Backup: 1 << 30})
+			b.add(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1 << 60, Node: "operator"})
+			b.ids = []command.SessionID{command.SessionID(b.apply(b.entry()).Answers[0].Result.N)}
+			require.Equal(t, command.OK, b.bring(backup).Code)
 			copied := New()
 			require.NoError(t, copied.Restore(b.m.Encode()))
 			require.Equal(t, b.m.Digest(), copied.Digest())
 			// The backup brings its own cleanup batch, which a script may have made too small for one entry.
-			b.m.bound(&apply{}, &Bounds{Slice: defaultBounds.Slice})
+			b.m.bound(&apply{}, &command.Bounds{Slice: defaultBounds.Slice})
 			before := b.m.Applied()
 			b.clock += 1 << 50 // all that hung on sessions and on time comes to its end
-			b.do(Cmd{Op: OpExpire}, &Expire{Limit: 1000})
-			b.do(Cmd{Op: OpTick}, &Suspend{})
+			b.do(command.Cmd{Op: command.OpExpire}, &command.Expire{Limit: 1000})
+			b.do(command.Cmd{Op: command.OpTick}, &command.Suspend{})
 			require.Len(t, b.m.sessions.byID, 1)
 			require.Equal(t, before+2, b.m.Applied())
 		}
@@ -164,42 +166,42 @@ func FuzzBackup(f *testing.F) {
 		r := rig{load: newLoad(t)}
 		r.ids = r.open(2)
 		r.bring(backup)
-		r.do(Cmd{Session: r.ids[0], Seq: r.seq + 1, Op: OpTxn}, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "k"}, {Kind: KeyAppend, Key: "d/"}}})
+		r.do(command.Cmd{Session: r.ids[0], Seq: r.seq + 1, Op: command.OpTxn}, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k"}, {Kind: command.KeyAppend, Key: "d/"}}})
 		copied := New()
 		require.NoError(t, copied.Restore(r.m.Encode()))
 		require.Equal(t, r.m.Digest(), copied.Digest())
 	})
 }
 
-func (b *rig) as(who int, seq uint64, op Op, body Message) (Result, []Event) {
-	return b.do(Cmd{Session: b.ids[who], Seq: seq, Op: op}, body)
+func (b *rig) as(who int, seq uint64, op command.Op, body command.Message) (command.Result, []command.Event) {
+	return b.do(command.Cmd{Session: b.ids[who], Seq: seq, Op: op}, body)
 }
 
 // A task that was ready in the backup runs now. Its worker may believe so until its lease is
 // over, and nobody else starts it before. What the queue was told since the backup stays.
 func TestARestoreStartsNothingBesideAWorkerOfBefore(t *testing.T) {
 	b := newRig(t, 3)
-	b.as(1, 1, OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{OrderKey: "o"}}})
+	b.as(1, 1, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{OrderKey: "o"}}})
 	backup, err := Backup(b.m.Encode())
 	require.NoError(t, err)
-	b.as(1, 2, OpQueue, &QueueSettings{Queue: "q", MaxRunning: 7})
-	_, given := b.as(1, 3, OpWant, &Want{Queue: "q", N: 1})
+	b.as(1, 2, command.OpQueue, &command.QueueSettings{Queue: "q", MaxRunning: 7})
+	_, given := b.as(1, 3, command.OpWant, &command.Want{Queue: "q", N: 1})
 	require.Len(t, given, 1)
-	require.Equal(t, OK, b.bring(backup).Code)
+	require.Equal(t, command.OK, b.bring(backup).Code)
 	require.EqualValues(t, 7, b.m.tasks.queues["q"].settings.MaxRunning)
 	until := b.m.sessions.open(b.ids[1]).deadline
 
-	r, _ := b.do(Cmd{Op: OpOpenSession}, &OpenSession{TTL: 1 << 50, Node: "other", Boot: 5, Nonce: 77})
-	b.ids = append(b.ids, SessionID(r.N))
-	_, given = b.as(3, 1, OpWant, &Want{Queue: "q", N: 1})
+	r, _ := b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1 << 50, Node: "other", Boot: 5, Nonce: 77})
+	b.ids = append(b.ids, command.SessionID(r.N))
+	_, given = b.as(3, 1, command.OpWant, &command.Want{Queue: "q", N: 1})
 	require.Empty(t, given)
 	b.clock = until - 2_000_000 // each entry takes a millisecond
-	_, given = b.do(Cmd{Op: OpKeepAlive}, &KeepAlive{Sessions: b.ids[3:]})
+	_, given = b.do(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: b.ids[3:]})
 	require.Empty(t, given)
 	b.clock = until
-	_, given = b.do(Cmd{Op: OpTick}, &Suspend{})
+	_, given = b.do(command.Cmd{Op: command.OpTick}, &command.Suspend{})
 	require.Len(t, given, 1)
-	require.Equal(t, EventAssigned, given[0].Kind)
+	require.Equal(t, command.EventAssigned, given[0].Kind)
 }
 
 // What a backup says of ids that come later would be true of other tasks by then.
@@ -207,12 +209,12 @@ func TestABackupWithIdsOfTheFutureIsRefused(t *testing.T) {
 	for name, harm := range map[string]func(*Machine){
 		"a unique key of a task to come": func(m *Machine) {
 			u := m.tasks.queues["q"].uniques["u"]
-			m.tasks.byID.at(u.id).more.unique, u.id = nil, TaskID(m.numbered(m.ids+1))
+			m.tasks.byID.at(u.id).more.unique, u.id = nil, command.TaskID(m.numbered(m.ids+1))
 		},
-		"ids that reach into the next incarnation": func(m *Machine) { m.ids = 1 << counterBits },
+		"ids that reach into the next incarnation": func(m *Machine) { m.ids = 1 << command.CounterBits },
 	} {
 		b := newRig(t, 1)
-		b.as(0, 1, OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Unique: "u", Window: 1 << 40}}})
+		b.as(0, 1, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Unique: "u", Window: 1 << 40}}})
 		harm(b.m)
 		_, err := Backup(b.m.Encode())
 		require.Error(t, err, name)

@@ -1,6 +1,10 @@
 package machine
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // Only the holder frees a name early. Whoever else wants it free marks the hold as
 // ending: its owner is told, by an event and by every answer to a renewal, and it is
@@ -34,7 +38,7 @@ func (x *timer) before(y *timer) bool {
 func (x *timer) placed(i int) { x.place = i }
 
 // session and seq name the hold of a timer; 0 for a delay.
-func (x *timer) session() SessionID {
+func (x *timer) session() command.SessionID {
 	if x.hold == nil {
 		return 0
 	}
@@ -133,8 +137,8 @@ func (l *locks) mark(a *apply, r *request, reason string) {
 	}
 	l.arm(r, max(r.session.deadline, a.clock))
 	r.more.ending = true
-	r.session.note(r.seq, Note{What: NoteEnding})
-	a.tell(Event{Kind: EventRevoked, Session: r.session.id, Seq: r.seq, N: 1, Body: []byte(reason)})
+	r.session.note(r.seq, command.Note{What: command.NoteEnding})
+	a.tell(command.Event{Kind: command.EventRevoked, Session: r.session.id, Seq: r.seq, N: 1, Body: []byte(reason)})
 }
 
 // take frees a hold without its owner, who may not know yet: a notice of its grant can be
@@ -142,21 +146,21 @@ func (l *locks) mark(a *apply, r *request, reason string) {
 // believe to have what is gone when the grant reaches it at last.
 func (l *locks) take(a *apply, r *request) {
 	l.free(a, r, true)
-	r.session.note(r.seq, Note{What: NoteGone})
+	r.session.note(r.seq, command.Note{What: command.NoteGone})
 }
 
 // note keeps what the owner of a session must be told until it confirms.
-func (s *session) note(seq uint64, n Note) {
+func (s *session) note(seq uint64, n command.Note) {
 	s.changing()
 	if s.notes == nil {
-		s.notes = map[uint64]Note{}
+		s.notes = map[uint64]command.Note{}
 	}
 	n.Seq = seq
 	s.notes[seq] = n
 }
 
 // noted lists the notes in the one order that all replicas have.
-func (s *session) noted() (all []Note) {
+func (s *session) noted() (all []command.Note) {
 	if len(s.notes) == 0 {
 		return nil // as mostly, and every renewal asks
 	}
@@ -168,8 +172,8 @@ func (s *session) noted() (all []Note) {
 
 // revoke asks for a name back, or takes it. It is refused as a whole where it would give
 // one session more notes than a renewal can carry.
-func (l *locks) revoke(a *apply, c *Revoke) Result {
-	if len(c.Reason) > maxLabel {
+func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
+	if len(c.Reason) > command.MaxLabel {
 		return invalid("revoke: reason is longer than 1 KiB")
 	}
 	l.purge(a, c.Space, c.Name)
@@ -183,9 +187,9 @@ func (l *locks) revoke(a *apply, c *Revoke) Result {
 		}
 	}
 	if len(holds) == 0 {
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	}
-	more := map[SessionID]int{} // notes: of a lock with many readers a session has some
+	more := map[command.SessionID]int{} // notes: of a lock with many readers a session has some
 	for _, r := range holds {
 		s := r.session
 		if _, noted := s.notes[r.seq]; noted {
@@ -198,17 +202,17 @@ func (l *locks) revoke(a *apply, c *Revoke) Result {
 	for _, r := range holds {
 		l.demand(a, r, c)
 	}
-	return Result{Token: k.last, N: uint64(len(holds))}
+	return command.Result{Token: k.last, N: uint64(len(holds))}
 }
 
 // demand revokes one hold. One that is ending already is freed earlier by force alone.
-func (l *locks) demand(a *apply, r *request, c *Revoke) {
+func (l *locks) demand(a *apply, r *request, c *command.Revoke) {
 	l.changingRequest(r)
 	switch {
 	case c.Unsafe:
 		r.fill().lockDelay = 0 // at once
 		l.take(a, r)
-		a.tell(Event{Kind: EventRevoked, Session: r.session.id, Seq: r.seq, N: 1, Body: cloned([]byte(c.Reason))})
+		a.tell(command.Event{Kind: command.EventRevoked, Session: r.session.id, Seq: r.seq, N: 1, Body: cloned([]byte(c.Reason))})
 	case r.detail().ending:
 	case c.Grace == 0:
 		l.mark(a, r, c.Reason)
@@ -230,26 +234,26 @@ func (l *locks) remind(a *apply, r *request) {
 	if x := r.more.timer; x == nil || x.at > at { // its longest time may be over sooner
 		l.arm(r, at)
 	}
-	a.tell(Event{Kind: EventRevoked, Session: r.session.id, Seq: r.seq, Body: []byte(r.more.reason)})
+	a.tell(command.Event{Kind: command.EventRevoked, Session: r.session.id, Seq: r.seq, Body: []byte(r.more.reason)})
 }
 
 // transfer makes a candidate the next leader and ends the hold of the present one. The
 // change of place comes first: when the hold ends, the first in line is the one.
-func (l *locks) transfer(a *apply, c *Transfer) Result {
-	l.purge(a, SpaceElection, c.Name)
-	k := l.lookup(SpaceElection, c.Name)
+func (l *locks) transfer(a *apply, c *command.Transfer) command.Result {
+	l.purge(a, command.SpaceElection, c.Name)
+	k := l.lookup(command.SpaceElection, c.Name)
 	if k == nil {
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	}
 	if h := k.holder; h != nil && h.session.opening.node == c.Node {
-		return Result{Token: h.token}
+		return command.Result{Token: h.token}
 	}
 	r := k.first
 	for r != nil && (r.void() || r.session.opening.node != c.Node) {
 		r = r.next
 	}
 	if r == nil {
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	}
 	l.changing(k)
 	k.leave(r)
@@ -258,5 +262,5 @@ func (l *locks) transfer(a *apply, c *Transfer) Result {
 	if h := k.holder; h != nil && !h.detail().ending {
 		l.mark(a, h, "leadership goes to "+c.Node)
 	}
-	return Result{Token: k.last, N: 1, Rev: a.m.rev}
+	return command.Result{Token: k.last, N: 1, Rev: a.m.rev}
 }

@@ -5,6 +5,9 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // A scan is read page by page, at different moments, and is to be one revision. So each page
@@ -20,38 +23,22 @@ import (
 // What has changed is in the history. Where that has dropped a change of the scanned keys, the
 // answer is Compacted and the reader begins again.
 
-// KeyList is a page of a scan. With the pages before it the reader knows how everything up
-// to and with After stands at the revision of the answer.
-type KeyList struct {
-	Entries []KeyEntry // those that the reader has take the place of what it has
-	Gone    []KeyEntry // names that the reader may have, and that are there no more
-	After   string     // what the reader has beyond it is old: it comes again with later pages
-	More    bool
-}
-
-func (m *KeyList) fields(k *coder) {
-	list(k, &m.Entries)
-	list(k, &m.Gone)
-	k.str(&m.After)
-	k.flag(&m.More)
-}
-
 // query answers QueryKey; now is the revision of the whole state.
-func (t *keys) query(q *Query, lapsed *lapse, now Rev) Result {
+func (t *keys) query(q *command.Query, lapsed *lapse, now command.Rev) command.Result {
 	r := t.get(q.Name)
 	if r == nil || lapsed.has(r) {
-		return Result{Code: NotFound, Rev: now}
+		return command.Result{Code: command.NotFound, Rev: now}
 	}
-	return Result{Rev: now, Body: Append(make([]byte, 0, entryBytes+len(r.Key)+len(r.Value)), &r.KeyEntry)}
+	return command.Result{Rev: now, Body: command.Append(make([]byte, 0, entryBytes+len(r.Key)+len(r.Value)), &r.KeyEntry)}
 }
 
 // scan returns one page. It costs what it returns, wherever it starts and however much there
 // is below the directories that it names.
-func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
+func (t *keys) scan(q *command.Query, h *history, lapsed *lapse, now command.Rev) command.Result {
 	var changed []string
 	if q.After != "" {
-		if !h.covers(TopicKeys, q.Name, q.Rev, now) {
-			return Result{Code: Compacted, Rev: h.floor}
+		if !h.covers(command.TopicKeys, q.Name, q.Rev, now) {
+			return command.Result{Code: command.Compacted, Rev: h.floor}
 		}
 		changed = h.touched(q)
 	}
@@ -60,17 +47,17 @@ func (t *keys) scan(q *Query, h *history, lapsed *lapse, now Rev) Result {
 	t.fill(q, changed, &measured, lapsed)
 	// Keys of earlier pages may have lapsed since they were read.
 	if measured.busy || !measured.More && q.After != "" && lapsed.mayCover(t, q.Name) {
-		return Result{Code: Busy}
+		return command.Result{Code: command.Busy}
 	}
-	rest := Encode(&measured.KeyList)[1:] // without the count of its empty Entries
-	p := page{limit: q.Limit, entries: &coder{b: make([]byte, 0, binary.MaxVarintLen32+measured.bytes+len(rest))}}
-	p.entries.count(measured.n)
+	rest := command.Encode(&measured.KeyList)[1:] // without the count of its empty Entries
+	p := page{limit: q.Limit, entries: &codec.Coder{Buf: make([]byte, 0, binary.MaxVarintLen32+measured.bytes+len(rest))}}
+	p.entries.Count(measured.n)
 	t.fill(q, changed, &p, lapsed)
-	return Result{Rev: now, Body: append(p.entries.b, rest...)}
+	return command.Result{Rev: now, Body: append(p.entries.Buf, rest...)}
 }
 
 // fill adds to a page first what has changed among the entries of earlier pages, and then the next ones.
-func (t *keys) fill(q *Query, changed []string, p *page, lapsed *lapse) {
+func (t *keys) fill(q *command.Query, changed []string, p *page, lapsed *lapse) {
 	from := scanFirst(q)
 	if q.After != "" {
 		for _, name := range changed {
@@ -88,8 +75,8 @@ func (t *keys) fill(q *Query, changed []string, p *page, lapsed *lapse) {
 // read adds what there is from a key on. Behind a directory it stops, and says where to
 // go on: where the directory ends. So a directory of a million keys costs one look, and
 // not a million.
-func (t *keys) read(q *Query, from string, p *page, lapsed *lapse) (behind string, on bool) {
-	t.byName.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Key: from}}, func(r *record) bool {
+func (t *keys) read(q *command.Query, from string, p *page, lapsed *lapse) (behind string, on bool) {
+	t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: from}}, func(r *record) bool {
 		if !strings.HasPrefix(r.Key, q.Name) {
 			return false
 		}
@@ -100,32 +87,32 @@ func (t *keys) read(q *Query, from string, p *page, lapsed *lapse) (behind strin
 		if !scanDir(q, name) {
 			return p.add(r.KeyEntry, true)
 		}
-		behind, on = scanBehind(q, name), p.add(KeyEntry{Key: name}, true)
+		behind, on = scanBehind(q, name), p.add(command.KeyEntry{Key: name}, true)
 		return false
 	})
 	return behind, on
 }
 
 // found is an entry as it stands now.
-func (t *keys) found(q *Query, name string) (e KeyEntry, there bool) {
+func (t *keys) found(q *command.Query, name string) (e command.KeyEntry, there bool) {
 	if !scanDir(q, name) {
 		if r := t.get(name); r != nil {
 			return r.KeyEntry, true
 		}
-		return KeyEntry{Key: name}, false
+		return command.KeyEntry{Key: name}, false
 	}
-	t.byName.AscendGreaterOrEqual(&record{KeyEntry: KeyEntry{Key: name}}, func(r *record) bool {
+	t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: name}}, func(r *record) bool {
 		there = strings.HasPrefix(r.Key, name)
 		return false
 	})
-	return KeyEntry{Key: name}, there
+	return command.KeyEntry{Key: name}, there
 }
 
 // touched lists, in order, the entries up to and with q.After whose keys have changed
 // since q.Rev: those that the reader has, and has wrong.
-func (h *history) touched(q *Query) (names []string) {
+func (h *history) touched(q *command.Query) (names []string) {
 	for _, e := range h.after(q.Rev) {
-		if !TopicKeys.Matches(q.Name, &e) {
+		if !command.TopicKeys.Matches(q.Name, &e) {
 			continue
 		}
 		if name := scanEntry(q, e.Name); name <= q.After && name >= scanFirst(q) {
@@ -137,8 +124,8 @@ func (h *history) touched(q *Query) (names []string) {
 }
 
 // scanEntry is what stands for a key below q.Name: the key, or the directory that it is in.
-func scanEntry(q *Query, key string) string {
-	if q.Kind == QueryChildren {
+func scanEntry(q *command.Query, key string) string {
+	if q.Kind == command.QueryChildren {
 		if i := strings.IndexByte(key[len(q.Name):], '/'); i >= 0 {
 			return key[:len(q.Name)+i+1]
 		}
@@ -147,13 +134,13 @@ func scanEntry(q *Query, key string) string {
 }
 
 // scanDir reports whether an entry is a directory.
-func scanDir(q *Query, name string) bool {
-	return q.Kind == QueryChildren && strings.HasSuffix(name, "/")
+func scanDir(q *command.Query, name string) bool {
+	return q.Kind == command.QueryChildren && strings.HasSuffix(name, "/")
 }
 
 // scanFirst is where the keys begin. A key with the name of the directory is not in it.
-func scanFirst(q *Query) string {
-	if q.Kind == QueryChildren {
+func scanFirst(q *command.Query) string {
+	if q.Kind == command.QueryChildren {
 		return q.Name + "\x00"
 	}
 	return q.Name
@@ -161,7 +148,7 @@ func scanFirst(q *Query) string {
 
 // scanBehind is the first key that can follow an entry: for a directory that of the byte
 // after "/".
-func scanBehind(q *Query, name string) string {
+func scanBehind(q *command.Query, name string) string {
 	if scanDir(q, name) {
 		return name[:len(name)-1] + string('/'+1)
 	}
@@ -170,20 +157,20 @@ func scanBehind(q *Query, name string) string {
 
 // page is a KeyList in the making.
 type page struct {
-	KeyList        // but for Entries
-	entries *coder // has them encoded; nil if they are only measured
-	bytes   int    // of that
-	n       int    // how many they are
-	limit   uint64
-	size    int
-	busy    bool // it has met a lapsed key
+	command.KeyList              // but for Entries
+	entries         *codec.Coder // has them encoded; nil if they are only measured
+	bytes           int          // of that
+	n               int          // how many they are
+	limit           uint64
+	size            int
+	busy            bool // it has met a lapsed key
 }
 
 // add reports false if there is no room. A page always has room for one entry.
-func (p *page) add(e KeyEntry, there bool) bool {
+func (p *page) add(e command.KeyEntry, there bool) bool {
 	const head = 32 // of an entry beside key and value, at most
 	p.size += len(e.Key) + len(e.Value) + head
-	if n := p.n + len(p.Gone); p.limit > 0 && uint64(n) >= p.limit || n > 0 && p.size > maxBytes {
+	if n := p.n + len(p.Gone); p.limit > 0 && uint64(n) >= p.limit || n > 0 && p.size > command.MaxTxnBytes {
 		p.More = true
 		return false
 	}
@@ -198,10 +185,10 @@ func (p *page) add(e KeyEntry, there bool) bool {
 		}
 		p.bytes += varintLen(uint64(n)) + n
 	default:
-		at := len(p.entries.b)
-		p.entries.b = append(p.entries.b, 0)
-		e.fields(p.entries)
-		p.entries.prefix(at)
+		at := len(p.entries.Buf)
+		p.entries.Buf = append(p.entries.Buf, 0)
+		e.Fields(p.entries)
+		p.entries.PrefixLength(at)
 	}
 	p.n++
 	return true

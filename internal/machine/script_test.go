@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 var update = flag.Bool("update", false, "write the output of the scripts in testdata anew")
@@ -46,20 +48,20 @@ type script struct {
 	index    uint64
 	term     uint64
 	clock    time.Duration
-	sessions map[string]SessionID
-	names    map[SessionID]string
+	sessions map[string]command.SessionID
+	names    map[command.SessionID]string
 	seqs     map[string]uint64
-	boots    map[string]uint64 // of those that were resumed
-	sent     map[string]Cmd    // by "session/seq"
-	log      [][]byte          // all entries
-	saved    []byte            // a backup
+	boots    map[string]uint64      // of those that were resumed
+	sent     map[string]command.Cmd // by "session/seq"
+	log      [][]byte               // all entries
+	saved    []byte                 // a backup
 	out      strings.Builder
 }
 
 func newScript(t testing.TB) *script {
 	return &script{
 		t: t, m: New(), twin: New(), term: 1,
-		sessions: map[string]SessionID{}, names: map[SessionID]string{}, seqs: map[string]uint64{}, boots: map[string]uint64{}, sent: map[string]Cmd{},
+		sessions: map[string]command.SessionID{}, names: map[command.SessionID]string{}, seqs: map[string]uint64{}, boots: map[string]uint64{}, sent: map[string]command.Cmd{},
 	}
 }
 
@@ -84,61 +86,73 @@ func (s *script) printf(format string, args ...any) {
 }
 
 // verbs are the commands that a session sends: `session verb arguments`.
-var verbs = map[string]func(s *script, a args) (Op, Message){
-	"acquire": func(s *script, a args) (Op, Message) { return OpAcquire, s.acquire(a.space(), a) },
-	"stand":   func(s *script, a args) (Op, Message) { return OpAcquire, s.acquire(SpaceElection, a) },
-	"cancel": func(_ *script, a args) (Op, Message) {
-		return OpCancelWait, &CancelWait{Space: a.space(), Name: a.word(0), Target: a.number(a.word(1))}
+var verbs = map[string]func(s *script, a args) (command.Op, command.Message){
+	"acquire": func(s *script, a args) (command.Op, command.Message) {
+		return command.OpAcquire, s.acquire(a.space(), a)
 	},
-	"release": func(_ *script, a args) (Op, Message) {
-		return OpRelease, &Release{Space: a.space(), Name: a.word(0), Target: a.number(a.word(1)), Token: Token(a.number(a.word(2)))}
+	"stand": func(s *script, a args) (command.Op, command.Message) {
+		return command.OpAcquire, s.acquire(command.SpaceElection, a)
 	},
-	"announce": func(_ *script, a args) (Op, Message) {
-		return OpAnnounce, &Announce{Name: a.word(0), Target: a.number(a.word(1)), Token: Token(a.number(a.word(2))), Value: []byte(a.word(3))}
+	"cancel": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpCancelWait, &command.CancelWait{Space: a.space(), Name: a.word(0), Target: a.number(a.word(1))}
 	},
-	"downgrade": func(_ *script, a args) (Op, Message) {
-		return OpDowngrade, &Downgrade{Name: a.word(0), Target: a.number(a.word(1)), Token: Token(a.number(a.word(2)))}
+	"release": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpRelease, &command.Release{Space: a.space(), Name: a.word(0), Target: a.number(a.word(1)), Token: command.Token(a.number(a.word(2)))}
 	},
-	"revoke": func(_ *script, a args) (Op, Message) {
-		return OpRevoke, &Revoke{
-			Space: a.space(), Name: a.word(0), Token: Token(a.number(a.option("token", "0"))),
+	"announce": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpAnnounce, &command.Announce{Name: a.word(0), Target: a.number(a.word(1)), Token: command.Token(a.number(a.word(2))), Value: []byte(a.word(3))}
+	},
+	"downgrade": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpDowngrade, &command.Downgrade{Name: a.word(0), Target: a.number(a.word(1)), Token: command.Token(a.number(a.word(2)))}
+	},
+	"revoke": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpRevoke, &command.Revoke{
+			Space: a.space(), Name: a.word(0), Token: command.Token(a.number(a.option("token", "0"))),
 			Grace: a.duration("grace"), Unsafe: a.has("unsafe"), Reason: a.option("because", ""),
 		}
 	},
-	"transfer": func(_ *script, a args) (Op, Message) { return OpTransfer, &Transfer{Name: a.word(0), Node: a.word(1)} },
-	"resize": func(_ *script, a args) (Op, Message) {
-		return OpResize, &Resize{Name: a.word(0), First: 1, Permits: a.number(a.word(1))}
+	"transfer": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpTransfer, &command.Transfer{Name: a.word(0), Node: a.word(1)}
 	},
-	"bounds": func(_ *script, a args) (Op, Message) {
-		b := &Bounds{}
+	"resize": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpResize, &command.Resize{Name: a.word(0), First: 1, Permits: a.number(a.word(1))}
+	},
+	"bounds": func(_ *script, a args) (command.Op, command.Message) {
+		b := &command.Bounds{}
 		for _, w := range a.words {
 			name, n, _ := strings.Cut(w, "=")
 			reflect.ValueOf(b).Elem().FieldByNameFunc(func(f string) bool { return strings.EqualFold(f, name) }).SetUint(a.number(n))
 		}
-		return OpBounds, b
+		return command.OpBounds, b
 	},
-	"compact": func(_ *script, a args) (Op, Message) { return OpCompact, &Compact{Rev: Rev(a.number(a.word(0)))} },
-	"close":   func(_ *script, a args) (Op, Message) { return OpCloseSession, &CloseSession{Lost: a.has("lost")} },
-	"op":      func(_ *script, a args) (Op, Message) { return Op(a.number(a.word(0))), &CloseSession{} },
+	"compact": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpCompact, &command.Compact{Rev: command.Rev(a.number(a.word(0)))}
+	},
+	"close": func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpCloseSession, &command.CloseSession{Lost: a.has("lost")}
+	},
+	"op": func(_ *script, a args) (command.Op, command.Message) {
+		return command.Op(a.number(a.word(0))), &command.CloseSession{}
+	},
 }
 
 // answers print the bodies of results, by op.
-var answers = map[Op]func(s *script, r Result) string{
-	OpAcquire: func(s *script, r Result) string {
+var answers = map[command.Op]func(s *script, r command.Result) string{
+	command.OpAcquire: func(s *script, r command.Result) string {
 		switch r.Code {
-		case Locked:
-			var info LockInfo
-			require.NoError(s.t, Decode(r.Body, &info))
+		case command.Locked:
+			var info command.LockInfo
+			require.NoError(s.t, command.Decode(r.Body, &info))
 			return s.lock(&info)
-		case Deadlock:
-			var c Cycle
-			require.NoError(s.t, Decode(r.Body, &c))
+		case command.Deadlock:
+			var c command.Cycle
+			require.NoError(s.t, command.Decode(r.Body, &c))
 			var edges []string
 			for _, e := range c.Edges {
 				edges = append(edges, fmt.Sprintf("%s waits for %s held by %s", s.ref(e.Waiter.Hold), e.Lock, s.ref(e.Holder.Hold)))
 			}
 			return strings.Join(edges, ", ")
-		case OK:
+		case command.OK:
 			return s.grants(r.Body)
 		}
 		return string(r.Body)
@@ -146,14 +160,14 @@ var answers = map[Op]func(s *script, r Result) string{
 }
 
 func init() {
-	answers[OpBounds] = func(s *script, r Result) string {
-		var b Bounds
-		require.NoError(s.t, Decode(r.Body, &b))
+	answers[command.OpBounds] = func(s *script, r command.Result) string {
+		var b command.Bounds
+		require.NoError(s.t, command.Decode(r.Body, &b))
 		var parts []string // only what is not as it was at first: there are many
 		first := defaultBounds
 		for i, v := range boundFields(&b) {
 			if *v != 0 && *v != *boundFields(&first)[i] { // 0: not a bound of this cluster version
-				parts = append(parts, fmt.Sprintf("%s=%d", reflect.TypeFor[Bounds]().Field(i).Name, *v))
+				parts = append(parts, fmt.Sprintf("%s=%d", reflect.TypeFor[command.Bounds]().Field(i).Name, *v))
 			}
 		}
 		return strings.Join(parts, " ")
@@ -161,15 +175,15 @@ func init() {
 }
 
 // told prints the bodies of events, by kind.
-var told = map[EventKind]func(s *script, e *Event) string{
-	EventGranted: func(s *script, e *Event) string { return s.grants(e.Body) },
-	EventRevoked: func(_ *script, e *Event) string {
+var told = map[command.EventKind]func(s *script, e *command.Event) string{
+	command.EventGranted: func(s *script, e *command.Event) string { return s.grants(e.Body) },
+	command.EventRevoked: func(_ *script, e *command.Event) string {
 		return strings.TrimSpace([]string{"asked ", "ending "}[e.N] + string(e.Body))
 	},
-	EventTurnedAway: func(_ *script, e *Event) string { return fmt.Sprintf("at most %d", e.N) },
-	EventLeader: func(s *script, e *Event) string {
-		var l LeaderInfo
-		require.NoError(s.t, Decode(e.Body, &l))
+	command.EventTurnedAway: func(_ *script, e *command.Event) string { return fmt.Sprintf("at most %d", e.N) },
+	command.EventLeader: func(s *script, e *command.Event) string {
+		var l command.LeaderInfo
+		require.NoError(s.t, command.Decode(e.Body, &l))
 		if l.Vacant {
 			return fmt.Sprintf("vacant after epoch %d", l.Epoch)
 		}
@@ -187,17 +201,17 @@ func (s *script) run(words []string) {
 	case "term":
 		s.term = a.number(a.word(0))
 	case "version":
-		s.apply(Cmd{Op: OpVersion, Body: Encode(&SetVersion{To: a.number(a.word(0))})})
+		s.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: a.number(a.word(0))})})
 	case "tick":
-		s.apply(Cmd{Op: OpTick})
+		s.apply(command.Cmd{Op: command.OpTick})
 	case "expire":
-		s.apply(Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: a.number(a.option("limit", "1000"))})})
+		s.apply(command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: a.number(a.option("limit", "1000"))})})
 	case "keepalive":
-		var k KeepAlive
+		var k command.KeepAlive
 		for _, name := range a.words {
 			k.Sessions, k.Boots = append(k.Sessions, s.sessions[name]), append(k.Boots, s.boots[name])
 		}
-		s.apply(Cmd{Op: OpKeepAlive, Body: Encode(&k)})
+		s.apply(command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&k)})
 	case "again":
 		who, seq, _ := strings.Cut(a.word(0), "/")
 		c, ok := s.sent[who+"/"+seq]
@@ -217,12 +231,12 @@ func (s *script) bySession(name string, a args) {
 		for _, c := range []byte(a.word(1)) {
 			origin = origin<<8 | uint64(c)
 		}
-		r := s.apply(Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{
+		r := s.apply(command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{
 			Origin: a.number(a.option("origin", fmt.Sprint(origin))),
 			Node:   a.word(1), TTL: uint64(mustDuration(s.t, a.word(2))),
 			Boot: a.number(a.option("boot", "1")), Nonce: a.number(a.option("nonce", "0")), Seal: a.seal("secret", 1),
 		})})
-		if id := SessionID(r.N); r.Code == OK {
+		if id := command.SessionID(r.N); r.Code == command.OK {
 			s.sessions[name], s.names[id] = id, name
 		}
 		return
@@ -235,12 +249,12 @@ func (s *script) bySession(name string, a args) {
 	require.True(s.t, ok, "unknown command %q", a.words)
 	a.words = a.words[1:]
 	op, body := verb(s, a)
-	c := Cmd{Session: s.sessions[name], Op: op, Body: Encode(body)}
+	c := command.Cmd{Session: s.sessions[name], Op: op, Body: command.Encode(body)}
 	c.Seq = a.number(a.option("seq", strconv.FormatUint(s.seqs[name]+1, 10)))
 	c.Floor = a.number(a.option("floor", "0"))
 	if key := a.option("once", ""); key != "" {
 		sum := sha256.Sum256(c.Body)
-		c.Once = OnceKey{key, sum[:16]}
+		c.Once = command.OnceKey{Key: key, Digest: sum[:16]}
 	}
 	if done := a.option("done", ""); done != "" {
 		for _, d := range strings.Split(done, ",") {
@@ -253,18 +267,18 @@ func (s *script) bySession(name string, a args) {
 }
 
 // apply applies an entry of one command, or of more like it, and prints what came of the first.
-func (s *script) apply(c Cmd, more ...Cmd) Result {
+func (s *script) apply(c command.Cmd, more ...command.Cmd) command.Result {
 	s.index++
-	cmds := [][]byte{Encode(&c)}
+	cmds := [][]byte{command.Encode(&c)}
 	for i := range more {
-		cmds = append(cmds, Encode(&more[i]))
+		cmds = append(cmds, command.Encode(&more[i]))
 	}
-	entry := AppendEntry(nil, Stamp{Clock: uint64(s.clock), Wall: int64(s.clock)}, cmds)
+	entry := command.AppendEntry(nil, command.Stamp{Clock: uint64(s.clock), Wall: int64(s.clock)}, cmds)
 	out, err := applyUnderView(s.t, s.m, s.index, s.term, entry)
 	if err != nil { // it stops the replica, so the script goes on as if it had not come
 		s.index--
 		s.printf("stops: %v", err)
-		return Result{}
+		return command.Result{}
 	}
 	s.log = append(s.log, entry)
 	require.NoError(s.t, s.m.Check())
@@ -288,10 +302,10 @@ func (s *script) apply(c Cmd, more ...Cmd) Result {
 	return r
 }
 
-func (s *script) printResult(c Cmd, r Result) {
+func (s *script) printResult(c command.Cmd, r command.Result) {
 	parts := []string{codeNames[r.Code]}
 	if c.Session != 0 {
-		parts[0] = s.ref(HoldRef{c.Session, c.Seq}) + " " + parts[0]
+		parts[0] = s.ref(command.HoldRef{Session: c.Session, Seq: c.Seq}) + " " + parts[0]
 	}
 	if r.Token != 0 {
 		parts = append(parts, fmt.Sprintf("token %d", r.Token))
@@ -302,9 +316,9 @@ func (s *script) printResult(c Cmd, r Result) {
 	if r.N != 0 {
 		parts = append(parts, fmt.Sprintf("n %d", r.N))
 	}
-	if show := answers[c.Op]; show != nil && len(r.Body) > 0 && r.Code != Invalid && r.Code != Full {
+	if show := answers[c.Op]; show != nil && len(r.Body) > 0 && r.Code != command.Invalid && r.Code != command.Full {
 		parts = append(parts, show(s, r))
-	} else if c.Op == OpKeepAlive {
+	} else if c.Op == command.OpKeepAlive {
 		parts = append(parts, s.states(r.Body))
 	} else {
 		parts = append(parts, string(r.Body))
@@ -312,7 +326,7 @@ func (s *script) printResult(c Cmd, r Result) {
 	s.printf("%s", strings.TrimSpace(strings.Join(parts, " ")))
 }
 
-func (s *script) printEvent(e *Event) {
+func (s *script) printEvent(e *command.Event) {
 	line := "* " + eventNames[e.Kind]
 	if e.Session != 0 {
 		line = "-> " + s.names[e.Session] + " " + eventNames[e.Kind]
@@ -335,22 +349,22 @@ func (s *script) printEvent(e *Event) {
 	s.printf("%s", strings.TrimSpace(line))
 }
 
-var codeNames = map[Code]string{
-	OK: "ok", Queued: "queued", Locked: "locked", Deadlock: "deadlock", NoSession: "no session", Stale: "stale",
-	Conflict: "conflict", NotFound: "not found", StaleToken: "stale token", Full: "full", Invalid: "invalid",
-	Compacted: "compacted", Unknown: "unknown", Cancelled: "cancelled", WindowFull: "window full",
-	KeyTaken: "key taken", KeysFull: "keys full", TooMany: "too many", Mismatch: "mismatch", Refused: "refused", Limited: "limited", Busy: "busy",
+var codeNames = map[command.Code]string{
+	command.OK: "ok", command.Queued: "queued", command.Locked: "locked", command.Deadlock: "deadlock", command.NoSession: "no session", command.Stale: "stale",
+	command.Conflict: "conflict", command.NotFound: "not found", command.StaleToken: "stale token", command.Full: "full", command.Invalid: "invalid",
+	command.Compacted: "compacted", command.Unknown: "unknown", command.Cancelled: "cancelled", command.WindowFull: "window full",
+	command.KeyTaken: "key taken", command.KeysFull: "keys full", command.TooMany: "too many", command.Mismatch: "mismatch", command.Refused: "refused", command.Limited: "limited", command.Busy: "busy",
 }
 
-var eventNames = map[EventKind]string{
-	EventGranted: "granted", EventAssigned: "assigned", EventClosed: "closed", EventPut: "put", EventDelete: "delete",
-	EventLeader: "leader", EventTask: "task", EventCancel: "cancel",
-	EventRevoked: "revoked", EventTurnedAway: "turned away",
+var eventNames = map[command.EventKind]string{
+	command.EventGranted: "granted", command.EventAssigned: "assigned", command.EventClosed: "closed", command.EventPut: "put", command.EventDelete: "delete",
+	command.EventLeader: "leader", command.EventTask: "task", command.EventCancel: "cancel",
+	command.EventRevoked: "revoked", command.EventTurnedAway: "turned away",
 }
 
 func (s *script) states(body []byte) string {
-	var a KeepAliveAnswer
-	require.NoError(s.t, Decode(body, &a))
+	var a command.KeepAliveAnswer
+	require.NoError(s.t, command.Decode(body, &a))
 	var parts []string
 	for _, st := range a.States {
 		parts = append(parts, s.state(&st))
@@ -359,10 +373,10 @@ func (s *script) states(body []byte) string {
 }
 
 // state prints the notes of a session only where there are some.
-func (s *script) state(st *SessionState) string {
+func (s *script) state(st *command.SessionState) string {
 	text := fmt.Sprintf("{Open:%v Grants:%d Assigned:%d Cancels:%d}", st.Open, st.Grants, st.Assigned, st.Cancels)
 	for _, n := range st.Notes {
-		text += fmt.Sprintf(" %s %s", map[NoteKind]string{NoteEnding: "ending", NoteTooMany: "turned away", NoteGone: "gone"}[n.What], sequence(n.Seq))
+		text += fmt.Sprintf(" %s %s", map[command.NoteKind]string{command.NoteEnding: "ending", command.NoteTooMany: "turned away", command.NoteGone: "gone"}[n.What], sequence(n.Seq))
 	}
 	if st.Ended != "" {
 		text += " is ending: " + st.Ended
@@ -372,8 +386,8 @@ func (s *script) state(st *SessionState) string {
 
 // grants prints what a hold of several locks, or of permits, has of each.
 func (s *script) grants(body []byte) string {
-	var g Grants
-	require.NoError(s.t, Decode(body, &g))
+	var g command.Grants
+	require.NoError(s.t, command.Decode(body, &g))
 	var parts []string
 	for _, one := range g.Each {
 		parts = append(parts, fmt.Sprintf("%s#%d token %d", one.Name, one.Slot, one.Token))
@@ -381,9 +395,9 @@ func (s *script) grants(body []byte) string {
 	return strings.Join(parts, ", ")
 }
 
-func (s *script) ref(h HoldRef) string { return s.names[h.Session] + "/" + sequence(h.Seq) }
+func (s *script) ref(h command.HoldRef) string { return s.names[h.Session] + "/" + sequence(h.Seq) }
 
-func (s *script) lock(i *LockInfo) string {
+func (s *script) lock(i *command.LockInfo) string {
 	text := fmt.Sprintf("last %d", i.Last)
 	for _, o := range i.Holders {
 		text += fmt.Sprintf(", held by %s (%s) token %d", s.ref(o.Hold), strings.Trim(o.Node+" "+o.Label, " "), o.Token)
@@ -432,23 +446,23 @@ func (a args) duration(name string) uint64 {
 
 func (a args) number(w string) uint64 {
 	if boot, seq, ok := strings.Cut(w, "."); ok { // of a resumed session
-		return Sequences(a.number(boot)) + a.number(seq)
+		return command.Sequences(a.number(boot)) + a.number(seq)
 	}
 	n, err := strconv.ParseUint(w, 10, 64)
 	require.NoError(a.t, err)
 	return n
 }
 
-func (a args) space() Space {
+func (a args) space() command.Space {
 	switch {
 	case a.has("election"):
-		return SpaceElection
+		return command.SpaceElection
 	case a.has("semaphore"):
-		return SpaceSemaphore
+		return command.SpaceSemaphore
 	case a.has("fence"):
-		return SpaceFence
+		return command.SpaceFence
 	}
-	return SpaceLock
+	return command.SpaceLock
 }
 
 func mustDuration(t testing.TB, w string) time.Duration {
@@ -457,8 +471,8 @@ func mustDuration(t testing.TB, w string) time.Duration {
 	return d
 }
 
-func (s *script) acquire(space Space, a args) Message {
-	c := &Acquire{
+func (s *script) acquire(space command.Space, a args) command.Message {
+	c := &command.Acquire{
 		Space: space, Name: a.word(0), Try: a.has("try"), Label: a.option("label", ""), Value: []byte(a.option("value", "")),
 		LockDelay: a.duration("delay"), Score: a.number(a.option("score", "0")),
 		Shared: a.has("read"), MaxHold: a.duration("max"),
@@ -470,7 +484,7 @@ func (s *script) acquire(space Space, a args) Message {
 	if under := a.option("under", ""); under != "" {
 		for _, u := range strings.Split(under, ",") {
 			who, seq, _ := strings.Cut(u, "/")
-			c.Lineage = append(c.Lineage, HoldRef{s.sessions[who], a.number(seq)})
+			c.Lineage = append(c.Lineage, command.HoldRef{Session: s.sessions[who], Seq: a.number(seq)})
 		}
 	}
 	return c
@@ -478,23 +492,23 @@ func (s *script) acquire(space Space, a args) Message {
 
 // query runs `query lock x`, `query wait s1/3 x`, `query session s1`, `query history election x after=3`.
 func (s *script) query(a args) {
-	q := Query{Space: a.space()}
+	q := command.Query{Space: a.space()}
 	switch what := a.word(0); what {
 	case "lock":
-		q.Kind, q.Name = QueryLock, a.word(1)
+		q.Kind, q.Name = command.QueryLock, a.word(1)
 	case "locks":
-		q.Kind, q.Name, q.After, q.Limit = QueryLocks, a.option("prefix", ""), a.option("after", ""), a.number(a.option("limit", "0"))
+		q.Kind, q.Name, q.After, q.Limit = command.QueryLocks, a.option("prefix", ""), a.option("after", ""), a.number(a.option("limit", "0"))
 	case "wait":
 		who, seq, _ := strings.Cut(a.word(1), "/")
-		q.Kind, q.Session, q.Seq, q.Name = QueryWait, s.sessions[who], a.number(seq), a.word(2)
+		q.Kind, q.Session, q.Seq, q.Name = command.QueryWait, s.sessions[who], a.number(seq), a.word(2)
 	case "session":
-		q.Kind, q.Session = QuerySession, s.sessions[a.word(1)]
+		q.Kind, q.Session = command.QuerySession, s.sessions[a.word(1)]
 	case "history":
-		q.Kind, q.Topic, q.Name = QueryHistory, TopicElection, a.word(2)
+		q.Kind, q.Topic, q.Name = command.QueryHistory, command.TopicElection, a.word(2)
 		if a.word(1) == "keys" {
-			q.Topic = TopicKeys
+			q.Topic = command.TopicKeys
 		}
-		q.Rev, q.Limit = Rev(a.number(a.option("after", "0"))), a.number(a.option("limit", "0"))
+		q.Rev, q.Limit = command.Rev(a.number(a.option("after", "0"))), a.number(a.option("limit", "0"))
 	default:
 		extra, ok := queries[what]
 		require.True(s.t, ok, "unknown query %q", what)
@@ -504,31 +518,31 @@ func (s *script) query(a args) {
 	r := s.m.Query(&q)
 	body := ""
 	switch {
-	case r.Code != OK || len(r.Body) == 0:
-	case q.Kind == QueryLock:
-		var i LockInfo
-		require.NoError(s.t, Decode(r.Body, &i))
+	case r.Code != command.OK || len(r.Body) == 0:
+	case q.Kind == command.QueryLock:
+		var i command.LockInfo
+		require.NoError(s.t, command.Decode(r.Body, &i))
 		body = s.lock(&i)
-	case q.Kind == QueryWait:
+	case q.Kind == command.QueryWait:
 		body = s.grants(r.Body)
-	case q.Kind == QueryLocks:
-		var l LockList
-		require.NoError(s.t, Decode(r.Body, &l))
+	case q.Kind == command.QueryLocks:
+		var l command.LockList
+		require.NoError(s.t, command.Decode(r.Body, &l))
 		for i := range l.Locks {
 			body += "\n    " + l.Locks[i].Name + ": " + s.lock(&l.Locks[i])
 		}
 		if l.More {
 			body += "\n    and more"
 		}
-	case q.Kind == QuerySession:
-		var st SessionState
-		require.NoError(s.t, Decode(r.Body, &st))
+	case q.Kind == command.QuerySession:
+		var st command.SessionState
+		require.NoError(s.t, command.Decode(r.Body, &st))
 		body = s.state(&st)
 	}
-	s.printResult(Cmd{}, Result{Code: r.Code, Token: r.Token, Rev: r.Rev, N: r.N, Body: []byte(body)})
-	if q.Kind == QueryHistory && r.Code == OK {
-		var l EventList
-		require.NoError(s.t, Decode(r.Body, &l))
+	s.printResult(command.Cmd{}, command.Result{Code: r.Code, Token: r.Token, Rev: r.Rev, N: r.N, Body: []byte(body)})
+	if q.Kind == command.QueryHistory && r.Code == command.OK {
+		var l command.EventList
+		require.NoError(s.t, command.Decode(r.Body, &l))
 		for i := range l.Events {
 			s.printEvent(&l.Events[i])
 		}

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // A voter is replaced in three changes, while a majority votes at any moment:
@@ -19,70 +22,13 @@ import (
 // Which changes to make, and when, is decided in package voters. What must hold for any of them,
 // whoever asks for it, is here.
 
-// Seat is a place in the raft group and the node that it belongs to. Learners follow
-// the log without a vote.
-type Seat struct {
-	ID      uint64 // raft id; it belongs to one directory and has one seat, ever
-	Name    string // of the node. Where it is now is told by gossip: an address here would go stale
-	Zone    string
-	Durable bool   // the node has a directory
-	Voter   bool   // it counts in the quorum
-	Since   uint64 // index of the entry that gave the seat
-}
-
-func (s *Seat) fields(k *coder) {
-	k.u64(&s.ID)
-	k.str(&s.Name)
-	k.str(&s.Zone)
-	k.flag(&s.Durable)
-	k.flag(&s.Voter)
-	k.u64(&s.Since)
-}
-
-// SeatOp is one step of a change of the raft group.
-type SeatOp uint8
-
-// The steps; they mean what raft's changes of the same kind do.
-const (
-	SeatLearner SeatOp = 1 // a newcomer follows the log, or a voter loses its vote
-	SeatVoter   SeatOp = 2 // a learner gets a vote
-	SeatRemove  SeatOp = 3 // a learner loses its seat, and its id is never used again
-)
-
-// SeatStep names who is concerned.
-type SeatStep struct {
-	Op SeatOp
-	ID uint64
-}
-
-// SeatRecord travels in the context of a change of the raft group: what raft's own
-// message has no room for.
-type SeatRecord struct {
-	Change uint64 // names the change, so that its proposer finds out what became of it
-	After  uint64 // the change that was the last one when this one was planned: after another it is refused
-	Seats  []Seat // of newcomers; Voter and Since are not read
-}
-
-func (r *SeatRecord) fields(k *coder) {
-	k.u64(&r.Change)
-	k.u64(&r.After)
-	list(k, &r.Seats)
-}
-
-// SeatChange is a change of the raft group as one entry brings it. No steps leave a
-// joint configuration, which concerns no seat.
-type SeatChange struct {
-	SeatRecord
-	Steps []SeatStep
-}
-
 // seats knows who sits in the raft group and whose place is gone for ever.
 //
 // Raft has the ids and votes itself. The machine has the names, and decides whether a
 // change may be: the proposer has looked at a state that may be old by the time the entry
 // is committed, and on all replicas the answer must be the same.
 type seats struct {
-	byID    map[uint64]Seat
+	byID    map[uint64]command.Seat
 	removed []uint64 // ids that had a seat, oldest first; none of them ever gets one again
 	change  uint64   // SeatRecord.Change of the last one carried out
 	limit   seatLimit
@@ -98,39 +44,39 @@ type seatLimit struct {
 }
 
 func newSeats() seats {
-	return seats{byID: map[uint64]Seat{}, limit: seatLimit{Seats: 64, Removed: 4096}}
+	return seats{byID: map[uint64]command.Seat{}, limit: seatLimit{Seats: 64, Removed: 4096}}
 }
 
-func (t *seats) fields(k *coder) {
-	k.u64(&t.limit.Seats)
-	k.u64(&t.limit.Removed)
-	k.u64(&t.change)
-	u64s(k, &t.removed)
+func (t *seats) Fields(k *codec.Coder) {
+	k.Uint64(&t.limit.Seats)
+	k.Uint64(&t.limit.Removed)
+	k.Uint64(&t.change)
+	codec.Uint64s(k, &t.removed)
 	all := t.sorted()
-	list(k, &all)
-	if k.reading {
-		t.byID = map[uint64]Seat{}
+	codec.List(k, &all)
+	if k.Reading {
+		t.byID = map[uint64]command.Seat{}
 		for _, s := range all {
 			if _, twice := t.byID[s.ID]; twice {
-				k.fail("seat twice")
+				k.Fail("seat twice")
 			}
 			t.byID[s.ID] = s
 		}
 	}
 }
 
-func (t *seats) sorted() []Seat {
-	all := make([]Seat, 0, len(t.byID))
+func (t *seats) sorted() []command.Seat {
+	all := make([]command.Seat, 0, len(t.byID))
 	for _, s := range t.byID {
 		all = append(all, s)
 	}
-	slices.SortFunc(all, func(a, b Seat) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b command.Seat) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
 // Found seats the first voters, on every replica before its first entry. They are decided
 // by the founding of the cluster, which is before there is a log.
-func (m *Machine) Found(first []Seat) {
+func (m *Machine) Found(first []command.Seat) {
 	for _, s := range first {
 		s.Voter, s.Since = true, 1
 		m.seats.byID[s.ID] = s
@@ -138,7 +84,7 @@ func (m *Machine) Found(first []Seat) {
 }
 
 // Seats returns the seats by raft id.
-func (m *Machine) Seats() []Seat { return m.seats.sorted() }
+func (m *Machine) Seats() []command.Seat { return m.seats.sorted() }
 
 // Removed reports whether an id had a seat and lost it: it is never to be used again.
 func (m *Machine) Removed(id uint64) bool { return slices.Contains(m.seats.removed, id) }
@@ -149,11 +95,11 @@ func (m *Machine) LastChange() uint64 { return m.seats.change }
 // Judge says why a change must not be carried out in the present state, or nil. It
 // is asked at apply on every replica: whoever proposed the change may have seen an
 // older state.
-func (m *Machine) Judge(c *SeatChange) error {
+func (m *Machine) Judge(c *command.SeatChange) error {
 	if len(c.Steps) > 0 && c.After != m.seats.change {
 		return fmt.Errorf("machine: the change was planned after %x and %x came in between", c.After, m.seats.change)
 	}
-	next := make(map[uint64]Seat, len(m.seats.byID)+1)
+	next := make(map[uint64]command.Seat, len(m.seats.byID)+1)
 	for id, s := range m.seats.byID {
 		next[id] = s
 	}
@@ -169,11 +115,11 @@ func (m *Machine) Judge(c *SeatChange) error {
 }
 
 // step takes one step in next.
-func (t *seats) step(next map[uint64]Seat, c *SeatChange, step SeatStep) error {
+func (t *seats) step(next map[uint64]command.Seat, c *command.SeatChange, step command.SeatStep) error {
 	s, seated := next[step.ID]
 	_, before := t.byID[step.ID]
 	switch step.Op {
-	case SeatLearner:
+	case command.SeatLearner:
 		if !seated {
 			var err error
 			if s, err = t.newcomer(c, step.ID); err != nil {
@@ -181,12 +127,12 @@ func (t *seats) step(next map[uint64]Seat, c *SeatChange, step SeatStep) error {
 			}
 		}
 		s.Voter = false
-	case SeatVoter:
+	case command.SeatVoter:
 		if !before {
 			return fmt.Errorf("%x is to vote and does not follow the log yet", step.ID)
 		}
 		s.Voter = true
-	case SeatRemove:
+	case command.SeatRemove:
 		if !seated || s.Voter {
 			// Who is removed with its vote may never learn that it is out, and stands
 			// for election for ever. So the vote is taken first, and the seat in a
@@ -204,13 +150,13 @@ func (t *seats) step(next map[uint64]Seat, c *SeatChange, step SeatStep) error {
 
 // newcomer returns the seat that a change brings for an id without one, or why it gets
 // none.
-func (t *seats) newcomer(c *SeatChange, id uint64) (Seat, error) {
-	i := slices.IndexFunc(c.Seats, func(s Seat) bool { return s.ID == id })
+func (t *seats) newcomer(c *command.SeatChange, id uint64) (command.Seat, error) {
+	i := slices.IndexFunc(c.Seats, func(s command.Seat) bool { return s.ID == id })
 	if i < 0 || id == 0 {
-		return Seat{}, fmt.Errorf("%x comes without a record", id)
+		return command.Seat{}, fmt.Errorf("%x comes without a record", id)
 	}
 	s := c.Seats[i]
-	if why := checkName(s.Name); why != "" {
+	if why := command.NameProblem(s.Name); why != "" {
 		return s, fmt.Errorf("%x: %s", id, why)
 	}
 	if slices.Contains(t.removed, id) {
@@ -235,7 +181,7 @@ func (t *seats) durable() bool {
 }
 
 // checkVoters says what is wrong with a set of seats.
-func checkVoters(all map[uint64]Seat) error {
+func checkVoters(all map[uint64]command.Seat) error {
 	names := map[string]bool{}
 	for _, id := range sortedKeys(all) {
 		s := all[id]
@@ -255,7 +201,7 @@ func checkVoters(all map[uint64]Seat) error {
 // Reconfigure carries out the change of one committed entry. One that is refused
 // changes nothing but the index, and must change nothing in raft either. An error
 // means that the log is broken, as that of Apply.
-func (m *Machine) Reconfigure(index, term uint64, c *SeatChange) (refused, err error) {
+func (m *Machine) Reconfigure(index, term uint64, c *command.SeatChange) (refused, err error) {
 	refused = m.Judge(c)
 	if _, err := m.Apply(index, term, nil); err != nil || refused != nil {
 		return refused, err
@@ -264,7 +210,7 @@ func (m *Machine) Reconfigure(index, term uint64, c *SeatChange) (refused, err e
 	for _, step := range c.Steps {
 		s, seated := t.byID[step.ID]
 		switch {
-		case step.Op == SeatRemove:
+		case step.Op == command.SeatRemove:
 			delete(t.byID, step.ID)
 			t.bury(step.ID)
 			m.hash = mix(mix(m.hash, index), step.ID)
@@ -273,9 +219,9 @@ func (m *Machine) Reconfigure(index, term uint64, c *SeatChange) (refused, err e
 			s, _ = t.newcomer(c, step.ID)
 			s.Since = index
 		}
-		s.Voter = step.Op == SeatVoter
+		s.Voter = step.Op == command.SeatVoter
 		t.byID[step.ID] = s
-		m.hash = mixBytes(mix(m.hash, index), Encode(&s))
+		m.hash = mixBytes(mix(m.hash, index), command.Encode(&s))
 	}
 	if c.Change != 0 {
 		t.change = c.Change

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -21,103 +22,103 @@ import (
 type section struct {
 	tag    uint8 // stored in snapshots and never reused
 	since  uint8 // the first cluster version that has the section
-	fields func(*coder)
+	fields func(*codec.Coder)
 }
 
 // sections lists the sections in their stored order. Bounds and sessions precede the sections
 // that refer to them. A new section takes a new tag and the unreleased version.
 func (m *Machine) sections() []section {
 	return []section{
-		{1, version.First, m.limit.kept},
-		{2, version.First, m.history.fields},
-		{3, version.First, m.sessions.fields},
-		{30, version.Second, m.sessions.remains.fields},
+		{1, version.First, m.limit.SnapshotFields},
+		{2, version.First, m.history.Fields},
+		{3, version.First, m.sessions.Fields},
+		{30, version.Second, m.sessions.remains.Fields},
 		{34, version.Second, m.sessions.restartFields},
-		{4, version.First, m.locks.fields},
+		{4, version.First, m.locks.Fields},
 		{32, version.Second, m.sessions.handoverFields},
-		{5, version.First, m.keys.fields},
-		{6, version.First, m.counters.fields},
+		{5, version.First, m.keys.Fields},
+		{6, version.First, m.counters.Fields},
 		{31, version.Second, m.tasks.outcomeFields},
-		{7, version.First, m.tasks.fields},
-		{8, version.First, m.fences.fields},
-		{9, version.First, m.limits.fields},
-		{10, version.First, m.arrival.fields},
-		{11, version.First, m.seats.fields},
-		{12, version.First, m.onceKeys.fields},
-		{13, version.Second, m.real.fields},
+		{7, version.First, m.tasks.Fields},
+		{8, version.First, m.fences.Fields},
+		{9, version.First, m.limits.Fields},
+		{10, version.First, m.arrival.Fields},
+		{11, version.First, m.seats.Fields},
+		{12, version.First, m.onceKeys.Fields},
+		{13, version.Second, m.real.Fields},
 		{14, version.Second, m.tasks.earlyPauseFields},
-		{19, version.Second, m.locks.reserved.fields},
+		{19, version.Second, m.locks.reserved.Fields},
 		{15, version.Second, m.tasks.declarationFields},
 		{16, version.Second, m.tasks.turnFields},
-		{33, version.Second, m.tasks.corrections.fields},
+		{33, version.Second, m.tasks.corrections.Fields},
 	}
 }
 
-// fields codes all that follows the version byte of a snapshot.
-func (m *Machine) fields(k *coder) {
-	k.u64(&m.applied)
-	k.u64(&m.term)
-	k.u64(&m.clock)
-	k.moved.from(&m.clock)
-	k.i64(&m.wall)
-	k.u64(&m.hash)
-	k.u64((*uint64)(&m.rev))
-	k.u64(&m.incarnation)
-	k.u64(&m.ids)
+// Fields codes all that follows the version byte of a snapshot.
+func (m *Machine) Fields(k *codec.Coder) {
+	k.Uint64(&m.applied)
+	k.Uint64(&m.term)
+	k.Uint64(&m.clock)
+	k.Shift.Rebase(&m.clock)
+	k.Int64(&m.wall)
+	k.Uint64(&m.hash)
+	k.Uint64((*uint64)(&m.rev))
+	k.Uint64(&m.incarnation)
+	k.Uint64(&m.ids)
 	tagged := m.version >= version.TaggedSnapshots
 	for _, s := range m.sections() {
 		switch {
-		case s.since > m.version || k.err != nil:
-		case k.reading:
+		case s.since > m.version || k.Err != nil:
+		case k.Reading:
 			s.read(k, tagged)
 		default:
 			s.write(k, tagged)
 		}
 	}
-	if k.reading && tagged && k.remaining() > 0 {
-		k.fail(fmt.Sprintf("%d bytes after the last section", k.remaining()))
+	if k.Reading && tagged && k.Remaining() > 0 {
+		k.Fail(fmt.Sprintf("%d bytes after the last section", k.Remaining()))
 	}
 }
 
 // lengthBytes is fixed so that a section can be written in place, without a copy.
 const lengthBytes = 8
 
-func (s section) write(k *coder, tagged bool) {
+func (s section) write(k *codec.Coder, tagged bool) {
 	if tagged {
-		k.b = append(k.b, s.tag)
+		k.Buf = append(k.Buf, s.tag)
 	}
-	at := len(k.b)
-	k.b = append(k.b, make([]byte, lengthBytes)...)
-	if k.view != nil {
-		k.view.length = at
+	at := len(k.Buf)
+	k.Buf = append(k.Buf, make([]byte, lengthBytes)...)
+	if k.View != nil {
+		k.View.LengthAt = at
 	}
 	s.fields(k)
-	binary.BigEndian.PutUint64(k.b[at:], uint64(len(k.b)-at-lengthBytes))
+	binary.BigEndian.PutUint64(k.Buf[at:], uint64(len(k.Buf)-at-lengthBytes))
 }
 
-func (s section) read(k *coder, tagged bool) {
-	k.need(1 + lengthBytes)
+func (s section) read(k *codec.Coder, tagged bool) {
+	k.Need(1 + lengthBytes)
 	if tagged {
-		if len(k.b) == 0 || k.b[0] != s.tag {
-			k.fail(fmt.Sprintf("section %d is missing", s.tag))
+		if len(k.Buf) == 0 || k.Buf[0] != s.tag {
+			k.Fail(fmt.Sprintf("section %d is missing", s.tag))
 			return
 		}
-		k.b = k.b[1:]
+		k.Buf = k.Buf[1:]
 	}
 	var length uint64
-	if tagged || len(k.b) > 0 {
-		if len(k.b) < lengthBytes || binary.BigEndian.Uint64(k.b) > k.remaining()-lengthBytes {
-			k.fail(fmt.Sprintf("section %d is longer than the snapshot", s.tag))
+	if tagged || len(k.Buf) > 0 {
+		if len(k.Buf) < lengthBytes || binary.BigEndian.Uint64(k.Buf) > k.Remaining()-lengthBytes {
+			k.Fail(fmt.Sprintf("section %d is longer than the snapshot", s.tag))
 			return
 		}
-		length, k.b = binary.BigEndian.Uint64(k.b), k.b[lengthBytes:]
+		length, k.Buf = binary.BigEndian.Uint64(k.Buf), k.Buf[lengthBytes:]
 	}
-	body := k.cut(length)
+	body := k.Cut(length)
 	s.fields(body)
-	if tagged && body.remaining() > 0 {
-		body.fail(fmt.Sprintf("%d unread bytes in section %d", body.remaining(), s.tag))
+	if tagged && body.Remaining() > 0 {
+		body.Fail(fmt.Sprintf("%d unread bytes in section %d", body.Remaining(), s.tag))
 	}
-	if body.skip(); k.err == nil {
-		k.err = body.err
+	if body.Skip(); k.Err == nil {
+		k.Err = body.Err
 	}
 }

@@ -1,6 +1,11 @@
 package machine
 
-import "sort"
+import (
+	"sort"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // How long a session lasts
 //
@@ -30,18 +35,18 @@ type sessions struct {
 	resumed   []*session // whose handover is under way
 	restarted []*origin  // that have former sessions
 
-	byID      map[SessionID]*session
+	byID      map[command.SessionID]*session
 	opened    map[opening]*session
 	origins   map[uint64]*origin
 	deadlines heap[*session] // see order
 	parts     []part         // what hangs on sessions, in the order in which it is taken down
 	answers   uint64         // weight of all windows, as sum of session.counted
-	limit     *Bounds
+	limit     *command.Bounds
 	saved     *barrier
 }
 
 func newSessions() sessions {
-	return sessions{byID: map[SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}, saved: &barrier{}}
+	return sessions{byID: map[command.SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}, saved: &barrier{}}
 }
 
 // opening names the OpenSession that made a session, so that its copies find it. Without
@@ -56,13 +61,13 @@ type opening struct {
 // boot, except for those that are yet to be replaced; see sessions_replace.go.
 type origin struct {
 	id, boot uint64
-	sessions map[SessionID]*session
-	former   []SessionID // of earlier boots, in order; nil if none is left
+	sessions map[command.SessionID]*session
+	former   []command.SessionID // of earlier boots, in order; nil if none is left
 }
 
 // session is one open session.
 type session struct {
-	id      SessionID
+	id      command.SessionID
 	opening opening // or the Resume that it was resumed by last
 	ttl     uint64  // ns
 	origin  uint64  // the directory of its node; 0 is none
@@ -91,7 +96,7 @@ type session struct {
 	bySeq    chain[request] // the same, in order
 	handover handover
 	waits    int // how many of the requests are not held yet
-	notes    map[uint64]Note
+	notes    map[uint64]command.Note
 
 	place int    // in sessions.deadlines
 	due   uint64 // where it stands there: its deadline, or an earlier one
@@ -106,7 +111,7 @@ func (s *session) before(t *session) bool {
 func (s *session) placed(i int) { s.place = i }
 
 // open returns the session if it is open, else nil.
-func (t *sessions) open(id SessionID) *session {
+func (t *sessions) open(id command.SessionID) *session {
 	if s := t.byID[id]; s != nil && !s.ended {
 		return s
 	}
@@ -115,8 +120,8 @@ func (t *sessions) open(id SessionID) *session {
 
 // begin opens a session. A copy finds the session that the first one opened, also where
 // the table is full by now.
-func (t *sessions) begin(a *apply, c *OpenSession) Result {
-	if why := checkName(c.Node); why != "" {
+func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
+	if why := command.NameProblem(c.Node); why != "" {
 		return invalid("open session: node " + why)
 	}
 	if c.TTL == 0 {
@@ -127,23 +132,23 @@ func (t *sessions) begin(a *apply, c *OpenSession) Result {
 	}
 	key := opening{c.Node, c.Boot, c.Nonce}
 	if s := t.opened[key]; s != nil {
-		return Result{N: uint64(s.id)}
+		return command.Result{N: uint64(s.id)}
 	}
 	if !t.replace(a, c.Origin, c.Boot) {
-		return Result{Code: Stale} // from a process that its own successor has replaced
+		return command.Result{Code: command.Stale} // from a process that its own successor has replaced
 	}
 	if uint64(len(t.byID)) >= t.limit.Sessions {
 		return full("sessions", t.limit.Sessions)
 	}
-	if r := a.m.admitSession(); r.Code != OK {
+	if r := a.m.admitSession(); r.Code != command.OK {
 		return r
 	}
-	s := &session{id: SessionID(a.m.mint()), opening: key, ttl: c.TTL, origin: c.Origin, since: a.wall}
+	s := &session{id: command.SessionID(a.m.mint()), opening: key, ttl: c.TTL, origin: c.Origin, since: a.wall}
 	s.seal, s.window.floor = string(c.Seal), 1
 	s.begins(a)
 	t.insert(s)
 	a.m.tasks.opened(c.Node, c.Boot)
-	return Result{N: uint64(s.id)}
+	return command.Result{N: uint64(s.id)}
 }
 
 // insert enters a session in all places where something looks for it; remove undoes it.
@@ -159,7 +164,7 @@ func (t *sessions) insert(s *session) {
 	}
 	o := t.origins[s.origin]
 	if o == nil {
-		o = &origin{id: s.origin, boot: s.opening.boot, sessions: map[SessionID]*session{}}
+		o = &origin{id: s.origin, boot: s.opening.boot, sessions: map[command.SessionID]*session{}}
 		t.origins[s.origin] = o
 	}
 	o.sessions[s.id] = s
@@ -215,32 +220,28 @@ func (s *session) begins(a *apply) {
 	}
 }
 
-// Interval is how long an owner waits between two renewals of a session, ns. Five of them fit in a
-// lease, so that a change of leader, a second at most, costs one or two.
-func Interval(ttl uint64) uint64 { return min(ttl/5, 2*second) }
-
 // silent reports whether the next renewal is late by half an interval. The owner may live and go on with
 // what it has, but is given nothing more: what goes to a dead one waits for the end of its lease.
 func (s *session) silent(clock uint64) bool {
-	return s.deadline < s.lease(clock-min(clock, Interval(s.ttl)*3/2))
+	return s.deadline < s.lease(clock-min(clock, command.Interval(s.ttl)*3/2))
 }
 
 // renew answers a KeepAlive. It is answered here, at apply, and nowhere else: an answer
 // says that the renewal is in the log, before any Expire that could end it. A leader that
 // answered from memory might have been replaced without knowing, by one that never heard
 // of the renewal and ends the session while its owner counts on it.
-func (t *sessions) renew(a *apply, c *KeepAlive) Result {
-	answer := KeepAliveAnswer{States: make([]SessionState, len(c.Sessions))}
+func (t *sessions) renew(a *apply, c *command.KeepAlive) command.Result {
+	answer := command.KeepAliveAnswer{States: make([]command.SessionState, len(c.Sessions))}
 	for i, id := range c.Sessions {
 		s := t.open(id)
-		if s == nil || s.suspended || s.boot != c.boot(i) {
+		if s == nil || s.suspended || s.boot != c.BootAt(i) {
 			continue // ended, for this owner at least
 		}
 		t.extend(a, s)
 		answer.States[i] = s.state()
 	}
 	t.order(a.clock)
-	return Result{Body: Encode(&answer)}
+	return command.Result{Body: command.Encode(&answer)}
 }
 
 // extend counts a sign of life of a session's owner.
@@ -253,8 +254,8 @@ func (t *sessions) extend(a *apply, s *session) {
 }
 
 // state is what the owner of a session learns with each renewal.
-func (s *session) state() SessionState {
-	return SessionState{
+func (s *session) state() command.SessionState {
+	return command.SessionState{
 		Open: s.ending == "", Grants: s.grants, Assigned: s.assigned, Cancels: s.cancels, Ended: s.ending, Notes: s.noted(),
 	}
 }
@@ -263,7 +264,7 @@ func (s *session) state() SessionState {
 // may have come into the log before it. A change of leader adds nothing to them: the
 // cluster clock stood still while nobody led, so an owner that could not renew has always
 // stopped before its deadline (S1), and renews no session in which it does not believe.
-func (t *sessions) expire(a *apply, c *Expire) Result {
+func (t *sessions) expire(a *apply, c *command.Expire) command.Result {
 	var n uint64
 	for range c.Limit {
 		t.order(a.clock)
@@ -273,7 +274,7 @@ func (t *sessions) expire(a *apply, c *Expire) Result {
 		t.end(a, t.deadlines[0], true)
 		n++
 	}
-	return Result{N: n}
+	return command.Result{N: n}
 }
 
 // end closes a session and takes all that hangs on it down. crashed says that its owner
@@ -283,7 +284,7 @@ func (t *sessions) end(a *apply, s *session, crashed bool) {
 	s.changing()
 	s.ended = true
 	t.stopHandover(s)
-	a.tell(Event{Kind: EventClosed, Session: s.id})
+	a.tell(command.Event{Kind: command.EventClosed, Session: s.id})
 	if !t.endsWhole(a, s) {
 		t.leaveRemains(a, s, crashed)
 		return
@@ -294,68 +295,68 @@ func (t *sessions) end(a *apply, s *session, crashed bool) {
 	t.remove(s)
 }
 
-func (t *sessions) query(q *Query) Result {
+func (t *sessions) query(q *command.Query) command.Result {
 	s := t.open(q.Session)
 	if s == nil {
-		return Result{Code: NoSession}
+		return command.Result{Code: command.NoSession}
 	}
 	state := s.state()
-	return Result{Body: Encode(&state)}
+	return command.Result{Body: command.Encode(&state)}
 }
 
-func (t *sessions) ended(*apply, SessionID, bool) {}
+func (t *sessions) ended(*apply, command.SessionID, bool) {}
 
-// fields does not code where a session stands among the deadlines. That depends on when it was
+// Fields does not code where a session stands among the deadlines. That depends on when it was
 // moved last and differs between replicas; order brings the front of them to the same place before
 // any session is ended.
-func (t *sessions) fields(k *coder) {
-	n := k.count(len(t.byID))
-	if !k.reading {
+func (t *sessions) Fields(k *codec.Coder) {
+	n := k.Count(len(t.byID))
+	if !k.Reading {
 		all := append([]*session(nil), t.deadlines...)
-		im := t.saved.freeze(k, func(k *coder, id recordID) (any, bool) { id.at.(*session).fields(k); return nil, true })
-		k.later(func(k *coder) {
-			k.unlocked(func() { sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id }) })
-			var newest SessionID
+		im := t.saved.freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { id.Addr.(*session).Fields(k); return nil, true })
+		k.Defer(func(k *codec.Coder) {
+			k.Unlocked(func() { sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id }) })
+			var newest command.SessionID
 			if n > 0 {
 				newest = all[n-1].id
 			}
-			im.newer = func(id recordID) bool { return id.at.(*session).id > newest }
-			for i := 0; i < n && k.pause(); i++ {
-				im.write(k, recordID{at: all[i]})
+			im.Newer = func(id codec.RecordID) bool { return id.Addr.(*session).id > newest }
+			for i := 0; i < n && k.Yield(); i++ {
+				im.Write(k, codec.RecordID{Addr: all[i]})
 			}
 		})
 		return
 	}
-	for i := 0; i < n && k.err == nil; i++ {
+	for i := 0; i < n && k.Err == nil; i++ {
 		s := &session{}
-		s.fields(k)
-		if k.err == nil && t.byID[s.id] != nil {
-			k.fail("session twice")
+		s.Fields(k)
+		if k.Err == nil && t.byID[s.id] != nil {
+			k.Fail("session twice")
 			return
 		}
 		t.insert(s)
 	}
 }
 
-// fields leaves out requests: locks puts them back.
-func (s *session) fields(k *coder) {
-	k.u64((*uint64)(&s.id))
-	k.str(&s.opening.node)
-	k.u64(&s.opening.boot)
-	k.u64(&s.opening.nonce)
-	k.u64(&s.ttl)
-	k.u64(&s.origin)
-	k.i64(&s.since)
-	k.u64(&s.deadline)
-	k.str(&s.ending)
-	s.heir.fields(k)
-	k.u64(&s.grants)
-	k.u64(&s.assigned)
-	k.u64(&s.cancels)
-	s.window.fields(k)
+// Fields leaves out requests: locks puts them back.
+func (s *session) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&s.id))
+	k.String(&s.opening.node)
+	k.Uint64(&s.opening.boot)
+	k.Uint64(&s.opening.nonce)
+	k.Uint64(&s.ttl)
+	k.Uint64(&s.origin)
+	k.Int64(&s.since)
+	k.Uint64(&s.deadline)
+	k.String(&s.ending)
+	s.heir.Fields(k)
+	k.Uint64(&s.grants)
+	k.Uint64(&s.assigned)
+	k.Uint64(&s.cancels)
+	s.window.Fields(k)
 	notes := s.noted()
-	list(k, &notes)
-	if k.reading {
+	codec.List(k, &notes)
+	if k.Reading {
 		for _, n := range notes {
 			s.note(n.Seq, n)
 		}
@@ -364,11 +365,11 @@ func (s *session) fields(k *coder) {
 
 // close ends a session for its owner. While others may still believe in what it has, the process
 // before or nodes that it has lent tasks to, the session is left to expire then.
-func (t *sessions) close(a *apply, s *session, c *CloseSession) Result {
+func (t *sessions) close(a *apply, s *session, c *command.CloseSession) command.Result {
 	s.changing()
 	if s.alone <= a.clock || s.seal == "" && a.m.tasks.claimsOf(s.id, 1) == 0 {
 		t.end(a, s, c.Lost)
-		return Result{}
+		return command.Result{}
 	}
 	if s.ending == "" {
 		s.ending = "closed"
@@ -377,5 +378,5 @@ func (t *sessions) close(a *apply, s *session, c *CloseSession) Result {
 	s.deadline = s.alone
 	s.due = s.deadline
 	t.deadlines.fix(s.place)
-	return Result{}
+	return command.Result{}
 }

@@ -1,6 +1,11 @@
 package machine
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // A session that has more than one entry may clean up ends at once all the same, and leaves its
 // holds, waits, runs, claims and keys to later entries. Meanwhile nobody can rely on them or is kept out by them:
@@ -14,7 +19,7 @@ import "fmt"
 
 // remains is the sessions that have ended and are not cleaned up.
 type remains struct {
-	byID  map[SessionID]*session
+	byID  map[command.SessionID]*session
 	turns []*session // the next one first
 }
 
@@ -28,14 +33,14 @@ const (
 
 func (r *remains) add(s *session) {
 	if r.byID == nil {
-		r.byID = map[SessionID]*session{}
+		r.byID = map[command.SessionID]*session{}
 	}
 	r.byID[s.id] = s
 	r.turns = append(r.turns, s)
 }
 
 // known returns a session that is open or has remains, or nil.
-func (t *sessions) known(id SessionID) *session {
+func (t *sessions) known(id command.SessionID) *session {
 	if s := t.open(id); s != nil {
 		return s
 	}
@@ -57,7 +62,7 @@ func (t *sessions) endsWhole(a *apply, s *session) bool {
 	if a.allowed == 0 {
 		return true
 	}
-	spent, slice := &a.spent[workEnding], t.limit.slice()
+	spent, slice := &a.spent[workEnding], t.limit.BatchSize()
 	most := max(a.allowed-*spent, 0)
 	if *spent < endingSlices*slice {
 		most = max(most, slice/smallSession)
@@ -72,7 +77,7 @@ func (t *sessions) endsWhole(a *apply, s *session) bool {
 
 // endedEnough reports whether the entry should end no more sessions.
 func (t *sessions) endedEnough(a *apply) bool {
-	return a.allowed != 0 && a.spent[workEnding] >= 2*endingSlices*t.limit.slice()
+	return a.allowed != 0 && a.spent[workEnding] >= 2*endingSlices*t.limit.BatchSize()
 }
 
 // leaveRemains ends a session and does only the cleanup that does not grow with what it has.
@@ -155,29 +160,29 @@ func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 	return true
 }
 
-// fields codes the remains in the order of their turns. It precedes the sections that refer to them.
-func (r *remains) fields(k *coder) {
-	n := k.count(len(r.turns))
-	for i := 0; i < n && k.err == nil; i++ {
+// Fields codes the remains in the order of their turns. It precedes the sections that refer to them.
+func (r *remains) Fields(k *codec.Coder) {
+	n := k.Count(len(r.turns))
+	for i := 0; i < n && k.Err == nil; i++ {
 		var s *session
-		if k.reading {
+		if k.Reading {
 			s = &session{ended: true}
 		} else {
 			s = r.turns[i]
 		}
-		k.u64((*uint64)(&s.id))
-		k.str(&s.opening.node)
-		k.u64(&s.boot)
-		k.flag(&s.crashed)
-		k.flag(&s.oneClaim)
-		if k.reading {
+		k.Uint64((*uint64)(&s.id))
+		k.String(&s.opening.node)
+		k.Uint64(&s.boot)
+		k.Bool(&s.crashed)
+		k.Bool(&s.oneClaim)
+		if k.Reading {
 			r.add(s)
 		}
 	}
 }
 
 // checkRemains verifies that no session is there twice. last is the last id that was minted.
-func (t *sessions) checkRemains(last SessionID) error {
+func (t *sessions) checkRemains(last command.SessionID) error {
 	for _, s := range t.remains.turns {
 		if s.id == 0 || s.id > last || t.byID[s.id] != nil || t.remains.byID[s.id] != s {
 			return fmt.Errorf("L3: ended session %x is out of place", uint64(s.id))
@@ -187,7 +192,7 @@ func (t *sessions) checkRemains(last SessionID) error {
 }
 
 // queuesOf counts the queues that a session works at or configures.
-func (t *tasks) queuesOf(id SessionID) int {
+func (t *tasks) queuesOf(id command.SessionID) int {
 	n := len(t.declarers.queues[id])
 	if o := t.owners[id]; o != nil {
 		n += len(o.workers)

@@ -3,6 +3,9 @@ package machine
 import (
 	"fmt"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // A Resume passes on as many holds as its entry may, and later entries pass on the rest. Those are
@@ -75,24 +78,24 @@ func (t *sessions) stopHandover(s *session) {
 }
 
 // handoverFields follows the sessions and their holds.
-func (t *sessions) handoverFields(k *coder) {
-	n := k.count(len(t.resumed))
-	for i := 0; i < n && k.err == nil; i++ {
-		var id SessionID
+func (t *sessions) handoverFields(k *codec.Coder) {
+	n := k.Count(len(t.resumed))
+	for i := 0; i < n && k.Err == nil; i++ {
+		var id command.SessionID
 		h := handover{listed: true}
-		if !k.reading {
+		if !k.Reading {
 			id, h = t.resumed[i].id, t.resumed[i].handover
 		}
-		k.u64((*uint64)(&id))
-		k.u64(&h.waits)
-		k.u64(&h.from)
-		if k.u64(&h.until); !k.reading {
+		k.Uint64((*uint64)(&id))
+		k.Uint64(&h.waits)
+		k.Uint64(&h.from)
+		if k.Uint64(&h.until); !k.Reading {
 			continue
 		}
 		s := t.open(id)
 		if s == nil || s.handover.listed || h.waits != 0 && s.requests[h.waits] == nil ||
 			h.from != 0 && (s.requests[h.from] == nil || !s.requests[h.from].orphaned()) {
-			k.fail(fmt.Sprintf("handover of session %x", uint64(id)))
+			k.Fail(fmt.Sprintf("handover of session %x", uint64(id)))
 			return
 		}
 		s.handover, t.resumed = h, append(t.resumed, s)

@@ -1,11 +1,15 @@
 package machine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // asked returns what Acquire seq became, if it still holds or waits and is one of the
 // process that has the session now: that before has lost all it had.
 func (s *session) asked(seq uint64) *request {
-	if bootOf(seq) != s.boot {
+	if command.BootOf(seq) != s.boot {
 		return nil
 	}
 	return s.requests[seq]
@@ -59,12 +63,12 @@ func (r *request) unaskedUntil() uint64 {
 }
 
 // orphaned reports whether a hold is still that of a process before.
-func (r *request) orphaned() bool { return bootOf(r.seq) != r.session.boot }
+func (r *request) orphaned() bool { return command.BootOf(r.seq) != r.session.boot }
 
 // inherited returns the hold that s has since before it was resumed and that c asks for
 // in the same way, unless it was asked for since: then, as ever, who asks again stands in
 // line behind himself. One that is ending is nobody's any more.
-func (l *locks) inherited(s *session, c *Acquire) *request {
+func (l *locks) inherited(s *session, c *command.Acquire) *request {
 	if s.boot == 0 {
 		return nil
 	}
@@ -82,7 +86,7 @@ func (l *locks) inherited(s *session, c *Acquire) *request {
 
 // answers reports whether a hold is what c asks for: the same names and permits, in the
 // same way.
-func (r *request) answers(c *Acquire) bool {
+func (r *request) answers(c *command.Acquire) bool {
 	more := r.detail()
 	var others []string
 	for p := range r.places() {
@@ -95,12 +99,12 @@ func (r *request) answers(c *Acquire) bool {
 
 // reclaim answers an Acquire with a hold that the session has already, which goes by the
 // name of this Acquire from now on.
-func (l *locks) reclaim(a *apply, r *request, c *Acquire) Result {
+func (l *locks) reclaim(a *apply, r *request, c *command.Acquire) command.Result {
 	more := r.detail()
 	was := uint64(len(more.label) + len(more.value))
 	will := uint64(len(c.Label) + len(c.Value))
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
-		return full(requestBytes, l.limit.RequestBytes)
+		return full(command.TextHoldBytes, l.limit.RequestBytes)
 	}
 	l.changingRequest(r)
 	if r.awaitsHandover() {

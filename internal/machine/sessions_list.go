@@ -1,6 +1,10 @@
 package machine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // maxReason bounds the text that is in each answer to a renewal of the session that it
 // ended.
@@ -8,43 +12,43 @@ const maxReason = 256
 
 // mark makes a session end for a third party. Its owner may still believe in it, so it is
 // not ended here: it is only not renewed any more. The first reason stays.
-func (t *sessions) mark(a *apply, c *EndSession) Result {
+func (t *sessions) mark(a *apply, c *command.EndSession) command.Result {
 	if len(c.Reason) == 0 || len(c.Reason) > maxReason {
 		return invalid("end session: the reason must have 1 to 256 bytes")
 	}
 	s := t.open(c.Session)
 	switch {
 	case s == nil:
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	case s.ending == "":
 		s.changing()
 		s.ending = c.Reason
 		a.m.tasks.retire(s.id)
-		a.tell(Event{Kind: EventEnding, Session: s.id, Body: []byte(c.Reason)})
+		a.tell(command.Event{Kind: command.EventEnding, Session: s.id, Body: []byte(c.Reason)})
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // list answers QuerySessions. It goes on by id: ids only grow, so whoever opens a session
 // meanwhile is on a later page.
-func (t *sessions) list(q *Query, clock uint64) Result {
+func (t *sessions) list(q *command.Query, clock uint64) command.Result {
 	limit := listPage
 	if q.Limit > 0 && q.Limit < listPage {
 		limit = int(q.Limit)
 	}
 	ids := t.after(q.Session, limit+1)
-	page := SessionList{More: len(ids) > limit}
+	page := command.SessionList{More: len(ids) > limit}
 	for _, id := range ids[:min(len(ids), limit)] {
 		page.Sessions = append(page.Sessions, t.byID[id].info(clock))
 	}
-	return Result{Body: Encode(&page)}
+	return command.Result{Body: command.Encode(&page)}
 }
 
 // after returns the n lowest ids above id, in order. It sorts few at a time, and not the
 // whole table for every page: nothing is applied meanwhile.
-func (t *sessions) after(id SessionID, n int) []SessionID {
-	var page []SessionID
-	last := ^SessionID(0)
+func (t *sessions) after(id command.SessionID, n int) []command.SessionID {
+	var page []command.SessionID
+	last := ^command.SessionID(0)
 	for one := range t.byID {
 		if one <= id || one > last {
 			continue
@@ -58,8 +62,8 @@ func (t *sessions) after(id SessionID, n int) []SessionID {
 	return page[:min(n, len(page))]
 }
 
-func (s *session) info(clock uint64) SessionInfo {
-	return SessionInfo{
+func (s *session) info(clock uint64) command.SessionInfo {
+	return command.SessionInfo{
 		ID: s.id, Node: s.opening.node, TTL: s.ttl, Left: max(s.deadline, clock) - clock,
 		Holds: uint64(len(s.requests) - s.waits), Waits: uint64(s.waits),
 		Since: s.since, Boot: s.boot, Suspended: s.suspended, Ended: s.ending,

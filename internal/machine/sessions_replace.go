@@ -1,6 +1,11 @@
 package machine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // A process keeps its directory locked for as long as it lives, so a later boot on that directory proves
 // that it is gone. Its sessions then end before their TTLs are over, or are suspended if they can be
@@ -50,7 +55,7 @@ func (t *sessions) replaceOne(a *apply, s *session) {
 	if s.origin = 0; s.seal != "" {
 		s.vacate(a)
 	} else {
-		t.close(a, s, &CloseSession{Lost: true})
+		t.close(a, s, &command.CloseSession{Lost: true})
 	}
 }
 
@@ -62,21 +67,21 @@ func (t *sessions) forgetFormer(o *origin) {
 }
 
 // restartFields follows the sessions.
-func (t *sessions) restartFields(k *coder) {
-	n := k.count(len(t.restarted))
-	for i := 0; i < n && k.err == nil; i++ {
+func (t *sessions) restartFields(k *codec.Coder) {
+	n := k.Count(len(t.restarted))
+	for i := 0; i < n && k.Err == nil; i++ {
 		var stored origin
-		if !k.reading {
+		if !k.Reading {
 			stored = *t.restarted[i]
 		}
-		k.u64(&stored.id)
-		k.u64(&stored.boot)
-		if u64s(k, &stored.former); !k.reading {
+		k.Uint64(&stored.id)
+		k.Uint64(&stored.boot)
+		if codec.Uint64s(k, &stored.former); !k.Reading {
 			continue
 		}
 		o := t.origins[stored.id]
 		if o == nil || o.former != nil || len(stored.former) == 0 {
-			k.fail("restart of a node without sessions")
+			k.Fail("restart of a node without sessions")
 			return
 		}
 		o.boot, o.former = stored.boot, stored.former

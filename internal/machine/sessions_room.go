@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // weigh brings the sum of all windows up to date after the window of s has changed. A
 // window is changed by the commands of its own session, which once calls it for, and by a
 // Resume.
@@ -21,14 +23,14 @@ func (t *sessions) weigh(s *session) {
 //   - The end of a task, and the delete of keys, have as much room again for
 //     themselves: their answers must be kept, or a late copy would be answered as if
 //     it had failed, or would delete what was made meanwhile (L4).
-func (t *sessions) crammed(s *session, c *Cmd) (full bool, refused Result) {
+func (t *sessions) crammed(s *session, c *command.Cmd) (full bool, refused command.Result) {
 	refused = t.bound(s, 1)
 	switch {
-	case refused.Code == OK:
+	case refused.Code == command.OK:
 		return false, refused
 	case c.Op.EndsByName():
-		return true, Result{}
-	case c.ends():
+		return true, command.Result{}
+	case c.OnlyEnds():
 		return false, t.bound(s, 2)
 	}
 	return true, refused
@@ -36,37 +38,15 @@ func (t *sessions) crammed(s *session, c *Cmd) (full bool, refused Result) {
 
 // bound answers WindowFull if so many times the bounds are used up. The answer says
 // which of them it is, because only one of them is the sender's own.
-func (t *sessions) bound(s *session, times uint64) Result {
+func (t *sessions) bound(s *session, times uint64) command.Result {
 	l, w := t.limit, &s.window
 	switch {
 	case uint64(len(w.answers)) >= times*l.Outstanding:
-		return Result{Code: WindowFull, N: l.Outstanding, Body: []byte("answers of the session are not acknowledged")}
+		return command.Result{Code: command.WindowFull, N: l.Outstanding, Body: []byte("answers of the session are not acknowledged")}
 	case w.bytes >= times*l.Answers:
-		return Result{Code: WindowFull, N: l.Answers, Body: []byte("bytes of answers of the session are not acknowledged")}
+		return command.Result{Code: command.WindowFull, N: l.Answers, Body: []byte("bytes of answers of the session are not acknowledged")}
 	case t.answers >= times*l.AllAnswers:
-		return Result{Code: WindowFull, N: l.AllAnswers, Body: []byte("bytes of answers of all sessions are not acknowledged")}
+		return command.Result{Code: command.WindowFull, N: l.AllAnswers, Body: []byte("bytes of answers of all sessions are not acknowledged")}
 	}
-	return Result{}
-}
-
-// ends reports whether a command does nothing but end what there is. It is asked at a
-// full table only, so that reading a transaction twice costs nothing otherwise.
-func (c *Cmd) ends() bool {
-	switch {
-	case c.Op.has(endsWork):
-		return true
-	case c.Op == OpTxn:
-		var txn Txn
-		in := coder{b: c.Body, reading: true}
-		if txn.fields(&in); in.err != nil {
-			return false
-		}
-		for i := range txn.Ops {
-			if op := &txn.Ops[i]; op.Kind != KeyDelete || op.WantOld {
-				return false // an old value of 1 MiB in the answer would take more than the delete gives back
-			}
-		}
-		return len(txn.Ops) > 0
-	}
-	return false
+	return command.Result{}
 }

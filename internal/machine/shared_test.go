@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // One message may be encoded by many at once, as the seats are by all who answer with
@@ -12,11 +14,11 @@ import (
 func TestEncodingLeavesTheMessageAlone(t *testing.T) {
 	for _, m := range travelling {
 		shared := filled(m)
-		want := Encode(shared)
+		want := command.Encode(shared)
 		var wg sync.WaitGroup
 		var got [2][]byte
 		for i := range got {
-			wg.Go(func() { got[i] = Encode(shared) })
+			wg.Go(func() { got[i] = command.Encode(shared) })
 		}
 		wg.Wait()
 		for _, b := range got {

@@ -3,6 +3,9 @@ package machine
 import (
 	"fmt"
 	"io"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // A snapshot is the state of a replica as bytes. Others start from it in place of the log
@@ -15,9 +18,9 @@ import (
 // Encode returns the whole state. Equal states give equal bytes. A replica that must go on applying
 // entries uses [Machine.Freeze] instead.
 func (m *Machine) Encode() []byte {
-	k := &coder{b: append(make([]byte, 0, m.storedSize()), m.version), version: m.version}
-	m.fields(k)
-	return k.b
+	k := &codec.Coder{Buf: append(make([]byte, 0, m.storedSize()), m.version), Version: m.version}
+	m.Fields(k)
+	return k.Buf
 }
 
 // storedSize is a little more than a snapshot takes, as far as that is known without a look at everything.
@@ -43,7 +46,7 @@ func (m *Machine) Restore(b []byte) error {
 // Load returns the state that the next size bytes of r encode. It reads them in pieces. An error of
 // r is wrapped.
 func Load(r io.Reader, size int64) (*Machine, error) {
-	m, err := decodedFrom(&coder{stream: &stream{from: r, left: uint64(max(size, 0))}}, nil)
+	m, err := decodedFrom(&codec.Coder{Stream: &codec.Stream{Reader: r, Left: uint64(max(size, 0))}}, nil)
 	if err != nil {
 		return nil, fmt.Errorf("machine: snapshot: %w", err)
 	}
@@ -51,27 +54,29 @@ func Load(r io.Reader, size int64) (*Machine, error) {
 }
 
 // decoded returns a state that Encode returned, if it holds the invariants.
-func decoded(b []byte, moved *clocks) (*Machine, error) { return decodedFrom(&coder{b: b}, moved) }
+func decoded(b []byte, moved *codec.ClockShift) (*Machine, error) {
+	return decodedFrom(&codec.Coder{Buf: b}, moved)
+}
 
-func decodedFrom(k *coder, moved *clocks) (*Machine, error) {
-	if k.need(1); k.err != nil {
-		return nil, k.err
+func decodedFrom(k *codec.Coder, moved *codec.ClockShift) (*Machine, error) {
+	if k.Need(1); k.Err != nil {
+		return nil, k.Err
 	}
-	v, err := VersionOf(k.b)
+	v, err := command.VersionOf(k.Buf)
 	if err != nil {
 		return nil, err
 	}
 	m := New()
 	m.version = v
-	k.b, k.reading, k.moved, k.version = k.b[1:], true, moved, v
-	if m.fields(k); k.err == nil {
-		k.skip()
+	k.Buf, k.Reading, k.Shift, k.Version = k.Buf[1:], true, moved, v
+	if m.Fields(k); k.Err == nil {
+		k.Skip()
 	}
-	if k.err != nil {
-		return nil, k.err
+	if k.Err != nil {
+		return nil, k.Err
 	}
-	if moved != nil && moved.keepReal {
-		m.real.clock, m.real.now = moved.now, m.real.at(moved.then)
+	if moved != nil && moved.KeepReal {
+		m.real.clock, m.real.now = moved.Now, m.real.at(moved.Then)
 	}
 	return m, m.Check()
 }
@@ -85,3 +90,17 @@ func (m *Machine) Become(other *Machine) {
 
 // Digest hashes the whole state, also what no answer and no event has shown yet.
 func (m *Machine) Digest() uint64 { return mixBytes(0, m.Encode()) }
+
+// Freeze returns a view of the present state. Like Apply, it needs exclusive access. Its cost
+// grows with the number of queues, schedules, limiters and sessions, but not with their contents.
+// Apply keeps old records for the view until [codec.View.Encode] has returned or [codec.View.Release] is called.
+func (m *Machine) Freeze() *codec.View {
+	v := &codec.View{Version: m.version, Rev: uint64(m.rev), SliceRecords: sliceRecords}
+	k := &codec.Coder{Buf: []byte{m.version}, Version: m.version, View: v}
+	m.Fields(k)
+	v.Head = k.Buf
+	return v
+}
+
+// sliceRecords is how many records a view encodes before it releases the lock.
+const sliceRecords = 512

@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // tasks is the ledger: queues of tasks, who works on which, and what came of them.
 //
 // A task is in exactly one place (T2) and changes it in [tasks.move] only. While it
@@ -11,17 +13,17 @@ package machine
 type tasks struct {
 	queues   map[string]*queue
 	byID     roll
-	owners   map[SessionID]*owner
+	owners   map[command.SessionID]*owner
 	alarms   heap[alarm]    // at most one for a task
 	paced    heap[*queue]   // that wait for the time of their next start
 	windows  heap[*windows] // of the queues that have any
 	blames   []blame
-	claims   Token  // the last one given
-	pending  uint64 // bytes of the unfinished tasks of all queues, and taskRoom for each
-	uniques  uint64 // keys that are taken, of all queues
-	workers  uint64 // sessions at queues: one session at two queues counts twice
-	crons    uint64 // schedules, of all queues
-	limit    *Bounds
+	claims   command.Token // the last one given
+	pending  uint64        // bytes of the unfinished tasks of all queues, and taskRoom for each
+	uniques  uint64        // keys that are taken, of all queues
+	workers  uint64        // sessions at queues: one session at two queues counts twice
+	crons    uint64        // schedules, of all queues
+	limit    *command.Bounds
 	sessions *sessions
 	version  *uint8     // of the cluster
 	real     *realClock // the clock of alarms and windows
@@ -38,25 +40,25 @@ type tasks struct {
 	indexBytes *int64 // sum of queue.indexBytes
 
 	// These are empty between commands.
-	dirty []*queue   // something may have become assignable
-	given []*worker  // were given tasks and not told yet
-	batch []Assigned // room for what tell sends
+	dirty []*queue           // something may have become assignable
+	given []*worker          // were given tasks and not told yet
+	batch []command.Assigned // room for what tell sends
 }
 
 func newTasks() tasks {
-	return tasks{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[SessionID]*owner{}, indexBytes: new(int64)}
+	return tasks{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[command.SessionID]*owner{}, indexBytes: new(int64)}
 }
 
 // queue is one name. It lives, with its settings, until it is deleted.
 type queue struct {
-	settings  QueueSettings      // in force
-	declared  []declaration      // the oldest first
-	count     [places]uint64     // of tasks by place
-	open      line               // the ready tasks that any worker may have
-	choosy    []*line            // those that ask for certain workers, by what they ask for
-	fair      *fairness          // nil while no task with a FairKey is ready or running
-	passed    [priorities]uint8  // how often higher priorities went before this one
-	standing  [priorities]uint32 // ready tasks by priority
+	settings  command.QueueSettings         // in force
+	declared  []declaration                 // the oldest first
+	count     [command.NumStates]uint64     // of tasks by place
+	open      line                          // the ready tasks that any worker may have
+	choosy    []*line                       // those that ask for certain workers, by what they ask for
+	fair      *fairness                     // nil while no task with a FairKey is ready or running
+	passed    [command.NumPriorities]uint8  // how often higher priorities went before this one
+	standing  [command.NumPriorities]uint32 // ready tasks by priority
 	scheduled taskList
 	retrying  taskList
 	waiting   taskList
@@ -89,14 +91,6 @@ type queue struct {
 	allIndexBytes *int64 // tasks.indexBytes
 }
 
-// The limits of a task.
-const (
-	priorities    = 10
-	maxPayload    = 1 << 20 // of a payload and of a result
-	maxCheckpoint = 256 << 10
-	maxOrderKey   = 256 // likewise of a unique key
-)
-
 const (
 	maxErr           = 4 << 10 // of an error text; what is longer is cut
 	taskWeight       = 128     // of a task in a message, beside its bytes
@@ -104,34 +98,6 @@ const (
 	defaultRetention = 3600 * 1_000_000_000
 	defaultCrashes   = 3
 )
-
-// place is where a task is.
-type place uint8
-
-const (
-	nowhere   place = iota
-	ready           // in line
-	blocked         // behind another of its OrderKey
-	scheduled       // delayed
-	retrying        // delayed after an attempt that was in vain
-	waiting         // for the end of others
-	running
-	stopping // cancelled while it ran: finished for all but its worker, which may still be at it
-	done     // this and what follows is finished
-	dead
-	discarded
-	cancelled
-	places
-)
-
-// busy reports whether a worker has the task: it counts against the queue's cap, and
-// the next of its lane waits.
-func (p place) busy() bool { return p == running || p == stopping }
-
-// name returns the state as a TaskResult reports it.
-func (p place) name() string { return placeNames[p] }
-
-var placeNames = [places]string{"", "ready", "ready", "scheduled", "scheduled", "waiting", "running", "cancelled", "done", "dead", "discarded", "cancelled"}
 
 // rank orders the ready tasks of one priority. Whoever had a worker before goes first: it has
 // waited for its turn already.
@@ -147,22 +113,22 @@ const (
 
 // task is one task. There may be a million of them: what few have is in more.
 type task struct {
-	id        TaskID
+	id        command.TaskID
 	queue     *queue
-	lane      *lane       // nil without an OrderKey
-	owner     *worker     // while running or stopping
-	mates     links[task] // in the list of its place
-	peers     links[task] // in queue.all
-	claim     Token       // the last one
-	payload   []byte      // dropped with the end, unless it is dead
-	submitted int64       // wall clock
-	more      *extras     // nil if all of it is zero
-	attempt   uint32      // the last one given out
-	lost      uint32      // attempts that ended with their worker
-	alarm     int32       // 1 + place in alarms; 0 is none
+	lane      *lane         // nil without an OrderKey
+	owner     *worker       // while running or stopping
+	mates     links[task]   // in the list of its place
+	peers     links[task]   // in queue.all
+	claim     command.Token // the last one
+	payload   []byte        // dropped with the end, unless it is dead
+	submitted int64         // wall clock
+	more      *extras       // nil if all of it is zero
+	attempt   uint32        // the last one given out
+	lost      uint32        // attempts that ended with their worker
+	alarm     int32         // 1 + place in alarms; 0 is none
 	priority  uint8
 	rank      rank
-	place     place
+	place     command.TaskState
 	crashes   uint8 // losses that point at this task
 }
 
@@ -206,7 +172,7 @@ type lane struct {
 type unique struct {
 	queue *queue
 	key   string
-	id    TaskID
+	id    command.TaskID
 	until uint64
 	place int32 // in windows
 
@@ -232,22 +198,22 @@ func (l alarm) placed(i int) { l.task.alarm = int32(i) + 1 }
 // list is the list of the place where the task is.
 func (x *task) list() *taskList {
 	switch x.place {
-	case nowhere:
+	case command.StateNone:
 		return nil
-	case ready:
+	case command.StateReady:
 		if x.fairKey() != "" {
 			return &x.backlog().tasks
 		}
 		return &x.line().ready[x.priority][x.rank]
-	case blocked:
+	case command.StateBlocked:
 		return &x.lane.blocked
-	case scheduled:
+	case command.StateScheduled:
 		return &x.queue.scheduled
-	case retrying:
+	case command.StateRetrying:
 		return &x.queue.retrying
-	case waiting:
+	case command.StateWaiting:
 		return &x.queue.waiting
-	case running, stopping:
+	case command.StateRunning, command.StateStopping:
 		return &x.owner.claims
 	}
 	return x.queue.keptIn(x.pool())
@@ -255,12 +221,12 @@ func (x *task) list() *taskList {
 
 // move brings a task to the end of another place; w is its worker there. It is the
 // only function that does, so T2 is kept here or nowhere.
-func (t *tasks) move(x *task, to place, w *worker) {
+func (t *tasks) move(x *task, to command.TaskState, w *worker) {
 	q := x.queue
 	x.changing()
 	x.owner.changing()
 	w.changing()
-	if x.place == blocked || to == blocked {
+	if x.place == command.StateBlocked || to == command.StateBlocked {
 		q.savedLanes.before(x.lane.key)
 	}
 	if key := x.fairKey(); key != "" {
@@ -269,7 +235,7 @@ func (t *tasks) move(x *task, to place, w *worker) {
 	if l := x.list(); l != nil {
 		l.remove(x)
 		q.count[x.place]--
-		if x.place == ready {
+		if x.place == command.StateReady {
 			q.standing[x.priority]--
 			x.line().standing--
 		}
@@ -288,7 +254,7 @@ func (t *tasks) move(x *task, to place, w *worker) {
 	if l := x.list(); l != nil {
 		l.push(x)
 		q.count[to]++
-		if to == ready {
+		if to == command.StateReady {
 			q.standing[x.priority]++
 			x.line().standing++
 		}
@@ -300,15 +266,15 @@ func (t *tasks) move(x *task, to place, w *worker) {
 // wakes returns when time does something to the task; 0 is never.
 func (x *task) wakes() uint64 {
 	switch {
-	case x.more == nil || x.place == nowhere || x.place.busy():
+	case x.more == nil || x.place == command.StateNone || x.place.Busy():
 		return 0
-	case x.place >= done:
+	case x.place >= command.StateDone:
 		if x.list().first != x { // those behind it are forgotten later
 			return 0
 		}
 		return later(x.more.at, x.queue.retention(x.pool()))
 	// In line nothing but the deadline is left to wake it; a delayed one wakes by what comes first.
-	case x.place == ready || x.place == blocked || x.place == waiting || x.more.deadline != 0 && x.more.deadline < x.more.at:
+	case x.place == command.StateReady || x.place == command.StateBlocked || x.place == command.StateWaiting || x.more.deadline != 0 && x.more.deadline < x.more.at:
 		return x.more.deadline
 	}
 	return x.more.at
@@ -344,13 +310,13 @@ func (t *tasks) due(a *apply) {
 	for len(t.alarms) > 0 && t.alarms[0].at <= a.now() && a.spend(workAlarms) {
 		x := t.alarms[0].task
 		switch {
-		case x.place >= done:
+		case x.place >= command.StateDone:
 			t.forget(x)
 		case t.correctTask(x):
 		case x.late(a):
-			t.conclude(a, x, dead, "deadline", nil)
+			t.conclude(a, x, command.StateDead, "deadline", nil)
 		default:
-			t.move(x, ready, nil)
+			t.move(x, command.StateReady, nil)
 			t.touch(x.queue)
 		}
 	}

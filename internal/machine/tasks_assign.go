@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // owner is a session that works, or is ready to.
 type owner struct {
-	id       SessionID
+	id       command.SessionID
 	node     string
 	boot     uint64
 	suspects int       // among its claims, of all queues: 0 or 1
@@ -46,21 +48,21 @@ func (x *task) weight() uint64 {
 }
 
 // wish sets how many tasks a session is ready to be given.
-func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
+func (t *tasks) wish(_ *apply, s *session, c *command.Want) command.Result {
 	if s.ending != "" {
-		return Result{} // see retire
+		return command.Result{} // see retire
 	}
-	if why := checkName(c.Queue); why != "" {
+	if why := command.NameProblem(c.Queue); why != "" {
 		return invalid("queue " + why)
 	}
-	if !labels(c.Labels) {
-		return invalid(fmt.Sprintf("a node has at most %d labels of %d bytes, sorted", maxLabels, maxOrderKey))
+	if !command.ValidLabels(c.Labels) {
+		return invalid(fmt.Sprintf("a node has at most %d labels of %d bytes, sorted", command.MaxLabels, command.MaxOrderKey))
 	}
 	w := t.worker(s.id, c.Queue)
 	switch {
 	case w != nil: // a wish that replaces another takes no room, and a smaller one ends something
 	case c.N == 0:
-		return Result{} // it has none already
+		return command.Result{} // it has none already
 	case t.crowded(c.Queue):
 		return full("queues", t.limit.Queues)
 	case t.workers >= t.limit.Workers:
@@ -73,12 +75,12 @@ func (t *tasks) wish(_ *apply, s *session, c *Want) Result {
 	w.want, w.labels, w.reader = c.N, c.Labels, c.Reader
 	w.queue.welcome(w)
 	t.feed(w)
-	return Result{}
+	return command.Result{}
 }
 
 // retire gives a session no more tasks, because it is ending: its owner begins nothing any more, and
 // what it was given would wait until it has closed it, or for its deadline.
-func (t *tasks) retire(id SessionID) {
+func (t *tasks) retire(id command.SessionID) {
 	if o := t.owners[id]; o != nil {
 		for _, w := range slices.Clone(o.workers) { // feed drops those without claims
 			w.changing()
@@ -89,7 +91,7 @@ func (t *tasks) retire(id SessionID) {
 }
 
 // heard has a session given tasks again that was passed over while it was silent.
-func (t *tasks) heard(id SessionID) {
+func (t *tasks) heard(id command.SessionID) {
 	if o := t.owners[id]; o != nil {
 		for _, w := range o.workers {
 			if w.want > 0 { // the others are not hungry, and feed may drop them
@@ -118,7 +120,7 @@ func (o *owner) find(queue string) (int, bool) {
 }
 
 // claimsOf counts the claims of a session, up to most.
-func (t *tasks) claimsOf(id SessionID, most int) (n int) {
+func (t *tasks) claimsOf(id command.SessionID, most int) (n int) {
 	if o := t.owners[id]; o != nil {
 		for _, w := range o.workers {
 			n = min(n+int(w.running), most)
@@ -223,7 +225,7 @@ func (t *tasks) assign(a *apply, q *queue) (finished bool) {
 			if !a.spend(workAlarms) {
 				return false
 			}
-			t.conclude(a, x, dead, "deadline", nil)
+			t.conclude(a, x, command.StateDead, "deadline", nil)
 			continue
 		}
 		if t.sessions.open(w.owner.id).silent(a.clock) {
@@ -246,20 +248,20 @@ func (t *tasks) assign(a *apply, q *queue) (finished bool) {
 
 // capped reports whether no further task may be with a worker.
 func (q *queue) capped() bool {
-	return q.paused || q.settings.MaxRunning != 0 && q.count[running]+q.count[stopping] >= q.settings.MaxRunning
+	return q.paused || q.settings.MaxRunning != 0 && q.count[command.StateRunning]+q.count[command.StateStopping] >= q.settings.MaxRunning
 }
 
 // claim makes w the one that works on x. It is the only place where a claim begins (T1).
 func (t *tasks) claim(a *apply, x *task, w *worker) {
 	x.changing()
-	t.claims = Token(a.m.follow(uint64(t.claims)))
+	t.claims = command.Token(a.m.follow(uint64(t.claims)))
 	x.claim = t.claims
 	x.attempt++
 	x.demandReceipt(a)
 	if every := x.queue.settings.Every; every > 0 {
 		x.queue.onTime = later(max(x.queue.onTime, a.clock), every)
 	}
-	t.move(x, running, w)
+	t.move(x, command.StateRunning, w)
 	t.started(a, x)
 	x.queue.passTurn(x)
 	w.want--
@@ -306,14 +308,14 @@ func (t *tasks) tell(a *apply, w *worker) {
 		s.changing()
 		before := s.assigned
 		s.assigned += uint64(len(t.batch))
-		all := Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.assigned}
-		a.tell(Event{Kind: EventAssigned, Session: s.id, Seq: before, N: s.assigned, Name: all.Queue, Body: a.encode(&all, size)})
+		all := command.Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.assigned}
+		a.tell(command.Event{Kind: command.EventAssigned, Session: s.id, Seq: before, N: s.assigned, Name: all.Queue, Body: a.encode(&all, size)})
 		clear(t.batch)
 	}
 }
 
-func (t *tasks) assigned(x *task) Assigned {
-	g := Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == stopping, Own: x.own()}
+func (t *tasks) assigned(x *task) command.Assigned {
+	g := command.Assigned{ID: x.id, Claim: x.claim, Attempt: uint64(x.attempt), Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Lost: uint64(x.lost), Cancelled: x.place == command.StateStopping, Own: x.own()}
 	g.Lendable, g.Confirm, g.Carry = x.lendable(), x.unconfirmed(), x.carry()
 	if x.lane != nil {
 		g.OrderKey = x.lane.key

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // BenchmarkApplyTasks is one task from submit to end: a batch of 100 in one command
@@ -15,36 +17,36 @@ func BenchmarkApplyTasks(b *testing.B) {
 	const batch = 100
 	l := newLoad(b)
 	ids := l.open(3)
-	spec := make([]TaskSpec, batch)
+	spec := make([]command.TaskSpec, batch)
 	for i := range spec {
 		spec[i].Payload = make([]byte, 64)
 	}
-	submit := &Submit{Queue: "jobs", Tasks: spec}
+	submit := &command.Submit{Queue: "jobs", Tasks: spec}
 	var seq uint64
-	send := func(s SessionID, op Op, body Message) Outcome {
+	send := func(s command.SessionID, op command.Op, body command.Message) command.Outcome {
 		seq++
 		l.renew(ids)
-		l.add(Cmd{Session: s, Seq: seq, Floor: seq, Op: op}, body)
+		l.add(command.Cmd{Session: s, Seq: seq, Floor: seq, Op: op}, body)
 		return l.apply(l.entry())
 	}
-	send(ids[0], OpQueue, &QueueSettings{Queue: "jobs", Retention: 1_000_000_000})
+	send(ids[0], command.OpQueue, &command.QueueSettings{Queue: "jobs", Retention: 1_000_000_000})
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
 		if n%batch != 0 {
 			continue // an iteration is a task, done with its batch
 		}
 		s := ids[n/batch%3]
-		send(s, OpSubmit, submit)
-		out := send(s, OpWant, &Want{Queue: "jobs", N: batch})
-		var given Assignment
-		if err := Decode(out.Events[len(out.Events)-1].Body, &given); err != nil || len(given.Tasks) != batch {
+		send(s, command.OpSubmit, submit)
+		out := send(s, command.OpWant, &command.Want{Queue: "jobs", N: batch})
+		var given command.Assignment
+		if err := command.Decode(out.Events[len(out.Events)-1].Body, &given); err != nil || len(given.Tasks) != batch {
 			b.Fatal(len(given.Tasks), err)
 		}
-		done := &Finish{Queue: "jobs", Ends: make([]End, batch)}
+		done := &command.Finish{Queue: "jobs", Ends: make([]command.End, batch)}
 		for i := range given.Tasks {
-			done.Ends[i] = End{ID: given.Tasks[i].ID, Claim: given.Tasks[i].Claim, How: EndDone}
+			done.Ends[i] = command.End{ID: given.Tasks[i].ID, Claim: given.Tasks[i].Claim, How: command.EndDone}
 		}
-		send(s, OpFinish, done)
+		send(s, command.OpFinish, done)
 	}
 }
 
@@ -56,12 +58,12 @@ func BenchmarkApplySingleTasks(b *testing.B) {
 	var seq uint64
 	for _, s := range ids {
 		seq++
-		l.add(Cmd{Session: s, Seq: seq, Op: OpWant}, &Want{Queue: "jobs", N: 1 << 40})
+		l.add(command.Cmd{Session: s, Seq: seq, Op: command.OpWant}, &command.Want{Queue: "jobs", N: 1 << 40})
 	}
 	seq++
-	l.add(Cmd{Session: ids[0], Seq: seq, Op: OpQueue}, &QueueSettings{Queue: "jobs", Retention: 1_000_000_000})
+	l.add(command.Cmd{Session: ids[0], Seq: seq, Op: command.OpQueue}, &command.QueueSettings{Queue: "jobs", Retention: 1_000_000_000})
 	l.apply(l.entry())
-	submit := &Submit{Queue: "jobs", Tasks: []TaskSpec{{Payload: make([]byte, 64)}}}
+	submit := &command.Submit{Queue: "jobs", Tasks: []command.TaskSpec{{Payload: make([]byte, 64)}}}
 	b.ReportAllocs()
 	for n := 0; b.Loop(); n++ {
 		if n%64 != 0 {
@@ -70,17 +72,17 @@ func BenchmarkApplySingleTasks(b *testing.B) {
 		l.renew(ids)
 		for range 64 {
 			seq++
-			l.add(Cmd{Session: ids[0], Seq: seq, Floor: seq, Op: OpSubmit}, submit)
+			l.add(command.Cmd{Session: ids[0], Seq: seq, Floor: seq, Op: command.OpSubmit}, submit)
 		}
 		out := l.apply(l.entry())
 		for i := range out.Events {
 			e := &out.Events[i]
-			var given Assignment
-			if err := Decode(e.Body, &given); err != nil || e.Kind != EventAssigned {
+			var given command.Assignment
+			if err := command.Decode(e.Body, &given); err != nil || e.Kind != command.EventAssigned {
 				b.Fatal(e.Kind, err)
 			}
 			seq++
-			l.add(Cmd{Session: e.Session, Seq: seq, Floor: seq, Op: OpFinish}, &Finish{Queue: "jobs", Ends: []End{{ID: given.Tasks[0].ID, Claim: given.Tasks[0].Claim, How: EndDone}}})
+			l.add(command.Cmd{Session: e.Session, Seq: seq, Floor: seq, Op: command.OpFinish}, &command.Finish{Queue: "jobs", Ends: []command.End{{ID: given.Tasks[0].ID, Claim: given.Tasks[0].Claim, How: command.EndDone}}})
 		}
 		l.apply(l.entry())
 	}
@@ -91,7 +93,7 @@ func BenchmarkApplySingleTasks(b *testing.B) {
 // the snapshot is made. Run it once: it has no ops.
 func BenchmarkReadyTasks(b *testing.B) {
 	const tasks, batch = 1_000_000, 1000
-	spec := make([]TaskSpec, batch)
+	spec := make([]command.TaskSpec, batch)
 	for i := range spec {
 		spec[i].Payload = make([]byte, 100)
 	}
@@ -99,7 +101,7 @@ func BenchmarkReadyTasks(b *testing.B) {
 	ids := l.open(1)
 	before := heapInUse()
 	for i := range uint64(tasks / batch) {
-		l.add(Cmd{Session: ids[0], Seq: i + 1, Floor: i + 1, Op: OpSubmit}, &Submit{Queue: "jobs", Tasks: spec})
+		l.add(command.Cmd{Session: ids[0], Seq: i + 1, Floor: i + 1, Op: command.OpSubmit}, &command.Submit{Queue: "jobs", Tasks: spec})
 		l.apply(l.entry())
 	}
 	b.ReportMetric(float64(heapInUse()-before)/tasks, "B/task")

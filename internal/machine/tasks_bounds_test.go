@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // desk is one session that submits and works.
 type desk struct {
 	*load
-	s   SessionID
+	s   command.SessionID
 	seq uint64
 }
 
@@ -21,16 +23,16 @@ func newDesk(t *testing.T) *desk {
 	return d
 }
 
-func (d *desk) do(op Op, body Message) Outcome {
+func (d *desk) do(op command.Op, body command.Message) command.Outcome {
 	d.seq++
-	d.add(Cmd{Session: d.s, Seq: d.seq, Floor: d.seq, Op: op}, body)
+	d.add(command.Cmd{Session: d.s, Seq: d.seq, Floor: d.seq, Op: op}, body)
 	out := d.apply(d.entry())
 	require.NoError(d.tb, d.m.Check())
 	return out
 }
 
-func (d *desk) claims() (a Assignment) {
-	require.NoError(d.tb, Decode(d.m.Query(&Query{Kind: QueryClaims, Session: d.s, Name: "q"}).Body, &a))
+func (d *desk) claims() (a command.Assignment) {
+	require.NoError(d.tb, command.Decode(d.m.Query(&command.Query{Kind: command.QueryClaims, Session: d.s, Name: "q"}).Body, &a))
 	return a
 }
 
@@ -39,10 +41,10 @@ func (d *desk) claims() (a Assignment) {
 func TestAWorkerIsGivenLargeTasksInSeveralMessages(t *testing.T) {
 	d := newDesk(t)
 	for range 20 {
-		r := d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: make([]byte, 1<<20)}}}).Answers[0].Result
-		require.Equal(t, OK, r.Code)
+		r := d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1<<20)}}}).Answers[0].Result
+		require.Equal(t, command.OK, r.Code)
 	}
-	out := d.do(OpWant, &Want{Queue: "q", N: 100})
+	out := d.do(command.OpWant, &command.Want{Queue: "q", N: 100})
 	told := uint64(0)
 	for _, e := range out.Events {
 		require.Less(t, len(e.Body), 3<<20+1<<19)
@@ -54,68 +56,68 @@ func TestAWorkerIsGivenLargeTasksInSeveralMessages(t *testing.T) {
 	require.Len(t, given.Tasks, 16)
 	require.EqualValues(t, 84, given.Want)
 	first := given.Tasks[0]
-	d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: first.ID, Claim: first.Claim, How: EndDone}}})
+	d.do(command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: first.ID, Claim: first.Claim, How: command.EndDone}}})
 	require.Len(t, d.claims().Tasks, 16, "an end makes room for the next")
 }
 
 // Checkpoints grow while the tasks run, and no bound holds a worker back that has them already.
 func TestClaimsFitOneMessageWhateverTheirCheckpoints(t *testing.T) {
 	d := newDesk(t)
-	d.do(OpSubmit, &Submit{Queue: "q", Tasks: make([]TaskSpec, 20)})
-	d.do(OpWant, &Want{Queue: "q", N: 20})
+	d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: make([]command.TaskSpec, 20)})
+	d.do(command.OpWant, &command.Want{Queue: "q", N: 20})
 	for _, g := range d.claims().Tasks {
-		d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: g.ID, Claim: g.Claim, How: EndCheckpoint, Checkpoint: make([]byte, maxCheckpoint)}}})
+		d.do(command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: g.ID, Claim: g.Claim, How: command.EndCheckpoint, Checkpoint: make([]byte, command.MaxCheckpoint)}}})
 	}
 	require.Len(t, d.claims().Tasks, 20)
-	require.Less(t, len(d.m.Query(&Query{Kind: QueryClaims, Session: d.s, Name: "q"}).Body), 3<<20)
+	require.Less(t, len(d.m.Query(&command.Query{Kind: command.QueryClaims, Session: d.s, Name: "q"}).Body), 3<<20)
 }
 
 func TestAQueueHasBounds(t *testing.T) {
 	long := strings.Repeat("k", 257)
 	for name, c := range map[string]struct {
-		spec TaskSpec
+		spec command.TaskSpec
 		ok   bool
 	}{
-		"largest payload": {TaskSpec{Payload: make([]byte, 1<<20)}, true},
-		"larger payload":  {TaskSpec{Payload: make([]byte, 1<<20+1)}, false},
-		"priority 9":      {TaskSpec{Priority: 9}, true},
-		"priority 10":     {TaskSpec{Priority: 10}, false},
-		"long order key":  {TaskSpec{OrderKey: long}, false},
-		"long unique key": {TaskSpec{Unique: long}, false},
-		"endless delay":   {TaskSpec{Delay: 1<<64 - 1, Deadline: 1<<64 - 1, Unique: "u", Window: 1<<64 - 1}, true},
+		"largest payload": {command.TaskSpec{Payload: make([]byte, 1<<20)}, true},
+		"larger payload":  {command.TaskSpec{Payload: make([]byte, 1<<20+1)}, false},
+		"priority 9":      {command.TaskSpec{Priority: 9}, true},
+		"priority 10":     {command.TaskSpec{Priority: 10}, false},
+		"long order key":  {command.TaskSpec{OrderKey: long}, false},
+		"long unique key": {command.TaskSpec{Unique: long}, false},
+		"endless delay":   {command.TaskSpec{Delay: 1<<64 - 1, Deadline: 1<<64 - 1, Unique: "u", Window: 1<<64 - 1}, true},
 	} {
 		d := newDesk(t)
-		good := TaskSpec{Payload: []byte("good")}
-		r := d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{good, c.spec}}).Answers[0].Result
-		require.Equal(t, c.ok, r.Code == OK, "%s: %s", name, r.Body)
+		good := command.TaskSpec{Payload: []byte("good")}
+		r := d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{good, c.spec}}).Answers[0].Result
+		require.Equal(t, c.ok, r.Code == command.OK, "%s: %s", name, r.Body)
 		require.Equal(t, c.ok, d.m.tasks.byID.n == 2, name)
 		require.Equal(t, c.ok, d.m.tasks.byID.n != 0, "%s: all or none", name)
 	}
 	d := newDesk(t)
 	d.m.tasks.limit.Pending = 10
-	require.Equal(t, OK, d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: make([]byte, 10)}}}).Answers[0].Result.Code)
-	require.Equal(t, full("bytes of unfinished tasks of the queue", 10), d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: make([]byte, 1)}}}).Answers[0].Result)
+	require.Equal(t, command.OK, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 10)}}}).Answers[0].Result.Code)
+	require.Equal(t, full("bytes of unfinished tasks of the queue", 10), d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1)}}}).Answers[0].Result)
 }
 
 // What is finished is forgotten from its oldest on: by number, and by bytes.
 func TestFinishedTasksAreBounded(t *testing.T) {
-	for _, b := range []Bounds{{Finished: 3}, {Kept: 30}} {
+	for _, b := range []command.Bounds{{Finished: 3}, {Kept: 30}} {
 		d := newDesk(t)
 		d.m.bound(&apply{}, &b)
-		d.do(OpWant, &Want{Queue: "q", N: 100})
-		var ids []TaskID
+		d.do(command.OpWant, &command.Want{Queue: "q", N: 100})
+		var ids []command.TaskID
 		for i := range 5 {
-			d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}}})
+			d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: []byte("p")}}})
 			g := d.claims().Tasks[0]
 			ids = append(ids, g.ID)
-			d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: g.ID, Claim: g.Claim, How: EndDone, Result: fmt.Appendf(nil, "result %03d", i)}}})
+			d.do(command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: g.ID, Claim: g.Claim, How: command.EndDone, Result: fmt.Appendf(nil, "result %03d", i)}}})
 		}
 		for i, id := range ids {
-			want := OK
+			want := command.OK
 			if i < 2 {
-				want = NotFound
+				want = command.NotFound
 			}
-			require.Equal(t, want, d.m.Query(&Query{Kind: QueryTask, N: uint64(id)}).Code, i)
+			require.Equal(t, want, d.m.Query(&command.Query{Kind: command.QueryTask, N: uint64(id)}).Code, i)
 		}
 	}
 }
@@ -127,12 +129,12 @@ func TestAnErrorTextIsCutAtARune(t *testing.T) {
 
 func TestResultsAndCheckpointsAreBounded(t *testing.T) {
 	d := newDesk(t)
-	d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}}})
-	d.do(OpWant, &Want{Queue: "q", N: 1})
+	d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: []byte("p")}}})
+	d.do(command.OpWant, &command.Want{Queue: "q", N: 1})
 	g := d.claims().Tasks[0]
-	for _, e := range []End{{Result: make([]byte, 1<<20+1)}, {Checkpoint: make([]byte, 256<<10+1)}} {
-		e.ID, e.Claim, e.How = g.ID, g.Claim, EndRetry
-		require.Equal(t, Invalid, d.do(OpFinish, &Finish{Queue: "q", Ends: []End{e}}).Answers[0].Result.Code)
+	for _, e := range []command.End{{Result: make([]byte, 1<<20+1)}, {Checkpoint: make([]byte, 256<<10+1)}} {
+		e.ID, e.Claim, e.How = g.ID, g.Claim, command.EndRetry
+		require.Equal(t, command.Invalid, d.do(command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{e}}).Answers[0].Result.Code)
 		require.Equal(t, g, d.claims().Tasks[0])
 	}
 }
@@ -141,15 +143,15 @@ func TestResultsAndCheckpointsAreBounded(t *testing.T) {
 // the same submit is to follow: the log would stop every replica that reads it.
 func TestASubmitForgetsNothingThatItNames(t *testing.T) {
 	d := newDesk(t)
-	d.m.bound(&apply{}, &Bounds{Finished: 1})
-	d.do(OpWant, &Want{Queue: "q", N: 1})
-	d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{Payload: []byte("p")}}})
+	d.m.bound(&apply{}, &command.Bounds{Finished: 1})
+	d.do(command.OpWant, &command.Want{Queue: "q", N: 1})
+	d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: []byte("p")}}})
 	g := d.claims().Tasks[0]
-	d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: g.ID, Claim: g.Claim, How: EndDead}}})
-	next := TaskSpec{After: []TaskID{g.ID}}
-	r := d.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{next, next, next}}).Answers[0].Result
-	require.Equal(t, OK, r.Code)
-	require.Equal(t, NotFound, d.m.Query(&Query{Kind: QueryTask, N: uint64(g.ID)}).Code)
+	d.do(command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: g.ID, Claim: g.Claim, How: command.EndDead}}})
+	next := command.TaskSpec{After: []command.TaskID{g.ID}}
+	r := d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{next, next, next}}).Answers[0].Result
+	require.Equal(t, command.OK, r.Code)
+	require.Equal(t, command.NotFound, d.m.Query(&command.Query{Kind: command.QueryTask, N: uint64(g.ID)}).Code)
 	require.NoError(t, d.m.Check())
 }
 
@@ -157,17 +159,17 @@ func TestASubmitForgetsNothingThatItNames(t *testing.T) {
 // get beyond it.
 func TestAPageOfFinishedTasksFitsOneMessage(t *testing.T) {
 	d := newDesk(t)
-	d.do(OpSubmit, &Submit{Queue: "q", Tasks: make([]TaskSpec, 8)})
-	d.do(OpWant, &Want{Queue: "q", N: 8})
+	d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: make([]command.TaskSpec, 8)})
+	d.do(command.OpWant, &command.Want{Queue: "q", N: 8})
 	for _, g := range d.claims().Tasks {
-		d.do(OpFinish, &Finish{Queue: "q", Ends: []End{{ID: g.ID, Claim: g.Claim, How: EndDone, Result: make([]byte, 1<<20)}}})
+		d.do(command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: g.ID, Claim: g.Claim, How: command.EndDone, Result: make([]byte, 1<<20)}}})
 	}
-	listed, q := 0, Query{Kind: QueryTasks, Name: "q", Filter: TaskFilter{States: 1 << done}}
+	listed, q := 0, command.Query{Kind: command.QueryTasks, Name: "q", Filter: command.TaskFilter{States: 1 << command.StateDone}}
 	for more := true; more; more = q.Seq != 0 {
 		r := d.m.Query(&q)
 		require.Less(t, len(r.Body), 3<<20)
-		var page TaskList
-		require.NoError(t, Decode(r.Body, &page))
+		var page command.TaskList
+		require.NoError(t, command.Decode(r.Body, &page))
 		listed, q.Seq = listed+len(page.Tasks), uint64(page.Next)
 	}
 	require.Equal(t, 8, listed)
@@ -176,15 +178,15 @@ func TestAPageOfFinishedTasksFitsOneMessage(t *testing.T) {
 // Many tasks of one submit may ask for the same, which is one demand.
 func TestADemandCountsOnce(t *testing.T) {
 	d := newDesk(t)
-	specs := make([]TaskSpec, maxChoosy+1)
+	specs := make([]command.TaskSpec, maxChoosy+1)
 	for i := range specs {
 		specs[i].Needs = []string{"gpu"}
 	}
-	require.Equal(t, OK, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs}).Answers[0].Result.Code)
+	require.Equal(t, command.OK, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: specs}).Answers[0].Result.Code)
 	for i := range specs {
 		specs[i].Needs = []string{fmt.Sprint("node ", i)}
 	}
-	require.Equal(t, Full, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs}).Answers[0].Result.Code)
-	require.Equal(t, Full, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs[1:]}).Answers[0].Result.Code)
-	require.Equal(t, OK, d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs[2:]}).Answers[0].Result.Code)
+	require.Equal(t, command.Full, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: specs}).Answers[0].Result.Code)
+	require.Equal(t, command.Full, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: specs[1:]}).Answers[0].Result.Code)
+	require.Equal(t, command.OK, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: specs[2:]}).Answers[0].Result.Code)
 }

@@ -1,11 +1,15 @@
 package machine
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // check verifies T1, T2 and, for workers, L3. last is the last id that was minted.
-func (t *tasks) check(last TaskID, now uint64) error {
+func (t *tasks) check(last command.TaskID, now uint64) error {
 	var seen, bytes, kept, alarms, pending uint64
-	claims := map[Token]bool{}
+	claims := map[command.Token]bool{}
 	for x := range t.all() {
 		if err := t.checkTask(x, claims); err != nil {
 			return err
@@ -15,9 +19,9 @@ func (t *tasks) check(last TaskID, now uint64) error {
 		}
 		seen++
 		switch {
-		case x.place >= done:
+		case x.place >= command.StateDone:
 			kept += x.keeps()
-		case x.place != stopping:
+		case x.place != command.StateStopping:
 			bytes += x.burden()
 			pending += x.burden() + taskRoom
 		}
@@ -37,7 +41,7 @@ func (t *tasks) check(last TaskID, now uint64) error {
 		}
 		for p, n := range q.count {
 			seen -= n
-			if p == int(nowhere) && n != 0 {
+			if p == int(command.StateNone) && n != 0 {
 				return fmt.Errorf("T2: queue %q counts %d tasks nowhere", q.settings.Queue, n)
 			}
 		}
@@ -51,11 +55,11 @@ func (t *tasks) check(last TaskID, now uint64) error {
 	if err := t.checkPools(); err != nil {
 		return err
 	}
-	charged := map[TaskID]uint8{}
+	charged := map[command.TaskID]uint8{}
 	for i := range t.blames {
 		id := t.blames[i].task
 		charged[id]++
-		if x := t.byID.at(id); x == nil || x.place >= done || x.crashes < charged[id] {
+		if x := t.byID.at(id); x == nil || x.place >= command.StateDone || x.crashes < charged[id] {
 			return fmt.Errorf("T2: task %x is charged with a loss and is not there", uint64(id))
 		}
 	}
@@ -66,18 +70,18 @@ func (t *tasks) check(last TaskID, now uint64) error {
 }
 
 // checkTask verifies that a task is where it says, with a claim of its own.
-func (t *tasks) checkTask(x *task, claims map[Token]bool) error {
+func (t *tasks) checkTask(x *task, claims map[command.Token]bool) error {
 	at, i := x.wakes(), int(x.alarm)-1
 	switch {
 	case t.byID.at(x.id) != x:
 		return fmt.Errorf("T2: task %x is in two places or in none", uint64(x.id))
-	case (x.owner != nil) != x.place.busy():
-		return fmt.Errorf("T1: task %x is %s and its owner does not fit", uint64(x.id), x.place.name())
-	case x.claim > t.claims || claims[x.claim] && x.claim != 0 || x.place.busy() && (x.claim == 0 || x.attempt == 0):
+	case (x.owner != nil) != x.place.Busy():
+		return fmt.Errorf("T1: task %x is %s and its owner does not fit", uint64(x.id), x.place.Name())
+	case x.claim > t.claims || claims[x.claim] && x.claim != 0 || x.place.Busy() && (x.claim == 0 || x.attempt == 0):
 		return fmt.Errorf("T1: claim %d of task %x is not its own", x.claim, uint64(x.id))
 	case (at != 0) != (i >= 0) || i >= 0 && (t.alarms[i].task != x || t.alarms[i].at != at):
 		return fmt.Errorf("T2: task %x wakes at %d and has no such alarm", uint64(x.id), at)
-	case x.place == blocked && x.lane.head == x, x.lane != nil && x.place != blocked && x.place < done && x.lane.head != x:
+	case x.place == command.StateBlocked && x.lane.head == x, x.lane != nil && x.place != command.StateBlocked && x.place < command.StateDone && x.lane.head != x:
 		return fmt.Errorf("T2: task %x is out of its lane", uint64(x.id))
 	}
 	claims[x.claim] = true
@@ -100,7 +104,7 @@ func (q *queue) check(now uint64) error {
 		return err
 	}
 	for key, l := range q.lanes {
-		if l.head == nil || l.head.place == blocked || l.head.place >= done {
+		if l.head == nil || l.head.place == command.StateBlocked || l.head.place >= command.StateDone {
 			return fmt.Errorf("T2: lane %q of %q waits for nothing", key, q.settings.Queue)
 		}
 	}
@@ -116,18 +120,18 @@ func (q *queue) check(now uint64) error {
 func (q *queue) checkOrder() error {
 	var n uint64
 	asks := map[*line]int{}
-	var standing [priorities]uint32
+	var standing [command.NumPriorities]uint32
 	var prev *task
 	for x := q.all.first; x != nil; prev, x = x, x.peers.next {
 		n++
 		if x.peers.prev != prev || prev != nil && prev.id >= x.id {
 			return fmt.Errorf("T2: task %x is out of the order of the submits to %q", uint64(x.id), q.settings.Queue)
 		}
-		if x.held() != (x.place == waiting) && x.place != blocked && x.place != dead {
-			return fmt.Errorf("T2: task %x is %s and waits for others: %v", uint64(x.id), x.place.name(), x.held())
+		if x.held() != (x.place == command.StateWaiting) && x.place != command.StateBlocked && x.place != command.StateDead {
+			return fmt.Errorf("T2: task %x is %s and waits for others: %v", uint64(x.id), x.place.Name(), x.held())
 		}
 		asks[x.line()]++
-		if x.place == ready {
+		if x.place == command.StateReady {
 			standing[x.priority]++
 		}
 	}

@@ -3,6 +3,9 @@ package machine
 import (
 	"math"
 	"sort"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // When a wall clock that jumped forward is set right, the start times, deadlines and unique windows
@@ -12,12 +15,16 @@ import (
 
 // correction is the time that one jump took from the tasks up to last.
 type correction struct {
-	last TaskID
+	last command.TaskID
 	by   uint64 // ns
 	now  uint64 // real time at which the clock was set right
 }
 
-func (c *correction) fields(k *coder) { k.u64((*uint64)(&c.last)); k.u64(&c.by); k.u64(&c.now) }
+func (c *correction) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&c.last))
+	k.Uint64(&c.by)
+	k.Uint64(&c.now)
+}
 
 // corrections are in the order in which they were made, which is also that of their tasks.
 type corrections []correction
@@ -25,12 +32,12 @@ type corrections []correction
 // corrected is how many corrections the stored times of a record include.
 type corrected uint16
 
-func (n *corrected) fields(k *coder) {
+func (n *corrected) Fields(k *codec.Coder) {
 	v := uint64(*n)
-	if k.u64(&v); v > math.MaxUint16 {
-		k.fail("number of clock corrections")
+	if k.Uint64(&v); v > math.MaxUint16 {
+		k.Fail("number of clock corrections")
 	}
-	if k.reading {
+	if k.Reading {
 		*n = corrected(v)
 	}
 }
@@ -43,14 +50,14 @@ func (all *corrections) add(c correction) {
 }
 
 // owed returns the corrections that the stored times of a task, or of its unique key, lack.
-func (all corrections) owed(id TaskID, have corrected) corrections {
+func (all corrections) owed(id command.TaskID, have corrected) corrections {
 	rest := all[min(int(have), len(all)):]
 	return rest[sort.Search(len(rest), func(i int) bool { return rest[i].last >= id }):]
 }
 
-func (all *corrections) fields(k *coder) {
-	if list(k, (*[]correction)(all)); len(*all) > math.MaxUint16 {
-		k.fail("number of clock corrections")
+func (all *corrections) Fields(k *codec.Coder) {
+	if codec.List(k, (*[]correction)(all)); len(*all) > math.MaxUint16 {
+		k.Fail("number of clock corrections")
 	}
 }
 
@@ -61,7 +68,7 @@ func (all corrections) times(x *task) (at, deadline uint64) {
 	}
 	at, deadline = x.more.at, x.more.deadline
 	for _, c := range all.owed(x.id, x.more.corrected) {
-		if x.claim == 0 && x.place != ready && at > c.now { // otherwise at is not from the submit
+		if x.claim == 0 && x.place != command.StateReady && at > c.now { // otherwise at is not from the submit
 			at = later(at, c.by)
 		}
 		if deadline != 0 {

@@ -1,6 +1,10 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/version"
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // cron is a schedule whose ticks become tasks. Every node that runs the schedule submits
 // them, and each tick is taken once: the highest one that was is kept for as long as the
@@ -8,10 +12,8 @@ import "github.com/clatter-go/clatter/internal/version"
 type cron struct {
 	schedule string
 	last     int64 // Unix ns, by the leader's wall clock
-	CronRecord
+	command.CronRecord
 }
-
-const maxTicks = 1000 // of one command
 
 // cron returns a schedule, or nil.
 func (t *tasks) cron(queue, name string) *cron {
@@ -22,8 +24,8 @@ func (t *tasks) cron(queue, name string) *cron {
 }
 
 // tick carries out a Cron command. At cluster version 1 its CronRequest is zero.
-func (t *tasks) tick(a *apply, s *session, c *Cron) Result {
-	if why := c.wrong(); why != "" {
+func (t *tasks) tick(a *apply, s *session, c *command.Cron) command.Result {
+	if why := c.Problem(); why != "" {
 		return invalid(why)
 	}
 	e := t.cron(c.Queue, c.Name)
@@ -31,16 +33,16 @@ func (t *tasks) tick(a *apply, s *session, c *Cron) Result {
 	case c.Remove && e != nil:
 		delete(t.queues[c.Queue].crons, c.Name)
 		t.crons--
-		return Result{}
+		return command.Result{}
 	case c.Remove:
-		return Result{}
+		return command.Result{}
 	case c.New && len(c.Ticks) == 0:
 		return t.schedule(a, s, c)
 	case e == nil: // removed: whoever still runs it is to stop
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	case len(c.Ticks) == 0 && !c.Resume && !c.Rewind:
 	case c.Seen != e.Rev:
-		return e.answer(a, Conflict, nil)
+		return e.answer(a, command.Conflict, nil)
 	case c.Resume:
 		e.resume(a, s, c)
 	case c.Rewind:
@@ -48,39 +50,39 @@ func (t *tasks) tick(a *apply, s *session, c *Cron) Result {
 	default:
 		return t.submitTicks(a, e, c)
 	}
-	return e.answer(a, OK, nil)
+	return e.answer(a, command.OK, nil)
 }
 
-func (e *cron) answer(a *apply, code Code, ids []TaskID) Result {
-	return Result{Code: code, Body: a.encode(&CronAnswer{Last: e.last, Now: a.wall, IDs: ids, CronRecord: e.CronRecord}, 128)}
+func (e *cron) answer(a *apply, code command.Code, ids []command.TaskID) command.Result {
+	return command.Result{Code: code, Body: a.encode(&command.CronAnswer{Last: e.last, Now: a.wall, IDs: ids, CronRecord: e.CronRecord}, 128)}
 }
 
 // submitTicks submits the tasks of a schedule, or the first of them if there is no room for all.
-func (t *tasks) submitTicks(a *apply, e *cron, c *Cron) Result {
+func (t *tasks) submitTicks(a *apply, e *cron, c *command.Cron) command.Result {
 	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.last || last > a.wall {
-		return e.answer(a, Conflict, nil)
+		return e.answer(a, command.Conflict, nil)
 	}
 	if expired := dropExpired(c, a.wall); len(c.Ticks) == 0 {
 		e.last = expired
-		return e.answer(a, OK, nil)
+		return e.answer(a, command.OK, nil)
 	}
 	t.freeLapsed(a, c.Queue, c.Tasks)
-	submit := &Submit{Queue: c.Queue, Tasks: c.Tasks}
+	submit := &command.Submit{Queue: c.Queue, Tasks: c.Tasks}
 	r := t.refuse(submit)
 	// Who has missed more ticks than the queue may hold would never get them in at once.
-	for r.Code == Full && len(submit.Tasks) > 1 {
+	for r.Code == command.Full && len(submit.Tasks) > 1 {
 		submit.Tasks = submit.Tasks[:len(submit.Tasks)/2]
 		r = t.refuse(submit)
 	}
-	if r.Code != OK {
+	if r.Code != command.OK {
 		return r
 	}
 	e.last = int64(c.Ticks[len(submit.Tasks)-1])
-	return e.answer(a, OK, t.put(a, submit).IDs)
+	return e.answer(a, command.OK, t.put(a, submit).IDs)
 }
 
 // schedule registers a schedule. What was due before anybody asked for it is not missed.
-func (t *tasks) schedule(a *apply, s *session, c *Cron) Result {
+func (t *tasks) schedule(a *apply, s *session, c *command.Cron) command.Result {
 	if t.crowded(c.Queue) {
 		return full("queues", t.limit.Queues)
 	}
@@ -97,46 +99,26 @@ func (t *tasks) schedule(a *apply, s *session, c *Cron) Result {
 	}
 	if a.m.version < version.Second {
 		e.schedule = c.Schedule
-		return e.answer(a, OK, nil)
+		return e.answer(a, command.OK, nil)
 	}
 	if e.register(a, s, c); created {
 		e.Born, e.Since = e.Rev, a.wall
 	}
-	return e.answer(a, OK, nil)
+	return e.answer(a, command.OK, nil)
 }
 
-// wrong says what is wrong with a command, whatever the state is. The ticks must be in order,
-// because of those taken only the last is remembered.
-func (c *Cron) wrong() string {
-	if why := checkName(c.Queue); why != "" {
-		return "queue " + why
-	}
-	if why := checkName(c.Name); why != "" {
-		return "schedule " + why
-	}
-	if len(c.Schedule) > maxOrderKey || len(c.Ticks) > maxTicks || len(c.Ticks) != len(c.Tasks) {
-		return "a schedule has a description of 256 bytes, and 1000 ticks with a task each, at most"
-	}
-	for i := range c.Ticks {
-		if i > 0 && c.Ticks[i] <= c.Ticks[i-1] || c.Ticks[i]>>63 != 0 { // the latter is before 1970 as a wall clock has it
-			return "the ticks are not in order"
-		}
-	}
-	return ""
-}
-
-func (e *cron) fields(k *coder) {
-	k.str(&e.schedule)
-	k.i64(&e.last)
-	if k.has(version.Second) {
-		e.CronRecord.fields(k)
+func (e *cron) Fields(k *codec.Coder) {
+	k.String(&e.schedule)
+	k.Int64(&e.last)
+	if k.Has(version.Second) {
+		e.CronRecord.Fields(k)
 	}
 }
 
 // schedules lists the schedules of a queue by name.
-func (q *queue) schedules() (all []CronState) {
+func (q *queue) schedules() (all []command.CronState) {
 	for _, name := range sortedKeys(q.crons) {
-		all = append(all, CronState{Name: name, Schedule: q.crons[name].schedule, Last: q.crons[name].last})
+		all = append(all, command.CronState{Name: name, Schedule: q.crons[name].schedule, Last: q.crons[name].last})
 	}
 	return all
 }

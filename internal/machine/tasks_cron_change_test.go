@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // cronRig applies Cron commands for one schedule at cluster version 2, at a wall time of its choice.
@@ -22,27 +24,27 @@ func newCronRig(t *testing.T, sessions int) *cronRig {
 }
 
 // send also checks that a snapshot keeps the outcome.
-func (b *cronRig) send(who int, c Cron) (code Code, a CronAnswer) {
+func (b *cronRig) send(who int, c command.Cron) (code command.Code, a command.CronAnswer) {
 	b.seq++
 	c.Queue, c.Name = "jobs", "report"
-	cmd := Cmd{Session: b.ids[who], Seq: b.seq, Floor: b.seq, Op: OpCron, Body: Encode(&c)}
-	out, err := b.m.Apply(b.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: b.m.clock, Wall: b.wall}, [][]byte{Encode(&cmd)}))
+	cmd := command.Cmd{Session: b.ids[who], Seq: b.seq, Floor: b.seq, Op: command.OpCron, Body: command.Encode(&c)}
+	out, err := b.m.Apply(b.m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: b.m.clock, Wall: b.wall}, [][]byte{command.Encode(&cmd)}))
 	require.NoError(b.t, err)
-	require.NoError(b.t, Decode(out.Answers[0].Result.Body, &a))
+	require.NoError(b.t, command.Decode(out.Answers[0].Result.Body, &a))
 	twin := New()
 	require.NoError(b.t, twin.Restore(b.m.Encode()))
 	require.Equal(b.t, b.m.tasks.cron("jobs", "report"), twin.tasks.cron("jobs", "report"))
 	return out.Answers[0].Result.Code, a
 }
 
-func (b *cronRig) register(who int, schedule string) CronAnswer {
-	code, a := b.send(who, Cron{New: true, Schedule: schedule, CronRequest: CronRequest{CronDefinition: CronDefinition{Timing: mixBytes(0, []byte(schedule))}}})
-	require.Equal(b.t, OK, code)
+func (b *cronRig) register(who int, schedule string) command.CronAnswer {
+	code, a := b.send(who, command.Cron{New: true, Schedule: schedule, CronRequest: command.CronRequest{CronDefinition: command.CronDefinition{Timing: mixBytes(0, []byte(schedule))}}})
+	require.Equal(b.t, command.OK, code)
 	return a
 }
 
-func (b *cronRig) ticks(r CronRequest, seconds ...uint64) (Code, CronAnswer) {
-	c := Cron{CronRequest: r, Tasks: make([]TaskSpec, len(seconds))}
+func (b *cronRig) ticks(r command.CronRequest, seconds ...uint64) (command.Code, command.CronAnswer) {
+	c := command.Cron{CronRequest: r, Tasks: make([]command.TaskSpec, len(seconds))}
 	for _, s := range seconds {
 		c.Ticks = append(c.Ticks, s*second)
 	}
@@ -55,42 +57,42 @@ func TestATickIsRefusedUnlessItsSenderHasSeenTheLatestRegistration(t *testing.T)
 	b.wall += 10 * second
 	changed := b.register(1, "daily")
 	require.Equal(t, []any{old.Born, "hourly", b.wall, 1}, []any{changed.Born, changed.Previous, changed.Since, len(changed.Runners)})
-	for _, r := range []CronRequest{{}, {Seen: old.Rev}, {Seen: old.Rev, Resume: true}} {
+	for _, r := range []command.CronRequest{{}, {Seen: old.Rev}, {Seen: old.Rev, Resume: true}} {
 		code, a := b.ticks(r, 1005)
-		require.Equal(t, Conflict, code)
+		require.Equal(t, command.Conflict, code)
 		require.Equal(t, changed, a)
 	}
-	code, a := b.ticks(CronRequest{Seen: changed.Rev}, 1005)
-	require.Equal(t, OK, code)
+	code, a := b.ticks(command.CronRequest{Seen: changed.Rev}, 1005)
+	require.Equal(t, command.OK, code)
 	require.Len(t, a.IDs, 1)
 }
 
 func TestAScheduleRemembersItsLatestRunners(t *testing.T) {
-	b := newCronRig(t, MaxCronRunners+2)
-	var a CronAnswer
+	b := newCronRig(t, command.MaxCronRunners+2)
+	var a command.CronAnswer
 	for who := range b.ids {
 		b.m.sessions.open(b.ids[who]).opening.node = fmt.Sprint("n", who)
 		b.register(who, "daily")
 		a = b.register(who, "daily")
 	}
-	require.Len(t, a.Runners, MaxCronRunners)
+	require.Len(t, a.Runners, command.MaxCronRunners)
 	require.Equal(t, "n2", a.Runners[0].Node)
 }
 
 func TestOnlyALastTickFarInTheFutureIsMovedBack(t *testing.T) {
 	b := newCronRig(t, 1)
 	first := b.register(0, "daily")
-	b.wall -= CronRewindAfter
-	_, a := b.ticks(CronRequest{Seen: first.Rev, Rewind: true})
+	b.wall -= command.CronRewindAfter
+	_, a := b.ticks(command.CronRequest{Seen: first.Rev, Rewind: true})
 	require.Equal(t, first.Last, a.Last)
 	b.wall--
-	_, a = b.ticks(CronRequest{Seen: first.Rev, Rewind: true})
+	_, a = b.ticks(command.CronRequest{Seen: first.Rev, Rewind: true})
 	require.Equal(t, []int64{b.wall, b.wall, first.Last}, []int64{a.Last, a.Since, a.Rewound})
 }
 
 func TestATickThatExpiredOnItsWayMakesNoTask(t *testing.T) {
 	b := newCronRig(t, 1)
-	r := CronRequest{Seen: b.register(0, "daily").Rev, Expire: 10 * second}
+	r := command.CronRequest{Seen: b.register(0, "daily").Rev, Expire: 10 * second}
 	b.wall = 1030 * second
 	_, a := b.ticks(r, 1010)
 	require.Empty(t, a.IDs)
@@ -103,11 +105,11 @@ func TestATickThatExpiredOnItsWayMakesNoTask(t *testing.T) {
 func TestOneScheduleIsReadWithoutTheOthers(t *testing.T) {
 	b := newCronRig(t, 1)
 	want := b.register(0, "daily")
-	require.Equal(t, Result{Body: Encode(&want)}, b.m.Query(&Query{Kind: QuerySchedule, Name: "jobs", After: "report"}))
-	require.Equal(t, NotFound, b.m.Query(&Query{Kind: QuerySchedule, Name: "jobs", After: "other"}).Code)
+	require.Equal(t, command.Result{Body: command.Encode(&want)}, b.m.Query(&command.Query{Kind: command.QuerySchedule, Name: "jobs", After: "report"}))
+	require.Equal(t, command.NotFound, b.m.Query(&command.Query{Kind: command.QuerySchedule, Name: "jobs", After: "other"}).Code)
 	for n, schedules := range []int{1, 0} {
-		var s QueueStats
-		require.NoError(t, Decode(b.m.Query(&Query{Kind: QueryStats, Name: "jobs", N: uint64(n)}).Body, &s))
+		var s command.QueueStats
+		require.NoError(t, command.Decode(b.m.Query(&command.Query{Kind: command.QueryStats, Name: "jobs", N: uint64(n)}).Body, &s))
 		require.Len(t, s.Crons, schedules)
 	}
 }
@@ -118,8 +120,8 @@ func TestAHolderIsReadWithoutTheWholeLine(t *testing.T) {
 		b.acquire(who, 1, "x")
 	}
 	for limit, waiters := range []int{3, 1} {
-		var info LockInfo
-		require.NoError(t, Decode(b.m.Query(&Query{Kind: QueryLock, Space: SpaceLock, Name: "x", Limit: uint64(limit)}).Body, &info))
+		var info command.LockInfo
+		require.NoError(t, command.Decode(b.m.Query(&command.Query{Kind: command.QueryLock, Space: command.SpaceLock, Name: "x", Limit: uint64(limit)}).Body, &info))
 		require.Equal(t, []int{1, waiters, 3}, []int{len(info.Holders), len(info.Waiters), int(info.Waiting)})
 	}
 }

@@ -1,14 +1,14 @@
 package machine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // From version 2 on, a worker that cannot decode a payload hands the task back with its reader. The
 // task moves to a line that excludes that reader, so it is ready at once for all other workers and
 // costs nothing while there are none.
-
-// ReaderGeneration masks the bits of a reader that count its generations. A task excludes only the
-// generation that has declined it last.
-const ReaderGeneration = 1<<16 - 1
 
 const (
 	maxExcluded       = 16  // readers of one task
@@ -17,13 +17,13 @@ const (
 
 // decline returns the end that puts a declined task back. It keeps its delay only if the same reader
 // might get the task again.
-func (q *queue) decline(x *task, e End) *End {
+func (q *queue) decline(x *task, e command.End) *command.End {
 	l := x.line()
 	e.Delay = max(e.Delay, second/10)
 	if slices.Contains(l.excluded, e.Reader) {
 		return &e
 	}
-	excluded := slices.DeleteFunc(slices.Clone(l.excluded), func(r uint64) bool { return r^e.Reader <= ReaderGeneration })
+	excluded := slices.DeleteFunc(slices.Clone(l.excluded), func(r uint64) bool { return r^e.Reader <= command.ReaderGeneration })
 	overflow := len(excluded) == maxExcluded
 	if overflow {
 		excluded = nil

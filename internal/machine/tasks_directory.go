@@ -3,30 +3,12 @@ package machine
 import (
 	"slices"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
-// QueueList is a page of queues, by name.
-type QueueList struct {
-	Queues []QueueEntry
-	More   bool
-}
-
-func (m *QueueList) fields(k *coder) { list(k, &m.Queues); k.flag(&m.More) }
-
-// QueueEntry is a queue whose workers and schedules are counted, not listed.
-type QueueEntry struct {
-	QueueSummary
-	WorkerCount, CronCount uint64
-}
-
-func (m *QueueEntry) fields(k *coder) {
-	k.u64(&m.WorkerCount)
-	k.u64(&m.CronCount)
-	m.QueueSummary.fields(k)
-}
-
 // listQueues answers QueryQueues.
-func (t *tasks) listQueues(q *Query, now moment) Result {
+func (t *tasks) listQueues(q *command.Query, now moment) command.Result {
 	var names []string
 	for name := range t.queues {
 		if name > q.After && strings.HasPrefix(name, q.Name) {
@@ -38,11 +20,11 @@ func (t *tasks) listQueues(q *Query, now moment) Result {
 	if q.Limit > 0 && q.Limit < listPage {
 		most = int(q.Limit)
 	}
-	page := QueueList{More: len(names) > most}
+	page := command.QueueList{More: len(names) > most}
 	names = names[:min(len(names), most)]
 	for _, name := range names {
 		queue := t.queues[name]
-		page.Queues = append(page.Queues, QueueEntry{QueueSummary: QueueSummary{name, queue.stats(now)}, CronCount: uint64(len(queue.crons))})
+		page.Queues = append(page.Queues, command.QueueEntry{QueueSummary: command.QueueSummary{Name: name, QueueStats: queue.stats(now)}, CronCount: uint64(len(queue.crons))})
 	}
 	for _, o := range t.owners {
 		from, _ := o.find(q.After)
@@ -56,5 +38,5 @@ func (t *tasks) listQueues(q *Query, now moment) Result {
 			}
 		}
 	}
-	return Result{Body: Encode(&page)}
+	return command.Result{Body: command.Encode(&page)}
 }

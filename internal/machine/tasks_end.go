@@ -5,28 +5,29 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // finish ends attempts. An end counts only if its session still has the task under
 // the same claim (T1): whoever lost a task meanwhile is refused.
-func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
+func (t *tasks) finish(a *apply, s *session, c *command.Finish) command.Result {
 	for i := range c.Ends {
-		if why := c.Ends[i].wrong(a.m.version); why != "" {
+		if why := c.Ends[i].Problem(a.m.version); why != "" {
 			return invalid(fmt.Sprintf("end %d: %s", i, why))
 		}
 	}
 	a.expect(len(c.Ends))
-	var answer FinishAnswer
+	var answer command.FinishAnswer
 	for i := range c.Ends {
 		e := &c.Ends[i]
 		x := t.byID.at(e.ID)
 		switch {
 		case x == nil || x.owner == nil || x.claim != e.Claim || x.owner.owner.id != s.id || x.queue.settings.Queue != c.Queue:
 			answer.Refused = append(answer.Refused, uint64(i))
-		case x.place == stopping:
+		case x.place == command.StateStopping:
 			answer.Refused = append(answer.Refused, uint64(i))
-			if e.How != EndCheckpoint { // its handler is still at it
+			if e.How != command.EndCheckpoint { // its handler is still at it
 				t.stopped(a, x)
 			}
 		default:
@@ -35,68 +36,54 @@ func (t *tasks) finish(a *apply, s *session, c *Finish) Result {
 			t.recount(x)
 		}
 	}
-	return Result{Body: Encode(&answer)}
-}
-
-func (e *End) wrong(v uint8) string {
-	switch {
-	case e.How < EndDone || e.How > EndReceived || e.How > EndTransfer && v < version.Second:
-		return fmt.Sprintf("how %d is not known", e.How)
-	case len(e.Result) > maxPayload:
-		return fmt.Sprintf("a result has at most %d bytes, not %d", maxPayload, len(e.Result))
-	case len(e.Checkpoint) > maxCheckpoint:
-		return fmt.Sprintf("a checkpoint has at most %d bytes, not %d", maxCheckpoint, len(e.Checkpoint))
-	case e.Node != "" && checkName(e.Node) != "":
-		return "node " + checkName(e.Node)
-	}
-	return ""
+	return command.Result{Body: command.Encode(&answer)}
 }
 
 // end carries out the end of an attempt under the current claim.
-func (t *tasks) end(a *apply, x *task, e *End) {
+func (t *tasks) end(a *apply, x *task, e *command.End) {
 	x.changing()
 	x.noteProgress(e.Progress)
 	switch e.How {
-	case EndCheckpoint:
+	case command.EndCheckpoint:
 		if e.Progress.Reported && len(e.Checkpoint) == 0 {
 			return
 		}
 		t.progress(a, x, e.Checkpoint)
 		t.checkpoint(x, e.Checkpoint)
 		return
-	case EndReceived:
+	case command.EndReceived:
 		x.extra().unconfirmed = false
 		return
 	}
 	from := x.owner.owner
-	t.move(x, nowhere, nil) // its weight leaves the worker before it changes
+	t.move(x, command.StateNone, nil) // its weight leaves the worker before it changes
 	if e.Node != "" {
 		x.more.node = e.Node
 	}
-	if e.How == EndRetry || e.How == EndDead {
+	if e.How == command.EndRetry || e.How == command.EndDead {
 		x.noteFailure(a, x.more.node, e.Err)
 	}
 	switch e.How {
-	case EndDone:
-		t.conclude(a, x, done, "", e.Result)
-	case EndDiscard:
-		t.conclude(a, x, discarded, cut(e.Err), nil)
-	case EndDead:
+	case command.EndDone:
+		t.conclude(a, x, command.StateDone, "", e.Result)
+	case command.EndDiscard:
+		t.conclude(a, x, command.StateDiscarded, cut(e.Err), nil)
+	case command.EndDead:
 		if len(e.Checkpoint) > 0 { // for when it is redriven
 			t.save(x, e.Checkpoint)
 		}
-		t.conclude(a, x, dead, cut(e.Err), e.Result)
-	case EndRetry:
+		t.conclude(a, x, command.StateDead, cut(e.Err), e.Result)
+	case command.EndRetry:
 		t.again(a, x, fresh, e)
-	case EndRelease:
+	case command.EndRelease:
 		x.attempt--
 		if e.Reader != 0 {
 			e = x.queue.decline(x, *e)
 		}
 		t.again(a, x, returned, e)
-	case EndLost:
+	case command.EndLost:
 		t.lose(a, x, &owner{node: x.more.node}, false)
-	case EndTransfer:
+	case command.EndTransfer:
 		t.transfer(a, x, from, e)
 	}
 }
@@ -113,11 +100,11 @@ func (t *tasks) checkpoint(x *task, b []byte) {
 
 // again puts a task back in line that has left its worker. Whatever ends an attempt in order is cleared of having killed
 // its workers, a snooze as well, which asks for a delay; what is handed back has not been tried.
-func (t *tasks) again(a *apply, x *task, r rank, e *End) {
+func (t *tasks) again(a *apply, x *task, r rank, e *command.End) {
 	t.progress(a, x, e.Checkpoint)
-	delayed := scheduled
+	delayed := command.StateScheduled
 	if r == fresh {
-		delayed = retrying
+		delayed = command.StateRetrying
 	}
 	if r == fresh || e.Delay != 0 {
 		t.acquit(x)
@@ -137,7 +124,7 @@ func (t *tasks) again(a *apply, x *task, r rank, e *End) {
 		t.save(x, e.Checkpoint)
 	}
 	if x.late(a) {
-		t.conclude(a, x, dead, "deadline", nil)
+		t.conclude(a, x, command.StateDead, "deadline", nil)
 		return
 	}
 	t.enter(a, x, delayed)
@@ -152,7 +139,7 @@ func cut(err string) string {
 }
 
 // conclude finishes a task for good and tells those who wait for it.
-func (t *tasks) conclude(a *apply, x *task, how place, err string, value []byte) {
+func (t *tasks) conclude(a *apply, x *task, how command.TaskState, err string, value []byte) {
 	t.move(x, how, nil)
 	t.settled(x, how, err, value)
 	x.noteEnd(a)
@@ -161,10 +148,10 @@ func (t *tasks) conclude(a *apply, x *task, how place, err string, value []byte)
 }
 
 // settled notes how a task has ended, and gives back what only the unfinished have.
-func (t *tasks) settled(x *task, how place, err string, value []byte) {
+func (t *tasks) settled(x *task, how command.TaskState, err string, value []byte) {
 	more := x.extra()
 	t.unload(x)
-	if how == done || how == discarded {
+	if how == command.StateDone || how == command.StateDiscarded {
 		x.queue.succeeded++
 	} else {
 		x.queue.failed++
@@ -173,7 +160,7 @@ func (t *tasks) settled(x *task, how place, err string, value []byte) {
 	if len(value) > 0 {
 		more.value = cloned(value)
 	}
-	if how != dead { // the dead may be tried once more
+	if how != command.StateDead { // the dead may be tried once more
 		x.payload, more.checkpoint, more.carried = nil, nil, nil
 		more.memo = nil
 		x.queue.unchoose(x)
@@ -181,7 +168,7 @@ func (t *tasks) settled(x *task, how place, err string, value []byte) {
 			more.ties.after = nil
 		}
 	}
-	if u := more.unique; u != nil && (u.until == 0 || how == dead || how == cancelled) {
+	if u := more.unique; u != nil && (u.until == 0 || how == command.StateDead || how == command.StateCancelled) {
 		t.free(u)
 	}
 	t.acquit(x)
@@ -191,17 +178,17 @@ func (t *tasks) settled(x *task, how place, err string, value []byte) {
 // announce tells those who wait for a task how it has ended.
 func (t *tasks) announce(a *apply, x *task) {
 	result := x.result()
-	a.change(Event{Kind: EventTask, Name: x.queue.settings.Queue, N: uint64(x.id), Last: true, Body: Encode(&result)})
+	a.change(command.Event{Kind: command.EventTask, Name: x.queue.settings.Queue, N: uint64(x.id), Last: true, Body: command.Encode(&result)})
 }
 
 // bury keeps a finished task for as long as finished ones are kept, and lets the
 // next of its lane go.
-func (t *tasks) bury(a *apply, x *task, how place) {
+func (t *tasks) bury(a *apply, x *task, how command.TaskState) {
 	q := x.queue
 	x.more.at = a.now()
 	t.setAlarm(x)
 	t.advance(a, x)
-	if how != dead {
+	if how != command.StateDead {
 		x.lane = nil
 	}
 	if x.more.ties != nil && len(x.more.ties.next) > 0 {
@@ -229,30 +216,30 @@ func (t *tasks) forget(x *task) {
 func (t *tasks) exhume(x *task) {
 	q := x.queue
 	t.unkeep(x)
-	t.move(x, nowhere, nil)
+	t.move(x, command.StateNone, nil)
 	t.armRetention(q)
 }
 
 // cancel ends a task that is not finished, wherever it is.
-func (t *tasks) cancel(a *apply, _ *session, c *CancelTask) Result {
+func (t *tasks) cancel(a *apply, _ *session, c *command.CancelTask) command.Result {
 	x := t.byID.at(c.ID)
 	if x == nil || c.Queue != "" && c.Queue != x.queue.settings.Queue {
-		return Result{Code: NotFound}
+		return command.Result{Code: command.NotFound}
 	}
-	if x.place == running && x.owner.owner.gone {
+	if x.place == command.StateRunning && x.owner.owner.gone {
 		s := t.sessions.known(x.owner.owner.id)
 		t.takeBack(a, x, s.crashed, s.oneClaim)
 	}
-	if x.place >= stopping {
+	if x.place >= command.StateStopping {
 		result := x.result()
-		return Result{Code: Conflict, Body: Encode(&result)}
+		return command.Result{Code: command.Conflict, Body: command.Encode(&result)}
 	}
-	if x.place == running {
+	if x.place == command.StateRunning {
 		t.stop(a, x, cut(c.Reason))
 	} else {
-		t.conclude(a, x, cancelled, cut(c.Reason), nil)
+		t.conclude(a, x, command.StateCancelled, cut(c.Reason), nil)
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // stop cancels a running task. It is finished for everyone but its worker, who is
@@ -263,10 +250,10 @@ func (t *tasks) stop(a *apply, x *task, reason string) {
 	s := t.sessions.open(w.owner.id)
 	s.changing()
 	s.cancels++ // its owner finds a lost notice by this (protocol 15)
-	a.tell(Event{Kind: EventCancel, Session: s.id, Seq: s.cancels, Token: x.claim, N: uint64(x.id), Name: x.queue.settings.Queue})
+	a.tell(command.Event{Kind: command.EventCancel, Session: s.id, Seq: s.cancels, Token: x.claim, N: uint64(x.id), Name: x.queue.settings.Queue})
 	was := x.weight()
-	t.move(x, stopping, w)
-	t.settled(x, cancelled, reason, nil)
+	t.move(x, command.StateStopping, w)
+	t.settled(x, command.StateCancelled, reason, nil)
 	x.noteEnd(a)
 	w.bytes -= was - x.weight() // what it was sent need not fit a message any more
 	t.feed(w)
@@ -275,8 +262,8 @@ func (t *tasks) stop(a *apply, x *task, reason string) {
 
 // stopped takes a cancelled task from its worker.
 func (t *tasks) stopped(a *apply, x *task) {
-	t.move(x, cancelled, nil)
-	t.bury(a, x, cancelled)
+	t.move(x, command.StateCancelled, nil)
+	t.bury(a, x, command.StateCancelled)
 }
 
 // blame remembers a loss that was counted against a task, because it may have been
@@ -284,13 +271,13 @@ func (t *tasks) stopped(a *apply, x *task) {
 type blame struct {
 	node string
 	boot uint64
-	task TaskID
+	task command.TaskID
 }
 
-func (b *blame) fields(k *coder) {
-	k.str(&b.node)
-	k.u64(&b.boot)
-	k.u64((*uint64)(&b.task))
+func (b *blame) Fields(k *codec.Coder) {
+	k.String(&b.node)
+	k.Uint64(&b.boot)
+	k.Uint64((*uint64)(&b.task))
 }
 
 // acquit forgets which losses were counted against a task.
@@ -301,7 +288,7 @@ func (t *tasks) acquit(x *task) {
 }
 
 // ended puts the tasks of a session back.
-func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
+func (t *tasks) ended(a *apply, id command.SessionID, crashed bool) {
 	o := t.dismiss(a, id)
 	if o == nil {
 		return
@@ -317,7 +304,7 @@ func (t *tasks) ended(a *apply, id SessionID, crashed bool) {
 }
 
 // dismiss ends the declarations and wishes of a session that has ended. It returns nil if that is no worker.
-func (t *tasks) dismiss(a *apply, id SessionID) *owner {
+func (t *tasks) dismiss(a *apply, id command.SessionID) *owner {
 	t.withdraw(a, id)
 	o := t.owners[id]
 	if o == nil {
@@ -339,12 +326,12 @@ func (t *tasks) dismiss(a *apply, id SessionID) *owner {
 // lost with one that did not, unless it cannot have started there.
 func (t *tasks) takeBack(a *apply, x *task, crashed, alone bool) {
 	switch {
-	case x.place == stopping:
+	case x.place == command.StateStopping:
 		t.stopped(a, x)
 	case crashed && !x.unconfirmed():
 		t.lose(a, x, x.owner.owner, alone)
 	default:
-		t.end(a, x, &End{How: EndRelease})
+		t.end(a, x, &command.End{How: command.EndRelease})
 	}
 }
 
@@ -362,19 +349,19 @@ func (t *tasks) lose(a *apply, x *task, o *owner, alone bool) {
 		t.trimBlames()
 	}
 	if most := x.queue.settings.MaxCrashes; uint64(x.crashes) >= most {
-		t.conclude(a, x, dead, fmt.Sprintf("its worker was lost %d times, the last one on node %s", x.lost, o.node), nil)
+		t.conclude(a, x, command.StateDead, fmt.Sprintf("its worker was lost %d times, the last one on node %s", x.lost, o.node), nil)
 		return
 	}
-	t.move(x, nowhere, nil)
+	t.move(x, command.StateNone, nil)
 	if x.rank = lost; again {
 		x.rank = suspects
 	}
 	if x.late(a) {
-		t.conclude(a, x, dead, "deadline", nil)
+		t.conclude(a, x, command.StateDead, "deadline", nil)
 		return
 	}
 	x.extra().at = 0
-	t.enter(a, x, scheduled)
+	t.enter(a, x, command.StateScheduled)
 }
 
 // opened hears that a node opened a session. The same boot as before proves that

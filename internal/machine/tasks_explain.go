@@ -1,66 +1,13 @@
 package machine
 
-import "slices"
+import (
+	"slices"
 
-// WaitReason says why a task is not running.
-type WaitReason uint8
-
-// The reasons, with the fields of TaskWait that they set.
-const (
-	WaitDelay      WaitReason = iota + 1 // Until
-	WaitRetry                            // Until
-	WaitDependency                       // Tasks
-	WaitOrderKey                         // Tasks: the head of its lane
-	WaitPaused
-	WaitUndecodable
-	WaitNoWorker
-	WaitAffinity // Labels
-	WaitKeyCap   // Limit
-	WaitCap      // Limit
-	WaitRestore  // Until
-	WaitRate     // Until
-	WaitBusy
+	"github.com/clatter-go/clatter/internal/command"
 )
 
-// TaskWait is why a task is not running; zero if it runs or is finished.
-type TaskWait struct {
-	Reason WaitReason
-	Tasks  []TaskID
-	Labels []string
-	Limit  uint64
-	Until  int64 // Unix ns
-}
-
-func (m *TaskWait) fields(k *coder) {
-	k.u8((*uint8)(&m.Reason))
-	u64s(k, &m.Tasks)
-	strs(k, &m.Labels)
-	k.u64(&m.Limit)
-	k.i64(&m.Until)
-}
-
-// TaskDetails is the part of a TaskInfo that the first release does not send. Times are Unix ns, and
-// 0 is none.
-type TaskDetails struct {
-	FairKey              string
-	Started, Ended, Next int64
-	Failures             []TaskFailure
-	Progress             TaskProgress
-	Wait                 TaskWait
-}
-
-func (m *TaskDetails) fields(k *coder) {
-	k.str(&m.FairKey)
-	k.i64(&m.Started)
-	k.i64(&m.Ended)
-	k.i64(&m.Next)
-	list(k, &m.Failures)
-	nested(k, &m.Progress)
-	nested(k, &m.Wait)
-}
-
 // detailsSize is about what the details take in a message.
-func detailsSize(m *TaskDetails) int {
+func detailsSize(m *command.TaskDetails) int {
 	n := len(m.FairKey) + 9*len(m.Wait.Tasks) + int((&taskLog{m.Failures, m.Progress}).size())
 	for _, label := range m.Wait.Labels {
 		n += len(label) + 1
@@ -73,13 +20,13 @@ type explainer struct {
 	queue   *queue
 	now     moment
 	workers []*worker
-	unmet   map[*line]WaitReason
+	unmet   map[*line]command.WaitReason
 
 	corrections corrections
 }
 
 func (t *tasks) explainer(q *queue, now moment) *explainer {
-	e := &explainer{queue: q, now: now, unmet: map[*line]WaitReason{}, corrections: t.corrections}
+	e := &explainer{queue: q, now: now, unmet: map[*line]command.WaitReason{}, corrections: t.corrections}
 	for id, o := range t.owners {
 		if i, found := o.find(q.settings.Queue); found && !o.gone && !t.sessions.open(id).silent(now.clock) {
 			e.workers = append(e.workers, o.workers[i])
@@ -88,15 +35,15 @@ func (t *tasks) explainer(q *queue, now moment) *explainer {
 	return e
 }
 
-func (e *explainer) details(x *task) TaskDetails {
-	d := TaskDetails{FairKey: x.fairKey()}
+func (e *explainer) details(x *task) command.TaskDetails {
+	d := command.TaskDetails{FairKey: x.fairKey()}
 	if more := x.more; more != nil {
-		if x.attempt > 0 || x.place == scheduled { // otherwise it was handed back unstarted
+		if x.attempt > 0 || x.place == command.StateScheduled { // otherwise it was handed back unstarted
 			d.Started = more.started
 		}
-		if x.place >= stopping {
+		if x.place >= command.StateStopping {
 			d.Ended = more.ended
-		} else if at, _ := e.corrections.times(x); at > e.now.real && x.place != running {
+		} else if at, _ := e.corrections.times(x); at > e.now.real && x.place != command.StateRunning {
 			d.Next = wallPlus(e.now.wall, at-e.now.real)
 		}
 		if more.log != nil {
@@ -104,15 +51,15 @@ func (e *explainer) details(x *task) TaskDetails {
 		}
 	}
 	switch x.place {
-	case scheduled:
-		d.Wait = TaskWait{Reason: WaitDelay, Until: d.Next}
-	case retrying:
-		d.Wait = TaskWait{Reason: WaitRetry, Until: d.Next}
-	case waiting:
-		d.Wait = TaskWait{Reason: WaitDependency, Tasks: x.more.ties.after}
-	case blocked:
-		d.Wait = TaskWait{Reason: WaitOrderKey, Tasks: []TaskID{x.lane.head.id}}
-	case ready:
+	case command.StateScheduled:
+		d.Wait = command.TaskWait{Reason: command.WaitDelay, Until: d.Next}
+	case command.StateRetrying:
+		d.Wait = command.TaskWait{Reason: command.WaitRetry, Until: d.Next}
+	case command.StateWaiting:
+		d.Wait = command.TaskWait{Reason: command.WaitDependency, Tasks: x.more.ties.after}
+	case command.StateBlocked:
+		d.Wait = command.TaskWait{Reason: command.WaitOrderKey, Tasks: []command.TaskID{x.lane.head.id}}
+	case command.StateReady:
 		d.Wait = e.ready(x)
 	default:
 	}
@@ -120,38 +67,38 @@ func (e *explainer) details(x *task) TaskDetails {
 }
 
 // ready returns what holds up a ready task. What needs an operator comes before what passes by itself.
-func (e *explainer) ready(x *task) TaskWait {
+func (e *explainer) ready(x *task) command.TaskWait {
 	q, unmet := e.queue, e.unmetBy(x.line())
 	switch {
 	case q.paused:
-		return TaskWait{Reason: WaitPaused}
-	case unmet == WaitAffinity:
-		return TaskWait{Reason: unmet, Labels: x.line().needs}
+		return command.TaskWait{Reason: command.WaitPaused}
+	case unmet == command.WaitAffinity:
+		return command.TaskWait{Reason: unmet, Labels: x.line().needs}
 	case unmet != 0:
-		return TaskWait{Reason: unmet}
+		return command.TaskWait{Reason: unmet}
 	case x.keyCapped():
-		return TaskWait{Reason: WaitKeyCap, Limit: q.settings.MaxPerKey}
+		return command.TaskWait{Reason: command.WaitKeyCap, Limit: q.settings.MaxPerKey}
 	case q.capped():
-		return TaskWait{Reason: WaitCap, Limit: q.settings.MaxRunning}
+		return command.TaskWait{Reason: command.WaitCap, Limit: q.settings.MaxRunning}
 	case q.still > e.now.clock:
-		return TaskWait{Reason: WaitRestore, Until: wallPlus(e.now.wall, q.still-e.now.clock)}
+		return command.TaskWait{Reason: command.WaitRestore, Until: wallPlus(e.now.wall, q.still-e.now.clock)}
 	case q.nextStart() > e.now.clock:
-		return TaskWait{Reason: WaitRate, Until: wallPlus(e.now.wall, q.nextStart()-e.now.clock)}
+		return command.TaskWait{Reason: command.WaitRate, Until: wallPlus(e.now.wall, q.nextStart()-e.now.clock)}
 	}
-	return TaskWait{Reason: WaitBusy}
+	return command.TaskWait{Reason: command.WaitBusy}
 }
 
 // unmetBy returns why no worker of the queue may have the tasks of a line, or 0 if one may.
-func (e *explainer) unmetBy(l *line) WaitReason {
+func (e *explainer) unmetBy(l *line) command.WaitReason {
 	reason, known := e.unmet[l]
 	switch {
 	case known, slices.ContainsFunc(e.workers, l.admits):
 	case len(e.workers) > 0 && !l.soft && !slices.ContainsFunc(e.workers, func(w *worker) bool { return w.has(l.needs) }):
-		reason = WaitAffinity
+		reason = command.WaitAffinity
 	case len(l.excluded) > 0:
-		reason = WaitUndecodable
+		reason = command.WaitUndecodable
 	default:
-		reason = WaitNoWorker
+		reason = command.WaitNoWorker
 	}
 	e.unmet[l] = reason
 	return reason

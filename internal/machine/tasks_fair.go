@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Tasks with a FairKey belong to a tenant. Within a priority, the tenant whose last start lies
@@ -37,7 +40,7 @@ type backlog struct {
 }
 
 // turnOrder has the backlogs of a line by priority and class.
-type turnOrder [priorities][ranks]heap[*backlog]
+type turnOrder [command.NumPriorities][ranks]heap[*backlog]
 
 // class is the rank among tenants. Only tasks that lost a worker go out of turn: a tenant can
 // have any number of snoozed ones.
@@ -82,28 +85,28 @@ func (x *task) keyCapped() bool { return x.fairKey() != "" && x.backlog().tenant
 
 // shift updates the tenant of a task that has left the list of one place and is about to enter the
 // list of x.place.
-func (q *queue) shift(x *task, from place) {
-	if from != ready && !from.busy() && x.place != ready && !x.place.busy() {
+func (q *queue) shift(x *task, from command.TaskState) {
+	if from != command.StateReady && !from.Busy() && x.place != command.StateReady && !x.place.Busy() {
 		return
 	}
 	n := q.tenant(x.fairKey())
 	i, found := slices.BinarySearchFunc(n.backlogs, x, compareBacklogs)
 	switch {
-	case x.place == ready && !found:
+	case x.place == command.StateReady && !found:
 		b := &backlog{tenant: n, line: x.line(), priority: x.priority, rank: x.rank}
 		if b.line.turns == nil {
 			b.line.turns = &turnOrder{}
 		}
 		n.backlogs = slices.Insert(n.backlogs, i, b)
 		b.heap().push(b)
-	case x.place != ready && found && n.backlogs[i].tasks.first == nil:
+	case x.place != command.StateReady && found && n.backlogs[i].tasks.first == nil:
 		n.backlogs[i].heap().remove(n.backlogs[i].place)
 		n.backlogs = slices.Delete(n.backlogs, i, i+1)
 	}
-	if from.busy() {
+	if from.Busy() {
 		n.busy--
 	}
-	if x.place.busy() {
+	if x.place.Busy() {
 		n.busy++
 	}
 	q.reorder(n, n.turn)
@@ -259,19 +262,19 @@ func (q *queue) oldestKeyed(now moment) (ns uint64) {
 }
 
 // turnFields codes whose turn it is. The tenants themselves come with their tasks.
-func (t *tasks) turnFields(k *coder) {
+func (t *tasks) turnFields(k *codec.Coder) {
 	for _, q := range t.sortedQueues(k) {
 		if q.fair == nil {
 			continue
 		}
-		k.u64(&q.fair.turns)
-		if k.u64(&q.fair.unkeyed); !k.reading {
-			k.later(q.freezeTenants(k).writeAll)
+		k.Uint64(&q.fair.turns)
+		if k.Uint64(&q.fair.unkeyed); !k.Reading {
+			k.Defer(q.freezeTenants(k).writeAll)
 			continue
 		}
 		for _, key := range sortedKeys(q.fair.tenants) {
 			var turn uint64
-			k.u64(&turn)
+			k.Uint64(&turn)
 			q.reorder(q.fair.tenants[key], turn)
 		}
 	}
@@ -279,9 +282,9 @@ func (t *tasks) turnFields(k *coder) {
 
 // freezeTenants returns an image that writes the turn of a tenant, and links to the first task of
 // each of its backlogs.
-func (q *queue) freezeTenants(k *coder) *nameImage {
-	return freezeMap(k, &q.savedTenants, q.fair.tenants, func(k *coder, _ string, n *tenant) any {
-		if k.u64(&n.turn); len(n.backlogs) == 1 {
+func (q *queue) freezeTenants(k *codec.Coder) *nameImage {
+	return freezeMap(k, &q.savedTenants, q.fair.tenants, func(k *codec.Coder, _ string, n *tenant) any {
+		if k.Uint64(&n.turn); len(n.backlogs) == 1 {
 			return n.backlogs[0].tasks.first
 		}
 		var heads []*task
@@ -299,7 +302,7 @@ func (q *queue) checkTenants() error {
 	}
 	busy := map[string]uint64{}
 	for x := q.all.first; x != nil; x = x.peers.next {
-		if x.place.busy() {
+		if x.place.Busy() {
 			busy[x.fairKey()]++
 		}
 	}

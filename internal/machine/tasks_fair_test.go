@@ -7,28 +7,29 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 func init() {
-	travelling = append(travelling, &RunNow{}, &TaskFailure{}, &TaskProgress{}, &TaskWait{}, &TaskDetails{})
-	bodies[OpRunNow] = &RunNow{}
-	verbs["runnow"] = func(_ *script, a args) (Op, Message) {
-		return OpRunNow, &RunNow{Queue: a.word(0), ID: TaskID(a.number(a.word(1)))}
+	travelling = append(travelling, &command.RunNow{}, &command.TaskFailure{}, &command.TaskProgress{}, &command.TaskWait{}, &command.TaskDetails{})
+	bodies[command.OpRunNow] = &command.RunNow{}
+	verbs["runnow"] = func(_ *script, a args) (command.Op, command.Message) {
+		return command.OpRunNow, &command.RunNow{Queue: a.word(0), ID: command.TaskID(a.number(a.word(1)))}
 	}
-	answers[OpRunNow] = func(s *script, r Result) string { return s.taskResult(r.Body) }
+	answers[command.OpRunNow] = func(s *script, r command.Result) string { return s.taskResult(r.Body) }
 }
 
 // crowd bends a command so that tasks of one queue compete for workers.
 func (c *chance) crowd(body any) {
 	switch b := body.(type) {
-	case *OpenSession:
+	case *command.OpenSession:
 		b.Seal, b.Origin = nil, 0
-	case *Declaration:
-		b.Queue, b.Every, b.MaxRunning, b.MaxPerKey, b.Set = "a", 0, 0, c.Uint64N(3), SetMaxPerKey
-	case *Want:
+	case *command.Declaration:
+		b.Queue, b.Every, b.MaxRunning, b.MaxPerKey, b.Set = "a", 0, 0, c.Uint64N(3), command.SetMaxPerKey
+	case *command.Want:
 		b.Queue = "a"
-	case *Submit:
+	case *command.Submit:
 		b.Queue = "a"
 		for i := range b.Tasks {
 			x := &b.Tasks[i]
@@ -37,9 +38,9 @@ func (c *chance) crowd(body any) {
 				x.Needs, x.OrderKey, x.Unique, x.FairKey = nil, "", "", c.name()
 			}
 		}
-	case *Finish:
+	case *command.Finish:
 		if len(b.Ends) > 0 && c.IntN(3) == 0 {
-			b.Ends[0].How = EndRelease
+			b.Ends[0].How = command.EndRelease
 		}
 	}
 }
@@ -47,33 +48,33 @@ func (c *chance) crowd(body any) {
 // Random task commands at version 2 keep the invariants, and a snapshot loses no turn, declined
 // reader or declaration.
 func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
-	ops := []Op{OpSubmit, OpSubmit, OpWant, OpWant, OpFinish, OpFinish, OpFinish, OpKeepAlive, OpKeepAlive, OpQueue, OpRunNow, OpCancelTask, OpSweep, OpOpenSession, OpExpire}
+	ops := []command.Op{command.OpSubmit, command.OpSubmit, command.OpWant, command.OpWant, command.OpFinish, command.OpFinish, command.OpFinish, command.OpKeepAlive, command.OpKeepAlive, command.OpQueue, command.OpRunNow, command.OpCancelTask, command.OpSweep, command.OpOpenSession, command.OpExpire}
 	var rounds, capped, declined int
 	for seed := range uint64(4) {
-		c := &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: New(), seqs: map[SessionID]uint64{}, done: map[Op]bool{}}
+		c := &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: map[command.Op]bool{}}
 		c.m.migrate(version.Second, 0, 0)
 		for step := range 200 {
 			twin := New()
 			require.NoError(t, twin.Restore(c.m.Encode()), "seed %d, step %d", seed, step)
-			cmd := &Cmd{Session: c.session(), Op: ops[c.IntN(len(ops))]}
+			cmd := &command.Cmd{Session: c.session(), Op: ops[c.IntN(len(ops))]}
 			body := reflect.New(reflect.TypeOf(bodies[cmd.Op]).Elem())
 			c.fill(body.Elem(), "")
 			c.fit(cmd, body.Interface())
 			c.crowd(body.Interface())
 			c.seqs[cmd.Session]++
-			cmd.Seq, cmd.Floor, cmd.Body = c.seqs[cmd.Session], c.seqs[cmd.Session], Encode(body.Interface().(Message))
+			cmd.Seq, cmd.Floor, cmd.Body = c.seqs[cmd.Session], c.seqs[cmd.Session], command.Encode(body.Interface().(command.Message))
 			c.clock += c.duration() / 16
-			entry := AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, [][]byte{Encode(cmd)})
+			entry := command.AppendEntry(nil, command.Stamp{Clock: c.clock, Wall: int64(c.clock)}, [][]byte{command.Encode(cmd)})
 			out, err := twin.Apply(twin.applied+1, 1, entry)
 			require.NoError(t, err)
 			require.Equal(t, c.apply(entry), out, "seed %d, step %d", seed, step)
 			require.Equal(t, c.m.Digest(), twin.Digest(), "seed %d, step %d", seed, step)
 			require.NoError(t, c.m.Check(), "seed %d, step %d", seed, step)
 			for x := range c.m.tasks.byID.all() {
-				if x.place == ready && x.keyCapped() {
+				if x.place == command.StateReady && x.keyCapped() {
 					capped++
 				}
-				if x.place == ready && x.fairKey() != "" && len(x.queue.fair.tenants) > 1 {
+				if x.place == command.StateReady && x.fairKey() != "" && len(x.queue.fair.tenants) > 1 {
 					rounds++
 				}
 				declined += len(x.line().excluded)
@@ -86,22 +87,22 @@ func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
 func TestATenantWith100000TasksDelaysAnotherByOneTurn(t *testing.T) {
 	m := New()
 	m.migrate(version.Second, 0, 0)
-	var id SessionID
-	do := func(op Op, body Message) Outcome {
-		cmd := Cmd{Session: id, Seq: m.applied, Floor: m.applied, Op: op, Body: Encode(body)}
-		out, err := m.Apply(m.applied+1, 1, AppendEntry(nil, Stamp{}, [][]byte{Encode(&cmd)}))
+	var id command.SessionID
+	do := func(op command.Op, body command.Message) command.Outcome {
+		cmd := command.Cmd{Session: id, Seq: m.applied, Floor: m.applied, Op: op, Body: command.Encode(body)}
+		out, err := m.Apply(m.applied+1, 1, command.AppendEntry(nil, command.Stamp{}, [][]byte{command.Encode(&cmd)}))
 		require.NoError(t, err)
-		require.Equal(t, OK, out.Answers[0].Result.Code)
+		require.Equal(t, command.OK, out.Answers[0].Result.Code)
 		return out
 	}
-	id = SessionID(do(OpOpenSession, &OpenSession{TTL: 100 * second, Node: "n"}).Answers[0].Result.N)
-	many := make([]TaskSpec, 100_000)
+	id = command.SessionID(do(command.OpOpenSession, &command.OpenSession{TTL: 100 * second, Node: "n"}).Answers[0].Result.N)
+	many := make([]command.TaskSpec, 100_000)
 	for i := range many {
-		many[i] = TaskSpec{FairKey: "big", Payload: []byte("big")}
+		many[i] = command.TaskSpec{FairKey: "big", Payload: []byte("big")}
 	}
-	do(OpSubmit, &Submit{Queue: "q", Tasks: many})
-	do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{{FairKey: "small", Payload: []byte("small")}}})
-	var given Assignment
-	require.NoError(t, Decode(do(OpWant, &Want{Queue: "q", N: 2}).Events[0].Body, &given))
+	do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: many})
+	do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{FairKey: "small", Payload: []byte("small")}}})
+	var given command.Assignment
+	require.NoError(t, command.Decode(do(command.OpWant, &command.Want{Queue: "q", N: 2}).Events[0].Body, &given))
 	require.Equal(t, "small", string(given.Tasks[1].Payload))
 }

@@ -3,22 +3,24 @@ package machine
 import (
 	"iter"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// fields codes the ledger: queues, then workers, then tasks in the order of their
+// Fields codes the ledger: queues, then workers, then tasks in the order of their
 // places, which put themselves at the end of theirs when they are read.
-func (t *tasks) fields(k *coder) {
-	k.u64((*uint64)(&t.claims))
-	list(k, &t.blames)
-	if !k.reading {
+func (t *tasks) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&t.claims))
+	codec.List(k, &t.blames)
+	if !k.Reading {
 		t.write(k)
 		return
 	}
-	for n := k.count(0); n > 0 && k.err == nil; n-- {
+	for n := k.Count(0); n > 0 && k.Err == nil; n-- {
 		t.readQueue(k)
 	}
-	for n := k.count(0); n > 0 && k.err == nil; n-- {
+	for n := k.Count(0); n > 0 && k.Err == nil; n-- {
 		t.readOwner(k)
 	}
 	t.readTasks(k)
@@ -26,107 +28,107 @@ func (t *tasks) fields(k *coder) {
 }
 
 // sortedQueues returns the queues by name. A view sorts them once for all sections.
-func (t *tasks) sortedQueues(k *coder) []*queue {
-	if k.view != nil && k.view.cache != nil {
-		return k.view.cache.([]*queue)
+func (t *tasks) sortedQueues(k *codec.Coder) []*queue {
+	if k.View != nil && k.View.Cache != nil {
+		return k.View.Cache.([]*queue)
 	}
 	all := make([]*queue, 0, len(t.queues))
 	for _, name := range sortedKeys(t.queues) {
 		all = append(all, t.queues[name])
 	}
-	if k.view != nil {
-		k.view.cache = all
+	if k.View != nil {
+		k.View.Cache = all
 	}
 	return all
 }
 
-func (q *queue) fields(k *coder) {
-	q.settings.fields(k)
-	writeMap(k, &q.savedUniques, q.uniques, func(k *coder, _ string, u *unique) any { u.fields(k); return nil })
+func (q *queue) Fields(k *codec.Coder) {
+	q.settings.Fields(k)
+	writeMap(k, &q.savedUniques, q.uniques, func(k *codec.Coder, _ string, u *unique) any { u.Fields(k); return nil })
 	names := sortedKeys(q.crons)
-	k.count(len(names))
+	k.Count(len(names))
 	for _, name := range names {
-		k.str(&name)
-		q.crons[name].fields(k)
+		k.String(&name)
+		q.crons[name].Fields(k)
 	}
 	q.state(k)
-	k.instant(&q.opens)
+	k.ClusterTime(&q.opens)
 }
 
 // state codes what a queue is beside its tasks.
-func (q *queue) state(k *coder) {
-	k.flag(&q.paused)
-	k.instant(&q.onTime)
-	k.instant(&q.still)
-	k.u64(&q.succeeded)
-	k.u64(&q.failed)
+func (q *queue) state(k *codec.Coder) {
+	k.Bool(&q.paused)
+	k.ClusterTime(&q.onTime)
+	k.ClusterTime(&q.still)
+	k.Uint64(&q.succeeded)
+	k.Uint64(&q.failed)
 	for i := range q.passed {
-		k.u8(&q.passed[i])
+		k.Uint8(&q.passed[i])
 	}
 }
 
-// readQueue reads what queue.fields has written and must change with it. They are two functions,
+// readQueue reads what queue.Fields has written and must change with it. They are two functions,
 // unlike those of messages, because what is read goes through take and pace, which keep the sums.
-func (t *tasks) readQueue(k *coder) {
-	var s QueueSettings
-	s.fields(k)
+func (t *tasks) readQueue(k *codec.Coder) {
+	var s command.QueueSettings
+	s.Fields(k)
 	q := t.queue(s.Queue)
 	q.settings = withDefaults(s)
-	n := k.count(0)
-	for i := 0; i < n && k.err == nil; i++ {
+	n := k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
 		u := &unique{queue: q}
-		if u.fields(k); q.uniques[u.key] != nil {
-			k.fail("unique key twice")
+		if u.Fields(k); q.uniques[u.key] != nil {
+			k.Fail("unique key twice")
 			return
 		}
 		t.take(u)
 	}
-	n = k.count(0)
-	for i := 0; i < n && k.err == nil; i++ {
+	n = k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
 		var name string
 		e := &cron{}
-		k.str(&name)
-		e.fields(k)
+		k.String(&name)
+		e.Fields(k)
 		q.crons[name] = e
 	}
 	t.crons += uint64(len(q.crons))
 	q.state(k)
 	opens := uint64(0)
-	if k.instant(&opens); opens != 0 {
+	if k.ClusterTime(&opens); opens != 0 {
 		t.pace(q, opens)
 	}
 }
 
-func (u *unique) fields(k *coder) {
-	k.str(&u.key)
-	k.u64((*uint64)(&u.id))
-	if k.realTime(&u.until); k.has(version.Second) {
-		u.corrected.fields(k)
+func (u *unique) Fields(k *codec.Coder) {
+	k.String(&u.key)
+	k.Uint64((*uint64)(&u.id))
+	if k.RealTime(&u.until); k.Has(version.Second) {
+		u.corrected.Fields(k)
 	}
 }
 
 // readOwner reads what writeOwners has written and must change with it. Claims, their weight and
 // suspects come with the tasks.
-func (t *tasks) readOwner(k *coder) {
+func (t *tasks) readOwner(k *codec.Coder) {
 	o := &owner{}
-	k.u64((*uint64)(&o.id))
-	k.str(&o.node)
-	k.u64(&o.boot)
-	n := k.count(0)
-	for i := 0; i < n && k.err == nil; i++ {
+	k.Uint64((*uint64)(&o.id))
+	k.String(&o.node)
+	k.Uint64(&o.boot)
+	n := k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
 		var name string
-		k.str(&name)
+		k.String(&name)
 		q := t.queues[name]
 		if q == nil {
-			k.fail("worker of no queue")
+			k.Fail("worker of no queue")
 			return
 		}
 		w := o.worker(q)
-		k.u64(&w.want)
-		strs(k, &w.labels)
+		k.Uint64(&w.want)
+		codec.Strings(k, &w.labels)
 		q.index(labelBytes(w.labels))
-		if k.has(version.Second) {
-			k.u64(&w.reader)
+		if k.Has(version.Second) {
+			k.Uint64(&w.reader)
 		}
 	}
 	o.gone = t.sessions.remains.byID[o.id] != nil
@@ -135,15 +137,15 @@ func (t *tasks) readOwner(k *coder) {
 }
 
 // readTurns reads the rings of the hungry: whose turn it is outlives a snapshot.
-func (t *tasks) readTurns(k *coder) {
+func (t *tasks) readTurns(k *codec.Coder) {
 	for _, name := range sortedKeys(t.queues) {
 		q := t.queues[name]
-		var ids []SessionID
-		u64s(k, &ids)
+		var ids []command.SessionID
+		codec.Uint64s(k, &ids)
 		for _, id := range ids {
 			w := t.worker(id, name)
 			if w == nil || w.hungry {
-				k.fail("turn of no worker")
+				k.Fail("turn of no worker")
 				return
 			}
 			q.hungry.push(w)
@@ -152,7 +154,7 @@ func (t *tasks) readTurns(k *coder) {
 }
 
 // worker returns nil if the session is no worker of the queue.
-func (t *tasks) worker(id SessionID, queue string) *worker {
+func (t *tasks) worker(id command.SessionID, queue string) *worker {
 	o := t.owners[id]
 	if o == nil {
 		return nil
@@ -222,12 +224,12 @@ type stored struct {
 	task
 	extras
 	queue, lane string
-	session     SessionID
+	session     command.SessionID
 	needs       []string
 	soft        bool
 	excluded    []uint64
-	after       []TaskID
-	own         Allowance
+	after       []command.TaskID
+	own         command.Allowance
 	fairKey     string
 	untilStart  bool
 }
@@ -252,46 +254,46 @@ func (x *task) stored() stored {
 	return s
 }
 
-func (s *stored) fields(k *coder) {
-	k.u64((*uint64)(&s.id))
-	k.str(&s.queue)
-	k.str(&s.lane)
-	k.u64((*uint64)(&s.session))
-	k.u64((*uint64)(&s.claim))
-	k.bytes(&s.payload)
-	k.i64(&s.submitted)
-	k.u32(&s.attempt)
-	k.u32(&s.lost)
-	k.u8(&s.priority)
-	k.u8((*uint8)(&s.rank))
-	k.u8((*uint8)(&s.place))
-	k.u8(&s.crashes)
-	k.realTime(&s.deadline)
-	k.realTime(&s.at)
-	k.bytes(&s.checkpoint)
-	k.bytes(&s.value)
-	k.str(&s.err)
-	k.str(&s.node)
-	strs(k, &s.needs)
-	k.flag(&s.soft)
-	u64s(k, &s.after)
-	s.own.fields(k)
-	if k.has(version.Second) && present(k, &s.memo) {
-		s.memo.fields(k)
+func (s *stored) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&s.id))
+	k.String(&s.queue)
+	k.String(&s.lane)
+	k.Uint64((*uint64)(&s.session))
+	k.Uint64((*uint64)(&s.claim))
+	k.Bytes(&s.payload)
+	k.Int64(&s.submitted)
+	k.Uint32(&s.attempt)
+	k.Uint32(&s.lost)
+	k.Uint8(&s.priority)
+	k.Uint8((*uint8)(&s.rank))
+	k.Uint8((*uint8)(&s.place))
+	k.Uint8(&s.crashes)
+	k.RealTime(&s.deadline)
+	k.RealTime(&s.at)
+	k.Bytes(&s.checkpoint)
+	k.Bytes(&s.value)
+	k.String(&s.err)
+	k.String(&s.node)
+	codec.Strings(k, &s.needs)
+	k.Bool(&s.soft)
+	codec.Uint64s(k, &s.after)
+	s.own.Fields(k)
+	if k.Has(version.Second) && codec.Optional(k, &s.memo) {
+		s.memo.Fields(k)
 	}
-	if k.has(version.Second) {
-		k.flag(&s.extras.unconfirmed)
-		s.corrected.fields(k)
-		u64s(k, &s.excluded)
-		k.str(&s.fairKey)
-		k.flag(&s.untilStart)
-		k.i64(&s.started)
-		k.i64(&s.ended)
-		if present(k, &s.log) {
-			s.log.fields(k)
+	if k.Has(version.Second) {
+		k.Bool(&s.extras.unconfirmed)
+		s.corrected.Fields(k)
+		codec.Uint64s(k, &s.excluded)
+		k.String(&s.fairKey)
+		k.Bool(&s.untilStart)
+		k.Int64(&s.started)
+		k.Int64(&s.ended)
+		if codec.Optional(k, &s.log) {
+			s.log.Fields(k)
 		}
-		if present(k, &s.carried) {
-			k.str(s.carried)
+		if codec.Optional(k, &s.carried) {
+			k.String(s.carried)
 		}
 	}
 }
@@ -299,17 +301,17 @@ func (s *stored) fields(k *coder) {
 // readTasks reads what writeTasks has written. Each task goes to the end of its place, so that
 // the order there outlives a snapshot. A unique key comes with its queue, since it may outlive its
 // task, and is tied to that at the end.
-func (t *tasks) readTasks(k *coder) {
-	n := k.count(0)
-	for i := 0; i < n && k.err == nil; i++ {
-		one := coder{reading: true, moved: k.moved, version: k.version}
-		k.recycle()
-		k.bytes(&one.b)
+func (t *tasks) readTasks(k *codec.Coder) {
+	n := k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
+		one := codec.Coder{Reading: true, Shift: k.Shift, Version: k.Version}
+		k.Recycle()
+		k.Bytes(&one.Buf)
 		var s stored
-		if s.fields(&one); one.err != nil {
-			k.err = one.err
+		if s.Fields(&one); one.Err != nil {
+			k.Err = one.Err
 		} else if !t.restore(&s) {
-			k.fail("task out of place")
+			k.Fail("task out of place")
 		}
 	}
 	t.rejoin(k)
@@ -318,7 +320,7 @@ func (t *tasks) readTasks(k *coder) {
 			if x := t.byID.at(u.id); x != nil && x.queue == q && x.extra().unique == nil {
 				x.more.unique = u
 			} else if x != nil {
-				k.fail("unique key of another task")
+				k.Fail("unique key of another task")
 			}
 		}
 	}
@@ -336,18 +338,18 @@ func (t *tasks) storedSize() int {
 const storedRoom = 64 // of a task beside its payload
 
 // rejoin ties the tasks that were read to one another, in the order of their submits.
-func (t *tasks) rejoin(k *coder) {
-	ended := map[TaskID]int{} // places in t.over, from 1
+func (t *tasks) rejoin(k *codec.Coder) {
+	ended := map[command.TaskID]int{} // places in t.over, from 1
 	for i, o := range t.over {
-		if y := t.byID.at(o.id); o.how < done || o.how >= places || y != nil && y.place < done {
-			k.fail("outcome of an unfinished task")
+		if y := t.byID.at(o.id); o.how < command.StateDone || o.how >= command.NumStates || y != nil && y.place < command.StateDone {
+			k.Fail("outcome of an unfinished task")
 			return
 		}
 		ended[o.id] = i + 1
 	}
 	for x := range t.byID.all() {
 		x.queue.all.push(x, inQueue)
-		if !x.held() || x.place == dead {
+		if !x.held() || x.place == command.StateDead {
 			continue
 		}
 		for _, after := range x.more.ties.after {
@@ -356,8 +358,8 @@ func (t *tasks) rejoin(k *coder) {
 				continue
 			}
 			y := t.byID.at(after)
-			if y == nil || y.place >= done {
-				k.fail("task that waits for nothing")
+			if y == nil || y.place >= command.StateDone {
+				k.Fail("task that waits for nothing")
 				return
 			}
 			y.tie().lead(x)
@@ -369,10 +371,10 @@ func (t *tasks) rejoin(k *coder) {
 func (t *tasks) restore(s *stored) bool {
 	q, w := t.queues[s.queue], t.worker(s.session, s.queue)
 	to := s.place
-	if to == stopping && (len(s.payload)+len(s.checkpoint) > 0 || s.carried != nil) {
+	if to == command.StateStopping && (len(s.payload)+len(s.checkpoint) > 0 || s.carried != nil) {
 		return false // given back when it was cancelled
 	}
-	if q == nil || to == nowhere || to >= places || s.priority >= priorities || s.rank >= ranks || t.byID.at(s.id) != nil || (w != nil) != to.busy() {
+	if q == nil || to == command.StateNone || to >= command.NumStates || s.priority >= command.NumPriorities || s.rank >= ranks || t.byID.at(s.id) != nil || (w != nil) != to.Busy() {
 		return false
 	}
 	x := &task{id: s.id, queue: q, claim: s.claim, submitted: s.submitted, attempt: s.attempt, lost: s.lost, priority: s.priority, rank: s.rank, crashes: s.crashes}
@@ -380,12 +382,12 @@ func (t *tasks) restore(s *stored) bool {
 		x.payload = cloned(s.payload)
 	}
 	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed ||
-		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || s.corrected != 0 || to >= done {
+		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || s.corrected != 0 || to >= command.StateDone {
 		more := s.extras
 		more.checkpoint, more.value = cloned(more.checkpoint), cloned(more.value)
 		x.more = &more
 	}
-	if !t.relane(x, s.lane, to) || !labels(s.needs) || (to == waiting) != (len(s.after) > 0 && to != blocked && to != dead) {
+	if !t.relane(x, s.lane, to) || !command.ValidLabels(s.needs) || (to == command.StateWaiting) != (len(s.after) > 0 && to != command.StateBlocked && to != command.StateDead) {
 		return false
 	}
 	if len(s.needs)+len(s.excluded) > 0 {
@@ -399,30 +401,30 @@ func (t *tasks) restore(s *stored) bool {
 	t.byID.add(x)
 	t.move(x, to, w)
 	switch {
-	case to >= done:
+	case to >= command.StateDone:
 		t.keep(x)
 		return true
-	case to.busy():
+	case to.Busy():
 		w.bytes += x.weight()
 		if x.rank == suspects {
 			w.owner.suspects++
 		}
 	}
-	if x.place != stopping {
+	if x.place != command.StateStopping {
 		t.load(x)
 	}
 	return true
 }
 
 // relane ties a task that is read to its lane. Of a dead one only the key is kept.
-func (t *tasks) relane(x *task, key string, to place) bool {
+func (t *tasks) relane(x *task, key string, to command.TaskState) bool {
 	switch {
 	case key == "":
-		return to != blocked
-	case to >= done:
+		return to != command.StateBlocked
+	case to >= command.StateDone:
 		x.lane = &lane{key: key}
 		return true
 	}
 	head := x.queue.lane(key).join(x)
-	return head == (to != blocked)
+	return head == (to != command.StateBlocked)
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -16,43 +18,13 @@ const (
 	maxNote        = 256 // bytes of TaskProgress.Note
 )
 
-// TaskFailure is an attempt that failed.
-type TaskFailure struct {
-	Attempt uint64
-	At      int64 // the leader's wall clock, Unix ns
-	Node    string
-	Err     string
-}
-
-func (m *TaskFailure) fields(k *coder) {
-	k.u64(&m.Attempt)
-	k.i64(&m.At)
-	k.str(&m.Node)
-	k.str(&m.Err)
-}
-
-// TaskProgress is what a handler has reported last.
-type TaskProgress struct {
-	Reported    bool // false: there is no report, and the other fields are not coded
-	Done, Total int64
-	Note        string
-}
-
-func (m *TaskProgress) fields(k *coder) {
-	if k.flag(&m.Reported); m.Reported {
-		k.i64(&m.Done)
-		k.i64(&m.Total)
-		k.str(&m.Note)
-	}
-}
-
 // taskLog is kept only for tasks that have failed or reported progress.
 type taskLog struct {
-	failures []TaskFailure // the oldest first
-	progress TaskProgress
+	failures []command.TaskFailure // the oldest first
+	progress command.TaskProgress
 }
 
-func (l *taskLog) fields(k *coder) { list(k, &l.failures); l.progress.fields(k) }
+func (l *taskLog) Fields(k *codec.Coder) { codec.List(k, &l.failures); l.progress.Fields(k) }
 
 // size returns about the bytes of a log, which may be nil.
 func (l *taskLog) size() uint64 {
@@ -101,10 +73,10 @@ func (x *task) noteFailure(a *apply, node, err string) {
 	if len(l.failures) >= maxFailures || len(l.failures) > 0 && a.m.memoryShort(0) {
 		l.failures = slices.Delete(l.failures, 0, 1)
 	}
-	l.failures = append(l.failures, TaskFailure{Attempt: uint64(x.attempt), At: a.wall, Node: node, Err: prefixOf(err, maxFailureText)})
+	l.failures = append(l.failures, command.TaskFailure{Attempt: uint64(x.attempt), At: a.wall, Node: node, Err: prefixOf(err, maxFailureText)})
 }
 
-func (x *task) noteProgress(p TaskProgress) {
+func (x *task) noteProgress(p command.TaskProgress) {
 	if p.Reported {
 		p.Note = prefixOf(p.Note, maxNote)
 		x.logged().progress = p

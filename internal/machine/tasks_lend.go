@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // A session that has claimed more than its node starts in time gives tasks to an idle one, in one of
 // two ways (protocol 5):
 //
@@ -12,16 +14,16 @@ package machine
 
 // lend answers a Lend. The session's heir has a time before which nothing may be free because
 // others believe in it, and who borrows is one of those.
-func (t *sessions) lend(a *apply, s *session, c *Lend) Result {
+func (t *sessions) lend(a *apply, s *session, c *command.Lend) command.Result {
 	switch {
 	case s.seal != "":
 		return invalid("lend: a session that can be resumed takes no tasks")
 	case s.ending != "":
-		return Result{Code: Conflict}
+		return command.Result{Code: command.Conflict}
 	}
 	t.extend(a, s)
 	s.alone = min(s.deadline, later(a.clock, later(c.For, c.For/10)))
-	return Result{}
+	return command.Result{}
 }
 
 // lendable reports whether the task may run on another node than that of its claim. One that was
@@ -30,7 +32,7 @@ func (x *task) lendable() bool { return x.rank > lost && x.line() == &x.queue.op
 
 // transfer hands a task back and gives it to the session that has asked for it, if that could be given
 // one anyway. Otherwise it waits for its turn like any other, so that no bound has an exception.
-func (t *tasks) transfer(a *apply, x *task, from *owner, e *End) {
+func (t *tasks) transfer(a *apply, x *task, from *owner, e *command.End) {
 	x.attempt--
 	t.again(a, x, returned, e)
 	q := x.queue
@@ -38,7 +40,7 @@ func (t *tasks) transfer(a *apply, x *task, from *owner, e *End) {
 	if w == nil || w.owner == from || !w.hungry || t.sessions.open(e.To).silent(a.clock) {
 		return
 	}
-	if x.place == ready && x.lendable() && !q.capped() && !x.keyCapped() && q.nextStart() <= a.clock {
+	if x.place == command.StateReady && x.lendable() && !q.capped() && !x.keyCapped() && q.nextStart() <= a.clock {
 		t.claim(a, x, w)
 	}
 }

@@ -4,17 +4,19 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // line is ready tasks that the same workers may have.
 type line struct {
-	needs    []string                    // labels that a worker must have, sorted
-	soft     bool                        // or better has
-	excluded []uint64                    // readers that cannot decode its tasks, sorted
-	tasks    int                         // unfinished and dead ones that ask for it
-	standing uint64                      // those of them that are ready
-	ready    [priorities][ranks]taskList // those without a FairKey
-	turns    *turnOrder                  // the others; nil if it never had any
+	needs    []string                               // labels that a worker must have, sorted
+	soft     bool                                   // or better has
+	excluded []uint64                               // readers that cannot decode its tasks, sorted
+	tasks    int                                    // unfinished and dead ones that ask for it
+	standing uint64                                 // those of them that are ready
+	ready    [command.NumPriorities][ranks]taskList // those without a FairKey
+	turns    *turnOrder                             // the others; nil if it never had any
 
 	// vain: it admits none of the hungry workers. It follows from the rest, and spares each start
 	// a look at all workers for each demand that nobody meets.
@@ -30,17 +32,17 @@ const maxChoosy = 1000
 
 // match returns the task whose turn it is among those that may be started, and its worker.
 func (q *queue) match(refused *bool) (*task, *worker) {
-	if q.count[ready] == 0 {
+	if q.count[command.StateReady] == 0 {
 		return nil, nil
 	}
-	for p := range priorities { // the lowest first, which waits the longest
+	for p := range command.NumPriorities { // the lowest first, which waits the longest
 		if q.passed[p] >= patience && q.standing[p] > 0 {
 			if x, w := q.matchAt(p, refused); x != nil {
 				return x, w
 			}
 		}
 	}
-	for p := priorities - 1; p >= 0; p-- {
+	for p := command.NumPriorities - 1; p >= 0; p-- {
 		if q.standing[p] == 0 {
 			continue
 		}

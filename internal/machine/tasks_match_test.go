@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Each start looked at all hungry workers for each demand that none of them met: with tasks for 500
@@ -12,21 +14,21 @@ import (
 func TestDemandsThatNobodyMeetsCostLittle(t *testing.T) {
 	d := newDesk(t)
 	for i, id := range d.open(501)[1:] { // the first is the desk itself
-		d.add(Cmd{Session: id, Seq: 1, Floor: 1, Op: OpWant}, &Want{Queue: "q", N: 10, Labels: []string{fmt.Sprint("node ", i)}})
+		d.add(command.Cmd{Session: id, Seq: 1, Floor: 1, Op: command.OpWant}, &command.Want{Queue: "q", N: 10, Labels: []string{fmt.Sprint("node ", i)}})
 	}
 	d.apply(d.entry())
-	specs := make([]TaskSpec, 500)
+	specs := make([]command.TaskSpec, 500)
 	for i := range specs {
 		specs[i].Needs = []string{fmt.Sprint("node ", 1000+i)}
 	}
-	d.do(OpSubmit, &Submit{Queue: "q", Tasks: specs})
+	d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: specs})
 	for range 200 {
 		d.seq++
-		d.add(Cmd{Session: d.s, Seq: d.seq, Floor: d.seq, Op: OpSubmit}, &Submit{Queue: "q", Tasks: make([]TaskSpec, 1)})
+		d.add(command.Cmd{Session: d.s, Seq: d.seq, Floor: d.seq, Op: command.OpSubmit}, &command.Submit{Queue: "q", Tasks: make([]command.TaskSpec, 1)})
 	}
 	d.apply(d.entry())
 	q := d.m.tasks.queues["q"]
-	require.EqualValues(t, 200, q.count[running])
+	require.EqualValues(t, 200, q.count[command.StateRunning])
 	for _, l := range q.choosy {
 		require.True(t, l.vain, "%v is not looked at again", l.needs)
 	}

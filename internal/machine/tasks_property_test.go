@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // TestAnyHistoryOfTasksKeepsTheLaw drives the ledger with whatever submitters,
@@ -20,7 +22,7 @@ import (
 // ended, a second suspect for one session, no new look at a queue whose cap is free.
 func TestAnyHistoryOfTasksKeepsTheLaw(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &clerk{m: New(), known: map[TaskID]*clerkTask{}, want: map[SessionID]uint64{}, seqs: map[SessionID]uint64{}}
+		w := &clerk{m: New(), known: map[command.TaskID]*clerkTask{}, want: map[command.SessionID]uint64{}, seqs: map[command.SessionID]uint64{}}
 		for _, begin := range []func(*rapid.T){w.open, w.open, w.submit, w.submit, w.wish, w.wish} {
 			begin(t)
 		}
@@ -33,14 +35,16 @@ func TestAnyHistoryOfTasksKeepsTheLaw(t *testing.T) {
 			"finish more":     w.finish,
 			"finish yet more": w.finish,
 			"cancel":          w.cancel,
-			"close":           func(t *rapid.T) { w.send(t, OpCloseSession, &CloseSession{}) },
+			"close":           func(t *rapid.T) { w.send(t, command.OpCloseSession, &command.CloseSession{}) },
 			"renew": func(t *rapid.T) {
-				w.apply(t, Cmd{Op: OpKeepAlive, Body: Encode(&KeepAlive{Sessions: w.sessions[rapid.IntRange(0, len(w.sessions)-1).Draw(t, "from"):]})})
+				w.apply(t, command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{Sessions: w.sessions[rapid.IntRange(0, len(w.sessions)-1).Draw(t, "from"):]})})
 			},
-			"expire": func(t *rapid.T) { w.apply(t, Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 3})}) },
-			"time":   w.time,
+			"expire": func(t *rapid.T) {
+				w.apply(t, command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 3})})
+			},
+			"time": w.time,
 			"set": func(t *rapid.T) {
-				w.send(t, OpQueue, &QueueSettings{Queue: "q", MaxRunning: uint64(rapid.IntRange(0, 4).Draw(t, "running")), MaxCrashes: uint64(rapid.IntRange(1, 3).Draw(t, "crashes"))})
+				w.send(t, command.OpQueue, &command.QueueSettings{Queue: "q", MaxRunning: uint64(rapid.IntRange(0, 4).Draw(t, "running")), MaxCrashes: uint64(rapid.IntRange(1, 3).Draw(t, "crashes"))})
 			},
 			"restore": func(t *rapid.T) {
 				m := New()
@@ -58,20 +62,20 @@ type clerk struct {
 	m        *Machine
 	clock    uint64
 	nonce    uint64
-	sessions []SessionID
-	seqs     map[SessionID]uint64
-	want     map[SessionID]uint64
-	known    map[TaskID]*clerkTask
-	ids      []TaskID
-	lastID   TaskID
-	claim    Token // the greatest seen
+	sessions []command.SessionID
+	seqs     map[command.SessionID]uint64
+	want     map[command.SessionID]uint64
+	known    map[command.TaskID]*clerkTask
+	ids      []command.TaskID
+	lastID   command.TaskID
+	claim    command.Token // the greatest seen
 }
 
 type clerkTask struct {
 	order   string
-	owner   SessionID
-	claim   Token
-	claims  []Token
+	owner   command.SessionID
+	claim   command.Token
+	claims  []command.Token
 	attempt uint64
 	ended   bool
 }
@@ -81,24 +85,24 @@ func (w *clerk) open(t *rapid.T) {
 		t.Skip("enough")
 	}
 	w.nonce++
-	out := w.apply(t, Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 20, Node: []string{"n", "m"}[w.nonce%2], Boot: w.nonce / 4, Nonce: w.nonce})})
-	w.sessions = append(w.sessions, SessionID(out.N))
+	out := w.apply(t, command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 20, Node: []string{"n", "m"}[w.nonce%2], Boot: w.nonce / 4, Nonce: w.nonce})})
+	w.sessions = append(w.sessions, command.SessionID(out.N))
 }
 
-func (w *clerk) send(t *rapid.T, op Op, body Message) (SessionID, Result) {
+func (w *clerk) send(t *rapid.T, op command.Op, body command.Message) (command.SessionID, command.Result) {
 	s := rapid.SampledFrom(w.sessions).Draw(t, "session")
 	return s, w.sendAs(t, s, op, body)
 }
 
-func (w *clerk) sendAs(t *rapid.T, s SessionID, op Op, body Message) Result {
+func (w *clerk) sendAs(t *rapid.T, s command.SessionID, op command.Op, body command.Message) command.Result {
 	w.seqs[s]++
-	return w.apply(t, Cmd{Session: s, Seq: w.seqs[s], Op: op, Body: Encode(body)})
+	return w.apply(t, command.Cmd{Session: s, Seq: w.seqs[s], Op: op, Body: command.Encode(body)})
 }
 
 func (w *clerk) submit(t *rapid.T) {
-	c := &Submit{Queue: "q"}
+	c := &command.Submit{Queue: "q"}
 	for range rapid.IntRange(1, 4).Draw(t, "tasks") {
-		c.Tasks = append(c.Tasks, TaskSpec{
+		c.Tasks = append(c.Tasks, command.TaskSpec{
 			Payload: []byte("p"), Priority: uint8(rapid.IntRange(0, 2).Draw(t, "priority")), Delay: uint64(rapid.IntRange(0, 5).Draw(t, "delay")),
 			Deadline: uint64(rapid.SampledFrom([]int{0, 0, 0, 5, 20}).Draw(t, "deadline")), OrderKey: rapid.SampledFrom([]string{"", "", "a", "b"}).Draw(t, "order"),
 			Unique: rapid.SampledFrom([]string{"", "", "u", "v"}).Draw(t, "unique"), Window: uint64(rapid.SampledFrom([]int{0, 9}).Draw(t, "window")),
@@ -106,16 +110,16 @@ func (w *clerk) submit(t *rapid.T) {
 	}
 	s := rapid.SampledFrom(w.sessions).Draw(t, "session")
 	w.seqs[s]++
-	w.applyWith(t, Cmd{Session: s, Seq: w.seqs[s], Op: OpSubmit, Body: Encode(c)}, func(r Result) { w.submitted(t, c, r) })
+	w.applyWith(t, command.Cmd{Session: s, Seq: w.seqs[s], Op: command.OpSubmit, Body: command.Encode(c)}, func(r command.Result) { w.submitted(t, c, r) })
 }
 
-func (w *clerk) submitted(t *rapid.T, c *Submit, r Result) {
-	if r.Code != OK {
-		require.Equal(t, NoSession, r.Code)
+func (w *clerk) submitted(t *rapid.T, c *command.Submit, r command.Result) {
+	if r.Code != command.OK {
+		require.Equal(t, command.NoSession, r.Code)
 		return
 	}
-	var a SubmitAnswer
-	require.NoError(t, Decode(r.Body, &a))
+	var a command.SubmitAnswer
+	require.NoError(t, command.Decode(r.Body, &a))
 	twice := map[uint64]bool{}
 	for _, i := range a.Duplicates {
 		twice[i] = true
@@ -134,7 +138,7 @@ func (w *clerk) wish(t *rapid.T) {
 	n := uint64(rapid.IntRange(0, 4).Draw(t, "n"))
 	s := rapid.SampledFrom(w.sessions).Draw(t, "session")
 	w.want[s] = n
-	w.sendAs(t, s, OpWant, &Want{Queue: "q", N: n})
+	w.sendAs(t, s, command.OpWant, &command.Want{Queue: "q", N: n})
 }
 
 // finish ends a task under its current claim or under an older one.
@@ -151,20 +155,20 @@ func (w *clerk) finish(t *rapid.T) {
 	if s == 0 || rapid.IntRange(0, 5).Draw(t, "other") == 0 {
 		s = rapid.SampledFrom(w.sessions).Draw(t, "session")
 	}
-	how := TaskEnd(rapid.IntRange(1, 5).Draw(t, "how"))
+	how := command.TaskEnd(rapid.IntRange(1, 5).Draw(t, "how"))
 	current := x.owner == s && s != 0 && x.claim == claim
 	w.seqs[s]++
-	c := &Finish{Queue: "q", Ends: []End{{ID: id, Claim: claim, How: how, Delay: uint64(rapid.IntRange(0, 3).Draw(t, "delay"))}}}
-	w.applyWith(t, Cmd{Session: s, Seq: w.seqs[s], Op: OpFinish, Body: Encode(c)}, func(r Result) {
-		if r.Code == NoSession {
+	c := &command.Finish{Queue: "q", Ends: []command.End{{ID: id, Claim: claim, How: how, Delay: uint64(rapid.IntRange(0, 3).Draw(t, "delay"))}}}
+	w.applyWith(t, command.Cmd{Session: s, Seq: w.seqs[s], Op: command.OpFinish, Body: command.Encode(c)}, func(r command.Result) {
+		if r.Code == command.NoSession {
 			return
 		}
-		var a FinishAnswer
-		require.NoError(t, Decode(r.Body, &a))
+		var a command.FinishAnswer
+		require.NoError(t, command.Decode(r.Body, &a))
 		require.Equal(t, current, len(a.Refused) == 0, "T1: task %d claim %d of session %d, which has claim %d of session %d", id, claim, s, x.claim, x.owner)
 		if current {
 			x.owner = 0
-			if how == EndRelease {
+			if how == command.EndRelease {
 				x.attempt--
 			}
 		}
@@ -175,31 +179,33 @@ func (w *clerk) cancel(t *rapid.T) {
 	if len(w.ids) == 0 {
 		t.Skip("no task")
 	}
-	w.send(t, OpCancelTask, &CancelTask{ID: rapid.SampledFrom(w.ids).Draw(t, "task")})
+	w.send(t, command.OpCancelTask, &command.CancelTask{ID: rapid.SampledFrom(w.ids).Draw(t, "task")})
 }
 
-func (w *clerk) apply(t *rapid.T, c Cmd) Result { return w.applyWith(t, c, func(Result) {}) }
+func (w *clerk) apply(t *rapid.T, c command.Cmd) command.Result {
+	return w.applyWith(t, c, func(command.Result) {})
+}
 
 // applyWith hears the answer before the events, as they may depend on it.
-func (w *clerk) applyWith(t *rapid.T, c Cmd, answered func(Result)) Result {
-	out, err := applyUnderView(t, w.m, w.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: w.clock}, [][]byte{Encode(&c)}))
+func (w *clerk) applyWith(t *rapid.T, c command.Cmd, answered func(command.Result)) command.Result {
+	out, err := applyUnderView(t, w.m, w.m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: w.clock}, [][]byte{command.Encode(&c)}))
 	require.NoError(t, err)
 	r := out.Answers[0].Result
 	answered(r)
-	w.hear(t, c.Op == OpCloseSession, &out)
+	w.hear(t, c.Op == command.OpCloseSession, &out)
 	return r
 }
 
 // time passes in an entry of its own, or the clerk would have to know what is due.
 func (w *clerk) time(t *rapid.T) {
 	w.clock += uint64(rapid.SampledFrom([]int{1, 4, 9, 23}).Draw(t, "ns"))
-	w.apply(t, Cmd{Op: OpTick})
+	w.apply(t, command.Cmd{Op: command.OpTick})
 }
 
-func (w *clerk) hear(t *rapid.T, graceful bool, out *Outcome) {
+func (w *clerk) hear(t *rapid.T, graceful bool, out *command.Outcome) {
 	for i := range out.Events {
 		switch e := &out.Events[i]; e.Kind {
-		case EventClosed:
+		case command.EventClosed:
 			delete(w.want, e.Session)
 			for _, x := range w.known {
 				if x.owner == e.Session {
@@ -209,19 +215,19 @@ func (w *clerk) hear(t *rapid.T, graceful bool, out *Outcome) {
 					}
 				}
 			}
-		case EventTask:
-			x := w.known[TaskID(e.N)]
+		case command.EventTask:
+			x := w.known[command.TaskID(e.N)]
 			require.False(t, x.ended, "task %d ended twice", e.N)
 			x.ended, x.owner = true, 0
-		case EventAssigned:
+		case command.EventAssigned:
 			w.assigned(t, e)
 		}
 	}
 }
 
-func (w *clerk) assigned(t *rapid.T, e *Event) {
-	var a Assignment
-	require.NoError(t, Decode(e.Body, &a))
+func (w *clerk) assigned(t *rapid.T, e *command.Event) {
+	var a command.Assignment
+	require.NoError(t, command.Decode(e.Body, &a))
 	require.NotNil(t, w.m.sessions.open(e.Session), "L3")
 	require.GreaterOrEqual(t, w.want[e.Session], uint64(len(a.Tasks)), "more than was wanted")
 	w.want[e.Session] -= uint64(len(a.Tasks))
@@ -248,12 +254,12 @@ func (w *clerk) assigned(t *rapid.T, e *Event) {
 // audit asks the machine for every task that was ever submitted.
 func (w *clerk) audit(t *rapid.T) {
 	require.NoError(t, w.m.Check())
-	seen := map[Token]bool{}
+	seen := map[command.Token]bool{}
 	for _, id := range w.ids {
-		r := w.m.Query(&Query{Kind: QueryTask, N: uint64(id)})
-		require.Equal(t, OK, r.Code, "T2: task %d is lost", id)
-		var res TaskResult
-		require.NoError(t, Decode(r.Body, &res))
+		r := w.m.Query(&command.Query{Kind: command.QueryTask, N: uint64(id)})
+		require.Equal(t, command.OK, r.Code, "T2: task %d is lost", id)
+		var res command.TaskResult
+		require.NoError(t, command.Decode(r.Body, &res))
 		x := w.known[id]
 		require.Equal(t, x.ended, res.State != "ready" && res.State != "scheduled" && res.State != "running", "task %d is %s", id, res.State)
 		require.Equal(t, x.owner != 0, res.State == "running", "task %d is %s", id, res.State)

@@ -1,34 +1,36 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // query answers QueryTask, QueryStats and QueryClaims.
-func (t *tasks) query(q *Query, now moment) Result {
+func (t *tasks) query(q *command.Query, now moment) command.Result {
 	switch q.Kind {
-	case QueryTask:
-		x := t.byID.at(TaskID(q.N))
+	case command.QueryTask:
+		x := t.byID.at(command.TaskID(q.N))
 		if x == nil || q.Name != "" && q.Name != x.queue.settings.Queue {
-			return Result{Code: NotFound}
+			return command.Result{Code: command.NotFound}
 		}
 		result := x.result()
-		return Result{Body: Encode(&result)}
-	case QueryStats:
+		return command.Result{Body: command.Encode(&result)}
+	case command.QueryStats:
 		stats := t.stats(q.Name, now)
 		if queue := t.queues[q.Name]; queue != nil && q.N != 1 {
 			stats.Crons = queue.schedules()
 		}
-		return Result{Body: Encode(&stats)}
-	case QueryTasks:
+		return command.Result{Body: command.Encode(&stats)}
+	case command.QueryTasks:
 		return t.list(q, now)
 	}
 	s := t.sessions.open(q.Session)
 	if s == nil {
-		return Result{Code: NoSession}
+		return command.Result{Code: command.NoSession}
 	}
 	claims := t.claimed(s, q.Name)
-	return Result{Body: Encode(&claims)}
+	return command.Result{Body: command.Encode(&claims)}
 }
 
-func (x *task) result() TaskResult {
-	r := TaskResult{ID: x.id, State: x.place.name(), Attempts: uint64(x.attempt)}
+func (x *task) result() command.TaskResult {
+	r := command.TaskResult{ID: x.id, State: x.place.Name(), Attempts: uint64(x.attempt)}
 	if x.more != nil {
 		r.Node, r.Err, r.Value = x.more.node, x.more.err, x.more.value
 	}
@@ -38,10 +40,10 @@ func (x *task) result() TaskResult {
 	return r
 }
 
-func (t *tasks) stats(name string, now moment) QueueStats {
+func (t *tasks) stats(name string, now moment) command.QueueStats {
 	q := t.queues[name]
 	if q == nil {
-		return QueueStats{Paused: t.pausedEarly[name]}
+		return command.QueueStats{Paused: t.pausedEarly[name]}
 	}
 	s := q.stats(now)
 	for _, id := range sortedKeys(t.owners) {
@@ -53,15 +55,15 @@ func (t *tasks) stats(name string, now moment) QueueStats {
 }
 
 // stats is all of them but the workers, which are not listed by queue, and the schedules.
-func (q *queue) stats(now moment) QueueStats {
-	s := QueueStats{
-		Ready:     q.count[ready] + q.count[blocked],
-		Scheduled: q.count[scheduled],
-		Running:   q.count[running] + q.count[stopping],
-		Retry:     q.count[retrying],
-		Dead:      q.count[dead],
-		Done:      q.count[done] + q.count[discarded],
-		Waiting:   q.count[waiting],
+func (q *queue) stats(now moment) command.QueueStats {
+	s := command.QueueStats{
+		Ready:     q.count[command.StateReady] + q.count[command.StateBlocked],
+		Scheduled: q.count[command.StateScheduled],
+		Running:   q.count[command.StateRunning] + q.count[command.StateStopping],
+		Retry:     q.count[command.StateRetrying],
+		Dead:      q.count[command.StateDead],
+		Done:      q.count[command.StateDone] + q.count[command.StateDiscarded],
+		Waiting:   q.count[command.StateWaiting],
 		Paused:    q.paused,
 		Succeeded: q.succeeded,
 		Failed:    q.failed,
@@ -82,14 +84,14 @@ func (q *queue) stats(now moment) QueueStats {
 	return s
 }
 
-func (w *worker) load() WorkerLoad {
-	return WorkerLoad{Node: w.owner.node, Running: w.running, Want: w.want}
+func (w *worker) load() command.WorkerLoad {
+	return command.WorkerLoad{Node: w.owner.node, Running: w.running, Want: w.want}
 }
 
 // claimed is all that a session has of a queue. Payloads, carries and checkpoints are left out, because
 // nobody starts a task from it, and checkpoints that were saved meanwhile might not fit one message.
-func (t *tasks) claimed(s *session, queue string) Assignment {
-	all := Assignment{Queue: queue, Total: s.assigned}
+func (t *tasks) claimed(s *session, queue string) command.Assignment {
+	all := command.Assignment{Queue: queue, Total: s.assigned}
 	o := t.owners[s.id]
 	if o == nil {
 		return all

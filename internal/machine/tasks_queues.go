@@ -1,28 +1,29 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/version"
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // second reports whether the rules of cluster version 2 apply.
 func (t *tasks) second() bool { return *t.version >= version.Second }
 
-// NoSuchQueue is Result.N of a Pause whose queue does not exist, from version 2 on.
-const NoSuchQueue = 1
-
 // pauseEarly pauses or resumes a name that is no queue. It creates none, because the name may be
 // mistyped; the pause takes effect if the queue is created later.
-func (t *tasks) pauseEarly(c *Pause) Result {
+func (t *tasks) pauseEarly(c *command.Pause) command.Result {
 	switch {
 	case !c.Paused:
 		if t.pausedEarly[c.Queue] {
 			delete(t.pausedEarly, c.Queue)
-			return Result{}
+			return command.Result{}
 		}
 	case !t.pausedEarly[c.Queue] && uint64(len(t.pausedEarly)) >= t.limit.Queues:
 		return full("queues", t.limit.Queues)
 	default:
 		t.pausedEarly[c.Queue] = true
 	}
-	return Result{N: NoSuchQueue}
+	return command.Result{N: command.NoSuchQueue}
 }
 
 // retainPauses keeps the early pauses of the present state over a restore.
@@ -36,66 +37,43 @@ func (t *tasks) retainPauses(present *tasks) {
 	}
 }
 
-func (t *tasks) earlyPauseFields(k *coder) {
+func (t *tasks) earlyPauseFields(k *codec.Coder) {
 	names := sortedKeys(t.pausedEarly)
-	if strs(k, &names); k.reading {
+	if codec.Strings(k, &names); k.Reading {
 		for _, name := range names {
 			t.pausedEarly[name] = true
 		}
 	}
 }
 
-// DeleteQueue removes a queue with its tasks, unique keys, schedules and settings. Task ids and
-// claims are numbered over all queues, so a later queue of the same name reuses none.
-//
-// One command forgets a part of the tasks; N of the answer is how many are left, and the queue is
-// gone when it is 0. NotFound: there is no such queue. Conflict: nothing was changed, and Body is a
-// QueueUse.
-type DeleteQueue struct {
-	Queue string
-	Force bool // only workers prevent it; unfinished tasks are cancelled
-}
-
-func (m *DeleteQueue) fields(k *coder) { k.str(&m.Queue); k.flag(&m.Force) }
-
-// QueueUse is what keeps a queue from being deleted.
-type QueueUse struct{ Workers, Unfinished, Dead, Schedules uint64 }
-
-func (m *QueueUse) fields(k *coder) {
-	k.u64(&m.Workers)
-	k.u64(&m.Unfinished)
-	k.u64(&m.Dead)
-	k.u64(&m.Schedules)
-}
-
-func (t *tasks) deleteQueue(a *apply, c *DeleteQueue) Result {
+func (t *tasks) deleteQueue(a *apply, c *command.DeleteQueue) command.Result {
 	q := t.queues[c.Queue]
 	if q == nil {
 		if !t.pausedEarly[c.Queue] {
-			return Result{Code: NotFound}
+			return command.Result{Code: command.NotFound}
 		}
 		delete(t.pausedEarly, c.Queue)
-		return Result{}
+		return command.Result{}
 	}
-	var use QueueUse
+	var use command.QueueUse
 	for _, o := range t.owners {
 		if _, found := o.find(c.Queue); found {
 			use.Workers++
 		}
 	}
 	if !c.Force {
-		use.Unfinished, use.Dead, use.Schedules = q.unstarted()+q.count[running]+q.count[stopping], q.count[dead], uint64(len(q.crons))
+		use.Unfinished, use.Dead, use.Schedules = q.unstarted()+q.count[command.StateRunning]+q.count[command.StateStopping], q.count[command.StateDead], uint64(len(q.crons))
 	}
-	if use != (QueueUse{}) {
-		return Result{Code: Conflict, Body: a.encode(&use, 16)}
+	if use != (command.QueueUse{}) {
+		return command.Result{Code: command.Conflict, Body: a.encode(&use, 16)}
 	}
 	// First, so that no tick adds tasks between the parts.
 	t.crons -= uint64(len(q.crons))
 	clear(q.crons)
-	for n := 0; q.all.first != nil && n < sweepSlices*t.limit.slice(); n++ {
+	for n := 0; q.all.first != nil && n < sweepSlices*t.limit.BatchSize(); n++ {
 		x := q.all.first
-		if x.place < done {
-			t.conclude(a, x, cancelled, "queue deleted", nil)
+		if x.place < command.StateDone {
+			t.conclude(a, x, command.StateCancelled, "queue deleted", nil)
 		}
 		t.forget(x)
 	}
@@ -104,11 +82,11 @@ func (t *tasks) deleteQueue(a *apply, c *DeleteQueue) Result {
 		left += n
 	}
 	if left > 0 {
-		return Result{N: left}
+		return command.Result{N: left}
 	}
 	t.dropUniques(q)
 	t.pace(q, 0)
 	t.undeclare(a, q)
 	delete(t.queues, c.Queue)
-	return Result{}
+	return command.Result{}
 }

@@ -1,6 +1,11 @@
 package machine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // memo is what a task has given up and needs again if it is redriven. Tasks have one from cluster
 // version 2 on.
@@ -31,26 +36,17 @@ func (m *memo) size() (n uint64) {
 	return n
 }
 
-// present codes whether an optional value is there, and allocates it when reading.
-func present[T any](k *coder, p **T) bool {
-	there := *p != nil
-	if k.flag(&there); there && k.reading {
-		*p = new(T)
+func (m *memo) Fields(k *codec.Coder) {
+	if codec.Optional(k, &m.unique) {
+		m.unique.Fields(k)
 	}
-	return there
-}
-
-func (m *memo) fields(k *coder) {
-	if present(k, &m.unique) {
-		m.unique.fields(k)
-	}
-	strs(k, &m.needs)
-	k.flag(&m.soft)
+	codec.Strings(k, &m.needs)
+	k.Bool(&m.soft)
 }
 
 // rememberKey keeps the unique key that a task has lost, if the task is dead or may still die.
 func (t *tasks) rememberKey(x *task, u *unique) {
-	if t.second() && (x.place < stopping || x.place == dead) {
+	if t.second() && (x.place < command.StateStopping || x.place == command.StateDead) {
 		x.memorize().unique = u
 	}
 }
@@ -67,7 +63,7 @@ func (x *task) shelveDemand() {
 
 // duplicate reports whether another task holds the unique key of a dead one.
 func (x *task) duplicate() bool {
-	if x.place != dead {
+	if x.place != command.StateDead {
 		return false
 	}
 	m := x.more.memo
@@ -76,15 +72,15 @@ func (x *task) duplicate() bool {
 
 // staysDead reports whether Redrive skips a task: it is a duplicate, or it is to run after a task
 // that is one or that this command has skipped.
-func (t *tasks) staysDead(x *task, skipped map[TaskID]bool) bool {
-	return x.duplicate() || x.held() && slices.ContainsFunc(x.more.ties.after, func(id TaskID) bool {
+func (t *tasks) staysDead(x *task, skipped map[command.TaskID]bool) bool {
+	return x.duplicate() || x.held() && slices.ContainsFunc(x.more.ties.after, func(id command.TaskID) bool {
 		y := t.byID.at(id)
 		return skipped[id] || y != nil && y.duplicate()
 	})
 }
 
 // refuseRedrive applies the limits of a submit to a dead task.
-func (t *tasks) refuseRedrive(x *task) Result {
+func (t *tasks) refuseRedrive(x *task) command.Result {
 	q, m := x.queue, x.more.memo
 	switch {
 	case !t.roomFor(x):
@@ -97,7 +93,7 @@ func (t *tasks) refuseRedrive(x *task) Result {
 			return full("different demands for workers in the queue", maxChoosy)
 		}
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // reclaim gives a redriven task its demand and its unique key back. The key is held for the rest

@@ -1,6 +1,10 @@
 package machine
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // Finished tasks are kept in two pools with separate limits, so that successes never displace dead
 // letters. When a pool is over its limit, the queue with the largest share of it loses its oldest
@@ -39,7 +43,7 @@ func (s *share) placed(i int) { s.place = i }
 
 // pool returns the pool of a finished task.
 func (x *task) pool() int {
-	if x.place == dead && x.queue.deadApart {
+	if x.place == command.StateDead && x.queue.deadApart {
 		return letterPool
 	}
 	return resultPool
@@ -160,7 +164,7 @@ func (t *tasks) overfull(pool int) bool {
 	if pool == letterPool {
 		return t.second() && p.weight > t.limit.AllDead
 	}
-	return t.second() && (p.weight > t.limit.AllKept || p.memory() > t.limit.poolMemory())
+	return t.second() && (p.weight > t.limit.AllKept || p.memory() > t.limit.ResultMemory())
 }
 
 // separateDeadLetters is the migration to version 2 that moves dead tasks to their own pool.
@@ -168,8 +172,8 @@ func separateDeadLetters(m *Machine, _ uint64, _ int64) {
 	t := &m.tasks
 	for _, q := range t.queues { // in any order: no queue depends on another
 		var letters []*task
-		for x := q.finished.first; x != nil && uint64(len(letters)) < q.count[dead]; x = x.mates.next {
-			if x.place == dead {
+		for x := q.finished.first; x != nil && uint64(len(letters)) < q.count[command.StateDead]; x = x.mates.next {
+			if x.place == command.StateDead {
 				letters = append(letters, x)
 			}
 		}
@@ -178,7 +182,7 @@ func separateDeadLetters(m *Machine, _ uint64, _ int64) {
 		}
 		q.deadApart = true
 		for _, x := range letters {
-			t.move(x, dead, nil)
+			t.move(x, command.StateDead, nil)
 			t.keep(x)
 		}
 	}

@@ -7,23 +7,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-func (r *timedRig) redrive(queue string, ids ...TaskID) (a SweepAnswer) {
+func (r *timedRig) redrive(queue string, ids ...command.TaskID) (a command.SweepAnswer) {
 	r.t.Helper()
-	res := r.do(OpSweep, &Sweep{Queue: queue, Filter: TaskFilter{States: 1 << dead, IDs: ids}})
-	require.Equal(r.t, OK, res.Code, "%s", res.Body)
-	require.NoError(r.t, Decode(res.Body, &a))
+	res := r.do(command.OpSweep, &command.Sweep{Queue: queue, Filter: command.TaskFilter{States: 1 << command.StateDead, IDs: ids}})
+	require.Equal(r.t, command.OK, res.Code, "%s", res.Body)
+	require.NoError(r.t, command.Decode(res.Body, &a))
 	return a
 }
 
 // poolsFor returns limits under which each pool holds n tasks that ran once without a payload.
-func poolsFor(t *testing.T, n uint64) Bounds {
+func poolsFor(t *testing.T, n uint64) command.Bounds {
 	r := newTimedRig(t, version.Second)
-	r.ran("q", TaskSpec{}, EndDone)
-	r.ran("q", TaskSpec{}, EndDead)
-	return Bounds{AllKept: n * r.m.tasks.pools[resultPool].weight, AllDead: n * r.m.tasks.pools[letterPool].weight}
+	r.ran("q", command.TaskSpec{}, command.EndDone)
+	r.ran("q", command.TaskSpec{}, command.EndDead)
+	return command.Bounds{AllKept: n * r.m.tasks.pools[resultPool].weight, AllDead: n * r.m.tasks.pools[letterPool].weight}
 }
 
 func TestDeadLettersHaveTheirOwnRetention(t *testing.T) {
@@ -31,9 +32,9 @@ func TestDeadLettersHaveTheirOwnRetention(t *testing.T) {
 	for _, c := range []struct{ retention, dead, want time.Duration }{{0, 0, 14 * day}, {30 * day, 0, 30 * day}, {30 * day, day, day}} {
 		for _, diedAt := range []uint64{version.First, version.Second} {
 			r := newTimedRig(t, diedAt)
-			id := r.ran("q", TaskSpec{}, EndDead)
-			r.apply(Cmd{Op: OpVersion}, &SetVersion{To: version.Second})
-			r.do(OpQueue, &QueueSettings{Queue: "q", Retention: uint64(c.retention), DeadRetention: uint64(c.dead)})
+			id := r.ran("q", command.TaskSpec{}, command.EndDead)
+			r.apply(command.Cmd{Op: command.OpVersion}, &command.SetVersion{To: version.Second})
+			r.do(command.OpQueue, &command.QueueSettings{Queue: "q", Retention: uint64(c.retention), DeadRetention: uint64(c.dead)})
 			r.elect(c.want - 1)
 			require.Equal(t, "dead", r.state(id))
 			r.pass(1)
@@ -43,17 +44,17 @@ func TestDeadLettersHaveTheirOwnRetention(t *testing.T) {
 }
 
 func TestOnlyDeadLettersDisplaceDeadLetters(t *testing.T) {
-	for _, b := range []Bounds{{Finished: 2, Dead: 2}, poolsFor(t, 2)} {
+	for _, b := range []command.Bounds{{Finished: 2, Dead: 2}, poolsFor(t, 2)} {
 		r := newTimedRig(t, version.Second)
-		r.do(OpBounds, &b)
-		first := r.ran("q", TaskSpec{}, EndDead)
+		r.do(command.OpBounds, &b)
+		first := r.ran("q", command.TaskSpec{}, command.EndDead)
 		for range 5 {
-			r.ran("q", TaskSpec{}, EndDone)
-			r.do(OpCancelTask, &CancelTask{ID: r.submit("q", TaskSpec{})})
+			r.ran("q", command.TaskSpec{}, command.EndDone)
+			r.do(command.OpCancelTask, &command.CancelTask{ID: r.submit("q", command.TaskSpec{})})
 		}
-		r.ran("q", TaskSpec{}, EndDead)
+		r.ran("q", command.TaskSpec{}, command.EndDead)
 		require.Equal(t, "dead", r.state(first))
-		r.ran("q", TaskSpec{}, EndDead)
+		r.ran("q", command.TaskSpec{}, command.EndDead)
 		require.Equal(t, "forgotten", r.state(first))
 		s := r.stats("q")
 		require.Equal(t, [2]uint64{2, 1}, [2]uint64{s.Dead, s.Done})
@@ -61,14 +62,14 @@ func TestOnlyDeadLettersDisplaceDeadLetters(t *testing.T) {
 }
 
 func TestBusyQueuesLoseTheirFinishedTasksBeforeAQuietOne(t *testing.T) {
-	for _, how := range []TaskEnd{EndDone, EndDead} {
+	for _, how := range []command.TaskEnd{command.EndDone, command.EndDead} {
 		r := newTimedRig(t, version.Second)
-		r.do(OpBounds, new(poolsFor(t, 10)))
+		r.do(command.OpBounds, new(poolsFor(t, 10)))
 		for _, queue := range []string{"quiet", "quiet"} {
-			r.ran(queue, TaskSpec{}, how)
+			r.ran(queue, command.TaskSpec{}, how)
 		}
 		for i := range 30 {
-			r.ran([]string{"a", "a", "z"}[i%3], TaskSpec{}, how)
+			r.ran([]string{"a", "a", "z"}[i%3], command.TaskSpec{}, how)
 		}
 		for queue, want := range map[string]uint64{"quiet": 2, "a": 4, "z": 4} {
 			s := r.stats(queue)
@@ -83,100 +84,100 @@ func TestRedriveTakesAUniqueKeyAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTimedRig(t, version.Second)
-			spec := TaskSpec{Unique: "k", Window: uint64(c.window)}
-			var ids []TaskID
+			spec := command.TaskSpec{Unique: "k", Window: uint64(c.window)}
+			var ids []command.TaskID
 			for range 2 {
 				ids = append(ids, r.submit("q", spec))
 				r.pass(c.beforeDeath)
-				r.finish(ids[len(ids)-1], End{How: EndDead})
+				r.finish(ids[len(ids)-1], command.End{How: command.EndDead})
 			}
-			after := r.submit("q", TaskSpec{After: ids[1:]})
-			r.submit("q", TaskSpec{After: []TaskID{after}})
+			after := r.submit("q", command.TaskSpec{After: ids[1:]})
+			r.submit("q", command.TaskSpec{After: []command.TaskID{after}})
 
-			require.Equal(t, SweepAnswer{Done: 1, Skipped: 3}, r.redrive("q"))
+			require.Equal(t, command.SweepAnswer{Done: 1, Skipped: 3}, r.redrive("q"))
 			require.Equal(t, ids[0], r.submit("q", spec), "a duplicate of the redriven task")
-			r.finish(ids[0], End{How: EndDead})
+			r.finish(ids[0], command.End{How: command.EndDead})
 			living := r.submit("q", spec)
-			require.Equal(t, SweepAnswer{Skipped: 4}, r.redrive("q"))
-			r.do(OpCancelTask, &CancelTask{ID: living})
-			require.Equal(t, SweepAnswer{Done: 1}, r.redrive("q", ids[1]))
+			require.Equal(t, command.SweepAnswer{Skipped: 4}, r.redrive("q"))
+			r.do(command.OpCancelTask, &command.CancelTask{ID: living})
+			require.Equal(t, command.SweepAnswer{Done: 1}, r.redrive("q", ids[1]))
 		})
 	}
 }
 
 func TestRedriveObeysTheLimitsOfSubmit(t *testing.T) {
 	r := newTimedRig(t, version.Second)
-	redrive := func(id TaskID) Result {
-		return r.do(OpSweep, &Sweep{Queue: "q", Filter: TaskFilter{States: 1 << dead, IDs: []TaskID{id}}})
+	redrive := func(id command.TaskID) command.Result {
+		return r.do(command.OpSweep, &command.Sweep{Queue: "q", Filter: command.TaskFilter{States: 1 << command.StateDead, IDs: []command.TaskID{id}}})
 	}
-	keyed, choosy := r.ran("q", TaskSpec{Unique: "a"}, EndDead), r.ran("q", TaskSpec{Needs: []string{"gpu"}}, EndDead)
+	keyed, choosy := r.ran("q", command.TaskSpec{Unique: "a"}, command.EndDead), r.ran("q", command.TaskSpec{Needs: []string{"gpu"}}, command.EndDead)
 
-	r.do(OpBounds, &Bounds{Uniques: 1})
-	r.submit("other", TaskSpec{Unique: "b"})
+	r.do(command.OpBounds, &command.Bounds{Uniques: 1})
+	r.submit("other", command.TaskSpec{Unique: "b"})
 	require.Equal(t, full("unique keys of all queues", 1), redrive(keyed))
 
-	all := &Submit{Queue: "q"}
+	all := &command.Submit{Queue: "q"}
 	for i := range maxChoosy {
-		all.Tasks = append(all.Tasks, TaskSpec{Needs: []string{fmt.Sprint(i)}})
+		all.Tasks = append(all.Tasks, command.TaskSpec{Needs: []string{fmt.Sprint(i)}})
 	}
-	require.Equal(t, OK, r.do(OpSubmit, all).Code, "a dead letter uses up no demand")
+	require.Equal(t, command.OK, r.do(command.OpSubmit, all).Code, "a dead letter uses up no demand")
 	require.Equal(t, full("different demands for workers in the queue", maxChoosy), redrive(choosy))
-	r.do(OpSweep, &Sweep{Queue: "q", Purge: true, Filter: TaskFilter{States: 1 << ready}})
-	require.Equal(t, OK, redrive(choosy).Code)
-	r.do(OpWant, &Want{Queue: "q", N: 1})
+	r.do(command.OpSweep, &command.Sweep{Queue: "q", Purge: true, Filter: command.TaskFilter{States: 1 << command.StateReady}})
+	require.Equal(t, command.OK, redrive(choosy).Code)
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
 	require.Equal(t, "ready", r.state(choosy), "it keeps its demand")
-	r.do(OpWant, &Want{Queue: "q", N: 1, Labels: []string{"gpu"}})
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1, Labels: []string{"gpu"}})
 	require.Equal(t, "running", r.state(choosy))
 }
 
 func TestAPauseCreatesNoQueueAndHoldsOnceThereIsOne(t *testing.T) {
 	r := newTimedRig(t, version.Second)
 	empty := newTimedRig(t, version.Second)
-	require.EqualValues(t, NoSuchQueue, r.do(OpPause, &Pause{Queue: "typo"}).N)
-	require.EqualValues(t, NoSuchQueue, r.do(OpPause, &Pause{Queue: "q", Paused: true}).N)
+	require.EqualValues(t, command.NoSuchQueue, r.do(command.OpPause, &command.Pause{Queue: "typo"}).N)
+	require.EqualValues(t, command.NoSuchQueue, r.do(command.OpPause, &command.Pause{Queue: "q", Paused: true}).N)
 	require.True(t, r.redrive("typo").NoQueue)
 	r.restore(empty)
 	require.Empty(t, r.m.tasks.queues)
 	require.True(t, r.stats("q").Paused)
 
-	r.do(OpWant, &Want{Queue: "q", N: 1})
-	id := r.submit("q", TaskSpec{})
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
+	id := r.submit("q", command.TaskSpec{})
 	require.Equal(t, "ready", r.state(id))
-	require.Equal(t, Result{}, r.do(OpPause, &Pause{Queue: "q"}))
+	require.Equal(t, command.Result{}, r.do(command.OpPause, &command.Pause{Queue: "q"}))
 	require.Equal(t, "running", r.state(id))
 }
 
 func TestADeletedQueueLeavesNothingBehind(t *testing.T) {
 	r := newTimedRig(t, version.Second)
-	r.do(OpBounds, &Bounds{Queues: 2})
-	r.do(OpQueue, &QueueSettings{Queue: "q", MaxReady: 7})
-	r.ran("q", TaskSpec{Unique: "w", Window: uint64(time.Hour)}, EndDone)
-	r.ran("q", TaskSpec{Unique: "d"}, EndDead)
-	r.submit("q", TaskSpec{OrderKey: "k", Delay: second})
-	last := r.submit("q", TaskSpec{OrderKey: "k", Needs: []string{"gpu"}})
-	dependent := r.submit("other", TaskSpec{After: []TaskID{last}})
-	r.do(OpCron, &Cron{Queue: "q", Name: "c", New: true})
-	r.do(OpWant, &Want{Queue: "q", N: 1})
+	r.do(command.OpBounds, &command.Bounds{Queues: 2})
+	r.do(command.OpQueue, &command.QueueSettings{Queue: "q", MaxReady: 7})
+	r.ran("q", command.TaskSpec{Unique: "w", Window: uint64(time.Hour)}, command.EndDone)
+	r.ran("q", command.TaskSpec{Unique: "d"}, command.EndDead)
+	r.submit("q", command.TaskSpec{OrderKey: "k", Delay: second})
+	last := r.submit("q", command.TaskSpec{OrderKey: "k", Needs: []string{"gpu"}})
+	dependent := r.submit("other", command.TaskSpec{After: []command.TaskID{last}})
+	r.do(command.OpCron, &command.Cron{Queue: "q", Name: "c", New: true})
+	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
 	claims := r.m.tasks.claims
 
-	refused := func(force bool) (use QueueUse) {
-		res := r.do(OpDeleteQueue, &DeleteQueue{Queue: "q", Force: force})
-		require.Equal(t, Conflict, res.Code)
-		require.NoError(t, Decode(res.Body, &use))
+	refused := func(force bool) (use command.QueueUse) {
+		res := r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q", Force: force})
+		require.Equal(t, command.Conflict, res.Code)
+		require.NoError(t, command.Decode(res.Body, &use))
 		return use
 	}
-	require.Equal(t, QueueUse{Workers: 1}, refused(true))
-	r.do(OpWant, &Want{Queue: "q"})
-	require.Equal(t, QueueUse{Unfinished: 2, Dead: 1, Schedules: 1}, refused(false))
-	require.Equal(t, Result{}, r.do(OpDeleteQueue, &DeleteQueue{Queue: "q", Force: true}))
-	require.Equal(t, NotFound, r.do(OpDeleteQueue, &DeleteQueue{Queue: "q"}).Code)
+	require.Equal(t, command.QueueUse{Workers: 1}, refused(true))
+	r.do(command.OpWant, &command.Want{Queue: "q"})
+	require.Equal(t, command.QueueUse{Unfinished: 2, Dead: 1, Schedules: 1}, refused(false))
+	require.Equal(t, command.Result{}, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q", Force: true}))
+	require.Equal(t, command.NotFound, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}).Code)
 	require.Equal(t, "dead", r.state(dependent))
 	require.Equal(t, 1, r.m.tasks.byID.n)
 	require.Zero(t, r.m.tasks.uniques+r.m.tasks.crons+r.m.tasks.pending)
 
 	for _, name := range []string{"a", "b", "q"} {
-		require.Greater(t, r.ran(name, TaskSpec{Unique: "w"}, EndDone), dependent)
-		require.Equal(t, Result{}, r.do(OpDeleteQueue, &DeleteQueue{Queue: name}))
+		require.Greater(t, r.ran(name, command.TaskSpec{Unique: "w"}, command.EndDone), dependent)
+		require.Equal(t, command.Result{}, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: name}))
 	}
 	require.Equal(t, claims+3, r.m.tasks.claims)
 }

@@ -1,12 +1,16 @@
 package machine
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // roll has the tasks by their ids. Those are consecutive but for what else is minted between
 // them, so they lie in pages: in one map of all, each look misses the processor's caches, and that
 // was a third of what a task costs when it is applied.
 type roll struct {
-	pages map[TaskID]*rollPage // by the ids of their tasks / rollSize
+	pages map[command.TaskID]*rollPage // by the ids of their tasks / rollSize
 	n     int
 }
 
@@ -18,11 +22,11 @@ type rollPage struct {
 	tasks [rollSize]*task
 }
 
-func newRoll() roll { return roll{pages: map[TaskID]*rollPage{}} }
+func newRoll() roll { return roll{pages: map[command.TaskID]*rollPage{}} }
 
 // at returns the task of an id, or nil. It changes nothing, because queries are answered at the
 // same time.
-func (r *roll) at(id TaskID) *task {
+func (r *roll) at(id command.TaskID) *task {
 	if p := r.pages[id/rollSize]; p != nil {
 		return p.tasks[id%rollSize]
 	}

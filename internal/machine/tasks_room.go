@@ -1,6 +1,10 @@
 package machine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
 
 // taskRoom is charged for an unfinished task beside its bytes, about what its record
 // and its places take. Without it any number of empty tasks would be free.
@@ -35,17 +39,17 @@ func (t *tasks) crowded(name string) bool {
 }
 
 // lacks refuses the submit that would break a bound, before it makes its queue.
-func (t *tasks) lacks(c *Submit) Result {
+func (t *tasks) lacks(c *command.Submit) command.Result {
 	if t.crowded(c.Queue) {
 		return full("queues", t.limit.Queues)
 	}
 	q := t.queues[c.Queue]
 	if q == nil {
-		q = &queue{settings: withDefaults(QueueSettings{})}
+		q = &queue{settings: withDefaults(command.QueueSettings{})}
 	}
 	n, bytes, keys := q.adds(c)
 	if n == 0 {
-		return Result{} // all are duplicates: whoever asks for them again is told their ids even now
+		return command.Result{} // all are duplicates: whoever asks for them again is told their ids even now
 	}
 	switch {
 	case q.unstarted()+n > q.settings.MaxReady:
@@ -59,11 +63,11 @@ func (t *tasks) lacks(c *Submit) Result {
 	case len(q.choosy)+q.newDemands(c) > maxChoosy:
 		return full("different demands for workers in the queue", maxChoosy)
 	}
-	return Result{}
+	return command.Result{}
 }
 
 // newDemands counts what the tasks ask of workers as none in the queue does, up to one too many.
-func (q *queue) newDemands(c *Submit) int {
+func (q *queue) newDemands(c *command.Submit) int {
 	var fresh []*line // in the order of compareLines
 	for i := 0; i < len(c.Tasks) && len(fresh) <= maxChoosy; i++ {
 		s := &c.Tasks[i]
@@ -82,7 +86,7 @@ func (q *queue) newDemands(c *Submit) int {
 }
 
 // adds counts the tasks that a submit would make, their bytes and their unique keys.
-func (q *queue) adds(c *Submit) (n, bytes, keys uint64) {
+func (q *queue) adds(c *command.Submit) (n, bytes, keys uint64) {
 	var seen map[string]bool
 	for i := range c.Tasks {
 		if key := c.Tasks[i].Unique; key != "" {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // A damaged snapshot is refused, or it is a state that holds the invariants and goes
@@ -65,19 +67,19 @@ func live(t *testing.T, snapshot []byte) bool {
 	for _, id := range sortedKeys(m.sessions.byID) {
 		s := m.sessions.byID[id]
 		for _, c := range []struct {
-			op   Op
-			body Message
-		}{{OpWant, &Want{Queue: "jobs", N: 3}}, {OpSubmit, &Submit{Queue: "jobs", Tasks: []TaskSpec{{OrderKey: "a", Unique: "u"}}}}} {
-			s.window = window{floor: Sequences(s.boot) + 1}
+			op   command.Op
+			body command.Message
+		}{{command.OpWant, &command.Want{Queue: "jobs", N: 3}}, {command.OpSubmit, &command.Submit{Queue: "jobs", Tasks: []command.TaskSpec{{OrderKey: "a", Unique: "u"}}}}} {
+			s.window = window{floor: command.Sequences(s.boot) + 1}
 			m.sessions.weigh(s)
-			cmds = append(cmds, Encode(&Cmd{Session: id, Seq: Sequences(s.boot) + uint64(len(cmds)+1), Op: c.op, Body: Encode(c.body)}))
+			cmds = append(cmds, command.Encode(&command.Cmd{Session: id, Seq: command.Sequences(s.boot) + uint64(len(cmds)+1), Op: c.op, Body: command.Encode(c.body)}))
 		}
 	}
 	cmds = append(cmds,
-		Encode(&Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 1})}),
-		Encode(&Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 10, Node: "a", Boot: 1, Nonce: 77})}),
-		Encode(&Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 100})}))
-	_, err := m.Apply(m.applied+1, m.term, AppendEntry(nil, Stamp{Clock: later(m.clock, 1<<40)}, cmds))
+		command.Encode(&command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 1})}),
+		command.Encode(&command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 10, Node: "a", Boot: 1, Nonce: 77})}),
+		command.Encode(&command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 100})}))
+	_, err := m.Apply(m.applied+1, m.term, command.AppendEntry(nil, command.Stamp{Clock: later(m.clock, 1<<40)}, cmds))
 	require.NoError(t, err)
 	require.NoError(t, m.Check())
 	return true
@@ -87,8 +89,8 @@ func live(t *testing.T, snapshot []byte) bool {
 func TestALargeSnapshotIsWrittenIntoOneBuffer(t *testing.T) {
 	d := newDesk(t)
 	for i := range 100 {
-		d.do(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: fmt.Sprint("k", i), Value: make([]byte, 50<<10)}}})
-		d.do(OpSubmit, &Submit{Queue: "q", Tasks: slices.Repeat([]TaskSpec{{Payload: make([]byte, 500)}}, 100)})
+		d.do(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: fmt.Sprint("k", i), Value: make([]byte, 50<<10)}}})
+		d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: slices.Repeat([]command.TaskSpec{{Payload: make([]byte, 500)}}, 100)})
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

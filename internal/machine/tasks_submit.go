@@ -1,13 +1,13 @@
 package machine
 
-import "fmt"
+import "github.com/clatter-go/clatter/internal/command"
 
 // queue returns the queue of a name; the first use makes it.
 func (t *tasks) queue(name string) *queue {
 	q := t.queues[name]
 	if q == nil {
 		q = &queue{lanes: map[string]*lane{}, uniques: map[string]*unique{}, crons: map[string]*cron{}, allIndexBytes: t.indexBytes}
-		q.settings = withDefaults(QueueSettings{Queue: name})
+		q.settings = withDefaults(command.QueueSettings{Queue: name})
 		q.deadApart, q.paused = t.second(), t.pausedEarly[name]
 		delete(t.pausedEarly, name)
 		t.queues[name] = q
@@ -18,7 +18,7 @@ func (t *tasks) queue(name string) *queue {
 // withDefaults fills in what a 0 stands for. MaxCrashes is 255 at most because a task counts its
 // losses in a byte: a larger bound would never be reached, and a task that kills its workers would
 // go on doing so.
-func withDefaults(s QueueSettings) QueueSettings {
+func withDefaults(s command.QueueSettings) command.QueueSettings {
 	if s.MaxReady == 0 {
 		s.MaxReady = defaultReady
 	}
@@ -33,7 +33,7 @@ func withDefaults(s QueueSettings) QueueSettings {
 }
 
 // enforce puts settings in force.
-func (t *tasks) enforce(a *apply, q *queue, s QueueSettings) {
+func (t *tasks) enforce(a *apply, q *queue, s command.QueueSettings) {
 	recap := s.MaxPerKey != q.settings.MaxPerKey
 	q.settings = s
 	if recap {
@@ -45,18 +45,18 @@ func (t *tasks) enforce(a *apply, q *queue, s QueueSettings) {
 }
 
 // submit takes all tasks of the command or none of them.
-func (t *tasks) submit(a *apply, _ *session, c *Submit) Result {
+func (t *tasks) submit(a *apply, _ *session, c *command.Submit) command.Result {
 	t.freeLapsed(a, c.Queue, c.Tasks)
-	if r := t.refuse(c); r.Code != OK {
+	if r := t.refuse(c); r.Code != command.OK {
 		return r
 	}
 	answer := t.put(a, c)
-	return Result{Body: Encode(&answer)}
+	return command.Result{Body: command.Encode(&answer)}
 }
 
 // refuse looks at whatever can speak against a submit, before anything is changed.
-func (t *tasks) refuse(c *Submit) Result {
-	if why := c.wrong(); why != "" {
+func (t *tasks) refuse(c *command.Submit) command.Result {
+	if why := c.Problem(); why != "" {
 		return invalid(why)
 	}
 	q := t.queues[c.Queue]
@@ -66,7 +66,7 @@ func (t *tasks) refuse(c *Submit) Result {
 		}
 		for _, id := range c.Tasks[i].After {
 			if t.byID.at(id) == nil { // nobody knows whether it has succeeded
-				return Result{Code: NotFound, N: uint64(id)}
+				return command.Result{Code: command.NotFound, N: uint64(id)}
 			}
 		}
 	}
@@ -74,9 +74,9 @@ func (t *tasks) refuse(c *Submit) Result {
 }
 
 // put submits tasks that nothing speaks against.
-func (t *tasks) put(a *apply, c *Submit) SubmitAnswer {
+func (t *tasks) put(a *apply, c *command.Submit) command.SubmitAnswer {
 	q := t.queue(c.Queue)
-	answer := SubmitAnswer{IDs: make([]TaskID, len(c.Tasks))}
+	answer := command.SubmitAnswer{IDs: make([]command.TaskID, len(c.Tasks))}
 	for i := range c.Tasks {
 		spec := &c.Tasks[i]
 		if u := q.uniques[spec.Unique]; u != nil {
@@ -90,49 +90,10 @@ func (t *tasks) put(a *apply, c *Submit) SubmitAnswer {
 	return answer
 }
 
-// wrong says what is wrong with a submit, whatever the state is.
-func (c *Submit) wrong() string {
-	if why := checkName(c.Queue); why != "" {
-		return "queue " + why
-	}
-	for i := range c.Tasks {
-		s := &c.Tasks[i]
-		switch {
-		case len(s.Payload) > maxPayload:
-			return fmt.Sprintf("task %d: a payload has at most %d bytes, not %d", i, maxPayload, len(s.Payload))
-		case s.Priority >= priorities:
-			return fmt.Sprintf("task %d: priority %d is above %d", i, s.Priority, priorities-1)
-		case len(s.OrderKey) > maxOrderKey || len(s.Unique) > maxOrderKey:
-			return fmt.Sprintf("task %d: order and unique keys have at most %d bytes", i, maxOrderKey)
-		case len(s.FairKey) > maxOrderKey:
-			return fmt.Sprintf("task %d: a fairness key has at most %d bytes", i, maxOrderKey)
-		case len(s.Carry) > maxCarry:
-			return fmt.Sprintf("task %d: a carry has at most %d bytes, not %d", i, maxCarry, len(s.Carry))
-		case len(s.After) > maxAfter:
-			return fmt.Sprintf("task %d: it may wait for at most %d others, not %d", i, maxAfter, len(s.After))
-		case !labels(s.Needs):
-			return fmt.Sprintf("task %d: labels are sorted, at most %d of %d bytes", i, maxLabels, maxOrderKey)
-		}
-	}
-	return ""
-}
-
-const maxLabels = 160 // of a node, and of a demand
-
-// labels reports whether the labels of a demand or a node are as they must be.
-func labels(all []string) bool {
-	for i, l := range all {
-		if len(l) > maxOrderKey || i > 0 && l <= all[i-1] {
-			return false
-		}
-	}
-	return len(all) <= maxLabels
-}
-
 // add makes a task. One that is to run after a task that has failed is dead at once. It is put
 // in a place first all the same, because it ends as any other: counted, announced and kept.
-func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
-	x := &task{id: TaskID(a.m.mint()), queue: q, payload: cloned(spec.Payload), submitted: a.wall, priority: spec.Priority, rank: fresh}
+func (t *tasks) add(a *apply, q *queue, spec *command.TaskSpec) *task {
+	x := &task{id: command.TaskID(a.m.mint()), queue: q, payload: cloned(spec.Payload), submitted: a.wall, priority: spec.Priority, rank: fresh}
 	t.byID.add(x)
 	q.all.push(x, inQueue)
 	x.keepCarry(spec.Carry)
@@ -156,24 +117,24 @@ func (t *tasks) add(a *apply, q *queue, spec *TaskSpec) *task {
 	x.group(spec.FairKey, spec.UntilStart)
 	broken := t.follow(x, spec.After)
 	if spec.OrderKey != "" && !q.lane(spec.OrderKey).join(x) {
-		t.move(x, blocked, nil)
+		t.move(x, command.StateBlocked, nil)
 	} else {
-		t.enter(a, x, scheduled)
+		t.enter(a, x, command.StateScheduled)
 	}
 	if broken != nil {
 		t.orphan(a, x, broken.id, broken.place)
 	} else if a.lateOnArrival(spec) {
-		t.conclude(a, x, dead, "deadline", nil)
+		t.conclude(a, x, command.StateDead, "deadline", nil)
 	}
 	return x
 }
 
 // enter puts an unfinished task in line, or at first where it waits or is delayed.
-func (t *tasks) enter(a *apply, x *task, delayed place) {
-	to := ready
+func (t *tasks) enter(a *apply, x *task, delayed command.TaskState) {
+	to := command.StateReady
 	switch at, _ := t.corrections.times(x); {
 	case x.held():
-		to = waiting
+		to = command.StateWaiting
 	case at > a.now():
 		to = delayed
 	default:
@@ -214,7 +175,7 @@ func (t *tasks) advance(a *apply, x *task) {
 		x.queue.index(-laneMemory - int64(len(l.key)))
 		return
 	}
-	t.enter(a, l.head, scheduled)
+	t.enter(a, l.head, command.StateScheduled)
 }
 
 // take files a unique key. Only one with a window needs an alarm: the others go with the

@@ -1,52 +1,20 @@
 package machine
 
 import (
-	"fmt"
 	"iter"
-	"slices"
-	"strings"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
-
-// TaskStates returns the bits of tasks in these states, as TaskResult or QueueStats names them and in
-// any case; ok is false if there is no such state.
-func TaskStates(names ...string) (mask uint64, ok bool) {
-	for _, name := range names {
-		name = strings.ToLower(name)
-		if group, found := stateGroups[name]; found {
-			mask |= group
-			continue
-		}
-		if name == "" || !slices.Contains(placeNames[:], name) {
-			return 0, false
-		}
-		for p, n := range placeNames {
-			if n == name {
-				mask |= 1 << p
-			}
-		}
-	}
-	return mask, true
-}
-
-// stateGroups are the states that only QueueStats names.
-var stateGroups = map[string]uint64{
-	"retry":     1 << retrying,
-	"succeeded": 1<<done | 1<<discarded,
-	"failed":    1<<dead | 1<<stopping | 1<<cancelled,
-}
-
-// looks is how many tasks one command or query looks at: it must not hold up the log.
-const looks = 10_000
 
 // sweepSlices times Bounds.Slice is how many tasks one command changes, from version 2 on.
 const sweepSlices = 2
 
 // search hands the tasks that a filter names to take, the oldest first, until that has no
 // more room. It begins with the task of an id, and returns that with which to go on; 0 is the end.
-func (t *tasks) search(q *queue, f *TaskFilter, from TaskID, wall int64, take func(*task) bool) (next TaskID) {
+func (t *tasks) search(q *queue, f *command.TaskFilter, from command.TaskID, wall int64, take func(*task) bool) (next command.TaskID) {
 	looked := 0
 	for x := range t.candidates(q, f, from) {
-		if looked++; looked > looks || filterNames(f, x, wall) && !take(x) {
+		if looked++; looked > command.MaxTasksExamined || filterNames(f, x, wall) && !take(x) {
 			return x.id
 		}
 	}
@@ -55,7 +23,7 @@ func (t *tasks) search(q *queue, f *TaskFilter, from TaskID, wall int64, take fu
 
 // candidates yields the tasks of a queue in the order of their submits, or those that are
 // named by their ids.
-func (t *tasks) candidates(q *queue, f *TaskFilter, from TaskID) iter.Seq[*task] {
+func (t *tasks) candidates(q *queue, f *command.TaskFilter, from command.TaskID) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
 		for i, id := range f.IDs {
 			if i > 0 && id == f.IDs[i-1] {
@@ -79,9 +47,9 @@ func (t *tasks) candidates(q *queue, f *TaskFilter, from TaskID) iter.Seq[*task]
 
 // firstFrom returns the first task of a queue whose id is at least from, or nil. It walks the queue and
 // the ids around from at the same pace, and the shortest way ends the search.
-func (t *tasks) firstFrom(q *queue, from TaskID) *task {
+func (t *tasks) firstFrom(q *queue, from command.TaskID) *task {
 	x := q.all.first
-	for n := TaskID(1); x != nil && x.id < from; n, x = n+1, x.peers.next {
+	for n := command.TaskID(1); x != nil && x.id < from; n, x = n+1, x.peers.next {
 		if y := t.byID.at(from + n); y != nil && y.queue == q && y.id > from {
 			return y
 		}
@@ -92,31 +60,23 @@ func (t *tasks) firstFrom(q *queue, from TaskID) *task {
 	return x
 }
 
-func filterNames(f *TaskFilter, x *task, wall int64) bool {
+func filterNames(f *command.TaskFilter, x *task, wall int64) bool {
 	return f.States&(1<<x.place) != 0 && (f.OrderKey == "" || x.lane != nil && x.lane.key == f.OrderKey) &&
 		(f.Older == 0 || uint64(max(wall-x.submitted, 0)) >= f.Older)
 }
 
-// wrong says what is wrong with a filter.
-func (f *TaskFilter) wrong() string {
-	if len(f.IDs) > looks || !slices.IsSorted(f.IDs) {
-		return fmt.Sprintf("a filter names %d tasks at most, in the order of their ids", looks)
-	}
-	return ""
-}
-
 // list answers QueryTasks.
-func (t *tasks) list(q *Query, now moment) Result {
-	var page TaskList
-	if why := q.Filter.wrong(); why != "" {
+func (t *tasks) list(q *command.Query, now moment) command.Result {
+	var page command.TaskList
+	if why := q.Filter.Problem(); why != "" {
 		return invalid(why)
 	}
 	queue := t.queues[q.Name]
 	if queue == nil {
-		return Result{Body: Encode(&page)}
+		return command.Result{Body: command.Encode(&page)}
 	}
 	size, explain := 0, t.explainer(queue, now)
-	page.Next = t.search(queue, &q.Filter, TaskID(q.Seq), now.wall, func(x *task) bool {
+	page.Next = t.search(queue, &q.Filter, command.TaskID(q.Seq), now.wall, func(x *task) bool {
 		one := x.info()
 		if key := q.After; key != "" && key != one.OrderKey && key != one.Unique && key != x.fairKey() {
 			return true
@@ -126,22 +86,22 @@ func (t *tasks) list(q *Query, now moment) Result {
 		}
 		one.Details = explain.details(x)
 		size += infoSize(&one)
-		if n := len(page.Tasks); n > 0 && (size > maxPayload || q.Limit > 0 && uint64(n) >= q.Limit) {
+		if n := len(page.Tasks); n > 0 && (size > command.MaxPayload || q.Limit > 0 && uint64(n) >= q.Limit) {
 			return false
 		}
 		page.Tasks = append(page.Tasks, one)
 		return true
 	})
-	return Result{Body: Encode(&page)}
+	return command.Result{Body: command.Encode(&page)}
 }
 
 // infoSize is about what the task takes in a message.
-func infoSize(i *TaskInfo) int {
+func infoSize(i *command.TaskInfo) int {
 	return taskWeight + len(i.Payload) + len(i.Value) + len(i.Err) + len(i.Node) + len(i.OrderKey) + len(i.Unique) + detailsSize(&i.Details)
 }
 
-func (x *task) info() TaskInfo {
-	i := TaskInfo{
+func (x *task) info() command.TaskInfo {
+	i := command.TaskInfo{
 		TaskResult: x.result(), Lost: uint64(x.lost), Crashes: uint64(x.crashes), Claim: x.claim,
 		Priority: x.priority, Submitted: x.submitted, Payload: x.payload, Own: x.own(),
 	}
@@ -157,25 +117,25 @@ func (x *task) info() TaskInfo {
 // sweep redrives or purges the tasks that a filter names, some at a time: the answer says
 // where to go on. What a worker has is never swept, and only the dead can be redriven: of
 // the others nothing is left to run.
-func (t *tasks) sweep(a *apply, c *Sweep) Result {
-	answer := SweepAnswer{}
-	if why := c.Filter.wrong(); why != "" {
+func (t *tasks) sweep(a *apply, c *command.Sweep) command.Result {
+	answer := command.SweepAnswer{}
+	if why := c.Filter.Problem(); why != "" {
 		return invalid(why)
 	}
 	q := t.queues[c.Queue]
 	if q == nil {
 		answer.NoQueue = true
-		return Result{Body: a.encode(&answer, 16)}
+		return command.Result{Body: a.encode(&answer, 16)}
 	}
-	c.Filter.States &^= 1<<running | 1<<stopping
+	c.Filter.States &^= 1<<command.StateRunning | 1<<command.StateStopping
 	if !c.Purge {
-		c.Filter.States &= 1 << dead
+		c.Filter.States &= 1 << command.StateDead
 	}
 	if !c.Purge && len(t.over) > 0 { // tasks are still dying with their predecessors
 		answer.Next = max(c.From, 1)
-		return Result{Body: a.encode(&answer, 16)}
+		return command.Result{Body: a.encode(&answer, 16)}
 	}
-	if most := sweepSlices * uint64(t.limit.slice()); t.second() && (c.Limit == 0 || c.Limit > most) {
+	if most := sweepSlices * uint64(t.limit.BatchSize()); t.second() && (c.Limit == 0 || c.Limit > most) {
 		c.Limit = most
 	}
 	var named []*task // first, because the end of one may forget others
@@ -186,7 +146,7 @@ func (t *tasks) sweep(a *apply, c *Sweep) Result {
 		named = append(named, x)
 		return true
 	})
-	skipped := map[TaskID]bool{}
+	skipped := map[command.TaskID]bool{}
 	for _, x := range named {
 		if c.Purge {
 			answer.Done++
@@ -201,7 +161,7 @@ func (t *tasks) sweep(a *apply, c *Sweep) Result {
 			answer.Skipped++
 			continue
 		}
-		if r := t.refuseRedrive(x); r.Code != OK {
+		if r := t.refuseRedrive(x); r.Code != command.OK {
 			if answer.Done == 0 {
 				return r
 			}
@@ -211,13 +171,13 @@ func (t *tasks) sweep(a *apply, c *Sweep) Result {
 		answer.Done++
 		t.redrive(a, x)
 	}
-	return Result{N: answer.Done, Body: a.encode(&answer, 16)}
+	return command.Result{N: answer.Done, Body: a.encode(&answer, 16)}
 }
 
 // purge forgets a task. One that is not finished is cancelled first, for those who wait.
 func (t *tasks) purge(a *apply, x *task) {
-	if x.place != nowhere && x.place < done {
-		t.conclude(a, x, cancelled, "purged", nil)
+	if x.place != command.StateNone && x.place < command.StateDone {
+		t.conclude(a, x, command.StateCancelled, "purged", nil)
 	}
 	if t.byID.at(x.id) == x {
 		t.forget(x)
@@ -236,10 +196,10 @@ func (t *tasks) redrive(a *apply, x *task) {
 	lane := x.lane
 	x.lane = nil
 	if lane != nil && !x.queue.lane(lane.key).join(x) {
-		t.move(x, blocked, nil)
+		t.move(x, command.StateBlocked, nil)
 		return
 	}
-	t.enter(a, x, scheduled)
+	t.enter(a, x, command.StateScheduled)
 }
 
 // roomFor reports whether a dead task may be unfinished again.
@@ -251,12 +211,12 @@ func (t *tasks) roomFor(x *task) bool {
 
 // unstarted counts the tasks that are neither finished nor with a worker.
 func (q *queue) unstarted() uint64 {
-	return q.count[ready] + q.count[blocked] + q.count[scheduled] + q.count[retrying] + q.count[waiting]
+	return q.count[command.StateReady] + q.count[command.StateBlocked] + q.count[command.StateScheduled] + q.count[command.StateRetrying] + q.count[command.StateWaiting]
 }
 
 // pause stops the start of tasks, or lets it go on. What runs is not touched.
-func (t *tasks) pause(c *Pause) Result {
-	if why := checkName(c.Queue); why != "" {
+func (t *tasks) pause(c *command.Pause) command.Result {
+	if why := command.NameProblem(c.Queue); why != "" {
 		return invalid("queue " + why)
 	}
 	if t.second() && t.queues[c.Queue] == nil {
@@ -268,5 +228,5 @@ func (t *tasks) pause(c *Pause) Result {
 	q := t.queue(c.Queue)
 	q.paused = c.Paused
 	t.touch(q)
-	return Result{}
+	return command.Result{}
 }

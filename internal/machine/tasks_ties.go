@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // ties is what connects a task with others, and with workers, and what it asks of these.
 type ties struct {
-	line  *line      // of those who ask for the same labels; nil if it asks for none
-	after []TaskID   // tasks that it waits for, or did when it died
-	next  []*task    // those that wait for it, in the order of their submits
-	own   *Allowance // nil if it has none
+	line  *line              // of those who ask for the same labels; nil if it asks for none
+	after []command.TaskID   // tasks that it waits for, or did when it died
+	next  []*task            // those that wait for it, in the order of their submits
+	own   *command.Allowance // nil if it has none
 
 	fairKey    string
 	untilStart bool // its unique key is free once it is assigned
@@ -26,16 +29,16 @@ func (x *task) tie() *ties {
 }
 
 // own returns what the task has of its own.
-func (x *task) own() Allowance {
+func (x *task) own() command.Allowance {
 	if x.more == nil || x.more.ties == nil || x.more.ties.own == nil {
-		return Allowance{}
+		return command.Allowance{}
 	}
 	return *x.more.ties.own
 }
 
 // allow keeps it. Tasks that have nothing of their own take no room for it.
-func (x *task) allow(own Allowance) {
-	if own != (Allowance{}) {
+func (x *task) allow(own command.Allowance) {
+	if own != (command.Allowance{}) {
 		x.tie().own = new(own)
 	}
 }
@@ -47,18 +50,15 @@ func (x *task) group(fairKey string, untilStart bool) {
 	}
 }
 
-// maxAfter is how many tasks one may wait for.
-const maxAfter = 100
-
 // follow makes a task wait for others. One of them that is dead already makes it dead,
 // too, as if that had happened a moment later.
-func (t *tasks) follow(x *task, after []TaskID) (broken *task) {
+func (t *tasks) follow(x *task, after []command.TaskID) (broken *task) {
 	for _, id := range after {
 		y := t.byID.at(id)
 		switch {
-		case y.place == done || y.place == discarded || slices.Contains(x.tie().after, id):
+		case y.place == command.StateDone || y.place == command.StateDiscarded || slices.Contains(x.tie().after, id):
 			continue
-		case y.place >= stopping:
+		case y.place >= command.StateStopping:
 			broken = cmp.Or(broken, y)
 		default:
 			y.tie().lead(x)
@@ -71,7 +71,7 @@ func (t *tasks) follow(x *task, after []TaskID) (broken *task) {
 // lead files a task that waits, in the order of the submits: a snapshot brings them back
 // in that order. It may be there already, if it has died of something else and was redriven.
 func (s *ties) lead(x *task) {
-	i, found := slices.BinarySearchFunc(s.next, x.id, func(y *task, id TaskID) int { return cmp.Compare(y.id, id) })
+	i, found := slices.BinarySearchFunc(s.next, x.id, func(y *task, id command.TaskID) int { return cmp.Compare(y.id, id) })
 	if !found {
 		s.next = slices.Insert(s.next, i, x)
 	}
@@ -85,7 +85,9 @@ func (t *tasks) wait(x *task) {
 	}
 	after := x.more.ties.after
 	x.more.ties.after = nil
-	t.follow(x, slices.DeleteFunc(after, func(id TaskID) bool { return t.byID.at(id) == nil || t.byID.at(id).place >= stopping }))
+	t.follow(x, slices.DeleteFunc(after, func(id command.TaskID) bool {
+		return t.byID.at(id) == nil || t.byID.at(id).place >= command.StateStopping
+	}))
 }
 
 // held reports whether the task waits for others, or did when it died.
@@ -93,15 +95,15 @@ func (x *task) held() bool { return x.more != nil && x.more.ties != nil && len(x
 
 // outcome is how a task has ended that others wait for. It may outlive the task.
 type outcome struct {
-	id   TaskID
-	how  place
+	id   command.TaskID
+	how  command.TaskState
 	next []*task // see ties; those that were not told yet
 }
 
 // awaits reports whether the task waits for another. It does not if it has ended meanwhile, or was
 // redriven since and waits for others alone.
-func (x *task) awaits(id TaskID) bool {
-	return (x.place == waiting || x.place == blocked) && slices.Contains(x.more.ties.after, id)
+func (x *task) awaits(id command.TaskID) bool {
+	return (x.place == command.StateWaiting || x.place == command.StateBlocked) && slices.Contains(x.more.ties.after, id)
 }
 
 // followAll lets those go that waited for finished tasks, or ends them too. It stops only at a task
@@ -125,35 +127,35 @@ func (t *tasks) followAll(a *apply) {
 }
 
 // followed tells a task how one that it waits for has ended.
-func (t *tasks) followed(a *apply, y *task, ended TaskID, how place) {
-	if how != done && how != discarded {
+func (t *tasks) followed(a *apply, y *task, ended command.TaskID, how command.TaskState) {
+	if how != command.StateDone && how != command.StateDiscarded {
 		t.orphan(a, y, ended, how)
 		return
 	}
-	y.tie().after = slices.DeleteFunc(y.tie().after, func(id TaskID) bool { return id == ended })
-	if t.recount(y); !y.held() && y.place == waiting {
-		t.enter(a, y, scheduled)
+	y.tie().after = slices.DeleteFunc(y.tie().after, func(id command.TaskID) bool { return id == ended })
+	if t.recount(y); !y.held() && y.place == command.StateWaiting {
+		t.enter(a, y, command.StateScheduled)
 	}
 }
 
 // orphan ends a task that waited for one that has not succeeded.
-func (t *tasks) orphan(a *apply, x *task, broken TaskID, how place) {
+func (t *tasks) orphan(a *apply, x *task, broken command.TaskID, how command.TaskState) {
 	// With the d that package workqueue puts before an id, so that people can look for it.
-	t.conclude(a, x, dead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), how.name()), nil)
+	t.conclude(a, x, command.StateDead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), how.Name()), nil)
 }
 
-func (o *outcome) fields(k *coder) { k.u64((*uint64)(&o.id)); k.u8((*uint8)(&o.how)) }
+func (o *outcome) Fields(k *codec.Coder) { k.Uint64((*uint64)(&o.id)); k.Uint8((*uint8)(&o.how)) }
 
 // outcomeFields codes the outcomes that some task waits for. It precedes the tasks, and rejoin
 // finds who waits.
-func (t *tasks) outcomeFields(k *coder) {
+func (t *tasks) outcomeFields(k *codec.Coder) {
 	var awaited []outcome
 	for _, o := range t.over {
 		if slices.ContainsFunc(o.next, func(y *task) bool { return y.awaits(o.id) }) {
 			awaited = append(awaited, o)
 		}
 	}
-	if list(k, &awaited); k.reading {
+	if codec.List(k, &awaited); k.Reading {
 		t.over = awaited
 	}
 }

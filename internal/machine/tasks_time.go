@@ -1,30 +1,22 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/version"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // after returns the real time d after the command in hand was issued, but not a time in the past.
 func (a *apply) after(d uint64) uint64 { return later(a.now(), d-min(d, a.waited)) }
 
-// Elapse shortens the delay and the deadline by ns that have passed since they were computed.
-func (m *TaskSpec) Elapse(ns uint64) {
-	m.Delay -= min(m.Delay, ns)
-	if m.Deadline != 0 {
-		m.Deadline = max(m.Deadline-min(m.Deadline, ns), deadlinePassed)
-	}
-}
-
-// deadlinePassed is the TaskSpec.Deadline of a task that is too late already; 0 would be none.
-const deadlinePassed = 1
-
 // lateOnArrival reports whether the deadline of a task passed before its submit was applied.
-func (a *apply) lateOnArrival(spec *TaskSpec) bool {
-	return a.m.version >= version.Second && spec.Deadline != 0 && spec.Deadline <= max(a.waited, deadlinePassed)
+func (a *apply) lateOnArrival(spec *command.TaskSpec) bool {
+	return a.m.version >= version.Second && spec.Deadline != 0 && spec.Deadline <= max(a.waited, command.DeadlinePassed)
 }
 
 // markReady records when a task became ready. A task that is ready from its submit on needs no
 // record, and so no extras.
 func (x *task) markReady(a *apply) {
-	if a.m.version >= version.Second && (x.more != nil || x.place != nowhere) {
+	if a.m.version >= version.Second && (x.more != nil || x.place != command.StateNone) {
 		x.extra().at = a.now()
 	}
 }

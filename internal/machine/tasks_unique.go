@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/command"
+
 // windows is the unique keys of one queue that are taken until a time. Each queue has a heap of its
 // own, so that deleting a queue drops all of them in one step.
 type windows struct {
@@ -48,7 +50,7 @@ func (t *tasks) dropUniques(q *queue) {
 
 // freeLapsed frees those unique keys of a submit whose windows have ended and are in the backlog.
 // Otherwise a new task would be dropped as a duplicate.
-func (t *tasks) freeLapsed(a *apply, queue string, tasks []TaskSpec) {
+func (t *tasks) freeLapsed(a *apply, queue string, tasks []command.TaskSpec) {
 	if u := t.firstWindow(); u == nil || u.until > a.now() || t.queues[queue] == nil {
 		return
 	}

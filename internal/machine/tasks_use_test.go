@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // TestAnyUseOfAQueueKeepsItsInvariants drives two queues with all that its users may ask
@@ -20,14 +22,16 @@ func TestAnyUseOfAQueueKeepsItsInvariants(t *testing.T) {
 			"open": u.open, "submit": u.submit, "submit more": u.submit, "want": u.want, "want more": u.want,
 			"end": u.end, "end more": u.end, "end yet more": u.end, "sweep": u.sweep, "set": u.set, "tick": u.tick,
 			"pause": func(t *rapid.T) {
-				u.send(t, OpPause, &Pause{Queue: queueOf(t), Paused: rapid.Bool().Draw(t, "paused")})
+				u.send(t, command.OpPause, &command.Pause{Queue: queueOf(t), Paused: rapid.Bool().Draw(t, "paused")})
 			},
-			"cancel": func(t *rapid.T) { u.send(t, OpCancelTask, &CancelTask{ID: u.task(t)}) },
-			"close":  func(t *rapid.T) { u.send(t, OpCloseSession, &CloseSession{}) },
-			"expire": func(t *rapid.T) { u.apply(t, Cmd{Op: OpExpire, Body: Encode(&Expire{Limit: 2})}) },
+			"cancel": func(t *rapid.T) { u.send(t, command.OpCancelTask, &command.CancelTask{ID: u.task(t)}) },
+			"close":  func(t *rapid.T) { u.send(t, command.OpCloseSession, &command.CloseSession{}) },
+			"expire": func(t *rapid.T) {
+				u.apply(t, command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 2})})
+			},
 			"time": func(t *rapid.T) {
 				u.clock += uint64(rapid.SampledFrom([]int{1, 5, 30, 60}).Draw(t, "ns"))
-				u.apply(t, Cmd{Op: OpTick})
+				u.apply(t, command.Cmd{Op: command.OpTick})
 			},
 			"restore": func(t *rapid.T) {
 				m := New()
@@ -45,43 +49,43 @@ func queueOf(t *rapid.T) string { return rapid.SampledFrom([]string{"q", "q", "r
 type user struct {
 	m        *Machine
 	clock    uint64
-	sessions []SessionID
+	sessions []command.SessionID
 	seq      uint64
 }
 
-func (u *user) apply(t *rapid.T, c Cmd) Result {
-	out, err := applyUnderView(t, u.m, u.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: u.clock, Wall: int64(u.clock)}, [][]byte{Encode(&c)}))
+func (u *user) apply(t *rapid.T, c command.Cmd) command.Result {
+	out, err := applyUnderView(t, u.m, u.m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: u.clock, Wall: int64(u.clock)}, [][]byte{command.Encode(&c)}))
 	require.NoError(t, err)
 	return out.Answers[0].Result
 }
 
-func (u *user) send(t *rapid.T, op Op, body Message) Result {
+func (u *user) send(t *rapid.T, op command.Op, body command.Message) command.Result {
 	u.seq++
-	return u.apply(t, Cmd{Session: rapid.SampledFrom(u.sessions).Draw(t, "session"), Seq: u.seq, Floor: u.seq, Op: op, Body: Encode(body)})
+	return u.apply(t, command.Cmd{Session: rapid.SampledFrom(u.sessions).Draw(t, "session"), Seq: u.seq, Floor: u.seq, Op: op, Body: command.Encode(body)})
 }
 
 func (u *user) open(t *rapid.T) {
-	u.sessions = slices.DeleteFunc(u.sessions, func(id SessionID) bool { return u.m.sessions.open(id) == nil })
+	u.sessions = slices.DeleteFunc(u.sessions, func(id command.SessionID) bool { return u.m.sessions.open(id) == nil })
 	if len(u.sessions) > 4 {
 		t.Skip("enough")
 	}
 	u.seq++
-	r := u.apply(t, Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 40, Node: "n", Boot: 1, Nonce: u.seq})})
-	u.sessions = append(u.sessions, SessionID(r.N))
+	r := u.apply(t, command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 40, Node: "n", Boot: 1, Nonce: u.seq})})
+	u.sessions = append(u.sessions, command.SessionID(r.N))
 }
 
 // task draws the id of a task, mostly one that is there.
-func (u *user) task(t *rapid.T) TaskID {
-	ids := []TaskID{1}
+func (u *user) task(t *rapid.T) command.TaskID {
+	ids := []command.TaskID{1}
 	for x := range u.m.tasks.byID.all() {
 		ids = append(ids, x.id)
 	}
 	return rapid.SampledFrom(ids).Draw(t, "task")
 }
 
-func (u *user) specs(t *rapid.T) (all []TaskSpec) {
+func (u *user) specs(t *rapid.T) (all []command.TaskSpec) {
 	for range rapid.IntRange(1, 3).Draw(t, "tasks") {
-		s := TaskSpec{
+		s := command.TaskSpec{
 			Payload: []byte("p"), Priority: uint8(rapid.IntRange(0, 2).Draw(t, "priority")), Delay: uint64(rapid.SampledFrom([]int{0, 0, 7}).Draw(t, "delay")),
 			Deadline: uint64(rapid.SampledFrom([]int{0, 0, 0, 20}).Draw(t, "deadline")), OrderKey: rapid.SampledFrom([]string{"", "", "a", "b"}).Draw(t, "order"),
 			Unique: rapid.SampledFrom([]string{"", "", "u"}).Draw(t, "unique"), Window: uint64(rapid.SampledFrom([]int{0, 9}).Draw(t, "window")),
@@ -98,12 +102,12 @@ func (u *user) specs(t *rapid.T) (all []TaskSpec) {
 }
 
 func (u *user) submit(t *rapid.T) {
-	u.send(t, OpSubmit, &Submit{Queue: queueOf(t), Tasks: u.specs(t)})
+	u.send(t, command.OpSubmit, &command.Submit{Queue: queueOf(t), Tasks: u.specs(t)})
 }
 
 func (u *user) want(t *rapid.T) {
 	labels := rapid.SampledFrom([][]string{nil, {"x"}, {"x", "y"}}).Draw(t, "labels")
-	u.send(t, OpWant, &Want{Queue: queueOf(t), N: uint64(rapid.IntRange(0, 4).Draw(t, "n")), Labels: labels})
+	u.send(t, command.OpWant, &command.Want{Queue: queueOf(t), N: uint64(rapid.IntRange(0, 4).Draw(t, "n")), Labels: labels})
 }
 
 // end ends an attempt as its worker would.
@@ -118,31 +122,31 @@ func (u *user) end(t *rapid.T) {
 		t.Skip("nothing runs")
 	}
 	x := rapid.SampledFrom(running).Draw(t, "running")
-	e := End{ID: x.id, Claim: x.claim, How: TaskEnd(rapid.IntRange(1, 6).Draw(t, "how")), Delay: uint64(rapid.IntRange(0, 3).Draw(t, "delay"))}
+	e := command.End{ID: x.id, Claim: x.claim, How: command.TaskEnd(rapid.IntRange(1, 6).Draw(t, "how")), Delay: uint64(rapid.IntRange(0, 3).Draw(t, "delay"))}
 	e.Checkpoint = make([]byte, rapid.IntRange(0, 3).Draw(t, "checkpoint"))
 	u.seq++
-	r := u.apply(t, Cmd{Session: x.owner.owner.id, Seq: u.seq, Floor: u.seq, Op: OpFinish, Body: Encode(&Finish{Queue: x.queue.settings.Queue, Ends: []End{e}})})
-	require.Equal(t, OK, r.Code)
+	r := u.apply(t, command.Cmd{Session: x.owner.owner.id, Seq: u.seq, Floor: u.seq, Op: command.OpFinish, Body: command.Encode(&command.Finish{Queue: x.queue.settings.Queue, Ends: []command.End{e}})})
+	require.Equal(t, command.OK, r.Code)
 }
 
 func (u *user) sweep(t *rapid.T) {
-	u.send(t, OpSweep, &Sweep{
+	u.send(t, command.OpSweep, &command.Sweep{
 		Queue: queueOf(t), Purge: rapid.Bool().Draw(t, "purge"), Limit: uint64(rapid.IntRange(0, 3).Draw(t, "limit")), From: u.task(t),
-		Filter: TaskFilter{States: rapid.Uint64Range(0, 1<<places-1).Draw(t, "states"), OrderKey: rapid.SampledFrom([]string{"", "", "a"}).Draw(t, "order")},
+		Filter: command.TaskFilter{States: rapid.Uint64Range(0, 1<<command.NumStates-1).Draw(t, "states"), OrderKey: rapid.SampledFrom([]string{"", "", "a"}).Draw(t, "order")},
 	})
 }
 
 func (u *user) set(t *rapid.T) {
-	u.send(t, OpQueue, &QueueSettings{
+	u.send(t, command.OpQueue, &command.QueueSettings{
 		Queue: queueOf(t), MaxReady: uint64(rapid.IntRange(0, 30).Draw(t, "ready")), MaxRunning: uint64(rapid.IntRange(0, 4).Draw(t, "running")), MaxCrashes: 2,
 		Every: uint64(rapid.SampledFrom([]int{0, 0, 5}).Draw(t, "every")), Burst: uint64(rapid.IntRange(0, 3).Draw(t, "burst")), Retention: 25,
 	})
 }
 
 func (u *user) tick(t *rapid.T) {
-	c := &Cron{New: true, Queue: queueOf(t), Name: rapid.SampledFrom([]string{"c", "d"}).Draw(t, "name"), Remove: rapid.IntRange(0, 5).Draw(t, "remove") == 0}
+	c := &command.Cron{New: true, Queue: queueOf(t), Name: rapid.SampledFrom([]string{"c", "d"}).Draw(t, "name"), Remove: rapid.IntRange(0, 5).Draw(t, "remove") == 0}
 	if !c.Remove && u.clock > 0 && rapid.IntRange(0, 2).Draw(t, "register") != 0 {
 		c.Ticks, c.Tasks = []uint64{u.clock}, u.specs(t)[:1]
 	}
-	u.send(t, OpCron, c)
+	u.send(t, command.OpCron, c)
 }

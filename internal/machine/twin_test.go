@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -18,9 +19,9 @@ import (
 //
 // Seen to fail: a snapshot that forgets whose turn it is, or when a queue may start its next task.
 func TestASnapshotForgetsNothing(t *testing.T) {
-	done := map[Op]bool{}
+	done := map[command.Op]bool{}
 	for seed := range uint64(30) {
-		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[SessionID]uint64{}, done: done}
+		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: done}
 		twin := New()
 		for step := range 300 {
 			entry := c.entry()
@@ -46,69 +47,69 @@ type chance struct {
 	t      *testing.T
 	m      *Machine
 	clock  uint64
-	seqs   map[SessionID]uint64
+	seqs   map[command.SessionID]uint64
 	nonce  uint64
 	backup []byte
-	done   map[Op]bool
+	done   map[command.Op]bool
 }
 
 func (c *chance) entry() []byte {
 	c.clock += c.duration() / 4
 	var cmds [][]byte
 	for range 1 + c.IntN(3) {
-		cmds = append(cmds, Encode(c.command()))
+		cmds = append(cmds, command.Encode(c.command()))
 	}
-	return AppendEntry(nil, Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds)
+	return command.AppendEntry(nil, command.Stamp{Clock: c.clock, Wall: int64(c.clock)}, cmds)
 }
 
-func (c *chance) apply(entry []byte) Outcome {
+func (c *chance) apply(entry []byte) command.Outcome {
 	out, err := applyUnderView(c.t, c.m, c.m.applied+1, 1, entry)
 	require.NoError(c.t, err)
-	_, cmds, err := DecodeEntry(entry)
+	_, cmds, err := command.DecodeEntry(entry)
 	require.NoError(c.t, err)
 	for i := range cmds {
-		if op, _ := opOf(cmds[i]); out.Answers[i].Result.Code == OK {
+		if op, _ := command.OpOf(cmds[i]); out.Answers[i].Result.Code == command.OK {
 			c.done[op] = true
 		}
 	}
 	return out
 }
 
-var bodies = map[Op]Message{
-	OpOpenSession: &OpenSession{}, OpKeepAlive: &KeepAlive{}, OpCloseSession: &CloseSession{}, OpExpire: &Expire{}, OpEndSession: &EndSession{},
-	OpResume: &Resume{}, OpSuspend: &Suspend{}, OpAcquire: &Acquire{}, OpCancelWait: &CancelWait{}, OpRelease: &Release{}, OpAnnounce: &Announce{},
-	OpDowngrade: &Downgrade{}, OpRevoke: &Revoke{}, OpTransfer: &Transfer{}, OpResize: &Resize{}, OpTxn: &Txn{}, OpCompact: &Compact{},
-	OpAdmit: &Admit{}, OpAdd: &Add{}, OpSwapCounter: &SwapCounter{}, OpIDBlock: &IDBlock{}, OpTake: &Take{}, OpSetLimit: &SetLimit{},
-	OpQueue: &Declaration{}, OpSubmit: &Submit{}, OpWant: &Want{}, OpFinish: &Finish{}, OpCancelTask: &CancelTask{}, OpPause: &Pause{},
-	OpSweep: &Sweep{}, OpCron: &Cron{}, OpLend: &Lend{}, OpBounds: &Bounds{}, OpRestore: &Restore{}, OpVersion: &SetVersion{},
-	OpReserve: &Reserve{}, OpDelete: &Delete{}, OpDeleteQueue: &DeleteQueue{},
+var bodies = map[command.Op]command.Message{
+	command.OpOpenSession: &command.OpenSession{}, command.OpKeepAlive: &command.KeepAlive{}, command.OpCloseSession: &command.CloseSession{}, command.OpExpire: &command.Expire{}, command.OpEndSession: &command.EndSession{},
+	command.OpResume: &command.Resume{}, command.OpSuspend: &command.Suspend{}, command.OpAcquire: &command.Acquire{}, command.OpCancelWait: &command.CancelWait{}, command.OpRelease: &command.Release{}, command.OpAnnounce: &command.Announce{},
+	command.OpDowngrade: &command.Downgrade{}, command.OpRevoke: &command.Revoke{}, command.OpTransfer: &command.Transfer{}, command.OpResize: &command.Resize{}, command.OpTxn: &command.Txn{}, command.OpCompact: &command.Compact{},
+	command.OpAdmit: &command.Admit{}, command.OpAdd: &command.Add{}, command.OpSwapCounter: &command.SwapCounter{}, command.OpIDBlock: &command.IDBlock{}, command.OpTake: &command.Take{}, command.OpSetLimit: &command.SetLimit{},
+	command.OpQueue: &command.Declaration{}, command.OpSubmit: &command.Submit{}, command.OpWant: &command.Want{}, command.OpFinish: &command.Finish{}, command.OpCancelTask: &command.CancelTask{}, command.OpPause: &command.Pause{},
+	command.OpSweep: &command.Sweep{}, command.OpCron: &command.Cron{}, command.OpLend: &command.Lend{}, command.OpBounds: &command.Bounds{}, command.OpRestore: &command.Restore{}, command.OpVersion: &command.SetVersion{},
+	command.OpReserve: &command.Reserve{}, command.OpDelete: &command.Delete{}, command.OpDeleteQueue: &command.DeleteQueue{},
 }
 
 var (
 	// often are the commands without which the others find nothing, and seldom those that leave nothing.
-	often  = []Op{OpAcquire, OpAcquire, OpAcquire, OpSubmit, OpSubmit, OpWant, OpWant, OpFinish, OpFinish, OpKeepAlive, OpKeepAlive, OpKeepAlive, OpOpenSession, OpTxn, OpTake}
-	seldom = []Op{OpCloseSession, OpExpire, OpBounds, OpEndSession, OpRestore, OpVersion}
+	often  = []command.Op{command.OpAcquire, command.OpAcquire, command.OpAcquire, command.OpSubmit, command.OpSubmit, command.OpWant, command.OpWant, command.OpFinish, command.OpFinish, command.OpKeepAlive, command.OpKeepAlive, command.OpKeepAlive, command.OpOpenSession, command.OpTxn, command.OpTake}
+	seldom = []command.Op{command.OpCloseSession, command.OpExpire, command.OpBounds, command.OpEndSession, command.OpRestore, command.OpVersion}
 )
 
-func (c *chance) command() *Cmd {
+func (c *chance) command() *command.Cmd {
 	ops := append(sortedOps(), often...)
 	op := ops[c.IntN(len(ops))]
-	cmd := &Cmd{Session: c.session(), Op: op}
+	cmd := &command.Cmd{Session: c.session(), Op: op}
 	if slices.Contains(seldom, op) && c.IntN(4) > 0 {
-		return &Cmd{Op: OpTick}
+		return &command.Cmd{Op: command.OpTick}
 	}
 	body := reflect.New(reflect.TypeOf(bodies[op]).Elem())
 	c.fill(body.Elem(), "")
 	c.fit(cmd, body.Interface())
-	cmd.Body = Encode(body.Interface().(Message))
-	if cmd.unnamable() == checkName("") && c.IntN(6) == 0 {
-		cmd.Once = OnceKey{Key: c.name(), Digest: []byte{byte(op)}}
+	cmd.Body = command.Encode(body.Interface().(command.Message))
+	if cmd.OnceProblem() == command.NameProblem("") && c.IntN(6) == 0 {
+		cmd.Once = command.OnceKey{Key: c.name(), Digest: []byte{byte(op)}}
 	}
 	s := c.m.sessions.open(cmd.Session)
 	if s == nil {
 		return cmd
 	}
-	next := max(c.seqs[s.id], Sequences(s.boot)) + 1
+	next := max(c.seqs[s.id], command.Sequences(s.boot)) + 1
 	c.seqs[s.id], cmd.Seq = next, next
 	if c.IntN(10) == 0 { // a copy, or what looks like one
 		cmd.Seq -= min(next-1, c.Uint64N(5))
@@ -119,7 +120,7 @@ func (c *chance) command() *Cmd {
 	return cmd
 }
 
-func sortedOps() (all []Op) {
+func sortedOps() (all []command.Op) {
 	for op := range bodies {
 		all = append(all, op)
 	}
@@ -127,10 +128,10 @@ func sortedOps() (all []Op) {
 	return all
 }
 
-func (c *chance) session() SessionID {
+func (c *chance) session() command.SessionID {
 	ids := sortedKeys(c.m.sessions.byID)
 	if len(ids) == 0 || c.IntN(30) == 0 {
-		return SessionID(c.IntN(9))
+		return command.SessionID(c.IntN(9))
 	}
 	return ids[c.IntN(len(ids))]
 }
@@ -166,47 +167,47 @@ func (c *chance) task() *task {
 }
 
 // fit makes a command fit what there is, mostly: drawn by chance alone, hardly any would be carried out.
-func (c *chance) fit(cmd *Cmd, body any) {
+func (c *chance) fit(cmd *command.Cmd, body any) {
 	c.nonce++
 	switch b := body.(type) {
-	case *OpenSession:
+	case *command.OpenSession:
 		b.Nonce, b.TTL, b.Boot, b.Origin, b.Seal = c.nonce, 10*second, c.nonce/200, c.Uint64N(4), nil
 		if c.IntN(3) == 0 {
-			b.Seal = Seal(Proof(nil, 1))
+			b.Seal = command.Seal(command.Proof(nil, 1))
 		}
-	case *Resume:
+	case *command.Resume:
 		if s := c.m.sessions.open(b.Session); s != nil {
-			b.Proof, b.Seal = Proof(nil, s.boot+1), Seal(Proof(nil, s.boot+2))
+			b.Proof, b.Seal = command.Proof(nil, s.boot+1), command.Seal(command.Proof(nil, s.boot+2))
 		}
 		b.Nonce, b.Boot, b.Origin = c.nonce, c.nonce/200, c.Uint64N(4)
-	case *KeepAlive:
-		*b = KeepAlive{}
+	case *command.KeepAlive:
+		*b = command.KeepAlive{}
 		for _, id := range sortedKeys(c.m.sessions.byID) {
 			if c.IntN(5) > 0 {
 				b.Sessions, b.Boots = append(b.Sessions, id), append(b.Boots, c.m.sessions.byID[id].boot)
 			}
 		}
-	case *Txn:
+	case *command.Txn:
 		b.Checks, b.Guards = nil, nil
 		if c.IntN(3) == 0 {
-			b.Checks = []Check{{"a", c.m.keys.revision("a")}}
+			b.Checks = []command.Check{{Key: "a", Rev: c.m.keys.revision("a")}}
 		}
-	case *Compact:
+	case *command.Compact:
 		b.Rev = c.m.rev - min(c.m.rev, 20)
-	case *Take:
-		b.Limit = Limit{3 + c.Uint64N(4)/3, second, 20}
-	case *SetLimit:
-		b.First = Limit{3, second, 20}
-	case *Bounds:
+	case *command.Take:
+		b.Limit = command.Limit{Tokens: 3 + c.Uint64N(4)/3, Span: second, Burst: 20}
+	case *command.SetLimit:
+		b.First = command.Limit{Tokens: 3, Span: second, Burst: 20}
+	case *command.Bounds:
 		*b = defaultBounds
 		if all := boundFields(b); c.IntN(3) == 0 {
 			*all[c.IntN(len(all))] = 10 + c.Uint64N(40)
 		}
-	case *SetVersion:
+	case *command.SetVersion:
 		b.To = c.Uint64N(version.Newest + 1)
-	case *Restore:
+	case *command.Restore:
 		c.fitRestore(b)
-	case *Finish, *Cron, *Sweep:
+	case *command.Finish, *command.Cron, *command.Sweep:
 		c.fitTasks(cmd, b)
 	default:
 		c.fitHold(cmd, b)
@@ -214,7 +215,7 @@ func (c *chance) fit(cmd *Cmd, body any) {
 }
 
 // fitRestore brings an older state of this machine, or the present one.
-func (c *chance) fitRestore(b *Restore) {
+func (c *chance) fitRestore(b *command.Restore) {
 	if c.backup == nil || c.IntN(3) == 0 {
 		backup, err := Backup(c.m.Encode())
 		require.NoError(c.t, err)
@@ -225,35 +226,35 @@ func (c *chance) fitRestore(b *Restore) {
 	}
 }
 
-func (c *chance) fitTasks(cmd *Cmd, body any) {
+func (c *chance) fitTasks(cmd *command.Cmd, body any) {
 	switch b := body.(type) {
-	case *Finish:
+	case *command.Finish:
 		b.Ends = b.Ends[:0]
 		for _, id := range sortedKeys(c.m.tasks.owners) {
 			for _, w := range c.m.tasks.owners[id].workers {
 				if x := w.claims.first; x != nil && (len(b.Ends) == 0 || c.IntN(2) == 0) {
 					cmd.Session, b.Queue = id, w.queue.settings.Queue
-					e := End{}
+					e := command.End{}
 					c.fill(reflect.ValueOf(&e).Elem(), "")
-					e.ID, e.Claim, e.How, e.To = x.id, x.claim, 1+TaskEnd(c.IntN(int(EndTransfer))), c.session()
-					b.Ends = []End{e}
+					e.ID, e.Claim, e.How, e.To = x.id, x.claim, 1+command.TaskEnd(c.IntN(int(command.EndTransfer))), c.session()
+					b.Ends = []command.End{e}
 				}
 			}
 		}
-	case *Cron:
+	case *command.Cron:
 		n := min(len(b.Tasks), len(b.Ticks))
 		b.Tasks, b.Ticks, b.New = b.Tasks[:n], b.Ticks[:n], c.IntN(2) == 0
 		for i := range b.Ticks {
 			b.Ticks[i] = c.m.clock - min(c.m.clock, uint64(9-i))
 		}
-	case *Sweep:
+	case *command.Sweep:
 		b.Filter.States, b.Filter.IDs = c.Uint64(), nil
 	}
 }
 
 // fitHold names a hold or a wait that is there.
-func (c *chance) fitHold(cmd *Cmd, body any) {
-	if b, ok := body.(*Acquire); ok {
+func (c *chance) fitHold(cmd *command.Cmd, body any) {
+	if b, ok := body.(*command.Acquire); ok {
 		c.fitAcquire(b)
 		return
 	}
@@ -262,46 +263,46 @@ func (c *chance) fitHold(cmd *Cmd, body any) {
 		return
 	}
 	switch b := body.(type) {
-	case *CancelWait:
-		cmd.Session, *b = r.session.id, CancelWait{r.lock.space, r.lock.name, r.seq}
-	case *Release:
-		cmd.Session, *b = r.session.id, Release{r.lock.space, r.lock.name, r.seq, r.token}
+	case *command.CancelWait:
+		cmd.Session, *b = r.session.id, command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq}
+	case *command.Release:
+		cmd.Session, *b = r.session.id, command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token}
 		for _, seq := range sortedKeys(c.m.fences.runs[cmd.Session]) {
 			run := c.m.fences.runs[cmd.Session][seq]
-			*b = Release{SpaceFence, run.fence.name, seq, run.token}
+			*b = command.Release{Space: command.SpaceFence, Name: run.fence.name, Target: seq, Token: run.token}
 		}
-	case *Announce:
+	case *command.Announce:
 		cmd.Session, b.Name, b.Target, b.Token = r.session.id, r.lock.name, r.seq, r.token
-	case *Reserve:
-		b.Guard = Guard{Space: r.lock.space, Name: r.lock.name, Hold: r.ref(), Token: r.token}
-	case *Downgrade:
-		cmd.Session, *b = r.session.id, Downgrade{r.lock.name, r.seq, r.token}
-	case *Revoke:
+	case *command.Reserve:
+		b.Guard = command.Guard{Space: r.lock.space, Name: r.lock.name, Hold: r.ref(), Token: r.token}
+	case *command.Downgrade:
+		cmd.Session, *b = r.session.id, command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token}
+	case *command.Revoke:
 		b.Space, b.Name, b.Token, b.Unsafe = r.lock.space, r.lock.name, 0, c.IntN(5) == 0
 	}
 }
 
-func (c *chance) fitAcquire(b *Acquire) {
+func (c *chance) fitAcquire(b *command.Acquire) {
 	b.Lineage = nil
 	if r := c.request(); r != nil && c.IntN(2) == 0 {
-		b.Lineage = []HoldRef{r.ref()}
+		b.Lineage = []command.HoldRef{r.ref()}
 	}
 	if c.IntN(5) > 0 {
 		b.Label = ""
 	}
 	b.Permits, b.Limit = 0, 0
 	switch b.Space {
-	case SpaceSemaphore:
+	case command.SpaceSemaphore:
 		b.Shared, b.More = false, nil
 		b.Limit, b.Permits = 3, 1+c.Uint64N(3)
-	case SpaceLock:
+	case command.SpaceLock:
 		if c.IntN(3) > 0 || b.Shared {
 			b.More = nil
 		}
 		b.More = slices.DeleteFunc(b.More, func(s string) bool { return s <= b.Name })
 		slices.Sort(b.More)
 		b.More = slices.Compact(b.More)
-	case SpaceFence:
+	case command.SpaceFence:
 		b.Score = 1 + c.Uint64N(6)
 	default:
 		b.Shared, b.More = false, nil
@@ -311,29 +312,29 @@ func (c *chance) fitAcquire(b *Acquire) {
 // fill draws the fields of a message by their types and names.
 func (c *chance) fill(v reflect.Value, field string) {
 	switch v.Interface().(type) {
-	case Space:
+	case command.Space:
 		v.SetUint([]uint64{1, 1, 2, 3, 10}[c.IntN(5)])
 		return
-	case SessionID:
+	case command.SessionID:
 		if field != "Session" || c.IntN(3) == 0 {
 			v.SetUint(uint64(c.session()))
 		}
 		return
-	case TaskID:
+	case command.TaskID:
 		if x := c.task(); x != nil && field != "From" {
 			v.SetUint(uint64(x.id))
 		}
 		return
-	case TaskEnd:
+	case command.TaskEnd:
 		v.SetUint(1 + c.Uint64N(6))
 		return
-	case RecordKind:
+	case command.RecordKind:
 		v.SetUint(1 + c.Uint64N(4))
 		return
-	case KeyOpKind:
+	case command.KeyOpKind:
 		v.SetUint(1 + c.Uint64N(3))
 		return
-	case Token:
+	case command.Token:
 		v.SetUint(c.Uint64N(9))
 		return
 	}

@@ -7,22 +7,23 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-func (b *rig) setVersion(to uint64) Result {
-	r, _ := b.do(Cmd{Op: OpVersion}, &SetVersion{To: to})
+func (b *rig) setVersion(to uint64) command.Result {
+	r, _ := b.do(command.Cmd{Op: command.OpVersion}, &command.SetVersion{To: to})
 	return r
 }
 
 func TestTheClusterVersionOnlyRises(t *testing.T) {
 	b := newRig(t, 1)
-	require.Equal(t, Result{N: 1}, b.m.Query(&Query{Kind: QueryVersion}))
+	require.Equal(t, command.Result{N: 1}, b.m.Query(&command.Query{Kind: command.QueryVersion}))
 	require.Equal(t, byte(1), b.m.Encode()[0])
 	for _, to := range []uint64{2, 2, 1, 0} {
-		require.Equal(t, Result{N: 2}, b.setVersion(to))
+		require.Equal(t, command.Result{N: 2}, b.setVersion(to))
 	}
-	require.Equal(t, Result{N: 2}, b.m.Query(&Query{Kind: QueryVersion}))
+	require.Equal(t, command.Result{N: 2}, b.m.Query(&command.Query{Kind: command.QueryVersion}))
 
 	snapshot := b.m.Encode()
 	require.Equal(t, byte(2), snapshot[0])
@@ -36,11 +37,11 @@ func TestAVersionAboveTheBuildStopsTheMachine(t *testing.T) {
 	before := b.m.Digest()
 	for _, to := range []uint64{version.Newest + 1, 256 + version.Newest} {
 		cmds := [][]byte{
-			Encode(&Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: second, Node: "n", Nonce: 99})}),
-			Encode(&Cmd{Op: OpVersion, Body: Encode(&SetVersion{To: to})}),
+			command.Encode(&command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: second, Node: "n", Nonce: 99})}),
+			command.Encode(&command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: to})}),
 		}
-		_, err := b.m.Apply(b.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: b.m.clock}, cmds))
-		require.ErrorContains(t, err, tooNew(to).Error())
+		_, err := b.m.Apply(b.m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: b.m.clock}, cmds))
+		require.ErrorContains(t, err, command.UnsupportedVersion(to).Error())
 		require.Equal(t, before, b.m.Digest(), "no part of the entry is applied")
 	}
 }
@@ -48,7 +49,7 @@ func TestAVersionAboveTheBuildStopsTheMachine(t *testing.T) {
 func TestAnEntryMayBeOlderThanTheStateButNotNewer(t *testing.T) {
 	b := newRig(t, 1)
 	tick := func(v uint8) error {
-		_, err := b.m.Apply(b.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: b.m.clock, Version: v}, [][]byte{Encode(&Cmd{Op: OpTick})}))
+		_, err := b.m.Apply(b.m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: b.m.clock, Version: v}, [][]byte{command.Encode(&command.Cmd{Op: command.OpTick})}))
 		return err
 	}
 	require.ErrorContains(t, tick(2), "of cluster version 2, but the state is at version 1")
@@ -61,7 +62,7 @@ func TestARestoreKeepsTheClusterVersion(t *testing.T) {
 	backupAt := func(v uint64) []byte {
 		b := newRig(t, 1)
 		b.setVersion(v)
-		b.do(Cmd{Session: b.ids[0], Seq: 1, Op: OpAdd}, &Add{Name: "c", Delta: 7})
+		b.do(command.Cmd{Session: b.ids[0], Seq: 1, Op: command.OpAdd}, &command.Add{Name: "c", Delta: 7})
 		backup, err := Backup(b.m.Encode())
 		require.NoError(t, err)
 		require.Equal(t, byte(v), backup[0], "a backup keeps its own version")
@@ -70,7 +71,7 @@ func TestARestoreKeepsTheClusterVersion(t *testing.T) {
 	for _, c := range []struct{ backup, cluster uint64 }{{1, 1}, {1, 2}, {1, 3}, {2, 1}, {2, 2}, {2, 3}, {3, 1}, {3, 2}, {3, 3}} {
 		b := newRig(t, 1)
 		b.setVersion(c.cluster)
-		answer, counter := b.bring(backupAt(c.backup)), b.m.Query(&Query{Kind: QueryCounter, Name: "c"}).N
+		answer, counter := b.bring(backupAt(c.backup)), b.m.Query(&command.Query{Kind: command.QueryCounter, Name: "c"}).N
 		require.Equal(t, int(c.cluster), b.m.Version())
 		if c.backup > c.cluster {
 			// The first release answers with these very bytes, and answers are hashed.
@@ -78,7 +79,7 @@ func TestARestoreKeepsTheClusterVersion(t *testing.T) {
 			require.Zero(t, counter)
 			continue
 		}
-		require.Equal(t, OK, answer.Code)
+		require.Equal(t, command.OK, answer.Code)
 		require.EqualValues(t, 7, counter)
 	}
 }
@@ -100,7 +101,7 @@ func splitSections(snapshot []byte) (parts [][]byte) {
 
 func TestATaggedSnapshotNeverLosesStateSilently(t *testing.T) {
 	b := newRig(t, 2)
-	b.m.Found([]Seat{{ID: 7, Name: "a"}})
+	b.m.Found([]command.Seat{{ID: 7, Name: "a"}})
 	b.acquire(0, 1, "x")
 	b.setVersion(2)
 	parts := splitSections(b.m.Encode())

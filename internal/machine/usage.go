@@ -1,11 +1,16 @@
 package machine
 
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
+
 // usage is what became of a name so far, in cluster time, mostly for people and their
 // graphs. It goes with the record. As part of the state it is the same wherever one asks,
 // and outlives a change of leader; a count in each node would begin anew with each of
 // them.
 type usage struct {
-	Usage
+	command.Usage
 	vacant uint64 // since when nobody has it; 0 while somebody does
 	first  uint64 // of a semaphore that was resized: how many permits it had
 	delay  *timer // see lock.delay; it follows a hold that has ended, so the name has a usage
@@ -16,27 +21,10 @@ type usage struct {
 	line uint32      // how many waited when it was ranked last
 }
 
-func (u *usage) fields(k *coder) {
-	u.Usage.fields(k)
-	k.u64(&u.vacant)
-	k.u64(&u.first)
-}
-
-// Usage sums up a lock, an election or a semaphore since its name was first used or,
-// if it has been forgotten since, used again. Times are cluster time in ns.
-type Usage struct {
-	Holds  uint64 // that have ended
-	Held   uint64 // for how long, all together
-	Lost   uint64 // that were not given back: expired, or taken away
-	Waits  uint64 // holds that had to wait first
-	Waited uint64 // for how long, all together
-	Vacant uint64 // time between two holders
-}
-
-func (m *Usage) fields(k *coder) {
-	for _, v := range []*uint64{&m.Holds, &m.Held, &m.Lost, &m.Waits, &m.Waited, &m.Vacant} {
-		k.u64(v)
-	}
+func (u *usage) Fields(k *codec.Coder) {
+	u.Usage.Fields(k)
+	k.Uint64(&u.vacant)
+	k.Uint64(&u.first)
 }
 
 // used returns the sums for writing. Most names have none: they were taken once.

@@ -1,53 +1,33 @@
 package machine
 
-import "slices"
+import (
+	"slices"
 
-// barrier is the write barrier of one table: it has an image of the table for each open [View].
+	"github.com/clatter-go/clatter/internal/codec"
+)
+
+// barrier is the write barrier of one table: it has an image of the table for each open [codec.View].
 //
 // A command calls before ahead of the first change to anything that a snapshot stores of a record.
 // Queries never call it.
-type barrier struct{ images []*image }
+type barrier struct{ images []*codec.Image }
 
 // nameBarrier is the barrier of a map. Adding and deleting a name are changes, too.
 type nameBarrier struct{ barrier }
 
-// recordID identifies a record, by its address or its name.
-type recordID struct {
-	at   any
-	name string
-}
-
-// image is a table as it was at a Freeze.
-type image struct {
-	// current writes a record as it is now. link leads to the records that follow it, in a table that
-	// has lists; ok is false if the record does not belong to the table. nil after release.
-	current func(k *coder, id recordID) (link any, ok bool)
-
-	newer   func(recordID) bool // optional: the record was added since, so a slow view need not grow by it
-	old     map[recordID]oldRecord
-	version uint8
-}
-
-// oldRecord is the result of image.current before a record's first change.
-type oldRecord struct {
-	bytes []byte
-	link  any
-	ok    bool
-}
-
 // freeze returns an image of the table. For [Machine.Encode] that changes nothing.
-func (b *barrier) freeze(k *coder, current func(*coder, recordID) (link any, ok bool)) *image {
-	im := &image{current: current, version: k.version}
-	if k.view != nil {
-		k.view.images = append(k.view.images, im)
+func (b *barrier) freeze(k *codec.Coder, current func(*codec.Coder, codec.RecordID) (link any, ok bool)) *codec.Image {
+	im := &codec.Image{Current: current, Version: k.Version}
+	if k.View != nil {
+		k.View.Images = append(k.View.Images, im)
 	}
 	b.share(k, im)
 	return im
 }
 
 // share makes b one more barrier of an image.
-func (b *barrier) share(k *coder, im *image) {
-	if k.view != nil {
+func (b *barrier) share(k *codec.Coder, im *codec.Image) {
+	if k.View != nil {
 		b.open()
 		b.images = append(b.images, im)
 	}
@@ -56,7 +36,7 @@ func (b *barrier) share(k *coder, im *image) {
 // open reports whether a view still needs the table, and drops the images of those that have ended.
 func (b *barrier) open() bool {
 	for i := len(b.images) - 1; i >= 0; i-- {
-		if last := len(b.images) - 1; b.images[i].current == nil {
+		if last := len(b.images) - 1; b.images[i].Current == nil {
 			b.images[i], b.images = b.images[last], b.images[:last]
 		}
 	}
@@ -66,68 +46,49 @@ func (b *barrier) open() bool {
 // before saves a record that is about to change, unless it was saved already.
 func (b *barrier) before(record any) {
 	if len(b.images) > 0 {
-		b.save(recordID{at: record})
+		b.save(codec.RecordID{Addr: record})
 	}
 }
 
 func (b *nameBarrier) before(name string) {
 	if len(b.images) > 0 {
-		b.save(recordID{name: name})
+		b.save(codec.RecordID{Name: name})
 	}
 }
 
-func (b *barrier) save(key recordID) {
+func (b *barrier) save(key codec.RecordID) {
 	b.open()
 	for _, im := range b.images {
-		if _, saved := im.old[key]; saved || im.newer != nil && im.newer(key) {
+		if _, saved := im.Saved[key]; saved || im.Newer != nil && im.Newer(key) {
 			continue
 		}
-		if im.old == nil {
-			im.old = map[recordID]oldRecord{}
+		if im.Saved == nil {
+			im.Saved = map[codec.RecordID]codec.SavedRecord{}
 		}
-		k := &coder{b: make([]byte, 0, 64), version: im.version}
-		link, ok := im.current(k, key)
-		im.old[key] = oldRecord{k.b, link, ok}
+		k := &codec.Coder{Buf: make([]byte, 0, 64), Version: im.Version}
+		link, ok := im.Current(k, key)
+		im.Saved[key] = codec.SavedRecord{Bytes: k.Buf, Link: link, OK: ok}
 	}
-}
-
-// write writes a record as it was at the Freeze.
-func (im *image) write(k *coder, key recordID) (link any, ok bool) {
-	if len(im.old) > 0 {
-		if old, saved := im.old[key]; saved {
-			k.b = append(k.b, old.bytes...)
-			return old.link, old.ok
-		}
-	}
-	return im.current(k, key)
-}
-
-// link is write without the bytes.
-func (im *image) link(k *coder, key recordID) (link any, ok bool) {
-	at := len(k.b)
-	link, ok = im.write(k, key)
-	k.b = k.b[:at]
-	return link, ok
 }
 
 // nameImage is the image of a map.
 type nameImage struct {
-	*image
+	*codec.Image
 	size   int                     // of the map at the Freeze
 	live   func(func(string) bool) // the names in the map
 	sorted []string
 }
 
-// freezeMap returns an image of a map. current writes one entry, as for [image].
-func freezeMap[V any](k *coder, b *nameBarrier, m map[string]V, current func(*coder, string, V) (link any)) *nameImage {
+// freezeMap returns an image of a map. current writes one entry, as for [codec.Image].
+func freezeMap[V any](k *codec.Coder, b *nameBarrier, m map[string]V, current func(*codec.Coder, string, V) (link any)) *nameImage {
 	return &nameImage{
 		size: len(m),
-		image: b.freeze(k, func(k *coder, id recordID) (any, bool) {
-			v, ok := m[id.name]
+		Image: b.freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) {
+			v, ok := m[id.Name]
 			if !ok {
 				return nil, false
 			}
-			return current(k, id.name, v), true
+			return current(k, id.Name, v), true
 		}),
 		live: func(yield func(string) bool) {
 			for name := range m {
@@ -141,61 +102,61 @@ func freezeMap[V any](k *coder, b *nameBarrier, m map[string]V, current func(*co
 
 // names returns the names that the map had at the Freeze, in order. The map changes during pauses. Go
 // still visits each entry that stays, and any other entry has been saved by the barrier.
-func (im *nameImage) names(k *coder) []string {
+func (im *nameImage) names(k *codec.Coder) []string {
 	if im.sorted != nil {
 		return im.sorted
 	}
 	var names []string
-	k.unlocked(func() { names = make([]string, 0, im.size+im.size/32) }) // a few are found in both places
+	k.Unlocked(func() { names = make([]string, 0, im.size+im.size/32) }) // a few are found in both places
 	for name := range im.live {
-		if _, saved := im.old[recordID{name: name}]; !saved {
+		if _, saved := im.Saved[codec.RecordID{Name: name}]; !saved {
 			names = append(names, name)
 		}
-		if !k.pause() {
+		if !k.Yield() {
 			return nil
 		}
 	}
-	for id, old := range im.old {
-		if old.ok {
-			names = append(names, id.name)
+	for id, old := range im.Saved {
+		if old.OK {
+			names = append(names, id.Name)
 		}
-		if !k.pause() {
+		if !k.Yield() {
 			return nil
 		}
 	}
-	k.unlocked(func() {
+	k.Unlocked(func() {
 		slices.Sort(names)
 		im.sorted = slices.Compact(names)
 	})
-	im.newer = func(id recordID) bool {
-		_, found := slices.BinarySearch(im.sorted, id.name)
+	im.Newer = func(id codec.RecordID) bool {
+		_, found := slices.BinarySearch(im.sorted, id.Name)
 		return !found
 	}
 	return im.sorted
 }
 
 // writeAll writes the entries in the order of their names.
-func (im *nameImage) writeAll(k *coder) {
+func (im *nameImage) writeAll(k *codec.Coder) {
 	for _, name := range im.names(k) {
-		if !k.pause() {
+		if !k.Yield() {
 			return
 		}
-		im.write(k, recordID{name: name})
+		im.Write(k, codec.RecordID{Name: name})
 	}
 }
 
 // writeMap writes the size of a map and its entries.
-func writeMap[V any](k *coder, b *nameBarrier, m map[string]V, current func(*coder, string, V) (link any)) {
-	if k.count(len(m)); len(m) > 0 {
-		k.later(freezeMap(k, b, m, current).writeAll)
+func writeMap[V any](k *codec.Coder, b *nameBarrier, m map[string]V, current func(*codec.Coder, string, V) (link any)) {
+	if k.Count(len(m)); len(m) > 0 {
+		k.Defer(freezeMap(k, b, m, current).writeAll)
 	}
 }
 
 // sharing tells a table of records that never change whether a view reads its array.
 type sharing struct{ views barrier }
 
-func (s *sharing) freeze(k *coder) {
-	s.views.freeze(k, func(*coder, recordID) (any, bool) { return nil, false })
+func (s *sharing) freeze(k *codec.Coder) {
+	s.views.freeze(k, func(*codec.Coder, codec.RecordID) (any, bool) { return nil, false })
 }
 
 func (s *sharing) shared() bool { return len(s.views.images) > 0 && s.views.open() }

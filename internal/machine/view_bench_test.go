@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 var tableSize = flag.Int("size", 1_000_000, "records in each table of BenchmarkView")
@@ -34,7 +36,7 @@ func BenchmarkView(b *testing.B) {
 		b.Run(table.name, func(b *testing.B) {
 			empty, n := memory(), uint64(*tableSize)
 			f := newTables(b)
-			f.do(OpBounds, &Bounds{
+			f.do(command.OpBounds, &command.Bounds{
 				Sessions: n + 1, OnceKeys: n, OnceBytes: 1 << 40, Finished: n, AllKept: 1 << 40, Keys: n, Counters: n, Fences: n, Buckets: n, Requests: n,
 			})
 			for i := range *tableSize {
@@ -71,11 +73,11 @@ func BenchmarkFreeze(b *testing.B) {
 	const workers = 10
 	f := newTables(b)
 	for i := range workers {
-		f.owner = SessionID(f.do(OpOpenSession, &OpenSession{Node: tableName(i), TTL: 3600 * second}).N)
+		f.owner = command.SessionID(f.do(command.OpOpenSession, &command.OpenSession{Node: tableName(i), TTL: 3600 * second}).N)
 		for q := range int(defaultBounds.Queues) {
-			f.do(OpWant, &Want{Queue: tableName(q), N: 1})
+			f.do(command.OpWant, &command.Want{Queue: tableName(q), N: 1})
 			if i == workers-1 {
-				f.do(OpSubmit, &Submit{Queue: tableName(q), Tasks: []TaskSpec{{}}})
+				f.do(command.OpSubmit, &command.Submit{Queue: tableName(q), Tasks: []command.TaskSpec{{}}})
 			}
 		}
 	}

@@ -11,6 +11,9 @@ import (
 	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // pauses is a Locker that calls a function whenever it is released.
@@ -19,7 +22,7 @@ type pauses func()
 func (pauses) Lock()     {}
 func (p pauses) Unlock() { p() }
 
-func encodeView(t require.TestingT, v *View, paused func()) (all []byte) {
+func encodeView(t require.TestingT, v *codec.View, paused func()) (all []byte) {
 	var size int64
 	err := v.Encode(pauses(paused), func(n int64) error { size = n; return nil }, func(b []byte) error { all = append(all, b...); return nil })
 	require.NoError(t, err)
@@ -34,7 +37,7 @@ func requireSameSnapshot(t require.TestingT, want, got []byte) {
 }
 
 // applyUnderView is Apply, and fails if the entry changes a record without calling its write barrier.
-func applyUnderView(t require.TestingT, m *Machine, index, term uint64, entry []byte) (Outcome, error) {
+func applyUnderView(t require.TestingT, m *Machine, index, term uint64, entry []byte) (command.Outcome, error) {
 	want, view := m.Encode(), m.Freeze()
 	out, err := m.Apply(index, term, entry)
 	requireSameSnapshot(t, want, encodeView(t, view, func() {}))
@@ -42,7 +45,7 @@ func applyUnderView(t require.TestingT, m *Machine, index, term uint64, entry []
 }
 
 func newChance(t *testing.T, seed uint64) *chance {
-	return &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: New(), seqs: map[SessionID]uint64{}, done: map[Op]bool{}}
+	return &chance{Rand: rand.New(rand.NewPCG(seed, 1)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: map[command.Op]bool{}}
 }
 
 // applyUnwatched applies a random entry with no view but those of the test.
@@ -54,7 +57,7 @@ func (c *chance) applyUnwatched() {
 func TestAViewKeepsItsStateWhileEntriesAreApplied(t *testing.T) {
 	for seed := range uint64(12) {
 		c := newChance(t, seed)
-		var older *View
+		var older *codec.View
 		var olderWant []byte
 		for range 8 {
 			for range 20 {
@@ -63,7 +66,7 @@ func TestAViewKeepsItsStateWhileEntriesAreApplied(t *testing.T) {
 			want, view := c.m.Encode(), c.m.Freeze()
 			if older != nil { // two views at a time
 				requireSameSnapshot(t, olderWant, encodeView(t, older, func() {
-					older.slice = 1 + c.IntN(3) // the next pause comes within three records
+					older.SliceRecords = 1 + c.IntN(3) // the next pause comes within three records
 					if c.IntN(3) == 0 {
 						c.applyUnwatched()
 					}
@@ -78,7 +81,7 @@ func TestAViewKeepsItsStateWhileEntriesAreApplied(t *testing.T) {
 type tables struct {
 	tb    testing.TB
 	m     *Machine
-	owner SessionID
+	owner command.SessionID
 	seq   uint64
 
 	watched bool // entries are applied under a view
@@ -86,26 +89,28 @@ type tables struct {
 
 func newTables(tb testing.TB) *tables {
 	f := &tables{tb: tb, m: New()}
-	f.do(OpVersion, &SetVersion{To: 2})
-	f.owner = SessionID(f.do(OpOpenSession, &OpenSession{Node: "owner", TTL: 3600 * second}).N)
+	f.do(command.OpVersion, &command.SetVersion{To: 2})
+	f.owner = command.SessionID(f.do(command.OpOpenSession, &command.OpenSession{Node: "owner", TTL: 3600 * second}).N)
 	return f
 }
 
-func (f *tables) do(op Op, body Message) Result { return f.send(Cmd{Op: op, Body: Encode(body)}) }
+func (f *tables) do(op command.Op, body command.Message) command.Result {
+	return f.send(command.Cmd{Op: op, Body: command.Encode(body)})
+}
 
-func (f *tables) send(c Cmd) Result {
+func (f *tables) send(c command.Cmd) command.Result {
 	if !c.Op.Sessionless() {
 		f.seq++
 		c.Session, c.Seq, c.Floor = f.owner, f.seq, f.seq
 	}
 	apply := f.m.Apply
 	if f.watched {
-		apply = func(index, term uint64, entry []byte) (Outcome, error) {
+		apply = func(index, term uint64, entry []byte) (command.Outcome, error) {
 			return applyUnderView(f.tb, f.m, index, term, entry)
 		}
 	}
-	out, err := apply(f.m.applied+1, 1, AppendEntry(nil, Stamp{Clock: f.m.clock + 1}, [][]byte{c.Encode()}))
-	if err != nil || out.Answers[0].Result.Code != OK {
+	out, err := apply(f.m.applied+1, 1, command.AppendEntry(nil, command.Stamp{Clock: f.m.clock + 1}, [][]byte{c.Encode()}))
+	if err != nil || out.Answers[0].Result.Code != command.OK {
 		f.tb.Fatalf("command %d: %v, %+v", c.Op, err, out.Answers)
 	}
 	return out.Answers[0].Result
@@ -119,29 +124,35 @@ var largeTables = []struct {
 	add  func(f *tables, name string)
 }{
 	{"keys", func(f *tables, name string) {
-		f.do(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: name, Value: tableValue}}})
+		f.do(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: name, Value: tableValue}}})
 	}},
 	{"tasks", func(f *tables, _ string) {
-		f.do(OpSubmit, &Submit{Queue: "plain", Tasks: []TaskSpec{{Payload: tableValue}}})
+		f.do(command.OpSubmit, &command.Submit{Queue: "plain", Tasks: []command.TaskSpec{{Payload: tableValue}}})
 	}},
 	{"keyed_tasks", func(f *tables, name string) {
-		f.do(OpSubmit, &Submit{Queue: "keyed", Tasks: []TaskSpec{{Unique: name, FairKey: name, OrderKey: name[:len(name)-2]}}})
+		f.do(command.OpSubmit, &command.Submit{Queue: "keyed", Tasks: []command.TaskSpec{{Unique: name, FairKey: name, OrderKey: name[:len(name)-2]}}})
 	}},
 	{"finished_tasks", func(f *tables, _ string) {
-		var ids SubmitAnswer
-		require.NoError(f.tb, Decode(f.do(OpSubmit, &Submit{Queue: "finished", Tasks: []TaskSpec{{}}}).Body, &ids))
-		f.do(OpCancelTask, &CancelTask{ID: ids.IDs[0]})
+		var ids command.SubmitAnswer
+		require.NoError(f.tb, command.Decode(f.do(command.OpSubmit, &command.Submit{Queue: "finished", Tasks: []command.TaskSpec{{}}}).Body, &ids))
+		f.do(command.OpCancelTask, &command.CancelTask{ID: ids.IDs[0]})
 	}},
-	{"locks", func(f *tables, name string) { f.do(OpAcquire, &Acquire{Space: SpaceLock, Name: name, Shared: true}) }},
-	{"counters", func(f *tables, name string) { f.do(OpAdd, &Add{Name: name, Delta: 1}) }},
-	{"fences", func(f *tables, name string) { f.do(OpAdmit, &Admit{Name: name, Token: Token(f.seq + 1)}) }},
+	{"locks", func(f *tables, name string) {
+		f.do(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: name, Shared: true})
+	}},
+	{"counters", func(f *tables, name string) { f.do(command.OpAdd, &command.Add{Name: name, Delta: 1}) }},
+	{"fences", func(f *tables, name string) {
+		f.do(command.OpAdmit, &command.Admit{Name: name, Token: command.Token(f.seq + 1)})
+	}},
 	{"buckets", func(f *tables, name string) {
-		f.do(OpTake, &Take{Name: "limiter", Limit: Limit{1, 3600 * second, 100}, Key: name, N: 1})
+		f.do(command.OpTake, &command.Take{Name: "limiter", Limit: command.Limit{Tokens: 1, Span: 3600 * second, Burst: 100}, Key: name, N: 1})
 	}},
 	{"once_keys", func(f *tables, name string) {
-		f.send(Cmd{Op: OpAdd, Body: Encode(&Add{Name: "once", Delta: 1}), Once: OnceKey{Key: name}})
+		f.send(command.Cmd{Op: command.OpAdd, Body: command.Encode(&command.Add{Name: "once", Delta: 1}), Once: command.OnceKey{Key: name}})
 	}},
-	{"sessions", func(f *tables, name string) { f.do(OpOpenSession, &OpenSession{Node: name, TTL: 3600 * second}) }},
+	{"sessions", func(f *tables, name string) {
+		f.do(command.OpOpenSession, &command.OpenSession{Node: name, TTL: 3600 * second})
+	}},
 }
 
 // tableName has 16 bytes. Consecutive numbers give names that are far apart.
@@ -152,12 +163,12 @@ func TestAViewOfALargeTableHoldsTheLockOnlyForSlices(t *testing.T) {
 	for _, table := range largeTables {
 		t.Run(table.name, func(t *testing.T) {
 			f := newTables(t)
-			f.do(OpBounds, &Bounds{Events: 100})
+			f.do(command.OpBounds, &command.Bounds{Events: 100})
 			for i := range n {
 				table.add(f, tableName(i))
 			}
 			want, view, paused := f.m.Encode(), f.m.Freeze(), 0
-			require.Less(t, len(view.head), 1000, "the table was encoded by Freeze")
+			require.Less(t, len(view.Head), 1000, "the table was encoded by Freeze")
 			requireSameSnapshot(t, want, encodeView(t, view, func() {
 				for i := range 50 { // old names and new ones, so that maps grow while they are read
 					table.add(f, tableName((paused*50+i)*7))
@@ -175,24 +186,24 @@ func TestRareChangesCallTheirBarriers(t *testing.T) {
 	f := newTables(t)
 	f.watched = true
 	for _, name := range []string{"a", "b", "c", "d"} {
-		f.do(OpAdmit, &Admit{Name: name, Token: 1})
-		f.do(OpDelete, &Delete{RecordFence, name})
+		f.do(command.OpAdmit, &command.Admit{Name: name, Token: 1})
+		f.do(command.OpDelete, &command.Delete{Kind: command.RecordFence, Name: name})
 	}
 	backup, err := Backup(f.m.Encode())
 	require.NoError(t, err)
-	f.do(OpAdmit, &Admit{Name: "c", Token: 2})
-	f.do(OpBounds, &Bounds{Fences: 3})
-	f.do(OpAdmit, &Admit{Name: "e", Token: 1})
+	f.do(command.OpAdmit, &command.Admit{Name: "c", Token: 2})
+	f.do(command.OpBounds, &command.Bounds{Fences: 3})
+	f.do(command.OpAdmit, &command.Admit{Name: "e", Token: 1})
 	require.NotContains(t, f.m.fences.byName, "b")
 
-	var tasks SubmitAnswer
-	delayed := TaskSpec{OrderKey: "lane", Delay: 60 * second}
-	require.NoError(t, Decode(f.do(OpSubmit, &Submit{Queue: "q", Tasks: []TaskSpec{delayed, delayed}}).Body, &tasks))
-	f.do(OpRunNow, &RunNow{Queue: "q", ID: tasks.IDs[1]})
-	f.do(OpRunNow, &RunNow{Queue: "q", ID: tasks.IDs[0]})
+	var tasks command.SubmitAnswer
+	delayed := command.TaskSpec{OrderKey: "lane", Delay: 60 * second}
+	require.NoError(t, command.Decode(f.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{delayed, delayed}}).Body, &tasks))
+	f.do(command.OpRunNow, &command.RunNow{Queue: "q", ID: tasks.IDs[1]})
+	f.do(command.OpRunNow, &command.RunNow{Queue: "q", ID: tasks.IDs[0]})
 
 	for piece := range Pieces(backup) {
-		f.do(OpRestore, piece)
+		f.do(command.OpRestore, piece)
 	}
 	require.Contains(t, f.m.fences.byName, "b")
 }
@@ -209,8 +220,8 @@ func TestASlowViewDoesNotGrowByNewRecords(t *testing.T) {
 	add(0)
 	view := f.m.Freeze()
 	saved := func() (n int) {
-		for _, im := range view.images {
-			n += len(im.old)
+		for _, im := range view.Images {
+			n += len(im.Saved)
 		}
 		return n
 	}
@@ -263,7 +274,7 @@ func TestAChangeOfSizeBetweenThePassesIsAnError(t *testing.T) {
 		f := newTables(t)
 		largeTables[0].add(f, "a")
 		err := f.m.Freeze().Encode(pauses(func() {}), func(int64) error { f.m.keys.get("a").Value = value; return nil }, func([]byte) error { return nil })
-		require.ErrorIs(t, err, ErrViewChanged)
+		require.ErrorIs(t, err, codec.ErrViewChanged)
 	}
 }
 
@@ -274,8 +285,8 @@ func TestLoadReadsInPiecesWhatRestoreReads(t *testing.T) {
 			table.add(f, tableName(i))
 		}
 	}
-	f.do(OpTxn, &Txn{Ops: []KeyOp{{Kind: KeyPut, Key: "key/1", Value: bytes.Repeat([]byte("large"), 100_000)}}})
-	f.do(OpRestore, &Restore{Size: 1 << 30, Data: bytes.Repeat([]byte("piece"), blockBytes/2)})
+	f.do(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "key/1", Value: bytes.Repeat([]byte("large"), 100_000)}}})
+	f.do(command.OpRestore, &command.Restore{Size: 1 << 30, Data: bytes.Repeat([]byte("piece"), blockBytes/2)})
 	state := f.m.Encode()
 	for _, state := range append(scripted(t), state) {
 		m, err := Load(iotest.HalfReader(bytes.NewReader(state)), int64(len(state)))

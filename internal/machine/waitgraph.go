@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // The wait graph. A wait ends when those who have its lock have let go. A hold ends only
@@ -25,37 +27,37 @@ import (
 // deadlock returns the cycle that the wait r has closed, or nil. It gives up after
 // Bounds.Edges steps and lets the wait in: a deadlock among so many is left to the
 // deadlines of the callers, because every replica stands still while one searches.
-func (l *locks) deadlock(r *request) *Cycle {
+func (l *locks) deadlock(r *request) *command.Cycle {
 	if len(r.detail().lineage) == 0 {
 		return nil
 	}
-	s := search{goal: r, seen: map[*request][]Edge{r: nil}, free: map[*lock]bool{}, left: l.limit.Edges, together: l.together > 0}
+	s := search{goal: r, seen: map[*request][]command.Edge{r: nil}, free: map[*lock]bool{}, left: l.limit.Edges, together: l.together > 0}
 	edges := s.wait(r)
 	if edges == nil {
 		return nil
 	}
 	slices.Reverse(edges)
-	return &Cycle{Edges: edges}
+	return &command.Cycle{Edges: edges}
 }
 
 // search is one walk along the wait graph. Its methods return the way to a hold that the
 // goal was made under, last step first, or nil if there is none.
 type search struct {
-	goal     *request            // the wait that is new
-	seen     map[*request][]Edge // holds, and waits for several locks, with what was found
-	free     map[*lock]bool      // locks all of whose holders may let go at any time
-	left     uint64              // edges and holders that may still be looked at
-	together bool                // there are waits for several locks, so those ahead in a line matter
+	goal     *request                    // the wait that is new
+	seen     map[*request][]command.Edge // holds, and waits for several locks, with what was found
+	free     map[*lock]bool              // locks all of whose holders may let go at any time
+	left     uint64                      // edges and holders that may still be looked at
+	together bool                        // there are waits for several locks, so those ahead in a line matter
 }
 
 // wait follows a wait over all that it waits for.
-func (s *search) wait(w *request) []Edge {
+func (s *search) wait(w *request) []command.Edge {
 	if w.void() {
 		return nil
 	}
 	for p := range w.places() {
 		look := s.place
-		if p.lock.space == SpaceSemaphore {
+		if p.lock.space == command.SpaceSemaphore {
 			look = s.permits
 		}
 		if edges := look(p); edges != nil {
@@ -68,11 +70,11 @@ func (s *search) wait(w *request) []Edge {
 // passed marks a wait for several locks from which no way was found. Nor is there one from those
 // ahead of it, whom it waits for as well: to look at them again, from each who stands behind, would
 // take seconds in a line of thousands.
-var passed = []Edge{}
+var passed = []command.Edge{}
 
 // place follows a wait over those who have a lock, and over those ahead who wait for
 // others besides it.
-func (s *search) place(p *request) []Edge {
+func (s *search) place(p *request) []command.Edge {
 	for h := range s.holders(p.lock) {
 		if edges, stuck := s.hold(h.whole()); stuck {
 			// Clipped, since seen keeps this way: another append to it would write over this one.
@@ -105,7 +107,7 @@ func (s *search) place(p *request) []Edge {
 // do not suffice for it, or for somebody ahead of it. Of three permits, two are held by
 // somebody who is stuck and one by somebody who is not: who waits for one gets it, who
 // waits for two never does.
-func (s *search) permits(p *request) (way []Edge) {
+func (s *search) permits(p *request) (way []command.Edge) {
 	room := int(p.lock.permits)
 	for h := range s.holders(p.lock) {
 		if edges, stuck := s.hold(h); stuck {
@@ -147,7 +149,7 @@ func (s *search) holders(k *lock) iter.Seq[*request] {
 // hold reports whether a hold cannot end before the goal does. A hold that was looked at
 // before is not looked at again, or a graph with many ways to one hold would cost more
 // than the bound.
-func (s *search) hold(h *request) (way []Edge, stuck bool) {
+func (s *search) hold(h *request) (way []command.Edge, stuck bool) {
 	if slices.Contains(s.goal.more.lineage, h.ref()) {
 		return nil, true
 	}
@@ -169,14 +171,14 @@ func (s *search) hold(h *request) (way []Edge, stuck bool) {
 }
 
 // step is the edge from a wait to who is in its way.
-func step(w, other *request) Edge {
-	return Edge{Lock: w.lock.name, Waiter: w.owner(), Holder: other.owner()}
+func step(w, other *request) command.Edge {
+	return command.Edge{Lock: w.lock.name, Waiter: w.owner(), Holder: other.owner()}
 }
 
 // known leaves out of a lineage what is not held. It could be held later: a snapshot of then would
 // have the wait under that hold, and the replica that applied the log would not (R1).
-func (l *locks) known(lineage []HoldRef) []HoldRef {
-	return slices.DeleteFunc(lineage, func(ref HoldRef) bool { return l.hold(ref) == nil })
+func (l *locks) known(lineage []command.HoldRef) []command.HoldRef {
+	return slices.DeleteFunc(lineage, func(ref command.HoldRef) bool { return l.hold(ref) == nil })
 }
 
 // hang enters a wait under those holds of its lineage that are still held.
@@ -207,7 +209,7 @@ func (l *locks) unhang(r *request) {
 }
 
 // hold resolves the name of a hold, checked against who holds now.
-func (l *locks) hold(ref HoldRef) *request {
+func (l *locks) hold(ref command.HoldRef) *request {
 	s := l.sessions.open(ref.Session)
 	if s == nil || s.asked(ref.Seq) == nil || !s.asked(ref.Seq).held() {
 		return nil

@@ -3,6 +3,9 @@ package machine
 import (
 	"slices"
 	"sort"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // window is what a session remembers of its commands, so that none is applied twice (L4).
@@ -22,15 +25,15 @@ import (
 // When 5 and 6 are acknowledged the floor goes to 9, and nothing is left to remember.
 type window struct {
 	floor   uint64
-	done    []span            // forgotten from floor on: sorted, disjoint, not touching, above floor
-	answers map[uint64]Result // by sequence
-	bytes   uint64            // of the bodies of answers
+	done    []span                    // forgotten from floor on: sorted, disjoint, not touching, above floor
+	answers map[uint64]command.Result // by sequence
+	bytes   uint64                    // of the bodies of answers
 }
 
 // span is the sequences from, from+1, ... to-1.
 type span struct{ from, to uint64 }
 
-func (s *span) fields(k *coder) { k.u64(&s.from); k.u64(&s.to) }
+func (s *span) Fields(k *codec.Coder) { k.Uint64(&s.from); k.Uint64(&s.to) }
 
 // maxDone is how many of Cmd.Done are looked at. Each may move all that are remembered, and all
 // replicas stand still for that long: with 300 000 of them, which fit one command, for minutes.
@@ -133,18 +136,18 @@ func (w *window) forgotten(seq uint64) bool {
 }
 
 // seen returns what a copy of seq is answered with.
-func (w *window) seen(seq uint64) (Result, bool) {
+func (w *window) seen(seq uint64) (command.Result, bool) {
 	if r, ok := w.answers[seq]; ok {
 		return r, true
 	}
-	return Result{Code: Stale}, w.forgotten(seq)
+	return command.Result{Code: command.Stale}, w.forgotten(seq)
 }
 
 // remember keeps an answer. The one before goes first, because a wait that is cancelled
 // changes the answer of its Acquire, and both would count.
-func (w *window) remember(seq uint64, r Result) {
+func (w *window) remember(seq uint64, r command.Result) {
 	if w.answers == nil {
-		w.answers = map[uint64]Result{}
+		w.answers = map[uint64]command.Result{}
 	}
 	w.remove(seq)
 	w.answers[seq] = r
@@ -152,7 +155,7 @@ func (w *window) remember(seq uint64, r Result) {
 }
 
 // replace changes an answer that is still kept.
-func (w *window) replace(seq uint64, r Result) {
+func (w *window) replace(seq uint64, r command.Result) {
 	if _, ok := w.answers[seq]; ok {
 		w.remember(seq, r)
 	}
@@ -170,24 +173,24 @@ func (w *window) weight() uint64 {
 	return w.bytes + answerRoom*uint64(len(w.answers)) + spanRoom*uint64(len(w.done))
 }
 
-func (w *window) fields(k *coder) {
-	k.u64(&w.floor)
-	list(k, &w.done)
+func (w *window) Fields(k *codec.Coder) {
+	k.Uint64(&w.floor)
+	codec.List(k, &w.done)
 	var seqs []uint64
 	if len(w.answers) > 0 {
 		seqs = sortedKeys(w.answers)
 	}
-	n := k.count(len(seqs))
-	for i := 0; i < n && k.err == nil; i++ {
+	n := k.Count(len(seqs))
+	for i := 0; i < n && k.Err == nil; i++ {
 		var seq uint64
-		var r Result
-		if !k.reading {
+		var r command.Result
+		if !k.Reading {
 			seq = seqs[i]
 			r = w.answers[seq]
 		}
-		k.u64(&seq)
-		r.fields(k)
-		if k.reading {
+		k.Uint64(&seq)
+		r.Fields(k)
+		if k.Reading {
 			r.Body = cloned(r.Body)
 			w.remember(seq, r)
 		}

@@ -4,23 +4,25 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestARefusedCommandAtTheFloorLeavesAStateThatASnapshotRestores(t *testing.T) {
 	m := New()
 	m.sessions.limit.Outstanding = 2
-	do := func(c Cmd) Result {
-		out, err := m.Apply(m.Applied()+1, 1, AppendEntry(nil, Stamp{Clock: m.Clock() + 1}, [][]byte{Encode(&c)}))
+	do := func(c command.Cmd) command.Result {
+		out, err := m.Apply(m.Applied()+1, 1, command.AppendEntry(nil, command.Stamp{Clock: m.Clock() + 1}, [][]byte{command.Encode(&c)}))
 		require.NoError(t, err)
 		require.NoError(t, m.Check())
 		return out.Answers[0].Result
 	}
-	s := SessionID(do(Cmd{Op: OpOpenSession, Body: Encode(&OpenSession{TTL: 1 << 40, Node: "n"})}).N)
-	add := Encode(&Add{Name: "c", Delta: 1})
-	require.Equal(t, OK, do(Cmd{Session: s, Seq: 5, Op: OpAdd, Body: add}).Code)
-	require.Equal(t, OK, do(Cmd{Session: s, Seq: 6, Op: OpAdd, Body: add}).Code)
-	require.Equal(t, WindowFull, do(Cmd{Session: s, Seq: 3, Floor: 3, Op: OpAdd, Body: add}).Code)
-	require.Equal(t, Stale, do(Cmd{Session: s, Seq: 3, Floor: 3, Op: OpAdd, Body: add}).Code, "its sender was told that nothing happened")
+	s := command.SessionID(do(command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 1 << 40, Node: "n"})}).N)
+	add := command.Encode(&command.Add{Name: "c", Delta: 1})
+	require.Equal(t, command.OK, do(command.Cmd{Session: s, Seq: 5, Op: command.OpAdd, Body: add}).Code)
+	require.Equal(t, command.OK, do(command.Cmd{Session: s, Seq: 6, Op: command.OpAdd, Body: add}).Code)
+	require.Equal(t, command.WindowFull, do(command.Cmd{Session: s, Seq: 3, Floor: 3, Op: command.OpAdd, Body: add}).Code)
+	require.Equal(t, command.Stale, do(command.Cmd{Session: s, Seq: 3, Floor: 3, Op: command.OpAdd, Body: add}).Code, "its sender was told that nothing happened")
 	require.NoError(t, New().Restore(m.Encode()))
 }
 

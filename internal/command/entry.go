@@ -1,8 +1,14 @@
-package machine
+package command
 
 import (
 	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -21,60 +27,6 @@ type (
 
 	// TaskID names a task for ever, laid out as a Token.
 	TaskID uint64
-)
-
-// counterBits are the lower bits of a token, an id or a revision. 43 bits last 279 years at
-// 1000 a second; the 20 above them are the incarnation, and the highest is 0, so that a
-// database without unsigned integers can store and compare a token.
-const counterBits = 43
-
-// Op says what a command does.
-type Op uint8
-
-// The numbers are stored in logs: they are never reused.
-const (
-	OpTick         Op = 1 // nothing but the time stamp of its entry
-	OpOpenSession  Op = 2
-	OpKeepAlive    Op = 3
-	OpCloseSession Op = 4
-	OpExpire       Op = 5
-	OpEndSession   Op = 6  // body EndSession
-	OpResume       Op = 7  // body Resume
-	OpSuspend      Op = 8  // body Suspend
-	OpAcquire      Op = 10 // body Acquire
-	OpCancelWait   Op = 11 // body CancelWait
-	OpRelease      Op = 12 // body Release
-	OpAnnounce     Op = 13 // body Announce
-	OpDowngrade    Op = 14 // body Downgrade
-	OpRevoke       Op = 15 // body Revoke
-	OpTransfer     Op = 16 // body Transfer
-	OpResize       Op = 17 // body Resize
-	OpTxn          Op = 20 // body Txn
-	OpCompact      Op = 21 // body Compact
-	OpAdmit        Op = 23 // body Admit
-	OpAdd          Op = 30 // body Add
-	OpSwapCounter  Op = 31 // body SwapCounter
-	OpIDBlock      Op = 32 // body IDBlock
-	OpTake         Op = 33 // body Take
-	OpSetLimit     Op = 34 // body SetLimit
-	OpQueue        Op = 40 // body Declaration
-	OpSubmit       Op = 41 // body Submit
-	OpWant         Op = 42 // body Want
-	OpFinish       Op = 43 // body Finish
-	OpCancelTask   Op = 44 // body CancelTask
-	OpPause        Op = 45 // body Pause
-	OpSweep        Op = 46 // body Sweep
-	OpCron         Op = 47 // body Cron
-	OpLend         Op = 48 // body Lend
-	OpRunNow       Op = 75 // body RunNow
-	OpBounds       Op = 50 // body Bounds
-	OpRestore      Op = 51 // body Restore
-	OpVersion      Op = 60 // body SetVersion
-
-	OpDeleteQueue Op = 70 // body DeleteQueue
-
-	OpReserve Op = 90 // body Reserve
-	OpDelete  Op = 91 // body Delete
 )
 
 // Cmd is one command. Session, Seq make it unique: whatever copies of it are
@@ -99,19 +51,19 @@ type Cmd struct {
 	Waited uint64
 }
 
-func (c *Cmd) fields(k *coder) {
-	k.u64((*uint64)(&c.Session))
-	k.u64(&c.Seq)
-	k.u64(&c.Floor)
-	u64s(k, &c.Done)
-	k.u8((*uint8)(&c.Op))
-	k.bytes(&c.Body)
-	if !k.reading && c.Once.Key == "" && c.Waited == 0 {
+func (c *Cmd) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&c.Session))
+	k.Uint64(&c.Seq)
+	k.Uint64(&c.Floor)
+	codec.Uint64s(k, &c.Done)
+	k.Uint8((*uint8)(&c.Op))
+	k.Bytes(&c.Body)
+	if !k.Reading && c.Once.Key == "" && c.Waited == 0 {
 		return // most commands are shorter without the last fields
 	}
-	c.Once.fields(k)
-	if k.has(version.Second) && (k.reading || c.Waited != 0) {
-		k.u64(&c.Waited)
+	c.Once.Fields(k)
+	if k.Has(version.Second) && (k.Reading || c.Waited != 0) {
+		k.Uint64(&c.Waited)
 	}
 }
 
@@ -119,16 +71,16 @@ func (c *Cmd) fields(k *coder) {
 // behind a Message it would be on the heap, and its coder too.
 func (c *Cmd) Encode() []byte {
 	const head = 32 // the numbers before the body, mostly
-	k := coder{b: make([]byte, 0, head+4*len(c.Done)+len(c.Body))}
-	c.fields(&k)
-	return k.b
+	k := codec.Coder{Buf: make([]byte, 0, head+4*len(c.Done)+len(c.Body))}
+	c.Fields(&k)
+	return k.Buf
 }
 
 // Decode is [Decode], likewise.
 func (c *Cmd) Decode(b []byte) error {
-	k := coder{b: b, reading: true}
-	c.fields(&k)
-	return k.err
+	k := codec.Coder{Buf: b, Reading: true}
+	c.Fields(&k)
+	return k.Err
 }
 
 // Stamp is what the leader adds to the commands of one entry.
@@ -158,9 +110,9 @@ type Stamp struct {
 // command with its length in front.
 func AppendEntry(b []byte, s Stamp, cmds [][]byte) []byte {
 	b = append(b, max(s.Version, version.First))
-	c := coder{b: b}
-	s.fields(&c)
-	b = binary.AppendUvarint(c.b, uint64(len(cmds)))
+	c := codec.Coder{Buf: b}
+	s.Fields(&c)
+	b = binary.AppendUvarint(c.Buf, uint64(len(cmds)))
 	for _, cmd := range cmds {
 		b = binary.AppendUvarint(b, uint64(len(cmd)))
 		b = append(b, cmd...)
@@ -168,11 +120,11 @@ func AppendEntry(b []byte, s Stamp, cmds [][]byte) []byte {
 	return b
 }
 
-func (s *Stamp) fields(k *coder) {
-	k.u64(&s.Proposer)
-	k.u64(&s.Number)
-	k.u64(&s.Clock)
-	k.i64(&s.Wall)
+func (s *Stamp) Fields(k *codec.Coder) {
+	k.Uint64(&s.Proposer)
+	k.Uint64(&s.Number)
+	k.Uint64(&s.Clock)
+	k.Int64(&s.Wall)
 }
 
 // DecodeEntry reads what AppendEntry wrote. The commands alias b. That a command can be
@@ -182,16 +134,16 @@ func DecodeEntry(b []byte) (s Stamp, cmds [][]byte, err error) {
 	if s.Version, err = VersionOf(b); err != nil {
 		return s, nil, err
 	}
-	c := coder{b: b[1:], reading: true}
-	s.fields(&c)
-	n := c.count(0)
-	if c.err == nil {
+	c := codec.Coder{Buf: b[1:], Reading: true}
+	s.Fields(&c)
+	n := c.Count(0)
+	if c.Err == nil {
 		cmds = make([][]byte, n)
 	}
 	for i := range cmds {
-		c.bytes(&cmds[i])
+		c.Bytes(&cmds[i])
 	}
-	return s, cmds, c.err
+	return s, cmds, c.Err
 }
 
 // Code is the outcome of a command or a query, as the machine sees it.
@@ -281,12 +233,12 @@ type Result struct {
 	Body  []byte // an encoded Message, or a text for people
 }
 
-func (r *Result) fields(k *coder) {
-	k.u8((*uint8)(&r.Code))
-	k.u64((*uint64)(&r.Token))
-	k.u64((*uint64)(&r.Rev))
-	k.u64(&r.N)
-	k.bytes(&r.Body)
+func (r *Result) Fields(k *codec.Coder) {
+	k.Uint8((*uint8)(&r.Code))
+	k.Uint64((*uint64)(&r.Token))
+	k.Uint64((*uint64)(&r.Rev))
+	k.Uint64(&r.N)
+	k.Bytes(&r.Body)
 }
 
 // EventKind says what happened.
@@ -356,16 +308,16 @@ type Event struct {
 	Body    []byte
 }
 
-func (e *Event) fields(k *coder) {
-	k.u8((*uint8)(&e.Kind))
-	k.u64((*uint64)(&e.Session))
-	k.u64(&e.Seq)
-	k.u64((*uint64)(&e.Token))
-	k.u64((*uint64)(&e.Rev))
-	k.flag(&e.Last)
-	k.u64(&e.N)
-	k.str(&e.Name)
-	k.bytes(&e.Body)
+func (e *Event) Fields(k *codec.Coder) {
+	k.Uint8((*uint8)(&e.Kind))
+	k.Uint64((*uint64)(&e.Session))
+	k.Uint64(&e.Seq)
+	k.Uint64((*uint64)(&e.Token))
+	k.Uint64((*uint64)(&e.Rev))
+	k.Bool(&e.Last)
+	k.Uint64(&e.N)
+	k.String(&e.Name)
+	k.Bytes(&e.Body)
 }
 
 // Outcome is what applying one entry produced: one answer per command, in order,
@@ -385,4 +337,115 @@ type Answer struct {
 	Session SessionID
 	Seq     uint64
 	Result  Result
+}
+
+// CounterBits are the lower bits of a token, an id or a revision. 43 bits last 279 years at
+// 1000 a second; the 20 above them are the incarnation, and the highest is 0, so that a
+// database without unsigned integers can store and compare a token.
+const CounterBits = 43
+
+// IncarnationOf returns the incarnation in which a revision was given. Every restore begins a higher one.
+func IncarnationOf(r Rev) uint64 { return uint64(r) >> CounterBits }
+
+// OnceKey names a call for the whole cluster, beyond any session: of all commands with
+// one Key the first that succeeds is carried out, and each later one is answered with its
+// result, whoever sends it. Digest is of what was asked for: a command with the key of
+// another call is refused (KeyTaken).
+//
+// Session and sequence recognise the copies that the network makes, for as long as a
+// session lives. A program that crashed and begins again has another session: only a name
+// that follows from its work, such as that of an invoice, keeps it from doing that twice.
+type OnceKey struct {
+	Key    string
+	Digest []byte
+}
+
+func (m *OnceKey) Fields(k *codec.Coder) { k.String(&m.Key); k.Bytes(&m.Digest) }
+
+// maxDigest is the length of a SHA-256, in bytes.
+const maxDigest = 32
+
+// OnceProblem says why a command cannot have its OnceKey. What names itself by its session
+// and sequence (a hold, a wait, an end) would get the answer of another's.
+func (c *Cmd) OnceProblem() string {
+	switch {
+	case !c.Op.has(takesOnce):
+		return "this command takes none"
+	case len(c.Once.Digest) > maxDigest:
+		return "a digest has at most 32 bytes"
+	}
+	return NameProblem(c.Once.Key)
+}
+
+// OnlyEnds reports whether a command does nothing but end what there is. It is asked at a
+// full table only, so that reading a transaction twice costs nothing otherwise.
+func (c *Cmd) OnlyEnds() bool {
+	switch {
+	case c.Op.has(endsWork):
+		return true
+	case c.Op == OpTxn:
+		var txn Txn
+		in := codec.Coder{Buf: c.Body, Reading: true}
+		if txn.Fields(&in); in.Err != nil {
+			return false
+		}
+		for i := range txn.Ops {
+			if op := &txn.Ops[i]; op.Kind != KeyDelete || op.WantOld {
+				return false // an old value of 1 MiB in the answer would take more than the delete gives back
+			}
+		}
+		return len(txn.Ops) > 0
+	}
+	return false
+}
+
+// OpOf reads the op of an encoded Cmd and nothing else, because every command of every
+// entry passes here: it makes no list of what was done.
+func OpOf(cmd []byte) (op Op, ok bool) {
+	k := codec.Coder{Buf: cmd, Reading: true}
+	var skipped uint64
+	for range 3 { // session, sequence, floor
+		k.Uint64(&skipped)
+	}
+	for range k.Count(0) {
+		k.Uint64(&skipped)
+	}
+	k.Uint8((*uint8)(&op))
+	return op, k.Err == nil
+}
+
+// SetVersion raises the cluster version. The commands that follow it, in the same entry too, run
+// under the new rules. Only the leader proposes it. It changes nothing if the cluster is already
+// at To or above. N of the answer is the version afterwards.
+type SetVersion struct{ To uint64 }
+
+func (m *SetVersion) Fields(k *codec.Coder) { k.Uint64(&m.To) }
+
+// VersionOf returns the cluster version of a log entry, a snapshot or a backup. It fails if this
+// build does not support that version.
+func VersionOf(b []byte) (uint8, error) {
+	switch {
+	case len(b) == 0 || b[0] == 0:
+		return 0, errors.New("the data does not start with a cluster version")
+	case b[0] > version.Newest:
+		return 0, UnsupportedVersion(uint64(b[0]))
+	}
+	return b[0], nil
+}
+
+// UnsupportedVersion returns the error for a cluster version above those of this build.
+func UnsupportedVersion(v uint64) error {
+	return fmt.Errorf("cluster version %d is newer than this build, which supports up to version %d: upgrade this node", v, version.Newest)
+}
+
+// NameProblem says what is wrong with a name of a lock, an election, a node or a queue.
+// Names are shown in logs and on terminals, which control characters would forge.
+func NameProblem(name string) string {
+	if len(name) == 0 || len(name) > 256 {
+		return "name must have 1 to 256 bytes"
+	}
+	if !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return "name must be UTF-8 without control characters"
+	}
+	return ""
 }

@@ -1,6 +1,55 @@
-package machine
+package command
 
 import "github.com/clatter-go/clatter/internal/version"
+
+// Op says what a command does.
+type Op uint8
+
+// The numbers are stored in logs: they are never reused.
+const (
+	OpTick         Op = 1 // nothing but the time stamp of its entry
+	OpOpenSession  Op = 2
+	OpKeepAlive    Op = 3
+	OpCloseSession Op = 4
+	OpExpire       Op = 5
+	OpEndSession   Op = 6  // body EndSession
+	OpResume       Op = 7  // body Resume
+	OpSuspend      Op = 8  // body Suspend
+	OpAcquire      Op = 10 // body Acquire
+	OpCancelWait   Op = 11 // body CancelWait
+	OpRelease      Op = 12 // body Release
+	OpAnnounce     Op = 13 // body Announce
+	OpDowngrade    Op = 14 // body Downgrade
+	OpRevoke       Op = 15 // body Revoke
+	OpTransfer     Op = 16 // body Transfer
+	OpResize       Op = 17 // body Resize
+	OpTxn          Op = 20 // body Txn
+	OpCompact      Op = 21 // body Compact
+	OpAdmit        Op = 23 // body Admit
+	OpAdd          Op = 30 // body Add
+	OpSwapCounter  Op = 31 // body SwapCounter
+	OpIDBlock      Op = 32 // body IDBlock
+	OpTake         Op = 33 // body Take
+	OpSetLimit     Op = 34 // body SetLimit
+	OpQueue        Op = 40 // body Declaration
+	OpSubmit       Op = 41 // body Submit
+	OpWant         Op = 42 // body Want
+	OpFinish       Op = 43 // body Finish
+	OpCancelTask   Op = 44 // body CancelTask
+	OpPause        Op = 45 // body Pause
+	OpSweep        Op = 46 // body Sweep
+	OpCron         Op = 47 // body Cron
+	OpLend         Op = 48 // body Lend
+	OpRunNow       Op = 75 // body RunNow
+	OpBounds       Op = 50 // body Bounds
+	OpRestore      Op = 51 // body Restore
+	OpVersion      Op = 60 // body SetVersion
+
+	OpDeleteQueue Op = 70 // body DeleteQueue
+
+	OpReserve Op = 90 // body Reserve
+	OpDelete  Op = 91 // body Delete
+)
 
 // trait is a set of properties of a kind of command.
 type trait uint16
@@ -43,7 +92,7 @@ var ops = [256]struct {
 	OpTransfer:   {version.First, onLocks},
 	OpResize:     {version.First, onLocks},
 
-	OpTxn:         {version.First, takesOnce | hasDelays}, // also ends, if it only deletes: see Cmd.ends
+	OpTxn:         {version.First, takesOnce | hasDelays}, // also ends, if it only deletes: see Cmd.OnlyEnds
 	OpCompact:     {version.First, 0},
 	OpAdmit:       {version.First, 0},
 	OpAdd:         {version.First, takesOnce},
@@ -72,7 +121,7 @@ var ops = [256]struct {
 func (op Op) has(t trait) bool { return ops[op].traits&t != 0 }
 
 // Known reports whether this build can carry the command out. A leader proposes no other, and a
-// replica stops at one; see [Machine.Apply].
+// replica stops at one; see machine.Machine.Apply.
 func (op Op) Known() bool { return op.Since() != 0 }
 
 // Since returns the first cluster version that has the command. An older build stops at a command

@@ -1,10 +1,12 @@
-package machine
+package command
 
 import (
 	"iter"
 	"maps"
 	"slices"
 	"sort"
+
+	"github.com/clatter-go/clatter/internal/codec"
 )
 
 // Scanned gathers the pages of a scan, in their order. The zero value has none.
@@ -25,35 +27,35 @@ type scanRun struct {
 
 // Add takes the next page, an encoded KeyList, which it keeps. It returns the After and More of the page.
 func (s *Scanned) Add(page []byte) (after string, more bool, err error) {
-	k := &coder{b: page, reading: true}
-	n := k.count(0)
-	entries := k.b
+	k := &codec.Coder{Buf: page, Reading: true}
+	n := k.Count(0)
+	entries := k.Buf
 	var changed []KeyEntry
-	for i := 0; i < n && k.err == nil; i++ {
-		one, key := coder{reading: true}, []byte(nil)
-		k.bytes(&one.b)
+	for i := 0; i < n && k.Err == nil; i++ {
+		one, key := codec.Coder{Reading: true}, []byte(nil)
+		k.Bytes(&one.Buf)
 		whole := one
-		if one.bytes(&key); string(key) <= s.after && len(changed) == i {
+		if one.Bytes(&key); string(key) <= s.after && len(changed) == i {
 			var e KeyEntry
-			e.fields(&whole)
+			e.Fields(&whole)
 			e.Value = append([]byte(nil), e.Value...) // the page may have nothing else worth keeping
-			changed, entries = append(changed, e), k.b
+			changed, entries = append(changed, e), k.Buf
 		}
 		var number uint64
-		one.bytes(&key)
+		one.Bytes(&key)
 		for range 3 {
-			one.u64(&number)
+			one.Uint64(&number)
 		}
-		if one.err != nil {
-			return "", false, one.err
+		if one.Err != nil {
+			return "", false, one.Err
 		}
 	}
-	entries = entries[:len(entries)-len(k.b)]
+	entries = entries[:len(entries)-len(k.Buf)]
 	var gone []KeyEntry
-	list(k, &gone)
-	k.str(&after)
-	if k.flag(&more); k.err != nil {
-		return "", false, k.err
+	codec.List(k, &gone)
+	k.String(&after)
+	if k.Bool(&more); k.Err != nil {
+		return "", false, k.Err
 	}
 
 	if after < s.after {
@@ -96,31 +98,31 @@ func (s *Scanned) change(key string, e *KeyEntry) {
 
 // cut drops the entries behind a key.
 func (s *Scanned) cut(after string) {
-	n, kept := s.runOf(after), &coder{}
+	n, kept := s.runOf(after), &codec.Coder{}
 	if n < len(s.runs) {
 		s.runs[n].each(func(e KeyEntry) bool {
 			if e.Key <= after {
-				kept.element(&e)
+				kept.Element(&e)
 			}
 			return e.Key < after
 		})
 	}
 	clear(s.runs[n:])
 	s.runs = s.runs[:n]
-	s.append(kept.b)
+	s.append(kept.Buf)
 }
 
 // each yields the present entries of the run in order, and reports whether yield took all.
 func (r *scanRun) each(yield func(KeyEntry) bool) bool {
 	changed := slices.Sorted(maps.Keys(r.changed))
-	k := coder{b: r.encoded, reading: true}
-	for len(k.b) > 0 || len(changed) > 0 {
+	k := codec.Coder{Buf: r.encoded, Reading: true}
+	for len(k.Buf) > 0 || len(changed) > 0 {
 		var e KeyEntry
-		stored := len(k.b) > 0
+		stored := len(k.Buf) > 0
 		if stored {
-			one := coder{reading: true}
-			k.bytes(&one.b)
-			e.fields(&one)
+			one := codec.Coder{Reading: true}
+			k.Bytes(&one.Buf)
+			e.Fields(&one)
 		}
 		replaced := false
 		for ; len(changed) > 0 && (!stored || changed[0] <= e.Key); changed = changed[1:] {

@@ -1,0 +1,51 @@
+package command
+
+import "github.com/clatter-go/clatter/internal/codec"
+
+// Message is anything of this package that travels or is stored as bytes.
+type Message interface{ Fields(*codec.Coder) }
+
+// Append appends the encoding of m to b.
+func Append(b []byte, m Message) []byte {
+	c := codec.Coder{Buf: b}
+	m.Fields(&c)
+	return c.Buf
+}
+
+// Encode returns the encoding of m. Most messages fit in what it begins with: growing
+// from nothing would allocate four times on the way there.
+func Encode(m Message) []byte {
+	size := 64
+	if c, ok := m.(*Txn); ok { // values are often larger
+		size = 16
+		for i := range c.Ops {
+			size += 16 + len(c.Ops[i].Key) + len(c.Ops[i].Value)
+		}
+	}
+	return Append(make([]byte, 0, size), m)
+}
+
+// Decode reads m from b. Byte slices in m alias b.
+func Decode(b []byte, m Message) error {
+	c := codec.Coder{Buf: b, Reading: true}
+	m.Fields(&c)
+	return c.Err
+}
+
+// nested codes a message inside another one with its length in front, so that both can gain fields.
+func nested(k *codec.Coder, m Message) {
+	if !k.Reading {
+		at := len(k.Buf)
+		k.Buf = append(k.Buf, 0)
+		m.Fields(k)
+		k.PrefixLength(at)
+		return
+	}
+	var one []byte
+	k.Bytes(&one)
+	rest := k.Buf
+	k.Buf = one
+	if m.Fields(k); k.Err == nil {
+		k.Buf = rest
+	}
+}

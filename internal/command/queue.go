@@ -1,0 +1,265 @@
+package command
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// QueueSettings are replicated, because apply consults them: where each node had its own, one
+// would refuse a task that another takes.
+type QueueSettings struct {
+	Queue     string
+	MaxReady  uint64 // tasks not started, delayed ones included: Submit beyond it is Full; 0 is 1 000 000
+	Retention uint64 // ns of real time a finished task is kept, at most 100 000 of them; 0 is one hour
+
+	// MaxRunning is how many tasks run at a time, cluster-wide; 0 is no cap.
+	MaxRunning uint64
+
+	// MaxCrashes is after how many losses that followed another one a task is dead; 0 is 3, 255
+	// the most. With the second in a row it is a suspect, as all that were lost with it are: the one
+	// that kills its workers takes the others along. Suspects are tried again one at a time.
+	MaxCrashes uint64
+
+	Every uint64 // ns of cluster time between two starts, on average and cluster-wide; 0 is no bound
+	Burst uint64 // starts that may come at once after a pause; 0 is 1
+
+	// DeadRetention is how many ns of real time a dead task is kept; 0 is 14 days, or Retention if
+	// that is longer. From version 2 on.
+	DeadRetention uint64
+	Starts, Per   uint64 // the rate that Every was computed from, for display only
+	MaxPerKey     uint64 // tasks of one FairKey that run at a time; 0 is no cap. From version 2 on
+}
+
+func (m *QueueSettings) Fields(k *codec.Coder) {
+	k.String(&m.Queue)
+	k.Uint64(&m.MaxReady)
+	k.Uint64(&m.Retention)
+	k.Uint64(&m.MaxRunning)
+	k.Uint64(&m.MaxCrashes)
+	k.Uint64(&m.Every)
+	k.Uint64(&m.Burst)
+	if k.Has(version.Second) {
+		k.Uint64(&m.DeadRetention)
+		k.Uint64(&m.Starts)
+		k.Uint64(&m.Per)
+		k.Uint64(&m.MaxPerKey)
+	}
+}
+
+// Setting is a set of queue settings.
+type Setting uint64
+
+// The settings that can be declared; stored in logs and snapshots.
+const (
+	SetMaxReady Setting = 1 << iota
+	SetRetention
+	SetMaxRunning
+	SetRate // Every, Burst, Starts and Per
+	SetDeadRetention
+	SetMaxPerKey
+)
+
+// Declaration is the body of OpQueue. At version 1, or with neither Set nor Worker, it replaces all
+// settings and the answer is empty. Otherwise the answer's Body is a SettingsChange.
+//
+// QueueSettings has no length here, so a field of a later version is coded last.
+type Declaration struct {
+	QueueSettings
+	Set      Setting // the settings that the sender sets; a 0 among them lifts a limit
+	Worker   bool    // the sender runs tasks of the queue
+	Withdraw bool    // it ends the sender's declaration, as the end of its session does; the answer is empty
+}
+
+func (m *Declaration) Fields(k *codec.Coder) {
+	m.QueueSettings.Fields(k)
+	if k.Has(version.Second) {
+		k.Uint64((*uint64)(&m.Set))
+		k.Bool(&m.Worker)
+		k.Bool(&m.Withdraw)
+	}
+}
+
+// SettingsChange is the Body of EventSettings and of the answer to a Declaration.
+type SettingsChange struct {
+	Before, After QueueSettings
+	Node          string // whose declaration was made or has ended
+	Ended         bool
+}
+
+func (m *SettingsChange) Fields(k *codec.Coder) {
+	nested(k, &m.Before)
+	nested(k, &m.After)
+	k.String(&m.Node)
+	k.Bool(&m.Ended)
+}
+
+// Pause stops the start of a queue's tasks, or lets it go on. Those that run are not
+// touched. It is part of the state, so that a queue stays paused over restarts of all
+// nodes.
+type Pause struct {
+	Queue  string
+	Paused bool
+}
+
+func (m *Pause) Fields(k *codec.Coder) { k.String(&m.Queue); k.Bool(&m.Paused) }
+
+// NoSuchQueue is Result.N of a Pause whose queue does not exist, from version 2 on.
+const NoSuchQueue = 1
+
+// DeleteQueue removes a queue with its tasks, unique keys, schedules and settings. Task ids and
+// claims are numbered over all queues, so a later queue of the same name reuses none.
+//
+// One command forgets a part of the tasks; N of the answer is how many are left, and the queue is
+// gone when it is 0. NotFound: there is no such queue. Conflict: nothing was changed, and Body is a
+// QueueUse.
+type DeleteQueue struct {
+	Queue string
+	Force bool // only workers prevent it; unfinished tasks are cancelled
+}
+
+func (m *DeleteQueue) Fields(k *codec.Coder) { k.String(&m.Queue); k.Bool(&m.Force) }
+
+// QueueUse is what keeps a queue from being deleted.
+type QueueUse struct{ Workers, Unfinished, Dead, Schedules uint64 }
+
+func (m *QueueUse) Fields(k *codec.Coder) {
+	k.Uint64(&m.Workers)
+	k.Uint64(&m.Unfinished)
+	k.Uint64(&m.Dead)
+	k.Uint64(&m.Schedules)
+}
+
+// TaskFilter names tasks of a queue: those that are all of what it says.
+type TaskFilter struct {
+	States   uint64 // see TaskStates
+	OrderKey string // "" is all
+	Older    uint64 // ns since the submit by the leader's wall clock, at least
+	IDs      []TaskID
+}
+
+func (m *TaskFilter) Fields(k *codec.Coder) {
+	k.Uint64(&m.States)
+	k.String(&m.OrderKey)
+	k.Uint64(&m.Older)
+	codec.Uint64s(k, &m.IDs)
+}
+
+// Problem says what is wrong with a filter.
+func (f *TaskFilter) Problem() string {
+	if len(f.IDs) > MaxTasksExamined || !slices.IsSorted(f.IDs) {
+		return fmt.Sprintf("a filter names %d tasks at most, in the order of their ids", MaxTasksExamined)
+	}
+	return ""
+}
+
+// MaxTasksExamined is how many tasks one command or query looks at: it must not hold up the log.
+const MaxTasksExamined = 10_000
+
+// Sweep puts dead tasks back in line, or forgets tasks that no worker has. A command does
+// a part of them, because all replicas stand still for that long: the answer's Body is a
+// SweepAnswer.
+type Sweep struct {
+	Queue  string
+	Purge  bool
+	Filter TaskFilter
+	Limit  uint64 // 0 is all
+	From   TaskID // the first one to look at
+}
+
+func (m *Sweep) Fields(k *codec.Coder) {
+	k.String(&m.Queue)
+	k.Bool(&m.Purge)
+	m.Filter.Fields(k)
+	k.Uint64(&m.Limit)
+	k.Uint64((*uint64)(&m.From))
+}
+
+// SweepAnswer says how many tasks were swept, and from which one to go on; 0 is the end.
+type SweepAnswer struct {
+	Done uint64
+	Next TaskID
+
+	// From version 2 on.
+	Skipped uint64 // dead tasks that were not redriven because of a unique key
+	NoQueue bool   // there is no such queue
+}
+
+func (m *SweepAnswer) Fields(k *codec.Coder) {
+	k.Uint64(&m.Done)
+	k.Uint64((*uint64)(&m.Next))
+	if k.Has(version.Second) {
+		k.Uint64(&m.Skipped)
+		k.Bool(&m.NoQueue)
+	}
+}
+
+// QueueStats counts the tasks of a queue by state.
+type QueueStats struct {
+	Ready, Scheduled, Running, Retry, Dead, Done uint64
+
+	Waiting uint64 // for the end of others
+	Paused  bool
+	Oldest  uint64 // ns since the submit of the ready task that has waited the longest
+	Workers []WorkerLoad
+
+	Succeeded uint64 // ever: done or discarded
+	Failed    uint64 // ever: dead or cancelled
+	Crons     []CronState
+
+	Settings    QueueSettings // in force; zero if there is no such queue
+	Undecodable uint64        // ready tasks that a worker could not decode
+}
+
+func (m *QueueStats) Fields(k *codec.Coder) {
+	k.Uint64(&m.Ready)
+	k.Uint64(&m.Scheduled)
+	k.Uint64(&m.Running)
+	k.Uint64(&m.Retry)
+	k.Uint64(&m.Dead)
+	k.Uint64(&m.Done)
+	k.Uint64(&m.Waiting)
+	k.Bool(&m.Paused)
+	k.Uint64(&m.Oldest)
+	codec.List(k, &m.Workers)
+	k.Uint64(&m.Succeeded)
+	k.Uint64(&m.Failed)
+	codec.List(k, &m.Crons)
+	nested(k, &m.Settings)
+	k.Uint64(&m.Undecodable)
+}
+
+// WorkerLoad is a session that works at a queue.
+type WorkerLoad struct {
+	Node    string
+	Running uint64
+	Want    uint64 // tasks that it is ready to be given
+}
+
+func (m *WorkerLoad) Fields(k *codec.Coder) {
+	k.String(&m.Node)
+	k.Uint64(&m.Running)
+	k.Uint64(&m.Want)
+}
+
+// QueueList is a page of queues, by name.
+type QueueList struct {
+	Queues []QueueEntry
+	More   bool
+}
+
+func (m *QueueList) Fields(k *codec.Coder) { codec.List(k, &m.Queues); k.Bool(&m.More) }
+
+// QueueEntry is a queue whose workers and schedules are counted, not listed.
+type QueueEntry struct {
+	QueueSummary
+	WorkerCount, CronCount uint64
+}
+
+func (m *QueueEntry) Fields(k *codec.Coder) {
+	k.Uint64(&m.WorkerCount)
+	k.Uint64(&m.CronCount)
+	m.QueueSummary.Fields(k)
+}
