@@ -5,12 +5,16 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -18,8 +22,10 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -29,14 +35,20 @@ type golden struct {
 	version int
 }
 
+// eachFormat runs a test for each released format. It runs in fake time, a minute after the files
+// were written, because the times of tasks and stored results follow the wall clock.
 func eachFormat(t *testing.T, test func(*testing.T, golden)) {
-	dirs, err := filepath.Glob("testdata/formats/v*")
-	require.NoError(t, err)
-	require.NotEmpty(t, dirs)
-	for _, dir := range dirs {
-		version, err := strconv.Atoi(filepath.Base(dir)[1:])
-		require.NoError(t, err)
-		t.Run(filepath.Base(dir), func(t *testing.T) { test(t, golden{dir, version}) })
+	for v := version.First; v <= version.Released; v++ {
+		g := golden{fmt.Sprint("testdata/formats/v", v), v}
+		t.Run(filepath.Base(g.dir), func(t *testing.T) {
+			var header struct{ Time time.Time }
+			backup := g.read(t, "backup")
+			require.NoError(t, json.NewDecoder(bytes.NewReader(backup[bytes.IndexByte(backup, '{'):])).Decode(&header))
+			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(time.Until(header.Time) + time.Minute)
+				test(t, g)
+			})
+		})
 	}
 }
 
@@ -56,7 +68,9 @@ func (g golden) unpack(t *testing.T, name string) string {
 }
 
 func startOnDir(t *testing.T, dir string) *node.Node {
-	n, err := node.Start(t.Context(), node.Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
+	network := memnet.New(1)
+	env := seam.Env{Listen: func(addr string) (net.PacketConn, error) { return network.Listen(addr) }}
+	n, err := node.Start(seam.With(t.Context(), env), node.Config{Dir: dir, Listen: "127.0.0.1:7946", Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
 	require.NoError(t, n.Ready(t.Context()))
@@ -103,6 +117,7 @@ func TestAReleasedDirectoryOpensAndUpgrades(t *testing.T) {
 			require.Len(t, info.Holders, 1)
 			require.Equal(t, "batch job", info.Holders[0].Label)
 			require.EqualValues(t, 4, useGoldenData(t, n))
+			g.useSecondReleaseData(t, n)
 		}
 	})
 }
@@ -114,6 +129,7 @@ func TestAReleasedBackupRestores(t *testing.T) {
 			require.NoError(t, n.Admin().Restore(t.Context(), bytes.NewReader(g.read(t, name))))
 			requireGoldenData(t, n)
 			require.Greater(t, useGoldenData(t, n), lock.Token(3))
+			g.useSecondReleaseData(t, n)
 		}
 	})
 }
@@ -166,4 +182,33 @@ func useGoldenData(t *testing.T, n *node.Node) lock.Token {
 	hold, err := n.Mutex("free").TryLock(ctx)
 	require.NoError(t, err)
 	return hold.Token()
+}
+
+// useSecondReleaseData checks and uses what only the files from version 2 on have.
+func (g golden) useSecondReleaseData(t *testing.T, n *node.Node) {
+	if g.version < version.Second {
+		return
+	}
+	ctx := t.Context()
+	limits, err := n.Admin().Limits(ctx)
+	require.NoError(t, err)
+	memory := slices.IndexFunc(limits, func(l node.LimitUsage) bool { return l.Name == node.LimitMemoryBytes })
+	require.EqualValues(t, 1<<30, limits[memory].Max)
+	deleted, err := n.Counter("deleted").Get(ctx)
+	require.NoError(t, err)
+	require.Zero(t, deleted)
+
+	q, err := workqueue.Open[string](n, "tenants", workqueue.Config{})
+	require.NoError(t, err)
+	stats, err := q.Stats(ctx)
+	require.NoError(t, err)
+	require.Equal(t, 2, stats.Settings.ConcurrencyPerKey)
+	_, err = q.Submit(ctx, "twin", workqueue.UniqueUntilStarted("index"))
+	require.ErrorIs(t, err, workqueue.ErrDuplicate)
+	for _, want := range []string{"big 1", "small", "big 2"} {
+		task, err := q.Reserve(ctx, time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, want, task.Payload)
+		require.NoError(t, task.Ack(ctx))
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"os"
 	"os/exec"
@@ -22,36 +21,6 @@ import (
 
 	"github.com/clatter-go/clatter/node"
 )
-
-const releaseCommit = "9f682cf148a3b6510ddea5b86f8fea04a038063c"
-
-// The paths of the two builds of the agent.
-var release, checkout string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "upgradetest")
-	if err != nil {
-		log.Fatal(err)
-	}
-	release, checkout = filepath.Join(dir, "release"), filepath.Join(dir, "checkout")
-	build := exec.Command("bash", "-euo", "pipefail", "-c", `
-		go build -o "$1/checkout" ./agent
-		mkdir -p "$1/tree/internal/upgradetest"
-		git -C ../.. archive "$2" | tar -xC "$1/tree"
-		cp -r agent "$1/tree/internal/upgradetest"
-		go -C "$1/tree" build -buildvcs=false -tags release -o "$1/release" ./internal/upgradetest/agent
-	`, "build", dir, releaseCommit)
-	code := 1
-	if out, err := build.CombinedOutput(); err != nil {
-		log.Printf("build the agents (the clone must not be shallow): %v\n%s", err, out)
-	} else {
-		code = m.Run()
-	}
-	if err := os.RemoveAll(dir); err != nil {
-		log.Print(err)
-	}
-	os.Exit(code)
-}
 
 // process is one node, over all its restarts.
 type process struct {

@@ -8,25 +8,31 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Nodes are killed at each step of a finalization and come back as the release, as they would if
 // an operator rolled back at that moment. That may cost availability, but never data: once they
 // run the checkout again, the cluster has every acknowledged write and finalizes.
 func TestACrashAndARollbackAtEachStepOfFinalizationLoseNothing(t *testing.T) {
+	eachRelease(t, crashAtEachStep)
+}
+
+func crashAtEachStep(t *testing.T, r *release) {
 	victims := map[string][]int{"leader": {0}, "follower": {1}, "all": {0, 1, 2}}
 	for _, step := range []string{"before-append", "after-append", "after-apply", "before-snapshot", "after-snapshot"} {
 		for who, which := range victims {
 			t.Run(step+"/"+who, func(t *testing.T) {
 				t.Parallel()
-				crashAndRollBack(t, step, which)
+				crashAndRollBack(t, r, step, which)
 			})
 		}
 	}
 }
 
-func crashAndRollBack(t *testing.T, step string, victims []int) {
-	all := startCluster(t, []string{release, release, release})
+func crashAndRollBack(t *testing.T, r *release, step string, victims []int) {
+	all := r.start(t, 3)
 	all[0].must("add c")
 	for _, p := range all {
 		p.kill()
@@ -56,8 +62,8 @@ func crashAndRollBack(t *testing.T, step string, victims []int) {
 	}
 
 	for _, i := range victims {
-		if err := all[i].start(release); err != nil {
-			require.ErrorContains(t, err, "of version 2, and this program knows 1")
+		if err := all[i].start(r.agent); err != nil {
+			require.ErrorContains(t, err, r.refusal())
 		}
 	}
 	switch {
@@ -88,6 +94,6 @@ func crashAndRollBack(t *testing.T, step string, victims []int) {
 		require.Equal(t, want, p.must("count c"))
 	}
 	all[1].must("finalize")
-	awaitVersion(t, all, 2)
+	awaitVersion(t, all, version.Newest)
 	requireAgreement(t, all)
 }

@@ -1,4 +1,4 @@
-// Package upgradetest tests upgrades, rollbacks and finalization against a real build of the first
+// Package upgradetest tests upgrades, rollbacks and finalization against a real build of each
 // release, which it takes from the git history:
 //
 //	go test -tags upgrade ./internal/upgradetest

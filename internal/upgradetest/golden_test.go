@@ -13,17 +13,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The release writes its golden files, to the directory in $CLATTER_GOLDEN if that is set.
+// The latest release writes its golden files, to the directory in $CLATTER_GOLDEN if that is set.
 func TestTheReleaseWritesGoldenFiles(t *testing.T) {
 	t.Parallel()
 	out := os.Getenv("CLATTER_GOLDEN")
 	if out == "" {
 		out = t.TempDir()
 	}
-	p := startCluster(t, []string{release})[0]
+	r := releases[len(releases)-1]
+	p := r.start(t, 1)[0]
 	save := func(name string) {
 		p.kill()
-		recovered, err := exec.Command(release, "-dir", p.dir, "-recover-to", filepath.Join(out, name+".recovered")).CombinedOutput()
+		recovered, err := exec.Command(r.agent, "-dir", p.dir, "-recover-to", filepath.Join(out, name+".recovered")).CombinedOutput()
 		require.NoError(t, err, "%s", recovered)
 		var archive bytes.Buffer
 		w := zip.NewWriter(&archive)
@@ -35,7 +36,7 @@ func TestTheReleaseWritesGoldenFiles(t *testing.T) {
 	p.must("backup " + filepath.Join(out, "backup"))
 	save("log")
 
-	p.restart(release)
+	p.restart(r.agent)
 	snapshot(t, p)
 	p.must("add tail")
 	save("snapshot")

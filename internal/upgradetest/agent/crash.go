@@ -18,8 +18,8 @@ const (
 	afterSnapshot  = "after-snapshot"  // it is in place, and the log is not compacted yet
 )
 
-// raiseToTwo is the stored form of the command that sets cluster version 2, with its length.
-var raiseToTwo = []byte{7, 0, 0, 0, 0, 60, 1, 2}
+// raiseVersion is the stored form of the command that sets the newest cluster version, with its length.
+var raiseVersion = []byte{7, 0, 0, 0, 0, 60, 1, newestVersion}
 
 // crash ends the process like kill -9.
 func crash() {
@@ -68,7 +68,7 @@ type crashingFile struct {
 }
 
 func (f *crashingFile) WriteAt(b []byte, at int64) (int, error) {
-	if bytes.Contains(b, raiseToTwo) {
+	if bytes.Contains(b, raiseVersion) {
 		f.fs.reach(beforeAppend)
 		f.fs.appended.Store(true)
 	}

@@ -1,4 +1,4 @@
-//go:build !release
+//go:build !release1
 
 package main
 
@@ -6,8 +6,11 @@ import (
 	"context"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 )
+
+const newestVersion = version.Newest
 
 func setFinalizeAfter(cfg *node.Config, wait time.Duration) { cfg.FinalizeAfter = wait }
 
@@ -15,7 +18,7 @@ func finalize(ctx context.Context, n *node.Node) error { return n.Admin().Finali
 
 func crashOnceFinalized(n *node.Node) {
 	for range time.Tick(time.Millisecond) {
-		if s, err := n.Status(context.Background()); err == nil && s.ClusterVersion > 1 {
+		if s, err := n.Status(context.Background()); err == nil && s.ClusterVersion == newestVersion {
 			crash()
 		}
 	}

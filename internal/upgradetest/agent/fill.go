@@ -37,6 +37,7 @@ func fill(ctx context.Context, n *node.Node) error {
 		n.Fence().Admit(ctx, "printer", 41),
 		fillLocks(ctx, n),
 		fillQueue(ctx, n),
+		fillSecond(ctx, n),
 	)
 }
 

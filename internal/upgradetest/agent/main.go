@@ -1,5 +1,5 @@
-// Command agent is one node of the upgrade tests. It is built against the checkout, and with the
-// tag "release" against the first release. It reads one command per line from standard input and
+// Command agent is one node of the upgrade tests. It is built against the checkout, and against each
+// release with a tag such as "release1". It reads one command per line from standard input and
 // answers each with one line: "ok" and a JSON value, or "error" and a text. At the end of its
 // input it leaves the cluster.
 package main
@@ -41,7 +41,7 @@ func run() error {
 	flag.StringVar(&cfg.Listen, "listen", "", "loopback address")
 	flag.IntVar(&cfg.Expect, "expect", 0, "nodes that bootstrap the cluster")
 	join := flag.String("join", "", "seeds, separated by spaces")
-	wait := flag.Duration("finalize-after", -1, "Config.FinalizeAfter; ignored by the release")
+	wait := flag.Duration("finalize-after", -1, "Config.FinalizeAfter; ignored by the first release")
 	crashAt := flag.String("crash-at", "", "step of a finalization at which the process kills itself")
 	recoverTo := flag.String("recover-to", "", "write a backup of the directory to this file, and exit")
 	flag.Parse()

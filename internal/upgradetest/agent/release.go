@@ -1,4 +1,4 @@
-//go:build release
+//go:build release1
 
 package main
 
@@ -12,8 +12,12 @@ import (
 
 // The first release has no cluster version.
 
+const newestVersion = 1
+
 func setFinalizeAfter(*node.Config, time.Duration) {}
 
 func finalize(context.Context, *node.Node) error { return errors.ErrUnsupported }
 
 func crashOnceFinalized(*node.Node) {}
+
+func fillSecond(context.Context, *node.Node) error { return nil }
