@@ -3,7 +3,6 @@ package bft
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -174,17 +173,14 @@ func (c *cluster) abandoned(ctx context.Context, k *call) error {
 
 // unknown is the error of a call that may have been executed. Its Retry sends the same bytes.
 func (c *cluster) unknown(k *call, cause error) error {
-	return (*consensus.UnknownError)(outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
+	return outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
 		again := &call{Call: k.Call, op: k.op, writes: true, urgent: true, unsure: true}
 		res, err := c.send(ctx, again)
 		if err == nil && res.Code == machine.Stale {
 			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", consensus.ErrOutcomeLost))
 		}
-		if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
-			return res, (*outcome.UnknownError)(u) // the type that Unanswered looks for
-		}
 		return res, err
-	}))
+	})
 }
 
 // answer completes a call. c.mu is held.

@@ -99,9 +99,6 @@ func (c *client) QueryStale(ctx context.Context, q *machine.Query, s consensus.S
 func (c *client) observe(ctx context.Context, op hooks.Op, k *call) (machine.Result, error) {
 	observed := c.hooks.Call(ctx, op)
 	res, err := c.send(ctx, k)
-	if u, ok := err.(*outcome.UnknownError); ok { //nolint:errorlint // send returns it unwrapped
-		err = (*consensus.UnknownError)(u)
-	}
 	observed.End(err)
 	return res, err
 }
