@@ -69,15 +69,15 @@ func TestWhatATaskHasOfItsOwnIsShown(t *testing.T) {
 			require.NoError(t, err)
 			want := allowance{}
 			if x.ID == id {
-				want = allowance{3, time.Minute}
+				want = allowance{attempts: 3, timeout: time.Minute}
 			}
-			require.Equal(t, want, allowance{x.MaxAttempts, x.Timeout})
+			require.Equal(t, want, allowance{attempts: x.MaxAttempts, timeout: x.Timeout})
 		}
 		seen := make(chan allowance, 1)
 		look := func(next Run) Run {
 			return func(ctx context.Context, x TaskInfo) error {
 				if x.ID == id {
-					seen <- allowance{x.MaxAttempts, x.Timeout}
+					seen <- allowance{attempts: x.MaxAttempts, timeout: x.Timeout}
 				}
 				return next(ctx, x)
 			}
@@ -87,7 +87,7 @@ func TestWhatATaskHasOfItsOwnIsShown(t *testing.T) {
 		go func() {
 			handled <- q.Handle(ctx, func(context.Context, *Task[load]) error { return nil }, Workers{Use: []Middleware{look}})
 		}()
-		require.Equal(t, allowance{3, time.Minute}, <-seen)
+		require.Equal(t, allowance{attempts: 3, timeout: time.Minute}, <-seen)
 		stop()
 		require.NoError(t, <-handled)
 	})
@@ -107,6 +107,6 @@ func TestAnAllowanceThatCannotBeIsRefused(t *testing.T) {
 		}
 		s, err := q.Stats(t.Context())
 		require.NoError(t, err)
-		require.Zero(t, s.unfinished())
+		require.Zero(t, unfinished(&s))
 	})
 }

@@ -50,7 +50,7 @@ func (a *awaited) init(d *durable) {
 // wait asks for the state of the task only once the watch is on. The other way round the task
 // could end between the answer and the watch, and nobody would tell.
 func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
-	n, ok := id.durable()
+	n, ok := parseDurableID(id)
 	if !ok {
 		return Result{}, ErrNotFound
 	}
@@ -61,7 +61,7 @@ func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
 	for v != nil {
 		select {
 		case r := <-ended:
-			if r.final() {
+			if final(&r) {
 				return r, nil
 			}
 			continue
@@ -78,7 +78,7 @@ func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
 		}
 		select {
 		case r := <-ended:
-			if r.final() {
+			if final(&r) {
 				return r, nil
 			}
 		case <-v.broken:
@@ -92,7 +92,7 @@ func (d *durable) wait(ctx context.Context, id TaskID) (Result, error) {
 
 // final is false for an end that may be over: news of a death can come when the task was redriven
 // already, so it is only a reason to ask.
-func (r *Result) final() bool { return r.State != "dead" }
+func final(r *Result) bool { return r.State != "dead" }
 
 // ask reads the task.
 func (a *awaited) ask(ctx context.Context, id machine.TaskID) (r Result, finished bool, err error) {
@@ -247,7 +247,7 @@ func (a *awaited) see(ctx context.Context, ev machine.Event) {
 
 // keep remembers an end for those who wait for it later.
 func (a *awaited) keep(id machine.TaskID, r Result) {
-	if !r.final() {
+	if !final(&r) {
 		return
 	}
 	was, known := a.recent[id]
@@ -255,10 +255,10 @@ func (a *awaited) keep(id machine.TaskID, r Result) {
 		a.order = append(a.order, id)
 	}
 	a.recent[id] = r
-	a.kept += r.size() - was.size()
+	a.kept += resultSize(&r) - resultSize(&was)
 	for len(a.order) > maxRecent || a.kept > recentSize {
 		oldest := a.recent[a.order[0]]
-		a.kept -= oldest.size()
+		a.kept -= resultSize(&oldest)
 		delete(a.recent, a.order[0])
 		a.order = a.order[1:]
 	}

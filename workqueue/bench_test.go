@@ -171,25 +171,3 @@ func BenchmarkDurableOverAMachineInProcess(b *testing.B) {
 		drain(b, fast(b, 1), Config{}, 8, 100)
 	})
 }
-
-func BenchmarkInbox(b *testing.B) {
-	var q inbox
-	j, buf := &job{}, make([]*job, 1)
-	b.ReportAllocs()
-	for b.Loop() {
-		q.push(j)
-		q.take(buf)
-	}
-}
-
-func BenchmarkStealAnswer(b *testing.B) {
-	m := stealAnswer{start: 1 << 60, seq: 100, left: 1000}
-	for i := range uint64(256) {
-		m.tasks = append(m.tasks, parcel{number: 1e6 + i, claim: 1e6 + i, attempt: 1, submitted: uint64(time.Now().UnixNano()), payload: make([]byte, 64)})
-	}
-	b.ReportAllocs()
-	for b.Loop() {
-		var got stealAnswer
-		require.NoError(b, unpack(pack(&m), &got))
-	}
-}

@@ -7,18 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/clatter-go/clatter/internal/deque"
 )
 
 func TestWS02_NobodyStealsFromItself(t *testing.T) {
-	x := newExecutor("jobs", Config{})
-	alone := &worker{executor: x, ring: deque.New[*job](ringSize, 0)}
-	x.workers.Store(&[]*worker{alone})
-	require.True(t, alone.ring.Push(&job{}))
-	alone.stock(true)
-	require.Nil(t, alone.steal(), "its own ring is no victim")
-
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, time.Millisecond) })

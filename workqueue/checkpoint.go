@@ -11,9 +11,13 @@ import (
 // others.
 const saveEvery = 100 * time.Millisecond
 
-// save brings the checkpoint of a running attempt to the ledger, the last one of a task if
-// there are several. It does not block.
-func (h *hand) save(j *job, checkpoint []byte) {
+// saveCheckpoint brings the checkpoint of a running attempt to the ledger, the last one of a task if
+// there are several. It does not block, and ignores a volatile job.
+func saveCheckpoint(j *job, checkpoint []byte) {
+	h := handOf(j)
+	if h == nil {
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c := h.current(j); c != nil && c.stage != closed {
@@ -22,7 +26,7 @@ func (h *hand) save(j *job, checkpoint []byte) {
 	}
 }
 
-// note is save for a claim that is open. Without a checkpoint only the progress is saved. h.mu is held.
+// note is saveCheckpoint for a claim that is open. Without a checkpoint only the progress is saved. h.mu is held.
 func (h *hand) note(j *job, checkpoint []byte) {
 	if h.saves == nil {
 		h.saves = map[machine.TaskID]machine.End{}
@@ -88,5 +92,28 @@ func (h *hand) saveAgain(batch []machine.End) {
 		if newer, found := h.saves[e.ID]; !found || newer.Claim == e.Claim && len(newer.Checkpoint) == 0 {
 			h.saves[e.ID] = e
 		}
+	}
+}
+
+const maxNote = 256
+
+// saveProgress is saveCheckpoint for the progress of an attempt.
+func saveProgress(j *job, p TaskProgress) {
+	h := handOf(j)
+	if h == nil || h.durable.atVersion1() {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if c := h.current(j); c != nil && c.stage != closed {
+		c.progress = &machine.TaskProgress{Reported: true, Done: p.Done, Total: p.Total, Note: clip(p.Note, maxNote)}
+		h.note(j, nil)
+	}
+}
+
+// addProgress puts the handler's last report into a message. The hand is locked.
+func (c *claim) addProgress(e *machine.End) {
+	if c.progress != nil {
+		e.Progress = *c.progress
 	}
 }

@@ -77,14 +77,6 @@ type Config struct {
 	set machine.Setting // the cluster-wide fields that were given, recorded by withDefaults
 }
 
-// deadRetention applies the default of DeadRetention.
-func (c Config) deadRetention() time.Duration {
-	if c.DeadRetention != 0 {
-		return c.DeadRetention
-	}
-	return max(14*24*time.Hour, c.Retention)
-}
-
 // Rate bounds how often the tasks of a queue are started, further attempts included, in the
 // whole cluster: in any time t at most Burst + Starts*t/Per.
 type Rate struct {
@@ -93,23 +85,23 @@ type Rate struct {
 	Burst  int           // starts that may come at once after a pause; default those of half a second, at least 1
 }
 
-// every is the time between two starts on average, rounded up: a Rate is never exceeded.
-func (r Rate) every() time.Duration {
+// interval is the time between two starts on average, rounded up: a Rate is never exceeded.
+func interval(r Rate) time.Duration {
 	if r.Starts == 0 {
 		return 0
 	}
 	return (r.Per-1)/time.Duration(r.Starts) + 1
 }
 
-// withDefaults leaves a Rate alone that is none, or that check refuses.
-func (r Rate) withDefaults() Rate {
+// rateWithDefaults leaves a Rate alone that is none, or that check refuses.
+func rateWithDefaults(r Rate) Rate {
 	if r.Starts <= 0 || r.Starts == Unlimited || r.Per < 0 {
 		return r
 	}
 	def(&r.Per, time.Second)
 	// What is started late, because a commit took long or nobody led, has to be made up for, or a
 	// fast queue would stay behind its rate.
-	def(&r.Burst, max(int(500*time.Millisecond/max(r.every(), 1)), 1))
+	def(&r.Burst, max(int(500*time.Millisecond/max(interval(r), 1)), 1))
 	return r
 }
 
@@ -127,22 +119,11 @@ type Workers struct {
 	Drain time.Duration // after ctx ended, running handlers have this long before their ctx ends, and then the attempt does not count; default 30 s
 	Use   []Middleware  // around each attempt, the first one outermost; default none
 
-	single bool // the one worker runs one task
 }
 
 const (
-	maxName    = 256       // bytes, also of a key
-	maxPayload = 1 << 20   // and of all payloads of a SubmitAll
-	maxResult  = 64 << 10  // and of a checkpoint
-	maxText    = 4 << 10   // of an error or a reason; what is longer is cut
-	maxDone    = 100_000   // finished tasks that a volatile queue remembers
-	maxKept    = 256 << 20 // bytes of their results, as in the ledger
-	maxPending = 1 << 30   // bytes of its unfinished tasks on one node, likewise
 	maxWorkers = 1 << 16
 	maxBurst   = 1_000_000
-	stealBatch = 512       // tasks that a thief gets at once
-	stealBytes = 256 << 10 // of their payloads, unless one alone has more
-	maxBackoff = 15 * time.Minute
 )
 
 // withDefaults fills what is empty. leastLease is the shortest that the node's sessions can have.
@@ -156,13 +137,22 @@ func (c Config) withDefaults(leastLease time.Duration) Config {
 	def(&c.MaxReady, 1_000_000)
 	def(&c.Retention, time.Hour)
 	def(&c.Steal.Batch, stealBatch)
-	c.Rate = c.Rate.withDefaults()
+	c.Rate = rateWithDefaults(c.Rate)
 	// Cut and not refused: a larger batch would change nothing that a caller can see.
 	c.Steal.Batch = min(c.Steal.Batch, stealBatch)
 	if c.Backoff == nil {
 		c.Backoff = fullJitter
 	}
 	return c
+}
+
+// options converts a Config with defaults.
+func (c Config) options() options {
+	return options{
+		durable: c.Mode == Durable, MaxAttempts: c.MaxAttempts, Backoff: c.Backoff, Lease: c.Lease, Timeout: c.Timeout,
+		MaxReady: c.MaxReady, Concurrency: c.Concurrency, AtMostOnce: c.AtMostOnce, Steal: stealOptions(c.Steal),
+		settings: settingsOf(new(c.shared(""))),
+	}
 }
 
 // like reports whether two are the same but for Backoff: functions cannot be compared.
@@ -205,7 +195,7 @@ func (c Config) check() error {
 		return invalid("Rate", "has something negative, or a Burst above %d", maxBurst)
 	case c.Rate.Starts == 0 && c.Rate != Rate{}:
 		return invalid("Rate", "has no Starts")
-	case limitOf(c.Rate.Starts) > 0 && c.Rate.withDefaults().every() < time.Microsecond:
+	case limitOf(c.Rate.Starts) > 0 && interval(rateWithDefaults(c.Rate)) < time.Microsecond:
 		return invalid("Rate", "is above one start a microsecond")
 	case c.Retention < 0:
 		return invalid("Retention", "is negative")
@@ -243,6 +233,8 @@ func (w Workers) check() error {
 	}
 	return nil
 }
+
+const maxBackoff = 15 * time.Minute
 
 // fullJitter spreads retries over the whole interval: tasks that failed together
 // must not come back together (Brooker, "Exponential Backoff And Jitter", 2015).

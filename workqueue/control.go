@@ -34,16 +34,8 @@ func (q *Queue[T]) pause(ctx context.Context, what string, paused bool) error {
 	if err != nil {
 		return err
 	}
-	res, err := d.engine.ledger.Do(ctx, machine.OpPause, &machine.Pause{Queue: q.name, Paused: paused})
-	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
-	if err == nil {
-		err = refused(res)
-	}
-	if err != nil {
+	if err := d.pause(ctx, what, paused); err != nil {
 		return q.failed(what, err)
-	}
-	if res.N == machine.NoSuchQueue {
-		d.warnNoQueue(what)
 	}
 	return nil
 }
@@ -70,12 +62,13 @@ type Filter struct {
 	Limit    int           // the first so many of them; default all
 }
 
+// allStates are the states that a task can be in.
 var allStates = []string{"ready", "scheduled", stateRetry, "waiting", "running", "done", "dead", "discarded", "cancelled"}
 
 const maxFilterIDs = 10_000
 
-// ledger returns the filter as the ledger has it.
-func (f *Filter) ledger(states ...string) (m machine.TaskFilter, err error) {
+// ledgerFilter returns the filter as the ledger has it.
+func ledgerFilter(f *Filter, states ...string) (m machine.TaskFilter, err error) {
 	var ok bool
 	if len(f.States) > 0 {
 		states = f.States
@@ -96,7 +89,7 @@ func (f *Filter) ledger(states ...string) (m machine.TaskFilter, err error) {
 	}
 	m.OrderKey, m.Older = f.OrderKey, uint64(f.Older)
 	for _, id := range f.IDs {
-		n, ok := id.durable()
+		n, ok := parseDurableID(id)
 		if !ok {
 			return m, invalid("Filter.IDs", noTask, string(id))
 		}
@@ -165,7 +158,7 @@ func (q *Queue[T]) List(ctx context.Context, f Filter) iter.Seq2[TaskInfo, error
 
 func (q *Queue[T]) info(t *machine.TaskInfo, f *Filter) TaskInfo {
 	info := TaskInfo{
-		ID: durableID(t.ID), Queue: q.name, State: f.stateOf(t), Attempts: int(t.Attempts), Lost: int(t.Lost), Node: t.Node, Err: t.Err,
+		ID: durableID(t.ID), Queue: q.name, State: stateOf(f, t), Attempts: int(t.Attempts), Lost: int(t.Lost), Node: t.Node, Err: t.Err,
 		Priority: int(t.Priority), OrderKey: t.OrderKey, Unique: t.Unique, Submitted: time.Unix(0, t.Submitted), payload: t.Payload,
 		MaxAttempts: int(t.Own.Attempts), Timeout: time.Duration(t.Own.Timeout),
 	}
@@ -176,7 +169,7 @@ func (q *Queue[T]) info(t *machine.TaskInfo, f *Filter) TaskInfo {
 // list goes on for as long as the ledger names a next task. An empty page is not the end: the
 // ledger looks at so many tasks at a time, whether they are what f names or not.
 func (d *durable) list(ctx context.Context, f Filter, each func(*machine.TaskInfo) bool) error {
-	filter, err := f.ledger(allStates...)
+	filter, err := ledgerFilter(&f, allStates...)
 	if err != nil {
 		return err
 	}
@@ -222,29 +215,36 @@ func (q *Queue[T]) Purge(ctx context.Context, f Filter) (int, error) {
 	return q.sweep(ctx, "purge", f, true)
 }
 
-// sweep asks for one part after the other, because all replicas stand still while one is done. n
-// counts what was done before an error, too.
 func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, purge bool) (n int, err error) {
 	d, err := q.durable(what)
 	if err != nil {
 		return 0, err
 	}
-	filter, err := f.ledger("dead")
+	if n, err = d.sweep(ctx, what, f, purge); err != nil {
+		err = q.failed(what, err)
+	}
+	return n, err
+}
+
+// sweep asks for one part after the other, because all replicas stand still while one is done. n
+// counts what was done before an error, too.
+func (d *durable) sweep(ctx context.Context, what string, f Filter, purge bool) (n int, err error) {
+	filter, err := ledgerFilter(&f, "dead")
 	if err != nil {
-		return 0, q.failed(what, err)
+		return 0, err
 	}
 	if f.IDs != nil && len(f.IDs) == 0 { // an empty selection must not stand for every task
 		return 0, nil
 	}
-	s := &sweeping{durable: d, next: machine.Sweep{Queue: q.name, Purge: purge, Filter: filter}, limit: f.Limit}
+	s := &sweeping{durable: d, next: machine.Sweep{Queue: d.queue, Purge: purge, Filter: filter}, limit: f.Limit}
 	if n, err = s.run(ctx); err != nil {
-		err = q.failed(what, fmt.Errorf("after %d tasks: %w", n, err))
+		err = fmt.Errorf("after %d tasks: %w", n, err)
 	}
 	if s.noQueue {
 		d.warnNoQueue(what)
 	}
 	if s.skipped > 0 {
-		d.engine.log.Info("workqueue: Redrive left tasks dead because other tasks hold their unique keys", "queue", q.name, "tasks", s.skipped)
+		d.engine.log.Info("workqueue: Redrive left tasks dead because other tasks hold their unique keys", "queue", d.queue, "tasks", s.skipped)
 	}
 	return n, err
 }
@@ -347,7 +347,7 @@ type CronInfo struct {
 }
 
 // unfinished counts the tasks that are not finished.
-func (s *Stats) unfinished() int { return s.Ready + s.Scheduled + s.Waiting + s.Running + s.Retry }
+func unfinished(s *Stats) int { return s.Ready + s.Scheduled + s.Waiting + s.Running + s.Retry }
 
 func (d *durable) stats(ctx context.Context) (Stats, error) {
 	return d.queryStats(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.queue})
@@ -374,7 +374,7 @@ func (d *durable) queryStats(ctx context.Context, q *machine.Query) (Stats, erro
 		Undecodable: int(m.Undecodable),
 	}
 	if s.Settings = settingsOf(&m.Settings); m.Settings.Queue == "" { // nobody has used the queue
-		s.Settings = d.localSettings()
+		s.Settings = d.cfg.settings
 	}
 	for _, w := range m.Workers {
 		s.Nodes = append(s.Nodes, NodeLoad{Node: w.Node, Running: int(w.Running), Wants: int(w.Want)})
@@ -384,4 +384,20 @@ func (d *durable) queryStats(ctx context.Context, q *machine.Query) (Stats, erro
 		s.Schedules = append(s.Schedules, CronInfo{Name: c.Name, Schedule: c.Schedule, Last: time.Unix(0, c.Last)})
 	}
 	return s, err
+}
+
+// pause pauses or resumes the queue. what names the call in the log.
+func (d *durable) pause(ctx context.Context, what string, paused bool) error {
+	res, err := d.engine.ledger.Do(ctx, machine.OpPause, &machine.Pause{Queue: d.queue, Paused: paused})
+	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
+	if err == nil {
+		err = refused(res)
+	}
+	if err != nil {
+		return err
+	}
+	if res.N == machine.NoSuchQueue {
+		d.warnNoQueue(what)
+	}
+	return nil
 }

@@ -106,7 +106,7 @@ func TestDeadTasksAreListedRedrivenAndPurged(t *testing.T) {
 		require.Equal(t, 14, n)
 		s, err := q.Stats(t.Context())
 		require.NoError(t, err)
-		require.Zero(t, s.unfinished()+s.Dead+s.Done)
+		require.Zero(t, unfinished(&s)+s.Dead+s.Done)
 		require.Equal(t, []int{14, 10}, []int{s.Succeeded, s.Failed}, "what is forgotten stays counted")
 	})
 }

@@ -48,31 +48,20 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), err)
 	}
 	opts = slices.Clone(opts) // they outlive the call
-	t := &timetable{
-		durable: d, name: name, schedule: sane{s}, catchUp: c, expiry: options.expiry,
-		description: sane{s}.String(), definition: definition(sane{s}, c, &options),
-		make: func(tick time.Time) (s spec, err error) {
-			if failed := apart(func() { s, err = q.spec(mk(tick), nil, opts) }); failed != nil {
-				err = fmt.Errorf("the function that makes its payload %w", failed)
-			}
-			return s, err
-		},
-	}
-	if err = d.supports(ctx, options); err == nil {
-		err = d.settings(ctx)
-	}
-	if err == nil {
-		err = t.register(ctx)
-	}
+	err = d.addCron(ctx, name, s, c, &options.taskSpec, func(tick time.Time) (taskSpec, error) {
+		var task spec
+		var err error
+		if failed := apart(func() { task, err = q.spec(mk(tick), nil, opts) }); failed != nil {
+			err = fmt.Errorf("the function that makes its payload %w", failed)
+		}
+		return task.taskSpec, err
+	})
 	// To ask for that one command would leave a schedule that nobody runs.
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		err = consensus.NewUnknownError(u.Unwrap(), func(ctx context.Context) (any, error) { return nil, q.Cron(ctx, name, s, mk, c, opts...) })
 	}
 	if err != nil {
 		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), err)
-	}
-	if !d.run(t) {
-		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), consensus.ErrClosed)
 	}
 	return nil
 }
@@ -94,7 +83,7 @@ func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts
 	case !options.at.IsZero() || !options.deadline.IsZero() || options.alone() != nil || options.demands != nil && len(options.demands.after) > 0:
 		err = invalid("a schedule", "cannot have At, Delay, Deadline, After, InTx or OnceKey: they name one time or one call; for ticks that expire use ExpireAfter")
 	default:
-		err = cmp.Or(sane{s}.check(time.Now()), checkText("schedule name", name))
+		err = cmp.Or(checkSchedule(s, time.Now()), checkText("schedule name", name))
 	}
 	return options, err
 }
@@ -110,13 +99,41 @@ func (q *Queue[T]) RemoveCron(ctx context.Context, name string) error {
 	if err := checkText("schedule name", name); err != nil {
 		return q.failed("remove cron of", err)
 	}
-	res, err := d.engine.ledger.Do(ctx, machine.OpCron, &machine.Cron{Queue: q.name, Name: name, Remove: true})
+	if err := d.removeCron(ctx, name); err != nil {
+		return q.failed(fmt.Sprintf("remove cron %s of", display.Quote(name)), err)
+	}
+	return nil
+}
+
+// addCron registers a schedule and runs it on this node. options are those of all its tasks, and mk
+// returns the task of a tick.
+func (d *durable) addCron(ctx context.Context, name string, s Schedule, c CatchUp, options *taskSpec, mk func(tick time.Time) (taskSpec, error)) error {
+	t := &timetable{
+		durable: d, name: name, schedule: sane{s}, catchUp: c, expiry: options.expiry,
+		description: sane{s}.String(), definition: definition(sane{s}, c, options), make: mk,
+	}
+	err := d.supports(ctx, *options)
+	if err == nil {
+		err = d.settings(ctx)
+	}
+	if err == nil {
+		err = t.register(ctx)
+	}
+	if err == nil && !d.run(t) {
+		return consensus.ErrClosed
+	}
+	return err
+}
+
+// removeCron ends a schedule in the whole cluster.
+func (d *durable) removeCron(ctx context.Context, name string) error {
+	res, err := d.engine.ledger.Do(ctx, machine.OpCron, &machine.Cron{Queue: d.queue, Name: name, Remove: true})
 	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
 	if err == nil {
 		err = refused(res)
 	}
 	if err != nil {
-		return q.failed(fmt.Sprintf("remove cron %s of", display.Quote(name)), err)
+		return err
 	}
 	// Only now: a schedule that is still there needs this node, too.
 	d.mu.Lock()
@@ -141,7 +158,7 @@ type timetable struct {
 	definition  machine.CronDefinition
 	catchUp     CatchUp
 	expiry      time.Duration // 0 is none
-	make        func(tick time.Time) (spec, error)
+	make        func(tick time.Time) (taskSpec, error)
 	rank        uint64          // orders the registrations of all nodes; 0 at cluster version 1
 	ctx         context.Context // ends when another one replaces it, or it is removed
 	stop        context.CancelCauseFunc
@@ -314,9 +331,9 @@ func (t *timetable) due() []time.Time {
 		from = now.Add(-t.expiry)
 	}
 	if since := time.Unix(0, t.record.Since); from.Before(since) {
-		return t.catchUp.due(changed{t.schedule, t.previous, since}, from, now)
+		return dueTicks(t.catchUp, changed{t.schedule, t.previous, since}, from, now)
 	}
-	return t.catchUp.due(t.schedule, from, now)
+	return dueTicks(t.catchUp, t.schedule, from, now)
 }
 
 // wait returns when there is something to do, or after a while; false: it is over.
@@ -464,7 +481,7 @@ func (t *timetable) submit(ctx context.Context) error {
 		if t.expiry > 0 { // for cluster version 1, which ignores c.Expire
 			s.deadline = tick.Add(t.expiry).Add(-t.ahead)
 		}
-		c.Ticks, c.Tasks = append(c.Ticks, uint64(tick.UnixNano())), append(c.Tasks, s.ledger(now))
+		c.Ticks, c.Tasks = append(c.Ticks, uint64(tick.UnixNano())), append(c.Tasks, ledgerTask(&s, now))
 	}
 	res, err := t.sendTicks(ctx, c)
 	t.first = err == nil && res.Code == machine.OK

@@ -13,7 +13,7 @@ import (
 
 // definition returns the digests by which nodes find out whether they run the same schedule. task
 // has the options and no payload. Timing is stored, so the way it is computed must not change.
-func definition(s sane, c CatchUp, task *spec) machine.CronDefinition {
+func definition(s sane, c CatchUp, task *taskSpec) machine.CronDefinition {
 	// A description may be missing or incomplete, so sample ticks are added. For this module's own
 	// schedules they only have to tell zones of the same name apart.
 	samples := 32
@@ -30,7 +30,7 @@ func definition(s sane, c CatchUp, task *spec) machine.CronDefinition {
 		}
 	}
 	options := binary.AppendVarint([]byte{byte(c)}, int64(task.expiry))
-	options = machine.Append(options, new(task.ledger(time.Time{})))
+	options = machine.Append(options, new(ledgerTask(task, time.Time{})))
 	return machine.CronDefinition{Timing: digest(timing), Options: digest(options)}
 }
 

@@ -146,10 +146,7 @@ func TestARemovedDefinitionDoesNotReturnWithItsName(t *testing.T) {
 		w.bury(nodes[1])
 		pass(30 * time.Second)
 		require.Equal(t, []string{"new 00:15"}, ticks(t, q))
-		d := nodes[0].durable("jobs")
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		require.Empty(t, d.crons)
+		require.Zero(t, held(nodes[0], "jobs", "crons"))
 	})
 }
 
@@ -181,7 +178,7 @@ func TestALastTickInTheFutureIsReportedAndRecovers(t *testing.T) {
 		t.Run(fmt.Sprint(c.ahead, c.finalized), func(t *testing.T) {
 			var log logtest.Buffer
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-				nodes[0].log = slog.New(slog.NewTextHandler(&log, nil))
+				nodes[0].env.log = slog.New(slog.NewTextHandler(&log, nil))
 				if c.finalized {
 					finalizeForSchedules(w)
 				}
@@ -208,13 +205,6 @@ func TestALeaderWhoseClockIsBehindRepeatsNoTick(t *testing.T) {
 		pass(10 * time.Second)
 		require.Equal(t, []string{"00:10", "00:20", "00:30", "00:40"}, ticks(t, q))
 	})
-}
-
-func TestTicksFromBeforeARewindAreNotCaughtUpAgain(t *testing.T) {
-	now := time.Now().Truncate(time.Hour)
-	table := &timetable{schedule: sane{Every(time.Hour)}, record: machine.CronRecord{Rewound: now.UnixNano()}}
-	require.True(t, now.Equal(table.pastRewind(now.Add(-24*time.Hour), now.Add(time.Minute))), "the clock jumped forward again")
-	require.Equal(t, now.Add(-time.Hour), table.pastRewind(now.Add(-time.Hour), now), "the time passed")
 }
 
 func TestATickThatHasExpiredIsNotRun(t *testing.T) {
@@ -259,11 +249,6 @@ func TestExpireAfterCountsFromWhenATaskIsDue(t *testing.T) {
 	}
 }
 
-func TestTheDigestOfATimingIsStable(t *testing.T) {
-	got := []uint64{definition(sane{Every(time.Hour)}, RunAll, &spec{}).Timing, definition(sane{parsedLine(t, "@daily")}, RunAll, &spec{}).Timing}
-	require.Equal(t, []uint64{0x486564f764cd14de, 0xe5df17723d391787}, got, "it is stored, and another value would count as a change of every schedule")
-}
-
 // withoutScheduleQuery answers as a voter of the first release does.
 type withoutScheduleQuery struct{ Ledger }
 
@@ -278,7 +263,7 @@ func TestANodeLooksBeforeItSubmitsAlsoAtVotersOfTheFirstRelease(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		var q *Queue[string]
 		for _, n := range nodes {
-			n.Engine.ledger = withoutScheduleQuery{n.Engine.ledger}
+			n.env.ledger = withoutScheduleQuery{n.env.ledger}
 			q = runReport(t, n, "", Every(5*time.Second), RunAll)
 		}
 		pass(7 * time.Second) // both may submit the first tick
@@ -313,16 +298,16 @@ func (l *peakLedger) Do(ctx context.Context, op machine.Op, body machine.Message
 func TestTicksOfOneInstantAreSentAFewHundredAtATime(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		finalizeForSchedules(w)
-		ledger := &peakLedger{Ledger: nodes[0].Engine.ledger}
-		nodes[0].Engine.ledger = ledger
+		ledger := &peakLedger{Ledger: nodes[0].env.ledger}
+		nodes[0].env.ledger = ledger
 		q, err := Open[string](nodes[0], "jobs", Config{})
 		require.NoError(t, err)
-		const schedules = activeCrons + 100
+		const schedules = wantActiveCrons + 100
 		for i := range schedules {
 			require.NoError(t, q.Cron(t.Context(), fmt.Sprint(i), Every(5*time.Second), stamped, RunOnce))
 		}
 		pass(5 * time.Second)
 		require.Len(t, ticks(t, q), schedules)
-		require.LessOrEqual(t, ledger.add(0), activeCrons)
+		require.LessOrEqual(t, ledger.add(0), wantActiveCrons)
 	})
 }

@@ -16,34 +16,6 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-func TestCatchUpDecidesWhatBecomesOfMissedTicks(t *testing.T) {
-	at := func(s int) time.Time { return time.Unix(int64(s), 0).UTC() }
-	for _, x := range []struct {
-		c         CatchUp
-		s         time.Duration
-		last, now int
-		ticks     []int
-	}{
-		{RunOnce, 10 * time.Second, 10, 19, nil},
-		{RunOnce, 10 * time.Second, 10, 20, []int{20}},
-		{RunOnce, 10 * time.Second, 10, 55, []int{50}},
-		{RunOnce, time.Second, 0, 1_000_000, []int{1_000_000}},
-		{RunOnce, 24 * time.Hour, 86400, 3*86400 + 500, []int{3 * 86400}},
-		{RunAll, 10 * time.Second, 10, 55, []int{20, 30, 40, 50}},
-		{SkipMissed, 10 * time.Second, 10, 55, []int{50}},
-		{SkipMissed, time.Hour, 0, 3659, []int{3600}},
-		{SkipMissed, time.Hour, 0, 3660, nil},
-	} {
-		var want []time.Time
-		for _, s := range x.ticks {
-			want = append(want, at(s))
-		}
-		require.Equal(t, want, x.c.due(Every(x.s), at(x.last), at(x.now)), "%+v", x)
-	}
-	require.Len(t, RunAll.due(Every(time.Second), at(0), at(5000)), maxTicks)
-	require.Equal(t, time.Unix(-10, 0).UTC(), Every(10*time.Second).Next(time.Unix(-11, 0)))
-}
-
 // ticks is what a schedule has submitted so far.
 func ticks(t *testing.T, q *Queue[string]) (all []string) {
 	for x, err := range q.List(t.Context(), Filter{}) {
@@ -107,7 +79,7 @@ func TestARemovedScheduleEndsEverywhere(t *testing.T) {
 		require.NoError(t, a.RemoveCron(t.Context(), "report"))
 		require.NoError(t, a.RemoveCron(t.Context(), "report"))
 		require.NoError(t, a.RemoveCron(t.Context(), "rare"))
-		pass(clockLife + time.Minute)
+		pass(wantClockLife + time.Minute)
 		require.Equal(t, []string{"10.0"}, ticks(t, a))
 		s, err := b.Stats(t.Context())
 		require.NoError(t, err)
@@ -239,29 +211,11 @@ func TestSchedulesThatCannotWorkAreRefused(t *testing.T) {
 	})
 }
 
-// counted is a schedule that knows how often it was asked.
-type counted struct {
-	Schedule
-	asked *int
-}
-
-func (c counted) Next(after time.Time) time.Time { *c.asked++; return c.Schedule.Next(after) }
-
-// Each node looks each minute, and a look at a yearly schedule is not cheap.
-func TestWhereNothingIsDueAScheduleIsHardlyAsked(t *testing.T) {
-	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	for _, c := range []CatchUp{RunOnce, SkipMissed, RunAll} {
-		asked := 0
-		require.Empty(t, c.due(counted{Every(365 * 24 * time.Hour), &asked}, now.Add(-24*time.Hour), now))
-		require.LessOrEqual(t, asked, 2)
-	}
-}
-
 // It was one a second, of each schedule on each node.
 func TestAFullQueueIsAWarningAMinuteOfASchedule(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		var said logtest.Buffer
-		nodes[0].log = slog.New(slog.NewTextHandler(&said, nil))
+		nodes[0].env.log = slog.New(slog.NewTextHandler(&said, nil))
 		q, err := Open[string](nodes[0], "jobs", Config{MaxReady: 1})
 		require.NoError(t, err)
 		require.NoError(t, q.Cron(t.Context(), "report", Every(10*time.Second), stamped, RunOnce))

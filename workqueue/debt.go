@@ -29,8 +29,6 @@ type debt struct {
 // wakeUp is how long after a suspend a debt's ctx may still live, as a session's: timers stand still then.
 const wakeUp = 250 * time.Millisecond
 
-func (d *durable) hunter() *thief { return &d.thief }
-
 // prospects are the nodes that work at the queue, as the ledger says: those may be few among many. Idle
 // nodes stay silent, and so do those whose tasks are too long for anybody to take some ahead.
 func (d *durable) prospects(peers []*origin) (some []*origin, curious bool) {
@@ -92,27 +90,18 @@ func (d *durable) supply(n int) {
 
 // prowl has the thief look around, unless that is in vain: workers run out of tasks thousands of times a second.
 func (d *durable) prowl() {
-	t := &d.thief
-	if d.cfg.Steal.Off || t.calm.Load() || d.room() == 0 {
-		return
+	if !d.cfg.Steal.Off && !d.thief.calm.Load() && d.room() != 0 {
+		d.thief.start()
 	}
-	t.mu.Lock()
-	if !t.running {
-		t.running = d.engine.run(t.hunt)
-	}
-	t.mu.Unlock()
-	t.wake()
 }
 
 // room is none unless a worker is free although the ledger knows that: then it has nothing for us.
 func (d *durable) room() int {
 	h := d.holding()
-	if h == nil || len(d.crew()) == 0 || d.engine.isDraining() {
+	if h == nil || d.workerCount() == 0 || d.engine.isDraining() {
 		return 0
 	}
-	d.thief.mu.Lock()
-	coming := d.thief.wanted
-	d.thief.mu.Unlock()
+	coming := d.thief.coming()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.hunger <= 0 || h.asking || h.busy()+coming >= d.hands() {
@@ -131,7 +120,7 @@ func (d *durable) steal(o *origin, want int) {
 	if h := d.holding(); h != nil && want > 0 {
 		m.session = uint64(h.session)
 		// Without an answer it is as with an empty one. What was lent in vain goes back by itself.
-		if e.call(e.ctx, askTimeout, o.name, methodBorrow, &m, &a) != nil || machine.Decode(a.tasks, &tasks) != nil {
+		if callPeer(e.ctx, e.peers, askTimeout, o.name, methodBorrow, &m, &a) != nil || machine.Decode(a.tasks, &tasks) != nil {
 			a, tasks = borrowAnswer{}, machine.Assignment{}
 		}
 	}
@@ -139,14 +128,7 @@ func (d *durable) steal(o *origin, want int) {
 		d.thief.lucky()
 		d.borrow(o.name, m.loan, sent, a.term, tasks)
 	}
-	now := time.Now()
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.asking, o.unclear = false, false
-	o.heard(len(tasks.Tasks)+a.transferred, a.left, want, now)
-	if a.transferred > 0 { // they are a commit away, and until then it looks as if we had room
-		o.rest = now.Add(countAsk)
-	}
+	o.lent(len(tasks.Tasks), &a, want)
 }
 
 // borrow puts the tasks of a loan on the executor, which was asked for at a time.
@@ -156,7 +138,7 @@ func (d *durable) borrow(lender string, number uint64, sent, term time.Duration,
 	t.ctx, t.cancel = context.WithCancelCause(d.engine.ctx)
 	t.hand = newHand(d, t, 0)
 	t.hand.assigned(tasks)
-	d.thief.unsent.Add(1) // who leaves waits for it
+	d.thief.hold() // who leaves waits for it
 	if !d.engine.run(t.keep) {
 		t.cancel(consensus.ErrClosed)
 	}
@@ -178,7 +160,7 @@ func (t *debt) keep() {
 		}
 	}
 	t.hand.drop()
-	d.thief.settled(1, false)
+	d.thief.release()
 	d.hungry()
 }
 
@@ -195,7 +177,7 @@ func (t *debt) renew() {
 		sent := e.clock()
 		// Half of what is left, so that a request that got lost is not the last one. But not less than an
 		// answer takes: each next request would be given up still sooner.
-		if e.call(t.ctx, max(t.left()/2, 2*t.trip, countAsk), t.lender, methodRenew, &m, &a) != nil {
+		if callPeer(t.ctx, e.peers, max(t.left()/2, 2*t.trip, countAsk), t.lender, methodRenew, &m, &a) != nil {
 			e.sleep(countAsk)
 			continue
 		}

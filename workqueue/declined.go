@@ -15,6 +15,7 @@ type declined struct {
 	err string   // of the last one
 }
 
+// with returns a copy with one more reader. d may be nil.
 func (d *declined) with(reader, err string) *declined {
 	by := []string{reader}
 	if d != nil {
@@ -105,7 +106,7 @@ func (v *volatile) reclaim() {
 	if v.aside.n.Load() == 0 {
 		return
 	}
-	if jobs := v.aside.take(localReader(v.readers.id.Load()), len(v.crew())); len(jobs) > 0 {
+	if jobs := v.aside.take(localReader(v.readers.id.Load()), v.workerCount()); len(jobs) > 0 {
 		v.own.Add(int64(len(jobs)))
 		v.add(jobs...)
 	}
@@ -178,9 +179,9 @@ func (v *volatile) retryDeclined() {
 		next.declined = nil
 		sh := v.shard(j.number)
 		sh.mu.Lock()
-		current := j.record.job == j && j.record.state == isReady
+		current := recordOf(j).job == j && recordOf(j).state == isReady
 		if current {
-			j.record.job = &next
+			recordOf(j).job = &next
 		}
 		sh.mu.Unlock()
 		if current {

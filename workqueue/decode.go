@@ -21,6 +21,7 @@ import (
 // it, because the report of a thief has no field for that.
 const textUndecodable = "the payload cannot be decoded on node "
 
+// undecodable reports whether the worker could not decode the payload.
 func (v *verdict) undecodable() bool {
 	return v.end == snooze && strings.HasPrefix(v.err, textUndecodable)
 }
@@ -42,7 +43,7 @@ type payloadType struct {
 }
 
 // use registers the payload type of a call until done is called.
-func (r *readers) use(e *Engine, t reflect.Type) (done func()) {
+func (r *readers) use(e *env, t reflect.Type) (done func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.types[t]
@@ -97,8 +98,8 @@ func (r *readers) inspect(t reflect.Type, payload []byte) (decodable, opaque boo
 
 // renewReader moves to the next generation of the reader after a pause, and so asks again for the
 // tasks that it has declined: code that decodes may depend on more than the payload.
-func (x *executor) renewReader(e *Engine) {
-	r := &x.readers
+func (x *executor) renewReader() {
+	e, r := x.env, &x.readers
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.renewing {
@@ -124,33 +125,32 @@ const (
 	maxDeclineDelay = 30 * time.Second
 )
 
-// decline returns the verdict on a task whose payload failed to decode with err. It names no reader
+// decline returns the verdict on a task whose payload failed to decode as a t with err. It names no reader
 // if another call on this node can decode the payload.
-func (q *Queue[T]) decline(j *job, err error) verdict {
-	x := q.executor
-	decodable, opaque := x.readers.inspect(reflect.TypeFor[T](), j.payload)
+func (x *executor) decline(t reflect.Type, j *job, err error) verdict {
+	decodable, opaque := x.readers.inspect(t, j.payload)
 	if decodable {
 		return verdict{end: snooze, delay: minDeclineDelay}
 	}
 	if opaque {
-		x.renewReader(q.engine)
+		x.renewReader()
 	}
 	text, _ := read(err)
-	x.unread.tell(q.engine, q.name, j, "the payload of a task is not what this program expects: it waits for a worker that can decode it", clip(text, maxText))
+	x.unread.tell(x.env, x.queue, j, "the payload of a task is not what this program expects: it waits for a worker that can decode it", clip(text, maxText))
 	// The task does not count how often it was declined, so the delay grows with its age.
 	delay := min(max(time.Since(time.Unix(0, j.submitted))/4, minDeclineDelay), maxDeclineDelay)
 	return verdict{
 		end: snooze, delay: delay/2 + rand.N(delay/2), reader: x.readers.id.Load(),
-		err: clip(textUndecodable+q.engine.self+": "+text, maxText),
+		err: clip(textUndecodable+x.env.self+": "+text, maxText),
 	}
 }
 
 // declineInPool is decline for a worker of Handle. If the task is for another call on this node, the
 // worker stays busy until the task is back: as the last one to go idle it would get it again.
-func (q *Queue[T]) declineInPool(ctx context.Context, j *job, err error) *verdict {
-	v := q.decline(j, err)
+func (x *executor) declineInPool(ctx context.Context, t reflect.Type, j *job, err error) *verdict {
+	v := x.decline(t, j, err)
 	if v.reader == 0 {
-		q.executor.keeper.end(j, v)
+		x.keeper.end(j, v)
 		select {
 		case <-time.After(2 * v.delay):
 		case <-ctx.Done():

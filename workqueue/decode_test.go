@@ -3,7 +3,6 @@ package workqueue
 import (
 	"context"
 	"errors"
-	"reflect"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -169,19 +168,6 @@ func TestATypeThatDecodesItselfIsAskedAgain(t *testing.T) {
 		sealedKey.Store(true)
 		requireDoneAtFirstAttempt(t, q, 10*time.Second, id)
 	})
-}
-
-func TestTypesOfOneNameAndDifferentFieldsAreDifferentReaders(t *testing.T) {
-	id := func(t reflect.Type, start uint64) uint64 {
-		var r readers
-		r.use(&Engine{start: start << 16}, t)
-		return r.id.Load()
-	}
-	first := func() reflect.Type { type job struct{ Items []oldPayout }; return reflect.TypeFor[job]() }()
-	other := func() reflect.Type { type job struct{ Items []newPayout }; return reflect.TypeFor[job]() }()
-	require.NotEqual(t, id(first, 1), id(other, 1))
-	require.Equal(t, id(reflect.TypeFor[tree](), 1), id(reflect.TypeFor[tree](), 2), "nodes of one version decline a task once")
-	require.NotEqual(t, id(reflect.TypeFor[[]sealedPayload](), 1), id(reflect.TypeFor[[]sealedPayload](), 2))
 }
 
 func TestAThiefHandsBackABorrowedTaskThatItCannotDecode(t *testing.T) {

@@ -39,11 +39,19 @@ func (q *Queue[T]) Delete(ctx context.Context, opts DeleteOptions) error {
 	if err != nil {
 		return err
 	}
-	if err = d.engine.requireSecond(ctx); err == nil {
-		err = d.delete(ctx, &machine.DeleteQueue{Queue: q.name, Force: opts.Force}, false)
-	}
-	if err != nil {
+	if err := d.deleteQueue(ctx, opts.Force); err != nil {
 		return q.failed("delete", err)
+	}
+	return nil
+}
+
+// deleteQueue removes the queue from the cluster, with force also if it has tasks or schedules.
+func (d *durable) deleteQueue(ctx context.Context, force bool) error {
+	if err := d.engine.requireSecond(ctx); err != nil {
+		return err
+	}
+	if err := d.delete(ctx, &machine.DeleteQueue{Queue: d.queue, Force: force}, false); err != nil {
+		return err
 	}
 	d.redeclare() // the cluster says so too, but the next Submit may come first
 	return nil

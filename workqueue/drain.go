@@ -11,18 +11,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 )
 
-const (
-	// unboundedDrain is how long a node that leaves without a deadline waits for work that has no
-	// Workers.Drain: reservations, and its volatile tasks on other nodes.
-	unboundedDrain = 30 * time.Second
-
-	// stopTime is the most that Drain keeps of its ctx for handlers to stop and be reported.
-	stopTime = 10 * time.Second
-
-	// longestPostponement is the longest Lease for which the task of a handler that ignores its ctx
-	// is postponed. With a longer one the restart of the node frees the task much sooner.
-	longestPostponement = time.Minute
-)
+// stopTime is the most that Drain keeps of its ctx for handlers to stop and be reported.
+const stopTime = 10 * time.Second
 
 // Drain stops all workers: what was not started is handed back, running handlers are waited for as
 // long as their [Workers].Drain allows, and claims are closed. If ctx has a deadline, handlers are
@@ -30,25 +20,25 @@ const (
 // all that is done or ctx ends. Queues cannot be opened afterwards, and volatile tasks submitted on
 // this node that are not finished go with it.
 func (e *Engine) Drain(ctx context.Context) error {
-	e.sealed.Store(true)
+	e.env.sealed.Store(true)
 	interrupt := ctx
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		interrupt, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/2, stopTime)))
 		defer cancel()
 	}
-	defer context.AfterFunc(interrupt, e.interrupt)()
-	e.beginDrain()
+	defer context.AfterFunc(interrupt, e.env.interrupt)()
+	e.env.beginDrain()
 	select {
-	case <-e.idle():
+	case <-e.env.idle():
 	case <-ctx.Done():
-		e.interrupt()
-		return fmt.Errorf("drain the queues of %s: handlers are still running: %w", e.self, context.Cause(ctx))
-	case <-e.ctx.Done():
+		e.env.interrupt()
+		return fmt.Errorf("drain the queues of %s: handlers are still running: %w", e.env.self, context.Cause(ctx))
+	case <-e.env.ctx.Done():
 		return nil
 	}
 	if err := e.HandBack(ctx); err != nil {
-		return fmt.Errorf("drain the queues of %s: %w", e.self, err)
+		return fmt.Errorf("drain the queues of %s: %w", e.env.self, err)
 	}
 	return nil
 }
@@ -58,23 +48,7 @@ func (e *Engine) Drain(ctx context.Context) error {
 // [Workers].Drain or when interrupt ends, whichever is first. told is closed when every handler has
 // returned or was told to stop, and returned when every handler has returned.
 func (e *Engine) StopWorkers(interrupt context.Context) (told, returned <-chan struct{}) {
-	_, limited := interrupt.Deadline()
-	e.unbounded.Store(!limited)
-	context.AfterFunc(interrupt, e.interrupt)
-	e.beginDrain()
-	all := make(chan struct{})
-	go func() { e.undisturbed.Wait(); close(all) }() // ends with Close at the latest
-	return all, e.idle()
-}
-
-func (e *Engine) beginDrain() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if !e.drained {
-		e.drained, e.leftAt = true, time.Now()
-		// Handle calls see it and start nothing more; then they are waited for.
-		close(e.draining)
-	}
+	return e.env.stopWorkers(interrupt), e.env.idle()
 }
 
 // HandBack is the second half of Drain, for package node. It waits until the end of every attempt is
@@ -82,31 +56,30 @@ func (e *Engine) beginDrain() {
 // is kept from other nodes for a Lease, and the error says so.
 func (e *Engine) HandBack(ctx context.Context) error {
 	e.mu.Lock()
-	leases, executors := slices.Collect(maps.Values(e.leases)), slices.Collect(maps.Values(e.executors))
+	queues := slices.Collect(maps.Values(e.queues))
 	e.mu.Unlock()
 	var errs []error
-	claimed := map[*lease]bool{}
-	for _, x := range executors {
+	claimed := map[string]bool{}
+	for _, q := range queues {
+		x := q.executor
 		running, postponed := x.postponeRunning()
 		if running > 0 {
 			e.abandoned.Store(true)
 			errs = append(errs, fmt.Errorf("handlers of queue %q are still running (%d)", x.queue, running))
 		}
-		if d, ok := x.keeper.(*durable); ok && running > postponed {
-			claimed[d.lease] = true
-		}
+		claimed[x.queue] = running > postponed
+	}
+	steps := e.durables.closers(claimed)
+	for _, q := range queues {
+		steps = append(steps, q.thief.reported)
 	}
 	// Side by side, so that a peer that does not answer holds up nothing else.
-	thieves := e.thieves()
-	results := make(chan error, len(leases)+len(thieves))
-	for _, l := range leases {
-		go func() { results <- l.close(ctx, claimed[l]) }()
-	}
-	for _, t := range thieves {
-		go func() { results <- t.reported(ctx) }()
+	results := make(chan error, len(steps))
+	for _, step := range steps {
+		go func() { results <- step(ctx) }()
 	}
 	for range cap(results) {
-		if err := <-results; e.ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
+		if err := <-results; e.env.ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
 			errs = append(errs, err)
 		}
 	}
@@ -118,15 +91,13 @@ func (e *Engine) HandBack(ctx context.Context) error {
 // exist only on this node. It gives up when ctx ends, 30 s after the drain began if ctx has no
 // deadline, or when no other node has had one of them for a second.
 func (e *Engine) FinishVolatile(ctx context.Context) {
-	e.sealed.Store(true)
-	e.mu.Lock()
-	began := e.leftAt
-	e.mu.Unlock()
+	e.env.sealed.Store(true)
+	began, _ := e.env.drainingSince()
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
 	_, limited := ctx.Deadline()
 	for progress, before := time.Now(), 0; ; <-poll.C {
-		waiting, away := e.volatileLoad()
+		waiting, away := e.volatiles.volatileLoad()
 		if away > 0 || waiting != before {
 			progress, before = time.Now(), waiting
 		}
@@ -135,29 +106,16 @@ func (e *Engine) FinishVolatile(ctx context.Context) {
 			break
 		}
 	}
-	for _, v := range e.volatiles() {
-		if n := v.unfinished.Load(); n > 0 {
-			e.log.Warn("workqueue: unfinished volatile tasks are lost with the node that leaves", "queue", v.queue, "tasks", n)
-		}
-	}
-}
-
-// volatileLoad counts this node's volatile tasks that are ready, and those that other nodes have.
-func (e *Engine) volatileLoad() (ready, away int) {
-	for _, v := range e.volatiles() {
-		for i := range v.shards {
-			sh := &v.shards[i]
-			sh.mu.Lock()
-			ready, away = ready+sh.count[isReady], away+sh.count[isAway]
-			sh.mu.Unlock()
-		}
-	}
-	return ready, away
+	e.volatiles.warnOfLoss()
 }
 
 func (e *Engine) hasPeers() bool {
-	return slices.ContainsFunc(e.peers.List(), func(p Peer) bool { return p.Alive && p.Name != e.self })
+	return slices.ContainsFunc(e.env.peers.List(), func(p Peer) bool { return p.Alive && p.Name != e.env.self })
 }
+
+// longestPostponement is the longest Lease for which the task of a handler that ignores its ctx
+// is postponed. With a longer one the restart of the node frees the task much sooner.
+const longestPostponement = time.Minute
 
 // postponeRunning hands back the tasks of handlers that still run, with a delay of one Lease. Such a
 // task starts again no sooner than if its claim had expired, and is not charged with a lost worker.

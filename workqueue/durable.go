@@ -19,7 +19,7 @@ import (
 // durable is a queue whose tasks are in the ledger.
 type durable struct {
 	*executor
-	engine  *Engine
+	engine  *durableEngine
 	lease   *lease
 	awaited awaited
 	thief   thief
@@ -43,14 +43,16 @@ type durable struct {
 	crons   map[string]*timetable
 	taken   map[string]int // by node: tasks that it was ever lent or transferred
 
-	declared declared
+	declared   declared
+	configured machine.QueueSettings // by this process
+	explicit   machine.Setting       // those of them that it has set
 }
 
-func newDurable(e *Engine, x *executor) *durable {
+func newDurable(e *durableEngine, x *executor) *durable {
 	d := &durable{executor: x, engine: e, lease: e.lease(x.cfg.Lease)}
 	d.declared.turn = make(chan struct{}, 1)
 	d.awaited.init(d)
-	d.thief.init(e, x, d)
+	d.thief.init(e.env, x, d)
 	d.taken = map[string]int{}
 	d.lease.queues = append(d.lease.queues, d)
 	return d
@@ -80,7 +82,7 @@ func refused(res machine.Result) error {
 // cancel has its answer read by judge, also the one that consensus.Retry gets later: a caller sees
 // the same error whenever it comes.
 func (d *durable) cancel(ctx context.Context, id TaskID, reason string) error {
-	n, ok := id.durable()
+	n, ok := parseDurableID(id)
 	if !ok {
 		return ErrNotFound
 	}
@@ -150,7 +152,7 @@ const (
 
 // submit leaves the tasks in the outbox and waits until a flight has taken them along. Delays and
 // deadlines are durations from here on, shortened by the time that the command waits on this node.
-func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]TaskID, error) {
+func (d *durable) submit(ctx context.Context, once string, specs []taskSpec) ([]TaskID, error) {
 	if ctx.Err() != nil {
 		return nil, consensus.NothingDone(context.Cause(ctx))
 	}
@@ -160,7 +162,7 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]machine.TaskSpec, len(specs)), once: named(d.queue, once, specs)}
 	s.made = time.Now()
 	for i := range specs {
-		s.tasks[i] = specs[i].ledger(s.made)
+		s.tasks[i] = ledgerTask(&specs[i], s.made)
 		s.size += len(specs[i].payload) + taskBytes
 	}
 	s.size += len(specs[0].carry) // all have the same, which is sent once
@@ -189,7 +191,7 @@ func (d *durable) submit(ctx context.Context, once string, specs []spec) ([]Task
 	}
 }
 
-func (s *spec) ledger(now time.Time) machine.TaskSpec {
+func ledgerTask(s *taskSpec, now time.Time) machine.TaskSpec {
 	t := machine.TaskSpec{
 		Payload: s.payload, Priority: uint8(s.priority), Unique: s.unique, Window: uint64(s.window), OrderKey: s.orderKey, UntilStart: s.untilStart,
 		Carry: s.carry, Own: machine.Allowance{Attempts: uint32(s.own.attempts), Timeout: uint64(s.own.timeout)},
@@ -201,7 +203,7 @@ func (s *spec) ledger(now time.Time) machine.TaskSpec {
 	if !s.deadline.IsZero() {
 		t.Deadline = uint64(max(s.deadline.Sub(now), 1)) // 0 would be none
 	}
-	s.demands.ledger(&t)
+	addDemands(&t, s.demands)
 	return t
 }
 

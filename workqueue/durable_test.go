@@ -68,13 +68,10 @@ func TestWhatWaitsToBeSubmittedIsBoundedInBytes(t *testing.T) {
 			})
 			synctest.Wait() // or the outbox may be full before the first flights have left it
 		}
-		require.EqualValues(t, 100-64-flights, full.Load())
+		require.EqualValues(t, 100-64-wantFlights, full.Load())
 		cancel()
 		wg.Wait()
-		d := q.executor.keeper.(*durable)
-		d.mu.Lock()
-		require.Zero(t, d.outsize)
-		d.mu.Unlock()
+		require.Zero(t, held(nodes[0], "jobs", "outsize"))
 		w.set(func() { w.noQuorum = false })
 		_, err = q.Submit(t.Context(), make([]byte, 1<<20-100))
 		require.NoError(t, err)
@@ -90,7 +87,7 @@ func TestANodeHasFewTasksOfSubmitsOnTheirWay(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 8 {
 			wg.Go(func() {
-				_, err := q.SubmitAll(t.Context(), loads(flightTasks/2+1))
+				_, err := q.SubmitAll(t.Context(), loads(wantFlightTasks/2+1))
 				require.NoError(t, err)
 			})
 		}
@@ -297,8 +294,8 @@ func TestWithoutAQuorumSubmitSaysThatNothingHappened(t *testing.T) {
 		// Two share a command: who gives up first cannot know, and can ask.
 		slow, stop := context.WithTimeout(t.Context(), 10*time.Second)
 		defer stop()
-		alone := make(chan error, flights)
-		for range flights {
+		alone := make(chan error, wantFlights)
+		for range wantFlights {
 			w.work.Go(func() { _, err := q.Submit(slow, load{2}); alone <- err })
 			pass(time.Millisecond)
 		}
@@ -308,7 +305,7 @@ func TestWithoutAQuorumSubmitSaysThatNothingHappened(t *testing.T) {
 		ctx, cancel = context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		wg.Go(func() { _, hasty = q.Submit(ctx, load{4}) })
-		for range flights {
+		for range wantFlights {
 			require.ErrorIs(t, <-alone, consensus.ErrNoQuorum)
 		}
 		pass(15 * time.Second)
@@ -369,7 +366,7 @@ func TestNobodyWaitsNobodyWatches(t *testing.T) {
 		}
 		wg.Wait()
 		require.Equal(t, 1, watching(), "all share one")
-		pass(2 * lingerTime)
+		pass(2 * wantLingerTime)
 		require.Zero(t, watching())
 		require.NoError(t, errors.Join(func() error { _, err := qs[0].Wait(t.Context(), ids[0]); return err }()))
 	})

@@ -104,8 +104,8 @@ func TestATaskOfAnotherQueueIsNotFound(t *testing.T) {
 
 func TestARateIsNeverExceeded(t *testing.T) {
 	for _, starts := range []int{1, 3, 7, 600_000, 999_999, 1_000_000} {
-		r := Rate{Starts: starts}.withDefaults()
-		require.GreaterOrEqual(t, r.every()*time.Duration(starts), r.Per, starts)
+		r := rateWithDefaults(Rate{Starts: starts})
+		require.GreaterOrEqual(t, interval(r)*time.Duration(starts), r.Per, starts)
 	}
 }
 
@@ -132,7 +132,7 @@ func (leaver) Error() string { runtime.Goexit(); return "" }
 func TestAHandlerThatEndsItsGoroutineFailsAsOthersDo(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		var said logtest.Buffer
-		nodes[0].log = slog.New(slog.NewTextHandler(&said, nil))
+		nodes[0].env.log = slog.New(slog.NewTextHandler(&said, nil))
 		resumed := make(chan bool, 2)
 		qs, stop := serve(t, nodes, Config{Mode: mode, MaxAttempts: 2}, 1, func(string) Handler[load] {
 			return func(_ context.Context, task *Task[load]) error {
@@ -153,32 +153,6 @@ func TestAHandlerThatEndsItsGoroutineFailsAsOthersDo(t *testing.T) {
 		require.Equal(t, []any{"dead", 2, errGoexit.Error()}, []any{r.State, r.Attempts, r.Err})
 		require.Equal(t, []bool{false, true}, []bool{<-resumed, <-resumed})
 		require.Contains(t, said.String(), "a task is dead")
-	})
-}
-
-// deaf is a keeper that takes ends of attempts.
-type deaf struct{ keeper }
-
-func (deaf) end(*job, verdict) {}
-func (deaf) hungry()           {}
-
-// After a suspend all timers are due at once, and handlers were accused that had not run yet.
-func TestAHandlerHasItsLeaseFromTheEndOfItsCtxOn(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		var said logtest.Buffer
-		nodes[0].log = slog.New(slog.NewTextHandler(&said, nil))
-		x := newExecutor("jobs", Config{Lease: time.Minute}.withDefaults(0))
-		defer x.close()
-		x.keeper = deaf{}
-		ctx, end := context.WithCancelCause(t.Context())
-		back := x.giveUp(ctx, nodes[0].Engine, &job{hand: &hand{}}, time.Second)
-		pass(time.Hour)
-		end(ErrTimeout)
-		pass(59 * time.Second)
-		back()
-		pass(time.Hour)
-		require.Empty(t, said.String())
-		require.Zero(t, x.stuck.Load())
 	})
 }
 

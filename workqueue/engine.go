@@ -2,9 +2,6 @@ package workqueue
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
-	"errors"
 	"iter"
 	"log/slog"
 	"sync"
@@ -12,7 +9,6 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/suspend"
 )
@@ -94,48 +90,25 @@ type EngineConfig struct {
 
 // Engine runs the queues of one node.
 type Engine struct {
-	ledger Ledger
-	peers  Peers
-	log    *slog.Logger
-	hooks  *hooks.Set
-	self   string
-	labels []string
-	zone   string
-	start  uint64 // random: names the volatile tasks of this engine for ever
+	env       *env
+	durables  *durableEngine
+	volatiles *volatileEngine
 
 	leastLease time.Duration
 	submitOnly bool
-	clock      func() time.Duration
+	abandoned  atomic.Bool // HandBack has found handlers running, so Close need not wait for them
 
-	ctx      context.Context // ends with Close
-	stop     context.CancelCauseFunc
-	draining chan struct{}  // closed: nothing more is started
-	handling sync.WaitGroup // Handle calls
-	work     sync.WaitGroup // everything else that runs
+	mu     sync.Mutex // guards queues
+	queues map[string]*openQueue
+}
 
-	interrupted context.Context // ends when a node that leaves tells all handlers to stop
-	interrupt   context.CancelFunc
-	undisturbed sync.WaitGroup // Handle calls whose handlers were not told to stop
-	sealed      atomic.Bool    // Drain was called: nothing is opened, extended or submitted to a volatile queue
-	abandoned   atomic.Bool    // HandBack has found handlers running, so Close need not wait for them
-	unbounded   atomic.Bool    // the node leaves without a deadline
-
-	mu        sync.Mutex // guards what follows
-	executors map[string]*executor
-	leases    map[time.Duration]*lease
-	closed    bool
-	drained   bool
-	leftAt    time.Time // when it began to drain
-
-	cronSlots chan struct{} // see activeCrons
-
-	lifelines lifelines // of volatile queues
-	borrowers lifelines // of durable ones
-
-	quietQueues quietQueues
-
-	loans   atomic.Int64 // that its hands have open
-	upgrade upgradeWatch
+// openQueue is a queue of either mode that is open on this node.
+type openQueue struct {
+	cfg      Config
+	executor *executor
+	thief    *thief
+	atOdds   bool // the log has said that another node has the other Mode; guarded by Engine.mu
+	vain     bool // the log has said that a later Config does not count; guarded by Engine.mu
 }
 
 // NewEngine starts the engine of a node. Close ends it.
@@ -147,39 +120,28 @@ func NewEngine(cfg EngineConfig) *Engine {
 		base, asleep := time.Now(), suspend.Meter()
 		cfg.clock = func() time.Duration { return time.Since(base) + asleep() }
 	}
-	var start [8]byte
-	// Random, and not the node's boot: a queue's ids must stay unique also where a host opens
-	// two engines.
-	rand.Read(start[:])
 	e := &Engine{
-		ledger: cfg.Ledger, peers: cfg.Peers, log: cfg.Logger, hooks: hooks.Of(cfg.Ledger), self: cfg.Peers.Self(),
-		labels: sortedLabels(cfg.Labels), leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, clock: cfg.clock,
-		zone:      cfg.Zone,
-		start:     binary.BigEndian.Uint64(start[:]),
-		draining:  make(chan struct{}),
-		cronSlots: make(chan struct{}, activeCrons),
-		executors: map[string]*executor{}, leases: map[time.Duration]*lease{},
+		env:        newEnv(cfg.Peers.Self(), cfg.Zone, cfg.Ledger, cfg.Peers, cfg.Logger),
+		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, queues: map[string]*openQueue{},
 	}
-	e.ctx, e.stop = context.WithCancelCause(context.Background())
-	e.interrupted, e.interrupt = context.WithCancel(context.Background())
-	e.lifelines.method, e.lifelines.askers = methodFeed, map[string]map[string]struct{}{}
-	e.borrowers.method, e.borrowers.askers = methodSpare, map[string]map[string]struct{}{}
+	e.durables = newDurableEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().settings)
+	e.volatiles = newVolatileEngine(e.env, e.warnOfOtherMode)
 	// Registered before any queue is open: a thief that asks early is remembered.
 	e.answer()
 	return e
 }
 
-// open returns the executor of a queue, which the first call makes.
-func (e *Engine) open(name string, cfg Config) (*executor, error) {
+// open returns a queue, which the first call makes.
+func (e *Engine) open(name string, cfg Config) (*openQueue, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.closed || e.sealed.Load() {
+	if e.env.isClosed() || e.env.sealed.Load() {
 		return nil, consensus.ErrClosed
 	}
 	if e.submitOnly && cfg.Mode != Durable {
 		return nil, invalid("Mode", "is %v, but only durable queues can be used from another site", cfg.Mode)
 	}
-	if x, ok := e.executors[name]; ok {
+	if x, ok := e.queues[name]; ok {
 		if x.cfg.Mode != cfg.Mode {
 			return nil, invalid("Mode", "is %v, but the queue is open here as %v", cfg.Mode, x.cfg.Mode)
 		}
@@ -187,19 +149,18 @@ func (e *Engine) open(name string, cfg Config) (*executor, error) {
 		// a mistake.
 		if !x.vain && !cfg.like(x.cfg) && !cfg.like(Config{Mode: cfg.Mode}.withDefaults(e.leastLease)) {
 			x.vain = true
-			e.log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
+			e.env.log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
 		}
 		return x, nil
 	}
-	x := newExecutor(name, cfg)
-	x.metrics = e.hooks.Queue(name)
+	q := &openQueue{cfg: cfg, executor: newExecutor(e.env, name, cfg.options())}
 	if cfg.Mode == Durable {
-		x.keeper = newDurable(e, x)
+		q.thief = &e.durables.open(q.executor, cfg.shared(name), cfg.set).thief
 	} else {
-		x.keeper = newVolatile(e, x)
+		q.thief = &e.volatiles.open(q.executor, len(e.queues)).thief
 	}
-	e.executors[name] = x
-	return x, nil
+	e.queues[name] = q
+	return q, nil
 }
 
 // checkWorker refuses a worker for the queue of another site.
@@ -210,103 +171,35 @@ func (e *Engine) checkWorker() error {
 	return nil
 }
 
-// keeper returns that of a queue; nil if it is not open here.
-func (e *Engine) keeper(queue string) keeper {
+// takers says who has taken tasks of a queue from this node; nil if it is not open here.
+func (e *Engine) takers(queue string) []NodeLoad {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	if x, ok := e.executors[queue]; ok {
-		return x.keeper
+	q := e.queues[queue]
+	e.mu.Unlock()
+	if q == nil {
+		return nil
 	}
-	return nil
-}
-
-// volatile returns the volatile queue of that name, or nil.
-func (e *Engine) volatile(name string) *volatile {
-	v, _ := e.keeper(name).(*volatile)
-	return v
-}
-
-// durable returns the durable queue of that name, or nil.
-func (e *Engine) durable(name string) *durable {
-	d, _ := e.keeper(name).(*durable)
-	return d
+	return q.thief.quarry.thieves()
 }
 
 // thieves returns those of all queues.
 func (e *Engine) thieves() (all []*thief) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, x := range e.executors {
-		all = append(all, x.keeper.hunter())
+	for _, q := range e.queues {
+		all = append(all, q.thief)
 	}
 	return all
 }
 
-// askedFor is volatile for a node that has opened the queue as such. Where it is durable here the log
+// warnOfOtherMode is told that a node has opened a queue as volatile. Where it is durable here the log
 // says so: neither would ever get a task of the other, and both would just seem to be idle.
-func (e *Engine) askedFor(queue, by string) *volatile {
-	v := e.volatile(queue)
+func (e *Engine) warnOfOtherMode(queue, by string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if x := e.executors[queue]; v == nil && x != nil && !x.atOdds {
-		x.atOdds = true
-		e.log.Warn("workqueue: a queue is durable here and volatile on another node: they do not share tasks", "queue", queue, "node", by)
-	}
-	return v
-}
-
-// retries logs that something has to be tried again, with a warning once a minute: said is when the
-// caller's last one was. That there is no quorum is said by package consensus, once: each queue and
-// schedule would say it, too.
-func (e *Engine) retries(said *time.Time, what string, err error, args ...any) {
-	level := slog.LevelDebug
-	if now := time.Now(); !errors.Is(err, consensus.ErrNoQuorum) && now.Sub(*said) >= time.Minute {
-		level, *said = slog.LevelWarn, now
-	}
-	e.log.Log(e.ctx, level, what, append(args, "err", err)...)
-}
-
-// run runs fn in the background. Close waits for it, so fn must return when e.ctx ends. False: the
-// engine is closed.
-func (e *Engine) run(fn func()) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	// Under the lock that Close takes to say so: nothing starts that it would not wait for.
-	if e.closed {
-		return false
-	}
-	e.work.Go(fn)
-	return true
-}
-
-// enter counts a Handle call; leave ends it.
-func (e *Engine) enter() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.closed || e.drained {
-		return false
-	}
-	e.handling.Add(1)
-	e.undisturbed.Add(1)
-	return true
-}
-
-func (e *Engine) leave() { e.handling.Done() }
-
-// idle is closed when all Handle calls have returned. Close must not wait for that as for other
-// work: a handler may ignore its ctx for ever.
-func (e *Engine) idle() <-chan struct{} {
-	idle := make(chan struct{})
-	go func() { e.handling.Wait(); close(idle) }()
-	return idle
-}
-
-func (e *Engine) isDraining() bool {
-	select {
-	case <-e.draining:
-		return true
-	default:
-		return false
+	if q := e.queues[queue]; q != nil && q.cfg.Mode == Durable && !q.atOdds {
+		q.atOdds = true
+		e.env.log.Warn("workqueue: a queue is durable here and volatile on another node: they do not share tasks", "queue", queue, "node", by)
 	}
 }
 
@@ -318,19 +211,14 @@ const patience = time.Second
 // returns. Handlers that ignore their ctx are left behind after a second. It may be
 // called again.
 func (e *Engine) Close() error {
-	e.mu.Lock()
-	e.closed = true
-	e.mu.Unlock()
-	// Every ctx of ours hangs on this one, the handlers' included.
-	e.stop(consensus.ErrClosed)
-	e.work.Wait()
+	e.env.close()
 	e.mu.Lock()
 	// Only after the work has ended, because that sets these timers again.
-	for _, b := range e.executors {
-		b.close()
+	for _, q := range e.queues {
+		q.executor.close()
 	}
 	e.mu.Unlock()
-	for _, v := range e.volatiles() {
+	for _, v := range e.volatiles.all() {
 		v.stopTimers()
 	}
 	if e.abandoned.Load() {
@@ -339,9 +227,9 @@ func (e *Engine) Close() error {
 	late := time.NewTimer(patience)
 	defer late.Stop()
 	select {
-	case <-e.idle():
+	case <-e.env.idle():
 	case <-late.C:
-		e.log.Warn("handlers ignore the end of their ctx and are left behind", "node", e.self)
+		e.env.log.Warn("handlers ignore the end of their ctx and are left behind", "node", e.env.self)
 	}
 	return nil
 }

@@ -43,10 +43,12 @@ func (e *InvalidError) Error() string { return display.Text(e.What + " " + e.Rea
 // Is reports whether target is consensus.ErrInvalid.
 func (e *InvalidError) Is(target error) bool { return target == consensus.ErrInvalid }
 
+// invalid returns an [*InvalidError] with a formatted reason.
 func invalid(what, reason string, args ...any) error {
 	return &InvalidError{What: what, Reason: fmt.Sprintf(reason, args...)}
 }
 
+// tooLarge returns an [*InvalidError] for a size above its limit.
 func tooLarge(what string, size, most int) error {
 	return invalid(what, "has %d bytes, at most %d are allowed", size, most)
 }

@@ -34,10 +34,17 @@ type job struct {
 	own        *allowance // nil if it has nothing of its own
 	declined   *declined  // volatile: nil unless a reader could not decode it
 
-	hand   *hand   // durable: the claims it belongs to
-	record *record // volatile: our own task
-	from   *origin // volatile: whose task it is; nil is our own
-	start  uint64  // volatile: of the origin's engine
+	owner owner
+	start uint64 // volatile: of the origin's engine
+}
+
+// owner is where a job comes from: the claims of a durable queue, the record of a volatile task of
+// this node, or the node that a volatile task was stolen from.
+type owner interface {
+	// local reports whether this node keeps the task, so that the job cannot be handed back.
+	local() bool
+	// stolen reports whether the task was taken from another node.
+	stolen() bool
 }
 
 // size is the bytes of the job that count against limits.
@@ -80,7 +87,7 @@ func (v verdict) cloned() verdict {
 // were submitted.
 type keeper interface {
 	// submit submits all or none; once names the call, "" does not.
-	submit(ctx context.Context, once string, specs []spec) ([]TaskID, error)
+	submit(ctx context.Context, once string, specs []taskSpec) ([]TaskID, error)
 	wait(ctx context.Context, id TaskID) (Result, error)
 	cancel(ctx context.Context, id TaskID, reason string) error
 	stats(ctx context.Context) (Stats, error)
@@ -92,8 +99,26 @@ type keeper interface {
 	release(j *job)
 	// hungry is told that the executor runs low, or that its workers changed. It does not block.
 	hungry()
-	// hunter returns who takes tasks from other nodes.
-	hunter() *thief
+}
+
+// options is the Config of a queue with its defaults applied.
+type options struct {
+	durable     bool
+	MaxAttempts int
+	Backoff     func(attempt int, err error) time.Duration
+	Lease       time.Duration
+	Timeout     time.Duration
+	MaxReady    int
+	Concurrency int
+	AtMostOnce  bool
+	Steal       stealOptions
+	settings    Settings // as this node has configured them
+}
+
+// stealOptions has the fields of workqueue.Steal.
+type stealOptions struct {
+	Off, SameZone bool
+	Batch         int
 }
 
 // executor has the jobs of one queue that are ready on this node, and the workers who
@@ -108,15 +133,14 @@ type keeper interface {
 // workers there are: see [deque.Searchers]. The others steal once in [rounds].
 type executor struct {
 	queue   string
-	cfg     Config
+	cfg     options
+	env     *env
 	keeper  keeper
 	inbox   inbox
 	readers readers
 	metrics *recorder.Queue
 	dead    obituary // tasks that died at a handler here
 	unread  obituary // those whose payload it could not read
-	atOdds  bool     // the log has said that another node has the other Mode; guarded by Engine.mu
-	vain    bool     // the log has said that a later Config does not count; guarded by Engine.mu
 
 	own       atomic.Int64 // ready jobs whose records are here; the others were given to this node
 	stocked   atomic.Int32 // workers that may have jobs in their rings, or on the way there
@@ -139,10 +163,11 @@ type executor struct {
 	closed   atomic.Bool // and not again
 }
 
-func newExecutor(queue string, cfg Config) *executor {
+// newExecutor returns the executor of a queue. Its keeper must be set before it is used.
+func newExecutor(e *env, queue string, cfg options) *executor {
 	// The timer is made stopped: only watch may start it, or an executor that never had a job
 	// would wake up for ever.
-	x := &executor{queue: queue, cfg: cfg}
+	x := &executor{queue: queue, cfg: cfg, env: e, metrics: e.hooks.Queue(queue)}
 	x.searching.Processors = runtime.GOMAXPROCS(0)
 	x.workers.Store(new([]*worker))
 	x.shedder = time.AfterFunc(time.Hour, x.shed)
@@ -151,6 +176,9 @@ func newExecutor(queue string, cfg Config) *executor {
 }
 
 func (x *executor) crew() []*worker { return *x.workers.Load() }
+
+// workerCount is how many workers take jobs.
+func (x *executor) workerCount() int { return len(x.crew()) }
 
 // ready is how many jobs wait to be started, but for those that a worker is moving just now.
 func (x *executor) ready() int {
@@ -167,6 +195,7 @@ func (x *executor) ready() int {
 // empty reports whether no job waits, nor is being moved to a ring.
 func (x *executor) empty() bool { return x.inbox.len() == 0 && x.stocked.Load() == 0 }
 
+// add makes jobs ready and wakes a worker.
 func (x *executor) add(jobs ...*job) {
 	x.inbox.push(jobs...)
 	x.wake()
@@ -265,7 +294,7 @@ func (x *executor) former() (n int) {
 func (x *executor) handBack(jobs []*job) {
 	for _, j := range jobs {
 		// pull does not tell foreign jobs from own ones, so own ones may come along.
-		if j.record != nil {
+		if j.owner.local() {
 			x.add(j)
 			continue
 		}

@@ -2,14 +2,20 @@ package workqueue
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/deque"
+	"github.com/clatter-go/clatter/internal/logtest"
 )
 
 // Seen to fail when take exchanges the parts without the lock of those who push.
@@ -61,16 +67,13 @@ func TestTheInboxKeepsNoRoomForABurstThatIsOver(t *testing.T) {
 func alone(t *testing.T, k keeper) (x *executor, hire func(workers int, run func(context.Context, *job)) (stop func())) {
 	was := runtime.GOMAXPROCS(max(4, runtime.GOMAXPROCS(0)))
 	t.Cleanup(func() { runtime.GOMAXPROCS(was) })
-	e := &Engine{draining: make(chan struct{})}
-	e.ctx, e.stop = context.WithCancelCause(t.Context())
-	e.interrupted = context.Background()
-	x = newExecutor("alone", Config{})
+	x = newExecutor(testEnv(t), "alone", options{})
 	x.keeper = k
 	return x, func(workers int, run func(context.Context, *job)) func() {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			_ = x.serve(ctx, e, Workers{N: workers}, func(ctx context.Context, j *job) *verdict { run(ctx, j); return succeeded })
+			_ = x.serve(ctx, poolOptions{N: workers}, func(ctx context.Context, j *job) *verdict { run(ctx, j); return succeeded })
 		})
 		return func() { cancel(); wg.Wait() }
 	}
@@ -110,7 +113,7 @@ func TestEachJobRunsOnceAlsoBehindAHandlerThatBlocks(t *testing.T) {
 		for round := range 3000 {
 			jobs := make([]*job, 2+rand.IntN(1<<rand.IntN(9)))
 			for i := range jobs {
-				jobs[i] = &job{number: uint64(i), record: &record{}}
+				jobs[i] = &job{number: uint64(i), owner: ours}
 			}
 			b := &burst{runs: make([]atomic.Int32, len(jobs)), blocker: rand.Uint64N(uint64(len(jobs))), others: make(chan struct{}), over: make(chan struct{})}
 			b.left.Store(int64(len(jobs) - 1))
@@ -157,12 +160,12 @@ func disturb(x *executor, round int, jobs []*job, hire func() (stop func())) {
 
 // The job was on its way to that ring when the worker looked, and who moved it saw nobody parked.
 func TestWhoParksLooksAtTheRingsOfOthers(t *testing.T) {
-	bubble(t, 0, func(t *testing.T, _ *world, _ []*node) {
-		p := &pool{executor: newExecutor("jobs", Config{}), stopping: make(chan struct{})}
+	synctest.Test(t, func(t *testing.T) {
+		p := &pool{executor: newExecutor(testEnv(t), "jobs", options{}), stopping: make(chan struct{})}
 		p.executor.keeper = noKeeper{}
 		busy, idle := newWorker(p), newWorker(p)
 		p.executor.workers.Store(&[]*worker{busy, idle})
-		second := &job{}
+		second := &job{owner: theirs}
 		busy.keep(copy(busy.loot[:], []*job{{}, second}))
 		require.True(t, idle.park(false))
 		require.Same(t, second, idle.steal())
@@ -170,13 +173,13 @@ func TestWhoParksLooksAtTheRingsOfOthers(t *testing.T) {
 }
 
 func TestTheTimeOfAStintIsSharedAmongItsAttempts(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
-		x, stop := bare(nodes[0].Engine, 1, func() { <-time.After(time.Microsecond) })
+	synctest.Test(t, func(t *testing.T) {
+		x, stop := bare(t, 1, func() { <-time.After(time.Microsecond) })
 		defer stop()
 		for range 1000 {
-			x.add(&job{})
+			x.add(&job{owner: theirs})
 		}
-		pass(time.Second)
+		time.Sleep(time.Second)
 		require.EqualValues(t, time.Microsecond, x.service.Load())
 		require.Greater(t, x.crew()[0].pace(), 1, "vacuous")
 	})
@@ -184,9 +187,9 @@ func TestTheTimeOfAStintIsSharedAmongItsAttempts(t *testing.T) {
 
 // The long one begins in the middle of a stint. Seen to fail when began is not set.
 func TestALongTaskAmongBriefOnesIsNoticed(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+	synctest.Test(t, func(t *testing.T) {
 		var ran atomic.Int64
-		x, stop := bare(nodes[0].Engine, 1, func() {
+		x, stop := bare(t, 1, func() {
 			if ran.Add(1) == 1000 {
 				<-time.After(time.Minute)
 			}
@@ -194,15 +197,15 @@ func TestALongTaskAmongBriefOnesIsNoticed(t *testing.T) {
 		defer stop()
 		jobs := make([]*job, 1010)
 		for i := range jobs {
-			jobs[i] = &job{}
+			jobs[i] = &job{owner: theirs}
 		}
 		x.add(jobs...)
-		pass(time.Second)
+		time.Sleep(time.Second)
 		require.Greater(t, x.crew()[0].ring.Len(), 0, "vacuous")
 		require.Equal(t, 10, x.ready())
 		require.EqualValues(t, 1, x.running.Load())
 		require.Equal(t, 1, x.target(), "while it runs")
-		pass(time.Minute)
+		time.Sleep(time.Minute)
 		require.Equal(t, 1, x.target(), "and afterwards")
 		require.InDelta(t, time.Minute/32, x.service.Load(), float64(time.Minute/32), "shared with those of its stint")
 		require.Zero(t, x.running.Load())
@@ -234,7 +237,7 @@ func TestARecallEndsTheCtxOfItsTaskAndOfNoOther(t *testing.T) {
 	jobs := make([]job, 200_000)
 	left.Add(len(jobs))
 	for i := range jobs {
-		jobs[i].number = uint64(i)
+		jobs[i].number, jobs[i].owner = uint64(i), theirs
 		x.service.Store(1)
 		x.add(&jobs[i])
 	}
@@ -260,7 +263,7 @@ func TestAStintEndsWithTheLastJobThatThievesHaveLeft(t *testing.T) {
 	x, hire := alone(t, k)
 	k.ended = func(*job) { running <- x.running.Load() }
 	x.service.Store(1)
-	x.add(&job{}, &job{})
+	x.add(&job{owner: theirs}, &job{owner: theirs})
 	defer hire(1, func(context.Context, *job) { x.pull(make([]*job, 1)) })()
 	require.Zero(t, <-running)
 }
@@ -270,11 +273,11 @@ func TestAJobThatADismissedWorkerPutsBackIsShed(t *testing.T) {
 	k, busy := &listener{ended: func(*job) {}, released: make(chan *job, 1)}, make(chan struct{})
 	x, hire := alone(t, k)
 	defer hire(1, func(ctx context.Context, _ *job) { close(busy); <-ctx.Done() })()
-	x.add(&job{})
+	x.add(&job{owner: theirs})
 	<-busy
 	dismissed := newWorker(&pool{executor: x})
 	dismissed.pool.over.Store(true)
-	require.True(t, dismissed.ring.Push(&job{}))
+	require.True(t, dismissed.ring.Push(&job{owner: theirs}))
 	dismissed.loop()
 	require.Eventually(t, func() bool { return len(k.released) == 1 }, 40*shedAfter, time.Millisecond)
 }
@@ -284,7 +287,7 @@ func TestJobsBehindAHandlerThatBlocksDoNotWaitForTheInboxToRunEmpty(t *testing.T
 	x, hire := alone(t, &nobody{})
 	first := make([]*job, 1000)
 	for i := range first {
-		first[i] = &job{number: uint64(1 + i)}
+		first[i] = &job{number: uint64(1 + i), owner: theirs}
 	}
 	var left atomic.Int64
 	left.Store(int64(len(first) - 1))
@@ -297,7 +300,133 @@ func TestJobsBehindAHandlerThatBlocksDoNotWaitForTheInboxToRunEmpty(t *testing.T
 		case j.number > 0:
 			left.Add(-1)
 		}
-		x.add(&job{})
+		x.add(&job{owner: theirs})
 	})()
 	require.Eventually(t, func() bool { return left.Load() == 0 }, 10*time.Second, time.Millisecond)
+}
+
+type noKeeper struct{ keeper }
+
+func (noKeeper) hungry() {}
+
+// deaf is a keeper that takes ends of attempts.
+type deaf struct{ keeper }
+
+func (deaf) end(*job, verdict) {}
+
+func (deaf) hungry() {}
+
+// After a suspend all timers are due at once, and handlers were accused that had not run yet.
+func TestAHandlerHasItsLeaseFromTheEndOfItsCtxOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var said logtest.Buffer
+		x := newExecutor(testEnv(t), "jobs", options{durable: true, Lease: time.Minute, Backoff: fullJitter})
+		x.env.log = slog.New(slog.NewTextHandler(&said, nil))
+		defer x.close()
+		x.keeper = deaf{}
+		ctx, end := context.WithCancelCause(t.Context())
+		back := x.giveUp(ctx, &job{owner: theirs}, time.Second)
+		time.Sleep(time.Hour)
+		end(ErrTimeout)
+		time.Sleep(59 * time.Second)
+		back()
+		time.Sleep(time.Hour)
+		require.Empty(t, said.String())
+		require.Zero(t, x.stuck.Load())
+	})
+}
+
+func TestALeashIsAContext(t *testing.T) {
+	parent, stop := context.WithCancelCause(context.WithValue(t.Context(), leashKey{}, "value"))
+	defer stop(nil)
+	fresh := func() *leash { return &leash{pool: &pool{ctx: parent}} }
+
+	l := fresh()
+	require.NoError(t, l.Err())
+	child, cancel := context.WithTimeout(l, time.Hour)
+	defer cancel()
+	l.ctx().cancel(ErrCancelled)
+	<-l.Done()
+	<-child.Done()
+	require.ErrorIs(t, context.Cause(l), ErrCancelled)
+	require.ErrorIs(t, context.Cause(child), ErrCancelled)
+	require.ErrorIs(t, l.Err(), context.Canceled)
+	l.end()
+	require.ErrorIs(t, context.Cause(l), ErrCancelled, "the first cause stays")
+
+	for _, l := range []*leash{fresh(), fresh()} {
+		if l.end(); l.Err() == nil {
+			t.Error("it outlives its handler")
+		}
+		<-l.Done()
+		require.Equal(t, "value", l.Value(leashKey{}))
+		require.Equal(t, "value", context.WithoutCancel(l).Value(leashKey{}))
+	}
+
+	l, watched := fresh(), fresh()
+	done := watched.Done()
+	stop(ErrDraining)
+	<-done
+	require.ErrorIs(t, context.Cause(l), ErrDraining)
+	require.ErrorIs(t, context.Cause(watched), ErrDraining)
+}
+
+type leashKey struct{}
+
+func TestTypesOfOneNameAndDifferentFieldsAreDifferentReaders(t *testing.T) {
+	id := func(t reflect.Type, start uint64) uint64 {
+		var r readers
+		r.use(&env{start: start << 16}, t)
+		return r.id.Load()
+	}
+	first := func() reflect.Type { type job struct{ Items []struct{ Cents int } }; return reflect.TypeFor[job]() }()
+	other := func() reflect.Type { type job struct{ Items []struct{ Cents string } }; return reflect.TypeFor[job]() }()
+	require.NotEqual(t, id(first, 1), id(other, 1))
+	require.Equal(t, id(reflect.TypeFor[branch](), 1), id(reflect.TypeFor[branch](), 2), "nodes of one version decline a task once")
+	require.NotEqual(t, id(reflect.TypeFor[[]opaquePayload](), 1), id(reflect.TypeFor[[]opaquePayload](), 2))
+}
+
+type branch struct{ Kids []*branch }
+
+type opaquePayload struct{}
+
+func (opaquePayload) MarshalBinary() ([]byte, error) { return nil, nil }
+func (*opaquePayload) UnmarshalBinary([]byte) error  { return nil }
+
+// testEnv is a node without peers or a cluster.
+func testEnv(t testing.TB) *env {
+	e := newEnv("n0", "", nil, nil, slog.New(slog.DiscardHandler))
+	t.Cleanup(e.close)
+	return e
+}
+
+// testOwner says whether this node keeps the task of a job.
+type testOwner bool
+
+func (o testOwner) local() bool  { return bool(o) }
+func (o testOwner) stolen() bool { return !bool(o) }
+
+const ours, theirs = testOwner(true), testOwner(false)
+
+func TestOneVolatileTaskOfEachRunIsSampled(t *testing.T) {
+	positions := map[int]bool{}
+	for run := range volatileSample {
+		picked := 0
+		for i := range volatileSample {
+			if sampled(uint64(1 + run*volatileSample + i)) {
+				picked, positions[i] = picked+1, true
+			}
+		}
+		require.Equal(t, 1, picked)
+	}
+	require.Len(t, positions, volatileSample, "every position has its turn")
+}
+
+func TestAWorkerDoesNotStealFromItsOwnRing(t *testing.T) {
+	x := newExecutor(testEnv(t), "jobs", options{})
+	alone := &worker{executor: x, ring: deque.New[*job](ringSize, 0)}
+	x.workers.Store(&[]*worker{alone})
+	require.True(t, alone.ring.Push(&job{owner: theirs}))
+	alone.stock(true)
+	require.Nil(t, alone.steal(), "its own ring is no victim")
 }

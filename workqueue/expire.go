@@ -9,7 +9,7 @@ func (v *volatile) lapse(sh *shard, r *record) {
 
 // expire ends a task that nobody has taken by its deadline.
 func (v *volatile) expire(j *job) {
-	r, sh := j.record, v.shard(j.number)
+	r, sh := recordOf(j), v.shard(j.number)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if r.job != j || r.state != isReady {
@@ -48,13 +48,13 @@ func (v *volatile) outdated(j *job) {
 func (v *volatile) sweep() {
 	all := make([]*job, v.ready())
 	for _, j := range all[:v.pull(all)] {
-		if j.record == nil {
+		if recordOf(j) == nil {
 			v.addForeign(j)
 			continue
 		}
 		sh := v.shard(j.number)
 		sh.mu.Lock()
-		current := j.record.job == j && j.record.state == isReady
+		current := recordOf(j).job == j && recordOf(j).state == isReady
 		sh.mu.Unlock()
 		if current {
 			v.add(j)

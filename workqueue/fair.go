@@ -28,7 +28,7 @@ func UniqueUntilStarted(key string) TaskOption {
 }
 
 // supports refuses the options that a cluster at version 1 would ignore.
-func (d *durable) supports(ctx context.Context, specs ...spec) error {
+func (d *durable) supports(ctx context.Context, specs ...taskSpec) error {
 	for i := range specs {
 		if s := &specs[i]; s.untilStart || s.demands != nil && s.demands.fair {
 			return d.engine.requireSecond(ctx)

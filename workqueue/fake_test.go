@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -673,7 +674,7 @@ func serve(t testing.TB, nodes []*node, cfg Config, workers int, h func(node str
 		q, err := Open[load](n, "jobs", cfg)
 		require.NoError(t, err)
 		qs = append(qs, q)
-		before := q.executor.workers.Load()
+		before := q.executor.workerCount()
 		var returned atomic.Bool
 		wg.Go(func() {
 			defer returned.Store(true)
@@ -682,8 +683,12 @@ func serve(t testing.TB, nodes []*node, cfg Config, workers int, h func(node str
 				t.Errorf("handle on %s: %v", n.peer.name, err)
 			}
 		})
-		// Tests rely on the workers being registered. synctest.Wait would not do in a benchmark.
-		for q.executor.workers.Load() == before && !returned.Load() {
+		// Tests rely on the workers being registered. A benchmark has no bubble to wait for.
+		if _, inBubble := t.(*testing.T); inBubble {
+			synctest.Wait()
+			continue
+		}
+		for q.executor.workerCount() == before && !returned.Load() {
 			runtime.Gosched()
 		}
 	}
@@ -712,3 +717,5 @@ func submitAll(t testing.TB, q *Queue[load], n int) []TaskID {
 func counts(s Stats) Stats {
 	return Stats{Ready: s.Ready, Scheduled: s.Scheduled, Running: s.Running, Retry: s.Retry, Dead: s.Dead, Done: s.Done}
 }
+
+func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -103,6 +103,18 @@ func (h *hand) count(c *claim, n int) {
 
 func (h *hand) borrowed() bool { return h.session == 0 }
 
+func (h *hand) local() bool  { return false }
+func (h *hand) stolen() bool { return h.borrowed() }
+
+// handOf returns the claims that a job belongs to, or nil if its queue is volatile.
+func handOf(j *job) *hand {
+	h, _ := j.owner.(*hand)
+	return h
+}
+
+// claimContext ends when the session or the loan that a durable job is claimed under ends.
+func claimContext(j *job) context.Context { return handOf(j).ctx }
+
 func newHand(d *durable, c tenure, session machine.SessionID) *hand {
 	h := &hand{
 		durable: d, claimer: c, session: session,
@@ -210,7 +222,7 @@ func (h *hand) job(t *machine.Assigned) *job {
 	return &job{
 		id: durableID(t.ID), number: uint64(t.ID), claim: t.Claim,
 		attempt: int32(t.Attempt), failed: int32(t.Attempt) - 1 - int32(t.Lost),
-		orderKey: t.OrderKey, submitted: t.Submitted, payload: t.Payload, checkpoint: t.Checkpoint, carry: t.Carry, hand: h,
+		orderKey: t.OrderKey, submitted: t.Submitted, payload: t.Payload, checkpoint: t.Checkpoint, carry: t.Carry, owner: h,
 		own: allowance{int(t.Own.Attempts), time.Duration(t.Own.Timeout)}.kept(),
 	}
 }
@@ -226,7 +238,7 @@ func (h *hand) current(j *job) *claim {
 }
 
 func (d *durable) begin(ctx context.Context, j *job) (context.Context, context.CancelFunc, bool) {
-	h := j.hand
+	h := handOf(j)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := h.current(j)
@@ -246,11 +258,11 @@ func (d *durable) end(j *job, v verdict) {
 	if d.engine.ctx.Err() != nil {
 		return // it was interrupted by Close: the session has not heard of that yet, and might tell
 	}
-	j.hand.end(j, j.ended(v))
+	handOf(j).end(j, endOf(j, v))
 }
 
-// ended is the end of an attempt as the ledger is told.
-func (j *job) ended(v verdict) machine.End {
+// endOf is the end of an attempt as the ledger is told.
+func endOf(j *job, v verdict) machine.End {
 	if v.end == snooze && !v.undecodable() { // it has not failed, and the text of the last one that has is kept
 		v.err = ""
 	}
@@ -261,7 +273,7 @@ func (j *job) ended(v verdict) machine.End {
 }
 
 func (d *durable) release(j *job) {
-	j.hand.end(j, machine.End{ID: machine.TaskID(j.number), Claim: j.claim, How: machine.EndRelease})
+	handOf(j).end(j, machine.End{ID: machine.TaskID(j.number), Claim: j.claim, How: machine.EndRelease})
 }
 
 // hungry is called when a worker ran out of work, and when there are others.
@@ -271,13 +283,19 @@ func (d *durable) hungry() {
 		d.prowl()
 		return
 	}
-	if len(d.crew()) > 0 {
+	if d.workerCount() > 0 {
 		d.lease.join(d)
 	}
 }
 
 // end queues the end of an attempt for the ledger.
 func (h *hand) end(j *job, e machine.End) { h.confirm(j, e, nil) }
+
+// confirmEnd reports the end of a durable job. heard is called when the ledger has it, with whether
+// the claim was still current, and must not block. If the result is false, heard is never called.
+func confirmEnd(j *job, v verdict, heard func(current bool)) bool {
+	return handOf(j).confirm(j, endOf(j, v), heard)
+}
 
 // confirm is end for somebody who waits for the ledger's word. False: there will be none.
 func (h *hand) confirm(j *job, e machine.End, heard func(current bool)) bool {

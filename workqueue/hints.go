@@ -16,6 +16,7 @@ type hint struct {
 // maxHints take 10 bytes each at most.
 const maxHints = 24
 
+// rumour is what a node gossips.
 type rumour struct{ hints []hint }
 
 func (m *rumour) fields(s *scribe) {
@@ -23,13 +24,17 @@ func (m *rumour) fields(s *scribe) {
 }
 
 func (t *thief) checksum() uint64 {
-	return uint64(crc32.ChecksumIEEE(append([]byte{byte(t.queue.cfg.Mode)}, t.queue.queue...)))
+	mode := byte(1) // the values of workqueue.Mode
+	if t.queue.cfg.durable {
+		mode = 0
+	}
+	return uint64(crc32.ChecksumIEEE(append([]byte{mode}, t.queue.queue...)))
 }
 
 // hints tells of the queues at which the most tasks wait; an idle node says nothing.
-func (e *Engine) hints() []byte {
+func hints(thieves []*thief) []byte {
 	var m rumour
-	for _, t := range e.thieves() {
+	for _, t := range thieves {
 		if n := t.quarry.waiting(); n > 0 {
 			m.hints = append(m.hints, hint{t.checksum(), min(n, 1<<30)})
 		}
@@ -44,12 +49,12 @@ func (e *Engine) hints() []byte {
 
 // hinted takes the hints of another node. That a queue is not among them means nothing: it may be
 // older than news which came on another way.
-func (e *Engine) hinted(from string, raw []byte) {
+func hinted(thieves []*thief, from string, raw []byte) {
 	var m rumour
 	if unpack(raw, &m) != nil {
 		return
 	}
-	for _, t := range e.thieves() {
+	for _, t := range thieves {
 		queue := t.checksum()
 		if i := slices.IndexFunc(m.hints, func(h hint) bool { return h.queue == queue }); i >= 0 {
 			t.fed(from, m.hints[i].tasks)

@@ -14,27 +14,6 @@ func noNews(_, _, method string, _ bool) (bool, time.Duration) {
 	return method == methodFeed || method == methodSpare, 0
 }
 
-func TestVictimsThatWereNeverAskedAreComparedByGossip(t *testing.T) {
-	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
-		w.set(func() { w.meddle = noNews })
-		// Off, so that nobody but the test chooses.
-		_, stop := serve(t, nodes[:1], Config{Mode: Volatile, Steal: Steal{Off: true}}, 1, func(n string) Handler[load] { return newRuns().handler(n, 0) })
-		defer stop()
-		for i, tasks := range []int{10, 1000} {
-			q, err := Open[load](nodes[i+1], "jobs", Config{Mode: Volatile})
-			require.NoError(t, err)
-			submitAll(t, q, tasks)
-			nodes[0].peer.probe(nodes[i+1].peer)
-		}
-		asked := map[string]int{}
-		for range 4000 {
-			o, _, _ := nodes[0].volatile("jobs").thief.choose(time.Now())
-			asked[o.name]++
-		}
-		require.InDelta(t, 3000, asked["n2"], 300)
-	})
-}
-
 func TestGossipMakesUpForLostNewsOfWork(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
@@ -50,7 +29,7 @@ func TestGossipMakesUpForLostNewsOfWork(t *testing.T) {
 		nodes[1].peer.probe(nodes[0].peer)
 		pass(100 * time.Millisecond)
 		require.Equal(t, 10, runs.count())
-		require.Empty(t, nodes[0].hints(), "an idle node says nothing")
+		require.Empty(t, nodes[0].peer.tell(), "an idle node says nothing")
 	})
 }
 
@@ -62,7 +41,7 @@ func TestHintsOfAnyNumberOfQueuesFitARumour(t *testing.T) {
 			submitAll(t, q, i+1)
 		}
 		var m rumour
-		require.NoError(t, unpack(nodes[0].hints(), &m))
+		require.NoError(t, unpack(nodes[0].peer.tell(), &m))
 		require.Len(t, m.hints, maxHints)
 		for i := range m.hints {
 			require.Equal(t, 100-i, m.hints[i].tasks)

@@ -36,7 +36,7 @@ func TestBadInputIsATypedErrorBeforeAnythingIsSent(t *testing.T) {
 			}
 			return nil
 		}
-		manyIDs := Filter{IDs: slices.Repeat([]TaskID{"d1"}, maxFilterIDs+1)}
+		manyIDs := Filter{IDs: slices.Repeat([]TaskID{"d1"}, wantMaxFilterIDs+1)}
 		for name, err := range map[string]error{
 			"nil node":              second(Open[int]((*node)(nil), "a", Config{})),
 			"node without engine":   second(Open[int](&node{}, "a", Config{})),

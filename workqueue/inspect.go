@@ -26,28 +26,12 @@ type Failure struct {
 	Err     string // the first 512 bytes
 }
 
-const maxNote = 256
-
 // SetProgress sets [TaskInfo].Progress, which lasts over attempts and beyond the end of the task. It
 // does not block and may be called often: the last value is committed in the background, like a
 // checkpoint. A Note is cut to 256 bytes. It has no effect in a volatile queue or at cluster version 1.
 func (t *Task[T]) SetProgress(p TaskProgress) {
-	if t.job == nil || t.job.hand == nil || t.job.hand.durable.atVersion1() {
-		return
-	}
-	h := t.job.hand
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if c := h.current(t.job); c != nil && c.stage != closed {
-		c.progress = &machine.TaskProgress{Reported: true, Done: p.Done, Total: p.Total, Note: clip(p.Note, maxNote)}
-		h.note(t.job, nil)
-	}
-}
-
-// addProgress puts the handler's last report into a message. The hand is locked.
-func (c *claim) addProgress(e *machine.End) {
-	if c.progress != nil {
-		e.Progress = *c.progress
+	if t.job != nil {
+		saveProgress(t.job, p)
 	}
 }
 
@@ -67,7 +51,7 @@ const stateRetry = "retry"
 
 // stateOf returns the state of a listed task. One that waits for its next attempt is "scheduled"
 // unless the filter names "retry".
-func (f *Filter) stateOf(t *machine.TaskInfo) string {
+func stateOf(f *Filter, t *machine.TaskInfo) string {
 	names := func(state string) bool {
 		return slices.ContainsFunc(f.States, func(s string) bool { return strings.EqualFold(s, state) })
 	}
@@ -85,9 +69,9 @@ func (f *Filter) stateOf(t *machine.TaskInfo) string {
 func (q *Queue[T]) Info(ctx context.Context, id TaskID) (info TaskInfo, err error) {
 	switch k := q.executor.keeper.(type) {
 	case *volatile:
-		info, err = k.info(id)
+		info, err = q.volatileInfo(k, id)
 	case *durable:
-		if _, ok := id.durable(); ok {
+		if _, ok := parseDurableID(id); ok {
 			f := Filter{States: allStates, IDs: []TaskID{id}}
 			err = k.list(ctx, f, func(t *machine.TaskInfo) bool { info = q.info(t, &f); return false })
 		}
@@ -99,6 +83,14 @@ func (q *Queue[T]) Info(ctx context.Context, id TaskID) (info TaskInfo, err erro
 		return TaskInfo{}, fmt.Errorf("info on %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
 	return info, nil
+}
+
+func (q *Queue[T]) volatileInfo(v *volatile, id TaskID) (TaskInfo, error) {
+	i, err := v.info(id)
+	return TaskInfo{
+		ID: id, Queue: q.name, State: i.State, Attempts: i.Attempts, Node: i.Node, Err: i.Err, Submitted: i.Submitted,
+		Waiting: i.Waiting, MaxAttempts: i.own.attempts, Timeout: i.own.timeout, payload: i.payload,
+	}, err
 }
 
 // RunNow ends the wait of a task that is delayed, snoozed or between attempts, and lets workers that
@@ -121,8 +113,9 @@ func (q *Queue[T]) RunNow(ctx context.Context, id TaskID) (err error) {
 	return nil
 }
 
+// runNow ends the wait of a task.
 func (d *durable) runNow(ctx context.Context, id TaskID) error {
-	n, ok := id.durable()
+	n, ok := parseDurableID(id)
 	if !ok {
 		return ErrNotFound
 	}
@@ -144,13 +137,14 @@ func (d *durable) runNow(ctx context.Context, id TaskID) error {
 	return err
 }
 
+// errFinished is the error of a call that needs an unfinished task.
 func errFinished(state string) error {
 	return fmt.Errorf("%w among the unfinished: it is %s", ErrNotFound, state)
 }
 
 // withEntry calls f under the shard's lock with the entry of a task that was submitted here.
 func (v *volatile) withEntry(id TaskID, f func(*shard, *entry) error) error {
-	node, start, number, ok := id.volatile()
+	node, start, number, ok := parseVolatileID(id)
 	if !ok || node != v.engine.self || start != v.engine.start {
 		return ErrNotFound
 	}
@@ -165,17 +159,28 @@ func (v *volatile) withEntry(id TaskID, f func(*shard, *entry) error) error {
 	return f(sh, e)
 }
 
-func (v *volatile) info(id TaskID) (TaskInfo, error) {
-	i := TaskInfo{ID: id, Queue: v.queue}
+// volatileInfo is what the origin knows of a task. Its fields are those of workqueue.TaskInfo.
+type volatileInfo struct {
+	State, Node, Err string
+	Attempts         int
+	Submitted        time.Time
+	Waiting          Waiting
+	own              allowance
+	payload          []byte
+}
+
+// info describes a task that was submitted here.
+func (v *volatile) info(id TaskID) (volatileInfo, error) {
+	var i volatileInfo
 	err := v.withEntry(id, func(_ *shard, e *entry) error {
 		if e.record == nil {
 			res := v.result(e)
 			i.State, i.Attempts, i.Node, i.Err = res.State, res.Attempts, res.Node, res.Err
 			return nil
 		}
-		r, j, own := e.record, e.record.job, e.record.job.allowance()
+		r, j := e.record, e.record.job
 		i.Attempts, i.Submitted, i.payload = int(j.attempt)-1, time.Unix(0, j.submitted), j.payload
-		i.MaxAttempts, i.Timeout = own.attempts, own.timeout
+		i.own = j.allowance()
 		switch {
 		case r.state == isRunning:
 			i.State, i.Attempts, i.Node = "running", int(j.attempt), v.engine.self
@@ -187,7 +192,7 @@ func (v *volatile) info(id TaskID) (TaskInfo, error) {
 			i.State, i.Waiting.Reason = stateRetry, WaitRetry
 		case j.declined != nil:
 			i.State, i.Waiting.Reason, i.Err = "ready", WaitUndecodable, j.declined.err
-		case len(v.crew()) == 0 && v.claimed.Load() == 0: // only a steal shows that another node works at the queue
+		case v.workerCount() == 0 && v.claimed.Load() == 0: // only a steal shows that another node works at the queue
 			i.State, i.Waiting.Reason = "ready", WaitNoWorker
 		default:
 			i.State, i.Waiting.Reason = "ready", WaitBusy
@@ -197,6 +202,7 @@ func (v *volatile) info(id TaskID) (TaskInfo, error) {
 	return i, err
 }
 
+// runNow ends the wait of a task.
 func (v *volatile) runNow(id TaskID) error {
 	var next *job
 	var declined bool

@@ -141,7 +141,7 @@ func (v *volatile) half(l *lane, want int) (tasks []parcel, looked int) {
 	now := time.Now()
 	size := 0
 	for i, j := range buf {
-		if j.record == nil { // stolen itself: not ours to give
+		if recordOf(j) == nil { // stolen itself: not ours to give
 			v.putBack(buf[i : i+1])
 			continue
 		}
@@ -174,7 +174,7 @@ func (v *volatile) half(l *lane, want int) (tasks []parcel, looked int) {
 // gives back only what he finds.
 func (v *volatile) putBack(jobs []*job) {
 	for _, j := range jobs {
-		if j.record == nil {
+		if recordOf(j) == nil {
 			v.addForeign(j)
 			continue
 		}
@@ -199,7 +199,7 @@ func (v *volatile) assign(l *lane, j *job, now time.Time, company bool) (p parce
 	sh := v.shard(j.number)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	r := j.record
+	r := recordOf(j)
 	if r.job != j || r.state != isReady {
 		return p, false, false // cancelled
 	}

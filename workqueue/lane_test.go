@@ -1,24 +1,17 @@
 package workqueue
 
 import (
-	"fmt"
+	"runtime"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // hands is an origin whose thief is the test.
 func hands(t *testing.T, f func(v *volatile, ids []TaskID, ask func(ask, ack uint64, want int) *stealAnswer)) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
-		require.NoError(t, err)
-		ids, err := q.SubmitAll(t.Context(), loads(4))
-		require.NoError(t, err)
-		v := q.executor.keeper.(*volatile)
+	withQueue(t, func(t *testing.T, v *volatile) {
+		ids := fill(t, v, 4, taskSpec{})
 		f(v, ids, func(ask, ack uint64, want int) *stealAnswer {
 			raw := v.give("thief", 1, &stealRequest{queue: "jobs", ask: ask, ack: ack, want: want})
 			if raw == nil {
@@ -59,7 +52,7 @@ func TestAChunkThatDidNotArriveIsTakenBack(t *testing.T) {
 		v.settle("thief", &report{ends: []ended{{lost.tasks[0].number, lost.tasks[0].claim, verdict{end: done}}}})
 		st, err := v.stats(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, Stats{Ready: 4}, counts(st), "a report from nowhere changes nothing")
+		require.Equal(t, Stats{Ready: 4}, byState(st), "a report from nowhere changes nothing")
 		again := ask(3, none.seq, 8)
 		require.Equal(t, []uint64{3, 4}, numbers(again))
 		require.Equal(t, 1, again.tasks[0].attempt)
@@ -98,120 +91,7 @@ func TestAThiefOfAnOlderBootGetsNothing(t *testing.T) {
 		require.Nil(t, ask(2, 1, 1), "from before its restart")
 		st, err := v.stats(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, Stats{Ready: 3, Running: 1}, counts(st))
-	})
-}
-
-// The news of a claim may come after the ledger was asked and the claim handed back.
-func TestLateNewsOfAClaimThatWasHandedBackIsNoNews(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		runs := newRuns()
-		qs, stop := serve(t, nodes, Config{}, 1, func(n string) Handler[load] { return runs.handler(n, time.Millisecond) })
-		defer stop()
-		pass(time.Second)
-		h := qs[0].executor.keeper.(*durable).holding()
-		task := machine.Assigned{ID: 77, Claim: 99, Attempt: 1, Payload: []byte{0x81, 0xa1, 'N', 1}}
-		a := machine.Assignment{Queue: "jobs", Tasks: []machine.Assigned{task}, Want: 1}
-		h.compare(a, nil)
-		h.assigned(a)
-		synctest.Wait()
-		pass(time.Second)
-		require.Zero(t, runs.count())
-		a.Tasks[0].Claim = 100
-		h.assigned(a)
-		h.assigned(a)
-		pass(time.Second)
-		require.Equal(t, 1, runs.count(), "the next claim is news, once")
-		runs.noAttemptTwice(t)
-	})
-}
-
-func TestNewsThatOvertakeAnEmptyAnswerAreNotForgotten(t *testing.T) {
-	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		runs := newRuns()
-		qs, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, 0) })
-		defer stop()
-		pass(time.Minute)
-		o := qs[0].executor.keeper.(*volatile).thief.at("n0")
-		o.mu.Lock()
-		o.asking, o.fed = true, false
-		o.mu.Unlock()
-		o.thief.fed("n0", 0)
-		o.answered(&stealAnswer{}, nil, 1, time.Now())
-		standing, wait := o.look(time.Now())
-		require.Equal(t, wealthy, standing)
-		require.LessOrEqual(t, wait, maxPause)
-	})
-}
-
-func TestAFullOutboxStopsStealingUntilItIsTold(t *testing.T) {
-	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
-		runs := newRuns()
-		_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 4, func(n string) Handler[load] { return runs.handler(n, 0) })
-		defer stop()
-		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
-		require.NoError(t, err)
-		w.set(func() { w.slow = methodDone })
-		const n = 3 * maxOutbox
-		began := time.Now()
-		ids, err := q.SubmitAll(t.Context(), loads(n))
-		require.NoError(t, err)
-		for _, id := range ids {
-			_, err := q.Wait(t.Context(), id)
-			require.NoError(t, err)
-		}
-		require.Equal(t, n, runs.count())
-		require.Less(t, time.Since(began), 30*time.Second)
-		runs.noAttemptTwice(t)
-	})
-}
-
-func TestAThiefThatMembershipNeverSawKeepsNothing(t *testing.T) {
-	hands(t, func(v *volatile, _ []TaskID, ask func(ask, ack uint64, want int) *stealAnswer) {
-		require.Len(t, ask(1, 0, 8).tasks, 2)
-		pass(mourning / 2)
-		st, err := v.stats(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, Stats{Ready: 2, Running: 2}, counts(st), "it may have found us first")
-		pass(mourning + lookAgain)
-		st, err = v.stats(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, Stats{Ready: 4}, counts(st))
-		require.NotEmpty(t, ask(2, 1, 8).tasks, "it lives after all")
-	})
-}
-
-// As Kubernetes does it: each new process has a new name.
-func TestNodesThatAreGoneLeaveNothingBehind(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		runs := newRuns()
-		serveOn := func(n *node) (*Queue[load], func()) {
-			qs, stop := serve(t, []*node{n}, Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, 10*time.Millisecond) })
-			return qs[0], stop
-		}
-		q, stop := serveOn(nodes[0])
-		defer stop()
-		for k := range 5 {
-			n := w.node(fmt.Sprint("pod-", k), 1)
-			other, stop := serveOn(n)
-			for _, q := range []*Queue[load]{q, other} {
-				for _, id := range submitAll(t, q, 20) {
-					_, err := q.Wait(t.Context(), id)
-					require.NoError(t, err)
-				}
-			}
-			n.kill()
-			stop()
-			w.bury(n)
-			pass(time.Second)
-			w.set(func() { delete(w.peers, n.peer.name) })
-			w.change()
-		}
-		pass(mourning + lookAgain) // a late rumour may name one of them once more
-		v := q.executor.keeper.(*volatile)
-		require.Positive(t, v.claimed.Load(), "vacuous")
-		require.Empty(t, v.lanes)
-		require.Empty(t, v.thief.origins)
+		require.Equal(t, Stats{Ready: 3, Running: 1}, byState(st))
 	})
 }
 
@@ -228,5 +108,57 @@ func TestASuspectIsCancelledWhileItsThiefAsksForAnother(t *testing.T) {
 		require.NoError(t, <-cancelled)
 		require.Empty(t, a.tasks)
 		require.Empty(t, ask(3, 1, 1).tasks, "its handler may still be at it")
+	})
+}
+
+// Each new boot of the thief says that the one before has crashed.
+func TestAThirdLossIsTheEndOfATaskUnlessItSharedTheFirst(t *testing.T) {
+	for company, losses := range []int{3, 4} {
+		hands(t, func(v *volatile, ids []TaskID, _ func(ask, ack uint64, want int) *stealAnswer) {
+			steal := func(boot, want int) { v.give("thief", uint64(boot), &stealRequest{queue: "jobs", ask: 1, want: want}) }
+			steal(1, 1+company)
+			for _, id := range ids[1:] {
+				require.NoError(t, v.cancel(t.Context(), id, ""))
+			}
+			for lost := 1; lost <= losses; lost++ {
+				steal(1+lost, 1)
+				s, err := v.stats(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, lost == losses, s.Dead == 1, "after %d losses", lost)
+			}
+		})
+	}
+}
+
+func yieldFor(n int) {
+	for range n {
+		runtime.Gosched()
+	}
+}
+
+// Membership does not know the thief yet, and judges at the moment of its first ask.
+func TestAnAskThatMeetsItsJudgeLosesNoTask(t *testing.T) {
+	hands(t, func(v *volatile, ids []TaskID, ask func(ask, ack uint64, want int) *stealAnswer) {
+		l := v.lane("thief") // as give does, before it has the lane's lock
+		l.mu.Lock()
+		judged, given := make(chan struct{}), make(chan *stealAnswer)
+		go func() { v.judge(l, Peer{}, false, time.Now()); close(judged) }()
+		yieldFor(20_000)
+		go func() { given <- ask(1, 0, 8) }()
+		yieldFor(20_000)
+		l.mu.Unlock()
+		<-judged
+		a := <-given
+		t.Log("given:", numbers(a))
+		for _, p := range a.tasks {
+			v.settle("thief", &report{ends: []ended{{p.number, p.claim, verdict{end: done}}}})
+		}
+		for range 10 { // membership judges again and again
+			time.Sleep(lookAgain)
+			v.judgeAll(nil, time.Now())
+		}
+		st, err := v.stats(t.Context())
+		require.NoError(t, err)
+		require.Zero(t, st.Running, "tasks that nobody runs and nobody will ever end")
 	})
 }

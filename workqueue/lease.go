@@ -19,7 +19,7 @@ import (
 // One session a node and not one a task: a keepalive renews all of its claims at once, and
 // the death of the node returns all of them together.
 type lease struct {
-	engine *Engine
+	engine *durableEngine
 	ttl    time.Duration
 	queues []*durable // under Engine.mu
 
@@ -31,7 +31,7 @@ type lease struct {
 }
 
 // lease returns the lease of that length. Engine.mu is held.
-func (e *Engine) lease(ttl time.Duration) *lease {
+func (e *durableEngine) lease(ttl time.Duration) *lease {
 	l, ok := e.leases[ttl]
 	if !ok {
 		l = &lease{engine: e, ttl: ttl}
@@ -92,18 +92,6 @@ func (l *lease) keep() {
 		if cause := context.Cause(c.Context()); !errors.Is(cause, consensus.ErrClosed) {
 			e.log.Warn("the session that tasks were claimed under has ended", "lease", l.ttl, "cause", cause)
 		}
-	}
-}
-
-// sleep waits; false: the engine ends.
-func (e *Engine) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-e.ctx.Done():
-		return false
 	}
 }
 

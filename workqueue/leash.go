@@ -76,8 +76,8 @@ const leashes = 127 // made at once: 2 KiB with the header of the allocation
 
 // tie makes j the worker's current job and returns the ctx of the attempt.
 func (w *worker) tie(j *job) context.Context {
-	w.current.Store(j) // before its leash: see recall
-	if j.hand != nil { // claims of the ledger have their own
+	w.current.Store(j)          // before its leash: see recall
+	if w.executor.cfg.durable { // claims of the ledger have their own
 		return w.pool.ctx
 	}
 	if len(w.leashes) == 0 {
@@ -158,8 +158,7 @@ func (v *volatile) sendRecalls(l *lane) {
 const maxRecalls = 4096
 
 // recalled takes the news that an origin's tasks were cancelled.
-func (v *volatile) recalled(from string, m *recall) {
-	t := &v.thief
+func (t *thief) recalled(from string, m *recall) {
 	t.mu.Lock()
 	o := t.origins[from]
 	t.mu.Unlock()
@@ -185,8 +184,8 @@ func (v *volatile) recalled(from string, m *recall) {
 		o.recalled[c] = struct{}{}
 	}
 	o.mu.Unlock()
-	v.executor.recall(func(j *job) bool {
+	t.queue.recall(func(j *job) bool {
 		_, cancelled := claims[uint64(j.claim)]
-		return cancelled && j.from == o
+		return cancelled && j.owner == owner(o)
 	})
 }

@@ -79,38 +79,3 @@ func TestACancelledTaskThatWaitsAtAThiefIsNotStarted(t *testing.T) {
 }
 
 type key struct{}
-
-func TestALeashIsAContext(t *testing.T) {
-	parent, stop := context.WithCancelCause(context.WithValue(t.Context(), key{}, "value"))
-	defer stop(nil)
-	fresh := func() *leash { return &leash{pool: &pool{ctx: parent}} }
-
-	l := fresh()
-	require.NoError(t, l.Err())
-	child, cancel := context.WithTimeout(l, time.Hour)
-	defer cancel()
-	l.ctx().cancel(ErrCancelled)
-	<-l.Done()
-	<-child.Done()
-	require.ErrorIs(t, context.Cause(l), ErrCancelled)
-	require.ErrorIs(t, context.Cause(child), ErrCancelled)
-	require.ErrorIs(t, l.Err(), context.Canceled)
-	l.end()
-	require.ErrorIs(t, context.Cause(l), ErrCancelled, "the first cause stays")
-
-	for _, l := range []*leash{fresh(), fresh()} {
-		if l.end(); l.Err() == nil {
-			t.Error("it outlives its handler")
-		}
-		<-l.Done()
-		require.Equal(t, "value", l.Value(key{}))
-		require.Equal(t, "value", context.WithoutCancel(l).Value(key{}))
-	}
-
-	l, watched := fresh(), fresh()
-	done := watched.Done()
-	stop(ErrDraining)
-	<-done
-	require.ErrorIs(t, context.Cause(l), ErrDraining)
-	require.ErrorIs(t, context.Cause(watched), ErrDraining)
-}

@@ -66,7 +66,7 @@ func (h *hand) advertise() {
 	h.advertising = e.run(func() {
 		for again := true; again && e.sleep(lendAfter); {
 			if n := d.waiting(); n > 0 {
-				e.tellOf(&e.borrowers, d.queue, e.self, n)
+				e.borrowers.tellOf(d.queue, e.self, n)
 				h.adjust() // nor has it said that it wants less by now
 			}
 			h.mu.Lock()
@@ -77,7 +77,7 @@ func (h *hand) advertise() {
 	})
 }
 
-func (e *Engine) onSpare(_ context.Context, _ string, _ uint64, req []byte) ([]byte, error) {
+func (e *durableEngine) onSpare(_ context.Context, _ string, _ uint64, req []byte) ([]byte, error) {
 	var m feed
 	if err := unpack(req, &m); err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (e *Engine) onSpare(_ context.Context, _ string, _ uint64, req []byte) ([]b
 	return pack(&feedAnswer{full: d == nil || !d.thief.fed(m.origin, 0)}), nil
 }
 
-func (e *Engine) onBorrow(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
+func (e *durableEngine) onBorrow(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
 	came := e.clock()
 	var m borrowRequest
 	if err := unpack(req, &m); err != nil {
@@ -111,7 +111,7 @@ func (h *hand) answerBorrow(ctx context.Context, from string, m *borrowRequest, 
 }
 
 // lender returns the hand that has the node's own claims of a queue, or nil.
-func (e *Engine) lender(queue string) *hand {
+func (e *durableEngine) lender(queue string) *hand {
 	if d := e.durable(queue); d != nil {
 		return d.holding()
 	}

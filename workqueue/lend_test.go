@@ -67,7 +67,7 @@ func (s *workshop) open(i int) *Queue[chore] {
 }
 
 func (s *workshop) staff(i int) {
-	q, name := s.open(i), s.nodes[i].self
+	q, name := s.open(i), s.nodes[i].peer.name
 	s.world.work.Go(func() {
 		_ = q.Handle(context.Background(), func(ctx context.Context, t *Task[chore]) error { return s.work(ctx, name, t) }, Workers{N: 1, Drain: s.drain})
 	})
@@ -126,7 +126,7 @@ func (s *workshop) warm(takes time.Duration) {
 	for _, id := range s.submitAll(slices.Repeat([]chore{{"warm", takes}}, 40)...) {
 		s.result(id)
 	}
-	pass(shedAfter) // so that what comes next has all of it
+	pass(wantShedAfter) // so that what comes next has all of it
 }
 
 // attempts returns those of a task so far, in the order of their starts.
@@ -210,13 +210,13 @@ func TestBriefTasksBehindALongOneAreLentToAnIdleNode(t *testing.T) {
 		victim := slices.IndexFunc(rows, func(r Steals) bool { return r.From == s.attempts(ids[0])[0].node })
 		require.Len(s, rows[victim].By, 1)
 		by := rows[victim].By[0]
-		require.True(s, by.Node == s.nodes[1-victim].self && by.Taken >= stolen && by.Running == 0, "%+v", by)
+		require.True(s, by.Node == s.nodes[1-victim].peer.name && by.Taken >= stolen && by.Running == 0, "%+v", by)
 	})
 }
 
 func TestALongerTaskIsTransferredAndOutlivesItsFirstNode(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
-		id := s.stuck(2*briefTask, forEver, chore{"long", time.Minute})
+		id := s.stuck(2*wantBriefTask, forEver, chore{"long", time.Minute})
 		s.tip()
 		require.Len(s, s.attempts(id), 1, "long before it would have been handed back")
 		s.nodes[0].kill()
@@ -275,18 +275,18 @@ var mishaps = map[string]func(s *workshop){
 	},
 	"the lender closes its session unseen": func(s *workshop) {
 		s.meddle(between("n0", "n1"))
-		require.NoError(s, s.nodes[0].durable("chores").lease.current.Close(s.Context()))
+		require.NoError(s, s.nodes[0].claimSession().Close(s.Context()))
 	},
 	"the lender loses its session while it leaves, unseen": func(s *workshop) {
 		s.meddle(between("n0", "n1"))
 		lender := s.nodes[0]
-		c := lender.durable("chores").lease.current.(*fakeSession)
+		c := lender.claimSession()
 		s.world.work.Go(func() { _ = lender.Drain(s.Context()) })
 		pass(300 * time.Millisecond)
 		c.cancel(consensus.ErrSessionExpired)
 	},
 	"the lender is cut from the ledger": func(s *workshop) {
-		c := s.nodes[0].durable("chores").lease.current.(*fakeSession)
+		c := s.nodes[0].claimSession()
 		s.world.set(func() { c.cut = true })
 	},
 }
@@ -326,7 +326,7 @@ func TestAThiefThatWakesFromASuspendStops(t *testing.T) {
 		pass(time.Second)
 		s.meddle(between("n0", "n1"))
 		s.nodes[1].peer.slept.Store(int64(time.Hour))
-		pass(wakeUp + time.Millisecond)
+		pass(wantWakeUp + time.Millisecond)
 		require.ErrorContains(s, s.attempts(id)[0].cause, "borrowed from n0")
 	})
 }
@@ -394,7 +394,7 @@ func TestWhoLeavesWaitsForALoanAsForItsOwnHandlers(t *testing.T) {
 					began := time.Now()
 					require.NoError(s, s.nodes[leaver].Drain(s.Context()))
 					require.InDelta(s, min(takes, s.drain), time.Since(began), float64(time.Second))
-					require.Zero(s, s.nodes[leaver].durable("chores").thief.unsent.Load())
+					require.Zero(s, held(s.nodes[leaver], "chores", "thief", "unsent"))
 					require.NoError(s, s.nodes[leaver].Close())
 					pass(100 * time.Millisecond)
 					all := s.inTurn(id)
@@ -496,8 +496,8 @@ func TestAThiefCannotSpoilTheLendersReports(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
 		id := s.lent(chore{"long", time.Second})
 		claim := machine.Token(s.attempts(id)[0].Claim)
-		number, _ := id.durable()
-		loan := s.nodes[1].start + s.nodes[1].durable("chores").debts.Load()
+		number, _ := parseDurableID(id)
+		loan := s.nodes[1].env.start + uint64(held(s.nodes[1], "chores", "debts"))
 		for _, e := range []machine.End{
 			{ID: number, Claim: claim, How: 99},
 			{ID: number, Claim: claim, How: machine.EndTransfer, To: 1},
@@ -505,7 +505,7 @@ func TestAThiefCannotSpoilTheLendersReports(t *testing.T) {
 			{ID: number - 1, Claim: claim - 1, How: machine.EndDead}, // is the lender's, and not lent
 		} {
 			ctx, cancel := context.WithTimeout(s.Context(), 10*time.Millisecond)
-			_, _ = s.nodes[0].onRepay(ctx, "n1", 1, pack(&repayment{"chores", loan, machine.Encode(&machine.Finish{Ends: []machine.End{e}})}))
+			_, _ = s.nodes[0].peer.serve(ctx, methodRepay, "n1", 1, pack(&repayment{"chores", loan, machine.Encode(&machine.Finish{Ends: []machine.End{e}})}))
 			cancel()
 		}
 		require.Equal(s, "done", s.result(durableID(number-1)).State)
@@ -564,13 +564,12 @@ func TestLoansOverABadNetworkLoseNothingAndNeverOverlap(t *testing.T) {
 			}
 			pass(2 * testLease)
 			for i := range 3 {
-				d := s.nodes[i].durable("chores")
-				h := d.holding()
-				h.mu.Lock()
-				require.Zero(s, len(h.loans)+len(h.claims)+len(h.heard)+h.spare+h.busy(), "n%d", i)
-				h.mu.Unlock()
-				require.Zero(s, d.thief.unsent.Load())
-				require.Zero(s, d.engine.loans.Load())
+				for _, path := range [][]string{
+					{"hand", "loans"}, {"hand", "claims"}, {"hand", "heard"}, {"hand", "spare"}, {"hand", "open"},
+					{"borrowed"}, {"thief", "unsent"}, {"engine", "loans"},
+				} {
+					require.Zero(s, held(s.nodes[i], "chores", path...), "n%d %v", i, path)
+				}
 			}
 		})
 	}
@@ -630,7 +629,7 @@ func TestAThiefDoesNotWaitForALastAnswerThatGotLost(t *testing.T) {
 		s.result(id)
 		began := time.Now()
 		require.NoError(s, s.nodes[1].Drain(s.Context()))
-		require.LessOrEqual(s, time.Since(began), askTimeout+wakeUp)
+		require.LessOrEqual(s, time.Since(began), askTimeout+wantWakeUp)
 	})
 }
 
@@ -655,7 +654,7 @@ func TestBeyondSoManyLoansTasksAreTransferred(t *testing.T) {
 			require.Len(s, s.attempts(id), 1, queue)
 			return id, s.attempts(id)[0]
 		}
-		for i := range maxLoans {
+		for i := range wantMaxLoans {
 			_, began := lend(fmt.Sprint("q", i))
 			require.True(s, began.Stolen)
 		}
@@ -688,10 +687,12 @@ func TestALoanOverASlowLinkIsRenewed(t *testing.T) {
 func TestNothingIsLentToAThiefThatHasStoppedWaiting(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
 		id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond})
-		require.True(s, s.nodes[0].lender("chores").license(s.Context()))
+		_, err := s.nodes[0].peer.serve(s.Context(), methodBorrow, "n1", 1, pack(&borrowRequest{queue: "chores"}))
+		require.NoError(s, err)
+		require.Equal(s, 1, s.world.commands(machine.OpLend), "a request for no task has got it the right to lend")
 		ctx, cancel := context.WithCancel(s.Context())
 		cancel()
-		_, _ = s.nodes[0].onBorrow(ctx, "n1", 1, pack(&borrowRequest{queue: "chores", loan: 1, want: 1}))
+		_, _ = s.nodes[0].peer.serve(ctx, methodBorrow, "n1", 1, pack(&borrowRequest{queue: "chores", loan: 1, want: 1}))
 		require.Equal(s, 1, s.result(id).Attempts)
 	})
 }

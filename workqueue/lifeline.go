@@ -11,6 +11,7 @@ import (
 // lifelines are the nodes that asked for tasks of a queue and got none. Each is
 // told once when there are some.
 type lifelines struct {
+	engine *env
 	method string // by which they are told
 
 	// A submit looks at it every time, without the lock: nearly always nobody waits.
@@ -21,9 +22,15 @@ type lifelines struct {
 	askers map[string]map[string]struct{}
 }
 
+// newLifelines returns lifelines whose nodes are told by a call of method.
+func newLifelines(e *env, method string) *lifelines {
+	return &lifelines{engine: e, method: method, askers: map[string]map[string]struct{}{}}
+}
+
 // maxLifelines bounds them; who is not remembered asks again after a while.
 const maxLifelines = 4096
 
+// remember notes that a peer waits for tasks of a queue.
 func (l *lifelines) remember(queue, peer string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -80,14 +87,14 @@ func (l *lifelines) purge(peers map[string]Peer) {
 }
 
 // tellOf tells up to n of those who wait for it that an origin has tasks, and returns how many.
-func (e *Engine) tellOf(l *lifelines, queue, origin string, n int) int {
+func (l *lifelines) tellOf(queue, origin string, n int) int {
 	peers := l.take(queue, origin, n)
 	for _, peer := range peers {
-		e.run(func() {
+		l.engine.run(func() {
 			// Whoever has become busy, or has died, must not be the only one to know.
-			next := sync.OnceFunc(func() { e.tellOf(l, queue, origin, 1) })
+			next := sync.OnceFunc(func() { l.tellOf(queue, origin, 1) })
 			defer time.AfterFunc(l.patience(), next).Stop()
-			if !e.feed(l, peer, queue, origin) {
+			if !l.feed(peer, queue, origin) {
 				next()
 			}
 		})
@@ -102,12 +109,12 @@ func (l *lifelines) patience() time.Duration {
 }
 
 // feed tells a node that an origin has tasks. False: it has no room for any, or did not hear.
-func (e *Engine) feed(l *lifelines, peer, queue, origin string) bool {
-	ctx, cancel := context.WithTimeout(e.ctx, askTimeout)
+func (l *lifelines) feed(peer, queue, origin string) bool {
+	ctx, cancel := context.WithTimeout(l.engine.ctx, askTimeout)
 	defer cancel()
 	// News, and not tasks: a pushed task would need an owner while it is on its way.
 	began := time.Now()
-	raw, err := e.peers.Call(ctx, peer, l.method, pack(&feed{queue: queue, origin: origin}))
+	raw, err := l.engine.peers.Call(ctx, peer, l.method, pack(&feed{queue: queue, origin: origin}))
 	if err == nil {
 		was := l.trip.Load()
 		l.trip.Store(was + (int64(time.Since(began))-was)/4)
@@ -125,7 +132,7 @@ func (v *volatile) surplus() {
 	if n <= 0 {
 		return
 	}
-	told := v.engine.tellOf(&v.engine.lifelines, v.queue, v.engine.self, n)
+	told := v.engine.lifelines.tellOf(v.queue, v.engine.self, n)
 	if !v.offering.Load() && v.offering.CompareAndSwap(false, true) {
 		v.engine.run(func() { v.offer(told > 0) })
 	}
@@ -162,7 +169,7 @@ func (v *volatile) offerAll() {
 	for _, p := range peers {
 		if p.Alive && p.Name != e.self && n < maxOffers {
 			n++
-			e.run(func() { e.feed(&e.lifelines, p.Name, v.queue, e.self) })
+			e.run(func() { e.lifelines.feed(p.Name, v.queue, e.self) })
 		}
 	}
 }

@@ -88,11 +88,11 @@ func TestSuccessesDisplaceNoVolatileDeadTask(t *testing.T) {
 		defer stop()
 		dead := submitOne(t, qs[0], Deadline(time.Now().Add(-time.Second)))
 		pass(time.Millisecond)
-		for range maxDone + 2*shards {
+		for range wantMaxDone + 2*wantShards {
 			_, _ = qs[0].Submit(t.Context(), load{})
 		}
 		pass(time.Second)
-		require.Equal(t, Stats{Done: maxDone, Dead: 1}, counts(statsNow(t, qs[0])))
+		require.Equal(t, Stats{Done: wantMaxDone, Dead: 1}, counts(statsNow(t, qs[0])))
 		r, err := qs[0].Wait(t.Context(), dead)
 		require.NoError(t, err)
 		require.Equal(t, "dead", r.State)
@@ -124,7 +124,7 @@ func TestOperatorCallsOnAMistypedNameWarn(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		w.raiseToSecond()
 		var log logtest.Buffer
-		nodes[0].log = slog.New(slog.NewTextHandler(&log, nil))
+		nodes[0].env.log = slog.New(slog.NewTextHandler(&log, nil))
 		for name, call := range map[string]func(*Queue[load]) error{
 			"pause":   func(q *Queue[load]) error { return q.Pause(t.Context()) },
 			"resume":  func(q *Queue[load]) error { return q.Resume(t.Context()) },

@@ -146,7 +146,7 @@ func (h *hand) await(ctx context.Context, l *loan, so func() bool) {
 
 // onRenew holds its answer back until it has news or the next renewal is due: so a cancellation
 // reaches the thief at once, and one that is lost is made up for by the same means.
-func (e *Engine) onRenew(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
+func (e *durableEngine) onRenew(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
 	came := e.clock()
 	var m renewRequest
 	if err := unpack(req, &m); err != nil {
@@ -183,14 +183,12 @@ func (h *hand) answerRenew(ctx context.Context, from string, m *renewRequest, ca
 
 // impatient reports whether the node leaves, and has waited for its thieves as long as for its own handlers.
 func (d *durable) impatient() bool {
-	e := d.engine
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.drained && (e.interrupted.Err() != nil || time.Since(e.leftAt) >= time.Duration(d.drain.Load()))
+	leftAt, draining := d.engine.drainingSince()
+	return draining && (d.engine.interrupted.Err() != nil || time.Since(leftAt) >= time.Duration(d.drain.Load()))
 }
 
 // onRepay answers when the ledger has, so that the thief knows as much as if it had asked there.
-func (e *Engine) onRepay(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
+func (e *durableEngine) onRepay(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
 	var m repayment
 	var f machine.Finish
 	if err := unpack(req, &m); err != nil {
@@ -256,7 +254,7 @@ func (h *hand) repaid(l *loan, said *machine.End) {
 		}
 		l.tell()
 	}
-	end := c.job.ended(v)
+	end := endOf(c.job, v)
 	end.Node, end.Reader = l.key.thief, said.Reader
 	c.addProgress(&end)
 	h.report(end)

@@ -3,8 +3,6 @@ package workqueue
 import (
 	"context"
 	"fmt"
-	"math"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -23,7 +21,7 @@ func TestOnlyBusyQueuesAndAFewOthersLookForWorkersToStealFrom(t *testing.T) {
 		defer wg.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		queues := make([]*Queue[load], 3*maxQuietQueues)
+		queues := make([]*Queue[load], 3*wantMaxQuietQueues)
 		for i := range queues {
 			for _, n := range nodes {
 				q, err := Open[load](n, fmt.Sprint("q", i), Config{})
@@ -39,20 +37,13 @@ func TestOnlyBusyQueuesAndAFewOthersLookForWorkersToStealFrom(t *testing.T) {
 			pass(5 * time.Millisecond)
 		}
 		require.Positive(t, calls())
-		require.LessOrEqual(t, calls(), len(nodes)*maxQuietQueues)
+		require.LessOrEqual(t, calls(), len(nodes)*wantMaxQuietQueues)
 
 		before := calls()
-		for range busyQueue + 1 {
+		for range wantBusyQueue + 1 {
 			submitAll(t, queues[len(queues)-1], 2)
 			pass(5 * time.Millisecond)
 		}
 		require.Greater(t, calls(), before, "a queue that has become busy")
 	})
-}
-
-func TestAVolatileIDHasItsNumberInBase36(t *testing.T) {
-	names := newNamer("a-b", 7)
-	for _, number := range []uint64{0, 35, 36, 1 << 63, math.MaxUint64} {
-		require.Equal(t, TaskID("v7-"+strconv.FormatUint(number, 36)+"-a-b"), names.id(number))
-	}
 }

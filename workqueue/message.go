@@ -27,6 +27,11 @@ const (
 	methodSpare  = "workqueue/spare"  // feed -> feedAnswer
 )
 
+const (
+	stealBatch = 512       // tasks that a thief gets at once
+	stealBytes = 256 << 10 // of their payloads, unless one alone has more
+)
+
 var errMalformed = errors.New("workqueue: malformed message")
 
 // scribe walks the fields of a message, writing them or reading them.
@@ -100,6 +105,7 @@ func (s *scribe) str(v *string) {
 	*v = string(raw)
 }
 
+// message is a request or a response.
 type message interface{ fields(s *scribe) }
 
 // Messages that carry tasks by the hundred are read into room that is used again. Who is
@@ -109,6 +115,7 @@ var (
 	reports = sync.Pool{New: func() any { return new(report) }}
 )
 
+// pack encodes a message.
 func pack(m message) []byte {
 	s := scribe{b: make([]byte, 0, size(m))}
 	m.fields(&s)
@@ -131,6 +138,7 @@ func size(m message) int {
 	return n
 }
 
+// unpack decodes b into m, whose byte slices then alias b.
 func unpack(b []byte, m message) error {
 	s := scribe{b: b, reading: true}
 	m.fields(&s)
@@ -310,6 +318,7 @@ type rowRequest struct{ queue string }
 
 func (m *rowRequest) fields(s *scribe) { s.str(&m.queue) }
 
+// rowAnswer lists the nodes that took tasks.
 type rowAnswer struct{ by []NodeLoad }
 
 func (m *rowAnswer) fields(s *scribe) {
@@ -389,6 +398,7 @@ func (m *renewRequest) fields(s *scribe) {
 	s.int(&m.revoked)
 }
 
+// renewAnswer extends a loan, or says that it is over.
 type renewAnswer struct {
 	term     time.Duration // as in borrowAnswer
 	over     bool          // the loan is repaid, or has run out

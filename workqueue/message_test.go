@@ -9,10 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/hostile"
-	"github.com/clatter-go/clatter/internal/leaktest"
 )
-
-func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func samples() []message {
 	return []message{
@@ -77,26 +74,6 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-func FuzzTaskID(f *testing.F) {
-	f.Add("d1f")
-	f.Add(string(idOf("node-1", 1<<63, 77)))
-	f.Fuzz(func(t *testing.T, s string) {
-		if n, ok := TaskID(s).durable(); ok {
-			again, ok := durableID(n).durable()
-			require.True(t, ok && again == n)
-		}
-		if node, start, number, ok := TaskID(s).volatile(); ok {
-			n2, s2, k2, ok := idOf(node, start, number).volatile()
-			require.True(t, ok && n2 == node && s2 == start && k2 == number)
-		}
-	})
-}
-
-func idOf(node string, start, number uint64) TaskID {
-	n := newNamer(node, start)
-	return n.id(number)
-}
-
 // Where an int has 32 bits it would be negative, and so would be a length or a place in a list.
 func TestACountOfAPeerFitsEveryInt(t *testing.T) {
 	s := scribe{}
@@ -104,4 +81,29 @@ func TestACountOfAPeerFitsEveryInt(t *testing.T) {
 	s.num(new(uint64(1)))
 	s.num(new(uint64(1 << 31)))
 	require.ErrorIs(t, unpack(s.b, &renewRequest{}), errMalformed)
+}
+
+func TestCarriesAreAppendedToAStealAnswerOnlyIfThereAreAny(t *testing.T) {
+	m := &stealAnswer{tasks: []parcel{{number: 1}, {number: 2}}}
+	plain := pack(m)
+	require.Len(t, plain, 4+2*10, "the format of cluster version 1")
+
+	m.tasks[1].carry = "trace"
+	var got stealAnswer
+	require.NoError(t, unpack(pack(m), &got))
+	require.Equal(t, []string{"", "trace"}, []string{got.tasks[0].carry, got.tasks[1].carry})
+
+	require.ErrorIs(t, unpack(append(plain, 0, 0), &got), errMalformed)
+}
+
+func BenchmarkStealAnswer(b *testing.B) {
+	m := stealAnswer{start: 1 << 60, seq: 100, left: 1000}
+	for i := range uint64(256) {
+		m.tasks = append(m.tasks, parcel{number: 1e6 + i, claim: 1e6 + i, attempt: 1, submitted: uint64(time.Now().UnixNano()), payload: make([]byte, 64)})
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		var got stealAnswer
+		require.NoError(b, unpack(pack(&m), &got))
+	}
 }

@@ -42,7 +42,7 @@ func (q *Queue[T]) wrap(h Handler[T], all []Middleware) (Handler[T], error) {
 	return func(ctx context.Context, t *Task[T]) error {
 		own := t.job.allowance()
 		return run(ctx, TaskInfo{
-			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Node: q.engine.self,
+			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Node: q.engine.env.self,
 			OrderKey: t.OrderKey, Submitted: t.Submitted, payload: t.job.payload, task: t,
 			MaxAttempts: own.attempts, Timeout: own.timeout,
 		})

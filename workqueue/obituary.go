@@ -17,7 +17,7 @@ type obituary struct {
 	unsaid int
 }
 
-func (o *obituary) tell(e *Engine, queue string, j *job, what, why string) {
+func (o *obituary) tell(e *env, queue string, j *job, what, why string) {
 	o.mu.Lock()
 	now := time.Now()
 	if !o.said.IsZero() && now.Sub(o.said) < sayEvery {

@@ -15,12 +15,13 @@ import (
 
 // beginSubmit calls the Submit hooks for n tasks. The result's Carry is empty if it cannot travel
 // with them.
-func (x *executor) beginSubmit(ctx context.Context, e *Engine, n int) (context.Context, hooks.Submit) {
+func (x *executor) beginSubmit(ctx context.Context, n int) (context.Context, hooks.Submit) {
+	e := x.env
 	if !e.hooks.Submits() {
 		return ctx, hooks.Submit{}
 	}
 	ctx, s := e.hooks.Submit(ctx, x.queue, n)
-	if s.Carry != "" && (len(s.Carry) > observe.MaxCarry || !x.carries(ctx, e)) {
+	if s.Carry != "" && (len(s.Carry) > observe.MaxCarry || !x.carries(ctx)) {
 		s.Carry = ""
 		x.metrics.CarryDropped(uint64(n))
 	}
@@ -29,9 +30,10 @@ func (x *executor) beginSubmit(ctx context.Context, e *Engine, n int) (context.C
 
 // carries reports whether the cluster's version lets tasks have a carry. It asks only if this node
 // has not heard the version yet, and never for a volatile queue, whose Submit does not block.
-func (x *executor) carries(ctx context.Context, e *Engine) bool {
+func (x *executor) carries(ctx context.Context) bool {
+	e := x.env
 	v := e.hooks.Version()
-	if v == 0 && x.cfg.Mode == Durable {
+	if v == 0 && x.cfg.durable {
 		// After another error the submit fails too, or else the state machine decides.
 		return !errors.Is(e.requireSecond(ctx), consensus.ErrVersion)
 	}
@@ -52,7 +54,7 @@ func (t *timetable) sendTicks(ctx context.Context, c *machine.Cron) (machine.Res
 	if len(c.Tasks) == 0 || !d.engine.hooks.Submits() {
 		return t.send(ctx, c)
 	}
-	ctx, observed := d.beginSubmit(ctx, d.engine, len(c.Tasks))
+	ctx, observed := d.beginSubmit(ctx, len(c.Tasks))
 	for i := range c.Tasks {
 		c.Tasks[i].Carry = observed.Carry
 	}
@@ -91,15 +93,16 @@ func sampled(number uint64) bool {
 
 // begin reports the beginning of an attempt and returns the handler's context. A hook may take longer
 // than the claim lasts: then the error is the cause, and the handler must not start.
-func (a *attempt) begin(ctx context.Context, e *Engine, x *executor, j *job) (_ context.Context, err error) {
+func (a *attempt) begin(ctx context.Context, x *executor, j *job) (_ context.Context, err error) {
+	e := x.env
 	if e.hooks.Attempts() {
-		t := observe.Task{Queue: x.queue, ID: string(j.id), Attempt: int(j.attempt), Stolen: j.stolen(), Submitted: time.Unix(0, j.submitted)}
+		t := observe.Task{Queue: x.queue, ID: string(j.id), Attempt: int(j.attempt), Stolen: j.owner.stolen(), Submitted: time.Unix(0, j.submitted)}
 		ctx, a.hooks = e.hooks.Attempt(ctx, t, j.carry)
 		if a.hooked = true; ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
 	}
-	if x.metrics != nil && (j.hand != nil || sampled(j.number)) {
+	if x.metrics != nil && (x.cfg.durable || sampled(j.number)) {
 		a.measure(x, j)
 	}
 	return ctx, err
@@ -107,7 +110,7 @@ func (a *attempt) begin(ctx context.Context, e *Engine, x *executor, j *job) (_ 
 
 func (a *attempt) measure(x *executor, j *job) {
 	a.metrics, a.began, a.weight = x.metrics, time.Now(), 1
-	if j.hand == nil {
+	if !x.cfg.durable {
 		a.weight = volatileSample
 	}
 	if j.attempt == 1 {
@@ -132,7 +135,7 @@ func (a *attempt) report(err error) {
 }
 
 // endLost is end for a caller that must not block.
-func (a attempt) endLost(e *Engine, cause error) {
+func (a attempt) endLost(e *env, cause error) {
 	if !a.hooked {
 		a.end(cause)
 		return

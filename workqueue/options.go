@@ -38,8 +38,8 @@ func (s *spec) demand() *demands {
 	return s.demands
 }
 
-// named is the option that asked for something.
-func (d *demands) named() string {
+// demandedBy is the option that asked for something.
+func demandedBy(d *demands) string {
 	switch {
 	case d.inTx:
 		return "InTx"
@@ -146,19 +146,18 @@ func (j *job) allowance() allowance {
 }
 
 // allowed is what holds for an attempt: where the task has nothing of its own, the Config.
-func (j *job) allowed(c *Config) allowance {
+func (j *job) allowed(c *options) allowance {
 	own := j.allowance()
 	return allowance{cmp.Or(own.attempts, c.MaxAttempts), cmp.Or(own.timeout, c.Timeout)}
 }
 
 const (
-	noTask   = "names %.80q, which is no task of a durable queue"
 	maxLabel = 64
 	maxAfter = 100
 )
 
-// check refuses what no node and no task could ever meet.
-func (d *demands) check() error {
+// checkDemands refuses what no node and no task could ever meet.
+func checkDemands(d *demands) error {
 	if d == nil {
 		return nil
 	}
@@ -181,30 +180,27 @@ func (d *demands) check() error {
 		errs = append(errs, invalid("After", "has %d tasks, at most %d are allowed", len(d.after), maxAfter))
 	}
 	for _, id := range d.after {
-		if _, ok := id.durable(); !ok {
+		if _, ok := parseDurableID(id); !ok {
 			errs = append(errs, invalid("After", noTask, string(id)))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// ledger adds the demands to a task.
-func (d *demands) ledger(t *machine.TaskSpec) {
+// addDemands adds the demands to a task.
+func addDemands(t *machine.TaskSpec, d *demands) {
 	if d == nil {
 		return
 	}
 	t.Needs, t.Soft, t.FairKey = sortedLabels(d.labels), d.soft, d.fairKey
 	for _, id := range d.after {
-		n, _ := id.durable()
+		n, _ := parseDurableID(id)
 		t.After = append(t.After, n)
 	}
 }
 
 // submitIn hands the task to its transaction.
-func (d *durable) submitIn(ctx context.Context, s *spec) error {
-	if s.named {
-		return invalid("OnceKey", "cannot be beside InTx: give kv.OnceKey to Txn, which names the whole transaction")
-	}
+func (d *durable) submitIn(ctx context.Context, s *taskSpec) error {
 	if err := d.supports(ctx, *s); err != nil {
 		return err
 	}
@@ -218,7 +214,7 @@ func (d *durable) submitIn(ctx context.Context, s *spec) error {
 	}
 	ids := s.demands.ids
 	s.demands.tx.Submit(kv.Submission{
-		Queue: d.queue, Task: s.ledger(time.Now()),
+		Queue: d.queue, Task: ledgerTask(s, time.Now()),
 		Taken: func(id machine.TaskID) {
 			for _, to := range ids {
 				*to = durableID(id)

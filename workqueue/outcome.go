@@ -33,7 +33,7 @@ func checkOnce(id string, named bool, m Mode) error {
 
 // named is the OnceKey of a submit. Times are left out, because a repeat asks for a
 // delay from its own now.
-func named(queue, once string, specs []spec) machine.OnceKey {
+func named(queue, once string, specs []taskSpec) machine.OnceKey {
 	if once == "" {
 		return machine.OnceKey{}
 	}

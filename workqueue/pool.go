@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -15,6 +16,17 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/handling"
 )
+
+// unboundedDrain is how long a node that leaves without a deadline waits for work that has no
+// Workers.Drain: reservations, and its volatile tasks on other nodes.
+const unboundedDrain = 30 * time.Second
+
+// poolOptions are those of one Handle call.
+type poolOptions struct {
+	N      int
+	Drain  time.Duration
+	single bool // the one worker runs one task
+}
 
 // pool is the workers of one Handle call.
 //
@@ -35,7 +47,8 @@ func (p *pool) stopped() bool { return p.over.Load() }
 
 // serve runs workers until ctx ends or the engine stops, hands back what was not
 // started, and returns when the handlers have returned.
-func (x *executor) serve(ctx context.Context, e *Engine, w Workers, run func(ctx context.Context, j *job) *verdict) error {
+func (x *executor) serve(ctx context.Context, w poolOptions, run func(ctx context.Context, j *job) *verdict) error {
+	e := x.env
 	// The handlers' ctx keeps ctx's values and not its end: when ctx ends, running handlers have
 	// [Workers].Drain to finish what they have begun.
 	handlers, end := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -221,13 +234,13 @@ var succeeded = &verdict{end: done}
 func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict {
 	return func(ctx context.Context, j *job) *verdict {
 		// The cause tells the handler why, and judge whose fault it was.
-		if timeout := j.allowed(&q.cfg).timeout; timeout > 0 {
+		if timeout := j.allowed(&q.executor.cfg).timeout; timeout > 0 {
 			limited, cancel := context.WithTimeoutCause(ctx, timeout, ErrTimeout)
 			defer cancel()
 			ctx = limited
-			defer q.executor.giveUp(ctx, q.engine, j, timeout)()
+			defer q.executor.giveUp(ctx, j, timeout)()
 		}
-		t := newTask[T](j)
+		t := q.newTask(j)
 		returned := false
 		var observed attempt
 		defer func() {
@@ -235,15 +248,15 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 			// and the queue nothing: see worker.ended.
 			if !returned {
 				observed.end(errGoexit)
-				q.executor.keeper.end(j, q.failure(ctx, t, errGoexit))
+				q.executor.keeper.end(j, q.executor.failure(ctx, j, t.checkpoint, errGoexit))
 			}
 		}()
 		if err := decodePayload(j.payload, &t.Payload); err != nil {
-			v := q.declineInPool(ctx, j, err)
+			v := q.executor.declineInPool(ctx, reflect.TypeFor[T](), j, err)
 			returned = true
 			return v
 		}
-		own, err := observed.begin(ctx, q.engine, q.executor, j)
+		own, err := observed.begin(ctx, q.executor, j)
 		if err == nil {
 			err = q.call(own, h, t)
 		}
@@ -251,7 +264,7 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 		v := succeeded
 		switch {
 		case err != nil:
-			v = new(q.failure(ctx, t, err)) // its Error method may end the goroutine, too
+			v = new(q.executor.failure(ctx, j, t.checkpoint, err)) // its Error method may end the goroutine, too
 		case t.result != nil:
 			v = &verdict{end: done, result: t.result}
 		}
@@ -261,35 +274,32 @@ func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *job) *verdict 
 }
 
 // failure is what follows from the error of an attempt, and what the log is told of it.
-func (q *Queue[T]) failure(ctx context.Context, t *Task[T], err error) verdict {
-	v := judge(ctx, q.cfg, t.job, err)
+func (x *executor) failure(ctx context.Context, j *job, checkpoint []byte, err error) verdict {
+	v := judge(ctx, x.cfg, j, err)
 	if v.end == dead {
-		q.executor.dead.tell(q.engine, q.name, t.job, "a task is dead", v.err)
+		x.dead.tell(x.env, x.queue, j, "a task is dead", v.err)
 	}
 	// Only failed attempts keep one: a finished task has nothing to resume.
-	v.checkpoint = t.checkpoint
+	v.checkpoint = checkpoint
 	return v
 }
 
-func newTask[T any](j *job) *Task[T] {
+func (q *Queue[T]) newTask(j *job) *Task[T] {
 	t := &Task[T]{
 		ID: j.id, Attempt: int(j.attempt), OrderKey: j.orderKey,
-		Stolen: j.stolen(), Submitted: time.Unix(0, j.submitted), job: j, checkpoint: j.checkpoint,
+		Stolen: j.owner.stolen(), Submitted: time.Unix(0, j.submitted), job: j, checkpoint: j.checkpoint,
 	}
-	if j.hand != nil {
+	if q.cfg.Mode == Durable {
 		t.Claim = lock.Token(j.claim)
 	}
 	return t
 }
 
-// stolen is [Task].Stolen.
-func (j *job) stolen() bool { return j.from != nil || j.hand != nil && j.hand.borrowed() }
-
 // giveUp ends the attempt of a handler that is not back a Lease after its time: its node renews
 // the claim for as long as it lives, so nobody else would ever get the task. The handler keeps
 // its worker, and what it reports later changes nothing. back is called when it returns.
-func (x *executor) giveUp(ctx context.Context, e *Engine, j *job, timeout time.Duration) (back func()) {
-	if j.hand == nil {
+func (x *executor) giveUp(ctx context.Context, j *job, timeout time.Duration) (back func()) {
+	if !x.cfg.durable {
 		return func() {}
 	}
 	returned := make(chan bool) // true: it was given up
@@ -302,11 +312,11 @@ func (x *executor) giveUp(ctx context.Context, e *Engine, j *job, timeout time.D
 			return
 		case <-time.After(x.cfg.Lease):
 		}
-		e.log.Warn("a handler ignores the end of its ctx: its task is given up, its worker is not free", "queue", x.queue, "task", j.id, "attempt", j.attempt)
+		x.env.log.Warn("a handler ignores the end of its ctx: its task is given up, its worker is not free", "queue", x.queue, "task", j.id, "attempt", j.attempt)
 		x.stuck.Add(1)
 		v := judge(ctx, x.cfg, j, ErrTimeout)
 		if v.end == dead {
-			x.dead.tell(e, x.queue, j, "a task is dead", v.err)
+			x.dead.tell(x.env, x.queue, j, "a task is dead", v.err)
 		}
 		x.keeper.end(j, v)
 		returned <- true
@@ -320,7 +330,7 @@ func (x *executor) giveUp(ctx context.Context, e *Engine, j *job, timeout time.D
 }
 
 // judge says what follows from an error of a handler.
-func judge(ctx context.Context, cfg Config, j *job, err error) verdict {
+func judge(ctx context.Context, cfg options, j *job, err error) verdict {
 	text, told := read(err)
 	v := verdict{end: retry, err: clip(text, maxText)}
 	switch {
@@ -356,7 +366,7 @@ func read(err error) (text string, told *outcome) {
 
 // backoff asks the user's function. That decides only about a pause, and must not cost the attempt's
 // end.
-func backoff(cfg Config, attempt int, err error) (d time.Duration) {
+func backoff(cfg options, attempt int, err error) (d time.Duration) {
 	if apart(func() { d = cfg.Backoff(attempt, err) }) != nil {
 		return fullJitter(attempt, err)
 	}
@@ -382,6 +392,7 @@ func apart(fn func()) error {
 	return failed
 }
 
+// clip cuts s to n bytes of valid UTF-8.
 func clip(s string, n int) string {
 	if len(s) <= n {
 		return s
@@ -395,7 +406,7 @@ func (q *Queue[T]) call(ctx context.Context, h Handler[T], t *Task[T]) (err erro
 		// The stack goes to the log here, where it is still known, and only the value to the task:
 		// results are stored, and stacks are long.
 		if p := recover(); p != nil {
-			q.engine.log.Warn("a handler panicked", "queue", q.name, "task", t.ID, "attempt", t.Attempt, "panic", p, "stack", string(debug.Stack()))
+			q.engine.env.log.Warn("a handler panicked", "queue", q.name, "task", t.ID, "attempt", t.Attempt, "panic", p, "stack", string(debug.Stack()))
 			err = fmt.Errorf("handler panicked: %v", p)
 		}
 	}()

@@ -78,7 +78,7 @@ func (q *Queue[T]) Progress(ctx context.Context) iter.Seq[Progress] {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
-			case <-q.engine.ctx.Done():
+			case <-q.engine.env.ctx.Done():
 				return // what is left will never be finished here
 			}
 		}
@@ -105,7 +105,7 @@ func (h *course) look(s *Stats, now time.Time) Progress {
 		Done: s.Succeeded - h.first.Succeeded, Failed: s.Failed - h.first.Failed, Running: s.Running, Stolen: s.Stolen - h.first.Stolen,
 	}
 	finished := p.Done + p.Failed
-	p.Total = finished + s.unfinished()
+	p.Total = finished + unfinished(s)
 	h.looks = append(h.looks, glance{now, finished})
 	h.looks = h.looks[max(0, len(h.looks)-rateOver-1):]
 	if first := h.looks[0]; now.After(first.at) {

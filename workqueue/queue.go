@@ -60,9 +60,10 @@ func (q *Queue[T]) open(h Host, cfg Config) (err error) {
 	if err := cfg.outlives(q.engine.leastLease); err != nil {
 		return err
 	}
-	if q.executor, err = q.engine.open(q.name, cfg); err == nil {
+	opened, err := q.engine.open(q.name, cfg)
+	if err == nil {
 		// Not ours: the first Open of the name has decided for the whole node.
-		q.cfg = q.executor.cfg
+		q.cfg, q.executor = opened.cfg, opened.executor
 	}
 	return err
 }
@@ -83,10 +84,10 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 	if err != nil {
 		return "", q.failed("submit to", err)
 	}
-	if !q.engine.hooks.Submits() {
+	if !q.engine.env.hooks.Submits() {
 		return q.submit(ctx, &s)
 	}
-	ctx, observed := q.executor.beginSubmit(ctx, q.engine, 1)
+	ctx, observed := q.executor.beginSubmit(ctx, 1)
 	s.carry = observed.Carry
 	id, err := q.submit(ctx, &s)
 	observed.End(string(id), err)
@@ -95,7 +96,10 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 
 func (q *Queue[T]) submit(ctx context.Context, s *spec) (TaskID, error) {
 	if d, ok := q.executor.keeper.(*durable); ok && s.demands != nil && s.demands.inTx {
-		if err := d.submitIn(ctx, s); err != nil {
+		if s.named {
+			return "", q.failed("submit to", invalid("OnceKey", "cannot be beside InTx: give kv.OnceKey to Txn, which names the whole transaction"))
+		}
+		if err := d.submitIn(ctx, &s.taskSpec); err != nil {
 			return "", q.failed("submit to", err)
 		}
 		return "", nil
@@ -116,9 +120,9 @@ func (q *Queue[T]) submitOne(ctx context.Context, s *spec) (TaskID, error) {
 		if err := v.admit(ctx, 1, len(s.payload)+len(s.carry)); err != nil {
 			return "", err
 		}
-		return v.accept(s, time.Now()), nil
+		return v.accept(&s.taskSpec, time.Now()), nil
 	}
-	ids, err := q.executor.keeper.submit(ctx, s.once, []spec{*s})
+	ids, err := q.executor.keeper.submit(ctx, s.once, []taskSpec{s.taskSpec})
 	if len(ids) == 0 {
 		return "", err
 	}
@@ -144,7 +148,7 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 	if err != nil {
 		return nil, q.failed("submit to", err)
 	}
-	var specs []spec
+	var specs []taskSpec
 	size := 0
 	for payload, own := range tasks {
 		s, err := q.spec(payload, opts, own)
@@ -154,7 +158,7 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 		if err := s.alone(); err != nil {
 			return nil, q.failed("submit to", err)
 		}
-		specs = append(specs, s)
+		specs = append(specs, s.taskSpec)
 		size += len(s.payload)
 		// Counted while they come, so that an endless sequence is refused and not collected.
 		switch {
@@ -167,7 +171,7 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 	if len(specs) == 0 {
 		return nil, nil
 	}
-	ctx, observed := q.executor.beginSubmit(ctx, q.engine, len(specs))
+	ctx, observed := q.executor.beginSubmit(ctx, len(specs))
 	for i := range specs {
 		specs[i].carry = observed.Carry
 	}
@@ -236,11 +240,10 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 		return q.failed("handle", err)
 	}
 	if d, ok := q.executor.keeper.(*durable); ok {
-		d.drain.Store(int64(w.Drain))
-		defer d.engine.run(d.withdraw)
+		defer d.handling(w.Drain)()
 	}
-	defer q.executor.readers.use(q.engine, reflect.TypeFor[T]())()
-	return q.executor.serve(ctx, q.engine, w, q.run(h))
+	defer q.executor.readers.use(q.engine.env, reflect.TypeFor[T]())()
+	return q.executor.serve(ctx, poolOptions{N: w.N, Drain: w.Drain}, q.run(h))
 }
 
 // Wait returns the result of a task when it is finished, at once if it is already.

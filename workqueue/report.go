@@ -121,6 +121,12 @@ func (t *thief) settled(n int, unstuck bool) {
 	}
 }
 
+// hold keeps reported from returning until release is called.
+func (t *thief) hold() { t.unsent.Add(1) }
+
+// release undoes hold.
+func (t *thief) release() { t.settled(1, false) }
+
 // mourning is how long a node that was declared dead may come back and has lost nothing, as a
 // process does that only stood still. Membership has as long to show a node that has found us
 // before it did.

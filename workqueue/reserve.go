@@ -76,9 +76,9 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	if ctx.Err() != nil {
 		return nil, q.failed("reserve from", context.Cause(ctx))
 	}
-	defer q.executor.readers.use(q.engine, reflect.TypeFor[T]())()
+	defer q.executor.readers.use(q.engine.env, reflect.TypeFor[T]())()
 	got := make(chan *Reservation[T])
-	ended, stop, started := q.executor.lend(ctx, q.engine, func(own context.Context, j *job, part func()) verdict {
+	ended, stop, started := q.executor.lend(ctx, func(own context.Context, j *job, part func()) verdict {
 		r := q.reservation(own, j, d, part)
 		select {
 		case got <- r:
@@ -96,7 +96,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	select {
 	case r := <-got:
 		if err := wire.Unmarshal(r.job.payload, &r.Payload); err != nil {
-			_ = r.settle(ctx, "hand back", q.decline(r.job, err), err) // goes on in the background if it has to; its Retry would pass for a reservation
+			_ = r.settle(ctx, "hand back", q.executor.decline(reflect.TypeFor[T](), r.job, err), err) // goes on in the background if it has to; its Retry would pass for a reservation
 			return nil, q.failed("reserve from", err)
 		}
 		r.observe()
@@ -111,7 +111,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 
 // lend adds a worker that runs one task. While it waits or runs it counts as one of the crew;
 // part is called before its task ends, or the ledger would be asked for another one in its name.
-func (x *executor) lend(ctx context.Context, e *Engine, run func(ctx context.Context, j *job, part func()) verdict) (ended <-chan error, stop func(), ok bool) {
+func (x *executor) lend(ctx context.Context, run func(ctx context.Context, j *job, part func()) verdict) (ended <-chan error, stop func(), ok bool) {
 	// Without the end of ctx, which bounds the wait for a task and not the time that it may take.
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
 	part := sync.OnceFunc(func() { x.stuck.Add(1) })
@@ -123,10 +123,10 @@ func (x *executor) lend(ctx context.Context, e *Engine, run func(ctx context.Con
 		x.lent.Add(-1)
 		x.keeper.hungry()
 	}
-	ok = e.run(func() {
+	ok = x.env.run(func() {
 		defer back()
 		// It has no time of its own to drain: that of the reservation ends it, or the node that leaves.
-		over <- x.serve(serving, e, Workers{N: 1, Drain: math.MaxInt64, single: true}, func(ctx context.Context, j *job) *verdict {
+		over <- x.serve(serving, poolOptions{N: 1, Drain: math.MaxInt64, single: true}, func(ctx context.Context, j *job) *verdict {
 			defer stop()
 			return new(run(ctx, j, part))
 		})
@@ -139,7 +139,7 @@ func (x *executor) lend(ctx context.Context, e *Engine, run func(ctx context.Con
 }
 
 func (q *Queue[T]) reservation(ctx context.Context, j *job, d time.Duration, part func()) *Reservation[T] {
-	r := &Reservation[T]{Task: newTask[T](j), queue: q, part: part, over: make(chan struct{})}
+	r := &Reservation[T]{Task: q.newTask(j), queue: q, part: part, over: make(chan struct{})}
 	r.ctx, r.end = context.WithCancelCause(ctx)
 	r.timer = time.AfterFunc(d, func() { r.end(ErrTimeout) })
 	return r
@@ -148,7 +148,7 @@ func (q *Queue[T]) reservation(ctx context.Context, j *job, d time.Duration, par
 // observe reports the beginning of the attempt, and its end if the reservation is over by then.
 func (r *Reservation[T]) observe() {
 	var a attempt
-	r.hooked, _ = a.begin(r.ctx, r.queue.engine, r.queue.executor, r.job) // the caller sees the error in Context
+	r.hooked, _ = a.begin(r.ctx, r.queue.executor, r.job) // the caller sees the error in Context
 	r.mu.Lock()
 	over := r.answer != nil
 	r.observed = a
@@ -175,8 +175,8 @@ func (r *Reservation[T]) wait() verdict {
 	}
 	r.answer = &answer{known: make(chan struct{})}
 	r.answer.is(r.lost())
-	r.observed.endLost(r.queue.engine, context.Cause(r.ctx))
-	return judge(r.ctx, r.queue.cfg, r.job, context.Cause(r.ctx))
+	r.observed.endLost(r.queue.engine.env, context.Cause(r.ctx))
+	return judge(r.ctx, r.queue.executor.cfg, r.job, context.Cause(r.ctx))
 }
 
 // Context ends when the caller has to stop, before anybody else can be given the task. Its cause
@@ -197,7 +197,7 @@ func (r *Reservation[T]) Extend(d time.Duration) error {
 		return r.failed("extend", errSettled)
 	case r.ctx.Err() != nil:
 		return r.failed("extend", context.Cause(r.ctx))
-	case r.queue.engine.sealed.Load():
+	case r.queue.engine.env.sealed.Load():
 		return r.failed("extend", consensus.ErrClosed)
 	// It has rung already, and Context ends in a moment: too late to extend anything.
 	case !r.timer.Stop():
@@ -226,7 +226,7 @@ var errHandedBack = Snooze(0)
 func (r *Reservation[T]) Nack(ctx context.Context, err error) error {
 	v := verdict{end: snooze}
 	if err != nil {
-		v = judge(r.ctx, r.queue.cfg, r.job, err)
+		v = judge(r.ctx, r.queue.executor.cfg, r.job, err)
 	}
 	v.checkpoint = r.checkpoint
 	return r.settle(ctx, "hand back", v, cmp.Or(err, errHandedBack))
@@ -243,7 +243,7 @@ func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict, cau
 		a = &answer{call: call, known: make(chan struct{})}
 		r.answer, observed = a, r.observed
 		r.part()
-		if !r.job.hand.confirm(r.job, r.job.ended(v), a.heard) {
+		if !confirmEnd(r.job, v, a.heard) {
 			a.is(r.lost())
 		}
 		close(r.over)
@@ -262,7 +262,7 @@ func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict, cau
 
 // hear waits for the ledger's word.
 func (r *Reservation[T]) hear(ctx context.Context, a *answer) error {
-	session := r.job.hand.ctx
+	session := claimContext(r.job)
 	select {
 	case <-a.known:
 	case <-session.Done():
@@ -277,7 +277,7 @@ func (r *Reservation[T]) hear(ctx context.Context, a *answer) error {
 
 // lost is why the reservation is over without a word of its owner.
 func (r *Reservation[T]) lost() error {
-	return fmt.Errorf("the reservation is over: %w", cmp.Or(context.Cause(r.ctx), context.Cause(r.job.hand.ctx), ErrNotFound))
+	return fmt.Errorf("the reservation is over: %w", cmp.Or(context.Cause(r.ctx), context.Cause(claimContext(r.job)), ErrNotFound))
 }
 
 func (r *Reservation[T]) failed(what string, err error) error {

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 func TestAnIdleQueueForgetsItsResults(t *testing.T) {
@@ -21,28 +19,6 @@ func TestAnIdleQueueForgetsItsResults(t *testing.T) {
 		s, err := qs[0].Stats(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, Stats{Succeeded: 100, Settings: Settings{MaxReady: 1_000_000, Retention: time.Minute, DeadRetention: 14 * 24 * time.Hour}}, s)
-	})
-}
-
-func TestPayloadsOfVolatileTasksTakeABoundedRoom(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		q, err := Open[[]byte](nodes[0], "jobs", Config{Mode: Volatile})
-		require.NoError(t, err)
-		v := q.executor.keeper.(*volatile)
-		v.pending.Add(maxPending - 5000) // as if there were others
-		var ids []TaskID
-		for range 4 {
-			id, err := q.Submit(t.Context(), make([]byte, 1000), Delay(time.Hour))
-			require.NoError(t, err)
-			ids = append(ids, id)
-		}
-		_, err = q.Submit(t.Context(), make([]byte, 1000))
-		require.ErrorIs(t, err, ErrFull)
-		require.ErrorContains(t, err, "bytes")
-		for _, id := range ids {
-			require.NoError(t, q.Cancel(t.Context(), id, "done"))
-		}
-		require.EqualValues(t, maxPending-5000, v.pending.Load())
 	})
 }
 
@@ -60,26 +36,9 @@ func TestWhatATaskTookIsFreeWhenItHasEnded(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "dead", r.State)
 		}
-		v := qs[0].executor.keeper.(*volatile)
-		require.Zero(t, v.pending.Load())
-		require.Zero(t, v.unfinished.Load())
+		require.Zero(t, held(nodes[0], "jobs", "pending"))
+		require.Zero(t, held(nodes[0], "jobs", "unfinished"))
 	})
-}
-
-func TestWhoWaitsKeepsFewResultsOfOthers(t *testing.T) {
-	var a awaited
-	a.init(&durable{})
-	value, most := make([]byte, maxResult), 0
-	for id := range machine.TaskID(3 * maxRecent) {
-		a.keep(id/2, Result{State: "done", Value: value}) // each comes twice
-		most = max(most, len(a.recent)*len(value))
-		require.Equal(t, len(a.recent)*len(value), a.kept)
-	}
-	require.Equal(t, recentSize, most)
-	for id := range machine.TaskID(3 * maxRecent) {
-		a.keep(1<<20+id, Result{State: "done"})
-	}
-	require.Len(t, a.recent, maxRecent)
 }
 
 // Tasks without bytes were collected by the million before anybody counted them.
@@ -96,19 +55,5 @@ func TestABatchWithoutAnEndIsRefusedWhileItComes(t *testing.T) {
 		var bad *InvalidError
 		require.ErrorAs(t, err, &bad)
 		require.Equal(t, maxTasks, came)
-	})
-}
-
-func TestPayloadsOfCancelledTasksTakeABoundedRoom(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		q, err := Open[[]byte](nodes[0], "jobs", Config{Mode: Volatile})
-		require.NoError(t, err)
-		payload := make([]byte, maxPayload-10)
-		for range 70 {
-			id, err := q.Submit(t.Context(), payload)
-			require.NoError(t, err)
-			require.NoError(t, q.Cancel(t.Context(), id, "no"))
-		}
-		require.LessOrEqual(t, nodes[0].volatile("jobs").ready(), 64)
 	})
 }

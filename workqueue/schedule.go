@@ -16,6 +16,7 @@ type Schedule interface {
 // nodes find the same ones.
 func Every(d time.Duration) Schedule { return every(d) }
 
+// every is the schedule whose ticks are its multiples since the Unix epoch.
 type every time.Duration
 
 func (e every) String() string { return "every " + time.Duration(e).String() }
@@ -52,8 +53,8 @@ const (
 	leastTick = 100 * time.Millisecond
 )
 
-// due returns the ticks between last and now that are to become tasks, the oldest first.
-func (c CatchUp) due(s Schedule, last, now time.Time) (ticks []time.Time) {
+// dueTicks returns the ticks between last and now that are to become tasks, the oldest first.
+func dueTicks(c CatchUp, s Schedule, last, now time.Time) (ticks []time.Time) {
 	from := last
 	if c != RunAll {
 		from = latest(s, last, now)
@@ -111,8 +112,9 @@ func (s sane) Next(after time.Time) (next time.Time) {
 	return next
 }
 
-// check refuses a schedule that has no ticks, or too many.
-func (s sane) check(now time.Time) error {
+// checkSchedule refuses a schedule that has no ticks, or too many.
+func checkSchedule(schedule Schedule, now time.Time) error {
+	s := sane{schedule}
 	first := s.Next(now)
 	if first.IsZero() {
 		return invalid("Schedule", "has no tick to come")

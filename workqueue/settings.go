@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -29,9 +30,12 @@ type Settings struct {
 	DeadRetention     time.Duration
 }
 
+const defaultDeadRetention = 14 * 24 * time.Hour
+
+// settingsOf converts settings as the task table stores them.
 func settingsOf(m *machine.QueueSettings) Settings {
 	s := Settings{MaxReady: int(m.MaxReady), Concurrency: int(m.MaxRunning), ConcurrencyPerKey: int(m.MaxPerKey), Retention: time.Duration(m.Retention)}
-	s.DeadRetention = Config{Retention: s.Retention, DeadRetention: time.Duration(m.DeadRetention)}.deadRetention()
+	s.DeadRetention = cmp.Or(time.Duration(m.DeadRetention), max(defaultDeadRetention, s.Retention))
 	switch {
 	case m.Starts > 0:
 		s.Rate = Rate{Starts: int(m.Starts), Per: time.Duration(m.Per), Burst: int(m.Burst)}
@@ -65,7 +69,7 @@ func (c Config) shared(queue string) machine.QueueSettings {
 		DeadRetention: uint64(c.DeadRetention), MaxPerKey: limitOf(c.ConcurrencyPerKey),
 	}
 	if r := c.Rate; limitOf(r.Starts) != 0 {
-		s.Every, s.Burst, s.Starts, s.Per = uint64(r.every()), uint64(r.Burst), uint64(r.Starts), uint64(r.Per)
+		s.Every, s.Burst, s.Starts, s.Per = uint64(interval(r)), uint64(r.Burst), uint64(r.Starts), uint64(r.Per)
 	}
 	return s
 }
@@ -78,15 +82,12 @@ func limitOf(n int) uint64 {
 	return uint64(n)
 }
 
-// localSettings returns the settings as this node has configured them.
-func (x *executor) localSettings() Settings { return settingsOf(new(x.cfg.shared(x.queue))) }
-
-// changesFrom describes the settings that differ from before. overridden reports whether one of
+// changes describes the settings that differ from before. overridden reports whether one of
 // them was not at its default.
-func (s Settings) changesFrom(before Settings) (text string, overridden bool) {
+func (e *durableEngine) changes(before, after Settings) (text string, overridden bool) {
 	var changes []string
-	was, defaults := before.described(), settingsOf(new(Config{}.withDefaults(0).shared(""))).described()
-	for i, is := range s.described() {
+	was, defaults := describeSettings(before), describeSettings(e.defaults)
+	for i, is := range describeSettings(after) {
 		if is != was[i] {
 			changes = append(changes, fmt.Sprintf("%s from %s to %s", is.name, was[i].value, is.value))
 			overridden = overridden || was[i] != defaults[i]
@@ -97,7 +98,7 @@ func (s Settings) changesFrom(before Settings) (text string, overridden bool) {
 
 type describedSetting struct{ name, value string }
 
-func (s Settings) described() []describedSetting {
+func describeSettings(s Settings) []describedSetting {
 	limit := func(n int, text string) string {
 		if n == 0 {
 			return "unlimited"
@@ -134,7 +135,7 @@ type declared struct {
 
 // settings declares the queue's settings before this node submits, if it sets any.
 func (d *durable) settings(ctx context.Context) error {
-	if d.cfg.set == 0 {
+	if d.explicit == 0 {
 		return nil
 	}
 	return d.declare(ctx, nil)
@@ -167,7 +168,7 @@ func (d *durable) declare(ctx context.Context, worker *hand) error {
 		do, session = own.Do, own.Context()
 	}
 	// After an unknown outcome the next call sends the same declaration, which does no harm.
-	res, err := do(ctx, machine.OpQueue, &machine.Declaration{QueueSettings: d.cfg.shared(d.queue), Set: d.cfg.set, Worker: worker != nil})
+	res, err := do(ctx, machine.OpQueue, &machine.Declaration{QueueSettings: d.configured, Set: d.explicit, Worker: worker != nil})
 	if err == nil {
 		err = refused(res)
 	}
@@ -201,6 +202,12 @@ func (d *durable) isDeclared(worker *hand) bool {
 	return s.submitter != nil && s.submitter.Err() == nil
 }
 
+// handling notes the drain time of a Handle call that begins. done is called when it returns.
+func (d *durable) handling(drain time.Duration) (done func()) {
+	d.drain.Store(int64(drain))
+	return func() { d.engine.run(d.withdraw) }
+}
+
 // withdraw ends the declaration of a worker that has stopped, so that the settings of the other
 // workers apply. A node that leaves ends it with its session.
 func (d *durable) withdraw() {
@@ -214,7 +221,7 @@ func (d *durable) withdraw() {
 		return
 	}
 	s.mu.Lock()
-	stopped := !s.legacy && s.worker == h.ctx && len(d.crew()) == 0 && d.ending.Load() == 0
+	stopped := !s.legacy && s.worker == h.ctx && d.workerCount() == 0 && d.ending.Load() == 0
 	if stopped {
 		s.submitter, s.worker = nil, nil
 	}
@@ -226,7 +233,7 @@ func (d *durable) withdraw() {
 		}
 	}
 	<-s.turn
-	if stopped && len(d.crew()) > 0 { // a new Handle call may have found them still declared
+	if stopped && d.workerCount() > 0 { // a new Handle call may have found them still declared
 		d.redeclare()
 	}
 }
@@ -245,7 +252,7 @@ func (d *durable) redeclare() {
 	s.mu.Lock()
 	s.legacy, s.submitter, s.worker = false, nil, nil
 	s.mu.Unlock()
-	if h := d.holding(); h != nil && len(d.crew()) > 0 {
+	if h := d.holding(); h != nil && d.workerCount() > 0 {
 		d.engine.run(func() {
 			if err := d.declare(h.ctx, h); err != nil { // the next request for tasks tries again
 				d.engine.log.Debug("the settings of a queue could not be declared", "queue", d.queue, "err", err)
@@ -255,7 +262,7 @@ func (d *durable) redeclare() {
 }
 
 // settingsChanged takes an EventSettings and ignores other events. It does not block.
-func (e *Engine) settingsChanged(ev machine.Event) {
+func (e *durableEngine) settingsChanged(ev machine.Event) {
 	if ev.Kind != machine.EventSettings {
 		return
 	}
@@ -283,7 +290,7 @@ func (d *durable) logChange(body []byte) {
 		return
 	}
 	e, inForce := d.engine, settingsOf(&change.After)
-	changes, overridden := inForce.changesFrom(settingsOf(&change.Before))
+	changes, overridden := e.changes(settingsOf(&change.Before), inForce)
 	level, cause := slog.LevelInfo, "set_by"
 	if overridden {
 		level = slog.LevelWarn
@@ -295,7 +302,7 @@ func (d *durable) logChange(body []byte) {
 		e.run(func() {
 			e.log.Log(e.ctx, level, "the settings of a queue have changed", "queue", d.queue, "changes", changes, cause, change.Node)
 		})
-	} else if others, _ := inForce.changesFrom(d.localSettings()); others != "" {
+	} else if others, _ := e.changes(d.cfg.settings, inForce); others != "" {
 		e.run(func() {
 			e.log.Info("another process has changed the settings of a queue: to override one, set it in the Config (workqueue.Unlimited lifts a limit)",
 				"queue", d.queue, "changes", others)
@@ -309,7 +316,7 @@ type upgradeWatch struct{ running atomic.Bool }
 const upgradePoll = 10 * time.Second
 
 // awaitUpgrade has the queues declare their settings once the cluster keeps declarations.
-func (e *Engine) awaitUpgrade() {
+func (e *durableEngine) awaitUpgrade() {
 	if !e.upgrade.running.CompareAndSwap(false, true) {
 		return
 	}
@@ -326,16 +333,4 @@ func (e *Engine) awaitUpgrade() {
 			d.redeclare()
 		}
 	})
-}
-
-// durables returns the durable queues that are open on this node.
-func (e *Engine) durables() (all []*durable) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, x := range e.executors {
-		if d, ok := x.keeper.(*durable); ok {
-			all = append(all, d)
-		}
-	}
-	return all
 }

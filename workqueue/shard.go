@@ -10,6 +10,10 @@ const (
 	// every start and end.
 	shards   = 32
 	pageSize = 128
+
+	maxDone    = 100_000   // finished tasks that a volatile queue remembers
+	maxKept    = 256 << 20 // bytes of their results, as in the ledger
+	maxPending = 1 << 30   // bytes of its unfinished tasks on one node, likewise
 )
 
 // shard has what is known of every 32nd task. Their numbers are consecutive, so they lie in
@@ -123,10 +127,10 @@ func (s *shard) move(r *record, to state) {
 
 // forget drops the finished tasks whose retention is over at now, which counts from when the queue
 // was opened. The shard is locked.
-func (s *shard) forget(now time.Duration, cfg *Config) {
-	s.trim(&s.finished, now-cfg.Retention)
+func (s *shard) forget(now time.Duration, cfg *options) {
+	s.trim(&s.finished, now-cfg.settings.Retention)
 	if s.letters.tasks.len() > 0 {
-		s.trim(&s.letters, now-cfg.deadRetention())
+		s.trim(&s.letters, now-cfg.settings.DeadRetention)
 	}
 }
 
@@ -143,7 +147,7 @@ func (s *shard) trim(a *archive, then time.Duration) {
 		p := s.page(f.number)
 		e := &p.entries[f.number/shards%pageSize]
 		s.count[e.state]--
-		a.kept -= e.result.size()
+		a.kept -= resultSize(e.result)
 		*e = entry{}
 		if p.known--; p.known == 0 {
 			delete(s.pages, p.number)

@@ -7,26 +7,21 @@ import (
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
+const (
+	lookAhead = 5 * time.Millisecond // of work that is fetched beyond the free workers
+	// Nor more than so many batches: one can be under way while the workers have another.
+	batchesAhead = 4
+)
+
 // hungry is told that the executor runs low, or that the workers changed.
 func (v *volatile) hungry() {
-	t := &v.thief
 	v.low.Store(int64(v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch) / 2))
 	v.reclaim()
 	v.surplus()
 	if v.cfg.Steal.Off {
 		return
 	}
-	manned := len(v.crew()) > 0
-	t.mu.Lock()
-	if manned && !t.manned {
-		t.probes = welcomeAsks
-	}
-	t.manned = manned
-	if manned && !t.running {
-		t.running = v.engine.run(t.hunt)
-	}
-	t.mu.Unlock()
-	t.wake()
+	v.thief.staffed(v.workerCount() > 0)
 }
 
 // awaits reports whether the origin is there and waits for the task.
@@ -42,21 +37,15 @@ func (o *origin) awaits(j *job) bool {
 	return o.start == j.start && !o.gone && !o.over
 }
 
-func (v *volatile) hunter() *thief { return &v.thief }
-
 func (v *volatile) prospects(peers []*origin) ([]*origin, bool) { return peers, true }
 
 func (v *volatile) room() int {
-	t := &v.thief
-	workers := len(v.crew())
+	workers := v.workerCount()
 	if workers == 0 || v.engine.isDraining() {
 		return 0
 	}
 	ahead := v.ahead(lookAhead, batchesAhead*v.cfg.Steal.Batch)
-	ready := v.ready()
-	t.mu.Lock()
-	ready += t.wanted
-	t.mu.Unlock()
+	ready := v.ready() + v.thief.coming()
 	free := workers + v.former() - int(v.running.Load()) - ready
 	if free <= 0 && ready > ahead/2 {
 		return 0
@@ -65,10 +54,7 @@ func (v *volatile) room() int {
 }
 
 func (v *volatile) steal(o *origin, want int) {
-	o.mu.Lock()
-	o.ask++
-	m := stealRequest{queue: v.queue, era: o.era, ask: o.ask, ack: o.seq, want: want}
-	o.mu.Unlock()
+	m := o.request(want)
 	ctx, cancel := context.WithTimeout(v.engine.ctx, askTimeout)
 	raw, err := v.engine.peers.Call(ctx, o.name, methodSteal, pack(&m))
 	cancel()
@@ -85,9 +71,23 @@ func (v *volatile) steal(o *origin, want int) {
 	}
 	v.addChunk(jobs)
 	if len(jobs) > 0 && left > 0 { // the rumour goes on to those who wait for us to have work
-		v.engine.tellOf(&v.engine.lifelines, v.queue, o.name, left)
+		v.engine.lifelines.tellOf(v.queue, o.name, left)
 	}
 }
+
+// request returns the next request for volatile tasks.
+func (o *origin) request(want int) stealRequest {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.ask++
+	return stealRequest{queue: o.thief.queue.queue, era: o.era, ask: o.ask, ack: o.seq, want: want}
+}
+
+// local is false: the origin keeps the records of its tasks.
+func (o *origin) local() bool { return false }
+
+// stolen is true for every job of an origin.
+func (o *origin) stolen() bool { return true }
 
 // answered takes the answer to an ask.
 func (o *origin) answered(a *stealAnswer, err error, want int, now time.Time) (jobs []job) {
@@ -124,7 +124,7 @@ func (o *origin) job(p *parcel, now time.Time) job {
 	j := job{
 		number: p.number, claim: machine.Token(p.claim), attempt: int32(p.attempt), failed: int32(p.failed),
 		submitted: int64(p.submitted), payload: p.payload, checkpoint: p.checkpoint, carry: p.carry,
-		from: o, start: o.start, own: p.own.kept(),
+		owner: o, start: o.start, own: p.own.kept(),
 	}
 	if p.left > 0 {
 		j.deadline = later(now, p.left)

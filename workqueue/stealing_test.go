@@ -129,8 +129,8 @@ func TestThievesAskInTheirZoneFirstAndOnlyThereIfTold(t *testing.T) {
 			bubble(t, 6, func(t *testing.T, w *world, nodes []*node) {
 				w.set(func() {
 					for i, n := range nodes {
-						n.zone = []string{"a", "b"}[i%2]
-						n.peer.zone = n.zone
+						n.env.zone = []string{"a", "b"}[i%2]
+						n.peer.zone = n.env.zone
 					}
 				})
 				cfg := Config{Mode: Volatile, Steal: Steal{SameZone: only}}
@@ -164,7 +164,7 @@ func TestCancelledTasksHideNoneBehindThem(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
 		require.NoError(t, err)
-		for range sweepAfter / 2 {
+		for range wantSweepAfter / 2 {
 			id, err := q.Submit(t.Context(), load{})
 			require.NoError(t, err)
 			require.NoError(t, q.Cancel(t.Context(), id, "no"))
@@ -219,5 +219,80 @@ func TestSuspectsHideNoOtherTaskBehindThem(t *testing.T) {
 		_, err = q.Wait(t.Context(), id)
 		require.NoError(t, err)
 		require.Less(t, time.Since(began), 10*time.Second)
+	})
+}
+
+func TestAFullOutboxStopsStealingUntilItIsTold(t *testing.T) {
+	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
+		runs := newRuns()
+		_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 4, func(n string) Handler[load] { return runs.handler(n, 0) })
+		defer stop()
+		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
+		require.NoError(t, err)
+		w.set(func() { w.slow = methodDone })
+		const n = 3 * wantMaxOutbox
+		began := time.Now()
+		ids, err := q.SubmitAll(t.Context(), loads(n))
+		require.NoError(t, err)
+		for _, id := range ids {
+			_, err := q.Wait(t.Context(), id)
+			require.NoError(t, err)
+		}
+		require.Equal(t, n, runs.count())
+		require.Less(t, time.Since(began), 30*time.Second)
+		runs.noAttemptTwice(t)
+	})
+}
+
+// As Kubernetes does it: each new process has a new name.
+func TestNodesThatAreGoneLeaveNothingBehind(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
+		runs := newRuns()
+		serveOn := func(n *node) (*Queue[load], func()) {
+			qs, stop := serve(t, []*node{n}, Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, 10*time.Millisecond) })
+			return qs[0], stop
+		}
+		q, stop := serveOn(nodes[0])
+		defer stop()
+		for k := range 5 {
+			n := w.node(fmt.Sprint("pod-", k), 1)
+			other, stop := serveOn(n)
+			for _, q := range []*Queue[load]{q, other} {
+				for _, id := range submitAll(t, q, 20) {
+					_, err := q.Wait(t.Context(), id)
+					require.NoError(t, err)
+				}
+			}
+			n.kill()
+			stop()
+			w.bury(n)
+			pass(time.Second)
+			w.set(func() { delete(w.peers, n.peer.name) })
+			w.change()
+		}
+		pass(mourning + lookAgain) // a late rumour may name one of them once more
+		require.Positive(t, statsNow(t, q).Stolen, "vacuous")
+		require.Zero(t, held(nodes[0], "jobs", "lanes"))
+		require.Zero(t, held(nodes[0], "jobs", "thief", "origins"))
+	})
+}
+
+func TestAThiefThatMembershipNeverSawKeepsNothing(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+		q := openNamed(t, nodes[0], "jobs", Config{Mode: Volatile})
+		submitAll(t, q, 4)
+		ask := func(ask, ack uint64) []parcel {
+			raw, err := nodes[0].peer.serve(t.Context(), methodSteal, "thief", 1, pack(&stealRequest{queue: "jobs", ask: ask, ack: ack, want: 8}))
+			require.NoError(t, err)
+			var a stealAnswer
+			require.NoError(t, unpack(raw, &a))
+			return a.tasks
+		}
+		require.Len(t, ask(1, 0), 2)
+		pass(mourning / 2)
+		require.Equal(t, Stats{Ready: 2, Running: 2}, counts(statsNow(t, q)), "it may have found us first")
+		pass(mourning + lookAgain)
+		require.Equal(t, Stats{Ready: 4}, counts(statsNow(t, q)))
+		require.NotEmpty(t, ask(2, 1), "it lives after all")
 	})
 }

@@ -21,7 +21,7 @@ type Steals struct {
 // answered then, or when ctx ends, say so. Of a durable queue those are counted that went from
 // one node to another, and not those that the ledger gave: see Stats. Errors: [consensus.ErrClosed].
 func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
-	if q.engine.ctx.Err() != nil {
+	if q.engine.env.ctx.Err() != nil {
 		return nil, q.failed("steals of", consensus.ErrClosed)
 	}
 	return q.engine.Steals(ctx, q.name), nil
@@ -29,12 +29,9 @@ func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
 
 // Steals is [Queue.Steals] for tools: the queue need not be open on this node, and is not opened.
 func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
-	rows := []Steals{{From: e.self}}
-	if k := e.keeper(queue); k != nil {
-		rows[0].By = k.hunter().quarry.thieves()
-	}
-	for _, p := range e.peers.List() {
-		if p.Alive && p.Name != e.self {
+	rows := []Steals{{From: e.env.self, By: e.takers(queue)}}
+	for _, p := range e.env.peers.List() {
+		if p.Alive && p.Name != e.env.self {
 			rows = append(rows, Steals{From: p.Name})
 		}
 	}
@@ -43,7 +40,7 @@ func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
 		r := &rows[1+i]
 		asked.Go(func() {
 			var a rowAnswer
-			err := e.call(ctx, askTimeout, r.From, methodRow, &rowRequest{queue: queue}, &a)
+			err := callPeer(ctx, e.env.peers, askTimeout, r.From, methodRow, &rowRequest{queue: queue}, &a)
 			r.By, r.Err = a.by, err
 		})
 	}
@@ -57,9 +54,5 @@ func (e *Engine) onRow(_ context.Context, _ string, _ uint64, req []byte) ([]byt
 	if err := unpack(req, &m); err != nil {
 		return nil, err
 	}
-	var a rowAnswer
-	if k := e.keeper(m.queue); k != nil {
-		a.by = k.hunter().quarry.thieves()
-	}
-	return pack(&a), nil
+	return pack(&rowAnswer{by: e.takers(m.queue)}), nil
 }

@@ -235,7 +235,7 @@ func TestWhoSubmitsToAClosedNodeIsToldSo(t *testing.T) {
 		q, err := Open[load](nodes[0], "jobs", Config{Mode: mode})
 		require.NoError(t, err)
 		require.NoError(t, nodes[0].Close())
-		for range 2 * flights {
+		for range 2 * wantFlights {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			_, err := q.Submit(ctx, load{})
 			cancel()

@@ -23,6 +23,8 @@ import (
 // start of its engine.
 type TaskID string
 
+// durableID returns the ID of a durable task.
+//
 // A durable id is "d" and the ledger's number in hex; a volatile one is "v", the
 // start of its node's engine, the number there, and the node's name.
 
@@ -31,7 +33,8 @@ func durableID(id machine.TaskID) TaskID {
 	return TaskID("d" + strconv.FormatUint(uint64(id), 16))
 }
 
-func (id TaskID) durable() (machine.TaskID, bool) {
+// parseDurableID returns the number in the ID of a durable task.
+func parseDurableID(id TaskID) (machine.TaskID, bool) {
 	hex, ok := strings.CutPrefix(string(id), "d")
 	n, err := strconv.ParseUint(hex, 16, 64)
 	return machine.TaskID(n), ok && err == nil
@@ -41,10 +44,12 @@ func (id TaskID) durable() (machine.TaskID, bool) {
 // in them, and is written once.
 type namer struct{ head, tail string }
 
+// newNamer returns the namer of one start of a node.
 func newNamer(node string, start uint64) namer {
 	return namer{"v" + strconv.FormatUint(start, 36) + "-", "-" + node}
 }
 
+// id returns the ID of the task with that number.
 func (n *namer) id(number uint64) TaskID {
 	// strconv divides by a variable base, which takes several times as long.
 	var digits [13]byte
@@ -56,7 +61,8 @@ func (n *namer) id(number uint64) TaskID {
 	return TaskID(n.head + string(digits[at:]) + n.tail)
 }
 
-func (id TaskID) volatile() (node string, start, number uint64, ok bool) {
+// parseVolatileID returns the parts of the ID of a volatile task.
+func parseVolatileID(id TaskID) (node string, start, number uint64, ok bool) {
 	rest, ok := strings.CutPrefix(string(id), "v")
 	// The name comes last, because node names may contain the separator.
 	parts := strings.SplitN(rest, "-", 3)
@@ -109,9 +115,7 @@ func (t *Task[T]) Checkpoint(v any) error {
 		return err
 	}
 	t.checkpoint = b
-	if t.job.hand != nil {
-		t.job.hand.save(t.job, b)
-	}
+	saveCheckpoint(t.job, b)
 	return nil
 }
 
@@ -172,8 +176,8 @@ func (r Result) Into(v any) error {
 // TaskOption is an option of Submit and SubmitAll.
 type TaskOption func(*spec)
 
-// spec is a task to be submitted.
-type spec struct {
+// taskSpec is a task to be submitted.
+type taskSpec struct {
 	payload    []byte
 	carry      string    // encoded observe.Task.Carry
 	at         time.Time // zero: now
@@ -182,18 +186,23 @@ type spec struct {
 	unique     string
 	window     time.Duration
 	orderKey   string
-	keyed      bool // Unique was given: an empty key is refused, and is not none
-	ordered    bool // OrderKey was given, likewise
-	once       string
-	named      bool // OnceKey was given
-	hasty      bool // Delay was negative
 	own        allowance
-	counted    bool // MaxAttempts was given
-	timed      bool // Timeout was given
 	demands    *demands
 	untilStart bool // the unique key is free once the task is assigned
 	expiry     time.Duration
-	expires    bool // ExpireAfter was given
+}
+
+// spec is what the options of a task have set, before it is checked.
+type spec struct {
+	taskSpec
+	once    string
+	keyed   bool // Unique was given: an empty key is refused, and is not none
+	ordered bool // OrderKey was given, likewise
+	named   bool // OnceKey was given
+	hasty   bool // Delay was negative
+	counted bool // MaxAttempts was given
+	timed   bool // Timeout was given
+	expires bool // ExpireAfter was given
 }
 
 // Delay keeps the task from starting until d has passed. A negative d is an [*InvalidError].
@@ -239,7 +248,7 @@ func (s *spec) check(m Mode) error {
 		case s.priority != 0:
 			return invalid("Priority", ledgerOnly)
 		case s.demands != nil:
-			return invalid(s.demands.named(), ledgerOnly)
+			return invalid(demandedBy(s.demands), ledgerOnly)
 		}
 		return nil
 	}
@@ -256,7 +265,7 @@ func (s *spec) check(m Mode) error {
 	if s.ordered {
 		errs = append(errs, checkText("order key", s.orderKey))
 	}
-	return errors.Join(append(errs, s.demands.check())...)
+	return errors.Join(append(errs, checkDemands(s.demands))...)
 }
 
 // alone refuses the options of a Submit that make no sense for one task of many.

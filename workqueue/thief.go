@@ -23,7 +23,7 @@ import (
 // What it knows of others comes with their answers and news, and by gossip: see hints.
 type thief struct {
 	queue  *executor
-	engine *Engine
+	engine *env
 	quarry quarry
 	kick   chan struct{} // 1: look again
 	calm   atomic.Bool   // it has room, and all whom it would ask will tell it when they have work
@@ -64,20 +64,18 @@ const (
 	askTimeout = 2 * time.Second
 	askAtOnce  = 2
 	// A node that is dead and not yet known to be must not stand for tasks that never come.
-	countAsk  = 20 * time.Millisecond // an ask without an answer counts so long as tasks on their way
-	lookAhead = 5 * time.Millisecond  // of work that is fetched beyond the free workers
-	// Nor more than so many batches: one can be under way while the workers have another.
-	batchesAhead = 4
-	minPause     = time.Millisecond // after an empty answer; doubles up to maxPause
-	maxPause     = 64 * time.Millisecond
-	settleAfter  = 50 * time.Millisecond // a lost answer; doubles up to a second
-	renewAfter   = 10 * time.Second      // a lifeline, whose news may have been lost
-	randomAsks   = 2
-	welcomeAsks  = 64   // of who begins to work: those with tasks may have told everybody before
-	maxOutbox    = 4096 // ends that an origin has not heard of: with more it is not asked for tasks
+	countAsk    = 20 * time.Millisecond // an ask without an answer counts so long as tasks on their way
+	minPause    = time.Millisecond      // after an empty answer; doubles up to maxPause
+	maxPause    = 64 * time.Millisecond
+	settleAfter = 50 * time.Millisecond // a lost answer; doubles up to a second
+	renewAfter  = 10 * time.Second      // a lifeline, whose news may have been lost
+	randomAsks  = 2
+	welcomeAsks = 64   // of who begins to work: those with tasks may have told everybody before
+	maxOutbox   = 4096 // ends that an origin has not heard of: with more it is not asked for tasks
 )
 
-func (t *thief) init(e *Engine, x *executor, q quarry) {
+// init makes t the thief of an executor.
+func (t *thief) init(e *env, x *executor, q quarry) {
 	t.engine, t.queue, t.quarry, t.kick = e, x, q, make(chan struct{}, 1)
 	t.origins = map[string]*origin{}
 }
@@ -371,4 +369,47 @@ func (t *thief) fed(name string, tasks int) bool {
 		return false
 	}
 	return t.quarry.room() > 0
+}
+
+// lent takes the answer to a request for durable tasks, which has lent n of them.
+func (o *origin) lent(n int, a *borrowAnswer, want int) {
+	now := time.Now()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.asking, o.unclear = false, false
+	o.heard(n+a.transferred, a.left, want, now)
+	if a.transferred > 0 { // they are a commit away, and until then it looks as if we had room
+		o.rest = now.Add(countAsk)
+	}
+}
+
+// start has the thief look for tasks, and starts its goroutine if that is not running.
+func (t *thief) start() {
+	t.mu.Lock()
+	if !t.running {
+		t.running = t.engine.run(t.hunt)
+	}
+	t.mu.Unlock()
+	t.wake()
+}
+
+// staffed is start for a queue that may have no workers. The first ones ask many nodes at random.
+func (t *thief) staffed(manned bool) {
+	t.mu.Lock()
+	if manned && !t.manned {
+		t.probes = welcomeAsks
+	}
+	t.manned = manned
+	if manned && !t.running {
+		t.running = t.engine.run(t.hunt)
+	}
+	t.mu.Unlock()
+	t.wake()
+}
+
+// coming is how many tasks the requests in flight ask for.
+func (t *thief) coming() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.wanted
 }

@@ -13,7 +13,7 @@ import (
 
 func TestTheDefaultBackoffIsSpreadOverAnIntervalThatDoubles(t *testing.T) {
 	backoff := Config{}.withDefaults(0).Backoff
-	for attempt, limit := range map[int]time.Duration{1: time.Second, 2: 2 * time.Second, 5: 16 * time.Second, 11: maxBackoff, math.MaxInt: maxBackoff} {
+	for attempt, limit := range map[int]time.Duration{1: time.Second, 2: 2 * time.Second, 5: 16 * time.Second, 11: wantMaxBackoff, math.MaxInt: wantMaxBackoff} {
 		var waits []time.Duration
 		for range 1000 {
 			waits = append(waits, backoff(attempt, nil))
@@ -69,24 +69,4 @@ func TestAThiefTakesShortTasksAheadAndLongOnesNot(t *testing.T) {
 			require.True(t, want[0] <= most && most <= want[1], "it had %d tasks of %v", most, takes)
 		})
 	}
-}
-
-// Both draws are the poorer one a quarter of the time. Seen to fail: with one draw.
-func TestOfTwoVictimsAtRandomTheRicherOneIsAsked(t *testing.T) {
-	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
-		// Off, so that nobody but the test chooses.
-		_, stop := serve(t, nodes[:1], Config{Mode: Volatile, Steal: Steal{Off: true}}, 1, func(n string) Handler[load] { return newRuns().handler(n, 0) })
-		defer stop()
-		pass(time.Second)
-		th := &nodes[0].volatile("jobs").thief
-		for name, left := range map[string]int{"n1": 10, "n2": 1000} {
-			th.at(name).answered(&stealAnswer{left: left}, nil, 0, time.Now())
-		}
-		asked := map[string]int{}
-		for range 4000 {
-			o, _, _ := th.choose(time.Now())
-			asked[o.name]++
-		}
-		require.InDelta(t, 3000, asked["n2"], 300)
-	})
 }

@@ -10,7 +10,7 @@ import (
 
 // requireSecond returns a *[consensus.VersionError] until the cluster has reached version 2. A
 // node's Ledger answers without I/O once it has.
-func (e *Engine) requireSecond(ctx context.Context) error {
+func (e *env) requireSecond(ctx context.Context) error {
 	if l, ok := e.ledger.(interface {
 		RequireVersion(context.Context, int) error
 	}); ok {

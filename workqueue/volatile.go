@@ -19,7 +19,7 @@ import (
 // their origin: one record per task until its retention has passed.
 type volatile struct {
 	*executor
-	engine     *Engine
+	engine     *volatileEngine
 	names      namer
 	opened     time.Time
 	last       atomic.Uint64 // number given last
@@ -59,6 +59,18 @@ type record struct {
 	crashes uint8 // losses that point at this task
 }
 
+func (r *record) local() bool  { return true }
+func (r *record) stolen() bool { return false }
+
+// recordOf returns the record of a job, or nil if the job was stolen.
+func recordOf(j *job) *record {
+	r, _ := j.owner.(*record)
+	return r
+}
+
+// originOf returns the node that a job was stolen from.
+func originOf(j *job) *origin { return j.owner.(*origin) }
+
 // state is where a task is (T2).
 type state uint8
 
@@ -74,21 +86,21 @@ const (
 	states
 )
 
-func newVolatile(e *Engine, x *executor) *volatile {
+func newVolatile(e *volatileEngine, x *executor, index int) *volatile {
 	v := &volatile{executor: x, engine: e, names: newNamer(e.self, e.start), opened: time.Now(), lanes: map[string]*lane{}}
 	// Ids carry the engine and a number, so each queue counts in a range of its own: an id of
 	// another queue must name no task here. Reversed bits halve the ranges as queues are added.
-	v.last.Store(bits.Reverse64(uint64(len(e.executors))))
+	v.last.Store(bits.Reverse64(uint64(index)))
 	for i := range v.shards {
 		v.shards[i].pages = map[uint64]*page{}
 	}
-	v.thief.init(e, x, v)
+	v.thief.init(e.env, x, v)
 	return v
 }
 
 func (v *volatile) shard(number uint64) *shard { return &v.shards[number%shards] }
 
-func (v *volatile) submit(ctx context.Context, _ string, specs []spec) ([]TaskID, error) {
+func (v *volatile) submit(ctx context.Context, _ string, specs []taskSpec) ([]TaskID, error) {
 	size := 0
 	for i := range specs {
 		size += len(specs[i].payload) + len(specs[i].carry)
@@ -126,13 +138,13 @@ func (v *volatile) admit(ctx context.Context, n, size int) error {
 }
 
 // accept makes the record of a new task.
-func (v *volatile) accept(s *spec, now time.Time) TaskID {
+func (v *volatile) accept(s *taskSpec, now time.Time) TaskID {
 	number := v.last.Add(1)
 	r := &record{number: number}
 	j := &r.begun
 	*j = job{
 		id: v.names.id(number), number: number, attempt: 1,
-		submitted: now.UnixNano(), payload: s.payload, carry: s.carry, record: r, own: s.own.kept(),
+		submitted: now.UnixNano(), payload: s.payload, carry: s.carry, owner: r, own: s.own.kept(),
 	}
 	if !s.deadline.IsZero() {
 		j.deadline = later(now, s.deadline.Sub(now))
@@ -224,15 +236,16 @@ func (v *volatile) stopTimers() {
 
 func (v *volatile) begin(ctx context.Context, j *job) (context.Context, context.CancelFunc, bool) {
 	late := j.deadline != 0 && time.Now().UnixNano() > j.deadline
-	if j.record == nil {
+	r := recordOf(j)
+	if r == nil {
 		// It was cancelled, or its origin has started anew or is taken for dead: if that is wrong the
 		// origin has it back.
-		if !j.from.awaits(j) {
+		if !originOf(j).awaits(j) {
 			v.release(j)
 			return nil, nil, false
 		}
 		if late {
-			j.from.end(j, verdict{end: dead, err: textDeadline})
+			originOf(j).end(j, verdict{end: dead, err: textDeadline})
 		}
 		// Judged by this node's clock and the length of time that travelled with the task.
 		return ctx, func() {}, !late
@@ -242,7 +255,6 @@ func (v *volatile) begin(ctx context.Context, j *job) (context.Context, context.
 	sh := v.shard(j.number)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	r := j.record
 	if r.job != j || r.state != isReady {
 		return nil, nil, false // cancelled
 	}
@@ -260,18 +272,19 @@ func (v *volatile) end(j *job, verdict verdict) {
 	if v.engine.ctx.Err() != nil {
 		return // it was interrupted by Close: nobody is told
 	}
-	if j.record == nil {
-		j.from.end(j, verdict)
+	r := recordOf(j)
+	if r == nil {
+		originOf(j).end(j, verdict)
 		return
 	}
 	sh := v.shard(j.number)
 	sh.mu.Lock()
 	// Cancelled, or an earlier attempt: the first end of the current one counts and no other.
-	if j.record.job != j || j.record.state != isRunning {
+	if r.job != j || r.state != isRunning {
 		sh.mu.Unlock()
 		return
 	}
-	next := v.conclude(sh, j.record, verdict, v.engine.self)
+	next := v.conclude(sh, r, verdict, v.engine.self)
 	sh.mu.Unlock()
 	if next != nil {
 		v.place(next)
@@ -279,7 +292,7 @@ func (v *volatile) end(j *job, verdict verdict) {
 }
 
 // release hands back what was stolen and not started.
-func (v *volatile) release(j *job) { j.from.end(j, verdict{end: snooze}) }
+func (v *volatile) release(j *job) { originOf(j).end(j, verdict{end: snooze}) }
 
 // conclude ends the current attempt and returns the job of the next one if that is
 // to start at once. It is the only place where an attempt's end counts; the caller
@@ -350,10 +363,10 @@ func (v *volatile) finish(sh *shard, r *record, as state, res Result) {
 	// The record goes, and its first job with the payload.
 	e := sh.entry(r.number)
 	*e = entry{by: r.lane, attempts: uint32(res.Attempts), state: as}
-	if !res.plain() {
+	if !plain(&res) {
 		kept := res // or every result would be made on the heap
 		e.result = &kept
-		sh.archive(as).kept += kept.size()
+		sh.archive(as).kept += resultSize(&kept)
 	}
 	v.pending.Add(-int64(r.job.size()))
 	v.unfinished.Add(-1)
@@ -364,10 +377,10 @@ func (v *volatile) finish(sh *shard, r *record, as state, res Result) {
 }
 
 // plain reports whether an entry says it all.
-func (r *Result) plain() bool { return r.State == "done" && len(r.Value) == 0 && r.Err == "" }
+func plain(r *Result) bool { return r.State == "done" && len(r.Value) == 0 && r.Err == "" }
 
-// size is the bytes that are kept for a result; nil has none.
-func (r *Result) size() int {
+// resultSize is the bytes that are kept for a result; nil has none.
+func resultSize(r *Result) int {
 	if r == nil {
 		return 0
 	}
@@ -387,7 +400,7 @@ func (v *volatile) result(e *entry) Result {
 }
 
 func (v *volatile) wait(ctx context.Context, id TaskID) (Result, error) {
-	node, start, number, ok := id.volatile()
+	node, start, number, ok := parseVolatileID(id)
 	if !ok {
 		return Result{}, ErrNotFound
 	}
@@ -435,7 +448,7 @@ func (v *volatile) waitHere(ctx context.Context, number uint64) (Result, error) 
 // cancel finishes the task at once, whatever its handler does. The handler is told after the shard
 // is unlocked, because lanes are locked before shards.
 func (v *volatile) cancel(_ context.Context, id TaskID, reason string) error {
-	node, start, number, ok := id.volatile()
+	node, start, number, ok := parseVolatileID(id)
 	if !ok || node != v.engine.self || start != v.engine.start {
 		return ErrNotFound
 	}
@@ -486,7 +499,7 @@ func (v *volatile) stats(context.Context) (s Stats, err error) {
 	}
 	s.Stolen = int(v.claimed.Load())
 	s.Undecodable = min(int(v.aside.n.Load()), s.Ready)
-	s.Nodes, s.Settings = v.thieves(), v.localSettings()
+	s.Nodes, s.Settings = v.thieves(), v.cfg.settings
 	return s, nil
 }
 

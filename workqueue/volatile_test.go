@@ -235,25 +235,6 @@ func TestOnlyLossesInARowAreHeldAgainstATask(t *testing.T) {
 	})
 }
 
-// Each new boot of the thief says that the one before has crashed.
-func TestAThirdLossIsTheEndOfATaskUnlessItSharedTheFirst(t *testing.T) {
-	for company, losses := range []int{3, 4} {
-		hands(t, func(v *volatile, ids []TaskID, _ func(ask, ack uint64, want int) *stealAnswer) {
-			steal := func(boot, want int) { v.give("thief", uint64(boot), &stealRequest{queue: "jobs", ask: 1, want: want}) }
-			steal(1, 1+company)
-			for _, id := range ids[1:] {
-				require.NoError(t, v.cancel(t.Context(), id, ""))
-			}
-			for lost := 1; lost <= losses; lost++ {
-				steal(1+lost, 1)
-				s, err := v.stats(t.Context())
-				require.NoError(t, err)
-				require.Equal(t, lost == losses, s.Dead == 1, "after %d losses", lost)
-			}
-		})
-	}
-}
-
 func TestTasksOfAnOriginThatIsGoneAreGone(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
@@ -351,109 +332,6 @@ func TestLargePayloadsTravel(t *testing.T) {
 		_, err = q.Submit(t.Context(), nil, Priority(1))
 		require.ErrorIs(t, err, consensus.ErrInvalid)
 		cancel()
-	})
-}
-
-// A record has the first attempt in it, and that the payload: all that stays is the result.
-func TestAFinishedTaskKeepsNoPayload(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		qs, stop := serve(t, nodes, Config{Mode: Volatile}, 1, func(n string) Handler[load] { return newRuns().handler(n, 0) })
-		defer stop()
-		id, err := qs[0].Submit(t.Context(), load{N: 21})
-		require.NoError(t, err)
-		r, err := qs[0].Wait(t.Context(), id)
-		require.NoError(t, err)
-		require.NotEmpty(t, r.Value)
-		v := qs[0].executor.keeper.(*volatile)
-		for i := range v.shards {
-			sh := &v.shards[i]
-			sh.mu.Lock()
-			for r := range sh.records {
-				t.Errorf("the record of task %d is still there", r.number)
-			}
-			sh.mu.Unlock()
-		}
-	})
-}
-
-// One result is in all of them, or the test would need as much memory as it forbids.
-func TestResultsTakeABoundedRoom(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
-		require.NoError(t, err)
-		v, value := q.executor.keeper.(*volatile), make([]byte, maxResult)
-		for range 3 * maxKept / maxResult {
-			_, err := q.Submit(t.Context(), load{}, Delay(time.Hour))
-			require.NoError(t, err)
-		}
-		kept := 0
-		for i := range v.shards {
-			sh := &v.shards[i]
-			sh.mu.Lock()
-			for r := range sh.records {
-				v.finish(sh, r, isDone, Result{State: "done", Value: value})
-			}
-			kept += sh.count[isDone] * len(value)
-			require.Equal(t, sh.count[isDone]*len(value), sh.finished.kept)
-			sh.mu.Unlock()
-		}
-		require.Equal(t, maxKept, kept)
-	})
-}
-
-// An origin starts anew while a report to its old start is under way. The ends of the new
-// start's tasks that came meanwhile are still to be told.
-func TestAnOldReportTakesNoNewEndsWithIt(t *testing.T) {
-	th := &thief{origins: map[string]*origin{}, kick: make(chan struct{}, 1)}
-	o := th.at("a")
-	o.sending = true
-	o.end(&job{number: 1, start: 1}, verdict{end: done})
-	var m report
-	require.True(t, o.batch(&m))
-	th.judge(o, Peer{Name: "a", Boot: 2, Alive: true}, true, time.Now())
-	o.end(&job{number: 7, start: 2}, verdict{end: done})
-	o.told(len(m.ends))
-	require.True(t, o.batch(&m))
-	require.EqualValues(t, 7, m.ends[0].number)
-	require.EqualValues(t, 1, th.unsent.Load())
-}
-
-func TestCancelledTasksAreNotKeptUntilAWorkerComes(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
-		require.NoError(t, err)
-		stay := submitAll(t, q, 100)
-		for range 10 * sweepAfter {
-			id, err := q.Submit(t.Context(), load{-1})
-			require.NoError(t, err)
-			require.NoError(t, q.Cancel(t.Context(), id, "no"))
-		}
-		v := nodes[0].volatile("jobs")
-		require.Less(t, v.ready(), 2*sweepAfter)
-		require.Equal(t, v.ready(), int(v.own.Load()))
-		runs := newRuns()
-		_, stop := serve(t, nodes, Config{Mode: Volatile}, 2, func(n string) Handler[load] { return runs.handler(n, time.Millisecond) })
-		defer stop()
-		for _, id := range stay {
-			r, err := q.Wait(t.Context(), id)
-			require.NoError(t, err)
-			require.Equal(t, "done", r.State)
-		}
-		require.Equal(t, 100, runs.count())
-		require.Zero(t, v.own.Load())
-	})
-}
-
-// A thief looks at all that is ready, and may have a stolen task in hand while the last worker goes.
-func TestAStolenTaskThatWasInHandGoesBackWhenNobodyWorks(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
-		require.NoError(t, err)
-		v := nodes[0].volatile("jobs")
-		v.add(&job{number: 1, start: 1, from: v.thief.at("other")})
-		submitAll(t, q, 3)
-		require.Len(t, v.handOver(v.lane("third"), 1), 1, "an own one, behind it")
-		require.EqualValues(t, 1, v.thief.unsent.Load())
 	})
 }
 

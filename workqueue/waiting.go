@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,7 +57,12 @@ func (w Waiting) String() string {
 		details = append(details, fmt.Sprint("tasks ", w.Tasks))
 	}
 	if len(w.Labels) > 0 {
-		details = append(details, fmt.Sprintf("labels %q", sortedLabels(w.Labels)))
+		var labels []string
+		for k, v := range w.Labels {
+			labels = append(labels, k+"="+v)
+		}
+		slices.Sort(labels)
+		details = append(details, fmt.Sprintf("labels %q", labels))
 	}
 	if w.Limit > 0 {
 		details = append(details, fmt.Sprint("limit ", w.Limit))

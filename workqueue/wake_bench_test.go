@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -29,29 +30,29 @@ func (*nobody) release(*job)      {}
 func (k *nobody) hungry()         { k.parked.Add(1) }
 
 // bare runs so many workers of an executor alone until the returned function is called.
-func bare(e *Engine, workers int, run func()) (x *executor, stop func()) {
-	x = newExecutor("bare", Config{})
+func bare(t testing.TB, workers int, run func()) (x *executor, stop func()) {
+	x = newExecutor(testEnv(t), "bare", options{})
 	x.keeper = &nobody{}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		_ = x.serve(ctx, e, Workers{N: workers, Drain: time.Minute}, func(context.Context, *job) *verdict { run(); return succeeded })
+		_ = x.serve(ctx, poolOptions{N: workers, Drain: time.Minute}, func(context.Context, *job) *verdict { run(); return succeeded })
 	})
 	return x, func() { cancel(); wg.Wait() }
 }
 
 func TestWorkersWithoutWorkDoNotWakeUp(t *testing.T) {
-	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
+	synctest.Test(t, func(t *testing.T) {
 		ran := make(chan struct{})
-		x, stop := bare(nodes[0].Engine, 8, func() { ran <- struct{}{} })
+		x, stop := bare(t, 8, func() { ran <- struct{}{} })
 		defer stop()
 		parked := &x.keeper.(*nobody).parked
-		x.add(&job{})
+		x.add(&job{owner: theirs})
 		<-ran
-		pass(time.Second)
+		time.Sleep(time.Second)
 		before := parked.Load()
 		require.Positive(t, before)
-		pass(time.Hour)
+		time.Sleep(time.Hour)
 		require.Equal(t, before, parked.Load(), "who wakes up without work parks again")
 	})
 }
@@ -62,9 +63,12 @@ func TestWorkersWithoutWorkDoNotWakeUp(t *testing.T) {
 // jobs are there beforehand, as they are in the records.
 func BenchmarkExecutor(b *testing.B) {
 	jobs := make([]job, 10_000)
+	for i := range jobs {
+		jobs[i].owner = theirs
+	}
 	var left, crew sync.WaitGroup
 	task := left.Done
-	x, stop := bare(fast(b, 1)[0].Engine, runtime.GOMAXPROCS(0), task)
+	x, stop := bare(b, runtime.GOMAXPROCS(0), task)
 	defer stop()
 	c := make(chan *job, 1024)
 	defer crew.Wait()
@@ -101,13 +105,13 @@ func BenchmarkExecutor(b *testing.B) {
 // of its own. Twice the p50 of that is the most that it may be. One op is one of each.
 func BenchmarkWake(b *testing.B) {
 	started := make(chan time.Time, 1)
-	x, stop := bare(fast(b, 1)[0].Engine, runtime.GOMAXPROCS(0), func() { started <- time.Now() })
+	x, stop := bare(b, runtime.GOMAXPROCS(0), func() { started <- time.Now() })
 	defer stop()
 	var woken, made []time.Duration
 	for b.Loop() {
 		<-time.After(200 * time.Microsecond) // all workers are parked again
 		began := time.Now()
-		x.add(&job{})
+		x.add(&job{owner: theirs})
 		woken = append(woken, (<-started).Sub(began))
 		<-time.After(200 * time.Microsecond)
 		began = time.Now()
@@ -127,15 +131,25 @@ func BenchmarkTrickle(b *testing.B) {
 	for _, workers := range []int{2, 64, 2048} {
 		b.Run(fmt.Sprintf("workers=%d", workers), func(b *testing.B) {
 			ran := make(chan struct{}, 1)
-			x, stop := bare(fast(b, 1)[0].Engine, workers, func() { ran <- struct{}{} })
+			x, stop := bare(b, workers, func() { ran <- struct{}{} })
 			defer stop()
 			for int(x.parked.Load()) < workers {
 				runtime.Gosched()
 			}
 			for b.Loop() {
-				x.add(&job{})
+				x.add(&job{owner: theirs})
 				<-ran
 			}
 		})
+	}
+}
+
+func BenchmarkInbox(b *testing.B) {
+	var q inbox
+	j, buf := &job{owner: theirs}, make([]*job, 1)
+	b.ReportAllocs()
+	for b.Loop() {
+		q.push(j)
+		q.take(buf)
 	}
 }
