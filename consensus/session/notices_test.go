@@ -31,7 +31,7 @@ func TestClaimsAreReadAgainOnlyIfANoticeStaysMissing(t *testing.T) {
 		for i, lost := range []machine.SessionState{{Open: true, Assigned: 2}, {Open: true, Assigned: 2, Cancels: 1}} {
 			for range 2 {
 				s.renewed(k.now(), k.now(), lost)
-				time.Sleep(2 * noticeGrace)
+				time.Sleep(3 * noticeGrace)
 				require.EqualValues(t, i+1, rereads.Load())
 			}
 		}

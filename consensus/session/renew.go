@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -129,8 +131,8 @@ func (k *Keeper) renew() {
 	}
 }
 
-// round does what is due and returns what is to be renewed now. A session is in one
-// renewal at a time, so a renewal that is not answered holds up nobody but its own sessions.
+// round does what is due and returns what is to be renewed now. A renewal that is not
+// answered holds up nobody but its own sessions.
 func (k *Keeper) round() (due []*Session) {
 	now := k.now()
 	for _, s := range k.take(now) {
@@ -197,36 +199,58 @@ func (s *Session) renewal() time.Duration {
 	return at
 }
 
-// renewAll is one round. The new deadlines count from before the command is sent. A round
-// that is not answered within the shortest interval is given up: the next one has a later
-// send time, and an answer to it is worth more.
+// maxRenewalWait limits how long an answer to a renewal is awaited, and so the renewals in flight.
+const maxRenewalWait = 30 * time.Second
+
+// renewAll is one round. The new deadlines count from before the command is sent. If it is not
+// answered within the shortest interval, the next round may begin, whose later send time is worth
+// more. A late answer still counts: on a slow link, every answer may be late.
 func (k *Keeper) renewAll(due []*Session) {
 	patience := 2 * time.Second
 	for _, s := range due {
 		patience = min(patience, s.interval())
 	}
-	ctx, cancel := context.WithTimeout(k.ctx, max(patience, 100*time.Millisecond))
+	patience = max(patience, 100*time.Millisecond)
+	ctx, cancel := context.WithTimeout(k.ctx, maxRenewalWait)
 	defer cancel()
+	next := sync.OnceFunc(func() {
+		for _, s := range due {
+			s.rest() // without an answer the deadline stands, and a later round tries again
+		}
+		k.look(due...)
+	})
+	defer next()
+	overdue := time.AfterFunc(patience, func() {
+		next()
+		cancelWhenLost(ctx, cancel, due)
+	})
+	defer overdue.Stop()
 	// The time of this attempt goes with it, so that a late answer to an earlier one is
 	// counted from that one's send.
 	sent := k.now()
 	states, err := k.keepAlive(ctx, due...)
-	if err != nil && errors.Is(err, errMalformed) {
+	if errors.Is(err, errMalformed) {
 		k.log.Warn("the answer to a renewal is malformed", "sessions", len(due), "err", err)
+	}
+	if err != nil {
+		return
 	}
 	now := k.now() // once for all: it costs two system calls
 	for i, s := range due {
-		if err == nil {
-			s.renewed(sent, now, states[i])
-		}
-		// One renewal of a session at a time, or an answer could be taken for that of a
-		// later one.
-		s.rest() // without an answer the deadline stands, and a later round tries again
+		s.renewed(sent, now, states[i])
 	}
-	k.look(due...)
 }
 
-// rest says that no renewal of the session is under way any more.
+// cancelWhenLost gives up a renewal as soon as one of its sessions has ended, because the next
+// leader would otherwise be sent it (protocol 24).
+func cancelWhenLost(ctx context.Context, cancel func(), due []*Session) {
+	for _, s := range due {
+		stop := context.AfterFunc(s.ctx, cancel)
+		context.AfterFunc(ctx, func() { stop() })
+	}
+}
+
+// rest says that the next renewal of the session may begin.
 func (s *Session) rest() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -292,13 +316,28 @@ func (s *Session) lacksNotices(st *machine.SessionState) bool {
 	return s.tasks != nil && (st.Assigned > s.assigned || st.Cancels > s.cancels)
 }
 
-// awaitNotices has all claims read again if notices that st counts are still missing after
-// noticeGrace. That takes a read for each queue of the session.
+// awaitNotices has all claims read again if notices that st counts are lost. That takes a read for
+// each queue of the session, and hands back the tasks that have not arrived. The renewal may have
+// overtaken them, so they count as lost only after the answer to a barrier, which cannot.
 func (s *Session) awaitNotices(ctx context.Context, st machine.SessionState) {
-	select {
-	case <-ctx.Done():
+	ctx, cancel := context.WithTimeout(ctx, maxRenewalWait)
+	defer cancel()
+	missing := func() bool {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(noticeGrace):
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.lost == nil && s.lacksNotices(&st)
+	}
+	if !missing() {
 		return
-	case <-time.After(noticeGrace):
+	}
+	// After an error, the next renewal shows whether they are still missing.
+	if _, err := s.keeper.Do(ctx, flow.Barrier()); err != nil || !missing() {
+		return
 	}
 	s.mu.Lock()
 	lost, tasks := s.lost == nil && s.lacksNotices(&st), s.tasks

@@ -48,7 +48,7 @@ type Session struct {
 
 	sent     time.Duration // owner's clock: send of the last acknowledged renewal
 	tried    time.Duration // owner's clock: begin of the last renewal
-	renewing bool          // a renewal is on its way
+	renewing bool          // a renewal is on its way, and not overdue
 	warnings []*warning
 	lost     error // why it has ended; final
 	left     bool  // to the next process, so that nothing of it is given back

@@ -103,7 +103,7 @@ func (r *Replica) enter(t timers) {
 		return // lost meanwhile; the next Ready says so
 	}
 	r.office = office{serving: true, clock0: t.clock, last: t.clock}
-	r.load = load{}
+	r.load, r.backlog = load{}, newBacklog(r.election)
 	for _, m := range r.early {
 		_ = r.raw.Step(m) // a round that raft does not take is one that got lost
 	}

@@ -26,8 +26,8 @@
 //     order of the entries around it: see snapshot.go (protocol 17).
 //   - Only a committed Expire ends a session, and every prompt command that was queued
 //     when it was packed, a renewal perhaps, stands before it in the log.
-//   - Tasks wait for locks, never locks for tasks: see load.go. Commands of one [Line] stand
-//     in the log in the order in which they were queued.
+//   - Writes and tasks wait for sessions and locks, never the reverse: see backlog.go and
+//     load.go. Commands of one [Line] stand in the log in the order in which they were queued.
 //
 // # Concurrency
 //

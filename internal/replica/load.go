@@ -3,27 +3,18 @@ package replica
 import (
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/flow"
 )
 
-// Line is where a command waits for its entry.
-type Line uint8
+// Line is where a command waits for its entry: see [flow.LineOf].
+type Line = flow.Line
 
 const (
-	Prompt Line = iota // goes with the next entry, always
-	Bulk               // goes as far as that delays nobody: work that is submitted, taken and ended
-	Lines              // how many there are
+	Prompt = flow.Prompt // goes with the next entry, always
+	Writes = flow.Writes // goes as far as the backlog allows
+	Bulk   = flow.Bulk   // goes as far as the backlog and the load allow
+	Lines  = flow.Lines
 )
-
-// LineOf returns the line of a kind of command. Commands of one line keep their order. A lock, a
-// write or a renewal overtakes the tasks that wait: who submits them by the thousand has the
-// time, and who wants a lock has not.
-func LineOf(op machine.Op) Line {
-	if op.Ledger() {
-		return Bulk
-	}
-	return Prompt
-}
 
 const (
 	msec = 1_000_000 // ns

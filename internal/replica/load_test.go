@@ -17,7 +17,7 @@ func TestALockOvertakesTheTasksThatWait(t *testing.T) {
 	before := len(leader.packed)
 	tasks := machine.Encode(&machine.Cmd{Session: s, Op: machine.OpSubmit, Body: make([]byte, 1<<10)})
 	for range 100 {
-		require.True(t, leader.Enqueue(LineOf(machine.OpSubmit), tasks))
+		require.True(t, leader.Enqueue(Bulk, tasks))
 	}
 	c.settle()
 	add(leader, s, 1)
@@ -28,7 +28,7 @@ func TestALockOvertakesTheTasksThatWait(t *testing.T) {
 	for _, p := range leader.packed[before:] {
 		order = append(order, p.Commands)
 	}
-	require.Equal(t, [][Lines]int{{0, 3}, {1, 0}, {1, 0}}, order, "as many tasks as are always allowed, then each lock at once")
+	require.Equal(t, [][Lines]int{{Bulk: 3}, {Prompt: 1}, {Prompt: 1}}, order, "as many tasks as are always allowed, then each lock at once")
 	leader.busy = false
 	c.pass(100 * ms)
 	require.Zero(t, leader.DropQueued(), "the others followed as the first ones were applied")

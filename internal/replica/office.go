@@ -65,8 +65,8 @@ func (r *Replica) prepare() {
 // an Expire when a session is overdue, a Tick when something else is due that no
 // other entry would bring about, or when the cluster clock would otherwise not be
 // written down for too long while a timer runs (protocol 18). While the machine has a backlog, one
-// Tick or Expire is in flight at a time (protocol 37).
-func (r *Replica) chore(clock uint64) (cmd []byte, expires bool) {
+// Tick or Expire is in flight at a time (protocol 37). stamped says that an entry is written anyway.
+func (r *Replica) chore(clock uint64, stamped bool) (cmd []byte, expires bool) {
 	o, t := &r.office, &r.timers
 	if t.expiry <= clock && o.expires == 0 {
 		return r.expire, true
@@ -75,8 +75,8 @@ func (r *Replica) chore(clock uint64) (cmd []byte, expires bool) {
 	if backlog && o.expires == 0 {
 		return r.tick, true
 	}
-	if len(r.queues[Prompt].cmds) > 0 {
-		return nil, false // their entry is a stamp, too
+	if stamped {
+		return nil, false
 	}
 	stale := t.clock < o.last // an entry under way will do what is due until o.last
 	due := !backlog && t.due <= clock && (t.due > o.last || !stale)
@@ -98,7 +98,7 @@ func (r *Replica) armed() bool {
 // hears nothing either may sleep as long, where it would otherwise look again at each tick.
 func (r *Replica) Rest() uint64 {
 	o, t := &r.office, &r.timers
-	if !o.based || r.held || len(r.queues[Prompt].cmds)+len(r.queues[Bulk].cmds) > 0 {
+	if !o.based || r.held || r.queued() > 0 {
 		return 0
 	}
 	next := t.due

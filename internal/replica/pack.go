@@ -9,7 +9,10 @@ import (
 const (
 	maxQueued      = 16_384   // commands; Enqueue refuses beyond it
 	maxQueuedBytes = 16 << 20 // and their bytes
-	maxPacked      = 512      // commands of one entry
+	// Nodes of earlier releases send up to 64 MiB of writes at once, and repeat what is refused.
+	maxWrites      = 65_536
+	maxWriteBytes  = 80 << 20
+	maxPacked      = 512 // commands of one entry
 	maxPackedBytes = 256 << 10
 )
 
@@ -19,12 +22,16 @@ type queue struct {
 	bytes int
 }
 
-// Enqueue queues an encoded command in a line, see [LineOf]. It refuses, and nothing
+// Enqueue queues an encoded command in a line, see [Line]. It refuses, and nothing
 // happens, if this replica does not serve or the line is full. cmd must not change
 // any more. What is still queued when leadership is lost is dropped: see Work.Lost.
 func (r *Replica) Enqueue(line Line, cmd []byte) (accepted bool) {
 	q := &r.queues[line]
-	full := len(q.cmds) >= maxQueued || q.bytes+len(cmd) > maxQueuedBytes && len(q.cmds) > 0
+	most, mostBytes := maxQueued, maxQueuedBytes
+	if line == Writes {
+		most, mostBytes = maxWrites, maxWriteBytes
+	}
+	full := len(q.cmds) >= most || q.bytes+len(cmd) > mostBytes && len(q.cmds) > 0
 	if !r.Serving() || full {
 		return false
 	}
@@ -36,30 +43,40 @@ func (r *Replica) Enqueue(line Line, cmd []byte) (accepted bool) {
 // DropQueued forgets the commands that are queued and not packed, and returns how
 // many they were: for a shell that tells their callers that nothing happened.
 func (r *Replica) DropQueued() int {
-	n := len(r.queues[Prompt].cmds) + len(r.queues[Bulk].cmds)
+	n := r.queued()
 	r.queues = [Lines]queue{}
 	return n
 }
 
-// pack proposes all that is queued, of the bulk line as much as the load allows. There
-// is no timer: what queues up while Depth appends are under way is the next batch.
+func (r *Replica) queued() (n int) {
+	for _, q := range r.queues {
+		n += len(q.cmds)
+	}
+	return n
+}
+
+// pack proposes all prompt commands, and as many others as the backlog and the load allow.
+// There is no timer: what queues up while Depth appends are under way is the next batch.
 func (r *Replica) pack(now Now) []Packed {
 	if !r.office.serving || r.flight.entries >= r.depth || r.held {
 		return nil
 	}
 	clock := r.office.clock(now.Mono)
-	own, expires := r.chore(clock)
-	prompt, bulk := &r.queues[Prompt], &r.queues[Bulk]
-	more, bytes := r.load.admit(bulk.cmds, now.Mono)
-	if len(prompt.cmds) == 0 && more == 0 && own == nil {
+	prompt, writes, bulk := &r.queues[Prompt], &r.queues[Writes], &r.queues[Bulk]
+	tasks, _ := r.load.admit(bulk.cmds, now.Mono)
+	r.backlog.arrive(r.load.applied, now.Mono)
+	n, bytes := r.backlog.admit(writes.cmds, bulk.cmds[:tasks], now.Mono)
+	n[Prompt], bytes[Prompt] = len(prompt.cmds), prompt.bytes
+	ahead := n[Prompt] + n[Writes]
+	own, expires := r.chore(clock, ahead > 0)
+	if ahead+n[Bulk] == 0 && own == nil {
 		return nil
 	}
-	ahead := len(prompt.cmds)
 	if ahead > 0 {
 		r.load.accompany(now.Mono)
 	}
 	// It may write into the array of prompt behind its end, which harms nothing if raft refuses.
-	cmds := append(prompt.cmds, bulk.cmds[:more]...)
+	cmds := append(append(prompt.cmds, writes.cmds[:n[Writes]]...), bulk.cmds[:n[Bulk]]...)
 	stamp := machine.Stamp{Proposer: r.proposer, Number: r.number, Clock: clock, Wall: now.Wall, Version: r.timers.version}
 	entries, packed := compose(stamp, cmds, own)
 	err := r.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(r.id), Entries: entries})
@@ -73,26 +90,33 @@ func (r *Replica) pack(now Now) []Packed {
 	for _, e := range entries {
 		size += len(e.GetData())
 	}
-	r.load.depart(size, bytes, now.Mono)
-	*prompt = queue{}
-	bulk.leave(more, bytes)
-	return divide(packed, ahead)
+	r.load.depart(size, bytes[Bulk], now.Mono)
+	r.backlog.depart(bytes, r.load.packed, now.Mono)
+	for line := range r.queues {
+		r.queues[line].leave(n[line], bytes[line])
+	}
+	return divide(packed, n)
 }
 
 // leave takes the first commands out.
 func (q *queue) leave(n, bytes int) {
+	clear(q.cmds[:n])
 	if q.cmds, q.bytes = q.cmds[n:], q.bytes-bytes; len(q.cmds) == 0 {
 		q.cmds = nil // the array with all that has left
 	}
 }
 
-// divide says of which line the commands of entries are: the first ones are prompt.
-func divide(packed []Packed, prompt int) []Packed {
+// divide says of which line the commands of entries are, given how many each line has in all.
+func divide(packed []Packed, left [Lines]int) []Packed {
 	for i := range packed {
 		p := &packed[i]
-		n := min(p.Commands[Prompt], prompt)
-		p.Commands = [Lines]int{n, p.Commands[Prompt] - n}
-		prompt -= n
+		rest := p.Commands[Prompt]
+		for line := range left {
+			n := min(rest, left[line])
+			p.Commands[line] = n
+			left[line] -= n
+			rest -= n
+		}
 	}
 	return packed
 }

@@ -79,6 +79,7 @@ type Replica struct {
 	flight   flight
 	queues   [Lines]queue
 	load     load
+	backlog  backlog
 	number   uint64            // of the last entry packed
 	held     bool              // raft took no proposal; the next tick tries again
 	early    []*raftpb.Message // read rounds that wait until this leader serves

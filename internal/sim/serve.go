@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
 )
@@ -24,7 +25,7 @@ type request struct {
 func (r *request) line() replica.Line {
 	var c machine.Cmd
 	_ = machine.Decode(r.cmd, &c) // our own
-	return replica.LineOf(c.Op)
+	return flow.LineOf(c.Op, len(r.cmd))
 }
 
 // verdict says what became of a request.

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
@@ -22,7 +23,7 @@ const (
 	maxOutstandingBytes = 64 << 20
 )
 
-// Client is a node's way to the cluster: commands to the leader, over one stream
+// Client is a node's way to the cluster: commands to the leader, over a stream
 // or in process where this node leads, reads to the nearest voter, watches, and
 // the events of the node's sessions.
 //
@@ -32,6 +33,7 @@ type Client struct {
 	ctx      context.Context // ends when the node closes
 	cfg      *config.Config
 	host     Host
+	epoch    time.Time // zero of the clock of the gates
 	compass  *protocol.LeaderHint
 	notices  dispatcher
 	sieve    atomic.Pointer[sieve] // nil but in tests
@@ -48,6 +50,18 @@ type Client struct {
 	bytes  int    // of all outstanding calls
 	link   link   // where calls go now; nil while there is no leader
 	closed bool
+
+	// Holding writes back: see gate.go.
+	gates       [flow.Lines]gate // that of flow.Prompt stays empty
+	backlog     Backlog
+	nextWarning time.Duration
+	abandoned   map[uint64]*call // writes that were given up and that the link has yet to answer
+	strays      bool             // the leader may still have such writes from an earlier link
+
+	// Letting leases overtake: see overtake.go.
+	reviewed       uint64 // last, at the previous review
+	congestedUntil time.Duration
+	congested      bool // the link's express lane is open and in use
 
 	// What follows is of the run goroutine alone.
 	unreached string // a leader that did not answer this node: others are asked to pass calls on
@@ -67,6 +81,11 @@ type call struct {
 	cmd     []byte
 	issued  time.Time // see issuedAt
 	op      machine.Op
+	session machine.SessionID
+	line    flow.Line       // flow.Prompt for a query, which is never held back
+	prompt  bool            // may take the express lane
+	retry   bool            // asks for the outcome of a call that was given up
+	ctx     context.Context // the caller's
 	query   bool
 	urgent  bool // taken beyond the bounds on what is outstanding
 	closing bool // ends its session: that this is not there any more is a success
@@ -74,11 +93,17 @@ type call struct {
 	stage   atomic.Uint32 // handed, left, withdrawn: with the present link
 
 	// What follows is guarded by Client.mu; after done is closed it is the caller's.
-	link   link // has it and has not answered; nil: waits for the next link
-	unsure bool // some earlier attempt may be in the log: sticky (protocol 25)
-	over   bool
-	result machine.Result
-	err    error
+	link    link // has it and has not answered; nil: waits for the next link
+	unsure  bool // some earlier attempt may be in the log: sticky (protocol 25)
+	over    bool
+	held    bool // waits in a gate
+	heldAt  time.Duration
+	parcel  flow.Parcel // its room in the window of its gate
+	express bool        // the link has it in the express lane
+	decoded bool        // named is set
+	named   []machine.HoldRef
+	result  machine.Result
+	err     error
 }
 
 // Stages of a call that a link has. The one who writes it and the one who gives it up may
@@ -100,6 +125,7 @@ func (k *call) withdraw() bool { return k.stage.CompareAndSwap(handed, withdrawn
 // Driver.Close.
 func New(ctx context.Context, cfg *config.Config, hint *protocol.LeaderHint, host Host) (*Client, Driver) {
 	c := &Client{ctx: ctx, cfg: cfg, host: host, compass: hint, calls: map[uint64]*call{}, relinked: mailbox.NewSignal()}
+	c.epoch, c.abandoned = time.Now(), map[uint64]*call{}
 	// A goroutine runs from here on: whoever has the Client must close it.
 	c.notices.start()
 	return c, Driver{c}
@@ -114,6 +140,8 @@ func (c *Client) Genesis() uint64 {
 // Do brings a command to the leader and returns its answer once it is applied: a majority then has
 // it on disk. The command is sent again after every lost stream and change of leader until ctx
 // ends, so cmd carries a session and a sequence, or is harmless when it is applied twice.
+// Writes wait on this node while the cluster is behind, and commands about sessions and locks
+// overtake them.
 //
 // A refusal by the machine is an answer: see the Code of the result. Errors are ErrNoQuorum
 // (nothing happened) or an *UnknownError when ctx ends, ErrOverloaded beyond 16 384 outstanding
@@ -128,7 +156,11 @@ func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error
 	if len(b) > protocol.MaxCommand {
 		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
 	}
-	return c.send(ctx, &call{cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, urgent: cmd.Op.Urgent(), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{})})
+	line := flow.LineOf(cmd.Op, len(b))
+	return c.send(ctx, &call{
+		cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session, line: line, prompt: line == flow.Prompt && !flow.IsBarrier(&cmd),
+		urgent: cmd.Op.Urgent(), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{}),
+	})
 }
 
 // Query reads the state linearizably: what it returns was current at some moment
@@ -169,7 +201,7 @@ func (c *Client) queryOnce(ctx context.Context, q *machine.Query) (machine.Resul
 			return r, err
 		}
 	}
-	return c.send(ctx, &call{cmd: machine.Encode(q), query: true, done: make(chan struct{})})
+	return c.send(ctx, &call{cmd: machine.Encode(q), query: true, prompt: promptQuery(q.Kind), done: make(chan struct{})})
 }
 
 // send returns when a call is answered, refused or given up. The caller's goroutine only waits: it
@@ -207,7 +239,7 @@ func (c *Client) add(ctx context.Context, k *call) error {
 		return fmt.Errorf("do: %w: %d calls (%d bytes) are outstanding on this node: wait for some of them", outcome.ErrOverloaded, len(c.calls), c.bytes)
 	}
 	c.last++
-	k.id = c.last
+	k.id, k.ctx = c.last, ctx
 	c.calls[k.id] = k
 	c.bytes += len(k.cmd)
 	if c.link != nil {
@@ -232,13 +264,24 @@ func (c *Client) tooLate(ctx context.Context, k *call) error {
 	return k.err
 }
 
-// hand gives calls to a link, which only queues them. c.mu is held.
+// hand gives calls to a link, which only queues them, or to the gate before it. It overwrites
+// calls. c.mu is held.
 func (c *Client) hand(l link, calls ...*call) {
+	var express []*call
+	ordinary := calls[:0]
 	for _, k := range calls {
 		k.link = l
 		k.stage.Store(handed)
+		if k.express = c.overtakes(k); k.express {
+			express = append(express, k)
+		} else if !c.hold(k) {
+			ordinary = append(ordinary, k)
+		}
 	}
-	l.take(calls...)
+	l.take(ordinary...)
+	if len(express) > 0 {
+		l.takeExpress(express...)
+	}
 }
 
 // giveUp ends a call whose context ended, unless it was answered just now.
@@ -250,6 +293,7 @@ func (c *Client) giveUp(ctx context.Context, k *call) {
 	if !k.over {
 		c.conclude(k, ctx, why)
 		c.finish(k)
+		c.abandon(k)
 	}
 }
 
@@ -285,6 +329,7 @@ func (c *Client) finish(k *call) {
 		delete(c.calls, k.id)
 		c.bytes -= len(k.cmd)
 	}
+	c.unhold(k)
 	k.over = true
 	// Everything the caller will read was written before this.
 	close(k.done)
@@ -297,11 +342,17 @@ func (c *Client) finish(k *call) {
 func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	now := c.now()
+	defer c.admit(now)
 	for i := range replies {
 		r := &replies[i]
 		k := c.calls[r.ID]
 		// The caller has given up, or another attempt was answered first.
 		if k == nil {
+			if gone := c.abandoned[r.ID]; gone != nil && gone.link == l {
+				delete(c.abandoned, r.ID)
+				c.gates[gone.line].window.Done(gone.parcel, now)
+			}
 			continue
 		}
 		if r.Verdict == protocol.Answered {
@@ -313,12 +364,14 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 				// An earlier attempt may have been applied before the session ended.
 				k.err = c.unknown(k, lost)
 			}
+			c.answered(l, k, now)
 			c.finish(k)
 			continue
 		}
 		// The leader itself did not know, since it lost its office with the command in the log.
 		k.unsure = k.unsure || r.Verdict == protocol.Uncertain
-		if k.link == l {
+		// A held call has no attempt under way: this is a late reply to one of its earlier copies.
+		if k.link == l && !k.held {
 			k.link = nil
 			again = true
 		}
@@ -332,6 +385,8 @@ func (c *Client) up(l link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.link = l
+	c.resetGates()
+	c.reviewed = 0 // calls that waited for a leader are not late on this link
 	c.served.Store(true)
 	c.relinked.Notify()
 	// A session may have begun after the greeting, when there was no link yet to tell of it.
@@ -366,7 +421,8 @@ func (c *Client) down(l link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.link == l {
-		c.link = nil
+		c.link, c.congested = nil, false
+		c.resetGates()
 		c.relinked.Notify()
 	}
 	for _, k := range c.calls {
@@ -382,7 +438,8 @@ func (c *Client) down(l link) {
 func (c *Client) close() {
 	c.mu.Lock()
 	c.closed = true
-	c.link = nil
+	c.link, c.congested = nil, false
+	c.resetGates()
 	for _, k := range c.calls {
 		// As in conclude: only what a link has begun to write can have happened.
 		sent := k.unsure || k.link != nil && !k.withdraw()
@@ -402,7 +459,10 @@ func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
 		// unsure from the start, because the first attempt may be in the log: whatever refuses this
 		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
 		// of room would say so; e has its bytes in memory anyway.
-		again := &call{cmd: k.cmd, issued: k.issued, op: k.op, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{})}
+		again := &call{
+			cmd: k.cmd, issued: k.issued, op: k.op, session: k.session, line: k.line, prompt: k.prompt,
+			retry: true, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{}),
+		}
 		r, err := c.send(ctx, again)
 		if err == nil && r.Code == machine.Stale {
 			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", outcome.ErrOutcomeLost))

@@ -17,7 +17,7 @@ import (
 )
 
 // tape is a link that keeps what it is given.
-type tape struct{ calls []*call }
+type tape struct{ calls, express []*call }
 
 func (p *tape) take(calls ...*call) {
 	for _, k := range calls {
@@ -26,6 +26,8 @@ func (p *tape) take(calls ...*call) {
 	p.calls = append(p.calls, calls...)
 }
 
+func (p *tape) takeExpress(calls ...*call) { p.express = append(p.express, calls...) }
+func (p *tape) openExpress() bool          { return true }
 func (p *tape) route(...machine.SessionID) {}
 
 // lonely is a client without a cluster.

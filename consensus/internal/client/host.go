@@ -39,6 +39,13 @@ func (d Driver) Close() { d.client.close() }
 // Linked reports whether a leader takes the client's calls.
 func (d Driver) Linked() bool { return d.client.linked() }
 
+// Backlog returns the writes that the client holds back.
+func (d Driver) Backlog() Backlog {
+	d.client.mu.Lock()
+	defer d.client.mu.Unlock()
+	return d.client.backlog
+}
+
 // Relinked receives a value after the link has come up or gone down. It is for one receiver.
 func (d Driver) Relinked() <-chan struct{} { return d.client.relinked }
 

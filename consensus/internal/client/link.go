@@ -16,10 +16,14 @@ import (
 )
 
 // link is where a Client's calls go: the leader, over a stream or in process.
-// Both methods are called with Client.mu held and only queue.
+// All methods are called with Client.mu held and only queue.
 type link interface {
 	take(calls ...*call)
 	route(ids ...machine.SessionID)
+	// openExpress reports whether the express lane is open, and otherwise begins to open it.
+	openExpress() bool
+	// takeExpress is take for calls that overtake the others. The lane must be open.
+	takeExpress(calls ...*call)
 }
 
 func sortCalls(calls []*call) {
@@ -118,7 +122,7 @@ func (c *Client) follow(ctx context.Context, to target) bool {
 	if to.name == c.cfg.Name {
 		return c.followSelf(ctx)
 	}
-	l := &RemoteLink{client: c, Name: to.name, Relayed: to.relay, refused: mailbox.NewSignal()}
+	l := &RemoteLink{client: c, Name: to.name, Relayed: to.relay, refused: mailbox.NewSignal(), expressWanted: mailbox.NewSignal()}
 	l.out.Ready = mailbox.NewSignal()
 	up := c.followRemote(ctx, l)
 	_, leader, _ := c.compass.Read()
@@ -164,7 +168,7 @@ func (c *Client) followRemote(ctx context.Context, l *RemoteLink) bool {
 	defer st.Cancel()
 	defer stop()
 	l.stream = st
-	if !l.greet() {
+	if !l.greet(c.notices.sessions()) {
 		return false
 	}
 	// The calls first and the question of what was missed second: answers to the calls are what
@@ -176,7 +180,11 @@ func (c *Client) followRemote(ctx context.Context, l *RemoteLink) bool {
 		defer cancel()
 		l.write(ctx)
 	})
-	l.read()
+	wg.Go(func() {
+		defer cancel()
+		l.runExpress(ctx)
+	})
+	l.read(st)
 	cancel()
 	wg.Wait()
 	c.down(l)
@@ -220,6 +228,7 @@ func (c *Client) lookOut(ctx context.Context, l *RemoteLink) {
 			}
 			c.again(l)
 		case <-ticker.C:
+			c.review(l)
 			before := heard
 			// Silence alone is no reason for doubt: nobody may have asked for anything.
 			heard = l.heard.Load()
@@ -249,6 +258,10 @@ type RemoteLink struct {
 	out     mailbox.Mailbox[*call]
 	refused mailbox.Signal // some calls are to be handed over again
 
+	ticket        uint64                     // names this stream to the leader; 0 if the leader is older and gave none
+	express       atomic.Pointer[RemoteLink] // nil until the express lane is open
+	expressWanted mailbox.Signal
+
 	term  atomic.Uint64 // of the leader; before its welcome, that of the hint which is followed
 	heard atomic.Uint64 // frames that came
 	spoke atomic.Bool   // the peer answered the greeting, in whatever way
@@ -272,10 +285,10 @@ func (l *RemoteLink) route(ids ...machine.SessionID) {
 	l.out.Ready.Notify()
 }
 
-// greet names the sessions of this node and waits until the peer says that it leads.
-func (l *RemoteLink) greet() bool {
+// greet names the sessions whose events the stream is to bring, and waits until the peer says that it leads.
+func (l *RemoteLink) greet(sessions []machine.SessionID) bool {
 	c := l.client
-	hello := protocol.AppendHello(nil, c.host.Hash(), c.notices.sessions())
+	hello := protocol.AppendHello(nil, c.host.Hash(), sessions)
 	first := protocol.FrameHello
 	if l.Relayed {
 		first = protocol.FrameRelay
@@ -293,6 +306,9 @@ func (l *RemoteLink) greet() bool {
 	case protocol.FrameWelcome:
 		term := p.Uvarint()
 		l.term.Store(term)
+		if p.More() {
+			l.ticket = p.Uvarint()
+		}
 		if !l.Relayed { // else the welcome is of whom the voter takes for the leader
 			c.compass.Learn(term, l.Name)
 		}
@@ -364,12 +380,12 @@ func appendCalls(b []byte, calls []*call) ([]byte, []*call) {
 	return b, calls[n:]
 }
 
-// read takes answers and events until the stream ends.
-func (l *RemoteLink) read() {
+// read takes answers and events from one of the link's streams until it ends.
+func (l *RemoteLink) read(st *transport.Stream) {
 	c := l.client
 	var replies []protocol.Reply
 	for {
-		typ, payload, err := l.stream.ReadFrame()
+		typ, payload, err := st.ReadFrame()
 		if err != nil {
 			return
 		}

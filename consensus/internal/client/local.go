@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
@@ -38,12 +39,16 @@ func (c *Client) followSelf(ctx context.Context) bool {
 	c.up(l)
 	c.notices.resync()
 	defer c.down(l)
+	ticker := time.NewTicker(lookEvery)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return true
 		case <-o.Done():
 			return true
+		case <-ticker.C:
+			c.review(l)
 		case <-l.refused:
 			if mailbox.Sleep(ctx, protocol.RetryWait) == nil {
 				c.again(l)
@@ -52,9 +57,13 @@ func (c *Client) followSelf(ctx context.Context) bool {
 	}
 }
 
-// take gives commands to the loop and queries to the reader. What they have no room for stays with
+func (l *local) take(calls ...*call)        { l.propose(calls, false) }
+func (l *local) takeExpress(calls ...*call) { l.propose(calls, true) }
+func (l *local) openExpress() bool          { return true }
+
+// propose gives commands to the loop and queries to the reader. What they have no room for stays with
 // the Client, which hands it over again a moment later.
-func (l *local) take(calls ...*call) {
+func (l *local) propose(calls []*call, express bool) {
 	if len(calls) == 0 {
 		return
 	}
@@ -69,7 +78,7 @@ func (l *local) take(calls ...*call) {
 		}
 		// Set before the voter has it: from then on it may be in the log.
 		k.stage.Store(left)
-		batch = append(batch, protocol.Proposal{Sink: l, ID: k.id, Op: k.op, Cmd: k.outgoing()})
+		batch = append(batch, protocol.Proposal{Sink: l, ID: k.id, Op: k.op, Express: express, Cmd: k.outgoing()})
 	}
 	if len(batch) > 0 && !l.leader.Propose(batch...) {
 		for _, k := range calls {

@@ -12,7 +12,8 @@ import (
 // voter). Integers are unsigned varints; a body has its length in front.
 //
 //	hello    version, genesis hash, sessions...  first frame of a command stream
-//	welcome  term                                the sessions' events go here from now on
+//	welcome  term, ticket                        the sessions' events go here from now on; the first
+//	                                             two releases neither send nor read the ticket
 //	moved    term, name of the leader            this voter does not lead; "" if nobody does; it ends
 //	commands (id, body)...                       body is an encoded machine.Cmd
 //	queries  (id, body)...                       body is an encoded machine.Query
@@ -21,6 +22,8 @@ import (
 //	events   body...                             encoded machine.Event
 //	relay    as hello                            instead of it: a voter that does not lead passes it on
 //	relayed  name, certificate, hello            instead of it, from that voter: whose stream it is
+//	express  ticket                              this is the express lane of the stream with that ticket:
+//	                                             its releases overtake writes, and it gets the lock events
 //
 //	watch    version, genesis hash, features     first frame of a watch stream: one for each node
 //	follow   id, topic, now, from, name          a watch begins
@@ -49,6 +52,7 @@ const (
 	FrameRelay
 	FrameProgress
 	FrameRelayed
+	FrameExpress
 )
 
 // FeatureProgress is the bit with which a node says that it reads FrameProgress. The first release

@@ -30,7 +30,9 @@ type Proposal struct {
 	Sink Sink
 	ID   uint64
 	Op   machine.Op
-	Cmd  []byte
+	// Express says that the command may overtake queued writes even if it is a release.
+	Express bool
+	Cmd     []byte
 }
 
 // Leader is the replica of the client's own node during one term as the leader. No method blocks.

@@ -109,7 +109,7 @@ func (v *Voter) take() {
 	var refused []protocol.Proposal
 	props := v.props.Take()
 	for i, p := range props {
-		if line := replica.LineOf(p.Op); !v.quiet.Load() && rep.Enqueue(line, p.Cmd) {
+		if line := v.loop.lineOf(&p); !v.quiet.Load() && rep.Enqueue(line, p.Cmd) {
 			v.loop.queued[line] = append(slices.Grow(v.loop.queued[line], len(props)-i), p)
 			continue
 		}
@@ -188,11 +188,13 @@ func (l *loop) leave(heads [replica.Lines]int) (batch []protocol.Proposal) {
 		if l.queued[line] = queued[n:]; n == len(queued) {
 			l.queued[line] = nil // the array goes to the waiters
 		}
-		if batch == nil {
+		switch {
+		case len(batch) == 0 && n == len(queued):
 			batch = head
-			continue
+		case n > 0:
+			batch = append(batch, head...)
+			clear(head) // or a line that never empties would keep the commands that have left it
 		}
-		batch = append(batch, head...)
 	}
 	return batch
 }
@@ -200,7 +202,7 @@ func (l *loop) leave(heads [replica.Lines]int) (batch []protocol.Proposal) {
 // announce sends the messages of w, but for commit notices and heartbeats that can wait.
 func (v *Voter) announce(w *replica.Work) {
 	l, now := &v.loop, time.Now()
-	v.send(l.herald.sift(l.beats.sift(w.Send, now), len(l.queued[replica.Prompt]) > 0, now)...)
+	v.send(l.herald.sift(l.beats.sift(w.Send, now), len(l.queued[replica.Prompt])+len(l.queued[replica.Writes]) > 0, now)...)
 	if slices.ContainsFunc(w.Apply, regroups) {
 		v.send(l.herald.reset(now)...)
 	}

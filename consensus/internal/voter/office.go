@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/replica"
 )
 
 // restful returns how many ticks the loop may sleep. An idle replica that woke up for each of them
@@ -218,6 +219,7 @@ func (v *Voter) publish() {
 	l := &v.loop
 	now := &view{leader: l.lead, term: l.rep.Term(), elected: l.role == raft.StateLeader}
 	now.leaderSilent = !now.elected && l.silent >= 2*v.pace.Election
+	now.queued = len(l.queued[replica.Writes]) + len(l.queued[replica.Bulk])
 	v.followers(now)
 	v.view.Store(now)
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
@@ -60,7 +61,9 @@ func (srv *Server) serveCommands(ctx context.Context, from transport.Peer, st *t
 	// Before the welcome, so that no event falls between the two.
 	v.owners.add(c, g.routes(sessions)...)
 	defer v.owners.drop(c)
-	welcome := binary.AppendUvarint(nil, o.term)
+	ticket, forget := c.register()
+	defer forget()
+	welcome := binary.AppendUvarint(binary.AppendUvarint(nil, o.term), ticket)
 	if st.WriteFrames(wire.AppendFrame(nil, protocol.FrameWelcome, welcome)) != nil {
 		return
 	}
@@ -101,6 +104,10 @@ type caller struct {
 	stream *transport.Stream
 	office *office
 	bell   mailbox.Signal
+
+	lane    atomic.Pointer[caller] // the express lane of this stream, if it has one
+	express bool                   // this stream is an express lane; only its reader uses this field
+	first   *caller                // the stream whose express lane it is; likewise
 
 	mu    sync.Mutex // guards what follows
 	out   framer
@@ -147,6 +154,10 @@ func (c *caller) Answer(id uint64, v protocol.Verdict, r *machine.Result) {
 // Event queues a notice to the owner of a session. It may get lost with the
 // stream: see [protocol.EventResync].
 func (c *caller) Event(e *machine.Event) {
+	if lane := c.lane.Load(); lane != nil && aboutLeases(e.Kind) {
+		c = lane
+		defer lane.Flush()
+	}
 	// As for an answer, with room for the name as well.
 	if len(e.Body) > protocol.MaxFrame-protocol.FrameTarget-1024 {
 		// Lost, as events may be. The owner is told so: its counters alone would not say
@@ -224,6 +235,8 @@ func (c *caller) read(ctx context.Context) {
 		case protocol.FrameRoutes:
 			c.voter.owners.add(c, c.guard.routes(p.Sessions())...)
 			err = p.Err()
+		case protocol.FrameExpress:
+			err = c.becomeExpress(&p)
 		default:
 			err = protocol.ErrMalformed
 		}
@@ -240,7 +253,7 @@ func (c *caller) commands(ctx context.Context, p *protocol.Parser) error {
 	p.Rest = bytes.Clone(p.Rest) // the log keeps the commands
 	var batch []protocol.Proposal
 	for items := 0; p.More(); items++ {
-		k := protocol.Proposal{Sink: c, ID: p.Uvarint(), Cmd: p.Body()}
+		k := protocol.Proposal{Sink: c, ID: p.Uvarint(), Cmd: p.Body(), Express: c.express}
 		// Before it is kept: an item of two bytes would cost us a hundred times as much.
 		if items == protocol.MaxBatch {
 			p.Bad = true

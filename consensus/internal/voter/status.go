@@ -33,6 +33,9 @@ func (v *Voter) LeaderStatus(linked bool) (term uint64, leader string, lags map[
 	return view.term, leader, lags
 }
 
+// QueuedWrites returns how many writes and task commands wait for room in the log, at the leader.
+func (v *Voter) QueuedWrites() int { return v.view.Load().queued }
+
 // ID returns the Raft ID.
 func (v *Voter) ID() uint64 { return v.id }
 

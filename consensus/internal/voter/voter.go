@@ -120,6 +120,8 @@ type office struct {
 	term  uint64
 	over  chan struct{} // closed once every waiter has been told
 
+	callers sync.Map // the *caller of each command stream, by its ticket
+
 	// versionSettled is closed once this leader has raised the cluster version, or will not do so soon.
 	versionSettled chan struct{}
 }
@@ -133,6 +135,7 @@ type view struct {
 	lag     map[uint64]uint64   // entries that a voter in touch lacks; at the leader
 	group   map[uint64]standing // at the leader: all members
 	commit  uint64
+	queued  int    // writes and task commands that wait for room in the log; at the leader
 	busy    bool   // a change of the group is under way
 	match   uint64 // all voters have the log up to here; at the leader
 

@@ -1,0 +1,76 @@
+package client
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// The express lane of a RemoteLink is a second command stream, which QUIC interleaves with the first
+// packet by packet. It names no sessions. An older leader serves it like any other stream.
+
+const (
+	expressRetry = time.Second
+	// maxExpressPeers is the cluster size up to which an older leader, which takes 1024 command
+	// streams, has room for two from every node.
+	maxExpressPeers = 500
+)
+
+func (l *RemoteLink) openExpress() bool {
+	if l.express.Load() != nil {
+		return true
+	}
+	l.expressWanted.Notify()
+	return false
+}
+
+func (l *RemoteLink) takeExpress(calls ...*call) { l.express.Load().take(calls...) }
+
+// runExpress opens the express lane when it is wanted, and returns when that stream or ctx ends.
+// The link must end then, so that its calls are sent again.
+func (l *RemoteLink) runExpress(ctx context.Context) {
+	for mailbox.Await(ctx, mailbox.Forever, l.expressWanted, nil) {
+		room := l.ticket != 0 || len(l.client.cfg.Roster.Peers()) <= maxExpressPeers
+		if room && l.serveExpress(ctx) || mailbox.Sleep(ctx, expressRetry) != nil {
+			return
+		}
+	}
+}
+
+// serveExpress runs one express stream to its end, and reports whether it was up.
+func (l *RemoteLink) serveExpress(ctx context.Context) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
+	st, err := l.client.cfg.Transport.Open(opening, l.Name, transport.ClassCommand)
+	opened()
+	if err != nil {
+		return false
+	}
+	defer st.Cancel()
+	defer context.AfterFunc(ctx, st.Cancel)()
+	lane := &RemoteLink{client: l.client, Name: l.Name, Relayed: l.Relayed, stream: st}
+	lane.out.Ready = mailbox.NewSignal()
+	if !lane.greet(nil) || lane.term.Load() != l.term.Load() {
+		return false
+	}
+	if l.ticket != 0 && st.WriteFrames(wire.AppendFrame(nil, protocol.FrameExpress, binary.AppendUvarint(nil, l.ticket))) != nil {
+		return false
+	}
+	l.express.Store(lane)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer cancel()
+		lane.write(ctx)
+	})
+	l.read(st)
+	cancel()
+	wg.Wait()
+	return true
+}

@@ -1,0 +1,148 @@
+package client
+
+import (
+	"math"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/flow"
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// While answers are timely, all calls share one stream and one order. Once a call has been
+// unanswered for a whole lookEvery, the link counts as congested, and calls about sessions and locks
+// take its express lane (protocol 38). Those already sent are sent again there, which is harmless (L4).
+
+const (
+	// congestedFor is how long the express lane is used after the last late call.
+	congestedFor = 5 * time.Second
+	// maxSearched is the number of calls up to which a new release looks through them at once. With
+	// more, it waits for the next review, which does that once for all releases.
+	maxSearched = 256
+)
+
+// review runs every lookEvery while l is the link.
+func (c *Client) review(l link) {
+	c.warnOfBacklog()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.link != l {
+		return
+	}
+	now := c.now()
+	for id := range c.calls {
+		if id <= c.reviewed {
+			c.congestedUntil = now + congestedFor
+			break
+		}
+	}
+	c.reviewed = c.last
+	if c.congested = now < c.congestedUntil && l.openExpress(); c.congested {
+		c.promote(l)
+	}
+}
+
+// promote moves the calls that may overtake to the express lane, in their order. c.mu is held.
+func (c *Client) promote(l link) {
+	var batch []*call
+	var writes *precedence
+	for _, k := range c.calls {
+		if k.link != l || k.express || !k.prompt {
+			continue
+		}
+		if k.releases() && writes == nil {
+			writes = c.precedence()
+		}
+		if k.releases() && writes.precede(k) {
+			continue
+		}
+		k.express = true
+		if k.held {
+			c.unhold(k)
+			batch = append(batch, k)
+			continue
+		}
+		// With two copies under way, a refusal of one says nothing about the other (protocol 25).
+		k.unsure = true
+		batch = append(batch, &call{id: k.id, cmd: k.cmd, op: k.op, query: k.query})
+	}
+	sortCalls(batch)
+	l.takeExpress(batch...)
+}
+
+// overtakes reports whether a call that is being handed over takes the express lane. c.mu is held.
+func (c *Client) overtakes(k *call) bool {
+	if !c.congested || !k.prompt {
+		return false
+	}
+	return !k.releases() || len(c.calls)+len(c.abandoned) <= maxSearched && !c.precedence().precede(k)
+}
+
+func (k *call) releases() bool { return flow.Releases(k.op) }
+
+// promptQuery reports whether a query has a short answer that a lease or a grant may depend on.
+func promptQuery(kind machine.QueryKind) bool {
+	return kind == machine.QueryWait || kind == machine.QuerySession || kind == machine.QueryVersion
+}
+
+// precedence describes the unanswered writes that releases must not overtake, each kind by its
+// lowest call ID.
+type precedence struct {
+	// all precedes every release: its caller has stopped waiting and may have gone on to unlock, so
+	// it must not be applied under the next holder.
+	all      uint64
+	holds    map[machine.HoldRef]uint64   // guarded by that hold
+	sessions map[machine.SessionID]uint64 // sent under that session, or guarded by one of its holds
+}
+
+// precedence looks through all calls. c.mu is held.
+func (c *Client) precedence() *precedence {
+	if c.strays {
+		return &precedence{}
+	}
+	p := &precedence{all: math.MaxUint64, holds: map[machine.HoldRef]uint64{}, sessions: map[machine.SessionID]uint64{}}
+	for id := range c.abandoned {
+		p.all = min(p.all, id)
+	}
+	for id, k := range c.calls {
+		if k.line == flow.Prompt {
+			continue
+		}
+		// Unlock ends the hold's context and sends the release before such a caller has woken up.
+		if k.retry || k.ctx.Err() != nil {
+			p.all = min(p.all, id)
+		}
+		lower(p.sessions, k.session, id)
+		for _, hold := range k.holds() {
+			if hold == (machine.HoldRef{}) { // a guard that has only a token
+				p.all = min(p.all, id)
+			}
+			lower(p.holds, hold, id)
+			lower(p.sessions, hold.Session, id)
+		}
+	}
+	return p
+}
+
+func lower[K comparable](ids map[K]uint64, key K, id uint64) {
+	if old, ok := ids[key]; !ok || id < old {
+		ids[key] = id
+	}
+}
+
+// precede reports whether an earlier write must be applied before the release k.
+func (p *precedence) precede(k *call) bool {
+	id, ok := p.sessions[k.session]
+	if holds := k.holds(); len(holds) > 0 {
+		id, ok = p.holds[holds[0]]
+	}
+	return p.all < k.id || ok && id < k.id
+}
+
+// holds returns the holds that a command needs or ends. It decodes the command on first use,
+// because only a congested link asks. Client.mu is held.
+func (k *call) holds() []machine.HoldRef {
+	if !k.decoded {
+		k.decoded, k.named = true, flow.Holds(k.cmd)
+	}
+	return k.named
+}

@@ -1,0 +1,56 @@
+// Package flow keeps bulk data from delaying leases. It sorts commands into lines, and limits the
+// bytes in flight to what arrives within a given time. Clients and the leader both use it. It has
+// no goroutines, clocks or I/O.
+package flow
+
+import (
+	"bytes"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Line is the queue in which a command waits. Commands of one line keep their order.
+type Line uint8
+
+// The lines, in the order in which their commands stand in a log entry.
+const (
+	Prompt Line = iota // sessions and locks, which are never held back
+	Writes             // keys, counters, limiters and everything else that is in neither other line
+	Bulk               // tasks
+	Lines              // the number of lines
+)
+
+// maxPrompt is the size above which a lock request counts as data. A candidate's value can have 64 KiB.
+const maxPrompt = 4 << 10
+
+// LineOf returns the line of an encoded command of the given size.
+func LineOf(op machine.Op, size int) Line {
+	switch {
+	case op.Ledger():
+		return Bulk
+	case op.Urgent(), op.LeaderOnly(), op == machine.OpOpenSession, op == machine.OpEndSession:
+		return Prompt
+	case size <= maxPrompt && op != machine.OpAnnounce && (op.Locks() || op == machine.OpAdmit):
+		return Prompt
+	}
+	return Writes
+}
+
+// Barrier returns a command that changes nothing and never takes an express lane, so its answer
+// arrives behind all events that the leader has sent before. It is a renewal of no sessions.
+func Barrier() machine.Cmd {
+	return machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&machine.KeepAlive{})}
+}
+
+var barrier = Barrier()
+
+// IsBarrier reports whether cmd is a [Barrier].
+func IsBarrier(cmd *machine.Cmd) bool {
+	return cmd.Op == barrier.Op && bytes.Equal(cmd.Body, barrier.Body)
+}
+
+// Releases reports whether a command lets others in where its sender held a lock. Such a command
+// stays behind earlier writes unless the sender knows that they do not depend on it (protocol 38).
+func Releases(op machine.Op) bool {
+	return op == machine.OpRelease || op == machine.OpDowngrade || op == machine.OpCloseSession || op == machine.OpSuspend
+}
