@@ -28,6 +28,7 @@ func (p *tape) take(calls ...*call) {
 
 func (p *tape) takeExpress(calls ...*call) { p.express = append(p.express, calls...) }
 func (p *tape) openExpress() bool          { return true }
+func (p *tape) closeExpress()              {}
 func (p *tape) route(...machine.SessionID) {}
 
 // lonely is a client without a cluster.

@@ -11,6 +11,7 @@ import (
 // Notice is one answer or event on its way to a client.
 type Notice struct {
 	Op    machine.Op // of the command that it answers
+	Call  uint64     // the ID of that command or query
 	Read  bool       // it answers a query
 	Event machine.EventKind
 
@@ -43,7 +44,7 @@ func (c *Client) Intercept(fn func(*Notice) bool) {
 func (c *Client) answerTo(id uint64) *Notice {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := &Notice{}
+	n := &Notice{Call: id}
 	k := c.calls[id]
 	if k == nil {
 		return n

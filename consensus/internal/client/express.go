@@ -32,8 +32,16 @@ func (l *RemoteLink) openExpress() bool {
 
 func (l *RemoteLink) takeExpress(calls ...*call) { l.express.Load().take(calls...) }
 
-// runExpress opens the express lane when it is wanted, and returns when that stream or ctx ends.
-// The link must end then, so that its calls are sent again.
+// closeExpress frees the stream, of which leaders and relays take only so many.
+func (l *RemoteLink) closeExpress() {
+	if lane := l.express.Swap(nil); lane != nil {
+		lane.stream.Cancel()
+		l.client.notices.resync() // a grant may have been on its way there
+	}
+}
+
+// runExpress opens the express lane whenever it is wanted, and returns when ctx ends or an open
+// lane breaks. The link must end then, so that its calls are sent again.
 func (l *RemoteLink) runExpress(ctx context.Context) {
 	for mailbox.Await(ctx, mailbox.Forever, l.expressWanted, nil) {
 		room := l.ticket != 0 || len(l.client.cfg.Roster.Peers()) <= maxExpressPeers
@@ -43,7 +51,7 @@ func (l *RemoteLink) runExpress(ctx context.Context) {
 	}
 }
 
-// serveExpress runs one express stream to its end, and reports whether it was up.
+// serveExpress runs one express stream to its end, and reports whether it broke while in use.
 func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -64,6 +72,10 @@ func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 		return false
 	}
 	l.express.Store(lane)
+	select {
+	case <-l.expressWanted: // asked for again while it was being opened
+	default:
+	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer cancel()
@@ -72,5 +84,5 @@ func (l *RemoteLink) serveExpress(ctx context.Context) bool {
 	l.read(st)
 	cancel()
 	wg.Wait()
-	return true
+	return l.express.Load() == lane
 }

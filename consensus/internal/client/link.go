@@ -24,6 +24,8 @@ type link interface {
 	openExpress() bool
 	// takeExpress is take for calls that overtake the others. The lane must be open.
 	takeExpress(calls ...*call)
+	// closeExpress closes the lane if it is open. No call may be waiting on it.
+	closeExpress()
 }
 
 func sortCalls(calls []*call) {
@@ -259,7 +261,7 @@ type RemoteLink struct {
 	refused mailbox.Signal // some calls are to be handed over again
 
 	ticket        uint64                     // names this stream to the leader; 0 if the leader is older and gave none
-	express       atomic.Pointer[RemoteLink] // nil until the express lane is open
+	express       atomic.Pointer[RemoteLink] // nil unless the express lane is open
 	expressWanted mailbox.Signal
 
 	term  atomic.Uint64 // of the leader; before its welcome, that of the hint which is followed

@@ -60,6 +60,7 @@ func (c *Client) followSelf(ctx context.Context) bool {
 func (l *local) take(calls ...*call)        { l.propose(calls, false) }
 func (l *local) takeExpress(calls ...*call) { l.propose(calls, true) }
 func (l *local) openExpress() bool          { return true }
+func (l *local) closeExpress()              {}
 
 // propose gives commands to the loop and queries to the reader. What they have no room for stays with
 // the Client, which hands it over again a moment later.

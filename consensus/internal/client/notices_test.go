@@ -98,13 +98,20 @@ func newScene(t *testing.T, f fault) *scene {
 			w.other = c.Node(i)
 		}
 	}
+	var silenced atomic.Uint64 // a call that is late is sent again, and must lose that answer too
 	w.x.Consensus().Intercept(func(n *client.Notice) bool {
+		if n.Call != 0 && n.Call == silenced.Load() {
+			return false
+		}
 		want := w.armed.Load()
 		if want == nil || !(*want)(n) || !w.armed.CompareAndSwap(want, nil) {
 			return true
 		}
 		if f == doubled {
 			n.Deliver()
+		}
+		if f == lost {
+			silenced.Store(n.Call)
 		}
 		w.caught <- n
 		return f == doubled

@@ -29,15 +29,18 @@ func (c *Client) review(l link) {
 		return
 	}
 	now := c.now()
-	for id := range c.calls {
+	inUse := false
+	for id, k := range c.calls {
 		if id <= c.reviewed {
 			c.congestedUntil = now + congestedFor
-			break
 		}
+		inUse = inUse || k.express
 	}
 	c.reviewed = c.last
 	if c.congested = now < c.congestedUntil && l.openExpress(); c.congested {
 		c.promote(l)
+	} else if now >= c.congestedUntil && !inUse {
+		l.closeExpress()
 	}
 }
 

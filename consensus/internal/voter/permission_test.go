@@ -131,7 +131,8 @@ func TestEveryFrameHasAVerdict(t *testing.T) {
 	verdicts := map[string]string{
 		"FrameHello": "callerGuard, guard.routes", "FrameRelay": "relayHello, or as FrameHello", "FrameRelayed": "callerGuard",
 		"FrameCommands": "guard.command", "FrameQueries": "guard.query", "FrameRoutes": "guard.routes", "FrameFollow": "guard.watch",
-		"FrameOffer": "guard.bulk", "FrameCopy": "guard.bulk", "frameRaftHello": "the gate of the class", "frameRaft": "the gate of the class",
+		"FrameExpress": "its ticket is random, and only the node whose events it redirects was told it",
+		"FrameOffer":   "guard.bulk", "FrameCopy": "guard.bulk", "frameRaftHello": "the gate of the class", "frameRaft": "the gate of the class",
 		"FrameWatch": own, "FrameMore": own, "FrameDrop": own, "FrameChunk": own, "FrameEnd": own,
 		"FrameWelcome": reply, "FrameMoved": reply, "FrameAnswers": reply, "FrameEvents": reply, "FrameNews": reply, "FrameGone": reply,
 		"FrameHave": reply, "FrameDone": reply, "FrameCopied": reply, "FramePart": reply, "FrameDenied": reply, "FrameProgress": reply,

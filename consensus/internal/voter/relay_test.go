@@ -107,7 +107,7 @@ func TestAVoterThatCannotPassOnIsPassedBy(t *testing.T) {
 			stream.Load().Cancel()
 			time.Sleep(time.Duration(i) * 50 * time.Millisecond)
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(10 * time.Second) // an express lane stays open for 5 s
 		require.EqualValues(t, 1, others[3].Server().Relays().Load(), "one stream at a time")
 		require.EqualValues(t, voter.MaxRelays, full.Server().Relays().Load())
 	})
