@@ -24,6 +24,9 @@ const probeTime = 900 * time.Millisecond
 // It serves, by GET and HEAD:
 //
 //	/livez    200 until Close. Without a quorum, too: a restart would only lose what lives.
+//	/livez/replica
+//	          as /livez, but 503 with the cause once this node's replica has stopped for good
+//	          ([Status].Err), so that an orchestrator restarts the node.
 //	/readyz   200 while [Node.Ready] is nil within 0.9 s, else 503 with the reason. It is for
 //	          services that cannot do anything without the cluster: when the quorum is lost,
 //	          none of them is ready.
@@ -47,6 +50,7 @@ const probeTime = 900 * time.Millisecond
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", n.serveLive)
+	mux.HandleFunc("GET /livez/replica", n.serveReplicaLive)
 	mux.HandleFunc("GET /readyz", n.serveReady)
 	mux.HandleFunc("GET /metrics", n.serveMetrics)
 	mux.HandleFunc("GET /report", n.serveReport)
@@ -54,8 +58,21 @@ func (n *Node) Handler() http.Handler {
 	return mux
 }
 
-func (n *Node) serveLive(w http.ResponseWriter, r *http.Request) {
-	_, err := n.Status(r.Context())
+// live does not wait for the state machine, which pauses on all voters at once during a restore.
+func (n *Node) live() error {
+	if n.isClosed() {
+		return fmt.Errorf("status of node %s: %w", n.name, consensus.ErrClosed)
+	}
+	return nil
+}
+
+func (n *Node) serveLive(w http.ResponseWriter, _ *http.Request) { answerProbe(w, n.live()) }
+
+func (n *Node) serveReplicaLive(w http.ResponseWriter, _ *http.Request) {
+	err := n.live()
+	if stopped := n.engine.Err(); err == nil && stopped != nil {
+		err = errors.New("the replica has stopped: " + redactQuoted(stopped.Error()))
+	}
 	answerProbe(w, err)
 }
 

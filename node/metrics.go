@@ -87,10 +87,12 @@ var nodeMetrics = []metric[*Report]{
 	{"counter", "clatter_raft_term_total", "Raft's term, which grows with every election.", func(r *Report) float64 { return float64(r.Raft.Term) }},
 	{"gauge", "clatter_raft_voters", "Nodes that vote.", func(r *Report) float64 { return float64(len(r.Raft.Voters)) }},
 	{"gauge", "clatter_raft_standbys", "Nodes that hold a standby slot, running or not.", func(r *Report) float64 { return float64(len(r.Raft.Standbys)) }},
+	{"gauge", "clatter_raft_standbys_missing", "On the leader, standbys that have been missing for 30 s although nodes could fill them.", func(r *Report) float64 { return float64(len(r.Raft.MissingStandbys)) }},
 	{"gauge", "clatter_raft_tolerates", "Further voters that may fail before calls wait; 0 while no leader is known.", func(r *Report) float64 { return float64(r.Raft.Tolerates) }},
 	{"counter", "clatter_raft_applied_total", "Log entries applied by the replica of this node, which may have none.", func(r *Report) float64 { return float64(r.Raft.Applied) }},
 	{"gauge", "clatter_raft_replica_failed", "1 when the replica of this node has ended for good, as on a damaged disk.", func(r *Report) float64 { return truth(r.Err != "") }},
 	{"gauge", "clatter_raft_disk_full", "1 while the log, or a snapshot, finds no space on the disk of this node.", func(r *Report) float64 { return truth(r.Raft.DiskFull) }},
+	{"gauge", "clatter_raft_storage_blocked", "1 while a file operation of this node fails and is retried.", func(r *Report) float64 { return truth(r.Raft.StorageBlocked != "") }},
 	{"gauge", "clatter_cluster_version", "The cluster version, or 0 until this node has heard it.", func(r *Report) float64 { return float64(r.Raft.ClusterVersion) }},
 	{"gauge", "clatter_build_level", "The highest cluster version that the build of this node supports.", func(r *Report) float64 { return float64(r.Raft.BuildLevel) }},
 }

@@ -349,6 +349,15 @@ type Status struct {
 	// snapshot found none within the last seconds. All goes on by itself once there is space.
 	DiskFull bool `json:"disk_full"`
 
+	// StorageBlocked is the error of a file operation that has failed within the last seconds and is
+	// being retried, or "". The cause is a shortage of disk space, quota, file descriptors or memory,
+	// or a snapshot that cannot be written. Nothing is lost, and the node continues by itself.
+	StorageBlocked string `json:"storage_blocked,omitempty"`
+
+	// MissingStandbys are, on the leader, running nodes that may vote and are needed as standbys, but
+	// do not follow the log. It is empty until standbys have been missing for 30 s.
+	MissingStandbys []string `json:"missing_standbys,omitempty"`
+
 	// ClusterVersion selects the rules and formats that the cluster uses; see [Admin.Finalize].
 	// It is 0 until this node has heard it from its own replica or from a member.
 	ClusterVersion int `json:"cluster_version"`

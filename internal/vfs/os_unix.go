@@ -11,6 +11,9 @@ import (
 // isFullNative adds nothing: ENOSPC and EDQUOT are the native errors.
 func isFullNative(error) bool { return false }
 
+// nativeShortages adds nothing either.
+var nativeShortages []error
+
 func openFile(name string, flags int) (*os.File, error) { return os.OpenFile(name, flags, fileMode) }
 
 // SyncDir makes names durable: a directory is a file that can be synced.

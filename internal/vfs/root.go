@@ -66,8 +66,11 @@ func (d lockedDir) Close() error { return errors.Join(d.lock.Close(), d.root.Clo
 // OpenToRead opens a file that the caller will not write. Unlike Open on a confined file system,
 // it accepts further hard links, such as those of a backup tool.
 func OpenToRead(fsys FS, name string) (File, error) {
-	if r, ok := fsys.(rootFS); ok {
+	switch r := fsys.(type) {
+	case rootFS:
 		return asFile(r.open(name, os.O_RDONLY))
+	case retryFS:
+		return r.openToRead(name)
 	}
 	return fsys.Open(name)
 }

@@ -20,7 +20,7 @@
 // # Failure
 //
 // Errors are those of the operating system, wrapped in *fs.PathError: test them with
-// errors.Is(err, fs.ErrNotExist) and the like, [IsFull] and [ErrLocked]. After an error
+// errors.Is(err, fs.ErrNotExist) and the like, [IsShortage] and [ErrLocked]. After an error
 // of Sync the bytes written before it may be lost although a later Sync succeeds
 // (Linux marks the pages clean), so the caller must not trust the file any more.
 package vfs

@@ -183,6 +183,7 @@ type Pilot struct {
 	looked bool          // there was one
 
 	departing time.Duration // since when a voter has been leaving; -1 while none is
+	lacking   time.Duration // since when standbys have been missing; -1 while none is
 	yielding  uint64        // a sole voter that is to lose its vote to the one promoted beside it
 	former    []string      // names that lost their seats under this leader, at most maxFormer
 }
@@ -203,7 +204,7 @@ func New(set Settings) *Pilot {
 		set.Slack = usualSlack
 	}
 	set.TransferTimeout = cmp.Or(set.TransferTimeout, handing)
-	return &Pilot{set: set, seats: map[uint64]*record{}, sights: map[uint64]time.Duration{}, departing: -1}
+	return &Pilot{set: set, seats: map[uint64]*record{}, sights: map[uint64]time.Duration{}, departing: -1, lacking: -1}
 }
 
 // Next returns the next step. The rules are asked in the order of what is most urgent,

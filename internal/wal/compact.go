@@ -86,7 +86,7 @@ func (l *Log) dispose(s *segment) error {
 		}
 		// Where nothing is overwritten in place a full disk has no room for the zeros either: then
 		// the segment goes, which makes some.
-		if !vfs.IsFull(err) {
+		if !vfs.IsShortage(err) {
 			return errors.Join(err, s.file.Close())
 		}
 	}

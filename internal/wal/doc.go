@@ -55,5 +55,7 @@
 // opening the log again, which reads everything back, ends that. A full disk is a
 // [FullError], not poison: it is met while a segment is reserved or, where nothing is
 // overwritten in place, while a frame is written. Nothing of the append counts then, and
-// the same one succeeds once there is room.
+// the same one succeeds once there is room. Any other shortage ([vfs.IsShortage]) is treated
+// alike at those operations. The rest, such as a sync of the directory or a read, cannot be
+// backed out of, so a running replica gives the log a [vfs.Retrying] file system.
 package wal

@@ -3,6 +3,8 @@ package wal
 import (
 	"errors"
 	"fmt"
+
+	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 var (
@@ -35,8 +37,8 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("%s is damaged at byte %d: %s: start the node with an empty directory, and it comes back as a new voter", e.File, e.Offset, e.Reason)
 }
 
-// FullError reports that the disk has no room for the next segment, frame or snapshot.
-// Nothing has changed, and the same call succeeds once there is room.
+// FullError reports that the next segment, frame or snapshot has met a shortage, usually of disk
+// space. Nothing has changed, and the same call succeeds once the shortage is over.
 type FullError struct {
 	File  string // that was to be made
 	Bytes int64  // that it needs; 0 if unknown
@@ -48,6 +50,9 @@ func (e *FullError) Error() string {
 	size := ""
 	if e.Bytes > 0 {
 		size = fmt.Sprintf(" (%d bytes)", e.Bytes)
+	}
+	if !vfs.IsFull(e.Err) {
+		return fmt.Sprintf("write %s%s: %v", e.File, size, e.Err)
 	}
 	return fmt.Sprintf("no room for %s%s: %v: the log goes on once there is", e.File, size, e.Err)
 }

@@ -6,10 +6,10 @@ import "github.com/clatter-go/clatter/internal/vfs"
 // ZFS and the like overwrite nothing in place: every write takes room there, and any of them may find
 // none.
 
-// unwritten is the error of a write of a frame that was to end at to. A full disk is no poison:
+// unwritten is the error of a write of a frame that was to end at to. A shortage is no poison:
 // nothing was synced, and whatever the write has left is wiped before the next one.
 func (l *Log) unwritten(s *segment, to int64, err error) error {
-	if !vfs.IsFull(err) {
+	if !vfs.IsShortage(err) {
 		return l.poison("write", s.path, err)
 	}
 	s.soiled = max(s.soiled, to)

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 // Install makes the received snapshot of meta the beginning of the log, which goes on with the
@@ -53,7 +55,9 @@ func (l *Log) adopt(meta *raftpb.SnapshotMetadata) (*marker, error) {
 		return &in.mark, nil // by an earlier call, which then found no room for the segment
 	}
 	path := l.opts.path(snapshotName(in.mark.index))
-	if err := l.opts.FS.Rename(l.opts.path(receiptTmp), path); err != nil {
+	if err := l.opts.FS.Rename(l.opts.path(receiptTmp), path); vfs.IsShortage(err) {
+		return nil, &FullError{File: path, Err: err}
+	} else if err != nil {
 		return nil, l.poison("name", path, err)
 	}
 	in.named = true

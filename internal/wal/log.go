@@ -226,7 +226,7 @@ func (l *Log) put(hard *hardState, mark *marker, ents []*raftpb.Entry) (point, e
 	if _, err := s.file.WriteAt(b, s.end); err != nil {
 		return point{}, l.unwritten(s, s.end+int64(len(b)), err)
 	}
-	if err := s.prime(len(b)); err != nil && !vfs.IsFull(err) { // the frame has found room
+	if err := s.prime(len(b)); err != nil && !vfs.IsShortage(err) { // the frame has found room
 		return point{}, l.poison("write", s.path, err)
 	}
 	if err := s.file.Sync(); err != nil {
@@ -324,7 +324,7 @@ func (l *Log) endLast() error {
 		return nil
 	}
 	s := l.segs[len(l.segs)-1]
-	if err := s.finish(); err != nil && (s.ended || !vfs.IsFull(err)) {
+	if err := s.finish(); err != nil && (s.ended || !vfs.IsShortage(err)) {
 		return l.poison("end", s.path, err)
 	}
 	l.opts.Progress()
@@ -372,11 +372,11 @@ func (l *Log) takeSpare(size int64, old bool) (spare, bool) {
 	return last, true
 }
 
-// unmade cleans up after a segment that has no name yet. A full disk is no poison:
+// unmade cleans up after a segment that has no name yet. A shortage is no poison:
 // nothing of the log was touched.
 func (l *Log) unmade(s *segment, tmp string, cause error) error {
 	l.discard(s, tmp)
-	if vfs.IsFull(cause) {
+	if vfs.IsShortage(cause) {
 		return &FullError{File: s.path, Bytes: s.size, Err: cause}
 	}
 	return l.poison("begin", s.path, cause)
@@ -419,8 +419,7 @@ func (l *Log) Close() error {
 	defer l.write.Unlock()
 	var err error
 	if l.lagging && l.usable() == nil {
-		var full *FullError
-		if _, err = l.put(&l.hard, nil, nil); errors.As(err, &full) {
+		if _, err = l.put(&l.hard, nil, nil); vfs.IsShortage(err) {
 			err = nil // it needed not be durable
 		}
 	}

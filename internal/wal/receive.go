@@ -138,9 +138,9 @@ func (in *Incoming) sync() error {
 	return nil
 }
 
-// full tells a full disk, which passes, from any other error.
+// full tells a shortage, which passes, from any other error.
 func (in *Incoming) full(err error) error {
-	if vfs.IsFull(err) {
+	if vfs.IsShortage(err) {
 		return &FullError{File: in.log.opts.path(receiptTmp), Bytes: in.offer.Bytes, Err: err}
 	}
 	return fmt.Errorf("receive the snapshot at %d: %w", in.mark.index, err)

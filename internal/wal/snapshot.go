@@ -41,7 +41,8 @@ func snapshotName(index uint64) string { return fmt.Sprintf("%016x%s", index, sn
 // rename, sync of the directory, marker, sync. Older snapshots go. It is
 // raft.ErrSnapOutOfDate unless index is above that of the newest one, and
 // raft.ErrUnavailable unless the log has the entry. An error of write is returned as it
-// is; a full disk is a [FullError]. In both cases the log is as before.
+// is; a shortage is a [FullError]. Any other failed sync poisons the log. After an error
+// that is not [ErrPoisoned] the log is sound, and the call can be repeated.
 func (l *Log) SaveSnapshot(index uint64, conf *raftpb.ConfState, write func(io.Writer) error) error {
 	l.upkeep.Lock()
 	defer l.upkeep.Unlock()
@@ -123,12 +124,32 @@ func (l *Log) writeSnapshot(mark *marker, write func(io.Writer) error) error {
 	}
 	if err != nil {
 		_ = l.opts.FS.Remove(tmp) // the first error is the one that matters
-		if vfs.IsFull(err) {
+		if vfs.IsShortage(err) {
 			return &FullError{File: path, Err: err}
 		}
 		return err
 	}
-	return l.opts.FS.SyncDir(l.opts.Dir)
+	if err := l.opts.FS.SyncDir(l.opts.Dir); err != nil {
+		return l.poison("sync", l.opts.Dir, err)
+	}
+	return nil
+}
+
+// snapshotFile is a snapshot that is being written.
+type snapshotFile struct {
+	vfs.File
+	log  *Log
+	path string
+}
+
+// Sync poisons the log if the disk has lost a write. After a shortage it is enough that the file is
+// discarded.
+func (f snapshotFile) Sync() error {
+	err := f.File.Sync()
+	if err != nil && !vfs.IsShortage(err) {
+		return f.log.poison("sync", f.path, err)
+	}
+	return err
 }
 
 // fillSnapshot writes under a temporary name, so that whatever an error or a loss of power
@@ -139,6 +160,7 @@ func (l *Log) fillSnapshot(tmp string, mark *marker, write func(io.Writer) error
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
+	file = snapshotFile{file, l, tmp}
 	head := mark.appendHead(nil, &l.opts)
 	w := newSnapshotWriter(file, head, l.opts.ChunkBytes)
 	if err := write(w); err != nil {

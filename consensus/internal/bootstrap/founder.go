@@ -40,6 +40,9 @@ const (
 // Bootstrapper runs the bootstrap: it answers as a Paxos acceptor, proposes when the rules allow it,
 // and learns the decision. Each state is on disk before its answer is sent.
 type Bootstrapper struct {
+	// OnShortage, if set before the first use, is told when a shortage keeps the identity from being saved.
+	OnShortage func(error)
+
 	cfg   *config.Config
 	enter func() error // starts the replica, if this node is a voter
 	store *Store
@@ -151,16 +154,19 @@ func (f *Bootstrapper) write(next founding.State) error {
 	return f.keep(id)
 }
 
-// keep makes id durable. A full disk is not the end of the acceptor: the old identity
-// is there still, nothing of the new one was told to anybody, and the same step is
+// keep makes id durable. A shortage is not the end of the acceptor: the disk has the old
+// identity or the new one, nothing of the new one was told to anybody, and the same step is
 // taken again when somebody asks again. f.writing is held.
 func (f *Bootstrapper) keep(id Identity) error {
 	err := f.store.save(id)
+	if vfs.IsShortage(err) && f.OnShortage != nil {
+		f.OnShortage(err)
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {
 		f.id = id
-	} else if !vfs.IsFull(err) {
+	} else if !vfs.IsShortage(err) {
 		f.broken = err
 	}
 	return err
@@ -370,7 +376,9 @@ func (f *Bootstrapper) propose(ctx context.Context, view []founding.Candidate) b
 		return f.Genesis() != nil
 	}
 	if err := f.learn(g); err != nil {
-		f.cfg.Logger.Error("consensus: the decided genesis is not kept", "err", err)
+		if !vfs.IsShortage(err) { // that has been reported, and the next round repeats the write
+			f.cfg.Logger.Error("consensus: the decided genesis is not kept", "err", err)
+		}
 		return false
 	}
 	return true

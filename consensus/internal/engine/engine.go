@@ -7,7 +7,6 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/client"
@@ -36,9 +35,8 @@ type Engine struct {
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	full   atomic.Int64 // when the log said last that the disk is full, in Unix ns
 
-	cramped atomic.Int64 // when something found the disk full last, in Unix ns
+	blocked blocked
 
 	told atomic.Pointer[voter.Members] // the seats, as a voter told a node outside the group; nil before
 
@@ -52,7 +50,7 @@ type Engine struct {
 
 	redundancy redundancy
 
-	entry sync.Mutex // held while the replica is opened
+	entry chan struct{} // held while the replica is opened or retired; not a mutex, because its holder may sleep
 
 	mu      sync.Mutex          // guards what follows
 	voter   *voter.Voter        // nil while this node has no replica
@@ -87,6 +85,7 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 		return nil, fmt.Errorf("start consensus: %w", err)
 	}
 	e := &Engine{cfg: cfg, store: s, hint: protocol.NewLeaderHint(), votersSetting: votersSetting, changes: make(chan struct{})}
+	e.entry = make(chan struct{}, 1)
 	vet := applyPermissions(&e.cfg)
 	e.redundancy.restored = make(chan struct{})
 	e.ctx, e.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -98,10 +97,11 @@ func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	_, e.versions.Level = cfg.Transport.Versions()
 	e.versions.Fresh.Store(id.State.Decided == nil)
 	e.founder = bootstrap.New(&e.cfg, s, id, e.enter)
+	e.founder.OnShortage = func(err error) { e.storageWaits("the identity", err) }
 	e.client, e.driver = client.New(e.ctx, &e.cfg, e.hint, host{e})
 	e.server = voter.NewServer(&e.cfg, votersSetting, e.hint, &e.versions, host{e})
 	e.handle()
-	if err := e.enter(); err != nil && !vfs.IsFull(err) { // that is waited for below
+	if err := e.enter(); err != nil && !vfs.IsShortage(err) { // that is waited for below
 		return nil, fmt.Errorf("start consensus: %w", errors.Join(err, e.Close()))
 	}
 	e.wg.Go(func() { e.live(e.ctx, id.State.Decided == nil) })
@@ -149,7 +149,7 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 		}
 	}
 	if err := e.enter(); err != nil { // here and not there, because the founder is to campaign
-		e.wg.Go(func() { e.awaitSpace(ctx) })
+		e.wg.Go(func() { e.enterLater(ctx) })
 	}
 	e.wg.Go(func() { e.trackRedundancy(ctx, fresh) })
 	// One node spreads the decision. If all did, all would ask for votes at once,
@@ -164,35 +164,11 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 	}
 }
 
-// awaitSpace starts the replica of a new voter once the disk has room for its log. The
-// others can do without it until then.
-func (e *Engine) awaitSpace(ctx context.Context) {
-	err := e.enter()
-	for vfs.IsFull(err) {
-		e.waitsForSpace("the replica", err)
-		if mailbox.Sleep(ctx, time.Second) != nil {
-			return
-		}
-		err = e.enter()
-	}
-	if err != nil {
+// enterLater starts the replica once a shortage is over. The others can do without it until then.
+func (e *Engine) enterLater(ctx context.Context) {
+	if err := e.outlast(ctx, "the start of the replica", e.enter); err != nil {
 		e.cfg.Logger.Error("consensus: this node has no replica", "err", err)
 	}
-}
-
-// waitsForSpace says once a minute that the disk is full. Everything that waits for it tries again
-// each second, but for snapshots, which come with the next entries.
-func (e *Engine) waitsForSpace(what string, err error) {
-	last, now := e.full.Load(), time.Now().UnixNano()
-	e.cramped.Store(now)
-	if now-last >= int64(time.Minute) && e.full.CompareAndSwap(last, now) {
-		e.cfg.Logger.Warn("consensus: the disk is full: "+what+" waits for space", "err", err)
-	}
-}
-
-// diskFull reports whether something waits for space: it tries again each second.
-func (e *Engine) diskFull() bool {
-	return time.Since(time.Unix(0, e.cramped.Load())) < 3*time.Second
 }
 
 // campaign spares a new cluster the election timeout, which is most of the time to its first write.
@@ -209,8 +185,8 @@ func (e *Engine) enter() error { return e.enterAs(0) }
 // enterAs is enter for a newcomer, too, that the leader has given a seat under that
 // raft id.
 func (e *Engine) enterAs(invited uint64) error {
-	e.entry.Lock()
-	defer e.entry.Unlock()
+	e.entry <- struct{}{}
+	defer func() { <-e.entry }()
 	g, id := e.founder.Genesis(), e.founder.Identity()
 	e.mu.Lock()
 	err, done := e.err, e.voter != nil || e.ctx.Err() != nil
@@ -230,13 +206,16 @@ func (e *Engine) enterAs(invited uint64) error {
 			_ = v.Discard()
 		}
 	}
+	if vfs.IsShortage(err) { // nothing has begun, so this can be tried again
+		e.storageWaits("the start of the replica", err)
+		return err
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
-	case vfs.IsFull(err): // nothing has begun, so this can be tried again
-		return err
 	case err != nil:
 		e.err = fmt.Errorf("open the replica: %w", voter.AsDamaged(err))
+		e.broadcast() // gossip then tells the leader to choose another node
 		return e.err
 	// Closed while the log was read, and Close has not seen this replica.
 	case e.ctx.Err() != nil:
@@ -287,7 +266,7 @@ func (e *Engine) fail(err error) {
 	defer e.mu.Unlock()
 	if e.err == nil {
 		e.err = voter.AsDamaged(err)
-		e.cfg.Logger.Error("consensus: the replica serves nothing any more", "err", err)
+		e.cfg.Logger.Error("consensus: the replica serves nothing any more; fix the cause, and restart the node on the same directory", "err", err)
 	}
 	e.broadcast()
 }

@@ -13,19 +13,19 @@ import (
 // package consensus publishes every exported method of that type.
 type host struct{ e *Engine }
 
-func (h host) Replica() *voter.Voter                { return h.e.replica() }
-func (h host) Hash() [protocol.HashSize]byte        { return h.e.hash() }
-func (h host) Members() []config.Peer               { return h.e.members() }
-func (h host) VoterNames() []string                 { return h.e.voterNames() }
-func (h host) Leaving() bool                        { return h.e.departure.active() }
-func (h host) Departed() bool                       { return h.e.Departed() }
-func (h host) Why() error                           { return h.e.why() }
-func (h host) Changed() <-chan struct{}             { return h.e.changed() }
-func (h host) Wake()                                { h.e.wake() }
-func (h host) Fail(err error)                       { h.e.fail(err) }
-func (h host) WaitsForSpace(what string, err error) { h.e.waitsForSpace(what, err) }
-func (h host) LearnVersion(v int)                   { h.e.learnVersion(v) }
-func (h host) Background(fn func()) bool            { return h.e.background(fn) }
+func (h host) Replica() *voter.Voter               { return h.e.replica() }
+func (h host) Hash() [protocol.HashSize]byte       { return h.e.hash() }
+func (h host) Members() []config.Peer              { return h.e.members() }
+func (h host) VoterNames() []string                { return h.e.voterNames() }
+func (h host) Leaving() bool                       { return h.e.departure.active() }
+func (h host) Departed() bool                      { return h.e.Departed() }
+func (h host) Why() error                          { return h.e.why() }
+func (h host) Changed() <-chan struct{}            { return h.e.changed() }
+func (h host) Wake()                               { h.e.wake() }
+func (h host) Fail(err error)                      { h.e.fail(err) }
+func (h host) StorageWaits(what string, err error) { h.e.storageWaits(what, err) }
+func (h host) LearnVersion(v int)                  { h.e.learnVersion(v) }
+func (h host) Background(fn func()) bool           { return h.e.background(fn) }
 
 func (h host) RequireVersion(ctx context.Context, need int) error {
 	return h.e.requireVersion(ctx, need)

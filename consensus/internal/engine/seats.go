@@ -8,11 +8,9 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/smallsort"
-	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -102,7 +100,11 @@ func (e *Engine) answerInvite(_ context.Context, from transport.Peer, req []byte
 		return nil, &transport.RemoteError{Code: transport.Unavailable, Message: e.cfg.Name + " is leaving"}
 	}
 	already := e.replica() != nil // the leader asks until it hears the replica
+	failed := e.Err() != nil
 	if err := e.enterAs(id); err != nil {
+		if !failed && e.Err() != nil {
+			e.cfg.Logger.Error("consensus: this node cannot become a standby; fix the cause, and restart it on the same directory", "err", err)
+		}
 		return nil, err
 	}
 	if !already {
@@ -164,8 +166,8 @@ func (e *Engine) askSeats(ctx context.Context, id uint64, turn int) byte {
 // is one. The new ID is on disk before the old log goes: a crash in between leaves a log that is not
 // of this ID, and is dropped when the next one is made. A replica that has failed keeps its log.
 func (e *Engine) retire(ctx context.Context, v *voter.Voter) error {
-	e.entry.Lock()
-	defer e.entry.Unlock()
+	e.entry <- struct{}{}
+	defer func() { <-e.entry }()
 	e.mu.Lock()
 	if e.voter != v || e.err != nil || e.ctx.Err() != nil {
 		e.mu.Unlock()
@@ -181,18 +183,11 @@ func (e *Engine) retire(ctx context.Context, v *voter.Voter) error {
 			e.cfg.Logger.Warn("consensus: the log of the removed replica", "err", err)
 		}
 	}
-	err := e.founder.Renew()
-	for vfs.IsFull(err) {
-		e.waitsForSpace("the new identity", err)
-		if mailbox.Sleep(ctx, time.Second) != nil {
-			return nil // the next start asks again
-		}
-		err = e.founder.Renew()
-	}
-	if err != nil {
+	// If the node stops meanwhile, its next start asks again.
+	if err := e.outlast(ctx, "the new identity", e.founder.Renew); err != nil || ctx.Err() != nil {
 		return err
 	}
-	if err := e.store.DropLog(); err != nil {
+	if err := e.outlast(ctx, "the removal of the old log", e.store.DropLog); err != nil {
 		return err
 	}
 	// live then tells gossip of the new id, by which the leader finds a newcomer.

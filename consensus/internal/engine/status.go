@@ -41,6 +41,15 @@ type Status struct {
 	// snapshot found none within the last seconds.
 	DiskFull bool
 
+	// StorageBlocked is the error of a file operation that has failed within the last seconds and is
+	// being retried, or "". The cause is a shortage of disk space, quota, file descriptors or memory,
+	// or a snapshot that cannot be written. Nothing is lost, and the node continues by itself.
+	StorageBlocked string
+
+	// MissingStandbys are, on the leader, running nodes that may vote and are needed as standbys, but
+	// do not follow the log. It is empty until standbys have been missing for 30 s.
+	MissingStandbys []string
+
 	ClusterVersion int            // 0 until this node has heard it
 	BuildLevel     int            // the highest cluster version that this build supports
 	BuildLevels    map[string]int // of the living members by name, this node included, from gossip
@@ -53,13 +62,15 @@ type Status struct {
 func (e *Engine) Status() Status {
 	s := e.quorumStatus()
 	e.hideSuperseded(&s)
-	s.DiskFull, s.Err = e.diskFull(), e.Err()
+	s.StorageBlocked, s.DiskFull = e.blocked.state()
+	s.Err = e.Err()
 	s.ClusterVersion, s.BuildLevel, s.BuildLevels = e.versions.Cluster(), e.versions.Level, e.buildLevels()
 	if g := e.founder.Genesis(); g != nil {
 		s.Founder = nameOf(g, g.Founder)
 	}
 	if v := e.replica(); v != nil {
 		s.Applied, s.Hash = v.State()
+		s.MissingStandbys = v.MissingStandbys()
 	}
 	return s
 }
@@ -176,9 +187,9 @@ func (s *Status) spare(voters []string) int {
 
 // unreadyReason says why the replica of this node is not current although a leader takes its calls.
 func (e *Engine) unreadyReason() string {
-	switch v := e.replica(); {
-	case e.diskFull():
-		return "the disk of this node is full"
+	switch v, blocked := e.replica(), e.blocked.reason(); {
+	case blocked != "":
+		return blocked
 	case v != nil && v.Silenced():
 		return "the disk of this node does not respond"
 	case v != nil && v.OutOfTouch() && !v.Behind():

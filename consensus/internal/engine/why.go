@@ -28,6 +28,9 @@ func (e *Engine) why() error {
 // missing says for people why there is no leader for this node.
 func (e *Engine) missing() string {
 	if why := e.founder.Why(); why != "" {
+		if blocked := e.blocked.reason(); blocked != "" {
+			return blocked + ": " + why
+		}
 		return why
 	}
 	if err := e.Err(); err != nil {
@@ -49,8 +52,8 @@ func (e *Engine) missing() string {
 		}
 	}
 	why := "no leader is known"
-	if e.diskFull() {
-		why += ": the disk of this node is full"
+	if blocked := e.blocked.reason(); blocked != "" {
+		why += ": " + blocked
 	}
 	if len(gone) > 0 {
 		why += fmt.Sprintf(": %d of the %d voters are not there: %s", len(gone), len(voters), list(gone))

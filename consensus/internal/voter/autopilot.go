@@ -36,10 +36,10 @@ const (
 //	invite    it is told so, makes an empty log and begins to follow
 //	promote   it has nearly all of the log, and a vote is missing or a voter is gone
 type autopilot struct {
-	voter *Voter
-	pilot *voters.Pilot
-	ends  <-chan struct{} // of the office
-	began time.Time
+	voter  *Voter
+	pilot  *voters.Pilot
+	office *office
+	began  time.Time
 
 	said     string   // the last reason that was logged
 	inviting sync.Map // of the raft ids that are being asked to follow the log: true
@@ -69,7 +69,7 @@ func (v *Voter) steer(ctx context.Context) {
 // step; what became of the step is seen by the next look and not by its answer, which may get lost.
 func (v *Voter) govern(ctx context.Context, o *office) {
 	cfg := v.cfg
-	a := &autopilot{voter: v, ends: o.over, began: time.Now(), pilot: voters.New(voters.Settings{
+	a := &autopilot{voter: v, office: o, began: time.Now(), pilot: voters.New(voters.Settings{
 		Voters: cfg.Voters, Standbys: cfg.Standbys, ReplaceAfter: cfg.ReplaceAfter, TransferTimeout: 5 * v.pace.ElectionTimeout()})}
 	brisk := time.Now().Add(lookBrisk)
 	for {
@@ -82,6 +82,7 @@ func (v *Voter) govern(ctx context.Context, o *office) {
 		step := a.pilot.Next(view)
 		a.do(step, last)
 		a.invite(ctx, view)
+		a.reportMissing(view)
 		a.judge(questions, view, step)
 		if step.Kind != voters.Wait || step.Why != "" {
 			brisk = time.Now().Add(lookBrisk)
@@ -97,6 +98,15 @@ func (v *Voter) govern(ctx context.Context, o *office) {
 	}
 }
 
+// reportMissing publishes the nodes that should be standbys and are not, and logs them when they change.
+func (a *autopilot) reportMissing(view *voters.View) {
+	names := a.pilot.MissingStandbys(view)
+	if was := a.office.missing.Swap(&names); len(names) > 0 && (was == nil || !slices.Equal(*was, names)) {
+		a.voter.cfg.Logger.Warn("consensus: standbys are missing although nodes that may vote are running; "+
+			"read their logs, and check their disks and advertised addresses", "nodes", names)
+	}
+}
+
 // await returns when it is time for another look, after an order too, and false at the end
 // of the office.
 func (a *autopilot) await(ctx context.Context, wait time.Duration, changed, rung <-chan struct{}) bool {
@@ -105,7 +115,7 @@ func (a *autopilot) await(ctx context.Context, wait time.Duration, changed, rung
 	select {
 	case <-ctx.Done():
 		return false
-	case <-a.ends:
+	case <-a.office.over:
 		return false
 	case <-timer.C:
 	case <-changed:
@@ -222,7 +232,7 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 		v.publish()
 	})
 	// The next view must show the change, or a leaving voter that it needs could be told to stop.
-	mailbox.Await(v.ctx, mailbox.Forever, proposed, a.ends)
+	mailbox.Await(v.ctx, mailbox.Forever, proposed, a.office.over)
 }
 
 // probe dials the newcomers at the addresses that they advertise, until they answer

@@ -40,11 +40,8 @@ func failing(kind vfs.OpKind, name string, cause error) (fault func(vfs.Op) erro
 }
 
 // The node is idle after the snapshot: nobody writes, and still it says what happened.
-func TestASnapshotThatFailsEndsTheReplicaAtOnce(t *testing.T) {
-	for kind, name := range map[vfs.OpKind]string{
-		vfs.OpCreate: "snapshot.tmp", vfs.OpWrite: "snapshot.tmp", vfs.OpSync: "snapshot.tmp", vfs.OpRename: "snapshot.tmp",
-		vfs.OpRemove: ".snap", vfs.OpSyncDir: "raft",
-	} {
+func TestASnapshotWhoseSyncFailsEndsTheReplicaAtOnce(t *testing.T) {
+	for kind, name := range map[vfs.OpKind]string{vfs.OpSync: "snapshot.tmp", vfs.OpSyncDir: "raft"} {
 		synctest.Test(t, func(t *testing.T) {
 			c, n := alone(t)
 			defer c.Stop()

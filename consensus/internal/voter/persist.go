@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/replica"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
 )
 
@@ -48,8 +49,8 @@ func (v *Voter) persister(ctx context.Context) {
 	}
 }
 
-// persist writes once. A full disk is met before anything was written: the write
-// waits for space, and the watchdog meanwhile gives the leadership away.
+// persist writes once. A shortage is met before anything was written: the write
+// waits, and the watchdog meanwhile gives the leadership away.
 func (v *Voter) persist(ctx context.Context, msgs []*raftpb.Message) ([]*raftpb.Message, error) {
 	for {
 		responses, err := replica.Persist(v.log, msgs)
@@ -57,15 +58,31 @@ func (v *Voter) persist(ctx context.Context, msgs []*raftpb.Message) ([]*raftpb.
 		if !errors.As(err, &full) {
 			return responses, err
 		}
-		v.host.WaitsForSpace("the log", err)
-		if err := v.makeRoom(); err != nil {
-			return nil, err
+		v.host.StorageWaits("the log", err)
+		if vfs.IsFull(err) {
+			if err := v.makeRoom(); err != nil {
+				return nil, err
+			}
+			v.hurry()
 		}
-		v.hurry()
 		if err := mailbox.Sleep(ctx, time.Second); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// shortagePause is the time between attempts at a file operation, after one immediate retry. It is
+// well below the stall limit, so that a brief shortage costs no election.
+const shortagePause = 100 * time.Millisecond
+
+// awaitResources is the wait of the log's file system. To the watchdog it is a disk that hangs. It
+// does not wait while the replica is being opened, because that is repeated as a whole.
+func (v *Voter) awaitResources(err error, retries int) bool {
+	if v.ctx == nil {
+		return false
+	}
+	v.host.StorageWaits("a file operation", err)
+	return retries == 0 || mailbox.Sleep(v.ctx, shortagePause) == nil
 }
 
 // deliver brings responses of our own storage to the loop and to peers, and a swap to the applier.
@@ -92,6 +109,10 @@ func (v *Voter) poison(err error) {
 	v.breaking.Do(func() { close(v.broken) })
 	v.bell.Notify()
 	v.hub.end()
+	if v.ctx.Err() != nil { // Stop has interrupted an operation, and the next start verifies the log
+		v.cfg.Logger.Debug("consensus: an operation failed while the replica was stopping", "err", err)
+		return
+	}
 	v.host.Fail(err)
 }
 

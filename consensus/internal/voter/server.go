@@ -30,8 +30,9 @@ type Host interface {
 	Wake()
 	// Fail says that the replica has ended for good.
 	Fail(err error)
-	// WaitsForSpace says that a write has found the disk full.
-	WaitsForSpace(what string, err error)
+	// StorageWaits says that a storage operation has failed and will be repeated. It is called at
+	// least once a second while that lasts.
+	StorageWaits(what string, err error)
 	// LearnVersion passes on a committed cluster version. It is called under the machine's lock.
 	LearnVersion(v int)
 }

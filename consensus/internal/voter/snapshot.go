@@ -13,8 +13,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
 )
 
@@ -25,7 +27,7 @@ type snapshotter struct {
 	since  int           // entries applied
 	replay time.Duration // spent on them, which a restart would spend again
 
-	asked atomic.Bool // a newcomer has its seat in no snapshot: one is due now
+	asked atomic.Bool // one is due now: the last has failed, or lacks a newcomer
 
 	mu      sync.Mutex    // guards what follows
 	took    time.Duration // to encode the last one
@@ -37,7 +39,7 @@ type snapshotter struct {
 
 const (
 	// A snapshot that is due by entries or bytes waits until the last one has taken at most one part in
-	// snapshotShare of the time since. On a full disk it is hurriedShare.
+	// snapshotShare of the time since. On a full disk or after a failure it is hurriedShare.
 	snapshotShare = 100
 	hurriedShare  = 10
 
@@ -107,8 +109,8 @@ func (s *snapshotter) jumped(v *Voter) {
 }
 
 // saveSnapshot writes a snapshot, and only then lets the log before it go: until it is durable the
-// log is the only way to this state. A full disk is no failure. The log is then shortened by what
-// the last snapshot covers, and the next one may find room.
+// log is the only way to this state. A snapshot that fails is retried, unless it has poisoned the
+// log. On a full disk the log is first shortened by what the last snapshot covers.
 func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.ConfState, view *machine.View, still time.Duration) error {
 	var size int64
 	began := time.Now()
@@ -121,11 +123,9 @@ func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.Con
 		return err
 	})
 	view.Release(v.mu.RLocker()) // the log may have refused before it was encoded
-	var full *wal.FullError
 	switch {
-	case errors.As(err, &full):
-		v.host.WaitsForSpace("a snapshot", err)
-		return v.makeRoom()
+	case errors.Is(err, wal.ErrPoisoned), errors.Is(err, raft.ErrUnavailable):
+		return fmt.Errorf("save the snapshot at %d: %w", index, err)
 	case errors.Is(err, raft.ErrSnapOutOfDate):
 		return nil // a newer one was installed meanwhile
 	case errors.Is(err, context.Canceled):
@@ -134,7 +134,11 @@ func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.Con
 		v.cfg.Logger.Error("consensus: a snapshot was discarded; please report this bug", "index", index, "err", err)
 		return nil
 	case err != nil:
-		return fmt.Errorf("save the snapshot at %d: %w", index, err)
+		v.spawn(func(ctx context.Context) { v.retrySnapshot(ctx, began, err) })
+		if vfs.IsFull(err) {
+			return v.makeRoom()
+		}
+		return nil
 	}
 	v.cfg.Logger.Debug("consensus: a snapshot is on disk", "index", index, "bytes", size, "still", still, "after", time.Since(began))
 	if !v.heeds(index) {
@@ -148,10 +152,36 @@ func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.Con
 	return nil
 }
 
+// retrySnapshot reports why the snapshot that began at the given time has failed, and asks for
+// another one after a pause, unless one has begun meanwhile.
+func (v *Voter) retrySnapshot(ctx context.Context, began time.Time, cause error) {
+	s := &v.snap
+	for {
+		v.host.StorageWaits("a snapshot", cause)
+		if mailbox.Sleep(ctx, time.Second) != nil {
+			return
+		}
+		s.mu.Lock()
+		overtaken, rested := s.at.After(began), s.rested(hurriedShare)
+		s.mu.Unlock()
+		if overtaken {
+			return
+		}
+		if rested {
+			s.asked.Store(true)
+			v.applies.Ready.Notify()
+			return
+		}
+	}
+}
+
 // openLog opens the log and restores the machine from the newest snapshot. A log
 // that never spoke is made anew: its predecessor may be cut short.
 func (v *Voter) openLog(s *bootstrap.Store, id bootstrap.Identity, first *raftpb.ConfState) error {
-	opts := wal.Options{FS: s.FS, Dir: s.LogDir(), Cluster: v.hash, RaftID: v.id, Progress: v.stall.progress, Logger: v.cfg.Logger}
+	opts := wal.Options{
+		FS: vfs.Retrying(s.FS, v.awaitResources), Dir: s.LogDir(), Cluster: v.hash, RaftID: v.id,
+		Progress: v.stall.progress, Logger: v.cfg.Logger,
+	}
 	// The log is let go by whole segments, so they are small beside what is to be kept.
 	opts.SegmentBytes = min(8<<20, max(64<<10, v.cfg.Retention().Keep/16))
 	log, err := wal.Open(opts)

@@ -54,6 +54,16 @@ func (v *Voter) VoterNames() []string {
 // StandbyNames returns the learners.
 func (v *Voter) StandbyNames() []string { return v.seats.Load().called(v.conf.Load().GetLearners()) }
 
+// MissingStandbys returns, on the leader, the nodes that should be standbys and are not.
+func (v *Voter) MissingStandbys() []string {
+	if o := v.office(); o != nil {
+		if names := o.missing.Load(); names != nil {
+			return slices.Clone(*names)
+		}
+	}
+	return nil
+}
+
 // SoleVoter reports whether the group has fewer than two voters.
 func (v *Voter) SoleVoter() bool { return len(v.conf.Load().GetVoters()) < 2 }
 

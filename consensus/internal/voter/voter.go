@@ -124,6 +124,8 @@ type office struct {
 
 	// versionSettled is closed once this leader has raised the cluster version, or will not do so soon.
 	versionSettled chan struct{}
+
+	missing atomic.Pointer[[]string] // see Voter.MissingStandbys
 }
 
 // view is what the loop last knew, a tick ago at most. It is replaced and never changed, so that
