@@ -34,8 +34,8 @@ groups:
         annotations:
           summary: The replica of {{ $labels.instance }} has stopped, and the node continues as a client.
           description: >-
-            Read err in /report. If it mentions a version, start the new build on the same directory.
-            Otherwise fix the disk and restart with an empty directory.
+            Read err in /report, fix the cause, and restart the node on the same directory: with the new build
+            if err mentions a version. If it stops again, keep the directory and run 'clatter doctor'.
 
       - alert: ClatterDiskFull
         expr: clatter_raft_disk_full == 1
@@ -43,6 +43,24 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is full, and its writes wait.
           description: Free space. Nothing is lost, and the node continues by itself.
+
+      - alert: ClatterStorageBlocked
+        expr: clatter_raft_storage_blocked == 1 unless clatter_raft_disk_full == 1
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: File operations of {{ $labels.instance }} fail and are being retried.
+          description: >-
+            Read raft.storage_blocked in /report, and fix that cause, such as a lack of file descriptors or memory.
+            Nothing is lost, and the node continues by itself.
+
+      - alert: ClatterStandbysMissing
+        expr: max by (job) (clatter_raft_standbys_missing) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.job }} lacks {{ $value }} standbys although nodes could fill them, so a failed voter may not be replaced.'
+          description: "'clatter doctor' names the nodes. Read their logs, and check their disks and advertised addresses."
 
       - alert: ClatterFollowerLagging
         expr: clatter_raft_follower_lag > 1000 and delta(clatter_raft_follower_lag[2m]) > 0
@@ -62,7 +80,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The limit {{ $labels.limit }} is {{ $value | humanizePercentage }} used. At 100% calls are refused.
-          description: Delete data, or raise the limit with Admin.SetLimit.
+          description: Raise the limit with Admin.SetLimit, or delete data that is no longer needed.
 
       - alert: ClatterMemoryNearlyFull
         expr: |
@@ -74,7 +92,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The state takes {{ $value | humanizePercentage }} of memory_bytes. From 75% new data may be refused.
-          description: Delete data, or give the voters more memory and raise the limit with Admin.SetLimit.
+          description: Give the voters more memory and raise the limit with Admin.SetLimit, or delete data that is no longer needed.
 
       - alert: ClatterWallClockWrong
         expr: |

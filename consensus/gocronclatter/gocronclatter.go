@@ -69,7 +69,7 @@ func decodeTick(e kv.Entry, err error) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339Nano, string(e.Value))
 	if err != nil {
-		return time.Time{}, fmt.Errorf("the key %q does not hold the time of a tick: delete it, or choose another name", e.Key)
+		return time.Time{}, fmt.Errorf("the key %q does not hold the time of a tick: choose another name, or delete the key if nothing else uses it", e.Key)
 	}
 	return t, nil
 }

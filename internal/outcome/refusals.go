@@ -68,7 +68,7 @@ func (e *DamagedError) Error() string {
 	if e.cause != nil {
 		return e.cause.Error()
 	}
-	return fmt.Sprintf("%s is damaged at byte %d (%s): the disk lost what this node had promised; remove the directory and start the node as a new one", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("%s is damaged at byte %d (%s): the disk lost what this node had promised; keep the directory, check its disk and mount, and run 'clatter doctor' before you replace this node", e.File, e.Offset, e.Reason)
 }
 
 // NewDamagedError returns an error that wraps cause and has its text.

@@ -186,7 +186,7 @@ func checkOpened(f *os.File, seen fs.FileInfo, access int) error {
 	n, err := hardLinks(f, info)
 	if err == nil && n > 1 {
 		err = irregularError(fmt.Sprintf("it has %d hard links, so it is shared with another name: "+
-			"remove the other links, or replace the file with a copy of itself", n))
+			"replace the file with a copy of itself", n))
 	}
 	return err
 }

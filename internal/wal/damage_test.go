@@ -129,7 +129,7 @@ func requireDamage(t *testing.T, err error, name string) {
 	require.ErrorAs(t, err, &corrupt)
 	require.Equal(t, name, filepath.Base(corrupt.File))
 	require.ErrorContains(t, err, name)
-	require.ErrorContains(t, err, "start the node with an empty directory", "what was put back may vote twice")
+	require.ErrorContains(t, err, "keep the directory", "it may be the last copy")
 }
 
 func TestEachBitOfTheLastFrameCounts(t *testing.T) {

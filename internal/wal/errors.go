@@ -31,10 +31,10 @@ type CorruptError struct {
 	Reason string
 }
 
-// Error names the file, the place and what to do. A copy of the directory is no help: it may be
-// older than what the replica has promised.
+// Error names the file, the place and what to do. Whether the directory may be given up
+// depends on the other voters, which the log does not know.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("%s is damaged at byte %d: %s: start the node with an empty directory, and it comes back as a new voter", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("%s is damaged at byte %d: %s: keep the directory, check its disk and mount, and run 'clatter doctor' before you replace this node", e.File, e.Offset, e.Reason)
 }
 
 // FullError reports that the next segment, frame or snapshot has met a shortage, usually of disk

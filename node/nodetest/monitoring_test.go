@@ -199,6 +199,23 @@ var alertFaults = []struct {
 		require.NoError(s.t, fillUp(s.t, s.Cluster, s.leader, s.follower))
 		s.run(2*scrapeInterval, nil)
 	}},
+	{alert: "StorageBlocked", fault: func(s *scraped) {
+		s.Disk(s.follower).Fault(func(op vfs.Op) error {
+			if op.Kind == vfs.OpWrite {
+				return syscall.ENOMEM
+			}
+			return nil
+		})
+		s.run(3*scrapeInterval, s.work)
+	}},
+	{alert: "StandbysMissing", fault: func(s *scraped) {
+		require.NoError(s.t, s.client.Leave(s.t.Context()))
+		s.Reconfigure(3, func(cfg *node.Config) { cfg.NonVoter = false })
+		s.Restart(3)
+		s.Disk(3).Fault(func(vfs.Op) error { return syscall.EMFILE })
+		s.run(2*time.Minute, nil)
+		require.Equal(s.t, []string{s.Node(3).Name()}, status(s.t, s.Node(s.leader)).MissingStandbys)
+	}},
 	{alert: "FollowerLagging", fault: func(s *scraped) {
 		// Each scrape follows a burst of writes, larger each time, that is still on its way.
 		s.SetLink(s.leader, s.follower, memnet.Rule{Delay: 600 * time.Millisecond})

@@ -148,7 +148,7 @@ func (m *mirror) repair(ctx context.Context) error {
 func (m *mirror) apply(ctx context.Context, s step) error {
 	for _, e := range s.edits {
 		if len(m.to)+len(e.key) > kv.MaxKey {
-			return fmt.Errorf("%w: %s would have more than %d bytes: delete it, or use a shorter local prefix", errLongKey, display.Quote(m.from+e.key), kv.MaxKey)
+			return fmt.Errorf("%w: %s would have more than %d bytes: use a shorter local prefix, or a shorter key at the source", errLongKey, display.Quote(m.from+e.key), kv.MaxKey)
 		}
 	}
 	status := MirrorStatus{Rev: s.rev, Synced: true, Heard: s.heard}

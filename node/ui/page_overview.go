@@ -25,6 +25,8 @@ type statusView struct {
 	Since      time.Time `json:"since"` // when the recording began
 	ReadValues bool      `json:"read_values"`
 	Operate    bool      `json:"operate"`
+
+	StorageBlocked string `json:"storage_blocked,omitempty"`
 }
 
 func (d *dashboard) status(ctx context.Context, r request) (any, error) {
@@ -36,7 +38,7 @@ func (d *dashboard) status(ctx context.Context, r request) (any, error) {
 	v := statusView{
 		Time: time.Now(), Cluster: last.cluster, Node: d.node.Name(), Leader: s.Leader, Tolerates: s.Tolerates,
 		Quorum: s.Leader != "" && last.quorum, LastQuorum: last.lastQuorum, DiskFull: s.DiskFull, Since: last.since,
-		ReadValues: r.readValues, Operate: d.authorize(r.http, Operate) == nil,
+		ReadValues: r.readValues, Operate: d.authorize(r.http, Operate) == nil, StorageBlocked: s.StorageBlocked,
 	}
 	if s.Err != nil {
 		v.Err = r.redactQuoted(s.Err.Error())

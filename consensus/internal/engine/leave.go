@@ -282,7 +282,8 @@ func (e *Engine) warnOfLostQuorum() {
 	case len(names) == 1 && len(e.dependents()) == 0: // the whole cluster stops with this node
 	case e.cfg.Dir == "":
 		e.cfg.Logger.Warn("consensus: the cluster has no quorum without this node, which has no data directory; "+
-			"unless a majority of the voters still runs or can restart, restart all nodes to bootstrap a new cluster",
+			"check whether a majority of the voters still runs or can restart; only if not, stop all nodes at the same time and start them again, "+
+			"which bootstraps a new, empty cluster",
 			"node", e.cfg.Name, "voters", list(names))
 	default:
 		e.cfg.Logger.Warn("consensus: this node keeps its vote, and the cluster has no quorum without it; "+

@@ -36,7 +36,7 @@ func (e *Engine) Strangers() (names []string) {
 func (e *Engine) warnOfStrangers(told []string) []string {
 	now := e.Strangers()
 	if len(now) > 0 && !slices.Equal(now, told) {
-		e.cfg.Logger.Warn("consensus: nodes in sight belong to another cluster of the same name and secret, and never join this one: start those of one of the two with empty directories", "nodes", now)
+		e.cfg.Logger.Warn("consensus: nodes in sight belong to another cluster of the same name and secret, and never join this one: check Join and Cluster, keep the data directories of both, and run 'clatter doctor'", "nodes", now)
 	}
 	return now
 }

@@ -16,25 +16,26 @@ func (e *Engine) why() error {
 	if e.driver.Linked() {
 		return nil
 	}
-	why := errors.New(e.missing())
+	why, advice := e.missing()
 	if e.cfg.Barred != nil {
 		if barred := e.cfg.Barred(e.driver.WasLinked(), e.Strangers()); barred != nil {
-			return fmt.Errorf("%w: %w", barred, why)
+			// Without the advice: voters that refuse this node only seem to be gone.
+			return fmt.Errorf("%w: %s", barred, why)
 		}
 	}
-	return why
+	return errors.New(why + advice)
 }
 
-// missing says for people why there is no leader for this node.
-func (e *Engine) missing() string {
+// missing says for people why there is no leader for this node, and what to do, if it can tell.
+func (e *Engine) missing() (why, advice string) {
 	if why := e.founder.Why(); why != "" {
 		if blocked := e.blocked.reason(); blocked != "" {
-			return blocked + ": " + why
+			return blocked + ": " + why, ""
 		}
-		return why
+		return why, ""
 	}
 	if err := e.Err(); err != nil {
-		return err.Error()
+		return err.Error(), ""
 	}
 	voters, up := e.voterSeats(), map[string]uint64{e.cfg.Name: e.founder.Identity().RaftID}
 	for _, p := range e.cfg.Roster.Peers() {
@@ -51,7 +52,7 @@ func (e *Engine) missing() string {
 			anew = append(anew, s.Name)
 		}
 	}
-	why := "no leader is known"
+	why = "no leader is known"
 	if blocked := e.blocked.reason(); blocked != "" {
 		why += ": " + blocked
 	}
@@ -61,12 +62,24 @@ func (e *Engine) missing() string {
 	if len(anew) > 0 {
 		why += fmt.Sprintf(": %d of the %d voters came back without their log: %s", len(anew), len(voters), list(anew))
 	}
-	if 2*len(anew) >= len(voters) && len(anew) > 0 {
-		why += ", which a majority must have: see node.Recover, or stop all nodes and start with empty directories"
-	} else if len(gone) > 0 && 2*(len(gone)+len(anew)) >= len(voters) {
-		why += "; start them with their data directories, or see node.Recover if those are lost"
+	if len(voters) == 0 || 2*(len(gone)+len(anew)) < len(voters) {
+		return why, ""
 	}
-	return why
+	if e.knownSeats() == nil {
+		why += " (these are the initial voters, because no replica has answered)"
+	}
+	inMemory, logsLost := !slices.ContainsFunc(voters, func(s machine.Seat) bool { return s.Durable }), 2*len(anew) >= len(voters)
+	const anewAdvice = "stop all nodes at the same time and start them again, which bootstraps a new, empty cluster"
+	switch {
+	case inMemory && logsLost:
+		return why, ", which a majority must have; they had no data directories, so " + anewAdvice
+	case inMemory:
+		return why, "; check the network first; they have no data directories, so if they have stopped, " + anewAdvice
+	case logsLost:
+		return why, ", which a majority must have: check Dir and the mounts, and start them with their old data directories; " +
+			"keep all directories, and see node.Recover only if those are lost for good"
+	}
+	return why, "; start them with their data directories, or see node.Recover if those are lost"
 }
 
 func list(names []string) string {

@@ -144,13 +144,12 @@ func TestAShortageWhileOldEntriesAreReadIsWaitedOut(t *testing.T) {
 		lead, behind := c.Leader(), c.Follower()
 		putOften(t, lead, 1, 1)
 		requireHealthy(t, c)
-		c.Net.Isolate(behind.Addr)
-		putOften(t, lead, 20, 512<<10) // more than stays in memory
+		behind.Kill()
+		putOften(t, lead, 12, 512<<10) // more than stays in memory
 		sites := &callSites{cause: syscall.ENOMEM, failed: map[string]bool{}}
-		for i, n := range c.Nodes {
-			n.FS.Fault(sites.fault(i))
-		}
+		lead.FS.Fault(sites.fault(0))
 		c.Net.Rejoin(behind.Addr)
+		behind.Start()
 		requireHealthy(t, c)
 		sites.requireFailedIn(t, "readBack")
 	})

@@ -80,6 +80,7 @@ function notices() {
       s.last_quorum && ` The quorum was last seen at ${clock(s.last_quorum)}.`),
     s.quorum && shown.data?.stale && notice('warn', 'Out of date.', 'The leader did not answer in time. This page shows an older state.'),
     s.disk_full && notice('bad', 'Disk full.', `Writes on ${s.node} wait for space.`),
+    !s.disk_full && s.storage_blocked && notice('bad', 'Storage blocked.', `${s.node} retries until the cause is gone: ${s.storage_blocked}`),
     s.err && notice('bad', 'Replica stopped.', s.err),
     shown.error && notice('warn', shown.error.status === 404 ? 'Not found.' : 'Cannot load this page.', shown.error.message),
   ];

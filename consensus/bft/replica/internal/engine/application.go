@@ -134,7 +134,7 @@ func (c *chain) storeCheckpoint(state sm.State) error {
 		return err
 	}
 	cp := datadir.Checkpoint{Height: state.LastBlockHeight, Size: int64(len(c.checkpoint)), Header: state.Bytes(), Commit: commit}
-	if err := c.engine.dir.SaveCheckpoint(cp, c.checkpoint); err != nil {
+	if err := c.engine.saveCheckpoint(cp, c.checkpoint); err != nil {
 		return err
 	}
 	c.checkpoint = nil

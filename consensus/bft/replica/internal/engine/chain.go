@@ -82,7 +82,7 @@ func (c *chain) openStores() error {
 	e := c.engine
 	db, err := dbm.NewGoLevelDB("blocks", e.dir.Path(""))
 	if err != nil {
-		return fmt.Errorf("open the block store: %w; if it is corrupt, remove %s, and the replica fetches it again", err, blocksDir)
+		return fmt.Errorf("open the block store: %w; fix the cause, and start the replica on the same directory", err)
 	}
 	c.db = &guardedDB{DB: db, fail: e.fail}
 	c.blocks = store.NewBlockStore(c.db)
@@ -123,7 +123,7 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		}
 		block := c.blocks.LoadBlock(height)
 		if block == nil {
-			return false, fmt.Errorf("%w: block %d is missing; remove %s, and the replica fetches it again", datadir.ErrCorrupt, height, blocksDir)
+			return false, fmt.Errorf("%w: block %d is missing; check the disk; if the other replicas are running and deciding blocks, move %s aside, and the replica fetches it again", datadir.ErrCorrupt, height, blocksDir)
 		}
 		if _, err := c.apply(height, block.Txs.ToSliceOfBytes()); err != nil {
 			return false, err

@@ -92,7 +92,9 @@ func TestTheLogIsSearchedAcrossFilesRepairedAndPruned(t *testing.T) {
 		require.NoError(t, os.WriteFile(head+suffix, data, 0o600))
 	}
 	require.NoError(t, pruneWAL(s.dir))
-	assert.Equal(t, []string{head + ".999", head + ".1000"}, fullWALFiles(s.dir))
+	full, err := fullWALFiles(s.dir)
+	require.NoError(t, err)
+	assert.Equal(t, []string{head + ".999", head + ".1000"}, full)
 	for height, want := range map[int64]bool{3: false, 4: true, 5: false} {
 		found, err := findMark(s.dir, height)
 		require.NoError(t, err)

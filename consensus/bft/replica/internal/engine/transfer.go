@@ -127,7 +127,7 @@ func (f *follower) install(cp datadir.Checkpoint, state []byte) error {
 		}
 	}
 	if cp.Height > f.height.Load() { // gossip may have overtaken it
-		if err := f.dir.SaveCheckpoint(cp, state); err != nil {
+		if err := f.saveCheckpoint(cp, state); err != nil {
 			return fmt.Errorf("store checkpoint %d: %w", cp.Height, err)
 		}
 	}

@@ -61,7 +61,11 @@ func prepareWAL(dir *datadir.Dir, height int64, log *slog.Logger) error {
 
 // findMark looks for the end of a height, and cuts off a record that a crash tore.
 func findMark(dir *datadir.Dir, height int64) (found bool, err error) {
-	for _, path := range slices.Backward(append(fullWALFiles(dir), walPath(dir))) {
+	full, err := fullWALFiles(dir)
+	if err != nil { // not found would discard the log
+		return false, err
+	}
+	for _, path := range slices.Backward(append(full, walPath(dir))) {
 		file, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return false, err
@@ -88,8 +92,11 @@ func findMark(dir *datadir.Dir, height int64) (found bool, err error) {
 }
 
 // fullWALFiles returns the files that the log has finished, oldest first.
-func fullWALFiles(dir *datadir.Dir) []string {
-	entries, _ := os.ReadDir(dir.Path(walDir)) // without the directory there are none
+func fullWALFiles(dir *datadir.Dir) ([]string, error) {
+	entries, err := os.ReadDir(dir.Path(walDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	var numbers []int
 	for _, e := range entries {
 		if n, err := strconv.Atoi(strings.TrimPrefix(e.Name(), "wal.")); err == nil {
@@ -101,12 +108,12 @@ func fullWALFiles(dir *datadir.Dir) []string {
 	for _, n := range numbers {
 		paths = append(paths, fmt.Sprintf("%s.%03d", walPath(dir), n))
 	}
-	return paths
+	return paths, nil
 }
 
 // pruneWAL keeps two full files. CometBFT would keep 1 GiB, and reads only the current height.
-func pruneWAL(dir *datadir.Dir) (err error) {
-	paths := fullWALFiles(dir)
+func pruneWAL(dir *datadir.Dir) error {
+	paths, err := fullWALFiles(dir)
 	for _, path := range paths[:max(0, len(paths)-2)] {
 		err = errors.Join(err, os.Remove(path))
 	}
