@@ -35,12 +35,11 @@ const (
 	works
 )
 
-const (
-	// minorShare divides Bounds.Slice for an entry that finds a backlog and has no Tick or Expire.
-	minorShare = 32
-	// assignShare is how many assignments count as one record. They are cheap, and the normal work of a queue.
-	assignShare = 4
-)
+// minorShare divides Bounds.Slice for an entry that finds a backlog and has no Tick or Expire.
+const minorShare = 32
+
+// assignShare is how many assignments count as one record. They are cheap, and the normal work of a queue.
+const assignShare = 4
 
 // budget is the work of one entry. The zero value has no limit.
 type budget struct {
@@ -95,6 +94,3 @@ func (m *Machine) catchUp(a *apply, before uint64) {
 	a.allowed += int(min(now-min(now, before)+uint64(len(a.out.Answers)), most*uint64(m.limit.BatchSize())))
 	m.runDue(a, a.clock)
 }
-
-// revisit has a queue looked at again by the next entry.
-func (t *tasks) revisit(a *apply, q *queue) { t.pace(q, max(a.clock, 1)) }

@@ -81,7 +81,7 @@ func BenchmarkStepsOfOneEntry(b *testing.B) {
 		}
 		c.clock += 2 * second
 		c.do(0, command.OpTick, &command.Suspend{})
-		require.Equal(b, min(b.N, int(defaultBounds.Finished)), c.count(command.StateDead))
+		require.Equal(b, min(b.N, int(defaultBounds.Finished)), int(c.stats().Dead))
 		measure(b, func() { c.do(0, command.OpVersion, &command.SetVersion{To: 2}) })
 	})
 }

@@ -3,6 +3,7 @@ package machine
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,7 +38,7 @@ func TestASnapshotKeepsTheBacklog(t *testing.T) {
 			require.NoError(t, c.m.Check(), "seed %d, step %d", seed, step)
 			require.Equal(t, c.m.Digest(), twin.Digest(), "seed %d, step %d", seed, step)
 			require.Equal(t, c.m.memory(), twin.memory(), "seed %d, step %d", seed, step)
-			noteBacklog(c.m, seen)
+			noteBacklog(t, c.m, seen)
 		}
 		for n := 0; hasBacklog(c.m); n++ {
 			require.Less(t, n, 1000, "seed %d: ticks do not end the backlog", seed)
@@ -62,7 +63,7 @@ func (c *chance) bulkEntry() []byte {
 		c.seqs[s.id] = max(c.seqs[s.id], command.Sequences(s.boot)) + 1
 		cmds = append(cmds, command.Encode(&command.Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: command.Encode(body)}))
 	}
-	var first *task
+	var first command.TaskID
 	kind, delay := c.IntN(7), c.duration()
 	if s.seal != "" { // it takes no tasks, and may be resumed below
 		kind = 2
@@ -73,7 +74,10 @@ func (c *chance) bulkEntry() []byte {
 	if kind == 3 { // a predecessor that is sure to be unfinished
 		add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{{Delay: 3600 * second}}})
 		c.apply(entry())
-		cmds, first = nil, c.m.tasks.byID.at(command.TaskID(c.m.numbered(c.m.ids)))
+		cmds, first = nil, command.TaskID(c.m.numbered(c.m.ids))
+		if c.m.QueueOf(first) == "" {
+			first = 0
+		}
 	}
 	for i := range 12 {
 		name := fmt.Sprint(c.name(), i)[:1+c.IntN(2)]
@@ -89,8 +93,8 @@ func (c *chance) bulkEntry() []byte {
 			cmds = append(cmds, command.Encode(&command.Cmd{Op: command.OpOpenSession, Body: command.Encode(open)}))
 		case kind == 5:
 			add(command.OpAcquire, &command.Acquire{Space: command.SpaceFence, Name: c.name(), Score: c.clock + uint64(1+i/4)})
-		case kind == 3 && first != nil:
-			add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{{After: []command.TaskID{first.id}}}})
+		case kind == 3 && first != 0:
+			add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{{After: []command.TaskID{first}}}})
 		default:
 			add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{spec}})
 			add(command.OpWant, &command.Want{Queue: "a", N: 5})
@@ -107,8 +111,8 @@ func (c *chance) bulkEntry() []byte {
 		resume := &command.Resume{Session: s.id, Node: "a"}
 		c.fit(nil, resume)
 		cmds = [][]byte{command.Encode(&command.Cmd{Op: command.OpResume, Body: command.Encode(resume)})}
-	case kind == 3 && first != nil:
-		add(command.OpCancelTask, &command.CancelTask{ID: first.id})
+	case kind == 3 && first != 0:
+		add(command.OpCancelTask, &command.CancelTask{ID: first})
 	default:
 		add(command.OpCloseSession, &command.CloseSession{Lost: c.IntN(2) == 0})
 	}
@@ -120,7 +124,7 @@ func hasBacklog(m *Machine) bool {
 	return some && due <= m.clock
 }
 
-func noteBacklog(m *Machine, seen map[string]int) {
+func noteBacklog(t *testing.T, m *Machine, seen map[string]int) {
 	for _, s := range m.sessions.remains.turns {
 		seen["requests"] += len(s.requests)
 		seen["claims"] += m.tasks.claimsOf(s.id, 1)
@@ -134,11 +138,18 @@ func noteBacklog(m *Machine, seen map[string]int) {
 			seen["abandoned waits"]++
 		}
 	}
-	seen["outcomes"] += len(m.tasks.over)
 	for _, l := range m.limits.byName {
 		seen["buckets"] += l.outdated
 	}
-	if len(m.tasks.alarms) > 0 && m.tasks.alarms[0].at <= m.now() {
-		seen["alarms"]++
+	all := listTasks(t, m)
+	finished := map[command.TaskID]bool{}
+	for _, x := range all {
+		finished[x.ID] = x.Details.Ended != 0
+		if slices.ContainsFunc(x.Details.Wait.Tasks, func(id command.TaskID) bool { return finished[id] }) {
+			seen["outcomes"]++
+		}
+		if x.State == "scheduled" && x.Details.Next == 0 {
+			seen["alarms"]++
+		}
 	}
 }

@@ -45,16 +45,16 @@ func Backup(state []byte) ([]byte, error) {
 
 // IntoBackup is [Backup] of a decoded state. It changes m, which must not be used any more.
 func (m *Machine) IntoBackup() ([]byte, error) {
-	a := &apply{m: m, index: m.applied, clock: m.clock, wall: m.wall, out: &command.Outcome{}}
-	m.tasks.undeclareAll(a) // the backup keeps the settings in force
+	a := &apply{m: m, applyStep: applyStep{shared: &m.shared, index: m.applied, clock: m.clock, wall: m.wall, out: &command.Outcome{}}}
+	m.tasks.undeclareAll(&a.applyStep) // the backup keeps the settings in force
 	m.sessions.due(a)
 	for _, id := range sortedKeys(m.sessions.byID) {
 		m.sessions.end(a, m.sessions.byID[id], false)
 		// Nobody is there to hear them, and those of all sessions would only take memory.
 		a.out.Events = a.out.Events[:0]
 	}
-	m.tasks.settle(a)
-	m.locks.due(&apply{m: m, clock: 1<<64 - 1, out: a.out}) // lock delays are all that is left
+	m.tasks.settle(&a.applyStep)
+	m.locks.due(&apply{m: m, applyStep: applyStep{shared: a.shared, clock: 1<<64 - 1, out: a.out}}) // lock delays are all that is left
 	m.limits.fill()
 	m.history.restart(m.rev)
 	if err := m.Check(); err != nil {

@@ -6,7 +6,7 @@ import "github.com/clatter-go/clatter/internal/command"
 // that is the highest use.
 func (m *Machine) used() *command.Bounds {
 	p := m.peaks()
-	return &command.Bounds{
+	used := &command.Bounds{
 		Memory:       m.memory(),
 		Sessions:     uint64(len(m.sessions.byID)),
 		Outstanding:  p.answers,
@@ -24,36 +24,24 @@ func (m *Machine) used() *command.Bounds {
 		Blocks:       uint64(len(m.counters.blocks)),
 		Limiters:     uint64(len(m.limits.byName)),
 		Buckets:      m.limits.buckets + m.limits.leases,
-		Queues:       uint64(len(m.tasks.queues)),
-		Pending:      p.pending,
-		Ledger:       m.tasks.pending,
-		Uniques:      m.tasks.uniques,
-		Workers:      m.tasks.workers,
-		Crons:        m.tasks.crons,
 		Backup:       m.arrival.size,
 		Events:       uint64(len(m.history.kept())),
 		EventBytes:   m.history.bytes,
 		Idle:         p.idle,
 		OnceKeys:     uint64(len(m.onceKeys.byKey)),
 		OnceBytes:    m.onceKeys.bytes,
-		Finished:     p.finished,
-		Kept:         p.finishedBytes,
-		AllKept:      m.tasks.pools[resultPool].weight,
-		Dead:         p.dead,
-		AllDead:      m.tasks.pools[letterPool].weight,
-		Claimed:      p.claimed,
-		Blames:       uint64(len(m.tasks.blames)),
 	}
+	m.tasks.usage(used)
+	return used
 }
 
 // peaks has the usage that is not kept as a running sum.
 type peaks struct {
-	store                                           size
-	answers, answerBytes, waiters, idle             uint64
-	pending, finished, finishedBytes, dead, claimed uint64
+	store                               size
+	answers, answerBytes, waiters, idle uint64
 }
 
-// peaks visits every session, queue, worker and fence run once, and no key, lock or task.
+// peaks visits every session and fence run once, and no key or lock.
 func (m *Machine) peaks() peaks {
 	p := peaks{store: m.keys.used(m.locks.reserved)}
 	for _, s := range m.sessions.deadlines {
@@ -68,16 +56,6 @@ func (m *Machine) peaks() peaks {
 	for _, runs := range m.fences.runs {
 		for _, r := range runs {
 			p.waiters = max(p.waiters, uint64(len(r.fence.line)))
-		}
-	}
-	for _, q := range m.tasks.queues {
-		results := &q.shares[resultPool]
-		p.pending, p.dead = max(p.pending, q.pending), max(p.dead, q.shares[letterPool].tasks)
-		p.finished, p.finishedBytes = max(p.finished, results.tasks), max(p.finishedBytes, results.bytes)
-	}
-	for _, o := range m.tasks.owners {
-		for _, w := range o.workers {
-			p.claimed = max(p.claimed, w.bytes)
 		}
 	}
 	return p

@@ -123,7 +123,7 @@ func TestHistoryHasBothItsBounds(t *testing.T) {
 func TestCompactForgetsWhatHasNoEventToo(t *testing.T) {
 	b := newRig(t, 1)
 	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceElection, Name: "boss"})
-	a := &apply{m: b.m, out: &command.Outcome{}}
+	a := &apply{m: b.m, applyStep: applyStep{shared: &b.m.shared, out: &command.Outcome{}}}
 	for range 3 {
 		a.change(command.Event{Kind: command.EventTask, Name: "queue", Last: true}) // observable, but not kept
 	}
@@ -308,5 +308,5 @@ func TestATransactionMakesFewQueues(t *testing.T) {
 	}
 	r, _ := b.do(command.Cmd{Session: b.ids[0], Seq: 1, Op: command.OpTxn}, c)
 	require.Equal(t, command.Invalid, r.Code)
-	require.Empty(t, b.m.tasks.queues)
+	require.Empty(t, listQueues(t, b.m))
 }

@@ -72,14 +72,14 @@ func (t *counters) set(name string, v uint64) {
 }
 
 // store sets a row of values or of blocks, or deletes it for a 0.
-func (t *counters) store(table map[string]uint64, name string, v uint64) {
-	rows := len(table)
+func (t *counters) store(values map[string]uint64, name string, v uint64) {
+	rows := len(values)
 	if v == 0 {
-		delete(table, name)
+		delete(values, name)
 	} else {
-		table[name] = v
+		values[name] = v
 	}
-	t.nameBytes += uint64((len(table) - rows) * len(name))
+	t.nameBytes += uint64((len(values) - rows) * len(name))
 }
 
 // block reserves ids of one name: unique and growing for ever, also over recoveries. What
@@ -115,8 +115,8 @@ func (t *counters) Fields(k *codec.Coder) {
 	numbers(k, &t.savedValues, t.values)
 	numbers(k, &t.savedBlocks, t.blocks)
 	if k.Reading {
-		for _, table := range []map[string]uint64{t.values, t.blocks} {
-			for name := range table {
+		for _, values := range []map[string]uint64{t.values, t.blocks} {
+			for name := range values {
 				t.nameBytes += uint64(len(name))
 			}
 		}

@@ -137,7 +137,7 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 		return withScratch(in, c, &c.Ops, func() command.Result {
 			m.keys.expireNamed(a, c)
 			for i := range c.Submits {
-				m.tasks.freeLapsed(a, c.Submits[i].Queue, c.Submits[i].Tasks)
+				m.tasks.freeLapsed(&a.applyStep, c.Submits[i].Queue, c.Submits[i].Tasks)
 			}
 			r := m.keys.txn(a, c)
 			c.Submits = nil // their payloads alias the log entry
@@ -163,42 +163,14 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 		return with(in, func(c *command.Bounds) command.Result { return m.bound(a, c) })
 	case command.OpRestore:
 		return with(in, func(c *command.Restore) command.Result { return m.arrival.take(a, s, c) })
-	}
-	return m.executeTask(a, s, op, in)
-}
-
-// executeTask is execute for the ledger.
-func (m *Machine) executeTask(a *apply, s *session, op command.Op, in *codec.Coder) command.Result {
-	switch op {
-	case command.OpQueue:
-		return with(in, func(c *command.Declaration) command.Result { return m.tasks.set(a, s, c) })
-	case command.OpSubmit:
-		c := &m.scratch.submit
-		return withScratch(in, c, &c.Tasks, func() command.Result { return m.tasks.submit(a, s, c) })
+	case command.OpLend:
+		return with(in, func(c *command.Lend) command.Result { return m.sessions.lend(a, s, c) })
 	case command.OpWant:
 		if s.seal != "" { // nobody could tell the claims of its processes apart
 			return invalid("want: a session that can be resumed takes no tasks")
 		}
-		return with(in, func(c *command.Want) command.Result { return m.tasks.wish(a, s, c) })
-	case command.OpLend:
-		return with(in, func(c *command.Lend) command.Result { return m.sessions.lend(a, s, c) })
-	case command.OpFinish:
-		c := &m.scratch.finish
-		return withScratch(in, c, &c.Ends, func() command.Result { return m.tasks.finish(a, s, c) })
-	case command.OpCancelTask:
-		return with(in, func(c *command.CancelTask) command.Result { return m.tasks.cancel(a, s, c) })
-	case command.OpRunNow:
-		return with(in, func(c *command.RunNow) command.Result { return m.tasks.runNow(a, c) })
-	case command.OpPause:
-		return with(in, m.tasks.pause)
-	case command.OpDeleteQueue:
-		return with(in, func(c *command.DeleteQueue) command.Result { return m.tasks.deleteQueue(a, c) })
-	case command.OpSweep:
-		return with(in, func(c *command.Sweep) command.Result { return m.tasks.sweep(a, c) })
-	case command.OpCron:
-		return with(in, func(c *command.Cron) command.Result { return m.tasks.tick(a, s, c) })
 	}
-	return command.Result{Code: command.Unknown}
+	return m.tasks.execute(&a.applyStep, &s.sessionCore, op, in)
 }
 
 // with reads the body of a command and does what it asks for. Nothing is done for a
@@ -237,12 +209,8 @@ func (m *Machine) Query(q *command.Query) command.Result {
 		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.rev)
 	case command.QueryCounter:
 		return m.counters.query(q)
-	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks:
-		return m.tasks.query(q, m.moment())
-	case command.QueryQueues:
-		return m.tasks.listQueues(q, m.moment())
-	case command.QuerySchedule:
-		return m.tasks.querySchedule(q, m.wall)
+	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks, command.QueryQueues, command.QuerySchedule:
+		return m.tasks.read(q, m.clock, m.wall)
 	case command.QueryHistory:
 		return m.history.query(q, m.rev)
 	case command.QuerySummary:

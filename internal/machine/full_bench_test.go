@@ -43,7 +43,7 @@ func BenchmarkOpenBesideLosses(b *testing.B) {
 	for _, losses := range []int{0, 1_000, 10_000} {
 		b.Run(fmt.Sprint(losses), func(b *testing.B) {
 			l := newLoad(b)
-			t := &l.m.tasks
+			t := l.m.tasks
 			for i := range losses {
 				t.blames = append(t.blames, blame{node: fmt.Sprint("gone ", i), boot: 1, task: command.TaskID(i)})
 				t.trimBlames()

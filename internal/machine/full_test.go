@@ -118,9 +118,11 @@ func TestBlamesHaveABound(t *testing.T) {
 		d.apply(d.entry())
 		require.NoError(t, d.m.Check())
 	}
-	require.Len(t, d.m.tasks.blames, 2)
-	require.Equal(t, "worker 3", d.m.tasks.blames[1].node)
-	for x := range d.m.tasks.byID.all() {
-		require.EqualValues(t, 4, x.crashes, "it was alone each time")
+	require.EqualValues(t, 2, d.m.used().Blames)
+	require.EqualValues(t, 4, listTasks(t, d.m)[0].Crashes, "it was alone each time")
+	for i, crashes := range []uint64{4, 4, 3, 2} { // only the last two losses can be taken back
+		d.add(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: second, Node: fmt.Sprint("worker ", i)})
+		d.apply(d.entry())
+		require.Equal(t, crashes, listTasks(t, d.m)[0].Crashes)
 	}
 }

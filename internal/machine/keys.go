@@ -99,7 +99,7 @@ func (t *keys) txn(a *apply, c *command.Txn) command.Result {
 	}
 	rev := made.tell(a) // before the tasks: one that is dead at once takes a revision, too
 	for i := range c.Submits {
-		answer.Submitted = append(answer.Submitted, a.m.tasks.put(a, &c.Submits[i]))
+		answer.Submitted = append(answer.Submitted, a.m.tasks.put(&a.applyStep, &c.Submits[i]))
 	}
 	r := command.Result{Rev: rev, Body: a.encode(answer, size)}
 	clear(answer.Done) // what they point to is not kept alive

@@ -73,19 +73,19 @@ func TestARestoreKeepsWhatWasTakenAndAddsLimits(t *testing.T) {
 func TestARefusedUseMakesNoLimiter(t *testing.T) {
 	l := newLimits()
 	l.limit = &command.Bounds{Limiters: 1, Buckets: 10}
-	a := &apply{clock: second, seq: 1}
+	a := &apply{applyStep: applyStep{clock: second, seq: 1}}
 	one := command.Limit{Tokens: 1, Span: second, Burst: 1}
-	require.Equal(t, command.TooMany, l.take(a, &session{id: 1}, &command.Take{Name: "mistaken", Limit: one, Key: "k", N: 2}).Code)
-	require.Equal(t, command.OK, l.take(a, &session{id: 1}, &command.Take{Name: "meant", Limit: one, Key: "k", N: 1}).Code)
+	require.Equal(t, command.TooMany, l.take(a, &session{sessionCore: sessionCore{id: 1}}, &command.Take{Name: "mistaken", Limit: one, Key: "k", N: 2}).Code)
+	require.Equal(t, command.OK, l.take(a, &session{sessionCore: sessionCore{id: 1}}, &command.Take{Name: "meant", Limit: one, Key: "k", N: 1}).Code)
 }
 
 // A key that a slow limit had emptied is full soon under a fast one, and forgotten then.
 func TestARaisedLimitForgetsItsKeysSooner(t *testing.T) {
 	l := newLimits()
 	l.limit = &command.Bounds{Limiters: 10, Buckets: 10}
-	a := &apply{clock: second, seq: 1}
+	a := &apply{applyStep: applyStep{clock: second, seq: 1}}
 	slow, fast := command.Limit{Tokens: 1, Span: 86_400 * second, Burst: 10}, command.Limit{Tokens: 1000, Span: second, Burst: 10}
-	require.Equal(t, command.OK, l.take(a, &session{id: 1}, &command.Take{Name: "x", Limit: slow, Key: "k", N: 10}).Code)
+	require.Equal(t, command.OK, l.take(a, &session{sessionCore: sessionCore{id: 1}}, &command.Take{Name: "x", Limit: slow, Key: "k", N: 10}).Code)
 	require.Equal(t, command.OK, l.set(a, &command.SetLimit{Name: "x", First: slow, Limit: fast}).Code)
 	due, some := l.next()
 	require.True(t, some && due <= 3*second, "%d", due)

@@ -1,8 +1,6 @@
 package machine
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -11,10 +9,12 @@ import (
 // What people and their graphs ask for. Nothing can be applied while a question is being
 // answered, so an answer looks at little more than it tells, however large the state is.
 
+// listPage is the most entries in a page of names, sessions or queues.
+const listPage = 1000
+
 const (
-	// listPage and listBytes bound a LockList, the latter about: what is beyond goes to the
+	// listBytes bounds a LockList, about, as listPage does: what is beyond goes to the
 	// next page. It takes a millisecond or so, in which this replica applies nothing.
-	listPage  = 1000
 	listBytes = 1 << 20
 
 	// A Summary may be asked for every second, by each page and collector that somebody has
@@ -74,14 +74,14 @@ func (m *Machine) summary(q *command.Query) command.Result {
 	if q.Limit > 0 && q.Limit < someNames {
 		most = int(q.Limit)
 	}
-	all := command.Summary{Clock: m.clock, Sessions: uint64(len(m.sessions.byID)), Queues: uint64(len(m.tasks.queues))}
+	all := command.Summary{Clock: m.clock, Sessions: uint64(len(m.sessions.byID)), Queues: uint64(m.tasks.queueCount())}
 	for i := range m.locks.names {
 		all.Names = append(all.Names, m.locks.names[i].summary(m.clock, most))
 	}
 	for _, s := range m.sessions.deadlines.first(most) {
 		all.Nearest = append(all.Nearest, s.info(m.clock))
 	}
-	all.Busiest = m.tasks.busiest(most, m.moment())
+	all.Busiest = m.tasks.busiest(most, m.clock, m.wall)
 	all.Wall = m.wallClock()
 	all.Bounds = m.boundUsage()
 	return command.Result{Rev: m.rev, Body: command.Encode(&all)}
@@ -139,23 +139,3 @@ func (n *names) notable(most int) (some []*lock) {
 
 // contended reports whether a name was ever waited for.
 func (k *lock) contended() bool { return k.use != nil && (k.use.line > 0 || k.use.Waited > 0) }
-
-// busiest returns the queues with the most tasks that are ready, without their workers.
-func (t *tasks) busiest(most int, now moment) []command.QueueSummary {
-	var first []command.QueueSummary
-	order := func(a, b command.QueueSummary) int {
-		return cmp.Or(cmp.Compare(b.Ready, a.Ready), cmp.Compare(a.Name, b.Name))
-	}
-	for name, q := range t.queues {
-		one := command.QueueSummary{Name: name, QueueStats: command.QueueStats{Ready: q.count[command.StateReady] + q.count[command.StateBlocked]}}
-		if len(first) == most && order(first[most-1], one) < 0 {
-			continue // before its other figures are looked up: there may be 10 000
-		}
-		at, _ := slices.BinarySearchFunc(first, one, order)
-		first = slices.Insert(first, at, one)[:min(len(first)+1, most)]
-	}
-	for i := range first {
-		first[i].QueueStats = t.queues[first[i].Name].stats(now)
-	}
-	return first
-}

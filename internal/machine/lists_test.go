@@ -59,7 +59,7 @@ func TestTheFirstOfAHeapAreThoseOfTheSortedList(t *testing.T) {
 		var h heap[*session]
 		all := []*session{}
 		for i, d := range rapid.SliceOfN(rapid.Uint64Range(0, 20), 0, 60).Draw(t, "deadlines") {
-			all = append(all, &session{id: command.SessionID(i + 1), deadline: d})
+			all = append(all, &session{sessionCore: sessionCore{id: command.SessionID(i + 1), deadline: d}})
 			h.push(all[i])
 		}
 		slices.SortFunc(all, func(a, b *session) int {

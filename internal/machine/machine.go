@@ -12,9 +12,7 @@ import (
 
 // Machine is the replicated state: sessions and all that hangs on them.
 type Machine struct {
-	// version is the cluster version. Only OpVersion raises it, and nothing lowers it. A rule that
-	// differs between versions tests this field, never the build.
-	version uint8
+	shared
 
 	// Of the last entry: its raft index and term, its cluster time and the wall clock of
 	// the leader that wrote it, both in ns.
@@ -23,20 +21,9 @@ type Machine struct {
 	clock   uint64
 	wall    int64
 
-	real realClock
-
 	// hash chains all entries, answers and events so far, and not the state: comparing it
 	// costs nothing, and a replica that differs in state differs in an answer sooner or later.
 	hash uint64
-
-	rev command.Rev // last revision given
-	ids uint64      // ids minted so far, whatever the incarnation
-
-	// incarnation is on top of every token, id and revision. It is raised when a backup is
-	// restored, because the cluster has forgotten what it gave out since the backup: a lock
-	// whose token was 150 would get 101 again, and the holder of 150, who was cut off all the
-	// while, would pass for the newer one at every fence.
-	incarnation uint64
 
 	limit    command.Bounds // of all parts, each of which points to it
 	history  history
@@ -44,7 +31,7 @@ type Machine struct {
 	locks    locks
 	keys     keys
 	counters counters
-	tasks    tasks
+	tasks    *tasks
 	seats    seats
 	onceKeys onceKeys
 	fences   fences
@@ -59,15 +46,33 @@ type Machine struct {
 	scratch scratch
 }
 
+// shared is the state that all tables read and advance.
+type shared struct {
+	// version is the cluster version. Only OpVersion raises it, and nothing lowers it. A rule that
+	// differs between versions tests this field, never the build.
+	version uint8
+
+	real realClock
+
+	rev command.Rev // last revision given
+	ids uint64      // ids minted so far, whatever the incarnation
+
+	// incarnation is on top of every token, id and revision. It is raised when a backup is
+	// restored, because the cluster has forgotten what it gave out since the backup: a lock
+	// whose token was 150 would get 101 again, and the holder of 150, who was cut off all the
+	// while, would pass for the newer one at every fence.
+	incarnation uint64
+}
+
 // New returns the state before the first entry.
 func New() *Machine {
 	m := &Machine{
-		version:  version.First,
-		rev:      1, // of the empty state: to watchers 0 means now
+		shared:   shared{version: version.First, rev: 1}, // of the empty state: to watchers revision 0 means now
 		limit:    defaultBounds,
-		sessions: newSessions(), keys: newKeys(), counters: newCounters(), tasks: newTasks(),
+		sessions: newSessions(), keys: newKeys(), counters: newCounters(),
 		seats: newSeats(), onceKeys: newOnceKeys(), fences: newFences(), limits: newLimits(),
 	}
+	m.tasks = newTasks(m.taskEnv())
 	m.wire()
 	return m
 }
@@ -81,20 +86,21 @@ func (m *Machine) Rev() command.Rev { return m.rev }
 func (m *Machine) wire() {
 	l := &m.limit
 	m.history.limit, m.sessions.limit, m.locks.limit, m.keys.limit = l, l, l, l
-	m.counters.limit, m.tasks.limit, m.onceKeys.limit, m.fences.limit, m.limits.limit, m.arrival.limit = l, l, l, l, l, l
-	m.locks.sessions, m.tasks.sessions = &m.sessions, &m.sessions
+	m.counters.limit, m.onceKeys.limit, m.fences.limit, m.limits.limit, m.arrival.limit = l, l, l, l, l
+	m.locks.sessions = &m.sessions
 	m.fences.locks = &m.locks
-	m.tasks.version = &m.version
-	m.tasks.real, m.keys.real = &m.real, &m.real
-	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, &m.tasks, &m.fences, &m.limits, &m.arrival}
+	m.tasks.attach(m.taskEnv())
+	m.keys.real = &m.real
+	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, taskPart{m.tasks}, &m.fences, &m.limits, &m.arrival}
 	m.sessions.parts = m.parts
 }
 
-// apply is the command being applied: what it may read of the moment, and where
+// applyStep is the command being applied: what it may read of the moment, and where
 // its events go. Nothing else reaches a command, so that equal logs give equal
 // states (R1).
-type apply struct {
-	m     *Machine
+type applyStep struct {
+	*shared
+
 	index uint64 // of the entry
 	clock uint64 // cluster time, ns: of the entry, or of what falls due before it
 	wall  int64  // the leader's wall clock, Unix ns: for people and schedules only
@@ -105,15 +111,23 @@ type apply struct {
 
 	budget
 
-	// Readers of the command in hand and of its body, and a writer: the same for the whole entry,
-	// because each would otherwise be on the heap.
-	cmd, body, writer codec.Coder
+	writer codec.Coder // the same for the whole entry, because each would otherwise be on the heap
+}
+
+// apply is the step for the tables of this package, which reach each other through m.
+type apply struct {
+	applyStep
+	m *Machine
+
+	// Readers of the command in hand and of its body: the same for the whole entry, because each
+	// would otherwise be on the heap.
+	cmd, body codec.Coder
 }
 
 // encode is [command.Encode] for an answer or event of about size bytes. It writes only the fields of the
 // cluster version, because the hash covers the result.
-func (a *apply) encode(m command.Message, size int) []byte {
-	a.writer = codec.Coder{Buf: make([]byte, 0, size), Version: a.m.version}
+func (a *applyStep) encode(m command.Message, size int) []byte {
+	a.writer = codec.Coder{Buf: make([]byte, 0, size), Version: a.version}
 	m.Fields(&a.writer)
 	return a.writer.Buf
 }
@@ -138,43 +152,47 @@ func (timeless) due(*apply) {}
 func (timeless) next() (clock uint64, some bool) { return 0, false }
 
 // expect makes room for n events of the command in hand, and one of each other command.
-func (a *apply) expect(n int) { a.out.Events = slices.Grow(a.out.Events, n+len(a.out.Answers)) }
+func (a *applyStep) expect(n int) { a.out.Events = slices.Grow(a.out.Events, n+len(a.out.Answers)) }
 
 // tell records an event.
-func (a *apply) tell(e command.Event) {
+func (a *applyStep) tell(e command.Event) {
 	if a.out.Events == nil { // where one command has news the others mostly have, too
 		a.out.Events = make([]command.Event, 0, len(a.out.Answers))
 	}
 	a.out.Events = append(a.out.Events, e)
 }
 
-// change records an observable event under the next revision and returns that. Events of
-// finished tasks are told to those who watch now and not kept: they are as many as the
-// tasks, and whoever missed one asks for its task.
-func (a *apply) change(e command.Event) command.Rev {
-	a.m.rev++
-	e.Rev = a.m.rev
+// publish records an observable event under the next revision and returns that. It does not add
+// the event to the history. Events of finished tasks are told to those who watch now and not kept:
+// they are as many as the tasks, and whoever missed one asks for its task.
+func (a *applyStep) publish(e command.Event) command.Rev {
+	a.rev++
+	e.Rev = a.rev
 	a.tell(e)
-	if e.Kind != command.EventTask {
-		a.m.history.add(e)
-	}
+	return e.Rev
+}
+
+// change publishes an event and keeps it in the history.
+func (a *apply) change(e command.Event) command.Rev {
+	e.Rev = a.publish(e)
+	a.m.history.add(e)
 	return e.Rev
 }
 
 // mint returns a new id: unique and growing over all kinds of ids.
-func (m *Machine) mint() uint64 {
+func (m *shared) mint() uint64 {
 	m.ids++
 	return m.numbered(m.ids)
 }
 
 // numbered puts the incarnation on top of a counter of the machine.
-func (m *Machine) numbered(counter uint64) uint64 {
+func (m *shared) numbered(counter uint64) uint64 {
 	return m.incarnation<<command.CounterBits | counter
 }
 
 // follow returns the number after last: consecutive within an incarnation, and the first
 // of the present one after a number of an earlier.
-func (m *Machine) follow(last uint64) uint64 {
+func (m *shared) follow(last uint64) uint64 {
 	return max(last+1, m.numbered(1))
 }
 
@@ -207,7 +225,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, erro
 		return command.Outcome{}, err
 	}
 	out := command.Outcome{Stamp: stamp, Answers: make([]command.Answer, len(cmds))}
-	a := &apply{m: m, index: index, clock: m.clock, wall: stamp.Wall, out: &out}
+	a := &apply{m: m, applyStep: applyStep{shared: &m.shared, index: index, clock: m.clock, wall: stamp.Wall, out: &out}}
 	a.budget = m.budgetFor(cmds)
 	out.WallJump = m.followWall(&stamp, term)
 	m.runDue(a, stamp.Clock)
@@ -215,7 +233,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, erro
 	produced := m.produced()
 	for i, raw := range cmds {
 		m.command(a, raw, &out.Answers[i])
-		m.tasks.settle(a)
+		m.tasks.settle(&a.applyStep)
 	}
 	m.catchUp(a, produced)
 	m.applied, m.term, m.clock, m.wall = index, term, stamp.Clock, stamp.Wall

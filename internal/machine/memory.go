@@ -16,27 +16,18 @@ import "github.com/clatter-go/clatter/internal/command"
 
 // The heap that one record takes beside its bytes, with its places in maps, trees and heaps.
 const (
-	sessionMemory  = 1536
-	holdMemory     = 352 // with details, which few have
-	nameMemory     = 208 // of a lock
-	keyMemory      = 48  // beyond keyRoom
-	counterMemory  = 72
-	fenceMemory    = 144
-	runMemory      = 160
-	limiterMemory  = 1024
-	bucketMemory   = 160
-	leaseMemory    = 48
-	onceMemory     = 80 // beyond what onceResult.size counts
-	eventMemory    = 224
-	taskMemory     = 64 // beyond taskRoom
-	tiesMemory     = 128
-	queueMemory    = 2048
-	workerMemory   = 256 // also of a declaration
-	scheduleMemory = 512
-	uniqueMemory   = 128
-	laneMemory     = 112
-	tenantMemory   = 208
-	lineMemory     = 1728
+	sessionMemory = 1536
+	holdMemory    = 352 // with details, which few have
+	nameMemory    = 208 // of a lock
+	keyMemory     = 48  // beyond keyRoom
+	counterMemory = 72
+	fenceMemory   = 144
+	runMemory     = 160
+	limiterMemory = 1024
+	bucketMemory  = 160
+	leaseMemory   = 48
+	onceMemory    = 80 // beyond what onceResult.size counts
+	eventMemory   = 224
 )
 
 // allocated adds what the allocator rounds up, on average for the worst sizes.
@@ -61,14 +52,15 @@ func (m *Machine) memoryExhausted() bool {
 
 // memory estimates the heap that the whole state takes.
 func (m *Machine) memory() uint64 {
-	return m.storedMemory() + m.history.memory() + m.tasks.pools[resultPool].memory()
+	return m.storedMemory() + m.history.memory() + m.tasks.resultMemory()
 }
 
 // storedMemory is memory without the history and the finished tasks, which have shares of their own.
 func (m *Machine) storedMemory() uint64 {
-	l, t := &m.locks, &m.tasks
+	l := &m.locks
+	taskBytes, taskRecords := m.tasks.storedMemory()
 	bytes := m.sessions.answers + l.bytes + m.keys.bytes + m.counters.nameBytes + m.fences.nameBytes + m.limits.keyBytes +
-		m.onceKeys.bytes + t.pending + t.asides + uint64(*t.indexBytes) + m.arrival.size
+		m.onceKeys.bytes + taskBytes + m.arrival.size
 	n := uint64(len(m.sessions.byID)+len(m.sessions.remains.turns))*sessionMemory + l.requests*holdMemory + uint64(len(l.reserved))*reservedBytes
 	for i := range l.names {
 		bytes += l.names[i].bytes
@@ -77,9 +69,7 @@ func (m *Machine) storedMemory() uint64 {
 	n += uint64(m.keys.byName.Len())*keyMemory + uint64(len(m.counters.values)+len(m.counters.blocks))*counterMemory
 	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.byKey))*onceMemory
 	n += uint64(len(m.limits.byName))*limiterMemory + m.limits.buckets*bucketMemory + m.limits.leases*leaseMemory
-	n += uint64(len(t.queues)+len(t.pausedEarly))*queueMemory + (t.workers+t.declarers.n)*workerMemory + t.crons*scheduleMemory
-	n += (uint64(t.byID.n)-t.pools[resultPool].tasks-t.pools[letterPool].tasks)*taskMemory + uint64(len(t.byID.pages))*8*(rollSize+8)
-	return n + allocated(bytes) + t.pools[letterPool].memory() + m.history.trimmed.memory()
+	return n + allocated(bytes) + taskRecords + m.history.trimmed.memory()
 }
 
 func (h *history) memory() uint64 { return allocated(h.bytes) + uint64(len(h.kept()))*eventMemory }
@@ -94,49 +84,4 @@ func (t *trimmed) memory() (n uint64) {
 		}
 	}
 	return n
-}
-
-func (p *pool) memory() uint64 { return allocated(p.weight) + p.tasks*taskMemory }
-
-// index counts bytes of the queue's unique keys, lanes, tenants and lines.
-func (q *queue) index(bytes int64) {
-	q.indexBytes += bytes
-	*q.allIndexBytes += bytes
-}
-
-func (l *line) memory() int64 { return lineMemory + labelBytes(l.needs) + 8*int64(len(l.excluded)) }
-
-func labelBytes(labels []string) (n int64) {
-	for _, label := range labels {
-		n += 16 + int64(len(label))
-	}
-	return n
-}
-
-// aside is the bytes of a task that neither burden nor keptBytes counts. It depends only on what a
-// snapshot has.
-func (x *task) aside() (n uint64) {
-	more := x.more
-	if x.place == command.StateNone {
-		return 0
-	}
-	if x.place < command.StateDone {
-		n = uint64(len(more.err)) + more.log.size()
-	}
-	if x.place == command.StateDead && x.lane != nil {
-		n += laneMemory + uint64(len(x.lane.key))
-	}
-	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart) {
-		n += tiesMemory + uint64(len(s.fairKey)+24*len(s.after))
-	}
-	return n
-}
-
-// recount brings tasks.asides up to date after a task has changed.
-func (t *tasks) recount(x *task) {
-	if x.more != nil {
-		n := x.aside()
-		t.asides += n - uint64(x.more.counted)
-		x.more.counted = uint32(n)
-	}
 }

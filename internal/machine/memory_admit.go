@@ -30,7 +30,10 @@ func (m *Machine) admit(s *session, op command.Op, body []byte) command.Result {
 
 // growth estimates the memory that a command would add, and returns the share that applies to it.
 func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, share uint64) {
-	size, t := allocated(uint64(len(in.Buf))), &m.tasks
+	if op.Ledger() {
+		return m.tasks.commandGrowth(s.id, op, in)
+	}
+	size := allocated(uint64(len(in.Buf)))
 	unless := func(exists bool, room uint64) uint64 {
 		if exists {
 			return 0
@@ -45,14 +48,6 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, shar
 		var c command.Txn
 		c.Fields(in)
 		return m.txnGrowth(&c)
-	case command.OpSubmit:
-		var c command.Submit
-		c.Fields(in)
-		more = t.growth(&c)
-	case command.OpCron:
-		var c command.Cron
-		c.Fields(in)
-		more = t.growth(&command.Submit{Queue: c.Queue, Tasks: c.Tasks}) + unless(!c.New || t.cron(c.Queue, c.Name) != nil, scheduleMemory)
 	case command.OpReserve:
 		more = reservedBytes
 	case command.OpAdd, command.OpSwapCounter:
@@ -74,10 +69,6 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, shar
 		c.Fields(in)
 		l := m.limits.byName[name]
 		return unless(l != nil && l.buckets[c.Key] != nil, bucketMemory), m.limit.LockMemory()
-	case command.OpWant:
-		return unless(t.queues[name] != nil && (t.workers < alwaysAdmitted || t.worker(s.id, name) != nil), workerMemory), m.limit.SessionMemory()
-	case command.OpQueue:
-		return unless(t.queues[name] != nil && (t.declarers.n < alwaysAdmitted || t.declarers.has(s.id, name)), workerMemory), m.limit.SessionMemory()
 	default:
 	}
 	return more, m.limit.DataMemory()
@@ -104,47 +95,7 @@ func (m *Machine) txnGrowth(c *command.Txn) (more, share uint64) {
 	return more, m.limit.DataMemory()
 }
 
-// growth estimates the memory that a submit would add. Duplicates add nothing.
-func (t *tasks) growth(c *command.Submit) (more uint64) {
-	q := t.queues[c.Queue]
-	for i := range c.Tasks {
-		s := &c.Tasks[i]
-		if q != nil && q.uniques[s.Unique] != nil {
-			continue
-		}
-		more += taskRoom + uint64(len(s.Payload)+len(s.Carry)+24*len(s.After)) + uint64(labelBytes(s.Needs)) + taskMemory
-		for _, key := range []string{s.Unique, s.OrderKey, s.FairKey} {
-			if key != "" {
-				more += tenantMemory + uint64(len(key))
-			}
-		}
-	}
-	if q == nil && more > 0 {
-		more += queueMemory
-	}
-	return allocated(more)
-}
-
-// shortError is how many bytes of an error text are stored when memory is short.
-const shortError = 64
-
 // memoryShort reports whether there is no memory for more bytes that a running task reports.
 func (m *Machine) memoryShort(more int) bool {
 	return m.version >= version.Second && m.storedMemory()+uint64(more) > m.limit.LockMemory()
-}
-
-// economize removes from the end of an attempt what there is no memory for. The end itself is never refused.
-func (m *Machine) economize(x *task, e *command.End) {
-	grows := max(len(e.Checkpoint)-len(x.extra().checkpoint), 0)
-	kept := grows + len(e.Err) + len(e.Progress.Note)
-	if e.How == command.EndDead {
-		kept += len(e.Result)
-	}
-	if kept == 0 || e.How == command.EndDone || e.How == command.EndDiscard || !m.memoryShort(kept) {
-		return
-	}
-	e.Err, e.Result, e.Progress.Note = prefixOf(e.Err, shortError), nil, ""
-	if grows > 0 {
-		e.Checkpoint = x.more.checkpoint
-	}
 }

@@ -119,7 +119,7 @@ func TestAFullStateStillDeletesUnlocksFinishesAndRenews(t *testing.T) {
 	c.do(s, command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q"}, Worker: true})
 	c.do(s, command.OpWant, &command.Want{Queue: "q", N: 1})
 	c.do(s, command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: firstTask, Claim: 1, How: command.EndDone, Result: tableValue}}})
-	require.Equal(t, tableValue, c.m.tasks.byID.at(firstTask).more.value)
+	require.Equal(t, tableValue, taskOf(t, c.m, firstTask).Value)
 	for i := range c.keys() {
 		c.do(s, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyDelete, Key: tableName(i)}}})
 	}
@@ -173,7 +173,7 @@ func withDeadLetters(t *testing.T) (c *bulk, letters uint64) {
 		c.submit(command.TaskSpec{Payload: make([]byte, testMemory/2/letters)})
 		c.do(c.owner, command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: command.TaskID(firstTask + i), Claim: command.Token(i + 1), How: command.EndDead}}})
 	}
-	require.Equal(t, letters, c.m.tasks.pools[letterPool].tasks)
+	require.Equal(t, letters, c.stats().Dead)
 	return c, letters
 }
 
@@ -195,7 +195,7 @@ func TestNoDeadLetterIsDroppedForMemory(t *testing.T) {
 	c.do(c.owner, command.OpBounds, &command.Bounds{Memory: testMemory / 4})
 	for _, c := range []*bulk{c, smaller} {
 		c.do(c.owner, command.OpWant, &command.Want{Queue: "q", N: 1})
-		require.Equal(t, letters, c.m.tasks.pools[letterPool].tasks)
+		require.Equal(t, letters, c.stats().Dead)
 	}
 	require.Equal(t, command.Full, c.try(c.owner, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{}}}).Code)
 }

@@ -56,7 +56,7 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	}
 	t.trim(a, onceKept, 0) // before the look: a result that is too old is not to be found
 	if r := t.byKey[c.Once.Key]; r != nil && r.older(a, onceKept) {
-		t.trim(&apply{m: a.m, clock: a.clock}, onceKept, 0) // the budget ended before it
+		t.trim(&apply{m: a.m, applyStep: applyStep{shared: a.shared, clock: a.clock}}, onceKept, 0) // the budget ended before it
 	}
 	if r := t.byKey[c.Once.Key]; r != nil {
 		if string(r.Digest) != string(c.Once.Digest) {

@@ -29,12 +29,7 @@ func (m *Machine) OriginShared(origin uint64, node string) bool {
 }
 
 // QueueOf returns the queue of a task, or "" if there is no such task.
-func (m *Machine) QueueOf(id command.TaskID) string {
-	if x := m.tasks.byID.at(id); x != nil {
-		return x.queue.settings.Queue
-	}
-	return ""
-}
+func (m *Machine) QueueOf(id command.TaskID) string { return m.tasks.queueOf(id) }
 
 // Settled reports whether c will never be executed from now on, because its session has ended or
 // already has an answer for it.

@@ -40,7 +40,7 @@ const (
 )
 
 // now returns the real time of the command or alarm in hand.
-func (a *apply) now() uint64 { return a.m.real.at(a.clock) }
+func (a *applyStep) now() uint64 { return a.real.at(a.clock) }
 
 // now returns the real time of the last entry.
 func (m *Machine) now() uint64 { return m.real.at(m.clock) }
@@ -116,7 +116,7 @@ func (m *Machine) followWall(s *command.Stamp, term uint64) (jump int64) {
 	case max(lag, r.leap)-min(lag, r.leap) < wallSlack:
 		// The clock is back where it was before the last leap, which therefore was no outage.
 		r.adjust(m.clock, 0, lead)
-		m.tasks.corrections.add(correction{last: r.leapID, by: lag, now: m.now()})
+		m.tasks.correctClock(r.leapID, lag, m.now())
 		r.leap, r.leapID = 0, 0
 	case r.behindSince != 0 && s.Clock-r.behindSince >= wallPatience:
 		r.adjust(m.clock, 0, lead)

@@ -22,6 +22,7 @@ type timedRig struct {
 	term, seq uint64
 	session   command.SessionID
 	last      command.Outcome
+	needs     []string // of the last task that was submitted
 }
 
 func newTimedRig(t *testing.T, v uint64) *timedRig {
@@ -71,6 +72,7 @@ func (r *timedRig) elect(d time.Duration) {
 func (r *timedRig) submit(queue string, spec command.TaskSpec) command.TaskID {
 	r.t.Helper()
 	var a command.SubmitAnswer
+	r.needs = spec.Needs
 	res := r.do(command.OpSubmit, &command.Submit{Queue: queue, Tasks: []command.TaskSpec{spec}})
 	require.Equal(r.t, command.OK, res.Code, "%s", res.Body)
 	require.NoError(r.t, command.Decode(res.Body, &a))
@@ -80,11 +82,10 @@ func (r *timedRig) submit(queue string, spec command.TaskSpec) command.TaskID {
 // finish runs one attempt of a task that is first in its queue.
 func (r *timedRig) finish(id command.TaskID, e command.End) {
 	r.t.Helper()
-	x := r.m.tasks.byID.at(id)
-	queue := x.queue.settings.Queue
-	r.do(command.OpWant, &command.Want{Queue: queue, N: 1, Labels: x.line().needs})
+	queue := r.m.QueueOf(id)
+	r.do(command.OpWant, &command.Want{Queue: queue, N: 1, Labels: r.needs})
 	require.Equal(r.t, "running", r.state(id))
-	e.ID, e.Claim = id, x.claim
+	e.ID, e.Claim = id, taskOf(r.t, r.m, id).Claim
 	r.do(command.OpFinish, &command.Finish{Queue: queue, Ends: []command.End{e}})
 }
 
@@ -97,8 +98,8 @@ func (r *timedRig) ran(queue string, spec command.TaskSpec, how command.TaskEnd)
 }
 
 func (r *timedRig) state(id command.TaskID) string {
-	if x := r.m.tasks.byID.at(id); x != nil {
-		return x.place.Name()
+	if r.m.QueueOf(id) != "" {
+		return taskOf(r.t, r.m, id).State
 	}
 	return "forgotten"
 }
@@ -128,7 +129,7 @@ var hourTimers = map[string]func(r *timedRig) func() bool{
 	},
 	"window": func(r *timedRig) func() bool {
 		r.submit("q", command.TaskSpec{Unique: "k", Window: uint64(time.Hour)})
-		return func() bool { return r.m.tasks.uniques == 0 }
+		return func() bool { return r.m.used().Uniques == 0 }
 	},
 	"retry": func(r *timedRig) func() bool {
 		id := r.submit("q", command.TaskSpec{})
@@ -201,7 +202,7 @@ func TestNoTaskStartsWhoseDeadlinePassedDuringAnOutage(t *testing.T) {
 	id := r.submit("q", command.TaskSpec{Delay: second, Deadline: 60 * second})
 	r.elect(time.Hour)
 	require.Equal(t, "dead", r.state(id))
-	require.Zero(t, r.m.tasks.claims)
+	require.Zero(t, taskOf(t, r.m, id).Claim)
 }
 
 func TestTheWaitOfACommandCountsTowardsDelaysAndDeadlines(t *testing.T) {
@@ -253,14 +254,13 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 	}
 	r.pass(30 * time.Minute)
 
-	x := r.m.tasks.byID.at(runs)
-	require.Equal(t, r.m.now()+hour/2, r.m.tasks.assigned(x).Deadline)
-	r.do(command.OpFinish, &command.Finish{Queue: "runs", Ends: []command.End{{ID: runs, Claim: x.claim, How: command.EndRetry, Delay: hour / 4}}})
+	x := listClaims(t, r.m)[0].Tasks[0]
+	require.Equal(t, r.m.now()+hour/2, x.Deadline)
+	r.do(command.OpFinish, &command.Finish{Queue: "runs", Ends: []command.End{{ID: runs, Claim: x.Claim, How: command.EndRetry, Delay: hour / 4}}})
 	require.Equal(t, "scheduled", r.state(runs))
 	r.finish(first, command.End{How: command.EndDone})
 	require.Equal(t, "scheduled", r.state(behind))
-	y := r.m.tasks.byID.at(behind)
-	require.Equal(t, r.wall+int64(hour/2), r.m.tasks.explainer(y.queue, r.m.moment()).details(y).Next)
+	require.Equal(t, r.wall+int64(hour/2), taskOf(t, r.m, behind).Details.Next)
 	r.redrive("dead", letter)
 
 	restored := newTimedRig(t, version.Second)
@@ -269,16 +269,18 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 	for _, r := range []*timedRig{r, restored} {
 		r.pass(30*time.Minute - 1)
 		require.Equal(t, [2]string{"ready", "scheduled"}, [2]string{r.state(runs), r.state(behind)})
-		require.EqualValues(t, 1, r.m.tasks.uniques)
+		require.EqualValues(t, 1, r.m.used().Uniques)
 		r.pass(1)
 		require.Equal(t, [2]string{"dead", "ready"}, [2]string{r.state(runs), r.state(behind)})
-		require.Zero(t, r.m.tasks.uniques)
+		require.Zero(t, r.m.used().Uniques)
 	}
 }
 
 func TestTheLastCorrectionThatARecordCanCountIsAppliedAndTheNextIsNot(t *testing.T) {
 	r := newTimedRig(t, version.Second)
-	r.m.tasks.corrections = make(corrections, math.MaxUint16-1) // they cover no task
+	for range math.MaxUint16 - 1 {
+		r.m.tasks.correctClock(0, 0, 0) // it covers no task
+	}
 	id := r.submit("q", command.TaskSpec{Delay: uint64(time.Hour)})
 	r.elect(20 * time.Minute)
 	r.elect(-20 * time.Minute)

@@ -146,8 +146,8 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
 	m.limits.recall(&old.limits)
-	m.tasks.undeclareAll(a)
-	old.tasks.retain(&m.tasks, a.clock)
+	m.tasks.undeclareAll(&a.applyStep)
+	old.tasks.retain(m.tasks, a.clock)
 	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
 	m.wire()
 	if m.MemoryLimit() != 0 { // it describes the present machines
@@ -214,38 +214,6 @@ func (t *fences) recall(old *fences) {
 		}
 		t.byName[name].highest = max(t.byName[name].highest, f.highest)
 	}
-}
-
-// retain keeps the present settings of queues, and the schedules that are younger than the
-// backup: the programs that made them do so once, and rely on them. Who works at a queue may
-// go on believing that it does until its lease is over: nothing is started there before.
-func (t *tasks) retain(present *tasks, clock uint64) {
-	t.retainPauses(present)
-	// In any order: no queue depends on another, and heaps are ordered by what is in them (R1).
-	for name, q := range present.queues {
-		mine := t.queue(name)
-		mine.settings, mine.paused, mine.still = q.settings, mine.paused || q.paused, max(q.still, present.lastBelief(q))
-		mine.repace(clock)
-		t.armRetention(mine)
-		for name, e := range q.crons {
-			if mine.crons[name] == nil {
-				mine.crons[name] = e
-				t.crons++
-			} else {
-				mine.crons[name] = e.restored(mine.crons[name])
-			}
-		}
-	}
-}
-
-// lastBelief is when the lease of the last session is over that has claims of a queue.
-func (t *tasks) lastBelief(q *queue) (until uint64) {
-	for _, o := range t.owners {
-		if i, found := o.find(q.settings.Queue); found && !o.gone && o.workers[i].claims.first != nil {
-			until = max(until, t.sessions.open(o.id).deadline)
-		}
-	}
-	return until
 }
 
 func (t *arrival) ended(_ *apply, s command.SessionID, _ bool) {

@@ -188,7 +188,7 @@ func TestARestoreStartsNothingBesideAWorkerOfBefore(t *testing.T) {
 	_, given := b.as(1, 3, command.OpWant, &command.Want{Queue: "q", N: 1})
 	require.Len(t, given, 1)
 	require.Equal(t, command.OK, b.bring(backup).Code)
-	require.EqualValues(t, 7, b.m.tasks.queues["q"].settings.MaxRunning)
+	require.EqualValues(t, 7, statsOf(t, b.m, "q").Settings.MaxRunning)
 	until := b.m.sessions.open(b.ids[1]).deadline
 
 	r, _ := b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1 << 50, Node: "other", Boot: 5, Nonce: 77})
@@ -208,13 +208,17 @@ func TestARestoreStartsNothingBesideAWorkerOfBefore(t *testing.T) {
 func TestABackupWithIdsOfTheFutureIsRefused(t *testing.T) {
 	for name, harm := range map[string]func(*Machine){
 		"a unique key of a task to come": func(m *Machine) {
-			u := m.tasks.queues["q"].uniques["u"]
-			m.tasks.byID.at(u.id).more.unique, u.id = nil, command.TaskID(m.numbered(m.ids+1))
+			m.ids--
 		},
 		"ids that reach into the next incarnation": func(m *Machine) { m.ids = 1 << command.CounterBits },
 	} {
 		b := newRig(t, 1)
 		b.as(0, 1, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Unique: "u", Window: 1 << 40}}})
+		b.as(0, 2, command.OpWant, &command.Want{Queue: "q", N: 1})
+		x := listTasks(t, b.m)[0]
+		b.as(0, 3, command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{ID: x.ID, Claim: x.Claim, How: command.EndDone}}})
+		b.as(0, 4, command.OpSweep, &command.Sweep{Queue: "q", Purge: true, Filter: command.TaskFilter{States: 1 << command.StateDone}})
+		require.Empty(t, listTasks(t, b.m), "only its unique key is left")
 		harm(b.m)
 		_, err := Backup(b.m.Encode())
 		require.Error(t, err, name)

@@ -11,9 +11,7 @@ const maxScratch = 4096
 // scratch holds the lists of the most frequent commands. Every replica decodes each
 // of them, and new lists would be a fifth of all that a task allocates. It is not part of the state.
 type scratch struct {
-	submit command.Submit
-	finish command.Finish
-	txn    command.Txn
+	txn command.Txn
 }
 
 // withScratch is [with] for a message c that is used again, and whose list is *elements. do must

@@ -50,7 +50,7 @@ func (m *Machine) sections() []section {
 		{19, version.Second, m.locks.reserved.Fields},
 		{15, version.Second, m.tasks.declarationFields},
 		{16, version.Second, m.tasks.turnFields},
-		{33, version.Second, m.tasks.corrections.Fields},
+		{33, version.Second, m.tasks.correctionFields},
 	}
 }
 

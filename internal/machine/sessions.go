@@ -65,27 +65,33 @@ type origin struct {
 	former   []command.SessionID // of earlier boots, in order; nil if none is left
 }
 
-// session is one open session.
-type session struct {
+// sessionCore is the part of a session that the task table uses.
+type sessionCore struct {
 	id      command.SessionID
 	opening opening // or the Resume that it was resumed by last
 	ttl     uint64  // ns
-	origin  uint64  // the directory of its node; 0 is none
-	since   int64   // wall clock, for people
-	heir            // who may resume it
 
-	deadline uint64   // cluster time: from here on an Expire may end it
-	ending   string   // why nothing extends it any more; "" if something does
-	ended    bool     // not open any more; between commands it is among the remains
-	crashed  bool     // of one that has ended: its owner did not ask for that
-	oneClaim bool     // likewise: it had exactly one claim
-	runs     []uint64 // likewise: its runs at fences in order, once the cleanup has reached them
+	deadline uint64 // cluster time: from here on an Expire may end it
+	ending   string // why nothing extends it any more; "" if something does
+	ended    bool   // not open any more; between commands it is among the remains
+	crashed  bool   // of one that has ended: its owner did not ask for that
+	oneClaim bool   // likewise: it had exactly one claim
 
 	// Counts of what its owner was told by events, which may be lost. They are in the answer
 	// to every renewal: an owner that knows of less asks for what it has missed.
-	grants   uint64 // waits that became holds
 	assigned uint64 // tasks it was ever given; counted by tasks
 	cancels  uint64 // of tasks that it ran; counted by tasks
+}
+
+// session is one open session.
+type session struct {
+	sessionCore
+	origin uint64 // the directory of its node; 0 is none
+	since  int64  // wall clock, for people
+	heir          // who may resume it
+
+	runs   []uint64 // of one that has ended: its runs at fences in order, once the cleanup has reached them
+	grants uint64   // waits that became holds; its owner is told of them as of assigned tasks
 
 	window  window
 	counted uint64 // weight of window in sessions.answers
@@ -143,7 +149,7 @@ func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 	if r := a.m.admitSession(); r.Code != command.OK {
 		return r
 	}
-	s := &session{id: command.SessionID(a.m.mint()), opening: key, ttl: c.TTL, origin: c.Origin, since: a.wall}
+	s := &session{sessionCore: sessionCore{id: command.SessionID(a.m.mint()), opening: key, ttl: c.TTL}, origin: c.Origin, since: a.wall}
 	s.seal, s.window.floor = string(c.Seal), 1
 	s.begins(a)
 	t.insert(s)
@@ -209,7 +215,7 @@ func (t *sessions) detach(s *session) {
 
 // lease is how long a renewal at clock lasts: a tenth longer than the holder
 // believes, who on its side stops a tenth earlier.
-func (s *session) lease(clock uint64) uint64 { return later(clock, later(s.ttl, s.ttl/10)) }
+func (s *sessionCore) lease(clock uint64) uint64 { return later(clock, later(s.ttl, s.ttl/10)) }
 
 // begins begins the lease of a session anew, unless it is ending: whoever ended it waits
 // for the deadline as it stood then.
@@ -222,7 +228,7 @@ func (s *session) begins(a *apply) {
 
 // silent reports whether the next renewal is late by half an interval. The owner may live and go on with
 // what it has, but is given nothing more: what goes to a dead one waits for the end of its lease.
-func (s *session) silent(clock uint64) bool {
+func (s *sessionCore) silent(clock uint64) bool {
 	return s.deadline < s.lease(clock-min(clock, command.Interval(s.ttl)*3/2))
 }
 

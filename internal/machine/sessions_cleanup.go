@@ -83,8 +83,8 @@ func (t *sessions) endedEnough(a *apply) bool {
 // leaveRemains ends a session and does only the cleanup that does not grow with what it has.
 func (t *sessions) leaveRemains(a *apply, s *session, crashed bool) {
 	m := a.m
-	s.crashed, s.oneClaim = crashed, m.tasks.claimsOf(s.id, 2) == 1
-	m.tasks.dismiss(a, s.id)
+	s.crashed = crashed
+	m.tasks.abandon(&a.applyStep, &s.sessionCore)
 	m.arrival.ended(a, s.id, crashed)
 	t.remove(s)
 	s.window, s.notes = window{}, nil
@@ -113,7 +113,7 @@ func (t *sessions) due(a *apply) {
 			r.turns = append(r.turns, s)
 		}
 	}
-	a.m.tasks.settle(a)
+	a.m.tasks.settle(&a.applyStep)
 }
 
 // cleanUp gives an ended session one turn, whose first record is paid for. It reports whether nothing is left.
@@ -137,19 +137,8 @@ func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 		m.locks.drop(a, s.bySeq.first)
 		a.spent[workCleanup] += len(a.out.Events) - told // one release may admit many readers
 	}
-	if o := m.tasks.owners[s.id]; o != nil {
-		for len(o.workers) > 0 {
-			for w := o.workers[0]; w.claims.first != nil; {
-				if !more() {
-					return false
-				}
-				m.tasks.takeBack(a, w.claims.first, s.crashed, s.oneClaim)
-			}
-			o.changing()
-			o.workers = o.workers[1:]
-			m.tasks.workers--
-		}
-		delete(m.tasks.owners, s.id)
+	if !m.tasks.cleanUp(&a.applyStep, &s.sessionCore, more) {
+		return false
 	}
 	for _, r := range m.keys.of(s.id, cleanupTurn+1) {
 		if !more() {
@@ -166,7 +155,7 @@ func (r *remains) Fields(k *codec.Coder) {
 	for i := 0; i < n && k.Err == nil; i++ {
 		var s *session
 		if k.Reading {
-			s = &session{ended: true}
+			s = &session{sessionCore: sessionCore{ended: true}}
 		} else {
 			s = r.turns[i]
 		}
@@ -189,13 +178,4 @@ func (t *sessions) checkRemains(last command.SessionID) error {
 		}
 	}
 	return nil
-}
-
-// queuesOf counts the queues that a session works at or configures.
-func (t *tasks) queuesOf(id command.SessionID) int {
-	n := len(t.declarers.queues[id])
-	if o := t.owners[id]; o != nil {
-		n += len(o.workers)
-	}
-	return n
 }

@@ -11,22 +11,23 @@ import "github.com/clatter-go/clatter/internal/command"
 // so that the next loss points at one task, and the innocent are cleared by ending
 // their next attempt (protocol 26).
 type tasks struct {
-	queues   map[string]*queue
-	byID     roll
-	owners   map[command.SessionID]*owner
-	alarms   heap[alarm]    // at most one for a task
-	paced    heap[*queue]   // that wait for the time of their next start
-	windows  heap[*windows] // of the queues that have any
-	blames   []blame
-	claims   command.Token // the last one given
-	pending  uint64        // bytes of the unfinished tasks of all queues, and taskRoom for each
-	uniques  uint64        // keys that are taken, of all queues
-	workers  uint64        // sessions at queues: one session at two queues counts twice
-	crons    uint64        // schedules, of all queues
-	limit    *command.Bounds
-	sessions *sessions
-	version  *uint8     // of the cluster
-	real     *realClock // the clock of alarms and windows
+	queues  map[string]*queue
+	byID    roll
+	owners  map[command.SessionID]*owner
+	alarms  heap[alarm]    // at most one for a task
+	paced   heap[*queue]   // that wait for the time of their next start
+	windows heap[*windows] // of the queues that have any
+	blames  []blame
+	claims  command.Token // the last one given
+	pending uint64        // bytes of the unfinished tasks of all queues, and taskRoom for each
+	uniques uint64        // keys that are taken, of all queues
+	workers uint64        // sessions at queues: one session at two queues counts twice
+	crons   uint64        // schedules, of all queues
+
+	limit       *command.Bounds
+	shared      *shared // has the clock of alarms and windows
+	sessions    sessionSource
+	memoryShort func(more int) bool
 
 	pools       [pools]pool     // of finished tasks
 	pausedEarly map[string]bool // names that were paused and are no queues yet
@@ -43,10 +44,29 @@ type tasks struct {
 	dirty []*queue           // something may have become assignable
 	given []*worker          // were given tasks and not told yet
 	batch []command.Assigned // room for what tell sends
+
+	scratch taskScratch
 }
 
-func newTasks() tasks {
-	return tasks{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[command.SessionID]*owner{}, indexBytes: new(int64)}
+// taskEnv is what a table uses of the machine that it belongs to.
+type taskEnv struct {
+	limit    *command.Bounds
+	shared   *shared
+	sessions sessionSource
+	// memoryShort reports whether there is no memory for more bytes that a running task reports.
+	memoryShort func(more int) bool
+}
+
+// newTasks returns an empty table.
+func newTasks(env taskEnv) *tasks {
+	t := &tasks{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[command.SessionID]*owner{}, indexBytes: new(int64)}
+	t.attach(env)
+	return t
+}
+
+// attach makes the table part of another machine, as a restore does.
+func (t *tasks) attach(env taskEnv) {
+	t.limit, t.shared, t.sessions, t.memoryShort = env.limit, env.shared, env.sessions, env.memoryShort
 }
 
 // queue is one name. It lives, with its settings, until it is deleted.
@@ -297,7 +317,7 @@ func (t *tasks) setAlarm(x *task) {
 
 // due does all that is due before anything is assigned: of the tasks that become ready at one
 // instant the one with the highest priority goes first, and not the one whose alarm rang first.
-func (t *tasks) due(a *apply) {
+func (t *tasks) due(a *applyStep) {
 	for len(t.paced) > 0 && t.paced[0].opens <= a.clock && a.spend(workQueues) {
 		t.touch(t.paced[0])
 		t.pace(t.paced[0], 0)
@@ -313,7 +333,7 @@ func (t *tasks) due(a *apply) {
 		case x.place >= command.StateDone:
 			t.forget(x)
 		case t.correctTask(x):
-		case x.late(a):
+		case t.late(a, x):
 			t.conclude(a, x, command.StateDead, "deadline", nil)
 		default:
 			t.move(x, command.StateReady, nil)
@@ -324,11 +344,12 @@ func (t *tasks) due(a *apply) {
 }
 
 // late reports whether the task may not be started any more.
-func (x *task) late(a *apply) bool {
-	_, deadline := a.m.tasks.corrections.times(x)
+func (t *tasks) late(a *applyStep, x *task) bool {
+	_, deadline := t.corrections.times(x)
 	return deadline != 0 && deadline <= a.now()
 }
 
+// next returns the cluster time at which something will be due.
 func (t *tasks) next() (clock uint64, some bool) {
 	if len(t.over) > 0 || t.overfull(resultPool) || t.overfull(letterPool) {
 		return 0, true
@@ -340,7 +361,7 @@ func (t *tasks) next() (clock uint64, some bool) {
 		clock, some = t.alarms[0].at, true
 	}
 	if some {
-		clock, some = t.real.clockAt(clock)
+		clock, some = t.shared.real.clockAt(clock)
 	}
 	if len(t.paced) > 0 && (!some || t.paced[0].opens < clock) {
 		clock, some = t.paced[0].opens, true

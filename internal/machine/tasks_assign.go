@@ -11,6 +11,7 @@ import (
 // owner is a session that works, or is ready to.
 type owner struct {
 	id       command.SessionID
+	session  *sessionCore // so that an assignment needs no look-up
 	node     string
 	boot     uint64
 	suspects int       // among its claims, of all queues: 0 or 1
@@ -48,7 +49,7 @@ func (x *task) weight() uint64 {
 }
 
 // wish sets how many tasks a session is ready to be given.
-func (t *tasks) wish(_ *apply, s *session, c *command.Want) command.Result {
+func (t *tasks) wish(_ *applyStep, s *sessionCore, c *command.Want) command.Result {
 	if s.ending != "" {
 		return command.Result{} // see retire
 	}
@@ -103,10 +104,10 @@ func (t *tasks) heard(id command.SessionID) {
 
 // hire makes a session a worker of a queue. Its record goes when it neither has nor
 // wants anything there, see feed.
-func (t *tasks) hire(s *session, q *queue) *worker {
+func (t *tasks) hire(s *sessionCore, q *queue) *worker {
 	o := t.owners[s.id]
 	if o == nil {
-		o = &owner{id: s.id, node: s.opening.node, boot: s.opening.boot}
+		o = &owner{id: s.id, session: s, node: s.opening.node, boot: s.opening.boot}
 		t.owners[s.id] = o
 	}
 	t.workers++
@@ -191,7 +192,7 @@ func (t *tasks) touch(q *queue) {
 // settle assigns what can be assigned and tells each session once. It is called
 // when a command is through, so that no task goes to a session that the same
 // command ends.
-func (t *tasks) settle(a *apply) {
+func (t *tasks) settle(a *applyStep) {
 	t.followAll(a)
 	for i := 0; i < len(t.dirty); i++ { // it grows if assign finds a task past its deadline
 		q := t.dirty[i]
@@ -214,21 +215,21 @@ func (t *tasks) settle(a *apply) {
 // assign gives the ready tasks of a queue to its hungry workers in turn, one each
 // time, so that the load spreads. It returns false if it has run out of budget, which it does not
 // before the first task: the backlog of one queue does not stop the others.
-func (t *tasks) assign(a *apply, q *queue) (finished bool) {
+func (t *tasks) assign(a *applyStep, q *queue) (finished bool) {
 	refused := false // all hungry sessions have a suspect: none will be free before the end of this
 	for n := 0; q.hungry.first() != nil && !q.capped(); {
 		x, w := q.match(&refused)
 		if x == nil {
 			return true
 		}
-		if x.late(a) && t.second() { // its alarm is in the backlog
+		if t.late(a, x) && t.second() { // its alarm is in the backlog
 			if !a.spend(workAlarms) {
 				return false
 			}
 			t.conclude(a, x, command.StateDead, "deadline", nil)
 			continue
 		}
-		if t.sessions.open(w.owner.id).silent(a.clock) {
+		if w.owner.session.silent(a.clock) {
 			q.hungry.remove(w) // until it is heard
 			continue
 		}
@@ -252,9 +253,9 @@ func (q *queue) capped() bool {
 }
 
 // claim makes w the one that works on x. It is the only place where a claim begins (T1).
-func (t *tasks) claim(a *apply, x *task, w *worker) {
+func (t *tasks) claim(a *applyStep, x *task, w *worker) {
 	x.changing()
-	t.claims = command.Token(a.m.follow(uint64(t.claims)))
+	t.claims = command.Token(a.follow(uint64(t.claims)))
 	x.claim = t.claims
 	x.attempt++
 	x.demandReceipt(a)
@@ -296,8 +297,8 @@ func (t *tasks) leave(x *task) {
 const toldBytes = 2 << 20
 
 // tell sends a worker what it was given since it was told last.
-func (t *tasks) tell(a *apply, w *worker) {
-	s := t.sessions.open(w.owner.id)
+func (t *tasks) tell(a *applyStep, w *worker) {
+	s := w.owner.session
 	for w.untold != nil {
 		size := 64
 		t.batch = t.batch[:0]
@@ -305,7 +306,7 @@ func (t *tasks) tell(a *apply, w *worker) {
 			t.batch = append(t.batch, t.assigned(w.untold))
 			size += int(w.untold.weight())
 		}
-		s.changing()
+		t.sessions.changing(s.id)
 		before := s.assigned
 		s.assigned += uint64(len(t.batch))
 		all := command.Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.assigned}

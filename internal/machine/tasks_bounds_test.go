@@ -90,11 +90,11 @@ func TestAQueueHasBounds(t *testing.T) {
 		good := command.TaskSpec{Payload: []byte("good")}
 		r := d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{good, c.spec}}).Answers[0].Result
 		require.Equal(t, c.ok, r.Code == command.OK, "%s: %s", name, r.Body)
-		require.Equal(t, c.ok, d.m.tasks.byID.n == 2, name)
-		require.Equal(t, c.ok, d.m.tasks.byID.n != 0, "%s: all or none", name)
+		require.Equal(t, c.ok, len(listTasks(t, d.m)) == 2, name)
+		require.Equal(t, c.ok, len(listTasks(t, d.m)) != 0, "%s: all or none", name)
 	}
 	d := newDesk(t)
-	d.m.tasks.limit.Pending = 10
+	d.m.limit.Pending = 10
 	require.Equal(t, command.OK, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 10)}}}).Answers[0].Result.Code)
 	require.Equal(t, full("bytes of unfinished tasks of the queue", 10), d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1)}}}).Answers[0].Result)
 }
@@ -178,7 +178,7 @@ func TestAPageOfFinishedTasksFitsOneMessage(t *testing.T) {
 // Many tasks of one submit may ask for the same, which is one demand.
 func TestADemandCountsOnce(t *testing.T) {
 	d := newDesk(t)
-	specs := make([]command.TaskSpec, maxChoosy+1)
+	specs := make([]command.TaskSpec, maxDemands+1)
 	for i := range specs {
 		specs[i].Needs = []string{"gpu"}
 	}

@@ -31,7 +31,7 @@ func TestACarryIsStoredAndCountedFromVersion2On(t *testing.T) {
 			submit.Tasks = append(submit.Tasks, command.TaskSpec{Carry: carry})
 		}
 		do(command.OpSubmit, submit)
-		require.EqualValues(t, len(strings.Join(want, "")), m.tasks.queues["q"].pending)
+		require.EqualValues(t, len(strings.Join(want, "")), m.used().Pending)
 
 		snapshot := m.Encode()
 		m = New()
@@ -45,7 +45,7 @@ func TestACarryIsStoredAndCountedFromVersion2On(t *testing.T) {
 		}
 		require.Equal(t, want, got)
 		do(command.OpFinish, &finish)
-		require.Zero(t, m.tasks.queues["q"].pending+m.tasks.queues["q"].kept, "a finished task keeps none")
+		require.Zero(t, m.used().Pending+m.used().Kept, "a finished task keeps none")
 
 		tooLarge := do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Carry: strings.Repeat("x", command.MaxCarry+1)}}})
 		require.Equal(t, v == version.Second, tooLarge.Answers[0].Result.Code == command.Invalid)

@@ -114,3 +114,12 @@ func (t *tasks) correctWindow(u *unique) bool {
 }
 
 func (all corrections) count() corrected { return corrected(min(len(all), math.MaxUint16)) }
+
+// correctClock gives the tasks up to last the ns back that a jump of the wall clock took from them.
+// now is the real time at which the clock was set right.
+func (t *tasks) correctClock(last command.TaskID, by, now uint64) {
+	t.corrections.add(correction{last: last, by: by, now: now})
+}
+
+// correctionFields codes the clock corrections.
+func (t *tasks) correctionFields(k *codec.Coder) { t.corrections.Fields(k) }

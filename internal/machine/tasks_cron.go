@@ -24,7 +24,7 @@ func (t *tasks) cron(queue, name string) *cron {
 }
 
 // tick carries out a Cron command. At cluster version 1 its CronRequest is zero.
-func (t *tasks) tick(a *apply, s *session, c *command.Cron) command.Result {
+func (t *tasks) tick(a *applyStep, s *sessionCore, c *command.Cron) command.Result {
 	if why := c.Problem(); why != "" {
 		return invalid(why)
 	}
@@ -53,12 +53,12 @@ func (t *tasks) tick(a *apply, s *session, c *command.Cron) command.Result {
 	return e.answer(a, command.OK, nil)
 }
 
-func (e *cron) answer(a *apply, code command.Code, ids []command.TaskID) command.Result {
+func (e *cron) answer(a *applyStep, code command.Code, ids []command.TaskID) command.Result {
 	return command.Result{Code: code, Body: a.encode(&command.CronAnswer{Last: e.last, Now: a.wall, IDs: ids, CronRecord: e.CronRecord}, 128)}
 }
 
 // submitTicks submits the tasks of a schedule, or the first of them if there is no room for all.
-func (t *tasks) submitTicks(a *apply, e *cron, c *command.Cron) command.Result {
+func (t *tasks) submitTicks(a *applyStep, e *cron, c *command.Cron) command.Result {
 	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.last || last > a.wall {
 		return e.answer(a, command.Conflict, nil)
 	}
@@ -82,7 +82,7 @@ func (t *tasks) submitTicks(a *apply, e *cron, c *command.Cron) command.Result {
 }
 
 // schedule registers a schedule. What was due before anybody asked for it is not missed.
-func (t *tasks) schedule(a *apply, s *session, c *command.Cron) command.Result {
+func (t *tasks) schedule(a *applyStep, s *sessionCore, c *command.Cron) command.Result {
 	if t.crowded(c.Queue) {
 		return full("queues", t.limit.Queues)
 	}
@@ -97,7 +97,7 @@ func (t *tasks) schedule(a *apply, s *session, c *command.Cron) command.Result {
 		q.crons[c.Name] = e
 		t.crons++
 	}
-	if a.m.version < version.Second {
+	if a.version < version.Second {
 		e.schedule = c.Schedule
 		return e.answer(a, command.OK, nil)
 	}

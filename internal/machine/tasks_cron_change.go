@@ -7,17 +7,17 @@ import (
 )
 
 // register puts the sender's definition in force from now on.
-func (e *cron) register(a *apply, s *session, c *command.Cron) {
-	e.Rev = a.m.mint()
+func (e *cron) register(a *applyStep, s *sessionCore, c *command.Cron) {
+	e.Rev = a.mint()
 	e.define(c, a.wall)
 	e.Rank = e.Rev
 	e.addRunner(s)
 }
 
 // resume carries out CronRequest.Resume.
-func (e *cron) resume(a *apply, s *session, c *command.Cron) {
+func (e *cron) resume(a *applyStep, s *sessionCore, c *command.Cron) {
 	if e.CronDefinition != c.CronDefinition {
-		e.Rev, e.Rank = a.m.mint(), 0
+		e.Rev, e.Rank = a.mint(), 0
 		e.define(c, min(max(c.Since, e.Since), a.wall))
 	}
 	e.Rank = max(e.Rank, c.Rank)
@@ -50,7 +50,7 @@ func (e *cron) retime(schedule string, since int64) {
 	}
 }
 
-func (e *cron) addRunner(s *session) {
+func (e *cron) addRunner(s *sessionCore) {
 	e.Runners = slices.DeleteFunc(e.Runners, func(r command.CronRunner) bool { return r.Node == s.opening.node })
 	if len(e.Runners) >= command.MaxCronRunners {
 		e.Runners = slices.Delete(e.Runners, 0, 1)

@@ -33,7 +33,9 @@ func (b *cronRig) send(who int, c command.Cron) (code command.Code, a command.Cr
 	require.NoError(b.t, command.Decode(out.Answers[0].Result.Body, &a))
 	twin := New()
 	require.NoError(b.t, twin.Restore(b.m.Encode()))
-	require.Equal(b.t, b.m.tasks.cron("jobs", "report"), twin.tasks.cron("jobs", "report"))
+	schedule := &command.Query{Kind: command.QuerySchedule, Name: "jobs", After: "report"}
+	require.Equal(b.t, b.m.Query(schedule), twin.Query(schedule))
+	require.Equal(b.t, statsOf(b.t, b.m, "jobs").Crons, statsOf(b.t, twin, "jobs").Crons)
 	return out.Answers[0].Result.Code, a
 }
 
@@ -99,7 +101,8 @@ func TestATickThatExpiredOnItsWayMakesNoTask(t *testing.T) {
 	require.EqualValues(t, 1010*second, a.Last)
 	_, a = b.ticks(r, 1020, 1023)
 	require.Len(t, a.IDs, 1)
-	require.EqualValues(t, 3*second, b.m.tasks.byID.at(a.IDs[0]).more.deadline-b.m.now())
+	deadline, _ := b.m.NextDue()
+	require.EqualValues(t, 3*second, deadline-b.m.clock)
 }
 
 func TestOneScheduleIsReadWithoutTheOthers(t *testing.T) {

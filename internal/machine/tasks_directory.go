@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -40,3 +41,27 @@ func (t *tasks) listQueues(q *command.Query, now moment) command.Result {
 	}
 	return command.Result{Body: command.Encode(&page)}
 }
+
+// busiest returns the queues with the most tasks that are ready, without their workers.
+func (t *tasks) busiest(most int, clock uint64, wall int64) []command.QueueSummary {
+	now := t.moment(clock, wall)
+	var first []command.QueueSummary
+	order := func(a, b command.QueueSummary) int {
+		return cmp.Or(cmp.Compare(b.Ready, a.Ready), cmp.Compare(a.Name, b.Name))
+	}
+	for name, q := range t.queues {
+		one := command.QueueSummary{Name: name, QueueStats: command.QueueStats{Ready: q.count[command.StateReady] + q.count[command.StateBlocked]}}
+		if len(first) == most && order(first[most-1], one) < 0 {
+			continue // before its other figures are looked up: there may be 10 000
+		}
+		at, _ := slices.BinarySearchFunc(first, one, order)
+		first = slices.Insert(first, at, one)[:min(len(first)+1, most)]
+	}
+	for i := range first {
+		first[i].QueueStats = t.queues[first[i].Name].stats(now)
+	}
+	return first
+}
+
+// queueCount returns the number of queues.
+func (t *tasks) queueCount() int { return len(t.queues) }

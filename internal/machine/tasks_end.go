@@ -11,9 +11,9 @@ import (
 
 // finish ends attempts. An end counts only if its session still has the task under
 // the same claim (T1): whoever lost a task meanwhile is refused.
-func (t *tasks) finish(a *apply, s *session, c *command.Finish) command.Result {
+func (t *tasks) finish(a *applyStep, s *sessionCore, c *command.Finish) command.Result {
 	for i := range c.Ends {
-		if why := c.Ends[i].Problem(a.m.version); why != "" {
+		if why := c.Ends[i].Problem(a.version); why != "" {
 			return invalid(fmt.Sprintf("end %d: %s", i, why))
 		}
 	}
@@ -31,7 +31,7 @@ func (t *tasks) finish(a *apply, s *session, c *command.Finish) command.Result {
 				t.stopped(a, x)
 			}
 		default:
-			a.m.economize(x, e)
+			t.economize(x, e)
 			t.end(a, x, e)
 			t.recount(x)
 		}
@@ -40,7 +40,7 @@ func (t *tasks) finish(a *apply, s *session, c *command.Finish) command.Result {
 }
 
 // end carries out the end of an attempt under the current claim.
-func (t *tasks) end(a *apply, x *task, e *command.End) {
+func (t *tasks) end(a *applyStep, x *task, e *command.End) {
 	x.changing()
 	x.noteProgress(e.Progress)
 	switch e.How {
@@ -61,7 +61,7 @@ func (t *tasks) end(a *apply, x *task, e *command.End) {
 		x.more.node = e.Node
 	}
 	if e.How == command.EndRetry || e.How == command.EndDead {
-		x.noteFailure(a, x.more.node, e.Err)
+		t.noteFailure(a, x, x.more.node, e.Err)
 	}
 	switch e.How {
 	case command.EndDone:
@@ -100,7 +100,7 @@ func (t *tasks) checkpoint(x *task, b []byte) {
 
 // again puts a task back in line that has left its worker. Whatever ends an attempt in order is cleared of having killed
 // its workers, a snooze as well, which asks for a delay; what is handed back has not been tried.
-func (t *tasks) again(a *apply, x *task, r rank, e *command.End) {
+func (t *tasks) again(a *applyStep, x *task, r rank, e *command.End) {
 	t.progress(a, x, e.Checkpoint)
 	delayed := command.StateScheduled
 	if r == fresh {
@@ -115,7 +115,7 @@ func (t *tasks) again(a *apply, x *task, r rank, e *command.End) {
 	more := x.extra()
 	more.at = 0
 	if e.Delay != 0 {
-		more.at = a.after(e.Delay)
+		more.at = after(a, e.Delay)
 	}
 	if e.Err != "" {
 		more.err = cut(e.Err)
@@ -123,7 +123,7 @@ func (t *tasks) again(a *apply, x *task, r rank, e *command.End) {
 	if len(e.Checkpoint) > 0 {
 		t.save(x, e.Checkpoint)
 	}
-	if x.late(a) {
+	if t.late(a, x) {
 		t.conclude(a, x, command.StateDead, "deadline", nil)
 		return
 	}
@@ -139,7 +139,7 @@ func cut(err string) string {
 }
 
 // conclude finishes a task for good and tells those who wait for it.
-func (t *tasks) conclude(a *apply, x *task, how command.TaskState, err string, value []byte) {
+func (t *tasks) conclude(a *applyStep, x *task, how command.TaskState, err string, value []byte) {
 	t.move(x, how, nil)
 	t.settled(x, how, err, value)
 	x.noteEnd(a)
@@ -176,14 +176,14 @@ func (t *tasks) settled(x *task, how command.TaskState, err string, value []byte
 }
 
 // announce tells those who wait for a task how it has ended.
-func (t *tasks) announce(a *apply, x *task) {
+func (t *tasks) announce(a *applyStep, x *task) {
 	result := x.result()
-	a.change(command.Event{Kind: command.EventTask, Name: x.queue.settings.Queue, N: uint64(x.id), Last: true, Body: command.Encode(&result)})
+	a.publish(command.Event{Kind: command.EventTask, Name: x.queue.settings.Queue, N: uint64(x.id), Last: true, Body: command.Encode(&result)})
 }
 
 // bury keeps a finished task for as long as finished ones are kept, and lets the
 // next of its lane go.
-func (t *tasks) bury(a *apply, x *task, how command.TaskState) {
+func (t *tasks) bury(a *applyStep, x *task, how command.TaskState) {
 	q := x.queue
 	x.more.at = a.now()
 	t.setAlarm(x)
@@ -221,7 +221,7 @@ func (t *tasks) exhume(x *task) {
 }
 
 // cancel ends a task that is not finished, wherever it is.
-func (t *tasks) cancel(a *apply, _ *session, c *command.CancelTask) command.Result {
+func (t *tasks) cancel(a *applyStep, _ *sessionCore, c *command.CancelTask) command.Result {
 	x := t.byID.at(c.ID)
 	if x == nil || c.Queue != "" && c.Queue != x.queue.settings.Queue {
 		return command.Result{Code: command.NotFound}
@@ -245,10 +245,10 @@ func (t *tasks) cancel(a *apply, _ *session, c *command.CancelTask) command.Resu
 // stop cancels a running task. It is finished for everyone but its worker, who is
 // told, and keeps its claim until it says that it has stopped, or its session ends:
 // else the next of its lane would run beside a handler that has not stopped yet.
-func (t *tasks) stop(a *apply, x *task, reason string) {
+func (t *tasks) stop(a *applyStep, x *task, reason string) {
 	w := x.owner
 	s := t.sessions.open(w.owner.id)
-	s.changing()
+	t.sessions.changing(s.id)
 	s.cancels++ // its owner finds a lost notice by this (protocol 15)
 	a.tell(command.Event{Kind: command.EventCancel, Session: s.id, Seq: s.cancels, Token: x.claim, N: uint64(x.id), Name: x.queue.settings.Queue})
 	was := x.weight()
@@ -261,7 +261,7 @@ func (t *tasks) stop(a *apply, x *task, reason string) {
 }
 
 // stopped takes a cancelled task from its worker.
-func (t *tasks) stopped(a *apply, x *task) {
+func (t *tasks) stopped(a *applyStep, x *task) {
 	t.move(x, command.StateCancelled, nil)
 	t.bury(a, x, command.StateCancelled)
 }
@@ -288,13 +288,13 @@ func (t *tasks) acquit(x *task) {
 }
 
 // ended puts the tasks of a session back.
-func (t *tasks) ended(a *apply, id command.SessionID, crashed bool) {
-	o := t.dismiss(a, id)
+func (t *tasks) ended(a *applyStep, s *sessionCore, crashed bool) {
+	o := t.dismiss(a, s)
 	if o == nil {
 		return
 	}
-	alone := t.claimsOf(id, 2) == 1
-	delete(t.owners, id)
+	alone := t.claimsOf(s.id, 2) == 1
+	delete(t.owners, s.id)
 	t.workers -= uint64(len(o.workers))
 	for _, w := range o.workers {
 		for w.claims.first != nil {
@@ -304,9 +304,9 @@ func (t *tasks) ended(a *apply, id command.SessionID, crashed bool) {
 }
 
 // dismiss ends the declarations and wishes of a session that has ended. It returns nil if that is no worker.
-func (t *tasks) dismiss(a *apply, id command.SessionID) *owner {
-	t.withdraw(a, id)
-	o := t.owners[id]
+func (t *tasks) dismiss(a *applyStep, s *sessionCore) *owner {
+	t.withdraw(a, s)
+	o := t.owners[s.id]
 	if o == nil {
 		return nil
 	}
@@ -324,7 +324,7 @@ func (t *tasks) dismiss(a *apply, id command.SessionID) *owner {
 
 // takeBack takes a task from a session that has ended: handed back by one that closed itself,
 // lost with one that did not, unless it cannot have started there.
-func (t *tasks) takeBack(a *apply, x *task, crashed, alone bool) {
+func (t *tasks) takeBack(a *applyStep, x *task, crashed, alone bool) {
 	switch {
 	case x.place == command.StateStopping:
 		t.stopped(a, x)
@@ -338,10 +338,10 @@ func (t *tasks) takeBack(a *apply, x *task, crashed, alone bool) {
 // lose takes a task from a worker that is gone. The attempt may have been started,
 // so its number is spent. It is charged with the loss if it was alone there, or has lost the one before,
 // too: machines die, and to run all that one had, one after the other, would take hours.
-func (t *tasks) lose(a *apply, x *task, o *owner, alone bool) {
+func (t *tasks) lose(a *applyStep, x *task, o *owner, alone bool) {
 	x.changing()
 	x.lost++
-	x.noteFailure(a, o.node, "its worker was lost")
+	t.noteFailure(a, x, o.node, "its worker was lost")
 	again := x.rank <= lost
 	if again || alone {
 		x.crashes++
@@ -356,7 +356,7 @@ func (t *tasks) lose(a *apply, x *task, o *owner, alone bool) {
 	if x.rank = lost; again {
 		x.rank = suspects
 	}
-	if x.late(a) {
+	if t.late(a, x) {
 		t.conclude(a, x, command.StateDead, "deadline", nil)
 		return
 	}

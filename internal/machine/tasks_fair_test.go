@@ -70,15 +70,19 @@ func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
 			require.Equal(t, c.apply(entry), out, "seed %d, step %d", seed, step)
 			require.Equal(t, c.m.Digest(), twin.Digest(), "seed %d, step %d", seed, step)
 			require.NoError(t, c.m.Check(), "seed %d, step %d", seed, step)
-			for x := range c.m.tasks.byID.all() {
-				if x.place == command.StateReady && x.keyCapped() {
+			tenants := map[string]bool{}
+			for _, x := range listTasks(t, c.m) {
+				if x.Details.Wait.Reason == command.WaitKeyCap {
 					capped++
 				}
-				if x.place == command.StateReady && x.fairKey() != "" && len(x.queue.fair.tenants) > 1 {
-					rounds++
+				if x.State == "ready" && x.Details.FairKey != "" {
+					tenants[x.Details.FairKey] = true
 				}
-				declined += len(x.line().excluded)
 			}
+			if len(tenants) > 1 {
+				rounds++
+			}
+			declined += int(statsOf(t, c.m, "a").Undecodable)
 		}
 	}
 	require.Positive(t, min(rounds, capped, declined), "vacuous: %d, %d, %d", rounds, capped, declined)

@@ -131,7 +131,8 @@ func (t *tasks) readOwner(k *codec.Coder) {
 			k.Uint64(&w.reader)
 		}
 	}
-	o.gone = t.sessions.remains.byID[o.id] != nil
+	o.session = t.sessions.known(o.id)
+	o.gone = o.session != nil && o.session.ended
 	t.owners[o.id] = o
 	t.workers += uint64(len(o.workers))
 }

@@ -47,8 +47,8 @@ func (x *task) logged() *taskLog {
 }
 
 // started records that a task was assigned, and frees a unique key that lasts until then.
-func (t *tasks) started(a *apply, x *task) {
-	if a.m.version < version.Second {
+func (t *tasks) started(a *applyStep, x *task) {
+	if a.version < version.Second {
 		return
 	}
 	more := x.extra()
@@ -58,19 +58,19 @@ func (t *tasks) started(a *apply, x *task) {
 	}
 }
 
-func (x *task) noteEnd(a *apply) {
-	if a.m.version >= version.Second {
+func (x *task) noteEnd(a *applyStep) {
+	if a.version >= version.Second {
 		x.more.ended = a.wall
 	}
 }
 
 // noteFailure records the error of the current attempt.
-func (x *task) noteFailure(a *apply, node, err string) {
-	if a.m.version < version.Second {
+func (t *tasks) noteFailure(a *applyStep, x *task, node, err string) {
+	if a.version < version.Second {
 		return
 	}
 	l := x.logged()
-	if len(l.failures) >= maxFailures || len(l.failures) > 0 && a.m.memoryShort(0) {
+	if len(l.failures) >= maxFailures || len(l.failures) > 0 && t.memoryShort(0) {
 		l.failures = slices.Delete(l.failures, 0, 1)
 	}
 	l.failures = append(l.failures, command.TaskFailure{Attempt: uint64(x.attempt), At: a.wall, Node: node, Err: prefixOf(err, maxFailureText)})

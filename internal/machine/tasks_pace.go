@@ -46,3 +46,6 @@ func (q *queue) before(o *queue) bool {
 }
 
 func (q *queue) placed(i int) { q.place = i }
+
+// revisit has a queue looked at again by the next entry.
+func (t *tasks) revisit(a *applyStep, q *queue) { t.pace(q, max(a.clock, 1)) }

@@ -15,8 +15,8 @@ import (
 // A task that stores a new checkpoint has made progress, which clears its earlier losses.
 
 // demandReceipt marks a new claim that its worker has to confirm.
-func (x *task) demandReceipt(a *apply) {
-	if x.rank <= lost && a.m.version >= version.Second {
+func (x *task) demandReceipt(a *applyStep) {
+	if x.rank <= lost && a.version >= version.Second {
 		x.extra().unconfirmed = true
 	}
 }
@@ -25,8 +25,8 @@ func (x *task) demandReceipt(a *apply) {
 func (x *task) unconfirmed() bool { return x.more != nil && x.more.unconfirmed }
 
 // progress clears a task of its losses if checkpoint differs from the stored one.
-func (t *tasks) progress(a *apply, x *task, checkpoint []byte) {
-	if x.rank > lost || a.m.version < version.Second || len(checkpoint) == 0 || bytes.Equal(checkpoint, x.extra().checkpoint) {
+func (t *tasks) progress(a *applyStep, x *task, checkpoint []byte) {
+	if x.rank > lost || a.version < version.Second || len(checkpoint) == 0 || bytes.Equal(checkpoint, x.extra().checkpoint) {
 		return
 	}
 	if x.owner != nil {

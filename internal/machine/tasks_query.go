@@ -90,7 +90,7 @@ func (w *worker) load() command.WorkerLoad {
 
 // claimed is all that a session has of a queue. Payloads, carries and checkpoints are left out, because
 // nobody starts a task from it, and checkpoints that were saved meanwhile might not fit one message.
-func (t *tasks) claimed(s *session, queue string) command.Assignment {
+func (t *tasks) claimed(s *sessionCore, queue string) command.Assignment {
 	all := command.Assignment{Queue: queue, Total: s.assigned}
 	o := t.owners[s.id]
 	if o == nil {
@@ -106,4 +106,12 @@ func (t *tasks) claimed(s *session, queue string) command.Assignment {
 		}
 	}
 	return all
+}
+
+// queueOf returns the queue of a task, or "" if there is no such task.
+func (t *tasks) queueOf(id command.TaskID) string {
+	if x := t.byID.at(id); x != nil {
+		return x.queue.settings.Queue
+	}
+	return ""
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // second reports whether the rules of cluster version 2 apply.
-func (t *tasks) second() bool { return *t.version >= version.Second }
+func (t *tasks) second() bool { return t.shared.version >= version.Second }
 
 // pauseEarly pauses or resumes a name that is no queue. It creates none, because the name may be
 // mistyped; the pause takes effect if the queue is created later.
@@ -46,7 +46,7 @@ func (t *tasks) earlyPauseFields(k *codec.Coder) {
 	}
 }
 
-func (t *tasks) deleteQueue(a *apply, c *command.DeleteQueue) command.Result {
+func (t *tasks) deleteQueue(a *applyStep, c *command.DeleteQueue) command.Result {
 	q := t.queues[c.Queue]
 	if q == nil {
 		if !t.pausedEarly[c.Queue] {

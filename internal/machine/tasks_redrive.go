@@ -98,7 +98,7 @@ func (t *tasks) refuseRedrive(x *task) command.Result {
 
 // reclaim gives a redriven task its demand and its unique key back. The key is held for the rest
 // of its window, or until the task ends if the window is over.
-func (t *tasks) reclaim(a *apply, x *task) {
+func (t *tasks) reclaim(a *applyStep, x *task) {
 	m := x.more.memo
 	if m == nil {
 		return

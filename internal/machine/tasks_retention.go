@@ -119,7 +119,7 @@ func (x *task) keptBytes() uint64 { return x.keeps() + x.more.memo.size() + x.mo
 // trim forgets the oldest finished tasks of a queue that has too many. It waits until the command
 // is through, because the rest of that may name them: as predecessors, or to be redriven. It
 // returns false if it has run out of budget.
-func (t *tasks) trim(a *apply, q *queue) (finished bool) {
+func (t *tasks) trim(a *applyStep, q *queue) (finished bool) {
 	for s := &q.shares[resultPool]; s.tasks > t.limit.Finished || s.bytes > t.limit.Kept; {
 		if !a.spend(workEvict) {
 			return false
@@ -149,7 +149,7 @@ func (t *tasks) touchOverfull() {
 }
 
 // trimPools enforces the limits over all queues.
-func (t *tasks) trimPools(a *apply) {
+func (t *tasks) trimPools(a *applyStep) {
 	for i := range t.pools {
 		for t.overfull(i) && a.spend(workEvict) {
 			t.forget(t.pools[i].shares[0].queue.keptIn(i).first)
@@ -168,8 +168,7 @@ func (t *tasks) overfull(pool int) bool {
 }
 
 // separateDeadLetters is the migration to version 2 that moves dead tasks to their own pool.
-func separateDeadLetters(m *Machine, _ uint64, _ int64) {
-	t := &m.tasks
+func (t *tasks) separateDeadLetters() {
 	for _, q := range t.queues { // in any order: no queue depends on another
 		var letters []*task
 		for x := q.finished.first; x != nil && uint64(len(letters)) < q.count[command.StateDead]; x = x.mates.next {
@@ -210,4 +209,29 @@ func (t *tasks) checkPools() error {
 		}
 	}
 	return nil
+}
+
+// keepRetentions raises the retentions that d would shorten to those in force, and reports whether
+// it has changed d. A worker may shorten a default retention while that keeps no task.
+func (t *tasks) keepRetentions(d *command.Declaration) (changed bool) {
+	q := t.queues[d.Queue]
+	if q == nil || d.Withdraw && t.second() {
+		return false
+	}
+	set := d.Set
+	if set == 0 && !d.Worker || !t.second() {
+		set = command.SetRetention | command.SetDeadRetention
+	}
+	defaults, declared := &queue{settings: withDefaults(command.QueueSettings{})}, &queue{settings: q.settings}
+	for pool, field := range [pools]*uint64{resultPool: &d.Retention, letterPool: &d.DeadRetention} {
+		// Inside the loop, because the default for dead letters depends on the other retention.
+		adoptSettings(&declared.settings, &d.QueueSettings, set)
+		declared.settings = withDefaults(declared.settings)
+		inForce := q.retention(pool)
+		unused := d.Worker && q.keptIn(pool).first == nil && inForce == defaults.retention(pool)
+		if declared.retention(pool) < inForce && !unused {
+			*field, changed = inForce, true
+		}
+	}
+	return changed
 }

@@ -24,7 +24,7 @@ func poolsFor(t *testing.T, n uint64) command.Bounds {
 	r := newTimedRig(t, version.Second)
 	r.ran("q", command.TaskSpec{}, command.EndDone)
 	r.ran("q", command.TaskSpec{}, command.EndDead)
-	return command.Bounds{AllKept: n * r.m.tasks.pools[resultPool].weight, AllDead: n * r.m.tasks.pools[letterPool].weight}
+	return command.Bounds{AllKept: n * r.m.used().AllKept, AllDead: n * r.m.used().AllDead}
 }
 
 func TestDeadLettersHaveTheirOwnRetention(t *testing.T) {
@@ -117,11 +117,11 @@ func TestRedriveObeysTheLimitsOfSubmit(t *testing.T) {
 	require.Equal(t, full("unique keys of all queues", 1), redrive(keyed))
 
 	all := &command.Submit{Queue: "q"}
-	for i := range maxChoosy {
+	for i := range maxDemands {
 		all.Tasks = append(all.Tasks, command.TaskSpec{Needs: []string{fmt.Sprint(i)}})
 	}
 	require.Equal(t, command.OK, r.do(command.OpSubmit, all).Code, "a dead letter uses up no demand")
-	require.Equal(t, full("different demands for workers in the queue", maxChoosy), redrive(choosy))
+	require.Equal(t, full("different demands for workers in the queue", maxDemands), redrive(choosy))
 	r.do(command.OpSweep, &command.Sweep{Queue: "q", Purge: true, Filter: command.TaskFilter{States: 1 << command.StateReady}})
 	require.Equal(t, command.OK, redrive(choosy).Code)
 	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
@@ -137,7 +137,7 @@ func TestAPauseCreatesNoQueueAndHoldsOnceThereIsOne(t *testing.T) {
 	require.EqualValues(t, command.NoSuchQueue, r.do(command.OpPause, &command.Pause{Queue: "q", Paused: true}).N)
 	require.True(t, r.redrive("typo").NoQueue)
 	r.restore(empty)
-	require.Empty(t, r.m.tasks.queues)
+	require.Empty(t, listQueues(t, r.m))
 	require.True(t, r.stats("q").Paused)
 
 	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
@@ -152,13 +152,12 @@ func TestADeletedQueueLeavesNothingBehind(t *testing.T) {
 	r.do(command.OpBounds, &command.Bounds{Queues: 2})
 	r.do(command.OpQueue, &command.QueueSettings{Queue: "q", MaxReady: 7})
 	r.ran("q", command.TaskSpec{Unique: "w", Window: uint64(time.Hour)}, command.EndDone)
-	r.ran("q", command.TaskSpec{Unique: "d"}, command.EndDead)
+	claim := taskOf(t, r.m, r.ran("q", command.TaskSpec{Unique: "d"}, command.EndDead)).Claim
 	r.submit("q", command.TaskSpec{OrderKey: "k", Delay: second})
 	last := r.submit("q", command.TaskSpec{OrderKey: "k", Needs: []string{"gpu"}})
 	dependent := r.submit("other", command.TaskSpec{After: []command.TaskID{last}})
 	r.do(command.OpCron, &command.Cron{Queue: "q", Name: "c", New: true})
 	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
-	claims := r.m.tasks.claims
 
 	refused := func(force bool) (use command.QueueUse) {
 		res := r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q", Force: force})
@@ -172,12 +171,14 @@ func TestADeletedQueueLeavesNothingBehind(t *testing.T) {
 	require.Equal(t, command.Result{}, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q", Force: true}))
 	require.Equal(t, command.NotFound, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}).Code)
 	require.Equal(t, "dead", r.state(dependent))
-	require.Equal(t, 1, r.m.tasks.byID.n)
-	require.Zero(t, r.m.tasks.uniques+r.m.tasks.crons+r.m.tasks.pending)
+	require.Len(t, listTasks(t, r.m), 1)
+	require.Zero(t, r.m.used().Uniques+r.m.used().Crons+r.m.used().Ledger)
 
 	for _, name := range []string{"a", "b", "q"} {
-		require.Greater(t, r.ran(name, command.TaskSpec{Unique: "w"}, command.EndDone), dependent)
+		id := r.ran(name, command.TaskSpec{Unique: "w"}, command.EndDone)
+		require.Greater(t, id, dependent)
+		claim++
+		require.Equal(t, claim, taskOf(t, r.m, id).Claim)
 		require.Equal(t, command.Result{}, r.do(command.OpDeleteQueue, &command.DeleteQueue{Queue: name}))
 	}
-	require.Equal(t, claims+3, r.m.tasks.claims)
 }

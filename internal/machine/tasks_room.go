@@ -118,3 +118,27 @@ func (t *tasks) save(x *task, checkpoint []byte) {
 	x.more.checkpoint = cloned(checkpoint)
 	t.load(x)
 }
+
+// usage fills in what the table uses of its bounds. Of a bound that applies to each queue or worker,
+// that is the highest use. It visits every queue and worker once, and no task.
+func (t *tasks) usage(used *command.Bounds) {
+	used.Queues, used.Ledger, used.Uniques = uint64(len(t.queues)), t.pending, t.uniques
+	used.Workers, used.Crons, used.Blames = t.workers, t.crons, uint64(len(t.blames))
+	used.AllKept, used.AllDead = t.pools[resultPool].weight, t.pools[letterPool].weight
+	for _, q := range t.queues {
+		results := &q.shares[resultPool]
+		used.Pending, used.Dead = max(used.Pending, q.pending), max(used.Dead, q.shares[letterPool].tasks)
+		used.Finished, used.Kept = max(used.Finished, results.tasks), max(used.Kept, results.bytes)
+	}
+	for _, o := range t.owners {
+		for _, w := range o.workers {
+			used.Claimed = max(used.Claimed, w.bytes)
+		}
+	}
+}
+
+// boundsChanged applies new bounds to the workers and to the finished tasks.
+func (t *tasks) boundsChanged() {
+	t.feedAll()
+	t.touchOverfull()
+}

@@ -2,7 +2,7 @@ package machine
 
 import "github.com/clatter-go/clatter/internal/command"
 
-func (t *tasks) runNow(a *apply, c *command.RunNow) command.Result {
+func (t *tasks) runNow(a *applyStep, c *command.RunNow) command.Result {
 	x := t.byID.at(c.ID)
 	switch {
 	case x == nil || x.queue.settings.Queue != c.Queue:

@@ -83,7 +83,7 @@ func (q *queue) declarationOf(id command.SessionID) int {
 }
 
 // set answers OpQueue. New settings apply to what follows: no task in the queue is turned away.
-func (t *tasks) set(a *apply, s *session, c *command.Declaration) command.Result {
+func (t *tasks) set(a *applyStep, s *sessionCore, c *command.Declaration) command.Result {
 	if why := command.NameProblem(c.Queue); why != "" {
 		return invalid("queue " + why)
 	}
@@ -120,7 +120,7 @@ func (t *tasks) set(a *apply, s *session, c *command.Declaration) command.Result
 
 // configure puts the declarations in force on top of base. It completes change, and reports it to
 // the sessions with a declaration if the settings differ.
-func (t *tasks) configure(a *apply, q *queue, base command.QueueSettings, change *command.SettingsChange) {
+func (t *tasks) configure(a *applyStep, q *queue, base command.QueueSettings, change *command.SettingsChange) {
 	for i := range q.declared {
 		adoptSettings(&base, &q.declared[i].QueueSettings, q.declared[i].Set)
 	}
@@ -136,16 +136,16 @@ func (t *tasks) configure(a *apply, q *queue, base command.QueueSettings, change
 }
 
 // withdraw ends the declarations of a session that has ended.
-func (t *tasks) withdraw(a *apply, id command.SessionID) {
-	if len(t.declarers.queues[id]) == 0 {
+func (t *tasks) withdraw(a *applyStep, s *sessionCore) {
+	if len(t.declarers.queues[s.id]) == 0 {
 		return
 	}
-	for _, name := range sortedKeys(t.declarers.queues[id]) {
-		t.withdrawFrom(a, t.queues[name], t.sessions.byID[id])
+	for _, name := range sortedKeys(t.declarers.queues[s.id]) {
+		t.withdrawFrom(a, t.queues[name], s)
 	}
 }
 
-func (t *tasks) withdrawFrom(a *apply, q *queue, s *session) {
+func (t *tasks) withdrawFrom(a *applyStep, q *queue, s *sessionCore) {
 	q.savedDeclared.before(q)
 	i := q.declarationOf(s.id)
 	set := q.declared[i].Set
@@ -174,7 +174,7 @@ func (t *tasks) hasLiveWorker(q *queue, clock uint64) bool {
 
 // undeclare drops the declarations for a queue and leaves its settings as they are. Their sessions
 // get an EventSettings without a Body.
-func (t *tasks) undeclare(a *apply, q *queue) {
+func (t *tasks) undeclare(a *applyStep, q *queue) {
 	q.savedDeclared.before(q)
 	for i := range q.declared {
 		t.declarers.remove(q.declared[i].session, q.settings.Queue)
@@ -184,7 +184,7 @@ func (t *tasks) undeclare(a *apply, q *queue) {
 }
 
 // undeclareAll is undeclare for every queue.
-func (t *tasks) undeclareAll(a *apply) {
+func (t *tasks) undeclareAll(a *applyStep) {
 	for _, name := range sortedKeys(t.queues) {
 		t.undeclare(a, t.queues[name])
 	}

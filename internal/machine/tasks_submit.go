@@ -33,7 +33,7 @@ func withDefaults(s command.QueueSettings) command.QueueSettings {
 }
 
 // enforce puts settings in force.
-func (t *tasks) enforce(a *apply, q *queue, s command.QueueSettings) {
+func (t *tasks) enforce(a *applyStep, q *queue, s command.QueueSettings) {
 	recap := s.MaxPerKey != q.settings.MaxPerKey
 	q.settings = s
 	if recap {
@@ -45,7 +45,7 @@ func (t *tasks) enforce(a *apply, q *queue, s command.QueueSettings) {
 }
 
 // submit takes all tasks of the command or none of them.
-func (t *tasks) submit(a *apply, _ *session, c *command.Submit) command.Result {
+func (t *tasks) submit(a *applyStep, _ *sessionCore, c *command.Submit) command.Result {
 	t.freeLapsed(a, c.Queue, c.Tasks)
 	if r := t.refuse(c); r.Code != command.OK {
 		return r
@@ -74,7 +74,7 @@ func (t *tasks) refuse(c *command.Submit) command.Result {
 }
 
 // put submits tasks that nothing speaks against.
-func (t *tasks) put(a *apply, c *command.Submit) command.SubmitAnswer {
+func (t *tasks) put(a *applyStep, c *command.Submit) command.SubmitAnswer {
 	q := t.queue(c.Queue)
 	answer := command.SubmitAnswer{IDs: make([]command.TaskID, len(c.Tasks))}
 	for i := range c.Tasks {
@@ -92,17 +92,17 @@ func (t *tasks) put(a *apply, c *command.Submit) command.SubmitAnswer {
 
 // add makes a task. One that is to run after a task that has failed is dead at once. It is put
 // in a place first all the same, because it ends as any other: counted, announced and kept.
-func (t *tasks) add(a *apply, q *queue, spec *command.TaskSpec) *task {
-	x := &task{id: command.TaskID(a.m.mint()), queue: q, payload: cloned(spec.Payload), submitted: a.wall, priority: spec.Priority, rank: fresh}
+func (t *tasks) add(a *applyStep, q *queue, spec *command.TaskSpec) *task {
+	x := &task{id: command.TaskID(a.mint()), queue: q, payload: cloned(spec.Payload), submitted: a.wall, priority: spec.Priority, rank: fresh}
 	t.byID.add(x)
 	q.all.push(x, inQueue)
 	x.keepCarry(spec.Carry)
 	t.load(x)
 	if spec.Delay != 0 {
-		x.extra().at = a.after(spec.Delay)
+		x.extra().at = after(a, spec.Delay)
 	}
 	if spec.Deadline != 0 {
-		x.extra().deadline = max(a.after(spec.Deadline), 1)
+		x.extra().deadline = max(after(a, spec.Deadline), 1)
 	}
 	if spec.Unique != "" {
 		u := &unique{queue: q, key: spec.Unique, id: x.id}
@@ -123,14 +123,14 @@ func (t *tasks) add(a *apply, q *queue, spec *command.TaskSpec) *task {
 	}
 	if broken != nil {
 		t.orphan(a, x, broken.id, broken.place)
-	} else if a.lateOnArrival(spec) {
+	} else if lateOnArrival(a, spec) {
 		t.conclude(a, x, command.StateDead, "deadline", nil)
 	}
 	return x
 }
 
 // enter puts an unfinished task in line, or at first where it waits or is delayed.
-func (t *tasks) enter(a *apply, x *task, delayed command.TaskState) {
+func (t *tasks) enter(a *applyStep, x *task, delayed command.TaskState) {
 	to := command.StateReady
 	switch at, _ := t.corrections.times(x); {
 	case x.held():
@@ -164,7 +164,7 @@ func (l *lane) join(x *task) bool {
 }
 
 // advance lets the next of a lane go, in the order of their submits.
-func (t *tasks) advance(a *apply, x *task) {
+func (t *tasks) advance(a *applyStep, x *task) {
 	l := x.lane
 	if l == nil || l.head != x {
 		return

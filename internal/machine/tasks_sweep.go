@@ -117,7 +117,7 @@ func (x *task) info() command.TaskInfo {
 // sweep redrives or purges the tasks that a filter names, some at a time: the answer says
 // where to go on. What a worker has is never swept, and only the dead can be redriven: of
 // the others nothing is left to run.
-func (t *tasks) sweep(a *apply, c *command.Sweep) command.Result {
+func (t *tasks) sweep(a *applyStep, c *command.Sweep) command.Result {
 	answer := command.SweepAnswer{}
 	if why := c.Filter.Problem(); why != "" {
 		return invalid(why)
@@ -175,7 +175,7 @@ func (t *tasks) sweep(a *apply, c *command.Sweep) command.Result {
 }
 
 // purge forgets a task. One that is not finished is cancelled first, for those who wait.
-func (t *tasks) purge(a *apply, x *task) {
+func (t *tasks) purge(a *applyStep, x *task) {
 	if x.place != command.StateNone && x.place < command.StateDone {
 		t.conclude(a, x, command.StateCancelled, "purged", nil)
 	}
@@ -185,7 +185,7 @@ func (t *tasks) purge(a *apply, x *task) {
 }
 
 // redrive puts a dead task back in line, with all its attempts before it.
-func (t *tasks) redrive(a *apply, x *task) {
+func (t *tasks) redrive(a *applyStep, x *task) {
 	t.exhume(x)
 	more := x.more
 	more.err, more.value, more.at, more.deadline = "", nil, 0, 0

@@ -108,7 +108,7 @@ func (x *task) awaits(id command.TaskID) bool {
 
 // followAll lets those go that waited for finished tasks, or ends them too. It stops only at a task
 // that still waits, because a snapshot does not have the others.
-func (t *tasks) followAll(a *apply) {
+func (t *tasks) followAll(a *applyStep) {
 	for len(t.over) > 0 { // it grows: what waited for a dead task is dead, too
 		o := &t.over[0]
 		if len(o.next) == 0 {
@@ -127,7 +127,7 @@ func (t *tasks) followAll(a *apply) {
 }
 
 // followed tells a task how one that it waits for has ended.
-func (t *tasks) followed(a *apply, y *task, ended command.TaskID, how command.TaskState) {
+func (t *tasks) followed(a *applyStep, y *task, ended command.TaskID, how command.TaskState) {
 	if how != command.StateDone && how != command.StateDiscarded {
 		t.orphan(a, y, ended, how)
 		return
@@ -139,7 +139,7 @@ func (t *tasks) followed(a *apply, y *task, ended command.TaskID, how command.Ta
 }
 
 // orphan ends a task that waited for one that has not succeeded.
-func (t *tasks) orphan(a *apply, x *task, broken command.TaskID, how command.TaskState) {
+func (t *tasks) orphan(a *applyStep, x *task, broken command.TaskID, how command.TaskState) {
 	// With the d that package workqueue puts before an id, so that people can look for it.
 	t.conclude(a, x, command.StateDead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), how.Name()), nil)
 }

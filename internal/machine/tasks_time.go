@@ -6,17 +6,17 @@ import (
 )
 
 // after returns the real time d after the command in hand was issued, but not a time in the past.
-func (a *apply) after(d uint64) uint64 { return later(a.now(), d-min(d, a.waited)) }
+func after(a *applyStep, d uint64) uint64 { return later(a.now(), d-min(d, a.waited)) }
 
 // lateOnArrival reports whether the deadline of a task passed before its submit was applied.
-func (a *apply) lateOnArrival(spec *command.TaskSpec) bool {
-	return a.m.version >= version.Second && spec.Deadline != 0 && spec.Deadline <= max(a.waited, command.DeadlinePassed)
+func lateOnArrival(a *applyStep, spec *command.TaskSpec) bool {
+	return a.version >= version.Second && spec.Deadline != 0 && spec.Deadline <= max(a.waited, command.DeadlinePassed)
 }
 
 // markReady records when a task became ready. A task that is ready from its submit on needs no
 // record, and so no extras.
-func (x *task) markReady(a *apply) {
-	if a.m.version >= version.Second && (x.more != nil || x.place != command.StateNone) {
+func (x *task) markReady(a *applyStep) {
+	if a.version >= version.Second && (x.more != nil || x.place != command.StateNone) {
 		x.extra().at = a.now()
 	}
 }
@@ -28,7 +28,9 @@ type moment struct {
 	clock uint64 // cluster time
 }
 
-func (m *Machine) moment() moment { return moment{m.wall, m.now(), m.clock} }
+func (t *tasks) moment(clock uint64, wall int64) moment {
+	return moment{wall, t.shared.real.at(clock), clock}
+}
 
 // readyFor returns for how many ns a ready task has been ready.
 func (x *task) readyFor(now moment) uint64 {

@@ -50,7 +50,7 @@ func (t *tasks) dropUniques(q *queue) {
 
 // freeLapsed frees those unique keys of a submit whose windows have ended and are in the backlog.
 // Otherwise a new task would be dropped as a duplicate.
-func (t *tasks) freeLapsed(a *apply, queue string, tasks []command.TaskSpec) {
+func (t *tasks) freeLapsed(a *applyStep, queue string, tasks []command.TaskSpec) {
 	if u := t.firstWindow(); u == nil || u.until > a.now() || t.queues[queue] == nil {
 		return
 	}
@@ -59,7 +59,7 @@ func (t *tasks) freeLapsed(a *apply, queue string, tasks []command.TaskSpec) {
 	}
 }
 
-func (t *tasks) freeIfLapsed(a *apply, q *queue, key string) {
+func (t *tasks) freeIfLapsed(a *applyStep, q *queue, key string) {
 	if u := q.uniques[key]; u != nil && u.until != 0 && t.corrections.until(u) <= a.now() && t.second() {
 		t.free(u)
 	}

@@ -77,8 +77,8 @@ func (u *user) open(t *rapid.T) {
 // task draws the id of a task, mostly one that is there.
 func (u *user) task(t *rapid.T) command.TaskID {
 	ids := []command.TaskID{1}
-	for x := range u.m.tasks.byID.all() {
-		ids = append(ids, x.id)
+	for _, x := range listTasks(t, u.m) {
+		ids = append(ids, x.ID)
 	}
 	return rapid.SampledFrom(ids).Draw(t, "task")
 }
@@ -92,7 +92,7 @@ func (u *user) specs(t *rapid.T) (all []command.TaskSpec) {
 			Needs: rapid.SampledFrom([][]string{nil, nil, {"x"}, {"x", "y"}}).Draw(t, "needs"), Soft: rapid.Bool().Draw(t, "soft"),
 		}
 		for range rapid.IntRange(0, 2).Draw(t, "after") {
-			if id := u.task(t); u.m.tasks.byID.at(id) != nil {
+			if id := u.task(t); u.m.QueueOf(id) != "" {
 				s.After = append(s.After, id)
 			}
 		}
@@ -112,20 +112,16 @@ func (u *user) want(t *rapid.T) {
 
 // end ends an attempt as its worker would.
 func (u *user) end(t *rapid.T) {
-	var running []*task
-	for x := range u.m.tasks.byID.all() {
-		if x.owner != nil {
-			running = append(running, x)
-		}
-	}
+	running := listClaims(t, u.m)
 	if len(running) == 0 {
 		t.Skip("nothing runs")
 	}
-	x := rapid.SampledFrom(running).Draw(t, "running")
-	e := command.End{ID: x.id, Claim: x.claim, How: command.TaskEnd(rapid.IntRange(1, 6).Draw(t, "how")), Delay: uint64(rapid.IntRange(0, 3).Draw(t, "delay"))}
+	w := rapid.SampledFrom(running).Draw(t, "worker")
+	x := rapid.SampledFrom(w.Tasks).Draw(t, "running")
+	e := command.End{ID: x.ID, Claim: x.Claim, How: command.TaskEnd(rapid.IntRange(1, 6).Draw(t, "how")), Delay: uint64(rapid.IntRange(0, 3).Draw(t, "delay"))}
 	e.Checkpoint = make([]byte, rapid.IntRange(0, 3).Draw(t, "checkpoint"))
 	u.seq++
-	r := u.apply(t, command.Cmd{Session: x.owner.owner.id, Seq: u.seq, Floor: u.seq, Op: command.OpFinish, Body: command.Encode(&command.Finish{Queue: x.queue.settings.Queue, Ends: []command.End{e}})})
+	r := u.apply(t, command.Cmd{Session: w.session, Seq: u.seq, Floor: u.seq, Op: command.OpFinish, Body: command.Encode(&command.Finish{Queue: w.Queue, Ends: []command.End{e}})})
 	require.Equal(t, command.OK, r.Code)
 }
 

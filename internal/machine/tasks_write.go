@@ -203,3 +203,16 @@ func (w *taskWriter) follow(k *codec.Coder, heads ...*task) {
 		}
 	}
 }
+
+// changing is the write barrier of a task.
+func (x *task) changing() { x.queue.savedTasks.before(x) }
+
+// changing is the write barrier of an owner and its list of workers.
+func (o *owner) changing() { o.saved.before(o) }
+
+// changing is the write barrier of a worker and the start of its claims. w may be nil.
+func (w *worker) changing() {
+	if w != nil {
+		w.owner.saved.before(w)
+	}
+}

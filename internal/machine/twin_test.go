@@ -153,17 +153,13 @@ func (c *chance) request() *request {
 	return s.requests[seqs[c.IntN(len(seqs))]]
 }
 
-func (c *chance) task() *task {
-	if c.m.tasks.byID.n == 0 {
-		return nil
+// task draws the id of one that is there, or 0.
+func (c *chance) task() command.TaskID {
+	all := listTasks(c.t, c.m)
+	if len(all) == 0 {
+		return 0
 	}
-	n := c.IntN(c.m.tasks.byID.n)
-	for x := range c.m.tasks.byID.all() {
-		if n--; n < 0 {
-			return x
-		}
-	}
-	return nil
+	return all[c.IntN(len(all))].ID
 }
 
 // fit makes a command fit what there is, mostly: drawn by chance alone, hardly any would be carried out.
@@ -230,15 +226,13 @@ func (c *chance) fitTasks(cmd *command.Cmd, body any) {
 	switch b := body.(type) {
 	case *command.Finish:
 		b.Ends = b.Ends[:0]
-		for _, id := range sortedKeys(c.m.tasks.owners) {
-			for _, w := range c.m.tasks.owners[id].workers {
-				if x := w.claims.first; x != nil && (len(b.Ends) == 0 || c.IntN(2) == 0) {
-					cmd.Session, b.Queue = id, w.queue.settings.Queue
-					e := command.End{}
-					c.fill(reflect.ValueOf(&e).Elem(), "")
-					e.ID, e.Claim, e.How, e.To = x.id, x.claim, 1+command.TaskEnd(c.IntN(int(command.EndTransfer))), c.session()
-					b.Ends = []command.End{e}
-				}
+		for _, w := range listClaims(c.t, c.m) {
+			if x := w.Tasks[0]; len(b.Ends) == 0 || c.IntN(2) == 0 {
+				cmd.Session, b.Queue = w.session, w.Queue
+				e := command.End{}
+				c.fill(reflect.ValueOf(&e).Elem(), "")
+				e.ID, e.Claim, e.How, e.To = x.ID, x.Claim, 1+command.TaskEnd(c.IntN(int(command.EndTransfer))), c.session()
+				b.Ends = []command.End{e}
 			}
 		}
 	case *command.Cron:
@@ -321,8 +315,8 @@ func (c *chance) fill(v reflect.Value, field string) {
 		}
 		return
 	case command.TaskID:
-		if x := c.task(); x != nil && field != "From" {
-			v.SetUint(uint64(x.id))
+		if id := c.task(); id != 0 && field != "From" {
+			v.SetUint(uint64(id))
 		}
 		return
 	case command.TaskEnd:

@@ -138,7 +138,7 @@ func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
 		// Dead letters move behind the other finished tasks.
 		want := New()
 		require.NoError(t, want.Restore(state))
-		require.Equal(t, want.tasks.byID.n, upgraded.tasks.byID.n)
+		require.Equal(t, len(listTasks(t, want)), len(listTasks(t, upgraded)))
 		separateDeadLetters(want, 0, 0)
 		require.Equal(t, want.Encode(), upgraded.Encode())
 	}

@@ -161,19 +161,6 @@ func (s *sharing) freeze(k *codec.Coder) {
 
 func (s *sharing) shared() bool { return len(s.views.images) > 0 && s.views.open() }
 
-// changing is the write barrier of a task.
-func (x *task) changing() { x.queue.savedTasks.before(x) }
-
-// changing is the write barrier of an owner and its list of workers.
-func (o *owner) changing() { o.saved.before(o) }
-
-// changing is the write barrier of a worker and the start of its claims. w may be nil.
-func (w *worker) changing() {
-	if w != nil {
-		w.owner.saved.before(w)
-	}
-}
-
 // changing is the write barrier of a session.
 func (s *session) changing() {
 	if s.saved != nil {

@@ -32,15 +32,15 @@ func memory() (s runtime.MemStats) {
 // BenchmarkView encodes and loads a state with one large table. It reports the longest time for which
 // no entry could be applied, and all that the view allocates as a share of the state.
 func BenchmarkView(b *testing.B) {
-	for _, table := range largeTables {
-		b.Run(table.name, func(b *testing.B) {
+	for _, large := range largeTables {
+		b.Run(large.name, func(b *testing.B) {
 			empty, n := memory(), uint64(*tableSize)
 			f := newTables(b)
 			f.do(command.OpBounds, &command.Bounds{
 				Sessions: n + 1, OnceKeys: n, OnceBytes: 1 << 40, Finished: n, AllKept: 1 << 40, Keys: n, Counters: n, Fences: n, Buckets: n, Requests: n,
 			})
 			for i := range *tableSize {
-				table.add(f, tableName(i))
+				large.add(f, tableName(i))
 			}
 			full := memory()
 

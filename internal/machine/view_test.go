@@ -160,18 +160,18 @@ func tableName(i int) string { return fmt.Sprintf("key/%012x", uint32(i)*2654435
 
 func TestAViewOfALargeTableHoldsTheLockOnlyForSlices(t *testing.T) {
 	const n = 4 * sliceRecords
-	for _, table := range largeTables {
-		t.Run(table.name, func(t *testing.T) {
+	for _, large := range largeTables {
+		t.Run(large.name, func(t *testing.T) {
 			f := newTables(t)
 			f.do(command.OpBounds, &command.Bounds{Events: 100})
 			for i := range n {
-				table.add(f, tableName(i))
+				large.add(f, tableName(i))
 			}
 			want, view, paused := f.m.Encode(), f.m.Freeze(), 0
 			require.Less(t, len(view.Head), 1000, "the table was encoded by Freeze")
 			requireSameSnapshot(t, want, encodeView(t, view, func() {
 				for i := range 50 { // old names and new ones, so that maps grow while they are read
-					table.add(f, tableName((paused*50+i)*7))
+					large.add(f, tableName((paused*50+i)*7))
 				}
 				paused++
 			}))
@@ -212,8 +212,8 @@ func TestASlowViewDoesNotGrowByNewRecords(t *testing.T) {
 	f := newTables(t)
 	add := func(from int) {
 		for i := from; i < from+10; i++ {
-			for _, table := range largeTables {
-				table.add(f, tableName(i))
+			for _, large := range largeTables {
+				large.add(f, tableName(i))
 			}
 		}
 	}
@@ -258,13 +258,13 @@ func TestAViewThatHasEndedCostsNothing(t *testing.T) {
 
 func TestAViewOutlivesTheReplacementOfTheState(t *testing.T) {
 	f := newTables(t)
-	for _, table := range largeTables {
-		table.add(f, tableName(1))
+	for _, large := range largeTables {
+		large.add(f, tableName(1))
 	}
 	want, view := f.m.Encode(), f.m.Freeze()
 	require.NoError(t, f.m.Restore(want))
-	for _, table := range largeTables {
-		table.add(f, tableName(1))
+	for _, large := range largeTables {
+		large.add(f, tableName(1))
 	}
 	requireSameSnapshot(t, want, encodeView(t, view, func() {}))
 }
@@ -281,8 +281,8 @@ func TestAChangeOfSizeBetweenThePassesIsAnError(t *testing.T) {
 func TestLoadReadsInPiecesWhatRestoreReads(t *testing.T) {
 	f := newTables(t)
 	for i := range 1500 {
-		for _, table := range largeTables {
-			table.add(f, tableName(i))
+		for _, large := range largeTables {
+			large.add(f, tableName(i))
 		}
 	}
 	f.do(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "key/1", Value: bytes.Repeat([]byte("large"), 100_000)}}})
