@@ -2,6 +2,7 @@ package machine
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -15,46 +16,15 @@ import (
 // The limits count records, never time, and every count must be the same on a replica that started
 // from a snapshot (R1).
 
-// work is a kind of work with a limit of its own, so that a backlog of one kind delays no other.
-type work uint8
-
-const (
-	workLockTimers work = iota
-	workKeyTimers
-	workAlarms
-	workWindows
-	workQueues // that wait for their next start
-	workBuckets
-	workEnding   // sessions that end
-	workCleanup  // sessions that have ended
-	workRestart  // sessions of a process that is gone
-	workHandover // holds of resumed sessions
-	workAssign
-	workFollow // tasks whose predecessor has ended
-	workEvict
-	works
-)
-
 // minorShare divides Bounds.Slice for an entry that finds a backlog and has no Tick or Expire.
 const minorShare = 32
 
-// assignShare is how many assignments count as one record. They are cheap, and the normal work of a queue.
-const assignShare = 4
-
-// budget is the work of one entry. The zero value has no limit.
-type budget struct {
-	allowed int // of each kind
-	spent   [works]int
-	refused bool // something was left for later, since runDue last looked
-	behind  bool // likewise since the entry began
-}
-
 // budgetFor returns the budget of an entry that is about to be applied.
-func (m *Machine) budgetFor(cmds [][]byte) budget {
-	if m.version < version.Second {
-		return budget{}
+func (m *Machine) budgetFor(cmds [][]byte) table.Budget {
+	if m.ClusterVersion < version.Second {
+		return table.Budget{}
 	}
-	full := budget{allowed: m.limit.BatchSize()}
+	full := table.Budget{Allowed: m.limit.BatchSize()}
 	if due, some := m.NextDue(); !some || due > m.clock {
 		return full
 	}
@@ -63,34 +33,20 @@ func (m *Machine) budgetFor(cmds [][]byte) budget {
 			return full
 		}
 	}
-	return budget{allowed: full.allowed/minorShare + 1}
-}
-
-// spend counts one record, or reports that it must be left for a later entry.
-func (b *budget) spend(w work) bool {
-	allowed := b.allowed
-	if w == workAssign {
-		allowed *= assignShare
-	}
-	if allowed != 0 && b.spent[w] >= allowed {
-		b.refused, b.behind = true, true
-		return false
-	}
-	b.spent[w]++
-	return true
+	return table.Budget{Allowed: full.Allowed/minorShare + 1}
 }
 
 // produced grows with every change of a key, and with every task that is submitted or finished.
-func (m *Machine) produced() uint64 { return uint64(m.rev)&(1<<command.CounterBits-1) + m.ids }
+func (m *Machine) produced() uint64 { return uint64(m.LastRev)&(1<<command.CounterBits-1) + m.IDs }
 
 // catchUp does as much more of a backlog as the commands of the entry may have added to it. Otherwise
 // writers could outrun the cleanup for ever.
 func (m *Machine) catchUp(a *apply, before uint64) {
-	if !a.behind {
+	if !a.Behind {
 		return
 	}
 	const most = 64 // slices; a restore also moves the revision
 	now := m.produced()
-	a.allowed += int(min(now-min(now, before)+uint64(len(a.out.Answers)), most*uint64(m.limit.BatchSize())))
-	m.runDue(a, a.clock)
+	a.Allowed += int(min(now-min(now, before)+uint64(len(a.Out.Answers)), most*uint64(m.limit.BatchSize())))
+	m.runDue(a, a.Clock)
 }

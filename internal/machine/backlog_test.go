@@ -140,7 +140,7 @@ var massEvents = []struct {
 		c.add(c.owner, command.OpWant, &command.Want{Queue: "q", N: 1 << 30})
 	}, func(c *bulk) int { return int(c.stats().Ready) }},
 	{"successors", func(c *bulk, _ string) { c.submitAfter(firstTask) }, (*bulk).cancelFirst, func(c *bulk) int { return int(c.stats().Waiting) }},
-	{"chain", func(c *bulk, _ string) { c.submitAfter(command.TaskID(c.m.ids)) }, (*bulk).cancelFirst, func(c *bulk) int { return int(c.stats().Waiting) }},
+	{"chain", func(c *bulk, _ string) { c.submitAfter(command.TaskID(c.m.IDs)) }, (*bulk).cancelFirst, func(c *bulk) int { return int(c.stats().Waiting) }},
 }
 
 // resumable is the id of the session of holdResumable.
@@ -216,7 +216,7 @@ func TestAnAbandonedWaitIsNeverGrantedAndKeepsNobodyOut(t *testing.T) {
 			c.apply()
 
 			c.do(c.other, command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "handed on", Target: hold, Token: 1})
-			require.Equal(t, c.owner, c.m.locks.lookup(command.SpaceLock, "handed on").holder.session.id)
+			require.Equal(t, c.owner, c.m.locks.lookup(command.SpaceLock, "handed on").holder.session.ID)
 			require.Equal(t, command.OK, c.try(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "read", Shared: true, Try: true}).Code)
 			require.Positive(t, c.resumableWaits(), "the backlog ended before the checks")
 			require.NoError(t, c.m.Check())
@@ -307,7 +307,7 @@ func (c *bulk) closeLost() {
 
 func (c *bulk) finishOne(string) {
 	c.submit(command.TaskSpec{})
-	c.do(c.other, command.OpCancelTask, &command.CancelTask{ID: command.TaskID(c.m.ids)})
+	c.do(c.other, command.OpCancelTask, &command.CancelTask{ID: command.TaskID(c.m.IDs)})
 }
 
 func (c *bulk) submitAfter(id command.TaskID) {
@@ -481,8 +481,8 @@ func TestAPurgeAndTheDeletionOfAQueueGoInParts(t *testing.T) {
 	}
 	require.Zero(t, c.do(c.other, command.OpDeleteQueue, &command.DeleteQueue{Queue: "q", Force: true}).N)
 	require.Zero(t, c.m.used().Uniques)
-	bytes, _ := c.m.tasks.storedMemory()
+	bytes, _ := c.m.tasks.StoredMemory()
 	require.Zero(t, bytes)
-	_, due := c.m.tasks.next()
+	_, due := c.m.tasks.Next()
 	require.False(t, due, "a unique window is left")
 }

@@ -60,8 +60,8 @@ func (c *chance) bulkEntry() []byte {
 	}
 	var cmds [][]byte
 	add := func(op command.Op, body command.Message) {
-		c.seqs[s.id] = max(c.seqs[s.id], command.Sequences(s.boot)) + 1
-		cmds = append(cmds, command.Encode(&command.Cmd{Session: s.id, Seq: c.seqs[s.id], Floor: c.seqs[s.id], Op: op, Body: command.Encode(body)}))
+		c.seqs[s.ID] = max(c.seqs[s.ID], command.Sequences(s.boot)) + 1
+		cmds = append(cmds, command.Encode(&command.Cmd{Session: s.ID, Seq: c.seqs[s.ID], Floor: c.seqs[s.ID], Op: op, Body: command.Encode(body)}))
 	}
 	var first command.TaskID
 	kind, delay := c.IntN(7), c.duration()
@@ -74,7 +74,7 @@ func (c *chance) bulkEntry() []byte {
 	if kind == 3 { // a predecessor that is sure to be unfinished
 		add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{{Delay: 3600 * second}}})
 		c.apply(entry())
-		cmds, first = nil, command.TaskID(c.m.numbered(c.m.ids))
+		cmds, first = nil, command.TaskID(c.m.WithIncarnation(c.m.IDs))
 		if c.m.QueueOf(first) == "" {
 			first = 0
 		}
@@ -83,7 +83,7 @@ func (c *chance) bulkEntry() []byte {
 		name := fmt.Sprint(c.name(), i)[:1+c.IntN(2)]
 		switch spec := (command.TaskSpec{Delay: delay, Deadline: c.duration(), Unique: name, Window: delay}); {
 		case kind == 0:
-			add(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: name, Session: s.id, TTL: delay}}})
+			add(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: name, Session: s.ID, TTL: delay}}})
 		case kind == 1:
 			add(command.OpTake, &command.Take{Name: "a", Limit: command.Limit{Tokens: 1 + uint64(i/11), Span: 5 * second, Burst: 20}, Key: name, N: 5, Policy: command.LimitAdopt})
 		case kind == 2:
@@ -108,7 +108,7 @@ func (c *chance) bulkEntry() []byte {
 	case s.seal != "" && c.IntN(3) == 0:
 		add(command.OpSuspend, &command.Suspend{})
 	case s.seal != "":
-		resume := &command.Resume{Session: s.id, Node: "a"}
+		resume := &command.Resume{Session: s.ID, Node: "a"}
 		c.fit(nil, resume)
 		cmds = [][]byte{command.Encode(&command.Cmd{Op: command.OpResume, Body: command.Encode(resume)})}
 	case kind == 3 && first != 0:
@@ -127,9 +127,9 @@ func hasBacklog(m *Machine) bool {
 func noteBacklog(t *testing.T, m *Machine, seen map[string]int) {
 	for _, s := range m.sessions.remains.turns {
 		seen["requests"] += len(s.requests)
-		seen["claims"] += m.tasks.claimsOf(s.id, 1)
-		seen["runs"] += len(m.fences.runs[s.id])
-		seen["keys"] += len(m.keys.of(s.id, 1))
+		seen["claims"] += m.tasks.CountClaims(s.ID, 1)
+		seen["runs"] += len(m.fences.runs[s.ID])
+		seen["keys"] += len(m.keys.of(s.ID, 1))
 	}
 	seen["restarts"] += len(m.sessions.restarted)
 	seen["handovers"] += len(m.sessions.resumed)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A backup is a state whose sessions have all ended. It comes into another cluster, or back
@@ -45,18 +46,18 @@ func Backup(state []byte) ([]byte, error) {
 
 // IntoBackup is [Backup] of a decoded state. It changes m, which must not be used any more.
 func (m *Machine) IntoBackup() ([]byte, error) {
-	a := &apply{m: m, applyStep: applyStep{shared: &m.shared, index: m.applied, clock: m.clock, wall: m.wall, out: &command.Outcome{}}}
-	m.tasks.undeclareAll(&a.applyStep) // the backup keeps the settings in force
+	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: m.applied, Clock: m.clock, Wall: m.wall, Out: &command.Outcome{}}}
+	m.tasks.DropDeclarations(&a.Step) // the backup keeps the settings in force
 	m.sessions.due(a)
-	for _, id := range sortedKeys(m.sessions.byID) {
+	for _, id := range table.SortedKeys(m.sessions.byID) {
 		m.sessions.end(a, m.sessions.byID[id], false)
 		// Nobody is there to hear them, and those of all sessions would only take memory.
-		a.out.Events = a.out.Events[:0]
+		a.Out.Events = a.Out.Events[:0]
 	}
-	m.tasks.settle(&a.applyStep)
-	m.locks.due(&apply{m: m, applyStep: applyStep{shared: a.shared, clock: 1<<64 - 1, out: a.out}}) // lock delays are all that is left
+	m.tasks.Settle(&a.Step)
+	m.locks.due(&apply{m: m, Step: table.Step{Shared: a.Shared, Clock: 1<<64 - 1, Out: a.Out}}) // lock delays are all that is left
 	m.limits.fill()
-	m.history.restart(m.rev)
+	m.history.restart(m.LastRev)
 	if err := m.Check(); err != nil {
 		return nil, fmt.Errorf("machine: backup: %w", err)
 	}

@@ -218,7 +218,7 @@ func BenchmarkBackup(b *testing.B) {
 			t := arrival{size: uint64(len(backup)), sum: mixBytes(0, backup)}
 			t.add(backup)
 			var old *Machine
-			if old, err = t.open(1, l.m.version); err == nil {
+			if old, err = t.open(1, l.m.ClusterVersion); err == nil {
 				old.keys.renumber(l.m.anew)
 			}
 		},

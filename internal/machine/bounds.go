@@ -28,13 +28,8 @@ func (m *Machine) bound(a *apply, c *command.Bounds) command.Result {
 	m.locks.trimIdle(a)
 	m.history.skipSummary(a, uint64(len(m.history.kept()))-min(uint64(len(m.history.kept())), m.limit.Events))
 	m.history.trim()
-	m.tasks.boundsChanged()
-	k := codec.Coder{Version: m.version}
+	m.tasks.BoundsChanged()
+	k := codec.Coder{Version: m.ClusterVersion}
 	m.limit.Fields(&k)
 	return command.Result{Body: k.Buf}
-}
-
-// full refuses for want of room, and says where.
-func full(what string, bound uint64) command.Result {
-	return command.Result{Code: command.Full, N: bound, Body: []byte(what)}
 }

@@ -31,7 +31,7 @@ func (m *Machine) used() *command.Bounds {
 		OnceKeys:     uint64(len(m.onceKeys.byKey)),
 		OnceBytes:    m.onceKeys.bytes,
 	}
-	m.tasks.usage(used)
+	m.tasks.Usage(used)
 	return used
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 func TestEveryBoundHasAPublicName(t *testing.T) {
@@ -27,7 +28,10 @@ func TestEveryBoundHasAPublicName(t *testing.T) {
 func TestEveryRefusalByABoundNamesIt(t *testing.T) {
 	paths, err := filepath.Glob("*.go")
 	require.NoError(t, err)
-	refusal, found := regexp.MustCompile(`full\("([^"]+)", [\w.]+\.limit\.(\w+)\)`), 0
+	below, err := filepath.Glob("internal/*/*.go")
+	require.NoError(t, err)
+	paths = append(paths, below...)
+	refusal, found := regexp.MustCompile(`Full\("([^"]+)", [\w.]+\.limit\.(\w+)\)`), 0
 	var b command.Bounds
 	names := map[any]string{}
 	for _, named := range b.Named() {
@@ -40,7 +44,7 @@ func TestEveryRefusalByABoundNamesIt(t *testing.T) {
 			if !strings.HasSuffix(path, "_test.go") {
 				found++
 				name := names[reflect.ValueOf(&b).Elem().FieldByName(m[2]).Addr().Interface()]
-				require.Contains(t, full(m[1], 1).Exhausted(), `"`+name+`"`, "%s: add the text to its row in bounds_names.go", path)
+				require.Contains(t, table.Full(m[1], 1).Exhausted(), `"`+name+`"`, "%s: add the text to its row in bounds_names.go", path)
 			}
 		}
 	}

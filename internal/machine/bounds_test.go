@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // rig is a machine with sessions 1 to n on which single commands are tried.
@@ -40,7 +41,7 @@ func TestALineHasABound(t *testing.T) {
 	require.Equal(t, command.OK, b.acquire(0, 1, "x").Code)
 	require.Equal(t, command.Queued, b.acquire(1, 1, "x").Code)
 	require.Equal(t, command.Queued, b.acquire(2, 1, "x").Code)
-	require.Equal(t, full("waiters of one name", 2), b.acquire(3, 1, "x"))
+	require.Equal(t, table.Full("waiters of one name", 2), b.acquire(3, 1, "x"))
 	require.Equal(t, command.OK, b.acquire(3, 2, "y").Code)
 }
 
@@ -48,7 +49,7 @@ func TestSessionsHaveABound(t *testing.T) {
 	b := newRig(t, 2)
 	b.m.sessions.limit.Sessions = 2
 	r, _ := b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1, Node: "late"})
-	require.Equal(t, full("sessions", 2), r)
+	require.Equal(t, table.Full("sessions", 2), r)
 	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpCloseSession}, &command.CloseSession{})
 	r, _ = b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1, Node: "late"})
 	require.Equal(t, command.OK, r.Code)
@@ -123,7 +124,7 @@ func TestHistoryHasBothItsBounds(t *testing.T) {
 func TestCompactForgetsWhatHasNoEventToo(t *testing.T) {
 	b := newRig(t, 1)
 	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceElection, Name: "boss"})
-	a := &apply{m: b.m, applyStep: applyStep{shared: &b.m.shared, out: &command.Outcome{}}}
+	a := &apply{m: b.m, Step: table.Step{Shared: &b.m.Shared, Out: &command.Outcome{}}}
 	for range 3 {
 		a.change(command.Event{Kind: command.EventTask, Name: "queue", Last: true}) // observable, but not kept
 	}
@@ -235,7 +236,7 @@ func TestAnIncarnationIsOnTop(t *testing.T) {
 	b := newRig(t, 1)
 	require.Equal(t, command.Token(1), b.acquire(0, 1, "x").Token)
 	b.do(command.Cmd{Session: 1, Seq: 2, Op: command.OpRelease}, &command.Release{Space: command.SpaceLock, Name: "x", Target: 1, Token: 1})
-	b.m.incarnation = 7
+	b.m.Incarnation = 7
 	require.Equal(t, command.Token(7<<command.CounterBits|1), b.acquire(0, 3, "x").Token)
 	b.do(command.Cmd{Session: 1, Seq: 4, Op: command.OpRelease}, &command.Release{Space: command.SpaceLock, Name: "x", Target: 3, Token: 7<<command.CounterBits | 1})
 	require.Equal(t, command.Token(7<<command.CounterBits|2), b.acquire(0, 5, "x").Token)

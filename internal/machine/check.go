@@ -18,10 +18,10 @@ func (m *Machine) Check() error {
 	if err := m.seats.check(); err != nil {
 		return err
 	}
-	if m.ids>>command.CounterBits != 0 {
-		return fmt.Errorf("%d ids do not fit beside an incarnation", m.ids)
+	if m.IDs>>command.CounterBits != 0 {
+		return fmt.Errorf("%d ids do not fit beside an incarnation", m.IDs)
 	}
-	last := m.numbered(m.ids)
+	last := m.WithIncarnation(m.IDs)
 	if err := m.sessions.check(command.SessionID(last)); err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (m *Machine) Check() error {
 	if err := m.onceKeys.check(m.clock); err != nil {
 		return err
 	}
-	if err := m.locks.check(m.version); err != nil {
+	if err := m.locks.check(m.ClusterVersion); err != nil {
 		return err
 	}
 	if err := m.keys.check(func(s command.SessionID) bool { return m.sessions.known(s) != nil }); err != nil {
@@ -49,7 +49,7 @@ func (m *Machine) Check() error {
 	if err := m.arrival.check(&m.sessions); err != nil {
 		return err
 	}
-	return m.tasks.check(command.TaskID(last), m.clock)
+	return m.tasks.Check(command.TaskID(last), m.clock)
 }
 
 // check verifies L3 and L4 as far as the sessions go. last is the last id that was
@@ -61,20 +61,20 @@ func (t *sessions) check(last command.SessionID) error {
 	var answers uint64
 	for i, s := range t.deadlines {
 		answers += s.window.weight()
-		if s.place != i || t.byID[s.id] != s || s.ended || s.id > last || i > 0 && s.before(t.deadlines[(i-1)/2]) {
-			return fmt.Errorf("L3: session %x is out of place", uint64(s.id))
+		if s.place != i || t.byID[s.ID] != s || s.Ended || s.ID > last || i > 0 && s.Less(t.deadlines[(i-1)/2]) {
+			return fmt.Errorf("L3: session %x is out of place", uint64(s.ID))
 		}
 		if err := s.window.check(); err != nil {
-			return fmt.Errorf("L4: session %x %w", uint64(s.id), err)
+			return fmt.Errorf("L4: session %x %w", uint64(s.ID), err)
 		}
-		if s.due > s.deadline {
-			return fmt.Errorf("L3: session %x ends at %d and is due at %d", uint64(s.id), s.deadline, s.due)
+		if s.due > s.Deadline {
+			return fmt.Errorf("L3: session %x ends at %d and is due at %d", uint64(s.ID), s.Deadline, s.due)
 		}
 		if err := s.checkHeir(); err != nil {
 			return err
 		}
-		if o := t.origins[s.origin]; s.origin != 0 && (o == nil || !o.checkBoot(s) || o.sessions[s.id] != s) {
-			return fmt.Errorf("L3: session %x of boot %d is beside those of another boot of its directory", uint64(s.id), s.opening.boot)
+		if o := t.origins[s.origin]; s.origin != 0 && (o == nil || !o.checkBoot(s) || o.sessions[s.ID] != s) {
+			return fmt.Errorf("L3: session %x of boot %d is beside those of another boot of its directory", uint64(s.ID), s.OpenedBy.Boot)
 		}
 	}
 	if answers != t.answers {
@@ -140,7 +140,7 @@ func (l *locks) check(v uint8) error {
 			}
 		}
 		if waits != s.waits {
-			return fmt.Errorf("L3: session %x waits for %d names and is counted as waiting for %d", uint64(s.id), waits, s.waits)
+			return fmt.Errorf("L3: session %x waits for %d names and is counted as waiting for %d", uint64(s.ID), waits, s.waits)
 		}
 	}
 	if delays != l.delays || timers != uint64(len(l.timers)) || together != l.together {
@@ -225,7 +225,7 @@ func (k *lock) checkHolder(h *request, given map[uint64]bool) string {
 
 // tied reports whether a place belongs to a request of a session that is open or being cleaned up.
 func (r *request) tied(k *lock, l *locks) bool {
-	if r.lock != k || l.sessions.known(r.session.id) != r.session {
+	if r.lock != k || l.sessions.known(r.session.ID) != r.session {
 		return false
 	}
 	whole := r.session.requests[r.seq]

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -18,7 +19,7 @@ type counters struct {
 	floor  uint64            // no id of a deleted name is above it; new names begin there
 	limit  *command.Bounds
 
-	savedValues, savedBlocks nameBarrier
+	savedValues, savedBlocks table.MapBarrier
 
 	nameBytes uint64 // of both maps
 }
@@ -33,11 +34,11 @@ const maxBlock = 1 << 30
 // add wraps around at the ends of int64, as Go's own addition does.
 func (t *counters) add(c *command.Add) command.Result {
 	if why := command.NameProblem(c.Name); why != "" {
-		return invalid("counter " + why)
+		return table.Invalid("counter " + why)
 	}
 	v := t.values[c.Name] + uint64(c.Delta)
 	if t.lacks(c.Name, v) {
-		return full("counters that are not 0", t.limit.Counters)
+		return table.Full("counters that are not 0", t.limit.Counters)
 	}
 	t.set(c.Name, v)
 	return command.Result{N: v}
@@ -47,13 +48,13 @@ func (t *counters) add(c *command.Add) command.Result {
 // the right one even where one more counter would be refused.
 func (t *counters) swap(c *command.SwapCounter) command.Result {
 	if why := command.NameProblem(c.Name); why != "" {
-		return invalid("counter " + why)
+		return table.Invalid("counter " + why)
 	}
 	if v := t.values[c.Name]; v != uint64(c.Old) {
 		return command.Result{Code: command.Conflict, N: v}
 	}
 	if t.lacks(c.Name, uint64(c.New)) {
-		return full("counters that are not 0", t.limit.Counters)
+		return table.Full("counters that are not 0", t.limit.Counters)
 	}
 	t.set(c.Name, uint64(c.New))
 	return command.Result{N: uint64(c.New)}
@@ -67,7 +68,7 @@ func (t *counters) lacks(name string, v uint64) bool {
 
 // set keeps no record of a 0: it reads as a counter that was never used.
 func (t *counters) set(name string, v uint64) {
-	t.savedValues.before(name)
+	t.savedValues.BeforeWrite(name)
 	t.store(t.values, name, v)
 }
 
@@ -87,22 +88,22 @@ func (t *counters) store(values map[string]uint64, name string, v uint64) {
 // used.
 func (t *counters) block(a *apply, c *command.IDBlock) command.Result {
 	if why := command.NameProblem(c.Name); why != "" {
-		return invalid("id block " + why)
+		return table.Invalid("id block " + why)
 	}
 	if c.Size == 0 || c.Size > maxBlock {
-		return invalid(fmt.Sprintf("an id block has 1 to %d ids, not %d", maxBlock, c.Size))
+		return table.Invalid(fmt.Sprintf("an id block has 1 to %d ids, not %d", maxBlock, c.Size))
 	}
 	if t.blocks[c.Name] == 0 && uint64(len(t.blocks)) >= t.limit.Blocks {
 		// A name that were forgotten to make room would give its ids a second time.
-		return full("names of id blocks", t.limit.Blocks)
+		return table.Full("names of id blocks", t.limit.Blocks)
 	}
-	first := a.m.follow(cmp.Or(t.blocks[c.Name], t.floor))
+	first := a.m.NextAfter(cmp.Or(t.blocks[c.Name], t.floor))
 	last := first + c.Size - 1
 	// Behind the last id of an incarnation begin those of the next, which must not be given before it.
-	if last>>command.CounterBits != a.m.incarnation {
-		return full("ids of one name", 1<<command.CounterBits-1)
+	if last>>command.CounterBits != a.m.Incarnation {
+		return table.Full("ids of one name", 1<<command.CounterBits-1)
 	}
-	t.savedBlocks.before(c.Name)
+	t.savedBlocks.BeforeWrite(c.Name)
 	t.store(t.blocks, c.Name, last)
 	return command.Result{N: first}
 }
@@ -127,9 +128,9 @@ func (t *counters) Fields(k *codec.Coder) {
 }
 
 // numbers codes a map in the order of its names.
-func numbers(k *codec.Coder, saved *nameBarrier, m map[string]uint64) {
+func numbers(k *codec.Coder, saved *table.MapBarrier, m map[string]uint64) {
 	if !k.Reading {
-		writeMap(k, saved, m, func(k *codec.Coder, name string, v uint64) any {
+		table.WriteMap(k, saved, m, func(k *codec.Coder, name string, v uint64) any {
 			k.String(&name)
 			k.Uint64(&v)
 			return nil

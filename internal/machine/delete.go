@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 func (m *Machine) deleteRecord(c *command.Delete) command.Result {
@@ -18,7 +19,7 @@ func (m *Machine) deleteRecord(c *command.Delete) command.Result {
 	case command.RecordFence:
 		return m.fences.delete(c.Name)
 	default:
-		return invalid("delete: unknown kind of record")
+		return table.Invalid("delete: unknown kind of record")
 	}
 	return command.Result{}
 }
@@ -26,8 +27,8 @@ func (m *Machine) deleteRecord(c *command.Delete) command.Result {
 // delete raises the floor, so that the name gives no id twice if it is used again.
 func (t *counters) delete(name string) {
 	t.floor = max(t.floor, t.blocks[name])
-	t.savedBlocks.before(name)
-	t.savedValues.before(name)
+	t.savedBlocks.BeforeWrite(name)
+	t.savedValues.BeforeWrite(name)
 	t.store(t.blocks, name, 0)
 	t.store(t.values, name, 0)
 }
@@ -37,7 +38,7 @@ func (t *keys) deleteDirectory(dir string) {
 	if last := t.appended[dir]; last != 0 {
 		t.floor = max(t.floor, last)
 		t.bytes -= dirSize(dir)
-		t.savedDirs.before(dir)
+		t.savedDirs.BeforeWrite(dir)
 		delete(t.appended, dir)
 	}
 }
@@ -48,7 +49,7 @@ func (t *limits) delete(name string) {
 		return
 	}
 	if len(l.used) > 0 {
-		t.used.remove(l.place)
+		t.used.Remove(l.place)
 	}
 	t.buckets, t.leases, t.keyBytes = t.buckets-uint64(len(l.used)), t.leases-l.leases, t.keyBytes-l.keyBytes
 	delete(t.byName, name)
@@ -67,26 +68,26 @@ func (t *fences) delete(name string) command.Result {
 	return command.Result{}
 }
 
-func inDeleted(f *fence) *links[fence] { return f.deleted }
+func inDeleted(f *fence) *table.Links[fence] { return f.deleted }
 
 func (t *fences) markDeleted(f *fence) {
-	t.saved.before(f.name)
-	if last := t.deleted.last; last != nil {
-		t.saved.before(last.name)
+	t.saved.BeforeWrite(f.name)
+	if last := t.deleted.Last; last != nil {
+		t.saved.BeforeWrite(last.name)
 	}
-	f.deleted = &links[fence]{}
-	t.deleted.push(f, inDeleted)
+	f.deleted = &table.Links[fence]{}
+	t.deleted.Push(f, inDeleted)
 	t.nDeleted++
 }
 
 // unmark takes a fence off the list of deleted ones, if it is on it.
 func (t *fences) unmark(f *fence) {
 	if f.deleted != nil {
-		t.saved.before(f.name)
-		if prev := f.deleted.prev; prev != nil {
-			t.saved.before(prev.name)
+		t.saved.BeforeWrite(f.name)
+		if prev := f.deleted.Prev; prev != nil {
+			t.saved.BeforeWrite(prev.name)
 		}
-		t.deleted.remove(f, inDeleted)
+		t.deleted.Remove(f, inDeleted)
 		f.deleted = nil
 		t.nDeleted--
 	}
@@ -97,7 +98,7 @@ func (t *fences) live() uint64 { return uint64(len(t.byName)) - t.nDeleted }
 
 // evict drops the fences that were deleted first until one more fence fits.
 func (t *fences) evict() {
-	for f := t.deleted.first; f != nil && uint64(len(t.byName)) >= t.limit.Fences; f = t.deleted.first {
+	for f := t.deleted.First; f != nil && uint64(len(t.byName)) >= t.limit.Fences; f = t.deleted.First {
 		t.unmark(f)
 		delete(t.byName, f.name)
 		t.nameBytes -= uint64(len(f.name))
@@ -106,16 +107,16 @@ func (t *fences) evict() {
 
 func (t *fences) deletedNames() []string {
 	names := slices.Grow([]string(nil), int(t.nDeleted))
-	for f := t.deleted.first; f != nil; f = f.deleted.next {
+	for f := t.deleted.First; f != nil; f = f.deleted.Next {
 		names = append(names, f.name)
 	}
 	return names
 }
 
 // writeDeleted writes the list of deleted fences. It follows the fences themselves.
-func (t *fences) writeDeleted(k *codec.Coder, im *nameImage) {
+func (t *fences) writeDeleted(k *codec.Coder, im *table.MapImage) {
 	k.Count(int(t.nDeleted))
-	first := t.deleted.first
+	first := t.deleted.First
 	k.Defer(func(k *codec.Coder) {
 		for f := first; f != nil && k.Yield(); {
 			k.String(&f.name)

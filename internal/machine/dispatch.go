@@ -3,6 +3,7 @@ package machine
 import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // The way of a command through the machine:
@@ -19,14 +20,14 @@ import (
 func (m *Machine) command(a *apply, raw []byte, answer *command.Answer) {
 	var c command.Cmd
 	k := &a.cmd
-	*k = codec.Coder{Buf: raw, Reading: true, Version: m.version}
+	*k = codec.Coder{Buf: raw, Reading: true, Version: m.ClusterVersion}
 	c.Fields(k)
 	answer.Session, answer.Seq = c.Session, c.Seq
 	if k.Err != nil {
-		answer.Result = invalid(k.Err.Error())
+		answer.Result = table.Invalid(k.Err.Error())
 		return
 	}
-	a.seq, a.waited = c.Seq, c.Waited
+	a.Seq, a.Waited = c.Seq, c.Waited
 	answer.Result = m.once(a, &c)
 }
 
@@ -41,18 +42,18 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 		return command.Result{Code: command.Unknown}
 	}
 	in := &a.body
-	*in = codec.Coder{Buf: c.Body, Reading: true, Version: m.version}
+	*in = codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion}
 	if c.Op.Sessionless() {
 		return m.sessionless(a, c.Op, in)
 	}
 	s := m.sessions.open(c.Session)
 	switch {
 	case s == nil && c.Session == 0:
-		return invalid("a write needs a session")
+		return table.Invalid("a write needs a session")
 	case s == nil:
 		return command.Result{Code: command.NoSession}
 	case c.Seq == 0:
-		return invalid("a write needs a sequence")
+		return table.Invalid("a write needs a sequence")
 	case !s.obeys(c):
 		return command.Result{Code: command.NoSession} // it has ended for the process that sent this
 	}
@@ -90,15 +91,15 @@ func (m *Machine) sessionless(a *apply, op command.Op, in *codec.Coder) command.
 	case command.OpTick:
 		return command.Result{}
 	case command.OpOpenSession:
-		return with(in, func(c *command.OpenSession) command.Result { return m.sessions.begin(a, c) })
+		return table.Run(in, func(c *command.OpenSession) command.Result { return m.sessions.begin(a, c) })
 	case command.OpKeepAlive:
-		return with(in, func(c *command.KeepAlive) command.Result { return m.sessions.renew(a, c) })
+		return table.Run(in, func(c *command.KeepAlive) command.Result { return m.sessions.renew(a, c) })
 	case command.OpExpire:
-		return with(in, func(c *command.Expire) command.Result { return m.sessions.expire(a, c) })
+		return table.Run(in, func(c *command.Expire) command.Result { return m.sessions.expire(a, c) })
 	case command.OpResume:
-		return with(in, func(c *command.Resume) command.Result { return m.sessions.resume(a, c) })
+		return table.Run(in, func(c *command.Resume) command.Result { return m.sessions.resume(a, c) })
 	case command.OpVersion:
-		return with(in, func(c *command.SetVersion) command.Result { return m.setVersion(a, c) })
+		return table.Run(in, func(c *command.SetVersion) command.Result { return m.setVersion(a, c) })
 	}
 	return command.Result{Code: command.Unknown}
 }
@@ -107,83 +108,70 @@ func (m *Machine) sessionless(a *apply, op command.Op, in *codec.Coder) command.
 func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) command.Result {
 	switch op {
 	case command.OpCloseSession:
-		return with(in, func(c *command.CloseSession) command.Result { return m.sessions.close(a, s, c) })
+		return table.Run(in, func(c *command.CloseSession) command.Result { return m.sessions.close(a, s, c) })
 	case command.OpEndSession:
-		return with(in, func(c *command.EndSession) command.Result { return m.sessions.mark(a, c) })
+		return table.Run(in, func(c *command.EndSession) command.Result { return m.sessions.mark(a, c) })
 	case command.OpSuspend:
 		return m.sessions.suspend(a, s)
 
 	case command.OpAcquire:
-		return with(in, func(c *command.Acquire) command.Result { return m.lines(c.Space).acquire(a, s, c) })
+		return table.Run(in, func(c *command.Acquire) command.Result { return m.lines(c.Space).acquire(a, s, c) })
 	case command.OpCancelWait:
-		return with(in, func(c *command.CancelWait) command.Result { return m.lines(c.Space).cancel(a, s, c) })
+		return table.Run(in, func(c *command.CancelWait) command.Result { return m.lines(c.Space).cancel(a, s, c) })
 	case command.OpRelease:
-		return with(in, func(c *command.Release) command.Result { return m.lines(c.Space).release(a, s, c) })
+		return table.Run(in, func(c *command.Release) command.Result { return m.lines(c.Space).release(a, s, c) })
 	case command.OpAnnounce:
-		return with(in, func(c *command.Announce) command.Result { return m.locks.announce(a, s, c) })
+		return table.Run(in, func(c *command.Announce) command.Result { return m.locks.announce(a, s, c) })
 	case command.OpDowngrade:
-		return with(in, func(c *command.Downgrade) command.Result { return m.locks.downgrade(a, s, c) })
+		return table.Run(in, func(c *command.Downgrade) command.Result { return m.locks.downgrade(a, s, c) })
 	case command.OpRevoke:
-		return with(in, func(c *command.Revoke) command.Result { return m.locks.revoke(a, c) })
+		return table.Run(in, func(c *command.Revoke) command.Result { return m.locks.revoke(a, c) })
 	case command.OpTransfer:
-		return with(in, func(c *command.Transfer) command.Result { return m.locks.transfer(a, c) })
+		return table.Run(in, func(c *command.Transfer) command.Result { return m.locks.transfer(a, c) })
 	case command.OpResize:
-		return with(in, func(c *command.Resize) command.Result { return m.locks.resize(a, c) })
+		return table.Run(in, func(c *command.Resize) command.Result { return m.locks.resize(a, c) })
 	case command.OpAdmit:
-		return with(in, m.fences.admit)
+		return table.Run(in, m.fences.admit)
 
 	case command.OpTxn:
 		c := &m.scratch.txn
-		return withScratch(in, c, &c.Ops, func() command.Result {
+		return table.RunReusing(in, c, &c.Ops, func() command.Result {
 			m.keys.expireNamed(a, c)
 			for i := range c.Submits {
-				m.tasks.freeLapsed(&a.applyStep, c.Submits[i].Queue, c.Submits[i].Tasks)
+				m.tasks.FreeExpiredKeys(&a.Step, c.Submits[i].Queue, c.Submits[i].Tasks)
 			}
 			r := m.keys.txn(a, c)
 			c.Submits = nil // their payloads alias the log entry
 			return r
 		})
 	case command.OpReserve:
-		return with(in, func(c *command.Reserve) command.Result { return m.keys.reserve(a, c) })
+		return table.Run(in, func(c *command.Reserve) command.Result { return m.keys.reserve(a, c) })
 	case command.OpDelete:
-		return with(in, m.deleteRecord)
+		return table.Run(in, m.deleteRecord)
 	case command.OpCompact:
-		return with(in, func(c *command.Compact) command.Result { return m.history.compact(a, c) })
+		return table.Run(in, func(c *command.Compact) command.Result { return m.history.compact(a, c) })
 	case command.OpAdd:
-		return with(in, m.counters.add)
+		return table.Run(in, m.counters.add)
 	case command.OpSwapCounter:
-		return with(in, m.counters.swap)
+		return table.Run(in, m.counters.swap)
 	case command.OpIDBlock:
-		return with(in, func(c *command.IDBlock) command.Result { return m.counters.block(a, c) })
+		return table.Run(in, func(c *command.IDBlock) command.Result { return m.counters.block(a, c) })
 	case command.OpTake:
-		return with(in, func(c *command.Take) command.Result { return m.limits.take(a, s, c) })
+		return table.Run(in, func(c *command.Take) command.Result { return m.limits.take(a, s, c) })
 	case command.OpSetLimit:
-		return with(in, func(c *command.SetLimit) command.Result { return m.limits.set(a, c) })
+		return table.Run(in, func(c *command.SetLimit) command.Result { return m.limits.set(a, c) })
 	case command.OpBounds:
-		return with(in, func(c *command.Bounds) command.Result { return m.bound(a, c) })
+		return table.Run(in, func(c *command.Bounds) command.Result { return m.bound(a, c) })
 	case command.OpRestore:
-		return with(in, func(c *command.Restore) command.Result { return m.arrival.take(a, s, c) })
+		return table.Run(in, func(c *command.Restore) command.Result { return m.arrival.take(a, s, c) })
 	case command.OpLend:
-		return with(in, func(c *command.Lend) command.Result { return m.sessions.lend(a, s, c) })
+		return table.Run(in, func(c *command.Lend) command.Result { return m.sessions.lend(a, s, c) })
 	case command.OpWant:
 		if s.seal != "" { // nobody could tell the claims of its processes apart
-			return invalid("want: a session that can be resumed takes no tasks")
+			return table.Invalid("want: a session that can be resumed takes no tasks")
 		}
 	}
-	return m.tasks.execute(&a.applyStep, &s.sessionCore, op, in)
-}
-
-// with reads the body of a command and does what it asks for. Nothing is done for a
-// malformed one, whatever could be read of it.
-func with[T any, P interface {
-	*T
-	command.Message
-}](in *codec.Coder, do func(P) command.Result) command.Result {
-	c := P(new(T))
-	if c.Fields(in); in.Err != nil {
-		return invalid(in.Err.Error())
-	}
-	return do(c)
+	return m.tasks.Execute(&a.Step, &s.Session, op, in)
 }
 
 // Query reads the state as of [Machine.Applied]. That the state is new enough for a
@@ -193,7 +181,7 @@ func (m *Machine) Query(q *command.Query) command.Result {
 	switch q.Kind {
 	case command.QueryLock:
 		r := m.locks.query(q, m.clock)
-		r.Rev = m.rev // where to watch on from
+		r.Rev = m.LastRev // where to watch on from
 		return r
 	case command.QueryLocks:
 		return m.locks.list(q, m.clock)
@@ -204,19 +192,25 @@ func (m *Machine) Query(q *command.Query) command.Result {
 	case command.QuerySessions:
 		return m.sessions.list(q, m.clock)
 	case command.QueryKey:
-		return m.keys.query(q, m.lapseAt(m.clock), m.rev)
+		return m.keys.query(q, m.lapseAt(m.clock), m.LastRev)
 	case command.QueryScan, command.QueryChildren:
-		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.rev)
+		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.LastRev)
 	case command.QueryCounter:
 		return m.counters.query(q)
 	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks, command.QueryQueues, command.QuerySchedule:
-		return m.tasks.read(q, m.clock, m.wall)
+		return m.tasks.Query(q, m.clock, m.wall)
 	case command.QueryHistory:
-		return m.history.query(q, m.rev)
+		return m.history.query(q, m.LastRev)
 	case command.QuerySummary:
 		return m.summary(q)
 	case command.QueryVersion:
-		return command.Result{N: uint64(m.version)}
+		return command.Result{N: uint64(m.ClusterVersion)}
 	}
 	return command.Result{Code: command.Unknown}
+}
+
+// scratch holds the list of the most frequent command on keys, so that each does not allocate
+// its own. It is not part of the state.
+type scratch struct {
+	txn command.Txn
 }

@@ -17,7 +17,7 @@
 // Sessions are the exception. They end by committed Expire commands only, because their
 // owners may have renewed them in an entry that is still on its way.
 //
-// The delays, deadlines and retention of tasks are in real time (see realClock), which also counts
+// The delays, deadlines and retention of tasks are in real time (see table.RealClock), which also counts
 // the time without a leader and takes that from the leaders' wall clocks. No lease depends on it.
 //
 // # Reading it
@@ -26,7 +26,6 @@
 // one name:
 //
 //	machine, dispatch            the way of an entry, and of one command, through the parts
-//	types, *commands*, queries   what is asked and answered; coder turns it into bytes
 //	backlog, *_cleanup           the limit on the work of one entry, and what it leaves for later
 //	memory*                      the estimate of the memory that all tables take, and its limit
 //	sessions*, window            who is there, and which of their commands were carried out
@@ -34,26 +33,26 @@
 //	fences, keys*, counters, limits*, oncekeys
 //	history*                     recent events for watchers, and a summary of the dropped ones
 //	delete                       removal of the named records that never expire
-//	tasks*                       the ledger: begin with the types in tasks and with tasks_assign
+//	task_adapter                 connects package tasktable, which keeps queues, tasks and schedules
 //	seats                        who sits in the raft group
 //	upgrade, sections            the cluster version, and the snapshot layout of each version
 //	bounds*, *_room              how much of everything there may be
 //	snapshot, backup, restore    the whole state as bytes, and its way into another cluster
-//	view*                        snapshots that are encoded while entries are applied; write barriers
 //
-// Commands and queries are messages: each type has a method fields, by which it is written
-// and read. The scripts in testdata show what each command does, and are the place to try a
+// Commands, queries and their answers are defined in package command, and package table has what
+// all parts share. The scripts in testdata show what each command does, and are the place to try a
 // new rule first.
 //
 // Every change to what Apply does or answers must depend on the cluster version in the state (see
 // package version), because replicas of different builds apply the same log.
 //
-// Whoever adds a command gives it an Op that was never used, a message, a case in
-// Machine.execute, a line in the table ops, and a verb for the scripts. State that it adds must
-// be in the fields of its part, or a replica that starts from a snapshot has another
-// state than one that applied the log; the tests restore a twin after every entry of
-// every script and compare. Before it changes a record of a large table, a command calls the
-// table's write barrier (see barrier); the tests apply every entry under a [codec.View] to find a missed one.
+// Whoever adds a command gives it an Op that was never used, a message and a line in the table ops
+// of package command, a case in Machine.execute or the task table's Execute, and a verb for the
+// scripts. State that it adds must be in the Fields of its part, or a replica that starts from a
+// snapshot has another state than one that applied the log; the tests restore a twin after every
+// entry of every script and compare. Before it changes a record of a large table, a command calls
+// the table's write barrier (see [table.Barrier]); the tests apply every entry under a [codec.View]
+// to find a missed one.
 //
 // # Invariants
 //

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -48,10 +49,10 @@ type fences struct {
 	locks  *locks
 	limit  *command.Bounds
 
-	deleted  chain[fence] // the earliest first; see delete
+	deleted  table.List[fence] // the earliest first; see delete
 	nDeleted uint64
 
-	saved nameBarrier
+	saved table.MapBarrier
 
 	nameBytes uint64
 }
@@ -62,7 +63,7 @@ type fence struct {
 	name    string
 	highest command.Token
 	line    []*run
-	deleted *links[fence] // nil unless it is deleted
+	deleted *table.Links[fence] // nil unless it is deleted
 }
 
 // run is one run at a fence, or a wait for one.
@@ -88,16 +89,16 @@ func (t *fences) add(f *fence) *fence {
 // raise shows a token to a fence. Without a fence the Result says why it was refused.
 func (t *fences) raise(name string, token command.Token) (*fence, command.Result) {
 	if why := command.NameProblem(name); why != "" {
-		return nil, invalid("fence: " + why)
+		return nil, table.Invalid("fence: " + why)
 	}
 	if token == 0 || token>>63 != 0 {
-		return nil, invalid("fence: no lock gives such a token")
+		return nil, table.Invalid("fence: no lock gives such a token")
 	}
-	t.saved.before(name)
+	t.saved.BeforeWrite(name)
 	f := t.byName[name]
 	switch {
 	case (f == nil || f.deleted != nil && token >= f.highest) && t.live() >= t.limit.Fences:
-		return nil, full(command.TextFences, t.limit.Fences)
+		return nil, table.Full(command.TextFences, t.limit.Fences)
 	case f == nil:
 		t.evict()
 		f = t.add(&fence{name: name})
@@ -124,19 +125,19 @@ func (t *fences) admit(c *command.Admit) command.Result {
 // not begin anything more, or the wait would never end.
 func (t *fences) acquire(a *apply, s *session, c *command.Acquire) command.Result {
 	if s.seal != "" { // the next process would not know of the run, and nobody would end it
-		return invalid("fence: a session that can be resumed runs at none")
+		return table.Invalid("fence: a session that can be resumed runs at none")
 	}
 	if f := t.byName[c.Name]; f != nil && uint64(len(f.line)) >= t.locks.limit.Waiters {
-		return full("runs at one fence", t.locks.limit.Waiters)
+		return table.Full("runs at one fence", t.locks.limit.Waiters)
 	}
 	if t.inLine >= t.limit.Runs {
-		return full("runs at fences", t.limit.Runs)
+		return table.Full("runs at fences", t.limit.Runs)
 	}
 	f, refused := t.raise(c.Name, command.Token(c.Score))
 	if f == nil {
 		return refused
 	}
-	r := &run{f, command.HoldRef{Session: s.id, Seq: a.seq}, f.highest}
+	r := &run{f, command.HoldRef{Session: s.ID, Seq: a.Seq}, f.highest}
 	t.join(r)
 	if r.begun() {
 		return command.Result{Token: r.token}
@@ -155,7 +156,7 @@ func (t *fences) join(r *run) {
 
 // leave takes a run or a wait out of its line and lets those begin that waited for it alone.
 func (t *fences) leave(a *apply, r *run) {
-	t.saved.before(r.fence.name)
+	t.saved.BeforeWrite(r.fence.name)
 	f, first := r.fence, r.fence.line[0].token
 	at := slices.Index(f.line, r)
 	f.line = slices.Delete(f.line, at, at+1)
@@ -177,7 +178,7 @@ func (t *fences) leave(a *apply, r *run) {
 		}
 		s.changing()
 		s.grants++
-		a.tell(command.Event{Kind: command.EventGranted, Session: next.ref.Session, Seq: next.ref.Seq, Token: next.token, Name: f.name})
+		a.Emit(command.Event{Kind: command.EventGranted, Session: next.ref.Session, Seq: next.ref.Seq, Token: next.token, Name: f.name})
 	}
 }
 
@@ -191,7 +192,7 @@ func (t *fences) find(s command.SessionID, seq uint64, name string) *run {
 
 // cancel leaves what was never let in to the locks: copies of it find themselves cancelled.
 func (t *fences) cancel(a *apply, s *session, c *command.CancelWait) command.Result {
-	r := t.find(s.id, c.Target, c.Name)
+	r := t.find(s.ID, c.Target, c.Name)
 	if r == nil {
 		return t.locks.cancel(a, s, c)
 	}
@@ -206,7 +207,7 @@ func (t *fences) cancel(a *apply, s *session, c *command.CancelWait) command.Res
 
 // release ends a run. A wait for one is NotFound here, as at a lock: CancelWait ends that.
 func (t *fences) release(a *apply, s *session, c *command.Release) command.Result {
-	r := t.find(s.id, c.Target, c.Name)
+	r := t.find(s.ID, c.Target, c.Name)
 	switch {
 	case r == nil || !r.begun():
 		return command.Result{Code: command.NotFound}
@@ -233,7 +234,7 @@ func (t *fences) queryWait(q *command.Query) command.Result {
 // runs are over.
 func (t *fences) ended(a *apply, id command.SessionID, _ bool) {
 	for _, begun := range []bool{false, true} {
-		for _, seq := range sortedKeys(t.runs[id]) {
+		for _, seq := range table.SortedKeys(t.runs[id]) {
 			if r := t.runs[id][seq]; r.begun() == begun {
 				t.leave(a, r)
 			}
@@ -245,7 +246,7 @@ func (t *fences) ended(a *apply, id command.SessionID, _ bool) {
 // that are open or being cleaned up.
 func (t *fences) check() error {
 	var inLine, runs uint64
-	for _, name := range sortedKeys(t.byName) {
+	for _, name := range table.SortedKeys(t.byName) {
 		f := t.byName[name]
 		var last command.Token = 1
 		for _, r := range f.line {
@@ -275,13 +276,13 @@ func (t *fences) check() error {
 func (t *fences) Fields(k *codec.Coder) {
 	n := k.Count(len(t.byName))
 	if !k.Reading {
-		im := freezeMap(k, &t.saved, t.byName, func(k *codec.Coder, _ string, f *fence) any {
+		im := table.FreezeMap(k, &t.saved, t.byName, func(k *codec.Coder, _ string, f *fence) any {
 			if t.fenceFields(k, f); f.deleted == nil {
 				return nil
 			}
-			return f.deleted.next
+			return f.deleted.Next
 		})
-		if k.Defer(im.writeAll); k.Has(version.Second) {
+		if k.Defer(im.WriteAll); k.Has(version.Second) {
 			t.writeDeleted(k, im)
 		}
 		return

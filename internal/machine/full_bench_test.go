@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -33,27 +31,6 @@ func BenchmarkPutBesideABound(b *testing.B) {
 					b.Fatal(r.Code)
 				}
 			}
-		})
-	}
-}
-
-// BenchmarkOpenBesideLosses opens sessions while so many losses of workers may still
-// turn out to have been none: each opening looks at those that are remembered.
-func BenchmarkOpenBesideLosses(b *testing.B) {
-	for _, losses := range []int{0, 1_000, 10_000} {
-		b.Run(fmt.Sprint(losses), func(b *testing.B) {
-			l := newLoad(b)
-			t := l.m.tasks
-			for i := range losses {
-				t.blames = append(t.blames, blame{node: fmt.Sprint("gone ", i), boot: 1, task: command.TaskID(i)})
-				t.trimBlames()
-			}
-			n := 0
-			for b.Loop() {
-				n++
-				t.opened("here", uint64(n))
-			}
-			require.LessOrEqual(b, uint64(len(t.blames)), t.limit.Blames)
 		})
 	}
 }

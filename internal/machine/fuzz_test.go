@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // FuzzApply feeds a machine arbitrary entries, commands and queries. Nothing panics;
@@ -65,7 +66,7 @@ func fuzzedEntry(m *Machine, chunk []byte, term *uint64) (entry []byte, raw bool
 	c := codec.Coder{Buf: chunk[1:], Reading: true}
 	var passed uint64
 	c.Uint64(&passed)
-	clock := later(m.clock, passed)
+	clock := table.Later(m.clock, passed)
 	return command.AppendEntry(nil, command.Stamp{Clock: clock, Wall: int64(clock)}, [][]byte{c.Buf}), false
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -23,7 +24,7 @@ type history struct {
 	bytes  uint64      // of names and bodies
 	floor  command.Rev // everything up to and with it may be gone
 	limit  *command.Bounds
-	views  sharing // of events
+	views  table.SliceBarrier // of events
 
 	trimmed *trimmed // nil at version 1
 }
@@ -64,7 +65,7 @@ func (h *history) forgetOldest() {
 	}
 	h.bytes -= uint64(len(e.Name) + len(e.Body))
 	h.start++
-	shared := h.views.shared()
+	shared := h.views.Shared()
 	if !shared {
 		*e = command.Event{}
 	}
@@ -82,8 +83,8 @@ func (h *history) forgetOldest() {
 // compact forgets everything up to and with rev, for an operator who needs the memory:
 // watchers that have missed one of those events have to read everything anew.
 func (h *history) compact(a *apply, c *command.Compact) command.Result {
-	if c.Rev > a.m.rev {
-		return invalid("compact beyond the current revision")
+	if c.Rev > a.m.LastRev {
+		return table.Invalid("compact beyond the current revision")
 	}
 	h.skipSummary(a, uint64(len(h.kept())-len(h.after(c.Rev))))
 	for len(h.kept()) > 0 && h.kept()[0].Rev <= c.Rev {
@@ -137,7 +138,7 @@ func (h *history) Fields(k *codec.Coder) {
 		codec.List(k, &kept)
 	} else {
 		k.Count(len(kept))
-		h.views.freeze(k)
+		h.views.Freeze(k)
 		k.Defer(func(k *codec.Coder) {
 			for i := 0; i < len(kept) && k.Yield(); i++ {
 				k.Element(&kept[i])
@@ -155,7 +156,7 @@ func (h *history) Fields(k *codec.Coder) {
 	}
 	h.events, h.start, h.bytes = kept, 0, 0
 	for i := range kept {
-		kept[i].Body = cloned(kept[i].Body)
+		kept[i].Body = table.Clone(kept[i].Body)
 		h.bytes += uint64(len(kept[i].Name) + len(kept[i].Body))
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // trimmed summarises the events that the history has dropped, so that a watcher can resume from
@@ -51,7 +52,7 @@ func (t *trimmed) Fields(k *codec.Coder) {
 type changeIndex struct {
 	newest map[string]command.Rev // nil while empty
 	order  nameOrder              // of newest
-	saved  nameBarrier            // of newest
+	saved  table.MapBarrier       // of newest
 	bytes  int                    // of newest
 	sealed []nameRange            // sorted
 	merged []nameRange            // sorted and disjoint
@@ -79,7 +80,7 @@ func (x *changeIndex) insert(name string, rev command.Rev) {
 	if x.newest == nil {
 		x.newest = map[string]command.Rev{}
 	}
-	x.saved.before(name)
+	x.saved.BeforeWrite(name)
 	had := len(x.newest)
 	if x.newest[name] = rev; len(x.newest) > had {
 		x.order.add(name)
@@ -183,7 +184,7 @@ func (x *changeIndex) Fields(k *codec.Coder) {
 
 func (x *changeIndex) write(k *codec.Coder) {
 	var one nameRange
-	writeMap(k, &x.saved, x.newest, func(k *codec.Coder, name string, rev command.Rev) any {
+	table.WriteMap(k, &x.saved, x.newest, func(k *codec.Coder, name string, rev command.Rev) any {
 		one = nameRange{name, name, rev}
 		k.Element(&one)
 		return nil
@@ -220,7 +221,7 @@ func summariseHistory(m *Machine, _ uint64, _ int64) {
 // skipSummary drops the n oldest events without adding them to the summary, if that would take too long.
 func (h *history) skipSummary(a *apply, n uint64) {
 	const slices = 16
-	if a.allowed == 0 || n <= slices*uint64(h.limit.BatchSize()) {
+	if a.Allowed == 0 || n <= slices*uint64(h.limit.BatchSize()) {
 		return
 	}
 	for h.trimmed = nil; n > 0; n-- {

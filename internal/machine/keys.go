@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -24,20 +25,20 @@ type keys struct {
 	byName *btree.BTreeG[*record]
 	index  map[string]*record     // the same records: a look-up in the tree misses the cache at every level
 	owned  *btree.BTreeG[*record] // ephemeral ones, by (session, key)
-	mortal heap[*record]          // those with a lifetime, the next to go first
-	aging  heap[*record]          // likewise those whose lifetime is in real time
+	mortal table.Heap[*record]    // those with a lifetime, the next to go first
+	aging  table.Heap[*record]    // likewise those whose lifetime is in real time
 
 	// appended has the last number given in a directory. It survives its keys, or a number would
 	// be given to two of them.
 	appended map[string]uint64
 	floor    uint64 // no number of a deleted directory is above it; new directories begin there
 
-	saved     barrier
-	savedDirs nameBarrier
+	saved     table.Barrier
+	savedDirs table.MapBarrier
 
 	bytes uint64 // of all keys, and of the names in appended, see keySize and dirSize
 	limit *command.Bounds
-	real  *realClock
+	real  *table.RealClock
 
 	// Of the transaction in hand, kept for the next one: nothing of it is state.
 	made   []keyChange
@@ -53,16 +54,16 @@ type record struct {
 }
 
 // lifetimes returns the heap in which r is if it has a lifetime.
-func (t *keys) lifetimes(r *record) *heap[*record] {
+func (t *keys) lifetimes(r *record) *table.Heap[*record] {
 	if r.real {
 		return &t.aging
 	}
 	return &t.mortal
 }
 
-func (r *record) before(o *record) bool { return r.due < o.due || r.due == o.due && r.Key < o.Key }
+func (r *record) Less(o *record) bool { return r.due < o.due || r.due == o.due && r.Key < o.Key }
 
-func (r *record) placed(i int) { r.place = int32(i) }
+func (r *record) SetIndex(i int) { r.place = int32(i) }
 
 const keyDegree = 32 // of the trees
 
@@ -90,7 +91,7 @@ func (t *keys) txn(a *apply, c *command.Txn) command.Result {
 		delete(a.m.locks.reserved, hold)
 	}
 	answer := &t.answer
-	made := changes{next: a.m.rev + 1, all: t.made[:0]}
+	made := changes{next: a.m.LastRev + 1, all: t.made[:0]}
 	size := 0
 	for i := range c.Ops {
 		done := t.operate(a, &c.Ops[i], &made)
@@ -99,9 +100,9 @@ func (t *keys) txn(a *apply, c *command.Txn) command.Result {
 	}
 	rev := made.tell(a) // before the tasks: one that is dead at once takes a revision, too
 	for i := range c.Submits {
-		answer.Submitted = append(answer.Submitted, a.m.tasks.put(&a.applyStep, &c.Submits[i]))
+		answer.Submitted = append(answer.Submitted, a.m.tasks.Enqueue(&a.Step, &c.Submits[i]))
 	}
-	r := command.Result{Rev: rev, Body: a.encode(answer, size)}
+	r := command.Result{Rev: rev, Body: a.Encode(answer, size)}
 	clear(answer.Done) // what they point to is not kept alive
 	clear(made.all)
 	t.answer, t.made = command.TxnAnswer{Done: answer.Done[:0]}, made.all
@@ -115,7 +116,7 @@ func (t *keys) txn(a *apply, c *command.Txn) command.Result {
 // and not that a key has changed, which the next holder may have done.
 func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 	if why := c.Problem(); why != "" {
-		return invalid(why)
+		return table.Invalid(why)
 	}
 	for i := range c.Guards {
 		if !a.m.locks.holds(&c.Guards[i]) {
@@ -136,7 +137,7 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 		return r
 	}
 	for i := range c.Submits {
-		if r := a.m.tasks.refuse(&c.Submits[i]); r.Code != command.OK {
+		if r := a.m.tasks.CheckSubmit(&c.Submits[i]); r.Code != command.OK {
 			return command.Result{Code: command.Refused, N: uint64(i), Body: command.Encode(&r)}
 		}
 	}
@@ -177,7 +178,7 @@ func (c *changes) tell(a *apply) (last command.Rev) {
 	for i := range c.all {
 		one := &c.all[i]
 		size := 2*(len(one.Entry.Key)+entryBytes) + len(one.Entry.Value) + len(one.Prev.Value)
-		body := a.encode(&one.Change, size)
+		body := a.Encode(&one.Change, size)
 		last = a.change(command.Event{Kind: one.kind, Name: one.Entry.Key, Body: body, Last: i == len(c.all)-1})
 	}
 	return last
@@ -208,13 +209,13 @@ func (t *keys) operate(a *apply, op *command.KeyOp, made *changes) command.KeyDo
 // number returns the next free key of a directory. A number that somebody put there
 // by hand is passed over, once, because an append never replaces.
 func (t *keys) number(m *Machine, dir string) string {
-	t.savedDirs.before(dir)
+	t.savedDirs.BeforeWrite(dir)
 	if t.appended[dir] == 0 {
 		t.bytes += dirSize(dir)
 		t.appended[dir] = t.floor
 	}
 	for {
-		t.appended[dir] = m.follow(t.appended[dir])
+		t.appended[dir] = m.NextAfter(t.appended[dir])
 		if key := fmt.Sprintf("%s%0*d", dir, command.KeyDigits, t.appended[dir]); t.get(key) == nil {
 			return key
 		}
@@ -230,15 +231,15 @@ func (t *keys) put(a *apply, key string, op *command.KeyOp, r *record, made *cha
 		t.byName.ReplaceOrInsert(r)
 		t.index[key] = r
 	} else {
-		t.saved.before(r)
+		t.saved.BeforeWrite(r)
 		change.HadPrev, change.Prev = true, r.KeyEntry
 		t.detach(r) // before its session and its time change, by which it is filed
 	}
-	r.Value, r.Rev, r.Session, r.due = cloned(op.Value), made.next, op.Session, 0
+	r.Value, r.Rev, r.Session, r.due = table.Clone(op.Value), made.next, op.Session, 0
 	if r.real = op.TTL != 0 && op.RealTime; r.real {
-		r.due = later(a.now(), op.TTL)
+		r.due = table.Later(a.Now(), op.TTL)
 	} else if op.TTL != 0 {
-		r.due = later(a.clock, op.TTL)
+		r.due = table.Later(a.Clock, op.TTL)
 	}
 	t.attach(r)
 	change.Entry = r.KeyEntry
@@ -268,7 +269,7 @@ func (t *keys) attach(r *record) {
 		t.owned.ReplaceOrInsert(r)
 	}
 	if r.due != 0 {
-		t.lifetimes(r).push(r)
+		t.lifetimes(r).Push(r)
 	}
 }
 
@@ -280,16 +281,16 @@ func (t *keys) detach(r *record) {
 		t.owned.Delete(r)
 	}
 	if r.due != 0 {
-		t.lifetimes(r).remove(int(r.place))
+		t.lifetimes(r).Remove(int(r.place))
 	}
 }
 
 // expire deletes a key whose session or lifetime has ended: a change of its own.
 func (t *keys) expire(a *apply, r *record) {
-	if n := len(a.out.Events); n >= 64 && n == cap(a.out.Events) { // a whole slice may follow
-		a.expect(max(n, min(a.allowed, 1024)))
+	if n := len(a.Out.Events); n >= 64 && n == cap(a.Out.Events) { // a whole slice may follow
+		a.ReserveEvents(max(n, min(a.Allowed, 1024)))
 	}
-	made := changes{next: a.m.rev + 1, all: t.made[:0]}
+	made := changes{next: a.m.LastRev + 1, all: t.made[:0]}
 	t.remove(r, true, &made)
 	made.tell(a)
 	clear(made.all)
@@ -297,17 +298,17 @@ func (t *keys) expire(a *apply, r *record) {
 }
 
 func (t *keys) due(a *apply) {
-	for len(t.mortal) > 0 && t.mortal[0].due <= a.clock && a.spend(workKeyTimers) {
+	for len(t.mortal) > 0 && t.mortal[0].due <= a.Clock && a.Spend(table.WorkKeyTimers) {
 		t.expire(a, t.mortal[0])
 	}
-	for len(t.aging) > 0 && t.aging[0].due <= a.now() && a.spend(workKeyTimers) {
+	for len(t.aging) > 0 && t.aging[0].due <= a.Now() && a.Spend(table.WorkKeyTimers) {
 		t.expire(a, t.aging[0])
 	}
 }
 
 func (t *keys) next() (clock uint64, some bool) {
 	if len(t.aging) > 0 {
-		clock, some = t.real.clockAt(t.aging[0].due)
+		clock, some = t.real.ClockAt(t.aging[0].due)
 	}
 	if len(t.mortal) > 0 && (!some || t.mortal[0].due < clock) {
 		return t.mortal[0].due, true
@@ -359,7 +360,7 @@ func (t *keys) Fields(k *codec.Coder) {
 
 func (t *keys) write(k *codec.Coder) {
 	tree := t.byName
-	im := t.saved.freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { id.Addr.(*record).Fields(k); return nil, true })
+	im := t.saved.Freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { id.Addr.(*record).Fields(k); return nil, true })
 	if v := k.View; v != nil {
 		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
 		im.Newer = func(id codec.RecordID) bool { return id.Addr.(*record).Created > command.Rev(v.Rev) }
@@ -422,7 +423,7 @@ func (t *keys) restore(k *codec.Coder) {
 		k.Fail("key twice")
 		return
 	}
-	r.Value = cloned(r.Value)
+	r.Value = table.Clone(r.Value)
 	t.link(r)
 }
 

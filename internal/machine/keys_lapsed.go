@@ -23,10 +23,10 @@ type lapse struct {
 
 // lapseAt returns nil unless a key may have lapsed at a cluster time.
 func (m *Machine) lapseAt(clock uint64) *lapse {
-	if m.version < version.Second {
+	if m.ClusterVersion < version.Second {
 		return nil
 	}
-	t, now := &m.keys, m.real.at(clock)
+	t, now := &m.keys, m.Real.At(clock)
 	overdue := len(t.mortal) > 0 && t.mortal[0].due <= clock || len(t.aging) > 0 && t.aging[0].due <= now
 	if !overdue && len(m.sessions.remains.turns) == 0 {
 		return nil
@@ -51,8 +51,8 @@ func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 		return true
 	}
 	for _, s := range l.ended.turns {
-		t.owned.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Session: s.id, Key: prefix}}, func(r *record) bool {
-			found = found || r.Session == s.id && strings.HasPrefix(r.Key, prefix)
+		t.owned.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Session: s.ID, Key: prefix}}, func(r *record) bool {
+			found = found || r.Session == s.ID && strings.HasPrefix(r.Key, prefix)
 			return false
 		})
 	}
@@ -61,7 +61,7 @@ func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 
 // expireNamed deletes the lapsed keys that a transaction names.
 func (t *keys) expireNamed(a *apply, c *command.Txn) {
-	l := a.m.lapseAt(a.clock)
+	l := a.m.lapseAt(a.Clock)
 	if l == nil || max(len(c.Checks), len(c.Ops)) > command.MaxKeyOps {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // reservedBytes is what a reservation counts for. The value may be larger and take the store above
@@ -27,10 +28,10 @@ func (r *reservations) set(hold command.HoldRef, key string) {
 
 func (t *keys) reserve(a *apply, c *command.Reserve) command.Result {
 	locks := &a.m.locks
-	t.expireLapsed(a, a.m.lapseAt(a.clock), c.Key)
+	t.expireLapsed(a, a.m.lapseAt(a.Clock), c.Key)
 	switch {
 	case c.Key == "" || len(c.Key) > command.MaxKey:
-		return invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", command.MaxKey, len(c.Key)))
+		return table.Invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", command.MaxKey, len(c.Key)))
 	case !locks.holds(&c.Guard):
 		return command.Result{Code: command.StaleToken}
 	case t.find(c.Key) != nil:

@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
 
 // keyRoom is charged for a key beside its bytes, about what its record and its places
 // in the trees take. Without it a million keys of one byte would be free.
@@ -66,7 +69,7 @@ func lets(l *command.Bounds, now, more size) *command.Result {
 		{now.dirs, more.dirs, l.Dirs, "directories with numbered keys"},
 	} {
 		if one.more > 0 && uint64(one.now+one.more) > one.most {
-			r := full(one.what, one.most)
+			r := table.Full(one.what, one.most)
 			return &r
 		}
 	}

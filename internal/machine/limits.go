@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -15,7 +16,7 @@ import (
 // forgotten name first would set its limit anew, for all.
 type limits struct {
 	byName map[string]*limiter
-	used   heap[*limiter] // those with buckets, by the bucket that is due first
+	used   table.Heap[*limiter] // those with buckets, by the bucket that is due first
 	limit  *command.Bounds
 
 	buckets, leases, keyBytes uint64 // of all limiters
@@ -27,8 +28,8 @@ type limiter struct {
 	was     []command.Limit // what it was before, the latest last: programs that say so are not wrong, only older
 	usedAt  uint64          // cluster time at which now was set, or last named by a Take
 	buckets map[string]*bucket
-	saved   nameBarrier // of buckets
-	used    heap[*bucket]
+	saved   table.MapBarrier // of buckets
+	used    table.Heap[*bucket]
 	place   int // in limits.used
 
 	leases, keyBytes uint64 // of its buckets
@@ -61,14 +62,14 @@ func newLimits() limits { return limits{byName: map[string]*limiter{}} }
 // taken: what is refused changes nothing. Without one the Result says why.
 func (t *limits) named(name string, first command.Limit) (*limiter, command.Result) {
 	if why := command.NameProblem(name); why != "" {
-		return nil, invalid("limiter " + why)
+		return nil, table.Invalid("limiter " + why)
 	}
 	if !first.Valid() {
-		return nil, invalid("a limiter needs a rate, a time and a burst that is full again in less than centuries")
+		return nil, table.Invalid("a limiter needs a rate, a time and a burst that is full again in less than centuries")
 	}
 	l := t.byName[name]
 	if l == nil && uint64(len(t.byName)) >= t.limit.Limiters {
-		return nil, full("names of limiters", t.limit.Limiters)
+		return nil, table.Full("names of limiters", t.limit.Limiters)
 	}
 	if l == nil {
 		l = &limiter{name: name, now: first, buckets: map[string]*bucket{}}
@@ -80,7 +81,7 @@ func (t *limits) named(name string, first command.Limit) (*limiter, command.Resu
 // while something of it is missing: file drops the new one again if nothing was taken.
 func (t *limits) take(a *apply, s *session, c *command.Take) command.Result {
 	if why := command.NameProblem(c.Key); c.Key != "" && why != "" {
-		return invalid("key of a limiter: " + why)
+		return table.Invalid("key of a limiter: " + why)
 	}
 	l, refused := t.named(c.Name, c.Limit)
 	if l == nil {
@@ -90,7 +91,7 @@ func (t *limits) take(a *apply, s *session, c *command.Take) command.Result {
 		t.adopt(a, l, c.Limit)
 	}
 	if c.Limit == l.now {
-		l.usedAt = a.clock
+		l.usedAt = a.Clock
 	}
 	switch {
 	case c.Policy == command.LimitRefuse && !l.knows(c.Limit):
@@ -98,19 +99,19 @@ func (t *limits) take(a *apply, s *session, c *command.Take) command.Result {
 	case c.N > l.now.Burst:
 		return command.Result{Code: command.TooMany, N: l.now.Burst}
 	}
-	l.saved.before(c.Key)
+	l.saved.BeforeWrite(c.Key)
 	b := l.buckets[c.Key]
 	if b == nil && !t.room() {
-		return full("keys of limiters in use, and leases of them", t.limit.Buckets)
+		return table.Full("keys of limiters in use, and leases of them", t.limit.Buckets)
 	}
 	if b == nil {
-		b = &bucket{of: l, key: c.Key, at: a.clock, generation: l.generation}
+		b = &bucket{of: l, key: c.Key, at: a.Clock, generation: l.generation}
 		t.byName[c.Name] = l
 		t.add(b)
 	}
 	t.update(b)
-	t.settle(b, a.clock)
-	r := t.serve(a, b, s.id, c)
+	t.settle(b, a.Clock)
+	r := t.serve(a, b, s.ID, c)
 	t.file(b)
 	return r
 }
@@ -119,7 +120,7 @@ func (t *limits) room() bool { return t.buckets+t.leases < t.limit.Buckets }
 
 // serve decides by a bucket that is up to date.
 func (t *limits) serve(a *apply, b *bucket, s command.SessionID, c *command.Take) command.Result {
-	leases := c.Lease != 0 && t.giveBack(b, s, a.seq, c.Unused)
+	leases := c.Lease != 0 && t.giveBack(b, s, a.Seq, c.Unused)
 	free := b.free()
 	r := command.Taken{Left: free}
 	if c.Policy != command.LimitRefuse && c.Limit != b.of.now { // never at version 1, whose answers lack the field
@@ -134,7 +135,7 @@ func (t *limits) serve(a *apply, b *bucket, s command.SessionID, c *command.Take
 	if n := min(c.Want, r.Left/4); leases && n > 0 && t.room() {
 		// Its owner leaves a tenth off, and a tenth is added here, as with sessions: so it has
 		// stopped before this clock is there, although either may run a tenth too fast or too slow.
-		b.leases = append(b.leases, lease{s, a.seq, n, later(a.clock, later(c.Lease, c.Lease/10))})
+		b.leases = append(b.leases, lease{s, a.Seq, n, table.Later(a.Clock, table.Later(c.Lease, c.Lease/10))})
 		t.count(b.of, 1, 0)
 		b.owed += n * b.of.now.Span
 		r.Leased, r.Left = n, r.Left-n
@@ -168,7 +169,7 @@ func (t *limits) end(b *bucket, i int) {
 // owners say: they may have taken more than the new limit has.
 func (t *limits) set(a *apply, c *command.SetLimit) command.Result {
 	if !c.Limit.Valid() {
-		return invalid("a limiter needs a rate, a time and a burst that is full again in less than centuries")
+		return table.Invalid("a limiter needs a rate, a time and a burst that is full again in less than centuries")
 	}
 	l, refused := t.named(c.Name, c.First)
 	if l == nil {
@@ -183,12 +184,12 @@ func (t *limits) set(a *apply, c *command.SetLimit) command.Result {
 
 // due forgets what is full again.
 func (t *limits) due(a *apply) {
-	if !a.spend(workBuckets) {
+	if !a.Spend(table.WorkBuckets) {
 		return
 	}
 	b := t.used[0].used[0]
 	t.update(b)
-	t.settle(b, a.clock)
+	t.settle(b, a.Clock)
 	t.file(b)
 }
 
@@ -222,7 +223,7 @@ func (t *limits) recall(old *limits) {
 // check verifies P9: what is leased of a bucket is owed by it, so that nobody else can take it.
 func (t *limits) check(clock uint64) error {
 	var buckets, leases uint64
-	for _, name := range sortedKeys(t.byName) {
+	for _, name := range table.SortedKeys(t.byName) {
 		l := t.byName[name]
 		if !l.now.Valid() || slices.ContainsFunc(l.was, func(old command.Limit) bool { return !old.Valid() || old == l.now }) || len(l.was) > maxWas {
 			return fmt.Errorf("limits: %q has none that can be", name)
@@ -232,7 +233,7 @@ func (t *limits) check(clock uint64) error {
 				return fmt.Errorf("limits: a former limit of %q is invalid", name)
 			}
 		}
-		for _, key := range sortedKeys(l.buckets) {
+		for _, key := range table.SortedKeys(l.buckets) {
 			b := l.buckets[key]
 			limit := b.limit()
 			var leased uint64
@@ -245,7 +246,7 @@ func (t *limits) check(clock uint64) error {
 			if b.owed < leased*limit.Span || b.owed > limit.Burst*limit.Span || b.at > clock {
 				return fmt.Errorf("P9: %q %q owes %d at %d, with %d tokens leased", name, key, b.owed, b.at, leased)
 			}
-			if b.of != l || int(b.place) >= len(l.used) || l.used[b.place] != b || b.place > 0 && b.before(l.used[(b.place-1)/2]) {
+			if b.of != l || int(b.place) >= len(l.used) || l.used[b.place] != b || b.place > 0 && b.Less(l.used[(b.place-1)/2]) {
 				return fmt.Errorf("limits: %q %q is out of place", name, key)
 			}
 			buckets++
@@ -259,7 +260,7 @@ func (t *limits) check(clock uint64) error {
 }
 
 func (t *limits) Fields(k *codec.Coder) {
-	names := sortedKeys(t.byName)
+	names := table.SortedKeys(t.byName)
 	n := k.Count(len(names))
 	for i := 0; i < n && k.Err == nil; i++ {
 		l := &limiter{buckets: map[string]*bucket{}}
@@ -286,7 +287,7 @@ func (t *limits) Fields(k *codec.Coder) {
 
 func (t *limits) bucketFields(k *codec.Coder, l *limiter) {
 	if !k.Reading {
-		writeMap(k, &l.saved, l.buckets, func(k *codec.Coder, _ string, b *bucket) any { b.Fields(k); return nil })
+		table.WriteMap(k, &l.saved, l.buckets, func(k *codec.Coder, _ string, b *bucket) any { b.Fields(k); return nil })
 		return
 	}
 	n := k.Count(0)

@@ -3,6 +3,7 @@ package machine
 import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -69,7 +70,7 @@ func (b *bucket) soonest() (at int) {
 // settle brings a bucket to the present. Leases that ended meanwhile count as spent at the
 // last moment.
 func (t *limits) settle(b *bucket, clock uint64) {
-	b.of.saved.before(b.key)
+	b.of.saved.BeforeWrite(b.key)
 	for len(b.leases) > 0 {
 		i := b.soonest()
 		end := b.leases[i].end
@@ -117,16 +118,16 @@ func (t *limits) file(b *bucket) {
 		t.remove(b)
 		return
 	}
-	due := later(b.at, b.owed/b.of.now.Tokens+1)
+	due := table.Later(b.at, b.owed/b.of.now.Tokens+1)
 	for _, l := range b.leases {
 		due = max(due, l.end)
 	}
-	b.due = later(due, second-1) / second * second
-	b.of.used.fix(int(b.place))
-	t.used.fix(b.of.place)
+	b.due = table.Later(due, second-1) / second * second
+	b.of.used.Fix(int(b.place))
+	t.used.Fix(b.of.place)
 }
 
-func (b *bucket) before(o *bucket) bool {
+func (b *bucket) Less(o *bucket) bool {
 	switch {
 	case b.due != o.due:
 		return b.due < o.due
@@ -136,7 +137,7 @@ func (b *bucket) before(o *bucket) bool {
 	return b.key < o.key
 }
 
-func (b *bucket) placed(i int) { b.place = int32(i) }
+func (b *bucket) SetIndex(i int) { b.place = int32(i) }
 
 // Fields codes times as they are and not by instant, because a backup has no buckets: see fill.
 func (b *bucket) Fields(k *codec.Coder) {

@@ -3,6 +3,7 @@ package machine
 import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A limiter with more buckets than one entry may convert keeps its former limit, and converts each
@@ -21,15 +22,15 @@ const maxFormer = 256
 
 // change gives a limiter another limit.
 func (t *limits) change(a *apply, l *limiter, to command.Limit) {
-	l.usedAt = a.clock
-	l.former = append(l.former, formerLimit{l.now, a.clock})
+	l.usedAt = a.Clock
+	l.former = append(l.former, formerLimit{l.now, a.Clock})
 	l.generation++
 	l.outdated = len(l.buckets)
 	l.become(to)
-	if a.allowed != 0 && len(l.buckets) > a.allowed-a.spent[workBuckets] && len(l.buckets) > 0 && len(l.former) < maxFormer {
+	if a.Allowed != 0 && len(l.buckets) > a.Allowed-a.Spent[table.WorkBuckets] && len(l.buckets) > 0 && len(l.former) < maxFormer {
 		return
 	}
-	a.spent[workBuckets] += len(l.buckets)
+	a.Spent[table.WorkBuckets] += len(l.buckets)
 	// In any order: no bucket depends on another, and heaps are ordered by their contents.
 	for _, b := range l.buckets {
 		t.update(b)
@@ -69,18 +70,18 @@ func (t *limits) update(b *bucket) {
 
 // Each limiter has a heap of its own buckets, so that deleting it drops all of them in one step.
 
-func (l *limiter) before(o *limiter) bool { return l.used[0].before(o.used[0]) }
+func (l *limiter) Less(o *limiter) bool { return l.used[0].Less(o.used[0]) }
 
-func (l *limiter) placed(i int) { l.place = i }
+func (l *limiter) SetIndex(i int) { l.place = i }
 
 // add enters a new bucket.
 func (t *limits) add(b *bucket) {
 	l := b.of
 	l.buckets[b.key] = b
-	if l.used.push(b); len(l.used) == 1 {
-		t.used.push(l)
+	if l.used.Push(b); len(l.used) == 1 {
+		t.used.Push(l)
 	} else {
-		t.used.fix(l.place)
+		t.used.Fix(l.place)
 	}
 	t.buckets++
 	t.count(l, len(b.leases), len(b.key))
@@ -90,10 +91,10 @@ func (t *limits) add(b *bucket) {
 func (t *limits) remove(b *bucket) {
 	l := b.of
 	delete(l.buckets, b.key)
-	if l.used.remove(int(b.place)); len(l.used) == 0 {
-		t.used.remove(l.place)
+	if l.used.Remove(int(b.place)); len(l.used) == 0 {
+		t.used.Remove(l.place)
 	} else {
-		t.used.fix(l.place)
+		t.used.Fix(l.place)
 	}
 	t.buckets--
 	t.count(l, 0, -len(b.key))

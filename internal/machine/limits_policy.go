@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
 
 // adoptAfter is for how long, in ns of cluster time, a limit must be out of use before a former
 // limit replaces it.
@@ -10,7 +13,7 @@ const adoptAfter = 60 * second
 // former one belongs to the old half of a deploy or to a rollback, which differ only in whether the
 // present limit is still in use. So two versions that both serve requests never take turns.
 func (t *limits) adopt(a *apply, l *limiter, to command.Limit) {
-	if to != l.now && (!l.knows(to) || a.clock >= later(l.usedAt, adoptAfter)) {
+	if to != l.now && (!l.knows(to) || a.Clock >= table.Later(l.usedAt, adoptAfter)) {
 		t.change(a, l, to)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 func init() {
@@ -35,8 +36,8 @@ func init() {
 	queries["buckets"] = func(s *script, _ args) { // the state, not a query: what is forgotten has no other trace
 		m := New()
 		require.NoError(s.t, m.Restore(s.m.Encode()))
-		for _, name := range sortedKeys(m.limits.byName) {
-			for _, key := range sortedKeys(m.limits.byName[name].buckets) {
+		for _, name := range table.SortedKeys(m.limits.byName) {
+			for _, key := range table.SortedKeys(m.limits.byName[name].buckets) {
 				b := m.limits.byName[name].buckets[key]
 				m.limits.settle(b, m.clock)
 				s.printf("%s %s free %d leased %d", name, key, b.free(), b.leased())
@@ -73,23 +74,23 @@ func TestARestoreKeepsWhatWasTakenAndAddsLimits(t *testing.T) {
 func TestARefusedUseMakesNoLimiter(t *testing.T) {
 	l := newLimits()
 	l.limit = &command.Bounds{Limiters: 1, Buckets: 10}
-	a := &apply{applyStep: applyStep{clock: second, seq: 1}}
+	a := &apply{Step: table.Step{Clock: second, Seq: 1}}
 	one := command.Limit{Tokens: 1, Span: second, Burst: 1}
-	require.Equal(t, command.TooMany, l.take(a, &session{sessionCore: sessionCore{id: 1}}, &command.Take{Name: "mistaken", Limit: one, Key: "k", N: 2}).Code)
-	require.Equal(t, command.OK, l.take(a, &session{sessionCore: sessionCore{id: 1}}, &command.Take{Name: "meant", Limit: one, Key: "k", N: 1}).Code)
+	require.Equal(t, command.TooMany, l.take(a, &session{Session: table.Session{ID: 1}}, &command.Take{Name: "mistaken", Limit: one, Key: "k", N: 2}).Code)
+	require.Equal(t, command.OK, l.take(a, &session{Session: table.Session{ID: 1}}, &command.Take{Name: "meant", Limit: one, Key: "k", N: 1}).Code)
 }
 
 // A key that a slow limit had emptied is full soon under a fast one, and forgotten then.
 func TestARaisedLimitForgetsItsKeysSooner(t *testing.T) {
 	l := newLimits()
 	l.limit = &command.Bounds{Limiters: 10, Buckets: 10}
-	a := &apply{applyStep: applyStep{clock: second, seq: 1}}
+	a := &apply{Step: table.Step{Clock: second, Seq: 1}}
 	slow, fast := command.Limit{Tokens: 1, Span: 86_400 * second, Burst: 10}, command.Limit{Tokens: 1000, Span: second, Burst: 10}
-	require.Equal(t, command.OK, l.take(a, &session{sessionCore: sessionCore{id: 1}}, &command.Take{Name: "x", Limit: slow, Key: "k", N: 10}).Code)
+	require.Equal(t, command.OK, l.take(a, &session{Session: table.Session{ID: 1}}, &command.Take{Name: "x", Limit: slow, Key: "k", N: 10}).Code)
 	require.Equal(t, command.OK, l.set(a, &command.SetLimit{Name: "x", First: slow, Limit: fast}).Code)
 	due, some := l.next()
 	require.True(t, some && due <= 3*second, "%d", due)
-	a.clock = due
+	a.Clock = due
 	l.due(a)
 	require.Empty(t, l.used)
 }

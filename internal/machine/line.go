@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A line in action, with the tokens that are given:
@@ -168,7 +169,7 @@ func (k *lock) grant(a *apply, asking *request) {
 			res := r.taken()
 			r.session.changing()
 			r.session.grants++
-			a.tell(command.Event{Kind: command.EventGranted, Session: r.session.id, Seq: r.seq, Token: r.token, Name: r.lock.name, Body: res.Body})
+			a.Emit(command.Event{Kind: command.EventGranted, Session: r.session.ID, Seq: r.seq, Token: r.token, Name: r.lock.name, Body: res.Body})
 		}
 		k.observed(a)
 	}
@@ -189,14 +190,14 @@ func (k *lock) admit(a *apply, r *request, waited bool) {
 	if k.holder == nil || k.space == command.SpaceSemaphore {
 		k.draw(a)
 	}
-	r.token, r.since, r.from = k.last, a.wall, a.clock
+	r.token, r.since, r.from = k.last, a.Wall, a.Clock
 	k.seat(r)
 }
 
 // draw gives the lock its next token: consecutive within an incarnation, and above all of
 // the incarnations before (L2).
 func (k *lock) draw(a *apply) command.Token {
-	k.last = command.Token(a.m.follow(uint64(k.last)))
+	k.last = command.Token(a.m.NextAfter(uint64(k.last)))
 	return k.last
 }
 
@@ -213,7 +214,7 @@ func (l *locks) begin(a *apply, r *request) {
 		l.together--
 	}
 	if r.more.maxHold > 0 {
-		l.arm(r, later(a.clock, r.more.maxHold))
+		l.arm(r, table.Later(a.Clock, r.more.maxHold))
 	}
 }
 
@@ -225,7 +226,7 @@ func (k *lock) observed(a *apply) command.Rev {
 	}
 	info := command.LeaderInfo{Epoch: k.last, Vacant: k.holder == nil}
 	if r := k.holder; r != nil {
-		info.Node, info.Value = r.session.opening.node, r.detail().value
+		info.Node, info.Value = r.session.OpenedBy.Node, r.detail().value
 	}
 	return a.change(command.Event{Kind: command.EventLeader, Name: k.name, Token: k.last, Last: true, Body: command.Encode(&info)})
 }
@@ -278,10 +279,10 @@ func (n *numbering) choose(k *lock, slots []uint64) {
 // than there are now, nobody is granted until enough were given back.
 func (l *locks) resize(a *apply, c *command.Resize) command.Result {
 	if why := command.NameProblem(c.Name); why != "" {
-		return invalid("resize: " + why)
+		return table.Invalid("resize: " + why)
 	}
 	if c.Permits == 0 || max(c.Permits, c.First) > command.MaxPermits {
-		return invalid("resize: a semaphore has 1 to 10 000 permits")
+		return table.Invalid("resize: a semaphore has 1 to 10 000 permits")
 	}
 	l.purge(a, command.SpaceSemaphore, c.Name)
 	k := l.inUse(command.SpaceSemaphore, c.Name)
@@ -297,7 +298,7 @@ func (l *locks) resize(a *apply, c *command.Resize) command.Result {
 		} else if tooMany {
 			l.withdraw(r)
 			r.session.note(r.seq, command.Note{What: command.NoteTooMany, N: c.Permits})
-			a.tell(command.Event{Kind: command.EventTurnedAway, Session: r.session.id, Seq: r.seq, N: c.Permits})
+			a.Emit(command.Event{Kind: command.EventTurnedAway, Session: r.session.ID, Seq: r.seq, N: c.Permits})
 		}
 		r = next
 	}

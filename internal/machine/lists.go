@@ -4,16 +4,14 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // What people and their graphs ask for. Nothing can be applied while a question is being
 // answered, so an answer looks at little more than it tells, however large the state is.
 
-// listPage is the most entries in a page of names, sessions or queues.
-const listPage = 1000
-
 const (
-	// listBytes bounds a LockList, about, as listPage does: what is beyond goes to the
+	// listBytes bounds a LockList, about, as table.MaxPage does: what is beyond goes to the
 	// next page. It takes a millisecond or so, in which this replica applies nothing.
 	listBytes = 1 << 20
 
@@ -30,10 +28,10 @@ const (
 func (l *locks) list(q *command.Query, now uint64) command.Result {
 	n := l.of(q.Space)
 	if n == nil {
-		return invalid("list: unknown space")
+		return table.Invalid("list: unknown space")
 	}
-	most := listPage
-	if q.Limit > 0 && q.Limit < listPage {
+	most := table.MaxPage
+	if q.Limit > 0 && q.Limit < table.MaxPage {
 		most = int(q.Limit)
 	}
 	page := command.LockList{Locks: make([]command.LockInfo, 0, min(most, n.len()))}
@@ -74,17 +72,17 @@ func (m *Machine) summary(q *command.Query) command.Result {
 	if q.Limit > 0 && q.Limit < someNames {
 		most = int(q.Limit)
 	}
-	all := command.Summary{Clock: m.clock, Sessions: uint64(len(m.sessions.byID)), Queues: uint64(m.tasks.queueCount())}
+	all := command.Summary{Clock: m.clock, Sessions: uint64(len(m.sessions.byID)), Queues: uint64(m.tasks.Len())}
 	for i := range m.locks.names {
 		all.Names = append(all.Names, m.locks.names[i].summary(m.clock, most))
 	}
-	for _, s := range m.sessions.deadlines.first(most) {
+	for _, s := range m.sessions.deadlines.Smallest(most) {
 		all.Nearest = append(all.Nearest, s.info(m.clock))
 	}
-	all.Busiest = m.tasks.busiest(most, m.clock, m.wall)
+	all.Busiest = m.tasks.Busiest(most, m.clock, m.wall)
 	all.Wall = m.wallClock()
 	all.Bounds = m.boundUsage()
-	return command.Result{Rev: m.rev, Body: command.Encode(&all)}
+	return command.Result{Rev: m.LastRev, Body: command.Encode(&all)}
 }
 
 // summary describes the names of a space. Values of leaders may have 64 KiB each, so they
@@ -111,7 +109,7 @@ func (n *names) summary(now uint64, most int) command.NameSummary {
 func (n *names) notable(most int) (some []*lock) {
 	// The ranked are in this order as they are; among them are names that nobody ever
 	// waited for, which have their places further down.
-	for _, k := range n.ranked.first(most) {
+	for _, k := range n.ranked.Smallest(most) {
 		if k.contended() {
 			some = append(some, k)
 		}
@@ -129,7 +127,7 @@ func (n *names) notable(most int) (some []*lock) {
 			some = append(some, k)
 		}
 	}
-	for k := n.idle.last; k != nil && len(some) < most; k = k.use.idle.prev {
+	for k := n.idle.Last; k != nil && len(some) < most; k = k.use.idle.Prev {
 		if !k.contended() {
 			some = append(some, k)
 		}

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 func init() {
@@ -56,20 +57,20 @@ func usageText(i *command.LockInfo) string {
 // The least of a heap are found without sorting it, and without changing it.
 func TestTheFirstOfAHeapAreThoseOfTheSortedList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var h heap[*session]
+		var h table.Heap[*session]
 		all := []*session{}
 		for i, d := range rapid.SliceOfN(rapid.Uint64Range(0, 20), 0, 60).Draw(t, "deadlines") {
-			all = append(all, &session{sessionCore: sessionCore{id: command.SessionID(i + 1), deadline: d}})
-			h.push(all[i])
+			all = append(all, &session{Session: table.Session{ID: command.SessionID(i + 1), Deadline: d}})
+			h.Push(all[i])
 		}
 		slices.SortFunc(all, func(a, b *session) int {
-			if a.before(b) {
+			if a.Less(b) {
 				return -1
 			}
 			return 1
 		})
 		n := rapid.IntRange(0, 70).Draw(t, "n")
-		require.Equal(t, all[:min(n, len(all))], append([]*session{}, h.first(n)...))
+		require.Equal(t, all[:min(n, len(all))], append([]*session{}, h.Smallest(n)...))
 	})
 }
 

@@ -3,6 +3,7 @@ package machine
 import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // tryInfo is how many holders and waiters the answer of a failed Try names; N counts all
@@ -49,7 +50,7 @@ func owners(r *request, n uint32) []command.Owner {
 func (r *request) owner() command.Owner {
 	d := r.detail()
 	o := command.Owner{
-		Node: r.session.opening.node, Label: d.label, Hold: r.ref(), Token: r.token, Since: r.since,
+		Node: r.session.OpenedBy.Node, Label: d.label, Hold: r.ref(), Token: r.token, Since: r.since,
 		Permits: uint64(len(d.slots)), Shared: r.shared, Ending: d.ending,
 	}
 	if r.held() {
@@ -67,7 +68,7 @@ func (l *locks) query(q *command.Query, now uint64) command.Result {
 		}
 		return r
 	}
-	if k.holder != nil && k.holder.session.ended {
+	if k.holder != nil && k.holder.session.Ended {
 		return command.Result{Code: command.Busy}
 	}
 	most := uint32(everybody)
@@ -133,7 +134,7 @@ func (l *locks) Fields(k *codec.Coder) {
 // hangAll rebuilds the wait graph, and the order of the requests of each session, once all holds are known.
 func (l *locks) hangAll() {
 	l.sessions.each(func(s *session) {
-		for _, seq := range sortedKeys(s.requests) {
+		for _, seq := range table.SortedKeys(s.requests) {
 			r := s.requests[seq]
 			if s.enlist(r); !r.held() {
 				l.hang(r)
@@ -196,7 +197,7 @@ func (l *locks) read(c *codec.Coder, space command.Space) {
 	k.last, k.permits = head.last, head.permits
 	if head.use != nil {
 		k.use = head.use
-		l.of(space).ranked.push(k)
+		l.of(space).ranked.Push(k)
 	}
 	if freeAt != 0 {
 		l.postpone(k, freeAt)
@@ -255,7 +256,7 @@ func (r *request) Fields(c *codec.Coder, l *locks) (together bool) {
 	var due uint64
 	d := *r.detail()
 	if !c.Reading {
-		id = r.session.id
+		id = r.session.ID
 	}
 	if d.timer != nil {
 		due = d.timer.at
@@ -289,7 +290,7 @@ func (r *request) Fields(c *codec.Coder, l *locks) (together bool) {
 // restore keeps the details that were read, if there are any, and sets the timer of a
 // hold again.
 func (r *request) restore(l *locks, d *details, due uint64) {
-	d.value = cloned(d.value)
+	d.value = table.Clone(d.value)
 	plain := d.label == "" && d.value == nil && d.lineage == nil && d.slots == nil
 	if plain && d.lockDelay == 0 && d.score == 0 && d.maxHold == 0 && due == 0 {
 		return

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // The life of an Acquire. It is let in as a request, which waits in the line of each name that
@@ -23,8 +24,8 @@ import (
 // election is a lock whose holder announces a value and whose changes can be observed;
 // a semaphore is one that several may hold, up to a number.
 type locks struct {
-	names    [3]names     // by Space
-	timers   heap[*timer] // what time does to locks and holds
+	names    [3]names           // by Space
+	timers   table.Heap[*timer] // what time does to locks and holds
 	sessions *sessions
 	limit    *command.Bounds
 	reserved reservations // capacity of the key store that holds have set aside
@@ -76,14 +77,14 @@ func (k *lock) delay() *timer {
 type request struct {
 	lock       *lock
 	session    *session
-	seq        uint64         // of its Acquire
-	token      command.Token  // 0 while it waits
-	since      int64          // wall clock, for people
-	from       uint64         // cluster clock, of the wait and then of the hold
-	prev, next *request       // in the line, or among the holders
-	siblings   links[request] // in session.bySeq
-	shared     bool           // a reader
-	more       *details       // nil if all of it is zero, as it mostly is
+	seq        uint64               // of its Acquire
+	token      command.Token        // 0 while it waits
+	since      int64                // wall clock, for people
+	from       uint64               // cluster clock, of the wait and then of the hold
+	prev, next *request             // in the line, or among the holders
+	siblings   table.Links[request] // in session.bySeq
+	shared     bool                 // a reader
+	more       *details             // nil if all of it is zero, as it mostly is
 }
 
 // details is what few requests have, kept apart because there may be very many holds.
@@ -122,7 +123,7 @@ func (r *request) fill() *details {
 	return r.more
 }
 
-func (r *request) ref() command.HoldRef { return command.HoldRef{Session: r.session.id, Seq: r.seq} }
+func (r *request) ref() command.HoldRef { return command.HoldRef{Session: r.session.ID, Seq: r.seq} }
 
 func (r *request) held() bool { return r.token != 0 }
 
@@ -156,7 +157,7 @@ func (r *request) whole() *request {
 // event. A wait that could never end is taken out again and answered Deadlock.
 func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result {
 	if why := c.Problem(); why != "" {
-		return invalid("acquire: " + why)
+		return table.Invalid("acquire: " + why)
 	}
 	l.purge(a, c.Space, c.Name)
 	for _, name := range c.More {
@@ -165,11 +166,11 @@ func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result
 	if r := l.inherited(s, c); r != nil {
 		return l.reclaim(a, r, c)
 	}
-	if r := l.refuse(a.clock, c); r.Code != command.OK {
+	if r := l.refuse(a.Clock, c); r.Code != command.OK {
 		return r
 	}
 	c.Lineage = l.known(c.Lineage)
-	r := &request{session: s, seq: a.seq, since: a.wall, from: a.clock, shared: c.Shared, more: detailsOf(c)}
+	r := &request{session: s, seq: a.Seq, since: a.Wall, from: a.Clock, shared: c.Shared, more: detailsOf(c)}
 	place := l.stand(r, c)
 	l.tie(r)
 	s.enlist(r)
@@ -216,7 +217,7 @@ func detailsOf(c *command.Acquire) *details {
 	if plain && c.LockDelay == 0 && c.Score == 0 && c.MaxHold == 0 && c.Permits == 0 && len(c.More) == 0 {
 		return nil
 	}
-	d := &details{label: c.Label, value: cloned(c.Value), lineage: c.Lineage, lockDelay: c.LockDelay, score: c.Score, maxHold: c.MaxHold}
+	d := &details{label: c.Label, value: table.Clone(c.Value), lineage: c.Lineage, lockDelay: c.LockDelay, score: c.Score, maxHold: c.MaxHold}
 	if c.Permits > 0 {
 		d.slots = make([]uint64, c.Permits)
 	}
@@ -268,7 +269,7 @@ func (l *locks) holds(g *command.Guard) bool {
 // NotFound: it had ended before.
 func (l *locks) cancel(a *apply, s *session, c *command.CancelWait) command.Result {
 	if c.Target == 0 {
-		return invalid("cancel: the target is no sequence")
+		return table.Invalid("cancel: the target is no sequence")
 	}
 	delete(s.notes, c.Target)
 	r := s.request(c.Space, c.Name, c.Target)
@@ -294,7 +295,7 @@ func (l *locks) cancel(a *apply, s *session, c *command.CancelWait) command.Resu
 // much room again as they: a sender whose window is full has to be able to cancel.
 func (l *locks) cancelUnseen(s *session, c *command.CancelWait) command.Result {
 	if s.asked(c.Target) != nil {
-		return invalid("cancel: the target is for another name")
+		return table.Invalid("cancel: the target is for another name")
 	}
 	if r, seen := s.window.seen(c.Target); seen {
 		if r.Code == command.Cancelled {
@@ -368,7 +369,7 @@ func (l *locks) free(a *apply, r *request, lost bool) {
 		p.lock.unseat(p)
 		l.used(p.lock).ended(a, p, lost)
 		if delay > 0 {
-			l.postpone(p.lock, later(a.clock, delay))
+			l.postpone(p.lock, table.Later(a.Clock, delay))
 		}
 	}
 	for p := range r.places() {
@@ -383,7 +384,7 @@ func (l *locks) free(a *apply, r *request, lost bool) {
 // announce changes what a leader says of itself.
 func (l *locks) announce(a *apply, s *session, c *command.Announce) command.Result {
 	if len(c.Value) > command.MaxValue {
-		return invalid("announce: value is larger than 64 KiB")
+		return table.Invalid("announce: value is larger than 64 KiB")
 	}
 	r := s.request(command.SpaceElection, c.Name, c.Target)
 	if r == nil || !r.held() || r.token != c.Token {
@@ -393,10 +394,10 @@ func (l *locks) announce(a *apply, s *session, c *command.Announce) command.Resu
 	more := r.fill()
 	was, will := uint64(len(more.value)), uint64(len(c.Value))
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
-		return full(command.TextHoldBytes, l.limit.RequestBytes)
+		return table.Full(command.TextHoldBytes, l.limit.RequestBytes)
 	}
 	l.bytes += will - was
-	more.value = cloned(c.Value)
+	more.value = table.Clone(c.Value)
 	return command.Result{Token: r.token, Rev: r.lock.observed(a)}
 }
 
@@ -408,7 +409,7 @@ func (l *locks) downgrade(a *apply, s *session, c *command.Downgrade) command.Re
 		return command.Result{Code: command.StaleToken}
 	}
 	if r.shared || r.detail().places != nil {
-		return invalid("downgrade: only a single lock held for writing can be")
+		return table.Invalid("downgrade: only a single lock held for writing can be")
 	}
 	l.changingRequest(r)
 	r.shared, r.token = true, r.lock.draw(a)
@@ -421,8 +422,8 @@ func (l *locks) downgrade(a *apply, s *session, c *command.Downgrade) command.Re
 func (l *locks) ended(a *apply, id command.SessionID, crashed bool) {
 	s := l.sessions.byID[id]
 	left := l.withdrawAll(s)
-	for s.bySeq.first != nil { // its holds are all that is left
-		l.free(a, s.bySeq.first, crashed)
+	for s.bySeq.First != nil { // its holds are all that is left
+		l.free(a, s.bySeq.First, crashed)
 	}
 	for _, r := range left {
 		l.settle(a, r)
@@ -431,7 +432,7 @@ func (l *locks) ended(a *apply, id command.SessionID, crashed bool) {
 
 // withdrawAll takes the waits of a session out of their lines and returns them.
 func (l *locks) withdrawAll(s *session) (left []*request) {
-	for r := s.bySeq.last; len(left) < s.waits; r = r.siblings.prev { // waits are mostly the newest
+	for r := s.bySeq.Last; len(left) < s.waits; r = r.siblings.Prev { // waits are mostly the newest
 		if !r.held() {
 			left = append(left, r)
 		}
@@ -441,4 +442,18 @@ func (l *locks) withdrawAll(s *session) (left []*request) {
 		l.withdraw(r)
 	}
 	return left
+}
+
+// changing is the write barrier of a lock, with its holds and waits.
+func (l *locks) changing(k *lock) { l.of(k.space).saved.BeforeWrite(k) }
+
+// changingRequest is the write barrier of all locks that a hold or wait is for.
+func (l *locks) changingRequest(r *request) {
+	if r.more == nil || r.more.places == nil {
+		l.changing(r.lock)
+		return
+	}
+	for _, p := range r.more.places {
+		l.changing(p.lock)
+	}
 }

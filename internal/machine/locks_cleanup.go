@@ -1,31 +1,34 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
 
-func inSession(r *request) *links[request] { return &r.siblings }
+func inSession(r *request) *table.Links[request] { return &r.siblings }
 
 // enlist puts a request in its place in session.bySeq, which is at or near the end.
 func (s *session) enlist(r *request) {
 	var next *request
-	for o := s.bySeq.last; o != nil && o.seq > r.seq; o = o.siblings.prev {
+	for o := s.bySeq.Last; o != nil && o.seq > r.seq; o = o.siblings.Prev {
 		next = o
 	}
 	if next == nil {
-		s.bySeq.push(r, inSession)
+		s.bySeq.Push(r, inSession)
 		return
 	}
-	r.siblings = links[request]{prev: next.siblings.prev, next: next}
-	if next.siblings.prev = r; r.siblings.prev == nil {
-		s.bySeq.first = r
+	r.siblings = table.Links[request]{Prev: next.siblings.Prev, Next: next}
+	if next.siblings.Prev = r; r.siblings.Prev == nil {
+		s.bySeq.First = r
 	} else {
-		r.siblings.prev.siblings.next = r
+		r.siblings.Prev.siblings.Next = r
 	}
 }
 
 // drop removes a hold or a wait that is void.
 func (l *locks) drop(a *apply, r *request) {
 	if r.held() {
-		l.free(a, r, r.session.crashed)
+		l.free(a, r, r.session.Crashed)
 		return
 	}
 	l.withdraw(r)
@@ -55,7 +58,7 @@ func (l *locks) purge(a *apply, space command.Space, name string) {
 	for _, r := range left {
 		if r.session.requests[r.seq] == r { // a grant may have removed it meanwhile
 			l.drop(a, r)
-			a.spent[workCleanup]++
+			a.Spent[table.WorkCleanup]++
 		}
 	}
 }
@@ -63,11 +66,11 @@ func (l *locks) purge(a *apply, space command.Space, name string) {
 // purgeContended purges the names with the longest queues.
 func (l *locks) purgeContended(a *apply) {
 	for i := range l.names {
-		for _, k := range l.names[i].ranked.first(a.allowed/8 + 1) {
+		for _, k := range l.names[i].ranked.Smallest(a.Allowed/8 + 1) {
 			if k.use.line == 0 {
 				continue
 			}
-			if a.allowed != 0 && a.spent[workCleanup] >= a.allowed {
+			if a.Allowed != 0 && a.Spent[table.WorkCleanup] >= a.Allowed {
 				return
 			}
 			l.purge(a, k.space, k.name)
@@ -78,7 +81,7 @@ func (l *locks) purgeContended(a *apply) {
 // trimIdle forgets idle names beyond a limit that was lowered.
 func (l *locks) trimIdle(a *apply) {
 	for i := range l.names {
-		for n := &l.names[i]; n.idle.n > l.limit.Idle && a.spend(workEvict); {
+		for n := &l.names[i]; n.idle.n > l.limit.Idle && a.Spend(table.WorkEvict); {
 			n.trim(n.idle.n - 1)
 		}
 	}

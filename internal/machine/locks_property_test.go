@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // TestAnyMixOfHoldsKeepsTheLaw lets three owners take locks alone, together, for reading
@@ -55,7 +56,7 @@ func (w *mixer) some(t *rapid.T) *request {
 	if s == nil || len(s.requests) == 0 {
 		t.Skip("it has none")
 	}
-	return s.requests[rapid.SampledFrom(sortedKeys(s.requests)).Draw(t, "request")]
+	return s.requests[rapid.SampledFrom(table.SortedKeys(s.requests)).Draw(t, "request")]
 }
 
 func (w *mixer) order(t *rapid.T, op command.Op, body command.Message) {
@@ -71,7 +72,7 @@ func (w *mixer) sendBy(t *rapid.T, s command.SessionID, op command.Op, body comm
 func (w *mixer) apply(t *rapid.T, c command.Cmd) command.Result {
 	before := map[command.SessionID]uint64{} // what falls due is done before the command, which may be a renewal
 	for id, s := range w.m.sessions.byID {
-		before[id] = s.deadline
+		before[id] = s.Deadline
 	}
 	out, err := applyUnderView(t, w.m, w.m.applied+1, w.term, command.AppendEntry(nil, command.Stamp{Clock: w.clock}, [][]byte{command.Encode(&c)}))
 	require.NoError(t, err)
@@ -110,13 +111,13 @@ func (w *mixer) acquire(t *rapid.T) {
 
 func (w *mixer) release(t *rapid.T) {
 	r := w.some(t)
-	w.sendBy(t, r.session.id, command.OpRelease, &command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token})
+	w.sendBy(t, r.session.ID, command.OpRelease, &command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token})
 	delete(w.ends, r.ref())
 }
 
 func (w *mixer) cancel(t *rapid.T) {
 	r := w.some(t)
-	w.sendBy(t, r.session.id, command.OpCancelWait, &command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq})
+	w.sendBy(t, r.session.ID, command.OpCancelWait, &command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq})
 	delete(w.ends, r.ref())
 }
 
@@ -130,7 +131,7 @@ func (w *mixer) downgrade(t *rapid.T) {
 	if r.shared || !r.held() || r.lock.space != command.SpaceLock || r.detail().places != nil {
 		t.Skip("not a writer")
 	}
-	w.sendBy(t, r.session.id, command.OpDowngrade, &command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token})
+	w.sendBy(t, r.session.ID, command.OpDowngrade, &command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token})
 }
 
 func (w *mixer) check(t *rapid.T) {

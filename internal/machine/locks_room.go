@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
 
 // refSize is charged for each hold in a lineage: the reference, and the place that the
 // wait takes among those under that hold.
@@ -33,11 +36,11 @@ func (l *locks) refuse(now uint64, c *command.Acquire) command.Result {
 	// A delay outlives the session whose hold it follows: sessions that lock and crash
 	// in turn would leave any number of them if they did not count.
 	if l.requests+l.delays+uint64(len(c.More)) >= l.limit.Requests {
-		return full("holds and waits of locks and elections", l.limit.Requests)
+		return table.Full("holds and waits of locks and elections", l.limit.Requests)
 	}
 	more := uint64(len(c.Label)+len(c.Value)) + 8*c.Permits + refSize*uint64(len(c.Lineage))
 	if more > 0 && l.bytes+more > l.limit.RequestBytes {
-		return full(command.TextHoldBytes, l.limit.RequestBytes)
+		return table.Full(command.TextHoldBytes, l.limit.RequestBytes)
 	}
 	return command.Result{}
 }
@@ -62,7 +65,7 @@ func (l *locks) refuseAt(now uint64, c *command.Acquire, name string) command.Re
 		return command.Result{Code: command.Locked, N: uint64(k.waiting), Body: command.Encode(&info)}
 	}
 	if uint64(k.waiting) >= l.limit.Waiters {
-		return full("waiters of one name", l.limit.Waiters)
+		return table.Full("waiters of one name", l.limit.Waiters)
 	}
 	return command.Result{}
 }
@@ -97,7 +100,7 @@ func (l *locks) untie(r *request) {
 	if r.seq == r.session.handover.waits {
 		r.session.handover.stepBack(r)
 	}
-	r.session.bySeq.remove(r, inSession)
+	r.session.bySeq.Remove(r, inSession)
 	delete(l.reserved, r.ref())
 	if !r.held() {
 		r.session.waits--
@@ -112,7 +115,7 @@ func (r *request) names() uint64 { return uint64(max(1, len(r.detail().places)))
 // checkSums verifies what the bounds are held against.
 func (l *locks) checkSums() (requests, bytes uint64) {
 	l.sessions.each(func(s *session) {
-		for r := s.bySeq.first; r != nil; r = r.siblings.next {
+		for r := s.bySeq.First; r != nil; r = r.siblings.Next {
 			requests += r.names()
 			bytes += r.size()
 		}

@@ -2,17 +2,17 @@ package machine
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/machine/internal/tasktable"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Machine is the replicated state: sessions and all that hangs on them.
 type Machine struct {
-	shared
+	table.Shared
 
 	// Of the last entry: its raft index and term, its cluster time and the wall clock of
 	// the leader that wrote it, both in ns.
@@ -31,7 +31,7 @@ type Machine struct {
 	locks    locks
 	keys     keys
 	counters counters
-	tasks    *tasks
+	tasks    *tasktable.Table
 	seats    seats
 	onceKeys onceKeys
 	fences   fences
@@ -46,39 +46,21 @@ type Machine struct {
 	scratch scratch
 }
 
-// shared is the state that all tables read and advance.
-type shared struct {
-	// version is the cluster version. Only OpVersion raises it, and nothing lowers it. A rule that
-	// differs between versions tests this field, never the build.
-	version uint8
-
-	real realClock
-
-	rev command.Rev // last revision given
-	ids uint64      // ids minted so far, whatever the incarnation
-
-	// incarnation is on top of every token, id and revision. It is raised when a backup is
-	// restored, because the cluster has forgotten what it gave out since the backup: a lock
-	// whose token was 150 would get 101 again, and the holder of 150, who was cut off all the
-	// while, would pass for the newer one at every fence.
-	incarnation uint64
-}
-
 // New returns the state before the first entry.
 func New() *Machine {
 	m := &Machine{
-		shared:   shared{version: version.First, rev: 1}, // of the empty state: to watchers revision 0 means now
+		Shared:   table.Shared{ClusterVersion: version.First, LastRev: 1}, // of the empty state: to watchers revision 0 means now
 		limit:    defaultBounds,
 		sessions: newSessions(), keys: newKeys(), counters: newCounters(),
 		seats: newSeats(), onceKeys: newOnceKeys(), fences: newFences(), limits: newLimits(),
 	}
-	m.tasks = newTasks(m.taskEnv())
+	m.tasks = tasktable.New(m.taskEnv())
 	m.wire()
 	return m
 }
 
 // Rev is the revision of the newest observable event.
-func (m *Machine) Rev() command.Rev { return m.rev }
+func (m *Machine) Rev() command.Rev { return m.LastRev }
 
 // wire sets the pointers between the parts. Whoever puts a part of another machine in the
 // place of one of this must call it again, or the part goes on reading the sessions and
@@ -89,47 +71,20 @@ func (m *Machine) wire() {
 	m.counters.limit, m.onceKeys.limit, m.fences.limit, m.limits.limit, m.arrival.limit = l, l, l, l, l
 	m.locks.sessions = &m.sessions
 	m.fences.locks = &m.locks
-	m.tasks.attach(m.taskEnv())
-	m.keys.real = &m.real
+	m.tasks.Attach(m.taskEnv())
+	m.keys.real = &m.Real
 	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, taskPart{m.tasks}, &m.fences, &m.limits, &m.arrival}
 	m.sessions.parts = m.parts
 }
 
-// applyStep is the command being applied: what it may read of the moment, and where
-// its events go. Nothing else reaches a command, so that equal logs give equal
-// states (R1).
-type applyStep struct {
-	*shared
-
-	index uint64 // of the entry
-	clock uint64 // cluster time, ns: of the entry, or of what falls due before it
-	wall  int64  // the leader's wall clock, Unix ns: for people and schedules only
-	seq   uint64 // of the command in hand
-	out   *command.Outcome
-
-	waited uint64 // Cmd.Waited of the command in hand
-
-	budget
-
-	writer codec.Coder // the same for the whole entry, because each would otherwise be on the heap
-}
-
 // apply is the step for the tables of this package, which reach each other through m.
 type apply struct {
-	applyStep
+	table.Step
 	m *Machine
 
 	// Readers of the command in hand and of its body: the same for the whole entry, because each
 	// would otherwise be on the heap.
 	cmd, body codec.Coder
-}
-
-// encode is [command.Encode] for an answer or event of about size bytes. It writes only the fields of the
-// cluster version, because the hash covers the result.
-func (a *applyStep) encode(m command.Message, size int) []byte {
-	a.writer = codec.Coder{Buf: make([]byte, 0, size), Version: a.version}
-	m.Fields(&a.writer)
-	return a.writer.Buf
 }
 
 // part is one noun of the machine: sessions, locks, keys, counters, tasks, fences, limits.
@@ -151,49 +106,11 @@ func (timeless) due(*apply) {}
 
 func (timeless) next() (clock uint64, some bool) { return 0, false }
 
-// expect makes room for n events of the command in hand, and one of each other command.
-func (a *applyStep) expect(n int) { a.out.Events = slices.Grow(a.out.Events, n+len(a.out.Answers)) }
-
-// tell records an event.
-func (a *applyStep) tell(e command.Event) {
-	if a.out.Events == nil { // where one command has news the others mostly have, too
-		a.out.Events = make([]command.Event, 0, len(a.out.Answers))
-	}
-	a.out.Events = append(a.out.Events, e)
-}
-
-// publish records an observable event under the next revision and returns that. It does not add
-// the event to the history. Events of finished tasks are told to those who watch now and not kept:
-// they are as many as the tasks, and whoever missed one asks for its task.
-func (a *applyStep) publish(e command.Event) command.Rev {
-	a.rev++
-	e.Rev = a.rev
-	a.tell(e)
-	return e.Rev
-}
-
 // change publishes an event and keeps it in the history.
 func (a *apply) change(e command.Event) command.Rev {
-	e.Rev = a.publish(e)
+	e.Rev = a.Publish(e)
 	a.m.history.add(e)
 	return e.Rev
-}
-
-// mint returns a new id: unique and growing over all kinds of ids.
-func (m *shared) mint() uint64 {
-	m.ids++
-	return m.numbered(m.ids)
-}
-
-// numbered puts the incarnation on top of a counter of the machine.
-func (m *shared) numbered(counter uint64) uint64 {
-	return m.incarnation<<command.CounterBits | counter
-}
-
-// follow returns the number after last: consecutive within an incarnation, and the first
-// of the present one after a number of an earlier.
-func (m *shared) follow(last uint64) uint64 {
-	return max(last+1, m.numbered(1))
 }
 
 // Apply carries out one committed raft entry. An entry that was applied before
@@ -218,22 +135,22 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, erro
 	if stamp.Clock < m.clock {
 		return command.Outcome{}, fmt.Errorf("machine: entry %d: the cluster clock goes back from %d to %d ns", index, m.clock, stamp.Clock)
 	}
-	if stamp.Version > m.version {
-		return command.Outcome{}, fmt.Errorf("machine: entry %d is of cluster version %d, but the state is at version %d", index, stamp.Version, m.version)
+	if stamp.Version > m.ClusterVersion {
+		return command.Outcome{}, fmt.Errorf("machine: entry %d is of cluster version %d, but the state is at version %d", index, stamp.Version, m.ClusterVersion)
 	}
 	if err := foreign(index, cmds); err != nil {
 		return command.Outcome{}, err
 	}
 	out := command.Outcome{Stamp: stamp, Answers: make([]command.Answer, len(cmds))}
-	a := &apply{m: m, applyStep: applyStep{shared: &m.shared, index: index, clock: m.clock, wall: stamp.Wall, out: &out}}
-	a.budget = m.budgetFor(cmds)
+	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: index, Clock: m.clock, Wall: stamp.Wall, Out: &out}}
+	a.Budget = m.budgetFor(cmds)
 	out.WallJump = m.followWall(&stamp, term)
 	m.runDue(a, stamp.Clock)
-	a.clock = stamp.Clock
+	a.Clock = stamp.Clock
 	produced := m.produced()
 	for i, raw := range cmds {
 		m.command(a, raw, &out.Answers[i])
-		m.tasks.settle(&a.applyStep)
+		m.tasks.Settle(&a.Step)
 	}
 	m.catchUp(a, produced)
 	m.applied, m.term, m.clock, m.wall = index, term, stamp.Clock, stamp.Wall
@@ -263,9 +180,9 @@ func (m *Machine) runDue(a *apply, clock uint64) {
 			return
 		}
 		// Never back: a queue's shorter Retention, say, sets alarms for times that have passed.
-		a.clock = max(a.clock, at)
-		a.refused = false
-		if m.parts[first].due(a); a.refused {
+		a.Clock = max(a.Clock, at)
+		a.Refused = false
+		if m.parts[first].due(a); a.Refused {
 			spent |= 1 << first
 		}
 	}
@@ -305,26 +222,4 @@ func (m *Machine) Expirable() (clock uint64, some bool) {
 		return 0, false
 	}
 	return m.sessions.deadlines[0].due, true
-}
-
-func invalid(why string) command.Result {
-	return command.Result{Code: command.Invalid, Body: []byte(why)}
-}
-
-// later adds a duration to a cluster time; the end of time is the latest. Durations come
-// from callers: a TTL of 1<<64-1 ns would otherwise have been over before it began.
-func later(clock, ns uint64) uint64 {
-	if clock+ns < clock {
-		return 1<<64 - 1
-	}
-	return clock + ns
-}
-
-// cloned copies what is kept of a message, whose bytes belong to raft's entry and would
-// keep all of that alive.
-func cloned(b []byte) []byte { return append([]byte(nil), b...) }
-
-// sortedKeys gives a map the one order that every replica sees.
-func sortedKeys[K ~uint64 | ~string, V any](m map[K]V) []K {
-	return slices.Sorted(maps.Keys(m))
 }

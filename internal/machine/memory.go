@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
 
 // Bounds.Memory limits all tables together. The usage is an estimate from counts and running sums,
 // because it must be equal on all replicas (protocol 34); a test compares it with the heap. The
@@ -30,9 +33,6 @@ const (
 	eventMemory   = 224
 )
 
-// allocated adds what the allocator rounds up, on average for the worst sizes.
-func allocated(bytes uint64) uint64 { return bytes + bytes/8 }
-
 // MemoryLimit returns Bounds.Memory, or 0 if it was never set.
 func (m *Machine) MemoryLimit() uint64 {
 	if m.limit.Memory == defaultBounds.Memory {
@@ -47,18 +47,18 @@ func (m *Machine) MemoryToRestore() uint64 { return (m.storedMemory() + 25) / 26
 
 // memoryExhausted reports whether a value of the largest size would be refused for memory.
 func (m *Machine) memoryExhausted() bool {
-	return m.storedMemory()+allocated(command.MaxTxnBytes) > m.limit.DataMemory()
+	return m.storedMemory()+table.Allocated(command.MaxTxnBytes) > m.limit.DataMemory()
 }
 
 // memory estimates the heap that the whole state takes.
 func (m *Machine) memory() uint64 {
-	return m.storedMemory() + m.history.memory() + m.tasks.resultMemory()
+	return m.storedMemory() + m.history.memory() + m.tasks.ResultMemory()
 }
 
 // storedMemory is memory without the history and the finished tasks, which have shares of their own.
 func (m *Machine) storedMemory() uint64 {
 	l := &m.locks
-	taskBytes, taskRecords := m.tasks.storedMemory()
+	taskBytes, taskRecords := m.tasks.StoredMemory()
 	bytes := m.sessions.answers + l.bytes + m.keys.bytes + m.counters.nameBytes + m.fences.nameBytes + m.limits.keyBytes +
 		m.onceKeys.bytes + taskBytes + m.arrival.size
 	n := uint64(len(m.sessions.byID)+len(m.sessions.remains.turns))*sessionMemory + l.requests*holdMemory + uint64(len(l.reserved))*reservedBytes
@@ -69,10 +69,12 @@ func (m *Machine) storedMemory() uint64 {
 	n += uint64(m.keys.byName.Len())*keyMemory + uint64(len(m.counters.values)+len(m.counters.blocks))*counterMemory
 	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.byKey))*onceMemory
 	n += uint64(len(m.limits.byName))*limiterMemory + m.limits.buckets*bucketMemory + m.limits.leases*leaseMemory
-	return n + allocated(bytes) + taskRecords + m.history.trimmed.memory()
+	return n + table.Allocated(bytes) + taskRecords + m.history.trimmed.memory()
 }
 
-func (h *history) memory() uint64 { return allocated(h.bytes) + uint64(len(h.kept()))*eventMemory }
+func (h *history) memory() uint64 {
+	return table.Allocated(h.bytes) + uint64(len(h.kept()))*eventMemory
+}
 
 func (t *trimmed) memory() (n uint64) {
 	if t == nil {

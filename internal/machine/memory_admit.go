@@ -3,17 +3,14 @@ package machine
 import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
-
-// alwaysAdmitted is how many sessions, and how many workers, are admitted at any usage. After the limit
-// was lowered far below the usage, a new node can still delete, finish tasks or raise it again.
-const alwaysAdmitted = 1000
 
 // admit refuses a command that would take the state beyond its share of Bounds.Memory. One that adds
 // nothing is never refused.
 func (m *Machine) admit(s *session, op command.Op, body []byte) command.Result {
-	if m.version < version.Second || op.EndsByName() || op.EndsWork() {
+	if m.ClusterVersion < version.Second || op.EndsByName() || op.EndsWork() {
 		return command.Result{}
 	}
 	// No command adds more than this, so far from the limit none is decoded twice.
@@ -21,9 +18,9 @@ func (m *Machine) admit(s *session, op command.Op, body []byte) command.Result {
 	if used+256*uint64(len(body))+1<<20 <= m.limit.DataMemory() {
 		return command.Result{}
 	}
-	in := &codec.Coder{Buf: body, Reading: true, Version: m.version}
+	in := &codec.Coder{Buf: body, Reading: true, Version: m.ClusterVersion}
 	if more, share := m.growth(s, op, in); in.Err == nil && more > 0 && used+more > share {
-		return full(command.TextMemoryFull, share)
+		return table.Full(command.TextMemoryFull, share)
 	}
 	return command.Result{}
 }
@@ -31,9 +28,9 @@ func (m *Machine) admit(s *session, op command.Op, body []byte) command.Result {
 // growth estimates the memory that a command would add, and returns the share that applies to it.
 func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, share uint64) {
 	if op.Ledger() {
-		return m.tasks.commandGrowth(s.id, op, in)
+		return m.tasks.Growth(s.ID, op, in)
 	}
-	size := allocated(uint64(len(in.Buf)))
+	size := table.Allocated(uint64(len(in.Buf)))
 	unless := func(exists bool, room uint64) uint64 {
 		if exists {
 			return 0
@@ -76,10 +73,10 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, shar
 
 // admitSession is admit for a new session.
 func (m *Machine) admitSession() command.Result {
-	if m.version < version.Second || len(m.sessions.byID) < alwaysAdmitted || m.storedMemory() < m.limit.SessionMemory() {
+	if m.ClusterVersion < version.Second || len(m.sessions.byID) < table.AlwaysAdmitted || m.storedMemory() < m.limit.SessionMemory() {
 		return command.Result{}
 	}
-	return full(command.TextMemoryFull, m.limit.SessionMemory())
+	return table.Full(command.TextMemoryFull, m.limit.SessionMemory())
 }
 
 func (m *Machine) txnGrowth(c *command.Txn) (more, share uint64) {
@@ -87,15 +84,15 @@ func (m *Machine) txnGrowth(c *command.Txn) (more, share uint64) {
 		return 0, 0
 	}
 	if g := m.keys.growth(c); g.bytes > 0 {
-		more = allocated(uint64(g.bytes)) + uint64(max(g.keys, 0))*keyMemory
+		more = table.Allocated(uint64(g.bytes)) + uint64(max(g.keys, 0))*keyMemory
 	}
 	for i := range c.Submits {
-		more += m.tasks.growth(&c.Submits[i])
+		more += m.tasks.SubmitGrowth(&c.Submits[i])
 	}
 	return more, m.limit.DataMemory()
 }
 
 // memoryShort reports whether there is no memory for more bytes that a running task reports.
 func (m *Machine) memoryShort(more int) bool {
-	return m.version >= version.Second && m.storedMemory()+uint64(more) > m.limit.LockMemory()
+	return m.ClusterVersion >= version.Second && m.storedMemory()+uint64(more) > m.limit.LockMemory()
 }

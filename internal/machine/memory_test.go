@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // fillers each return a command that makes one table larger.
@@ -78,7 +79,7 @@ func liveHeap() uint64 {
 const testMemory = 4 << 20
 
 func TestEveryTableStopsAtTheMemoryLimitAndTheHeapIsWithinIt(t *testing.T) {
-	for _, filler := range sortedKeys(fillers) {
+	for _, filler := range table.SortedKeys(fillers) {
 		t.Run(filler, func(t *testing.T) {
 			before := liveHeap()
 			c := newBulk(t, command.Bounds{Memory: testMemory})

@@ -138,7 +138,7 @@ func (e *explorer) replay(path []int) (*Machine, facts) {
 			f.token = held(m).token
 		}
 		e.judge(m, f, path)
-		if now := held(m); c.Session == 1 && others != nil && others.session.id == 2 {
+		if now := held(m); c.Session == 1 && others != nil && others.session.ID == 2 {
 			require.Same(e.t, others, now, "a command of session 1 freed the hold of session 2: %s", e.story(path))
 		}
 	}
@@ -172,7 +172,7 @@ func held(m *Machine) *request {
 }
 
 func holder(m *Machine) uint64 {
-	if h := held(m); h != nil && h.session.id == 1 {
+	if h := held(m); h != nil && h.session.ID == 1 {
 		return h.seq
 	}
 	return 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // names are all locks, or all elections, by their names. A name that nobody holds,
@@ -22,32 +23,32 @@ type names struct {
 	bytes  uint64               // of the names
 	probe  lock                 // what find asks the tree with
 
-	ranked heap[*lock] // those with a use, the longest line first
+	ranked table.Heap[*lock] // those with a use, the longest line first
 	idle   idleList
 	floor  command.Token // no token of a forgotten name is above it
 
-	saved barrier
+	saved table.Barrier
 }
 
 // idleList has the idle locks, the longest idle first.
 type idleList struct {
-	chain[lock]
+	table.List[lock]
 	n uint64
 }
 
 func (l *idleList) push(k *lock) {
-	l.chain.push(k, inIdle)
+	l.List.Push(k, inIdle)
 	k.listed = true
 	l.n++
 }
 
 func (l *idleList) remove(k *lock) {
-	l.chain.remove(k, inIdle)
+	l.List.Remove(k, inIdle)
 	k.listed = false
 	l.n--
 }
 
-func inIdle(k *lock) *links[lock] { return &k.use.idle }
+func inIdle(k *lock) *table.Links[lock] { return &k.use.idle }
 
 // of returns the names of a space, or nil if there is no such space: the number comes
 // from a sender.
@@ -119,7 +120,7 @@ func (l *locks) inUse(space command.Space, name string) *lock {
 	k := l.named(space, name)
 	l.changing(k)
 	if k.listed {
-		if prev := k.use.idle.prev; prev != nil {
+		if prev := k.use.idle.Prev; prev != nil {
 			l.changing(prev)
 		}
 		l.of(space).idle.remove(k)
@@ -141,7 +142,7 @@ func (l *locks) rest(k *lock) {
 	}
 	l.used(k)
 	n := l.of(k.space)
-	if last := n.idle.last; last != nil {
+	if last := n.idle.Last; last != nil {
 		l.changing(last)
 	}
 	n.idle.push(k)
@@ -153,11 +154,11 @@ func (l *locks) rest(k *lock) {
 // with 91 at least when it comes back, and so does every name that is new.
 func (n *names) trim(most uint64) {
 	for n.idle.n > most {
-		k := n.idle.first
-		n.saved.before(k)
+		k := n.idle.First
+		n.saved.BeforeWrite(k)
 		n.idle.remove(k)
 		n.floor = max(n.floor, k.last)
-		n.ranked.remove(k.use.rank)
+		n.ranked.Remove(k.use.rank)
 		n.byName.Delete(k)
 		n.bytes -= uint64(len(k.name))
 		k.gone = true
@@ -180,14 +181,14 @@ func (n *names) Fields(k *codec.Coder, l *locks, space command.Space) {
 	if k.Count(n.len()) == 0 {
 		return
 	}
-	tree, firstIdle := n.byName, n.idle.first
+	tree, firstIdle := n.byName, n.idle.First
 	if k.View != nil {
 		tree = tree.Clone() // copy-on-write
 	}
-	im := n.saved.freeze(k, func(k *codec.Coder, id codec.RecordID) (nextIdle any, inUse bool) {
+	im := n.saved.Freeze(k, func(k *codec.Coder, id codec.RecordID) (nextIdle any, inUse bool) {
 		one := id.Addr.(*lock)
 		if one.write(k); one.listed {
-			return one.use.idle.next, false
+			return one.use.idle.Next, false
 		}
 		return nil, true
 	})
@@ -211,7 +212,7 @@ func (n *names) Fields(k *codec.Coder, l *locks, space command.Space) {
 // lists look for them. An unused name that is not idle would never be forgotten.
 func (n *names) check(most uint64) error {
 	var seen uint64
-	for one := n.idle.first; one != nil; one = one.use.idle.next {
+	for one := n.idle.First; one != nil; one = one.use.idle.Next {
 		if !one.listed || !one.unused() || n.get(one.name) != one {
 			return fmt.Errorf("L2: %q is filed as idle and is not", one.name)
 		}
@@ -239,7 +240,7 @@ func (n *names) checkPlaces() error {
 			continue
 		case k.use == nil || n.ranked[k.use.rank] != k || k.use.line != k.waiting:
 			return fmt.Errorf("names: %q is waited for by %d and not ranked so", k.name, k.waiting)
-		case k.use.rank > 0 && k.before(n.ranked[(k.use.rank-1)/2]):
+		case k.use.rank > 0 && k.Less(n.ranked[(k.use.rank-1)/2]):
 			return fmt.Errorf("names: %q is ranked behind shorter lines", k.name)
 		}
 		ranked++

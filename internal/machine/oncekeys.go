@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -19,7 +20,7 @@ type onceKeys struct {
 	line  []*onceResult // the oldest first
 	bytes uint64
 	limit *command.Bounds
-	views sharing // of line
+	views table.SliceBarrier // of line
 }
 
 // In ns. A program that repeats a call after a crash does so within minutes;
@@ -52,11 +53,11 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 		return execute()
 	}
 	if why := c.OnceProblem(); why != "" {
-		return invalid("once key: " + why)
+		return table.Invalid("once key: " + why)
 	}
 	t.trim(a, onceKept, 0) // before the look: a result that is too old is not to be found
 	if r := t.byKey[c.Once.Key]; r != nil && r.older(a, onceKept) {
-		t.trim(&apply{m: a.m, applyStep: applyStep{shared: a.shared, clock: a.clock}}, onceKept, 0) // the budget ended before it
+		t.trim(&apply{m: a.m, Step: table.Step{Shared: a.Shared, Clock: a.Clock}}, onceKept, 0) // the budget ended before it
 	}
 	if r := t.byKey[c.Once.Key]; r != nil {
 		if string(r.Digest) != string(c.Once.Digest) {
@@ -71,7 +72,7 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	}
 	r := execute()
 	if r.Code == command.OK {
-		t.keep(&onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: cloned(c.Once.Digest)}, clock: a.clock, real: a.now(), result: r})
+		t.keep(&onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: table.Clone(c.Once.Digest)}, clock: a.Clock, real: a.Now(), result: r})
 	}
 	return r
 }
@@ -82,12 +83,12 @@ func (t *onceKeys) trim(a *apply, age uint64, more int) {
 	n := 0
 	for _, r := range t.line {
 		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceMemory()
-		if !r.older(a, age) || more > 0 && room || n >= 2 && !a.spend(workEvict) {
+		if !r.older(a, age) || more > 0 && room || n >= 2 && !a.Spend(table.WorkEvict) {
 			break
 		}
 		delete(t.byKey, r.Key)
 		t.bytes -= r.size()
-		if !t.views.shared() {
+		if !t.views.Shared() {
 			t.line[n] = nil // else the array keeps it alive
 		}
 		n++
@@ -97,7 +98,7 @@ func (t *onceKeys) trim(a *apply, age uint64, more int) {
 
 // older reports whether the result is past onceLeast, and at least so old in real time.
 func (r *onceResult) older(a *apply, age uint64) bool {
-	return a.clock-r.clock >= onceLeast && a.now()-min(a.now(), r.real) >= age
+	return a.Clock-r.clock >= onceLeast && a.Now()-min(a.Now(), r.real) >= age
 }
 
 // keep enters a result. Results come in the order of the cluster clock, so the line is
@@ -127,7 +128,7 @@ func (t *onceKeys) check(clock uint64) error {
 func (t *onceKeys) Fields(k *codec.Coder) {
 	n := k.Count(len(t.line))
 	if line := t.line; !k.Reading {
-		t.views.freeze(k)
+		t.views.Freeze(k)
 		k.Defer(func(k *codec.Coder) {
 			for i := 0; i < n && k.Yield(); i++ {
 				line[i].Fields(k)
@@ -142,7 +143,7 @@ func (t *onceKeys) Fields(k *codec.Coder) {
 			k.Fail("once key twice")
 			return
 		}
-		r.Digest, r.result.Body = cloned(r.Digest), cloned(r.result.Body)
+		r.Digest, r.result.Body = table.Clone(r.Digest), table.Clone(r.result.Body)
 		t.keep(r)
 	}
 }

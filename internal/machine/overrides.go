@@ -14,5 +14,5 @@ func (m *Machine) HasOtherLimit(name string, limit command.Limit) bool {
 // KeepRetentions raises the retentions that d would shorten to those in force, and reports whether
 // it has changed d. A worker may shorten a default retention while that keeps no task.
 func (m *Machine) KeepRetentions(d *command.Declaration) (changed bool) {
-	return m.tasks.keepRetentions(d)
+	return m.tasks.KeepRetentions(d)
 }

@@ -8,19 +8,19 @@ import "github.com/clatter-go/clatter/internal/command"
 // node is "" if the session is not open.
 func (m *Machine) SessionOwner(id command.SessionID) (node string, resumed bool) {
 	if s := m.sessions.open(id); s != nil {
-		return s.opening.node, s.boot > 0
+		return s.OpenedBy.Node, s.boot > 0
 	}
 	return "", false
 }
 
 // Unissued reports whether id may yet be given to a session or a task.
-func (m *Machine) Unissued(id uint64) bool { return id > m.numbered(m.ids) }
+func (m *Machine) Unissued(id uint64) bool { return id > m.WithIncarnation(m.IDs) }
 
 // OriginShared reports whether a node other than the given one has a session with that origin.
 func (m *Machine) OriginShared(origin uint64, node string) bool {
 	if o := m.sessions.origins[origin]; o != nil {
 		for _, s := range o.sessions {
-			if s.opening.node != node {
+			if s.OpenedBy.Node != node {
 				return true
 			}
 		}
@@ -29,7 +29,7 @@ func (m *Machine) OriginShared(origin uint64, node string) bool {
 }
 
 // QueueOf returns the queue of a task, or "" if there is no such task.
-func (m *Machine) QueueOf(id command.TaskID) string { return m.tasks.queueOf(id) }
+func (m *Machine) QueueOf(id command.TaskID) string { return m.tasks.QueueOf(id) }
 
 // Settled reports whether c will never be executed from now on, because its session has ended or
 // already has an answer for it.

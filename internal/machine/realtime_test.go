@@ -279,7 +279,7 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 func TestTheLastCorrectionThatARecordCanCountIsAppliedAndTheNextIsNot(t *testing.T) {
 	r := newTimedRig(t, version.Second)
 	for range math.MaxUint16 - 1 {
-		r.m.tasks.correctClock(0, 0, 0) // it covers no task
+		r.m.tasks.CorrectClock(0, 0, 0) // it covers no task
 	}
 	id := r.submit("q", command.TaskSpec{Delay: uint64(time.Hour)})
 	r.elect(20 * time.Minute)

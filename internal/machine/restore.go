@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -56,14 +57,14 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 	if c.At == 0 {
 		t.drop()
 		if c.Size > t.limit.Backup {
-			return full("bytes of a backup", t.limit.Backup)
+			return table.Full("bytes of a backup", t.limit.Backup)
 		}
-		if c.Size > t.limit.Memory && a.m.version >= version.Second {
-			return full(command.TextBackupTooLarge, t.limit.Memory)
+		if c.Size > t.limit.Memory && a.m.ClusterVersion >= version.Second {
+			return table.Full(command.TextBackupTooLarge, t.limit.Memory)
 		}
-		t.from, t.sum, t.size = s.id, c.Sum, c.Size
+		t.from, t.sum, t.size = s.ID, c.Sum, c.Size
 	}
-	if t.from != s.id || t.sum != c.Sum || t.size != c.Size || t.have != c.At {
+	if t.from != s.ID || t.sum != c.Sum || t.size != c.Size || t.have != c.At {
 		return command.Result{Code: command.Conflict, N: t.have}
 	}
 	if t.add(c.Data); t.have < t.size {
@@ -72,13 +73,13 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 	// Let go before it is looked at: whatever is wrong with it, nothing of it stays in the state.
 	whole := *t
 	t.drop()
-	old, err := whole.open(a.clock, a.m.version)
+	old, err := whole.open(a.Clock, a.m.ClusterVersion)
 	if err != nil { // whose words may differ from replica to replica; who sends it has looked before
-		return invalid("restore: it is no backup")
+		return table.Invalid("restore: it is no backup")
 	}
-	old.migrate(a.m.version, a.clock, a.wall)
-	if old.MemoryToRestore() > t.limit.Memory && a.m.version >= version.Second {
-		return full(command.TextBackupTooLarge, t.limit.Memory)
+	old.migrate(a.m.ClusterVersion, a.Clock, a.Wall)
+	if old.MemoryToRestore() > t.limit.Memory && a.m.ClusterVersion >= version.Second {
+		return table.Full(command.TextBackupTooLarge, t.limit.Memory)
 	}
 	return a.m.inherit(a, s, old)
 }
@@ -118,7 +119,7 @@ const (
 // other, and neither knows what the first has given out. Both would give the same tokens,
 // and a fence that both use could not tell their holders apart.
 func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
-	next := max(m.incarnation, old.incarnation) + 1
+	next := max(m.Incarnation, old.Incarnation) + 1
 	if next > maxIncarnation {
 		return 0
 	}
@@ -136,18 +137,18 @@ func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
 // hold stays taken until their owners have stopped to believe in it, and those
 // begin anew on the state that there is now. Watchers find their history gone.
 func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
-	next := m.nextIncarnation(old, a.wall)
+	next := m.nextIncarnation(old, a.Wall)
 	if next == 0 {
-		return full("incarnations", maxIncarnation)
+		return table.Full("incarnations", maxIncarnation)
 	}
 	// First of all, because the revisions below are numbered in it.
-	m.incarnation = next
+	m.Incarnation = next
 	m.inheritRealTime(a, old)
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
 	m.limits.recall(&old.limits)
-	m.tasks.undeclareAll(&a.applyStep)
-	old.tasks.retain(m.tasks, a.clock)
+	m.tasks.DropDeclarations(&a.Step)
+	old.tasks.KeepSettings(m.tasks, a.Clock)
 	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys
 	m.wire()
 	if m.MemoryLimit() != 0 { // it describes the present machines
@@ -155,21 +156,21 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	}
 	m.bound(a, &old.limit)
 	m.keys.renumber(m.anew)
-	m.rev = m.anew(old.rev) + 1
-	m.history.restart(m.rev)
-	a.tell(command.Event{Kind: command.EventRestored, Rev: m.rev})
-	for _, id := range sortedKeys(m.sessions.byID) {
-		if id != by.id {
+	m.LastRev = m.anew(old.LastRev) + 1
+	m.history.restart(m.LastRev)
+	a.Emit(command.Event{Kind: command.EventRestored, Rev: m.LastRev})
+	for _, id := range table.SortedKeys(m.sessions.byID) {
+		if id != by.ID {
 			m.sessions.mark(a, &command.EndSession{Session: id, Reason: "a backup was restored"})
 		}
 	}
-	return command.Result{Rev: m.rev}
+	return command.Result{Rev: m.LastRev}
 }
 
 // anew moves a revision of a backup into the present incarnation. They keep their order, and
 // none is equal to one that somebody has read before.
 func (m *Machine) anew(r command.Rev) command.Rev {
-	return command.Rev(m.numbered(uint64(r) & (1<<command.CounterBits - 1)))
+	return command.Rev(m.WithIncarnation(uint64(r) & (1<<command.CounterBits - 1)))
 }
 
 // renumber gives each key a revision of the present incarnation. It does not touch the
@@ -187,7 +188,7 @@ func (l *locks) recall(old *locks) {
 	for i := range old.names {
 		mine, theirs := &l.names[i], &old.names[i]
 		mine.floor = max(mine.floor, theirs.floor)
-		for k := theirs.idle.first; k != nil; k = k.use.idle.next {
+		for k := theirs.idle.First; k != nil; k = k.use.idle.Next {
 			if mine.get(k.name) != nil {
 				continue
 			}
@@ -202,13 +203,13 @@ func (l *locks) recall(old *locks) {
 // recall keeps the larger token of each resource.
 func (t *fences) recall(old *fences) {
 	for _, name := range old.deletedNames() {
-		t.saved.before(name)
+		t.saved.BeforeWrite(name)
 		if t.byName[name] == nil {
 			t.markDeleted(t.add(&fence{name: name}))
 		}
 	}
 	for name, f := range old.byName {
-		t.saved.before(name)
+		t.saved.BeforeWrite(name)
 		if t.byName[name] == nil {
 			t.add(&fence{name: name})
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 func init() {
@@ -31,7 +32,7 @@ func init() {
 		i, n := int(a.number(piece)), int(a.number(of))
 		c.At, c.Data = uint64(len(b)*(i-1)/n), b[len(b)*(i-1)/n:len(b)*i/n]
 		if a.has("damaged") {
-			c.Data = cloned(c.Data)
+			c.Data = table.Clone(c.Data)
 			c.Data[len(c.Data)/2] ^= 1
 		}
 		return command.OpRestore, c
@@ -90,10 +91,10 @@ func TestTwoClustersOfOneBackupGiveDifferentTokens(t *testing.T) {
 		require.Greater(t, next, last)
 		last = next
 		require.Equal(t, command.OK, b.bring(backup).Code)
-		require.Equal(t, 1001+uint64(hour), b.m.incarnation, "twice in an hour")
-		b.m.incarnation = maxIncarnation
+		require.Equal(t, 1001+uint64(hour), b.m.Incarnation, "twice in an hour")
+		b.m.Incarnation = maxIncarnation
 		before := b.m.keys
-		require.Equal(t, full("incarnations", maxIncarnation), b.bring(backup))
+		require.Equal(t, table.Full("incarnations", maxIncarnation), b.bring(backup))
 		require.Equal(t, before, b.m.keys)
 	}
 }
@@ -189,7 +190,7 @@ func TestARestoreStartsNothingBesideAWorkerOfBefore(t *testing.T) {
 	require.Len(t, given, 1)
 	require.Equal(t, command.OK, b.bring(backup).Code)
 	require.EqualValues(t, 7, statsOf(t, b.m, "q").Settings.MaxRunning)
-	until := b.m.sessions.open(b.ids[1]).deadline
+	until := b.m.sessions.open(b.ids[1]).Deadline
 
 	r, _ := b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1 << 50, Node: "other", Boot: 5, Nonce: 77})
 	b.ids = append(b.ids, command.SessionID(r.N))
@@ -208,9 +209,9 @@ func TestARestoreStartsNothingBesideAWorkerOfBefore(t *testing.T) {
 func TestABackupWithIdsOfTheFutureIsRefused(t *testing.T) {
 	for name, harm := range map[string]func(*Machine){
 		"a unique key of a task to come": func(m *Machine) {
-			m.ids--
+			m.IDs--
 		},
-		"ids that reach into the next incarnation": func(m *Machine) { m.ids = 1 << command.CounterBits },
+		"ids that reach into the next incarnation": func(m *Machine) { m.IDs = 1 << command.CounterBits },
 	} {
 		b := newRig(t, 1)
 		b.as(0, 1, command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Unique: "u", Window: 1 << 40}}})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // Only the holder frees a name early. Whoever else wants it free marks the hold as
@@ -26,23 +27,23 @@ type timer struct {
 	place int      // in locks.timers
 }
 
-// before orders timers that ring at one instant by what they are for, since the order in
+// Less orders timers that ring at one instant by what they are for, since the order in
 // which they were set does not survive a snapshot.
-func (x *timer) before(y *timer) bool {
+func (x *timer) Less(y *timer) bool {
 	return cmp.Or(
 		cmp.Compare(x.at, y.at), cmp.Compare(x.lock.space, y.lock.space), cmp.Compare(x.lock.name, y.lock.name),
 		cmp.Compare(x.session(), y.session()), cmp.Compare(x.seq(), y.seq()),
 	) < 0
 }
 
-func (x *timer) placed(i int) { x.place = i }
+func (x *timer) SetIndex(i int) { x.place = i }
 
 // session and seq name the hold of a timer; 0 for a delay.
 func (x *timer) session() command.SessionID {
 	if x.hold == nil {
 		return 0
 	}
-	return x.hold.session.id
+	return x.hold.session.ID
 }
 
 func (x *timer) seq() uint64 {
@@ -58,12 +59,12 @@ func (l *locks) arm(r *request, at uint64) {
 	more := r.fill()
 	l.disarm(more)
 	more.timer = &timer{at: at, lock: r.lock, hold: r}
-	l.timers.push(more.timer)
+	l.timers.Push(more.timer)
 }
 
 func (l *locks) disarm(more *details) {
 	if more.timer != nil {
-		l.timers.remove(more.timer.place)
+		l.timers.Remove(more.timer.place)
 		more.timer = nil
 	}
 }
@@ -74,11 +75,11 @@ func (l *locks) postpone(k *lock, until uint64) {
 	switch u := l.used(k); {
 	case u.delay == nil:
 		u.delay = &timer{at: until, lock: k}
-		l.timers.push(u.delay)
+		l.timers.Push(u.delay)
 		l.delays++
 	case u.delay.at < until:
 		u.delay.at = until
-		l.timers.fix(u.delay.place)
+		l.timers.Fix(u.delay.place)
 	}
 }
 
@@ -96,18 +97,18 @@ func (l *locks) next() (uint64, bool) {
 // ending or not: the process that would have to confirm that is gone.
 func (l *locks) due(a *apply) {
 	l.trimIdle(a)
-	for len(l.timers) > 0 && l.timers[0].at <= a.clock && a.spend(workLockTimers) {
+	for len(l.timers) > 0 && l.timers[0].at <= a.Clock && a.Spend(table.WorkLockTimers) {
 		switch x := l.timers[0]; {
 		case x.hold == nil: // a lock delay is over
-			l.timers.remove(0)
+			l.timers.Remove(0)
 			l.changing(x.lock)
 			x.lock.use.delay = nil
 			l.delays--
 			x.lock.grant(a, nil)
 			l.rest(x.lock)
-		case x.hold.session.ended:
+		case x.hold.session.Ended:
 			l.drop(a, x.hold)
-		case x.hold.awaitsHandover() && !x.hold.more.ending && x.hold.unaskedUntil() > a.clock: // a timer of the process before
+		case x.hold.awaitsHandover() && !x.hold.more.ending && x.hold.unaskedUntil() > a.Clock: // a timer of the process before
 			l.arm(x.hold, x.hold.unaskedUntil())
 		case x.hold.orphaned(): // of a process before, and the present one has not asked for it
 			x.hold.session.changing()
@@ -132,13 +133,13 @@ const (
 // give it back before. Where that has been told of very many already it waits its turn.
 func (l *locks) mark(a *apply, r *request, reason string) {
 	if len(r.session.notes) >= maxNotes {
-		l.arm(r, later(a.clock, second))
+		l.arm(r, table.Later(a.Clock, second))
 		return
 	}
-	l.arm(r, max(r.session.deadline, a.clock))
+	l.arm(r, max(r.session.Deadline, a.Clock))
 	r.more.ending = true
 	r.session.note(r.seq, command.Note{What: command.NoteEnding})
-	a.tell(command.Event{Kind: command.EventRevoked, Session: r.session.id, Seq: r.seq, N: 1, Body: []byte(reason)})
+	a.Emit(command.Event{Kind: command.EventRevoked, Session: r.session.ID, Seq: r.seq, N: 1, Body: []byte(reason)})
 }
 
 // take frees a hold without its owner, who may not know yet: a notice of its grant can be
@@ -164,7 +165,7 @@ func (s *session) noted() (all []command.Note) {
 	if len(s.notes) == 0 {
 		return nil // as mostly, and every renewal asks
 	}
-	for _, seq := range sortedKeys(s.notes) {
+	for _, seq := range table.SortedKeys(s.notes) {
 		all = append(all, s.notes[seq])
 	}
 	return all
@@ -174,14 +175,14 @@ func (s *session) noted() (all []command.Note) {
 // one session more notes than a renewal can carry.
 func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 	if len(c.Reason) > command.MaxLabel {
-		return invalid("revoke: reason is longer than 1 KiB")
+		return table.Invalid("revoke: reason is longer than 1 KiB")
 	}
 	l.purge(a, c.Space, c.Name)
 	k := l.lookup(c.Space, c.Name)
 	var holds []*request
 	if k != nil {
 		for h := k.holder; h != nil; h = h.next {
-			if !h.session.ended && (c.Token == 0 || h.token == c.Token) {
+			if !h.session.Ended && (c.Token == 0 || h.token == c.Token) {
 				holds = append(holds, h.whole())
 			}
 		}
@@ -195,8 +196,8 @@ func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 		if _, noted := s.notes[r.seq]; noted {
 			continue
 		}
-		if more[s.id]++; len(s.notes)+more[s.id] > maxNotes {
-			return full("holds of one session that are being revoked", maxNotes)
+		if more[s.ID]++; len(s.notes)+more[s.ID] > maxNotes {
+			return table.Full("holds of one session that are being revoked", maxNotes)
 		}
 	}
 	for _, r := range holds {
@@ -212,12 +213,12 @@ func (l *locks) demand(a *apply, r *request, c *command.Revoke) {
 	case c.Unsafe:
 		r.fill().lockDelay = 0 // at once
 		l.take(a, r)
-		a.tell(command.Event{Kind: command.EventRevoked, Session: r.session.id, Seq: r.seq, N: 1, Body: cloned([]byte(c.Reason))})
+		a.Emit(command.Event{Kind: command.EventRevoked, Session: r.session.ID, Seq: r.seq, N: 1, Body: table.Clone([]byte(c.Reason))})
 	case r.detail().ending:
 	case c.Grace == 0:
 		l.mark(a, r, c.Reason)
 	default:
-		more, at := r.fill(), later(a.clock, c.Grace)
+		more, at := r.fill(), table.Later(a.Clock, c.Grace)
 		if more.wanted == 0 || more.wanted > at {
 			more.wanted, more.reason = at, c.Reason
 		}
@@ -234,7 +235,7 @@ func (l *locks) remind(a *apply, r *request) {
 	if x := r.more.timer; x == nil || x.at > at { // its longest time may be over sooner
 		l.arm(r, at)
 	}
-	a.tell(command.Event{Kind: command.EventRevoked, Session: r.session.id, Seq: r.seq, Body: []byte(r.more.reason)})
+	a.Emit(command.Event{Kind: command.EventRevoked, Session: r.session.ID, Seq: r.seq, Body: []byte(r.more.reason)})
 }
 
 // transfer makes a candidate the next leader and ends the hold of the present one. The
@@ -245,11 +246,11 @@ func (l *locks) transfer(a *apply, c *command.Transfer) command.Result {
 	if k == nil {
 		return command.Result{Code: command.NotFound}
 	}
-	if h := k.holder; h != nil && h.session.opening.node == c.Node {
+	if h := k.holder; h != nil && h.session.OpenedBy.Node == c.Node {
 		return command.Result{Token: h.token}
 	}
 	r := k.first
-	for r != nil && (r.void() || r.session.opening.node != c.Node) {
+	for r != nil && (r.void() || r.session.OpenedBy.Node != c.Node) {
 		r = r.next
 	}
 	if r == nil {
@@ -262,5 +263,5 @@ func (l *locks) transfer(a *apply, c *command.Transfer) command.Result {
 	if h := k.holder; h != nil && !h.detail().ending {
 		l.mark(a, h, "leadership goes to "+c.Node)
 	}
-	return command.Result{Token: k.last, N: 1, Rev: a.m.rev}
+	return command.Result{Token: k.last, N: 1, Rev: a.m.LastRev}
 }

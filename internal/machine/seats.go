@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A voter is replaced in three changes, while a majority votes at any moment:
@@ -183,7 +184,7 @@ func (t *seats) durable() bool {
 // checkVoters says what is wrong with a set of seats.
 func checkVoters(all map[uint64]command.Seat) error {
 	names := map[string]bool{}
-	for _, id := range sortedKeys(all) {
+	for _, id := range table.SortedKeys(all) {
 		s := all[id]
 		if s.Voter && names[s.Name] {
 			return fmt.Errorf("machine: V1: %q would vote twice", s.Name)

@@ -38,19 +38,19 @@ func (m *Machine) sections() []section {
 		{32, version.Second, m.sessions.handoverFields},
 		{5, version.First, m.keys.Fields},
 		{6, version.First, m.counters.Fields},
-		{31, version.Second, m.tasks.outcomeFields},
+		{31, version.Second, m.tasks.OutcomeFields},
 		{7, version.First, m.tasks.Fields},
 		{8, version.First, m.fences.Fields},
 		{9, version.First, m.limits.Fields},
 		{10, version.First, m.arrival.Fields},
 		{11, version.First, m.seats.Fields},
 		{12, version.First, m.onceKeys.Fields},
-		{13, version.Second, m.real.Fields},
-		{14, version.Second, m.tasks.earlyPauseFields},
+		{13, version.Second, m.Real.Fields},
+		{14, version.Second, m.tasks.EarlyPauseFields},
 		{19, version.Second, m.locks.reserved.Fields},
-		{15, version.Second, m.tasks.declarationFields},
-		{16, version.Second, m.tasks.turnFields},
-		{33, version.Second, m.tasks.correctionFields},
+		{15, version.Second, m.tasks.DeclarationFields},
+		{16, version.Second, m.tasks.TurnFields},
+		{33, version.Second, m.tasks.CorrectionFields},
 	}
 }
 
@@ -62,13 +62,13 @@ func (m *Machine) Fields(k *codec.Coder) {
 	k.Shift.Rebase(&m.clock)
 	k.Int64(&m.wall)
 	k.Uint64(&m.hash)
-	k.Uint64((*uint64)(&m.rev))
-	k.Uint64(&m.incarnation)
-	k.Uint64(&m.ids)
-	tagged := m.version >= version.TaggedSnapshots
+	k.Uint64((*uint64)(&m.LastRev))
+	k.Uint64(&m.Incarnation)
+	k.Uint64(&m.IDs)
+	tagged := m.ClusterVersion >= version.TaggedSnapshots
 	for _, s := range m.sections() {
 		switch {
-		case s.since > m.version || k.Err != nil:
+		case s.since > m.ClusterVersion || k.Err != nil:
 		case k.Reading:
 			s.read(k, tagged)
 		default:

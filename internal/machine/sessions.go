@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // How long a session lasts
@@ -36,25 +37,17 @@ type sessions struct {
 	restarted []*origin  // that have former sessions
 
 	byID      map[command.SessionID]*session
-	opened    map[opening]*session
+	opened    map[table.OpenRequest]*session
 	origins   map[uint64]*origin
-	deadlines heap[*session] // see order
-	parts     []part         // what hangs on sessions, in the order in which it is taken down
-	answers   uint64         // weight of all windows, as sum of session.counted
+	deadlines table.Heap[*session] // see order
+	parts     []part               // what hangs on sessions, in the order in which it is taken down
+	answers   uint64               // weight of all windows, as sum of session.counted
 	limit     *command.Bounds
-	saved     *barrier
+	saved     *table.Barrier
 }
 
 func newSessions() sessions {
-	return sessions{byID: map[command.SessionID]*session{}, opened: map[opening]*session{}, origins: map[uint64]*origin{}, saved: &barrier{}}
-}
-
-// opening names the OpenSession that made a session, so that its copies find it. Without
-// that an answer that got lost would leave a session behind that nobody knows of, and
-// that holds nothing but a place in the table until it expires.
-type opening struct {
-	node        string
-	boot, nonce uint64
+	return sessions{byID: map[command.SessionID]*session{}, opened: map[table.OpenRequest]*session{}, origins: map[uint64]*origin{}, saved: &table.Barrier{}}
 }
 
 // origin is a data directory that open sessions were opened from. They are of its latest
@@ -65,27 +58,9 @@ type origin struct {
 	former   []command.SessionID // of earlier boots, in order; nil if none is left
 }
 
-// sessionCore is the part of a session that the task table uses.
-type sessionCore struct {
-	id      command.SessionID
-	opening opening // or the Resume that it was resumed by last
-	ttl     uint64  // ns
-
-	deadline uint64 // cluster time: from here on an Expire may end it
-	ending   string // why nothing extends it any more; "" if something does
-	ended    bool   // not open any more; between commands it is among the remains
-	crashed  bool   // of one that has ended: its owner did not ask for that
-	oneClaim bool   // likewise: it had exactly one claim
-
-	// Counts of what its owner was told by events, which may be lost. They are in the answer
-	// to every renewal: an owner that knows of less asks for what it has missed.
-	assigned uint64 // tasks it was ever given; counted by tasks
-	cancels  uint64 // of tasks that it ran; counted by tasks
-}
-
 // session is one open session.
 type session struct {
-	sessionCore
+	table.Session
 	origin uint64 // the directory of its node; 0 is none
 	since  int64  // wall clock, for people
 	heir          // who may resume it
@@ -99,7 +74,7 @@ type session struct {
 	// By the sequence of an Acquire: holds and waits, which tie and untie alone change, and
 	// what its owner must be told until it confirms.
 	requests map[uint64]*request
-	bySeq    chain[request] // the same, in order
+	bySeq    table.List[request] // the same, in order
 	handover handover
 	waits    int // how many of the requests are not held yet
 	notes    map[uint64]command.Note
@@ -107,18 +82,18 @@ type session struct {
 	place int    // in sessions.deadlines
 	due   uint64 // where it stands there: its deadline, or an earlier one
 
-	saved *barrier // that of the table
+	saved *table.Barrier // that of the table
 }
 
-func (s *session) before(t *session) bool {
-	return s.due < t.due || s.due == t.due && s.id < t.id
+func (s *session) Less(t *session) bool {
+	return s.due < t.due || s.due == t.due && s.ID < t.ID
 }
 
-func (s *session) placed(i int) { s.place = i }
+func (s *session) SetIndex(i int) { s.place = i }
 
 // open returns the session if it is open, else nil.
 func (t *sessions) open(id command.SessionID) *session {
-	if s := t.byID[id]; s != nil && !s.ended {
+	if s := t.byID[id]; s != nil && !s.Ended {
 		return s
 	}
 	return nil
@@ -128,52 +103,52 @@ func (t *sessions) open(id command.SessionID) *session {
 // the table is full by now.
 func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 	if why := command.NameProblem(c.Node); why != "" {
-		return invalid("open session: node " + why)
+		return table.Invalid("open session: node " + why)
 	}
 	if c.TTL == 0 {
-		return invalid("open session: the TTL is 0")
+		return table.Invalid("open session: the TTL is 0")
 	}
 	if len(c.Seal) != 0 && len(c.Seal) != sealSize {
-		return invalid("open session: the seal is none")
+		return table.Invalid("open session: the seal is none")
 	}
-	key := opening{c.Node, c.Boot, c.Nonce}
+	key := table.OpenRequest{Node: c.Node, Boot: c.Boot, Nonce: c.Nonce}
 	if s := t.opened[key]; s != nil {
-		return command.Result{N: uint64(s.id)}
+		return command.Result{N: uint64(s.ID)}
 	}
 	if !t.replace(a, c.Origin, c.Boot) {
 		return command.Result{Code: command.Stale} // from a process that its own successor has replaced
 	}
 	if uint64(len(t.byID)) >= t.limit.Sessions {
-		return full("sessions", t.limit.Sessions)
+		return table.Full("sessions", t.limit.Sessions)
 	}
 	if r := a.m.admitSession(); r.Code != command.OK {
 		return r
 	}
-	s := &session{sessionCore: sessionCore{id: command.SessionID(a.m.mint()), opening: key, ttl: c.TTL}, origin: c.Origin, since: a.wall}
+	s := &session{Session: table.Session{ID: command.SessionID(a.m.NewID()), OpenedBy: key, TTL: c.TTL}, origin: c.Origin, since: a.Wall}
 	s.seal, s.window.floor = string(c.Seal), 1
 	s.begins(a)
 	t.insert(s)
-	a.m.tasks.opened(c.Node, c.Boot)
-	return command.Result{N: uint64(s.id)}
+	a.m.tasks.SessionOpened(c.Node, c.Boot)
+	return command.Result{N: uint64(s.ID)}
 }
 
 // insert enters a session in all places where something looks for it; remove undoes it.
 func (t *sessions) insert(s *session) {
 	s.saved = t.saved
-	t.byID[s.id] = s
-	t.opened[s.opening] = s
-	s.due = s.deadline
-	t.deadlines.push(s)
+	t.byID[s.ID] = s
+	t.opened[s.OpenedBy] = s
+	s.due = s.Deadline
+	t.deadlines.Push(s)
 	t.weigh(s)
 	if s.origin == 0 {
 		return
 	}
 	o := t.origins[s.origin]
 	if o == nil {
-		o = &origin{id: s.origin, boot: s.opening.boot, sessions: map[command.SessionID]*session{}}
+		o = &origin{id: s.origin, boot: s.OpenedBy.Boot, sessions: map[command.SessionID]*session{}}
 		t.origins[s.origin] = o
 	}
-	o.sessions[s.id] = s
+	o.sessions[s.ID] = s
 }
 
 // remove takes a session out of the table. Unless it is inserted again at once, as by a
@@ -182,9 +157,9 @@ func (t *sessions) insert(s *session) {
 func (t *sessions) remove(s *session) {
 	t.answers -= s.counted
 	s.counted = 0
-	delete(t.byID, s.id)
-	delete(t.opened, s.opening)
-	t.deadlines.remove(s.place)
+	delete(t.byID, s.ID)
+	delete(t.opened, s.OpenedBy)
+	t.deadlines.Remove(s.place)
 	t.detach(s)
 }
 
@@ -195,41 +170,31 @@ func (t *sessions) remove(s *session) {
 func (t *sessions) order(clock uint64) {
 	for len(t.deadlines) > 0 {
 		s := t.deadlines[0]
-		if s.due == s.deadline || s.due > later(clock, second) {
+		if s.due == s.Deadline || s.due > table.Later(clock, second) {
 			return
 		}
-		s.due = s.deadline
-		t.deadlines.fix(0)
+		s.due = s.Deadline
+		t.deadlines.Fix(0)
 	}
 }
 
 // detach takes a session from its directory.
 func (t *sessions) detach(s *session) {
 	if o := t.origins[s.origin]; o != nil {
-		if delete(o.sessions, s.id); len(o.sessions) == 0 {
+		if delete(o.sessions, s.ID); len(o.sessions) == 0 {
 			delete(t.origins, s.origin)
 			t.forgetFormer(o)
 		}
 	}
 }
 
-// lease is how long a renewal at clock lasts: a tenth longer than the holder
-// believes, who on its side stops a tenth earlier.
-func (s *sessionCore) lease(clock uint64) uint64 { return later(clock, later(s.ttl, s.ttl/10)) }
-
 // begins begins the lease of a session anew, unless it is ending: whoever ended it waits
 // for the deadline as it stood then.
 func (s *session) begins(a *apply) {
 	s.changing()
-	if s.ending == "" {
-		s.deadline = s.lease(a.clock)
+	if s.Ending == "" {
+		s.Deadline = s.LeaseEnd(a.Clock)
 	}
-}
-
-// silent reports whether the next renewal is late by half an interval. The owner may live and go on with
-// what it has, but is given nothing more: what goes to a dead one waits for the end of its lease.
-func (s *sessionCore) silent(clock uint64) bool {
-	return s.deadline < s.lease(clock-min(clock, command.Interval(s.ttl)*3/2))
 }
 
 // renew answers a KeepAlive. It is answered here, at apply, and nowhere else: an answer
@@ -246,23 +211,23 @@ func (t *sessions) renew(a *apply, c *command.KeepAlive) command.Result {
 		t.extend(a, s)
 		answer.States[i] = s.state()
 	}
-	t.order(a.clock)
+	t.order(a.Clock)
 	return command.Result{Body: command.Encode(&answer)}
 }
 
 // extend counts a sign of life of a session's owner.
 func (t *sessions) extend(a *apply, s *session) {
-	late := s.silent(a.clock)
+	late := s.Silent(a.Clock)
 	s.begins(a)
 	if late {
-		a.m.tasks.heard(s.id)
+		a.m.tasks.SessionRenewed(s.ID)
 	}
 }
 
 // state is what the owner of a session learns with each renewal.
 func (s *session) state() command.SessionState {
 	return command.SessionState{
-		Open: s.ending == "", Grants: s.grants, Assigned: s.assigned, Cancels: s.cancels, Ended: s.ending, Notes: s.noted(),
+		Open: s.Ending == "", Grants: s.grants, Assigned: s.Assigned, Cancels: s.Cancels, Ended: s.Ending, Notes: s.noted(),
 	}
 }
 
@@ -273,8 +238,8 @@ func (s *session) state() command.SessionState {
 func (t *sessions) expire(a *apply, c *command.Expire) command.Result {
 	var n uint64
 	for range c.Limit {
-		t.order(a.clock)
-		if len(t.deadlines) == 0 || t.deadlines[0].due > a.clock || t.endedEnough(a) {
+		t.order(a.Clock)
+		if len(t.deadlines) == 0 || t.deadlines[0].due > a.Clock || t.endedEnough(a) {
 			break
 		}
 		t.end(a, t.deadlines[0], true)
@@ -288,15 +253,15 @@ func (t *sessions) expire(a *apply, c *command.Expire) command.Result {
 // handed back. What is too much for one entry is left to later ones; see sessions_cleanup.go.
 func (t *sessions) end(a *apply, s *session, crashed bool) {
 	s.changing()
-	s.ended = true
+	s.Ended = true
 	t.stopHandover(s)
-	a.tell(command.Event{Kind: command.EventClosed, Session: s.id})
+	a.Emit(command.Event{Kind: command.EventClosed, Session: s.ID})
 	if !t.endsWhole(a, s) {
 		t.leaveRemains(a, s, crashed)
 		return
 	}
 	for _, p := range t.parts {
-		p.ended(a, s.id, crashed)
+		p.ended(a, s.ID, crashed)
 	}
 	t.remove(s)
 }
@@ -319,14 +284,14 @@ func (t *sessions) Fields(k *codec.Coder) {
 	n := k.Count(len(t.byID))
 	if !k.Reading {
 		all := append([]*session(nil), t.deadlines...)
-		im := t.saved.freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { id.Addr.(*session).Fields(k); return nil, true })
+		im := t.saved.Freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { id.Addr.(*session).Fields(k); return nil, true })
 		k.Defer(func(k *codec.Coder) {
-			k.Unlocked(func() { sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id }) })
+			k.Unlocked(func() { sort.Slice(all, func(i, j int) bool { return all[i].ID < all[j].ID }) })
 			var newest command.SessionID
 			if n > 0 {
-				newest = all[n-1].id
+				newest = all[n-1].ID
 			}
-			im.Newer = func(id codec.RecordID) bool { return id.Addr.(*session).id > newest }
+			im.Newer = func(id codec.RecordID) bool { return id.Addr.(*session).ID > newest }
 			for i := 0; i < n && k.Yield(); i++ {
 				im.Write(k, codec.RecordID{Addr: all[i]})
 			}
@@ -336,7 +301,7 @@ func (t *sessions) Fields(k *codec.Coder) {
 	for i := 0; i < n && k.Err == nil; i++ {
 		s := &session{}
 		s.Fields(k)
-		if k.Err == nil && t.byID[s.id] != nil {
+		if k.Err == nil && t.byID[s.ID] != nil {
 			k.Fail("session twice")
 			return
 		}
@@ -346,19 +311,19 @@ func (t *sessions) Fields(k *codec.Coder) {
 
 // Fields leaves out requests: locks puts them back.
 func (s *session) Fields(k *codec.Coder) {
-	k.Uint64((*uint64)(&s.id))
-	k.String(&s.opening.node)
-	k.Uint64(&s.opening.boot)
-	k.Uint64(&s.opening.nonce)
-	k.Uint64(&s.ttl)
+	k.Uint64((*uint64)(&s.ID))
+	k.String(&s.OpenedBy.Node)
+	k.Uint64(&s.OpenedBy.Boot)
+	k.Uint64(&s.OpenedBy.Nonce)
+	k.Uint64(&s.TTL)
 	k.Uint64(&s.origin)
 	k.Int64(&s.since)
-	k.Uint64(&s.deadline)
-	k.String(&s.ending)
+	k.Uint64(&s.Deadline)
+	k.String(&s.Ending)
 	s.heir.Fields(k)
 	k.Uint64(&s.grants)
-	k.Uint64(&s.assigned)
-	k.Uint64(&s.cancels)
+	k.Uint64(&s.Assigned)
+	k.Uint64(&s.Cancels)
 	s.window.Fields(k)
 	notes := s.noted()
 	codec.List(k, &notes)
@@ -373,16 +338,23 @@ func (s *session) Fields(k *codec.Coder) {
 // before or nodes that it has lent tasks to, the session is left to expire then.
 func (t *sessions) close(a *apply, s *session, c *command.CloseSession) command.Result {
 	s.changing()
-	if s.alone <= a.clock || s.seal == "" && a.m.tasks.claimsOf(s.id, 1) == 0 {
+	if s.alone <= a.Clock || s.seal == "" && a.m.tasks.CountClaims(s.ID, 1) == 0 {
 		t.end(a, s, c.Lost)
 		return command.Result{}
 	}
-	if s.ending == "" {
-		s.ending = "closed"
+	if s.Ending == "" {
+		s.Ending = "closed"
 	}
-	a.m.tasks.retire(s.id)
-	s.deadline = s.alone
-	s.due = s.deadline
-	t.deadlines.fix(s.place)
+	a.m.tasks.SessionEnding(s.ID)
+	s.Deadline = s.alone
+	s.due = s.Deadline
+	t.deadlines.Fix(s.place)
 	return command.Result{}
+}
+
+// changing is the write barrier of a session.
+func (s *session) changing() {
+	if s.saved != nil {
+		s.saved.BeforeWrite(s)
+	}
 }

@@ -1,5 +1,7 @@
 package machine
 
+import "github.com/clatter-go/clatter/internal/machine/internal/table"
+
 // The waits of a session end at once when it is suspended or resumed. If they are too many for one
 // entry, the rest stay in their queues until later entries remove them. Like those of an ended session,
 // they are never granted, and a command for the name removes them first.
@@ -7,26 +9,26 @@ package machine
 // void reports whether a hold or wait only awaits its removal.
 func (r *request) void() bool {
 	s := r.session
-	return s.ended || s.handover.waits != 0 && !r.held() && (s.suspended || r.orphaned())
+	return s.Ended || s.handover.waits != 0 && !r.held() && (s.suspended || r.orphaned())
 }
 
 // abandon ends the waits of a session and leaves it its holds. continueHandover must follow.
 func (l *locks) abandon(a *apply, s *session) {
 	switch {
 	case s.waits == 0:
-	case a.allowed == 0:
+	case a.Allowed == 0:
 		for _, r := range l.withdrawAll(s) {
 			l.settle(a, r)
 		}
 	default:
-		s.handover.waits = s.bySeq.last.seq // waits are mostly the newest requests
+		s.handover.waits = s.bySeq.Last.seq // waits are mostly the newest requests
 	}
 }
 
 // removeAbandoned removes void waits while the budget lasts, and reports whether all are gone.
 func (l *locks) removeAbandoned(a *apply, s *session) bool {
 	for h := &s.handover; h.waits != 0 && s.waits > 0; {
-		if !a.spend(workHandover) {
+		if !a.Spend(table.WorkHandover) {
 			return false
 		}
 		if r := s.requests[h.waits]; r.void() {
@@ -41,7 +43,7 @@ func (l *locks) removeAbandoned(a *apply, s *session) bool {
 
 // stepBack moves the search for void waits past a request.
 func (h *handover) stepBack(r *request) {
-	if h.waits = 0; r.siblings.prev != nil {
-		h.waits = r.siblings.prev.seq
+	if h.waits = 0; r.siblings.Prev != nil {
+		h.waits = r.siblings.Prev.seq
 	}
 }

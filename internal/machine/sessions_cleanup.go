@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A session that has more than one entry may clean up ends at once all the same, and leaves its
@@ -35,7 +36,7 @@ func (r *remains) add(s *session) {
 	if r.byID == nil {
 		r.byID = map[command.SessionID]*session{}
 	}
-	r.byID[s.id] = s
+	r.byID[s.ID] = s
 	r.turns = append(r.turns, s)
 }
 
@@ -59,37 +60,37 @@ func (t *sessions) each(do func(*session)) {
 
 // endsWhole reports whether the entry can clean up all that a session has, and counts that work.
 func (t *sessions) endsWhole(a *apply, s *session) bool {
-	if a.allowed == 0 {
+	if a.Allowed == 0 {
 		return true
 	}
-	spent, slice := &a.spent[workEnding], t.limit.BatchSize()
-	most := max(a.allowed-*spent, 0)
+	spent, slice := &a.Spent[table.WorkEnding], t.limit.BatchSize()
+	most := max(a.Allowed-*spent, 0)
 	if *spent < endingSlices*slice {
 		most = max(most, slice/smallSession)
 	}
-	n := len(s.requests) + len(a.m.fences.runs[s.id]) + a.m.tasks.claimsOf(s.id, most+1)
+	n := len(s.requests) + len(a.m.fences.runs[s.ID]) + a.m.tasks.CountClaims(s.ID, most+1)
 	if n <= most {
-		n += len(a.m.keys.of(s.id, most+1-n))
+		n += len(a.m.keys.of(s.ID, most+1-n))
 	}
-	*spent += 1 + min(n, most) + a.m.tasks.queuesOf(s.id)
+	*spent += 1 + min(n, most) + a.m.tasks.CountQueues(s.ID)
 	return n <= most
 }
 
 // endedEnough reports whether the entry should end no more sessions.
 func (t *sessions) endedEnough(a *apply) bool {
-	return a.allowed != 0 && a.spent[workEnding] >= 2*endingSlices*t.limit.BatchSize()
+	return a.Allowed != 0 && a.Spent[table.WorkEnding] >= 2*endingSlices*t.limit.BatchSize()
 }
 
 // leaveRemains ends a session and does only the cleanup that does not grow with what it has.
 func (t *sessions) leaveRemains(a *apply, s *session, crashed bool) {
 	m := a.m
-	s.crashed = crashed
-	m.tasks.abandon(&a.applyStep, &s.sessionCore)
-	m.arrival.ended(a, s.id, crashed)
+	s.Crashed = crashed
+	m.tasks.DeferCleanup(&a.Step, &s.Session)
+	m.arrival.ended(a, s.ID, crashed)
 	t.remove(s)
 	s.window, s.notes = window{}, nil
 	t.remains.add(s)
-	a.behind = true
+	a.Behind = true
 }
 
 func (t *sessions) next() (uint64, bool) {
@@ -104,43 +105,43 @@ func (t *sessions) due(a *apply) {
 	if len(r.turns) > 0 && len(r.turns[0].requests) > 0 {
 		a.m.locks.purgeContended(a)
 	}
-	for len(r.turns) > 0 && a.spend(workCleanup) {
+	for len(r.turns) > 0 && a.Spend(table.WorkCleanup) {
 		s := r.turns[0]
 		r.turns[0], r.turns = nil, r.turns[1:]
 		if a.m.cleanUp(a, s) {
-			delete(r.byID, s.id)
+			delete(r.byID, s.ID)
 		} else {
 			r.turns = append(r.turns, s)
 		}
 	}
-	a.m.tasks.settle(&a.applyStep)
+	a.m.tasks.Settle(&a.Step)
 }
 
 // cleanUp gives an ended session one turn, whose first record is paid for. It reports whether nothing is left.
 func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 	n := 0
-	more := func() bool { n++; return n == 1 || n <= cleanupTurn && a.spend(workCleanup) }
+	more := func() bool { n++; return n == 1 || n <= cleanupTurn && a.Spend(table.WorkCleanup) }
 	if s.runs == nil {
-		s.runs = sortedKeys(m.fences.runs[s.id])
+		s.runs = table.SortedKeys(m.fences.runs[s.ID])
 	}
 	for ; len(s.runs) > 0; s.runs = s.runs[1:] {
 		if !more() {
 			return false
 		}
-		m.fences.leave(a, m.fences.runs[s.id][s.runs[0]])
+		m.fences.leave(a, m.fences.runs[s.ID][s.runs[0]])
 	}
-	for s.bySeq.first != nil {
+	for s.bySeq.First != nil {
 		if !more() {
 			return false
 		}
-		told := len(a.out.Events)
-		m.locks.drop(a, s.bySeq.first)
-		a.spent[workCleanup] += len(a.out.Events) - told // one release may admit many readers
+		told := len(a.Out.Events)
+		m.locks.drop(a, s.bySeq.First)
+		a.Spent[table.WorkCleanup] += len(a.Out.Events) - told // one release may admit many readers
 	}
-	if !m.tasks.cleanUp(&a.applyStep, &s.sessionCore, more) {
+	if !m.tasks.CleanUp(&a.Step, &s.Session, more) {
 		return false
 	}
-	for _, r := range m.keys.of(s.id, cleanupTurn+1) {
+	for _, r := range m.keys.of(s.ID, cleanupTurn+1) {
 		if !more() {
 			return false
 		}
@@ -155,15 +156,15 @@ func (r *remains) Fields(k *codec.Coder) {
 	for i := 0; i < n && k.Err == nil; i++ {
 		var s *session
 		if k.Reading {
-			s = &session{sessionCore: sessionCore{ended: true}}
+			s = &session{Session: table.Session{Ended: true}}
 		} else {
 			s = r.turns[i]
 		}
-		k.Uint64((*uint64)(&s.id))
-		k.String(&s.opening.node)
+		k.Uint64((*uint64)(&s.ID))
+		k.String(&s.OpenedBy.Node)
 		k.Uint64(&s.boot)
-		k.Bool(&s.crashed)
-		k.Bool(&s.oneClaim)
+		k.Bool(&s.Crashed)
+		k.Bool(&s.OneClaim)
 		if k.Reading {
 			r.add(s)
 		}
@@ -173,8 +174,8 @@ func (r *remains) Fields(k *codec.Coder) {
 // checkRemains verifies that no session is there twice. last is the last id that was minted.
 func (t *sessions) checkRemains(last command.SessionID) error {
 	for _, s := range t.remains.turns {
-		if s.id == 0 || s.id > last || t.byID[s.id] != nil || t.remains.byID[s.id] != s {
-			return fmt.Errorf("L3: ended session %x is out of place", uint64(s.id))
+		if s.ID == 0 || s.ID > last || t.byID[s.ID] != nil || t.remains.byID[s.ID] != s {
+			return fmt.Errorf("L3: ended session %x is out of place", uint64(s.ID))
 		}
 	}
 	return nil

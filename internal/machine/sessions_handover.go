@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A Resume passes on as many holds as its entry may, and later entries pass on the rest. Those are
@@ -28,8 +29,8 @@ func (r *request) awaitsHandover() bool {
 
 // skip moves a handover past its next hold.
 func (h *handover) skip(r *request) {
-	if h.from = 0; r.siblings.next != nil && r.siblings.next.orphaned() {
-		h.from = r.siblings.next.seq
+	if h.from = 0; r.siblings.Next != nil && r.siblings.Next.orphaned() {
+		h.from = r.siblings.Next.seq
 	}
 }
 
@@ -51,7 +52,7 @@ func (l *locks) handOver(a *apply, s *session) bool {
 		return false
 	}
 	for s.handover.from != 0 {
-		if !a.spend(workHandover) {
+		if !a.Spend(table.WorkHandover) {
 			return false
 		}
 		r := s.requests[s.handover.from]
@@ -84,7 +85,7 @@ func (t *sessions) handoverFields(k *codec.Coder) {
 		var id command.SessionID
 		h := handover{listed: true}
 		if !k.Reading {
-			id, h = t.resumed[i].id, t.resumed[i].handover
+			id, h = t.resumed[i].ID, t.resumed[i].handover
 		}
 		k.Uint64((*uint64)(&id))
 		k.Uint64(&h.waits)

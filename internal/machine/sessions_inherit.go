@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // asked returns what Acquire seq became, if it still holds or waits and is one of the
@@ -24,10 +25,10 @@ func (s *session) asked(seq uint64) *request {
 func (l *locks) inherit(a *apply, s *session) {
 	l.sessions.stopHandover(s)
 	l.abandon(a, s)
-	if s.bySeq.first == nil {
+	if s.bySeq.First == nil {
 		return
 	}
-	s.handover.from, s.handover.until = s.bySeq.first.seq, later(max(s.alone, a.clock), s.ttl)
+	s.handover.from, s.handover.until = s.bySeq.First.seq, table.Later(max(s.alone, a.Clock), s.TTL)
 	l.continueHandover(a, s)
 }
 
@@ -45,7 +46,7 @@ func (l *locks) inheritHold(a *apply, r *request) {
 		if p.shared && k.holder.next != nil {
 			continue // readers who are together have one token
 		}
-		p.token, p.since = k.draw(a), a.wall
+		p.token, p.since = k.draw(a), a.Wall
 		k.unseat(p)
 		k.seat(p) // behind those with lower tokens
 		k.observed(a)
@@ -104,7 +105,7 @@ func (l *locks) reclaim(a *apply, r *request, c *command.Acquire) command.Result
 	was := uint64(len(more.label) + len(more.value))
 	will := uint64(len(c.Label) + len(c.Value))
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
-		return full(command.TextHoldBytes, l.limit.RequestBytes)
+		return table.Full(command.TextHoldBytes, l.limit.RequestBytes)
 	}
 	l.changingRequest(r)
 	if r.awaitsHandover() {
@@ -114,13 +115,13 @@ func (l *locks) reclaim(a *apply, r *request, c *command.Acquire) command.Result
 	l.untie(r)
 	l.disarm(more)
 	for p := range r.places() {
-		p.seq = a.seq
+		p.seq = a.Seq
 	}
-	more.label, more.value, more.lockDelay = c.Label, cloned(c.Value), c.LockDelay
+	more.label, more.value, more.lockDelay = c.Label, table.Clone(c.Value), c.LockDelay
 	l.tie(r)
 	r.session.enlist(r)
 	if c.MaxHold > 0 {
-		l.arm(r, later(a.clock, c.MaxHold))
+		l.arm(r, table.Later(a.Clock, c.MaxHold))
 	}
 	if more.wanted != 0 { // the process before was asked, and this one has to know
 		l.remind(a, r)

@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
 
 // A session that has claimed more than its node starts in time gives tasks to an idle one, in one of
 // two ways (protocol 5):
@@ -17,11 +20,11 @@ import "github.com/clatter-go/clatter/internal/command"
 func (t *sessions) lend(a *apply, s *session, c *command.Lend) command.Result {
 	switch {
 	case s.seal != "":
-		return invalid("lend: a session that can be resumed takes no tasks")
-	case s.ending != "":
+		return table.Invalid("lend: a session that can be resumed takes no tasks")
+	case s.Ending != "":
 		return command.Result{Code: command.Conflict}
 	}
 	t.extend(a, s)
-	s.alone = min(s.deadline, later(a.clock, later(c.For, c.For/10)))
+	s.alone = min(s.Deadline, table.Later(a.Clock, table.Later(c.For, c.For/10)))
 	return command.Result{}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // maxReason bounds the text that is in each answer to a renewal of the session that it
@@ -14,17 +15,17 @@ const maxReason = 256
 // not ended here: it is only not renewed any more. The first reason stays.
 func (t *sessions) mark(a *apply, c *command.EndSession) command.Result {
 	if len(c.Reason) == 0 || len(c.Reason) > maxReason {
-		return invalid("end session: the reason must have 1 to 256 bytes")
+		return table.Invalid("end session: the reason must have 1 to 256 bytes")
 	}
 	s := t.open(c.Session)
 	switch {
 	case s == nil:
 		return command.Result{Code: command.NotFound}
-	case s.ending == "":
+	case s.Ending == "":
 		s.changing()
-		s.ending = c.Reason
-		a.m.tasks.retire(s.id)
-		a.tell(command.Event{Kind: command.EventEnding, Session: s.id, Body: []byte(c.Reason)})
+		s.Ending = c.Reason
+		a.m.tasks.SessionEnding(s.ID)
+		a.Emit(command.Event{Kind: command.EventEnding, Session: s.ID, Body: []byte(c.Reason)})
 	}
 	return command.Result{}
 }
@@ -32,8 +33,8 @@ func (t *sessions) mark(a *apply, c *command.EndSession) command.Result {
 // list answers QuerySessions. It goes on by id: ids only grow, so whoever opens a session
 // meanwhile is on a later page.
 func (t *sessions) list(q *command.Query, clock uint64) command.Result {
-	limit := listPage
-	if q.Limit > 0 && q.Limit < listPage {
+	limit := table.MaxPage
+	if q.Limit > 0 && q.Limit < table.MaxPage {
 		limit = int(q.Limit)
 	}
 	ids := t.after(q.Session, limit+1)
@@ -64,8 +65,8 @@ func (t *sessions) after(id command.SessionID, n int) []command.SessionID {
 
 func (s *session) info(clock uint64) command.SessionInfo {
 	return command.SessionInfo{
-		ID: s.id, Node: s.opening.node, TTL: s.ttl, Left: max(s.deadline, clock) - clock,
+		ID: s.ID, Node: s.OpenedBy.Node, TTL: s.TTL, Left: max(s.Deadline, clock) - clock,
 		Holds: uint64(len(s.requests) - s.waits), Waits: uint64(s.waits),
-		Since: s.since, Boot: s.boot, Suspended: s.suspended, Ended: s.ending,
+		Since: s.since, Boot: s.boot, Suspended: s.suspended, Ended: s.Ending,
 	}
 }

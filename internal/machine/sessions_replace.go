@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A process keeps its directory locked for as long as it lives, so a later boot on that directory proves
@@ -19,10 +20,10 @@ func (t *sessions) replace(a *apply, from, boot uint64) bool {
 		return o == nil || o.boot == boot
 	}
 	t.forgetFormer(o)
-	o.boot, o.former = boot, sortedKeys(o.sessions) // in one order on all replicas (R1)
+	o.boot, o.former = boot, table.SortedKeys(o.sessions) // in one order on all replicas (R1)
 	t.restarted = append(t.restarted, o)
 	for len(o.former) > 0 && !t.endedEnough(a) {
-		a.spent[workEnding]++
+		a.Spent[table.WorkEnding]++
 		t.replaceNext(a, o)
 	}
 	return true
@@ -30,7 +31,7 @@ func (t *sessions) replace(a *apply, from, boot uint64) bool {
 
 // replaceAll continues with the sessions that replace has left.
 func (t *sessions) replaceAll(a *apply) {
-	for len(t.restarted) > 0 && a.spend(workRestart) {
+	for len(t.restarted) > 0 && a.Spend(table.WorkRestart) {
 		t.replaceNext(a, t.restarted[0])
 	}
 }
@@ -47,7 +48,7 @@ func (t *sessions) replaceNext(a *apply, o *origin) {
 
 // replaceOne ends or suspends a session if its process is gone.
 func (t *sessions) replaceOne(a *apply, s *session) {
-	if o := t.origins[s.origin]; o == nil || o.boot == s.opening.boot {
+	if o := t.origins[s.origin]; o == nil || o.boot == s.OpenedBy.Boot {
 		return
 	}
 	s.changing()
@@ -91,6 +92,6 @@ func (t *sessions) restartFields(k *codec.Coder) {
 
 // checkBoot reports whether a session is of its directory's boot, or is yet to be replaced.
 func (o *origin) checkBoot(s *session) bool {
-	_, listed := slices.BinarySearch(o.former, s.id)
-	return o.boot == s.opening.boot || o.boot > s.opening.boot && listed
+	_, listed := slices.BinarySearch(o.former, s.ID)
+	return o.boot == s.OpenedBy.Boot || o.boot > s.OpenedBy.Boot && listed
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // How a session changes hands. Its TTL is 10 s, and it holds a lock under token 1:
@@ -53,7 +54,7 @@ func (s *session) obeys(c *command.Cmd) bool {
 // suspend is the farewell of a process that will be followed by another.
 func (t *sessions) suspend(a *apply, s *session) command.Result {
 	if s.seal == "" {
-		return invalid("suspend: the session cannot be resumed")
+		return table.Invalid("suspend: the session cannot be resumed")
 	}
 	s.begins(a)
 	s.vacate(a)
@@ -74,12 +75,12 @@ func (s *session) vacate(a *apply) {
 // process before may be alive, and not know.
 func (t *sessions) resume(a *apply, c *command.Resume) command.Result {
 	if why := command.NameProblem(c.Node); why != "" || len(c.Seal) != sealSize {
-		return invalid("resume: the seal is none, or the node's " + why)
+		return table.Invalid("resume: the seal is none, or the node's " + why)
 	}
-	key := opening{c.Node, c.Boot, c.Nonce}
+	key := table.OpenRequest{Node: c.Node, Boot: c.Boot, Nonce: c.Nonce}
 	if s := t.opened[key]; s != nil {
-		if s.id != c.Session {
-			return invalid("resume: the nonce is that of another session")
+		if s.ID != c.Session {
+			return table.Invalid("resume: the nonce is that of another session")
 		}
 		return s.resumed(a)
 	}
@@ -89,7 +90,7 @@ func (t *sessions) resume(a *apply, c *command.Resume) command.Result {
 		return command.Result{Code: command.Stale}
 	}
 	s := t.open(c.Session)
-	if s == nil || s.seal == "" || s.seal != string(command.Seal(c.Proof)) || s.ending != "" || s.boot == command.MaxBoot {
+	if s == nil || s.seal == "" || s.seal != string(command.Seal(c.Proof)) || s.Ending != "" || s.boot == command.MaxBoot {
 		return command.Result{Code: command.NotFound} // for whatever reason: who guesses learns nothing
 	}
 	t.replaceOne(a, s) // it may be in the backlog of its node's restart
@@ -97,11 +98,11 @@ func (t *sessions) resume(a *apply, c *command.Resume) command.Result {
 	// The process before may believe until its last renewal has run out, unless it has said
 	// farewell or is the sender itself.
 	if !s.suspended && (c.Process == 0 || c.Process != s.process) {
-		s.alone = max(s.alone, s.deadline)
+		s.alone = max(s.alone, s.Deadline)
 	}
 	// Taken out while the tables still find it: they go by what changes now.
 	t.remove(s)
-	s.opening, s.origin, s.seal = key, c.Origin, string(c.Seal)
+	s.OpenedBy, s.origin, s.seal = key, c.Origin, string(c.Seal)
 	s.boot, s.suspended, s.process = s.boot+1, false, c.Process
 	s.window, s.notes = window{floor: command.Sequences(s.boot) + 1}, nil
 	s.begins(a)
@@ -113,23 +114,23 @@ func (t *sessions) resume(a *apply, c *command.Resume) command.Result {
 // resumed answers a Resume, also a copy: for how long the process before may still
 // believe.
 func (s *session) resumed(a *apply) command.Result {
-	info := s.info(a.clock)
-	return command.Result{N: max(s.alone, a.clock) - a.clock, Body: command.Encode(&info)}
+	info := s.info(a.Clock)
+	return command.Result{N: max(s.alone, a.Clock) - a.Clock, Body: command.Encode(&info)}
 }
 
 // checkHeir verifies that an earlier process has left only holds that the present one may ask for,
 // and waits that are being removed. A stored answer would be given to a command of the next one (L4).
 func (s *session) checkHeir() error {
 	if s.boot > command.MaxBoot || s.seal != "" && len(s.seal) != sealSize {
-		return fmt.Errorf("L3: session %x of boot %d has a seal of %d bytes", uint64(s.id), s.boot, len(s.seal))
+		return fmt.Errorf("L3: session %x of boot %d has a seal of %d bytes", uint64(s.ID), s.boot, len(s.seal))
 	}
 	if s.window.floor <= command.Sequences(s.boot) {
-		return fmt.Errorf("L4: session %x of boot %d keeps answers of the process before", uint64(s.id), s.boot)
+		return fmt.Errorf("L4: session %x of boot %d keeps answers of the process before", uint64(s.ID), s.boot)
 	}
 	for _, r := range s.requests {
 		abandoned := !r.held() && (s.suspended || r.orphaned())
 		if abandoned && r.seq > s.handover.waits || command.BootOf(r.seq) > s.boot {
-			return fmt.Errorf("L3: session %x of boot %d waits for nobody: %d", uint64(s.id), s.boot, r.seq)
+			return fmt.Errorf("L3: session %x of boot %d waits for nobody: %d", uint64(s.ID), s.boot, r.seq)
 		}
 	}
 	return nil

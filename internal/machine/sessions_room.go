@@ -6,7 +6,7 @@ import "github.com/clatter-go/clatter/internal/command"
 // window is changed by the commands of its own session, which once calls it for, and by a
 // Resume.
 func (t *sessions) weigh(s *session) {
-	if s.ended {
+	if s.Ended {
 		return // its weight went with it
 	}
 	w := s.window.weight()

@@ -18,7 +18,7 @@ import (
 // Encode returns the whole state. Equal states give equal bytes. A replica that must go on applying
 // entries uses [Machine.Freeze] instead.
 func (m *Machine) Encode() []byte {
-	k := &codec.Coder{Buf: append(make([]byte, 0, m.storedSize()), m.version), Version: m.version}
+	k := &codec.Coder{Buf: append(make([]byte, 0, m.storedSize()), m.ClusterVersion), Version: m.ClusterVersion}
 	m.Fields(k)
 	return k.Buf
 }
@@ -28,7 +28,7 @@ func (m *Machine) Encode() []byte {
 func (m *Machine) storedSize() int {
 	const beside = 32 // of a key or an event
 	keys := int(m.keys.bytes) - (keyRoom-beside)*m.keys.byName.Len()
-	n := keys + int(m.history.bytes) + beside*len(m.history.kept()) + m.tasks.storedSize()
+	n := keys + int(m.history.bytes) + beside*len(m.history.kept()) + m.tasks.SnapshotSize()
 	return n + n/16 + 1<<10
 }
 
@@ -67,7 +67,7 @@ func decodedFrom(k *codec.Coder, moved *codec.ClockShift) (*Machine, error) {
 		return nil, err
 	}
 	m := New()
-	m.version = v
+	m.ClusterVersion = v
 	k.Buf, k.Reading, k.Shift, k.Version = k.Buf[1:], true, moved, v
 	if m.Fields(k); k.Err == nil {
 		k.Skip()
@@ -76,7 +76,7 @@ func decodedFrom(k *codec.Coder, moved *codec.ClockShift) (*Machine, error) {
 		return nil, k.Err
 	}
 	if moved != nil && moved.KeepReal {
-		m.real.clock, m.real.now = moved.Now, m.real.at(moved.Then)
+		m.Real.Clock, m.Real.Now = moved.Now, m.Real.At(moved.Then)
 	}
 	return m, m.Check()
 }
@@ -95,8 +95,8 @@ func (m *Machine) Digest() uint64 { return mixBytes(0, m.Encode()) }
 // grows with the number of queues, schedules, limiters and sessions, but not with their contents.
 // Apply keeps old records for the view until [codec.View.Encode] has returned or [codec.View.Release] is called.
 func (m *Machine) Freeze() *codec.View {
-	v := &codec.View{Version: m.version, Rev: uint64(m.rev), SliceRecords: sliceRecords}
-	k := &codec.Coder{Buf: []byte{m.version}, Version: m.version, View: v}
+	v := &codec.View{Version: m.ClusterVersion, Rev: uint64(m.LastRev), SliceRecords: sliceRecords}
+	k := &codec.Coder{Buf: []byte{m.ClusterVersion}, Version: m.ClusterVersion, View: v}
 	m.Fields(k)
 	v.Head = k.Buf
 	return v

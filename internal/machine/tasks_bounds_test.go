@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // desk is one session that submits and works.
@@ -96,7 +97,7 @@ func TestAQueueHasBounds(t *testing.T) {
 	d := newDesk(t)
 	d.m.limit.Pending = 10
 	require.Equal(t, command.OK, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 10)}}}).Answers[0].Result.Code)
-	require.Equal(t, full("bytes of unfinished tasks of the queue", 10), d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1)}}}).Answers[0].Result)
+	require.Equal(t, table.Full("bytes of unfinished tasks of the queue", 10), d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1)}}}).Answers[0].Result)
 }
 
 // What is finished is forgotten from its oldest on: by number, and by bytes.
@@ -120,11 +121,6 @@ func TestFinishedTasksAreBounded(t *testing.T) {
 			require.Equal(t, want, d.m.Query(&command.Query{Kind: command.QueryTask, N: uint64(id)}).Code, i)
 		}
 	}
-}
-
-func TestAnErrorTextIsCutAtARune(t *testing.T) {
-	require.Equal(t, strings.Repeat("a", maxErr-1), cut(strings.Repeat("a", maxErr-1)+"ä"))
-	require.Equal(t, "ä", cut("ä"))
 }
 
 func TestResultsAndCheckpointsAreBounded(t *testing.T) {

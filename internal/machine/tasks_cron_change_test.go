@@ -73,7 +73,7 @@ func TestAScheduleRemembersItsLatestRunners(t *testing.T) {
 	b := newCronRig(t, command.MaxCronRunners+2)
 	var a command.CronAnswer
 	for who := range b.ids {
-		b.m.sessions.open(b.ids[who]).opening.node = fmt.Sprint("n", who)
+		b.m.sessions.open(b.ids[who]).OpenedBy.Node = fmt.Sprint("n", who)
 		b.register(who, "daily")
 		a = b.register(who, "daily")
 	}

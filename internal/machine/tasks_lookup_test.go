@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // queuedTask is a task as a query lists it.
@@ -66,7 +67,7 @@ type workerClaims struct {
 // listClaims returns the claims of the open sessions, by session and queue.
 func listClaims(t require.TestingT, m *Machine) (all []workerClaims) {
 	queues := listQueues(t, m)
-	for _, id := range sortedKeys(m.sessions.byID) {
+	for _, id := range table.SortedKeys(m.sessions.byID) {
 		for _, queue := range queues {
 			w := workerClaims{session: id}
 			if ask(t, m, &command.Query{Kind: command.QueryClaims, Session: id, Name: queue.Name}, &w.Assignment); len(w.Tasks) > 0 {

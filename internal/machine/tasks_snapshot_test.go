@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // A damaged snapshot is refused, or it is a state that holds the invariants and goes
@@ -64,7 +65,7 @@ func live(t *testing.T, snapshot []byte) bool {
 	require.NoError(t, again.Restore(m.Encode()))
 	require.Equal(t, m.Digest(), again.Digest())
 	var cmds [][]byte
-	for _, id := range sortedKeys(m.sessions.byID) {
+	for _, id := range table.SortedKeys(m.sessions.byID) {
 		s := m.sessions.byID[id]
 		for _, c := range []struct {
 			op   command.Op
@@ -79,7 +80,7 @@ func live(t *testing.T, snapshot []byte) bool {
 		command.Encode(&command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 1})}),
 		command.Encode(&command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 10, Node: "a", Boot: 1, Nonce: 77})}),
 		command.Encode(&command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 100})}))
-	_, err := m.Apply(m.applied+1, m.term, command.AppendEntry(nil, command.Stamp{Clock: later(m.clock, 1<<40)}, cmds))
+	_, err := m.Apply(m.applied+1, m.term, command.AppendEntry(nil, command.Stamp{Clock: table.Later(m.clock, 1<<40)}, cmds))
 	require.NoError(t, err)
 	require.NoError(t, m.Check())
 	return true

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -109,8 +110,8 @@ func (c *chance) command() *command.Cmd {
 	if s == nil {
 		return cmd
 	}
-	next := max(c.seqs[s.id], command.Sequences(s.boot)) + 1
-	c.seqs[s.id], cmd.Seq = next, next
+	next := max(c.seqs[s.ID], command.Sequences(s.boot)) + 1
+	c.seqs[s.ID], cmd.Seq = next, next
 	if c.IntN(10) == 0 { // a copy, or what looks like one
 		cmd.Seq -= min(next-1, c.Uint64N(5))
 	}
@@ -129,7 +130,7 @@ func sortedOps() (all []command.Op) {
 }
 
 func (c *chance) session() command.SessionID {
-	ids := sortedKeys(c.m.sessions.byID)
+	ids := table.SortedKeys(c.m.sessions.byID)
 	if len(ids) == 0 || c.IntN(30) == 0 {
 		return command.SessionID(c.IntN(9))
 	}
@@ -149,7 +150,7 @@ func (c *chance) request() *request {
 	if s == nil || len(s.requests) == 0 {
 		return nil
 	}
-	seqs := sortedKeys(s.requests)
+	seqs := table.SortedKeys(s.requests)
 	return s.requests[seqs[c.IntN(len(seqs))]]
 }
 
@@ -178,7 +179,7 @@ func (c *chance) fit(cmd *command.Cmd, body any) {
 		b.Nonce, b.Boot, b.Origin = c.nonce, c.nonce/200, c.Uint64N(4)
 	case *command.KeepAlive:
 		*b = command.KeepAlive{}
-		for _, id := range sortedKeys(c.m.sessions.byID) {
+		for _, id := range table.SortedKeys(c.m.sessions.byID) {
 			if c.IntN(5) > 0 {
 				b.Sessions, b.Boots = append(b.Sessions, id), append(b.Boots, c.m.sessions.byID[id].boot)
 			}
@@ -189,7 +190,7 @@ func (c *chance) fit(cmd *command.Cmd, body any) {
 			b.Checks = []command.Check{{Key: "a", Rev: c.m.keys.revision("a")}}
 		}
 	case *command.Compact:
-		b.Rev = c.m.rev - min(c.m.rev, 20)
+		b.Rev = c.m.LastRev - min(c.m.LastRev, 20)
 	case *command.Take:
 		b.Limit = command.Limit{Tokens: 3 + c.Uint64N(4)/3, Span: second, Burst: 20}
 	case *command.SetLimit:
@@ -258,19 +259,19 @@ func (c *chance) fitHold(cmd *command.Cmd, body any) {
 	}
 	switch b := body.(type) {
 	case *command.CancelWait:
-		cmd.Session, *b = r.session.id, command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq}
+		cmd.Session, *b = r.session.ID, command.CancelWait{Space: r.lock.space, Name: r.lock.name, Target: r.seq}
 	case *command.Release:
-		cmd.Session, *b = r.session.id, command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token}
-		for _, seq := range sortedKeys(c.m.fences.runs[cmd.Session]) {
+		cmd.Session, *b = r.session.ID, command.Release{Space: r.lock.space, Name: r.lock.name, Target: r.seq, Token: r.token}
+		for _, seq := range table.SortedKeys(c.m.fences.runs[cmd.Session]) {
 			run := c.m.fences.runs[cmd.Session][seq]
 			*b = command.Release{Space: command.SpaceFence, Name: run.fence.name, Target: seq, Token: run.token}
 		}
 	case *command.Announce:
-		cmd.Session, b.Name, b.Target, b.Token = r.session.id, r.lock.name, r.seq, r.token
+		cmd.Session, b.Name, b.Target, b.Token = r.session.ID, r.lock.name, r.seq, r.token
 	case *command.Reserve:
 		b.Guard = command.Guard{Space: r.lock.space, Name: r.lock.name, Hold: r.ref(), Token: r.token}
 	case *command.Downgrade:
-		cmd.Session, *b = r.session.id, command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token}
+		cmd.Session, *b = r.session.ID, command.Downgrade{Name: r.lock.name, Target: r.seq, Token: r.token}
 	case *command.Revoke:
 		b.Space, b.Name, b.Token, b.Unsafe = r.lock.space, r.lock.name, 0, c.IntN(5) == 0
 	}

@@ -6,20 +6,20 @@ import (
 )
 
 // Version returns the cluster version.
-func (m *Machine) Version() int { return int(m.version) }
+func (m *Machine) Version() int { return int(m.ClusterVersion) }
 
 // setVersion relies on Apply to have stopped at a version that this build does not support.
 func (m *Machine) setVersion(a *apply, c *command.SetVersion) command.Result {
-	m.migrate(uint8(c.To), a.clock, a.wall)
-	return command.Result{N: uint64(m.version)}
+	m.migrate(uint8(c.To), a.Clock, a.Wall)
+	return command.Result{N: uint64(m.ClusterVersion)}
 }
 
 // migrate brings the state to cluster version to, at the given cluster time and wall time. It runs
 // when the version is raised, and on an older backup before that is restored.
 func (m *Machine) migrate(to uint8, clock uint64, wall int64) {
-	for m.version < to {
-		m.version++
-		for _, step := range migrations[m.version] {
+	for m.ClusterVersion < to {
+		m.ClusterVersion++
+		for _, step := range migrations[m.ClusterVersion] {
 			step(m, clock, wall)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -75,7 +76,7 @@ func TestARestoreKeepsTheClusterVersion(t *testing.T) {
 		require.Equal(t, int(c.cluster), b.m.Version())
 		if c.backup > c.cluster {
 			// The first release answers with these very bytes, and answers are hashed.
-			require.Equal(t, invalid("restore: it is no backup"), answer)
+			require.Equal(t, table.Invalid("restore: it is no backup"), answer)
 			require.Zero(t, counter)
 			continue
 		}
@@ -128,13 +129,13 @@ func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
 	for _, state := range scripted(t) {
 		m := New()
 		require.NoError(t, m.Restore(state))
-		if m.version != version.First {
+		if m.ClusterVersion != version.First {
 			continue
 		}
 		m.migrate(version.Newest, m.clock, m.wall)
 		upgraded := New()
 		require.NoError(t, upgraded.Restore(m.Encode()))
-		upgraded.version = version.First
+		upgraded.ClusterVersion = version.First
 		// Dead letters move behind the other finished tasks.
 		want := New()
 		require.NoError(t, want.Restore(state))

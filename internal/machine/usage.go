@@ -3,6 +3,7 @@ package machine
 import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // usage is what became of a name so far, in cluster time, mostly for people and their
@@ -16,9 +17,9 @@ type usage struct {
 	delay  *timer // see lock.delay; it follows a hold that has ended, so the name has a usage
 
 	// Places, which follow from the rest.
-	idle links[lock] // among the idle, if the lock is listed
-	rank int         // in names.ranked
-	line uint32      // how many waited when it was ranked last
+	idle table.Links[lock] // among the idle, if the lock is listed
+	rank int               // in names.ranked
+	line uint32            // how many waited when it was ranked last
 }
 
 func (u *usage) Fields(k *codec.Coder) {
@@ -32,7 +33,7 @@ func (l *locks) used(k *lock) *usage {
 	l.changing(k)
 	if k.use == nil {
 		k.use = &usage{}
-		l.of(k.space).ranked.push(k)
+		l.of(k.space).ranked.Push(k)
 	}
 	return k.use
 }
@@ -42,13 +43,13 @@ func (l *locks) used(k *lock) *usage {
 func (l *locks) rank(k *lock) {
 	if k.use != nil || k.waiting > 0 {
 		l.used(k).line = k.waiting
-		l.of(k.space).ranked.fix(k.use.rank)
+		l.of(k.space).ranked.Fix(k.use.rank)
 	}
 }
 
-// before puts the longest line first, then the one that was waited for the most so far.
+// Less puts the longest line first, then the one that was waited for the most so far.
 // The last difference is the name, or two replicas could show another order.
-func (k *lock) before(o *lock) bool {
+func (k *lock) Less(o *lock) bool {
 	a, b := k.use, o.use
 	if a.line != b.line {
 		return a.line > b.line
@@ -56,29 +57,29 @@ func (k *lock) before(o *lock) bool {
 	return a.Waited > b.Waited || a.Waited == b.Waited && k.name < o.name
 }
 
-func (k *lock) placed(i int) { k.use.rank = i }
+func (k *lock) SetIndex(i int) { k.use.rank = i }
 
 func (u *usage) waited(a *apply, r *request) {
 	u.Waits++
-	u.Waited += a.clock - r.from
+	u.Waited += a.Clock - r.from
 }
 
 // ended sums up a hold that its lock has let go.
 func (u *usage) ended(a *apply, r *request, lost bool) {
 	u.Holds++
-	u.Held += a.clock - r.from
+	u.Held += a.Clock - r.from
 	if lost {
 		u.Lost++
 	}
 	if r.lock.holder == nil {
-		u.vacant = a.clock
+		u.vacant = a.Clock
 	}
 }
 
 // occupied ends a time without a holder.
 func (u *usage) occupied(a *apply, k *lock) {
 	if k.holder == nil && u.vacant != 0 {
-		u.Vacant += a.clock - u.vacant
+		u.Vacant += a.Clock - u.vacant
 		u.vacant = 0
 	}
 }

@@ -248,11 +248,16 @@ func TestAViewThatHasEndedCostsNothing(t *testing.T) {
 			}
 			return nil
 		}
-		err := f.m.Freeze().Encode(pauses(func() {}), func(int64) error { return call() }, func([]byte) error { return call() })
+		view := f.m.Freeze()
+		images := view.Images
+		err := view.Encode(pauses(func() {}), func(int64) error { return call() }, func([]byte) error { return call() })
 		require.ErrorIs(t, err, stop)
 		require.Equal(t, failing+1, calls, "it went on after an error")
 		largeTables[0].add(f, tableName(0))
-		require.Empty(t, f.m.keys.saved.images)
+		require.NotEmpty(t, images)
+		for _, im := range images {
+			require.Zero(t, *im, "a barrier still saves records for the view")
+		}
 	}
 }
 

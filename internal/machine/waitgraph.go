@@ -135,7 +135,7 @@ func (s *search) holders(k *lock) iter.Seq[*request] {
 				return
 			}
 			s.left--
-			if h.session.ended || h.awaitsHandover() || len(h.detail().under) == 0 && !slices.Contains(s.goal.more.lineage, h.ref()) {
+			if h.session.Ended || h.awaitsHandover() || len(h.detail().under) == 0 && !slices.Contains(s.goal.more.lineage, h.ref()) {
 				continue
 			}
 			if free = false; !yield(h) {
@@ -219,5 +219,5 @@ func (l *locks) hold(ref command.HoldRef) *request {
 
 // byRef orders requests the same on every replica, also after a snapshot.
 func byRef(a, b *request) int {
-	return cmp.Or(cmp.Compare(a.session.id, b.session.id), cmp.Compare(a.seq, b.seq))
+	return cmp.Or(cmp.Compare(a.session.ID, b.session.ID), cmp.Compare(a.seq, b.seq))
 }

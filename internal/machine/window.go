@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 // window is what a session remembers of its commands, so that none is applied twice (L4).
@@ -178,7 +179,7 @@ func (w *window) Fields(k *codec.Coder) {
 	codec.List(k, &w.done)
 	var seqs []uint64
 	if len(w.answers) > 0 {
-		seqs = sortedKeys(w.answers)
+		seqs = table.SortedKeys(w.answers)
 	}
 	n := k.Count(len(seqs))
 	for i := 0; i < n && k.Err == nil; i++ {
@@ -191,7 +192,7 @@ func (w *window) Fields(k *codec.Coder) {
 		k.Uint64(&seq)
 		r.Fields(k)
 		if k.Reading {
-			r.Body = cloned(r.Body)
+			r.Body = table.Clone(r.Body)
 			w.remember(seq, r)
 		}
 	}

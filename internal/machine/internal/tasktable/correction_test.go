@@ -1,0 +1,42 @@
+package tasktable
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+func TestOneStepStoresTheClockCorrectionsOfAtMostItsBudget(t *testing.T) {
+	const n, budget, hour = 100, 10, 3600 * second
+	r := newRig(t)
+	submit := &command.Submit{Queue: "q"}
+	for i := range n {
+		submit.Tasks = append(submit.Tasks, command.TaskSpec{Delay: hour, Unique: fmt.Sprint(i), Window: hour})
+	}
+	r.do(r.open(), command.OpSubmit, submit)
+	r.CorrectClock(command.TaskID(r.shared.IDs), hour, 0)
+
+	for left := n - budget; left >= 0; left -= budget {
+		a := r.step(hour)
+		a.Allowed = budget
+		r.Due(a)
+		var alarms, windows int
+		for _, l := range r.alarms {
+			if l.at == hour {
+				alarms++
+			}
+		}
+		for _, u := range r.queues["q"].uniques {
+			if u.until == hour {
+				windows++
+			}
+		}
+		require.Equal(t, [2]int{left, left}, [2]int{alarms, windows})
+	}
+	next, _ := r.Next()
+	require.EqualValues(t, 2*hour, next)
+	require.NoError(t, r.Check(command.TaskID(r.shared.IDs), hour))
+}

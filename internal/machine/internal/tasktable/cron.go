@@ -1,0 +1,125 @@
+package tasktable
+
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// cron is a schedule whose ticks become tasks. Every node that runs the schedule submits
+// them, and each tick is taken once: the highest one that was is kept for as long as the
+// entry exists, whatever the retention of tasks (protocol 27).
+type cron struct {
+	schedule string
+	last     int64 // Unix ns, by the leader's wall clock
+	command.CronRecord
+}
+
+// cron returns a schedule, or nil.
+func (t *Table) cron(queue, name string) *cron {
+	if q := t.queues[queue]; q != nil {
+		return q.crons[name]
+	}
+	return nil
+}
+
+// tick carries out a Cron command. At cluster version 1 its CronRequest is zero.
+func (t *Table) tick(a *table.Step, s *table.Session, c *command.Cron) command.Result {
+	if why := c.Problem(); why != "" {
+		return table.Invalid(why)
+	}
+	e := t.cron(c.Queue, c.Name)
+	switch {
+	case c.Remove && e != nil:
+		delete(t.queues[c.Queue].crons, c.Name)
+		t.crons--
+		return command.Result{}
+	case c.Remove:
+		return command.Result{}
+	case c.New && len(c.Ticks) == 0:
+		return t.schedule(a, s, c)
+	case e == nil: // removed: whoever still runs it is to stop
+		return command.Result{Code: command.NotFound}
+	case len(c.Ticks) == 0 && !c.Resume && !c.Rewind:
+	case c.Seen != e.Rev:
+		return e.answer(a, command.Conflict, nil)
+	case c.Resume:
+		e.resume(a, s, c)
+	case c.Rewind:
+		e.rewind(a.Wall)
+	default:
+		return t.submitTicks(a, e, c)
+	}
+	return e.answer(a, command.OK, nil)
+}
+
+func (e *cron) answer(a *table.Step, code command.Code, ids []command.TaskID) command.Result {
+	return command.Result{Code: code, Body: a.Encode(&command.CronAnswer{Last: e.last, Now: a.Wall, IDs: ids, CronRecord: e.CronRecord}, 128)}
+}
+
+// submitTicks submits the tasks of a schedule, or the first of them if there is no room for all.
+func (t *Table) submitTicks(a *table.Step, e *cron, c *command.Cron) command.Result {
+	if first, last := int64(c.Ticks[0]), int64(c.Ticks[len(c.Ticks)-1]); first <= e.last || last > a.Wall {
+		return e.answer(a, command.Conflict, nil)
+	}
+	if expired := dropExpired(c, a.Wall); len(c.Ticks) == 0 {
+		e.last = expired
+		return e.answer(a, command.OK, nil)
+	}
+	t.FreeExpiredKeys(a, c.Queue, c.Tasks)
+	submit := &command.Submit{Queue: c.Queue, Tasks: c.Tasks}
+	r := t.CheckSubmit(submit)
+	// Who has missed more ticks than the queue may hold would never get them in at once.
+	for r.Code == command.Full && len(submit.Tasks) > 1 {
+		submit.Tasks = submit.Tasks[:len(submit.Tasks)/2]
+		r = t.CheckSubmit(submit)
+	}
+	if r.Code != command.OK {
+		return r
+	}
+	e.last = int64(c.Ticks[len(submit.Tasks)-1])
+	return e.answer(a, command.OK, t.Enqueue(a, submit).IDs)
+}
+
+// schedule registers a schedule. What was due before anybody asked for it is not missed.
+func (t *Table) schedule(a *table.Step, s *table.Session, c *command.Cron) command.Result {
+	if t.crowded(c.Queue) {
+		return table.Full("queues", t.limit.Queues)
+	}
+	q := t.queue(c.Queue)
+	e := q.crons[c.Name]
+	created := e == nil
+	if created {
+		if t.crons >= t.limit.Crons {
+			return table.Full("schedules of all queues", t.limit.Crons)
+		}
+		e = &cron{schedule: c.Schedule, last: a.Wall}
+		q.crons[c.Name] = e
+		t.crons++
+	}
+	if a.ClusterVersion < version.Second {
+		e.schedule = c.Schedule
+		return e.answer(a, command.OK, nil)
+	}
+	if e.register(a, s, c); created {
+		e.Born, e.Since = e.Rev, a.Wall
+	}
+	return e.answer(a, command.OK, nil)
+}
+
+func (e *cron) Fields(k *codec.Coder) {
+	k.String(&e.schedule)
+	k.Int64(&e.last)
+	if k.Has(version.Second) {
+		e.CronRecord.Fields(k)
+	}
+}
+
+// schedules lists the schedules of a queue by name.
+func (q *queue) schedules() (all []command.CronState) {
+	for _, name := range table.SortedKeys(q.crons) {
+		all = append(all, command.CronState{Name: name, Schedule: q.crons[name].schedule, Last: q.crons[name].last})
+	}
+	return all
+}

@@ -1,0 +1,55 @@
+package tasktable
+
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// scratch holds the lists of the most frequent commands. Every replica decodes each
+// of them, and new lists would be a fifth of all that a task allocates. It is not part of the state.
+type scratch struct {
+	submit command.Submit
+	finish command.Finish
+}
+
+// Execute decodes the body of a command from in, and carries it out for an open session.
+func (t *Table) Execute(a *table.Step, s *table.Session, op command.Op, in *codec.Coder) command.Result {
+	switch op {
+	case command.OpQueue:
+		return table.Run(in, func(c *command.Declaration) command.Result { return t.set(a, s, c) })
+	case command.OpSubmit:
+		c := &t.scratch.submit
+		return table.RunReusing(in, c, &c.Tasks, func() command.Result { return t.submit(a, s, c) })
+	case command.OpWant:
+		return table.Run(in, func(c *command.Want) command.Result { return t.wish(a, s, c) })
+	case command.OpFinish:
+		c := &t.scratch.finish
+		return table.RunReusing(in, c, &c.Ends, func() command.Result { return t.finish(a, s, c) })
+	case command.OpCancelTask:
+		return table.Run(in, func(c *command.CancelTask) command.Result { return t.cancel(a, s, c) })
+	case command.OpRunNow:
+		return table.Run(in, func(c *command.RunNow) command.Result { return t.runNow(a, c) })
+	case command.OpPause:
+		return table.Run(in, t.pause)
+	case command.OpDeleteQueue:
+		return table.Run(in, func(c *command.DeleteQueue) command.Result { return t.deleteQueue(a, c) })
+	case command.OpSweep:
+		return table.Run(in, func(c *command.Sweep) command.Result { return t.sweep(a, c) })
+	case command.OpCron:
+		return table.Run(in, func(c *command.Cron) command.Result { return t.tick(a, s, c) })
+	}
+	return command.Result{Code: command.Unknown}
+}
+
+// Query answers a query about tasks, queues or schedules, as of a cluster time and a wall time.
+func (t *Table) Query(q *command.Query, clock uint64, wall int64) command.Result {
+	switch q.Kind {
+	case command.QueryQueues:
+		return t.listQueues(q, t.moment(clock, wall))
+	case command.QuerySchedule:
+		return t.querySchedule(q, wall)
+	default:
+		return t.query(q, t.moment(clock, wall))
+	}
+}

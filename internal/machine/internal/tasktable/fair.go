@@ -1,0 +1,323 @@
+package tasktable
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// Tasks with a FairKey belong to a tenant. Within a priority, the tenant whose last start lies
+// furthest back goes next, and the tasks without a key count as one more tenant. A tenant's ready
+// tasks stand in backlogs of its own, and each line keeps its backlogs in heaps by turn: a start
+// costs O(log tenants), however many tasks wait. A queue without such tasks has none of this state.
+
+// fairness is the tenants of a queue that have ready or running tasks.
+type fairness struct {
+	tenants map[string]*tenant
+	turns   uint64 // the last one given
+	unkeyed uint64 // the turn of the tasks without a key
+}
+
+type tenant struct {
+	key      string
+	turn     uint64     // the lowest goes first; unique in the queue
+	busy     uint64     // its tasks that a worker has
+	capped   bool       // busy has reached QueueSettings.MaxPerKey
+	backlogs []*backlog // sorted by compareBacklogs
+}
+
+// backlog is the ready tasks of a tenant that have the same line, priority and rank.
+type backlog struct {
+	tenant   *tenant
+	line     *line
+	priority uint8
+	rank     rank
+	place    int // in its heap
+	tasks    taskList
+}
+
+// turnOrder has the backlogs of a line by priority and class.
+type turnOrder [command.NumPriorities][ranks]table.Heap[*backlog]
+
+// class is the rank among tenants. Only tasks that lost a worker go out of turn: a tenant can
+// have any number of snoozed ones.
+func (r rank) class() rank {
+	if r == returned {
+		return fresh
+	}
+	return r
+}
+
+func (b *backlog) heap() *table.Heap[*backlog] { return &b.line.turns[b.priority][b.rank.class()] }
+
+func (b *backlog) Less(o *backlog) bool {
+	if b.tenant.capped != o.tenant.capped {
+		return o.tenant.capped
+	}
+	return b.tenant.turn < o.tenant.turn || b.tenant == o.tenant && b.rank < o.rank
+}
+
+func (b *backlog) SetIndex(i int) { b.place = i }
+
+func compareBacklogs(b *backlog, x *task) int {
+	return cmp.Or(compareLines(b.line, x.line()), cmp.Compare(b.priority, x.priority), cmp.Compare(b.rank, x.rank))
+}
+
+func (x *task) fairKey() string {
+	if x.more == nil || x.more.ties == nil {
+		return ""
+	}
+	return x.more.ties.fairKey
+}
+
+// backlog returns that of a ready task with a key.
+func (x *task) backlog() *backlog {
+	n := x.queue.fair.tenants[x.fairKey()]
+	i, _ := slices.BinarySearchFunc(n.backlogs, x, compareBacklogs)
+	return n.backlogs[i]
+}
+
+// keyCapped reports whether the tenant of a ready task may start no more.
+func (x *task) keyCapped() bool { return x.fairKey() != "" && x.backlog().tenant.capped }
+
+// shift updates the tenant of a task that has left the list of one place and is about to enter the
+// list of x.place.
+func (q *queue) shift(x *task, from command.TaskState) {
+	if from != command.StateReady && !from.Busy() && x.place != command.StateReady && !x.place.Busy() {
+		return
+	}
+	n := q.tenant(x.fairKey())
+	i, found := slices.BinarySearchFunc(n.backlogs, x, compareBacklogs)
+	switch {
+	case x.place == command.StateReady && !found:
+		b := &backlog{tenant: n, line: x.line(), priority: x.priority, rank: x.rank}
+		if b.line.turns == nil {
+			b.line.turns = &turnOrder{}
+		}
+		n.backlogs = slices.Insert(n.backlogs, i, b)
+		b.heap().Push(b)
+	case x.place != command.StateReady && found && n.backlogs[i].tasks.First == nil:
+		n.backlogs[i].heap().Remove(n.backlogs[i].place)
+		n.backlogs = slices.Delete(n.backlogs, i, i+1)
+	}
+	if from.Busy() {
+		n.busy--
+	}
+	if x.place.Busy() {
+		n.busy++
+	}
+	q.reorder(n, n.turn)
+	if n.busy == 0 && len(n.backlogs) == 0 {
+		q.index(-tenantMemory)
+		if delete(q.fair.tenants, n.key); len(q.fair.tenants) == 0 {
+			q.fair = nil
+		}
+	}
+}
+
+// tenant returns the tenant of a key. A new one is the last of the current round.
+func (q *queue) tenant(key string) *tenant {
+	if q.fair == nil {
+		q.fair = &fairness{tenants: map[string]*tenant{}}
+	}
+	n := q.fair.tenants[key]
+	if n == nil {
+		q.fair.turns++
+		n = &tenant{key: key, turn: q.fair.turns}
+		q.fair.tenants[key] = n
+		q.index(tenantMemory)
+	}
+	return n
+}
+
+// reorder gives a tenant a turn and applies the cap. Two of its backlogs may share a heap, so all
+// leave before their order changes.
+func (q *queue) reorder(n *tenant, turn uint64) {
+	capped := q.settings.MaxPerKey != 0 && n.busy >= q.settings.MaxPerKey
+	if turn == n.turn && capped == n.capped {
+		return
+	}
+	q.savedTenants.BeforeWrite(n.key)
+	for _, b := range n.backlogs {
+		b.heap().Remove(b.place)
+	}
+	n.turn, n.capped = turn, capped
+	for _, b := range n.backlogs {
+		b.heap().Push(b)
+	}
+}
+
+// recap applies a changed MaxPerKey, which concerns only the tenants that have running tasks.
+func (t *Table) recap(q *queue) {
+	if q.fair == nil {
+		return
+	}
+	for id := range t.owners { // in any order: heaps are ordered by their contents
+		w := t.worker(id, q.settings.Queue)
+		if w == nil {
+			continue
+		}
+		for x := w.claims.First; x != nil; x = x.mates.Next {
+			if n := q.fair.tenants[x.fairKey()]; n != nil {
+				q.reorder(n, n.turn)
+			}
+		}
+	}
+}
+
+// passTurn puts the tenant of a task that was just claimed at the end of the round.
+func (q *queue) passTurn(x *task) {
+	if q.fair == nil {
+		return
+	}
+	q.fair.turns++
+	if key := x.fairKey(); key != "" {
+		q.reorder(q.fair.tenants[key], q.fair.turns)
+	} else {
+		q.fair.unkeyed = q.fair.turns
+	}
+}
+
+// inTurn is a ready task with the turn of its tenant.
+type inTurn struct {
+	task *task
+	turn uint64
+}
+
+func (c inTurn) before(o inTurn) bool {
+	return c.task != nil && (o.task == nil ||
+		cmp.Or(cmp.Compare(c.turn, o.turn), cmp.Compare(c.task.rank, o.task.rank), cmp.Compare(c.task.id, o.task.id)) < 0)
+}
+
+// nextOf returns the task of a line, priority and class whose turn it is, if there is one.
+func (f *fairness) nextOf(l *line, priority int, class rank) inTurn {
+	next := inTurn{l.ready[priority][class].First, f.unkeyed}
+	if class == fresh {
+		next.task = cmp.Or(l.ready[priority][returned].First, next.task)
+	}
+	if l.turns == nil || len(l.turns[priority][class]) == 0 {
+		return next
+	}
+	b := l.turns[priority][class][0]
+	if keyed := (inTurn{b.tasks.First, b.tenant.turn}); !b.tenant.capped && keyed.before(next) {
+		return keyed
+	}
+	return next
+}
+
+// matchInTurn is matchAt for a queue with tenants.
+func (q *queue) matchInTurn(priority int) (*task, *worker) {
+	for _, class := range [...]rank{suspects, lost, fresh} {
+		var best inTurn
+		var who *worker
+		for i := range len(q.choosy) + 1 {
+			l := q.lineAt(i)
+			if next := q.fair.nextOf(l, priority, class); !l.vain && next.before(best) {
+				if w := q.pick(l, class == suspects); w != nil {
+					best, who = next, w
+				}
+			}
+		}
+		if who != nil {
+			return best.task, who
+		}
+	}
+	return nil, nil
+}
+
+// lists returns the lists of all backlogs, in one order on all replicas. f may be nil.
+func (f *fairness) lists() (all []*taskList) {
+	if f == nil {
+		return nil
+	}
+	for _, key := range table.SortedKeys(f.tenants) {
+		for _, b := range f.tenants[key].backlogs {
+			all = append(all, &b.tasks)
+		}
+	}
+	return all
+}
+
+// oldestKeyed returns the longest time for which a task with a key has been ready. Of very many tenants
+// it looks at some whose turns come soon, which are those that have waited the longest for one.
+func (q *queue) oldestKeyed(now moment) (ns uint64) {
+	const sample = 1000 // of each heap
+	for i := 0; q.fair != nil && i <= len(q.choosy); i++ {
+		turns := q.lineAt(i).turns
+		if turns == nil {
+			continue
+		}
+		for p := range turns {
+			for _, h := range turns[p] {
+				for _, b := range h[:min(len(h), sample)] {
+					ns = max(ns, b.tasks.First.readyFor(now))
+				}
+			}
+		}
+	}
+	return ns
+}
+
+// TurnFields codes whose turn it is. The tenants themselves come with their tasks.
+func (t *Table) TurnFields(k *codec.Coder) {
+	for _, q := range t.sortedQueues(k) {
+		if q.fair == nil {
+			continue
+		}
+		k.Uint64(&q.fair.turns)
+		if k.Uint64(&q.fair.unkeyed); !k.Reading {
+			k.Defer(q.freezeTenants(k).WriteAll)
+			continue
+		}
+		for _, key := range table.SortedKeys(q.fair.tenants) {
+			var turn uint64
+			k.Uint64(&turn)
+			q.reorder(q.fair.tenants[key], turn)
+		}
+	}
+}
+
+// freezeTenants returns an image that writes the turn of a tenant, and links to the first task of
+// each of its backlogs.
+func (q *queue) freezeTenants(k *codec.Coder) *table.MapImage {
+	return table.FreezeMap(k, &q.savedTenants, q.fair.tenants, func(k *codec.Coder, _ string, n *tenant) any {
+		if k.Uint64(&n.turn); len(n.backlogs) == 1 {
+			return n.backlogs[0].tasks.First
+		}
+		var heads []*task
+		for _, b := range n.backlogs {
+			heads = append(heads, b.tasks.First)
+		}
+		return heads
+	})
+}
+
+// checkTenants verifies the counts and turns of tenants, and the order of their backlogs.
+func (q *queue) checkTenants() error {
+	if q.fair == nil {
+		return nil
+	}
+	busy := map[string]uint64{}
+	for x := q.all.First; x != nil; x = x.peers.Next {
+		if x.place.Busy() {
+			busy[x.fairKey()]++
+		}
+	}
+	turns := map[uint64]bool{q.fair.unkeyed: true}
+	for key, n := range q.fair.tenants {
+		if n.busy != busy[key] || n.capped != (q.settings.MaxPerKey != 0 && n.busy >= q.settings.MaxPerKey) || turns[n.turn] || n.turn > q.fair.turns {
+			return fmt.Errorf("T2: key %q of %q has %d running tasks, not %d, or a wrong turn", key, q.settings.Queue, busy[key], n.busy)
+		}
+		turns[n.turn] = true
+		for _, b := range n.backlogs {
+			if h := *b.heap(); b.tasks.First == nil || h[b.place] != b || b.Less(h[max(b.place-1, 0)/2]) {
+				return fmt.Errorf("T2: the ready tasks of key %q of %q are out of turn", key, q.settings.Queue)
+			}
+		}
+	}
+	return nil
+}

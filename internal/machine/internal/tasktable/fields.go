@@ -1,0 +1,432 @@
+package tasktable
+
+import (
+	"iter"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// Fields codes the ledger: queues, then workers, then tasks in the order of their
+// places, which put themselves at the end of theirs when they are read.
+func (t *Table) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&t.claims))
+	codec.List(k, &t.blames)
+	if !k.Reading {
+		t.write(k)
+		return
+	}
+	for n := k.Count(0); n > 0 && k.Err == nil; n-- {
+		t.readQueue(k)
+	}
+	for n := k.Count(0); n > 0 && k.Err == nil; n-- {
+		t.readOwner(k)
+	}
+	t.readTasks(k)
+	t.readTurns(k)
+}
+
+// sortedQueues returns the queues by name. A view sorts them once for all sections.
+func (t *Table) sortedQueues(k *codec.Coder) []*queue {
+	if k.View != nil && k.View.Cache != nil {
+		return k.View.Cache.([]*queue)
+	}
+	all := make([]*queue, 0, len(t.queues))
+	for _, name := range table.SortedKeys(t.queues) {
+		all = append(all, t.queues[name])
+	}
+	if k.View != nil {
+		k.View.Cache = all
+	}
+	return all
+}
+
+func (q *queue) Fields(k *codec.Coder) {
+	q.settings.Fields(k)
+	table.WriteMap(k, &q.savedUniques, q.uniques, func(k *codec.Coder, _ string, u *unique) any { u.Fields(k); return nil })
+	names := table.SortedKeys(q.crons)
+	k.Count(len(names))
+	for _, name := range names {
+		k.String(&name)
+		q.crons[name].Fields(k)
+	}
+	q.state(k)
+	k.ClusterTime(&q.opens)
+}
+
+// state codes what a queue is beside its tasks.
+func (q *queue) state(k *codec.Coder) {
+	k.Bool(&q.paused)
+	k.ClusterTime(&q.onTime)
+	k.ClusterTime(&q.still)
+	k.Uint64(&q.succeeded)
+	k.Uint64(&q.failed)
+	for i := range q.passed {
+		k.Uint8(&q.passed[i])
+	}
+}
+
+// readQueue reads what queue.Fields has written and must change with it. They are two functions,
+// unlike those of messages, because what is read goes through take and pace, which keep the sums.
+func (t *Table) readQueue(k *codec.Coder) {
+	var s command.QueueSettings
+	s.Fields(k)
+	q := t.queue(s.Queue)
+	q.settings = withDefaults(s)
+	n := k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
+		u := &unique{queue: q}
+		if u.Fields(k); q.uniques[u.key] != nil {
+			k.Fail("unique key twice")
+			return
+		}
+		t.take(u)
+	}
+	n = k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
+		var name string
+		e := &cron{}
+		k.String(&name)
+		e.Fields(k)
+		q.crons[name] = e
+	}
+	t.crons += uint64(len(q.crons))
+	q.state(k)
+	opens := uint64(0)
+	if k.ClusterTime(&opens); opens != 0 {
+		t.pace(q, opens)
+	}
+}
+
+func (u *unique) Fields(k *codec.Coder) {
+	k.String(&u.key)
+	k.Uint64((*uint64)(&u.id))
+	if k.RealTime(&u.until); k.Has(version.Second) {
+		u.corrected.Fields(k)
+	}
+}
+
+// readOwner reads what writeOwners has written and must change with it. Claims, their weight and
+// suspects come with the tasks.
+func (t *Table) readOwner(k *codec.Coder) {
+	o := &owner{}
+	k.Uint64((*uint64)(&o.id))
+	k.String(&o.node)
+	k.Uint64(&o.boot)
+	n := k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
+		var name string
+		k.String(&name)
+		q := t.queues[name]
+		if q == nil {
+			k.Fail("worker of no queue")
+			return
+		}
+		w := o.worker(q)
+		k.Uint64(&w.want)
+		codec.Strings(k, &w.labels)
+		q.index(labelBytes(w.labels))
+		if k.Has(version.Second) {
+			k.Uint64(&w.reader)
+		}
+	}
+	o.session = t.sessions.Known(o.id)
+	o.gone = o.session != nil && o.session.Ended
+	t.owners[o.id] = o
+	t.workers += uint64(len(o.workers))
+}
+
+// readTurns reads the rings of the hungry: whose turn it is outlives a snapshot.
+func (t *Table) readTurns(k *codec.Coder) {
+	for _, name := range table.SortedKeys(t.queues) {
+		q := t.queues[name]
+		var ids []command.SessionID
+		codec.Uint64s(k, &ids)
+		for _, id := range ids {
+			w := t.worker(id, name)
+			if w == nil || w.hungry {
+				k.Fail("turn of no worker")
+				return
+			}
+			q.hungry.push(w)
+		}
+	}
+}
+
+// worker returns nil if the session is no worker of the queue.
+func (t *Table) worker(id command.SessionID, queue string) *worker {
+	o := t.owners[id]
+	if o == nil {
+		return nil
+	}
+	if i, found := o.find(queue); found {
+		return o.workers[i]
+	}
+	return nil
+}
+
+// all yields every task: by queue, place, and the order within the place.
+func (t *Table) all() iter.Seq[*task] {
+	return func(yield func(*task) bool) {
+		for l := range t.lists() {
+			for x := l.First; x != nil; x = x.mates.Next {
+				if !yield(x) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// lists yields every list of tasks.
+func (t *Table) lists() iter.Seq[*taskList] {
+	return func(yield func(*taskList) bool) {
+		for _, name := range table.SortedKeys(t.queues) {
+			for _, l := range t.queues[name].lists() {
+				if !yield(l) {
+					return
+				}
+			}
+		}
+		for _, id := range table.SortedKeys(t.owners) {
+			for _, w := range t.owners[id].workers {
+				if !yield(&w.claims) {
+					return
+				}
+			}
+		}
+		for _, name := range table.SortedKeys(t.queues) {
+			lanes := t.queues[name].lanes
+			for _, key := range table.SortedKeys(lanes) {
+				if !yield(&lanes[key].blocked) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (q *queue) lists() (all []*taskList) {
+	for i := range len(q.choosy) + 1 {
+		l := q.lineAt(i)
+		for p := range l.ready {
+			for r := range l.ready[p] {
+				all = append(all, &l.ready[p][r])
+			}
+		}
+	}
+	all = append(all, q.fair.lists()...)
+	return append(all, &q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters)
+}
+
+// stored is a task as a snapshot has it: with names instead of pointers.
+type stored struct {
+	task
+	extras
+	queue, lane string
+	session     command.SessionID
+	needs       []string
+	soft        bool
+	excluded    []uint64
+	after       []command.TaskID
+	own         command.Allowance
+	fairKey     string
+	untilStart  bool
+}
+
+func (x *task) stored() stored {
+	s := stored{task: *x, queue: x.queue.settings.Queue, own: x.own()}
+	if x.more != nil {
+		s.extras = *x.more
+	}
+	if s.ties != nil {
+		s.after, s.fairKey, s.untilStart = s.ties.after, s.ties.fairKey, s.ties.untilStart
+		if l := s.ties.line; l != nil {
+			s.needs, s.soft, s.excluded = l.needs, l.soft, l.excluded
+		}
+	}
+	if x.lane != nil {
+		s.lane = x.lane.key
+	}
+	if x.owner != nil {
+		s.session = x.owner.owner.id
+	}
+	return s
+}
+
+func (s *stored) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&s.id))
+	k.String(&s.queue)
+	k.String(&s.lane)
+	k.Uint64((*uint64)(&s.session))
+	k.Uint64((*uint64)(&s.claim))
+	k.Bytes(&s.payload)
+	k.Int64(&s.submitted)
+	k.Uint32(&s.attempt)
+	k.Uint32(&s.lost)
+	k.Uint8(&s.priority)
+	k.Uint8((*uint8)(&s.rank))
+	k.Uint8((*uint8)(&s.place))
+	k.Uint8(&s.crashes)
+	k.RealTime(&s.deadline)
+	k.RealTime(&s.at)
+	k.Bytes(&s.checkpoint)
+	k.Bytes(&s.value)
+	k.String(&s.err)
+	k.String(&s.node)
+	codec.Strings(k, &s.needs)
+	k.Bool(&s.soft)
+	codec.Uint64s(k, &s.after)
+	s.own.Fields(k)
+	if k.Has(version.Second) && codec.Optional(k, &s.memo) {
+		s.memo.Fields(k)
+	}
+	if k.Has(version.Second) {
+		k.Bool(&s.extras.unconfirmed)
+		s.corrected.Fields(k)
+		codec.Uint64s(k, &s.excluded)
+		k.String(&s.fairKey)
+		k.Bool(&s.untilStart)
+		k.Int64(&s.started)
+		k.Int64(&s.ended)
+		if codec.Optional(k, &s.log) {
+			s.log.Fields(k)
+		}
+		if codec.Optional(k, &s.carried) {
+			k.String(s.carried)
+		}
+	}
+}
+
+// readTasks reads what writeTasks has written. Each task goes to the end of its place, so that
+// the order there outlives a snapshot. A unique key comes with its queue, since it may outlive its
+// task, and is tied to that at the end.
+func (t *Table) readTasks(k *codec.Coder) {
+	n := k.Count(0)
+	for i := 0; i < n && k.Err == nil; i++ {
+		one := codec.Coder{Reading: true, Shift: k.Shift, Version: k.Version}
+		k.Recycle()
+		k.Bytes(&one.Buf)
+		var s stored
+		if s.Fields(&one); one.Err != nil {
+			k.Err = one.Err
+		} else if !t.restore(&s) {
+			k.Fail("task out of place")
+		}
+	}
+	t.rejoin(k)
+	for _, q := range t.queues {
+		for _, u := range q.uniques {
+			if x := t.byID.at(u.id); x != nil && x.queue == q && x.extra().unique == nil {
+				x.more.unique = u
+			} else if x != nil {
+				k.Fail("unique key of another task")
+			}
+		}
+	}
+}
+
+// SnapshotSize is about how many bytes the tasks take in a snapshot.
+func (t *Table) SnapshotSize() int {
+	n := uint64(t.byID.n) * storedRoom
+	for _, q := range t.queues {
+		n += q.pending + q.kept
+	}
+	return int(n)
+}
+
+const storedRoom = 64 // of a task beside its payload
+
+// rejoin ties the tasks that were read to one another, in the order of their submits.
+func (t *Table) rejoin(k *codec.Coder) {
+	ended := map[command.TaskID]int{} // places in t.over, from 1
+	for i, o := range t.over {
+		if y := t.byID.at(o.id); o.how < command.StateDone || o.how >= command.NumStates || y != nil && y.place < command.StateDone {
+			k.Fail("outcome of an unfinished task")
+			return
+		}
+		ended[o.id] = i + 1
+	}
+	for x := range t.byID.all() {
+		x.queue.all.Push(x, inQueue)
+		if !x.held() || x.place == command.StateDead {
+			continue
+		}
+		for _, after := range x.more.ties.after {
+			if i := ended[after]; i > 0 {
+				t.over[i-1].next = append(t.over[i-1].next, x)
+				continue
+			}
+			y := t.byID.at(after)
+			if y == nil || y.place >= command.StateDone {
+				k.Fail("task that waits for nothing")
+				return
+			}
+			y.tie().lead(x)
+		}
+	}
+}
+
+// restore puts a task at the end of its place. It returns false if there is no such place.
+func (t *Table) restore(s *stored) bool {
+	q, w := t.queues[s.queue], t.worker(s.session, s.queue)
+	to := s.place
+	if to == command.StateStopping && (len(s.payload)+len(s.checkpoint) > 0 || s.carried != nil) {
+		return false // given back when it was cancelled
+	}
+	if q == nil || to == command.StateNone || to >= command.NumStates || s.priority >= command.NumPriorities || s.rank >= ranks || t.byID.at(s.id) != nil || (w != nil) != to.Busy() {
+		return false
+	}
+	x := &task{id: s.id, queue: q, claim: s.claim, submitted: s.submitted, attempt: s.attempt, lost: s.lost, priority: s.priority, rank: s.rank, crashes: s.crashes}
+	if len(s.payload) > 0 {
+		x.payload = table.Clone(s.payload)
+	}
+	if s.deadline != 0 || s.at != 0 || len(s.checkpoint) > 0 || len(s.value) > 0 || s.err != "" || s.node != "" || s.memo != nil || s.extras.unconfirmed ||
+		s.started != 0 || s.ended != 0 || s.log != nil || s.carried != nil || s.corrected != 0 || to >= command.StateDone {
+		more := s.extras
+		more.checkpoint, more.value = table.Clone(more.checkpoint), table.Clone(more.value)
+		x.more = &more
+	}
+	if !t.relane(x, s.lane, to) || !command.ValidLabels(s.needs) || (to == command.StateWaiting) != (len(s.after) > 0 && to != command.StateBlocked && to != command.StateDead) {
+		return false
+	}
+	if len(s.needs)+len(s.excluded) > 0 {
+		q.join(x, &line{needs: s.needs, soft: s.soft, excluded: s.excluded})
+	}
+	x.allow(s.own)
+	x.group(s.fairKey, s.untilStart)
+	if len(s.after) > 0 {
+		x.tie().after = s.after
+	}
+	t.byID.add(x)
+	t.move(x, to, w)
+	switch {
+	case to >= command.StateDone:
+		t.keep(x)
+		return true
+	case to.Busy():
+		w.bytes += x.weight()
+		if x.rank == suspects {
+			w.owner.suspects++
+		}
+	}
+	if x.place != command.StateStopping {
+		t.load(x)
+	}
+	return true
+}
+
+// relane ties a task that is read to its lane. Of a dead one only the key is kept.
+func (t *Table) relane(x *task, key string, to command.TaskState) bool {
+	switch {
+	case key == "":
+		return to != command.StateBlocked
+	case to >= command.StateDone:
+		x.lane = &lane{key: key}
+		return true
+	}
+	head := x.queue.lane(key).join(x)
+	return head == (to != command.StateBlocked)
+}

@@ -1,0 +1,198 @@
+package tasktable
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// line is ready tasks that the same workers may have.
+type line struct {
+	needs    []string                               // labels that a worker must have, sorted
+	soft     bool                                   // or better has
+	excluded []uint64                               // readers that cannot decode its tasks, sorted
+	tasks    int                                    // unfinished and dead ones that ask for it
+	standing uint64                                 // those of them that are ready
+	ready    [command.NumPriorities][ranks]taskList // those without a FairKey
+	turns    *turnOrder                             // the others; nil if it never had any
+
+	// vain: it admits none of the hungry workers. It follows from the rest, and spares each start
+	// a look at all workers for each demand that nobody meets.
+	vain bool
+}
+
+// patience is how many tasks of higher priority may be started before one of a lower
+// priority that is ready goes: so that none waits for ever (aging, counted in starts).
+const patience = 32
+
+// maxChoosy is how many different demands the tasks of a queue may have: each start looks at all.
+const maxChoosy = 1000
+
+// match returns the task whose turn it is among those that may be started, and its worker.
+func (q *queue) match(refused *bool) (*task, *worker) {
+	if q.count[command.StateReady] == 0 {
+		return nil, nil
+	}
+	for p := range command.NumPriorities { // the lowest first, which waits the longest
+		if q.passed[p] >= patience && q.standing[p] > 0 {
+			if x, w := q.matchAt(p, refused); x != nil {
+				return x, w
+			}
+		}
+	}
+	for p := command.NumPriorities - 1; p >= 0; p-- {
+		if q.standing[p] == 0 {
+			continue
+		}
+		if x, w := q.matchAt(p, refused); x != nil {
+			return x, w
+		}
+	}
+	return nil, nil
+}
+
+// passBy counts that a task of a priority goes before those of lower ones.
+func (q *queue) passBy(priority int) {
+	q.passed[priority] = 0
+	for p := range priority {
+		if q.standing[p] > 0 {
+			q.passed[p] = min(q.passed[p]+1, patience)
+		}
+	}
+}
+
+// lineAt numbers the lines, the open one first.
+func (q *queue) lineAt(i int) *line {
+	if i == 0 {
+		return &q.open
+	}
+	return q.choosy[i-1]
+}
+
+// matchAt looks at one priority: suspects first, then what was handed back, and of all
+// lines the task that was submitted first.
+func (q *queue) matchAt(priority int, refused *bool) (best *task, who *worker) {
+	if q.fair != nil {
+		return q.matchInTurn(priority)
+	}
+	for r := range ranks {
+		for i := range len(q.choosy) + 1 {
+			l := q.lineAt(i)
+			x := l.ready[priority][r].First
+			if x == nil || l.vain || best != nil && best.id < x.id || r == suspects && *refused {
+				continue
+			}
+			w := q.pick(l, r == suspects)
+			if w != nil {
+				best, who = x, w
+			} else if i == 0 {
+				*refused = true // of the open line only a suspect finds nobody
+			}
+		}
+		if best != nil {
+			return best, who
+		}
+	}
+	return nil, nil
+}
+
+// pick returns the hungry worker whose turn it is among those that a line may have. A
+// suspect needs one whose session has no other.
+func (q *queue) pick(l *line, suspect bool) (other *worker) {
+	met := false
+	for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
+		if l.excludes(w) {
+			continue
+		}
+		has := w.has(l.needs)
+		met = met || has || l.soft
+		if suspect && w.owner.suspects > 0 {
+			continue
+		}
+		if has {
+			return w
+		}
+		if l.soft && other == nil {
+			other = w
+		}
+	}
+	l.vain = !met
+	return other
+}
+
+// welcome has the lines looked at again that a worker can serve, which is hungry or about to be.
+func (q *queue) welcome(w *worker) {
+	for _, l := range q.choosy {
+		l.vain = l.vain && !l.admits(w)
+	}
+}
+
+// has reports whether the worker's node has all labels.
+func (w *worker) has(labels []string) bool {
+	for _, l := range labels {
+		if _, found := slices.BinarySearch(w.labels, l); !found {
+			return false
+		}
+	}
+	return true
+}
+
+// line returns where the task stands when it is ready.
+func (x *task) line() *line {
+	if x.more == nil || x.more.ties == nil || x.more.ties.line == nil {
+		return &x.queue.open
+	}
+	return x.more.ties.line
+}
+
+// choose ties an unfinished task to the line of those who ask for the same.
+func (q *queue) choose(x *task, needs []string, soft bool) {
+	if len(needs) > 0 {
+		q.join(x, &line{needs: needs, soft: soft})
+	}
+}
+
+// join ties a task to the line that equals l, which is added if there is none.
+func (q *queue) join(x *task, l *line) {
+	i, found := q.find(l)
+	if !found {
+		q.choosy = slices.Insert(q.choosy, i, l)
+		q.index(l.memory())
+	}
+	x.tie().line = q.choosy[i]
+	q.choosy[i].tasks++
+}
+
+func (q *queue) demand(needs []string, soft bool) (int, bool) {
+	return q.find(&line{needs: needs, soft: soft})
+}
+
+func (q *queue) find(l *line) (int, bool) { return slices.BinarySearchFunc(q.choosy, l, compareLines) }
+
+// unchoose takes a task from those who ask for its line, and drops that with the last one.
+func (q *queue) unchoose(x *task) {
+	l := x.line()
+	if l == &q.open {
+		return
+	}
+	x.more.ties.line = nil
+	if l.tasks--; l.tasks == 0 {
+		i, _ := q.find(l)
+		q.choosy = slices.Delete(q.choosy, i, i+1)
+		q.index(-l.memory())
+	}
+}
+
+// compareLines is the order in which a queue keeps its demands, so that one is found again. Whose
+// turn it is does not depend on it: see matchAt.
+func compareLines(a, b *line) int {
+	if a.soft != b.soft {
+		if a.soft {
+			return 1
+		}
+		return -1
+	}
+	return cmp.Or(slices.CompareFunc(a.needs, b.needs, strings.Compare), slices.Compare(a.excluded, b.excluded))
+}

@@ -1,0 +1,147 @@
+package tasktable
+
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// The heap that one record takes beside its bytes, with its places in maps, trees and heaps.
+const (
+	taskMemory     = 64 // beyond taskRoom
+	tiesMemory     = 128
+	queueMemory    = 2048
+	workerMemory   = 256 // also of a declaration
+	scheduleMemory = 512
+	uniqueMemory   = 128
+	laneMemory     = 112
+	tenantMemory   = 208
+	lineMemory     = 1728
+)
+
+// StoredMemory estimates the heap without the results. bytes is the users' data, which the allocator
+// rounds up, and records is all the rest.
+func (t *Table) StoredMemory() (bytes, records uint64) {
+	n := uint64(len(t.queues)+len(t.pausedEarly))*queueMemory + (t.workers+t.declarers.n)*workerMemory + t.crons*scheduleMemory
+	n += (uint64(t.byID.n)-t.pools[resultPool].tasks-t.pools[letterPool].tasks)*taskMemory + uint64(len(t.byID.pages))*8*(rollSize+8)
+	return t.pending + t.asides + uint64(*t.indexBytes), n + t.pools[letterPool].memory()
+}
+
+// ResultMemory estimates the heap of the finished tasks but the dead, which have a share of their own.
+func (t *Table) ResultMemory() uint64 { return t.pools[resultPool].memory() }
+
+func (p *pool) memory() uint64 { return table.Allocated(p.weight) + p.tasks*taskMemory }
+
+// index counts bytes of the queue's unique keys, lanes, tenants and lines.
+func (q *queue) index(bytes int64) {
+	q.indexBytes += bytes
+	*q.allIndexBytes += bytes
+}
+
+func (l *line) memory() int64 { return lineMemory + labelBytes(l.needs) + 8*int64(len(l.excluded)) }
+
+func labelBytes(labels []string) (n int64) {
+	for _, label := range labels {
+		n += 16 + int64(len(label))
+	}
+	return n
+}
+
+// aside is the bytes of a task that neither burden nor keptBytes counts. It depends only on what a
+// snapshot has.
+func (x *task) aside() (n uint64) {
+	more := x.more
+	if x.place == command.StateNone {
+		return 0
+	}
+	if x.place < command.StateDone {
+		n = uint64(len(more.err)) + more.log.size()
+	}
+	if x.place == command.StateDead && x.lane != nil {
+		n += laneMemory + uint64(len(x.lane.key))
+	}
+	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart) {
+		n += tiesMemory + uint64(len(s.fairKey)+24*len(s.after))
+	}
+	return n
+}
+
+// recount brings Table.asides up to date after a task has changed.
+func (t *Table) recount(x *task) {
+	if x.more != nil {
+		n := x.aside()
+		t.asides += n - uint64(x.more.counted)
+		x.more.counted = uint32(n)
+	}
+}
+
+// Growth estimates the memory that a command would add, and returns the share of the limit
+// that applies to it.
+func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (more, share uint64) {
+	size := table.Allocated(uint64(len(in.Buf)))
+	var name string // of the queue
+	first := *in
+	first.String(&name)
+	switch op {
+	case command.OpSubmit:
+		var c command.Submit
+		c.Fields(in)
+		more = t.SubmitGrowth(&c)
+	case command.OpCron:
+		var c command.Cron
+		c.Fields(in)
+		if more = t.SubmitGrowth(&command.Submit{Queue: c.Queue, Tasks: c.Tasks}); c.New && t.cron(c.Queue, c.Name) == nil {
+			more += size + scheduleMemory
+		}
+	case command.OpWant:
+		if t.queues[name] == nil || t.workers >= table.AlwaysAdmitted && t.worker(s, name) == nil {
+			return size + workerMemory, t.limit.SessionMemory()
+		}
+	case command.OpQueue:
+		if t.queues[name] == nil || t.declarers.n >= table.AlwaysAdmitted && !t.declarers.has(s, name) {
+			return size + workerMemory, t.limit.SessionMemory()
+		}
+	default:
+	}
+	return more, t.limit.DataMemory()
+}
+
+// SubmitGrowth estimates the memory that a submit would add. Duplicates add nothing.
+func (t *Table) SubmitGrowth(c *command.Submit) (more uint64) {
+	q := t.queues[c.Queue]
+	for i := range c.Tasks {
+		s := &c.Tasks[i]
+		if q != nil && q.uniques[s.Unique] != nil {
+			continue
+		}
+		more += taskRoom + uint64(len(s.Payload)+len(s.Carry)+24*len(s.After)) + uint64(labelBytes(s.Needs)) + taskMemory
+		for _, key := range []string{s.Unique, s.OrderKey, s.FairKey} {
+			if key != "" {
+				more += tenantMemory + uint64(len(key))
+			}
+		}
+	}
+	if q == nil && more > 0 {
+		more += queueMemory
+	}
+	return table.Allocated(more)
+}
+
+// shortError is how many bytes of an error text are stored when memory is short.
+const shortError = 64
+
+// economize removes from the end of an attempt what there is no memory for. The end itself is never refused.
+func (t *Table) economize(x *task, e *command.End) {
+	grows := max(len(e.Checkpoint)-len(x.extra().checkpoint), 0)
+	kept := grows + len(e.Err) + len(e.Progress.Note)
+	if e.How == command.EndDead {
+		kept += len(e.Result)
+	}
+	if kept == 0 || e.How == command.EndDone || e.How == command.EndDiscard || !t.memoryShort(kept) {
+		return
+	}
+	e.Err, e.Result, e.Progress.Note = prefixOf(e.Err, shortError), nil, ""
+	if grows > 0 {
+		e.Checkpoint = x.more.checkpoint
+	}
+}

@@ -1,0 +1,50 @@
+package tasktable
+
+import (
+	"bytes"
+
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// From version 2 on, two rules keep a task from being blamed for the faults of its nodes.
+//
+// A task that has lost a worker starts again only after the next worker has confirmed the claim
+// with EndReceived. When many nodes fail together, their sessions end one by one, and the task is
+// assigned to those that are left. It has not run there, so those losses do not count.
+//
+// A task that stores a new checkpoint has made progress, which clears its earlier losses.
+
+// demandReceipt marks a new claim that its worker has to confirm.
+func (x *task) demandReceipt(a *table.Step) {
+	if x.rank <= lost && a.ClusterVersion >= version.Second {
+		x.extra().unconfirmed = true
+	}
+}
+
+// unconfirmed reports whether the task is claimed and cannot have started under that claim.
+func (x *task) unconfirmed() bool { return x.more != nil && x.more.unconfirmed }
+
+// progress clears a task of its losses if checkpoint differs from the stored one.
+func (t *Table) progress(a *table.Step, x *task, checkpoint []byte) {
+	if x.rank > lost || a.ClusterVersion < version.Second || len(checkpoint) == 0 || bytes.Equal(checkpoint, x.extra().checkpoint) {
+		return
+	}
+	if x.owner != nil {
+		t.unsuspect(x)
+	}
+	t.acquit(x)
+	x.crashes, x.rank = 0, returned
+}
+
+// unsuspect lets the worker of x take another suspect, if x is one.
+func (t *Table) unsuspect(x *task) {
+	if x.rank != suspects {
+		return
+	}
+	o := x.owner.owner
+	o.suspects--
+	for _, w := range o.workers {
+		t.touch(w.queue)
+	}
+}

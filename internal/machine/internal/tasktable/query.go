@@ -1,0 +1,120 @@
+package tasktable
+
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// query answers QueryTask, QueryStats and QueryClaims.
+func (t *Table) query(q *command.Query, now moment) command.Result {
+	switch q.Kind {
+	case command.QueryTask:
+		x := t.byID.at(command.TaskID(q.N))
+		if x == nil || q.Name != "" && q.Name != x.queue.settings.Queue {
+			return command.Result{Code: command.NotFound}
+		}
+		result := x.result()
+		return command.Result{Body: command.Encode(&result)}
+	case command.QueryStats:
+		stats := t.stats(q.Name, now)
+		if queue := t.queues[q.Name]; queue != nil && q.N != 1 {
+			stats.Crons = queue.schedules()
+		}
+		return command.Result{Body: command.Encode(&stats)}
+	case command.QueryTasks:
+		return t.list(q, now)
+	}
+	s := t.sessions.Open(q.Session)
+	if s == nil {
+		return command.Result{Code: command.NoSession}
+	}
+	claims := t.claimed(s, q.Name)
+	return command.Result{Body: command.Encode(&claims)}
+}
+
+func (x *task) result() command.TaskResult {
+	r := command.TaskResult{ID: x.id, State: x.place.Name(), Attempts: uint64(x.attempt)}
+	if x.more != nil {
+		r.Node, r.Err, r.Value = x.more.node, x.more.err, x.more.value
+	}
+	if x.owner != nil {
+		r.Node = x.owner.owner.node
+	}
+	return r
+}
+
+func (t *Table) stats(name string, now moment) command.QueueStats {
+	q := t.queues[name]
+	if q == nil {
+		return command.QueueStats{Paused: t.pausedEarly[name]}
+	}
+	s := q.stats(now)
+	for _, id := range table.SortedKeys(t.owners) {
+		if w := t.worker(id, name); w != nil {
+			s.Workers = append(s.Workers, w.load())
+		}
+	}
+	return s
+}
+
+// stats is all of them but the workers, which are not listed by queue, and the schedules.
+func (q *queue) stats(now moment) command.QueueStats {
+	s := command.QueueStats{
+		Ready:     q.count[command.StateReady] + q.count[command.StateBlocked],
+		Scheduled: q.count[command.StateScheduled],
+		Running:   q.count[command.StateRunning] + q.count[command.StateStopping],
+		Retry:     q.count[command.StateRetrying],
+		Dead:      q.count[command.StateDead],
+		Done:      q.count[command.StateDone] + q.count[command.StateDiscarded],
+		Waiting:   q.count[command.StateWaiting],
+		Paused:    q.paused,
+		Succeeded: q.succeeded,
+		Failed:    q.failed,
+		Settings:  q.settings,
+
+		Undecodable: q.undecodable(),
+		Oldest:      q.oldestKeyed(now),
+	}
+	for i := range len(q.choosy) + 1 {
+		for _, ranked := range q.lineAt(i).ready {
+			for _, l := range ranked {
+				if l.First != nil {
+					s.Oldest = max(s.Oldest, l.First.readyFor(now))
+				}
+			}
+		}
+	}
+	return s
+}
+
+func (w *worker) load() command.WorkerLoad {
+	return command.WorkerLoad{Node: w.owner.node, Running: w.running, Want: w.want}
+}
+
+// claimed is all that a session has of a queue. Payloads, carries and checkpoints are left out, because
+// nobody starts a task from it, and checkpoints that were saved meanwhile might not fit one message.
+func (t *Table) claimed(s *table.Session, queue string) command.Assignment {
+	all := command.Assignment{Queue: queue, Total: s.Assigned}
+	o := t.owners[s.ID]
+	if o == nil {
+		return all
+	}
+	if i, found := o.find(queue); found {
+		w := o.workers[i]
+		all.Want = w.want
+		for x := w.claims.First; x != nil; x = x.mates.Next {
+			one := t.assigned(x)
+			one.Payload, one.Checkpoint, one.Carry = nil, nil, ""
+			all.Tasks = append(all.Tasks, one)
+		}
+	}
+	return all
+}
+
+// QueueOf returns the queue of a task, or "" if there is no such task.
+func (t *Table) QueueOf(id command.TaskID) string {
+	if x := t.byID.at(id); x != nil {
+		return x.queue.settings.Queue
+	}
+	return ""
+}

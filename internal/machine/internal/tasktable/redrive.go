@@ -1,0 +1,117 @@
+package tasktable
+
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// memo is what a task has given up and needs again if it is redriven. Tasks have one from cluster
+// version 2 on.
+type memo struct {
+	unique *unique  // its key, which is free or another task's; nil if it had none
+	needs  []string // of a dead task: the labels that it asked for
+	soft   bool
+}
+
+func (x *task) memorize() *memo {
+	if x.more.memo == nil {
+		x.more.memo = &memo{}
+	}
+	return x.more.memo
+}
+
+// size returns the bytes of a memo, which may be nil.
+func (m *memo) size() (n uint64) {
+	if m == nil {
+		return 0
+	}
+	for _, label := range m.needs {
+		n += uint64(len(label))
+	}
+	if m.unique != nil {
+		n += uint64(len(m.unique.key))
+	}
+	return n
+}
+
+func (m *memo) Fields(k *codec.Coder) {
+	if codec.Optional(k, &m.unique) {
+		m.unique.Fields(k)
+	}
+	codec.Strings(k, &m.needs)
+	k.Bool(&m.soft)
+}
+
+// rememberKey keeps the unique key that a task has lost, if the task is dead or may still die.
+func (t *Table) rememberKey(x *task, u *unique) {
+	if t.second() && (x.place < command.StateStopping || x.place == command.StateDead) {
+		x.memorize().unique = u
+	}
+}
+
+// shelveDemand takes a dead task out of its line, so that dead letters use up none of the
+// different demands that a queue may have.
+func (x *task) shelveDemand() {
+	if l := x.line(); len(l.needs) > 0 {
+		m := x.memorize()
+		m.needs, m.soft = l.needs, l.soft
+	}
+	x.queue.unchoose(x)
+}
+
+// duplicate reports whether another task holds the unique key of a dead one.
+func (x *task) duplicate() bool {
+	if x.place != command.StateDead {
+		return false
+	}
+	m := x.more.memo
+	return m != nil && m.unique != nil && x.queue.uniques[m.unique.key] != nil
+}
+
+// staysDead reports whether Redrive skips a task: it is a duplicate, or it is to run after a task
+// that is one or that this command has skipped.
+func (t *Table) staysDead(x *task, skipped map[command.TaskID]bool) bool {
+	return x.duplicate() || x.held() && slices.ContainsFunc(x.more.ties.after, func(id command.TaskID) bool {
+		y := t.byID.at(id)
+		return skipped[id] || y != nil && y.duplicate()
+	})
+}
+
+// refuseRedrive applies the limits of a submit to a dead task.
+func (t *Table) refuseRedrive(x *task) command.Result {
+	q, m := x.queue, x.more.memo
+	switch {
+	case !t.roomFor(x):
+		return table.Full("tasks of the queue that are not started, or their bytes", q.settings.MaxReady)
+	case m == nil:
+	case m.unique != nil && t.uniques >= t.limit.Uniques:
+		return table.Full("unique keys of all queues", t.limit.Uniques)
+	case len(m.needs) > 0 && len(q.choosy) >= maxChoosy:
+		if _, found := q.demand(m.needs, m.soft); !found {
+			return table.Full("different demands for workers in the queue", maxChoosy)
+		}
+	}
+	return command.Result{}
+}
+
+// reclaim gives a redriven task its demand and its unique key back. The key is held for the rest
+// of its window, or until the task ends if the window is over.
+func (t *Table) reclaim(a *table.Step, x *task) {
+	m := x.more.memo
+	if m == nil {
+		return
+	}
+	x.more.memo = nil
+	x.queue.choose(x, m.needs, m.soft)
+	if u := m.unique; u != nil && x.more.unique == nil {
+		u.queue, u.id = x.queue, x.id
+		if t.corrections.until(u) <= a.Now() {
+			u.until = 0
+		}
+		x.more.unique = u
+		t.take(u)
+	}
+}

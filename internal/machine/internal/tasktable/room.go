@@ -1,0 +1,145 @@
+package tasktable
+
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// taskRoom is charged for an unfinished task beside its bytes, about what its record
+// and its places take. Without it any number of empty tasks would be free.
+const taskRoom = 256
+
+// burden is what a task takes of the bounds while it is not finished. What is left of it
+// afterwards is counted by keeps.
+func (x *task) burden() uint64 {
+	n := len(x.payload) + len(x.carry())
+	if x.more != nil {
+		n += len(x.more.checkpoint)
+	}
+	return uint64(n)
+}
+
+// load counts a task that is not finished. Whatever changes its payload or its
+// checkpoint unloads it before and loads it again.
+func (t *Table) load(x *task) {
+	x.queue.pending += x.burden()
+	t.pending += x.burden() + taskRoom
+}
+
+func (t *Table) unload(x *task) {
+	x.queue.pending -= x.burden()
+	t.pending -= x.burden() + taskRoom
+}
+
+// crowded reports whether there is no room for a queue that would have to be made. A
+// queue is never evicted: its settings would be lost with it, and with them its bounds.
+func (t *Table) crowded(name string) bool {
+	return t.queues[name] == nil && uint64(len(t.queues)) >= t.limit.Queues
+}
+
+// lacks refuses the submit that would break a bound, before it makes its queue.
+func (t *Table) lacks(c *command.Submit) command.Result {
+	if t.crowded(c.Queue) {
+		return table.Full("queues", t.limit.Queues)
+	}
+	q := t.queues[c.Queue]
+	if q == nil {
+		q = &queue{settings: withDefaults(command.QueueSettings{})}
+	}
+	n, bytes, keys := q.adds(c)
+	if n == 0 {
+		return command.Result{} // all are duplicates: whoever asks for them again is told their ids even now
+	}
+	switch {
+	case q.unstarted()+n > q.settings.MaxReady:
+		return table.Full("tasks of the queue that are not started", q.settings.MaxReady)
+	case q.pending+bytes > t.limit.Pending:
+		return table.Full("bytes of unfinished tasks of the queue", t.limit.Pending)
+	case t.pending+bytes+n*taskRoom > t.limit.Ledger:
+		return table.Full("bytes of unfinished tasks of all queues", t.limit.Ledger)
+	case keys > 0 && t.uniques+keys > t.limit.Uniques:
+		return table.Full("unique keys of all queues", t.limit.Uniques)
+	case len(q.choosy)+q.newDemands(c) > maxChoosy:
+		return table.Full("different demands for workers in the queue", maxChoosy)
+	}
+	return command.Result{}
+}
+
+// newDemands counts what the tasks ask of workers as none in the queue does, up to one too many.
+func (q *queue) newDemands(c *command.Submit) int {
+	var fresh []*line // in the order of compareLines
+	for i := 0; i < len(c.Tasks) && len(fresh) <= maxChoosy; i++ {
+		s := &c.Tasks[i]
+		if len(s.Needs) == 0 {
+			continue
+		}
+		if _, found := q.demand(s.Needs, s.Soft); found {
+			continue
+		}
+		l := &line{needs: s.Needs, soft: s.Soft}
+		if at, found := slices.BinarySearchFunc(fresh, l, compareLines); !found {
+			fresh = slices.Insert(fresh, at, l)
+		}
+	}
+	return len(fresh)
+}
+
+// adds counts the tasks that a submit would make, their bytes and their unique keys.
+func (q *queue) adds(c *command.Submit) (n, bytes, keys uint64) {
+	var seen map[string]bool
+	for i := range c.Tasks {
+		if key := c.Tasks[i].Unique; key != "" {
+			if seen[key] || q.uniques[key] != nil {
+				continue
+			}
+			if seen == nil {
+				seen = map[string]bool{}
+			}
+			seen[key] = true
+			keys++
+		}
+		n++
+		bytes += uint64(len(c.Tasks[i].Payload) + len(c.Tasks[i].Carry))
+	}
+	return n, bytes, keys
+}
+
+// save keeps a checkpoint for the next attempt. Where there is no room for it the one
+// before stays: the end that brought it must not be refused, or the task would hang at
+// a worker that is through with it, and to go on from an older checkpoint is what every
+// handler has to do after a loss.
+func (t *Table) save(x *task, checkpoint []byte) {
+	was, will := uint64(len(x.more.checkpoint)), uint64(len(checkpoint))
+	if will > was && (x.queue.pending-was+will > t.limit.Pending || t.pending-was+will > t.limit.Ledger) {
+		return
+	}
+	t.unload(x)
+	x.more.checkpoint = table.Clone(checkpoint)
+	t.load(x)
+}
+
+// Usage fills in what the table uses of its bounds. Of a bound that applies to each queue or worker,
+// that is the highest use. It visits every queue and worker once, and no task.
+func (t *Table) Usage(used *command.Bounds) {
+	used.Queues, used.Ledger, used.Uniques = uint64(len(t.queues)), t.pending, t.uniques
+	used.Workers, used.Crons, used.Blames = t.workers, t.crons, uint64(len(t.blames))
+	used.AllKept, used.AllDead = t.pools[resultPool].weight, t.pools[letterPool].weight
+	for _, q := range t.queues {
+		results := &q.shares[resultPool]
+		used.Pending, used.Dead = max(used.Pending, q.pending), max(used.Dead, q.shares[letterPool].tasks)
+		used.Finished, used.Kept = max(used.Finished, results.tasks), max(used.Kept, results.bytes)
+	}
+	for _, o := range t.owners {
+		for _, w := range o.workers {
+			used.Claimed = max(used.Claimed, w.bytes)
+		}
+	}
+}
+
+// BoundsChanged applies new bounds to the workers and to the finished tasks.
+func (t *Table) BoundsChanged() {
+	t.feedAll()
+	t.touchOverfull()
+}

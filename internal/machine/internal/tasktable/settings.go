@@ -1,0 +1,228 @@
+package tasktable
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// From version 2 on, a session declares the settings that its process sets, and changes no others.
+// For each setting, the newest declaration of an open session is in force.
+//
+// When a session ends, the settings that it set follow the remaining declarations. One that none of
+// them sets returns to its default if the queue has a live worker, and otherwise keeps its value, so
+// that stopping a service changes nothing. A retention is never shortened that way, because that
+// would delete tasks.
+
+// adoptSettings copies some settings from another value.
+func adoptSettings(m, from *command.QueueSettings, some command.Setting) {
+	if some&command.SetMaxReady != 0 {
+		m.MaxReady = from.MaxReady
+	}
+	if some&command.SetRetention != 0 {
+		m.Retention = from.Retention
+	}
+	if some&command.SetDeadRetention != 0 {
+		m.DeadRetention = from.DeadRetention
+	}
+	if some&command.SetMaxRunning != 0 {
+		m.MaxRunning = from.MaxRunning
+	}
+	if some&command.SetMaxPerKey != 0 {
+		m.MaxPerKey = from.MaxPerKey
+	}
+	if some&command.SetRate != 0 {
+		m.Every, m.Burst, m.Starts, m.Per = from.Every, from.Burst, from.Starts, from.Per
+	}
+}
+
+// declaration is what one open session has declared for one queue.
+type declaration struct {
+	session command.SessionID
+	command.Declaration
+}
+
+func (d *declaration) Fields(k *codec.Coder) {
+	k.Uint64((*uint64)(&d.session))
+	d.Declaration.Fields(k)
+}
+
+// declarers indexes the declarations of all queues by session.
+type declarers struct {
+	queues map[command.SessionID]map[string]struct{}
+	n      uint64
+}
+
+func (d *declarers) add(id command.SessionID, queue string) {
+	if d.queues == nil {
+		d.queues = map[command.SessionID]map[string]struct{}{}
+	}
+	if d.queues[id] == nil {
+		d.queues[id] = map[string]struct{}{}
+	}
+	d.queues[id][queue] = struct{}{}
+	d.n++
+}
+
+func (d *declarers) remove(id command.SessionID, queue string) {
+	if delete(d.queues[id], queue); len(d.queues[id]) == 0 {
+		delete(d.queues, id)
+	}
+	d.n--
+}
+
+func (d *declarers) has(id command.SessionID, queue string) bool {
+	_, found := d.queues[id][queue]
+	return found
+}
+
+func (q *queue) declarationOf(id command.SessionID) int {
+	return slices.IndexFunc(q.declared, func(d declaration) bool { return d.session == id })
+}
+
+// set answers OpQueue. New settings apply to what follows: no task in the queue is turned away.
+func (t *Table) set(a *table.Step, s *table.Session, c *command.Declaration) command.Result {
+	if why := command.NameProblem(c.Queue); why != "" {
+		return table.Invalid("queue " + why)
+	}
+	if c.Withdraw {
+		if t.declarers.has(s.ID, c.Queue) {
+			t.withdrawFrom(a, t.queues[c.Queue], s)
+		}
+		return command.Result{}
+	}
+	if t.crowded(c.Queue) {
+		return table.Full("queues", t.limit.Queues)
+	}
+	change := command.SettingsChange{Node: s.OpenedBy.Node}
+	if c.Set == 0 && !c.Worker {
+		t.configure(a, t.queue(c.Queue), c.QueueSettings, &change)
+		return command.Result{}
+	}
+	known := t.declarers.has(s.ID, c.Queue)
+	if !known && t.declarers.n >= t.limit.Workers {
+		return table.Full("sessions that configure queues", t.limit.Workers)
+	}
+	q := t.queue(c.Queue)
+	q.savedDeclared.BeforeWrite(q)
+	switch {
+	case known: // a repeated declaration keeps its place
+		q.declared[q.declarationOf(s.ID)].Declaration = *c
+	case s.Ending == "":
+		q.declared = append(q.declared, declaration{s.ID, *c})
+		t.declarers.add(s.ID, c.Queue)
+	}
+	t.configure(a, q, q.settings, &change)
+	return command.Result{Body: a.Encode(&change, 128)}
+}
+
+// configure puts the declarations in force on top of base. It completes change, and reports it to
+// the sessions with a declaration if the settings differ.
+func (t *Table) configure(a *table.Step, q *queue, base command.QueueSettings, change *command.SettingsChange) {
+	for i := range q.declared {
+		adoptSettings(&base, &q.declared[i].QueueSettings, q.declared[i].Set)
+	}
+	change.Before, change.After = q.settings, withDefaults(base)
+	t.enforce(a, q, change.After)
+	if change.Before == change.After || len(q.declared) == 0 {
+		return
+	}
+	body := a.Encode(change, 128)
+	for i := range q.declared {
+		a.Emit(command.Event{Kind: command.EventSettings, Session: q.declared[i].session, Name: q.settings.Queue, Body: body})
+	}
+}
+
+// withdraw ends the declarations of a session that has ended.
+func (t *Table) withdraw(a *table.Step, s *table.Session) {
+	if len(t.declarers.queues[s.ID]) == 0 {
+		return
+	}
+	for _, name := range table.SortedKeys(t.declarers.queues[s.ID]) {
+		t.withdrawFrom(a, t.queues[name], s)
+	}
+}
+
+func (t *Table) withdrawFrom(a *table.Step, q *queue, s *table.Session) {
+	q.savedDeclared.BeforeWrite(q)
+	i := q.declarationOf(s.ID)
+	set := q.declared[i].Set
+	q.declared = slices.Delete(q.declared, i, i+1)
+	t.declarers.remove(s.ID, q.settings.Queue)
+	base := q.settings
+	if t.hasLiveWorker(q, a.Clock) {
+		defaults := withDefaults(command.QueueSettings{})
+		defaults.Retention = max(defaults.Retention, base.Retention)
+		if base.DeadRetention > defaultDeadRetention {
+			defaults.DeadRetention = base.DeadRetention
+		}
+		adoptSettings(&base, &defaults, set)
+	}
+	t.configure(a, q, base, &command.SettingsChange{Node: s.OpenedBy.Node, Ended: true})
+}
+
+// hasLiveWorker does not count sessions that are about to end: when all workers fail together, the
+// order in which their sessions expire must not lift a limit.
+func (t *Table) hasLiveWorker(q *queue, clock uint64) bool {
+	return slices.ContainsFunc(q.declared, func(d declaration) bool {
+		s := t.sessions.Open(d.session)
+		return d.Worker && s.Ending == "" && !s.Silent(clock)
+	})
+}
+
+// undeclare drops the declarations for a queue and leaves its settings as they are. Their sessions
+// get an EventSettings without a Body.
+func (t *Table) undeclare(a *table.Step, q *queue) {
+	q.savedDeclared.BeforeWrite(q)
+	for i := range q.declared {
+		t.declarers.remove(q.declared[i].session, q.settings.Queue)
+		a.Emit(command.Event{Kind: command.EventSettings, Session: q.declared[i].session, Name: q.settings.Queue})
+	}
+	q.declared = nil
+}
+
+// DropDeclarations drops the declarations of every queue, and leaves the settings as they are.
+func (t *Table) DropDeclarations(a *table.Step) {
+	for _, name := range table.SortedKeys(t.queues) {
+		t.undeclare(a, t.queues[name])
+	}
+}
+
+// DeclarationFields codes the declarations of each queue, the oldest first.
+func (t *Table) DeclarationFields(k *codec.Coder) {
+	if !k.Reading {
+		t.writeQueues(k, func(q *queue) *table.Barrier { return &q.savedDeclared }, func(k *codec.Coder, q *queue) { codec.List(k, &q.declared) })
+		return
+	}
+	for _, name := range table.SortedKeys(t.queues) {
+		q := t.queues[name]
+		codec.List(k, &q.declared)
+		for i := range q.declared {
+			if t.declarers.has(q.declared[i].session, name) {
+				k.Fail("two declarations of one session")
+				return
+			}
+			t.declarers.add(q.declared[i].session, name)
+		}
+	}
+}
+
+// checkDeclarations verifies that only open sessions have declarations (L3), and their index.
+func (t *Table) checkDeclarations() error {
+	var n uint64
+	for name, q := range t.queues {
+		for i := range q.declared {
+			n++
+			if id := q.declared[i].session; t.sessions.Open(id) == nil || !t.declarers.has(id, name) {
+				return fmt.Errorf("L3: session %x is not open and configures queue %q", uint64(id), name)
+			}
+		}
+	}
+	if n != t.declarers.n {
+		return fmt.Errorf("tasks: %d declarations are counted as %d", n, t.declarers.n)
+	}
+	return nil
+}

@@ -1,0 +1,210 @@
+package tasktable
+
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// queue returns the queue of a name; the first use makes it.
+func (t *Table) queue(name string) *queue {
+	q := t.queues[name]
+	if q == nil {
+		q = &queue{lanes: map[string]*lane{}, uniques: map[string]*unique{}, crons: map[string]*cron{}, allIndexBytes: t.indexBytes}
+		q.settings = withDefaults(command.QueueSettings{Queue: name})
+		q.deadApart, q.paused = t.second(), t.pausedEarly[name]
+		delete(t.pausedEarly, name)
+		t.queues[name] = q
+	}
+	return q
+}
+
+// withDefaults fills in what a 0 stands for. MaxCrashes is 255 at most because a task counts its
+// losses in a byte: a larger bound would never be reached, and a task that kills its workers would
+// go on doing so.
+func withDefaults(s command.QueueSettings) command.QueueSettings {
+	if s.MaxReady == 0 {
+		s.MaxReady = defaultReady
+	}
+	if s.Retention == 0 {
+		s.Retention = defaultRetention
+	}
+	if s.MaxCrashes == 0 {
+		s.MaxCrashes = defaultCrashes
+	}
+	s.MaxCrashes = min(s.MaxCrashes, 255)
+	return s
+}
+
+// enforce puts settings in force.
+func (t *Table) enforce(a *table.Step, q *queue, s command.QueueSettings) {
+	recap := s.MaxPerKey != q.settings.MaxPerKey
+	q.settings = s
+	if recap {
+		t.recap(q)
+	}
+	q.repace(a.Clock)
+	t.armRetention(q)
+	t.touch(q)
+}
+
+// submit takes all tasks of the command or none of them.
+func (t *Table) submit(a *table.Step, _ *table.Session, c *command.Submit) command.Result {
+	t.FreeExpiredKeys(a, c.Queue, c.Tasks)
+	if r := t.CheckSubmit(c); r.Code != command.OK {
+		return r
+	}
+	answer := t.Enqueue(a, c)
+	return command.Result{Body: command.Encode(&answer)}
+}
+
+// CheckSubmit looks at whatever can speak against a submit, before anything is changed.
+func (t *Table) CheckSubmit(c *command.Submit) command.Result {
+	if why := c.Problem(); why != "" {
+		return table.Invalid(why)
+	}
+	q := t.queues[c.Queue]
+	for i := range c.Tasks {
+		if q != nil && q.uniques[c.Tasks[i].Unique] != nil {
+			continue // a duplicate waits for nothing
+		}
+		for _, id := range c.Tasks[i].After {
+			if t.byID.at(id) == nil { // nobody knows whether it has succeeded
+				return command.Result{Code: command.NotFound, N: uint64(id)}
+			}
+		}
+	}
+	return t.lacks(c)
+}
+
+// Enqueue submits tasks that nothing speaks against.
+func (t *Table) Enqueue(a *table.Step, c *command.Submit) command.SubmitAnswer {
+	q := t.queue(c.Queue)
+	answer := command.SubmitAnswer{IDs: make([]command.TaskID, len(c.Tasks))}
+	for i := range c.Tasks {
+		spec := &c.Tasks[i]
+		if u := q.uniques[spec.Unique]; u != nil {
+			answer.IDs[i] = u.id
+			answer.Duplicates = append(answer.Duplicates, uint64(i))
+			continue
+		}
+		answer.IDs[i] = t.add(a, q, spec).id
+	}
+	t.touch(q)
+	return answer
+}
+
+// add makes a task. One that is to run after a task that has failed is dead at once. It is put
+// in a place first all the same, because it ends as any other: counted, announced and kept.
+func (t *Table) add(a *table.Step, q *queue, spec *command.TaskSpec) *task {
+	x := &task{id: command.TaskID(a.NewID()), queue: q, payload: table.Clone(spec.Payload), submitted: a.Wall, priority: spec.Priority, rank: fresh}
+	t.byID.add(x)
+	q.all.Push(x, inQueue)
+	x.keepCarry(spec.Carry)
+	t.load(x)
+	if spec.Delay != 0 {
+		x.extra().at = after(a, spec.Delay)
+	}
+	if spec.Deadline != 0 {
+		x.extra().deadline = max(after(a, spec.Deadline), 1)
+	}
+	if spec.Unique != "" {
+		u := &unique{queue: q, key: spec.Unique, id: x.id}
+		if spec.Window != 0 {
+			u.until = table.Later(a.Now(), spec.Window)
+		}
+		x.extra().unique = u
+		t.take(u)
+	}
+	q.choose(x, spec.Needs, spec.Soft)
+	x.allow(spec.Own)
+	x.group(spec.FairKey, spec.UntilStart)
+	broken := t.follow(x, spec.After)
+	if spec.OrderKey != "" && !q.lane(spec.OrderKey).join(x) {
+		t.move(x, command.StateBlocked, nil)
+	} else {
+		t.enter(a, x, command.StateScheduled)
+	}
+	if broken != nil {
+		t.orphan(a, x, broken.id, broken.place)
+	} else if lateOnArrival(a, spec) {
+		t.conclude(a, x, command.StateDead, "deadline", nil)
+	}
+	return x
+}
+
+// enter puts an unfinished task in line, or at first where it waits or is delayed.
+func (t *Table) enter(a *table.Step, x *task, delayed command.TaskState) {
+	to := command.StateReady
+	switch at, _ := t.corrections.times(x); {
+	case x.held():
+		to = command.StateWaiting
+	case at > a.Now():
+		to = delayed
+	default:
+		x.markReady(a)
+	}
+	t.move(x, to, nil)
+	t.touch(x.queue)
+}
+
+func (q *queue) lane(key string) *lane {
+	l := q.lanes[key]
+	if l == nil {
+		l = &lane{key: key}
+		q.lanes[key] = l
+		q.index(laneMemory + int64(len(key)))
+	}
+	return l
+}
+
+// join reports whether the task is the head of the lane.
+func (l *lane) join(x *task) bool {
+	x.lane = l
+	if l.head == nil {
+		l.head = x
+	}
+	return l.head == x
+}
+
+// advance lets the next of a lane go, in the order of their submits.
+func (t *Table) advance(a *table.Step, x *task) {
+	l := x.lane
+	if l == nil || l.head != x {
+		return
+	}
+	l.head = l.blocked.First
+	if l.head == nil {
+		delete(x.queue.lanes, l.key)
+		x.queue.index(-laneMemory - int64(len(l.key)))
+		return
+	}
+	t.enter(a, l.head, command.StateScheduled)
+}
+
+// take files a unique key. Only one with a window needs an alarm: the others go with the
+// end of their task.
+func (t *Table) take(u *unique) {
+	u.queue.savedUniques.BeforeWrite(u.key)
+	u.queue.uniques[u.key] = u
+	t.uniques++
+	u.queue.index(uniqueMemory + int64(len(u.key)))
+	if u.until != 0 {
+		t.openWindow(u)
+	}
+}
+
+// free gives a unique key back.
+func (t *Table) free(u *unique) {
+	u.queue.savedUniques.BeforeWrite(u.key)
+	delete(u.queue.uniques, u.key)
+	t.uniques--
+	u.queue.index(-uniqueMemory - int64(len(u.key)))
+	if u.until != 0 {
+		t.closeWindow(u)
+	}
+	if x := t.byID.at(u.id); x != nil && x.more != nil {
+		x.changing()
+		x.more.unique = nil
+		t.rememberKey(x, u)
+	}
+}

@@ -1,0 +1,373 @@
+package tasktable
+
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// Table holds the queues of tasks, who works on which, and what came of them.
+//
+// A task is in exactly one place (T2) and changes it in [Table.move] only. While it
+// runs it has a claim, a number that no other assignment in the ledger ever had
+// (T1); an attempt ends under its own claim or not at all. A task that has lost two
+// workers in a row is a suspect: it may be what killed them. A session has one suspect at a time,
+// so that the next loss points at one task, and the innocent are cleared by ending
+// their next attempt (protocol 26).
+type Table struct {
+	queues  map[string]*queue
+	byID    roll
+	owners  map[command.SessionID]*owner
+	alarms  table.Heap[alarm]    // at most one for a task
+	paced   table.Heap[*queue]   // that wait for the time of their next start
+	windows table.Heap[*windows] // of the queues that have any
+	blames  []blame
+	claims  command.Token // the last one given
+	pending uint64        // bytes of the unfinished tasks of all queues, and taskRoom for each
+	uniques uint64        // keys that are taken, of all queues
+	workers uint64        // sessions at queues: one session at two queues counts twice
+	crons   uint64        // schedules, of all queues
+
+	limit       *command.Bounds
+	shared      *table.Shared // has the clock of alarms and windows
+	sessions    Sessions
+	memoryShort func(more int) bool
+
+	pools       [pools]pool     // of finished tasks
+	pausedEarly map[string]bool // names that were paused and are no queues yet
+	declarers   declarers
+	corrections corrections
+
+	over []outcome // finished tasks whose successors have not been told, the oldest first
+
+	// For Bounds.Memory.
+	asides     uint64 // sum of extras.counted
+	indexBytes *int64 // sum of queue.indexBytes
+
+	// These are empty between commands.
+	dirty []*queue           // something may have become assignable
+	given []*worker          // were given tasks and not told yet
+	batch []command.Assigned // room for what tell sends
+
+	scratch scratch
+}
+
+// Env is what a table uses of the machine that it belongs to.
+type Env struct {
+	Bounds   *command.Bounds
+	Shared   *table.Shared
+	Sessions Sessions
+	// MemoryShort reports whether there is no memory for more bytes that a running task reports.
+	MemoryShort func(more int) bool
+}
+
+// New returns an empty table.
+func New(env Env) *Table {
+	t := &Table{queues: map[string]*queue{}, byID: newRoll(), pausedEarly: map[string]bool{}, owners: map[command.SessionID]*owner{}, indexBytes: new(int64)}
+	t.Attach(env)
+	return t
+}
+
+// Attach makes the table part of another machine, as a restore does.
+func (t *Table) Attach(env Env) {
+	t.limit, t.shared, t.sessions, t.memoryShort = env.Bounds, env.Shared, env.Sessions, env.MemoryShort
+}
+
+// queue is one name. It lives, with its settings, until it is deleted.
+type queue struct {
+	settings  command.QueueSettings         // in force
+	declared  []declaration                 // the oldest first
+	count     [command.NumStates]uint64     // of tasks by place
+	open      line                          // the ready tasks that any worker may have
+	choosy    []*line                       // those that ask for certain workers, by what they ask for
+	fair      *fairness                     // nil while no task with a FairKey is ready or running
+	passed    [command.NumPriorities]uint8  // how often higher priorities went before this one
+	standing  [command.NumPriorities]uint32 // ready tasks by priority
+	scheduled taskList
+	retrying  taskList
+	waiting   taskList
+	finished  taskList // the oldest first
+	letters   taskList // likewise the dead ones, if deadApart
+	deadApart bool     // from cluster version 2 on
+	shares    [pools]share
+	lanes     map[string]*lane
+	uniques   map[string]*unique
+	hungry    workerRing
+	crons     map[string]*cron
+	paused    bool
+	onTime    uint64           // cluster time at which the next start would be as Every demands
+	still     uint64           // until then those who worked here before a restore may believe that they do
+	opens     uint64           // until then no task is started; 0 if nothing waits for that
+	place     int              // in paced
+	all       table.List[task] // in the order of their submits
+	pending   uint64           // bytes of unfinished tasks: payloads, carries and checkpoints
+	kept      uint64           // bytes of finished tasks
+	succeeded uint64           // tasks that ever ended so, a redriven one each time
+	failed    uint64
+	dirty     bool // it is in Table.dirty
+
+	savedTasks                             table.Barrier
+	savedUniques, savedLanes, savedTenants table.MapBarrier
+	savedTurns, savedDeclared              table.Barrier // of the queue itself
+
+	windows       windows
+	indexBytes    int64  // see index
+	allIndexBytes *int64 // Table.indexBytes
+}
+
+const (
+	maxErr           = 4 << 10 // of an error text; what is longer is cut
+	taskWeight       = 128     // of a task in a message, beside its bytes
+	defaultReady     = 1_000_000
+	defaultRetention = 3600 * 1_000_000_000
+	defaultCrashes   = 3
+)
+
+// rank orders the ready tasks of one priority. Whoever had a worker before goes first: it has
+// waited for its turn already.
+type rank uint8
+
+const (
+	suspects rank = iota // whose worker was lost, and the next one, too
+	lost                 // whose worker was lost
+	returned             // handed back without an attempt
+	fresh
+	ranks
+)
+
+// task is one task. There may be a million of them: what few have is in more.
+type task struct {
+	id        command.TaskID
+	queue     *queue
+	lane      *lane             // nil without an OrderKey
+	owner     *worker           // while running or stopping
+	mates     table.Links[task] // in the list of its place
+	peers     table.Links[task] // in queue.all
+	claim     command.Token     // the last one
+	payload   []byte            // dropped with the end, unless it is dead
+	submitted int64             // wall clock
+	more      *extras           // nil if all of it is zero
+	attempt   uint32            // the last one given out
+	lost      uint32            // attempts that ended with their worker
+	alarm     int32             // 1 + place in alarms; 0 is none
+	priority  uint8
+	rank      rank
+	place     command.TaskState
+	crashes   uint8 // losses that point at this task
+}
+
+// extras is what few tasks have, and the outcome of finished ones.
+type extras struct {
+	unique     *unique
+	deadline   uint64 // real time; 0 none
+	at         uint64 // real time until which it is delayed, at which it became ready, or at which it ended
+	checkpoint []byte
+	value      []byte
+	err        string
+	node       string   // of the last worker
+	memo       *memo    // nil if it has none
+	ties       *ties    // nil if it has none
+	log        *taskLog // nil if it has none
+	carried    *string  // see task.carry; a pointer takes half the room of a string
+	started    int64    // wall clock of its last assignment
+	ended      int64    // wall clock of its last end
+
+	unconfirmed bool // its worker has yet to send EndReceived
+	corrected   corrected
+	counted     uint32 // task.aside, as it is in Table.asides
+}
+
+func (x *task) extra() *extras {
+	x.changing()
+	if x.more == nil {
+		x.more = &extras{}
+	}
+	return x.more
+}
+
+// lane is an OrderKey: its head is ready, delayed or running, the others wait for its end.
+type lane struct {
+	key     string
+	head    *task
+	blocked taskList
+}
+
+// unique is a key that is taken: until a time, or without one until its task ends.
+type unique struct {
+	queue *queue
+	key   string
+	id    command.TaskID
+	until uint64
+	place int32 // in windows
+
+	corrected corrected
+}
+
+func (u *unique) Less(v *unique) bool {
+	return u.until < v.until || u.until == v.until && u.id < v.id
+}
+
+func (u *unique) SetIndex(i int) { u.place = int32(i) }
+
+// alarm is the next thing that time does to a task.
+type alarm struct {
+	at   uint64
+	task *task
+}
+
+func (l alarm) Less(o alarm) bool { return l.at < o.at || l.at == o.at && l.task.id < o.task.id }
+
+func (l alarm) SetIndex(i int) { l.task.alarm = int32(i) + 1 }
+
+// list is the list of the place where the task is.
+func (x *task) list() *taskList {
+	switch x.place {
+	case command.StateNone:
+		return nil
+	case command.StateReady:
+		if x.fairKey() != "" {
+			return &x.backlog().tasks
+		}
+		return &x.line().ready[x.priority][x.rank]
+	case command.StateBlocked:
+		return &x.lane.blocked
+	case command.StateScheduled:
+		return &x.queue.scheduled
+	case command.StateRetrying:
+		return &x.queue.retrying
+	case command.StateWaiting:
+		return &x.queue.waiting
+	case command.StateRunning, command.StateStopping:
+		return &x.owner.claims
+	}
+	return x.queue.keptIn(x.pool())
+}
+
+// move brings a task to the end of another place; w is its worker there. It is the
+// only function that does, so T2 is kept here or nowhere.
+func (t *Table) move(x *task, to command.TaskState, w *worker) {
+	q := x.queue
+	x.changing()
+	x.owner.changing()
+	w.changing()
+	if x.place == command.StateBlocked || to == command.StateBlocked {
+		q.savedLanes.BeforeWrite(x.lane.key)
+	}
+	if key := x.fairKey(); key != "" {
+		q.savedTenants.BeforeWrite(key)
+	}
+	if l := x.list(); l != nil {
+		l.remove(x)
+		q.count[x.place]--
+		if x.place == command.StateReady {
+			q.standing[x.priority]--
+			x.line().standing--
+		}
+	}
+	if x.owner != nil && x.owner != w {
+		t.leave(x)
+	}
+	if w != nil && x.owner != w {
+		w.running++
+	}
+	from := x.place
+	x.place, x.owner = to, w
+	if x.fairKey() != "" {
+		q.shift(x, from)
+	}
+	if l := x.list(); l != nil {
+		l.push(x)
+		q.count[to]++
+		if to == command.StateReady {
+			q.standing[x.priority]++
+			x.line().standing++
+		}
+	}
+	t.setAlarm(x)
+	t.recount(x)
+}
+
+// wakes returns when time does something to the task; 0 is never.
+func (x *task) wakes() uint64 {
+	switch {
+	case x.more == nil || x.place == command.StateNone || x.place.Busy():
+		return 0
+	case x.place >= command.StateDone:
+		if x.list().First != x { // those behind it are forgotten later
+			return 0
+		}
+		return table.Later(x.more.at, x.queue.retention(x.pool()))
+	// In line nothing but the deadline is left to wake it; a delayed one wakes by what comes first.
+	case x.place == command.StateReady || x.place == command.StateBlocked || x.place == command.StateWaiting || x.more.deadline != 0 && x.more.deadline < x.more.at:
+		return x.more.deadline
+	}
+	return x.more.at
+}
+
+// setAlarm sets the alarm to when the task wakes now.
+func (t *Table) setAlarm(x *task) {
+	at, i := x.wakes(), int(x.alarm)-1
+	switch {
+	case i < 0 && at != 0:
+		t.alarms.Push(alarm{at, x})
+	case i >= 0 && at == 0:
+		t.alarms.Remove(i)
+		x.alarm = 0
+	case i >= 0 && t.alarms[i].at != at:
+		t.alarms[i].at = at
+		t.alarms.Fix(i)
+	}
+}
+
+// Due does all that is due before anything is assigned: of the tasks that become ready at one
+// instant the one with the highest priority goes first, and not the one whose alarm rang first.
+func (t *Table) Due(a *table.Step) {
+	for len(t.paced) > 0 && t.paced[0].opens <= a.Clock && a.Spend(table.WorkQueues) {
+		t.touch(t.paced[0])
+		t.pace(t.paced[0], 0)
+	}
+	for u := t.firstWindow(); u != nil && u.until <= a.Now() && a.Spend(table.WorkWindows); u = t.firstWindow() {
+		if !t.correctWindow(u) {
+			t.free(u)
+		}
+	}
+	for len(t.alarms) > 0 && t.alarms[0].at <= a.Now() && a.Spend(table.WorkAlarms) {
+		x := t.alarms[0].task
+		switch {
+		case x.place >= command.StateDone:
+			t.forget(x)
+		case t.correctTask(x):
+		case t.late(a, x):
+			t.conclude(a, x, command.StateDead, "deadline", nil)
+		default:
+			t.move(x, command.StateReady, nil)
+			t.touch(x.queue)
+		}
+	}
+	t.Settle(a)
+}
+
+// late reports whether the task may not be started any more.
+func (t *Table) late(a *table.Step, x *task) bool {
+	_, deadline := t.corrections.times(x)
+	return deadline != 0 && deadline <= a.Now()
+}
+
+// Next returns the cluster time at which something will be due.
+func (t *Table) Next() (clock uint64, some bool) {
+	if len(t.over) > 0 || t.overfull(resultPool) || t.overfull(letterPool) {
+		return 0, true
+	}
+	if u := t.firstWindow(); u != nil {
+		clock, some = u.until, true
+	}
+	if len(t.alarms) > 0 && (!some || t.alarms[0].at < clock) {
+		clock, some = t.alarms[0].at, true
+	}
+	if some {
+		clock, some = t.shared.Real.ClockAt(clock)
+	}
+	if len(t.paced) > 0 && (!some || t.paced[0].opens < clock) {
+		clock, some = t.paced[0].opens, true
+	}
+	return clock, some
+}

@@ -1,0 +1,162 @@
+package tasktable
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// ties is what connects a task with others, and with workers, and what it asks of these.
+type ties struct {
+	line  *line              // of those who ask for the same labels; nil if it asks for none
+	after []command.TaskID   // tasks that it waits for, or did when it died
+	next  []*task            // those that wait for it, in the order of their submits
+	own   *command.Allowance // nil if it has none
+
+	fairKey    string
+	untilStart bool // its unique key is free once it is assigned
+}
+
+func (x *task) tie() *ties {
+	more := x.extra()
+	if more.ties == nil {
+		more.ties = &ties{}
+	}
+	return more.ties
+}
+
+// own returns what the task has of its own.
+func (x *task) own() command.Allowance {
+	if x.more == nil || x.more.ties == nil || x.more.ties.own == nil {
+		return command.Allowance{}
+	}
+	return *x.more.ties.own
+}
+
+// allow keeps it. Tasks that have nothing of their own take no room for it.
+func (x *task) allow(own command.Allowance) {
+	if own != (command.Allowance{}) {
+		x.tie().own = new(own)
+	}
+}
+
+// group keeps a task's FairKey and UntilStart. Tasks that have neither take no room for them.
+func (x *task) group(fairKey string, untilStart bool) {
+	if fairKey != "" || untilStart {
+		x.tie().fairKey, x.more.ties.untilStart = fairKey, untilStart
+	}
+}
+
+// follow makes a task wait for others. One of them that is dead already makes it dead,
+// too, as if that had happened a moment later.
+func (t *Table) follow(x *task, after []command.TaskID) (broken *task) {
+	for _, id := range after {
+		y := t.byID.at(id)
+		switch {
+		case y.place == command.StateDone || y.place == command.StateDiscarded || slices.Contains(x.tie().after, id):
+			continue
+		case y.place >= command.StateStopping:
+			broken = cmp.Or(broken, y)
+		default:
+			y.tie().lead(x)
+		}
+		x.more.ties.after = append(x.more.ties.after, id)
+	}
+	return broken
+}
+
+// lead files a task that waits, in the order of the submits: a snapshot brings them back
+// in that order. It may be there already, if it has died of something else and was redriven.
+func (s *ties) lead(x *task) {
+	i, found := slices.BinarySearchFunc(s.next, x.id, func(y *task, id command.TaskID) int { return cmp.Compare(y.id, id) })
+	if !found {
+		s.next = slices.Insert(s.next, i, x)
+	}
+}
+
+// wait makes a redriven task wait again for those that are not finished: if they were
+// redriven with it, its turn is after theirs once more.
+func (t *Table) wait(x *task) {
+	if !x.held() {
+		return
+	}
+	after := x.more.ties.after
+	x.more.ties.after = nil
+	t.follow(x, slices.DeleteFunc(after, func(id command.TaskID) bool {
+		return t.byID.at(id) == nil || t.byID.at(id).place >= command.StateStopping
+	}))
+}
+
+// held reports whether the task waits for others, or did when it died.
+func (x *task) held() bool { return x.more != nil && x.more.ties != nil && len(x.more.ties.after) > 0 }
+
+// outcome is how a task has ended that others wait for. It may outlive the task.
+type outcome struct {
+	id   command.TaskID
+	how  command.TaskState
+	next []*task // see ties; those that were not told yet
+}
+
+// awaits reports whether the task waits for another. It does not if it has ended meanwhile, or was
+// redriven since and waits for others alone.
+func (x *task) awaits(id command.TaskID) bool {
+	return (x.place == command.StateWaiting || x.place == command.StateBlocked) && slices.Contains(x.more.ties.after, id)
+}
+
+// followAll lets those go that waited for finished tasks, or ends them too. It stops only at a task
+// that still waits, because a snapshot does not have the others.
+func (t *Table) followAll(a *table.Step) {
+	for len(t.over) > 0 { // it grows: what waited for a dead task is dead, too
+		o := &t.over[0]
+		if len(o.next) == 0 {
+			t.over[0], t.over = outcome{}, t.over[1:]
+			continue
+		}
+		y := o.next[0]
+		waits := y.awaits(o.id)
+		if waits && !a.Spend(table.WorkFollow) {
+			return
+		}
+		if o.next = o.next[1:]; waits {
+			t.followed(a, y, o.id, o.how)
+		}
+	}
+}
+
+// followed tells a task how one that it waits for has ended.
+func (t *Table) followed(a *table.Step, y *task, ended command.TaskID, how command.TaskState) {
+	if how != command.StateDone && how != command.StateDiscarded {
+		t.orphan(a, y, ended, how)
+		return
+	}
+	y.tie().after = slices.DeleteFunc(y.tie().after, func(id command.TaskID) bool { return id == ended })
+	if t.recount(y); !y.held() && y.place == command.StateWaiting {
+		t.enter(a, y, command.StateScheduled)
+	}
+}
+
+// orphan ends a task that waited for one that has not succeeded.
+func (t *Table) orphan(a *table.Step, x *task, broken command.TaskID, how command.TaskState) {
+	// With the d that package workqueue puts before an id, so that people can look for it.
+	t.conclude(a, x, command.StateDead, fmt.Sprintf("it was to run after task d%x, which is %s", uint64(broken), how.Name()), nil)
+}
+
+func (o *outcome) Fields(k *codec.Coder) { k.Uint64((*uint64)(&o.id)); k.Uint8((*uint8)(&o.how)) }
+
+// OutcomeFields codes the outcomes that some task waits for. It precedes the tasks, and rejoin
+// finds who waits.
+func (t *Table) OutcomeFields(k *codec.Coder) {
+	var awaited []outcome
+	for _, o := range t.over {
+		if slices.ContainsFunc(o.next, func(y *task) bool { return y.awaits(o.id) }) {
+			awaited = append(awaited, o)
+		}
+	}
+	if codec.List(k, &awaited); k.Reading {
+		t.over = awaited
+	}
+}

@@ -1,0 +1,219 @@
+package tasktable
+
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+func (t *Table) write(k *codec.Coder) {
+	queues := t.sortedQueues(k)
+	k.Count(len(queues))
+	for _, q := range queues {
+		q.Fields(k)
+	}
+	owners := t.writeOwners(k)
+	t.writeTasks(k, owners)
+	t.writeQueues(k, func(q *queue) *table.Barrier { return &q.savedTurns }, func(k *codec.Coder, q *queue) {
+		n := 0
+		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
+			n++
+		}
+		k.Count(n)
+		for w := q.hungry.first(); w != nil; w = q.hungry.next(w) {
+			k.Uint64((*uint64)(&w.owner.id))
+		}
+	})
+}
+
+// writeQueues writes a part of each queue that has a barrier of its own.
+func (t *Table) writeQueues(k *codec.Coder, saved func(*queue) *table.Barrier, part func(*codec.Coder, *queue)) {
+	queues := t.sortedQueues(k)
+	im := new(table.Barrier).Freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { part(k, id.Addr.(*queue)); return nil, true })
+	for _, q := range queues {
+		saved(q).Share(k, im)
+	}
+	k.Defer(func(k *codec.Coder) {
+		for i := 0; i < len(queues) && k.Yield(); i++ {
+			im.Write(k, codec.RecordID{Addr: queues[i]})
+		}
+	})
+}
+
+// ownerImage is the sessions that work at queues. An owner links to its workers, and a worker to its first claim.
+type ownerImage struct {
+	*codec.Image
+	owners []*owner
+}
+
+func (t *Table) writeOwners(k *codec.Coder) *ownerImage {
+	im := &ownerImage{Image: new(table.Barrier).Freeze(k, writeOwnerOrWorker)}
+	for _, id := range table.SortedKeys(t.owners) {
+		im.owners = append(im.owners, t.owners[id])
+		t.owners[id].saved.Share(k, im.Image)
+	}
+	im.Newer = func(id codec.RecordID) bool {
+		w, ok := id.Addr.(*worker)
+		if !ok {
+			return false
+		}
+		workers, changed := im.Saved[codec.RecordID{Addr: w.owner}].Link.([]*worker)
+		return changed && !slices.Contains(workers, w)
+	}
+	k.Count(len(im.owners))
+	k.Defer(func(k *codec.Coder) {
+		for i := 0; i < len(im.owners) && k.Yield(); i++ {
+			link, _ := im.Write(k, codec.RecordID{Addr: im.owners[i]})
+			for _, w := range link.([]*worker) {
+				im.Write(k, codec.RecordID{Addr: w})
+				k.Yield()
+			}
+		}
+	})
+	return im
+}
+
+func writeOwnerOrWorker(k *codec.Coder, id codec.RecordID) (link any, ok bool) {
+	if o, ok := id.Addr.(*owner); ok {
+		k.Uint64((*uint64)(&o.id))
+		k.String(&o.node)
+		k.Uint64(&o.boot)
+		k.Count(len(o.workers))
+		return slices.Clone(o.workers), true
+	}
+	w := id.Addr.(*worker)
+	k.String(&w.queue.settings.Queue)
+	k.Uint64(&w.want)
+	codec.Strings(k, &w.labels)
+	if k.Has(version.Second) {
+		k.Uint64(&w.reader)
+	}
+	return w.claims.First, true
+}
+
+// taskWriter writes lists of tasks. It notes where each list begins at once, and follows the lists later.
+type taskWriter struct {
+	k     *codec.Coder
+	image *codec.Image
+	heads []*task // of the lists that were added since the last flush
+}
+
+// writeTasks writes all tasks: by queue and place, then by worker. Blocked tasks come last, because
+// a lane is known by its head.
+func (t *Table) writeTasks(k *codec.Coder, owners *ownerImage) {
+	k.Count(t.byID.n)
+	w := &taskWriter{k: k, image: new(table.Barrier).Freeze(k, writeTask)}
+	var queues []*queue
+	var newest command.TaskID
+	for _, q := range t.sortedQueues(k) {
+		if q.all.Last != nil {
+			queues, newest = append(queues, q), max(newest, q.all.Last.id)
+			q.savedTasks.Share(k, w.image)
+			w.addQueue(q)
+		}
+	}
+	w.image.Newer = func(id codec.RecordID) bool { return id.Addr.(*task).id > newest }
+	w.addClaims(owners)
+	for _, q := range queues {
+		if q.count[command.StateBlocked] > 0 { // a lane without blocked tasks adds nothing, so only move needs the barrier
+			w.addLinked(table.FreezeMap(k, &q.savedLanes, q.lanes, func(_ *codec.Coder, _ string, l *lane) any { return l.blocked.First }))
+		}
+	}
+	w.flush()
+}
+
+// writeTask writes a task with its length in front, so that it can gain fields.
+func writeTask(k *codec.Coder, id codec.RecordID) (next any, ok bool) {
+	x := id.Addr.(*task)
+	s, at := x.stored(), len(k.Buf)
+	k.Buf = append(k.Buf, 0)
+	s.Fields(k)
+	k.PrefixLength(at)
+	return x.mates.Next, true
+}
+
+func (w *taskWriter) addQueue(q *queue) {
+	for i := range len(q.choosy) + 1 {
+		l := q.lineAt(i)
+		for p := 0; p < command.NumPriorities && l.standing > 0; p++ {
+			for r := range l.ready[p] {
+				w.add(&l.ready[p][r])
+			}
+		}
+	}
+	if q.fair != nil {
+		w.addLinked(q.freezeTenants(w.k))
+	}
+	for _, l := range [...]*taskList{&q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters} {
+		w.add(l)
+	}
+}
+
+func (w *taskWriter) add(l *taskList) {
+	if l.First != nil {
+		w.heads = append(w.heads, l.First)
+	}
+}
+
+// addLinked adds the lists that the entries of a map link to.
+func (w *taskWriter) addLinked(owners *table.MapImage) {
+	w.flush()
+	w.k.Defer(func(k *codec.Coder) {
+		for _, name := range owners.Names(k) {
+			if !k.Yield() {
+				return
+			}
+			switch link, _ := owners.Link(k, codec.RecordID{Name: name}); heads := link.(type) {
+			case *task:
+				w.follow(k, heads)
+			case []*task:
+				w.follow(k, heads...)
+			}
+		}
+	})
+}
+
+func (w *taskWriter) addClaims(im *ownerImage) {
+	w.flush()
+	w.k.Defer(func(k *codec.Coder) {
+		for i := 0; i < len(im.owners) && k.Yield(); i++ {
+			workers, _ := im.Link(k, codec.RecordID{Addr: im.owners[i]})
+			for _, one := range workers.([]*worker) {
+				first, _ := im.Link(k, codec.RecordID{Addr: one})
+				w.follow(k, first.(*task))
+				k.Yield()
+			}
+		}
+	})
+}
+
+func (w *taskWriter) flush() {
+	heads := w.heads
+	w.heads = nil
+	w.k.Defer(func(k *codec.Coder) { w.follow(k, heads...) })
+}
+
+func (w *taskWriter) follow(k *codec.Coder, heads ...*task) {
+	for _, x := range heads {
+		for x != nil && k.Yield() {
+			next, _ := w.image.Write(k, codec.RecordID{Addr: x})
+			x, _ = next.(*task)
+		}
+	}
+}
+
+// changing is the write barrier of a task.
+func (x *task) changing() { x.queue.savedTasks.BeforeWrite(x) }
+
+// changing is the write barrier of an owner and its list of workers.
+func (o *owner) changing() { o.saved.BeforeWrite(o) }
+
+// changing is the write barrier of a worker and the start of its claims. w may be nil.
+func (w *worker) changing() {
+	if w != nil {
+		w.owner.saved.BeforeWrite(w)
+	}
+}
