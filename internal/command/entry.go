@@ -226,6 +226,9 @@ const (
 type Result struct {
 	Code Code
 
+	// Bound is the cause of a Full or WindowFull answer, from version 3 on. Read it with RefusedBy.
+	Bound BoundID
+
 	// What these have is said at each command, query and code; they are 0 otherwise.
 	Token Token  // of a grant
 	Rev   Rev    // of the last change made, or read
@@ -239,6 +242,10 @@ func (r *Result) Fields(k *codec.Coder) {
 	k.Uint64((*uint64)(&r.Rev))
 	k.Uint64(&r.N)
 	k.Bytes(&r.Body)
+	// Outside the state, where the coder has no version, a refusal of an older version keeps its bytes.
+	if r.Code.exhausted() && k.Has(version.Third) && (k.Reading || k.Version != 0 || r.Bound != NoBound) {
+		k.Uint8((*uint8)(&r.Bound))
+	}
 }
 
 // EventKind says what happened.

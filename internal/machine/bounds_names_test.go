@@ -5,13 +5,11 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 func TestEveryBoundHasAPublicName(t *testing.T) {
@@ -25,36 +23,27 @@ func TestEveryBoundHasAPublicName(t *testing.T) {
 	}
 }
 
-func TestEveryRefusalByABoundNamesIt(t *testing.T) {
-	paths, err := filepath.Glob("*.go")
-	require.NoError(t, err)
-	below, err := filepath.Glob("internal/*/*.go")
-	require.NoError(t, err)
-	paths = append(paths, below...)
-	refusal, found := regexp.MustCompile(`Full\("([^"]+)", [\w.]+\.limit\.(\w+)\)`), 0
-	var b command.Bounds
-	names := map[any]string{}
-	for _, named := range b.Named() {
-		names[named.Max] = named.Name
-	}
-	for _, path := range paths {
-		source, err := os.ReadFile(path)
-		require.NoError(t, err)
-		for _, m := range refusal.FindAllStringSubmatch(string(source), -1) {
-			if !strings.HasSuffix(path, "_test.go") {
-				found++
-				name := names[reflect.ValueOf(&b).Elem().FieldByName(m[2]).Addr().Interface()]
-				require.Contains(t, table.Full(m[1], 1).Exhausted(), `"`+name+`"`, "%s: add the text to its row in bounds_names.go", path)
-			}
-		}
-	}
-	require.Greater(t, found, 15)
-}
-
 // boundFields returns the fields of b in the order of their declaration.
 func boundFields(b *command.Bounds) (all []*uint64) {
 	for _, field := range reflect.ValueOf(b).Elem().Fields() {
 		all = append(all, field.Addr().Interface().(*uint64))
 	}
 	return all
+}
+
+func TestEveryRefusalByABoundNamesIt(t *testing.T) {
+	paths, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	below, err := filepath.Glob("internal/*/*.go")
+	require.NoError(t, err)
+	refusal, found := regexp.MustCompile(`Full\(command\.(\w+), .*, [\w.]+\.limit\.(\w+)\)`), 0
+	for _, path := range append(paths, below...) {
+		source, err := os.ReadFile(path)
+		require.NoError(t, err)
+		for _, m := range refusal.FindAllStringSubmatch(string(source), -1) {
+			found++
+			require.Equal(t, "Bound"+m[2], m[1], path)
+		}
+	}
+	require.Greater(t, found, 25)
 }

@@ -41,7 +41,7 @@ func TestALineHasABound(t *testing.T) {
 	require.Equal(t, command.OK, b.acquire(0, 1, "x").Code)
 	require.Equal(t, command.Queued, b.acquire(1, 1, "x").Code)
 	require.Equal(t, command.Queued, b.acquire(2, 1, "x").Code)
-	require.Equal(t, table.Full("waiters of one name", 2), b.acquire(3, 1, "x"))
+	require.Equal(t, table.Full(command.NoBound, "waiters of one name", 2), b.acquire(3, 1, "x"))
 	require.Equal(t, command.OK, b.acquire(3, 2, "y").Code)
 }
 
@@ -49,7 +49,7 @@ func TestSessionsHaveABound(t *testing.T) {
 	b := newRig(t, 2)
 	b.m.sessions.limit.Sessions = 2
 	r, _ := b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1, Node: "late"})
-	require.Equal(t, table.Full("sessions", 2), r)
+	require.Equal(t, table.Full(command.NoBound, "sessions", 2), r)
 	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpCloseSession}, &command.CloseSession{})
 	r, _ = b.do(command.Cmd{Op: command.OpOpenSession}, &command.OpenSession{TTL: 1, Node: "late"})
 	require.Equal(t, command.OK, r.Code)

@@ -38,7 +38,7 @@ func (t *counters) add(c *command.Add) command.Result {
 	}
 	v := t.values[c.Name] + uint64(c.Delta)
 	if t.lacks(c.Name, v) {
-		return table.Full("counters that are not 0", t.limit.Counters)
+		return table.Full(command.BoundCounters, "counters that are not 0", t.limit.Counters)
 	}
 	t.set(c.Name, v)
 	return command.Result{N: v}
@@ -54,7 +54,7 @@ func (t *counters) swap(c *command.SwapCounter) command.Result {
 		return command.Result{Code: command.Conflict, N: v}
 	}
 	if t.lacks(c.Name, uint64(c.New)) {
-		return table.Full("counters that are not 0", t.limit.Counters)
+		return table.Full(command.BoundCounters, "counters that are not 0", t.limit.Counters)
 	}
 	t.set(c.Name, uint64(c.New))
 	return command.Result{N: uint64(c.New)}
@@ -95,13 +95,13 @@ func (t *counters) block(a *apply, c *command.IDBlock) command.Result {
 	}
 	if t.blocks[c.Name] == 0 && uint64(len(t.blocks)) >= t.limit.Blocks {
 		// A name that were forgotten to make room would give its ids a second time.
-		return table.Full("names of id blocks", t.limit.Blocks)
+		return table.Full(command.BoundBlocks, "names of id blocks", t.limit.Blocks)
 	}
 	first := a.m.NextAfter(cmp.Or(t.blocks[c.Name], t.floor))
 	last := first + c.Size - 1
 	// Behind the last id of an incarnation begin those of the next, which must not be given before it.
 	if last>>command.CounterBits != a.m.Incarnation {
-		return table.Full("ids of one name", 1<<command.CounterBits-1)
+		return table.Full(command.NoBound, "ids of one name", 1<<command.CounterBits-1)
 	}
 	t.savedBlocks.BeforeWrite(c.Name)
 	t.store(t.blocks, c.Name, last)

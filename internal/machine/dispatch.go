@@ -4,6 +4,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // The way of a command through the machine:
@@ -29,6 +30,15 @@ func (m *Machine) command(a *apply, raw []byte, answer *command.Answer) {
 	}
 	a.Seq, a.Waited = c.Seq, c.Waited
 	answer.Result = m.once(a, &c)
+	m.dropNewerFields(&answer.Result)
+}
+
+// dropNewerFields clears what a result does not have at the cluster version. That precedes hashing
+// and storing it, or a replica that starts from a snapshot would have another result.
+func (m *Machine) dropNewerFields(r *command.Result) {
+	if m.ClusterVersion < version.Third {
+		r.Bound = command.NoBound
+	}
 }
 
 // once lets a command of a session through if no copy of it was applied (L4).
@@ -78,6 +88,7 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 		return m.execute(a, s, c.Op, in)
 	})
 	if !full { // those that bypass the window name what they end: a copy finds it gone
+		m.dropNewerFields(&r)
 		s.window.remember(c.Seq, r)
 	}
 	return r

@@ -10,6 +10,9 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
+// fenceResources is part of a hashed answer.
+const fenceResources = "resources at fences, which are never forgotten"
+
 // lines are where a session stands: at locks and elections, or at fences.
 type lines interface {
 	acquire(*apply, *session, *command.Acquire) command.Result
@@ -98,7 +101,7 @@ func (t *fences) raise(name string, token command.Token) (*fence, command.Result
 	f := t.byName[name]
 	switch {
 	case (f == nil || f.deleted != nil && token >= f.highest) && t.live() >= t.limit.Fences:
-		return nil, table.Full(command.TextFences, t.limit.Fences)
+		return nil, table.Full(command.BoundFences, fenceResources, t.limit.Fences)
 	case f == nil:
 		t.evict()
 		f = t.add(&fence{name: name})
@@ -128,10 +131,10 @@ func (t *fences) acquire(a *apply, s *session, c *command.Acquire) command.Resul
 		return table.Invalid("fence: a session that can be resumed runs at none")
 	}
 	if f := t.byName[c.Name]; f != nil && uint64(len(f.line)) >= t.locks.limit.Waiters {
-		return table.Full("runs at one fence", t.locks.limit.Waiters)
+		return table.Full(command.BoundWaiters, "runs at one fence", t.locks.limit.Waiters)
 	}
 	if t.inLine >= t.limit.Runs {
-		return table.Full("runs at fences", t.limit.Runs)
+		return table.Full(command.BoundRuns, "runs at fences", t.limit.Runs)
 	}
 	f, refused := t.raise(c.Name, command.Token(c.Score))
 	if f == nil {

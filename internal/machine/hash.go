@@ -13,7 +13,7 @@ func (m *Machine) chain(entry []byte, out *command.Outcome) {
 	h := mixBytes(mix(m.hash, m.applied), entry)
 	for i := range out.Answers {
 		r := &out.Answers[i].Result
-		h = mixBytes(mix(mix(mix(mix(h, uint64(r.Code)), uint64(r.Token)), uint64(r.Rev)), r.N), r.Body)
+		h = mixBytes(mix(mix(mix(mix(h, uint64(r.Code)|uint64(r.Bound)<<8), uint64(r.Token)), uint64(r.Rev)), r.N), r.Body)
 	}
 	for i := range out.Events {
 		e := &out.Events[i]

@@ -138,7 +138,7 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 	}
 	for i := range c.Submits {
 		if r := a.m.tasks.CheckSubmit(&c.Submits[i]); r.Code != command.OK {
-			return command.Result{Code: command.Refused, N: uint64(i), Body: command.Encode(&r)}
+			return command.Result{Code: command.Refused, N: uint64(i), Body: a.Encode(&r, 64)}
 		}
 	}
 	return command.Result{}

@@ -62,14 +62,15 @@ func lets(l *command.Bounds, now, more size) *command.Result {
 	for _, one := range []struct {
 		now, more int64
 		most      uint64
+		bound     command.BoundID
 		what      string
 	}{
-		{now.keys, more.keys, l.Keys, "keys"},
-		{now.bytes, more.bytes, l.KeyBytes, "bytes of keys and values"},
-		{now.dirs, more.dirs, l.Dirs, "directories with numbered keys"},
+		{now.keys, more.keys, l.Keys, command.BoundKeys, "keys"},
+		{now.bytes, more.bytes, l.KeyBytes, command.BoundKeyBytes, "bytes of keys and values"},
+		{now.dirs, more.dirs, l.Dirs, command.BoundDirs, "directories with numbered keys"},
 	} {
 		if one.more > 0 && uint64(one.now+one.more) > one.most {
-			r := table.Full(one.what, one.most)
+			r := table.Full(one.bound, one.what, one.most)
 			return &r
 		}
 	}

@@ -69,7 +69,7 @@ func (t *limits) named(name string, first command.Limit) (*limiter, command.Resu
 	}
 	l := t.byName[name]
 	if l == nil && uint64(len(t.byName)) >= t.limit.Limiters {
-		return nil, table.Full("names of limiters", t.limit.Limiters)
+		return nil, table.Full(command.BoundLimiters, "names of limiters", t.limit.Limiters)
 	}
 	if l == nil {
 		l = &limiter{name: name, now: first, buckets: map[string]*bucket{}}
@@ -102,7 +102,7 @@ func (t *limits) take(a *apply, s *session, c *command.Take) command.Result {
 	l.saved.BeforeWrite(c.Key)
 	b := l.buckets[c.Key]
 	if b == nil && !t.room() {
-		return table.Full("keys of limiters in use, and leases of them", t.limit.Buckets)
+		return table.Full(command.BoundBuckets, "keys of limiters in use, and leases of them", t.limit.Buckets)
 	}
 	if b == nil {
 		b = &bucket{of: l, key: c.Key, at: a.Clock, generation: l.generation}

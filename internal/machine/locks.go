@@ -304,7 +304,7 @@ func (l *locks) cancelUnseen(s *session, c *command.CancelWait) command.Result {
 		return command.Result{Code: command.NotFound}
 	}
 	if uint64(len(s.window.answers)) >= 2*l.sessions.limit.Outstanding {
-		return command.Result{Code: command.WindowFull, N: l.sessions.limit.Outstanding}
+		return command.Result{Code: command.WindowFull, Bound: command.BoundOutstanding, N: l.sessions.limit.Outstanding}
 	}
 	s.window.remember(c.Target, command.Result{Code: command.Cancelled})
 	return command.Result{Code: command.Cancelled}
@@ -394,7 +394,7 @@ func (l *locks) announce(a *apply, s *session, c *command.Announce) command.Resu
 	more := r.fill()
 	was, will := uint64(len(more.value)), uint64(len(c.Value))
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
-		return table.Full(command.TextHoldBytes, l.limit.RequestBytes)
+		return table.Full(command.BoundRequestBytes, requestBytes, l.limit.RequestBytes)
 	}
 	l.bytes += will - was
 	more.value = table.Clone(c.Value)

@@ -5,6 +5,9 @@ import (
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
+// requestBytes says what the bound of bytes is about.
+const requestBytes = "bytes of labels and values of locks and elections"
+
 // refSize is charged for each hold in a lineage: the reference, and the place that the
 // wait takes among those under that hold.
 const refSize = 32
@@ -36,11 +39,11 @@ func (l *locks) refuse(now uint64, c *command.Acquire) command.Result {
 	// A delay outlives the session whose hold it follows: sessions that lock and crash
 	// in turn would leave any number of them if they did not count.
 	if l.requests+l.delays+uint64(len(c.More)) >= l.limit.Requests {
-		return table.Full("holds and waits of locks and elections", l.limit.Requests)
+		return table.Full(command.BoundRequests, "holds and waits of locks and elections", l.limit.Requests)
 	}
 	more := uint64(len(c.Label)+len(c.Value)) + 8*c.Permits + refSize*uint64(len(c.Lineage))
 	if more > 0 && l.bytes+more > l.limit.RequestBytes {
-		return table.Full(command.TextHoldBytes, l.limit.RequestBytes)
+		return table.Full(command.BoundRequestBytes, requestBytes, l.limit.RequestBytes)
 	}
 	return command.Result{}
 }
@@ -65,7 +68,7 @@ func (l *locks) refuseAt(now uint64, c *command.Acquire, name string) command.Re
 		return command.Result{Code: command.Locked, N: uint64(k.waiting), Body: command.Encode(&info)}
 	}
 	if uint64(k.waiting) >= l.limit.Waiters {
-		return table.Full("waiters of one name", l.limit.Waiters)
+		return table.Full(command.BoundWaiters, "waiters of one name", l.limit.Waiters)
 	}
 	return command.Result{}
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
+// memoryFull is the body of the answer that Bounds.Memory causes. N is the share that is used up.
+const memoryFull = "bytes of state may be stored before calls of this kind are refused; delete data to make room"
+
 // admit refuses a command that would take the state beyond its share of Bounds.Memory. One that adds
 // nothing is never refused.
 func (m *Machine) admit(s *session, op command.Op, body []byte) command.Result {
@@ -20,7 +23,7 @@ func (m *Machine) admit(s *session, op command.Op, body []byte) command.Result {
 	}
 	in := &codec.Coder{Buf: body, Reading: true, Version: m.ClusterVersion}
 	if more, share := m.growth(s, op, in); in.Err == nil && more > 0 && used+more > share {
-		return table.Full(command.TextMemoryFull, share)
+		return table.Full(command.BoundMemory, memoryFull, share)
 	}
 	return command.Result{}
 }
@@ -76,7 +79,7 @@ func (m *Machine) admitSession() command.Result {
 	if m.ClusterVersion < version.Second || len(m.sessions.byID) < table.AlwaysAdmitted || m.storedMemory() < m.limit.SessionMemory() {
 		return command.Result{}
 	}
-	return table.Full(command.TextMemoryFull, m.limit.SessionMemory())
+	return table.Full(command.BoundMemory, memoryFull, m.limit.SessionMemory())
 }
 
 func (m *Machine) txnGrowth(c *command.Txn) (more, share uint64) {

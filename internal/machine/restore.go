@@ -13,6 +13,9 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
+// backupTooLarge is the body of the answer to a backup that does not fit. N is Bounds.Memory.
+const backupTooLarge = "bytes of memory, and the backup needs more"
+
 // What a restore replaces, and what stays. At one entry of the log, on all replicas:
 //
 //	from the backup     keys, counters, tasks, results of OnceKeys, bounds
@@ -57,10 +60,10 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 	if c.At == 0 {
 		t.drop()
 		if c.Size > t.limit.Backup {
-			return table.Full("bytes of a backup", t.limit.Backup)
+			return table.Full(command.BoundBackup, "bytes of a backup", t.limit.Backup)
 		}
 		if c.Size > t.limit.Memory && a.m.ClusterVersion >= version.Second {
-			return table.Full(command.TextBackupTooLarge, t.limit.Memory)
+			return table.Full(command.BoundMemory, backupTooLarge, t.limit.Memory)
 		}
 		t.from, t.sum, t.size = s.ID, c.Sum, c.Size
 	}
@@ -79,7 +82,7 @@ func (t *arrival) take(a *apply, s *session, c *command.Restore) command.Result 
 	}
 	old.migrate(a.m.ClusterVersion, a.Clock, a.Wall)
 	if old.MemoryToRestore() > t.limit.Memory && a.m.ClusterVersion >= version.Second {
-		return table.Full(command.TextBackupTooLarge, t.limit.Memory)
+		return table.Full(command.BoundMemory, backupTooLarge, t.limit.Memory)
 	}
 	return a.m.inherit(a, s, old)
 }
@@ -139,7 +142,7 @@ func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
 func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	next := m.nextIncarnation(old, a.Wall)
 	if next == 0 {
-		return table.Full("incarnations", maxIncarnation)
+		return table.Full(command.NoBound, "incarnations", maxIncarnation)
 	}
 	// First of all, because the revisions below are numbered in it.
 	m.Incarnation = next

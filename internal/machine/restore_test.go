@@ -94,7 +94,7 @@ func TestTwoClustersOfOneBackupGiveDifferentTokens(t *testing.T) {
 		require.Equal(t, 1001+uint64(hour), b.m.Incarnation, "twice in an hour")
 		b.m.Incarnation = maxIncarnation
 		before := b.m.keys
-		require.Equal(t, table.Full("incarnations", maxIncarnation), b.bring(backup))
+		require.Equal(t, table.Full(command.NoBound, "incarnations", maxIncarnation), b.bring(backup))
 		require.Equal(t, before, b.m.keys)
 	}
 }

@@ -197,7 +197,7 @@ func (l *locks) revoke(a *apply, c *command.Revoke) command.Result {
 			continue
 		}
 		if more[s.ID]++; len(s.notes)+more[s.ID] > maxNotes {
-			return table.Full("holds of one session that are being revoked", maxNotes)
+			return table.Full(command.NoBound, "holds of one session that are being revoked", maxNotes)
 		}
 	}
 	for _, r := range holds {

@@ -119,7 +119,7 @@ func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 		return command.Result{Code: command.Stale} // from a process that its own successor has replaced
 	}
 	if uint64(len(t.byID)) >= t.limit.Sessions {
-		return table.Full("sessions", t.limit.Sessions)
+		return table.Full(command.BoundSessions, "sessions", t.limit.Sessions)
 	}
 	if r := a.m.admitSession(); r.Code != command.OK {
 		return r

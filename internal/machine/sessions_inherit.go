@@ -105,7 +105,7 @@ func (l *locks) reclaim(a *apply, r *request, c *command.Acquire) command.Result
 	was := uint64(len(more.label) + len(more.value))
 	will := uint64(len(c.Label) + len(c.Value))
 	if will > was && l.bytes-was+will > l.limit.RequestBytes {
-		return table.Full(command.TextHoldBytes, l.limit.RequestBytes)
+		return table.Full(command.BoundRequestBytes, requestBytes, l.limit.RequestBytes)
 	}
 	l.changingRequest(r)
 	if r.awaitsHandover() {

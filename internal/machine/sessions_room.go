@@ -42,11 +42,11 @@ func (t *sessions) bound(s *session, times uint64) command.Result {
 	l, w := t.limit, &s.window
 	switch {
 	case uint64(len(w.answers)) >= times*l.Outstanding:
-		return command.Result{Code: command.WindowFull, N: l.Outstanding, Body: []byte("answers of the session are not acknowledged")}
+		return command.Result{Code: command.WindowFull, Bound: command.BoundOutstanding, N: l.Outstanding, Body: []byte("answers of the session are not acknowledged")}
 	case w.bytes >= times*l.Answers:
-		return command.Result{Code: command.WindowFull, N: l.Answers, Body: []byte("bytes of answers of the session are not acknowledged")}
+		return command.Result{Code: command.WindowFull, Bound: command.BoundAnswers, N: l.Answers, Body: []byte("bytes of answers of the session are not acknowledged")}
 	case t.answers >= times*l.AllAnswers:
-		return command.Result{Code: command.WindowFull, N: l.AllAnswers, Body: []byte("bytes of answers of all sessions are not acknowledged")}
+		return command.Result{Code: command.WindowFull, Bound: command.BoundAllAnswers, N: l.AllAnswers, Body: []byte("bytes of answers of all sessions are not acknowledged")}
 	}
 	return command.Result{}
 }

@@ -97,7 +97,7 @@ func TestAQueueHasBounds(t *testing.T) {
 	d := newDesk(t)
 	d.m.limit.Pending = 10
 	require.Equal(t, command.OK, d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 10)}}}).Answers[0].Result.Code)
-	require.Equal(t, table.Full("bytes of unfinished tasks of the queue", 10), d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1)}}}).Answers[0].Result)
+	require.Equal(t, table.Full(command.NoBound, "bytes of unfinished tasks of the queue", 10), d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1)}}}).Answers[0].Result)
 }
 
 // What is finished is forgotten from its oldest on: by number, and by bytes.

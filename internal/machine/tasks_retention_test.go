@@ -115,14 +115,14 @@ func TestRedriveObeysTheLimitsOfSubmit(t *testing.T) {
 
 	r.do(command.OpBounds, &command.Bounds{Uniques: 1})
 	r.submit("other", command.TaskSpec{Unique: "b"})
-	require.Equal(t, table.Full("unique keys of all queues", 1), redrive(keyed))
+	require.Equal(t, table.Full(command.NoBound, "unique keys of all queues", 1), redrive(keyed))
 
 	all := &command.Submit{Queue: "q"}
 	for i := range maxDemands {
 		all.Tasks = append(all.Tasks, command.TaskSpec{Needs: []string{fmt.Sprint(i)}})
 	}
 	require.Equal(t, command.OK, r.do(command.OpSubmit, all).Code, "a dead letter uses up no demand")
-	require.Equal(t, table.Full("different demands for workers in the queue", maxDemands), redrive(choosy))
+	require.Equal(t, table.Full(command.NoBound, "different demands for workers in the queue", maxDemands), redrive(choosy))
 	r.do(command.OpSweep, &command.Sweep{Queue: "q", Purge: true, Filter: command.TaskFilter{States: 1 << command.StateReady}})
 	require.Equal(t, command.OK, redrive(choosy).Code)
 	r.do(command.OpWant, &command.Want{Queue: "q", N: 1})

@@ -42,7 +42,8 @@ func Invalid(why string) command.Result {
 	return command.Result{Code: command.Invalid, Body: []byte(why)}
 }
 
-// Full refuses for want of room, and says where.
-func Full(what string, bound uint64) command.Result {
-	return command.Result{Code: command.Full, N: bound, Body: []byte(what)}
+// Full refuses a command that would exceed a limit of n. id is the bound that sets it, if one does,
+// and what says in words what it counts.
+func Full(id command.BoundID, what string, n uint64) command.Result {
+	return command.Result{Code: command.Full, Bound: id, N: n, Body: []byte(what)}
 }

@@ -66,9 +66,9 @@ func (t *Table) wish(_ *table.Step, s *table.Session, c *command.Want) command.R
 	case c.N == 0:
 		return command.Result{} // it has none already
 	case t.crowded(c.Queue):
-		return table.Full("queues", t.limit.Queues)
+		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	case t.workers >= t.limit.Workers:
-		return table.Full("sessions that work at queues", t.limit.Workers)
+		return table.Full(command.BoundWorkers, "sessions that work at queues", t.limit.Workers)
 	default:
 		w = t.hire(s, t.queue(c.Queue))
 	}

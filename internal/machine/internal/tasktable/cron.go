@@ -85,14 +85,14 @@ func (t *Table) submitTicks(a *table.Step, e *cron, c *command.Cron) command.Res
 // schedule registers a schedule. What was due before anybody asked for it is not missed.
 func (t *Table) schedule(a *table.Step, s *table.Session, c *command.Cron) command.Result {
 	if t.crowded(c.Queue) {
-		return table.Full("queues", t.limit.Queues)
+		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	}
 	q := t.queue(c.Queue)
 	e := q.crons[c.Name]
 	created := e == nil
 	if created {
 		if t.crons >= t.limit.Crons {
-			return table.Full("schedules of all queues", t.limit.Crons)
+			return table.Full(command.BoundCrons, "schedules of all queues", t.limit.Crons)
 		}
 		e = &cron{schedule: c.Schedule, last: a.Wall}
 		q.crons[c.Name] = e

@@ -20,7 +20,7 @@ func (t *Table) pauseEarly(c *command.Pause) command.Result {
 			return command.Result{}
 		}
 	case !t.pausedEarly[c.Queue] && uint64(len(t.pausedEarly)) >= t.limit.Queues:
-		return table.Full("queues", t.limit.Queues)
+		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	default:
 		t.pausedEarly[c.Queue] = true
 	}

@@ -85,13 +85,13 @@ func (t *Table) refuseRedrive(x *task) command.Result {
 	q, m := x.queue, x.more.memo
 	switch {
 	case !t.roomFor(x):
-		return table.Full("tasks of the queue that are not started, or their bytes", q.settings.MaxReady)
+		return table.Full(command.NoBound, "tasks of the queue that are not started, or their bytes", q.settings.MaxReady)
 	case m == nil:
 	case m.unique != nil && t.uniques >= t.limit.Uniques:
-		return table.Full("unique keys of all queues", t.limit.Uniques)
+		return table.Full(command.BoundUniques, "unique keys of all queues", t.limit.Uniques)
 	case len(m.needs) > 0 && len(q.choosy) >= maxChoosy:
 		if _, found := q.demand(m.needs, m.soft); !found {
-			return table.Full("different demands for workers in the queue", maxChoosy)
+			return table.Full(command.NoBound, "different demands for workers in the queue", maxChoosy)
 		}
 	}
 	return command.Result{}

@@ -42,7 +42,7 @@ func (t *Table) crowded(name string) bool {
 // lacks refuses the submit that would break a bound, before it makes its queue.
 func (t *Table) lacks(c *command.Submit) command.Result {
 	if t.crowded(c.Queue) {
-		return table.Full("queues", t.limit.Queues)
+		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	}
 	q := t.queues[c.Queue]
 	if q == nil {
@@ -54,15 +54,15 @@ func (t *Table) lacks(c *command.Submit) command.Result {
 	}
 	switch {
 	case q.unstarted()+n > q.settings.MaxReady:
-		return table.Full("tasks of the queue that are not started", q.settings.MaxReady)
+		return table.Full(command.NoBound, "tasks of the queue that are not started", q.settings.MaxReady)
 	case q.pending+bytes > t.limit.Pending:
-		return table.Full("bytes of unfinished tasks of the queue", t.limit.Pending)
+		return table.Full(command.BoundPending, "bytes of unfinished tasks of the queue", t.limit.Pending)
 	case t.pending+bytes+n*taskRoom > t.limit.Ledger:
-		return table.Full("bytes of unfinished tasks of all queues", t.limit.Ledger)
+		return table.Full(command.BoundLedger, "bytes of unfinished tasks of all queues", t.limit.Ledger)
 	case keys > 0 && t.uniques+keys > t.limit.Uniques:
-		return table.Full("unique keys of all queues", t.limit.Uniques)
+		return table.Full(command.BoundUniques, "unique keys of all queues", t.limit.Uniques)
 	case len(q.choosy)+q.newDemands(c) > maxChoosy:
-		return table.Full("different demands for workers in the queue", maxChoosy)
+		return table.Full(command.NoBound, "different demands for workers in the queue", maxChoosy)
 	}
 	return command.Result{}
 }

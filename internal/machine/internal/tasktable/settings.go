@@ -95,7 +95,7 @@ func (t *Table) set(a *table.Step, s *table.Session, c *command.Declaration) com
 		return command.Result{}
 	}
 	if t.crowded(c.Queue) {
-		return table.Full("queues", t.limit.Queues)
+		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	}
 	change := command.SettingsChange{Node: s.OpenedBy.Node}
 	if c.Set == 0 && !c.Worker {
@@ -104,7 +104,7 @@ func (t *Table) set(a *table.Step, s *table.Session, c *command.Declaration) com
 	}
 	known := t.declarers.has(s.ID, c.Queue)
 	if !known && t.declarers.n >= t.limit.Workers {
-		return table.Full("sessions that configure queues", t.limit.Workers)
+		return table.Full(command.BoundWorkers, "sessions that configure queues", t.limit.Workers)
 	}
 	q := t.queue(c.Queue)
 	q.savedDeclared.BeforeWrite(q)

@@ -224,7 +224,7 @@ func (t *Table) pause(c *command.Pause) command.Result {
 		return t.pauseEarly(c)
 	}
 	if t.crowded(c.Queue) {
-		return table.Full("queues", t.limit.Queues)
+		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	}
 	q := t.queue(c.Queue)
 	q.paused = c.Paused

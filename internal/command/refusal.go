@@ -1,0 +1,103 @@
+package command
+
+import "fmt"
+
+// BoundID says which field of [Bounds] has caused a refusal.
+type BoundID uint8
+
+// The bounds that refuse commands, named as their fields. The numbers travel and are stored in
+// snapshots, so none is ever reused.
+const (
+	NoBound BoundID = 0 // no refusal, or one by a limit that is not among the Bounds
+
+	BoundMemory       BoundID = 1
+	BoundSessions     BoundID = 2
+	BoundOutstanding  BoundID = 3
+	BoundAnswers      BoundID = 4
+	BoundAllAnswers   BoundID = 5
+	BoundWaiters      BoundID = 6
+	BoundRequests     BoundID = 7
+	BoundRequestBytes BoundID = 8
+	BoundFences       BoundID = 9
+	BoundRuns         BoundID = 10
+	BoundKeys         BoundID = 11
+	BoundKeyBytes     BoundID = 12
+	BoundDirs         BoundID = 13
+	BoundCounters     BoundID = 14
+	BoundBlocks       BoundID = 15
+	BoundLimiters     BoundID = 16
+	BoundBuckets      BoundID = 17
+	BoundQueues       BoundID = 18
+	BoundPending      BoundID = 19
+	BoundLedger       BoundID = 20
+	BoundUniques      BoundID = 21
+	BoundWorkers      BoundID = 22
+	BoundCrons        BoundID = 23
+	BoundBackup       BoundID = 24
+)
+
+// Name returns the public name of the bound, or "" if there is none that this build knows.
+func (id BoundID) Name() string {
+	for _, b := range new(Bounds).Named() {
+		if b.ID == id && id != NoBound {
+			return b.Name
+		}
+	}
+	return ""
+}
+
+// RefusedBy returns the bound that a Full or WindowFull answer has reached, at any cluster version.
+func (r Result) RefusedBy() BoundID {
+	if r.Bound == NoBound && r.Code.exhausted() {
+		return boundsBeforeVersion3[string(r.Body)]
+	}
+	return r.Bound
+}
+
+func (c Code) exhausted() bool { return c == Full || c == WindowFull }
+
+// Exhausted says what a Full or WindowFull answer has run out of, and which limit to raise if there
+// is one. The text comes from a peer: escape it for display.
+func (r Result) Exhausted() string {
+	what, id := string(r.Body), r.RefusedBy()
+	name := id.Name()
+	if name == "" || what == "" {
+		return what
+	}
+	if id == BoundFences { // its hashed text says that fences cannot be deleted, which they now can
+		what = "resources at fences"
+	}
+	return fmt.Sprintf("%s (limit %q; raise it with Admin.SetLimit)", what, name)
+}
+
+// boundsBeforeVersion3 decodes the refusals of cluster versions 1 and 2, which have only a text.
+// Those versions are closed, so it never changes.
+var boundsBeforeVersion3 = map[string]BoundID{
+	"bytes of state may be stored before calls of this kind are refused; delete data to make room": BoundMemory,
+	"bytes of memory, and the backup needs more":                                                   BoundMemory,
+	"sessions": BoundSessions,
+	"answers of the session are not acknowledged":           BoundOutstanding,
+	"bytes of answers of the session are not acknowledged":  BoundAnswers,
+	"bytes of answers of all sessions are not acknowledged": BoundAllAnswers,
+	"waiters of one name":                                   BoundWaiters,
+	"runs at one fence":                                     BoundWaiters,
+	"holds and waits of locks and elections":                BoundRequests,
+	"bytes of labels and values of locks and elections":     BoundRequestBytes,
+	"resources at fences, which are never forgotten":        BoundFences,
+	"runs at fences":                                        BoundRuns,
+	"keys":                                                  BoundKeys,
+	"bytes of keys and values":                              BoundKeyBytes,
+	"directories with numbered keys":                        BoundDirs,
+	"counters that are not 0":                               BoundCounters,
+	"names of id blocks":                                    BoundBlocks,
+	"names of limiters":                                     BoundLimiters,
+	"keys of limiters in use, and leases of them":           BoundBuckets,
+	"queues":                                  BoundQueues,
+	"bytes of unfinished tasks of the queue":  BoundPending,
+	"bytes of unfinished tasks of all queues": BoundLedger,
+	"unique keys of all queues":               BoundUniques,
+	"sessions that work at queues":            BoundWorkers,
+	"sessions that configure queues":          BoundWorkers,
+	"schedules of all queues":                 BoundCrons,
+	"bytes of a backup":                       BoundBackup,
+}
