@@ -15,7 +15,10 @@ import (
 // internal/ needs no entry: see helper. Imports match exactly, so a row that allows a package
 // does not allow the packages below it. A package without a row uses its parent directory's.
 var floors = map[string][]string{
-	"internal/machine":  {},
+	"internal/machine":                    {"internal/machine/internal/table", "internal/machine/internal/tasktable"},
+	"internal/machine/internal/tasktable": {"internal/machine/internal/table"},
+	"internal/machine/internal/table":     {},
+
 	"internal/founding": {},
 	"internal/deque":    {},
 	"internal/voters":   {},
@@ -190,7 +193,7 @@ func TestLibrariesStayInTheirRooms(t *testing.T) {
 }
 
 // cores decide: same input, same output. What they may not touch.
-var cores = []string{"internal/machine", "internal/permit", "internal/founding", "internal/voters", "internal/replica"}
+var cores = []string{"internal/codec", "internal/command", "internal/machine", "internal/permit", "internal/founding", "internal/voters", "internal/replica"}
 
 var impure = []string{"os", "net", "sync", "sync/atomic", "context", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "io/fs", "syscall"}
 
