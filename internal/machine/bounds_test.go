@@ -126,7 +126,7 @@ func TestCompactForgetsWhatHasNoEventToo(t *testing.T) {
 	b.do(command.Cmd{Session: 1, Seq: 1, Op: command.OpAcquire}, &command.Acquire{Space: command.SpaceElection, Name: "boss"})
 	a := &apply{m: b.m, Step: table.Step{Shared: &b.m.Shared, Out: &command.Outcome{}}}
 	for range 3 {
-		a.change(command.Event{Kind: command.EventTask, Name: "queue", Last: true}) // observable, but not kept
+		a.Publish(command.Event{Kind: command.EventTask, Name: "queue", Last: true}) // observable, but not kept
 	}
 	require.Len(t, b.m.history.kept(), 1)
 	r, _ := b.do(command.Cmd{Session: 1, Seq: 2, Op: command.OpCompact}, &command.Compact{Rev: 4})

@@ -34,11 +34,14 @@ func listQueues(t require.TestingT, m *Machine) []command.QueueEntry {
 // listTasks returns the tasks of a small state in the order of their ids.
 func listTasks(t require.TestingT, m *Machine) (all []queuedTask) {
 	for _, queue := range listQueues(t, m) {
-		var page command.TaskList
-		ask(t, m, &command.Query{Kind: command.QueryTasks, Name: queue.Name, Filter: command.TaskFilter{States: math.MaxUint64}}, &page)
-		require.Zero(t, page.Next)
-		for _, x := range page.Tasks {
-			all = append(all, queuedTask{x, queue.Name})
+		q := &command.Query{Kind: command.QueryTasks, Name: queue.Name, Filter: command.TaskFilter{States: math.MaxUint64}}
+		for more := true; more; more = q.Seq != 0 {
+			var page command.TaskList
+			ask(t, m, q, &page)
+			for _, x := range page.Tasks {
+				all = append(all, queuedTask{x, queue.Name})
+			}
+			q.Seq = uint64(page.Next)
 		}
 	}
 	slices.SortFunc(all, func(a, b queuedTask) int { return cmp.Compare(a.ID, b.ID) })
