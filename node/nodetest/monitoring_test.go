@@ -212,7 +212,7 @@ var alertFaults = []struct {
 		require.NoError(s.t, s.client.Leave(s.t.Context()))
 		s.Reconfigure(3, func(cfg *node.Config) { cfg.NonVoter = false })
 		s.Restart(3)
-		s.Disk(3).Fault(func(vfs.Op) error { return syscall.EMFILE })
+		defer hang(s.Disk(3))()
 		s.run(2*time.Minute, nil)
 		require.Equal(s.t, []string{s.Node(3).Name()}, status(s.t, s.Node(s.leader)).MissingStandbys)
 	}},

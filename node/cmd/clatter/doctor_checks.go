@@ -59,6 +59,7 @@ type backlog struct {
 // diagnose returns the findings, the most severe first.
 func (e *examination) diagnose() []finding {
 	e.checkQuorum()
+	e.checkStandbys()
 	e.checkMembers()
 	e.checkNodes()
 	e.checkStrangers()
@@ -130,7 +131,9 @@ func (e *examination) checkQuorum() {
 			led = cmp.Or(led, v.Raft.Leader)
 		}
 	}
-	switch lost := slices.Concat(down, e.raft.Superseded); {
+	switch lost, refusal, stalled := slices.Concat(down, e.raft.Superseded), e.refusal(), e.stalledVoters(); {
+	case refusal != "" && led == "":
+		e.report(severityError, "refused", refusalAdvice, "Nodes refuse each other, so this command finds no quorum. %s", refusal)
 	case !slices.ContainsFunc(e.members, func(m member) bool { return m.note.Cluster != 0 }):
 		e.report(severityError, "bootstrap", "Start the missing nodes. Check that all have the same Expect, Voters and Pace, and that their Join names each other.",
 			"The cluster has not bootstrapped.%s", says)
@@ -138,8 +141,11 @@ func (e *examination) checkQuorum() {
 		e.report(severityError, "reachability", "Open the UDP ports of the voters to this machine, or run the command nearer to them.",
 			"The nodes have a leader, %s, but this command cannot reach it.", led)
 	case 2*len(lost) >= voters && len(lost) > 0:
-		e.report(severityError, "quorum", "Start them with their data directories. Only if those are lost for good, see 'clatter recover --help'.",
+		e.report(severityError, "quorum", e.lostVotersAdvice(),
 			"There is no quorum, so all calls wait: %d of %s must run, and %s down or without a log.", voters/2+1, counted(voters, "voter"), namesAre(lost))
+	case len(stalled) > 0:
+		e.report(severityError, "quorum", "Follow the findings about those nodes, and keep every data directory.",
+			"There is no quorum, so all calls wait: of the voters, %s unable to write.", namesAre(stalled))
 	default:
 		e.report(severityError, "quorum", "Check that the voters are running and reach each other over UDP, and look at their disks and logs. A failure takes some seconds to show here.",
 			"There is no quorum, so all calls wait, although a majority of the voters is listed as alive.%s", says)
@@ -147,7 +153,9 @@ func (e *examination) checkQuorum() {
 }
 
 func (e *examination) checkRedundancy(voters int, down []string) {
-	switch {
+	switch refusal := e.refusal(); {
+	case len(down) > 0 && refusal != "":
+		e.report(severityWarning, "refused", refusalAdvice, "Of the voters, %s listed as down. %s", namesAre(down), refusal)
 	case len(down) > 0:
 		e.report(severityWarning, "voter_down", "Start it with its data directory. If it is gone for good, start a new node, or run 'clatter voters remove'.",
 			"Of the voters, %s down. The cluster tolerates %s.", namesAre(down), counted(e.raft.Tolerates, "more failure"))
@@ -205,12 +213,19 @@ func (e *examination) checkNodes() {
 			e.report(severityWarning, "unreachable", "If it has just stopped, it will soon be listed as failed. Otherwise check its advertised address and the firewall.",
 				"%s is listed as alive, but does not answer this command.", v.name)
 		case v.Err != "":
-			e.report(severityError, "replica_failed", "If the cause mentions a version, start the new build on the same directory. Otherwise fix the disk, and restart the node with an empty directory.",
-				"The replica of %s has stopped: %s.", v.name, v.Err)
+			e.report(severityError, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, v.Err)
 		case v.Raft.DiskFull:
-			e.report(severityError, "disk_full", "Free space there. The node continues by itself, and nothing is lost.", "The disk of %s is full, so its writes wait.", v.name)
+			e.report(severityError, "disk_full", "Free space there, or raise the quota. Leave the files in its data directory alone. The node continues by itself, and nothing is lost.",
+				"The disk of %s is full, so its writes wait%s.", v.name, strings.TrimSuffix(": "+v.Raft.StorageBlocked, ": "))
+		case v.Raft.StorageBlocked != "":
+			e.report(severityError, "storage_blocked", "Fix that cause, for example by raising the limit of open files or memory. The node continues by itself, and nothing is lost.",
+				"A file operation of %s fails and is being retried: %s.", v.name, v.Raft.StorageBlocked)
 		case v.NotReady != "" && e.noQuorum == nil:
 			e.report(severityWarning, "not_ready", "Do not stop another node until it is ready. Its log has more.", "%s is not ready: %s.", v.name, waitReason(v.NotReady))
+		}
+		if v.SocketShortage != "" {
+			e.report(severityWarning, "socket", "Check the memory and the socket buffers of that machine. Lost packets are sent again.",
+				"The UDP socket of %s has dropped packets in the last minute: %s.", v.name, v.SocketShortage)
 		}
 	}
 }
@@ -225,7 +240,8 @@ func (e *examination) checkStrangers() {
 	if len(witnesses) > 0 {
 		slices.Sort(strangers)
 		e.report(severityError, "second_cluster",
-			"Keep one cluster. Back up the other if it has data, and restart its nodes with empty directories. This finding clears 5 minutes after they have stopped.",
+			"Check Join and Cluster. Save a backup of each cluster, and stop the nodes of the one that you do not want, keeping their directories. "+
+				"This finding clears 5 minutes after they have stopped.",
 			"A second cluster with the same name and secret, which grants the same locks, was seen in the last 5 minutes: %s (by %s).",
 			someNames(slices.Compact(strangers)), someNames(witnesses))
 	}
@@ -243,7 +259,7 @@ func (e *examination) checkAgreement() {
 	atIndex := map[uint64]*nodeView{}
 	for _, v := range views {
 		if other := atIndex[v.Raft.Applied]; other != nil && other.Raft.Hash != v.Raft.Hash {
-			e.report(severityError, "diverged", "Keep copies of both data directories, and report this as a bug. Restart the node that differs from the others with an empty directory.",
+			e.report(severityError, "diverged", "Save a backup, keep the data directories of all voters, and report this as a bug. If all other replicas agree with one of the two, stop the other.",
 				"%s and %s have different states at log index %d.", other.name, v.name, v.Raft.Applied)
 		} else if v.Raft.Applied > 0 && v.Err == "" {
 			atIndex[v.Raft.Applied] = v
@@ -287,7 +303,7 @@ func (e *examination) checkCapacity() {
 		if l.Full || l.Used >= l.Max {
 			level, effect = severityError, "Calls that need more are refused"
 		}
-		e.report(level, "limit", "Delete data, or raise the limit with 'clatter limits set'.", "%d of %d are used of the limit %q. %s.", l.Used, l.Max, l.Name, effect)
+		e.report(level, "limit", "Raise the limit with 'clatter limits set', or delete data that is no longer needed.", "%d of %d are used of the limit %q. %s.", l.Used, l.Max, l.Name, effect)
 	}
 	if behind := e.state.WallClock.Behind; behind > maxClockSkew {
 		e.report(severityWarning, "clock", "Fix time synchronization on the voters.", "The leader's clock is %s behind earlier readings in the log.", shortDuration(behind))

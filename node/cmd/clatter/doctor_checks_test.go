@@ -63,6 +63,11 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
 		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
 		"error disk_full: The disk of b":                  func(e *examination) { e.views[1].Raft.DiskFull = true },
+		"error storage_blocked: A file operation of b fails and is being retried: too many open files.": func(e *examination) {
+			e.views[1].Raft.StorageBlocked = "too many open files"
+		},
+		"warning socket: The UDP socket of b":             func(e *examination) { e.views[1].SocketShortage = "no buffer space available" },
+		"warning standbys: The cluster lacks 1 standby":   func(e *examination) { e.raft.MissingStandbys = []string{"d"} },
 		"warning not_ready: d is not ready: behind.":      func(e *examination) { e.views[3].NotReady = "ready: behind: context deadline exceeded" },
 		"in the last 5 minutes: x, y (by a, b).":          func(e *examination) { e.views[0].Strangers, e.views[1].Strangers = []string{"x"}, []string{"x", "y"} },
 		"warning pace: ":                                  func(e *examination) { e.views[2].Pace = "WAN" },

@@ -21,6 +21,7 @@ const maxAsked = 32
 type nodeView struct {
 	Raft node.Status `json:"raft"`
 	operator.Details
+	operator.Network
 
 	name     string
 	received time.Time

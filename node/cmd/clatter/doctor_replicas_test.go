@@ -1,0 +1,50 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/membership"
+)
+
+func TestDoctorNamesAnEmptyDirectoryOnlyForDamageBesideAQuorum(t *testing.T) {
+	t.Parallel()
+	const damaged = "1.wal is damaged at byte 7"
+	for _, c := range []struct {
+		cause          string
+		quorum, allows bool
+	}{{damaged, true, true}, {damaged, false, false}, {"input/output error", true, false}} {
+		e := healthyExamination()
+		if e.views[1].Err = c.cause; !c.quorum {
+			e.noQuorum, e.views[2].Err = consensus.ErrNoQuorum, c.cause
+		}
+		said := fmt.Sprint(e.diagnose())
+		require.Contains(t, said, "restart the node on the same directory")
+		if c.allows {
+			require.Contains(t, said, "empty")
+		} else {
+			require.NotContains(t, said, "empty")
+		}
+	}
+}
+
+func TestDoctorReportsARefusalFromBothSidesAndNotAsALostVoter(t *testing.T) {
+	t.Parallel()
+	refused := healthyExamination()
+	refused.noQuorum, refused.members[1].State, refused.members[2].State = consensus.ErrNoQuorum, membership.StateFailed, membership.StateFailed
+	refused.views[0].NotReady = "ready: no quorum (refused: the nodes at [10.0.0.2:1] have another Secret): context deadline exceeded"
+
+	refusing := healthyExamination()
+	refusing.members[2].State, refusing.members[2].Addr = membership.StateFailed, "10.0.0.3:1"
+	refusing.views[0].Refused = []string{"10.0.0.3:1"}
+
+	for _, e := range []*examination{refused, refusing} {
+		findings := e.diagnose()
+		require.Len(t, findings, 1)
+		require.Equal(t, "refused", findings[0].Check)
+		require.NotContains(t, fmt.Sprint(findings), "recover")
+	}
+}
