@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -44,21 +45,28 @@ type client struct {
 	link     *link         // nil while there is none
 	relinked chan struct{} // closed when there is a new link
 	why      error         // there is no link
+	aside    *client       // see renewer
 }
 
 // call is a command or read on its way.
 type call struct {
 	frame
-	op     machine.Op
-	asked  consensus.Staleness
-	issued time.Time // from when its task delays count; zero if it can have none
-	done   chan struct{}
+	op      machine.Op
+	asked   consensus.Staleness
+	issued  time.Time // from when its task delays count; zero if it can have none
+	done    chan struct{}
+	session machine.SessionID
+	began   time.Time // of a renewal
 
 	// Guarded by client.mu until done is closed.
 	written bool // to the current link
 	unsure  bool // an earlier attempt may have been applied
 	result  machine.Result
 	err     error
+	ended   bool
+	parcel  flow.Parcel // its room in the link's backlog
+	decoded bool        // named is set
+	named   []machine.HoldRef
 }
 
 func newClient(site string, dir *directory) *client {
@@ -77,12 +85,16 @@ func (c *client) Hooks() *hooks.Set { return c.hooks }
 func (c *client) Genesis() uint64 { return c.genesis.Load() }
 
 func (c *client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
-	k := &call{frame: frame{kind: frameDo, body: cmd.Encode()}, op: cmd.Op}
+	k := &call{frame: frame{kind: frameDo, body: cmd.Encode()}, op: cmd.Op, session: cmd.Session}
 	if len(k.body) > maxCommand {
 		return machine.Result{}, invalid("a command has %d bytes, and the limit is %d", len(k.body), maxCommand)
 	}
 	if cmd.Op.Timed() {
 		k.issued = issued.At(ctx)
+	}
+	if cmd.Op == machine.OpKeepAlive && !flow.IsBarrier(&cmd) {
+		k.began = time.Now()
+		return c.renewer().observe(ctx, hooks.Op(cmd.Op), k)
 	}
 	return c.observe(ctx, hooks.Op(cmd.Op), k)
 }
@@ -165,6 +177,7 @@ func (c *client) send(ctx context.Context, k *call) (machine.Result, error) {
 		if k.written {
 			c.link.tell(frame{kind: frameCancel, id: k.id})
 		}
+		c.link.ended(k, false)
 		c.finish(k, c.givenUp(ctx, k))
 	}
 	return k.result, k.err
@@ -185,8 +198,7 @@ func (c *client) add(ctx context.Context, k *call) error {
 	c.calls[k.id] = k
 	c.bytes += len(k.body)
 	if l := c.link; l != nil {
-		l.queue = append(l.queue, k)
-		signal(l.ready)
+		l.enqueue(k)
 	}
 	return nil
 }
@@ -211,7 +223,7 @@ func (c *client) givenUp(ctx context.Context, k *call) error {
 func (c *client) finish(k *call, err error) {
 	delete(c.calls, k.id)
 	c.bytes -= len(k.body)
-	k.err = err
+	k.err, k.ended = err, true
 	close(k.done)
 }
 
@@ -226,13 +238,14 @@ func (c *client) settle(k *call, res machine.Result, err error) {
 		err = c.unknown(k, fmt.Errorf("sending it again failed: %v", err))
 	}
 	k.result = res
+	c.link.ended(k, true)
 	c.finish(k, err)
 }
 
 // unknown is the error of a command that may have been applied. Its Retry sends the same bytes.
 func (c *client) unknown(k *call, cause error) *outcome.UnknownError {
 	return outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
-		res, err := c.send(ctx, &call{frame: frame{kind: frameDo, body: k.body}, op: k.op, issued: k.issued, unsure: true})
+		res, err := c.send(ctx, &call{frame: frame{kind: frameDo, body: k.body}, op: k.op, session: k.session, issued: k.issued, unsure: true})
 		if err == nil && res.Code == machine.Stale {
 			err = outcome.OutcomeLost(errors.New("its answer was given up"))
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -21,6 +22,7 @@ type link struct {
 	down    chan struct{} // closed when the stream has ended
 	control []byte        // frames other than calls, which are written first
 	queue   []*call
+	backlog backlog
 	watches map[uint64]*watch
 }
 
@@ -135,14 +137,14 @@ func (c *client) meet(genesis uint64) bool {
 
 // up makes a link that names the sessions, and then sends the waiting calls in their order.
 func (c *client) up() *link {
-	l := &link{ready: make(chan struct{}, 1), down: make(chan struct{}), watches: map[uint64]*watch{}}
+	l := &link{ready: make(chan struct{}, 1), down: make(chan struct{}), watches: map[uint64]*watch{}, backlog: newBacklog()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id := range c.routes {
 		l.tell(frame{kind: frameRoute, id: uint64(id)})
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.calls)) {
-		l.queue = append(l.queue, c.calls[id])
+		l.enqueue(c.calls[id])
 	}
 	signal(l.ready)
 	c.link = l
@@ -156,7 +158,7 @@ func (c *client) down(l *link) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.calls {
-		k.unsure, k.written = k.unsure || k.written, false
+		k.unsure, k.written, k.parcel = k.unsure || k.written, false, flow.Parcel{}
 	}
 	c.link = nil
 	close(l.down)
@@ -188,17 +190,17 @@ func (c *client) take(l *link, batch []byte) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	batch, l.control = append(batch, l.control...), nil
-	for len(l.queue) > 0 && len(batch) < batchSize {
-		k := l.queue[0]
-		l.queue[0], l.queue = nil, l.queue[1:]
+	for len(batch) < batchSize {
+		k := l.next()
+		if k == nil {
+			return batch
+		}
 		if c.calls[k.id] == k { // otherwise its caller was told that nothing happened
 			k.written = true
 			batch = k.outgoing().append(batch)
 		}
 	}
-	if len(l.queue) > 0 {
-		signal(l.ready)
-	}
+	signal(l.ready) // there may be more
 	return batch
 }
 
