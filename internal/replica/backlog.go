@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	minBacklogTime  = 200 * time.Millisecond
+	minBacklogTime  = 80 * time.Millisecond
 	maxBacklogBytes = 8 << 20
 )
 
 // backlog limits the writes and tasks that are in the log and not applied. Nothing overtakes them
-// there, so they decide how long a renewal takes (protocol 38). The limit is about one election
-// timeout, from which the shortest session TTL also follows.
+// there, so they decide how long a renewal takes (protocol 38). The limit is half an election
+// timeout to one and a half, so that a slow disk writes a full window before it counts as stalled.
 type backlog struct {
 	window  flow.Window
 	flights []proposed
@@ -27,7 +27,7 @@ type proposed struct {
 }
 
 func newBacklog(election uint64) backlog {
-	return backlog{window: flow.Window{Target: max(time.Duration(election), minBacklogTime), Max: maxBacklogBytes}}
+	return backlog{window: flow.Window{Target: max(time.Duration(election/2), minBacklogTime), Max: maxBacklogBytes}}
 }
 
 // arrive takes note of the proposals that are applied.
