@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // The node that submits the tasks runs none, so that in a volatile queue all are stolen.
@@ -67,17 +68,17 @@ func TestWhatATaskHasOfItsOwnIsShown(t *testing.T) {
 		require.NoError(t, err)
 		for x, err := range q.List(t.Context(), Filter{}) {
 			require.NoError(t, err)
-			want := allowance{}
+			want := executor.Limits{}
 			if x.ID == id {
-				want = allowance{attempts: 3, timeout: time.Minute}
+				want = executor.Limits{Attempts: 3, Timeout: time.Minute}
 			}
-			require.Equal(t, want, allowance{attempts: x.MaxAttempts, timeout: x.Timeout})
+			require.Equal(t, want, executor.Limits{Attempts: x.MaxAttempts, Timeout: x.Timeout})
 		}
-		seen := make(chan allowance, 1)
+		seen := make(chan executor.Limits, 1)
 		look := func(next Run) Run {
 			return func(ctx context.Context, x TaskInfo) error {
 				if x.ID == id {
-					seen <- allowance{attempts: x.MaxAttempts, timeout: x.Timeout}
+					seen <- executor.Limits{Attempts: x.MaxAttempts, Timeout: x.Timeout}
 				}
 				return next(ctx, x)
 			}
@@ -87,7 +88,7 @@ func TestWhatATaskHasOfItsOwnIsShown(t *testing.T) {
 		go func() {
 			handled <- q.Handle(ctx, func(context.Context, *Task[load]) error { return nil }, Workers{Use: []Middleware{look}})
 		}()
-		require.Equal(t, allowance{attempts: 3, timeout: time.Minute}, <-seen)
+		require.Equal(t, executor.Limits{Attempts: 3, Timeout: time.Minute}, <-seen)
 		stop()
 		require.NoError(t, <-handled)
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
 // cpu is the processor time of this process: on a busy machine it says more than the clock.
@@ -107,7 +108,7 @@ func BenchmarkFloor(b *testing.B) {
 	for range 2 {
 		callers.Go(func() {
 			for next.Add(1) <= int64(b.N) {
-				raw, err := encode("payload", &load{}, maxPayload)
+				raw, err := encode("payload", &load{}, check.MaxPayload)
 				if err != nil {
 					b.Error(err)
 				}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/workqueue/internal/volatile"
 )
 
 func TestWS02_NobodyStealsFromItself(t *testing.T) {
@@ -14,9 +16,9 @@ func TestWS02_NobodyStealsFromItself(t *testing.T) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: Volatile}, 1, func(n string) Handler[load] { return runs.handler(n, time.Millisecond) })
 		defer stop()
-		v := qs[0].executor.keeper.(*volatile)
+		v := qs[0].executor.Source.(*volatile.Queue)
 		for _, id := range submitAll(t, qs[0], 100) {
-			require.False(t, v.thief.fed("n0", 0))
+			require.False(t, v.Thief.Notify("n0", 0))
 			_, err := qs[0].Wait(t.Context(), id)
 			require.NoError(t, err)
 		}

@@ -2,17 +2,17 @@ package workqueue
 
 import (
 	"fmt"
-	"math/rand/v2"
+	"math"
 	"reflect"
 	"runtime"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 )
 
 // Mode says what a queue guarantees. All nodes must open a queue in the same mode: else they do
@@ -77,14 +77,6 @@ type Config struct {
 	set machine.Setting // the cluster-wide fields that were given, recorded by withDefaults
 }
 
-// Rate bounds how often the tasks of a queue are started, further attempts included, in the
-// whole cluster: in any time t at most Burst + Starts*t/Per.
-type Rate struct {
-	Starts int           // 0 sets no limit, and [Unlimited] lifts one
-	Per    time.Duration // default 1 s
-	Burst  int           // starts that may come at once after a pause; default those of half a second, at least 1
-}
-
 // interval is the time between two starts on average, rounded up: a Rate is never exceeded.
 func interval(r Rate) time.Duration {
 	if r.Starts == 0 {
@@ -136,22 +128,22 @@ func (c Config) withDefaults(leastLease time.Duration) Config {
 	def(&c.Lease, max(10*time.Second, leastLease))
 	def(&c.MaxReady, 1_000_000)
 	def(&c.Retention, time.Hour)
-	def(&c.Steal.Batch, stealBatch)
+	def(&c.Steal.Batch, peermsg.MaxBatch)
 	c.Rate = rateWithDefaults(c.Rate)
 	// Cut and not refused: a larger batch would change nothing that a caller can see.
-	c.Steal.Batch = min(c.Steal.Batch, stealBatch)
+	c.Steal.Batch = min(c.Steal.Batch, peermsg.MaxBatch)
 	if c.Backoff == nil {
-		c.Backoff = fullJitter
+		c.Backoff = executor.FullJitter
 	}
 	return c
 }
 
 // options converts a Config with defaults.
-func (c Config) options() options {
-	return options{
-		durable: c.Mode == Durable, MaxAttempts: c.MaxAttempts, Backoff: c.Backoff, Lease: c.Lease, Timeout: c.Timeout,
-		MaxReady: c.MaxReady, Concurrency: c.Concurrency, AtMostOnce: c.AtMostOnce, Steal: stealOptions(c.Steal),
-		settings: settingsOf(new(c.shared(""))),
+func (c Config) options() executor.Options {
+	return executor.Options{
+		Durable: c.Mode == Durable, MaxAttempts: c.MaxAttempts, Backoff: c.Backoff, Lease: c.Lease, Timeout: c.Timeout,
+		MaxReady: c.MaxReady, Concurrency: c.Concurrency, AtMostOnce: c.AtMostOnce, Steal: executor.StealOptions(c.Steal),
+		Settings: durable.SettingsOf(new(c.shared(""))),
 	}
 }
 
@@ -170,41 +162,41 @@ func def[N int | time.Duration](v *N, d N) {
 func (c Config) check() error {
 	switch {
 	case c.Mode > Volatile:
-		return invalid("Mode", "is neither Durable nor Volatile")
+		return check.Invalid("Mode", "is neither Durable nor Volatile")
 	case c.MaxAttempts < 0:
-		return invalid("MaxAttempts", "is negative")
+		return check.Invalid("MaxAttempts", "is negative")
 	case c.Lease < 0:
-		return invalid("Lease", "is negative")
+		return check.Invalid("Lease", "is negative")
 	case c.Lease > session.MaxTTL && c.Mode == Durable:
-		return invalid("Lease", "is %v, at most %v is allowed", c.Lease, session.MaxTTL)
+		return check.Invalid("Lease", "is %v, at most %v is allowed", c.Lease, session.MaxTTL)
 	case c.Timeout < 0:
-		return invalid("Timeout", "is negative")
+		return check.Invalid("Timeout", "is negative")
 	case c.MaxReady < 0:
-		return invalid("MaxReady", "is negative")
+		return check.Invalid("MaxReady", "is negative")
 	case c.Concurrency < 0:
-		return invalid("Concurrency", "is negative")
+		return check.Invalid("Concurrency", "is negative")
 	case c.Concurrency > 0 && c.Mode == Volatile:
-		return invalid("Concurrency", ledgerOnly)
+		return check.Invalid("Concurrency", ledgerOnly)
 	case c.ConcurrencyPerKey < 0:
-		return invalid("ConcurrencyPerKey", "is negative")
+		return check.Invalid("ConcurrencyPerKey", "is negative")
 	case c.ConcurrencyPerKey > 0 && c.Mode == Volatile:
-		return invalid("ConcurrencyPerKey", ledgerOnly)
+		return check.Invalid("ConcurrencyPerKey", ledgerOnly)
 	case c.Rate != Rate{} && c.Mode == Volatile:
-		return invalid("Rate", ledgerOnly)
+		return check.Invalid("Rate", ledgerOnly)
 	case c.Rate.Starts < 0 || c.Rate.Per < 0 || c.Rate.Burst < 0 || c.Rate.Burst > maxBurst:
-		return invalid("Rate", "has something negative, or a Burst above %d", maxBurst)
+		return check.Invalid("Rate", "has something negative, or a Burst above %d", maxBurst)
 	case c.Rate.Starts == 0 && c.Rate != Rate{}:
-		return invalid("Rate", "has no Starts")
+		return check.Invalid("Rate", "has no Starts")
 	case limitOf(c.Rate.Starts) > 0 && interval(rateWithDefaults(c.Rate)) < time.Microsecond:
-		return invalid("Rate", "is above one start a microsecond")
+		return check.Invalid("Rate", "is above one start a microsecond")
 	case c.Retention < 0:
-		return invalid("Retention", "is negative")
+		return check.Invalid("Retention", "is negative")
 	case c.DeadRetention < 0:
-		return invalid("DeadRetention", "is negative")
+		return check.Invalid("DeadRetention", "is negative")
 	case c.AtMostOnce && c.Mode == Durable:
-		return invalid("AtMostOnce", "needs a volatile queue: a durable one runs again what a lost node had")
+		return check.Invalid("AtMostOnce", "needs a volatile queue: a durable one runs again what a lost node had")
 	case c.Steal.Batch < 0:
-		return invalid("Steal.Batch", "is negative")
+		return check.Invalid("Steal.Batch", "is negative")
 	}
 	return nil
 }
@@ -213,7 +205,7 @@ func (c Config) check() error {
 // never run.
 func (c Config) outlives(least time.Duration) error {
 	if c.Mode == Durable && c.Lease < least {
-		return invalid("Lease", "is %v, at least %v outlive a change of leader", c.Lease, least)
+		return check.Invalid("Lease", "is %v, at least %v outlive a change of leader", c.Lease, least)
 	}
 	return nil
 }
@@ -226,37 +218,51 @@ func (w Workers) withDefaults() Workers {
 
 func (w Workers) check() error {
 	if w.N < 1 || w.N > maxWorkers {
-		return invalid("Workers.N", "is %d, not 1 to %d", w.N, maxWorkers)
+		return check.Invalid("Workers.N", "is %d, not 1 to %d", w.N, maxWorkers)
 	}
 	if w.Drain < 0 {
-		return invalid("Workers.Drain", "is negative")
+		return check.Invalid("Workers.Drain", "is negative")
 	}
 	return nil
 }
 
-const maxBackoff = 15 * time.Minute
+// Unlimited, as a concurrency in [Config] or as [Rate].Starts, lifts the limit that another process
+// has set for the queue. A 0 there leaves that limit in force.
+const Unlimited = math.MaxInt
 
-// fullJitter spreads retries over the whole interval: tasks that failed together
-// must not come back together (Brooker, "Exponential Backoff And Jitter", 2015).
-func fullJitter(attempt int, _ error) time.Duration {
-	// The shift is bounded before it is made, since attempts are not.
-	limit := min(time.Second<<min(max(attempt-1, 0), 20), maxBackoff)
-	return time.Duration(rand.Int64N(int64(limit)))
+// explicit returns the cluster-wide settings that a Config without defaults sets.
+func (c Config) explicit() (set machine.Setting) {
+	for setting, given := range map[machine.Setting]bool{
+		machine.SetMaxReady:      c.MaxReady != 0,
+		machine.SetRetention:     c.Retention != 0,
+		machine.SetDeadRetention: c.DeadRetention != 0,
+		machine.SetMaxRunning:    c.Concurrency != 0,
+		machine.SetMaxPerKey:     c.ConcurrencyPerKey != 0,
+		machine.SetRate:          c.Rate != Rate{},
+	} {
+		if given {
+			set |= setting
+		}
+	}
+	return set
 }
 
-// checkText applies the rules for names of queues, unique keys and order keys.
-func checkText(what, s string) error {
-	called := what + " " + display.Quote(s)
-	switch {
-	case s == "":
-		return invalid(what, "is empty")
-	case len(s) > maxName:
-		return tooLarge(called, len(s), maxName)
-	case !utf8.ValidString(s):
-		return invalid(called, "is not UTF-8")
-	// Names appear in logs, errors and pages, where a control character could forge a line.
-	case strings.ContainsFunc(s, unicode.IsControl):
-		return invalid(called, "has control characters")
+// shared returns the cluster-wide settings of a Config with defaults.
+func (c Config) shared(queue string) machine.QueueSettings {
+	s := machine.QueueSettings{
+		Queue: queue, MaxReady: uint64(c.MaxReady), Retention: uint64(c.Retention), MaxRunning: limitOf(c.Concurrency),
+		DeadRetention: uint64(c.DeadRetention), MaxPerKey: limitOf(c.ConcurrencyPerKey),
 	}
-	return nil
+	if r := c.Rate; limitOf(r.Starts) != 0 {
+		s.Every, s.Burst, s.Starts, s.Per = uint64(interval(r)), uint64(r.Burst), uint64(r.Starts), uint64(r.Per)
+	}
+	return s
+}
+
+// limitOf returns a limit as the task table stores it, where 0 is none.
+func limitOf(n int) uint64 {
+	if n == Unlimited {
+		return 0
+	}
+	return uint64(n)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
 )
 
 func TestAPausedQueueStartsNothingAnywhere(t *testing.T) {
@@ -101,7 +102,7 @@ func TestDeadTasksAreListedRedrivenAndPurged(t *testing.T) {
 		n, err = q.Purge(t.Context(), Filter{})
 		require.NoError(t, err)
 		require.Equal(t, 6, n, "the dead, where nothing else is said")
-		n, err = q.Purge(t.Context(), Filter{States: allStates})
+		n, err = q.Purge(t.Context(), Filter{States: durable.AllStates})
 		require.NoError(t, err)
 		require.Equal(t, 14, n)
 		s, err := q.Stats(t.Context())

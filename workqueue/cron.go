@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // Cron makes a task of each tick of a schedule, exactly one in the whole cluster, however many
@@ -48,13 +47,13 @@ func (q *Queue[T]) Cron(ctx context.Context, name string, s Schedule, mk func(ti
 		return q.failed(fmt.Sprintf("cron %s of", display.Quote(name)), err)
 	}
 	opts = slices.Clone(opts) // they outlive the call
-	err = d.addCron(ctx, name, s, c, &options.taskSpec, func(tick time.Time) (taskSpec, error) {
+	err = d.AddCron(ctx, name, s, c, &options.Spec, func(tick time.Time) (executor.Spec, error) {
 		var task spec
 		var err error
-		if failed := apart(func() { task, err = q.spec(mk(tick), nil, opts) }); failed != nil {
+		if failed := executor.Isolate(func() { task, err = q.spec(mk(tick), nil, opts) }); failed != nil {
 			err = fmt.Errorf("the function that makes its payload %w", failed)
 		}
-		return task.taskSpec, err
+		return task.Spec, err
 	})
 	// To ask for that one command would leave a schedule that nobody runs.
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
@@ -75,15 +74,15 @@ func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts
 	switch {
 	case err != nil:
 	case s == nil:
-		err = invalid("Schedule", "is nil")
+		err = check.Invalid("Schedule", "is nil")
 	case mute:
-		err = invalid("the function that makes payloads", "is nil")
+		err = check.Invalid("the function that makes payloads", "is nil")
 	case c > RunAll:
-		err = invalid("CatchUp", "is %d, none of RunOnce, SkipMissed and RunAll", c)
-	case !options.at.IsZero() || !options.deadline.IsZero() || options.alone() != nil || options.demands != nil && len(options.demands.after) > 0:
-		err = invalid("a schedule", "cannot have At, Delay, Deadline, After, InTx or OnceKey: they name one time or one call; for ticks that expire use ExpireAfter")
+		err = check.Invalid("CatchUp", "is %d, none of RunOnce, SkipMissed and RunAll", c)
+	case !options.At.IsZero() || !options.Deadline.IsZero() || options.alone() != nil || options.Constraints != nil && len(options.Constraints.After) > 0:
+		err = check.Invalid("a schedule", "cannot have At, Delay, Deadline, After, InTx or OnceKey: they name one time or one call; for ticks that expire use ExpireAfter")
 	default:
-		err = cmp.Or(checkSchedule(s, time.Now()), checkText("schedule name", name))
+		err = cmp.Or(durable.CheckSchedule(s, time.Now()), check.Text("schedule name", name))
 	}
 	return options, err
 }
@@ -96,394 +95,15 @@ func (q *Queue[T]) RemoveCron(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkText("schedule name", name); err != nil {
+	if err := check.Text("schedule name", name); err != nil {
 		return q.failed("remove cron of", err)
 	}
-	if err := d.removeCron(ctx, name); err != nil {
+	if err := d.RemoveCron(ctx, name); err != nil {
 		return q.failed(fmt.Sprintf("remove cron %s of", display.Quote(name)), err)
 	}
 	return nil
 }
 
-// addCron registers a schedule and runs it on this node. options are those of all its tasks, and mk
-// returns the task of a tick.
-func (d *durable) addCron(ctx context.Context, name string, s Schedule, c CatchUp, options *taskSpec, mk func(tick time.Time) (taskSpec, error)) error {
-	t := &timetable{
-		durable: d, name: name, schedule: sane{s}, catchUp: c, expiry: options.expiry,
-		description: sane{s}.String(), definition: definition(sane{s}, c, options), make: mk,
-	}
-	err := d.supports(ctx, *options)
-	if err == nil {
-		err = d.settings(ctx)
-	}
-	if err == nil {
-		err = t.register(ctx)
-	}
-	if err == nil && !d.run(t) {
-		return consensus.ErrClosed
-	}
-	return err
-}
-
-// removeCron ends a schedule in the whole cluster.
-func (d *durable) removeCron(ctx context.Context, name string) error {
-	res, err := d.engine.ledger.Do(ctx, machine.OpCron, &machine.Cron{Queue: d.queue, Name: name, Remove: true})
-	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
-	if err == nil {
-		err = refused(res)
-	}
-	if err != nil {
-		return err
-	}
-	// Only now: a schedule that is still there needs this node, too.
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if t := d.crons[name]; t != nil {
-		t.stop(nil)
-		delete(d.crons, name)
-	}
-	return nil
-}
-
-// timetable is a schedule that this node runs.
-//
-// All nodes that run it know its ticks, and the ledger takes each once. So that not all of them
-// send each payload through the log, the one that registered last or whose tick was taken last goes
-// first; the others look a moment later, and stand in if it was not there.
-type timetable struct {
-	durable     *durable
-	name        string
-	schedule    sane
-	description string
-	definition  machine.CronDefinition
-	catchUp     CatchUp
-	expiry      time.Duration // 0 is none
-	make        func(tick time.Time) (taskSpec, error)
-	rank        uint64          // orders the registrations of all nodes; 0 at cluster version 1
-	ctx         context.Context // ends when another one replaces it, or it is removed
-	stop        context.CancelCauseFunc
-
-	// Of the goroutine that runs it.
-	record   machine.CronRecord // as last seen
-	previous Schedule           // that record.Previous describes, or nil
-	last     time.Time          // the last tick that was taken
-	left     time.Time          // the last tick that was left to others
-	ahead    time.Duration      // of the leader's clock before ours
-	asked    time.Time          // when that was learnt
-	first    bool               // the last tick that was taken was ours
-	yielded  time.Time          // when another definition was last seen running; zero while ours is in force
-	warned   bool               // the last tick is in the future, and the log says so
-	active   bool               // it holds one of Engine.cronSlots
-}
-
-const (
-	standIn    = 100 * time.Millisecond // after the tick, and up to as much again
-	perTick    = 100 * time.Microsecond // more for each schedule of the queue, since all may tick at once
-	othersLook = 30                     // times standIn that the others have for a tick that this node cannot make
-	clockLife  = time.Hour              // after it the leader's clock is asked for again, since clocks drift apart
-	longNap    = time.Minute            // at most: timers stand still while the machine sleeps
-)
-
-// run runs the timetable in the place of an earlier one of that name.
-func (d *durable) run(t *timetable) bool {
-	d.mu.Lock()
-	old := d.crons[t.name]
-	if old != nil && t.rank != 0 && old.rank > t.rank { // a concurrent call registered later
-		d.mu.Unlock()
-		return true
-	}
-	t.ctx, t.stop = context.WithCancelCause(d.engine.ctx)
-	if d.crons == nil {
-		d.crons = map[string]*timetable{}
-	}
-	d.crons[t.name] = t
-	d.mu.Unlock()
-	if old != nil {
-		old.stop(nil)
-	}
-	return d.engine.run(t.follow)
-}
-
-// end releases a timetable that has stopped.
-func (t *timetable) end() {
-	t.rest()
-	t.stop(nil)
-	d := t.durable
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.crons[t.name] == t {
-		delete(d.crons, t.name)
-	}
-}
-
-func (t *timetable) log() *slog.Logger {
-	return t.durable.engine.log.With("queue", t.durable.queue, "schedule", t.name)
-}
-
-// send sends a command for the schedule and learns from its answer.
-func (t *timetable) send(ctx context.Context, c *machine.Cron) (machine.Result, error) {
-	c.Queue, c.Name, c.Schedule = t.durable.queue, t.name, t.description
-	c.CronDefinition, c.Seen = t.definition, t.record.Rev
-	res, err := t.durable.engine.ledger.Do(ctx, machine.OpCron, c)
-	if err != nil {
-		return res, err
-	}
-	// A Conflict is an answer, too: another node was quicker, or has registered the schedule.
-	if res.Code != machine.OK && res.Code != machine.Conflict {
-		return res, refused(res)
-	}
-	var a machine.CronAnswer
-	if err := machine.Decode(res.Body, &a); err != nil {
-		return res, err
-	}
-	t.asked = time.Now()
-	t.ahead = time.Unix(0, a.Now).Sub(t.asked)
-	return res, t.update(&a)
-}
-
-// request sends a command that has no ticks.
-func (t *timetable) request(r machine.CronRequest) error {
-	ctx, cancel := t.begin(answerTime)
-	defer cancel()
-	_, err := t.send(ctx, &machine.Cron{CronRequest: r})
-	return err
-}
-
-// update takes over the cluster's state of the schedule. It returns [ErrNotFound] if the schedule was
-// removed and its name is in use for another definition.
-func (t *timetable) update(a *machine.CronAnswer) error {
-	if a.Born != t.record.Born && a.CronDefinition != t.definition {
-		return ErrNotFound
-	}
-	if a.Previous != t.record.Previous {
-		t.previous = described(a.Previous)
-	}
-	t.record, t.last = a.CronRecord, time.Unix(0, a.Last).UTC()
-	if t.inForce() {
-		t.yielded = time.Time{}
-	}
-	return nil
-}
-
-func (t *timetable) register(ctx context.Context) error {
-	if _, err := t.send(ctx, &machine.Cron{New: true}); err != nil {
-		return err
-	}
-	t.rank = t.record.Rev
-	if t.record.Previous != "" && t.record.Since == t.asked.Add(t.ahead).UnixNano() {
-		t.log().Info("a schedule was changed", "definition", t.description, "previous", t.record.Previous)
-	}
-	return nil
-}
-
-func (t *timetable) now() time.Time { return time.Now().Add(t.ahead).UTC() }
-
-// follow submits what is due until the schedule or the node ends.
-func (t *timetable) follow() {
-	defer t.end()
-	var said time.Time
-	for t.wait() {
-		err := t.turn()
-		if errors.Is(err, ErrNotFound) {
-			t.log().Info("a schedule was removed")
-			return
-		}
-		if err != nil && t.ctx.Err() == nil {
-			t.durable.engine.retries(&said, "the ticks of a schedule could not be submitted yet", err, "queue", t.durable.queue, "schedule", t.name)
-			t.sleep(time.Second)
-		}
-	}
-}
-
-// turn does what is due now. An answer that is lost is not waited for: asked again, the ledger
-// says which ticks it has.
-func (t *timetable) turn() error {
-	if time.Since(t.asked) > clockLife || t.inFuture() {
-		if err := t.request(machine.CronRequest{}); err != nil {
-			return err
-		}
-	}
-	switch {
-	case !t.inForce():
-		return t.standBy()
-	case t.unlisted():
-		return t.resume(t.now())
-	}
-	if err := t.checkClock(); err != nil || t.due() == nil || !t.first && !t.look() {
-		return err
-	}
-	ctx, cancel := t.begin(answerTime)
-	defer cancel()
-	return t.submit(ctx)
-}
-
-// due returns the ticks that this node should submit.
-func (t *timetable) due() []time.Time {
-	if !t.inForce() {
-		return nil
-	}
-	from, now := t.last, t.now()
-	if t.left.After(from) && !t.left.After(now) {
-		from = t.left
-	}
-	from = t.pastRewind(from, now)
-	if t.expiry > 0 && now.Sub(from) > t.expiry {
-		from = now.Add(-t.expiry)
-	}
-	if since := time.Unix(0, t.record.Since); from.Before(since) {
-		return dueTicks(t.catchUp, changed{t.schedule, t.previous, since}, from, now)
-	}
-	return dueTicks(t.catchUp, t.schedule, from, now)
-}
-
-// wait returns when there is something to do, or after a while; false: it is over.
-func (t *timetable) wait() bool {
-	pending := t.yielded.IsZero()
-	if t.inForce() {
-		pending = t.due() != nil || t.unlisted() || t.inFuture() && !t.warned
-	}
-	if pending {
-		return t.sleep(0)
-	}
-	nap := longNap
-	if next := t.schedule.Next(t.now()); !next.IsZero() {
-		nap = min(nap, next.Sub(t.now()))
-	}
-	return t.sleep(nap)
-}
-
-// activeCrons bounds the schedules of a node that have a request in flight. Thousands of ticks at one
-// instant would otherwise fill the window of the node's session, time out and be sent again.
-const activeCrons = 512
-
-// begin returns the context for one request, once the schedule has a slot. It keeps the slot until it
-// sleeps, so that what it has read is still current when it submits.
-func (t *timetable) begin(timeout time.Duration) (context.Context, context.CancelFunc) {
-	if !t.active {
-		select {
-		case t.durable.engine.cronSlots <- struct{}{}:
-			t.active = true
-		case <-t.ctx.Done():
-		}
-	}
-	return context.WithTimeout(t.ctx, timeout)
-}
-
-// rest gives the slot back.
-func (t *timetable) rest() {
-	if t.active {
-		t.active = false
-		<-t.durable.engine.cronSlots
-	}
-}
-
-// sleep waits; false: the schedule has ended here, or the node is being left.
-func (t *timetable) sleep(d time.Duration) bool {
-	t.rest()
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-t.ctx.Done():
-	case <-t.durable.engine.draining:
-	}
-	return false
-}
-
-// look gives the node that goes first its time, and returns whether there is still a tick to
-// take then.
-func (t *timetable) look() bool {
-	// The latest registration does not wait, so that its payloads are the ones in use.
-	if t.rank != 0 && t.rank == t.record.Rev {
-		if t.learn() != nil || t.rank == t.record.Rev {
-			return t.due() != nil
-		}
-	}
-	t.durable.mu.Lock()
-	grace := standIn + time.Duration(len(t.durable.crons))*perTick
-	t.durable.mu.Unlock()
-	if grace = min(grace, time.Second); !t.sleep(grace + rand.N(grace)) {
-		return false
-	}
-	// Without an answer the command will tell.
-	return t.learn() != nil || t.due() != nil
-}
-
-// learn reads the state of the schedule.
-func (t *timetable) learn() error {
-	ctx, cancel := t.begin(time.Second)
-	defer cancel()
-	res, err := t.durable.engine.ledger.Query(ctx, &machine.Query{Kind: machine.QuerySchedule, Name: t.durable.queue, After: t.name})
-	if err != nil {
-		return err
-	}
-	if res.Code == machine.Unknown {
-		return t.learnFromStats(ctx)
-	}
-	var a machine.CronAnswer
-	if err := cmp.Or(refused(res), machine.Decode(res.Body, &a)); err != nil {
-		return err
-	}
-	return t.update(&a)
-}
-
-// learnFromStats reads the last tick from a voter of the first release, which can only list all schedules.
-func (t *timetable) learnFromStats(ctx context.Context) error {
-	s, err := t.durable.stats(ctx)
-	if err != nil {
-		return err
-	}
-	for _, c := range s.Schedules {
-		if c.Name == t.name && c.Last.After(t.last) {
-			t.last = c.Last
-		}
-	}
-	return nil
-}
-
-// leave leaves a tick to other nodes. Once a later one is taken nobody can take it any more, so
-// under RunAll this node stands back until it is, or until nobody seems to be able to.
-func (t *timetable) leave(tick time.Time) {
-	t.first = false
-	for looks := 0; t.catchUp == RunAll && looks < othersLook && t.last.Before(tick); {
-		if !t.sleep(standIn) {
-			return
-		}
-		// Without a quorum the others can do nothing either.
-		if err := t.learn(); err == nil || errors.Is(err, ErrNotFound) {
-			looks++
-		}
-	}
-	t.left = tick
-}
-
-// submit makes tasks of the ticks that are due. What another node has submitted in between is
-// no error.
-func (t *timetable) submit(ctx context.Context) error {
-	c := &machine.Cron{CronRequest: machine.CronRequest{Expire: uint64(t.expiry)}}
-	size := 0
-	now := time.Now()
-	for _, tick := range t.due() {
-		s, err := t.make(tick)
-		if err != nil && len(c.Ticks) > 0 {
-			break // those before it go first
-		}
-		if err != nil {
-			t.log().Warn("a tick is left to other nodes", "tick", tick, "err", err)
-			t.leave(tick)
-			return nil
-		}
-		// What does not fit one command goes with the next.
-		if size += len(s.payload) + taskBytes; size > maxPayload && len(c.Ticks) > 0 {
-			break
-		}
-		if t.expiry > 0 { // for cluster version 1, which ignores c.Expire
-			s.deadline = tick.Add(t.expiry).Add(-t.ahead)
-		}
-		c.Ticks, c.Tasks = append(c.Ticks, uint64(tick.UnixNano())), append(c.Tasks, ledgerTask(&s, now))
-	}
-	res, err := t.sendTicks(ctx, c)
-	t.first = err == nil && res.Code == machine.OK
-	return err
-}
+// Every is the schedule whose ticks are the multiples of d since the Unix epoch, so that all
+// nodes find the same ones.
+func Every(d time.Duration) Schedule { return durable.Interval(d) }

@@ -178,7 +178,7 @@ func TestALastTickInTheFutureIsReportedAndRecovers(t *testing.T) {
 		t.Run(fmt.Sprint(c.ahead, c.finalized), func(t *testing.T) {
 			var log logtest.Buffer
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
-				nodes[0].env.log = slog.New(slog.NewTextHandler(&log, nil))
+				nodes[0].env.Log = slog.New(slog.NewTextHandler(&log, nil))
 				if c.finalized {
 					finalizeForSchedules(w)
 				}
@@ -263,7 +263,7 @@ func TestANodeLooksBeforeItSubmitsAlsoAtVotersOfTheFirstRelease(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		var q *Queue[string]
 		for _, n := range nodes {
-			n.env.ledger = withoutScheduleQuery{n.env.ledger}
+			n.env.Ledger = withoutScheduleQuery{n.env.Ledger}
 			q = runReport(t, n, "", Every(5*time.Second), RunAll)
 		}
 		pass(7 * time.Second) // both may submit the first tick
@@ -298,8 +298,8 @@ func (l *peakLedger) Do(ctx context.Context, op machine.Op, body machine.Message
 func TestTicksOfOneInstantAreSentAFewHundredAtATime(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		finalizeForSchedules(w)
-		ledger := &peakLedger{Ledger: nodes[0].env.ledger}
-		nodes[0].env.ledger = ledger
+		ledger := &peakLedger{Ledger: nodes[0].env.Ledger}
+		nodes[0].env.Ledger = ledger
 		q, err := Open[string](nodes[0], "jobs", Config{})
 		require.NoError(t, err)
 		const schedules = wantActiveCrons + 100

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
 // ticks is what a schedule has submitted so far.
@@ -201,7 +202,7 @@ func TestSchedulesThatCannotWorkAreRefused(t *testing.T) {
 			case "10.0":
 				panic("no")
 			case "20.0":
-				return strings.Repeat("x", maxPayload+1)
+				return strings.Repeat("x", check.MaxPayload+1)
 			default:
 				return s
 			}
@@ -215,7 +216,7 @@ func TestSchedulesThatCannotWorkAreRefused(t *testing.T) {
 func TestAFullQueueIsAWarningAMinuteOfASchedule(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		var said logtest.Buffer
-		nodes[0].env.log = slog.New(slog.NewTextHandler(&said, nil))
+		nodes[0].env.Log = slog.New(slog.NewTextHandler(&said, nil))
 		q, err := Open[string](nodes[0], "jobs", Config{MaxReady: 1})
 		require.NoError(t, err)
 		require.NoError(t, q.Cron(t.Context(), "report", Every(10*time.Second), stamped, RunOnce))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // stopTime is the most that Drain keeps of its ctx for handlers to stop and be reported.
@@ -20,25 +21,25 @@ const stopTime = 10 * time.Second
 // all that is done or ctx ends. Queues cannot be opened afterwards, and volatile tasks submitted on
 // this node that are not finished go with it.
 func (e *Engine) Drain(ctx context.Context) error {
-	e.env.sealed.Store(true)
+	e.env.Sealed.Store(true)
 	interrupt := ctx
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		interrupt, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/2, stopTime)))
 		defer cancel()
 	}
-	defer context.AfterFunc(interrupt, e.env.interrupt)()
-	e.env.beginDrain()
+	defer context.AfterFunc(interrupt, e.env.Interrupt)()
+	e.env.BeginDrain()
 	select {
-	case <-e.env.idle():
+	case <-e.env.HandlersDone():
 	case <-ctx.Done():
-		e.env.interrupt()
-		return fmt.Errorf("drain the queues of %s: handlers are still running: %w", e.env.self, context.Cause(ctx))
-	case <-e.env.ctx.Done():
+		e.env.Interrupt()
+		return fmt.Errorf("drain the queues of %s: handlers are still running: %w", e.env.Self, context.Cause(ctx))
+	case <-e.env.Ctx.Done():
 		return nil
 	}
 	if err := e.HandBack(ctx); err != nil {
-		return fmt.Errorf("drain the queues of %s: %w", e.env.self, err)
+		return fmt.Errorf("drain the queues of %s: %w", e.env.Self, err)
 	}
 	return nil
 }
@@ -48,7 +49,7 @@ func (e *Engine) Drain(ctx context.Context) error {
 // [Workers].Drain or when interrupt ends, whichever is first. told is closed when every handler has
 // returned or was told to stop, and returned when every handler has returned.
 func (e *Engine) StopWorkers(interrupt context.Context) (told, returned <-chan struct{}) {
-	return e.env.stopWorkers(interrupt), e.env.idle()
+	return e.env.StopWorkers(interrupt), e.env.HandlersDone()
 }
 
 // HandBack is the second half of Drain, for package node. It waits until the end of every attempt is
@@ -62,16 +63,16 @@ func (e *Engine) HandBack(ctx context.Context) error {
 	claimed := map[string]bool{}
 	for _, q := range queues {
 		x := q.executor
-		running, postponed := x.postponeRunning()
+		running, postponed := x.PostponeRunning()
 		if running > 0 {
 			e.abandoned.Store(true)
-			errs = append(errs, fmt.Errorf("handlers of queue %q are still running (%d)", x.queue, running))
+			errs = append(errs, fmt.Errorf("handlers of queue %q are still running (%d)", x.Name, running))
 		}
-		claimed[x.queue] = running > postponed
+		claimed[x.Name] = running > postponed
 	}
-	steps := e.durables.closers(claimed)
+	steps := e.durables.Closers(claimed)
 	for _, q := range queues {
-		steps = append(steps, q.thief.reported)
+		steps = append(steps, q.thief.Flush)
 	}
 	// Side by side, so that a peer that does not answer holds up nothing else.
 	results := make(chan error, len(steps))
@@ -79,7 +80,7 @@ func (e *Engine) HandBack(ctx context.Context) error {
 		go func() { results <- step(ctx) }()
 	}
 	for range cap(results) {
-		if err := <-results; e.env.ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
+		if err := <-results; e.env.Ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) {
 			errs = append(errs, err)
 		}
 	}
@@ -91,69 +92,24 @@ func (e *Engine) HandBack(ctx context.Context) error {
 // exist only on this node. It gives up when ctx ends, 30 s after the drain began if ctx has no
 // deadline, or when no other node has had one of them for a second.
 func (e *Engine) FinishVolatile(ctx context.Context) {
-	e.env.sealed.Store(true)
-	began, _ := e.env.drainingSince()
+	e.env.Sealed.Store(true)
+	began, _ := e.env.DrainingSince()
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
 	_, limited := ctx.Deadline()
 	for progress, before := time.Now(), 0; ; <-poll.C {
-		waiting, away := e.volatiles.volatileLoad()
+		waiting, away := e.volatiles.Load()
 		if away > 0 || waiting != before {
 			progress, before = time.Now(), waiting
 		}
-		late := ctx.Err() != nil || !limited && time.Since(began) >= unboundedDrain
+		late := ctx.Err() != nil || !limited && time.Since(began) >= executor.UnboundedDrain
 		if waiting+away == 0 || late || time.Since(progress) >= time.Second || !e.hasPeers() {
 			break
 		}
 	}
-	e.volatiles.warnOfLoss()
+	e.volatiles.LogUnfinished()
 }
 
 func (e *Engine) hasPeers() bool {
-	return slices.ContainsFunc(e.env.peers.List(), func(p Peer) bool { return p.Alive && p.Name != e.env.self })
-}
-
-// longestPostponement is the longest Lease for which the task of a handler that ignores its ctx
-// is postponed. With a longer one the restart of the node frees the task much sooner.
-const longestPostponement = time.Minute
-
-// postponeRunning hands back the tasks of handlers that still run, with a delay of one Lease. Such a
-// task starts again no sooner than if its claim had expired, and is not charged with a lost worker.
-func (x *executor) postponeRunning() (running, postponed int) {
-	x.mu.Lock()
-	staff := slices.Clone(x.staff)
-	x.mu.Unlock()
-	// A task that is handed back gives up its place in Concurrency at once.
-	postpone := !x.cfg.AtMostOnce && x.cfg.Concurrency == 0 && x.cfg.Lease <= longestPostponement
-	for _, w := range staff {
-		j := w.current.Load()
-		if j == nil || w.began.Load() == 0 {
-			continue
-		}
-		if running++; postpone {
-			postponed++
-			x.keeper.end(j, verdict{end: snooze, delay: x.cfg.Lease + x.cfg.Lease/10})
-		}
-	}
-	return running, postponed
-}
-
-// endsReported waits until the ledger has the end of every attempt that has ended.
-func (d *durable) endsReported(ctx context.Context) error {
-	poll := time.NewTicker(10 * time.Millisecond)
-	defer poll.Stop()
-	for h := d.holding(); h != nil && h.reporting(); {
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			return fmt.Errorf("not all ends are reported: %w", context.Cause(ctx))
-		}
-	}
-	return nil
-}
-
-func (h *hand) reporting() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.claims) > h.open
+	return slices.ContainsFunc(e.env.Peers.List(), func(p Peer) bool { return p.Alive && p.Name != e.env.Self })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // Who looks whether Err is empty took these for done.
@@ -132,7 +133,7 @@ func (leaver) Error() string { runtime.Goexit(); return "" }
 func TestAHandlerThatEndsItsGoroutineFailsAsOthersDo(t *testing.T) {
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		var said logtest.Buffer
-		nodes[0].env.log = slog.New(slog.NewTextHandler(&said, nil))
+		nodes[0].env.Log = slog.New(slog.NewTextHandler(&said, nil))
 		resumed := make(chan bool, 2)
 		qs, stop := serve(t, nodes, Config{Mode: mode, MaxAttempts: 2}, 1, func(string) Handler[load] {
 			return func(_ context.Context, task *Task[load]) error {
@@ -150,7 +151,7 @@ func TestAHandlerThatEndsItsGoroutineFailsAsOthersDo(t *testing.T) {
 		require.NoError(t, err)
 		r, err := qs[0].Wait(t.Context(), id)
 		require.NoError(t, err)
-		require.Equal(t, []any{"dead", 2, errGoexit.Error()}, []any{r.State, r.Attempts, r.Err})
+		require.Equal(t, []any{"dead", 2, executor.ErrGoexit.Error()}, []any{r.State, r.Attempts, r.Err})
 		require.Equal(t, []bool{false, true}, []bool{<-resumed, <-resumed})
 		require.Contains(t, said.String(), "a task is dead")
 	})

@@ -1,75 +1,19 @@
 package workqueue
 
 import (
-	"context"
-	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/suspend"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/steal"
+	"github.com/clatter-go/clatter/workqueue/internal/volatile"
 )
-
-// Ledger is what durable queues need of the consensus room.
-type Ledger interface {
-	// Open opens a session of its own, for claims.
-	Open(ctx context.Context, ttl time.Duration) (Claimer, error)
-	// Query reads the state, linearizably.
-	Query(ctx context.Context, q *machine.Query) (machine.Result, error)
-	// Do sends a command under the node's own session. It is applied at most once.
-	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
-	// DoOnce is Do for a call that its caller has named, beyond the session.
-	DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error)
-	// Watch yields the events of a topic. The first one, of Kind 0, says that every later one will come.
-	Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[machine.Event, error]
-	// Unserved is the error of a call that has done nothing when its ctx ended, and says what was missing.
-	Unserved(ctx context.Context) error
-}
-
-// Claimer is a session that claims hang on.
-type Claimer interface {
-	ID() machine.SessionID
-	// Do sends a command under the session. It is applied at most once.
-	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
-	// Events registers who is told of assignments and cancellations, and by an event
-	// of Kind 0 that some may have been missed. fn does not block.
-	Events(fn func(machine.Event))
-	// Context ends when the session has ended for its owner, before anybody else can be given its claims.
-	Context() context.Context
-	// Valid reports whether the session has not ended for its owner. It does no I/O, and is
-	// false before Context has ended when the machine wakes up from a suspend.
-	Valid() bool
-	// Close ends the session; the ledger has its claims back at once.
-	Close(ctx context.Context) error
-}
-
-// Peers is what stealing needs of the membership and transport rooms.
-type Peers interface {
-	// Self returns the name of this node.
-	Self() string
-	// List returns the members; this node may be among them.
-	List() []Peer
-	// Call calls a method of another node.
-	Call(ctx context.Context, to, method string, req []byte) ([]byte, error)
-	// Answer says who answers a method of this node.
-	Answer(method string, h func(ctx context.Context, from string, boot uint64, req []byte) ([]byte, error))
-	// Gossip has a few bytes of this node, at most 256, travel with membership's own messages, and says who
-	// hears those of others. Neither function blocks. They may be lost, and come in no order.
-	Gossip(tell func() []byte, hear func(from string, rumour []byte))
-	// Changed is closed at the next change of List.
-	Changed() <-chan struct{}
-}
-
-// Peer is a member, as far as stealing is concerned.
-type Peer struct {
-	Name  string
-	Boot  uint64 // grows with every start of the node
-	Zone  string
-	Alive bool // not declared dead
-}
 
 // EngineConfig is what an Engine is made of.
 type EngineConfig struct {
@@ -90,9 +34,9 @@ type EngineConfig struct {
 
 // Engine runs the queues of one node.
 type Engine struct {
-	env       *env
-	durables  *durableEngine
-	volatiles *volatileEngine
+	env       *executor.Env
+	durables  *durable.Engine
+	volatiles *volatile.Engine
 
 	leastLease time.Duration
 	submitOnly bool
@@ -105,8 +49,8 @@ type Engine struct {
 // openQueue is a queue of either mode that is open on this node.
 type openQueue struct {
 	cfg      Config
-	executor *executor
-	thief    *thief
+	executor *executor.Executor
+	thief    *steal.Thief
 	atOdds   bool // the log has said that another node has the other Mode; guarded by Engine.mu
 	vain     bool // the log has said that a later Config does not count; guarded by Engine.mu
 }
@@ -121,11 +65,11 @@ func NewEngine(cfg EngineConfig) *Engine {
 		cfg.clock = func() time.Duration { return time.Since(base) + asleep() }
 	}
 	e := &Engine{
-		env:        newEnv(cfg.Peers.Self(), cfg.Zone, cfg.Ledger, cfg.Peers, cfg.Logger),
+		env:        executor.NewEnv(cfg.Peers.Self(), cfg.Zone, cfg.Ledger, cfg.Peers, cfg.Logger),
 		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, queues: map[string]*openQueue{},
 	}
-	e.durables = newDurableEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().settings)
-	e.volatiles = newVolatileEngine(e.env, e.warnOfOtherMode)
+	e.durables = durable.NewEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().Settings)
+	e.volatiles = volatile.NewEngine(e.env, e.warnOfOtherMode)
 	// Registered before any queue is open: a thief that asks early is remembered.
 	e.answer()
 	return e
@@ -135,29 +79,29 @@ func NewEngine(cfg EngineConfig) *Engine {
 func (e *Engine) open(name string, cfg Config) (*openQueue, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.env.isClosed() || e.env.sealed.Load() {
+	if e.env.IsClosed() || e.env.Sealed.Load() {
 		return nil, consensus.ErrClosed
 	}
 	if e.submitOnly && cfg.Mode != Durable {
-		return nil, invalid("Mode", "is %v, but only durable queues can be used from another site", cfg.Mode)
+		return nil, check.Invalid("Mode", "is %v, but only durable queues can be used from another site", cfg.Mode)
 	}
 	if x, ok := e.queues[name]; ok {
 		if x.cfg.Mode != cfg.Mode {
-			return nil, invalid("Mode", "is %v, but the queue is open here as %v", cfg.Mode, x.cfg.Mode)
+			return nil, check.Invalid("Mode", "is %v, but the queue is open here as %v", cfg.Mode, x.cfg.Mode)
 		}
 		// Who only submits opens with the defaults, before or after those who work: only the former is
 		// a mistake.
 		if !x.vain && !cfg.like(x.cfg) && !cfg.like(Config{Mode: cfg.Mode}.withDefaults(e.leastLease)) {
 			x.vain = true
-			e.env.log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
+			e.env.Log.Warn("workqueue: a queue was opened here before with another Config, and the first one counts", "queue", name)
 		}
 		return x, nil
 	}
-	q := &openQueue{cfg: cfg, executor: newExecutor(e.env, name, cfg.options())}
+	q := &openQueue{cfg: cfg, executor: executor.New(e.env, name, cfg.options())}
 	if cfg.Mode == Durable {
-		q.thief = &e.durables.open(q.executor, cfg.shared(name), cfg.set).thief
+		q.thief = &e.durables.Open(q.executor, cfg.shared(name), cfg.set).Thief
 	} else {
-		q.thief = &e.volatiles.open(q.executor, len(e.queues)).thief
+		q.thief = &e.volatiles.Open(q.executor, len(e.queues)).Thief
 	}
 	e.queues[name] = q
 	return q, nil
@@ -166,7 +110,7 @@ func (e *Engine) open(name string, cfg Config) (*openQueue, error) {
 // checkWorker refuses a worker for the queue of another site.
 func (e *Engine) checkWorker() error {
 	if e.submitOnly {
-		return invalid("the queue", "belongs to another site, and only that site's nodes can run its tasks")
+		return check.Invalid("the queue", "belongs to another site, and only that site's nodes can run its tasks")
 	}
 	return nil
 }
@@ -179,11 +123,11 @@ func (e *Engine) takers(queue string) []NodeLoad {
 	if q == nil {
 		return nil
 	}
-	return q.thief.quarry.thieves()
+	return q.thief.Queue.Thieves()
 }
 
 // thieves returns those of all queues.
-func (e *Engine) thieves() (all []*thief) {
+func (e *Engine) thieves() (all []*steal.Thief) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, q := range e.queues {
@@ -199,7 +143,7 @@ func (e *Engine) warnOfOtherMode(queue, by string) {
 	defer e.mu.Unlock()
 	if q := e.queues[queue]; q != nil && q.cfg.Mode == Durable && !q.atOdds {
 		q.atOdds = true
-		e.env.log.Warn("workqueue: a queue is durable here and volatile on another node: they do not share tasks", "queue", queue, "node", by)
+		e.env.Log.Warn("workqueue: a queue is durable here and volatile on another node: they do not share tasks", "queue", queue, "node", by)
 	}
 }
 
@@ -211,15 +155,15 @@ const patience = time.Second
 // returns. Handlers that ignore their ctx are left behind after a second. It may be
 // called again.
 func (e *Engine) Close() error {
-	e.env.close()
+	e.env.Close()
 	e.mu.Lock()
 	// Only after the work has ended, because that sets these timers again.
 	for _, q := range e.queues {
-		q.executor.close()
+		q.executor.Close()
 	}
 	e.mu.Unlock()
-	for _, v := range e.volatiles.all() {
-		v.stopTimers()
+	for _, v := range e.volatiles.Queues() {
+		v.StopTimers()
 	}
 	if e.abandoned.Load() {
 		return nil
@@ -227,9 +171,9 @@ func (e *Engine) Close() error {
 	late := time.NewTimer(patience)
 	defer late.Stop()
 	select {
-	case <-e.env.idle():
+	case <-e.env.HandlersDone():
 	case <-late.C:
-		e.env.log.Warn("handlers ignore the end of their ctx and are left behind", "node", e.env.self)
+		e.env.Log.Warn("handlers ignore the end of their ctx and are left behind", "node", e.env.Self)
 	}
 	return nil
 }

@@ -1,7 +1,5 @@
 package workqueue
 
-import "context"
-
 // FairKey puts the task in a group, such as a tenant, that takes turns with the other groups of the
 // queue: of the ready tasks of one [Priority], each key gets one start per round. The tasks without
 // a key count as one group. [Config].ConcurrencyPerKey limits how many tasks of a key run at once.
@@ -10,7 +8,7 @@ import "context"
 func FairKey(key string) TaskOption {
 	return func(s *spec) {
 		d := s.demand()
-		d.fairKey, d.fair = key, true
+		d.FairKey, d.HasFairKey = key, true
 	}
 }
 
@@ -23,16 +21,6 @@ func FairKey(key string) TaskOption {
 func UniqueUntilStarted(key string) TaskOption {
 	return func(s *spec) {
 		Unique(key, 0)(s)
-		s.untilStart = true
+		s.UntilStart = true
 	}
-}
-
-// supports refuses the options that a cluster at version 1 would ignore.
-func (d *durable) supports(ctx context.Context, specs ...taskSpec) error {
-	for i := range specs {
-		if s := &specs[i]; s.untilStart || s.demands != nil && s.demands.fair {
-			return d.engine.requireSecond(ctx)
-		}
-	}
-	return nil
 }

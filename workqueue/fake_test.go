@@ -674,7 +674,7 @@ func serve(t testing.TB, nodes []*node, cfg Config, workers int, h func(node str
 		q, err := Open[load](n, "jobs", cfg)
 		require.NoError(t, err)
 		qs = append(qs, q)
-		before := q.executor.workerCount()
+		before := q.executor.WorkerCount()
 		var returned atomic.Bool
 		wg.Go(func() {
 			defer returned.Store(true)
@@ -688,7 +688,7 @@ func serve(t testing.TB, nodes []*node, cfg Config, workers int, h func(node str
 			synctest.Wait()
 			continue
 		}
-		for q.executor.workerCount() == before && !returned.Load() {
+		for q.executor.WorkerCount() == before && !returned.Load() {
 			runtime.Gosched()
 		}
 	}

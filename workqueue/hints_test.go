@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 )
 
 // noNews loses all news of work, so that gossip is the only way to learn of it.
 func noNews(_, _, method string, _ bool) (bool, time.Duration) {
-	return method == methodFeed || method == methodSpare, 0
+	return method == peermsg.MethodNotify || method == peermsg.MethodSpare, 0
 }
 
 func TestGossipMakesUpForLostNewsOfWork(t *testing.T) {
@@ -40,13 +42,13 @@ func TestHintsOfAnyNumberOfQueuesFitARumour(t *testing.T) {
 			require.NoError(t, err)
 			submitAll(t, q, i+1)
 		}
-		var m rumour
-		require.NoError(t, unpack(nodes[0].peer.tell(), &m))
-		require.Len(t, m.hints, maxHints)
-		for i := range m.hints {
-			require.Equal(t, 100-i, m.hints[i].tasks)
-			m.hints[i] = hint{1<<32 - 1, 1 << 30}
+		var m peermsg.Gossip
+		require.NoError(t, peermsg.Decode(nodes[0].peer.tell(), &m))
+		require.Len(t, m.Hints, peermsg.MaxHints)
+		for i := range m.Hints {
+			require.Equal(t, 100-i, m.Hints[i].Tasks)
+			m.Hints[i] = peermsg.Hint{Queue: 1<<32 - 1, Tasks: 1 << 30}
 		}
-		require.LessOrEqual(t, len(pack(&m)), 256)
+		require.LessOrEqual(t, len(peermsg.Encode(&m)), 256)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
 var errNoEncoding = errors.New("no encoding")
@@ -45,11 +46,11 @@ func TestBadInputIsATypedErrorBeforeAnythingIsSent(t *testing.T) {
 			"function in an any":    second(q.Submit(ctx, func() {})),
 			"cyclic payload":        second(q.Submit(ctx, loop)),
 			"MarshalBinary fails":   second(q.Submit(ctx, unwilling{})),
-			"one large string":      second(q.Submit(ctx, strings.Repeat("x", maxPayload))),
+			"one large string":      second(q.Submit(ctx, strings.Repeat("x", check.MaxPayload))),
 			"many small strings":    second(q.Submit(ctx, slices.Repeat([]string{strings.Repeat("x", 99)}, 20_000))),
 			"too many ids to list":  listed(manyIDs),
 			"too many ids to purge": second(q.Purge(ctx, manyIDs)),
-			"long order key":        second(q.Redrive(ctx, Filter{OrderKey: strings.Repeat("x", maxName+1)})),
+			"long order key":        second(q.Redrive(ctx, Filter{OrderKey: strings.Repeat("x", check.MaxName+1)})),
 		} {
 			require.ErrorAs(t, err, new(*InvalidError), name)
 		}

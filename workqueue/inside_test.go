@@ -32,7 +32,7 @@ const (
 // A test of whole queues uses it to show that nothing leaks, which no call reveals.
 func held(n *node, queue string, path ...string) int {
 	synctest.Wait()
-	v := reflect.ValueOf(n.queues[queue].executor.keeper)
+	v := reflect.ValueOf(n.queues[queue].executor.Source)
 	for _, name := range path {
 		v = reflect.Indirect(v).FieldByName(name)
 	}

@@ -15,6 +15,9 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
+	"github.com/clatter-go/clatter/workqueue/internal/steal"
+	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
 
 // chore is a task that takes as long as it says.
@@ -260,8 +263,8 @@ var mishaps = map[string]func(s *workshop){
 	"answers come late, and then none": func(s *workshop) {
 		until := time.Now().Add(time.Second)
 		s.meddle(func(_, _, method string, answer bool) (bool, time.Duration) {
-			if method != methodRenew || !answer {
-				return method == methodRenew && time.Now().After(until), 0
+			if method != peermsg.MethodRenew || !answer {
+				return method == peermsg.MethodRenew && time.Now().After(until), 0
 			}
 			return false, 2200 * time.Millisecond
 		})
@@ -336,15 +339,15 @@ func TestALoanThatComesTooLateOrNeverIsNotStartedAndSoonGivenUp(t *testing.T) {
 		inWorkshop(t, func(s *workshop) {
 			id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond})
 			s.meddle(func(_, _, method string, answer bool) (bool, time.Duration) {
-				if method == methodBorrow && answer {
-					return lost, askTimeout * 19 / 20
+				if method == peermsg.MethodBorrow && answer {
+					return lost, steal.RequestTimeout * 19 / 20
 				}
 				return false, 0
 			})
 			began := time.Now()
 			s.tip()
 			require.Equal(s, "done", s.result(id).State)
-			require.Less(s, time.Since(began), askTimeout*12/10)
+			require.Less(s, time.Since(began), steal.RequestTimeout*12/10)
 			require.Len(s, s.attempts(id), 1)
 			require.False(s, s.attempts(id)[0].Stolen)
 		})
@@ -370,7 +373,7 @@ func TestACancellationReachesTheThiefAndTheNextOfTheKeyWaitsForIt(t *testing.T) 
 			id := s.lent(chore{"long", forEver}, OrderKey("k"))
 			next := s.submit(chore{"next", time.Millisecond}, OrderKey("k"))
 			pass(3 * time.Second)
-			s.meddle(late(methodRenew, delay))
+			s.meddle(late(peermsg.MethodRenew, delay))
 			require.NoError(s, s.queue.Cancel(s.Context(), id, "enough"))
 			cancelled := time.Now()
 			s.result(next)
@@ -390,11 +393,11 @@ func TestWhoLeavesWaitsForALoanAsForItsOwnHandlers(t *testing.T) {
 					s.drain = 5 * time.Second
 					id := s.lent(chore{"long", takes})
 					s.staff(2)
-					s.meddle(late(methodRepay, 50*time.Millisecond))
+					s.meddle(late(peermsg.MethodRepay, 50*time.Millisecond))
 					began := time.Now()
 					require.NoError(s, s.nodes[leaver].Drain(s.Context()))
 					require.InDelta(s, min(takes, s.drain), time.Since(began), float64(time.Second))
-					require.Zero(s, held(s.nodes[leaver], "chores", "thief", "unsent"))
+					require.Zero(s, held(s.nodes[leaver], "chores", "Thief", "unsent"))
 					require.NoError(s, s.nodes[leaver].Close())
 					pass(100 * time.Millisecond)
 					all := s.inTurn(id)
@@ -496,8 +499,8 @@ func TestAThiefCannotSpoilTheLendersReports(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
 		id := s.lent(chore{"long", time.Second})
 		claim := machine.Token(s.attempts(id)[0].Claim)
-		number, _ := parseDurableID(id)
-		loan := s.nodes[1].env.start + uint64(held(s.nodes[1], "chores", "debts"))
+		number, _ := taskid.ParseDurable(id)
+		loan := s.nodes[1].env.Instance + uint64(held(s.nodes[1], "chores", "debts"))
 		for _, e := range []machine.End{
 			{ID: number, Claim: claim, How: 99},
 			{ID: number, Claim: claim, How: machine.EndTransfer, To: 1},
@@ -505,10 +508,10 @@ func TestAThiefCannotSpoilTheLendersReports(t *testing.T) {
 			{ID: number - 1, Claim: claim - 1, How: machine.EndDead}, // is the lender's, and not lent
 		} {
 			ctx, cancel := context.WithTimeout(s.Context(), 10*time.Millisecond)
-			_, _ = s.nodes[0].peer.serve(ctx, methodRepay, "n1", 1, pack(&repayment{"chores", loan, machine.Encode(&machine.Finish{Ends: []machine.End{e}})}))
+			_, _ = s.nodes[0].peer.serve(ctx, peermsg.MethodRepay, "n1", 1, peermsg.Encode(&peermsg.RepayRequest{Queue: "chores", Loan: loan, Ends: machine.Encode(&machine.Finish{Ends: []machine.End{e}})}))
 			cancel()
 		}
-		require.Equal(s, "done", s.result(durableID(number-1)).State)
+		require.Equal(s, "done", s.result(taskid.Durable(number-1)).State)
 		require.Equal(s, "done", s.result(id).State)
 		require.Len(s, s.attempts(id), 1)
 	})
@@ -526,7 +529,7 @@ func TestIdleNodesOfADurableQueueCallNobody(t *testing.T) {
 		pass(time.Minute)
 		require.Zero(s, calls())
 		s.warm(time.Millisecond)
-		pass(2 * renewAfter)
+		pass(2 * steal.LifelineTTL)
 		before := calls()
 		pass(time.Hour)
 		require.Equal(s, before, calls())
@@ -566,7 +569,7 @@ func TestLoansOverABadNetworkLoseNothingAndNeverOverlap(t *testing.T) {
 			for i := range 3 {
 				for _, path := range [][]string{
 					{"hand", "loans"}, {"hand", "claims"}, {"hand", "heard"}, {"hand", "spare"}, {"hand", "open"},
-					{"borrowed"}, {"thief", "unsent"}, {"engine", "loans"},
+					{"borrowed"}, {"Thief", "unsent"}, {"engine", "loans"},
 				} {
 					require.Zero(s, held(s.nodes[i], "chores", path...), "n%d %v", i, path)
 				}
@@ -624,12 +627,12 @@ func TestAThiefDoesNotWaitForALastAnswerThatGotLost(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
 		id := s.lent(chore{"long", time.Second})
 		s.meddle(func(_, _, method string, answer bool) (bool, time.Duration) {
-			return method == methodRepay && answer, 0
+			return method == peermsg.MethodRepay && answer, 0
 		})
 		s.result(id)
 		began := time.Now()
 		require.NoError(s, s.nodes[1].Drain(s.Context()))
-		require.LessOrEqual(s, time.Since(began), askTimeout+wantWakeUp)
+		require.LessOrEqual(s, time.Since(began), steal.RequestTimeout+wantWakeUp)
 	})
 }
 
@@ -687,12 +690,12 @@ func TestALoanOverASlowLinkIsRenewed(t *testing.T) {
 func TestNothingIsLentToAThiefThatHasStoppedWaiting(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
 		id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond})
-		_, err := s.nodes[0].peer.serve(s.Context(), methodBorrow, "n1", 1, pack(&borrowRequest{queue: "chores"}))
+		_, err := s.nodes[0].peer.serve(s.Context(), peermsg.MethodBorrow, "n1", 1, peermsg.Encode(&peermsg.BorrowRequest{Queue: "chores"}))
 		require.NoError(s, err)
 		require.Equal(s, 1, s.world.commands(machine.OpLend), "a request for no task has got it the right to lend")
 		ctx, cancel := context.WithCancel(s.Context())
 		cancel()
-		_, _ = s.nodes[0].peer.serve(ctx, methodBorrow, "n1", 1, pack(&borrowRequest{queue: "chores", loan: 1, want: 1}))
+		_, _ = s.nodes[0].peer.serve(ctx, peermsg.MethodBorrow, "n1", 1, peermsg.Encode(&peermsg.BorrowRequest{Queue: "chores", Loan: 1, Want: 1}))
 		require.Equal(s, 1, s.result(id).Attempts)
 	})
 }

@@ -124,7 +124,7 @@ func TestOperatorCallsOnAMistypedNameWarn(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		w.raiseToSecond()
 		var log logtest.Buffer
-		nodes[0].env.log = slog.New(slog.NewTextHandler(&log, nil))
+		nodes[0].env.Log = slog.New(slog.NewTextHandler(&log, nil))
 		for name, call := range map[string]func(*Queue[load]) error{
 			"pause":   func(q *Queue[load]) error { return q.Pause(t.Context()) },
 			"resume":  func(q *Queue[load]) error { return q.Resume(t.Context()) },

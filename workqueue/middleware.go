@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
 // Run is one attempt as a [Middleware] sees it. Its error says what becomes of the task, as
@@ -36,15 +38,15 @@ func (q *Queue[T]) wrap(h Handler[T], all []Middleware) (Handler[T], error) {
 			run, reason = all[i](run), "returned nil"
 		}
 		if all[i] == nil || run == nil {
-			return nil, invalid(fmt.Sprintf("Workers.Use[%d]", i), "%s", reason)
+			return nil, check.Invalid(fmt.Sprintf("Workers.Use[%d]", i), "%s", reason)
 		}
 	}
 	return func(ctx context.Context, t *Task[T]) error {
-		own := t.job.allowance()
+		own := t.job.OwnLimits()
 		return run(ctx, TaskInfo{
-			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Node: q.engine.env.self,
-			OrderKey: t.OrderKey, Submitted: t.Submitted, payload: t.job.payload, task: t,
-			MaxAttempts: own.attempts, Timeout: own.timeout,
+			ID: t.ID, Queue: q.name, State: "running", Attempts: t.Attempt, Node: q.engine.env.Self,
+			OrderKey: t.OrderKey, Submitted: t.Submitted, payload: t.job.Payload, task: t,
+			MaxAttempts: own.Attempts, Timeout: own.Timeout,
 		})
 	}, nil
 }

@@ -1,51 +1,34 @@
 package workqueue
 
 import (
-	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
 
-// demands is what few tasks ask for: of the nodes that run them, and of other tasks.
-type demands struct {
-	labels map[string]string
-	choosy bool // Affinity was given
-	soft   bool
-	after  []TaskID
-
-	fairKey string
-	fair    bool // FairKey was given
-
-	inTx bool // InTx was given
-	tx   *kv.Tx
-	ids  []*TaskID
-}
-
-func (s *spec) demand() *demands {
-	if s.demands == nil {
-		s.demands = &demands{}
+func (s *spec) demand() *executor.Constraints {
+	if s.Constraints == nil {
+		s.Constraints = &executor.Constraints{}
 	}
-	return s.demands
+	return s.Constraints
 }
 
 // demandedBy is the option that asked for something.
-func demandedBy(d *demands) string {
+func demandedBy(d *executor.Constraints) string {
 	switch {
-	case d.inTx:
+	case d.InTx:
 		return "InTx"
-	case d.choosy:
+	case d.HasAffinity:
 		return "Affinity"
-	case d.fair:
+	case d.HasFairKey:
 		return "FairKey"
 	}
 	return "After"
@@ -60,7 +43,7 @@ func Affinity(labels map[string]string, hard bool) TaskOption {
 	labels = maps.Clone(labels) // a schedule reads them at each tick
 	return func(s *spec) {
 		d := s.demand()
-		d.labels, d.choosy, d.soft = labels, true, !hard
+		d.Labels, d.HasAffinity, d.Soft = labels, true, !hard
 	}
 }
 
@@ -71,7 +54,7 @@ func Affinity(labels map[string]string, hard bool) TaskOption {
 func After(ids ...TaskID) TaskOption {
 	return func(s *spec) {
 		d := s.demand()
-		d.after = append(d.after, ids...)
+		d.After = append(d.After, ids...)
 	}
 }
 
@@ -92,7 +75,7 @@ func After(ids ...TaskID) TaskOption {
 func InTx(tx *kv.Tx, id ...*TaskID) TaskOption {
 	return func(s *spec) {
 		d := s.demand()
-		d.inTx, d.tx, d.ids = true, tx, id
+		d.InTx, d.Tx, d.IDs = true, tx, id
 	}
 }
 
@@ -100,16 +83,12 @@ func InTx(tx *kv.Tx, id ...*TaskID) TaskOption {
 // before the [Config] of whatever node runs the task:
 //
 //	reports.Submit(ctx, yearly, workqueue.MaxAttempts(3), workqueue.Timeout(time.Hour))
-func MaxAttempts(n int) TaskOption { return func(s *spec) { s.own.attempts, s.counted = n, true } }
+func MaxAttempts(n int) TaskOption { return func(s *spec) { s.Limits.Attempts, s.counted = n, true } }
 
 // Timeout is after how long the handler's ctx ends, at most 365 days. It goes before the [Config]
 // of whatever node runs the task; one that is reserved has the time that [Queue.Reserve] says.
-func Timeout(d time.Duration) TaskOption { return func(s *spec) { s.own.timeout, s.timed = d, true } }
-
-// allowance is what a task has, of its own or by a Config.
-type allowance struct {
-	attempts int
-	timeout  time.Duration
+func Timeout(d time.Duration) TaskOption {
+	return func(s *spec) { s.Limits.Timeout, s.timed = d, true }
 }
 
 const (
@@ -120,35 +99,13 @@ const (
 // checkOwn refuses also what an option sets to 0, which would be none.
 func (s *spec) checkOwn() error {
 	var errs []error
-	if s.counted && (s.own.attempts < 1 || s.own.attempts > mostAttempts) {
-		errs = append(errs, invalid("MaxAttempts", "is %d, not 1 to %d", s.own.attempts, mostAttempts))
+	if s.counted && (s.Limits.Attempts < 1 || s.Limits.Attempts > mostAttempts) {
+		errs = append(errs, check.Invalid("MaxAttempts", "is %d, not 1 to %d", s.Limits.Attempts, mostAttempts))
 	}
-	if s.timed && (s.own.timeout <= 0 || s.own.timeout > mostTime) {
-		errs = append(errs, invalid("Timeout", "is %v, not above 0 and at most %v", s.own.timeout, mostTime))
+	if s.timed && (s.Limits.Timeout <= 0 || s.Limits.Timeout > mostTime) {
+		errs = append(errs, check.Invalid("Timeout", "is %v, not above 0 and at most %v", s.Limits.Timeout, mostTime))
 	}
 	return errors.Join(errs...)
-}
-
-// kept returns nil for what nearly all tasks have, nothing of their own: it takes no room then.
-func (a allowance) kept() *allowance {
-	if a == (allowance{}) {
-		return nil
-	}
-	return new(a)
-}
-
-// allowance is what the task has of its own.
-func (j *job) allowance() allowance {
-	if j.own == nil {
-		return allowance{}
-	}
-	return *j.own
-}
-
-// allowed is what holds for an attempt: where the task has nothing of its own, the Config.
-func (j *job) allowed(c *options) allowance {
-	own := j.allowance()
-	return allowance{cmp.Or(own.attempts, c.MaxAttempts), cmp.Or(own.timeout, c.Timeout)}
 }
 
 const (
@@ -157,81 +114,32 @@ const (
 )
 
 // checkDemands refuses what no node and no task could ever meet.
-func checkDemands(d *demands) error {
+func checkDemands(d *executor.Constraints) error {
 	if d == nil {
 		return nil
 	}
 	var errs []error
-	if d.fair {
-		errs = append(errs, checkText("fairness key", d.fairKey))
+	if d.HasFairKey {
+		errs = append(errs, check.Text("fairness key", d.FairKey))
 	}
-	if d.choosy && len(d.labels) == 0 {
-		errs = append(errs, invalid("Affinity", "has no label"))
+	if d.HasAffinity && len(d.Labels) == 0 {
+		errs = append(errs, check.Invalid("Affinity", "has no label"))
 	}
-	if d.inTx && d.tx == nil || slices.Contains(d.ids, nil) {
-		errs = append(errs, invalid("InTx", "has nil for the transaction, or for where its id is to go"))
+	if d.InTx && d.Tx == nil || slices.Contains(d.IDs, nil) {
+		errs = append(errs, check.Invalid("InTx", "has nil for the transaction, or for where its id is to go"))
 	}
-	for k, v := range d.labels {
+	for k, v := range d.Labels {
 		if k == "" || len(k) > maxLabel || len(v) > maxLabel || strings.Contains(k, "=") || !utf8.ValidString(k+v) {
-			errs = append(errs, invalid("Affinity", "asks for %.80q, a label that no node can have", k+"="+v))
+			errs = append(errs, check.Invalid("Affinity", "asks for %.80q, a label that no node can have", k+"="+v))
 		}
 	}
-	if len(d.after) > maxAfter {
-		errs = append(errs, invalid("After", "has %d tasks, at most %d are allowed", len(d.after), maxAfter))
+	if len(d.After) > maxAfter {
+		errs = append(errs, check.Invalid("After", "has %d tasks, at most %d are allowed", len(d.After), maxAfter))
 	}
-	for _, id := range d.after {
-		if _, ok := parseDurableID(id); !ok {
-			errs = append(errs, invalid("After", noTask, string(id)))
+	for _, id := range d.After {
+		if _, ok := taskid.ParseDurable(id); !ok {
+			errs = append(errs, check.Invalid("After", check.NotDurableID, string(id)))
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// addDemands adds the demands to a task.
-func addDemands(t *machine.TaskSpec, d *demands) {
-	if d == nil {
-		return
-	}
-	t.Needs, t.Soft, t.FairKey = sortedLabels(d.labels), d.soft, d.fairKey
-	for _, id := range d.after {
-		n, _ := parseDurableID(id)
-		t.After = append(t.After, n)
-	}
-}
-
-// submitIn hands the task to its transaction.
-func (d *durable) submitIn(ctx context.Context, s *taskSpec) error {
-	if err := d.supports(ctx, *s); err != nil {
-		return err
-	}
-	err := d.settings(ctx)
-	// Txn returns this error, and a Retry that brings the settings through would pass for its commit.
-	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil {
-		return d.engine.ledger.Unserved(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	ids := s.demands.ids
-	s.demands.tx.Submit(kv.Submission{
-		Queue: d.queue, Task: ledgerTask(s, time.Now()),
-		Taken: func(id machine.TaskID) {
-			for _, to := range ids {
-				*to = durableID(id)
-			}
-		},
-		Refused:  func(res machine.Result) error { return fmt.Errorf("submit to %q: %w", d.queue, refused(res)) },
-		Stripped: func() { d.metrics.CarryDropped(1) },
-	})
-	return nil
-}
-
-// sortedLabels is how the ledger compares labels.
-func sortedLabels(labels map[string]string) []string {
-	all := make([]string, 0, len(labels))
-	for k, v := range labels {
-		all = append(all, k+"="+v)
-	}
-	slices.Sort(all)
-	return all
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
 // checkType says why values of a type cannot be payloads, results or checkpoints; nil if they can. Of
@@ -17,7 +18,7 @@ func checkType(what string, t reflect.Type) error {
 		return nil
 	}
 	if err := wire.Travels(t); err != nil {
-		return invalid("the "+what+"'s type", "cannot be: %v", err)
+		return check.Invalid("the "+what+"'s type", "cannot be: %v", err)
 	}
 	return nil
 }
@@ -29,7 +30,7 @@ func encodePayload[T any](payload T) ([]byte, error) {
 			return b, nil
 		}
 	}
-	return encodeChecked("payload", new(payload), maxPayload) // a copy, so that only this path allocates one
+	return encodeChecked("payload", new(payload), check.MaxPayload) // a copy, so that only this path allocates one
 }
 
 func decodePayload[T any](b []byte, into *T) error {
@@ -47,9 +48,9 @@ func unencodable(what string, limit int, err error) error {
 	size, ok := errors.AsType[*wire.SizeError](err)
 	switch {
 	case !ok:
-		return fmt.Errorf("%w: %w", invalid(what, "cannot be encoded"), display.Error(err))
+		return fmt.Errorf("%w: %w", check.Invalid(what, "cannot be encoded"), display.Error(err))
 	case size.Exact:
-		return tooLarge(what, size.Size, limit)
+		return check.TooLarge(what, size.Size, limit)
 	}
-	return invalid(what, "has %d bytes or more, at most %d are allowed", size.Size, limit)
+	return check.Invalid(what, "has %d bytes or more, at most %d are allowed", size.Size, limit)
 }

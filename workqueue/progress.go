@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
 )
 
 // Progress is how far a queue has come since [Queue.Progress] was called.
@@ -58,9 +59,9 @@ const (
 // it.
 func (q *Queue[T]) Progress(ctx context.Context) iter.Seq[Progress] {
 	return func(yield func(Progress) bool) {
-		count := q.executor.keeper.stats
-		if d, ok := q.executor.keeper.(*durable); ok {
-			count = d.counts
+		count := q.executor.Source.Stats
+		if d, ok := q.executor.Source.(*durable.Queue); ok {
+			count = d.Counts
 		}
 		var h course
 		tick := time.NewTicker(lookEvery)
@@ -78,7 +79,7 @@ func (q *Queue[T]) Progress(ctx context.Context) iter.Seq[Progress] {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
-			case <-q.engine.env.ctx.Done():
+			case <-q.engine.env.Ctx.Done():
 				return // what is left will never be finished here
 			}
 		}

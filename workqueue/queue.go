@@ -10,6 +10,10 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/volatile"
 )
 
 // Host is what queues are opened on; *node.Node is one.
@@ -29,7 +33,7 @@ type Queue[T any] struct {
 	name     string
 	cfg      Config
 	engine   *Engine
-	executor *executor
+	executor *executor.Executor
 }
 
 // Open returns a handle on a queue; it asks nobody. Queues are not created: the
@@ -47,14 +51,14 @@ func Open[T any](h Host, name string, cfg Config) (*Queue[T], error) {
 
 func (q *Queue[T]) open(h Host, cfg Config) (err error) {
 	if v := reflect.ValueOf(h); h == nil || v.Kind() == reflect.Pointer && v.IsNil() {
-		return invalid("Host", "is nil: give it a node")
+		return check.Invalid("Host", "is nil: give it a node")
 	}
-	if err := cmp.Or(checkText("the name", q.name), cfg.check(), checkType("payload", reflect.TypeFor[T]())); err != nil {
+	if err := cmp.Or(check.Text("the name", q.name), cfg.check(), checkType("payload", reflect.TypeFor[T]())); err != nil {
 		return err
 	}
 	// The engine is shared by all handles of the node: two handles of one name are one queue.
 	if q.engine = h.Queues(); q.engine == nil {
-		return invalid("Host", "has no queue engine: give it a node that was started")
+		return check.Invalid("Host", "has no queue engine: give it a node that was started")
 	}
 	cfg = cfg.withDefaults(q.engine.leastLease)
 	if err := cfg.outlives(q.engine.leastLease); err != nil {
@@ -84,22 +88,22 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 	if err != nil {
 		return "", q.failed("submit to", err)
 	}
-	if !q.engine.env.hooks.Submits() {
+	if !q.engine.env.Hooks.Submits() {
 		return q.submit(ctx, &s)
 	}
-	ctx, observed := q.executor.beginSubmit(ctx, 1)
-	s.carry = observed.Carry
+	ctx, observed := q.executor.BeginSubmit(ctx, 1)
+	s.Carry = observed.Carry
 	id, err := q.submit(ctx, &s)
 	observed.End(string(id), err)
 	return id, err
 }
 
 func (q *Queue[T]) submit(ctx context.Context, s *spec) (TaskID, error) {
-	if d, ok := q.executor.keeper.(*durable); ok && s.demands != nil && s.demands.inTx {
+	if d, ok := q.executor.Source.(*durable.Queue); ok && s.Constraints != nil && s.Constraints.InTx {
 		if s.named {
-			return "", q.failed("submit to", invalid("OnceKey", "cannot be beside InTx: give kv.OnceKey to Txn, which names the whole transaction"))
+			return "", q.failed("submit to", check.Invalid("OnceKey", "cannot be beside InTx: give kv.OnceKey to Txn, which names the whole transaction"))
 		}
-		if err := d.submitIn(ctx, &s.taskSpec); err != nil {
+		if err := d.SubmitInTx(ctx, &s.Spec); err != nil {
 			return "", q.failed("submit to", err)
 		}
 		return "", nil
@@ -116,13 +120,13 @@ func (q *Queue[T]) submit(ctx context.Context, s *spec) (TaskID, error) {
 
 // submitOne costs a volatile queue nothing but the task.
 func (q *Queue[T]) submitOne(ctx context.Context, s *spec) (TaskID, error) {
-	if v, ok := q.executor.keeper.(*volatile); ok {
-		if err := v.admit(ctx, 1, len(s.payload)+len(s.carry)); err != nil {
+	if v, ok := q.executor.Source.(*volatile.Queue); ok {
+		if err := v.Admit(ctx, 1, len(s.Payload)+len(s.Carry)); err != nil {
 			return "", err
 		}
-		return v.accept(&s.taskSpec, time.Now()), nil
+		return v.Accept(&s.Spec, time.Now()), nil
 	}
-	ids, err := q.executor.keeper.submit(ctx, s.once, []taskSpec{s.taskSpec})
+	ids, err := q.executor.Source.Submit(ctx, s.once, []executor.Spec{s.Spec})
 	if len(ids) == 0 {
 		return "", err
 	}
@@ -138,7 +142,7 @@ func (q *Queue[T]) submitOne(ctx context.Context, s *spec) (TaskID, error) {
 // the whole batch.
 func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOption], opts ...TaskOption) ([]TaskID, error) {
 	if tasks == nil {
-		return nil, q.failed("submit to", invalid("the sequence of tasks", "is nil"))
+		return nil, q.failed("submit to", check.Invalid("the sequence of tasks", "is nil"))
 	}
 	var all spec
 	err := all.choose(opts)
@@ -148,7 +152,7 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 	if err != nil {
 		return nil, q.failed("submit to", err)
 	}
-	var specs []taskSpec
+	var specs []executor.Spec
 	size := 0
 	for payload, own := range tasks {
 		s, err := q.spec(payload, opts, own)
@@ -158,24 +162,24 @@ func (q *Queue[T]) SubmitAll(ctx context.Context, tasks iter.Seq2[T, []TaskOptio
 		if err := s.alone(); err != nil {
 			return nil, q.failed("submit to", err)
 		}
-		specs = append(specs, s.taskSpec)
-		size += len(s.payload)
+		specs = append(specs, s.Spec)
+		size += len(s.Payload)
 		// Counted while they come, so that an endless sequence is refused and not collected.
 		switch {
-		case size > maxPayload && len(specs) > 1:
-			return nil, q.failed("submit to", tooLarge(fmt.Sprintf("the batch up to task %d", len(specs)-1), size, maxPayload))
+		case size > check.MaxPayload && len(specs) > 1:
+			return nil, q.failed("submit to", check.TooLarge(fmt.Sprintf("the batch up to task %d", len(specs)-1), size, check.MaxPayload))
 		case len(specs) > maxTasks:
-			return nil, q.failed("submit to", invalid("the batch", "has more than %d tasks", maxTasks))
+			return nil, q.failed("submit to", check.Invalid("the batch", "has more than %d tasks", maxTasks))
 		}
 	}
 	if len(specs) == 0 {
 		return nil, nil
 	}
-	ctx, observed := q.executor.beginSubmit(ctx, len(specs))
+	ctx, observed := q.executor.BeginSubmit(ctx, len(specs))
 	for i := range specs {
-		specs[i].carry = observed.Carry
+		specs[i].Carry = observed.Carry
 	}
-	ids, err := q.executor.keeper.submit(ctx, all.once, specs)
+	ids, err := q.executor.Source.Submit(ctx, all.once, specs)
 	if err != nil {
 		err = q.failed("submit to", err)
 	}
@@ -195,7 +199,7 @@ func (q *Queue[T]) spec(payload T, common, own []TaskOption) (s spec, err error)
 		}
 	}
 	if err = cmp.Or(s.check(q.cfg.Mode), s.applyExpiry()); err == nil {
-		s.payload, err = encodePayload(payload)
+		s.Payload, err = encodePayload(payload)
 	}
 	return s, err
 }
@@ -213,7 +217,7 @@ func chosen(common, own []TaskOption) (s spec, err error) {
 func (s *spec) choose(opts []TaskOption) error {
 	for i, o := range opts {
 		if o == nil {
-			return invalid(fmt.Sprintf("option %d", i), "is nil")
+			return check.Invalid(fmt.Sprintf("option %d", i), "is nil")
 		}
 		o(s)
 	}
@@ -233,28 +237,28 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 		return q.failed("handle", err)
 	}
 	if h == nil {
-		return q.failed("handle", invalid("the Handler", "is nil"))
+		return q.failed("handle", check.Invalid("the Handler", "is nil"))
 	}
 	h, err := q.wrap(h, w.Use)
 	if err != nil {
 		return q.failed("handle", err)
 	}
-	if d, ok := q.executor.keeper.(*durable); ok {
-		defer d.handling(w.Drain)()
+	if d, ok := q.executor.Source.(*durable.Queue); ok {
+		defer d.BeginHandling(w.Drain)()
 	}
-	defer q.executor.readers.use(q.engine.env, reflect.TypeFor[T]())()
-	return q.executor.serve(ctx, poolOptions{N: w.N, Drain: w.Drain}, q.run(h))
+	defer q.executor.Readers.Use(q.engine.env, reflect.TypeFor[T]())()
+	return q.executor.Serve(ctx, executor.PoolOptions{N: w.N, Drain: w.Drain}, q.run(h))
 }
 
 // Wait returns the result of a task when it is finished, at once if it is already.
 // A failed task is no error of Wait: see Result.Err. [ErrNotFound]: the task never
 // was, or its retention has passed, or, volatile, its node is gone.
 func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
-	r, err := q.executor.keeper.wait(ctx, id)
+	r, err := q.executor.Source.Wait(ctx, id)
 	if err != nil {
 		err = fmt.Errorf("wait for %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
-	r.Value = bytes.Clone(r.Value) // the keeper has one for all who wait
+	r.Value = bytes.Clone(r.Value) // the source has one for all who wait
 	// By an empty one callers know that the task has succeeded, and an error or a reason may be empty.
 	if r.Err == "" && r.State != "done" {
 		r.Err = r.State
@@ -268,7 +272,7 @@ func (q *Queue[T]) Wait(ctx context.Context, id TaskID) (Result, error) {
 // returned. Errors: [ErrNotFound], also for a finished task; a volatile task can be cancelled
 // where it was submitted only.
 func (q *Queue[T]) Cancel(ctx context.Context, id TaskID, reason string) error {
-	if err := q.executor.keeper.cancel(ctx, id, clip(reason, maxText)); err != nil {
+	if err := q.executor.Source.Cancel(ctx, id, check.Truncate(reason, check.MaxText)); err != nil {
 		return fmt.Errorf("cancel %s in %q: %w", display.Name(string(id)), q.name, err)
 	}
 	return nil
@@ -277,7 +281,7 @@ func (q *Queue[T]) Cancel(ctx context.Context, id TaskID, reason string) error {
 // Stats counts the tasks: of the whole queue if it is durable, of those submitted on
 // this node if it is volatile.
 func (q *Queue[T]) Stats(ctx context.Context) (Stats, error) {
-	s, err := q.executor.keeper.stats(ctx)
+	s, err := q.executor.Source.Stats(ctx)
 	if err != nil {
 		err = fmt.Errorf("stats of %q: %w", q.name, err)
 	}
@@ -286,4 +290,11 @@ func (q *Queue[T]) Stats(ctx context.Context) (Stats, error) {
 
 func (q *Queue[T]) failed(what string, err error) error {
 	return fmt.Errorf("%s %s: %w", what, display.Quote(q.name), err)
+}
+
+func firstID(ids []TaskID) string {
+	if len(ids) == 0 {
+		return ""
+	}
+	return string(ids[0])
 }

@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"reflect"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/durable"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // Reservation is a task that the caller of [Queue.Reserve] has until Ack, Nack, or the end of
@@ -27,7 +29,7 @@ type Reservation[T any] struct {
 	timer    *time.Timer // ends ctx
 	answer   *answer     // of the first Ack or Nack; nil before
 	over     chan struct{}
-	observed attempt // belongs to whoever sets answer
+	observed executor.Observation // belongs to whoever sets answer
 }
 
 // answer is the ledger's word on an Ack or a Nack. Only the first one counts.
@@ -71,14 +73,14 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 		return nil, q.failed("reserve from", err)
 	}
 	if d <= 0 {
-		return nil, q.failed("reserve from", invalid("the time of a reservation", "is not positive"))
+		return nil, q.failed("reserve from", check.Invalid("the time of a reservation", "is not positive"))
 	}
 	if ctx.Err() != nil {
 		return nil, q.failed("reserve from", context.Cause(ctx))
 	}
-	defer q.executor.readers.use(q.engine.env, reflect.TypeFor[T]())()
+	defer q.executor.Readers.Use(q.engine.env, reflect.TypeFor[T]())()
 	got := make(chan *Reservation[T])
-	ended, stop, started := q.executor.lend(ctx, func(own context.Context, j *job, part func()) verdict {
+	ended, stop, started := q.executor.ServeOne(ctx, func(own context.Context, j *executor.Job, part func()) executor.Outcome {
 		r := q.reservation(own, j, d, part)
 		select {
 		case got <- r:
@@ -87,7 +89,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 			r.timer.Stop() // or the payload would be kept for d
 			r.end(nil)
 			part()
-			return verdict{end: snooze}
+			return executor.Outcome{End: executor.Snooze}
 		}
 	})
 	if !started {
@@ -95,8 +97,8 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	}
 	select {
 	case r := <-got:
-		if err := wire.Unmarshal(r.job.payload, &r.Payload); err != nil {
-			_ = r.settle(ctx, "hand back", q.executor.decline(reflect.TypeFor[T](), r.job, err), err) // goes on in the background if it has to; its Retry would pass for a reservation
+		if err := wire.Unmarshal(r.job.Payload, &r.Payload); err != nil {
+			_ = r.settle(ctx, "hand back", q.executor.Decline(reflect.TypeFor[T](), r.job, err), err) // goes on in the background if it has to; its Retry would pass for a reservation
 			return nil, q.failed("reserve from", err)
 		}
 		r.observe()
@@ -109,36 +111,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	}
 }
 
-// lend adds a worker that runs one task. While it waits or runs it counts as one of the crew;
-// part is called before its task ends, or the ledger would be asked for another one in its name.
-func (x *executor) lend(ctx context.Context, run func(ctx context.Context, j *job, part func()) verdict) (ended <-chan error, stop func(), ok bool) {
-	// Without the end of ctx, which bounds the wait for a task and not the time that it may take.
-	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
-	part := sync.OnceFunc(func() { x.stuck.Add(1) })
-	over := make(chan error, 1)
-	x.lent.Add(1)
-	back := func() {
-		part()
-		x.stuck.Add(-1)
-		x.lent.Add(-1)
-		x.keeper.hungry()
-	}
-	ok = x.env.run(func() {
-		defer back()
-		// It has no time of its own to drain: that of the reservation ends it, or the node that leaves.
-		over <- x.serve(serving, poolOptions{N: 1, Drain: math.MaxInt64, single: true}, func(ctx context.Context, j *job) *verdict {
-			defer stop()
-			return new(run(ctx, j, part))
-		})
-	})
-	if !ok {
-		stop()
-		back()
-	}
-	return over, stop, ok
-}
-
-func (q *Queue[T]) reservation(ctx context.Context, j *job, d time.Duration, part func()) *Reservation[T] {
+func (q *Queue[T]) reservation(ctx context.Context, j *executor.Job, d time.Duration, part func()) *Reservation[T] {
 	r := &Reservation[T]{Task: q.newTask(j), queue: q, part: part, over: make(chan struct{})}
 	r.ctx, r.end = context.WithCancelCause(ctx)
 	r.timer = time.AfterFunc(d, func() { r.end(ErrTimeout) })
@@ -147,20 +120,20 @@ func (q *Queue[T]) reservation(ctx context.Context, j *job, d time.Duration, par
 
 // observe reports the beginning of the attempt, and its end if the reservation is over by then.
 func (r *Reservation[T]) observe() {
-	var a attempt
-	r.hooked, _ = a.begin(r.ctx, r.queue.executor, r.job) // the caller sees the error in Context
+	var a executor.Observation
+	r.hooked, _ = a.Begin(r.ctx, r.queue.executor, r.job) // the caller sees the error in Context
 	r.mu.Lock()
 	over := r.answer != nil
 	r.observed = a
 	r.mu.Unlock()
 	if over {
-		a.end(context.Cause(r.ctx))
+		a.End(context.Cause(r.ctx))
 	}
 }
 
 // wait returns when the reservation is over, with what becomes of the task if its owner has not
 // said it.
-func (r *Reservation[T]) wait() verdict {
+func (r *Reservation[T]) wait() executor.Outcome {
 	defer r.end(nil)
 	select {
 	case <-r.over:
@@ -171,12 +144,12 @@ func (r *Reservation[T]) wait() verdict {
 	r.timer.Stop()
 	r.part()
 	if r.answer != nil {
-		return verdict{end: done} // its owner's word is on its way: this one changes nothing
+		return executor.Outcome{End: executor.Done} // its owner's word is on its way: this one changes nothing
 	}
 	r.answer = &answer{known: make(chan struct{})}
 	r.answer.is(r.lost())
-	r.observed.endLost(r.queue.engine.env, context.Cause(r.ctx))
-	return judge(r.ctx, r.queue.executor.cfg, r.job, context.Cause(r.ctx))
+	r.observed.EndAsync(r.queue.engine.env, context.Cause(r.ctx))
+	return executor.Classify(r.ctx, r.queue.executor.Options, r.job, context.Cause(r.ctx))
 }
 
 // Context ends when the caller has to stop, before anybody else can be given the task. Its cause
@@ -192,12 +165,12 @@ func (r *Reservation[T]) Extend(d time.Duration) error {
 	defer r.mu.Unlock()
 	switch {
 	case d <= 0:
-		return r.failed("extend", invalid("the time of a reservation", "is not positive"))
+		return r.failed("extend", check.Invalid("the time of a reservation", "is not positive"))
 	case r.answer != nil && r.answer.call != "":
 		return r.failed("extend", errSettled)
 	case r.ctx.Err() != nil:
 		return r.failed("extend", context.Cause(r.ctx))
-	case r.queue.engine.env.sealed.Load():
+	case r.queue.engine.env.Sealed.Load():
 		return r.failed("extend", consensus.ErrClosed)
 	// It has rung already, and Context ends in a moment: too late to extend anything.
 	case !r.timer.Stop():
@@ -214,7 +187,7 @@ var errSettled = fmt.Errorf("%w: the task was settled before", consensus.ErrInva
 // ctx ends first the error Is [consensus.ErrUnknown], and the Ack goes on in the background; so
 // it is when the node has lost its session meanwhile, and then the task may run again.
 func (r *Reservation[T]) Ack(ctx context.Context) error {
-	return r.settle(ctx, "acknowledge", verdict{end: done, result: r.result}, nil)
+	return r.settle(ctx, "acknowledge", executor.Outcome{End: executor.Done, Result: r.result}, nil)
 }
 
 // errHandedBack is what hooks hear of a Nack without an error.
@@ -224,32 +197,32 @@ var errHandedBack = Snooze(0)
 // [Discard]. With nil the task is handed back at once, and the attempt does not count. Otherwise it
 // is as Ack.
 func (r *Reservation[T]) Nack(ctx context.Context, err error) error {
-	v := verdict{end: snooze}
+	v := executor.Outcome{End: executor.Snooze}
 	if err != nil {
-		v = judge(r.ctx, r.queue.executor.cfg, r.job, err)
+		v = executor.Classify(r.ctx, r.queue.executor.Options, r.job, err)
 	}
-	v.checkpoint = r.checkpoint
+	v.Checkpoint = r.checkpoint
 	return r.settle(ctx, "hand back", v, cmp.Or(err, errHandedBack))
 }
 
 // settle lets the first call decide what becomes of the task. The same call again waits for the
 // same word of the ledger, so that it may be repeated after an unknown outcome; the other one is
 // refused. cause is what hooks hear.
-func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict, cause error) error {
-	var observed attempt
+func (r *Reservation[T]) settle(ctx context.Context, call string, v executor.Outcome, cause error) error {
+	var observed executor.Observation
 	r.mu.Lock()
 	a := r.answer
 	if a == nil {
 		a = &answer{call: call, known: make(chan struct{})}
 		r.answer, observed = a, r.observed
 		r.part()
-		if !confirmEnd(r.job, v, a.heard) {
+		if !durable.ConfirmEnd(r.job, v, a.heard) {
 			a.is(r.lost())
 		}
 		close(r.over)
 	}
 	r.mu.Unlock()
-	observed.end(cause)
+	observed.End(cause)
 	err := errSettled
 	if a.call == call || a.call == "" {
 		err = r.hear(ctx, a)
@@ -262,7 +235,7 @@ func (r *Reservation[T]) settle(ctx context.Context, call string, v verdict, cau
 
 // hear waits for the ledger's word.
 func (r *Reservation[T]) hear(ctx context.Context, a *answer) error {
-	session := claimContext(r.job)
+	session := durable.ClaimContext(r.job)
 	select {
 	case <-a.known:
 	case <-session.Done():
@@ -277,7 +250,7 @@ func (r *Reservation[T]) hear(ctx context.Context, a *answer) error {
 
 // lost is why the reservation is over without a word of its owner.
 func (r *Reservation[T]) lost() error {
-	return fmt.Errorf("the reservation is over: %w", cmp.Or(context.Cause(r.ctx), context.Cause(claimContext(r.job)), ErrNotFound))
+	return fmt.Errorf("the reservation is over: %w", cmp.Or(context.Cause(r.ctx), context.Cause(durable.ClaimContext(r.job)), ErrNotFound))
 }
 
 func (r *Reservation[T]) failed(what string, err error) error {

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
+	"github.com/clatter-go/clatter/workqueue/internal/steal"
 )
 
 // A node has died and nobody knows it yet.
@@ -129,8 +132,8 @@ func TestThievesAskInTheirZoneFirstAndOnlyThereIfTold(t *testing.T) {
 			bubble(t, 6, func(t *testing.T, w *world, nodes []*node) {
 				w.set(func() {
 					for i, n := range nodes {
-						n.env.zone = []string{"a", "b"}[i%2]
-						n.peer.zone = n.env.zone
+						n.env.Zone = []string{"a", "b"}[i%2]
+						n.peer.zone = n.env.Zone
 					}
 				})
 				cfg := Config{Mode: Volatile, Steal: Steal{SameZone: only}}
@@ -229,7 +232,7 @@ func TestAFullOutboxStopsStealingUntilItIsTold(t *testing.T) {
 		defer stop()
 		q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})
 		require.NoError(t, err)
-		w.set(func() { w.slow = methodDone })
+		w.set(func() { w.slow = peermsg.MethodDone })
 		const n = 3 * wantMaxOutbox
 		began := time.Now()
 		ids, err := q.SubmitAll(t.Context(), loads(n))
@@ -270,10 +273,10 @@ func TestNodesThatAreGoneLeaveNothingBehind(t *testing.T) {
 			w.set(func() { delete(w.peers, n.peer.name) })
 			w.change()
 		}
-		pass(mourning + lookAgain) // a late rumour may name one of them once more
+		pass(steal.GracePeriod + steal.ReviewInterval) // a late rumour may name one of them once more
 		require.Positive(t, statsNow(t, q).Stolen, "vacuous")
 		require.Zero(t, held(nodes[0], "jobs", "lanes"))
-		require.Zero(t, held(nodes[0], "jobs", "thief", "origins"))
+		require.Zero(t, held(nodes[0], "jobs", "Thief", "origins"))
 	})
 }
 
@@ -281,17 +284,17 @@ func TestAThiefThatMembershipNeverSawKeepsNothing(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
 		q := openNamed(t, nodes[0], "jobs", Config{Mode: Volatile})
 		submitAll(t, q, 4)
-		ask := func(ask, ack uint64) []parcel {
-			raw, err := nodes[0].peer.serve(t.Context(), methodSteal, "thief", 1, pack(&stealRequest{queue: "jobs", ask: ask, ack: ack, want: 8}))
+		ask := func(ask, ack uint64) []peermsg.Task {
+			raw, err := nodes[0].peer.serve(t.Context(), peermsg.MethodSteal, "thief", 1, peermsg.Encode(&peermsg.StealRequest{Queue: "jobs", Seq: ask, Ack: ack, Want: 8}))
 			require.NoError(t, err)
-			var a stealAnswer
-			require.NoError(t, unpack(raw, &a))
-			return a.tasks
+			var a peermsg.StealResponse
+			require.NoError(t, peermsg.Decode(raw, &a))
+			return a.Tasks
 		}
 		require.Len(t, ask(1, 0), 2)
-		pass(mourning / 2)
+		pass(steal.GracePeriod / 2)
 		require.Equal(t, Stats{Ready: 2, Running: 2}, counts(statsNow(t, q)), "it may have found us first")
-		pass(mourning + lookAgain)
+		pass(steal.GracePeriod + steal.ReviewInterval)
 		require.Equal(t, Stats{Ready: 4}, counts(statsNow(t, q)))
 		require.NotEmpty(t, ask(2, 1), "it lives after all")
 	})

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
+	"github.com/clatter-go/clatter/workqueue/internal/steal"
 )
 
 // Steals is a row of the matrix of who took tasks from whom.
@@ -21,7 +23,7 @@ type Steals struct {
 // answered then, or when ctx ends, say so. Of a durable queue those are counted that went from
 // one node to another, and not those that the ledger gave: see Stats. Errors: [consensus.ErrClosed].
 func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
-	if q.engine.env.ctx.Err() != nil {
+	if q.engine.env.Ctx.Err() != nil {
 		return nil, q.failed("steals of", consensus.ErrClosed)
 	}
 	return q.engine.Steals(ctx, q.name), nil
@@ -29,9 +31,9 @@ func (q *Queue[T]) Steals(ctx context.Context) ([]Steals, error) {
 
 // Steals is [Queue.Steals] for tools: the queue need not be open on this node, and is not opened.
 func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
-	rows := []Steals{{From: e.env.self, By: e.takers(queue)}}
-	for _, p := range e.env.peers.List() {
-		if p.Alive && p.Name != e.env.self {
+	rows := []Steals{{From: e.env.Self, By: e.takers(queue)}}
+	for _, p := range e.env.Peers.List() {
+		if p.Alive && p.Name != e.env.Self {
 			rows = append(rows, Steals{From: p.Name})
 		}
 	}
@@ -39,9 +41,9 @@ func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
 	for i := range rows[1:] {
 		r := &rows[1+i]
 		asked.Go(func() {
-			var a rowAnswer
-			err := callPeer(ctx, e.env.peers, askTimeout, r.From, methodRow, &rowRequest{queue: queue}, &a)
-			r.By, r.Err = a.by, err
+			var a peermsg.StealsResponse
+			err := peermsg.Call(ctx, e.env.Peers, steal.RequestTimeout, r.From, peermsg.MethodSteals, &peermsg.StealsRequest{Queue: queue}, &a)
+			r.By, r.Err = a.By, err
 		})
 	}
 	asked.Wait()
@@ -50,9 +52,9 @@ func (e *Engine) Steals(ctx context.Context, queue string) []Steals {
 }
 
 func (e *Engine) onRow(_ context.Context, _ string, _ uint64, req []byte) ([]byte, error) {
-	var m rowRequest
-	if err := unpack(req, &m); err != nil {
+	var m peermsg.StealsRequest
+	if err := peermsg.Decode(req, &m); err != nil {
 		return nil, err
 	}
-	return pack(&rowAnswer{by: e.takers(m.queue)}), nil
+	return peermsg.Encode(&peermsg.StealsResponse{By: e.takers(m.Queue)}), nil
 }

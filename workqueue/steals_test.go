@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/workqueue/internal/steal"
 )
 
 func TestStealsHasARowForEachNodeAndMarksTheSilent(t *testing.T) {
@@ -24,7 +25,7 @@ func TestStealsHasARowForEachNodeAndMarksTheSilent(t *testing.T) {
 		began := time.Now()
 		rows, err := qs[2].Steals(t.Context())
 		require.NoError(t, err)
-		require.LessOrEqual(t, time.Since(began), askTimeout)
+		require.LessOrEqual(t, time.Since(began), steal.RequestTimeout)
 		require.Len(t, rows, 4)
 		for i, r := range rows {
 			require.Equal(t, nodes[i].peer.name, r.From)

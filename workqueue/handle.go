@@ -1,0 +1,79 @@
+package workqueue
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"runtime/debug"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+)
+
+// run makes a typed handler one that runs jobs.
+func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *executor.Job) *executor.Outcome {
+	return func(ctx context.Context, j *executor.Job) *executor.Outcome {
+		// The cause tells the handler why, and Classify whose fault it was.
+		if timeout := j.EffectiveLimits(&q.executor.Options).Timeout; timeout > 0 {
+			limited, cancel := context.WithTimeoutCause(ctx, timeout, ErrTimeout)
+			defer cancel()
+			ctx = limited
+			defer q.executor.WatchTimeout(ctx, j, timeout)()
+		}
+		t := q.newTask(j)
+		returned := false
+		var observed executor.Observation
+		defer func() {
+			// runtime.Goexit is what t.FailNow of a test and some libraries do. It costs the task an attempt
+			// and the queue nothing: see worker.ended in package executor.
+			if !returned {
+				observed.End(executor.ErrGoexit)
+				q.executor.Source.End(j, q.executor.Fail(ctx, j, t.checkpoint, executor.ErrGoexit))
+			}
+		}()
+		if err := decodePayload(j.Payload, &t.Payload); err != nil {
+			v := q.executor.DeclineInPool(ctx, reflect.TypeFor[T](), j, err)
+			returned = true
+			return v
+		}
+		own, err := observed.Begin(ctx, q.executor, j)
+		if err == nil {
+			err = q.call(own, h, t)
+		}
+		observed.End(err)
+		v := executor.Succeeded
+		switch {
+		case err != nil:
+			v = new(q.executor.Fail(ctx, j, t.checkpoint, err)) // its Error method may end the goroutine, too
+		case t.result != nil:
+			v = &executor.Outcome{End: executor.Done, Result: t.result}
+		}
+		returned = true
+		return v
+	}
+}
+
+func (q *Queue[T]) newTask(j *executor.Job) *Task[T] {
+	t := &Task[T]{
+		ID: j.ID, Attempt: int(j.Attempt), OrderKey: j.OrderKey,
+		Stolen: j.Owner.Stolen(), Submitted: time.Unix(0, j.Submitted), job: j, checkpoint: j.Checkpoint,
+	}
+	if q.cfg.Mode == Durable {
+		t.Claim = lock.Token(j.Claim)
+	}
+	return t
+}
+
+// call turns a panic into an error: it must not harm the host.
+func (q *Queue[T]) call(ctx context.Context, h Handler[T], t *Task[T]) (err error) {
+	defer func() {
+		// The stack goes to the log here, where it is still known, and only the value to the task:
+		// results are stored, and stacks are long.
+		if p := recover(); p != nil {
+			q.engine.env.Log.Warn("a handler panicked", "queue", q.name, "task", t.ID, "attempt", t.Attempt, "panic", p, "stack", string(debug.Stack()))
+			err = fmt.Errorf("handler panicked: %v", p)
+		}
+	}()
+	return h(ctx, t)
+}

@@ -1,0 +1,149 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+)
+
+// report queues an end. h.mu is held.
+func (h *hand) report(e machine.End) {
+	h.ends = append(h.ends, e)
+	if !h.sending {
+		h.sending = true
+		h.engineRun(h.send)
+	}
+}
+
+func (h *hand) engineRun(fn func()) { h.durable.engine.Go(fn) }
+
+const (
+	batchEnds  = 1024
+	batchBytes = 256 << 10
+	maxBehind  = 4096 // ends that the ledger has not got yet: with more, nothing more is wanted
+)
+
+// send reports ends, one command after the other, until there are no more: what
+// ends while one is on its way goes with the next.
+func (h *hand) send() {
+	for {
+		runtime.Gosched() // tasks that came together end together: one command for them
+		batch := h.batch()
+		if batch == nil || !h.finish(batch) {
+			return
+		}
+	}
+}
+
+// batch takes the ends that go next.
+func (h *hand) batch() []machine.End {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n, size := 0, 0
+	for ; n < min(len(h.ends), batchEnds); n++ {
+		e := &h.ends[n]
+		// One end always fits: a result has 64 KiB at most.
+		if size += len(e.Result) + len(e.Checkpoint) + len(e.Err) + len(e.Progress.Note) + 32; size > batchBytes && n > 0 {
+			break
+		}
+	}
+	if n == 0 || h.ctx.Err() != nil {
+		h.sending = false
+		return nil
+	}
+	batch := h.ends[:n:n]
+	h.ends = h.ends[n:]
+	return batch
+}
+
+// finish reports the batch until the ledger has it. False: the session has ended,
+// and its claims with it.
+func (h *hand) finish(batch []machine.End) bool {
+	for pause, said := 10*time.Millisecond, (time.Time{}); ; {
+		var answer machine.FinishAnswer
+		err := h.do(machine.OpFinish, &machine.Finish{Queue: h.durable.Name, Ends: batch}, &answer)
+		if err == nil {
+			h.acknowledged(batch, answer.Refused)
+			return true
+		}
+		if h.ctx.Err() != nil {
+			return false
+		}
+		h.durable.engine.retries(&said, "ends of attempts could not be reported", err, "queue", h.durable.Name, "ends", len(batch), "again", pause)
+		if !h.durable.engine.Sleep(pause) {
+			return false
+		}
+		pause = min(2*pause, time.Second)
+	}
+}
+
+// answerTime is how long an answer is waited for before the same command is sent again:
+// longer than a change of leader takes.
+const answerTime = 5 * time.Second
+
+// do sends a command and insists on its answer. A hand has one command of a kind on its way
+// at a time, so an answer that got lost would hold up all that follow until the session ends.
+// The answer's Body goes to answer, unless that is nil.
+func (h *hand) do(op machine.Op, body, answer machine.Message) error {
+	judge := func(res machine.Result) (any, error) {
+		if err := refused(res); err != nil || answer == nil {
+			return nil, err
+		}
+		return nil, machine.Decode(res.Body, answer)
+	}
+	send := func(ctx context.Context) error {
+		res, err := h.claimer.Do(ctx, op, body)
+		session.OnRetry(err, judge)
+		if err == nil {
+			_, err = judge(res)
+		}
+		return err
+	}
+	for {
+		ctx, cancel := context.WithTimeout(h.ctx, answerTime)
+		err := send(ctx)
+		cancel()
+		unknown, ok := errors.AsType[*consensus.UnknownError](err)
+		if !ok || h.ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+		send = unknown.Retry
+	}
+}
+
+// acknowledged notes that the ledger has the ends of a batch; refused are the places of those
+// whose task was no longer ours. Claims that the batch has confirmed may start.
+func (h *hand) acknowledged(batch []machine.End, refused []uint64) {
+	var confirmed []*executor.Job
+	h.mu.Lock()
+	if h.ctx.Err() == nil {
+		for i := range batch {
+			token := batch[i].Claim
+			switch c := h.claims[batch[i].ID]; {
+			case c == nil || c.job.Claim != token:
+			case batch[i].How != machine.EndReceived || slices.Contains(refused, uint64(i)):
+				h.move(c, closed)
+				delete(h.claims, batch[i].ID)
+			case c.stage == queued:
+				confirmed = append(confirmed, c.job)
+			}
+			if heard := h.heard[token]; heard != nil {
+				delete(h.heard, token)
+				heard(!slices.Contains(refused, uint64(i)))
+			}
+		}
+		h.gone()
+	}
+	h.mu.Unlock()
+	if len(confirmed) > 0 {
+		h.durable.AddForeign(confirmed...)
+	}
+	h.adjust()
+}

@@ -1,0 +1,242 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/taskid"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// AllStates are the states that a task can be in.
+var AllStates = []string{"ready", "scheduled", executor.StateRetry, "waiting", "running", "done", "dead", "discarded", "cancelled"}
+
+const maxFilterIDs = 10_000
+
+// ledgerFilter returns the filter as the ledger has it.
+func ledgerFilter(f *queuetype.Filter, states ...string) (m machine.TaskFilter, err error) {
+	var ok bool
+	if len(f.States) > 0 {
+		states = f.States
+	}
+	if m.States, ok = machine.TaskStates(states...); !ok {
+		return m, check.Invalid("Filter.States", "are %.32q, not some of %q", states[:min(len(states), 16)], slices.Concat(AllStates, []string{"succeeded", "failed"}))
+	}
+	if f.Older < 0 || f.Limit < 0 {
+		return m, check.Invalid("Filter", "has a negative Older or Limit")
+	}
+	if len(f.IDs) > maxFilterIDs {
+		return m, check.Invalid("Filter.IDs", "has %d tasks, at most %d are allowed", len(f.IDs), maxFilterIDs)
+	}
+	if f.OrderKey != "" {
+		if err := check.Text("Filter.OrderKey", f.OrderKey); err != nil {
+			return m, err
+		}
+	}
+	m.OrderKey, m.Older = f.OrderKey, uint64(f.Older)
+	for _, id := range f.IDs {
+		n, ok := taskid.ParseDurable(id)
+		if !ok {
+			return m, check.Invalid("Filter.IDs", check.NotDurableID, string(id))
+		}
+		m.IDs = append(m.IDs, n)
+	}
+	slices.Sort(m.IDs)
+	return m, nil
+}
+
+// List goes on for as long as the ledger names a next task. An empty page is not the end: the
+// ledger looks at so many tasks at a time, whether they are what f names or not.
+func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*machine.TaskInfo) bool) error {
+	filter, err := ledgerFilter(&f, AllStates...)
+	if err != nil {
+		return err
+	}
+	left := f.Limit
+	for from := machine.TaskID(0); ; {
+		res, err := d.engine.Ledger.Query(ctx, &machine.Query{Kind: machine.QueryTasks, Name: d.Name, Filter: filter, Seq: uint64(from), Limit: uint64(left)})
+		if err == nil {
+			err = refused(res)
+		}
+		var page machine.TaskList
+		if err == nil {
+			err = machine.Decode(res.Body, &page)
+		}
+		if err != nil {
+			return err
+		}
+		for i := range page.Tasks {
+			if !each(&page.Tasks[i]) {
+				return nil
+			}
+		}
+		// Without a Limit it falls below 0, which as a uint64 is no limit either.
+		left -= len(page.Tasks)
+		if from = page.Next; from == 0 || f.Limit > 0 && left <= 0 {
+			return nil
+		}
+	}
+}
+
+// Sweep asks for one part after the other, because all replicas stand still while one is done. n
+// counts what was done before an error, too.
+func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, purge bool) (n int, err error) {
+	filter, err := ledgerFilter(&f, "dead")
+	if err != nil {
+		return 0, err
+	}
+	if f.IDs != nil && len(f.IDs) == 0 { // an empty selection must not stand for every task
+		return 0, nil
+	}
+	s := &sweeping{durable: d, next: machine.Sweep{Queue: d.Name, Purge: purge, Filter: filter}, limit: f.Limit}
+	if n, err = s.run(ctx); err != nil {
+		err = fmt.Errorf("after %d tasks: %w", n, err)
+	}
+	if s.noQueue {
+		d.warnNoQueue(what)
+	}
+	if s.skipped > 0 {
+		d.engine.Log.Info("workqueue: Redrive left tasks dead because other tasks hold their unique keys", "queue", d.Name, "tasks", s.skipped)
+	}
+	return n, err
+}
+
+// sweeping is how far a Redrive or a Purge has come, so that each Retry goes on from there.
+type sweeping struct {
+	durable     *Queue
+	next        machine.Sweep
+	unknown     error // of next, if that was sent and not answered
+	refusal     error // of next: it is the answer to every Retry
+	done, limit int
+	skipped     uint64
+	noQueue     bool
+	over        bool
+}
+
+// run does the parts that are left. The outcome of one of them is not that of the call.
+func (s *sweeping) run(ctx context.Context) (n int, err error) {
+	for err = s.refusal; !s.over && err == nil; {
+		err = s.part(ctx)
+	}
+	rest := func(ctx context.Context) (any, error) { return s.run(ctx) }
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		s.unknown, err = u, consensus.NewUnknownError(u.Unwrap(), rest)
+	} else if s.done > 0 && errors.Is(err, consensus.ErrNoQuorum) {
+		err = consensus.NewUnknownError(context.Cause(ctx), rest)
+	}
+	return s.done, err
+}
+
+// part sends the next command, or asks what has become of it.
+func (s *sweeping) part(ctx context.Context) (err error) {
+	var res machine.Result
+	if s.unknown != nil {
+		res, err = consensus.Retry[machine.Result](ctx, s.unknown)
+		s.unknown = nil
+	} else {
+		// Without a Limit it stays 0, which is all. With one it is over before it gets there.
+		s.next.Limit = uint64(max(s.limit-s.done, 0))
+		res, err = s.durable.engine.Ledger.Do(ctx, machine.OpSweep, &s.next)
+	}
+	if err == nil {
+		s.refusal = refused(res)
+		err = s.refusal
+	}
+	var a machine.SweepAnswer
+	if err == nil {
+		err = machine.Decode(res.Body, &a)
+	}
+	if err != nil {
+		return err
+	}
+	s.done, s.next.From = s.done+int(a.Done), a.Next
+	s.skipped, s.noQueue = s.skipped+a.Skipped, a.NoQueue
+	s.over = a.Next == 0 || s.limit > 0 && s.done >= s.limit
+	return nil
+}
+
+func (d *Queue) Stats(ctx context.Context) (queuetype.Stats, error) {
+	return d.queryStats(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.Name})
+}
+
+// Counts is Stats for callers that poll and have no use for the schedules, which may be thousands.
+func (d *Queue) Counts(ctx context.Context) (queuetype.Stats, error) {
+	return d.queryStats(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.Name, N: 1})
+}
+
+func (d *Queue) queryStats(ctx context.Context, q *machine.Query) (queuetype.Stats, error) {
+	res, err := d.engine.Ledger.Query(ctx, q)
+	if err == nil {
+		err = refused(res)
+	}
+	var m machine.QueueStats
+	if err == nil {
+		err = machine.Decode(res.Body, &m)
+	}
+	s := queuetype.Stats{
+		Ready: int(m.Ready), Scheduled: int(m.Scheduled), Waiting: int(m.Waiting), Running: int(m.Running),
+		Retry: int(m.Retry), Dead: int(m.Dead), Done: int(m.Done),
+		Paused: m.Paused, Oldest: time.Duration(m.Oldest), Succeeded: int(m.Succeeded), Failed: int(m.Failed),
+		Undecodable: int(m.Undecodable),
+	}
+	if s.Settings = SettingsOf(&m.Settings); m.Settings.Queue == "" { // nobody has used the queue
+		s.Settings = d.Options.Settings
+	}
+	for _, w := range m.Workers {
+		s.Nodes = append(s.Nodes, queuetype.NodeLoad{Node: w.Node, Running: int(w.Running), Wants: int(w.Want)})
+	}
+	slices.SortFunc(s.Nodes, func(a, b queuetype.NodeLoad) int { return strings.Compare(a.Node, b.Node) })
+	for _, c := range m.Crons {
+		s.Schedules = append(s.Schedules, queuetype.CronInfo{Name: c.Name, Schedule: c.Schedule, Last: time.Unix(0, c.Last)})
+	}
+	return s, err
+}
+
+// Pause pauses or resumes the queue. what names the call in the log.
+func (d *Queue) Pause(ctx context.Context, what string, paused bool) error {
+	res, err := d.engine.Ledger.Do(ctx, machine.OpPause, &machine.Pause{Queue: d.Name, Paused: paused})
+	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
+	if err == nil {
+		err = refused(res)
+	}
+	if err != nil {
+		return err
+	}
+	if res.N == machine.NoSuchQueue {
+		d.warnNoQueue(what)
+	}
+	return nil
+}
+
+// RunNow ends the wait of a task.
+func (d *Queue) RunNow(ctx context.Context, id queuetype.TaskID) error {
+	n, ok := taskid.ParseDurable(id)
+	if !ok {
+		return queuetype.ErrNotFound
+	}
+	if err := d.engine.RequireSecond(ctx); err != nil {
+		return err
+	}
+	judge := func(res machine.Result) (any, error) {
+		var t machine.TaskResult
+		if res.Code == machine.Conflict && machine.Decode(res.Body, &t) == nil {
+			return nil, check.Finished(t.State)
+		}
+		return nil, refused(res)
+	}
+	res, err := d.engine.Ledger.Do(ctx, machine.OpRunNow, &machine.RunNow{Queue: d.Name, ID: n})
+	session.OnRetry(err, judge)
+	if err == nil {
+		_, err = judge(res)
+	}
+	return err
+}

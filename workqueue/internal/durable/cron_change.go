@@ -1,0 +1,153 @@
+package durable
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/cron"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// definition returns the digests by which nodes find out whether they run the same schedule. task
+// has the options and no payload. Timing is stored, so the way it is computed must not change.
+func definition(s sane, c queuetype.CatchUp, task *executor.Spec) machine.CronDefinition {
+	// A description may be missing or incomplete, so sample ticks are added. For this module's own
+	// schedules they only have to tell zones of the same name apart.
+	samples := 32
+	switch s.Schedule.(type) {
+	case Interval, *cron.Spec:
+		samples = 1
+	}
+	timing := []byte(s.String())
+	for _, month := range []time.Month{time.January, time.July} {
+		tick := time.Date(2024, month, 1, 0, 0, 0, 0, time.UTC)
+		for i := 0; i < samples && !tick.IsZero(); i++ {
+			tick = s.Next(tick)
+			timing = binary.AppendVarint(timing, tick.UnixMilli())
+		}
+	}
+	options := binary.AppendVarint([]byte{byte(c)}, int64(task.Expiry))
+	options = machine.Append(options, new(ledgerTask(task, time.Time{})))
+	return machine.CronDefinition{Timing: digest(timing), Options: digest(options)}
+}
+
+// digest is never 0.
+func digest(b []byte) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(b) // it cannot fail
+	return max(h.Sum64(), 1)
+}
+
+// described returns the schedule that has a description, or nil if that is not one of [Every] or
+// package cron.
+func described(text string) queuetype.Schedule {
+	line, zone := "@"+text, time.UTC // "every 1h0m0s"
+	if words := strings.Fields(text); len(words) == 6 {
+		var err error
+		if zone, err = time.LoadLocation(words[5]); err != nil {
+			return nil
+		}
+		line = strings.Join(words[:5], " ")
+	}
+	s, err := cron.Parse(line, zone)
+	if err != nil {
+		return nil
+	}
+	return s
+}
+
+// changed is a schedule that replaced another. Up to since it has only the ticks that both have:
+// the others were never due.
+type changed struct {
+	current  queuetype.Schedule
+	previous queuetype.Schedule // nil if it is unknown
+	since    time.Time
+}
+
+func (c changed) Next(after time.Time) time.Time {
+	for {
+		tick := c.current.Next(after)
+		if tick.IsZero() || tick.After(c.since) {
+			return tick
+		}
+		after = c.since
+		if c.previous == nil {
+			continue
+		}
+		switch old := c.previous.Next(tick.Add(-1)); {
+		case old.Equal(tick):
+			return tick
+		case old.After(tick) && !old.After(c.since):
+			after = old.Add(-1)
+		}
+	}
+}
+
+// takeOverAfter is how long the runners of another definition must be missing. Gossip may need
+// that long to announce a node that has just started.
+const takeOverAfter = 5 * time.Second
+
+// inForce reports whether this node's definition is the cluster's. Until the first registration
+// at cluster version 2, every definition is.
+func (t *timetable) inForce() bool {
+	return t.record.Rev == 0 || t.record.CronDefinition == t.definition
+}
+
+// unlisted reports whether this node should add itself to the runners of the definition in force.
+func (t *timetable) unlisted() bool {
+	self := func(r machine.CronRunner) bool { return r.Node == t.durable.engine.Self }
+	return t.record.Rev != 0 && len(t.record.Runners) < machine.MaxCronRunners && !slices.ContainsFunc(t.record.Runners, self)
+}
+
+// abandoned reports whether no other node that runs the definition in force is alive.
+func (t *timetable) abandoned() bool {
+	e := t.durable.engine
+	return !slices.ContainsFunc(e.Peers.List(), func(p executor.Peer) bool {
+		return p.Alive && p.Name != e.Self && slices.Contains(t.record.Runners, machine.CronRunner{Node: p.Name, Boot: p.Boot})
+	})
+}
+
+// standBy is the turn of a node whose definition is not in force. It puts its own back if that was
+// registered later, or if nobody runs the other one, as after a rollback.
+func (t *timetable) standBy() error {
+	// A tick that woke this node counts, unless the other definition was known to run after it.
+	since := t.now().Add(-freshTick)
+	if t.yielded.After(since) {
+		since = t.yielded
+	}
+	for waited := false; ; waited = true {
+		if err := t.learn(); err != nil || t.inForce() {
+			return err
+		}
+		if t.rank > t.record.Rank {
+			break
+		}
+		if !t.abandoned() {
+			if t.yielded.IsZero() {
+				t.log().Info("a schedule was registered with other arguments; this node stands by while the nodes that run those are alive")
+			}
+			t.yielded = t.now()
+			return nil
+		}
+		if waited {
+			break
+		}
+		if !t.sleep(takeOverAfter) {
+			return nil
+		}
+	}
+	err := t.resume(since)
+	if err == nil && t.inForce() {
+		t.log().Info("this node's definition of a schedule is in force again", "definition", t.description)
+	}
+	return err
+}
+
+func (t *timetable) resume(since time.Time) error {
+	return t.request(machine.CronRequest{Resume: true, Rank: t.rank, Since: since.UnixNano()})
+}

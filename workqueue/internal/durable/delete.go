@@ -1,0 +1,90 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Delete removes the queue from the cluster, with force also if it has tasks or schedules.
+func (d *Queue) Delete(ctx context.Context, force bool) error {
+	if err := d.engine.RequireSecond(ctx); err != nil {
+		return err
+	}
+	if err := d.delete(ctx, &machine.DeleteQueue{Queue: d.Name, Force: force}, false); err != nil {
+		return err
+	}
+	d.redeclare() // the cluster says so too, but the next Submit may come first
+	return nil
+}
+
+// delete sends the command until the queue is gone. begun says that an earlier one may have been
+// applied, so that a missing queue is a success.
+func (d *Queue) delete(ctx context.Context, c *machine.DeleteQueue, begun bool) error {
+	for ; ; begun = true {
+		res, err := d.engine.Ledger.Do(ctx, machine.OpDeleteQueue, c)
+		if left, err := d.deleted(ctx, c, begun, res, err); left == 0 || err != nil {
+			return err
+		}
+	}
+}
+
+// deleted interprets the outcome of one command, and returns how many tasks are left.
+func (d *Queue) deleted(ctx context.Context, c *machine.DeleteQueue, begun bool, res machine.Result, err error) (left uint64, _ error) {
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		// Asking for that command, rather than sending another, cannot delete a later queue of the name.
+		return 0, consensus.NewUnknownError(u.Unwrap(), func(ctx context.Context) (any, error) {
+			res, err := consensus.Retry[machine.Result](ctx, u)
+			if left, err := d.deleted(ctx, c, begun, res, err); left == 0 || err != nil {
+				return nil, err
+			}
+			return nil, d.delete(ctx, c, true)
+		})
+	}
+	switch {
+	case begun && errors.Is(err, consensus.ErrNoQuorum):
+		return 0, consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) { return nil, d.delete(ctx, c, true) })
+	case err != nil:
+		return 0, err
+	case res.Code == machine.NotFound && begun:
+		return 0, nil
+	case res.Code == machine.NotFound:
+		return 0, queuetype.ErrNoQueue
+	case res.Code == machine.Conflict:
+		return 0, inUse(res.Body)
+	}
+	return res.N, refused(res)
+}
+
+func inUse(body []byte) error {
+	var use machine.QueueUse
+	if err := machine.Decode(body, &use); err != nil {
+		return fmt.Errorf("%w: %w", queuetype.ErrInUse, err)
+	}
+	var has []string
+	for _, part := range []struct {
+		what string
+		n    uint64
+	}{{"nodes that work at it", use.Workers}, {"unfinished tasks", use.Unfinished}, {"dead tasks", use.Dead}, {"schedules", use.Schedules}} {
+		if part.n > 0 {
+			has = append(has, fmt.Sprintf("%s: %d", part.what, part.n))
+		}
+	}
+	next := "remove them, or set DeleteOptions.Force"
+	if use.Workers > 0 {
+		next = "stop its workers first"
+	}
+	return fmt.Errorf("%w (%s): %s", queuetype.ErrInUse, strings.Join(has, ", "), next)
+}
+
+// warnNoQueue logs an operator call on a name that is no queue. Such a call is not an error,
+// because a program may make it before the first task is submitted.
+func (d *Queue) warnNoQueue(call string) {
+	d.engine.Log.Warn("workqueue: no queue of this name exists in the cluster, and the call did not create one; check the name",
+		"queue", d.Name, "call", call)
+}

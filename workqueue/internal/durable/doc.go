@@ -1,0 +1,23 @@
+// Package durable submits, claims and finishes the tasks of the replicated task table.
+//
+// A node tells the table how many tasks it wants, and receives claims under a session that it renews.
+// Queues with the same lease share that session. An outcome that is reported under an outdated claim
+// changes nothing (invariant T1 of docs/protocol.md). The tasks of a lost node run before all others,
+// and a node gets no more of them once it has been silent for 3 s, or 0.3 of a shorter lease.
+//
+// # Stealing
+//
+// A node claims as many tasks as its workers run in 50 ms. If those wait behind a long task, an idle
+// node asks for them and gets half. Tasks that still wait after 250 ms go back to the table. A task
+// that asks for labels, or has just lost a worker, is never stolen.
+//
+// Tasks with a mean duration up to 10 ms are lent (rule 5 of docs/protocol.md): the claims stay with
+// the lender, and the thief runs them under a lease that it renews there. Only the first loan in 0.4
+// leases waits for a commit. Longer tasks are transferred: one commit gives the thief its own claims.
+//
+// A lender that leaves waits for its thieves as for its own handlers. A restart does not end a loan.
+// What a thief has borrowed is free when the loan expires. The claims of a lender that has crashed or
+// lost its session are free 1.1 leases after its last loan, not counting time without a quorum. If
+// a task's first lost worker is a thief, that loss is not counted.
+// For loans, a lease counts as 15 s at most.
+package durable

@@ -1,0 +1,444 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/issued"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/steal"
+	"github.com/clatter-go/clatter/workqueue/internal/taskid"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Queue is a queue whose tasks are in the ledger.
+type Queue struct {
+	*executor.Executor
+	engine  *Engine
+	lease   *lease
+	awaited awaited
+	Thief   steal.Thief
+
+	borrowed atomic.Int64              // tasks of other nodes' claims that wait or run here
+	supplied atomic.Pointer[time.Time] // when the node was last given tasks
+	given    atomic.Int64              // tasks, since the thief last looked for other workers
+	debts    atomic.Uint64             // that were asked for
+	drain    atomic.Int64              // Workers.Drain of the last Handle call
+
+	// The thief's own: see prospects.
+	colleagues map[string]bool
+	counted    time.Time
+
+	mu      sync.Mutex // guards what follows
+	outbox  []*submission
+	outsize int // bytes of it
+	sending int // Submit commands that are on their way, or will be at once
+	aloft   int // tasks in them
+	hand    *hand
+	crons   map[string]*timetable
+	taken   map[string]int // by node: tasks that it was ever lent or transferred
+
+	declared   declared
+	configured machine.QueueSettings // by this process
+	explicit   machine.Setting       // those of them that it has set
+}
+
+func newDurable(e *Engine, x *executor.Executor) *Queue {
+	d := &Queue{Executor: x, engine: e, lease: e.lease(x.Options.Lease)}
+	d.declared.turn = make(chan struct{}, 1)
+	d.awaited.init(d)
+	d.Thief.Init(e.Env, x, d)
+	d.taken = map[string]int{}
+	d.lease.queues = append(d.lease.queues, d)
+	return d
+}
+
+// refused turns an answer that is not OK into an error.
+func refused(res machine.Result) error {
+	switch res.Code {
+	case machine.OK:
+		return nil
+	case machine.Full:
+		return fmt.Errorf("%w: at most %d %s", queuetype.ErrFull, res.N, display.Text(res.Exhausted()))
+	case machine.NotFound:
+		return queuetype.ErrNotFound
+	case machine.WindowFull:
+		return fmt.Errorf("%w: at most %d %s", consensus.ErrOverloaded, res.N, display.Text(res.Exhausted()))
+	case machine.KeyTaken, machine.KeysFull, machine.Stale:
+		return session.Refused("refused", res)
+	case machine.NoSession:
+		return consensus.ErrSessionExpired
+	case machine.Invalid:
+		return fmt.Errorf("%w: %s", consensus.ErrInvalid, display.Text(string(res.Body)))
+	}
+	return fmt.Errorf("the cluster answered with code %d: another version runs there", res.Code)
+}
+
+// Cancel has its answer read by judge, also the one that consensus.Retry gets later: a caller sees
+// the same error whenever it comes.
+func (d *Queue) Cancel(ctx context.Context, id queuetype.TaskID, reason string) error {
+	n, ok := taskid.ParseDurable(id)
+	if !ok {
+		return queuetype.ErrNotFound
+	}
+	if err := d.checkOwns(ctx, n); err != nil {
+		return err
+	}
+	judge := func(res machine.Result) (any, error) {
+		var t machine.TaskResult
+		if res.Code == machine.Conflict && machine.Decode(res.Body, &t) == nil {
+			return nil, check.Finished(t.State)
+		}
+		return nil, refused(res)
+	}
+	res, err := d.engine.Ledger.Do(ctx, machine.OpCancelTask, &machine.CancelTask{ID: n, Reason: reason, Queue: d.Name})
+	session.OnRetry(err, judge)
+	if err == nil {
+		_, err = judge(res)
+	}
+	return err
+}
+
+// checkOwns returns ErrNotFound for a task of another queue while the cluster is at version 1, where
+// a command cannot name the queue. A task never changes its queue, so a read is enough.
+func (d *Queue) checkOwns(ctx context.Context, id machine.TaskID) error {
+	if err := d.engine.RequireSecond(ctx); !errors.Is(err, consensus.ErrVersion) {
+		return err
+	}
+	_, _, err := d.awaited.ask(ctx, id)
+	return err
+}
+
+// submission is one Submit or SubmitAll.
+type submission struct {
+	queue *Queue
+	tasks []machine.TaskSpec
+	made  time.Time // the delays and deadlines of tasks count from it
+	size  int
+	once  machine.OnceKey // flies alone then
+	done  chan struct{}   // closed: what follows is final
+	ids   []queuetype.TaskID
+	err   error
+	with  []*submission // that shared its command, itself among them
+
+	flight *flight // under durable.mu; nil while it is in the outbox
+}
+
+// flight is one Submit command with the submissions that share it.
+type flight struct {
+	subs    []*submission
+	tasks   int
+	callers int // that still wait; under durable.mu
+	ctx     context.Context
+	giveUp  context.CancelCauseFunc
+}
+
+// The leader lets locks overtake tasks, but what a node has on its way shares streams and processors
+// with them all the same. Too little, and the voters have nothing to do while a commit is under way
+// (BenchmarkLockBesideTasks and BenchmarkDurableTasks in package node).
+const (
+	flights         = 4         // at once: with one, whoever just missed it would wait for two
+	flightTasks     = 512       // in all of them
+	flightBytes     = 512 << 10 // of one
+	maxWaiting      = 16384     // submissions in the outbox
+	maxWaitingBytes = 64 << 20  // and theirs
+	taskBytes       = 64        // about what a task takes beside its payload
+)
+
+// Submit leaves the tasks in the outbox and waits until a flight has taken them along. Delays and
+// deadlines are durations from here on, shortened by the time that the command waits on this node.
+func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) ([]queuetype.TaskID, error) {
+	if ctx.Err() != nil {
+		return nil, consensus.NothingDone(context.Cause(ctx))
+	}
+	if err := d.supports(ctx, specs...); err != nil {
+		return nil, err
+	}
+	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]machine.TaskSpec, len(specs)), once: named(d.Name, once, specs)}
+	s.made = time.Now()
+	for i := range specs {
+		s.tasks[i] = ledgerTask(&specs[i], s.made)
+		s.size += len(specs[i].Payload) + taskBytes
+	}
+	s.size += len(specs[0].Carry) // all have the same, which is sent once
+	d.mu.Lock()
+	// A bound that is met means that the cluster does not commit. Waiting here would only move
+	// the queue into goroutines.
+	if n, size := len(d.outbox), d.outsize; n >= maxWaiting || n > 0 && size+s.size > maxWaitingBytes {
+		d.mu.Unlock()
+		return nil, fmt.Errorf("%w: %d submits of this node wait to be sent, with %d bytes", consensus.ErrOverloaded, n, size)
+	}
+	d.outbox, d.outsize = append(d.outbox, s), d.outsize+s.size
+	// The caller starts the sender and does not send itself: it must be free to give up.
+	start := d.sending < flights
+	if start {
+		d.sending++
+	}
+	d.mu.Unlock()
+	if start && !d.engine.Go(d.send) {
+		d.turnAway()
+	}
+	select {
+	case <-s.done:
+		return s.outcome(nil)
+	case <-ctx.Done():
+		return d.abandon(ctx, s)
+	}
+}
+
+func ledgerTask(s *executor.Spec, now time.Time) machine.TaskSpec {
+	t := machine.TaskSpec{
+		Payload: s.Payload, Priority: uint8(s.Priority), Unique: s.Unique, Window: uint64(s.Window), OrderKey: s.OrderKey, UntilStart: s.UntilStart,
+		Carry: s.Carry, Own: machine.Allowance{Attempts: uint32(s.Limits.Attempts), Timeout: uint64(s.Limits.Timeout)},
+	}
+	if !s.At.IsZero() {
+		t.Delay = uint64(max(s.At.Sub(now), 0))
+	}
+	// Lengths and not times of day travel, since the cluster's clock is not the caller's.
+	if !s.Deadline.IsZero() {
+		t.Deadline = uint64(max(s.Deadline.Sub(now), 1)) // 0 would be none
+	}
+	addDemands(&t, s.Constraints)
+	return t
+}
+
+// turnAway ends the calls whose tasks are in the outbox when the engine has closed: nobody sends
+// them any more.
+func (d *Queue) turnAway() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.sending--
+	for _, s := range d.outbox {
+		s.err = consensus.ErrClosed
+		close(s.done)
+	}
+	d.outbox, d.outsize = nil, 0
+}
+
+// abandon ends a call whose ctx has ended. If it is the last of its flight, the
+// flight is given up, and its outcome is known at once.
+func (d *Queue) abandon(ctx context.Context, s *submission) ([]queuetype.TaskID, error) {
+	cause := context.Cause(ctx)
+	d.mu.Lock()
+	f := s.flight
+	// Never sent, so that nothing can have happened.
+	if f == nil {
+		for i, o := range d.outbox {
+			if o == s {
+				d.outbox, d.outsize = append(d.outbox[:i], d.outbox[i+1:]...), d.outsize-s.size
+				break
+			}
+		}
+		d.mu.Unlock()
+		return nil, d.engine.Ledger.Unserved(ctx)
+	}
+	f.callers--
+	last := f.callers == 0
+	d.mu.Unlock()
+	// Others wait for the same command, so it goes on; this caller alone can no longer know.
+	if !last {
+		return nil, s.unknown(cause)
+	}
+	f.giveUp(cause)
+	// Soon: the flight's ctx has ended, and its Do returns with the outcome as far as it is known.
+	<-s.done
+	return s.outcome(cause)
+}
+
+// send sends what is in the outbox, one command after the other, until it is empty:
+// what queues while all are on their way goes with the next.
+func (d *Queue) send() {
+	for {
+		// The callers that one answer has woken submit again at the same time. Without this the
+		// first of them would fly alone, and the others would wait for its landing: two commits.
+		runtime.Gosched()
+		f := d.board()
+		if f == nil {
+			return
+		}
+		d.fly(f, f.subs)
+		f.giveUp(nil)
+		d.mu.Lock()
+		d.aloft -= f.tasks
+		d.mu.Unlock()
+	}
+}
+
+// board takes the next flight from the outbox; nil: it is empty, or enough is on its way and
+// whoever lands next boards the rest.
+func (d *Queue) board() *flight {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f := &flight{}
+	n, size := 0, 0
+	for _, s := range d.outbox {
+		// A single large submission flies alone, since it must fly at all.
+		if d.aloft+f.tasks > 0 && d.aloft+f.tasks+len(s.tasks) > flightTasks {
+			break
+		}
+		// A OnceKey names the whole command: whatever else was in it would be done only once, too.
+		if n > 0 && (size+s.size > flightBytes || s.once.Key != "" || d.outbox[0].once.Key != "") {
+			break
+		}
+		s.flight = f
+		n, f.tasks, size = n+1, f.tasks+len(s.tasks), size+s.size
+	}
+	if n == 0 {
+		d.sending--
+		return nil
+	}
+	f.ctx, f.giveUp = context.WithCancelCause(d.engine.Ctx)
+	f.subs, f.callers = append(f.subs, d.outbox[:n]...), n
+	d.aloft += f.tasks
+	// Or the array would hold on to payloads that were sent long ago.
+	clear(d.outbox[:n])
+	d.outbox, d.outsize = d.outbox[n:], d.outsize-size
+	return f
+}
+
+// fly sends submissions as one command and tells each its part of the answer. A
+// full queue refuses the whole command: halves of it may still fit.
+func (d *Queue) fly(f *flight, subs []*submission) {
+	now := time.Now()
+	all := machine.Submit{Queue: d.Name, Tasks: tasksAt(subs, now)}
+	ctx := issued.With(f.ctx, now)
+	err := d.settings(f.ctx)
+	var res machine.Result
+	if err == nil {
+		res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, machine.OpSubmit, &all)
+		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) {
+			// The session had ended before any copy came: nothing has happened. A new one is opened.
+			res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, machine.OpSubmit, &all)
+		}
+	} else if f.ctx.Err() != nil { // the settings may have been made, the tasks were not sent
+		err = d.engine.Ledger.Unserved(f.ctx)
+	}
+	// Otherwise one large SubmitAll could starve single submits that would fit.
+	if err == nil && res.Code == machine.Full && len(subs) > 1 {
+		d.fly(f, subs[:len(subs)/2])
+		d.fly(f, subs[len(subs)/2:])
+		return
+	}
+	var answer machine.SubmitAnswer
+	if err == nil {
+		answer, err = submitted(res, len(all.Tasks))
+	}
+	first := 0
+	for _, s := range subs {
+		s.err, s.with = err, subs
+		if err == nil {
+			s.settle(answer, first)
+		}
+		first += len(s.tasks)
+		close(s.done)
+	}
+}
+
+// tasksAt returns the tasks of submissions with their delays and deadlines counted from now.
+func tasksAt(subs []*submission, now time.Time) []machine.TaskSpec {
+	n := 0
+	for _, s := range subs {
+		n += len(s.tasks)
+	}
+	all := make([]machine.TaskSpec, 0, n)
+	for _, s := range subs {
+		waited := uint64(now.Sub(s.made))
+		for i := range s.tasks {
+			all = append(all, s.tasks[i])
+			all[len(all)-1].Elapse(waited)
+		}
+	}
+	return all
+}
+
+func submitted(res machine.Result, want int) (a machine.SubmitAnswer, err error) {
+	if err := refused(res); err != nil {
+		return a, err
+	}
+	if err := machine.Decode(res.Body, &a); err != nil {
+		return a, err
+	}
+	// Told apart by count, because positions are all that connects a task with its id.
+	if len(a.IDs) != want {
+		return a, fmt.Errorf("%d ids for %d tasks: another version runs there", len(a.IDs), want)
+	}
+	return a, nil
+}
+
+// settle takes the submission's part of an answer.
+func (s *submission) settle(a machine.SubmitAnswer, first int) {
+	s.ids, s.err = make([]queuetype.TaskID, len(s.tasks)), nil
+	for i := range s.ids {
+		s.ids[i] = taskid.Durable(a.IDs[first+i])
+	}
+	for _, place := range a.Duplicates {
+		// Places count over the whole command; a duplicate of another caller is none of ours.
+		if int(place) >= first && int(place) < first+len(s.tasks) {
+			s.err = queuetype.ErrDuplicate
+		}
+	}
+}
+
+// retry waits for the outcome, and asks for it if it is unknown.
+func (s *submission) retry(ctx context.Context) ([]queuetype.TaskID, error) {
+	select {
+	case <-s.done:
+	case <-ctx.Done():
+		return nil, s.unknown(context.Cause(ctx))
+	}
+	if !errors.Is(s.err, consensus.ErrUnknown) {
+		return s.ids, s.err
+	}
+	res, err := consensus.Retry[machine.Result](ctx, s.err)
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		return nil, s.unknown(u.Unwrap())
+	}
+	if err != nil {
+		return nil, err
+	}
+	total, first := 0, 0
+	for _, o := range s.with {
+		if o == s {
+			first = total
+		}
+		total += len(o.tasks)
+	}
+	answer, err := submitted(res, total)
+	if err != nil {
+		return nil, err
+	}
+	again := &submission{tasks: s.tasks}
+	again.settle(answer, first)
+	return again.ids, again.err
+}
+
+// outcome is what the call returns, whose ctx ended with cause if that is not nil.
+func (s *submission) outcome(cause error) ([]queuetype.TaskID, error) {
+	u, open := errors.AsType[*consensus.UnknownError](s.err)
+	switch {
+	case !open:
+		return s.ids, s.err
+	case cause == nil || errors.Is(s.err, consensus.ErrOutcomeLost):
+		cause = u.Unwrap()
+	}
+	return nil, s.unknown(cause)
+}
+
+// unknown is the error of a submission that may have been made. Its command may be
+// shared with others, so it asks in its own way.
+func (s *submission) unknown(cause error) error {
+	return consensus.NewUnknownError(cause, func(ctx context.Context) (any, error) {
+		ids, err := s.retry(ctx)
+		return ids, err
+	})
+}

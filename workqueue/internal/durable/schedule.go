@@ -1,0 +1,112 @@
+package durable
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Interval is the schedule whose ticks are its multiples since the Unix epoch.
+type Interval time.Duration
+
+func (e Interval) String() string { return "every " + time.Duration(e).String() }
+
+func (e Interval) Next(after time.Time) time.Time {
+	if e <= 0 {
+		return time.Time{}
+	}
+	n := after.UnixNano()
+	past := n % int64(e)
+	if past < 0 { // before 1970
+		past += int64(e)
+	}
+	return time.Unix(0, n-past+int64(e)).UTC()
+}
+
+const (
+	freshTick = time.Minute
+	maxTicks  = 1000 // of one command: with more package machine refuses it, again and again
+	leastTick = 100 * time.Millisecond
+)
+
+// dueTicks returns the ticks between last and now that are to become tasks, the oldest first.
+func dueTicks(c queuetype.CatchUp, s queuetype.Schedule, last, now time.Time) (ticks []time.Time) {
+	from := last
+	if c != queuetype.RunAll {
+		from = latest(s, last, now)
+	}
+	for tick := s.Next(from); !tick.IsZero() && !tick.After(now) && len(ticks) < maxTicks; tick = s.Next(tick) {
+		if c != queuetype.SkipMissed || now.Sub(tick) < freshTick {
+			ticks = append(ticks, tick)
+		}
+	}
+	return ticks
+}
+
+// latest returns a time between last and now after which there is one tick until now, or
+// none if there is none at all. It looks back further and further, since there may be a
+// million ticks since last.
+func latest(s queuetype.Schedule, last, now time.Time) time.Time {
+	// Nearly always, and every node looks each minute.
+	if next := s.Next(last); next.IsZero() || next.After(now) {
+		return last
+	}
+	for back := time.Second; ; back *= 8 {
+		from := now.Add(-back)
+		// Not positive: it has overflowed, and last is further back than a Duration reaches.
+		if back <= 0 || from.Before(last) {
+			from = last
+		}
+		tick := s.Next(from)
+		if tick.IsZero() || tick.After(now) {
+			if from.Equal(last) {
+				return last
+			}
+			continue
+		}
+		for next := s.Next(tick); !next.IsZero() && !next.After(now); next = s.Next(tick) {
+			from, tick = tick, next
+		}
+		return from
+	}
+}
+
+// sane is a schedule that is asked for no harm: what its owner wrote may panic or stand still.
+type sane struct{ queuetype.Schedule }
+
+// Next has no tick where the schedule panics or does not go on: whoever walks from tick to tick
+// would never come to the end.
+func (s sane) Next(after time.Time) (next time.Time) {
+	defer func() {
+		if recover() != nil {
+			next = time.Time{}
+		}
+	}()
+	if next = s.Schedule.Next(after); !next.After(after) {
+		return time.Time{}
+	}
+	return next
+}
+
+// CheckSchedule refuses a schedule that has no ticks, or too many.
+func CheckSchedule(schedule queuetype.Schedule, now time.Time) error {
+	s := sane{schedule}
+	first := s.Next(now)
+	if first.IsZero() {
+		return check.Invalid("Schedule", "has no tick to come")
+	}
+	if next := s.Next(first); !next.IsZero() && next.Sub(first) < leastTick {
+		return check.Invalid("Schedule", "has %v between two ticks, at least %v are needed", next.Sub(first), leastTick)
+	}
+	return nil
+}
+
+// String describes the schedule for people.
+func (s sane) String() string {
+	if t, ok := s.Schedule.(fmt.Stringer); ok {
+		return check.Truncate(fmt.Sprint(t), check.MaxName) // and not t.String(), which may panic
+	}
+	return check.Truncate(fmt.Sprintf("%T", s.Schedule), check.MaxName)
+}

@@ -1,0 +1,285 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+const defaultDeadRetention = 14 * 24 * time.Hour
+
+// SettingsOf converts settings as the task table stores them.
+func SettingsOf(m *machine.QueueSettings) queuetype.Settings {
+	s := queuetype.Settings{MaxReady: int(m.MaxReady), Concurrency: int(m.MaxRunning), ConcurrencyPerKey: int(m.MaxPerKey), Retention: time.Duration(m.Retention)}
+	s.DeadRetention = cmp.Or(time.Duration(m.DeadRetention), max(defaultDeadRetention, s.Retention))
+	switch {
+	case m.Starts > 0:
+		s.Rate = queuetype.Rate{Starts: int(m.Starts), Per: time.Duration(m.Per), Burst: int(m.Burst)}
+	case m.Every > 0: // stored at cluster version 1
+		s.Rate = queuetype.Rate{Starts: 1, Per: time.Duration(m.Every), Burst: int(m.Burst)}
+	}
+	return s
+}
+
+// changes describes the settings that differ from before. overridden reports whether one of
+// them was not at its default.
+func (e *Engine) changes(before, after queuetype.Settings) (text string, overridden bool) {
+	var changes []string
+	was, defaults := describeSettings(before), describeSettings(e.defaults)
+	for i, is := range describeSettings(after) {
+		if is != was[i] {
+			changes = append(changes, fmt.Sprintf("%s from %s to %s", is.name, was[i].value, is.value))
+			overridden = overridden || was[i] != defaults[i]
+		}
+	}
+	return strings.Join(changes, ", "), overridden
+}
+
+type describedSetting struct{ name, value string }
+
+func describeSettings(s queuetype.Settings) []describedSetting {
+	limit := func(n int, text string) string {
+		if n == 0 {
+			return "unlimited"
+		}
+		return text
+	}
+	return []describedSetting{
+		{"MaxReady", fmt.Sprint(s.MaxReady)},
+		{"Concurrency", limit(s.Concurrency, fmt.Sprint(s.Concurrency))},
+		{"ConcurrencyPerKey", limit(s.ConcurrencyPerKey, fmt.Sprint(s.ConcurrencyPerKey))},
+		{"Rate", limit(s.Rate.Starts, fmt.Sprintf("%d per %v (burst %d)", s.Rate.Starts, s.Rate.Per, s.Rate.Burst))},
+		{"Retention", s.Retention.String()},
+		{"DeadRetention", s.DeadRetention.String()},
+	}
+}
+
+// ownSession is implemented by a Ledger that reveals the session of its Do. Without it a process
+// that only submits declares its settings once, and not again after it has lost that session.
+type ownSession interface {
+	Own(ctx context.Context) (executor.Claimer, error)
+}
+
+// declared is the state of a durable queue's declarations: the cluster keeps the settings of a
+// process in force for as long as a session of that process is open.
+type declared struct {
+	turn chan struct{} // 1: held by the goroutine that declares
+
+	mu        sync.Mutex      // guards what follows
+	submitter context.Context // of the session that declared last; nil if none has
+	worker    context.Context // of the claim session that has declared; nil if none has
+	legacy    bool            // the settings were sent at cluster version 1, which has no declarations
+	logged    machine.QueueSettings
+}
+
+// settings declares the queue's settings before this node submits, if it sets any.
+func (d *Queue) settings(ctx context.Context) error {
+	if d.explicit == 0 {
+		return nil
+	}
+	return d.declare(ctx, nil)
+}
+
+// declare sends the settings unless they are declared already. A worker passes its claims, so that
+// its declaration ends with them.
+func (d *Queue) declare(ctx context.Context, worker *hand) error {
+	if d.isDeclared(worker) {
+		return nil
+	}
+	select {
+	case d.declared.turn <- struct{}{}:
+		defer func() { <-d.declared.turn }()
+	case <-ctx.Done():
+		return d.engine.Ledger.Unserved(ctx)
+	}
+	if d.isDeclared(worker) {
+		return nil
+	}
+	do, session := d.engine.Ledger.Do, d.engine.Ctx
+	if worker != nil {
+		do, session = worker.claimer.Do, worker.ctx
+	} else if l, ok := d.engine.Ledger.(ownSession); ok {
+		own, err := l.Own(ctx)
+		if err != nil {
+			return err
+		}
+		own.Events(d.engine.settingsChanged)
+		do, session = own.Do, own.Context()
+	}
+	// After an unknown outcome the next call sends the same declaration, which does no harm.
+	res, err := do(ctx, machine.OpQueue, &machine.Declaration{QueueSettings: d.configured, Set: d.explicit, Worker: worker != nil})
+	if err == nil {
+		err = refused(res)
+	}
+	if err != nil {
+		return err
+	}
+	d.declared.mu.Lock()
+	d.declared.legacy, d.declared.submitter = len(res.Body) == 0, session
+	if worker != nil {
+		d.declared.worker = session
+	}
+	d.declared.mu.Unlock()
+	if len(res.Body) == 0 {
+		d.engine.awaitUpgrade()
+	} else {
+		d.logChange(res.Body)
+	}
+	return nil
+}
+
+func (d *Queue) isDeclared(worker *hand) bool {
+	s := &d.declared
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.legacy: // sending them again would overwrite those of other processes
+		return true
+	case worker != nil:
+		return s.worker == worker.ctx
+	}
+	return s.submitter != nil && s.submitter.Err() == nil
+}
+
+// BeginHandling notes the drain time of a Handle call that begins. done is called when it returns.
+func (d *Queue) BeginHandling(drain time.Duration) (done func()) {
+	d.drain.Store(int64(drain))
+	return func() { d.engine.Go(d.withdraw) }
+}
+
+// withdraw ends the declaration of a worker that has stopped, so that the settings of the other
+// workers apply. A node that leaves ends it with its session.
+func (d *Queue) withdraw() {
+	h, s := d.holding(), &d.declared
+	if h == nil || d.engine.IsDraining() {
+		return
+	}
+	select {
+	case s.turn <- struct{}{}:
+	case <-h.ctx.Done():
+		return
+	}
+	s.mu.Lock()
+	stopped := !s.legacy && s.worker == h.ctx && d.WorkerCount() == 0 && d.Stopping.Load() == 0
+	if stopped {
+		s.submitter, s.worker = nil, nil
+	}
+	s.mu.Unlock()
+	if stopped {
+		err := h.do(machine.OpQueue, &machine.Declaration{QueueSettings: machine.QueueSettings{Queue: d.Name}, Withdraw: true}, nil)
+		if err != nil { // then they end with the session
+			d.engine.Log.Debug("the settings of a queue could not be withdrawn", "queue", d.Name, "err", err)
+		}
+	}
+	<-s.turn
+	if stopped && d.WorkerCount() > 0 { // a new Handle call may have found them still declared
+		d.redeclare()
+	}
+}
+
+// atVersion1 reports whether the cluster was at version 1 when it last heard of the settings.
+func (d *Queue) atVersion1() bool {
+	d.declared.mu.Lock()
+	defer d.declared.mu.Unlock()
+	return d.declared.legacy
+}
+
+// redeclare declares the settings again after the cluster has lost, or begun to keep, declarations:
+// at once for a worker, and otherwise with the next submit.
+func (d *Queue) redeclare() {
+	s := &d.declared
+	s.mu.Lock()
+	s.legacy, s.submitter, s.worker = false, nil, nil
+	s.mu.Unlock()
+	if h := d.holding(); h != nil && d.WorkerCount() > 0 {
+		d.engine.Go(func() {
+			if err := d.declare(h.ctx, h); err != nil { // the next request for tasks tries again
+				d.engine.Log.Debug("the settings of a queue could not be declared", "queue", d.Name, "err", err)
+			}
+		})
+	}
+}
+
+// settingsChanged takes an EventSettings and ignores other events. It does not block.
+func (e *Engine) settingsChanged(ev machine.Event) {
+	if ev.Kind != machine.EventSettings {
+		return
+	}
+	switch d := e.durable(ev.Name); {
+	case d == nil:
+	case len(ev.Body) == 0:
+		d.redeclare()
+	default:
+		d.logChange(ev.Body)
+	}
+}
+
+// logChange logs a machine.SettingsChange once, however many sessions of this node hear of it. It
+// does not block.
+func (d *Queue) logChange(body []byte) {
+	var change machine.SettingsChange
+	if machine.Decode(body, &change) != nil {
+		return
+	}
+	d.declared.mu.Lock()
+	logged := d.declared.logged
+	d.declared.logged = change.After
+	d.declared.mu.Unlock()
+	if logged == change.After {
+		return
+	}
+	e, inForce := d.engine, SettingsOf(&change.After)
+	changes, overridden := e.changes(SettingsOf(&change.Before), inForce)
+	level, cause := slog.LevelInfo, "set_by"
+	if overridden {
+		level = slog.LevelWarn
+	}
+	if change.Ended {
+		cause = "after_departure_of"
+	}
+	if changes != "" {
+		e.Go(func() {
+			e.Log.Log(e.Ctx, level, "the settings of a queue have changed", "queue", d.Name, "changes", changes, cause, change.Node)
+		})
+	} else if others, _ := e.changes(d.Options.Settings, inForce); others != "" {
+		e.Go(func() {
+			e.Log.Info("another process has changed the settings of a queue: to override one, set it in the Config (workqueue.Unlimited lifts a limit)",
+				"queue", d.Name, "changes", others)
+		})
+	}
+}
+
+// upgradeWatch notices when a cluster leaves version 1.
+type upgradeWatch struct{ running atomic.Bool }
+
+const upgradePoll = 10 * time.Second
+
+// awaitUpgrade has the queues declare their settings once the cluster keeps declarations.
+func (e *Engine) awaitUpgrade() {
+	if !e.upgrade.running.CompareAndSwap(false, true) {
+		return
+	}
+	e.Go(func() {
+		for upgraded := false; !upgraded; {
+			if !e.Sleep(upgradePoll) {
+				return
+			}
+			res, err := e.Ledger.Query(e.Ctx, &machine.Query{Kind: machine.QueryVersion})
+			upgraded = err == nil && res.N >= version.Second
+		}
+		e.upgrade.running.Store(false)
+		for _, d := range e.durables() {
+			d.redeclare()
+		}
+	})
+}

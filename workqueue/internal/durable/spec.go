@@ -1,0 +1,99 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/taskid"
+)
+
+// supports refuses the options that a cluster at version 1 would ignore.
+func (d *Queue) supports(ctx context.Context, specs ...executor.Spec) error {
+	for i := range specs {
+		if s := &specs[i]; s.UntilStart || s.Constraints != nil && s.Constraints.HasFairKey {
+			return d.engine.RequireSecond(ctx)
+		}
+	}
+	return nil
+}
+
+// addDemands adds the demands to a task.
+func addDemands(t *machine.TaskSpec, d *executor.Constraints) {
+	if d == nil {
+		return
+	}
+	t.Needs, t.Soft, t.FairKey = sortedLabels(d.Labels), d.Soft, d.FairKey
+	for _, id := range d.After {
+		n, _ := taskid.ParseDurable(id)
+		t.After = append(t.After, n)
+	}
+}
+
+// SubmitInTx hands the task to its transaction.
+func (d *Queue) SubmitInTx(ctx context.Context, s *executor.Spec) error {
+	if err := d.supports(ctx, *s); err != nil {
+		return err
+	}
+	err := d.settings(ctx)
+	// Txn returns this error, and a Retry that brings the settings through would pass for its commit.
+	if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil {
+		return d.engine.Ledger.Unserved(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	ids := s.Constraints.IDs
+	s.Constraints.Tx.Submit(kv.Submission{
+		Queue: d.Name, Task: ledgerTask(s, time.Now()),
+		Taken: func(id machine.TaskID) {
+			for _, to := range ids {
+				*to = taskid.Durable(id)
+			}
+		},
+		Refused:  func(res machine.Result) error { return fmt.Errorf("submit to %q: %w", d.Name, refused(res)) },
+		Stripped: func() { d.Metrics.CarryDropped(1) },
+	})
+	return nil
+}
+
+// sortedLabels is how the ledger compares labels.
+func sortedLabels(labels map[string]string) []string {
+	all := make([]string, 0, len(labels))
+	for k, v := range labels {
+		all = append(all, k+"="+v)
+	}
+	slices.Sort(all)
+	return all
+}
+
+// named is the OnceKey of a submit. Times are left out, because a repeat asks for a
+// delay from its own now.
+func named(queue, once string, specs []executor.Spec) machine.OnceKey {
+	if once == "" {
+		return machine.OnceKey{}
+	}
+	asked := []any{"submit", queue}
+	for i := range specs {
+		s := &specs[i]
+		asked = append(asked, wire.Canonical(s.Payload), s.Priority, s.Unique, s.Window, s.OrderKey)
+		if d := s.Constraints; d != nil {
+			asked = append(asked, sortedLabels(d.Labels), d.Soft, d.After)
+			if d.HasFairKey {
+				asked = append(asked, "fair", d.FairKey)
+			}
+		}
+		if s.UntilStart {
+			asked = append(asked, "until started")
+		}
+	}
+	return session.Once(once, asked...)
+}

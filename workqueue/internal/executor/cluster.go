@@ -1,0 +1,67 @@
+package executor
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/machine"
+)
+
+// Ledger is what durable queues need of the consensus room.
+type Ledger interface {
+	// Open opens a session of its own, for claims.
+	Open(ctx context.Context, ttl time.Duration) (Claimer, error)
+	// Query reads the state, linearizably.
+	Query(ctx context.Context, q *machine.Query) (machine.Result, error)
+	// Do sends a command under the node's own session. It is applied at most once.
+	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
+	// DoOnce is Do for a call that its caller has named, beyond the session.
+	DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error)
+	// Watch yields the events of a topic. The first one, of Kind 0, says that every later one will come.
+	Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[machine.Event, error]
+	// Unserved is the error of a call that has done nothing when its ctx ended, and says what was missing.
+	Unserved(ctx context.Context) error
+}
+
+// Claimer is a session that claims hang on.
+type Claimer interface {
+	ID() machine.SessionID
+	// Do sends a command under the session. It is applied at most once.
+	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
+	// Events registers who is told of assignments and cancellations, and by an event
+	// of Kind 0 that some may have been missed. fn does not block.
+	Events(fn func(machine.Event))
+	// Context ends when the session has ended for its owner, before anybody else can be given its claims.
+	Context() context.Context
+	// Valid reports whether the session has not ended for its owner. It does no I/O, and is
+	// false before Context has ended when the machine wakes up from a suspend.
+	Valid() bool
+	// Close ends the session; the ledger has its claims back at once.
+	Close(ctx context.Context) error
+}
+
+// Peers is what stealing needs of the membership and transport rooms.
+type Peers interface {
+	// Self returns the name of this node.
+	Self() string
+	// List returns the members; this node may be among them.
+	List() []Peer
+	// Call calls a method of another node.
+	Call(ctx context.Context, to, method string, req []byte) ([]byte, error)
+	// Answer says who answers a method of this node.
+	Answer(method string, h func(ctx context.Context, from string, boot uint64, req []byte) ([]byte, error))
+	// Gossip has a few bytes of this node, at most 256, travel with membership's own messages, and says who
+	// hears those of others. Neither function blocks. They may be lost, and come in no order.
+	Gossip(tell func() []byte, hear func(from string, rumour []byte))
+	// Changed is closed at the next change of List.
+	Changed() <-chan struct{}
+}
+
+// Peer is a member, as far as stealing is concerned.
+type Peer struct {
+	Name  string
+	Boot  uint64 // grows with every start of the node
+	Zone  string
+	Alive bool // not declared dead
+}

@@ -1,0 +1,115 @@
+package executor
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// leash is the ctx of one attempt at a volatile task, by which a cancellation finds its handler.
+//
+// It is the pool's until somebody looks whether it has ended, or ends it: short handlers never
+// look, and a context of its own would cost as much as the rest of their task.
+type leash struct {
+	pool *pool // and not its ctx, which takes twice the room in every task
+	own  atomic.Pointer[ownCtx]
+}
+
+type ownCtx struct {
+	context.Context
+	cancel context.CancelCauseFunc
+}
+
+// over is the own ctx of attempts that have ended and never needed one.
+var over = func() *ownCtx {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	cancel(nil)
+	return &ownCtx{ctx, cancel}
+}()
+
+// ctx returns the ctx of its own, made by whoever needs it first: the handler, or somebody who
+// cancels the task at the same time.
+func (l *leash) ctx() *ownCtx {
+	if c := l.own.Load(); c != nil {
+		return c
+	}
+	ctx, cancel := context.WithCancelCause(l.pool.ctx)
+	if !l.own.CompareAndSwap(nil, &ownCtx{ctx, cancel}) {
+		cancel(nil) // somebody was quicker
+	}
+	return l.own.Load()
+}
+
+// Deadline is the pool's.
+func (l *leash) Deadline() (time.Time, bool) { return l.pool.ctx.Deadline() }
+
+// Done is that of a ctx of its own.
+func (l *leash) Done() <-chan struct{} { return l.ctx().Done() }
+
+// Err does not need one.
+func (l *leash) Err() error {
+	if c := l.own.Load(); c != nil {
+		return c.Err()
+	}
+	return l.pool.ctx.Err()
+}
+
+// Value asks its own ctx first, which is where [context.Cause] finds the cause.
+func (l *leash) Value(key any) any {
+	if c := l.own.Load(); c != nil {
+		if v := c.Value(key); v != nil {
+			return v
+		}
+	}
+	return l.pool.ctx.Value(key) // of an attempt that is over: values outlive it
+}
+
+// end ends the ctx when the handler has returned.
+func (l *leash) end() {
+	if !l.own.CompareAndSwap(nil, over) {
+		l.own.Load().cancel(nil)
+	}
+}
+
+const leashes = 127 // made at once: 2 KiB with the header of the allocation
+
+// tie makes j the worker's current job and returns the ctx of the attempt.
+func (w *worker) tie(j *Job) context.Context {
+	w.current.Store(j)              // before its leash: see CancelRunning
+	if w.executor.Options.Durable { // claims of the ledger have their own
+		return w.pool.ctx
+	}
+	if len(w.leashes) == 0 {
+		w.leashes = make([]leash, leashes)
+	}
+	l := &w.leashes[0]
+	w.leashes = w.leashes[1:]
+	l.pool = w.pool
+	w.leash.Store(l)
+	return l
+}
+
+// untie ends the ctx that tie returned.
+func (w *worker) untie() {
+	if l := w.leash.Load(); l != nil {
+		l.end()
+	}
+}
+
+// CancelRunning ends the ctx of those attempts here whose tasks were cancelled.
+func (x *Executor) CancelRunning(cancelled func(*Job) bool) {
+	x.mu.Lock()
+	staff := slices.Clone(x.staff)
+	x.mu.Unlock()
+	for _, w := range staff {
+		// The leash first: if the job is a later one then the leash has ended, so that no other task is
+		// hit, and that job is still to ask its source whether it may begin.
+		l := w.leash.Load()
+		if j := w.current.Load(); l != nil && j != nil && cancelled(j) {
+			l.ctx().cancel(queuetype.ErrCancelled)
+		}
+	}
+}

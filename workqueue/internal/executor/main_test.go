@@ -1,0 +1,9 @@
+package executor
+
+import (
+	"testing"
+
+	"github.com/clatter-go/clatter/internal/leaktest"
+)
+
+func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -1,0 +1,310 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/handling"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// UnboundedDrain is how long a node that leaves without a deadline waits for work that has no
+// Workers.Drain: reservations, and its volatile tasks on other nodes.
+const UnboundedDrain = 30 * time.Second
+
+// PoolOptions are those of one Handle call.
+type PoolOptions struct {
+	N      int
+	Drain  time.Duration
+	single bool // the one worker runs one task
+}
+
+// pool is the workers of one Handle call.
+//
+// Its workers stand on the executor beside those of other Handle calls of the queue; they
+// differ only in what they run and when they stop.
+type pool struct {
+	executor *Executor
+	run      func(ctx context.Context, j *Job) *Outcome
+	ctx      context.Context // of the handlers
+	stopping chan struct{}   // closed: nothing more is started
+	denied   chan error      // 1: the node may not work on the queue
+	over     atomic.Bool     // the same, for who looks before every job
+	single   bool            // its worker runs one task
+	work     sync.WaitGroup
+}
+
+func (p *pool) stopped() bool { return p.over.Load() }
+
+// Serve runs workers until ctx ends or the engine stops, hands back what was not
+// started, and returns when the handlers have returned.
+func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx context.Context, j *Job) *Outcome) error {
+	e := x.env
+	// The handlers' ctx keeps ctx's values and not its end: when ctx ends, running handlers have
+	// Workers.Drain to finish what they have begun.
+	handlers, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer end(nil)
+	handlers, returned := handling.Begin(handlers)
+	defer returned()
+	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), denied: make(chan error, 1), single: w.single}
+	// Counted before anything runs, so that Drain and Close wait for this call.
+	if !e.enter() {
+		return fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
+	}
+	defer e.leave()
+	told := sync.OnceFunc(e.undisturbed.Done)
+	defer told()
+	if ctx.Err() != nil { // or a worker could start a task before it hears of that
+		return nil
+	}
+	crew := make([]*worker, w.N)
+	for i := range crew {
+		crew[i] = newWorker(p)
+	}
+	// The crew is replaced as a whole, since thieves walk through it without the lock.
+	x.mu.Lock()
+	all := slices.Concat(x.crew(), crew)
+	x.workers.Store(&all)
+	x.staff = append(x.staff, crew...)
+	x.mu.Unlock()
+	for _, worker := range crew {
+		p.start(worker)
+	}
+	x.Source.Refill()
+
+	var err error
+	select {
+	case <-ctx.Done():
+	case err = <-p.denied:
+		err = fmt.Errorf("handle %q: %w", x.Name, err)
+	case <-e.Draining:
+		err = fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
+	case <-e.Ctx.Done():
+		err = fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
+	}
+	x.Stopping.Add(1)
+	p.over.Store(true)
+	close(p.stopping)
+	// Stopping is announced before the crew is taken away: a worker that finds itself off the
+	// executor must already know why.
+	x.dismiss(p)
+	if w.single && e.unbounded.Load() {
+		w.Drain = UnboundedDrain
+	}
+	interrupt := func() { end(queuetype.ErrDraining); told() }
+	patience := time.AfterFunc(w.Drain, interrupt)
+	defer patience.Stop()
+	defer context.AfterFunc(e.Interrupted, interrupt)()
+	defer context.AfterFunc(e.Ctx, func() { end(consensus.ErrClosed); told() })()
+	p.work.Wait()
+	returned()
+	x.mu.Lock()
+	x.staff = slices.DeleteFunc(x.staff, func(w *worker) bool { return w.pool == p })
+	x.mu.Unlock()
+	x.Stopping.Add(-1)
+	return err
+}
+
+// Abort ends the Handle calls of the queue with err.
+func (x *Executor) Abort(err error) {
+	for _, w := range x.crew() {
+		select {
+		case w.pool.denied <- err:
+		default:
+		}
+	}
+}
+
+// dismiss takes the pool's workers off the executor, and with the last of them hands
+// back what is ready.
+func (x *Executor) dismiss(p *pool) {
+	x.mu.Lock()
+	crew := x.crew()
+	all := make([]*worker, 0, len(crew))
+	for _, w := range crew {
+		if w.pool != p {
+			all = append(all, w)
+		}
+	}
+	x.workers.Store(&all)
+	x.mu.Unlock()
+	buf := make([]*Job, ringSize)
+	for _, w := range crew { // a worker in its handler does not look at its ring for long
+		for n, again := 1, false; w.pool == p && (n > 0 || again); {
+			n, again = w.ring.Steal(buf)
+			x.inbox.push(buf[:n]...)
+		}
+	}
+	// The jobs from the rings are in the inbox now, and may be for somebody who sleeps.
+	x.wake()
+	x.Source.Refill()
+	if len(all) == 0 {
+		x.unload()
+	}
+}
+
+// unload hands back every ready job that was given to this node.
+func (x *Executor) unload() {
+	var all []*Job
+	for buf := make([]*Job, refill); ; {
+		n := x.Pull(buf)
+		// All of them are taken first: an own one is put back, and would be pulled again and again.
+		if all = append(all, buf[:n]...); n == 0 {
+			break
+		}
+	}
+	x.handBack(all)
+}
+
+func (p *pool) start(w *worker) { p.work.Go(w.loop) }
+
+// loop returns when the pool has stopped. A handler may end the goroutine instead, with
+// runtime.Goexit: ended knows that from finished, which is not set then.
+func (w *worker) loop() {
+	defer w.ended()
+	for j := w.next(); j != nil; j = w.next() {
+		ran := w.attempt(w.tie(j), j)
+		w.untie()
+		if ran && w.pool.single {
+			break
+		}
+	}
+	w.finished = true
+}
+
+// ended puts back what the ring has. A handler that called runtime.Goexit has ended
+// the loop: its attempt failed, and another goroutine takes the worker's place.
+func (w *worker) ended() {
+	w.clockOut()
+	if w.finished {
+		for j, ok := w.ring.Shift(); ok; j, ok = w.ring.Shift() {
+			w.executor.inbox.push(j)
+		}
+		w.stock(false)
+		if len(w.executor.crew()) == 0 {
+			w.executor.unload()
+		}
+		w.executor.wake()
+		return
+	}
+	w.untie()
+	// The ring stays: its owner is whoever runs the loop, and the old goroutine has ended.
+	w.pool.start(w)
+}
+
+// attempt runs the handler once; false: the task is ours no more.
+func (w *worker) attempt(ctx context.Context, j *Job) bool {
+	x := w.executor
+	ctx, cancel, ok := x.Source.Begin(ctx, j)
+	if !ok {
+		return false
+	}
+	defer cancel()
+	w.clockIn()
+	v := w.pool.run(ctx, j)
+	// Before the source hears of the end, so that it finds the worker free.
+	last := w.ring.Len() == 0 || w.stint.made >= w.stint.most
+	if last {
+		w.clockOut()
+	}
+	x.Source.End(j, *v)
+	// Asked for before the last one is gone, because an answer takes a commit or a round trip.
+	if low := int(x.LowWater.Load()); last && x.inbox.len() <= low && x.Ready() <= low {
+		x.Source.Refill()
+	}
+	return true
+}
+
+// WatchTimeout ends the attempt of a handler that is not back a Lease after its time: its node renews
+// the claim for as long as it lives, so nobody else would ever get the task. The handler keeps
+// its worker, and what it reports later changes nothing. back is called when it returns.
+func (x *Executor) WatchTimeout(ctx context.Context, j *Job, timeout time.Duration) (back func()) {
+	if !x.Options.Durable {
+		return func() {}
+	}
+	returned := make(chan bool) // true: it was given up
+	late := time.AfterFunc(timeout, func() {
+		// The Lease begins when the handler can know that its time is over. Where the process stood
+		// still, one timer for both would accuse every handler before it has run again.
+		<-ctx.Done()
+		select {
+		case returned <- false:
+			return
+		case <-time.After(x.Options.Lease):
+		}
+		x.env.Log.Warn("a handler ignores the end of its ctx: its task is given up, its worker is not free", "queue", x.Name, "task", j.ID, "attempt", j.Attempt)
+		x.stuck.Add(1)
+		v := Classify(ctx, x.Options, j, queuetype.ErrTimeout)
+		if v.End == Dead {
+			x.dead.tell(x.env, x.Name, j, "a task is dead", v.Err)
+		}
+		x.Source.End(j, v)
+		returned <- true
+	})
+	return func() {
+		if !late.Stop() && <-returned {
+			x.stuck.Add(-1)
+			x.Source.Refill()
+		}
+	}
+}
+
+// longestPostponement is the longest Lease for which the task of a handler that ignores its ctx
+// is postponed. With a longer one the restart of the node frees the task much sooner.
+const longestPostponement = time.Minute
+
+// PostponeRunning hands back the tasks of handlers that still run, with a delay of one Lease. Such a
+// task starts again no sooner than if its claim had expired, and is not charged with a lost worker.
+func (x *Executor) PostponeRunning() (running, postponed int) {
+	x.mu.Lock()
+	staff := slices.Clone(x.staff)
+	x.mu.Unlock()
+	// A task that is handed back gives up its place in Concurrency at once.
+	postpone := !x.Options.AtMostOnce && x.Options.Concurrency == 0 && x.Options.Lease <= longestPostponement
+	for _, w := range staff {
+		j := w.current.Load()
+		if j == nil || w.began.Load() == 0 {
+			continue
+		}
+		if running++; postpone {
+			postponed++
+			x.Source.End(j, Outcome{End: Snooze, Delay: x.Options.Lease + x.Options.Lease/10})
+		}
+	}
+	return running, postponed
+}
+
+// ServeOne adds a worker that runs one task. While it waits or runs it counts as one of the crew;
+// part is called before its task ends, or the ledger would be asked for another one in its name.
+func (x *Executor) ServeOne(ctx context.Context, run func(ctx context.Context, j *Job, part func()) Outcome) (ended <-chan error, stop func(), ok bool) {
+	// Without the end of ctx, which bounds the wait for a task and not the time that it may take.
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	part := sync.OnceFunc(func() { x.stuck.Add(1) })
+	over := make(chan error, 1)
+	x.lent.Add(1)
+	back := func() {
+		part()
+		x.stuck.Add(-1)
+		x.lent.Add(-1)
+		x.Source.Refill()
+	}
+	ok = x.env.Go(func() {
+		defer back()
+		// It has no time of its own to drain: that of the reservation ends it, or the node that leaves.
+		over <- x.Serve(serving, PoolOptions{N: 1, Drain: math.MaxInt64, single: true}, func(ctx context.Context, j *Job) *Outcome {
+			defer stop()
+			return new(run(ctx, j, part))
+		})
+	})
+	if !ok {
+		stop()
+		back()
+	}
+	return over, stop, ok
+}

@@ -1,0 +1,68 @@
+package executor
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Constraints is what few tasks ask for: of the nodes that run them, and of other tasks.
+type Constraints struct {
+	Labels      map[string]string
+	HasAffinity bool // Affinity was given
+	Soft        bool
+	After       []queuetype.TaskID
+
+	FairKey    string
+	HasFairKey bool // FairKey was given
+
+	InTx bool // InTx was given
+	Tx   *kv.Tx
+	IDs  []*queuetype.TaskID
+}
+
+// Limits is what a task has, of its own or by a Config.
+type Limits struct {
+	Attempts int
+	Timeout  time.Duration
+}
+
+// OrNil returns nil for what nearly all tasks have, nothing of their own: it takes no room then.
+func (a Limits) OrNil() *Limits {
+	if a == (Limits{}) {
+		return nil
+	}
+	return new(a)
+}
+
+// OwnLimits is what the task has of its own.
+func (j *Job) OwnLimits() Limits {
+	if j.Limits == nil {
+		return Limits{}
+	}
+	return *j.Limits
+}
+
+// EffectiveLimits is what holds for an attempt: where the task has nothing of its own, the Config.
+func (j *Job) EffectiveLimits(c *Options) Limits {
+	own := j.OwnLimits()
+	return Limits{cmp.Or(own.Attempts, c.MaxAttempts), cmp.Or(own.Timeout, c.Timeout)}
+}
+
+// Spec is a task to be submitted.
+type Spec struct {
+	Payload     []byte
+	Carry       string    // encoded observe.Task.Carry
+	At          time.Time // zero: now
+	Priority    int
+	Deadline    time.Time // zero: none
+	Unique      string
+	Window      time.Duration
+	OrderKey    string
+	Limits      Limits
+	Constraints *Constraints
+	UntilStart  bool // the unique key is free once the task is assigned
+	Expiry      time.Duration
+}

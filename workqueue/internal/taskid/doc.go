@@ -1,0 +1,2 @@
+// Package taskid formats and parses task IDs. Users store them, so their formats cannot change.
+package taskid

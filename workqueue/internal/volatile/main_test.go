@@ -1,0 +1,9 @@
+package volatile
+
+import (
+	"testing"
+
+	"github.com/clatter-go/clatter/internal/leaktest"
+)
+
+func TestMain(m *testing.M) { leaktest.Main(m) }

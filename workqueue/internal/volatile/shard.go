@@ -1,0 +1,173 @@
+package volatile
+
+import (
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+const (
+	// A lock for every task would cost memory, and one for all would be met by every worker at
+	// every start and end.
+	shards   = 32
+	pageSize = 128
+
+	maxDone    = 100_000   // finished tasks that a volatile queue remembers
+	maxKept    = 256 << 20 // bytes of their results, as in the ledger
+	maxPending = 1 << 30   // bytes of its unfinished tasks on one node, likewise
+)
+
+// shard has what is known of every 32nd task. Their numbers are consecutive, so they lie in
+// pages: a map of all would take longer than all the rest that is done for a task.
+type shard struct {
+	mu       sync.Mutex // guards the shard and its records
+	pages    map[uint64]*page
+	latest   *page   // the one looked at last, mostly the next as well
+	finished archive // all but the dead
+	letters  archive // the dead, which the others do not displace
+	ready    readyList
+	count    [states]int
+	ended    [states]int // how many ever ended so
+}
+
+// archive lists finished tasks, the oldest first.
+type archive struct {
+	tasks executor.FIFO[finished]
+	kept  int // bytes of their results
+}
+
+// archive returns the one for tasks that ended in a state.
+func (s *shard) archive(as state) *archive {
+	if as == isDead {
+		return &s.letters
+	}
+	return &s.finished
+}
+
+type page struct {
+	number  uint64
+	known   int // entries that are not empty
+	entries [pageSize]entry
+}
+
+// entry is a task: its record, or how it ended. There may be very many of the latter, which
+// the garbage collector need not look at one by one.
+type entry struct {
+	record   *record           // until it has finished
+	result   *queuetype.Result // nil if the rest says all: done by whom, without a value
+	by       *lane             // nil is this node
+	attempts uint32
+	state    state // 0 until it has finished
+}
+
+type finished struct {
+	number uint64
+	at     time.Duration // since the queue was opened
+}
+
+func (s *shard) page(number uint64) *page {
+	n := number / shards / pageSize
+	if p := s.latest; p != nil && p.number == n {
+		return p
+	}
+	p := s.pages[n]
+	if p != nil {
+		s.latest = p
+	}
+	return p
+}
+
+// entry returns that of a task which is known, or nil.
+func (s *shard) entry(number uint64) *entry {
+	p := s.page(number)
+	if p == nil {
+		return nil
+	}
+	if e := &p.entries[number/shards%pageSize]; e.record != nil || e.state != 0 {
+		return e
+	}
+	return nil
+}
+
+// enter keeps the record of a new task, which is ready.
+func (s *shard) enter(r *record) {
+	p := s.page(r.number)
+	if p == nil {
+		p = &page{number: r.number / shards / pageSize}
+		s.pages[p.number], s.latest = p, p
+	}
+	p.known++
+	p.entries[r.number/shards%pageSize].record = r
+	s.count[isReady]++
+	s.ready.push(r, r.begun.Submitted)
+}
+
+// records yields those that there are.
+func (s *shard) records(yield func(*record) bool) {
+	for _, p := range s.pages {
+		for i := range p.entries {
+			if r := p.entries[i].record; r != nil && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// move puts a record into another state. The shard is locked.
+func (s *shard) move(r *record, to state) {
+	s.count[r.state]--
+	s.count[to]++
+	if r.state == isReady {
+		s.ready.remove(r)
+	}
+	if to == isReady {
+		s.ready.push(r, time.Now().UnixNano())
+	}
+	r.state = to
+}
+
+// forget drops the finished tasks whose retention is over at now, which counts from when the queue
+// was opened. The shard is locked.
+func (s *shard) forget(now time.Duration, cfg *executor.Options) {
+	s.trim(&s.finished, now-cfg.Settings.Retention)
+	if s.letters.tasks.Len() > 0 {
+		s.trim(&s.letters, now-cfg.Settings.DeadRetention)
+	}
+}
+
+// trim drops the tasks of an archive that finished before then, and the oldest of too many.
+func (s *shard) trim(a *archive, then time.Duration) {
+	// Number and bytes are bounds as well as the age, or short tasks would fill the memory long before
+	// their hour is over.
+	for {
+		n := a.tasks.Len()
+		if n == 0 || n <= maxDone/shards && a.kept <= maxKept/shards && a.tasks.List()[0].at >= then {
+			return
+		}
+		f := a.tasks.List()[0]
+		p := s.page(f.number)
+		e := &p.entries[f.number/shards%pageSize]
+		s.count[e.state]--
+		a.kept -= executor.ResultSize(e.result)
+		*e = entry{}
+		if p.known--; p.known == 0 {
+			delete(s.pages, p.number)
+			s.latest = nil
+		}
+		a.tasks.Drop(1)
+	}
+}
+
+// forget drops from all shards what is too old. Whoever submits to a shard or asks it does that, too,
+// but a queue that has become idle would keep all its results until then.
+func (v *Queue) forget() {
+	now := time.Since(v.opened)
+	for i := range v.shards {
+		s := &v.shards[i]
+		s.mu.Lock()
+		s.forget(now, &v.Options)
+		s.mu.Unlock()
+	}
+}

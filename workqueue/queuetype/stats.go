@@ -1,0 +1,65 @@
+package queuetype
+
+import "time"
+
+// Rate bounds how often the tasks of a queue are started, further attempts included, in the
+// whole cluster: in any time t at most Burst + Starts*t/Per.
+type Rate struct {
+	Starts int           // 0 sets no limit, and workqueue.Unlimited lifts one
+	Per    time.Duration // default 1 s
+	Burst  int           // starts that may come at once after a pause; default those of half a second, at least 1
+}
+
+// Stats counts the tasks of a queue by state.
+type Stats struct {
+	Ready     int // may start
+	Scheduled int // wait for their time
+	Waiting   int // durable: wait for the end of others
+	Running   int // claimed by a node, started or not
+	Retry     int // wait for the next attempt
+	Dead      int // failed for good, not yet forgotten
+	Done      int // done or discarded, not yet forgotten
+
+	Undecodable int // those of Ready that a worker could not decode, and that wait for another
+
+	Succeeded int // tasks that were ever done or discarded
+	Failed    int // tasks that were ever dead or cancelled
+	Stolen    int // volatile: tasks that other nodes have ever taken
+
+	// Nodes are those that work at a durable queue or are ready to; of a volatile one those
+	// that took tasks from this node and that the cluster still knows: workqueue.Queue.Steals has those
+	// of all nodes. By name.
+	Nodes []NodeLoad
+
+	Settings Settings // in force: in the cluster for a durable queue, on this node for a volatile one
+
+	Paused    bool          // durable
+	Oldest    time.Duration // longest time that a task has been ready; delays and waits for other tasks do not count
+	Schedules []CronInfo    // durable: see Cron
+}
+
+// NodeLoad is what a node has of a queue.
+type NodeLoad struct {
+	Node    string
+	Running int // claimed, started or not
+	Wants   int // durable: tasks that it would take now
+	Taken   int // tasks that it has ever taken from this node; durable: in Steals only
+}
+
+// CronInfo is a schedule as it stands.
+type CronInfo struct {
+	Name     string
+	Schedule string    // as its String method says, if it has one
+	Last     time.Time // the last tick that became a task, or else when the schedule was registered or changed
+}
+
+// Settings are the fields of workqueue.Config that apply to a durable queue in the whole cluster. A
+// concurrency or Rate of 0 means that there is no limit.
+type Settings struct {
+	MaxReady          int
+	Concurrency       int
+	ConcurrencyPerKey int
+	Rate              Rate
+	Retention         time.Duration
+	DeadRetention     time.Duration
+}
