@@ -88,8 +88,8 @@ var cases = map[string][]string{
 	"QU-15 a graceful stop loses what a kill keeps":           {"node/nodetest TestQU15_WhoLeavesHandsBackWhatItCannotFinish"},
 	"QU-17 a re-elected scheduler doubles its entries":        {"node/nodetest TestQU17_ElectedAgainAndAgainASchedulerDoublesNothing", "workqueue TestATickBecomesOneTaskHoweverManyNodesRunIt"},
 	"QU-18 a tick falls into an election":                     {"node/nodetest TestQU18_NoTickFallsIntoAnElection", "workqueue TestTicksThatNobodyCouldSubmitAreCaughtUpWith"},
-	"WS-01 one task twice, another never":                     {"internal/deque TestEveryInterleavingTakesEveryElementOnce", "internal/deque TestNothingIsLostOrTakenTwice", "workqueue TestTheInboxGivesEachJobOnceAndInOrder"},
-	"WS-02 stealing from oneself":                             {"workqueue TestWS02_NobodyStealsFromItself"},
+	"WS-01 one task twice, another never":                     {"internal/deque TestEveryInterleavingTakesEveryElementOnce", "internal/deque TestNothingIsLostOrTakenTwice", "workqueue/internal/executor TestTheInboxGivesEachJobOnceAndInOrder"},
+	"WS-02 stealing from oneself":                             {"workqueue TestWS02_NobodyStealsFromItself", "workqueue/internal/executor TestAWorkerDoesNotStealFromItsOwnRing"},
 	"WS-03 a task hidden behind a long one":                   {"workqueue TestWS03_NoTaskHidesBehindALongOne", "workqueue TestWS03_NoWakeUpIsLostBetweenParkAndSubmit"},
 	"WS-04 a slot is read before it is written":               {"internal/deque TestNothingIsLostOrTakenTwice", "internal/deque TestEveryInterleavingTakesEveryElementOnce"},
 }

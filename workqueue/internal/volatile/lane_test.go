@@ -160,9 +160,8 @@ func TestAnAskThatMeetsItsJudgeLosesNoTask(t *testing.T) {
 		for _, p := range a.Tasks {
 			v.settle("thief", &peermsg.Report{Ends: []peermsg.AttemptEnd{{Number: p.Number, Claim: p.Claim, Outcome: executor.Outcome{End: executor.Done}}}})
 		}
-		for range 10 { // membership judges again and again
-			time.Sleep(steal.ReviewInterval)
-			v.ReviewPeers(nil, time.Now())
+		for i := range time.Duration(10) { // membership judges again and again
+			v.ReviewPeers(nil, time.Now().Add((i+1)*steal.ReviewInterval))
 		}
 		st, err := v.Stats(t.Context())
 		require.NoError(t, err)
