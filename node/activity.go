@@ -20,8 +20,8 @@ type Activity struct {
 	LeaderChanges uint64          `json:"leader_changes"` // of Raft, as this node saw them
 	Leaderless    time.Duration   `json:"leaderless_ns"`  // total time without a Raft leader
 
-	// Denied counts the requests that this node has refused, by action. It is nil without
-	// [Config].Authorize.
+	// Denied counts the requests that this node has refused, by action. Without [Config].Authorize
+	// it is nil until the node refuses to act for a peer in a cluster that has a policy.
 	Denied map[Action]uint64 `json:"denied,omitempty"`
 }
 

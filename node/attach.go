@@ -23,7 +23,7 @@ func init() {
 func (n *Node) offer(cfg Config, env seam.Env) {
 	h := &n.host
 	h.Cluster, h.Transport, h.Hooks, h.Logger = n.cluster, n.wire, n.hooks, cfg.Logger
-	h.Access = n.access
+	h.Access, h.Unchecked = n.access, n.unchecked
 	h.Listen = func(ctx context.Context, w *attach.Network) (*transport.Transport, func() error, error) {
 		c := &Config{
 			Name: w.Name, Cluster: w.Cluster, Listen: w.Listen, Advertise: w.Advertise, Join: w.Join,
@@ -38,7 +38,7 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 		if err != nil {
 			return nil, nil, err
 		}
-		t, err := c.openTransport(ctx, env, w.Name, w.Boot, secrets, nil)
+		t, err := c.openTransport(ctx, env, w.Name, w.Boot, secrets, nil, false)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -51,7 +51,7 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 }
 
 // openTransport opens the socket of a checked configuration.
-func (c *Config) openTransport(ctx context.Context, env seam.Env, name string, boot uint64, secrets [][]byte, gate transport.Gate) (*transport.Transport, error) {
+func (c *Config) openTransport(ctx context.Context, env seam.Env, name string, boot uint64, secrets [][]byte, gate transport.Gate, enforces bool) (*transport.Transport, error) {
 	conn, err := env.Listen(c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", c.Listen, err)
@@ -64,6 +64,6 @@ func (c *Config) openTransport(ctx context.Context, env seam.Env, name string, b
 	c.warnOfUnheardAdvertise(conn.LocalAddr(), advertise)
 	return transport.New(transport.Config{ // which closes conn if it fails
 		Conn: conn, Advertise: advertise, Name: name, Boot: boot, Cluster: c.Cluster,
-		Secrets: secrets, TLS: c.TLS, PeerName: c.PeerName, Gate: gate, Logger: c.Logger,
+		Secrets: secrets, TLS: c.TLS, PeerName: c.PeerName, Gate: gate, Enforces: enforces, Logger: c.Logger,
 	})
 }

@@ -2,7 +2,9 @@ package node
 
 import (
 	"crypto/x509"
+	"slices"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/transport"
@@ -73,10 +75,10 @@ const (
 	KindCoordinator Kind = permit.Coordinator // of package twophase
 )
 
-// Authorizer is the type of [Config].Authorize: a [Policy] or an [AuthorizeFunc]. A program that
-// uses neither does not link the checks.
+// Authorizer is the type of [Config].Authorize: a [Policy] or an [AuthorizeFunc].
 type Authorizer interface {
 	checker(c *Config, name string) (access.Checker, error)
+	digest() string // see operator.Details.Policy
 }
 
 // AuthorizeFunc is an [Authorizer] that returns nil to allow an access, and otherwise an error whose
@@ -98,13 +100,47 @@ func (f AuthorizeFunc) checker(c *Config, name string) (access.Checker, error) {
 	return access.New(func(q access.Question) error { return f(Access(q)) }, self, c.Logger.With("node", name)), nil
 }
 
+// openGate sets n.access, or n.unchecked on a node without Authorize. It returns the transport's Gate
+// and Enforces.
+func (n *Node) openGate(cfg *Config, name string) (gate transport.Gate, enforces bool, err error) {
+	if cfg.Authorize == nil {
+		n.unchecked = access.NewUnchecked(name, cfg.Logger.With("node", name))
+		return n.unchecked, false, nil
+	}
+	if n.access, err = cfg.Authorize.checker(cfg, name); err != nil {
+		return nil, false, err
+	}
+	return n.access, !cfg.NonVoter && n.access.Allows(n.access.Self(), permit.Vote), nil
+}
+
+// watchForPolicy lets a node without Authorize find out whether its cluster has a policy. Until it has
+// an engine, it trusts no peer in such a cluster.
+func (n *Node) watchForPolicy(engine *consensus.Engine) {
+	if n.unchecked == nil {
+		return
+	}
+	n.unchecked.Watch(access.Cluster{Enforcer: n.wire.Enforcer, Raft: func() (string, []string) {
+		if engine == nil {
+			return "", nil
+		}
+		s := engine.Status()
+		return s.Leader, slices.Concat(s.Voters, s.Standbys)
+	}})
+}
+
 // denied returns the counts of Activity.Denied.
 func (n *Node) denied() map[Action]uint64 {
-	if n.access == nil {
+	var refusals [len(access.Actions)]uint64
+	if n.unchecked != nil {
+		refusals = n.unchecked.Refusals()
+	}
+	if n.access != nil {
+		refusals = n.access.Refusals()
+	} else if slices.Max(refusals[:]) == 0 {
 		return nil
 	}
 	counts := map[Action]uint64{}
-	for i, count := range n.access.Refusals() {
+	for i, count := range refusals {
 		counts[access.Actions[i]] = count
 	}
 	return counts

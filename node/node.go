@@ -57,7 +57,8 @@ type Node struct {
 	leases limit.Leases   // what all its Limiters have leased
 	places barrier.Places // at all its Barriers
 
-	access access.Checker // nil without Config.Authorize
+	access    access.Checker    // nil without Config.Authorize
+	unchecked *access.Unchecked // nil with it
 
 	metrics *recorder.Recorder
 	hooks   *hooks.Set
@@ -130,14 +131,14 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return fmt.Errorf("start consensus: %w", err)
 	}
-	if cfg.Authorize != nil {
-		if n.access, err = cfg.Authorize.checker(&cfg, id.Name); err != nil {
-			return err
-		}
-	}
-	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets, n.access); err != nil {
+	gate, enforces, err := n.openGate(&cfg, id.Name)
+	if err != nil {
 		return err
 	}
+	if n.wire, err = cfg.openTransport(ctx, env, id.Name, id.Boot, secrets, gate, enforces); err != nil {
+		return err
+	}
+	n.watchForPolicy(nil)
 	n.stopReloading = cfg.watchSecrets(secrets, n.wire.SetSecrets)
 	if env.BuildLevel != 0 {
 		n.wire.SetVersions(version.First, env.BuildLevel)
@@ -158,7 +159,8 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	if err != nil {
 		return err
 	}
-	n.answerStatusCalls(cfg.Pace)
+	n.watchForPolicy(n.engine)
+	n.answerStatusCalls(&cfg)
 	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.again {
 		n.succeed(cfg.Logger)

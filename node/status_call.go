@@ -10,7 +10,11 @@ import (
 )
 
 // answerStatusCalls lets the command line ask this node for its own view, also without a quorum.
-func (n *Node) answerStatusCalls(pace Pace) {
+func (n *Node) answerStatusCalls(cfg *Config) {
+	pace, policy := cfg.Pace, operator.PolicyNone
+	if cfg.Authorize != nil {
+		policy = cfg.Authorize.digest()
+	}
 	n.wire.Answer(operator.MethodStatus, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		var answer struct {
 			Raft Status `json:"raft"`
@@ -24,6 +28,7 @@ func (n *Node) answerStatusCalls(pace Pace) {
 			}
 		}
 		answer.Raft, answer.Time, answer.Pace, answer.Strangers = Status(n.engine.Status()), time.Now(), pace.String(), n.engine.Strangers()
+		answer.Policy = policy
 		if answer.Raft.Err != nil {
 			answer.Err = answer.Raft.Err.Error()
 		}

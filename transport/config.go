@@ -73,6 +73,8 @@ type Config struct {
 	PeerName func(*x509.Certificate) (string, error)
 	// Gate decides which calls and streams pass; nil lets all pass.
 	Gate Gate
+	// Enforces tells peers that this node enforces permissions for the cluster; see [Transport.Enforcer].
+	Enforces bool
 	// Logger receives what no caller is told; default slog.Default().
 	Logger *slog.Logger
 }

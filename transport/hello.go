@@ -38,6 +38,8 @@ type hello struct {
 	Boot    uint64 `msgpack:"b"`
 	Addr    string `msgpack:"a"` // what peers dial
 	Purpose uint8  `msgpack:"p"` // of the dialer; the answer repeats it
+
+	Enforces bool `msgpack:"e,omitempty"` // Config.Enforces
 }
 
 func (t *Transport) hello(p purpose) ([]byte, error) {
@@ -49,6 +51,8 @@ func (t *Transport) hello(p purpose) ([]byte, error) {
 		Boot:    t.cfg.Boot,
 		Addr:    t.cfg.Advertise.String(),
 		Purpose: uint8(p),
+
+		Enforces: t.cfg.Enforces,
 	})
 	return wire.AppendFrame(nil, frameHello, body), err
 }
@@ -58,6 +62,7 @@ type greeting struct {
 	peer     Peer
 	purpose  purpose
 	versions versionRange
+	enforces bool
 }
 
 // parseHello checks a Hello against the certificate it came with.
@@ -80,7 +85,7 @@ func parseHello(body []byte, cert identity.Node) (greeting, error) {
 		return greeting{}, fmt.Errorf("connection for purpose %d: %w", h.Purpose, errVersion)
 	}
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
-	return greeting{Peer{Name: h.Name, Boot: h.Boot, Addr: addr}, purpose(h.Purpose), versionRange{h.Oldest, h.Newest}}, nil
+	return greeting{Peer{Name: h.Name, Boot: h.Boot, Addr: addr}, purpose(h.Purpose), versionRange{h.Oldest, h.Newest}, h.Enforces}, nil
 }
 
 // greet is the dialer's half: it says Hello and waits for the answer. Only that shows

@@ -82,6 +82,9 @@ func (t *Transport) place(l *link) (doomed []*quic.Conn, retired *link, err erro
 		return nil, nil, ErrOverloaded
 	}
 	p.boot, p.addr = l.peer.Boot, l.peer.Addr
+	if l.enforces {
+		t.enforcer.Store(new(l.peer.Name))
+	}
 	old := p.live[l.purpose]
 	if old != nil && t.keeps(old, l) {
 		retired = l

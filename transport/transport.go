@@ -56,6 +56,7 @@ type Transport struct {
 	book     atomic.Pointer[AddressBook]
 	namesake atomic.Pointer[namesakeError] // what the last refusal of our name said; nil once somebody lets us in
 	outdated atomic.Pointer[tooOldError]   // set once a peer has refused this build as too old
+	enforcer atomic.Pointer[string]        // the last peer that connected with Enforces; written under mu
 
 	rotating  sync.Mutex    // held by SetSecrets
 	rotations atomic.Uint64 // calls of SetSecrets so far

@@ -1,5 +1,5 @@
 // Package access applies the user's Authorize function to what package permit says about a request.
-// It logs and counts the refusals.
+// It logs and counts the refusals. On a node without Authorize, [Unchecked] takes its place.
 package access
 
 import (
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -101,11 +102,18 @@ func New(authorize func(Question) error, self transport.Identity, log *slog.Logg
 
 func (c *checker) Self() transport.Identity { return c.self }
 
-func (c *checker) Refusals() (counts [len(Actions)]uint64) {
+func (c *checker) Refusals() [len(Actions)]uint64 { return totals(&c.refused) }
+
+func totals(refused *[len(Actions)]counter) (counts [len(Actions)]uint64) {
 	for i := range counts {
-		counts[i] = c.refused[i].total.Load()
+		counts[i] = refused[i].total.Load()
 	}
 	return counts
+}
+
+// indexOf returns the place in Actions under which an action is counted.
+func indexOf(action permit.Action) int {
+	return max(slices.Index(Actions[:], action), 0)
 }
 
 // ask returns Authorize's reason and false if it refuses. The error's own method may panic too.
@@ -202,11 +210,7 @@ func (c *checker) Refuse(who transport.Identity, action permit.Action, reason st
 }
 
 func (c *checker) record(e *outcome.DeniedError) {
-	i := len(Actions) - 1
-	for i > 0 && Actions[i] != e.Action {
-		i--
-	}
-	total, due := c.refused[i].add()
+	total, due := c.refused[indexOf(e.Action)].add()
 	if !due {
 		return
 	}

@@ -10,67 +10,83 @@ type Peer struct {
 	// Callee is checked by the caller before it sends anything, because it will believe the answer.
 	// Gossip, from which it knows whom to ask, is not authenticated.
 	Callee Access
+
+	Exposes Exposure
 }
+
+// Exposure is what a node that cannot check a peer would share with it by a call or a stream.
+type Exposure uint8
+
+// The exposures. A gateway looks after its own streams, and a call that only settles an earlier
+// exchange of tasks exposes Nothing.
+const (
+	Nothing Exposure = iota
+	Log              // the leader takes commands; any other voter passes them on under the caller's name
+	State            // the callee's replica is read
+	Tasks            // the callee's tasks go to the caller, which runs them
+	Results          // the callee tells about the tasks of a queue
+)
 
 // peers lists every method and stream class of the transport.
 var peers = [...]struct {
 	name           string
 	kind           Kind // Queue: the request begins with the queue's name
 	caller, callee Action
+	exposes        Exposure
 }{
 	// Membership is open to every node.
-	{"gossip", Cluster, "", ""},
-	{"members/listing", Cluster, "", ""},
-	{"founding/genesis", Cluster, "", ""}, // bootstrap checks whom it learns a genesis from
-	{"rpc", Cluster, "", ""},              // each call is checked by its method
+	{"gossip", Cluster, "", "", Nothing},
+	{"members/listing", Cluster, "", "", Nothing},
+	{"founding/genesis", Cluster, "", "", Nothing}, // bootstrap checks whom it learns a genesis from
+	{"rpc", Cluster, "", "", Nothing},              // each call is checked by its method
 
 	// Every client needs to find the leader and the voters.
-	{"consensus/leader", Cluster, "", Vote},
-	{"consensus/next-leader", Cluster, "", Vote},
-	{"consensus/health", Cluster, "", Vote},
-	{"seats/seated", Cluster, "", Vote},
-	{"version/settled", Cluster, "", Vote},
-	{"version/level", Cluster, "", Vote},
+	{"consensus/leader", Cluster, "", Vote, Nothing},
+	{"consensus/next-leader", Cluster, "", Vote, Nothing},
+	{"consensus/health", Cluster, "", Vote, Nothing},
+	{"seats/seated", Cluster, "", Vote, Nothing},
+	{"version/settled", Cluster, "", Vote, Nothing},
+	{"version/level", Cluster, "", Vote, Nothing},
 
 	// These concern only the caller. Their handlers ignore its wish to vote if it may not.
-	{"seats/shortfall", Cluster, "", Vote},
-	{"seats/depart", Cluster, "", Vote},
-	{"seats/leave", Cluster, "", Vote},
+	{"seats/shortfall", Cluster, "", Vote, Nothing},
+	{"seats/depart", Cluster, "", Vote, Nothing},
+	{"seats/leave", Cluster, "", Vote, Nothing},
 
 	// The handlers of these check each command, query, watch, backup and snapshot.
-	{"command", Cluster, "", Vote},
-	{"watch", Cluster, "", Vote},
-	{"bulk", Cluster, "", Vote},
-	{"consensus/glance", Cluster, "", Vote},
+	{"command", Cluster, "", Vote, Log},
+	{"watch", Cluster, "", Vote, State},
+	{"bulk", Cluster, "", Vote, State},
+	{"consensus/glance", Cluster, "", Vote, State},
 
 	// A gateway checks each request that it forwards. Callers find it in the service catalogue, where
 	// a restricted node might register.
-	{"site", Cluster, "", Admin},
-	{"site/report", Cluster, "", Admin},
-	{"site/ping", Cluster, "", ""}, // only between gateways
+	{"site", Cluster, "", Admin, Nothing},
+	{"site/report", Cluster, "", Admin, Nothing},
+	{"site/ping", Cluster, "", "", Nothing}, // only between gateways
 
-	{"raft-ctl", Cluster, Vote, Vote},
-	{"raft-log", Cluster, Vote, Vote},
-	{"founding/prepare", Cluster, Vote, Vote},
-	{"founding/accept", Cluster, Vote, Vote},
-	{"founding/decided", Cluster, Vote, Vote},
-	{"seats/invite", Cluster, Vote, Vote},
+	{"raft-ctl", Cluster, Vote, Vote, Nothing},
+	{"raft-log", Cluster, Vote, Vote, Nothing},
+	{"founding/prepare", Cluster, Vote, Vote, Nothing},
+	{"founding/accept", Cluster, Vote, Vote, Nothing},
+	{"founding/decided", Cluster, Vote, Vote, Nothing},
+	{"seats/invite", Cluster, Vote, Vote, Nothing},
 
-	{"seats/order", Cluster, Admin, Vote},
-	{"version/finalize", Cluster, Admin, Vote},
-	{"node/status", Cluster, Monitor, ""},
+	{"seats/order", Cluster, Admin, Vote, Nothing},
+	{"version/finalize", Cluster, Admin, Vote, Nothing},
+	{"node/status", Cluster, Monitor, "", Nothing},
 
 	// The origin of a volatile task has submitted it, and a lender has claimed it.
-	{"workqueue/steal", Queue, Work, Write},
-	{"workqueue/done", Queue, Work, Write},
-	{"workqueue/wait", Queue, Read, Write},
-	{"workqueue/recall", Queue, Write, Work},
-	{"workqueue/feed", Queue, Read, Work}, // only a hint, which thieves pass on too
-	{"workqueue/row", Queue, Read, Read},
-	{"workqueue/borrow", Queue, Work, Work},
-	{"workqueue/renew", Queue, Work, Work},
-	{"workqueue/repay", Queue, Work, Work},
-	{"workqueue/spare", Queue, Work, Work},
+	{"workqueue/steal", Queue, Work, Write, Tasks},
+	{"workqueue/done", Queue, Work, Write, Nothing},
+	{"workqueue/wait", Queue, Read, Write, Results},
+	{"workqueue/recall", Queue, Write, Work, Nothing},
+	{"workqueue/feed", Queue, Read, Work, Nothing}, // only a hint, which thieves pass on too
+	{"workqueue/row", Queue, Read, Read, Results},
+	{"workqueue/borrow", Queue, Work, Work, Tasks},
+	{"workqueue/renew", Queue, Work, Work, Nothing},
+	{"workqueue/repay", Queue, Work, Work, Nothing},
+	{"workqueue/spare", Queue, Work, Work, Nothing},
 }
 
 // Call describes a call of a peer's method with its request, or a stream by the name of its class.
@@ -88,7 +104,7 @@ func Call(name string, req []byte) (Peer, error) {
 			}
 			queue = string(req[n : n+int(size)])
 		}
-		return Peer{Access{row.caller, row.kind, queue, false}, Access{row.callee, row.kind, queue, false}}, nil
+		return Peer{Access{row.caller, row.kind, queue, false}, Access{row.callee, row.kind, queue, false}, row.exposes}, nil
 	}
 	return Peer{}, ErrUnknown
 }

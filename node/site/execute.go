@@ -110,6 +110,9 @@ func (x *executor) handle(f frame) error {
 		if j != nil {
 			return invalid("request %d is already under way", f.id)
 		}
+		if err := x.g.lacksPolicy(); err != nil {
+			return err
+		}
 		f.body = bytes.Clone(f.body)
 		if err := x.start(f); err != nil {
 			x.fail(f.id, err)

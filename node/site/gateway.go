@@ -60,7 +60,8 @@ func gatewayOf(n *node.Node) *gateway {
 //
 // Every fault of cfg is a [*node.ConfigError], and so is a Site that differs from that of the
 // cluster's other gateways. With node.Config.Authorize, n needs the action admin, or the error is
-// [consensus.ErrDenied]. When the node is closed, the error is [consensus.ErrClosed].
+// [consensus.ErrDenied]. Without it, the gateway refuses all calls and logs why for as long as the
+// cluster's voters have a policy. When the node is closed, the error is [consensus.ErrClosed].
 func Serve(ctx context.Context, n *node.Node, cfg Config) error {
 	host := attach.Of(n)
 	if host == nil {
@@ -275,7 +276,7 @@ type Stats struct {
 
 	Forwarded  uint64 `json:"forwarded"`  // commands, reads and watches that it passed on for this site's nodes
 	Executed   uint64 `json:"executed"`   // those that it accepted from callers
-	Refused    uint64 `json:"refused"`    // those that Export or node.Config.Authorize does not allow
+	Refused    uint64 `json:"refused"`    // those that Export or node.Config.Authorize does not allow, and probes while the node lacks the policy
 	Overloaded uint64 `json:"overloaded"` // streams and requests beyond a limit
 	Malformed  uint64 `json:"malformed"`  // frames and requests that could not be decoded
 }

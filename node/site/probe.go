@@ -24,6 +24,9 @@ func (g *gateway) monitor() {
 		now := time.Now()
 		g.paths.review(now)
 		g.logChanges(reachable, now)
+		if err := g.host.Unchecked.Gateway(); err != nil {
+			g.warn("the gateway refuses all calls, because it cannot check permissions", "fix", err.Error())
+		}
 	}
 }
 
@@ -168,6 +171,9 @@ func (g *gateway) answerPing(context.Context, transport.Peer, []byte) ([]byte, e
 	if g.ctx.Err() != nil {
 		return nil, errStopped
 	}
+	if err := g.lacksPolicy(); err != nil {
+		return nil, err
+	}
 	return wire.Marshal(&pong{Genesis: g.genesis(), Serving: g.serving.Load()})
 }
 
@@ -184,6 +190,9 @@ func (g *gateway) report() (report, error) {
 		return report{}, errStopped
 	}
 	defer g.tasks.Done()
+	if err := g.lacksPolicy(); err != nil {
+		return report{}, err
+	}
 	r, now := report{Site: g.cfg.Site}, time.Now()
 	for name, s := range g.paths.summary(now) {
 		if name == g.cfg.Site { // it executes these calls itself

@@ -58,6 +58,9 @@ func (g *gateway) accept(ctx context.Context, c conn, serve func(context.Context
 		h, err = parseHello(f)
 	}
 	if err == nil {
+		err = g.lacksPolicy()
+	}
+	if err == nil {
 		err = serve(ctx, h)
 	}
 	if errors.Is(err, consensus.ErrInvalid) || errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrTooLarge) {
@@ -176,6 +179,9 @@ func (g *gateway) forward(ctx context.Context, site string, version int, near co
 		switch f.kind {
 		case frameCredit, frameCancel, frameRoute, frameUnroute:
 		case frameDo, frameQuery, frameWatch:
+			if err := g.lacksPolicy(); err != nil {
+				return err
+			}
 			if err := g.authorize(ctx, site, version, &f); err != nil {
 				f, _ = failure(f.id, err)
 				to = down
@@ -189,6 +195,16 @@ func (g *gateway) forward(ctx context.Context, site string, version int, near co
 			return nil
 		}
 	}
+}
+
+// lacksPolicy returns an error while the cluster has a policy and this node has none: callers would get
+// the gateway's permissions. It ends streams and fails probes, so that callers move to another gateway.
+func (g *gateway) lacksPolicy() error {
+	if err := g.host.Unchecked.Gateway(); err != nil {
+		g.stats.refused.Add(1)
+		return &reasonError{err.Error(), []error{ErrUnreachable}}
+	}
+	return nil
 }
 
 // authorize asks node.Config.Authorize whether the peer of ctx, or else this node, may send f to

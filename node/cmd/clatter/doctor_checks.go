@@ -65,6 +65,7 @@ func (e *examination) diagnose() []finding {
 	e.checkStrangers()
 	e.checkAgreement()
 	e.checkVersions()
+	e.checkPolicies()
 	if e.state != nil && !e.state.Stale {
 		e.checkCapacity()
 		e.checkWork()

@@ -23,7 +23,8 @@ type Host struct {
 	Transport *transport.Transport
 	Hooks     *hooks.Set
 	Logger    *slog.Logger
-	Access    access.Checker // nil without Config.Authorize
+	Access    access.Checker    // nil without Config.Authorize
+	Unchecked *access.Unchecked // nil with it
 
 	// Listen opens a second transport, by the same rules as the node's own. Its errors name the
 	// fields of node.Config. stop closes the transport.

@@ -37,6 +37,12 @@ const (
 	ReadyWait  = 900 * time.Millisecond
 )
 
+// The values of Details.Policy that are no digest.
+const (
+	PolicyNone = "none"     // Authorize is not set
+	PolicyFunc = "function" // it is a node.AuthorizeFunc
+)
+
 // Details is what a node knows beside its Status.
 type Details struct {
 	Time      time.Time `json:"time"` // by its wall clock
@@ -44,6 +50,9 @@ type Details struct {
 	Err       string    `json:"err,omitempty"`       // Status.Err
 	NotReady  string    `json:"not_ready,omitempty"` // the error of Ready
 	Strangers []string  `json:"strangers,omitempty"` // nodes of another cluster with the same name and secret
+
+	// Policy is PolicyNone, PolicyFunc or a digest of a node.Policy. The first two releases leave it out.
+	Policy string `json:"policy,omitempty"`
 }
 
 type progressKey struct{}

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/node/internal/operator"
+)
+
+// checkPolicies compares the Authorize of the nodes. It leaves out those that do not report theirs.
+func (e *examination) checkPolicies() {
+	nodes := map[string][]string{} // by policy
+	for _, v := range e.views {
+		if v.err == nil && v.Policy != "" {
+			nodes[v.Policy] = append(nodes[v.Policy], v.name)
+		}
+	}
+	without, custom := nodes[operator.PolicyNone], nodes[operator.PolicyFunc]
+	delete(nodes, operator.PolicyNone)
+	if len(nodes) == 0 {
+		return
+	}
+	e.checkMissingPolicies(without, slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(nodes))...))))
+
+	delete(nodes, operator.PolicyFunc)
+	if len(nodes) > 1 {
+		var groups []string
+		for digest, names := range nodes {
+			groups = append(groups, someNames(names)+" with "+digest)
+		}
+		slices.Sort(groups)
+		e.report(severityWarning, "policy_differs", "If a new policy is being rolled out, finish that. Otherwise give all nodes the same Config.Authorize, and restart them one at a time.",
+			"The nodes have %d different policies, so a permission depends on which node is asked: %s.", len(groups), strings.Join(groups[:min(len(groups), maxRepeats)], "; "))
+	}
+	if len(nodes) > 0 && len(custom) > 0 {
+		e.report(severityNote, "policy_function", "Check that the function allows the same as the node.Policy of the other nodes.",
+			"%s running with an AuthorizeFunc, which cannot be compared with the policy of the others.", namesAre(custom))
+	}
+}
+
+func (e *examination) checkMissingPolicies(without, with []string) {
+	const action = "Give every node the same Config.Authorize, and restart them one at a time. An agent cannot have a policy: "
+	replicas := e.names(func(m member) bool { return slices.Contains(without, m.Name) && (m.votes() || m.Role == roleStandby) })
+	if len(replicas) > 0 {
+		e.report(severityError, "policy_missing", action+"let nodes that have one vote instead.",
+			"%s voting or a standby without the policy of %s. While such a node leads, no permission is checked.", namesAre(replicas), someNames(with))
+	}
+	if others := slices.DeleteFunc(without, func(name string) bool { return slices.Contains(replicas, name) }); len(others) > 0 {
+		e.report(severityWarning, "policy_missing", action+"run gateways in nodes that have one.",
+			"%s running without the policy of %s. Where voters have a policy, such a node is no gateway and shares tasks only with voters.", namesAre(others), someNames(with))
+	}
+}

@@ -1,0 +1,133 @@
+package site_test
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/sitetest"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/node/service"
+	"github.com/clatter-go/clatter/node/site"
+)
+
+// n0 is the only voter, n1 may be a gateway, and n2 is a tenant.
+var tenants = node.Policy{
+	{Nodes: []string{"n0"}, Vote: true},
+	{Nodes: []string{"n1"}, Admin: true},
+	{Nodes: []string{"n2"}, Write: []string{"shared/"}, Sites: []string{"nyc"}},
+	{Nodes: []string{"n2"}, Read: []string{site.MirrorPrefix}},
+}
+
+// oneVoter makes n0 the only voter, and may give all nodes the policy.
+func oneVoter(withPolicy bool) nodetest.Option {
+	return nodetest.Configure(func(i int, c *node.Config) {
+		c.Voters, c.Expect, c.NonVoter = 1, 0, i > 0
+		if i == 0 {
+			c.Expect, c.FoundAlone = 1, true
+		}
+		if withPolicy {
+			c.Authorize = tenants
+		}
+	})
+}
+
+func TestAGatewayWithoutThePolicyServesOnlyWhileTheClusterHasNone(t *testing.T) {
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		var log logtest.Buffer
+		fra := f.Add("fra", 3, 0, sitetest.Everything, oneVoter(false),
+			nodetest.Configure(func(_ int, c *node.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) }))
+		nyc := f.Add("nyc", 1, 1, sitetest.Everything)
+		fra.StartGateway(1)
+		put := func(from *site.Sites, to, key string) error {
+			return errOf(from.At(to).KV("").Put(within(t, 15*time.Second), key, nil))
+		}
+		require.NoError(t, put(fra.Sites(2), "nyc", "private/k"))
+		require.NoError(t, put(fra.Sites(2), "fra", "private/k"))
+
+		fra.Reconfigure(0, func(c *node.Config) { c.Authorize = tenants })
+		fra.Crash(0)
+		fra.Restart(0)
+		require.ErrorIs(t, errOf(fra.Node(2).KV("").Put(within(t, time.Minute), "private/k", nil)), consensus.ErrDenied)
+		time.Sleep(5 * time.Second)
+		require.ErrorContains(t, put(fra.Sites(2), "nyc", "private/k"), "give n1 the same Config.Authorize")
+		require.ErrorIs(t, put(fra.Sites(2), "fra", "private/k"), site.ErrUnreachable)
+		require.ErrorIs(t, put(nyc.Sites(0), "fra", "private/k"), site.ErrUnreachable)
+		require.Contains(t, log.String(), "the gateway refuses all calls")
+
+		fra.StartGateway(0)
+		require.NoError(t, put(fra.Sites(2), "nyc", "shared/k"))
+		require.ErrorIs(t, put(fra.Sites(2), "nyc", "private/k"), consensus.ErrDenied)
+		require.NoError(t, put(nyc.Sites(0), "fra", "private/k"))
+
+		fra.Reconfigure(0, func(c *node.Config) { c.Authorize = nil })
+		fra.Crash(0)
+		fra.Restart(0)
+		require.NoError(t, put(fra.Sites(2), "nyc", "private/k"))
+	})
+}
+
+func TestAnotherSiteCannotRegisterGateways(t *testing.T) {
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra := f.Add("fra", 1, 1, site.Export{})
+		f.Add("nyc", 1, 1, sitetest.Everything)
+		keys := fra.Sites(0).At("nyc").KV(service.Prefix)
+		require.ErrorIs(t, errOf(keys.Put(within(t, time.Minute), site.GatewayService+"/n7/x", nil)), site.ErrNotExported)
+	})
+}
+
+func TestAMirrorRunsUnderARoleForItsLocalPrefix(t *testing.T) {
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra := f.Add("fra", 3, 1, site.Export{}, oneVoter(true))
+		nyc := f.Add("nyc", 1, 1, sitetest.Everything)
+		ctx, stop := context.WithCancel(within(t, time.Minute))
+		must(nyc.Node(0).KV("").Put(ctx, "shared/k", nil))(t)
+		remote, ended := fra.Sites(2).At("nyc"), make(chan error)
+		require.ErrorIs(t, remote.Mirror(ctx, "shared/", "private/"), consensus.ErrDenied)
+		go func() { ended <- remote.Mirror(ctx, "shared/", "shared/nyc/") }()
+		time.Sleep(10 * time.Second)
+		copied := errOf(fra.Node(2).KV("").Get(ctx, "shared/nyc/k"))
+		stop()
+		require.NoError(t, <-ended)
+		require.NoError(t, copied)
+	})
+}
+
+func TestADeadlockNamesOnlyTheLocksThatItsCallerMayRead(t *testing.T) {
+	for name, export := range map[string]site.Export{"at home": {}, "not exported": {Write: []string{"shared/"}}, "not in the role": sitetest.Everything} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, f *sitetest.Federation) {
+				fra := f.Add("fra", 3, 1, site.Export{}, oneVoter(name != "not exported"))
+				owner, mutex := fra.Node(0), fra.Node(2).Mutex
+				if name != "at home" {
+					owner, mutex = f.Add("nyc", 1, 1, export).Node(0), fra.Sites(2).At("nyc").Mutex
+				}
+				ctx := within(t, time.Minute)
+				mine := must(mutex("shared/a").Lock(ctx))(t)
+				// The owner holds shared/b and waits for private/c, under which it waits for shared/a.
+				for _, pair := range [][2]string{{"private/c", "shared/a"}, {"shared/b", "private/c"}} {
+					go func() {
+						_ = owner.Mutex(pair[0]).Do(ctx, func(ctx context.Context, _ *lock.Hold) error { // it ends with the test
+							return errOf(owner.Mutex(pair[1]).Lock(ctx, lock.WithOwner("label of "+pair[1])))
+						})
+					}()
+					time.Sleep(time.Second)
+				}
+				var deadlock *lock.DeadlockError
+				require.ErrorAs(t, errOf(mutex("shared/b").Lock(mine.Context())), &deadlock)
+				var seen []string
+				for _, e := range deadlock.Cycle {
+					seen = append(seen, e.Lock+":"+e.Waiter.Label)
+				}
+				require.Equal(t, []string{"shared/b:", "(hidden):", "shared/a:label of shared/a"}, seen)
+			})
+		})
+	}
+}
