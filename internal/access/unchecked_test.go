@@ -31,11 +31,21 @@ func movesVolatile(ctx context.Context, from, to *node.Node, name string) bool {
 		func() error { return errOf(openQueue(from, name, cfg).Wait(brief, id)) }) == nil
 }
 
+// policyOnOneVoter takes the policy from the voters n1 and n2.
+var policyOnOneVoter = nodetest.Configure(func(i int, c *node.Config) {
+	if i == 1 || i == 2 {
+		c.Authorize = nil
+	} else if i >= app {
+		c.NonVoter, c.Expect = true, 0
+	}
+})
+
 func TestANodeWithoutThePolicySharesTasksOnlyWithVoters(t *testing.T) {
 	var log lockedLog
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		n, peer := c.Node(unguarded), c.Node(app)
-		require.NoError(t, n.Ready(ctx))
+		require.NoError(t, c.Node(0).Admin().Transfer(ctx, "n0"))
+		_ = requireDenied(t, errOf(n.KV("").Put(ctx, "other/k", nil)), "put")
 		assert.Nil(t, n.Activity().Denied)
 		assert.True(t, movesVolatile(ctx, n, c.Node(0), "app/voter"))
 		assert.False(t, movesVolatile(ctx, n, peer, "app/given"))
@@ -47,18 +57,10 @@ func TestANodeWithoutThePolicySharesTasksOnlyWithVoters(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		assert.False(t, movesVolatile(ctx, n, peer, "app/cut"), "the policy was forgotten with the voters")
 
-		for i := range 3 {
-			c.Reconfigure(i, func(c *node.Config) { c.Authorize = nil })
-		}
-		c.Restart(0, 1, 2)
+		c.Restart(1, 2) // which have no policy
 		require.NoError(t, errOf(n.KV("").Put(ctx, "other/k", nil)))
 		assert.True(t, movesVolatile(ctx, n, peer, "app/off"))
-	}, logTo(&log), nodetest.Configure(func(i int, c *node.Config) {
-		c.NonVoter = i >= app
-		if c.NonVoter {
-			c.Expect = 0
-		}
-	}))
+	}, logTo(&log), policyOnOneVoter)
 }
 
 func TestAFollowerWithoutThePolicyServesNoState(t *testing.T) {
@@ -88,15 +90,7 @@ func TestAFollowerWithoutThePolicyServesNoState(t *testing.T) {
 		require.NoError(t, c.Node(0).Admin().Transfer(ctx, "n1"))
 		require.NoError(t, errOf(n.KV("").Put(ctx, "app/k", nil)))
 		assert.NotZero(t, log.count("this node leads without a policy"))
-	}, logTo(&log), nodetest.Configure(func(i int, c *node.Config) {
-		if i == 1 || i == 2 {
-			c.Authorize = nil
-		}
-		c.NonVoter = i >= app
-		if c.NonVoter {
-			c.Expect = 0
-		}
-	}))
+	}, logTo(&log), policyOnOneVoter)
 }
 
 func TestAWorkerWithoutThePolicyLendsNoDurableTasks(t *testing.T) {

@@ -9,7 +9,7 @@ const Hidden = "(hidden)"
 // that its request did not: the locks, elections and semaphores of the cycle. A hidden one also loses
 // the labels, values and tokens of its waiter and holder. r itself is not changed.
 func Redact(r *machine.Result, visible func(name string) bool) *machine.Result {
-	if r == nil || r.Code != machine.Deadlock {
+	if r.Code != machine.Deadlock {
 		return r
 	}
 	var cycle machine.Cycle

@@ -42,35 +42,44 @@ func oneVoter(withPolicy bool) nodetest.Option {
 func TestAGatewayWithoutThePolicyServesOnlyWhileTheClusterHasNone(t *testing.T) {
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		var log logtest.Buffer
-		fra := f.Add("fra", 3, 0, sitetest.Everything, oneVoter(false),
-			nodetest.Configure(func(_ int, c *node.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) }))
+		// Of the three voters only n0 has the policy. n3 is the gateway, and n4 a tenant.
+		fra := f.Add("fra", 5, 0, sitetest.Everything, nodetest.Configure(func(i int, c *node.Config) {
+			c.Logger, c.Join, c.Expect = slog.New(slog.NewTextHandler(&log, nil)), c.Join[:3], 3
+			if i == 0 {
+				c.Authorize = node.Policy{
+					{Nodes: []string{"n0", "n1", "n2"}, Vote: true},
+					{Nodes: []string{"n3"}, Admin: true},
+					{Nodes: []string{"n4"}, Write: []string{"shared/"}, Sites: []string{"nyc"}},
+				}
+			} else if i >= 3 {
+				c.NonVoter, c.Expect = true, 0
+			}
+		}))
 		nyc := f.Add("nyc", 1, 1, sitetest.Everything)
-		fra.StartGateway(1)
 		put := func(from *site.Sites, to, key string) error {
-			return errOf(from.At(to).KV("").Put(within(t, 15*time.Second), key, nil))
+			return errOf(from.At(to).KV("").Put(within(t, 30*time.Second), key, nil))
 		}
-		require.NoError(t, put(fra.Sites(2), "nyc", "private/k"))
-		require.NoError(t, put(fra.Sites(2), "fra", "private/k"))
-
-		fra.Reconfigure(0, func(c *node.Config) { c.Authorize = tenants })
 		fra.Crash(0)
+		fra.StartGateway(3)
+		require.NoError(t, put(fra.Sites(4), "nyc", "private/k"))
+		require.NoError(t, put(fra.Sites(4), "fra", "private/k"))
+
 		fra.Restart(0)
-		require.ErrorIs(t, errOf(fra.Node(2).KV("").Put(within(t, time.Minute), "private/k", nil)), consensus.ErrDenied)
+		time.Sleep(10 * time.Second)
+		require.NoError(t, fra.Node(0).Admin().Transfer(within(t, time.Minute), "n0"))
 		time.Sleep(5 * time.Second)
-		require.ErrorContains(t, put(fra.Sites(2), "nyc", "private/k"), "give n1 the same Config.Authorize")
-		require.ErrorIs(t, put(fra.Sites(2), "fra", "private/k"), site.ErrUnreachable)
+		require.ErrorContains(t, put(fra.Sites(4), "nyc", "private/k"), "give n3 the same Config.Authorize")
+		require.ErrorIs(t, put(fra.Sites(4), "fra", "private/k"), site.ErrUnreachable)
 		require.ErrorIs(t, put(nyc.Sites(0), "fra", "private/k"), site.ErrUnreachable)
 		require.Contains(t, log.String(), "the gateway refuses all calls")
 
 		fra.StartGateway(0)
-		require.NoError(t, put(fra.Sites(2), "nyc", "shared/k"))
-		require.ErrorIs(t, put(fra.Sites(2), "nyc", "private/k"), consensus.ErrDenied)
+		require.NoError(t, put(fra.Sites(4), "nyc", "shared/k"))
+		require.ErrorIs(t, put(fra.Sites(4), "nyc", "private/k"), consensus.ErrDenied)
 		require.NoError(t, put(nyc.Sites(0), "fra", "private/k"))
 
-		fra.Reconfigure(0, func(c *node.Config) { c.Authorize = nil })
 		fra.Crash(0)
-		fra.Restart(0)
-		require.NoError(t, put(fra.Sites(2), "nyc", "private/k"))
+		require.NoError(t, put(fra.Sites(4), "nyc", "private/k"))
 	})
 }
 

@@ -99,7 +99,7 @@ func (t *sinks) add(s protocol.Sink) {
 func (v *Voter) answer(out *machine.Outcome, touched *sinks) {
 	if out.Stamp.Proposer == v.proposer {
 		for i, p := range v.waiting.take(out.Stamp.Number) {
-			p.Sink.Answer(p.ID, protocol.Answered, &out.Answers[i].Result)
+			p.Sink.Answer(p.ID, protocol.Answered, redactFor(p.Sink, &out.Answers[i].Result))
 			touched.add(p.Sink)
 		}
 	}

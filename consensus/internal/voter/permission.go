@@ -175,12 +175,12 @@ func (v *Voter) restrictOwn(batch []protocol.Proposal) []protocol.Proposal {
 	return batch
 }
 
-// redact returns an answer without the names that the node may not read. The caller does not hold v.mu.
-func (g *guard) redact(r *machine.Result) *machine.Result {
-	if g == nil {
-		return r
+// redactFor returns an answer without the names that its receiver may not read. v.mu is not held.
+func redactFor(to protocol.Sink, r *machine.Result) *machine.Result {
+	if c, remote := to.(*caller); remote && c.guard != nil {
+		return permit.Redact(r, c.guard.seesLock)
 	}
-	return permit.Redact(r, g.seesLock)
+	return r
 }
 
 // seesLock reports whether the node may read a name of a deadlock. That does not say which kind the
