@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -65,6 +66,7 @@ func TestOnlyAManagerShortensTheRetentionOfFinishedTasks(t *testing.T) {
 				require.NoError(t, whileRunning(ctx, func(ctx context.Context) error { return worker.Handle(ctx, succeed, workqueue.Workers{}) },
 					func() error { return errOf(q.Wait(ctx, id)) }))
 				time.Sleep(3 * time.Second)
+				synctest.Wait()
 				stats := must(q.Stats(ctx))
 				assert.Equal(t, []int{2, 1}, []int{stats.Done, stats.Dead}, "%v and %v", done, dead)
 				assert.Equal(t, []time.Duration{month, month}, []time.Duration{stats.Settings.Retention, stats.Settings.DeadRetention})
@@ -73,6 +75,7 @@ func TestOnlyAManagerShortensTheRetentionOfFinishedTasks(t *testing.T) {
 
 				must(openQueue(c.Node(1), "app/q", short).Submit(ctx, 4))
 				time.Sleep(3 * time.Second)
+				synctest.Wait()
 				stats = must(q.Stats(ctx))
 				assert.Zero(t, stats.Done+stats.Dead)
 			}, logTo(&log), nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = finalize }))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -55,6 +56,7 @@ func TestANodeWithoutThePolicySharesTasksOnlyWithVoters(t *testing.T) {
 
 		c.Crash(0, 1, 2)
 		time.Sleep(30 * time.Second)
+		synctest.Wait()
 		assert.False(t, movesVolatile(ctx, n, peer, "app/cut"), "the policy was forgotten with the voters")
 
 		c.Restart(1, 2) // which have no policy
