@@ -149,7 +149,7 @@ func TestVersion1CancelsATaskOfAnyQueue(t *testing.T) {
 
 // constants returns the values of the state machine's constants of one type.
 func constants(t *testing.T, typ string) (values []uint8) {
-	files, err := filepath.Glob("../machine/*.go")
+	files, err := filepath.Glob("../command/*.go")
 	require.NoError(t, err)
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
