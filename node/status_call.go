@@ -19,6 +19,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		var answer struct {
 			Raft Status `json:"raft"`
 			operator.Details
+			operator.Network
 		}
 		if string(req) == operator.CheckReady {
 			ctx, cancel := context.WithTimeout(ctx, operator.ReadyWait)
@@ -32,6 +33,10 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		if answer.Raft.Err != nil {
 			answer.Err = answer.Raft.Err.Error()
 		}
+		for _, addr := range n.members.Foreign() {
+			answer.Refused = append(answer.Refused, addr.String())
+		}
+		_, answer.SocketShortage = n.wire.Shortages()
 		return json.Marshal(&answer)
 	})
 }

@@ -163,6 +163,7 @@ func (t *Transport) readsOn(err error) bool {
 		return false
 	}
 	t.seen.deaf.Add(1)
+	t.noteShortage(err)
 	time.Sleep(readPause)
 	return true
 }
@@ -179,6 +180,7 @@ func (t *Transport) writeQUIC(c net.PacketConn, b []byte, to net.Addr) (int, err
 // ends the connection for it, with all streams and calls, although the system may only be short of
 // buffers, or the network be back in a second. If it is not, the connection ends by its idle time.
 func (t *Transport) lost(b []byte, err error) bool {
+	t.noteShortage(err)
 	switch {
 	// A long header is of a handshake: who dials learns at once that there is no way.
 	case err == nil || len(b) == 0 || b[0] >= 0x80:

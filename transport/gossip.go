@@ -33,6 +33,8 @@ type gossip struct {
 	packets chan Packet
 	conns   chan net.Conn
 	buf     sync.Pool // of *[]byte, for sealed packets
+
+	shortages shortages // of the socket, which gossip shares with QUIC
 }
 
 func (g *gossip) start(s *seal.Sealer, name string) {
@@ -90,6 +92,7 @@ func (t *Transport) WritePacket(b []byte, to netip.AddrPort, name string) error 
 	defer t.gossip.buf.Put(buf)
 	*buf = t.gossip.sealer.Seal((*buf)[:0], b, name)
 	_, err := t.cfg.Conn.WriteTo(*buf, addr)
+	t.noteShortage(err)
 	return localWrite(err, addr)
 }
 
