@@ -156,6 +156,26 @@ func TestLocksOvertakeTasksWhichStillRunOnce(t *testing.T) {
 	})
 }
 
+func TestWritesThatWaitAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, nodes := slowCluster(t)
+		cluster.SetLinks(slowLink)
+		n := nodes["leader"]
+		var wg sync.WaitGroup
+		wg.Go(func() { putAll(t, n, 256<<10) })
+		time.Sleep(300 * time.Millisecond)
+		during, err := n.Status(t.Context())
+		require.NoError(t, err)
+		wg.Wait()
+		after, err := n.Status(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, 10, during.HeldWrites, "of 12, one is in the log and one in the leader's queue")
+		require.Equal(t, 1, during.QueuedWrites)
+		require.Zero(t, after.HeldWrites)
+		require.EqualValues(t, 10, after.HeldWritesTotal)
+	})
+}
+
 func TestAnUnlockStaysBehindTheWritesThatItsHoldGuards(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {

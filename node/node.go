@@ -347,6 +347,14 @@ type Status struct {
 	// Lag is, on the leader, how many entries each other voter has yet to get.
 	Lag map[string]uint64 `json:"lag,omitempty"`
 
+	// HeldWrites is how many writes and task commands this node holds back because the cluster is
+	// behind, and HeldWritesTotal how many it has ever held back.
+	HeldWrites      int    `json:"held_writes"`
+	HeldWritesTotal uint64 `json:"held_writes_total"`
+
+	// QueuedWrites is, on the leader, how many of them wait there for room in the log.
+	QueuedWrites int `json:"queued_writes"`
+
 	// DiskFull says that what is to be written waits for space on the disk of this node, or that a
 	// snapshot found none within the last seconds. All goes on by itself once there is space.
 	DiskFull bool `json:"disk_full"`

@@ -37,6 +37,14 @@ type Status struct {
 	Hash    uint64            // of the state after it: equal on all replicas (R1)
 	Lag     map[string]uint64 // at the leader: entries that each follower in touch lacks
 
+	// HeldWrites is how many writes and task commands this node holds back because the cluster is
+	// behind, and HeldWritesTotal how many it has ever held back.
+	HeldWrites      int
+	HeldWritesTotal uint64
+
+	// QueuedWrites is, on the leader, how many of them wait there for room in the log.
+	QueuedWrites int
+
 	// DiskFull says that what is to be written waits for space on the disk of this node, or that a
 	// snapshot found none within the last seconds.
 	DiskFull bool
@@ -70,8 +78,11 @@ func (e *Engine) Status() Status {
 	}
 	if v := e.replica(); v != nil {
 		s.Applied, s.Hash = v.State()
+		s.QueuedWrites = v.QueuedWrites()
 		s.MissingStandbys = v.MissingStandbys()
 	}
+	held := e.driver.Backlog()
+	s.HeldWrites, s.HeldWritesTotal = held.Calls, held.Total
 	return s
 }
 
