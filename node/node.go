@@ -247,7 +247,7 @@ func (n *Node) barred(in bool, strangers []string) error {
 		return n.refusedBy(others)
 	}
 	if len(strangers) > 0 {
-		return fmt.Errorf("%w of %s: start with an empty Dir to join them", ErrClusterConflict, strings.Join(strangers, ", "))
+		return fmt.Errorf("%w of %s: check Dir, Join and Cluster, keep the directory, and run 'clatter doctor'", ErrClusterConflict, strings.Join(strangers, ", "))
 	}
 	return nil
 }

@@ -29,6 +29,9 @@ type Report struct {
 	Err     string                     `json:"err,omitempty"` // Status.Err
 	Members Excerpt[membership.Member] `json:"members"`       // by name, 1000 at most
 	State   *State                     `json:"state"`         // nil if no node that has it could be asked
+
+	// SocketShortages counts the reads and writes of this node's UDP socket that failed for lack of memory or buffers.
+	SocketShortages uint64 `json:"socket_shortages,omitempty"`
 }
 
 // State is what the whole cluster shares. Sums of times are in cluster time, which stands
@@ -102,6 +105,7 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 	if status.Err != nil {
 		r.Err = status.Err.Error()
 	}
+	r.SocketShortages, _ = n.wire.Shortages()
 	members := slices.Collect(n.Members())
 	r.Members = Excerpt[membership.Member]{len(members), len(members), members[:min(len(members), maxMembers)]}
 	if err != nil {
