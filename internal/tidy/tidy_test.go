@@ -90,7 +90,7 @@ var floors = map[string][]string{
 	"node/internal/ledger":                {"internal/machine", "consensus/observe", "consensus/session", "workqueue"},
 	"node/internal/sitetest":              {"consensus", "node/nodetest", "node/site"},
 	"node/site":                           {"node/internal/series", "internal/machine", "internal/outcome", "internal/wire", "transport", "membership", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue", "node", "node/internal/attach", "node/internal/ledger", "node/service"},
-	"node/service/dns":                    {"consensus", "node/service"},
+	"node/service/dns":                    {"internal/vfs", "consensus", "node/service"},
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
 	"node/cmd/clatter":                    {"node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "internal/machine", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},

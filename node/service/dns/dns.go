@@ -22,8 +22,8 @@ import (
 )
 
 // Serve answers questions on udp and tcp until ctx ends, and then returns nil. Either may be nil,
-// but clients need TCP for answers that do not fit a datagram. Serve closes both. If one of them
-// fails, it stops and returns that error.
+// but clients need TCP for answers that do not fit a datagram. Serve closes both. It waits out a
+// shortage of file descriptors or memory. After any other error of a socket, it stops and returns that.
 //
 // Anyone who reaches the sockets can list the addresses of a service, so bind them to loopback
 // or to a private network.
@@ -33,11 +33,11 @@ func Serve(ctx context.Context, c *service.Catalog, udp net.PacketConn, tcp net.
 	var servers []*dns.Server
 	if udp != nil {
 		defer func() { _ = udp.Close() }() // Shutdown has usually closed it
-		servers = append(servers, &dns.Server{PacketConn: udp, UDPSize: maxDatagram, Handler: handler{ctx, c, true}})
+		servers = append(servers, &dns.Server{PacketConn: udp, UDPSize: maxDatagram, Handler: handler{ctx, c, true}, DecorateReader: retryReads(ctx)})
 	}
 	if tcp != nil {
 		defer func() { _ = tcp.Close() }() // likewise
-		servers = append(servers, &dns.Server{Listener: tcp, Handler: handler{ctx, c, false}})
+		servers = append(servers, &dns.Server{Listener: retryingListener{tcp, ctx}, Handler: handler{ctx, c, false}})
 	}
 	if c == nil || len(servers) == 0 {
 		return fmt.Errorf("serve DNS: %w: it needs a catalogue and at least one socket", consensus.ErrInvalid)
