@@ -341,7 +341,7 @@ func (f *Bootstrapper) find(ctx context.Context) bool {
 func (f *Bootstrapper) call(ctx context.Context, to, method string, req []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout)
 	defer cancel()
-	return f.cfg.Transport.CallIf(ctx, to, method, req, f.cfg.RequireVote)
+	return f.cfg.Transport.CallIf(ctx, to, method, req, config.RequireVote(f.cfg))
 }
 
 // propose is one round of both phases. It reports whether there is a decision.

@@ -195,7 +195,7 @@ type Roster interface {
 }
 
 // Check sets the defaults, and rejects settings that can never work.
-func (c *Config) Check() error {
+func Check(c *Config) error {
 	if c.Voters == 0 {
 		c.Voters = DefaultVoters
 	}
@@ -255,8 +255,8 @@ type Retention struct {
 	Keep int64
 }
 
-// Retention returns Retain with the defaults in place of zeros.
-func (c *Config) Retention() Retention {
+// RetentionOf returns c.Retain with the defaults in place of zeros.
+func RetentionOf(c *Config) Retention {
 	r := c.Retain
 	d := Retention{Entries: 10_000, Snapshot: 64 << 20, Trail: 32 << 20, Keep: 256 << 20}
 	if c.Dir == "" {
@@ -280,6 +280,6 @@ func (c *Config) Retention() Retention {
 // fixed bound a restore that brings n bytes would have the state written n/Keep times while it
 // grows. So each one is at least half as large again as the one before, and all of them
 // together are about three times as large as the last.
-func (r Retention) SnapshotDue(entries int, grown, size int64, rested bool) bool {
+func SnapshotDue(r Retention, entries int, grown, size int64, rested bool) bool {
 	return rested && (entries >= r.Entries || grown >= r.Snapshot) || grown >= max(r.Keep, size/2)
 }

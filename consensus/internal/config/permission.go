@@ -8,10 +8,12 @@ import (
 	"github.com/clatter-go/clatter/transport"
 )
 
-// RequireVote is an allow function of Transport.CallIf. It passes only a peer that may vote.
-func (c *Config) RequireVote(ctx context.Context, p transport.Peer) error {
-	if who, _ := transport.IdentityOf(ctx); c.Access != nil && !c.Access.Allows(who, permit.Vote) {
-		return errors.New(p.Name + " has no permission to vote")
+// RequireVote returns an allow function for Transport.CallIf. It passes only a peer that may vote.
+func RequireVote(c *Config) func(context.Context, transport.Peer) error {
+	return func(ctx context.Context, p transport.Peer) error {
+		if who, _ := transport.IdentityOf(ctx); c.Access != nil && !c.Access.Allows(who, permit.Vote) {
+			return errors.New(p.Name + " has no permission to vote")
+		}
+		return nil
 	}
-	return nil
 }

@@ -39,7 +39,7 @@ func (vs *Versions) Learn(v int) bool {
 // at its version.
 func (vs *Versions) NoteOlderMembers(members []Peer) {
 	next := vs.next()
-	if slices.ContainsFunc(members, func(p Peer) bool { return p.Outdated(next) || p.FinalizeAfter < 0 }) {
+	if slices.ContainsFunc(members, func(p Peer) bool { return Outdated(p.Announcement, next) || p.FinalizeAfter < 0 }) {
 		vs.Fresh.Store(false)
 	}
 }
@@ -49,8 +49,8 @@ func (vs *Versions) NoteOlderMembers(members []Peer) {
 func (vs *Versions) Target(members []Peer) int {
 	to := vs.Level
 	for _, p := range members {
-		if p.Outdated(to) {
-			to = p.Level()
+		if Outdated(p.Announcement, to) {
+			to = LevelOf(p.Announcement)
 		}
 	}
 	return max(to, vs.next())
@@ -60,19 +60,19 @@ func (vs *Versions) Target(members []Peer) int {
 func (vs *Versions) next() int { return min(max(vs.Cluster(), version.First)+1, vs.Level) }
 
 // VersionGrace is how long gossip may take to describe a node that has just started.
-func (p Pace) VersionGrace() time.Duration { return max(3*time.Second, 5*p.ElectionTimeout()) }
+func VersionGrace(p Pace) time.Duration { return max(3*time.Second, 5*p.ElectionTimeout()) }
 
-// Level returns the node's build level, or 0 if it has not announced itself yet. The first release
+// LevelOf returns a node's build level, or 0 if it has not announced itself yet. The first release
 // announces a Raft ID but no level.
-func (a *Announcement) Level() int {
+func LevelOf(a Announcement) int {
 	if a.BuildLevel == 0 && a.RaftID != 0 {
 		return version.First
 	}
 	return int(a.BuildLevel)
 }
 
-// Outdated reports whether the node is known not to support cluster version v.
-func (a *Announcement) Outdated(v int) bool { return a.Level() != 0 && a.Level() < v }
+// Outdated reports whether a node is known not to support cluster version v.
+func Outdated(a Announcement, v int) bool { return LevelOf(a) != 0 && LevelOf(a) < v }
 
 // Blockers returns the nodes that keep the cluster below version to, by name: living members that
 // do not support it, and Raft members that are down, since they may return with an older build.
@@ -80,7 +80,7 @@ func (a *Announcement) Outdated(v int) bool { return a.Level() != 0 && a.Level()
 func Blockers(to int, members []Peer, seats []machine.Seat, holds bool) []outcome.Blocker {
 	var all []outcome.Blocker
 	for _, p := range members {
-		switch level := p.Level(); {
+		switch level := LevelOf(p.Announcement); {
 		case level == 0:
 			all = append(all, outcome.Blocker{Node: p.Name, BuildLevel: 0, Reason: "is still starting"})
 		case level < to:

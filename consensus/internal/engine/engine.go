@@ -67,7 +67,7 @@ type Engine struct {
 // a *[outcome.DamagedError] here, with its file and offset, and is never served from.
 func Start(ctx context.Context, cfg config.Config) (*Engine, error) {
 	votersSetting := cfg.Voters
-	if err := cfg.Check(); err != nil {
+	if err := config.Check(&cfg); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {

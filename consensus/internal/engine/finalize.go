@@ -17,7 +17,7 @@ import (
 
 // askLeaderAboutVersion sends one request to the leader, or has local answer it if this node leads.
 func (e *Engine) askLeaderAboutVersion(ctx context.Context, method string, local func(context.Context, transport.Peer, []byte) ([]byte, error)) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.cfg.Pace.VersionGrace())
+	ctx, cancel := context.WithTimeout(ctx, config.VersionGrace(e.cfg.Pace))
 	defer cancel()
 	req := e.seatRequest(uint64(e.versions.Level))
 	if _, leader, _ := e.hint.Read(); leader != "" && leader != e.cfg.Name {
@@ -33,7 +33,7 @@ func (e *Engine) settleVersion(ctx context.Context) error {
 		return nil
 	}
 	// Bounded, because a node that reaches the leader only through a relay is ready too.
-	limit := time.Now().Add(e.cfg.Pace.VersionGrace())
+	limit := time.Now().Add(config.VersionGrace(e.cfg.Pace))
 	for e.versions.Fresh.Load() && e.versions.Cluster() < e.versions.Level && time.Now().Before(limit) {
 		_, err := e.askLeaderAboutVersion(ctx, voter.MethodSettled, e.server.AnswerSettled)
 		if err == nil || voter.RemoteCode(err) == transport.NotFound || mailbox.Sleep(ctx, e.cfg.Pace.Tick) != nil {
@@ -59,7 +59,7 @@ func (e *Engine) Finalize(ctx context.Context) error {
 	defer context.AfterFunc(e.ctx, func() { cancel(outcome.ErrClosed) })()
 	var (
 		to       = e.versions.Level
-		limit    = time.Now().Add(e.cfg.Pace.VersionGrace())
+		limit    = time.Now().Add(config.VersionGrace(e.cfg.Pace))
 		refusal  *outcome.VersionError
 		proposed bool // some request may have reached the log
 	)

@@ -68,7 +68,7 @@ func (e *Engine) announceVersion(a *config.Announcement) {
 func (e *Engine) buildLevels() map[string]int {
 	levels := map[string]int{}
 	for _, p := range e.members() {
-		if level := p.Level(); level != 0 {
+		if level := config.LevelOf(p.Announcement); level != 0 {
 			levels[p.Name] = level
 		}
 	}

@@ -30,8 +30,8 @@ type Subscription interface {
 	Close()
 }
 
-// Size returns the bytes of the event's name and body.
-func (u *Update) Size() int { return len(u.Event.Name) + len(u.Event.Body) }
+// UpdateSize returns the bytes of the event's name and body.
+func UpdateSize(u *Update) int { return len(u.Event.Name) + len(u.Event.Body) }
 
 // WatchWindow is how many batches of a watch may be in flight or waiting for the watcher. With two,
 // the next one travels while the first is processed.

@@ -149,7 +149,7 @@ func (v *Voter) outlook() (*voters.View, uint64) {
 	peers := cfg.Roster.Peers()
 	for _, p := range peers {
 		// A build that is too old may still gossip, but cannot apply the log.
-		if p.Phase == config.PhaseFormed && p.Cluster != cluster || p.Outdated(v.versions.Cluster()) {
+		if p.Phase == config.PhaseFormed && p.Cluster != cluster || config.Outdated(p.Announcement, v.versions.Cluster()) {
 			continue
 		}
 		// A fresh node first learns which cluster there is: until then it may still found one.

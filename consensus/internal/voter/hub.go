@@ -338,7 +338,7 @@ func (s *subscription) keep(u protocol.Update) bool {
 		return false
 	}
 	s.queue = append(s.queue, u)
-	s.bytes += u.Size()
+	s.bytes += protocol.UpdateSize(&u)
 	s.at = u.Rev
 	return true
 }
@@ -358,7 +358,7 @@ func (s *subscription) take() ([]protocol.Update, error) {
 	s.mu.Lock()
 	n, size := 0, 0
 	for ; n < min(len(s.queue), maxBacklog) && size < maxBacklogBytes; n++ {
-		size += s.queue[n].Size()
+		size += protocol.UpdateSize(&s.queue[n])
 	}
 	got, behind, ended := s.queue[:n:n], s.behind, s.ended
 	if s.queue = s.queue[n:]; len(s.queue) == 0 {

@@ -3,6 +3,7 @@ package voter
 import (
 	"sync"
 
+	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 )
 
@@ -22,7 +23,7 @@ func (v *Voter) compactable(index uint64) uint64 {
 	if len(members(v.conf.Load())) == 1 {
 		return index
 	}
-	r := v.cfg.Retention()
+	r := config.RetentionOf(v.cfg)
 	to := min(index, v.log.Behind(r.Trail))
 	if view := v.view.Load(); view.elected {
 		to = min(to, view.match)

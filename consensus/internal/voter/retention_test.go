@@ -27,14 +27,14 @@ func TestTheLogBehindATransferIsKeptUntilItEnds(t *testing.T) {
 // A restore brings the state through the log. Written anew for each Keep bytes of it, a state of
 // n of them would be written n times, half of it on average.
 func TestARestoreWritesItsStateAFewTimesHoweverLargeItIs(t *testing.T) {
-	r := (&config.Config{Dir: "d"}).Retention()
+	r := config.RetentionOf(&config.Config{Dir: "d"})
 	const piece = 1 << 20
 	for _, whole := range []int64{1 << 30, 8 << 30, 64 << 30} {
 		var state, grown, last, written int64
 		for state < whole {
 			state += piece
 			// Never rested: a machine of this size stands still for longer than the next Keep bytes take.
-			if grown += piece; r.SnapshotDue(0, grown, last, false) {
+			if grown += piece; config.SnapshotDue(r, 0, grown, last, false) {
 				written, last, grown = written+state, state, 0
 			}
 			require.LessOrEqual(t, grown, max(r.Keep, state/2), "a restart replays it, and the disk holds it")

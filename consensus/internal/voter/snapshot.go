@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
@@ -78,7 +79,7 @@ func (s *snapshotter) consider(v *Voter, entries int) {
 // due reports whether enough has happened since the last snapshot. s.mu is held.
 func (s *snapshotter) due(v *Voter) bool {
 	return s.replaysLong() ||
-		v.cfg.Retention().SnapshotDue(s.since, v.log.Written()-s.written, s.size, s.rested(snapshotShare))
+		config.SnapshotDue(config.RetentionOf(v.cfg), s.since, v.log.Written()-s.written, s.size, s.rested(snapshotShare))
 }
 
 func (s *snapshotter) replaysLong() bool { return s.replay >= max(maxReplay, s.took) }
@@ -183,7 +184,7 @@ func (v *Voter) openLog(s *bootstrap.Store, id bootstrap.Identity, first *raftpb
 		Progress: v.stall.progress, Logger: v.cfg.Logger,
 	}
 	// The log is let go by whole segments, so they are small beside what is to be kept.
-	opts.SegmentBytes = min(8<<20, max(64<<10, v.cfg.Retention().Keep/16))
+	opts.SegmentBytes = min(8<<20, max(64<<10, config.RetentionOf(v.cfg).Keep/16))
 	log, err := wal.Open(opts)
 	if err != nil && !id.Started {
 		if err := s.DropLog(); err != nil {

@@ -61,7 +61,7 @@ func (u *upgrader) run(ctx context.Context) {
 			return
 		}
 		wait := time.Second
-		if u.bootstrapping() && time.Since(u.began) < v.cfg.Pace.VersionGrace() {
+		if u.bootstrapping() && time.Since(u.began) < config.VersionGrace(v.cfg.Pace) {
 			wait = v.pace.Tick
 		} else {
 			settle()
