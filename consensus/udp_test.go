@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestThreeNodesOnLoopbackWriteWithinASecond(t *testing.T) {
@@ -86,7 +86,7 @@ func BenchmarkLockUnlock(b *testing.B) {
 
 func BenchmarkLinearizableRead(b *testing.B) {
 	read := func(w *enginetest.Worker) error {
-		_, err := w.Client.Query(context.Background(), &machine.Query{Kind: machine.QuerySession, Session: w.Session})
+		_, err := w.Client.Query(context.Background(), &command.Query{Kind: command.QuerySession, Session: w.Session})
 		return err
 	}
 	for _, callers := range []int{64, 256} {

@@ -9,7 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Admin is for those who run a cluster: what is going on in it, and changes of who votes
@@ -30,12 +30,12 @@ func (n *Node) Admin() *Admin { return &Admin{n} }
 // Holds yields the locks that are held or waited for and whose names begin with prefix, by
 // name: who has them, who waits, and how they were used so far.
 func (a *Admin) Holds(ctx context.Context, prefix string) iter.Seq2[lock.Info, error] {
-	return listed(ctx, a.node, machine.SpaceLock, prefix, lock.InfoOf)
+	return listed(ctx, a.node, command.SpaceLock, prefix, lock.InfoOf)
 }
 
 // Semaphores is Holds for semaphores.
 func (a *Admin) Semaphores(ctx context.Context, prefix string) iter.Seq2[lock.Info, error] {
-	return listed(ctx, a.node, machine.SpaceSemaphore, prefix, lock.InfoOf)
+	return listed(ctx, a.node, command.SpaceSemaphore, prefix, lock.InfoOf)
 }
 
 // Elections yields the elections whose names begin with prefix, by name: who leads since
@@ -43,7 +43,7 @@ func (a *Admin) Semaphores(ctx context.Context, prefix string) iter.Seq2[lock.In
 // Those without a leader are among them, as long as the cluster remembers them: that is
 // the 10 000 used last.
 func (a *Admin) Elections(ctx context.Context, prefix string) iter.Seq2[election.Info, error] {
-	return listed(ctx, a.node, machine.SpaceElection, prefix, election.InfoOf)
+	return listed(ctx, a.node, command.SpaceElection, prefix, election.InfoOf)
 }
 
 // Sessions yields the open sessions of all nodes, by id; see [session.Info].
@@ -59,7 +59,7 @@ func (a *Admin) CloseSession(ctx context.Context, id session.ID, reason string) 
 }
 
 // listed yields the names of a space, page by page.
-func listed[T any](ctx context.Context, n *Node, space machine.Space, prefix string, of func(*machine.LockInfo) T) iter.Seq2[T, error] {
+func listed[T any](ctx context.Context, n *Node, space command.Space, prefix string, of func(*command.LockInfo) T) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
 		if prefix != "" {
@@ -68,9 +68,9 @@ func listed[T any](ctx context.Context, n *Node, space machine.Space, prefix str
 				return
 			}
 		}
-		q := machine.Query{Kind: machine.QueryLocks, Space: space, Name: prefix}
+		q := command.Query{Kind: command.QueryLocks, Space: space, Name: prefix}
 		for {
-			var page machine.LockList
+			var page command.LockList
 			res, err := n.engine.Client().Query(ctx, &q)
 			if err == nil {
 				err = decoded(res, &page)
@@ -93,11 +93,11 @@ func listed[T any](ctx context.Context, n *Node, space machine.Space, prefix str
 }
 
 // decoded reads an answer, or says why it is none.
-func decoded(res machine.Result, answer machine.Message) error {
+func decoded(res command.Result, answer command.Message) error {
 	if err := session.Refused("refused", res); err != nil {
 		return err
 	}
-	return machine.Decode(res.Body, answer)
+	return command.Decode(res.Body, answer)
 }
 
 // maxEdges bounds a wait graph: readers and those who wait for them multiply.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/internal/operator"
@@ -75,7 +76,7 @@ func (a *Admin) Snapshot(ctx context.Context, w io.Writer) error {
 		return fmt.Errorf("snapshot: %w: there is nothing to write to", consensus.ErrInvalid)
 	}
 	out := &backupWriter{ctx: ctx, to: w, sum: sha256.New()}
-	err := a.node.engine.Client().CopyTo(ctx, func(index uint64, rev machine.Rev, size int64) (io.Writer, error) {
+	err := a.node.engine.Client().CopyTo(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
 		out.head = backupHead{Cluster: a.node.cluster, Index: index, Revision: uint64(rev), Time: time.Now().UTC(), Bytes: size}
 		return out, nil
 	})
@@ -102,7 +103,7 @@ func (w *backupWriter) Write(state []byte) (n int, err error) {
 	both := io.MultiWriter(w.to, w.sum)
 	if !w.begun {
 		w.begun = true
-		if v, err := machine.VersionOf(state); err == nil && v > version.First {
+		if v, err := command.VersionOf(state); err == nil && v > version.First {
 			w.head.Version = int(v)
 		}
 		line, err := json.Marshal(w.head)
@@ -227,11 +228,11 @@ func (a *Admin) bring(ctx context.Context, backup []byte) error {
 	}
 	defer s.Insist(s.Close)
 	for piece := range machine.Pieces(backup) {
-		res, err := s.Do(ctx, machine.OpRestore, piece)
+		res, err := s.Do(ctx, command.OpRestore, piece)
 		last := piece.At+uint64(len(piece.Data)) == piece.Size
 		switch {
 		case err != nil && last:
-			session.OnRetry(err, func(res machine.Result) (any, error) { return nil, restored(res) })
+			session.OnRetry(err, func(res command.Result) (any, error) { return nil, restored(res) })
 			return fmt.Errorf("restore: %w", err)
 		case err != nil:
 			return unrestored(ctx, err, piece)
@@ -246,7 +247,7 @@ func (a *Admin) bring(ctx context.Context, backup []byte) error {
 
 // unrestored is the error of a piece that is not the last: whatever became of it goes with
 // its session, so that nothing has happened.
-func unrestored(ctx context.Context, err error, piece *machine.Restore) error {
+func unrestored(ctx context.Context, err error, piece *command.Restore) error {
 	kind, why := consensus.ErrNoQuorum, context.Cause(ctx)
 	switch {
 	case ctx.Err() != nil:
@@ -261,11 +262,11 @@ func unrestored(ctx context.Context, err error, piece *machine.Restore) error {
 }
 
 // restored says what the answer to a piece means.
-func restored(res machine.Result) error {
+func restored(res command.Result) error {
 	switch res.Code {
-	case machine.OK:
+	case command.OK:
 		return nil
-	case machine.Conflict:
+	case command.Conflict:
 		return fmt.Errorf("restore: %w: nothing of this one has happened", ErrOvertaken)
 	}
 	return session.Refused("restore", res)

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // BackupInfo describes a backup; see [InspectBackup].
@@ -33,8 +33,8 @@ func InspectBackup(r io.Reader) (BackupInfo, error) {
 	if err != nil {
 		return BackupInfo{}, fmt.Errorf("inspect: %w", err)
 	}
-	var summary machine.Summary
-	if err := decoded(m.Query(&machine.Query{Kind: machine.QuerySummary}), &summary); err != nil {
+	var summary command.Summary
+	if err := decoded(m.Query(&command.Query{Kind: command.QuerySummary}), &summary); err != nil {
 		return BackupInfo{}, fmt.Errorf("inspect: %w", &BackupError{err.Error()})
 	}
 	contents := stateOf(&summary)

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // observed is the cluster as sessions and primitives use it: it reports each call to the node's
@@ -18,21 +18,21 @@ type observed struct {
 // Hooks makes observed a [hooks.Source].
 func (o *observed) Hooks() *hooks.Set { return o.hooks }
 
-func (o *observed) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+func (o *observed) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	call := o.hooks.Call(ctx, hooks.Op(cmd.Op))
 	res, err := o.Client.Do(ctx, cmd)
 	call.End(err)
 	return res, err
 }
 
-func (o *observed) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+func (o *observed) Query(ctx context.Context, q *command.Query) (command.Result, error) {
 	call := o.hooks.Call(ctx, hooks.Read)
 	res, err := o.Client.Query(ctx, q)
 	call.End(err)
 	return res, err
 }
 
-func (o *observed) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
+func (o *observed) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
 	call := o.hooks.Call(ctx, hooks.StaleRead)
 	res, err := o.Client.QueryStale(ctx, q, s)
 	call.End(err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
@@ -87,8 +88,8 @@ const maxLimit = 1 << 53
 func (a *Admin) Limits(ctx context.Context) ([]LimitUsage, error) {
 	client := a.node.engine.Client()
 	for {
-		var all machine.Summary
-		res, err := client.Query(ctx, &machine.Query{Kind: machine.QuerySummary, Limit: 1})
+		var all command.Summary
+		res, err := client.Query(ctx, &command.Query{Kind: command.QuerySummary, Limit: 1})
 		if err == nil {
 			err = decoded(res, &all)
 		}
@@ -128,7 +129,7 @@ func (a *Admin) SetLimit(ctx context.Context, name Limit, value int64) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := s.Do(ctx, machine.OpBounds, change)
+	res, err := s.Do(ctx, command.OpBounds, change)
 	if err = session.Outcome(what, res, err, nil); err == nil {
 		a.node.sessions.Logger().Info("cluster limit set", "limit", string(name), "value", value)
 	}
@@ -149,8 +150,8 @@ func (a *Admin) checkRoom(ctx context.Context, backup *machine.Machine) error {
 }
 
 // limitChange returns the command that sets a limit, and the cluster version that it needs.
-func limitChange(name Limit, value int64) (change *machine.Bounds, since int, err error) {
-	change = &machine.Bounds{}
+func limitChange(name Limit, value int64) (change *command.Bounds, since int, err error) {
+	change = &command.Bounds{}
 	var names []string
 	for _, b := range change.Named() {
 		if b.Name != string(name) {
@@ -168,7 +169,7 @@ func limitChange(name Limit, value int64) (change *machine.Bounds, since int, er
 }
 
 // limitsOf never returns nil, so that the result is a list in JSON.
-func limitsOf(bounds []machine.BoundUsage) []LimitUsage {
+func limitsOf(bounds []command.BoundUsage) []LimitUsage {
 	all := make([]LimitUsage, len(bounds))
 	for i, b := range bounds {
 		all[i] = LimitUsage{Name: Limit(b.Name), Max: int64(min(b.Max, maxLimit)), Used: int64(b.Used), Hard: b.Refuses, Full: b.Full}

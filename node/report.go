@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/membership"
 )
 
@@ -141,11 +141,11 @@ func (n *Node) lastState(ctx context.Context) (*State, error) {
 
 // state reads what is at most so old. An age of 0 makes the read linearizable.
 func (n *Node) state(ctx context.Context, age time.Duration) (*State, error) {
-	res, err := n.engine.Client().QueryStale(ctx, &machine.Query{Kind: machine.QuerySummary}, consensus.Staleness{MaxAge: age})
+	res, err := n.engine.Client().QueryStale(ctx, &command.Query{Kind: command.QuerySummary}, consensus.Staleness{MaxAge: age})
 	if err != nil {
 		return nil, err
 	}
-	var all machine.Summary
+	var all command.Summary
 	if err := decoded(res, &all); err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (n *Node) state(ctx context.Context, age time.Duration) (*State, error) {
 
 // stateOf knows which names are those of locks by their place: they come in the order of the
 // spaces.
-func stateOf(all *machine.Summary) *State {
+func stateOf(all *command.Summary) *State {
 	s := &State{
 		Clock:     time.Duration(all.Clock),
 		WallClock: wallClockOf(&all.Wall, time.Now()),
@@ -163,12 +163,12 @@ func stateOf(all *machine.Summary) *State {
 		Limits:    limitsOf(all.Bounds),
 	}
 	for i := range all.Names {
-		switch n := &all.Names[i]; machine.Space(i + 1) {
-		case machine.SpaceLock:
+		switch n := &all.Names[i]; command.Space(i + 1) {
+		case command.SpaceLock:
 			s.Locks = excerpt(n.Used, n.Idle, n.First, lock.InfoOf)
-		case machine.SpaceElection:
+		case command.SpaceElection:
 			s.Elections = excerpt(n.Used, n.Idle, n.First, election.InfoOf)
-		case machine.SpaceSemaphore:
+		case command.SpaceSemaphore:
 			s.Semaphores = excerpt(n.Used, n.Idle, n.First, lock.InfoOf)
 		}
 	}
@@ -193,7 +193,7 @@ func excerpt[M, T any](used, idle uint64, first []M, of func(*M) T) Excerpt[T] {
 	return e
 }
 
-func queueOf(q *machine.QueueSummary) QueueReport {
+func queueOf(q *command.QueueSummary) QueueReport {
 	return QueueReport{
 		Name: q.Name, Ready: int(q.Ready), Scheduled: int(q.Scheduled), Waiting: int(q.Waiting), Running: int(q.Running),
 		Retry: int(q.Retry), Dead: int(q.Dead), Done: int(q.Done),

@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // WallClockReport shows whether the leader's wall clock is wrong. Task delays, deadlines and
@@ -14,6 +14,6 @@ type WallClockReport struct {
 	Jumps  int           `json:"jumps"`     // steps of more than 5 s that no outage explains
 }
 
-func wallClockOf(c *machine.WallClock, now time.Time) WallClockReport {
+func wallClockOf(c *command.WallClock, now time.Time) WallClockReport {
 	return WallClockReport{Ahead: max(time.Unix(0, c.Time).Sub(now), 0), Behind: time.Duration(c.Behind), Jumps: int(c.Jumps)}
 }

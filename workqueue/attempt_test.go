@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestMiddlewareWrapsEveryAttempt(t *testing.T) {
@@ -127,7 +127,7 @@ func TestTheNextAttemptGoesOnWhereADeadNodeWas(t *testing.T) {
 		id, err := q.Submit(t.Context(), load{})
 		require.NoError(t, err)
 		pass(3 * time.Second)
-		require.Less(t, w.commands(machine.OpFinish), 35, "a commit for ten a second, not for each")
+		require.Less(t, w.commands(command.OpFinish), 35, "a commit for ten a second, not for each")
 		nodes[0].kill()
 		_, stop2 := serve(t, nodes[1:], cfg, 1, h)
 		defer stop2()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -74,7 +74,7 @@ type Config struct {
 	// cluster. The default is no limit. Durable queues only.
 	ConcurrencyPerKey int
 
-	set machine.Setting // the cluster-wide fields that were given, recorded by withDefaults
+	set command.Setting // the cluster-wide fields that were given, recorded by withDefaults
 }
 
 // interval is the time between two starts on average, rounded up: a Rate is never exceeded.
@@ -231,14 +231,14 @@ func (w Workers) check() error {
 const Unlimited = math.MaxInt
 
 // explicit returns the cluster-wide settings that a Config without defaults sets.
-func (c Config) explicit() (set machine.Setting) {
-	for setting, given := range map[machine.Setting]bool{
-		machine.SetMaxReady:      c.MaxReady != 0,
-		machine.SetRetention:     c.Retention != 0,
-		machine.SetDeadRetention: c.DeadRetention != 0,
-		machine.SetMaxRunning:    c.Concurrency != 0,
-		machine.SetMaxPerKey:     c.ConcurrencyPerKey != 0,
-		machine.SetRate:          c.Rate != Rate{},
+func (c Config) explicit() (set command.Setting) {
+	for setting, given := range map[command.Setting]bool{
+		command.SetMaxReady:      c.MaxReady != 0,
+		command.SetRetention:     c.Retention != 0,
+		command.SetDeadRetention: c.DeadRetention != 0,
+		command.SetMaxRunning:    c.Concurrency != 0,
+		command.SetMaxPerKey:     c.ConcurrencyPerKey != 0,
+		command.SetRate:          c.Rate != Rate{},
 	} {
 		if given {
 			set |= setting
@@ -248,8 +248,8 @@ func (c Config) explicit() (set machine.Setting) {
 }
 
 // shared returns the cluster-wide settings of a Config with defaults.
-func (c Config) shared(queue string) machine.QueueSettings {
-	s := machine.QueueSettings{
+func (c Config) shared(queue string) command.QueueSettings {
+	s := command.QueueSettings{
 		Queue: queue, MaxReady: uint64(c.MaxReady), Retention: uint64(c.Retention), MaxRunning: limitOf(c.Concurrency),
 		DeadRetention: uint64(c.DeadRetention), MaxPerKey: limitOf(c.ConcurrencyPerKey),
 	}

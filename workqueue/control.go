@@ -6,7 +6,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
@@ -98,13 +98,13 @@ func (q *Queue[T]) List(ctx context.Context, f Filter) iter.Seq2[TaskInfo, error
 			yield(TaskInfo{}, err)
 			return
 		}
-		if err := d.List(ctx, f, func(t *machine.TaskInfo) bool { return yield(q.info(t, &f), nil) }); err != nil {
+		if err := d.List(ctx, f, func(t *command.TaskInfo) bool { return yield(q.info(t, &f), nil) }); err != nil {
 			yield(TaskInfo{}, q.failed("list", err))
 		}
 	}
 }
 
-func (q *Queue[T]) info(t *machine.TaskInfo, f *Filter) TaskInfo {
+func (q *Queue[T]) info(t *command.TaskInfo, f *Filter) TaskInfo {
 	info := TaskInfo{
 		ID: taskid.Durable(t.ID), Queue: q.name, State: stateOf(f, t), Attempts: int(t.Attempts), Lost: int(t.Lost), Node: t.Node, Err: t.Err,
 		Priority: int(t.Priority), OrderKey: t.OrderKey, Unique: t.Unique, Submitted: time.Unix(0, t.Submitted), payload: t.Payload,

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 )
 
@@ -127,7 +127,7 @@ func TestSweepsGoOnUntilAllIsDone(t *testing.T) {
 		n, err = q.Purge(t.Context(), Filter{States: []string{"ready"}})
 		require.NoError(t, err)
 		require.Equal(t, 15_000, n)
-		require.Greater(t, w.commands(machine.OpSweep), 3)
+		require.Greater(t, w.commands(command.OpSweep), 3)
 	})
 }
 
@@ -173,7 +173,7 @@ func TestOnlyDurableQueuesCanBeLookedAfter(t *testing.T) {
 				bad(err)
 			}
 		}
-		require.Zero(t, w.commands(machine.OpSweep)+w.commands(machine.OpPause))
+		require.Zero(t, w.commands(command.OpSweep)+w.commands(command.OpPause))
 	})
 }
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/cron"
 )
@@ -19,7 +19,7 @@ import (
 // finalizeForSchedules raises the cluster version to the one that records definitions.
 func finalizeForSchedules(w *world) {
 	w.set(func() {
-		w.apply(machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: version.Second})})
+		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Second})})
 	})
 }
 
@@ -252,9 +252,9 @@ func TestExpireAfterCountsFromWhenATaskIsDue(t *testing.T) {
 // withoutScheduleQuery answers as a voter of the first release does.
 type withoutScheduleQuery struct{ Ledger }
 
-func (l withoutScheduleQuery) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
-	if q.Kind == machine.QuerySchedule {
-		return machine.Result{Code: machine.Unknown}, nil
+func (l withoutScheduleQuery) Query(ctx context.Context, q *command.Query) (command.Result, error) {
+	if q.Kind == command.QuerySchedule {
+		return command.Result{Code: command.Unknown}, nil
 	}
 	return l.Ledger.Query(ctx, q)
 }
@@ -267,10 +267,10 @@ func TestANodeLooksBeforeItSubmitsAlsoAtVotersOfTheFirstRelease(t *testing.T) {
 			q = runReport(t, n, "", Every(5*time.Second), RunAll)
 		}
 		pass(7 * time.Second) // both may submit the first tick
-		before := w.commands(machine.OpCron)
+		before := w.commands(command.OpCron)
 		pass(10 * time.Second)
 		require.Equal(t, []string{"00:05", "00:10", "00:15"}, ticks(t, q))
-		require.Equal(t, before+2, w.commands(machine.OpCron))
+		require.Equal(t, before+2, w.commands(command.OpCron))
 	})
 }
 
@@ -289,7 +289,7 @@ func (l *peakLedger) add(n int) (peak int) {
 	return l.peak
 }
 
-func (l *peakLedger) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
+func (l *peakLedger) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
 	l.add(1)
 	defer l.add(-1)
 	return l.Ledger.Do(ctx, op, body)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
@@ -44,7 +44,7 @@ func TestATickBecomesOneTaskHoweverManyNodesRunIt(t *testing.T) {
 		}
 		pass(56 * time.Second)
 		require.Equal(t, []string{"10.0", "20.0", "30.0", "40.0", "50.0"}, ticks(t, q))
-		require.Less(t, w.commands(machine.OpCron), 6+5+3, "all but one look before they write")
+		require.Less(t, w.commands(command.OpCron), 6+5+3, "all but one look before they write")
 		late := 0
 		for x := range q.List(t.Context(), Filter{}) {
 			if x.Submitted.Sub(x.Submitted.Truncate(time.Second)) > 10*time.Millisecond {
@@ -195,7 +195,7 @@ func TestSchedulesThatCannotWorkAreRefused(t *testing.T) {
 			var bad *InvalidError
 			require.ErrorAs(t, err, &bad)
 		}
-		require.Zero(t, w.commands(machine.OpCron))
+		require.Zero(t, w.commands(command.OpCron))
 		// What fails at one tick is left out, and the next one comes.
 		require.NoError(t, q.Cron(t.Context(), "x", Every(10*time.Second), func(tick time.Time) string {
 			switch s := stamped(tick); s {

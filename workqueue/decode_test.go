@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 type (
@@ -82,7 +82,7 @@ func TestATaskThatNobodyCanDecodeWaitsQuietlyAndHoldsUpNoOther(t *testing.T) {
 		pass(20 * time.Second)
 		s := statsOf(t, q)
 		require.Equal(t, 10, s.Undecodable)
-		require.LessOrEqual(t, w.commands(machine.OpFinish), 20)
+		require.LessOrEqual(t, w.commands(command.OpFinish), 20)
 		require.LessOrEqual(t, s.Stolen, 60)
 		id, err := old.Submit(t.Context(), oldPayout{7})
 		require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestAnUndecodableTaskKeepsItsAttemptsAtVersion1(t *testing.T) {
 		handleAs[oldPayout](t, nodes[0], cfg, 1, 0)
 		q, ids := submitPayouts(t, nodes[1], cfg, 1)
 		pass(5 * time.Second)
-		require.Less(t, w.commands(machine.OpFinish), 30)
+		require.Less(t, w.commands(command.OpFinish), 30)
 		for info, err := range q.List(t.Context(), Filter{}) {
 			require.NoError(t, err)
 			require.Contains(t, info.Err, "cannot be decoded on node n0")
@@ -182,7 +182,7 @@ func TestAThiefHandsBackABorrowedTaskThatItCannotDecode(t *testing.T) {
 		pass(10 * time.Millisecond)
 		s.nodes[1].peer.probe(s.nodes[0].peer)
 		pass(40 * time.Millisecond)
-		require.Positive(s, s.world.commands(machine.OpLend))
+		require.Positive(s, s.world.commands(command.OpLend))
 		info := infoOf(s.T, s.queue, id)
 		require.Contains(s, info.Err, "cannot be decoded on node n1")
 		require.NotEqual(s, "scheduled", info.State, "it is withheld from the thief, and not delayed")

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestSubmitsShareCommits(t *testing.T) {
@@ -22,7 +22,7 @@ func TestSubmitsShareCommits(t *testing.T) {
 		require.NoError(t, err)
 		began := time.Now()
 		submitAll(t, q, 640) // from 32 callers
-		require.Less(t, w.commands(machine.OpSubmit), 640/3)
+		require.Less(t, w.commands(command.OpSubmit), 640/3)
 		require.Less(t, time.Since(began), 100*time.Millisecond)
 		st, err := q.Stats(t.Context())
 		require.NoError(t, err)
@@ -107,7 +107,7 @@ func TestANodeThatIsKnownToWantTasksDoesNotRepeatIt(t *testing.T) {
 			_, err = qs[0].Wait(t.Context(), id)
 			require.NoError(t, err)
 		}
-		require.Less(t, w.commands(machine.OpWant), 20)
+		require.Less(t, w.commands(command.OpWant), 20)
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -36,9 +37,9 @@ type world struct {
 	index    uint64
 	base     time.Time
 	seq      uint64
-	sessions map[machine.SessionID]*fakeSession
+	sessions map[command.SessionID]*fakeSession
 	watchers map[*watcher]struct{}
-	applied  map[machine.Op]int
+	applied  map[command.Op]int
 	dirs     uint64 // 1: nodes have directories, so that a restart is known to be one
 	deaf     bool   // events to sessions are lost
 	noQuorum bool
@@ -62,8 +63,8 @@ type world struct {
 func newWorld(t testing.TB) *world {
 	w := &world{
 		t: t, commit: 2 * time.Millisecond, trip: 200 * time.Microsecond,
-		machine: machine.New(), base: time.Now(), sessions: map[machine.SessionID]*fakeSession{},
-		watchers: map[*watcher]struct{}{}, applied: map[machine.Op]int{}, peers: map[string]*fakePeer{},
+		machine: machine.New(), base: time.Now(), sessions: map[command.SessionID]*fakeSession{},
+		watchers: map[*watcher]struct{}{}, applied: map[command.Op]int{}, peers: map[string]*fakePeer{},
 		random: rand.New(rand.NewPCG(1, 2)), stop: make(chan struct{}),
 	}
 	w.work.Go(w.lead)
@@ -83,10 +84,10 @@ func (w *world) lead() {
 		w.mu.Lock()
 		now := w.now()
 		if at, some := w.machine.NextDue(); some && at <= now {
-			w.apply(machine.Cmd{Op: machine.OpTick})
+			w.apply(command.Cmd{Op: command.OpTick})
 		}
 		if at, some := w.machine.Expirable(); some && at <= now {
-			w.apply(machine.Cmd{Op: machine.OpExpire, Body: machine.Encode(&machine.Expire{Limit: 16})})
+			w.apply(command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 16})})
 		}
 		w.mu.Unlock()
 		if n%40 == 0 {
@@ -102,22 +103,22 @@ func (w *world) keepAlive() {
 		if s.cut || w.noQuorum {
 			continue
 		}
-		res := w.apply(machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&machine.KeepAlive{Sessions: []machine.SessionID{id}})})
-		var a machine.KeepAliveAnswer
-		require.NoError(w.t, machine.Decode(res.Body, &a))
+		res := w.apply(command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{Sessions: []command.SessionID{id}})})
+		var a command.KeepAliveAnswer
+		require.NoError(w.t, command.Decode(res.Body, &a))
 		if !a.States[0].Open {
 			s.end(consensus.ErrSessionExpired)
 			continue
 		}
 		s.belief.Reset(s.ttl * 9 / 10)
 		if a.States[0].Assigned > s.assigned && s.fn != nil {
-			go s.fn(machine.Event{})
+			go s.fn(command.Event{})
 		}
 	}
 }
 
 // commands returns how many commands of a kind were applied.
-func (w *world) commands(op machine.Op) int {
+func (w *world) commands(op command.Op) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.applied[op]
@@ -133,10 +134,10 @@ func (w *world) set(f func()) {
 func (w *world) now() uint64 { return uint64(time.Since(w.base)) }
 
 // apply applies one command as an entry of its own and passes its events on. w.mu is held.
-func (w *world) apply(cmd machine.Cmd) machine.Result {
+func (w *world) apply(cmd command.Cmd) command.Result {
 	w.index++
 	w.applied[cmd.Op]++
-	entry := machine.AppendEntry(nil, machine.Stamp{Proposer: 1, Number: w.index, Clock: w.now(), Wall: time.Now().Add(w.skew).UnixNano()}, [][]byte{machine.Encode(&cmd)})
+	entry := command.AppendEntry(nil, command.Stamp{Proposer: 1, Number: w.index, Clock: w.now(), Wall: time.Now().Add(w.skew).UnixNano()}, [][]byte{command.Encode(&cmd)})
 	out, err := w.machine.Apply(w.index, 1, entry)
 	require.NoError(w.t, err)
 	for _, ev := range out.Events {
@@ -153,30 +154,30 @@ func (w *world) apply(cmd machine.Cmd) machine.Result {
 	return out.Answers[0].Result
 }
 
-func (w *world) push(ev machine.Event) {
+func (w *world) push(ev command.Event) {
 	s := w.sessions[ev.Session]
 	if s == nil {
 		return
 	}
-	if ev.Kind == machine.EventClosed {
+	if ev.Kind == command.EventClosed {
 		s.end(consensus.ErrSessionExpired)
 		return
 	}
 	if s.fn == nil || s.cut || w.deaf {
 		return
 	}
-	if ev.Kind == machine.EventAssigned {
-		var a machine.Assignment
-		require.NoError(w.t, machine.Decode(ev.Body, &a))
+	if ev.Kind == command.EventAssigned {
+		var a command.Assignment
+		require.NoError(w.t, command.Decode(ev.Body, &a))
 		s.assigned = max(s.assigned, a.Total)
 	}
 	s.events <- ev
 }
 
 type watcher struct {
-	topic  machine.Topic
+	topic  command.Topic
 	name   string
-	events chan machine.Event
+	events chan command.Event
 }
 
 // close ends everything; engines are closed before.
@@ -232,11 +233,11 @@ func (n *node) kill() {
 // fakeSession is a session and its Claimer.
 type fakeSession struct {
 	world    *world
-	id       machine.SessionID
+	id       command.SessionID
 	node     string
 	ttl      time.Duration
-	fn       func(machine.Event)
-	events   chan machine.Event
+	fn       func(command.Event)
+	events   chan command.Event
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	belief   *time.Timer
@@ -250,9 +251,9 @@ func (w *world) open(node string, boot uint64, ttl time.Duration) *fakeSession {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seq++
-	res := w.apply(machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: uint64(ttl), Node: node, Boot: boot, Nonce: w.seq, Origin: uint64(crc32.ChecksumIEEE([]byte(node))) * w.dirs})})
-	require.Equal(w.t, machine.OK, res.Code)
-	s := &fakeSession{world: w, id: machine.SessionID(res.N), node: node, ttl: ttl, events: make(chan machine.Event, 10000)}
+	res := w.apply(command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: uint64(ttl), Node: node, Boot: boot, Nonce: w.seq, Origin: uint64(crc32.ChecksumIEEE([]byte(node))) * w.dirs})})
+	require.Equal(w.t, command.OK, res.Code)
+	s := &fakeSession{world: w, id: command.SessionID(res.N), node: node, ttl: ttl, events: make(chan command.Event, 10000)}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.belief = time.AfterFunc(ttl*9/10, func() { s.cancel(consensus.ErrSessionExpired) })
 	w.sessions[s.id] = s
@@ -281,20 +282,20 @@ func (s *fakeSession) end(cause error) {
 	delete(s.world.sessions, s.id)
 }
 
-func (s *fakeSession) ID() machine.SessionID    { return s.id }
+func (s *fakeSession) ID() command.SessionID    { return s.id }
 func (s *fakeSession) Context() context.Context { return s.ctx }
 func (s *fakeSession) Valid() bool              { return s.ctx.Err() == nil && !s.overdue.Load() }
-func (s *fakeSession) Events(fn func(machine.Event)) {
+func (s *fakeSession) Events(fn func(command.Event)) {
 	s.world.mu.Lock()
 	defer s.world.mu.Unlock()
 	s.fn = fn
 }
 
-func (s *fakeSession) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
-	return s.DoOnce(ctx, machine.OnceKey{}, op, body)
+func (s *fakeSession) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
+	return s.DoOnce(ctx, command.OnceKey{}, op, body)
 }
 
-func (s *fakeSession) DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error) {
+func (s *fakeSession) DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
 	w := s.world
 	time.Sleep(w.commit)
 	for {
@@ -305,17 +306,17 @@ func (s *fakeSession) DoOnce(ctx context.Context, once machine.OnceKey, op machi
 		w.mu.Unlock()
 		select {
 		case <-ctx.Done():
-			return machine.Result{}, fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Cause(ctx))
+			return command.Result{}, fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Cause(ctx))
 		case <-s.ctx.Done():
-			return machine.Result{}, context.Cause(s.ctx)
+			return command.Result{}, context.Cause(s.ctx)
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	defer time.Sleep(w.late)
 	defer w.mu.Unlock()
 	s.seq++
-	res := w.apply(machine.Cmd{Session: s.id, Seq: s.seq, Floor: s.seq, Op: op, Body: machine.Encode(body), Once: once})
-	if res.Code == machine.NoSession {
+	res := w.apply(command.Cmd{Session: s.id, Seq: s.seq, Floor: s.seq, Op: op, Body: command.Encode(body), Once: once})
+	if res.Code == command.NoSession {
 		s.end(consensus.ErrSessionExpired)
 		return res, consensus.ErrSessionExpired
 	}
@@ -323,7 +324,7 @@ func (s *fakeSession) DoOnce(ctx context.Context, once machine.OnceKey, op machi
 }
 
 func (s *fakeSession) Close(ctx context.Context) error {
-	_, err := s.Do(ctx, machine.OpCloseSession, &machine.CloseSession{})
+	_, err := s.Do(ctx, command.OpCloseSession, &command.CloseSession{})
 	s.world.mu.Lock()
 	defer s.world.mu.Unlock()
 	s.end(consensus.ErrClosed)
@@ -347,21 +348,21 @@ func (l *fakeLedger) Unserved(ctx context.Context) error {
 	return consensus.NothingDone(context.Cause(ctx))
 }
 
-func (l *fakeLedger) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
+func (l *fakeLedger) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
 	return l.def.Do(ctx, op, body)
 }
 
-func (l *fakeLedger) DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error) {
+func (l *fakeLedger) DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
 	return l.def.DoOnce(ctx, once, op, body)
 }
 
-func (l *fakeLedger) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+func (l *fakeLedger) Query(ctx context.Context, q *command.Query) (command.Result, error) {
 	w := l.world
 	for pause := w.trip; ; pause = 10 * time.Millisecond {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return machine.Result{}, context.Cause(ctx)
+			return command.Result{}, context.Cause(ctx)
 		}
 		w.mu.Lock()
 		if !w.noQuorum {
@@ -373,10 +374,10 @@ func (l *fakeLedger) Query(ctx context.Context, q *machine.Query) (machine.Resul
 	return w.machine.Query(q), nil
 }
 
-func (l *fakeLedger) Watch(ctx context.Context, topic machine.Topic, name string, _ machine.Rev) iter.Seq2[machine.Event, error] {
-	return func(yield func(machine.Event, error) bool) {
+func (l *fakeLedger) Watch(ctx context.Context, topic command.Topic, name string, _ command.Rev) iter.Seq2[command.Event, error] {
+	return func(yield func(command.Event, error) bool) {
 		w := l.world
-		wt := &watcher{topic: topic, name: name, events: make(chan machine.Event, 100_000)}
+		wt := &watcher{topic: topic, name: name, events: make(chan command.Event, 100_000)}
 		w.mu.Lock()
 		w.watchers[wt] = struct{}{}
 		w.mu.Unlock()
@@ -385,7 +386,7 @@ func (l *fakeLedger) Watch(ctx context.Context, topic machine.Topic, name string
 			delete(w.watchers, wt)
 			w.mu.Unlock()
 		}()
-		if !yield(machine.Event{Rev: 1}, nil) {
+		if !yield(command.Event{Rev: 1}, nil) {
 			return
 		}
 		for {
@@ -395,7 +396,7 @@ func (l *fakeLedger) Watch(ctx context.Context, topic machine.Topic, name string
 					return
 				}
 			case <-ctx.Done():
-				yield(machine.Event{}, context.Cause(ctx))
+				yield(command.Event{}, context.Cause(ctx))
 				return
 			}
 		}

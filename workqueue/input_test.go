@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
@@ -56,7 +56,7 @@ func TestBadInputIsATypedErrorBeforeAnythingIsSent(t *testing.T) {
 		}
 		require.ErrorIs(t, second(q.Submit(ctx, unwilling{})), errNoEncoding)
 		require.NoError(t, ctx.Err())
-		require.Zero(t, w.commands(machine.OpSubmit)+w.commands(machine.OpSweep))
+		require.Zero(t, w.commands(command.OpSubmit)+w.commands(command.OpSweep))
 	})
 }
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -24,7 +24,7 @@ func (t *Task[T]) SetProgress(p TaskProgress) {
 }
 
 // addDetails completes a TaskInfo.
-func (i *TaskInfo) addDetails(t *machine.TaskInfo) {
+func (i *TaskInfo) addDetails(t *command.TaskInfo) {
 	d := &t.Details
 	i.FairKey, i.Waiting = d.FairKey, waitingOf(t)
 	i.Started, i.Finished, i.NextAttempt = timeOf(d.Started), timeOf(d.Ended), timeOf(d.Next)
@@ -36,11 +36,11 @@ func (i *TaskInfo) addDetails(t *machine.TaskInfo) {
 
 // stateOf returns the state of a listed task. One that waits for its next attempt is "scheduled"
 // unless the filter names "retry".
-func stateOf(f *Filter, t *machine.TaskInfo) string {
+func stateOf(f *Filter, t *command.TaskInfo) string {
 	names := func(state string) bool {
 		return slices.ContainsFunc(f.States, func(s string) bool { return strings.EqualFold(s, state) })
 	}
-	if t.State == "scheduled" && names(executor.StateRetry) && (t.Details.Wait.Reason == machine.WaitRetry || !names("scheduled")) {
+	if t.State == "scheduled" && names(executor.StateRetry) && (t.Details.Wait.Reason == command.WaitRetry || !names("scheduled")) {
 		return executor.StateRetry
 	}
 	return t.State
@@ -58,7 +58,7 @@ func (q *Queue[T]) Info(ctx context.Context, id TaskID) (info TaskInfo, err erro
 	case *durable.Queue:
 		if _, ok := taskid.ParseDurable(id); ok {
 			f := Filter{States: durable.AllStates, IDs: []TaskID{id}}
-			err = k.List(ctx, f, func(t *machine.TaskInfo) bool { info = q.info(t, &f); return false })
+			err = k.List(ctx, f, func(t *command.TaskInfo) bool { info = q.info(t, &f); return false })
 		}
 	}
 	if err == nil && info.ID == "" {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -193,7 +193,7 @@ func TestBriefTasksBehindALongOneAreLentToAnIdleNode(t *testing.T) {
 		s.staff(0)
 		s.staff(1)
 		s.warm(time.Millisecond)
-		began, licences := time.Now(), s.world.commands(machine.OpLend)
+		began, licences := time.Now(), s.world.commands(command.OpLend)
 		ids := s.submitAll(append([]chore{{"long", forEver}}, slices.Repeat([]chore{{"brief", time.Millisecond}}, 40)...)...)
 		stolen, claims := 0, []lock.Token{}
 		for _, id := range ids[1:] {
@@ -207,7 +207,7 @@ func TestBriefTasksBehindALongOneAreLentToAnIdleNode(t *testing.T) {
 		require.Less(s, time.Since(began), 80*time.Millisecond, "40 ms of work; to hand them back would take 250")
 		require.Equal(s, 20, stolen)
 		require.True(s, slices.IsSorted(claims), "they have kept their claims")
-		require.LessOrEqual(s, s.world.commands(machine.OpLend)-licences, 1)
+		require.LessOrEqual(s, s.world.commands(command.OpLend)-licences, 1)
 		rows, err := s.queue.Steals(s.Context())
 		require.NoError(s, err)
 		victim := slices.IndexFunc(rows, func(r Steals) bool { return r.From == s.attempts(ids[0])[0].node })
@@ -237,7 +237,7 @@ func TestALoanLastsForAsLongAsItIsPulled(t *testing.T) {
 		s.world.set(func() { s.world.noQuorum = false })
 		require.Equal(s, 1, s.result(id).Attempts)
 		require.NoError(s, s.attempts(id)[0].cause)
-		require.InDelta(s, 25, s.world.commands(machine.OpLend), 5, "five in a lease at most")
+		require.InDelta(s, 25, s.world.commands(command.OpLend), 5, "five in a lease at most")
 	})
 }
 
@@ -465,7 +465,7 @@ func TestWhatMayNotBeStolenStays(t *testing.T) {
 				id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond}, c.opts...)
 				s.tip()
 				require.Equal(s, "n0", s.result(id).Node)
-				require.Zero(s, s.world.commands(machine.OpLend))
+				require.Zero(s, s.world.commands(command.OpLend))
 			})
 		})
 	}
@@ -498,17 +498,17 @@ func TestNeitherAThiefThatIsBusyNorALenderThatIsStuckWantsMore(t *testing.T) {
 func TestAThiefCannotSpoilTheLendersReports(t *testing.T) {
 	inWorkshop(t, func(s *workshop) {
 		id := s.lent(chore{"long", time.Second})
-		claim := machine.Token(s.attempts(id)[0].Claim)
+		claim := command.Token(s.attempts(id)[0].Claim)
 		number, _ := taskid.ParseDurable(id)
 		loan := s.nodes[1].env.Instance + uint64(held(s.nodes[1], "chores", "debts"))
-		for _, e := range []machine.End{
+		for _, e := range []command.End{
 			{ID: number, Claim: claim, How: 99},
-			{ID: number, Claim: claim, How: machine.EndTransfer, To: 1},
-			{ID: number, Claim: claim, How: machine.EndDone, Result: make([]byte, 2<<20)},
-			{ID: number - 1, Claim: claim - 1, How: machine.EndDead}, // is the lender's, and not lent
+			{ID: number, Claim: claim, How: command.EndTransfer, To: 1},
+			{ID: number, Claim: claim, How: command.EndDone, Result: make([]byte, 2<<20)},
+			{ID: number - 1, Claim: claim - 1, How: command.EndDead}, // is the lender's, and not lent
 		} {
 			ctx, cancel := context.WithTimeout(s.Context(), 10*time.Millisecond)
-			_, _ = s.nodes[0].peer.serve(ctx, peermsg.MethodRepay, "n1", 1, peermsg.Encode(&peermsg.RepayRequest{Queue: "chores", Loan: loan, Ends: machine.Encode(&machine.Finish{Ends: []machine.End{e}})}))
+			_, _ = s.nodes[0].peer.serve(ctx, peermsg.MethodRepay, "n1", 1, peermsg.Encode(&peermsg.RepayRequest{Queue: "chores", Loan: loan, Ends: command.Encode(&command.Finish{Ends: []command.End{e}})}))
 			cancel()
 		}
 		require.Equal(s, "done", s.result(taskid.Durable(number-1)).State)
@@ -692,7 +692,7 @@ func TestNothingIsLentToAThiefThatHasStoppedWaiting(t *testing.T) {
 		id := s.stuck(time.Millisecond, 200*time.Millisecond, chore{"brief", time.Millisecond})
 		_, err := s.nodes[0].peer.serve(s.Context(), peermsg.MethodBorrow, "n1", 1, peermsg.Encode(&peermsg.BorrowRequest{Queue: "chores"}))
 		require.NoError(s, err)
-		require.Equal(s, 1, s.world.commands(machine.OpLend), "a request for no task has got it the right to lend")
+		require.Equal(s, 1, s.world.commands(command.OpLend), "a request for no task has got it the right to lend")
 		ctx, cancel := context.WithCancel(s.Context())
 		cancel()
 		_, _ = s.nodes[0].peer.serve(ctx, peermsg.MethodBorrow, "n1", 1, peermsg.Encode(&peermsg.BorrowRequest{Queue: "chores", Loan: 1, Want: 1}))

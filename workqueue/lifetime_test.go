@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 func (w *world) raiseToSecond() {
 	w.set(func() {
-		w.apply(machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: version.Second})})
+		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Second})})
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestTasksSubmittedOnOneNodeRunOnAll(t *testing.T) {
@@ -300,7 +300,7 @@ func TestSubmitAllIsOneCommit(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, ids, 100)
 		if mode == Durable {
-			require.Equal(t, 1, w.commands(machine.OpSubmit))
+			require.Equal(t, 1, w.commands(command.OpSubmit))
 		}
 		for k, id := range ids {
 			r, err := qs[1].Wait(t.Context(), id)
@@ -510,7 +510,7 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 			require.ErrorIs(t, err, context.Canceled)
 			require.ErrorIs(t, err, consensus.ErrNoQuorum)
 		}
-		require.Zero(t, w.commands(machine.OpSubmit))
+		require.Zero(t, w.commands(command.OpSubmit))
 	})
 }
 

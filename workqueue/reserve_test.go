@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -49,7 +49,7 @@ func TestLoopsOfTheirOwnHaveEachTaskOnce(t *testing.T) {
 			}
 		}
 		pass(time.Second)
-		began := w.commands(machine.OpWant) + w.commands(machine.OpFinish)
+		began := w.commands(command.OpWant) + w.commands(command.OpFinish)
 		for n, id := range submitAll(t, q, 300) {
 			r, err := q.Wait(t.Context(), id)
 			require.NoError(t, err)
@@ -58,7 +58,7 @@ func TestLoopsOfTheirOwnHaveEachTaskOnce(t *testing.T) {
 			require.NoError(t, r.Into(&got))
 			require.Equal(t, n, got)
 		}
-		require.LessOrEqual(t, w.commands(machine.OpWant)+w.commands(machine.OpFinish)-began, 2*300+20)
+		require.LessOrEqual(t, w.commands(command.OpWant)+w.commands(command.OpFinish)-began, 2*300+20)
 		cancel()
 		loops.Wait()
 		for n := range 300 {

@@ -7,14 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 // finalize raises the cluster version to 2.
 func (w *world) finalize() {
 	w.set(func() {
-		w.apply(machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: version.Second})})
+		w.apply(command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: version.Second})})
 	})
 }
 

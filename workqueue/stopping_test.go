@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // stubborn is a handler that goes on for a while after its ctx has ended. It tells
@@ -98,7 +98,7 @@ func TestACancelledTaskThatNobodyWasToldOfFreesItsLane(t *testing.T) {
 			w.deaf = false
 			for _, s := range w.sessions {
 				if s.fn != nil {
-					s.events <- machine.Event{}
+					s.events <- command.Event{}
 				}
 			}
 		})

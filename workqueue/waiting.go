@@ -4,18 +4,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
 
-var waitReasons = map[machine.WaitReason]WaitReason{
-	machine.WaitOrderKey: WaitOrderKey, machine.WaitDependency: WaitDependency, machine.WaitDelay: WaitDelay,
-	machine.WaitRetry: WaitRetry, machine.WaitPaused: WaitPaused, machine.WaitAffinity: WaitAffinity,
-	machine.WaitUndecodable: WaitUndecodable, machine.WaitNoWorker: WaitNoWorker, machine.WaitKeyCap: WaitKeyConcurrency,
-	machine.WaitCap: WaitConcurrency, machine.WaitRestore: WaitRestore, machine.WaitRate: WaitRate, machine.WaitBusy: WaitBusy,
+var waitReasons = map[command.WaitReason]WaitReason{
+	command.WaitOrderKey: WaitOrderKey, command.WaitDependency: WaitDependency, command.WaitDelay: WaitDelay,
+	command.WaitRetry: WaitRetry, command.WaitPaused: WaitPaused, command.WaitAffinity: WaitAffinity,
+	command.WaitUndecodable: WaitUndecodable, command.WaitNoWorker: WaitNoWorker, command.WaitKeyCap: WaitKeyConcurrency,
+	command.WaitCap: WaitConcurrency, command.WaitRestore: WaitRestore, command.WaitRate: WaitRate, command.WaitBusy: WaitBusy,
 }
 
-func waitingOf(t *machine.TaskInfo) Waiting {
+func waitingOf(t *command.TaskInfo) Waiting {
 	m := &t.Details.Wait
 	w := Waiting{Reason: waitReasons[m.Reason], Limit: int(m.Limit), Until: timeOf(m.Until)}
 	switch w.Reason {

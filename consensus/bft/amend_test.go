@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func amended(c bft.Charter, change func(*bft.Charter)) bft.Charter {
@@ -27,7 +27,7 @@ func signedBatch(member string, stream wire.Stream, number uint64, call wire.Cal
 
 // otherClients returns one batch from each of n new clients of a member.
 func otherClients(member string, n int, birth uint64) (txs [][]byte) {
-	call := wire.Call{Kind: wire.CallQuery, Body: machine.Encode(&machine.Query{Kind: machine.QueryVersion})}
+	call := wire.Call{Kind: wire.CallQuery, Body: command.Encode(&command.Query{Kind: command.QueryVersion})}
 	for i := range n {
 		txs = append(txs, signedBatch(member, wire.Stream{Client: wire.ClientID{byte(i)}, Birth: birth}, 1, call))
 	}

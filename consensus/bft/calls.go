@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -33,7 +33,7 @@ const (
 // machine recognizes the copies of a command by session and sequence number.
 type call struct {
 	wire.Call
-	op     machine.Op
+	op     command.Op
 	writes bool
 	urgent bool // is exempt from the limits, because it renews or releases
 	done   chan struct{}
@@ -43,7 +43,7 @@ type call struct {
 	due    time.Time // when to send the next copy; zero while the call is queued
 	unsure bool      // the answer to an earlier copy may have been missed
 	over   bool
-	result machine.Result
+	result command.Result
 	err    error
 }
 
@@ -118,12 +118,12 @@ func (t *calls) take(now time.Time) (batch []wire.Call) {
 }
 
 // send returns when a call is answered or ctx ends.
-func (c *cluster) send(ctx context.Context, k *call) (machine.Result, error) {
+func (c *cluster) send(ctx context.Context, k *call) (command.Result, error) {
 	if k.Kind != wire.CallAmend && len(k.Body) > wire.MaxCommand {
-		return machine.Result{}, fmt.Errorf("%w: a request of %d bytes, and Byzantine mode allows %d", consensus.ErrInvalid, len(k.Body), wire.MaxCommand)
+		return command.Result{}, fmt.Errorf("%w: a request of %d bytes, and Byzantine mode allows %d", consensus.ErrInvalid, len(k.Body), wire.MaxCommand)
 	}
 	if err := c.enqueue(ctx, k); err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	c.sendable.Notify()
 	select {
@@ -173,10 +173,10 @@ func (c *cluster) abandoned(ctx context.Context, k *call) error {
 
 // unknown is the error of a call that may have been executed. Its Retry sends the same bytes.
 func (c *cluster) unknown(k *call, cause error) error {
-	return outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
+	return outcome.Unanswered(cause, func(ctx context.Context) (command.Result, error) {
 		again := &call{Call: k.Call, op: k.op, writes: true, urgent: true, unsure: true}
 		res, err := c.send(ctx, again)
-		if err == nil && res.Code == machine.Stale {
+		if err == nil && res.Code == command.Stale {
 			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", consensus.ErrOutcomeLost))
 		}
 		return res, err
@@ -203,7 +203,7 @@ func (c *cluster) answer(a *wire.Answer) {
 	default:
 		k.result = a.Result
 		k.result.Body = slices.Clone(a.Result.Body) // a small value must not keep the whole letter alive
-		if k.unsure && k.writes && k.op != machine.OpCloseSession && a.Result.Code == machine.NoSession && a.Result.N == 0 {
+		if k.unsure && k.writes && k.op != command.OpCloseSession && a.Result.Code == command.NoSession && a.Result.N == 0 {
 			k.err = c.unknown(k, fmt.Errorf("%w: %w", consensus.ErrOutcomeLost, consensus.ErrSessionExpired))
 		}
 	}

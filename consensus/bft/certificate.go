@@ -12,8 +12,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Grant is what a certificate proves: the cluster gave Holder this lock or leadership under Token.
@@ -87,8 +87,8 @@ type collection struct {
 	done   chan []byte // capacity 1: the finished certificate
 }
 
-func (c *cluster) certify(ctx context.Context, g machine.Guard) ([]byte, error) {
-	grant := wire.Grant{Name: g.Name, Election: g.Space == machine.SpaceElection, Token: uint64(g.Token), Holder: c.public}
+func (c *cluster) certify(ctx context.Context, g command.Guard) ([]byte, error) {
+	grant := wire.Grant{Name: g.Name, Election: g.Space == command.SpaceElection, Token: uint64(g.Token), Holder: c.public}
 	col := &collection{Certificate: wire.Certificate{Cluster: c.name, Grant: grant}, digest: sha256.Sum256(grant.Encode()), done: make(chan []byte, 1)}
 	c.mu.Lock()
 	c.collections[col] = true
@@ -99,13 +99,13 @@ func (c *cluster) certify(ctx context.Context, g machine.Guard) ([]byte, error) 
 		delete(c.collections, col)
 	}()
 	for {
-		res, err := c.send(ctx, &call{Call: wire.Call{Kind: wire.CallCertify, Body: machine.Encode(&g)}})
+		res, err := c.send(ctx, &call{Call: wire.Call{Kind: wire.CallCertify, Body: command.Encode(&g)}})
 		switch {
 		case err != nil:
 			return nil, err
-		case res.Code == machine.StaleToken:
+		case res.Code == command.StaleToken:
 			return nil, lock.ErrLost
-		case res.Code != machine.OK:
+		case res.Code != command.OK:
 			return nil, session.Refused("refused", res)
 		}
 		select {

@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -181,26 +181,26 @@ func (c *cluster) height() uint64 {
 }
 
 // Do executes a command.
-func (c *cluster) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+func (c *cluster) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	return c.send(ctx, &call{Call: wire.Call{Kind: wire.CallCommand, Body: cmd.Encode()}, op: cmd.Op, writes: true, urgent: cmd.Op.Urgent()})
 }
 
 // Query reads through the log, like a command.
-func (c *cluster) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
-	return c.send(ctx, &call{Call: wire.Call{Kind: wire.CallQuery, Body: machine.Encode(q)}})
+func (c *cluster) Query(ctx context.Context, q *command.Query) (command.Result, error) {
+	return c.send(ctx, &call{Call: wire.Call{Kind: wire.CallQuery, Body: command.Encode(q)}})
 }
 
 // QueryStale is Query, because the state of a single replica cannot be trusted.
-func (c *cluster) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
+func (c *cluster) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
 	res, err := c.Query(ctx, q)
-	if err == nil && (res.Code == machine.OK || res.Code == machine.NotFound) && res.Rev < s.AtLeast {
-		return machine.Result{}, fmt.Errorf("%w: revision %d has not happened: the cluster is at %d", consensus.ErrStale, s.AtLeast, res.Rev)
+	if err == nil && (res.Code == command.OK || res.Code == command.NotFound) && res.Rev < s.AtLeast {
+		return command.Result{}, fmt.Errorf("%w: revision %d has not happened: the cluster is at %d", consensus.ErrStale, s.AtLeast, res.Rev)
 	}
 	return res, err
 }
 
 // Route calls fn with the events of a session.
-func (c *cluster) Route(id machine.SessionID, fn func(machine.Event)) (stop func()) {
+func (c *cluster) Route(id command.SessionID, fn func(command.Event)) (stop func()) {
 	return c.routes.add(id, fn)
 }
 

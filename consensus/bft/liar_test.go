@@ -13,7 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // impersonate replaces what r0 says to clients. reply is called with each batch.
@@ -55,7 +55,7 @@ func (r *rig) impersonate(reply func(conn *wire.Conn, b *wire.Batch)) {
 func falseLetter(signer string, b *wire.Batch, number uint64) []byte {
 	l := wire.Letter{Member: wire.KeyOf(publicOf("alice")), Stream: b.Stream, Number: number}
 	for _, c := range b.Calls {
-		l.Answers = append(l.Answers, wire.Answer{ID: c.ID, Result: machine.Result{N: 666}})
+		l.Answers = append(l.Answers, wire.Answer{ID: c.ID, Result: command.Result{N: 666}})
 	}
 	return wire.Sign(wire.KindLetter, "test", keyOf(signer), l.Encode())
 }
@@ -171,7 +171,7 @@ func TestAMemberThatDoesNotReadIsDisconnectedAndDelaysNobody(t *testing.T) {
 		_, err := store.Put(r.ctx, "k", make([]byte, 250<<10))
 		require.NoError(t, err)
 		conn := r.connect("bob", 0)
-		get := wire.Call{Kind: wire.CallQuery, Body: machine.Encode(&machine.Query{Kind: machine.QueryKey, Name: "shared/k"})}
+		get := wire.Call{Kind: wire.CallQuery, Body: command.Encode(&command.Query{Kind: command.QueryKey, Name: "shared/k"})}
 		for i := uint64(1); r.replicas[0].Status().Clients == 2; i++ {
 			require.Less(t, i, uint64(10), "the replica has queued 27 MiB for one connection")
 			b := wire.Batch{Number: i, Calls: make([]wire.Call, 100)}

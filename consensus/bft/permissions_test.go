@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/kv"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
@@ -23,61 +23,61 @@ func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
 		require.NoError(t, err)
 		hers := h.Guard().Guard
 		her := hers.Hold.Session
-		const lock, election = machine.SpaceLock, machine.SpaceElection
-		txn := func(op machine.KeyOp) *machine.Txn { return &machine.Txn{Ops: []machine.KeyOp{op}} }
+		const lock, election = command.SpaceLock, command.SpaceElection
+		txn := func(op command.KeyOp) *command.Txn { return &command.Txn{Ops: []command.KeyOp{op}} }
 
 		for name, c := range map[string]struct {
-			op   machine.Op
-			body machine.Message
+			op   command.Op
+			body command.Message
 		}{
-			"renewal":             {machine.OpKeepAlive, &machine.KeepAlive{Sessions: []machine.SessionID{machine.SessionID(own.ID()), her}}},
-			"guard's session":     {machine.OpTxn, &machine.Txn{Guards: []machine.Guard{hers}}},
-			"lineage":             {machine.OpAcquire, &machine.Acquire{Space: lock, Name: "bob/m", Lineage: []machine.HoldRef{hers.Hold}}},
-			"ephemeral key":       {machine.OpTxn, txn(machine.KeyOp{Kind: machine.KeyPut, Key: "bob/k", Session: her})},
-			"end session":         {machine.OpEndSession, &machine.EndSession{Session: her, Reason: "x"}},
-			"resume":              {machine.OpResume, &machine.Resume{Session: her, Node: "bob"}},
-			"open as another":     {machine.OpOpenSession, &machine.OpenSession{TTL: 1e9, Node: "alice"}},
-			"open with an origin": {machine.OpOpenSession, &machine.OpenSession{TTL: 1e9, Node: "bob", Origin: 1}},
-			"open resumable":      {machine.OpOpenSession, &machine.OpenSession{TTL: 1e9, Node: "bob", Seal: make([]byte, 32)}},
+			"renewal":             {command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{command.SessionID(own.ID()), her}}},
+			"guard's session":     {command.OpTxn, &command.Txn{Guards: []command.Guard{hers}}},
+			"lineage":             {command.OpAcquire, &command.Acquire{Space: lock, Name: "bob/m", Lineage: []command.HoldRef{hers.Hold}}},
+			"ephemeral key":       {command.OpTxn, txn(command.KeyOp{Kind: command.KeyPut, Key: "bob/k", Session: her})},
+			"end session":         {command.OpEndSession, &command.EndSession{Session: her, Reason: "x"}},
+			"resume":              {command.OpResume, &command.Resume{Session: her, Node: "bob"}},
+			"open as another":     {command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "alice"}},
+			"open with an origin": {command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "bob", Origin: 1}},
+			"open resumable":      {command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "bob", Seal: make([]byte, 32)}},
 
-			"lock":             {machine.OpAcquire, &machine.Acquire{Space: lock, Name: "alice/m"}},
-			"further lock":     {machine.OpAcquire, &machine.Acquire{Space: lock, Name: "bob/m", More: []string{"carol/m"}}},
-			"election":         {machine.OpAcquire, &machine.Acquire{Space: election, Name: "alice/e"}},
-			"announce":         {machine.OpAnnounce, &machine.Announce{Name: "alice/e"}},
-			"put":              {machine.OpTxn, txn(machine.KeyOp{Kind: machine.KeyPut, Key: "alice/k"})},
-			"put if read-only": {machine.OpTxn, txn(machine.KeyOp{Kind: machine.KeyPut, Key: "public/k"})},
-			"delete":           {machine.OpTxn, txn(machine.KeyOp{Kind: machine.KeyDelete, Key: "alice/k"})},
-			"append":           {machine.OpTxn, txn(machine.KeyOp{Kind: machine.KeyAppend, Key: "bob"})},
-			"check":            {machine.OpTxn, &machine.Txn{Checks: []machine.Check{{Key: "alice/k"}}}},
-			"guard's name":     {machine.OpTxn, &machine.Txn{Guards: []machine.Guard{{Space: lock, Name: "alice/m"}}}},
-			"add":              {machine.OpAdd, &machine.Add{Name: "alice/n", Delta: 1}},
-			"swap":             {machine.OpSwapCounter, &machine.SwapCounter{Name: "alice/n"}},
-			"ids":              {machine.OpIDBlock, &machine.IDBlock{Name: "alice/n", Size: 1}},
-			"delete counter":   {machine.OpDelete, &machine.Delete{Kind: machine.RecordCounter, Name: "alice/n"}},
-			"delete directory": {machine.OpDelete, &machine.Delete{Kind: machine.RecordDirectory, Name: "alice/"}},
+			"lock":             {command.OpAcquire, &command.Acquire{Space: lock, Name: "alice/m"}},
+			"further lock":     {command.OpAcquire, &command.Acquire{Space: lock, Name: "bob/m", More: []string{"carol/m"}}},
+			"election":         {command.OpAcquire, &command.Acquire{Space: election, Name: "alice/e"}},
+			"announce":         {command.OpAnnounce, &command.Announce{Name: "alice/e"}},
+			"put":              {command.OpTxn, txn(command.KeyOp{Kind: command.KeyPut, Key: "alice/k"})},
+			"put if read-only": {command.OpTxn, txn(command.KeyOp{Kind: command.KeyPut, Key: "public/k"})},
+			"delete":           {command.OpTxn, txn(command.KeyOp{Kind: command.KeyDelete, Key: "alice/k"})},
+			"append":           {command.OpTxn, txn(command.KeyOp{Kind: command.KeyAppend, Key: "bob"})},
+			"check":            {command.OpTxn, &command.Txn{Checks: []command.Check{{Key: "alice/k"}}}},
+			"guard's name":     {command.OpTxn, &command.Txn{Guards: []command.Guard{{Space: lock, Name: "alice/m"}}}},
+			"add":              {command.OpAdd, &command.Add{Name: "alice/n", Delta: 1}},
+			"swap":             {command.OpSwapCounter, &command.SwapCounter{Name: "alice/n"}},
+			"ids":              {command.OpIDBlock, &command.IDBlock{Name: "alice/n", Size: 1}},
+			"delete counter":   {command.OpDelete, &command.Delete{Kind: command.RecordCounter, Name: "alice/n"}},
+			"delete directory": {command.OpDelete, &command.Delete{Kind: command.RecordDirectory, Name: "alice/"}},
 
-			"revoke":         {machine.OpRevoke, &machine.Revoke{Space: lock, Name: "shared/m", Unsafe: true}},
-			"transfer":       {machine.OpTransfer, &machine.Transfer{Name: "shared/e", Node: "bob"}},
-			"shared lock":    {machine.OpAcquire, &machine.Acquire{Space: lock, Name: "bob/m", Shared: true}},
-			"overtaking":     {machine.OpAcquire, &machine.Acquire{Space: lock, Name: "shared/m", Score: 1}},
-			"semaphore":      {machine.OpAcquire, &machine.Acquire{Space: machine.SpaceSemaphore, Name: "bob/s", Permits: 1, Limit: 1}},
-			"fence":          {machine.OpAcquire, &machine.Acquire{Space: machine.SpaceFence, Name: "bob/f"}},
-			"task in a txn":  {machine.OpTxn, &machine.Txn{Submits: []machine.Submit{{Queue: "bob/q"}}}},
-			"delete limiter": {machine.OpDelete, &machine.Delete{Kind: machine.RecordLimiter, Name: "bob/l"}},
-			"expire":         {machine.OpExpire, &machine.Expire{Limit: 1}},
-			"bounds":         {machine.OpBounds, &machine.Bounds{Keys: 1}},
-			"compact":        {machine.OpCompact, &machine.Compact{Rev: 1}},
-			"version":        {machine.OpVersion, &machine.SetVersion{To: 99}},
-			"unknown":        {250, &machine.Suspend{}},
+			"revoke":         {command.OpRevoke, &command.Revoke{Space: lock, Name: "shared/m", Unsafe: true}},
+			"transfer":       {command.OpTransfer, &command.Transfer{Name: "shared/e", Node: "bob"}},
+			"shared lock":    {command.OpAcquire, &command.Acquire{Space: lock, Name: "bob/m", Shared: true}},
+			"overtaking":     {command.OpAcquire, &command.Acquire{Space: lock, Name: "shared/m", Score: 1}},
+			"semaphore":      {command.OpAcquire, &command.Acquire{Space: command.SpaceSemaphore, Name: "bob/s", Permits: 1, Limit: 1}},
+			"fence":          {command.OpAcquire, &command.Acquire{Space: command.SpaceFence, Name: "bob/f"}},
+			"task in a txn":  {command.OpTxn, &command.Txn{Submits: []command.Submit{{Queue: "bob/q"}}}},
+			"delete limiter": {command.OpDelete, &command.Delete{Kind: command.RecordLimiter, Name: "bob/l"}},
+			"expire":         {command.OpExpire, &command.Expire{Limit: 1}},
+			"bounds":         {command.OpBounds, &command.Bounds{Keys: 1}},
+			"compact":        {command.OpCompact, &command.Compact{Rev: 1}},
+			"version":        {command.OpVersion, &command.SetVersion{To: 99}},
+			"unknown":        {250, &command.Suspend{}},
 		} {
 			_, err := own.Do(r.ctx, c.op, c.body)
 			assert.ErrorIs(t, err, bft.ErrDenied, name)
 		}
 
-		for _, cmd := range []machine.Cmd{
-			{Op: machine.OpCloseSession},
-			{Op: machine.OpRelease, Body: machine.Encode(&machine.Release{Space: lock, Name: hers.Name, Target: hers.Hold.Seq, Token: hers.Token})},
-			{Op: machine.OpCancelWait, Body: machine.Encode(&machine.CancelWait{Space: lock, Name: hers.Name, Target: hers.Hold.Seq})},
+		for _, cmd := range []command.Cmd{
+			{Op: command.OpCloseSession},
+			{Op: command.OpRelease, Body: command.Encode(&command.Release{Space: lock, Name: hers.Name, Target: hers.Hold.Seq, Token: hers.Token})},
+			{Op: command.OpCancelWait, Body: command.Encode(&command.CancelWait{Space: lock, Name: hers.Name, Target: hers.Hold.Seq})},
 			{Op: 250, Floor: 1 << 40}, // even a refused command acknowledges answers
 		} {
 			cmd.Session, cmd.Seq = her, 1000
@@ -85,20 +85,20 @@ func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
 			assert.ErrorIs(t, err, bft.ErrDenied, "op %d", cmd.Op)
 		}
 
-		for _, q := range []machine.Query{
-			{Kind: machine.QuerySession, Session: her},
-			{Kind: machine.QueryWait, Session: her, Seq: hers.Hold.Seq, Space: lock, Name: hers.Name},
-			{Kind: machine.QueryKey, Name: "alice/k"},
-			{Kind: machine.QueryScan, Name: ""},
-			{Kind: machine.QueryScan, Name: "bob"},
-			{Kind: machine.QueryChildren, Name: "alice/"},
-			{Kind: machine.QueryHistory, Topic: machine.TopicKeys, Name: "", Rev: 1},
-			{Kind: machine.QueryHistory, Topic: machine.TopicElection, Name: "alice/e"},
-			{Kind: machine.QueryLock, Space: lock, Name: "alice/m"},
-			{Kind: machine.QueryCounter, Name: "alice/n"},
-			{Kind: machine.QueryLocks, Space: lock},
-			{Kind: machine.QuerySessions},
-			{Kind: machine.QuerySummary},
+		for _, q := range []command.Query{
+			{Kind: command.QuerySession, Session: her},
+			{Kind: command.QueryWait, Session: her, Seq: hers.Hold.Seq, Space: lock, Name: hers.Name},
+			{Kind: command.QueryKey, Name: "alice/k"},
+			{Kind: command.QueryScan, Name: ""},
+			{Kind: command.QueryScan, Name: "bob"},
+			{Kind: command.QueryChildren, Name: "alice/"},
+			{Kind: command.QueryHistory, Topic: command.TopicKeys, Name: "", Rev: 1},
+			{Kind: command.QueryHistory, Topic: command.TopicElection, Name: "alice/e"},
+			{Kind: command.QueryLock, Space: lock, Name: "alice/m"},
+			{Kind: command.QueryCounter, Name: "alice/n"},
+			{Kind: command.QueryLocks, Space: lock},
+			{Kind: command.QuerySessions},
+			{Kind: command.QuerySummary},
 		} {
 			_, err := bob.Keeper().Query(r.ctx, &q)
 			assert.ErrorIs(t, err, bft.ErrDenied, "query %d", q.Kind)

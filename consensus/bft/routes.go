@@ -8,7 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const maxQueuedEvents = 65536
@@ -18,23 +18,23 @@ type routes struct {
 	ready mailbox.Signal
 
 	mu        sync.Mutex
-	bySession map[machine.SessionID][]*func(machine.Event)
-	queue     []machine.Event
+	bySession map[command.SessionID][]*func(command.Event)
+	queue     []command.Event
 	lost      bool
 }
 
 func newRoutes() routes {
-	return routes{ready: mailbox.NewSignal(), bySession: map[machine.SessionID][]*func(machine.Event){}}
+	return routes{ready: mailbox.NewSignal(), bySession: map[command.SessionID][]*func(command.Event){}}
 }
 
-func (r *routes) add(id machine.SessionID, fn func(machine.Event)) (stop func()) {
+func (r *routes) add(id command.SessionID, fn func(command.Event)) (stop func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.bySession[id] = append(r.bySession[id], &fn)
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.bySession[id] = slices.DeleteFunc(r.bySession[id], func(o *func(machine.Event)) bool { return o == &fn })
+		r.bySession[id] = slices.DeleteFunc(r.bySession[id], func(o *func(command.Event)) bool { return o == &fn })
 		if len(r.bySession[id]) == 0 {
 			delete(r.bySession, id)
 		}
@@ -42,7 +42,7 @@ func (r *routes) add(id machine.SessionID, fn func(machine.Event)) (stop func())
 }
 
 // post queues events. lost says that others are missing.
-func (r *routes) post(events []machine.Event, lost bool) {
+func (r *routes) post(events []command.Event, lost bool) {
 	if len(events) == 0 && !lost {
 		return
 	}
@@ -75,13 +75,13 @@ func (r *routes) run(ctx context.Context) {
 
 // take puts the notice of a loss last, so that a session that then asks for its state has heard
 // everything before.
-func (r *routes) take() []machine.Event {
+func (r *routes) take() []command.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	events := r.queue
 	if r.lost {
 		for id := range maps.Keys(r.bySession) {
-			events = append(events, machine.Event{Kind: consensus.EventResync, Session: id})
+			events = append(events, command.Event{Kind: consensus.EventResync, Session: id})
 		}
 	}
 	r.queue, r.lost = nil, false

@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestEarlyVotesDoNotShortenALease(t *testing.T) {
@@ -136,9 +136,9 @@ func TestMaxHoldEndsTheHoldOfAMemberThatDoesNotLetGo(t *testing.T) {
 		require.NoError(t, err)
 		began := time.Now()
 		// No Hold exists that would release it, and the session is renewed.
-		res, err := s.Do(r.ctx, machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: "shared/m", MaxHold: uint64(time.Hour)})
+		res, err := s.Do(r.ctx, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "shared/m", MaxHold: uint64(time.Hour)})
 		require.NoError(t, err)
-		require.Equal(t, machine.OK, res.Code)
+		require.Equal(t, command.OK, res.Code)
 		h, err := bob.Mutex("shared/m").Lock(r.within(c.MaxHold + testTTL*3/2))
 		require.NoError(t, err)
 		require.Greater(t, time.Since(began), c.MaxHold)

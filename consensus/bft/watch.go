@@ -9,7 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // syncEvery is how often a quiet watch confirms that it is current. Views rely on it.
@@ -24,14 +24,14 @@ type wait struct {
 
 // Watch reads the history through the log, whenever f+1 replicas say that there is more and at
 // least every syncEvery.
-func (c *cluster) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[consensus.Update, error] {
+func (c *cluster) Watch(ctx context.Context, topic command.Topic, name string, from command.Rev) iter.Seq2[consensus.Update, error] {
 	return func(yield func(consensus.Update, error) bool) {
 		defer c.countWatch(-1)
 		if c.countWatch(1) > wire.MaxWaits {
 			yield(consensus.Update{}, fmt.Errorf("%w: this client has %d watches", consensus.ErrOverloaded, wire.MaxWaits))
 			return
 		}
-		err := c.follow(ctx, machine.Query{Kind: machine.QueryHistory, Topic: topic, Name: name, Rev: from}, yield)
+		err := c.follow(ctx, command.Query{Kind: command.QueryHistory, Topic: topic, Name: name, Rev: from}, yield)
 		if err != nil && ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
@@ -49,20 +49,20 @@ func (c *cluster) countWatch(n int) int {
 }
 
 // follow returns nil if the consumer has had enough. Replicas take revision 0 to mean now.
-func (c *cluster) follow(ctx context.Context, q machine.Query, yield func(consensus.Update, error) bool) error {
+func (c *cluster) follow(ctx context.Context, q command.Query, yield func(consensus.Update, error) bool) error {
 	var synced time.Time
 	for {
 		res, err := c.Query(ctx, &q)
 		switch {
 		case err != nil:
 			return err
-		case res.Code == machine.Compacted:
+		case res.Code == command.Compacted:
 			return &consensus.CompactedError{Oldest: res.Rev}
-		case res.Code != machine.OK:
+		case res.Code != command.OK:
 			return session.Refused("read the history", res)
 		}
-		var list machine.EventList
-		if err := machine.Decode(res.Body, &list); err != nil {
+		var list command.EventList
+		if err := command.Decode(res.Body, &list); err != nil {
 			return err
 		}
 		for _, e := range list.Events {
@@ -83,7 +83,7 @@ func (c *cluster) follow(ctx context.Context, q machine.Query, yield func(consen
 }
 
 // await returns when there may be events after q.Rev, or after patience.
-func (c *cluster) await(ctx context.Context, q *machine.Query, patience time.Duration) {
+func (c *cluster) await(ctx context.Context, q *command.Query, patience time.Duration) {
 	c.mu.Lock()
 	c.lastWait++
 	id := c.lastWait

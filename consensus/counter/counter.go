@@ -28,8 +28,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Counter is a signed 64-bit number known to the whole cluster by its name. It wraps around.
@@ -63,26 +63,26 @@ func OnceKey(id string) Option { return func(r *request) { r.once, r.named = id,
 
 // do sends one command of the counter. An answer of Conflict is one: the counter is not
 // what CompareAndSwap expected.
-func (c *Counter) do(ctx context.Context, what string, op machine.Op, body machine.Message, opts ...Option) (machine.Result, error) {
+func (c *Counter) do(ctx context.Context, what string, op command.Op, body command.Message, opts ...Option) (command.Result, error) {
 	once, err := named(op, body, opts)
 	if err != nil {
-		return machine.Result{}, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
+		return command.Result{}, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
 	}
 	if err := session.CheckName("counter", c.name); err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	s, err := c.keeper.Default(ctx)
 	if err != nil {
-		return machine.Result{}, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
+		return command.Result{}, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
 	}
-	refused := func(res machine.Result) error {
-		if res.Code == machine.OK || res.Code == machine.Conflict && op == machine.OpSwapCounter {
+	refused := func(res command.Result) error {
+		if res.Code == command.OK || res.Code == command.Conflict && op == command.OpSwapCounter {
 			return nil
 		}
 		return session.Refused(fmt.Sprintf("%s counter %s", what, display.Quote(c.name)), res)
 	}
 	res, err := s.DoOnce(ctx, once, op, body)
-	session.OnRetry(err, func(res machine.Result) (any, error) { return outcome(op, res), refused(res) })
+	session.OnRetry(err, func(res command.Result) (any, error) { return outcome(op, res), refused(res) })
 	if err != nil {
 		return res, fmt.Errorf("%s counter %s: %w", what, display.Quote(c.name), err)
 	}
@@ -91,29 +91,29 @@ func (c *Counter) do(ctx context.Context, what string, op machine.Op, body machi
 
 // named collects options, and makes the id that the caller gave one of this command
 // alone.
-func named(op machine.Op, body machine.Message, opts []Option) (machine.OnceKey, error) {
+func named(op command.Op, body command.Message, opts []Option) (command.OnceKey, error) {
 	var r request
 	for _, o := range opts {
 		if o == nil {
-			return machine.OnceKey{}, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
+			return command.OnceKey{}, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
 		}
 		o(&r)
 	}
 	if r.named {
 		if err := session.CheckName("once key", r.once); err != nil {
-			return machine.OnceKey{}, err
+			return command.OnceKey{}, err
 		}
 	}
-	return session.Once(r.once, op, machine.Encode(body)), nil
+	return session.Once(r.once, op, command.Encode(body)), nil
 }
 
 // outcome is what a call returns whose answer has come by Retry.
-func outcome(op machine.Op, res machine.Result) any {
+func outcome(op command.Op, res command.Result) any {
 	switch op {
-	case machine.OpAdd:
+	case command.OpAdd:
 		return int64(res.N)
-	case machine.OpSwapCounter:
-		return res.Code == machine.OK
+	case command.OpSwapCounter:
+		return res.Code == command.OK
 	}
 	return res.N
 }
@@ -122,15 +122,15 @@ func outcome(op machine.Op, res machine.Result) any {
 // consensus.Retry[int64](ctx, err) returns the new value. Calling Add again adds again,
 // unless both calls have the same [OnceKey].
 func (c *Counter) Add(ctx context.Context, delta int64, opts ...Option) (int64, error) {
-	res, err := c.do(ctx, "add to", machine.OpAdd, &machine.Add{Name: c.name, Delta: delta}, opts...)
+	res, err := c.do(ctx, "add to", command.OpAdd, &command.Add{Name: c.name, Delta: delta}, opts...)
 	return int64(res.N), err
 }
 
 // CompareAndSwap sets the counter to new if it is old, and reports whether it was. Of
 // an unknown outcome consensus.Retry[bool] returns that.
 func (c *Counter) CompareAndSwap(ctx context.Context, old, new int64, opts ...Option) (bool, error) {
-	res, err := c.do(ctx, "swap", machine.OpSwapCounter, &machine.SwapCounter{Name: c.name, Old: old, New: new}, opts...)
-	return err == nil && res.Code == machine.OK, err
+	res, err := c.do(ctx, "swap", command.OpSwapCounter, &command.SwapCounter{Name: c.name, Old: old, New: new}, opts...)
+	return err == nil && res.Code == command.OK, err
 }
 
 // Get returns the value, by a linearizable read. A counter never used is 0.
@@ -138,7 +138,7 @@ func (c *Counter) Get(ctx context.Context) (int64, error) {
 	if err := session.CheckName("counter", c.name); err != nil {
 		return 0, err
 	}
-	res, err := c.keeper.Query(ctx, &machine.Query{Kind: machine.QueryCounter, Name: c.name})
+	res, err := c.keeper.Query(ctx, &command.Query{Kind: command.QueryCounter, Name: c.name})
 	if err == nil {
 		err = session.Refused("refused", res)
 	}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/record"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Delete sets the counter to 0 and removes its name from the cluster's limits. [Counter.Next] never
@@ -18,5 +18,5 @@ func (c *Counter) Delete(ctx context.Context) error {
 	if err := session.CheckName("counter", c.name); err != nil {
 		return err
 	}
-	return record.Delete(ctx, c.keeper, "delete counter "+display.Quote(c.name), machine.Delete{Kind: machine.RecordCounter, Name: c.name}, nil)
+	return record.Delete(ctx, c.keeper, "delete counter "+display.Quote(c.name), command.Delete{Kind: command.RecordCounter, Name: c.name}, nil)
 }

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
@@ -120,7 +120,7 @@ func (c *Counter) reserve(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reserve ids of counter %s: %w", display.Quote(c.name), err)
 	}
-	res, err := c.do(ctx, "reserve ids of", machine.OpIDBlock, &machine.IDBlock{Name: c.name, Size: blockSize})
+	res, err := c.do(ctx, "reserve ids of", command.OpIDBlock, &command.IDBlock{Name: c.name, Size: blockSize})
 	if err == nil {
 		first, n = res.N, blockSize
 	}

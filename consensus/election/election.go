@@ -38,8 +38,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Errors to test for.
@@ -87,8 +87,8 @@ func (e *Election) Campaign(ctx context.Context, value []byte, opts ...Option) (
 		return nil, err
 	}
 	what := func() string { return "campaign for " + display.Quote(e.name) }
-	h, err := hold.Acquire(ctx, e.keeper, r, what, func(res machine.Result) error {
-		if res.Code == machine.Deadlock {
+	h, err := hold.Acquire(ctx, e.keeper, r, what, func(res command.Result) error {
+		if res.Code == command.Deadlock {
 			return fmt.Errorf("%s: %w", what(), lock.CircleOf(res))
 		}
 		return session.Refused(what(), res)
@@ -107,7 +107,7 @@ func (e *Election) request(value []byte, opts []Option) (r hold.Request, err err
 		}
 		o(&r)
 	}
-	r.Space, r.Name, r.Value = machine.SpaceElection, e.name, value
+	r.Space, r.Name, r.Value = command.SpaceElection, e.name, value
 	if err := r.Check(); err != nil {
 		return r, fmt.Errorf("campaign for %s: %w", display.Quote(e.name), err)
 	}
@@ -180,7 +180,7 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 
 // leader tells who leads, and from where to watch on: with what was read then, nothing is
 // missed.
-func (e *Election) leader(ctx context.Context) (Leader, machine.Rev, error) {
+func (e *Election) leader(ctx context.Context) (Leader, command.Rev, error) {
 	info, rev, err := e.info(ctx, 1)
 	if err != nil {
 		return Leader{}, 0, err
@@ -194,17 +194,17 @@ func (e *Election) leader(ctx context.Context) (Leader, machine.Rev, error) {
 
 // info reads the election with at most limit waiting candidates; 0 is all. One that was never used
 // is vacant.
-func (e *Election) info(ctx context.Context, limit uint64) (info machine.LockInfo, rev machine.Rev, err error) {
+func (e *Election) info(ctx context.Context, limit uint64) (info command.LockInfo, rev command.Rev, err error) {
 	if err := session.CheckName("election", e.name); err != nil {
 		return info, 0, err
 	}
-	res, err := e.keeper.Query(ctx, &machine.Query{Kind: machine.QueryLock, Space: machine.SpaceElection, Name: e.name, Limit: limit})
+	res, err := e.keeper.Query(ctx, &command.Query{Kind: command.QueryLock, Space: command.SpaceElection, Name: e.name, Limit: limit})
 	switch {
 	case err != nil:
-	case res.Code == machine.NotFound: // never used, or forgotten: vacant, after no epoch above this one
+	case res.Code == command.NotFound: // never used, or forgotten: vacant, after no epoch above this one
 		info.Last = res.Token
-	case res.Code == machine.OK:
-		err = machine.Decode(res.Body, &info)
+	case res.Code == command.OK:
+		err = command.Decode(res.Body, &info)
 	default:
 		err = session.Refused("refused", res)
 	}
@@ -286,15 +286,15 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 }
 
 // changes yields what happened after a revision. An error is the last that it yields.
-func (e *Election) changes(ctx context.Context, after machine.Rev) iter.Seq2[Leader, error] {
+func (e *Election) changes(ctx context.Context, after command.Rev) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
-		for u, err := range e.keeper.Watch(ctx, machine.TopicElection, e.name, after) {
+		for u, err := range e.keeper.Watch(ctx, command.TopicElection, e.name, after) {
 			if err == nil && u.Synced {
 				continue
 			}
-			var l machine.LeaderInfo
+			var l command.LeaderInfo
 			if err == nil {
-				err = machine.Decode(u.Event.Body, &l)
+				err = command.Decode(u.Event.Body, &l)
 			}
 			if err != nil {
 				yield(Leader{}, fmt.Errorf("observe election %s: %w", display.Quote(e.name), err))
@@ -355,11 +355,11 @@ func (l *Leadership) Announce(ctx context.Context, value []byte) error {
 	if err := l.hold.Gone(); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := l.won().Session().Do(ctx, machine.OpAnnounce, &machine.Announce{
+	res, err := l.won().Session().Do(ctx, command.OpAnnounce, &command.Announce{
 		Name: l.name, Target: l.won().Ref().Seq, Token: l.won().Token(), Value: value,
 	})
-	return session.Outcome(what, res, err, func(res machine.Result) error {
-		if res.Code == machine.StaleToken || res.Code == machine.NotFound {
+	return session.Outcome(what, res, err, func(res command.Result) error {
+		if res.Code == command.StaleToken || res.Code == command.NotFound {
 			return fmt.Errorf("%s: %w", what, lock.ErrLost)
 		}
 		return session.Refused(what, res)

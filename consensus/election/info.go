@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Info is an election as it stands, and how it went for as long as the cluster remembers it.
@@ -25,7 +25,7 @@ type Info struct {
 }
 
 // InfoOf makes an Info of what the cluster says. It is for those who list many.
-func InfoOf(l *machine.LockInfo) Info {
+func InfoOf(l *command.LockInfo) Info {
 	all := lock.InfoOf(l)
 	info := Info{
 		Name: l.Name, Epoch: lock.Token(l.Last), Waiting: all.Waiting, Candidates: all.Waiters,

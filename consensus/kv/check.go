@@ -8,7 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // KeeperOf returns the keeper that was passed to [New]. It is for packages that build on a store.
@@ -30,7 +30,7 @@ func Check(ctx context.Context, k *KV, fn func(*Tx) error) error {
 		if err != nil || len(txn.Checks) == len(tx.reads) {
 			return err
 		}
-		_, err = send(ctx, k, request{free: true}, &machine.Txn{Checks: txn.Checks}, last)
+		_, err = send(ctx, k, request{free: true}, &command.Txn{Checks: txn.Checks}, last)
 		if c, ok := errors.AsType[*conflict](err); !ok || c.place >= len(tx.reads) {
 			return err
 		}

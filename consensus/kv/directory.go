@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/internal/record"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // DeleteSequence deletes the number that [KV.Append] keeps for a directory, so that the directory
@@ -16,9 +16,9 @@ import (
 // It is idempotent, and needs cluster version 2.
 func (k *KV) DeleteSequence(ctx context.Context, dir string) error {
 	what := "delete the sequence of " + display.Quote(dir)
-	w := k.write(machine.KeyAppend, dir, nil, nil)
+	w := k.write(command.KeyAppend, dir, nil, nil)
 	if w.bad != nil {
 		return fmt.Errorf("%s: %w", what, w.bad)
 	}
-	return record.Delete(ctx, k.keeper, what, machine.Delete{Kind: machine.RecordDirectory, Name: w.op.Key}, nil)
+	return record.Delete(ctx, k.keeper, what, command.Delete{Kind: command.RecordDirectory, Name: w.op.Key}, nil)
 }

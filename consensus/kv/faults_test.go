@@ -19,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -122,9 +122,9 @@ type between struct {
 	then  func(pages int)
 }
 
-func (b *between) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
+func (b *between) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
 	res, err := b.Client.QueryStale(ctx, q, s)
-	if q.Kind == machine.QueryScan {
+	if q.Kind == command.QueryScan {
 		b.pages++
 		b.then(b.pages)
 	}
@@ -363,9 +363,9 @@ type reluctant struct {
 	reads int
 }
 
-func (r *reluctant) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
+func (r *reluctant) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
 	if r.reads++; r.reads%2 == 1 {
-		return machine.Result{}, consensus.ErrOverloaded
+		return command.Result{}, consensus.ErrOverloaded
 	}
 	return r.Client.QueryStale(ctx, q, s)
 }

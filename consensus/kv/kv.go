@@ -49,7 +49,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Errors to test for.
@@ -85,7 +85,7 @@ func (e *CompactedError) Error() string { return e.Unwrap().Error() }
 
 // Unwrap returns the same error for watches of all kinds.
 func (e *CompactedError) Unwrap() error {
-	return &consensus.CompactedError{Oldest: machine.Rev(e.Oldest)}
+	return &consensus.CompactedError{Oldest: command.Rev(e.Oldest)}
 }
 
 // KV is the store below one prefix, which keys that go in and out do not carry.
@@ -110,11 +110,11 @@ func (k *KV) Compact(ctx context.Context, rev Rev) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := s.Do(ctx, machine.OpCompact, &machine.Compact{Rev: machine.Rev(rev)})
+	res, err := s.Do(ctx, command.OpCompact, &command.Compact{Rev: command.Rev(rev)})
 	return session.Outcome(what, res, err, nil)
 }
 
-func (k *KV) entry(e machine.KeyEntry) Entry {
+func (k *KV) entry(e command.KeyEntry) Entry {
 	return Entry{Key: k.relative(e.Key), Value: e.Value, Rev: Rev(e.Rev), Created: Rev(e.Created)}
 }
 

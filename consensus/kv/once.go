@@ -6,7 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -33,12 +33,12 @@ func (o Once) txn(r *request) { r.once = &o }
 // name returns the OnceKey of a transaction, if it has one. The cluster compares what is asked for
 // with the first call of that name. Of a call it is the whole command. Of a function it is the prefix
 // alone: what it writes may depend on what it has read.
-func (r *request) name(prefix string, txn *machine.Txn) (machine.OnceKey, error) {
+func (r *request) name(prefix string, txn *command.Txn) (command.OnceKey, error) {
 	if r.once == nil {
-		return machine.OnceKey{}, nil
+		return command.OnceKey{}, nil
 	}
 	if err := session.CheckName("once key", r.once.id); err != nil {
-		return machine.OnceKey{}, err
+		return command.OnceKey{}, err
 	}
 	if r.free {
 		return session.Once(r.once.id, "txn", prefix), nil
@@ -48,13 +48,13 @@ func (r *request) name(prefix string, txn *machine.Txn) (machine.OnceKey, error)
 
 // digested is a transaction as a repeat of it looks, too: values that [MapOf] has encoded differ each
 // time if there is a map in them.
-func digested(txn *machine.Txn) []byte {
+func digested(txn *command.Txn) []byte {
 	same := *txn
 	same.Ops = slices.Clone(txn.Ops)
 	for i := range same.Ops {
 		same.Ops[i].Value = wire.Canonical(same.Ops[i].Value)
 	}
-	return machine.Encode(&same)
+	return command.Encode(&same)
 }
 
 // apart takes the keys out of the options of a write that is made in a transaction.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // ReadOption is an option of Get, Scan, Children and Watch. Without one reads are
@@ -19,12 +19,12 @@ type ReadOption func(*read)
 
 type read struct {
 	bad    error // an option that cannot work
-	from   machine.Rev
+	from   command.Rev
 	resume bool
 	resync bool
 
 	maxAge time.Duration
-	least  machine.Rev
+	least  command.Rev
 	stale  bool // maxAge is set
 }
 
@@ -45,7 +45,7 @@ func Stale(maxAge time.Duration) ReadOption {
 // one's own, or of something seen before. It is answered as with [Stale], and both may
 // be given. A revision that has not happened is [consensus.ErrInvalid]; 0, which is what a
 // call returns that changed nothing, allows nothing.
-func AtLeast(r Rev) ReadOption { return func(o *read) { o.least = machine.Rev(r) } }
+func AtLeast(r Rev) ReadOption { return func(o *read) { o.least = command.Rev(r) } }
 
 // reading puts the options of a read together.
 func reading(opts []ReadOption) read {
@@ -94,18 +94,18 @@ func (k *KV) Get(ctx context.Context, key string, opts ...ReadOption) (Entry, er
 	if r.bad != nil {
 		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), r.bad)
 	}
-	res, err := k.keeper.QueryStale(ctx, &machine.Query{Kind: machine.QueryKey, Name: k.prefix + key}, r.staleness())
+	res, err := k.keeper.QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: k.prefix + key}, r.staleness())
 	if err != nil {
 		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), err)
 	}
-	var e machine.KeyEntry
+	var e command.KeyEntry
 	switch res.Code {
-	case machine.OK:
-		if err := machine.Decode(res.Body, &e); err != nil {
+	case command.OK:
+		if err := command.Decode(res.Body, &e); err != nil {
 			return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), err)
 		}
 		return k.entry(e), nil
-	case machine.NotFound:
+	case command.NotFound:
 		return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
 	}
 	return Entry{}, session.Refused(fmt.Sprintf("get %s", display.Quote(key)), res)
@@ -114,7 +114,7 @@ func (k *KV) Get(ctx context.Context, key string, opts ...ReadOption) (Entry, er
 // Scan yields the entries whose keys begin with prefix, sorted by key, as they all
 // stood at one revision. They are read into memory before the first is yielded.
 func (k *KV) Scan(ctx context.Context, prefix string, opts ...ReadOption) iter.Seq2[Entry, error] {
-	return k.entries(ctx, "scan", machine.QueryScan, prefix, opts)
+	return k.entries(ctx, "scan", command.QueryScan, prefix, opts)
 }
 
 // Children yields what is directly below a directory of hierarchical names, whose parts
@@ -125,12 +125,12 @@ func (k *KV) Children(ctx context.Context, dir string, opts ...ReadOption) iter.
 	if dir != "" && !strings.HasSuffix(dir, "/") {
 		dir += "/"
 	}
-	return k.entries(ctx, "children of", machine.QueryChildren, dir, opts)
+	return k.entries(ctx, "children of", command.QueryChildren, dir, opts)
 }
 
 // entries yields a whole scan. It is read before the first is yielded: a page at a time
 // would be of different moments, unless all of them were read.
-func (k *KV) entries(ctx context.Context, what string, kind machine.QueryKind, name string, opts []ReadOption) iter.Seq2[Entry, error] {
+func (k *KV) entries(ctx context.Context, what string, kind command.QueryKind, name string, opts []ReadOption) iter.Seq2[Entry, error] {
 	r := state(opts)
 	return func(yield func(Entry, error) bool) {
 		all, _, err := k.scan(ctx, kind, name, r)
@@ -149,33 +149,33 @@ func (k *KV) entries(ctx context.Context, what string, kind machine.QueryKind, n
 const page = 1000
 
 // scan reads, page by page, all entries below name as they stood at one revision. Each
-// page also says what has changed in those before it, see [machine.KeyList]; where that
+// page also says what has changed in those before it, see [command.KeyList]; where that
 // is forgotten by now, it begins again.
-func (k *KV) scan(ctx context.Context, kind machine.QueryKind, name string, r read) (machine.Scanned, machine.Rev, error) {
+func (k *KV) scan(ctx context.Context, kind command.QueryKind, name string, r read) (command.Scanned, command.Rev, error) {
 	if r.bad == nil {
 		r.bad = k.fits("prefix", name, MaxKey)
 	}
 	if r.bad != nil {
-		return machine.Scanned{}, 0, r.bad
+		return command.Scanned{}, 0, r.bad
 	}
-	begin := machine.Query{Kind: kind, Name: k.prefix + name, Limit: page}
-	q, old, all := begin, r.staleness(), machine.Scanned{}
+	begin := command.Query{Kind: kind, Name: k.prefix + name, Limit: page}
+	q, old, all := begin, r.staleness(), command.Scanned{}
 	for {
 		res, err := k.keeper.QueryStale(ctx, &q, old)
 		if err != nil {
-			return machine.Scanned{}, 0, err
+			return command.Scanned{}, 0, err
 		}
 		switch res.Code {
-		case machine.OK:
-		case machine.Compacted: // what has changed since the last page is forgotten
-			q, all = begin, machine.Scanned{}
+		case command.OK:
+		case command.Compacted: // what has changed since the last page is forgotten
+			q, all = begin, command.Scanned{}
 			continue
 		default:
-			return machine.Scanned{}, 0, session.Refused("refused", res)
+			return command.Scanned{}, 0, session.Refused("refused", res)
 		}
 		after, more, err := all.Add(res.Body)
 		if err != nil {
-			return machine.Scanned{}, 0, err
+			return command.Scanned{}, 0, err
 		}
 		if !more {
 			return all, res.Rev, nil

@@ -6,8 +6,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Reserve sets capacity aside for a key that does not exist yet, so that a later Put of it with
@@ -21,13 +21,13 @@ import (
 // [consensus.ErrVersion] below cluster version 2, and those of [KV.Put] with [Guard].
 func (k *KV) Reserve(ctx context.Context, key string, g consensus.Guarded) error {
 	what := "reserve " + display.Quote(key)
-	w := k.write(machine.KeyPut, key, nil, []PutOption{Guard(g)})
+	w := k.write(command.KeyPut, key, nil, []PutOption{Guard(g)})
 	if w.bad == nil {
-		w.bad = k.keeper.RequireVersion(ctx, machine.OpReserve.Since())
+		w.bad = k.keeper.RequireVersion(ctx, command.OpReserve.Since())
 	}
 	if w.bad != nil {
 		return fmt.Errorf("%s: %w", what, w.bad)
 	}
-	res, err := w.under.Do(ctx, machine.OpReserve, &machine.Reserve{Guard: w.guards[0], Key: w.op.Key})
-	return session.Outcome(what, res, err, func(res machine.Result) error { return refusal(what, ErrConflict, res) })
+	res, err := w.under.Do(ctx, command.OpReserve, &command.Reserve{Guard: w.guards[0], Key: w.op.Key})
+	return session.Outcome(what, res, err, func(res command.Result) error { return refusal(what, ErrConflict, res) })
 }

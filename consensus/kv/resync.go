@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Resync makes a watch go on where it would end with [ErrCompacted]. It reads the prefix again and
@@ -48,7 +48,7 @@ func (k *KV) watchResyncing(ctx context.Context, prefix string, o read, yield fu
 
 // resync delivers the difference between known and the current state, and watches on from there.
 func (k *KV) resync(ctx context.Context, prefix string, known mirror, deliver func(Change) bool) error {
-	all, rev, err := k.scan(ctx, machine.QueryScan, prefix, read{})
+	all, rev, err := k.scan(ctx, command.QueryScan, prefix, read{})
 	if err != nil {
 		return err
 	}

@@ -6,22 +6,22 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/issued"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Submission is a task that goes with a transaction. It is for package workqueue, whose InTx
 // makes them.
 type Submission struct {
 	Queue string
-	Task  machine.TaskSpec
+	Task  command.TaskSpec
 
 	made time.Time // the delay and the deadline of Task count from it
 
 	// Taken hears the task's id when the transaction has committed; it may be called again.
-	Taken func(machine.TaskID)
+	Taken func(command.TaskID)
 	// Refused makes an error of the queue's answer if that is why the transaction did nothing.
-	Refused func(machine.Result) error
+	Refused func(command.Result) error
 	// Stripped, if not nil, is called if the transaction has no room for Task.Carry and drops it.
 	Stripped func()
 }
@@ -46,14 +46,14 @@ type tasks []Submission
 
 // build adds them to the command, those of one queue together, so that its bounds hold for
 // all of them. It returns their bytes.
-func (all tasks) build(txn *machine.Txn) (size int) {
+func (all tasks) build(txn *command.Txn) (size int) {
 	places := map[string]int{}
 	for _, s := range all {
 		i, there := places[s.Queue]
 		if !there {
 			i = len(txn.Submits)
 			places[s.Queue] = i
-			txn.Submits = append(txn.Submits, machine.Submit{Queue: s.Queue})
+			txn.Submits = append(txn.Submits, command.Submit{Queue: s.Queue})
 		}
 		s.Task.Elapse(uint64(all[len(all)-1].made.Sub(s.made)))
 		txn.Submits[i].Tasks = append(txn.Submits[i].Tasks, s.Task)
@@ -72,7 +72,7 @@ func (all tasks) issue(ctx context.Context) context.Context {
 
 // taken tells each its id. A transaction with a OnceKey may be answered with what an earlier
 // run has submitted, which may be less.
-func (all tasks) taken(answers []machine.SubmitAnswer) {
+func (all tasks) taken(answers []command.SubmitAnswer) {
 	queues, next := map[string]int{}, []int{}
 	for _, s := range all {
 		i, there := queues[s.Queue]
@@ -88,11 +88,11 @@ func (all tasks) taken(answers []machine.SubmitAnswer) {
 }
 
 // refusal is why a queue refused its tasks.
-func (all tasks) refusal(what string, res machine.Result) error {
-	var why machine.Result
-	var txn machine.Txn
+func (all tasks) refusal(what string, res command.Result) error {
+	var why command.Result
+	var txn command.Txn
 	all.build(&txn)
-	if err := machine.Decode(res.Body, &why); err != nil || res.N >= uint64(len(txn.Submits)) {
+	if err := command.Decode(res.Body, &why); err != nil || res.N >= uint64(len(txn.Submits)) {
 		return fmt.Errorf("%s: %w: a queue refused its tasks", what, consensus.ErrInvalid)
 	}
 	for _, s := range all {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Tx is one run of a transaction's function. It is not for use by several goroutines.
@@ -100,7 +100,7 @@ func giveWay(ctx context.Context, conflicts int, took time.Duration) {
 }
 
 // run makes a transaction of what fn reads and writes.
-func (tx *Tx) run(fn func(*Tx) error, r *request) (*machine.Txn, error) {
+func (tx *Tx) run(fn func(*Tx) error, r *request) (*command.Txn, error) {
 	err := fn(tx)
 	if err == nil {
 		err = tx.unread
@@ -113,10 +113,10 @@ func (tx *Tx) run(fn func(*Tx) error, r *request) (*machine.Txn, error) {
 }
 
 // checks are the conditions that all is still as it was read.
-func (tx *Tx) checks() []machine.Check {
-	all := make([]machine.Check, 0, len(tx.reads))
+func (tx *Tx) checks() []command.Check {
+	all := make([]command.Check, 0, len(tx.reads))
 	for key, was := range tx.reads {
-		all = append(all, machine.Check{Key: key, Rev: machine.Rev(was.entry.Rev)})
+		all = append(all, command.Check{Key: key, Rev: command.Rev(was.entry.Rev)})
 	}
 	return all
 }
@@ -127,7 +127,7 @@ func (tx *Tx) outdated() bool {
 	if len(tx.reads) < 2 || len(tx.reads) > MaxOps || tx.unread != nil {
 		return false
 	}
-	_, err := send(tx.ctx, tx.kv, request{free: true}, &machine.Txn{Checks: tx.checks()}, last)
+	_, err := send(tx.ctx, tx.kv, request{free: true}, &command.Txn{Checks: tx.checks()}, last)
 	_, changed := errors.AsType[*conflict](err)
 	return changed && tx.ctx.Err() == nil
 }
@@ -140,7 +140,7 @@ func (k *KV) earlier(ctx context.Context, r request, failed error) (Rev, error) 
 		return 0, failed
 	}
 	r.failed = failed
-	never := machine.Txn{Checks: []machine.Check{{Rev: 1}}} // no key is "": it is refused unless its OnceKey is known
+	never := command.Txn{Checks: []command.Check{{Rev: 1}}} // no key is "": it is refused unless its OnceKey is known
 	rev, err := send(ctx, k, r, &never, last)
 	if err != nil && !errors.Is(err, failed) {
 		err = fmt.Errorf("%w; its function ended with %q, as it may if the transaction was made before", err, failed)
@@ -155,7 +155,7 @@ func (tx *Tx) Get(key string) (Entry, error) {
 	full := tx.kv.prefix + key
 	for i := len(tx.writes) - 1; i >= 0; i-- {
 		if w := tx.writes[i].op; w.Key == full {
-			if w.Kind == machine.KeyDelete {
+			if w.Kind == command.KeyDelete {
 				return Entry{}, fmt.Errorf("get %s: %w", display.Quote(key), ErrNotFound)
 			}
 			return Entry{Key: key, Value: bytes.Clone(w.Value)}, nil
@@ -178,13 +178,13 @@ func (tx *Tx) Get(key string) (Entry, error) {
 
 // Put sets a key when the transaction commits. val may be changed once it has returned.
 func (tx *Tx) Put(key string, val []byte, opts ...PutOption) {
-	tx.add(tx.kv.write(machine.KeyPut, key, bytes.Clone(val), opts))
+	tx.add(tx.kv.write(command.KeyPut, key, bytes.Clone(val), opts))
 }
 
 // Delete removes a key when the transaction commits. A key that does not exist is no error,
 // but with IfRev it is [ErrConflict].
 func (tx *Tx) Delete(key string, opts ...PutOption) {
-	tx.add(tx.kv.write(machine.KeyDelete, key, nil, opts))
+	tx.add(tx.kv.write(command.KeyDelete, key, nil, opts))
 }
 
 // add takes a write. What is wrong with it is said by the commit, so that functions need

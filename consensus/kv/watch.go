@@ -7,8 +7,8 @@ import (
 	"iter"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Kind says what a Change is.
@@ -49,7 +49,7 @@ type Change struct {
 // begin anew. Once that has come as far nobody can tell the two apart, so a consumer that
 // outlives such a cluster should not go on from what it remembers.
 func From(r Rev) ReadOption {
-	return func(o *read) { o.from, o.resume = machine.Rev(max(r, empty)), true }
+	return func(o *read) { o.from, o.resume = command.Rev(max(r, empty)), true }
 }
 
 // empty is the revision of a store that never changed. To those below, 0 means now.
@@ -102,7 +102,7 @@ func (k *KV) watch(ctx context.Context, prefix string, o read, yield func(Change
 		return o.bad
 	}
 	if !o.resume {
-		all, rev, err := k.scan(ctx, machine.QueryScan, prefix, o)
+		all, rev, err := k.scan(ctx, command.QueryScan, prefix, o)
 		if err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (k *KV) watch(ctx context.Context, prefix string, o read, yield func(Change
 		o.from = rev
 	}
 	told := !o.resume // the first Synced of the stream repeats ours
-	for u, err := range k.keeper.Watch(ctx, machine.TopicKeys, k.prefix+prefix, o.from) {
+	for u, err := range k.keeper.Watch(ctx, command.TopicKeys, k.prefix+prefix, o.from) {
 		if gone, ok := errors.AsType[*consensus.CompactedError](err); ok {
 			return &CompactedError{Oldest: Rev(gone.Oldest)}
 		}
@@ -143,12 +143,12 @@ func (k *KV) change(u consensus.Update) (Change, error) {
 	if u.Synced {
 		return Change{Kind: Synced, Rev: Rev(u.Rev)}, nil
 	}
-	var m machine.Change
-	if err := machine.Decode(u.Event.Body, &m); err != nil {
+	var m command.Change
+	if err := command.Decode(u.Event.Body, &m); err != nil {
 		return Change{}, err
 	}
 	c := Change{Kind: Put, Entry: k.entry(m.Entry), Rev: Rev(u.Event.Rev), Last: u.Event.Last, Expired: m.Expired}
-	if u.Event.Kind == machine.EventDelete {
+	if u.Event.Kind == command.EventDelete {
 		c.Kind = Delete
 	}
 	c.Entry.Rev = c.Rev

@@ -13,8 +13,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // PutOption is an option of Put, Delete, Append and of their forms in a Tx. One that means
@@ -31,9 +31,9 @@ type write struct {
 	keeper *session.Keeper
 	bad    error // an option that cannot work
 	once   *Once
-	op     machine.KeyOp
-	checks []machine.Check
-	guards []machine.Guard
+	op     command.KeyOp
+	checks []command.Check
+	guards []command.Guard
 	under  *session.Session // of the last guard
 }
 
@@ -48,7 +48,7 @@ func (w *write) refuse(kind error, form string, args ...any) {
 // not exist. Else it is [ErrConflict].
 func IfRev(r Rev) PutOption {
 	return putOption(func(w *write) {
-		w.checks = append(w.checks, machine.Check{Key: w.op.Key, Rev: machine.Rev(r)})
+		w.checks = append(w.checks, command.Check{Key: w.op.Key, Rev: command.Rev(r)})
 	})
 }
 
@@ -67,7 +67,7 @@ func Ephemeral(s *session.Session) PutOption {
 		case s.Err() != nil:
 			w.refuse(consensus.ErrSessionExpired, "Ephemeral with session %s", s.ID())
 		default:
-			w.op.Session = machine.SessionID(s.ID())
+			w.op.Session = command.SessionID(s.ID())
 		}
 	})
 }
@@ -116,12 +116,12 @@ func Guard(g consensus.Guarded) PutOption {
 }
 
 // write makes an operation of a call's arguments. What cannot work is found by build.
-func (k *KV) write(kind machine.KeyOpKind, key string, val []byte, opts []PutOption) write {
+func (k *KV) write(kind command.KeyOpKind, key string, val []byte, opts []PutOption) write {
 	if err := k.check(); err != nil {
 		return write{bad: err}
 	}
-	w := write{keeper: k.keeper, op: machine.KeyOp{Kind: kind, Key: k.prefix + key, Value: val}}
-	if w.bad = k.named(key); kind == machine.KeyAppend {
+	w := write{keeper: k.keeper, op: command.KeyOp{Kind: kind, Key: k.prefix + key, Value: val}}
+	if w.bad = k.named(key); kind == command.KeyAppend {
 		w.bad = k.fits("directory", key, MaxKey-len(number)) // "" is the KV itself
 	}
 	for _, o := range opts {
@@ -132,11 +132,11 @@ func (k *KV) write(kind machine.KeyOpKind, key string, val []byte, opts []PutOpt
 		o.put(&w)
 	}
 	switch {
-	case kind == machine.KeyDelete && (w.op.Session != 0 || w.op.TTL != 0):
+	case kind == command.KeyDelete && (w.op.Session != 0 || w.op.TTL != 0):
 		w.refuse(consensus.ErrInvalid, "a delete takes no Ephemeral and no TTL")
-	case kind == machine.KeyAppend && len(w.checks) > 0:
+	case kind == command.KeyAppend && len(w.checks) > 0:
 		w.refuse(consensus.ErrInvalid, "an append takes no condition on a revision: its key is always new")
-	case kind == machine.KeyAppend && w.op.Key == "":
+	case kind == command.KeyAppend && w.op.Key == "":
 		w.refuse(consensus.ErrInvalid, "an append needs a directory")
 	}
 	return w
@@ -150,15 +150,15 @@ const number = "00000000000000000000"
 // Ephemeral or if the node's own session ended meanwhile, [consensus.ErrInvalid] beyond
 // the limits, [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx ends first.
 func (k *KV) Put(ctx context.Context, key string, val []byte, opts ...PutOption) (Rev, error) {
-	w := k.write(machine.KeyPut, key, val, opts)
+	w := k.write(command.KeyPut, key, val, opts)
 	return commit(ctx, k, request{verb: "put", key: key, once: w.once}, last, w)
 }
 
 // Delete removes a key and returns the revision of that; 0 if there was nothing to
 // remove. With IfRev a missing key is [ErrNotFound].
 func (k *KV) Delete(ctx context.Context, key string, opts ...PutOption) (Rev, error) {
-	w := k.write(machine.KeyDelete, key, nil, opts)
-	return commit(ctx, k, request{verb: "delete", key: key, once: w.once}, func(done []machine.KeyDone, rev Rev) Rev {
+	w := k.write(command.KeyDelete, key, nil, opts)
+	return commit(ctx, k, request{verb: "delete", key: key, once: w.once}, func(done []command.KeyDone, rev Rev) Rev {
 		if done[0].Rev == 0 {
 			return 0
 		}
@@ -172,8 +172,8 @@ func (k *KV) Delete(ctx context.Context, key string, opts ...PutOption) (Rev, er
 // calls the same [OnceKey].
 func (k *KV) Append(ctx context.Context, dir string, val []byte, opts ...PutOption) (Entry, error) {
 	val = bytes.Clone(val) // the outcome may be asked for much later
-	w := k.write(machine.KeyAppend, dir, val, opts)
-	return commit(ctx, k, request{verb: "append to", key: dir, once: w.once}, func(done []machine.KeyDone, rev Rev) Entry {
+	w := k.write(command.KeyAppend, dir, val, opts)
+	return commit(ctx, k, request{verb: "append to", key: dir, once: w.once}, func(done []command.KeyDone, rev Rev) Entry {
 		return Entry{Key: k.relative(done[0].Key), Value: val, Rev: rev, Created: rev}
 	}, w)
 }
@@ -184,7 +184,7 @@ type SwapOption interface{ swap(*write) }
 // Swap sets a key and returns what it was before: the zero Entry if it did not exist.
 // Of an unknown outcome consensus.Retry[kv.Entry] returns that.
 func (k *KV) Swap(ctx context.Context, key string, val []byte, opts ...SwapOption) (old Entry, err error) {
-	w := k.write(machine.KeyPut, key, val, nil)
+	w := k.write(command.KeyPut, key, val, nil)
 	w.op.WantOld = true
 	for _, o := range opts {
 		if o == nil {
@@ -193,7 +193,7 @@ func (k *KV) Swap(ctx context.Context, key string, val []byte, opts ...SwapOptio
 		}
 		o.swap(&w)
 	}
-	return commit(ctx, k, request{verb: "swap", key: key, once: w.once}, func(done []machine.KeyDone, _ Rev) Entry {
+	return commit(ctx, k, request{verb: "swap", key: key, once: w.once}, func(done []command.KeyDone, _ Rev) Entry {
 		if !done[0].HadOld {
 			return Entry{}
 		}
@@ -224,7 +224,7 @@ func (e *conflict) Is(target error) bool { return target == ErrConflict }
 type request struct {
 	verb  string // with key what a single write is called in errors
 	key   string
-	reads []machine.Check // it depends on these
+	reads []command.Check // it depends on these
 	once  *Once
 	free  bool // made by a function: a repeat may write something else
 	tasks tasks
@@ -242,10 +242,10 @@ func (r *request) what() string {
 }
 
 // last is the revision of a transaction.
-func last(_ []machine.KeyDone, rev Rev) Rev { return rev }
+func last(_ []command.KeyDone, rev Rev) Rev { return rev }
 
 // commit sends the writes of one call as a transaction.
-func commit[T any](ctx context.Context, k *KV, r request, give func([]machine.KeyDone, Rev) T, ws ...write) (v T, err error) {
+func commit[T any](ctx context.Context, k *KV, r request, give func([]command.KeyDone, Rev) T, ws ...write) (v T, err error) {
 	txn, err := build(&r, ws)
 	if err != nil {
 		return v, err
@@ -255,7 +255,7 @@ func commit[T any](ctx context.Context, k *KV, r request, give func([]machine.Ke
 
 // send brings a transaction to the cluster. give makes of the answer what the call returns, at
 // once or by Retry.
-func send[T any](ctx context.Context, k *KV, r request, txn *machine.Txn, give func([]machine.KeyDone, Rev) T) (v T, err error) {
+func send[T any](ctx context.Context, k *KV, r request, txn *command.Txn, give func([]command.KeyDone, Rev) T) (v T, err error) {
 	key, err := r.name(k.prefix, txn)
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", r.what(), err)
@@ -267,29 +267,29 @@ func send[T any](ctx context.Context, k *KV, r request, txn *machine.Txn, give f
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", r.what(), err)
 	}
-	res, err := s.DoOnce(r.tasks.issue(ctx), key, machine.OpTxn, txn)
+	res, err := s.DoOnce(r.tasks.issue(ctx), key, command.OpTxn, txn)
 	if err != nil {
 		kept := r // or every request would be on the heap for the few that are asked for again
-		session.OnRetry(err, func(res machine.Result) (T, error) { return judge(&kept, txn, res, give) })
+		session.OnRetry(err, func(res command.Result) (T, error) { return judge(&kept, txn, res, give) })
 		return v, fmt.Errorf("%s: %w", r.what(), err)
 	}
 	return judge(&r, txn, res, give)
 }
 
 // judge makes of the answer to a transaction what its call returns.
-func judge[T any](r *request, txn *machine.Txn, res machine.Result, give func([]machine.KeyDone, Rev) T) (v T, err error) {
+func judge[T any](r *request, txn *command.Txn, res command.Result, give func([]command.KeyDone, Rev) T) (v T, err error) {
 	switch {
-	case r.failed != nil && (res.Code == machine.Conflict || res.Code == machine.KeysFull): // the key is not taken
+	case r.failed != nil && (res.Code == command.Conflict || res.Code == command.KeysFull): // the key is not taken
 		return v, r.failed
-	case res.Code == machine.Refused:
+	case res.Code == command.Refused:
 		return v, r.tasks.refusal(r.what(), res)
-	case res.Code != machine.OK && !r.free && txn.Ops[0].Kind == machine.KeyDelete:
+	case res.Code != command.OK && !r.free && txn.Ops[0].Kind == command.KeyDelete:
 		return v, refusal(r.what(), ErrNotFound, res)
-	case res.Code != machine.OK:
+	case res.Code != command.OK:
 		return v, refusal(r.what(), ErrConflict, res)
 	}
-	var ans machine.TxnAnswer
-	if err := machine.Decode(res.Body, &ans); err != nil || !r.free && len(ans.Done) != len(txn.Ops) {
+	var ans command.TxnAnswer
+	if err := command.Decode(res.Body, &ans); err != nil || !r.free && len(ans.Done) != len(txn.Ops) {
 		why := errors.Join(fmt.Errorf("the answer has %d results for %d writes", len(ans.Done), len(txn.Ops)), err)
 		return v, fmt.Errorf("%s: %w", r.what(), consensus.OutcomeLost(why))
 	}
@@ -299,21 +299,21 @@ func judge[T any](r *request, txn *machine.Txn, res machine.Result, give func([]
 
 // refusal is the error of a transaction that changed nothing. missing is what a condition on a key
 // that does not exist is refused with.
-func refusal(what string, missing error, res machine.Result) error {
+func refusal(what string, missing error, res command.Result) error {
 	switch {
-	case res.Code == machine.Conflict && res.Rev == 0 && missing != ErrConflict:
+	case res.Code == command.Conflict && res.Rev == 0 && missing != ErrConflict:
 		return fmt.Errorf("%s: %w", what, missing)
-	case res.Code == machine.Conflict:
+	case res.Code == command.Conflict:
 		return &conflict{what: what, place: int(res.N), rev: Rev(res.Rev)}
-	case res.Code == machine.StaleToken:
+	case res.Code == command.StaleToken:
 		return fmt.Errorf("%s: %w", what, lock.ErrStaleToken)
 	}
 	return session.Refused(what, res)
 }
 
 // build makes one transaction of the writes and refuses what is beyond the limits.
-func build(r *request, ws []write) (*machine.Txn, error) {
-	txn := &machine.Txn{Checks: r.reads}
+func build(r *request, ws []write) (*command.Txn, error) {
+	txn := &command.Txn{Checks: r.reads}
 	size := r.tasks.build(txn)
 	for _, w := range ws {
 		if n := len(w.op.Value); w.bad == nil && n > MaxValue {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -49,15 +50,15 @@ type world struct {
 	first, stamp uint64
 	vacant       time.Duration // there is no leader before
 	clock        time.Duration // all that leaders have counted
-	limit        machine.Limit
+	limit        command.Limit
 	rate, burst  float64
 	debt         float64 // tokens taken that have not come back, by that clock
 	sum          float64
 	shops        []*shop
 	sessions     uint64
-	drainer      machine.SessionID
+	drainer      command.SessionID
 	seq          uint64                   // of the drainer
-	served       map[machine.HoldRef]bool // commands that were carried out
+	served       map[command.HoldRef]bool // commands that were carried out
 }
 
 type letter struct {
@@ -68,7 +69,7 @@ type letter struct {
 // shop is a node that gives out tokens.
 type shop struct {
 	pace    float64 // of its clock
-	session machine.SessionID
+	session command.SessionID
 	seq     uint64
 	lease   lease
 	asks    uint64 // the request that it waits for; 0 none
@@ -76,7 +77,7 @@ type shop struct {
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
-	w := &world{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 1)), m: machine.New(), served: map[machine.HoldRef]bool{}}
+	w := &world{t: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 1)), m: machine.New(), served: map[command.HoldRef]bool{}}
 	l := Limit{Rate: float64(1 + w.rnd.IntN(1+w.rnd.IntN(40))), Burst: 1 + w.rnd.IntN(100)}.withDefaults()
 	var err error
 	w.limit, err = l.terms()
@@ -103,10 +104,10 @@ func (w *world) upTo(d time.Duration) time.Duration {
 
 func (w *world) born(s *shop) { s.session, s.seq, s.lease, s.asks = w.open(), 0, lease{}, 0 }
 
-func (w *world) open() machine.SessionID {
+func (w *world) open() command.SessionID {
 	w.sessions++
-	r := w.apply(&machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: 1 << 60, Node: "n", Nonce: w.sessions})})
-	return machine.SessionID(r.N)
+	r := w.apply(&command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 1 << 60, Node: "n", Nonce: w.sessions})})
+	return command.SessionID(r.N)
 }
 
 // step goes on to the next letter, or lets somebody do something before it comes.
@@ -165,9 +166,9 @@ func (w *world) take(n float64) {
 	require.LessOrEqual(w.t, w.debt, w.burst+1e-3, "seed %d: %v tokens too many after %v", w.seed, w.debt-w.burst, w.now)
 }
 
-func (w *world) apply(c *machine.Cmd) machine.Result {
+func (w *world) apply(c *command.Cmd) command.Result {
 	w.stamp = max(w.stamp, w.first+uint64(float64(w.now-w.since)*w.pace))
-	out, err := w.m.Apply(w.m.Applied()+1, 1, machine.AppendEntry(nil, machine.Stamp{Clock: w.stamp}, [][]byte{machine.Encode(c)}))
+	out, err := w.m.Apply(w.m.Applied()+1, 1, command.AppendEntry(nil, command.Stamp{Clock: w.stamp}, [][]byte{command.Encode(c)}))
 	require.NoError(w.t, err)
 	require.NoError(w.t, w.m.Check())
 	return out.Answers[0].Result
@@ -192,8 +193,8 @@ func (w *world) grab(s *shop) {
 func (w *world) drain() {
 	for n := uint64(w.burst); n > 0 && w.now >= w.vacant; n /= 2 {
 		w.seq++
-		res := w.apply(&machine.Cmd{Session: w.drainer, Seq: w.seq, Floor: w.seq, Op: machine.OpTake, Body: machine.Encode(&machine.Take{Name: "l", Key: "k", Limit: w.limit, N: n})})
-		if res.Code == machine.OK {
+		res := w.apply(&command.Cmd{Session: w.drainer, Seq: w.seq, Floor: w.seq, Op: command.OpTake, Body: command.Encode(&command.Take{Name: "l", Key: "k", Limit: w.limit, N: n})})
+		if res.Code == command.OK {
 			w.take(float64(n))
 		}
 	}
@@ -209,14 +210,14 @@ func (w *world) ask(s *shop) {
 	c.Name, c.Key, c.Limit = "l", "k", w.limit
 	s.seq++
 	s.asks = s.seq
-	cmd := &machine.Cmd{Session: s.session, Seq: s.seq, Floor: max(s.seq, 30) - 29, Op: machine.OpTake, Body: machine.Encode(&c)}
+	cmd := &command.Cmd{Session: s.session, Seq: s.seq, Floor: max(s.seq, 30) - 29, Op: command.OpTake, Body: command.Encode(&c)}
 	for range 1 + w.rnd.IntN(2) {
 		w.send(s, cmd, c)
 	}
 }
 
 // send brings a command to the leader, and its answer back.
-func (w *world) send(s *shop, cmd *machine.Cmd, c machine.Take) {
+func (w *world) send(s *shop, cmd *command.Cmd, c command.Take) {
 	if w.rnd.IntN(10) == 0 {
 		return
 	}
@@ -227,21 +228,21 @@ func (w *world) send(s *shop, cmd *machine.Cmd, c machine.Take) {
 		}
 		res := w.apply(cmd)
 		// Its caller has the tokens from now on, whatever becomes of the answer.
-		if me := (machine.HoldRef{Session: cmd.Session, Seq: cmd.Seq}); res.Code == machine.OK && !w.served[me] {
+		if me := (command.HoldRef{Session: cmd.Session, Seq: cmd.Seq}); res.Code == command.OK && !w.served[me] {
 			w.served[me] = true
 			w.take(float64(c.N))
 			// Most may be taken twice where owners wait for their last moment, and others for the next one.
 			end := time.Duration(1.1 * float64(life) / w.pace)
 			w.mail = append(w.mail, letter{w.now + end + time.Microsecond, w.drain})
 		}
-		if res.Code != machine.OK && res.Code != machine.Limited || w.rnd.IntN(10) == 0 {
+		if res.Code != command.OK && res.Code != command.Limited || w.rnd.IntN(10) == 0 {
 			return
 		}
 		w.mail = append(w.mail, letter{w.now + w.upTo(12*time.Second), func() { w.answer(s, cmd, c, res) }})
 	}})
 }
 
-func (w *world) answer(s *shop, cmd *machine.Cmd, c machine.Take, res machine.Result) {
+func (w *world) answer(s *shop, cmd *command.Cmd, c command.Take, res command.Result) {
 	if w.now < s.frozen {
 		w.mail = append(w.mail, letter{s.frozen, func() { w.answer(s, cmd, c, res) }})
 		return

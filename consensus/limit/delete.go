@@ -5,8 +5,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/record"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Delete removes the limiter's name, its stored limit and its buckets from the cluster. The next use
@@ -19,7 +19,7 @@ func (l *Limiter) Delete(ctx context.Context) error {
 		return err
 	}
 	defer l.leases.discard(l.name)
-	return record.Delete(ctx, l.keeper, "delete limiter "+display.Quote(l.name), machine.Delete{Kind: machine.RecordLimiter, Name: l.name}, nil)
+	return record.Delete(ctx, l.keeper, "delete limiter "+display.Quote(l.name), command.Delete{Kind: command.RecordLimiter, Name: l.name}, nil)
 }
 
 // discard drops the leased tokens and cached refusals of a name.

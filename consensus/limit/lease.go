@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const (
@@ -17,7 +17,7 @@ const (
 
 // lease is what a node knows of one key. It decides, and neither waits nor reads a clock.
 type lease struct {
-	limit machine.Limit
+	limit command.Limit
 	left  uint64 // leased tokens that nobody has taken yet
 	until time.Time
 	rest  uint64 // tokens that the cluster had left
@@ -39,7 +39,7 @@ type lease struct {
 func over(at, now time.Time) bool { return !now.Before(at) || now.UnixNano() >= at.UnixNano() }
 
 // take decides if it can.
-func (e *lease) take(limit *machine.Limit, n uint64, now time.Time) (r Result, decided bool) {
+func (e *lease) take(limit *command.Limit, n uint64, now time.Time) (r Result, decided bool) {
 	switch {
 	case e.limit != *limit || n > limit.Burst: // the cluster is to say whether that is right
 		return r, false
@@ -55,8 +55,8 @@ func (e *lease) take(limit *machine.Limit, n uint64, now time.Time) (r Result, d
 
 // request gives back what is left, so that the answer alone says what there is from now on:
 // whatever becomes of the command, nothing is taken twice.
-func (e *lease) request(n uint64, now time.Time) machine.Take {
-	c := machine.Take{N: n, Lease: uint64(life), Unused: e.left, Want: max(e.want(now), e.crowd)}
+func (e *lease) request(n uint64, now time.Time) command.Take {
+	c := command.Take{N: n, Lease: uint64(life), Unused: e.left, Want: max(e.want(now), e.crowd)}
 	e.left, e.crowd, e.sent, e.taken = 0, 0, now, 0
 	return c
 }
@@ -75,7 +75,7 @@ type decision struct {
 }
 
 // answered takes in what the cluster has said, and returns what the caller is told.
-func (e *lease) answered(c *machine.Take, d decision, now time.Time) Result {
+func (e *lease) answered(c *command.Take, d decision, now time.Time) Result {
 	e.limit, e.left, e.rest, e.short = c.Limit, d.leased, uint64(d.Remaining)-d.leased, 0
 	if d.OK {
 		e.taken += c.N
@@ -90,7 +90,7 @@ func (e *lease) answered(c *machine.Take, d decision, now time.Time) Result {
 // pause is how long an empty bucket is left alone. A key that is asked for far more often than
 // its limit allows would otherwise cost a command for every token that comes back. It is never
 // longer than a quarter of the time in which the bucket fills, or tokens would run over.
-func pause(l *machine.Limit) time.Duration {
+func pause(l *command.Limit) time.Duration {
 	return time.Duration(min(uint64(20*time.Millisecond), l.Burst*l.Span/l.Tokens/4))
 }
 
@@ -132,7 +132,7 @@ func (s *Leases) find(at bucket, now time.Time) *lease {
 // take decides by what there is. Else it says whom to wait for, or, to the first who finds
 // too little, of which lease: that caller is to ask the cluster. With a decision the lease
 // means that these were its last tokens.
-func (s *Leases) take(at bucket, limit *machine.Limit, n uint64, now time.Time) (r Result, e *lease, asked <-chan struct{}) {
+func (s *Leases) take(at bucket, limit *command.Limit, n uint64, now time.Time) (r Result, e *lease, asked <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e = s.find(at, now)
@@ -164,14 +164,14 @@ func (s *Leases) renew(at bucket, now time.Time) *lease {
 }
 
 // request begins the command by which the cluster is asked.
-func (s *Leases) request(e *lease, n uint64) machine.Take {
+func (s *Leases) request(e *lease, n uint64) command.Take {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return e.request(n, time.Now())
 }
 
 // answered ends it.
-func (s *Leases) answered(e *lease, c *machine.Take, d decision, err error) Result {
+func (s *Leases) answered(e *lease, c *command.Take, d decision, err error) Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(e.asking)

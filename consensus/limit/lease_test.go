@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestANodeForgetsKeysAfterTheirLease(t *testing.T) {
@@ -29,9 +29,9 @@ func TestANodeForgetsKeysAfterTheirLease(t *testing.T) {
 // A machine that was suspended wakes up with a monotonic clock that knows nothing of it.
 func TestALeaseEndsWhileTheMachineIsSuspended(t *testing.T) {
 	now := time.Now()
-	limit := machine.Limit{Tokens: 1, Span: 1, Burst: 100}
+	limit := command.Limit{Tokens: 1, Span: 1, Burst: 100}
 	e := lease{sent: now}
-	e.answered(&machine.Take{Limit: limit}, decision{Result{OK: true, Remaining: 90}, 10}, now)
+	e.answered(&command.Take{Limit: limit}, decision{Result{OK: true, Remaining: 90}, 10}, now)
 	r, _ := e.take(&limit, 1, now)
 	require.Equal(t, Result{OK: true, Remaining: 89}, r)
 	e.until = e.until.Round(0).Add(-time.Hour) // the wall clock has gone on, compared with it

@@ -42,7 +42,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Limit says how much may be taken of each key.
@@ -115,30 +115,30 @@ const (
 
 // terms are the limit as the cluster counts it. Whole rates are kept as they are: of 3 a
 // second the third token is there after one second, and not a nanosecond later.
-func (l Limit) terms() (machine.Limit, error) {
+func (l Limit) terms() (command.Limit, error) {
 	switch {
 	case !(l.Rate > 0 && l.Rate <= 1e12) || l.Per < 0 || l.Mode > Strict:
-		return machine.Limit{}, fmt.Errorf("%w: a limit of %v: Rate must be above 0 and at most 10^12, Per not below 0", consensus.ErrInvalid, l)
+		return command.Limit{}, fmt.Errorf("%w: a limit of %v: Rate must be above 0 and at most 10^12, Per not below 0", consensus.ErrInvalid, l)
 	case l.OnMismatch > Refuse:
-		return machine.Limit{}, fmt.Errorf("%w: OnMismatch is %d: it must be UseStored, Adopt or Refuse", consensus.ErrInvalid, l.OnMismatch)
+		return command.Limit{}, fmt.Errorf("%w: OnMismatch is %d: it must be UseStored, Adopt or Refuse", consensus.ErrInvalid, l.OnMismatch)
 	case l.Burst < 1 || l.Burst > maxBurst:
-		return machine.Limit{}, fmt.Errorf("%w: a limit of %v: Burst must be 1 to %d", consensus.ErrInvalid, l, maxBurst)
+		return command.Limit{}, fmt.Errorf("%w: a limit of %v: Burst must be 1 to %d", consensus.ErrInvalid, l, maxBurst)
 	}
 	tokens, span, burst := uint64(l.Rate), uint64(l.Per), uint64(l.Burst)
 	divisor := gcd(tokens, span)
-	if tokens, span = tokens/divisor, span/divisor; float64(tokens*divisor) != l.Rate || burst > machine.MaxDebt/span {
+	if tokens, span = tokens/divisor, span/divisor; float64(tokens*divisor) != l.Rate || burst > command.MaxDebt/span {
 		// The time for a thousand tokens, so that whole nanoseconds are exact enough, and rounded
 		// up, so that never more than Rate comes back.
 		tokens = 1000
 		wide := math.Ceil(1000 * float64(l.Per) / l.Rate)
-		if wide*float64(burst) >= machine.MaxDebt {
-			return machine.Limit{}, fmt.Errorf("%w: a limit of %v: an empty bucket would take centuries to fill", consensus.ErrInvalid, l)
+		if wide*float64(burst) >= command.MaxDebt {
+			return command.Limit{}, fmt.Errorf("%w: a limit of %v: an empty bucket would take centuries to fill", consensus.ErrInvalid, l)
 		}
 		span = uint64(wide)
 		divisor = gcd(tokens, span)
 		tokens, span = tokens/divisor, span/divisor
 	}
-	return machine.Limit{Tokens: tokens, Span: span, Burst: burst}, nil
+	return command.Limit{Tokens: tokens, Span: span, Burst: burst}, nil
 }
 
 func gcd(a, b uint64) uint64 {
@@ -150,7 +150,7 @@ func gcd(a, b uint64) uint64 {
 
 // like returns the terms that the cluster has as a limit with the Per of another, so that
 // the two can be compared.
-func (l Limit) like(have *machine.Limit) Limit {
+func (l Limit) like(have *command.Limit) Limit {
 	l.Rate = float64(have.Tokens) * float64(l.Per) / float64(have.Span)
 	l.Burst = int(have.Burst)
 	return l

@@ -8,8 +8,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Limiter gives out the tokens of one limit, which the cluster knows by its name.
@@ -18,7 +18,7 @@ type Limiter struct {
 	leases *Leases
 	name   string
 	limit  Limit
-	terms  machine.Limit
+	terms  command.Limit
 	wrong  error // with the name or the limit
 }
 
@@ -77,7 +77,7 @@ func (l *Limiter) Allow(ctx context.Context, key string, n int, opts ...Option) 
 			return Result{}, l.failed("take of", key, err)
 		}
 	}
-	d, err := l.send(ctx, &machine.Take{Key: key, N: uint64(n)}, r.once)
+	d, err := l.send(ctx, &command.Take{Key: key, N: uint64(n)}, r.once)
 	return d.Result, err
 }
 
@@ -134,14 +134,14 @@ func (l *Limiter) ask(ctx context.Context, e *lease, key string, n uint64) (Resu
 }
 
 // send has the cluster decide.
-func (l *Limiter) send(ctx context.Context, c *machine.Take, once string) (decision, error) {
+func (l *Limiter) send(ctx context.Context, c *command.Take, once string) (decision, error) {
 	if c.Key != "" {
 		if err := session.CheckName("key", c.Key); err != nil {
 			return decision{}, l.failed("take of", c.Key, err)
 		}
 	}
 	c.Name, c.Limit = l.name, l.terms
-	key := session.Once(once, machine.OpTake, machine.Encode(c))
+	key := session.Once(once, command.OpTake, command.Encode(c))
 	sent := *c
 	sent.Policy = l.limit.OnMismatch.command()
 	for {
@@ -149,18 +149,18 @@ func (l *Limiter) send(ctx context.Context, c *machine.Take, once string) (decis
 		if err != nil {
 			return decision{}, l.failed("take of", c.Key, err)
 		}
-		res, err := s.DoOnce(ctx, key, machine.OpTake, &sent)
+		res, err := s.DoOnce(ctx, key, command.OpTake, &sent)
 		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) && ctx.Err() == nil {
 			continue // it had ended unnoticed, so that nothing has happened: the next one is new
 		}
-		session.OnRetry(err, func(res machine.Result) (Result, error) {
+		session.OnRetry(err, func(res command.Result) (Result, error) {
 			d, err := l.judge(c, res)
 			return d.Result, err
 		})
 		if err != nil {
 			return decision{}, l.failed("take of", c.Key, err)
 		}
-		if res.Code != machine.Mismatch || sent.Policy == machine.LimitRefuse {
+		if res.Code != command.Mismatch || sent.Policy == command.LimitRefuse {
 			return l.judge(c, res)
 		}
 		if err := l.reconcile(ctx, &sent, res); err != nil {
@@ -170,27 +170,27 @@ func (l *Limiter) send(ctx context.Context, c *machine.Take, once string) (decis
 }
 
 // judge turns an answer into a decision.
-func (l *Limiter) judge(c *machine.Take, res machine.Result) (d decision, err error) {
-	var has machine.Taken
-	var other machine.Limit
+func (l *Limiter) judge(c *command.Take, res command.Result) (d decision, err error) {
+	var has command.Taken
+	var other command.Limit
 	switch res.Code {
-	case machine.OK, machine.Limited:
-		err = machine.Decode(res.Body, &has)
-		if has.Stored != (machine.Limit{}) {
+	case command.OK, command.Limited:
+		err = command.Decode(res.Body, &has)
+		if has.Stored != (command.Limit{}) {
 			l.warn(has.Stored)
 		}
 		d.leased = has.Leased
-		d.Result = Result{OK: res.Code == machine.OK, Remaining: int(has.Left + has.Leased)}
+		d.Result = Result{OK: res.Code == command.OK, Remaining: int(has.Left + has.Leased)}
 		if !d.OK {
 			d.RetryAfter = time.Duration(res.N)
 		}
 		if c.Lease == 0 {
 			d.Mode = Strict
 		}
-	case machine.TooMany:
+	case command.TooMany:
 		err = fmt.Errorf("%w: %d tokens of a Burst of %d", consensus.ErrInvalid, c.N, res.N)
-	case machine.Mismatch:
-		if err = machine.Decode(res.Body, &other); err == nil {
+	case command.Mismatch:
+		if err = command.Decode(res.Body, &other); err == nil {
 			err = &MismatchError{Want: l.limit, Have: l.limit.like(&other)}
 		}
 	default:
@@ -219,6 +219,6 @@ func (l *Limiter) Set(ctx context.Context, to Limit) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := s.Do(ctx, machine.OpSetLimit, &machine.SetLimit{Name: l.name, First: l.terms, Limit: terms})
+	res, err := s.Do(ctx, command.OpSetLimit, &command.SetLimit{Name: l.name, First: l.terms, Limit: terms})
 	return session.Outcome(what, res, err, nil)
 }

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Policy says what a Limiter does if the cluster stores another limit for its name, as after a
@@ -35,8 +35,8 @@ const (
 	Refuse
 )
 
-func (p Policy) command() machine.LimitPolicy {
-	return [...]machine.LimitPolicy{DefaultPolicy: machine.LimitRefuse, UseStored: machine.LimitUseStored, Adopt: machine.LimitAdopt, Refuse: machine.LimitRefuse}[p]
+func (p Policy) command() command.LimitPolicy {
+	return [...]command.LimitPolicy{DefaultPolicy: command.LimitRefuse, UseStored: command.LimitUseStored, Adopt: command.LimitAdopt, Refuse: command.LimitRefuse}[p]
 }
 
 // serving returns l as Handler uses it.
@@ -51,7 +51,7 @@ func (l *Limiter) serving() *Limiter {
 
 // reconcile applies the policy to a Mismatch of a cluster at version 1, which ignores the policy of a
 // Take. It changes the stored limit or c, so that c can be sent again.
-func (l *Limiter) reconcile(ctx context.Context, c *machine.Take, res machine.Result) error {
+func (l *Limiter) reconcile(ctx context.Context, c *command.Take, res command.Result) error {
 	if l.limit.OnMismatch == Adopt {
 		err := l.Set(ctx, l.limit)
 		if errors.Is(err, consensus.ErrUnknown) && ctx.Err() != nil { // no tokens were taken
@@ -59,7 +59,7 @@ func (l *Limiter) reconcile(ctx context.Context, c *machine.Take, res machine.Re
 		}
 		return err
 	}
-	if err := machine.Decode(res.Body, &c.Limit); err != nil {
+	if err := command.Decode(res.Body, &c.Limit); err != nil {
 		return err
 	}
 	l.warn(c.Limit)
@@ -67,7 +67,7 @@ func (l *Limiter) reconcile(ctx context.Context, c *machine.Take, res machine.Re
 }
 
 // warn logs, once for each node, that calls are decided under another limit.
-func (l *Limiter) warn(stored machine.Limit) {
+func (l *Limiter) warn(stored command.Limit) {
 	if !l.leases.firstSeen(mismatch{l.name, l.terms, stored}) {
 		return
 	}
@@ -82,7 +82,7 @@ func (l *Limiter) warn(stored machine.Limit) {
 // mismatch is the subject of one warning.
 type mismatch struct {
 	name        string
-	own, stored machine.Limit
+	own, stored command.Limit
 }
 
 // maxWarned bounds the warnings that a node remembers. Beyond it the node starts over.

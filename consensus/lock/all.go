@@ -7,7 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // maxNames is how many locks can be taken together.
@@ -37,6 +37,6 @@ func All(ctx context.Context, k *session.Keeper, names []string, opts ...Option)
 			return nil, err
 		}
 	}
-	r.Space, r.Name, r.More = machine.SpaceLock, names[0], names[1:]
+	r.Space, r.Name, r.More = command.SpaceLock, names[0], names[1:]
 	return acquire(ctx, k, func() string { return what }, r)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // NewFence returns the fence that the cluster itself keeps, for resources that cannot
@@ -42,12 +42,12 @@ func (f *clusterFence) Admit(ctx context.Context, resource string, t Token) erro
 	if err != nil {
 		return fmt.Errorf("fence %s: %w", display.Quote(resource), err)
 	}
-	res, err := s.Do(ctx, machine.OpAdmit, &machine.Admit{Name: resource, Token: machine.Token(t)})
-	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refusedAt(resource, t, res) })
+	res, err := s.Do(ctx, command.OpAdmit, &command.Admit{Name: resource, Token: command.Token(t)})
+	session.OnRetry(err, func(res command.Result) (any, error) { return nil, refusedAt(resource, t, res) })
 	if err != nil {
 		return fmt.Errorf("fence %s: %w", display.Quote(resource), err)
 	}
-	if res.Code == machine.Locked { // somebody runs under a smaller token
+	if res.Code == command.Locked { // somebody runs under a smaller token
 		err := f.Run(ctx, resource, t, func(context.Context) error { return nil })
 		if errors.Is(err, consensus.ErrNoQuorum) { // which is true of the run alone: the token counts already
 			err = fmt.Errorf("fence %s: %w", display.Quote(resource), consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) {
@@ -65,9 +65,9 @@ func (f *clusterFence) Run(ctx context.Context, resource string, t Token, fn fun
 		return err
 	}
 	// At a fence the score is the token.
-	r := hold.Request{Acquire: machine.Acquire{Space: machine.SpaceFence, Name: resource, Score: uint64(t)}}
+	r := hold.Request{Acquire: command.Acquire{Space: command.SpaceFence, Name: resource, Score: uint64(t)}}
 	what := func() string { return "fence " + display.Quote(resource) }
-	h, err := hold.Acquire(ctx, f.keeper, r, what, func(res machine.Result) error { return refusedAt(resource, t, res) })
+	h, err := hold.Acquire(ctx, f.keeper, r, what, func(res command.Result) error { return refusedAt(resource, t, res) })
 	if err != nil {
 		return err
 	}
@@ -85,13 +85,13 @@ func (f *clusterFence) Run(ctx context.Context, resource string, t Token, fn fun
 }
 
 // refusedAt is nil if the token was admitted.
-func refusedAt(resource string, t Token, res machine.Result) error {
+func refusedAt(resource string, t Token, res command.Result) error {
 	switch res.Code {
-	case machine.OK:
+	case command.OK:
 		return nil
-	case machine.StaleToken:
+	case command.StaleToken:
 		return stale(resource, t, Token(res.Token))
-	case machine.Locked:
+	case command.Locked:
 		return fmt.Errorf("fence %s: %w: somebody runs under a smaller token than %d: Admit again waits", display.Quote(resource), ErrLocked, t)
 	}
 	return session.Refused(fmt.Sprintf("fence %s", display.Quote(resource)), res)

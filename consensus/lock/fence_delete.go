@@ -7,8 +7,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/record"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // DeleteFence removes a resource from the cluster's fence f (Node.Fence), so that it does not count
@@ -27,8 +27,8 @@ func DeleteFence(ctx context.Context, f Fence, resource string) error {
 	if err := session.CheckName("fence", resource); err != nil {
 		return err
 	}
-	return record.Delete(ctx, cluster.keeper, what, machine.Delete{Kind: machine.RecordFence, Name: resource}, func(res machine.Result) error {
-		if res.Code == machine.Locked {
+	return record.Delete(ctx, cluster.keeper, what, command.Delete{Kind: command.RecordFence, Name: resource}, func(res command.Result) error {
+		if res.Code == command.Locked {
 			return fmt.Errorf("%s: %w: a Run is under way", what, ErrLocked)
 		}
 		return session.Refused(what, res)

@@ -10,8 +10,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Token is a fencing token. The tokens of one lock name are consecutive (n, n+1,
@@ -257,7 +257,7 @@ func take(ctx context.Context, k *session.Keeper, name string, r request) (*Hold
 	if err := session.CheckName("lock", name); err != nil {
 		return nil, err
 	}
-	r.Space, r.Name = machine.SpaceLock, name
+	r.Space, r.Name = command.SpaceLock, name
 	if r.reentrant {
 		// Nobody writes inside a hold for reading: others read as well.
 		if outer := hold.Around(ctx, k, r.Space, r.Name); outer != nil && (r.Shared || !outer.Shared()) && outer.Nest() {
@@ -269,26 +269,26 @@ func take(ctx context.Context, k *session.Keeper, name string, r request) (*Hold
 
 // acquire asks the cluster. what names the call in errors.
 func acquire(ctx context.Context, k *session.Keeper, what func() string, r request) (*Hold, error) {
-	h, err := hold.Acquire(ctx, k, r.Request, what, func(res machine.Result) error { return refused(what(), r.Name, int(r.Limit), res) })
+	h, err := hold.Acquire(ctx, k, r.Request, what, func(res command.Result) error { return refused(what(), r.Name, int(r.Limit), res) })
 	if err != nil {
 		return nil, err
 	}
 	return &Hold{root: h}, nil
 }
 
-func refused(what, name string, permits int, res machine.Result) error {
+func refused(what, name string, permits int, res command.Result) error {
 	switch res.Code {
-	case machine.Locked:
-		var info machine.LockInfo
-		if err := machine.Decode(res.Body, &info); err != nil || len(info.Holders) == 0 { // only a delay after an expiry is left
+	case command.Locked:
+		var info command.LockInfo
+		if err := command.Decode(res.Body, &info); err != nil || len(info.Holders) == 0 { // only a delay after an expiry is left
 			return &LockedError{Lock: name, Waiters: int(res.N)}
 		}
 		return &LockedError{Lock: info.Name, Holder: owner(info.Holders[0]), Waiters: int(res.N)}
-	case machine.Deadlock:
+	case command.Deadlock:
 		return CircleOf(res)
-	case machine.TooMany:
+	case command.TooMany:
 		return fmt.Errorf("%s: %w: %d", what, ErrTooMany, res.N)
-	case machine.Mismatch:
+	case command.Mismatch:
 		return fmt.Errorf("%s: %w", what, &MismatchError{Want: permits, Have: int(res.N)})
 	}
 	return session.Refused(what, res)
@@ -302,21 +302,21 @@ func refused(what, name string, permits int, res machine.Result) error {
 // Errors: [consensus.ErrInvalid], [consensus.ErrOverloaded] if 4096 holds of one session are
 // being revoked, [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx ends first.
 func (m *Mutex) Revoke(ctx context.Context, grace time.Duration, reason string) error {
-	return m.revoke(ctx, machine.Revoke{Grace: uint64(grace), Reason: reason})
+	return m.revoke(ctx, command.Revoke{Grace: uint64(grace), Reason: reason})
 }
 
 // RevokeUnsafe frees the lock at once, whatever its holder believes: it learns of it up to
 // TTL/5 later, or at its deadline. Until then two act as holders, and only a [Fence]
 // protects what they act on.
 func (m *Mutex) RevokeUnsafe(ctx context.Context, reason string) error {
-	return m.revoke(ctx, machine.Revoke{Unsafe: true, Reason: reason})
+	return m.revoke(ctx, command.Revoke{Unsafe: true, Reason: reason})
 }
 
-func (m *Mutex) revoke(ctx context.Context, r machine.Revoke) error {
+func (m *Mutex) revoke(ctx context.Context, r command.Revoke) error {
 	if err := session.CheckName("lock", m.name); err != nil {
 		return err
 	}
-	r.Space, r.Name = machine.SpaceLock, m.name
+	r.Space, r.Name = command.SpaceLock, m.name
 	if _, err := hold.Revoke(ctx, m.keeper, &r); err != nil {
 		return fmt.Errorf("revoke lock %s: %w", display.Quote(m.name), err)
 	}
@@ -325,29 +325,29 @@ func (m *Mutex) revoke(ctx context.Context, r machine.Revoke) error {
 
 // Info tells who holds the lock and who waits. A name that was never used is free.
 func (m *Mutex) Info(ctx context.Context) (Info, error) {
-	return look(ctx, m.keeper, machine.SpaceLock, "lock", m.name)
+	return look(ctx, m.keeper, command.SpaceLock, "lock", m.name)
 }
 
 // look describes one name of a space; one that was never used is free.
-func look(ctx context.Context, k *session.Keeper, space machine.Space, kind, name string) (Info, error) {
-	info := InfoOf(&machine.LockInfo{Name: name})
+func look(ctx context.Context, k *session.Keeper, space command.Space, kind, name string) (Info, error) {
+	info := InfoOf(&command.LockInfo{Name: name})
 	if err := session.CheckName(kind, name); err != nil {
 		return info, err
 	}
 	what := fmt.Sprintf("look at %s %s", kind, display.Quote(name))
-	res, err := k.Query(ctx, &machine.Query{Kind: machine.QueryLock, Space: space, Name: name})
+	res, err := k.Query(ctx, &command.Query{Kind: command.QueryLock, Space: space, Name: name})
 	if err != nil {
 		return info, fmt.Errorf("%s: %w", what, err)
 	}
 	switch res.Code {
-	case machine.OK:
-	case machine.NotFound:
+	case command.OK:
+	case command.NotFound:
 		return info, nil
 	default:
 		return info, session.Refused(what, res)
 	}
-	var l machine.LockInfo
-	if err := machine.Decode(res.Body, &l); err != nil {
+	var l command.LockInfo
+	if err := command.Decode(res.Body, &l); err != nil {
 		return info, fmt.Errorf("%s: %w", what, err)
 	}
 	return InfoOf(&l), nil
@@ -355,9 +355,9 @@ func look(ctx context.Context, k *session.Keeper, space machine.Space, kind, nam
 
 // CircleOf makes a DeadlockError of the answer that found the circle. It is for those whose
 // waits are no locks.
-func CircleOf(res machine.Result) *DeadlockError {
-	var c machine.Cycle
-	_ = machine.Decode(res.Body, &c) // a cycle that cannot be read is still a deadlock
+func CircleOf(res command.Result) *DeadlockError {
+	var c command.Cycle
+	_ = command.Decode(res.Body, &c) // a cycle that cannot be read is still a deadlock
 	e := &DeadlockError{}
 	for _, s := range c.Edges {
 		e.Cycle = append(e.Cycle, Edge{Waiter: owner(s.Waiter), Holder: owner(s.Holder), Lock: s.Lock})
@@ -366,7 +366,7 @@ func CircleOf(res machine.Result) *DeadlockError {
 }
 
 // InfoOf makes an Info of what the cluster says. It is for those who list many.
-func InfoOf(l *machine.LockInfo) Info {
+func InfoOf(l *command.LockInfo) Info {
 	return Info{
 		Name: l.Name, Holding: int(l.Held), Waiting: int(l.Waiting), Holders: owners(l.Holders), Waiters: owners(l.Waiters),
 		Permits: int(l.Permits), Delay: time.Duration(l.Delay), Free: time.Duration(l.Free),
@@ -378,7 +378,7 @@ func InfoOf(l *machine.LockInfo) Info {
 }
 
 // owners is never nil, so that it is a list in JSON, too.
-func owners(some []machine.Owner) []Owner {
+func owners(some []command.Owner) []Owner {
 	all := make([]Owner, len(some))
 	for i := range some {
 		all[i] = owner(some[i])
@@ -386,7 +386,7 @@ func owners(some []machine.Owner) []Owner {
 	return all
 }
 
-func owner(o machine.Owner) Owner {
+func owner(o command.Owner) Owner {
 	return Owner{
 		Node: o.Node, Label: o.Label, Session: session.ID(o.Hold.Session), Token: Token(o.Token), Since: time.Unix(0, o.Since),
 		Permits: int(o.Permits), Reading: o.Shared, Ending: o.Ending,

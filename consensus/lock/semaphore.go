@@ -6,8 +6,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // MaxPermits is how many permits a semaphore has at most.
@@ -64,7 +64,7 @@ func (s *Semaphore) acquire(ctx context.Context, permits int, try bool, opts []O
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	r.Space, r.Name, r.Try = machine.SpaceSemaphore, s.name, r.Try || try
+	r.Space, r.Name, r.Try = command.SpaceSemaphore, s.name, r.Try || try
 	r.Permits, r.Limit = uint64(permits), uint64(s.permits)
 	return acquire(ctx, s.keeper, func() string { return what }, r)
 }
@@ -95,11 +95,11 @@ func (s *Semaphore) Resize(ctx context.Context, permits int) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := own.Do(ctx, machine.OpResize, &machine.Resize{Name: s.name, First: uint64(s.permits), Permits: uint64(permits)})
+	res, err := own.Do(ctx, command.OpResize, &command.Resize{Name: s.name, First: uint64(s.permits), Permits: uint64(permits)})
 	return session.Outcome(what, res, err, nil)
 }
 
 // Info tells who has permits and who waits.
 func (s *Semaphore) Info(ctx context.Context) (Info, error) {
-	return look(ctx, s.keeper, machine.SpaceSemaphore, "semaphore", s.name)
+	return look(ctx, s.keeper, command.SpaceSemaphore, "semaphore", s.name)
 }

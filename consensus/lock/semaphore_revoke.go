@@ -7,8 +7,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/hold"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Revoke asks every holder of permits to give them back, as [Mutex.Revoke] does for a lock.
@@ -16,7 +16,7 @@ func (s *Semaphore) Revoke(ctx context.Context, grace time.Duration, reason stri
 	if err := session.CheckName("semaphore", s.name); err != nil {
 		return err
 	}
-	r := machine.Revoke{Space: machine.SpaceSemaphore, Name: s.name, Grace: uint64(grace), Reason: reason}
+	r := command.Revoke{Space: command.SpaceSemaphore, Name: s.name, Grace: uint64(grace), Reason: reason}
 	if _, err := hold.Revoke(ctx, s.keeper, &r); err != nil {
 		return fmt.Errorf("revoke semaphore %s: %w", display.Quote(s.name), err)
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // slow is a cluster to which questions take a second.
 type slow struct{ session.Cluster }
 
-func (c slow) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+func (c slow) Query(ctx context.Context, q *command.Query) (command.Result, error) {
 	time.Sleep(time.Second)
 	return c.Cluster.Query(ctx, q)
 }
@@ -52,11 +52,11 @@ func TestAQuestionThatADowngradeOvertakesLeavesTheNewHoldAlone(t *testing.T) {
 // hasty is a cluster whose caller gives up right after the answer to a command.
 type hasty struct {
 	session.Cluster
-	after  machine.Op
+	after  command.Op
 	giveUp context.CancelFunc
 }
 
-func (c hasty) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+func (c hasty) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	res, err := c.Cluster.Do(ctx, cmd)
 	if cmd.Op == c.after {
 		c.giveUp()
@@ -68,7 +68,7 @@ func TestATokenThatWasAdmittedIsNotSaidToHaveDoneNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		ctx, cancel := context.WithCancel(t.Context())
-		k := session.NewKeeper(hasty{n.Consensus(), machine.OpAdmit, cancel}, "hasty", 1, 0, 10*time.Second, time.Second, slog.New(slog.DiscardHandler))
+		k := session.NewKeeper(hasty{n.Consensus(), command.OpAdmit, cancel}, "hasty", 1, 0, 10*time.Second, time.Second, slog.New(slog.DiscardHandler))
 		defer k.Close()
 		require.NoError(t, n.Fence().Run(t.Context(), "db", 5, func(context.Context) error {
 			err := lock.NewFence(k).Admit(ctx, "db", 6)

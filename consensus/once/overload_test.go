@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -25,9 +25,9 @@ type overloaded struct {
 	writes atomic.Int64
 }
 
-func (o *overloaded) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
-	if cmd.Op == machine.OpTxn && o.writes.Add(1) <= 3 {
-		return machine.Result{}, consensus.ErrOverloaded
+func (o *overloaded) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
+	if cmd.Op == command.OpTxn && o.writes.Add(1) <= 3 {
+		return command.Result{}, consensus.ErrOverloaded
 	}
 	return o.Client.Do(ctx, cmd)
 }

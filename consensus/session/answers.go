@@ -10,28 +10,28 @@ import (
 	"unicode/utf8"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Refused turns an answer that is not OK into an error, which begins with what was asked for.
-func Refused(what string, res machine.Result) error {
+func Refused(what string, res command.Result) error {
 	switch res.Code {
-	case machine.OK:
+	case command.OK:
 		return nil
-	case machine.NoSession:
+	case command.NoSession:
 		return fmt.Errorf("%s: %w", what, consensus.ErrSessionExpired)
-	case machine.Full:
+	case command.Full:
 		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(res.Exhausted()), "bytes"))
-	case machine.WindowFull:
+	case command.WindowFull:
 		return fmt.Errorf("%s: %w: at most %d %s", what, consensus.ErrOverloaded, res.N, cmp.Or(display.Text(res.Exhausted()), "answers of the session are not acknowledged"))
-	case machine.Invalid:
+	case command.Invalid:
 		return fmt.Errorf("%s: %w: %s", what, consensus.ErrInvalid, display.Text(string(res.Body)))
-	case machine.Stale:
+	case command.Stale:
 		return fmt.Errorf("%s: %w", what, consensus.OutcomeLost(errors.New("its answer was given up before")))
-	case machine.KeyTaken:
+	case command.KeyTaken:
 		return fmt.Errorf("%s: %w", what, consensus.ErrKeyTaken)
-	case machine.KeysFull:
+	case command.KeysFull:
 		return fmt.Errorf("%s: %w: %d calls with a OnceKey were made within the last minute: wait, or leave the key out (limits \"once_keys\" and \"once_key_bytes\"; raise them with Admin.SetLimit)", what, consensus.ErrOverloaded, res.N)
 	}
 	return fmt.Errorf("%s: the cluster answered with code %d: an older version runs there", what, res.Code)
@@ -39,21 +39,21 @@ func Refused(what string, res machine.Result) error {
 
 // OnRetry gives an unknown outcome what the call makes of its answer, so that Retry
 // returns what the call itself would have returned. Other errors it leaves alone.
-func OnRetry[T any](err error, judge func(machine.Result) (T, error)) {
+func OnRetry[T any](err error, judge func(command.Result) (T, error)) {
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
-		u.Judge(func(res machine.Result) (any, error) { return judge(res) })
+		u.Judge(func(res command.Result) (any, error) { return judge(res) })
 	}
 }
 
 // Outcome is the error of a call whose answer says only whether it was carried out: that of
 // the way there, or what refused makes of the answer. Without refused it is Refused. If the
 // outcome is unknown, Retry returns the same as the call would have.
-func Outcome(what string, res machine.Result, err error, refused func(machine.Result) error) error {
+func Outcome(what string, res command.Result, err error, refused func(command.Result) error) error {
 	if refused == nil {
-		refused = func(res machine.Result) error { return Refused(what, res) }
+		refused = func(res command.Result) error { return Refused(what, res) }
 	}
 	if err != nil {
-		OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
+		OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	return refused(res)
@@ -61,9 +61,9 @@ func Outcome(what string, res machine.Result, err error, refused func(machine.Re
 
 // Once names a call that asks for these parts, in this order: the key with a digest of
 // them, so that a repeat is known from another call. An empty id names nothing.
-func Once(id string, parts ...any) machine.OnceKey {
+func Once(id string, parts ...any) command.OnceKey {
 	if id == "" {
-		return machine.OnceKey{}
+		return command.OnceKey{}
 	}
 	sum := sha256.New()
 	for _, p := range parts {
@@ -74,7 +74,7 @@ func Once(id string, parts ...any) machine.OnceKey {
 		fmt.Fprintf(sum, "%d ", len(b)) // or two lists of parts could look alike
 		sum.Write(b)
 	}
-	return machine.OnceKey{Key: id, Digest: sum.Sum(nil)[:16]}
+	return command.OnceKey{Key: id, Digest: sum.Sum(nil)[:16]}
 }
 
 // CheckName refuses what nothing may be called, before anything is sent. The cluster has

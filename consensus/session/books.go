@@ -3,7 +3,7 @@ package session
 import (
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // books say which commands of a session are settled: answered, or given up. The cluster keeps
@@ -46,7 +46,7 @@ const (
 
 // newBooks are those of the boot'th process of a session.
 func newBooks(boot uint64) books {
-	last := machine.Sequences(boot)
+	last := command.Sequences(boot)
 	return books{seq: last, floor: last + 1, settled: map[uint64]struct{}{}}
 }
 

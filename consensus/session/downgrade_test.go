@@ -10,16 +10,16 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // herald lets a test say what the cluster would, at any moment.
 type herald struct {
 	*session.Scene
-	tell func(machine.Event)
+	tell func(command.Event)
 }
 
-func (h *herald) Route(id machine.SessionID, fn func(machine.Event)) (stop func()) {
+func (h *herald) Route(id command.SessionID, fn func(command.Event)) (stop func()) {
 	h.tell = fn
 	return h.Scene.Route(id, fn)
 }
@@ -34,7 +34,7 @@ func TestARevocationDuringADowngradeIsNotLost(t *testing.T) {
 	for i := range 10_000 {
 		write, err := m.Lock(t.Context())
 		require.NoError(t, err)
-		e := machine.Event{Kind: machine.EventRevoked, Seq: write.Guard().Hold.Seq, N: 1}
+		e := command.Event{Kind: command.EventRevoked, Seq: write.Guard().Hold.Seq, N: 1}
 		var wg sync.WaitGroup
 		begin := make(chan struct{})
 		wg.Go(func() {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // leaver is a Holder that can be stopped and released while its session goes on.
@@ -92,7 +92,7 @@ func (k *Keeper) resign() {
 	for _, s := range k.all() {
 		s.mu.Lock()
 		for _, w := range s.waits {
-			if w.space == machine.SpaceElection {
+			if w.space == command.SpaceElection {
 				names[w.name] = true
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // expire ends a session whose lease has run out, and says if a health check has kept it
@@ -48,7 +48,7 @@ func (s *Session) lose(cause error) {
 			return
 		}
 		if s.quiet(ctx) == nil {
-			_ = s.close(ctx, machine.CloseSession{Lost: true})
+			_ = s.close(ctx, command.CloseSession{Lost: true})
 		}
 	})
 }
@@ -93,7 +93,7 @@ func (s *Session) Running() (done func()) {
 // run counts functions by the id of their session, and not by the Session: one that was lost
 // and resumed is another one here, and its functions may still be stopping. It returns the round of
 // the drain, which a function that ends passes as began.
-func (k *Keeper) run(id machine.SessionID, n, began int) (round int) {
+func (k *Keeper) run(id command.SessionID, n, began int) (round int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if n < 0 && began < k.drain.round {
@@ -111,7 +111,7 @@ func (k *Keeper) run(id machine.SessionID, n, began int) (round int) {
 }
 
 // idle is closed when no function runs under a session of that id; nil if none does.
-func (k *Keeper) idle(id machine.SessionID) <-chan struct{} {
+func (k *Keeper) idle(id command.SessionID) <-chan struct{} {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if t := k.running[id]; t != nil {
@@ -219,13 +219,13 @@ func (s *Session) Close(ctx context.Context) error {
 // alone, and may give that back in the very function that runs under it.
 func (s *Session) Discard(ctx context.Context) error {
 	s.end(consensus.ErrClosed)
-	return s.close(ctx, machine.CloseSession{})
+	return s.close(ctx, command.CloseSession{})
 }
 
 // close tells the cluster that a session has ended for its owner.
-func (s *Session) close(ctx context.Context, m machine.CloseSession) error {
-	res, err := s.Do(ctx, machine.OpCloseSession, &m)
-	OnRetry(err, func(machine.Result) (any, error) { return nil, nil }) // open no more, whatever the answer
+func (s *Session) close(ctx context.Context, m command.CloseSession) error {
+	res, err := s.Do(ctx, command.OpCloseSession, &m)
+	OnRetry(err, func(command.Result) (any, error) { return nil, nil }) // open no more, whatever the answer
 	if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Sleeper is a keeper on a machine that tests suspend.
@@ -55,11 +55,11 @@ func (c *Scene) Sent() int { return c.sentAll() }
 
 // Mute loses whatever the cluster would tell of itself.
 func (c *Scene) Mute() {
-	c.set(func() { c.notice = func(machine.Event) bool { return false } })
+	c.set(func() { c.notice = func(command.Event) bool { return false } })
 }
 
 // Refuse answers the next command of a kind in place of the cluster, once.
-func (c *Scene) Refuse(op machine.Op, with machine.Result) {
+func (c *Scene) Refuse(op command.Op, with command.Result) {
 	c.set(func() { c.refuse[op] = with })
 }
 
@@ -106,23 +106,23 @@ type wire struct {
 	member *Member
 }
 
-func (w wire) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+func (w wire) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	if w.member.cut.Load() {
 		<-ctx.Done()
-		return machine.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
+		return command.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
 	}
 	if d := time.Duration(w.member.delay.Load()); d > 0 {
 		select {
 		case <-time.After(d):
 		case <-ctx.Done():
-			return machine.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
+			return command.Result{}, consensus.NewUnknownError(ctx.Err(), nil)
 		}
 	}
 	return w.fake.Do(ctx, cmd)
 }
 
-func (w wire) Route(id machine.SessionID, fn func(machine.Event)) (stop func()) {
-	return w.fake.Route(id, func(e machine.Event) {
+func (w wire) Route(id command.SessionID, fn func(command.Event)) (stop func()) {
+	return w.fake.Route(id, func(e command.Event) {
 		if !w.member.cut.Load() {
 			fn(e)
 		}

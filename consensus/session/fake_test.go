@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -25,23 +26,23 @@ type fake struct {
 	m      *machine.Machine
 	index  uint64
 	log    []byte                                           // all entries
-	before func(ctx context.Context, cmd machine.Cmd) error // refuses or delays a command
-	after  func(ctx context.Context, cmd machine.Cmd) error // loses or delays an answer
-	notice func(machine.Event) bool                         // false loses an event
-	refuse map[machine.Op]machine.Result                    // answers that are not the machine's
-	routes map[machine.SessionID]func(machine.Event)
-	route  map[machine.SessionID]int // which of all it is
+	before func(ctx context.Context, cmd command.Cmd) error // refuses or delays a command
+	after  func(ctx context.Context, cmd command.Cmd) error // loses or delays an answer
+	notice func(command.Event) bool                         // false loses an event
+	refuse map[command.Op]command.Result                    // answers that are not the machine's
+	routes map[command.SessionID]func(command.Event)
+	route  map[command.SessionID]int // which of all it is
 	routed int
-	sent   map[machine.Op]int
+	sent   map[command.Op]int
 }
 
 func newFake() *fake {
 	return &fake{
-		began: time.Now(), m: machine.New(), routes: map[machine.SessionID]func(machine.Event){}, sent: map[machine.Op]int{}, route: map[machine.SessionID]int{},
-		refuse: map[machine.Op]machine.Result{},
-		before: func(context.Context, machine.Cmd) error { return nil },
-		after:  func(context.Context, machine.Cmd) error { return nil },
-		notice: func(machine.Event) bool { return true },
+		began: time.Now(), m: machine.New(), routes: map[command.SessionID]func(command.Event){}, sent: map[command.Op]int{}, route: map[command.SessionID]int{},
+		refuse: map[command.Op]command.Result{},
+		before: func(context.Context, command.Cmd) error { return nil },
+		after:  func(context.Context, command.Cmd) error { return nil },
+		notice: func(command.Event) bool { return true },
 	}
 }
 
@@ -52,7 +53,7 @@ func (f *fake) keeper(t *testing.T, node string, ttl time.Duration) *Keeper {
 	return k
 }
 
-func (f *fake) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+func (f *fake) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	f.mu.Lock()
 	f.sent[cmd.Op]++
 	before, after := f.before, f.after
@@ -63,19 +64,19 @@ func (f *fake) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) 
 		return res, nil
 	}
 	if err := before(ctx, cmd); err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	res = f.apply(cmd)
 	return res, after(ctx, cmd)
 }
 
 // apply puts the command in the log, behind an Expire of what is overdue.
-func (f *fake) apply(cmd machine.Cmd) machine.Result {
-	expire := machine.Cmd{Op: machine.OpExpire, Body: machine.Encode(&machine.Expire{Limit: 100})}
+func (f *fake) apply(cmd command.Cmd) command.Result {
+	expire := command.Cmd{Op: command.OpExpire, Body: command.Encode(&command.Expire{Limit: 100})}
 	f.mu.Lock()
 	f.index++
-	stamp := machine.Stamp{Number: f.index, Clock: uint64(time.Since(f.began)) + 1}
-	entry := machine.AppendEntry(nil, stamp, [][]byte{machine.Encode(&expire), machine.Encode(&cmd)})
+	stamp := command.Stamp{Number: f.index, Clock: uint64(time.Since(f.began)) + 1}
+	entry := command.AppendEntry(nil, stamp, [][]byte{command.Encode(&expire), command.Encode(&cmd)})
 	f.log = append(f.log, entry...)
 	out, err := f.m.Apply(f.index, 1, entry)
 	routes, notice := f.routes, f.notice
@@ -94,11 +95,11 @@ func (f *fake) apply(cmd machine.Cmd) machine.Result {
 	return out.Answers[1].Result
 }
 
-func (f *fake) QueryStale(ctx context.Context, q *machine.Query, _ consensus.Staleness) (machine.Result, error) {
+func (f *fake) QueryStale(ctx context.Context, q *command.Query, _ consensus.Staleness) (command.Result, error) {
 	return f.Query(ctx, q)
 }
 
-func (f *fake) Query(_ context.Context, q *machine.Query) (machine.Result, error) {
+func (f *fake) Query(_ context.Context, q *command.Query) (command.Result, error) {
 	if d := f.away.Load(); d > 0 {
 		<-time.After(time.Duration(d))
 	}
@@ -114,11 +115,11 @@ func (f *fake) Unserved(ctx context.Context) error {
 // Genesis is that of a cluster whose nodes nobody compares with those of another.
 func (f *fake) Genesis() uint64 { return 1 }
 
-func (f *fake) Watch(context.Context, machine.Topic, string, machine.Rev) iter.Seq2[consensus.Update, error] {
+func (f *fake) Watch(context.Context, command.Topic, string, command.Rev) iter.Seq2[consensus.Update, error] {
 	return nil
 }
 
-func (f *fake) Route(id machine.SessionID, fn func(machine.Event)) (stop func()) {
+func (f *fake) Route(id command.SessionID, fn func(command.Event)) (stop func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.routed++
@@ -139,7 +140,7 @@ func (f *fake) set(change func()) {
 	change()
 }
 
-func (f *fake) count(op machine.Op) int {
+func (f *fake) count(op command.Op) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.sent[op]
@@ -155,21 +156,21 @@ func (f *fake) sentAll() (n int) {
 }
 
 func (f *fake) open(s *Session) bool {
-	res, _ := f.Query(nil, &machine.Query{Kind: machine.QuerySession, Session: s.id})
-	return res.Code == machine.OK
+	res, _ := f.Query(nil, &command.Query{Kind: command.QuerySession, Session: s.id})
+	return res.Code == command.OK
 }
 
 // line asks for the lock "m" and returns the sequence and, unless it was granted, who waits.
-func line(t *testing.T, s *Session) (seq uint64, granted <-chan machine.Event) {
+func line(t *testing.T, s *Session) (seq uint64, granted <-chan command.Event) {
 	seq = s.Sequence()
-	s.Await(seq, machine.SpaceLock, "m")
-	_, err := s.DoAt(t.Context(), seq, machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: "m"})
+	s.Await(seq, command.SpaceLock, "m")
+	_, err := s.DoAt(t.Context(), seq, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "m"})
 	require.NoError(t, err)
 	return seq, s.News(seq)
 }
 
-func release(t *testing.T, s *Session, seq uint64, token machine.Token) {
-	_, err := s.Do(t.Context(), machine.OpRelease, &machine.Release{Space: machine.SpaceLock, Name: "m", Target: seq, Token: token})
+func release(t *testing.T, s *Session, seq uint64, token command.Token) {
+	_, err := s.Do(t.Context(), command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "m", Target: seq, Token: token})
 	require.NoError(t, err)
 }
 

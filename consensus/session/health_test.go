@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 var errDisk = errors.New("the disk is gone")
@@ -131,7 +131,7 @@ func TestAWarningComesOnceForEachApproachAndBeforeTheLoss(t *testing.T) {
 		require.True(t, near == s.NearExpiry(lead), "for all who ask the same")
 		time.Sleep(10 * ttl)
 		require.False(t, closed(near), "all is well")
-		cut := func(ctx context.Context, _ machine.Cmd) error {
+		cut := func(ctx context.Context, _ command.Cmd) error {
 			<-ctx.Done()
 			return consensus.NewUnknownError(ctx.Err(), nil)
 		}
@@ -143,7 +143,7 @@ func TestAWarningComesOnceForEachApproachAndBeforeTheLoss(t *testing.T) {
 			near = s.NearExpiry(lead)
 			time.Sleep(time.Second)
 			require.False(t, closed(near), "this approach was told")
-			f.set(func() { f.before = func(context.Context, machine.Cmd) error { return nil } })
+			f.set(func() { f.before = func(context.Context, command.Cmd) error { return nil } })
 			time.Sleep(ttl)
 			require.True(t, s.Valid() && !closed(near), "renewed after all")
 		}

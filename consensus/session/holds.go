@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Holder is who has what an Acquire of the session was granted. Its methods are called
@@ -54,15 +54,15 @@ func (s *Session) Drop(seq uint64) {
 // heed acts on what the answer to a renewal says of single requests. It is called before
 // the renewal counts: a hold that is ending is free at the deadline that its session had,
 // so belief in it must not be renewed with the session.
-func (s *Session) heed(notes []machine.Note) {
+func (s *Session) heed(notes []command.Note) {
 	var gone []uint64
 	for _, n := range notes {
 		switch n.What {
-		case machine.NoteEnding:
+		case command.NoteEnding:
 			s.revoked(n.Seq, Revocation{Ending: true})
-		case machine.NoteTooMany:
-			s.tell(machine.Event{Kind: machine.EventTurnedAway, Seq: n.Seq, N: n.N})
-		case machine.NoteGone:
+		case command.NoteTooMany:
+			s.tell(command.Event{Kind: command.EventTurnedAway, Seq: n.Seq, N: n.N})
+		case command.NoteGone:
 			if s.revoked(n.Seq, Revocation{Ending: true, Gone: true}) {
 				gone = append(gone, n.Seq)
 			}
@@ -87,7 +87,7 @@ func (s *Session) revoked(seq uint64, r Revocation) (known bool) {
 		h.Wanted(r)
 	}
 	if w != nil && r.Ending { // its grant was missed, and may never be told any more
-		s.tell(machine.Event{Kind: machine.EventRevoked, Seq: seq, Body: []byte(r.Reason)})
+		s.tell(command.Event{Kind: command.EventRevoked, Seq: seq, Body: []byte(r.Reason)})
 	}
 	return w == nil
 }
@@ -111,7 +111,7 @@ func (s *Session) confirm(gone []uint64) {
 		// Without name and token, because there is no such hold any more: all that it takes away is
 		// the note.
 		for _, seq := range gone { // what is not confirmed now is in the next answer again
-			if _, err := s.Do(ctx, machine.OpRelease, &machine.Release{Target: seq}); err != nil {
+			if _, err := s.Do(ctx, command.OpRelease, &command.Release{Target: seq}); err != nil {
 				break
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestACancelThatIsRefusedIsSentAgain(t *testing.T) {
@@ -19,7 +19,7 @@ func TestACancelThatIsRefusedIsSentAgain(t *testing.T) {
 		a, b := c.Node("a", 1), c.Node("b", 1)
 		h, err := lock.New(a.Keeper, "m").Lock(t.Context())
 		require.NoError(t, err)
-		c.Refuse(machine.OpCancelWait, machine.Result{Code: machine.WindowFull})
+		c.Refuse(command.OpCancelWait, command.Result{Code: command.WindowFull})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err = lock.New(b.Keeper, "m").Lock(ctx)

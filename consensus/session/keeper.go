@@ -14,17 +14,17 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/suspend"
 )
 
 // Cluster is what sessions need of the consensus room: *consensus.Client is one.
 type Cluster interface {
-	Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error)
-	Query(ctx context.Context, q *machine.Query) (machine.Result, error)
-	QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error)
-	Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[consensus.Update, error]
-	Route(id machine.SessionID, fn func(machine.Event)) (stop func())
+	Do(ctx context.Context, cmd command.Cmd) (command.Result, error)
+	Query(ctx context.Context, q *command.Query) (command.Result, error)
+	QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error)
+	Watch(ctx context.Context, topic command.Topic, name string, from command.Rev) iter.Seq2[consensus.Update, error]
+	Route(id command.SessionID, fn func(command.Event)) (stop func())
 	Genesis() uint64
 	Unserved(ctx context.Context) error
 }
@@ -58,7 +58,7 @@ type Keeper struct {
 
 	mu      sync.Mutex // guards what follows; no method of a Session is called under it
 	open    agenda
-	running map[machine.SessionID]*tally // functions of Do and Run
+	running map[command.SessionID]*tally // functions of Do and Run
 	def     *Session
 	opening chan struct{} // closed when the one who opens the default session is done
 	leaving bool          // nothing is opened any more
@@ -79,7 +79,7 @@ func NewKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Dura
 func newKeeper(c Cluster, node string, boot, origin uint64, ttl, least time.Duration, log *slog.Logger) *Keeper {
 	k := &Keeper{
 		Cluster: c, node: node, boot: boot, origin: origin, ttl: ttl, least: least, log: log, base: time.Now(), process: random(),
-		asleep: suspend.Meter(), wake: make(chan struct{}, 1), running: map[machine.SessionID]*tally{},
+		asleep: suspend.Meter(), wake: make(chan struct{}, 1), running: map[command.SessionID]*tally{},
 		drain: drain{stopping: make(chan struct{}), closing: make(chan struct{})},
 	}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
@@ -224,18 +224,18 @@ func (k *Keeper) request(ctx context.Context, t terms) (*Session, error) {
 	// Before the command leaves: a lease that is counted from the answer would outlast the
 	// one that the cluster counts.
 	sent := k.now()
-	res, err := k.Do(ctx, machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{
+	res, err := k.Do(ctx, command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{
 		TTL: uint64(t.ttl), Node: k.node, Boot: k.boot, Nonce: random(), Origin: k.origin, Seal: first,
 	})})
 	switch {
 	case err != nil:
 		return nil, err
-	case res.Code == machine.Stale:
+	case res.Code == command.Stale:
 		return nil, errReplaced
-	case res.Code != machine.OK:
+	case res.Code != command.OK:
 		return nil, Refused("refused", res)
 	}
-	return newSession(k, machine.SessionID(res.N), 0, t, sent), nil
+	return newSession(k, command.SessionID(res.N), 0, t, sent), nil
 }
 
 // affirm renews a session whose opening was answered so late that little or nothing

@@ -9,15 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // delay makes the answers to some commands late.
-func (f *fake) delay(d time.Duration, which func(*machine.Cmd) bool) {
+func (f *fake) delay(d time.Duration, which func(*command.Cmd) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.after = func(ctx context.Context, cmd machine.Cmd) error {
+	f.after = func(ctx context.Context, cmd command.Cmd) error {
 		if which(&cmd) {
 			select {
 			case <-time.After(d):
@@ -33,7 +33,7 @@ func TestASessionLastsWhenEveryRenewalTakesHalfItsTTL(t *testing.T) {
 		f := newFake()
 		s, err := f.keeper(t, "a", 10*time.Second).Default(t.Context())
 		require.NoError(t, err)
-		f.delay(5*time.Second, func(c *machine.Cmd) bool { return c.Op == machine.OpKeepAlive })
+		f.delay(5*time.Second, func(c *command.Cmd) bool { return c.Op == command.OpKeepAlive })
 		time.Sleep(time.Minute)
 		require.NoError(t, s.Err())
 	})
@@ -46,15 +46,15 @@ func TestTasksThatARenewalHasOvertakenAreNotTakenForLost(t *testing.T) {
 		s, err := k.Default(t.Context())
 		require.NoError(t, err)
 		var rereads atomic.Int64
-		s.Tasks(func(e machine.Event) {
+		s.Tasks(func(e command.Event) {
 			if e.Kind == 0 {
 				rereads.Add(1)
 			}
 		})
 		f.delay(5*time.Second, flow.IsBarrier)
-		s.renewed(k.now(), k.now(), machine.SessionState{Open: true, Assigned: 1})
+		s.renewed(k.now(), k.now(), command.SessionState{Open: true, Assigned: 1})
 		time.Sleep(5 * time.Second)
-		s.event(machine.Event{Kind: machine.EventAssigned, N: 1})
+		s.event(command.Event{Kind: command.EventAssigned, N: 1})
 		time.Sleep(time.Second)
 		require.Zero(t, rereads.Load())
 	})

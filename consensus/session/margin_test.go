@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Protocol 19: the owner's tenth of the TTL is its half of the margin for clocks that run at
@@ -18,11 +18,11 @@ func TestBeliefEndsATenthOfTheTTLAndAGraceEarly(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			var sent, acknowledged time.Time
-			f.before = func(context.Context, machine.Cmd) error {
+			f.before = func(context.Context, command.Cmd) error {
 				f.set(func() { sent = time.Now() })
 				return nil
 			}
-			f.after = func(context.Context, machine.Cmd) error {
+			f.after = func(context.Context, command.Cmd) error {
 				time.Sleep(ttl / 50) // belief counts from the send
 				f.set(func() { acknowledged = sent })
 				return nil
@@ -37,7 +37,7 @@ func TestBeliefEndsATenthOfTheTTLAndAGraceEarly(t *testing.T) {
 				require.False(t, s.Deadline().After(latest), "%v: %v too late", ttl, s.Deadline().Sub(latest))
 				require.True(t, s.Valid())
 			}
-			f.set(func() { f.before = func(ctx context.Context, _ machine.Cmd) error { <-ctx.Done(); return ctx.Err() } })
+			f.set(func() { f.before = func(ctx context.Context, _ command.Cmd) error { <-ctx.Done(); return ctx.Err() } })
 			time.Sleep(ttl / 50) // a last answer may be on its way
 			time.Sleep(time.Until(s.Deadline()))
 			require.False(t, s.Valid())

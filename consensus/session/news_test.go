@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Events and answers to renewals take different ways, so they come in any order.
@@ -15,10 +15,10 @@ func TestARevocationThatComesBeforeItsHoldStandsWhateverComesAfterIt(t *testing.
 		s, err := newFake().keeper(t, "a", ttl).Default(t.Context())
 		require.NoError(t, err)
 		seq := s.Sequence()
-		s.Await(seq, machine.SpaceLock, "m")
-		s.event(machine.Event{Kind: machine.EventRevoked, Seq: seq, N: 1, Body: []byte("why")})
-		s.heed([]machine.Note{{What: machine.NoteEnding, Seq: seq}})
-		s.event(machine.Event{Kind: machine.EventRevoked, Seq: seq}) // that it will be wanted soon
+		s.Await(seq, command.SpaceLock, "m")
+		s.event(command.Event{Kind: command.EventRevoked, Seq: seq, N: 1, Body: []byte("why")})
+		s.heed([]command.Note{{What: command.NoteEnding, Seq: seq}})
+		s.event(command.Event{Kind: command.EventRevoked, Seq: seq}) // that it will be wanted soon
 		h := &holder{}
 		s.Hold(seq, h)
 		require.Equal(t, Revocation{Ending: true, Reason: "why"}, h.wanted)

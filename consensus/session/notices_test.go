@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestClaimsAreReadAgainOnlyIfANoticeStaysMissing(t *testing.T) {
@@ -17,18 +17,18 @@ func TestClaimsAreReadAgainOnlyIfANoticeStaysMissing(t *testing.T) {
 		s, err := k.Default(t.Context())
 		require.NoError(t, err)
 		var rereads atomic.Int64
-		s.Tasks(func(e machine.Event) {
+		s.Tasks(func(e command.Event) {
 			if e.Kind == 0 {
 				rereads.Add(1)
 			}
 		})
-		s.renewed(k.now(), k.now(), machine.SessionState{Open: true, Assigned: 1})
+		s.renewed(k.now(), k.now(), command.SessionState{Open: true, Assigned: 1})
 		time.Sleep(noticeGrace / 2)
-		s.event(machine.Event{Kind: machine.EventAssigned, Seq: 0, N: 1})
+		s.event(command.Event{Kind: command.EventAssigned, Seq: 0, N: 1})
 		time.Sleep(2 * noticeGrace)
 		require.Zero(t, rereads.Load(), "the renewal's answer has only overtaken the notice")
 
-		for i, lost := range []machine.SessionState{{Open: true, Assigned: 2}, {Open: true, Assigned: 2, Cancels: 1}} {
+		for i, lost := range []command.SessionState{{Open: true, Assigned: 2}, {Open: true, Assigned: 2, Cancels: 1}} {
 			for range 2 {
 				s.renewed(k.now(), k.now(), lost)
 				time.Sleep(3 * noticeGrace)

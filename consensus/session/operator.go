@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Info is an open session as everybody sees it. Its secret nobody does.
@@ -30,7 +30,7 @@ type Info struct {
 // linearizably, at one moment. An error is the last pair: [consensus.ErrNoQuorum] when ctx ends.
 func (k *Keeper) Sessions(ctx context.Context) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
-		for last, more := machine.SessionID(0), true; more; {
+		for last, more := command.SessionID(0), true; more; {
 			page, err := k.list(ctx, last, 0)
 			if err != nil {
 				yield(Info{}, fmt.Errorf("list the sessions: %w", err))
@@ -49,7 +49,7 @@ func (k *Keeper) Sessions(ctx context.Context) iter.Seq2[Info, error] {
 }
 
 // InfoOf makes an Info of what the cluster says. It is for those who list many.
-func InfoOf(s *machine.SessionInfo) Info {
+func InfoOf(s *command.SessionInfo) Info {
 	return Info{
 		ID: ID(s.ID), Node: s.Node, TTL: time.Duration(s.TTL), Left: time.Duration(s.Left), Holds: int(s.Holds), Waits: int(s.Waits),
 		Since: time.Unix(0, s.Since), Resumed: int(s.Boot), Suspended: s.Suspended, Ending: s.Ended,
@@ -57,13 +57,13 @@ func InfoOf(s *machine.SessionInfo) Info {
 }
 
 // list reads the sessions after one, a page at most.
-func (k *Keeper) list(ctx context.Context, after machine.SessionID, limit uint64) (page machine.SessionList, err error) {
-	res, err := k.Query(ctx, &machine.Query{Kind: machine.QuerySessions, Session: after, Limit: limit})
+func (k *Keeper) list(ctx context.Context, after command.SessionID, limit uint64) (page command.SessionList, err error) {
+	res, err := k.Query(ctx, &command.Query{Kind: command.QuerySessions, Session: after, Limit: limit})
 	if err == nil {
 		err = Refused("refused", res)
 	}
 	if err == nil {
-		err = machine.Decode(res.Body, &page)
+		err = command.Decode(res.Body, &page)
 	}
 	return page, err
 }
@@ -101,9 +101,9 @@ func (k *Keeper) CloseSession(ctx context.Context, id ID, reason string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := s.Do(ctx, machine.OpEndSession, &machine.EndSession{Session: machine.SessionID(id), Reason: cmp.Or(reason, "no reason given")})
-	return Outcome(what, res, err, func(res machine.Result) error {
-		if res.Code == machine.NotFound {
+	res, err := s.Do(ctx, command.OpEndSession, &command.EndSession{Session: command.SessionID(id), Reason: cmp.Or(reason, "no reason given")})
+	return Outcome(what, res, err, func(res command.Result) error {
+		if res.Code == command.NotFound {
 			return fmt.Errorf("%s: %w", what, ErrNotFound)
 		}
 		return Refused(what, res)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // The owner's side of a lease. What is counted here is counted from when something was
@@ -31,7 +31,7 @@ import (
 // answer: one that was under way for 5 s would make the owner believe 5 s too long.
 
 // interval is the time between two renewals. The cluster counts on it.
-func (s *Session) interval() time.Duration { return time.Duration(machine.Interval(uint64(s.ttl))) }
+func (s *Session) interval() time.Duration { return time.Duration(command.Interval(uint64(s.ttl))) }
 
 // life is how long the owner believes after the send of an acknowledged renewal. A tenth
 // is the margin for clocks that run at other rates, which the cluster adds on its side as
@@ -262,9 +262,9 @@ func (s *Session) rest() {
 var errMalformed = errors.New("malformed answer")
 
 // keepAlive sends one renewal of sessions and returns what the cluster says of each.
-func (k *Keeper) keepAlive(ctx context.Context, due ...*Session) ([]machine.SessionState, error) {
-	var m machine.KeepAlive
-	m.Sessions = make([]machine.SessionID, len(due))
+func (k *Keeper) keepAlive(ctx context.Context, due ...*Session) ([]command.SessionState, error) {
+	var m command.KeepAlive
+	m.Sessions = make([]command.SessionID, len(due))
 	for i, s := range due {
 		m.Sessions[i] = s.id
 		if s.boot > 0 { // most never were resumed, and a list of zeros would cost a byte for each
@@ -272,22 +272,22 @@ func (k *Keeper) keepAlive(ctx context.Context, due ...*Session) ([]machine.Sess
 			m.Boots[i] = s.boot
 		}
 	}
-	res, err := k.Do(ctx, machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&m)})
+	res, err := k.Do(ctx, command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&m)})
 	switch {
 	case err != nil:
 		return nil, err
-	case res.Code != machine.OK:
+	case res.Code != command.OK:
 		return nil, Refused("renew", res)
 	}
-	var ans machine.KeepAliveAnswer
-	if err := machine.Decode(res.Body, &ans); err != nil || len(ans.States) != len(due) {
+	var ans command.KeepAliveAnswer
+	if err := command.Decode(res.Body, &ans); err != nil || len(ans.States) != len(due) {
 		return nil, errors.Join(fmt.Errorf("%w: %d states of %d sessions", errMalformed, len(ans.States), len(due)), err)
 	}
 	return ans.States, nil
 }
 
 // renewed takes the answer to a renewal that was sent at the given time, and came by now.
-func (s *Session) renewed(sent, now time.Duration, st machine.SessionState) {
+func (s *Session) renewed(sent, now time.Duration, st command.SessionState) {
 	s.heed(st.Notes)
 	if st.Ended != "" {
 		s.marked(st.Ended)
@@ -312,14 +312,14 @@ func (s *Session) renewed(sent, now time.Duration, st machine.SessionState) {
 const noticeGrace = 50 * time.Millisecond
 
 // lacksNotices reports whether st counts task notices that have not arrived. s.mu is held.
-func (s *Session) lacksNotices(st *machine.SessionState) bool {
+func (s *Session) lacksNotices(st *command.SessionState) bool {
 	return s.tasks != nil && (st.Assigned > s.assigned || st.Cancels > s.cancels)
 }
 
 // awaitNotices has all claims read again if notices that st counts are lost. That takes a read for
 // each queue of the session, and hands back the tasks that have not arrived. The renewal may have
 // overtaken them, so they count as lost only after the answer to a barrier, which cannot.
-func (s *Session) awaitNotices(ctx context.Context, st machine.SessionState) {
+func (s *Session) awaitNotices(ctx context.Context, st command.SessionState) {
 	ctx, cancel := context.WithTimeout(ctx, maxRenewalWait)
 	defer cancel()
 	missing := func() bool {
@@ -344,7 +344,7 @@ func (s *Session) awaitNotices(ctx context.Context, st machine.SessionState) {
 	s.assigned, s.cancels = max(s.assigned, st.Assigned), max(s.cancels, st.Cancels)
 	s.mu.Unlock()
 	if lost {
-		tasks(machine.Event{Session: s.id})
+		tasks(command.Event{Session: s.id})
 	}
 }
 
@@ -352,7 +352,7 @@ func (s *Session) awaitNotices(ctx context.Context, st machine.SessionState) {
 // may have been under way for long (S1). It reports false if that came too late: whoever
 // relied on the session has been told that it has ended, or is about to be, and final is
 // final. s.mu is held.
-func (s *Session) extend(sent, now time.Duration, st *machine.SessionState) bool {
+func (s *Session) extend(sent, now time.Duration, st *command.SessionState) bool {
 	if !st.Open || s.lost != nil || now >= s.sent+s.life() {
 		return false
 	}

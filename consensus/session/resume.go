@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // ErrNotFound reports that no open session goes by that id, or not with that secret: which
@@ -23,7 +23,7 @@ var ErrNotFound = errors.New("there is no such session")
 var errSuspended = fmt.Errorf("%w: the session is suspended", consensus.ErrClosed)
 
 // seal is what the cluster keeps to know the boot'th process of a session by.
-func seal(secret []byte, boot uint64) []byte { return machine.Seal(machine.Proof(secret, boot)) }
+func seal(secret []byte, boot uint64) []byte { return command.Seal(command.Proof(secret, boot)) }
 
 // Format prints the id, whatever the verb: a session is in use while somebody prints it,
 // and its secret is nobody's business.
@@ -66,7 +66,7 @@ func (s *Session) Suspend(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := s.Do(ctx, machine.OpSuspend, &machine.Suspend{})
+	res, err := s.Do(ctx, command.OpSuspend, &command.Suspend{})
 	return Outcome(what, res, err, nil)
 }
 
@@ -132,7 +132,7 @@ func (k *Keeper) Resume(ctx context.Context, id ID, secret []byte, opts ...Optio
 	}
 	if err == nil {
 		var s *Session
-		if s, err = k.resume(ctx, machine.SessionID(id), terms{secret: secret, health: o.health}); err == nil {
+		if s, err = k.resume(ctx, command.SessionID(id), terms{secret: secret, health: o.health}); err == nil {
 			return s, nil
 		}
 	}
@@ -145,7 +145,7 @@ func (k *Keeper) Resume(ctx context.Context, id ID, secret []byte, opts ...Optio
 // resume takes the session over and returns when it may be relied on. This process is
 // told its boot by a look at the session; if another resumes it in between, the proof
 // opens nothing any more.
-func (k *Keeper) resume(ctx context.Context, id machine.SessionID, t terms) (*Session, error) {
+func (k *Keeper) resume(ctx context.Context, id command.SessionID, t terms) (*Session, error) {
 	was, err := k.session(ctx, id)
 	if err != nil {
 		return nil, err
@@ -156,8 +156,8 @@ func (k *Keeper) resume(ctx context.Context, id machine.SessionID, t terms) (*Se
 	}
 	sent := k.now() // before the command leaves, as for a new session
 	boot := was.Boot + 1
-	res, err := k.Do(ctx, machine.Cmd{Op: machine.OpResume, Body: machine.Encode(&machine.Resume{
-		Session: id, Proof: machine.Proof(t.secret, boot), Seal: seal(t.secret, boot+1),
+	res, err := k.Do(ctx, command.Cmd{Op: command.OpResume, Body: command.Encode(&command.Resume{
+		Session: id, Proof: command.Proof(t.secret, boot), Seal: seal(t.secret, boot+1),
 		Node: k.node, Boot: k.boot, Nonce: random(), Origin: k.origin, Process: k.process,
 	})})
 	switch {
@@ -165,11 +165,11 @@ func (k *Keeper) resume(ctx context.Context, id machine.SessionID, t terms) (*Se
 		return nil, unfinished(ctx, "nobody renews it")
 	case err != nil:
 		return nil, err
-	case res.Code == machine.Stale:
+	case res.Code == command.Stale:
 		return nil, errReplaced
-	case res.Code == machine.NotFound:
+	case res.Code == command.NotFound:
 		return nil, ErrNotFound
-	case res.Code != machine.OK:
+	case res.Code != command.OK:
 		return nil, Refused("refused", res)
 	}
 	t.ttl = time.Duration(was.TTL)
@@ -220,7 +220,7 @@ func unfinished(ctx context.Context, why string) error {
 
 // relinquish ends the belief that this process itself has in a session that it resumes: it
 // does not wait for itself. left says that it had one: from then on something has happened.
-func (k *Keeper) relinquish(ctx context.Context, id machine.SessionID, secret []byte) (left bool, err error) {
+func (k *Keeper) relinquish(ctx context.Context, id command.SessionID, secret []byte) (left bool, err error) {
 	for _, s := range k.all() {
 		if s.id != id {
 			continue
@@ -238,13 +238,13 @@ func (k *Keeper) relinquish(ctx context.Context, id machine.SessionID, secret []
 }
 
 // session looks a session up.
-func (k *Keeper) session(ctx context.Context, id machine.SessionID) (machine.SessionInfo, error) {
+func (k *Keeper) session(ctx context.Context, id command.SessionID) (command.SessionInfo, error) {
 	list, err := k.list(ctx, id-1, 1)
 	if err != nil {
-		return machine.SessionInfo{}, err
+		return command.SessionInfo{}, err
 	}
 	if len(list.Sessions) == 0 || list.Sessions[0].ID != id {
-		return machine.SessionInfo{}, ErrNotFound
+		return command.SessionInfo{}, ErrNotFound
 	}
 	return list.Sessions[0], nil
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // ID names a session for ever. It prints as hex.
@@ -35,7 +35,7 @@ func (id *ID) UnmarshalText(text []byte) error {
 // stopped, and nothing would start it again.
 type Session struct {
 	keeper *Keeper
-	id     machine.SessionID
+	id     command.SessionID
 	boot   uint64 // how often it was resumed
 	terms
 	ctx    context.Context
@@ -64,7 +64,7 @@ type Session struct {
 	grants   uint64 // as of the last time all waits were asked for
 	assigned uint64 // task assignments that we know of
 	cancels  uint64 // cancellations of running tasks that we know of
-	tasks    func(machine.Event)
+	tasks    func(command.Event)
 
 	confirming bool // holds that the cluster has taken away are being confirmed
 
@@ -84,7 +84,7 @@ type terms struct {
 
 // newSession returns a session that nobody renews yet; sent is when its opening or
 // resumption left.
-func newSession(k *Keeper, id machine.SessionID, boot uint64, t terms, sent time.Duration) *Session {
+func newSession(k *Keeper, id command.SessionID, boot uint64, t terms, sent time.Duration) *Session {
 	s := &Session{keeper: k, id: id, boot: boot, terms: t, sent: sent, place: -1, books: newBooks(boot), waits: map[uint64]*wait{}}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	return s
@@ -193,19 +193,19 @@ func (s *Session) routed(stop func()) {
 // primitives are built. The command is applied at most once, however often it is
 // sent. Errors: those of [consensus.Client.Do], and [consensus.ErrSessionExpired].
 // An unknown outcome can be asked for again through [consensus.UnknownError].Retry.
-func (s *Session) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
+func (s *Session) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
 	return s.DoAt(ctx, s.Sequence(), op, body)
 }
 
 // DoOnce is Do for a call that its caller has named, beyond this session.
-func (s *Session) DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error) {
-	return s.send(ctx, machine.Cmd{Seq: s.Sequence(), Op: op, Body: machine.Encode(body), Once: once}, false)
+func (s *Session) DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
+	return s.send(ctx, command.Cmd{Seq: s.Sequence(), Op: op, Body: command.Encode(body), Once: once}, false)
 }
 
 // GiveBack is Do for what frees something that nobody has any more, and had not when the
 // session ended. It is sent also while the session is being suspended, and waited for then.
-func (s *Session) GiveBack(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
-	return s.send(ctx, machine.Cmd{Seq: s.Sequence(), Op: op, Body: machine.Encode(body)}, true)
+func (s *Session) GiveBack(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
+	return s.send(ctx, command.Cmd{Seq: s.Sequence(), Op: op, Body: command.Encode(body)}, true)
 }
 
 // Sequence reserves the number of a command. The command must be sent with DoAt, or its
@@ -217,17 +217,17 @@ func (s *Session) Sequence() uint64 {
 }
 
 // DoAt is Do for a reserved sequence.
-func (s *Session) DoAt(ctx context.Context, seq uint64, op machine.Op, body machine.Message) (machine.Result, error) {
-	return s.send(ctx, machine.Cmd{Seq: seq, Op: op, Body: machine.Encode(body)}, op == machine.OpSuspend)
+func (s *Session) DoAt(ctx context.Context, seq uint64, op command.Op, body command.Message) (command.Result, error) {
+	return s.send(ctx, command.Cmd{Seq: seq, Op: op, Body: command.Encode(body)}, op == command.OpSuspend)
 }
 
 // send sends a command and enters in the books what became of it. Once the session is left to
 // the next process only what is due goes out.
-func (s *Session) send(ctx context.Context, cmd machine.Cmd, due bool) (machine.Result, error) {
+func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.Result, error) {
 	cmd.Session = s.id
 	// What whoever is told of the end would give back now is the next process's.
 	if left := s.sign(&cmd); left && !due {
-		return machine.Result{Code: machine.NoSession}, fmt.Errorf("session %s: %w: %w", s.ID(), consensus.ErrSessionExpired, errSuspended)
+		return command.Result{Code: command.NoSession}, fmt.Errorf("session %s: %w: %w", s.ID(), consensus.ErrSessionExpired, errSuspended)
 	}
 	res, err := s.keeper.Do(ctx, cmd)
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
@@ -248,7 +248,7 @@ func (s *Session) send(ctx context.Context, cmd machine.Cmd, due bool) (machine.
 		b.settle(cmd.Seq)
 	})
 	// Another N is a session that the command names. Its end is not that of this one.
-	if err == nil && res.Code == machine.NoSession && (res.N == 0 || res.N == uint64(s.id)) {
+	if err == nil && res.Code == command.NoSession && (res.N == 0 || res.N == uint64(s.id)) {
 		s.end(consensus.ErrSessionExpired)
 		return res, fmt.Errorf("session %s: %w", s.ID(), consensus.ErrSessionExpired)
 	}
@@ -257,7 +257,7 @@ func (s *Session) send(ctx context.Context, cmd machine.Cmd, due bool) (machine.
 
 // sign adds to a command what the cluster may forget. left says that the session is another
 // process's.
-func (s *Session) sign(cmd *machine.Cmd) (left bool) {
+func (s *Session) sign(cmd *command.Cmd) (left bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cmd.Floor, cmd.Done = s.books.acknowledge()

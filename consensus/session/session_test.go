@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/leaktest"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -44,8 +44,8 @@ func TestASessionWhoseOpeningTookLongIsRenewedBeforeItIsUsed(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
 			first := true
-			f.after = func(ctx context.Context, cmd machine.Cmd) error {
-				if cmd.Op == machine.OpOpenSession && first {
+			f.after = func(ctx context.Context, cmd command.Cmd) error {
+				if cmd.Op == command.OpOpenSession && first {
 					first = false
 					time.Sleep(late)
 				}
@@ -66,7 +66,7 @@ func TestASessionWhoseOpeningTookLongIsRenewedBeforeItIsUsed(t *testing.T) {
 func TestNothingWasSentForWhomNoSessionCouldBeOpened(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		f.before = func(ctx context.Context, cmd machine.Cmd) error {
+		f.before = func(ctx context.Context, cmd command.Cmd) error {
 			<-ctx.Done()
 			return consensus.NewUnknownError(nil, nil) // the opening may have happened; the call behind it has not
 		}
@@ -93,7 +93,7 @@ func TestTTLsThatCannotOutliveAChangeOfLeaderAreRefused(t *testing.T) {
 			_, err := k.Open(t.Context(), d)
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
-		require.Zero(t, f.count(machine.OpOpenSession), "before anything is sent")
+		require.Zero(t, f.count(command.OpOpenSession), "before anything is sent")
 	})
 }
 
@@ -107,9 +107,9 @@ func TestARenewalWithoutAnAnswerHoldsUpNoOtherSession(t *testing.T) {
 		short, err := k.Open(t.Context(), time.Second)
 		require.NoError(t, err)
 		f.set(func() {
-			f.before = func(ctx context.Context, cmd machine.Cmd) error {
-				var a machine.KeepAlive
-				if cmd.Op == machine.OpKeepAlive && machine.Decode(cmd.Body, &a) == nil && a.Sessions[0] == long.id {
+			f.before = func(ctx context.Context, cmd command.Cmd) error {
+				var a command.KeepAlive
+				if cmd.Op == command.OpKeepAlive && command.Decode(cmd.Body, &a) == nil && a.Sessions[0] == long.id {
 					<-ctx.Done()
 					return consensus.NewUnknownError(nil, nil)
 				}
@@ -128,11 +128,11 @@ func TestARefusedRenewalIsRepeatedAtIntervals(t *testing.T) {
 		s, err := k.Default(t.Context())
 		require.NoError(t, err)
 		f.set(func() {
-			f.before = func(context.Context, machine.Cmd) error { return consensus.ErrOverloaded }
+			f.before = func(context.Context, command.Cmd) error { return consensus.ErrOverloaded }
 		})
 		<-s.Context().Done()
-		require.Less(t, f.count(machine.OpKeepAlive), 20, "in 8 s")
-		require.Greater(t, f.count(machine.OpKeepAlive), 5)
+		require.Less(t, f.count(command.OpKeepAlive), 20, "in 8 s")
+		require.Greater(t, f.count(command.OpKeepAlive), 5)
 	})
 }
 
@@ -143,16 +143,16 @@ func TestLostGrantsAreFoundWhateverCameBefore(t *testing.T) {
 		require.NoError(t, err)
 		b, err := f.keeper(t, "b", ttl).Default(t.Context())
 		require.NoError(t, err)
-		var held []machine.Event
+		var held []command.Event
 		f.set(func() {
-			f.notice = func(e machine.Event) bool {
-				if e.Kind == machine.EventGranted {
+			f.notice = func(e command.Event) bool {
+				if e.Kind == command.EventGranted {
 					held = append(held, e)
 				}
-				return e.Kind != machine.EventGranted
+				return e.Kind != command.EventGranted
 			}
 		})
-		var token machine.Token
+		var token command.Token
 		for range 3 {
 			first, _ := line(t, a)
 			token++
@@ -176,11 +176,11 @@ func TestALostGrantIsFoundBehindHundredsWhoStillWait(t *testing.T) {
 		require.NoError(t, err)
 		for _, s := range append([]*Session{a}, slices.Repeat([]*Session{b}, 300)...) {
 			seq := s.Sequence()
-			s.Await(seq, machine.SpaceLock, "busy")
-			_, err := s.DoAt(t.Context(), seq, machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: "busy"})
+			s.Await(seq, command.SpaceLock, "busy")
+			_, err := s.DoAt(t.Context(), seq, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "busy"})
 			require.NoError(t, err)
 		}
-		f.set(func() { f.notice = func(machine.Event) bool { return false } })
+		f.set(func() { f.notice = func(command.Event) bool { return false } })
 		f.away.Store(int64(100 * time.Millisecond)) // from site to site and back
 		first, _ := line(t, a)
 		_, granted := line(t, b)
@@ -202,12 +202,12 @@ func TestWhoMissedItsGrantAndItsEndDoesNotWaitForEver(t *testing.T) {
 		require.NoError(t, err)
 		first, _ := line(t, a)
 		second, granted := line(t, b)
-		f.set(func() { f.notice = func(machine.Event) bool { return false } })
+		f.set(func() { f.notice = func(command.Event) bool { return false } })
 		release(t, a, first, 1)
-		_, err = a.Do(t.Context(), machine.OpRevoke, &machine.Revoke{Space: machine.SpaceLock, Name: "m", Unsafe: true})
+		_, err = a.Do(t.Context(), command.OpRevoke, &command.Revoke{Space: command.SpaceLock, Name: "m", Unsafe: true})
 		require.NoError(t, err)
 		began := time.Now()
-		require.Equal(t, machine.EventRevoked, (<-granted).Kind)
+		require.Equal(t, command.EventRevoked, (<-granted).Kind)
 		require.LessOrEqual(t, time.Since(began), b.interval()+time.Millisecond)
 		var h holder
 		b.Hold(second, &h)
@@ -313,10 +313,10 @@ func TestTheSessionsOfANodeShareTheirRenewals(t *testing.T) {
 			time.Sleep(time.Millisecond) // no two are opened at one time
 		}
 		time.Sleep(ttl)
-		before := f.count(machine.OpKeepAlive)
+		before := f.count(command.OpKeepAlive)
 		time.Sleep(10 * ttl)
 		rounds := int(10 * ttl / all[0].interval())
-		require.LessOrEqual(t, f.count(machine.OpKeepAlive)-before, 4*rounds, "there are four ticks in an interval")
+		require.LessOrEqual(t, f.count(command.OpKeepAlive)-before, 4*rounds, "there are four ticks in an interval")
 		for _, s := range all {
 			require.True(t, s.Valid())
 		}
@@ -328,8 +328,8 @@ func TestTheSessionsOfANodeShareTheirRenewals(t *testing.T) {
 func TestATTLThatIsMeantToLastForEverIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		f.before = func(context.Context, machine.Cmd) error {
-			if f.count(machine.OpKeepAlive) > 100 {
+		f.before = func(context.Context, command.Cmd) error {
+			if f.count(command.OpKeepAlive) > 100 {
 				return errors.New("it is renewed again and again")
 			}
 			return nil

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -16,7 +16,7 @@ func (k *Keeper) RequireVersion(ctx context.Context, need int) error {
 	}); ok {
 		return c.RequireVersion(ctx, need)
 	}
-	res, err := k.Query(ctx, &machine.Query{Kind: machine.QueryVersion})
+	res, err := k.Query(ctx, &command.Query{Kind: command.QueryVersion})
 	if have := max(int(res.N), version.First); err == nil && have < need {
 		return &consensus.VersionError{Need: need, Have: have}
 	}

@@ -8,21 +8,21 @@ import (
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // wait is an Acquire from before it is sent until it is a hold or given up.
 type wait struct {
-	space   machine.Space
+	space   command.Space
 	name    string
-	news    chan machine.Event // made by who needs it first; has room for the one event that it ever gets
+	news    chan command.Event // made by who needs it first; has room for the one event that it ever gets
 	told    bool               // it had that
 	revoked *Revocation        // it was granted, and is wanted back already
 }
 
 // Await begins a wait: it is called before the Acquire with that sequence is sent, because
 // the grant may come before the answer. It ends with Hold or GiveUp.
-func (s *Session) Await(seq uint64, space machine.Space, name string) {
+func (s *Session) Await(seq uint64, space command.Space, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waits[seq] = &wait{space: space, name: name}
@@ -30,7 +30,7 @@ func (s *Session) Await(seq uint64, space machine.Space, name string) {
 
 // News has room for the one event that ends a wait: EventGranted, EventTurnedAway, or
 // EventRevoked for who was granted and must let go before it knew.
-func (s *Session) News(seq uint64) <-chan machine.Event {
+func (s *Session) News(seq uint64) <-chan command.Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.waits[seq].channel()
@@ -38,9 +38,9 @@ func (s *Session) News(seq uint64) <-chan machine.Event {
 
 // channel makes the channel when somebody needs it: most locks are free, and their grant
 // is the answer. Session.mu is held.
-func (w *wait) channel() chan machine.Event {
+func (w *wait) channel() chan command.Event {
 	if w.news == nil {
-		w.news = make(chan machine.Event, 1)
+		w.news = make(chan command.Event, 1)
 	}
 	return w.news
 }
@@ -54,7 +54,7 @@ func (s *Session) GiveUp(seq uint64) {
 
 // Tasks registers who is told of task assignments, cancellations and queue settings, and by an
 // event of Kind 0 that some may have been missed. fn must not block.
-func (s *Session) Tasks(fn func(machine.Event)) {
+func (s *Session) Tasks(fn func(command.Event)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tasks = fn
@@ -62,21 +62,21 @@ func (s *Session) Tasks(fn func(machine.Event)) {
 
 // event takes what the cluster pushes for this session. It must not block: the events of
 // all sessions of the node come on one goroutine.
-func (s *Session) event(e machine.Event) {
+func (s *Session) event(e command.Event) {
 	switch e.Kind {
-	case machine.EventGranted, machine.EventTurnedAway:
+	case command.EventGranted, command.EventTurnedAway:
 		s.tell(e)
-	case machine.EventClosed:
+	case command.EventClosed:
 		s.end(consensus.ErrSessionExpired)
-	case machine.EventEnding:
+	case command.EventEnding:
 		s.marked(string(e.Body))
-	case machine.EventRevoked:
+	case command.EventRevoked:
 		s.revoked(e.Seq, Revocation{Ending: e.N != 0, Reason: string(e.Body)})
-	case machine.EventAssigned:
+	case command.EventAssigned:
 		s.notice(e, &s.assigned, e.Seq, e.N)
-	case machine.EventCancel:
+	case command.EventCancel:
 		s.notice(e, &s.cancels, max(e.Seq, 1)-1, e.Seq)
-	case machine.EventSettings:
+	case command.EventSettings:
 		s.notice(e, &s.cancels, 0, 0) // it has no counter
 	case 0: // another leader: whatever the old one had to tell may be lost
 		s.ask(nil)
@@ -87,7 +87,7 @@ func (s *Session) event(e machine.Event) {
 // notice passes on what brings a counter of SessionState from before to now. A notice
 // before it that is missing is told as well: the counter alone, which the renewals
 // compare, would not show it any more.
-func (s *Session) notice(e machine.Event, known *uint64, before, now uint64) {
+func (s *Session) notice(e command.Event, known *uint64, before, now uint64) {
 	s.mu.Lock()
 	fn := s.tasks
 	missed := before > *known
@@ -98,13 +98,13 @@ func (s *Session) notice(e machine.Event, known *uint64, before, now uint64) {
 	}
 	fn(e)
 	if missed {
-		fn(machine.Event{Session: s.id})
+		fn(command.Event{Session: s.id})
 	}
 }
 
 // tell ends the wait that e is about. If there is none, e is a copy, or the wait was given
 // up and its CancelWait is on the way.
-func (s *Session) tell(e machine.Event) {
+func (s *Session) tell(e command.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w := s.waits[e.Seq]; w != nil && !w.told {
@@ -183,15 +183,15 @@ func (s *Session) askFor(ctx context.Context, waits map[uint64]*wait) (complete 
 
 func (s *Session) askOne(ctx context.Context, seq uint64, w *wait) (answered bool) {
 	// Limit, because nobody wants to know its place: to count thousands of them would hold up the replica.
-	res, err := s.keeper.Query(ctx, &machine.Query{Kind: machine.QueryWait, Session: s.id, Seq: seq, Space: w.space, Name: w.name, Limit: 1})
+	res, err := s.keeper.Query(ctx, &command.Query{Kind: command.QueryWait, Session: s.id, Seq: seq, Space: w.space, Name: w.name, Limit: 1})
 	if err != nil {
 		return false
 	}
 	switch res.Code {
-	case machine.OK:
-		s.tell(machine.Event{Kind: machine.EventGranted, Session: s.id, Seq: seq, Token: res.Token, Body: res.Body})
-	case machine.TooMany:
-		s.tell(machine.Event{Kind: machine.EventTurnedAway, Session: s.id, Seq: seq, N: res.N})
+	case command.OK:
+		s.tell(command.Event{Kind: command.EventGranted, Session: s.id, Seq: seq, Token: res.Token, Body: res.Body})
+	case command.TooMany:
+		s.tell(command.Event{Kind: command.EventTurnedAway, Session: s.id, Seq: seq, N: res.N})
 	}
 	return true
 }

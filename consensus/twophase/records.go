@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const (
@@ -81,11 +81,11 @@ func (r records) read(ctx context.Context) (map[string]record, error) {
 // currentEra reads the era linearizably. Eras never return, so if a branch has this era, every read
 // between its listing and this call was in its era too.
 func (r records) currentEra(ctx context.Context) (era, error) {
-	res, err := r.client.Query(ctx, &machine.Query{Kind: machine.QueryScan, Name: r.dir, Limit: 1})
+	res, err := r.client.Query(ctx, &command.Query{Kind: command.QueryScan, Name: r.dir, Limit: 1})
 	if err != nil {
 		return era{}, err
 	}
-	if res.Code != machine.OK {
+	if res.Code != command.OK {
 		return era{}, session.Refused("read the revision", res)
 	}
 	return r.eraAt(kv.Rev(res.Rev)), nil
@@ -93,7 +93,7 @@ func (r records) currentEra(ctx context.Context) (era, error) {
 
 // eraAt returns the era of a revision that this cluster has answered with.
 func (r records) eraAt(rev kv.Rev) era {
-	return era{fmt.Sprintf("%016x", r.client.Genesis()), fmt.Sprintf("%06x", machine.IncarnationOf(machine.Rev(rev)))}
+	return era{fmt.Sprintf("%016x", r.client.Genesis()), fmt.Sprintf("%06x", command.IncarnationOf(command.Rev(rev)))}
 }
 
 // sleep reports whether d passed before ctx ended.

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/transport"
@@ -70,9 +70,9 @@ type Checker interface {
 	Refuse(who transport.Identity, action permit.Action, reason string) *outcome.DeniedError
 
 	// Command, Query and Watch describe a request, or return nil if package permit does not know it.
-	Command(c machine.Cmd, clusterVersion int) *permit.Request
-	Query(q machine.Query) *permit.Request
-	Watch(topic machine.Topic, name string) *permit.Request
+	Command(c command.Cmd, clusterVersion int) *permit.Request
+	Query(q command.Query) *permit.Request
+	Watch(topic command.Topic, name string) *permit.Request
 }
 
 type checker struct {
@@ -186,13 +186,13 @@ func (c *checker) Request(who transport.Identity, r *permit.Request) *outcome.De
 	return c.Check(who, "", r.Accesses...)
 }
 
-func (*checker) Command(c machine.Cmd, clusterVersion int) *permit.Request {
+func (*checker) Command(c command.Cmd, clusterVersion int) *permit.Request {
 	return known(permit.Decoded(&c, clusterVersion))
 }
 
-func (*checker) Query(q machine.Query) *permit.Request { return known(permit.Query(&q)) }
+func (*checker) Query(q command.Query) *permit.Request { return known(permit.Query(&q)) }
 
-func (*checker) Watch(topic machine.Topic, name string) *permit.Request {
+func (*checker) Watch(topic command.Topic, name string) *permit.Request {
 	return known(permit.Watch(topic, name))
 }
 

@@ -31,7 +31,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/consensus/twophase"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
@@ -163,7 +163,7 @@ func uses(ctx context.Context, n *node.Node) map[string]use {
 		"append":   {node.KindKey, func(s string) error { return errOf(keys.Append(ctx, s+"/", nil)) }},
 		"scan":     {node.KindKey, func(s string) error { return first(keys.Scan(ctx, s)) }},
 		"stale":    {node.KindKey, func(s string) error { return first(keys.Scan(ctx, s, kv.Stale(time.Minute))) }},
-		"watch":    {node.KindKey, func(s string) error { return first(n.Consensus().Watch(ctx, machine.TopicKeys, s, 0)) }},
+		"watch":    {node.KindKey, func(s string) error { return first(n.Consensus().Watch(ctx, command.TopicKeys, s, 0)) }},
 		"resync":   {node.KindKey, func(s string) error { return first(keys.Watch(ctx, s, kv.Resync())) }},
 		"once key": {node.KindOnceKey, func(s string) error { return errOf(n.Counter("app/c").Add(ctx, 1, counter.OnceKey(s))) }},
 		"mutex": {node.KindLock, func(s string) error {
@@ -351,39 +351,39 @@ func TestARestrictedNodeCannotUseAnothersSession(t *testing.T) {
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		other := must(c.Node(app).Session(ctx, 5*time.Second))
 		held := must(c.Node(app).Mutex("app/m").Lock(ctx, lock.WithSession(other)))
-		n, id := c.Node(unguarded), machine.SessionID(other.ID())
+		n, id := c.Node(unguarded), command.SessionID(other.ID())
 		own := must(n.Session(ctx, time.Minute))
-		send := func(s machine.SessionID, op machine.Op, body machine.Message) error {
-			return errOf(n.Consensus().Do(ctx, machine.Cmd{Session: s, Seq: 1000, Op: op, Body: machine.Encode(body)}))
+		send := func(s command.SessionID, op command.Op, body command.Message) error {
+			return errOf(n.Consensus().Do(ctx, command.Cmd{Session: s, Seq: 1000, Op: op, Body: command.Encode(body)}))
 		}
-		mine, ref := machine.SessionID(own.ID()), machine.HoldRef{Session: id, Seq: 1}
+		mine, ref := command.SessionID(own.ID()), command.HoldRef{Session: id, Seq: 1}
 		for what, err := range map[string]error{
-			"close":     send(id, machine.OpCloseSession, &machine.CloseSession{}),
-			"replay":    errOf(n.Consensus().Do(ctx, machine.Cmd{Session: id, Seq: 1, Floor: 1000, Op: machine.OpSuspend})),
-			"renew":     send(0, machine.OpKeepAlive, &machine.KeepAlive{Sessions: []machine.SessionID{mine, id}}),
-			"name":      send(0, machine.OpOpenSession, &machine.OpenSession{TTL: 1e9, Node: "n3"}),
-			"ephemeral": send(mine, machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "app/k", Session: id}}}),
-			"guard":     send(mine, machine.OpTxn, &machine.Txn{Guards: []machine.Guard{{Space: machine.SpaceLock, Name: "app/m", Hold: ref}}}),
-			"lineage":   send(mine, machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: "app/n", Lineage: []machine.HoldRef{ref}}),
-			"query":     errOf(n.Consensus().Query(ctx, &machine.Query{Kind: machine.QuerySession, Session: id})),
+			"close":     send(id, command.OpCloseSession, &command.CloseSession{}),
+			"replay":    errOf(n.Consensus().Do(ctx, command.Cmd{Session: id, Seq: 1, Floor: 1000, Op: command.OpSuspend})),
+			"renew":     send(0, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{mine, id}}),
+			"name":      send(0, command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "n3"}),
+			"ephemeral": send(mine, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "app/k", Session: id}}}),
+			"guard":     send(mine, command.OpTxn, &command.Txn{Guards: []command.Guard{{Space: command.SpaceLock, Name: "app/m", Hold: ref}}}),
+			"lineage":   send(mine, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "app/n", Lineage: []command.HoldRef{ref}}),
+			"query":     errOf(n.Consensus().Query(ctx, &command.Query{Kind: command.QuerySession, Session: id})),
 		} {
 			assert.Equal(t, node.ActionAdmin, requireDenied(t, err, what).Action, what)
 		}
 
-		require.NoError(t, errOf(c.Node(app).Consensus().Do(ctx, machine.Cmd{
-			Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: 1e11, Node: "n3", Boot: 1, Origin: 7}),
+		require.NoError(t, errOf(c.Node(app).Consensus().Do(ctx, command.Cmd{
+			Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 1e11, Node: "n3", Boot: 1, Origin: 7}),
 		})))
-		_ = requireDenied(t, send(0, machine.OpOpenSession, &machine.OpenSession{TTL: 1e9, Node: "n4", Boot: 2, Origin: 7}), "origin")
+		_ = requireDenied(t, send(0, command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "n4", Boot: 2, Origin: 7}), "origin")
 
 		// A session that does not exist yet could be anybody's when the command is applied.
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		_, err := n.Consensus().Do(brief, machine.Cmd{Session: id + 1000, Seq: 1, Op: machine.OpCloseSession})
+		_, err := n.Consensus().Do(brief, command.Cmd{Session: id + 1000, Seq: 1, Op: command.OpCloseSession})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 
 		// The grant goes to the session's owner, although another node has asked for its events.
 		var stolen atomic.Int32
-		defer n.Consensus().Route(id, func(e machine.Event) {
+		defer n.Consensus().Route(id, func(e command.Event) {
 			if e.Kind != consensus.EventResync {
 				stolen.Add(1)
 			}
@@ -504,7 +504,7 @@ func TestAPanicRefusesAndTheLeaderChecksItsOwnRequests(t *testing.T) {
 			n := c.Node(i)
 			for _, err := range []error{
 				errOf(n.KV("").Put(ctx, "app/panic", nil)), errOf(n.KV("").Get(ctx, "app/panic")),
-				errOf(n.KV("").Get(ctx, "app/panic", kv.Stale(time.Minute))), first(n.Consensus().Watch(ctx, machine.TopicKeys, "app/panic", 0)),
+				errOf(n.KV("").Get(ctx, "app/panic", kv.Stale(time.Minute))), first(n.Consensus().Watch(ctx, command.TopicKeys, "app/panic", 0)),
 				n.Admin().Snapshot(ctx, new(bytes.Buffer)), n.Admin().Transfer(ctx, "n1"),
 			} {
 				assert.Equal(t, "Authorize panicked", requireDenied(t, err, n.Name()).Reason)
@@ -526,7 +526,7 @@ func TestAfterAPermissionIsWithdrawnHoldsEndAndCopiesKeepTheirAnswers(t *testing
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		n := c.Node(app)
 		held, s := must(n.Mutex("app/m").Lock(ctx)), must(n.Session(ctx, time.Minute))
-		add := machine.Cmd{Session: machine.SessionID(s.ID()), Seq: 1, Op: machine.OpAdd, Body: machine.Encode(&machine.Add{Name: "app/c", Delta: 7})}
+		add := command.Cmd{Session: command.SessionID(s.ID()), Seq: 1, Op: command.OpAdd, Body: command.Encode(&command.Add{Name: "app/c", Delta: 7})}
 		require.NoError(t, errOf(n.Consensus().Do(ctx, add)))
 		withdrawn.Store(true)
 		assert.EqualValues(t, 7, must(n.Consensus().Do(ctx, add)).N)
@@ -536,8 +536,8 @@ func TestAfterAPermissionIsWithdrawnHoldsEndAndCopiesKeepTheirAnswers(t *testing
 		require.NoError(t, errOf(c.Node(0).Mutex("app/m").TryLock(ctx)))
 
 		// Acknowledging the numbers of the session's next process does not make its commands copies.
-		add.Seq = machine.Sequences(1) + 1
-		require.NoError(t, errOf(n.Consensus().Do(ctx, machine.Cmd{Session: add.Session, Seq: 3, Done: []uint64{add.Seq}, Op: machine.OpLend})))
+		add.Seq = command.Sequences(1) + 1
+		require.NoError(t, errOf(n.Consensus().Do(ctx, command.Cmd{Session: add.Session, Seq: 3, Done: []uint64{add.Seq}, Op: command.OpLend})))
 		_ = requireDenied(t, errOf(n.Consensus().Do(ctx, add)), "a command of the next process")
 	}, nodetest.Configure(func(_ int, c *node.Config) {
 		c.Authorize = node.AuthorizeFunc(func(a node.Access) error {

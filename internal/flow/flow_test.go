@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // saturate keeps w full of commands for a link with this latency and rate in bytes a second. It
@@ -62,15 +62,15 @@ func TestAnIdleWindowStartsAgain(t *testing.T) {
 }
 
 func TestOnlySessionsAndLocksAreNeverHeldBack(t *testing.T) {
-	for line, ops := range map[Line][]machine.Op{
-		Prompt: {machine.OpOpenSession, machine.OpKeepAlive, machine.OpResume, machine.OpAcquire, machine.OpRelease, machine.OpCancelWait},
-		Writes: {machine.OpTxn, machine.OpRestore, machine.OpAnnounce, machine.OpAdd},
-		Bulk:   {machine.OpSubmit, machine.OpFinish},
+	for line, ops := range map[Line][]command.Op{
+		Prompt: {command.OpOpenSession, command.OpKeepAlive, command.OpResume, command.OpAcquire, command.OpRelease, command.OpCancelWait},
+		Writes: {command.OpTxn, command.OpRestore, command.OpAnnounce, command.OpAdd},
+		Bulk:   {command.OpSubmit, command.OpFinish},
 	} {
 		for _, op := range ops {
 			require.Equal(t, line, LineOf(op, 100), "op %d", op)
 		}
 	}
-	require.Equal(t, Writes, LineOf(machine.OpAcquire, 64<<10), "a candidate with a large value")
-	require.Equal(t, Prompt, LineOf(machine.OpKeepAlive, 64<<10), "a renewal of many sessions")
+	require.Equal(t, Writes, LineOf(command.OpAcquire, 64<<10), "a candidate with a large value")
+	require.Equal(t, Prompt, LineOf(command.OpKeepAlive, 64<<10), "a renewal of many sessions")
 }

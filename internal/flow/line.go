@@ -6,7 +6,7 @@ package flow
 import (
 	"bytes"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Line is the queue in which a command waits. Commands of one line keep their order.
@@ -24,13 +24,13 @@ const (
 const maxPrompt = 4 << 10
 
 // LineOf returns the line of an encoded command of the given size.
-func LineOf(op machine.Op, size int) Line {
+func LineOf(op command.Op, size int) Line {
 	switch {
 	case op.Ledger():
 		return Bulk
-	case op.Urgent(), op.LeaderOnly(), op == machine.OpOpenSession, op == machine.OpEndSession:
+	case op.Urgent(), op.LeaderOnly(), op == command.OpOpenSession, op == command.OpEndSession:
 		return Prompt
-	case size <= maxPrompt && op != machine.OpAnnounce && (op.Locks() || op == machine.OpAdmit):
+	case size <= maxPrompt && op != command.OpAnnounce && (op.Locks() || op == command.OpAdmit):
 		return Prompt
 	}
 	return Writes
@@ -38,19 +38,19 @@ func LineOf(op machine.Op, size int) Line {
 
 // Barrier returns a command that changes nothing and never takes an express lane, so its answer
 // arrives behind all events that the leader has sent before. It is a renewal of no sessions.
-func Barrier() machine.Cmd {
-	return machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&machine.KeepAlive{})}
+func Barrier() command.Cmd {
+	return command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{})}
 }
 
 var barrier = Barrier()
 
 // IsBarrier reports whether cmd is a [Barrier].
-func IsBarrier(cmd *machine.Cmd) bool {
+func IsBarrier(cmd *command.Cmd) bool {
 	return cmd.Op == barrier.Op && bytes.Equal(cmd.Body, barrier.Body)
 }
 
 // Releases reports whether a command lets others in where its sender held a lock. Such a command
 // stays behind earlier writes unless the sender knows that they do not depend on it (protocol 38).
-func Releases(op machine.Op) bool {
-	return op == machine.OpRelease || op == machine.OpDowngrade || op == machine.OpCloseSession || op == machine.OpSuspend
+func Releases(op command.Op) bool {
+	return op == command.OpRelease || op == command.OpDowngrade || op == command.OpCloseSession || op == command.OpSuspend
 }

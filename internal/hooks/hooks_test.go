@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/observe"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/recorder"
 )
 
 func TestEveryCommandHasItsOwnName(t *testing.T) {
 	seen := map[string]bool{"other": true, Read.String(): true, StaleRead.String(): true}
 	for op := range 256 {
-		if name := Op(op).String(); machine.Op(op).Known() {
+		if name := Op(op).String(); command.Op(op).Known() {
 			require.False(t, seen[name], "command %d is called %q", op, name)
 			seen[name] = true
 		}
@@ -59,7 +59,7 @@ func TestTheBuiltInMetricsDoNotAllocate(t *testing.T) {
 	s, ctx, h := New(Config{Recorder: recorder.New(nil)}), context.Background(), new(Hold)
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		l := s.Lock(observe.Mutex, "orders/1")
-		call := s.Call(l.Wait(ctx), Op(machine.OpAcquire))
+		call := s.Call(l.Wait(ctx), Op(command.OpAcquire))
 		call.End(nil)
 		l.Waited(1, nil)
 		l.Hold(ctx, h, 1)

@@ -1,8 +1,8 @@
 package hooks
 
-import "github.com/clatter-go/clatter/internal/machine"
+import "github.com/clatter-go/clatter/internal/command"
 
-// Op is the kind of a call: a [machine.Op], or one of the reads.
+// Op is the kind of a call: a [command.Op], or one of the reads.
 type Op uint8
 
 // Reads use numbers that no command has.
@@ -12,57 +12,57 @@ const (
 )
 
 var opNames = [...]struct {
-	op   machine.Op
+	op   command.Op
 	name string
 }{
-	{machine.Op(Read), "read"},
-	{machine.Op(StaleRead), "stale_read"},
-	{machine.OpKeepAlive, "renew"},
-	{machine.OpAcquire, "acquire"},
-	{machine.OpRelease, "release"},
-	{machine.OpTxn, "txn"},
-	{machine.OpSubmit, "submit"},
-	{machine.OpFinish, "finish"},
-	{machine.OpWant, "want"},
-	{machine.OpTick, "tick"},
-	{machine.OpOpenSession, "open_session"},
-	{machine.OpCloseSession, "close_session"},
-	{machine.OpExpire, "expire"},
-	{machine.OpEndSession, "end_session"},
-	{machine.OpResume, "resume"},
-	{machine.OpSuspend, "suspend"},
-	{machine.OpCancelWait, "cancel_wait"},
-	{machine.OpAnnounce, "announce"},
-	{machine.OpDowngrade, "downgrade"},
-	{machine.OpRevoke, "revoke"},
-	{machine.OpTransfer, "transfer"},
-	{machine.OpResize, "resize"},
-	{machine.OpCompact, "compact"},
-	{machine.OpAdmit, "admit"},
-	{machine.OpAdd, "add"},
-	{machine.OpSwapCounter, "swap_counter"},
-	{machine.OpIDBlock, "id_block"},
-	{machine.OpTake, "take"},
-	{machine.OpSetLimit, "set_limit"},
-	{machine.OpQueue, "queue"},
-	{machine.OpCancelTask, "cancel_task"},
-	{machine.OpPause, "pause"},
-	{machine.OpSweep, "sweep"},
-	{machine.OpCron, "cron"},
-	{machine.OpLend, "lend"},
-	{machine.OpRunNow, "run_now"},
-	{machine.OpBounds, "bounds"},
-	{machine.OpRestore, "restore"},
-	{machine.OpVersion, "version"},
-	{machine.OpDeleteQueue, "delete_queue"},
-	{machine.OpReserve, "reserve"},
-	{machine.OpDelete, "delete"},
+	{command.Op(Read), "read"},
+	{command.Op(StaleRead), "stale_read"},
+	{command.OpKeepAlive, "renew"},
+	{command.OpAcquire, "acquire"},
+	{command.OpRelease, "release"},
+	{command.OpTxn, "txn"},
+	{command.OpSubmit, "submit"},
+	{command.OpFinish, "finish"},
+	{command.OpWant, "want"},
+	{command.OpTick, "tick"},
+	{command.OpOpenSession, "open_session"},
+	{command.OpCloseSession, "close_session"},
+	{command.OpExpire, "expire"},
+	{command.OpEndSession, "end_session"},
+	{command.OpResume, "resume"},
+	{command.OpSuspend, "suspend"},
+	{command.OpCancelWait, "cancel_wait"},
+	{command.OpAnnounce, "announce"},
+	{command.OpDowngrade, "downgrade"},
+	{command.OpRevoke, "revoke"},
+	{command.OpTransfer, "transfer"},
+	{command.OpResize, "resize"},
+	{command.OpCompact, "compact"},
+	{command.OpAdmit, "admit"},
+	{command.OpAdd, "add"},
+	{command.OpSwapCounter, "swap_counter"},
+	{command.OpIDBlock, "id_block"},
+	{command.OpTake, "take"},
+	{command.OpSetLimit, "set_limit"},
+	{command.OpQueue, "queue"},
+	{command.OpCancelTask, "cancel_task"},
+	{command.OpPause, "pause"},
+	{command.OpSweep, "sweep"},
+	{command.OpCron, "cron"},
+	{command.OpLend, "lend"},
+	{command.OpRunNow, "run_now"},
+	{command.OpBounds, "bounds"},
+	{command.OpRestore, "restore"},
+	{command.OpVersion, "version"},
+	{command.OpDeleteQueue, "delete_queue"},
+	{command.OpReserve, "reserve"},
+	{command.OpDelete, "delete"},
 }
 
 // String returns the name that hooks and metrics use, or "other".
 func (op Op) String() string {
 	for i := range opNames {
-		if opNames[i].op == machine.Op(op) {
+		if opNames[i].op == command.Op(op) {
 			return opNames[i].name
 		}
 	}

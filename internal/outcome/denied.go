@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/permit"
 )
 
@@ -98,13 +98,13 @@ const deniedMark = 403
 
 // DeniedResult returns the refusal as the answer to a command or a query. To the first release it is
 // ErrInvalid with the same text.
-func DeniedResult(e *DeniedError) machine.Result {
-	return machine.Result{Code: machine.Invalid, N: deniedMark, Body: []byte(DeniedText(e))}
+func DeniedResult(e *DeniedError) command.Result {
+	return command.Result{Code: command.Invalid, N: deniedMark, Body: []byte(DeniedText(e))}
 }
 
 // DeniedIn returns the refusal that r carries, or nil.
-func DeniedIn(r *machine.Result) *DeniedError {
-	if r.Code != machine.Invalid || r.N != deniedMark {
+func DeniedIn(r *command.Result) *DeniedError {
+	if r.Code != command.Invalid || r.N != deniedMark {
 		return nil
 	}
 	return ParseDenied(string(r.Body))

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 )
 
@@ -19,7 +19,7 @@ func FuzzARefusalTravelsAsText(f *testing.F) {
 			{Node: node, Action: permit.Vote, Kind: permit.Cluster, Reason: reason},
 		} {
 			r := DeniedResult(e)
-			require.Equal(t, machine.Invalid, r.Code, "what the first release shows as text")
+			require.Equal(t, command.Invalid, r.Code, "what the first release shows as text")
 			require.Equal(t, e, DeniedIn(&r))
 			require.NotContains(t, e.Error(), "\x1b")
 			r.N = 0

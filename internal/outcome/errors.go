@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 var (
@@ -55,7 +55,7 @@ func (e idle) Unwrap() error        { return e.error }
 // CompactedError reports that the history a watch would have to go on from is gone, or has not
 // happened. It Is [ErrCompacted].
 type CompactedError struct {
-	Oldest machine.Rev // the watch can go on from here; 0 if this topic keeps no history
+	Oldest command.Rev // the watch can go on from here; 0 if this topic keeps no history
 }
 
 // Error says from where on there is history.

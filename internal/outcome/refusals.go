@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // AnyAge is the MaxAge of a read that may be as old as it likes.
@@ -19,8 +19,8 @@ type StaleError struct {
 	// in touch since its start.
 	Age     time.Duration
 	MaxAge  time.Duration // what was asked for
-	Rev     machine.Rev   // of its state
-	AtLeast machine.Rev   // what was asked for
+	Rev     command.Rev   // of its state
+	AtLeast command.Rev   // what was asked for
 }
 
 // Error says how old the state is and what was asked for.

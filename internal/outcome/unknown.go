@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // UnknownError reports a call that was handed to the cluster and was not answered. It
@@ -15,7 +15,7 @@ type UnknownError struct {
 	cause  error
 	ask    func(ctx context.Context) (any, error)
 	settle []func()                          // once the answer is here
-	judge  func(machine.Result) (any, error) // what the call makes of its answer
+	judge  func(command.Result) (any, error) // what the call makes of its answer
 	undone bool                              // nobody needs to ask: see Undone
 }
 
@@ -106,10 +106,10 @@ func (e *UnknownError) Settled(fn func()) { e.settle = append(e.settle, fn) }
 
 // Judge says what the call makes of its answer: what it returns, or how it was
 // refused. Both are for those who build primitives, before they return the error.
-func (e *UnknownError) Judge(fn func(machine.Result) (any, error)) { e.judge = fn }
+func (e *UnknownError) Judge(fn func(command.Result) (any, error)) { e.judge = fn }
 
 // Unanswered returns the error of a command that may be in the log. resend sends the same command again.
-func Unanswered(cause error, resend func(context.Context) (machine.Result, error)) *UnknownError {
+func Unanswered(cause error, resend func(context.Context) (command.Result, error)) *UnknownError {
 	e := &UnknownError{cause: cause}
 	e.ask = func(ctx context.Context) (any, error) {
 		r, err := resend(ctx)

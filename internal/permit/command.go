@@ -1,15 +1,15 @@
 package permit
 
 import (
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// Command describes an encoded [machine.Cmd]. clusterVersion must not be above the version under
+// Command describes an encoded [command.Cmd]. clusterVersion must not be above the version under
 // which the command will be applied, because an older state machine ignores some fields. The
 // commands that only a leader proposes are ErrUnknown.
 func Command(raw []byte, clusterVersion int) (Request, error) {
-	var c machine.Cmd
+	var c command.Cmd
 	if c.Decode(raw) != nil {
 		return Request{}, ErrUnknown
 	}
@@ -17,7 +17,7 @@ func Command(raw []byte, clusterVersion int) (Request, error) {
 }
 
 // Decoded is [Command] for a command whose envelope is already decoded.
-func Decoded(c *machine.Cmd, clusterVersion int) (Request, error) {
+func Decoded(c *command.Cmd, clusterVersion int) (Request, error) {
 	r := Request{Op: c.Op}
 	r.session(c.Session, Sender)
 	if !r.onSessions(c) && !r.onLocks(c) && !r.onData(c) && !r.onTasks(c, clusterVersion) {
@@ -29,37 +29,37 @@ func Decoded(c *machine.Cmd, clusterVersion int) (Request, error) {
 	return r.result()
 }
 
-func (r *Request) decode(c *machine.Cmd, m machine.Message) {
-	if machine.Decode(c.Body, m) != nil {
+func (r *Request) decode(c *command.Cmd, m command.Message) {
+	if command.Decode(c.Body, m) != nil {
 		r.unknown = true
 	}
 }
 
 // onSessions and the three methods like it report whether the command is one of theirs.
-func (r *Request) onSessions(c *machine.Cmd) bool {
+func (r *Request) onSessions(c *command.Cmd) bool {
 	switch c.Op {
-	case machine.OpOpenSession:
-		var m machine.OpenSession
+	case command.OpOpenSession:
+		var m command.OpenSession
 		r.decode(c, &m)
 		r.Opens, r.Node, r.Origin = true, m.Node, m.Origin
-	case machine.OpResume:
-		var m machine.Resume
+	case command.OpResume:
+		var m command.Resume
 		r.decode(c, &m)
 		r.Opens, r.Node, r.Origin = true, m.Node, m.Origin
 		r.session(m.Session, Resumed)
-	case machine.OpKeepAlive:
-		var m machine.KeepAlive
+	case command.OpKeepAlive:
+		var m command.KeepAlive
 		r.decode(c, &m)
 		for _, id := range m.Sessions {
 			r.session(id, Renewed)
 		}
-	case machine.OpCloseSession:
-		r.decode(c, new(machine.CloseSession))
-	case machine.OpSuspend: // it has no body
-	case machine.OpLend:
-		r.decode(c, new(machine.Lend))
-	case machine.OpEndSession:
-		var m machine.EndSession
+	case command.OpCloseSession:
+		r.decode(c, new(command.CloseSession))
+	case command.OpSuspend: // it has no body
+	case command.OpLend:
+		r.decode(c, new(command.Lend))
+	case command.OpEndSession:
+		var m command.EndSession
 		r.decode(c, &m)
 		r.cluster(Admin)
 		r.session(m.Session, Ended)
@@ -69,10 +69,10 @@ func (r *Request) onSessions(c *machine.Cmd) bool {
 	return true
 }
 
-func (r *Request) onLocks(c *machine.Cmd) bool {
+func (r *Request) onLocks(c *command.Cmd) bool {
 	switch c.Op {
-	case machine.OpAcquire:
-		var m machine.Acquire
+	case command.OpAcquire:
+		var m command.Acquire
 		r.decode(c, &m)
 		kind := r.space(m.Space)
 		r.name(Write, kind, m.Name)
@@ -82,38 +82,38 @@ func (r *Request) onLocks(c *machine.Cmd) bool {
 		for _, hold := range m.Lineage {
 			r.session(hold.Session, Lineage)
 		}
-	case machine.OpCancelWait:
-		var m machine.CancelWait
+	case command.OpCancelWait:
+		var m command.CancelWait
 		r.decode(c, &m)
 		r.name(Write, r.space(m.Space), m.Name)
 		r.Releases = true
-	case machine.OpRelease:
-		var m machine.Release
+	case command.OpRelease:
+		var m command.Release
 		r.decode(c, &m)
 		r.name(Write, r.space(m.Space), m.Name)
 		r.Releases = true
-	case machine.OpAnnounce:
-		var m machine.Announce
+	case command.OpAnnounce:
+		var m command.Announce
 		r.decode(c, &m)
 		r.name(Write, Election, m.Name)
-	case machine.OpDowngrade:
-		var m machine.Downgrade
+	case command.OpDowngrade:
+		var m command.Downgrade
 		r.decode(c, &m)
 		r.name(Write, Lock, m.Name)
-	case machine.OpRevoke:
-		var m machine.Revoke
+	case command.OpRevoke:
+		var m command.Revoke
 		r.decode(c, &m)
 		r.name(Manage, r.space(m.Space), m.Name)
-	case machine.OpTransfer:
-		var m machine.Transfer
+	case command.OpTransfer:
+		var m command.Transfer
 		r.decode(c, &m)
 		r.name(Manage, Election, m.Name)
-	case machine.OpResize:
-		var m machine.Resize
+	case command.OpResize:
+		var m command.Resize
 		r.decode(c, &m)
 		r.name(Manage, Semaphore, m.Name)
-	case machine.OpAdmit:
-		var m machine.Admit
+	case command.OpAdmit:
+		var m command.Admit
 		r.decode(c, &m)
 		r.name(Write, Fence, m.Name)
 	default:
@@ -122,49 +122,49 @@ func (r *Request) onLocks(c *machine.Cmd) bool {
 	return true
 }
 
-func (r *Request) onData(c *machine.Cmd) bool {
+func (r *Request) onData(c *command.Cmd) bool {
 	switch c.Op {
-	case machine.OpTxn:
-		var m machine.Txn
+	case command.OpTxn:
+		var m command.Txn
 		r.decode(c, &m)
 		r.txn(&m)
-	case machine.OpReserve:
-		var m machine.Reserve
+	case command.OpReserve:
+		var m command.Reserve
 		r.decode(c, &m)
 		r.name(Write, Key, m.Key)
 		r.guard(&m.Guard)
-	case machine.OpDelete:
-		var m machine.Delete
+	case command.OpDelete:
+		var m command.Delete
 		r.decode(c, &m)
 		r.deleteRecord(&m)
-	case machine.OpAdd:
-		var m machine.Add
+	case command.OpAdd:
+		var m command.Add
 		r.decode(c, &m)
 		r.name(Write, Counter, m.Name)
-	case machine.OpSwapCounter:
-		var m machine.SwapCounter
+	case command.OpSwapCounter:
+		var m command.SwapCounter
 		r.decode(c, &m)
 		r.name(Write, Counter, m.Name)
-	case machine.OpIDBlock:
-		var m machine.IDBlock
+	case command.OpIDBlock:
+		var m command.IDBlock
 		r.decode(c, &m)
 		r.name(Write, Counter, m.Name)
-	case machine.OpTake:
-		var m machine.Take
+	case command.OpTake:
+		var m command.Take
 		r.decode(c, &m)
 		r.name(Write, Limiter, m.Name)
-	case machine.OpSetLimit:
-		var m machine.SetLimit
+	case command.OpSetLimit:
+		var m command.SetLimit
 		r.decode(c, &m)
 		r.name(Manage, Limiter, m.Name)
-	case machine.OpCompact:
-		r.decode(c, new(machine.Compact))
+	case command.OpCompact:
+		r.decode(c, new(command.Compact))
 		r.cluster(Admin)
-	case machine.OpBounds:
-		r.decode(c, new(machine.Bounds))
+	case command.OpBounds:
+		r.decode(c, new(command.Bounds))
 		r.cluster(Admin)
-	case machine.OpRestore:
-		r.decode(c, new(machine.Restore))
+	case command.OpRestore:
+		r.decode(c, new(command.Restore))
 		r.cluster(Admin)
 	default:
 		return false
@@ -172,16 +172,16 @@ func (r *Request) onData(c *machine.Cmd) bool {
 	return true
 }
 
-func (r *Request) txn(m *machine.Txn) {
+func (r *Request) txn(m *command.Txn) {
 	for i := range m.Ops {
 		op := &m.Ops[i]
 		switch op.Kind {
-		case machine.KeyPut, machine.KeyDelete:
+		case command.KeyPut, command.KeyDelete:
 			r.name(Write, Key, op.Key)
 			if op.WantOld {
 				r.name(Read, Key, op.Key)
 			}
-		case machine.KeyAppend: // it never replaces a key, so WantOld reads nothing
+		case command.KeyAppend: // it never replaces a key, so WantOld reads nothing
 			r.prefix(Write, Key, op.Key)
 		default:
 			r.unknown = true
@@ -199,78 +199,78 @@ func (r *Request) txn(m *machine.Txn) {
 	}
 }
 
-func (r *Request) guard(g *machine.Guard) {
+func (r *Request) guard(g *command.Guard) {
 	r.name(Read, r.space(g.Space), g.Name)
 	r.session(g.Hold.Session, Guard)
 }
 
-func (r *Request) deleteRecord(m *machine.Delete) {
+func (r *Request) deleteRecord(m *command.Delete) {
 	switch m.Kind {
-	case machine.RecordCounter:
+	case command.RecordCounter:
 		r.name(Write, Counter, m.Name)
-	case machine.RecordDirectory:
+	case command.RecordDirectory:
 		r.prefix(Write, Key, m.Name)
-	case machine.RecordLimiter:
+	case command.RecordLimiter:
 		r.name(Manage, Limiter, m.Name)
-	case machine.RecordFence:
+	case command.RecordFence:
 		r.name(Manage, Fence, m.Name)
 	default:
 		r.unknown = true
 	}
 }
 
-func (r *Request) onTasks(c *machine.Cmd, clusterVersion int) bool {
+func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 	switch c.Op {
-	case machine.OpQueue:
-		var m machine.Declaration
+	case command.OpQueue:
+		var m command.Declaration
 		r.decode(c, &m)
 		if m.Worker || m.Withdraw && clusterVersion >= version.Second {
 			r.name(Work, Queue, m.Queue)
 		} else {
 			r.name(Write, Queue, m.Queue)
 		}
-	case machine.OpSubmit:
-		var m machine.Submit
+	case command.OpSubmit:
+		var m command.Submit
 		r.decode(c, &m)
 		r.submit(m.Queue, m.Tasks)
-	case machine.OpCron:
-		var m machine.Cron
+	case command.OpCron:
+		var m command.Cron
 		r.decode(c, &m)
 		r.submit(m.Queue, m.Tasks)
-	case machine.OpWant:
-		var m machine.Want
+	case command.OpWant:
+		var m command.Want
 		r.decode(c, &m)
 		r.name(Work, Queue, m.Queue)
-	case machine.OpFinish:
-		var m machine.Finish
+	case command.OpFinish:
+		var m command.Finish
 		r.decode(c, &m)
 		r.name(Work, Queue, m.Queue)
 		r.Releases = true
 		for i := range m.Ends {
 			r.session(m.Ends[i].To, Recipient)
 		}
-	case machine.OpCancelTask:
-		var m machine.CancelTask
+	case command.OpCancelTask:
+		var m command.CancelTask
 		r.decode(c, &m)
 		if m.Queue == "" || clusterVersion < version.Second { // the task is found by its ID alone
 			r.prefix(Write, Queue, "")
 		} else {
 			r.name(Write, Queue, m.Queue)
 		}
-	case machine.OpRunNow:
-		var m machine.RunNow
+	case command.OpRunNow:
+		var m command.RunNow
 		r.decode(c, &m)
 		r.name(Write, Queue, m.Queue)
-	case machine.OpPause:
-		var m machine.Pause
+	case command.OpPause:
+		var m command.Pause
 		r.decode(c, &m)
 		r.name(Manage, Queue, m.Queue)
-	case machine.OpSweep:
-		var m machine.Sweep
+	case command.OpSweep:
+		var m command.Sweep
 		r.decode(c, &m)
 		r.name(Manage, Queue, m.Queue)
-	case machine.OpDeleteQueue:
-		var m machine.DeleteQueue
+	case command.OpDeleteQueue:
+		var m command.DeleteQueue
 		r.decode(c, &m)
 		r.name(Manage, Queue, m.Queue)
 	default:
@@ -279,7 +279,7 @@ func (r *Request) onTasks(c *machine.Cmd, clusterVersion int) bool {
 	return true
 }
 
-func (r *Request) submit(queue string, tasks []machine.TaskSpec) {
+func (r *Request) submit(queue string, tasks []command.TaskSpec) {
 	r.name(Write, Queue, queue)
 	for i := range tasks {
 		r.Tasks = append(r.Tasks, tasks[i].After...)

@@ -1,6 +1,9 @@
 package permit
 
-import "github.com/clatter-go/clatter/internal/machine"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine"
+)
 
 // Override is a field of a command that needs [Manage], although the command itself does not. A
 // sender without that action is served as if it had not set the field. Refusing the command would
@@ -18,21 +21,21 @@ type Override struct {
 }
 
 // MayOverride reports whether a command can have an [Override].
-func MayOverride(op machine.Op) bool { return op == machine.OpTake || op == machine.OpQueue }
+func MayOverride(op command.Op) bool { return op == command.OpTake || op == command.OpQueue }
 
 // OverrideOf returns the Override of a command, or nil.
-func OverrideOf(c *machine.Cmd, state *machine.Machine) *Override {
-	if c.Op == machine.OpTake {
-		var m machine.Take
-		if machine.Decode(c.Body, &m) != nil || m.Policy == machine.LimitRefuse || m.Policy == machine.LimitUseStored {
+func OverrideOf(c *command.Cmd, state *machine.Machine) *Override {
+	if c.Op == command.OpTake {
+		var m command.Take
+		if command.Decode(c.Body, &m) != nil || m.Policy == command.LimitRefuse || m.Policy == command.LimitUseStored {
 			return nil
 		}
-		m.Policy = machine.LimitUseStored
-		return &Override{Access{Manage, Limiter, m.Name, false}, "limit.Adopt", machine.Encode(&m), !state.HasOtherLimit(m.Name, m.Limit)}
+		m.Policy = command.LimitUseStored
+		return &Override{Access{Manage, Limiter, m.Name, false}, "limit.Adopt", command.Encode(&m), !state.HasOtherLimit(m.Name, m.Limit)}
 	}
-	var m machine.Declaration
-	if c.Op != machine.OpQueue || machine.Decode(c.Body, &m) != nil || !state.KeepRetentions(&m) {
+	var m command.Declaration
+	if c.Op != command.OpQueue || command.Decode(c.Body, &m) != nil || !state.KeepRetentions(&m) {
 		return nil
 	}
-	return &Override{Access{Manage, Queue, m.Queue, false}, "a shorter Retention or DeadRetention", machine.Encode(&m), false}
+	return &Override{Access{Manage, Queue, m.Queue, false}, "a shorter Retention or DeadRetention", command.Encode(&m), false}
 }

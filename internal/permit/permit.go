@@ -8,7 +8,7 @@ package permit
 import (
 	"errors"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // ErrUnknown reports a request that cannot be decoded, or that this build does not know.
@@ -89,21 +89,21 @@ func (r Role) Own() bool { return r <= Queried }
 
 // Session is a session that a request names. Its ID is never 0.
 type Session struct {
-	ID   machine.SessionID
+	ID   command.SessionID
 	Role Role
 }
 
 // Request describes a command, a query or a watch. Its lists may have duplicates.
 type Request struct {
-	Op    machine.Op        // of a command, else 0
-	Query machine.QueryKind // of a query, else 0
+	Op    command.Op        // of a command, else 0
+	Query command.QueryKind // of a query, else 0
 
 	Accesses []Access
 	Sessions []Session
 
 	// Tasks are the tasks that submitted ones wait for. They may be in any queue, and the sender
 	// learns whether they succeed.
-	Tasks []machine.TaskID
+	Tasks []command.TaskID
 
 	// Opens is set for OpenSession and Resume. The session will belong to Node, and a nonzero Origin
 	// ends the sessions of earlier boots with the same Origin, whichever node has them.
@@ -126,21 +126,21 @@ func (r *Request) cluster(a Action) { r.add(Access{Action: a, Kind: Cluster}) }
 
 func (r *Request) add(a Access) { r.Accesses = append(r.Accesses, a) }
 
-func (r *Request) session(id machine.SessionID, role Role) {
+func (r *Request) session(id command.SessionID, role Role) {
 	if id != 0 {
 		r.Sessions = append(r.Sessions, Session{id, role})
 	}
 }
 
-func (r *Request) space(s machine.Space) Kind {
+func (r *Request) space(s command.Space) Kind {
 	switch s {
-	case machine.SpaceLock:
+	case command.SpaceLock:
 		return Lock
-	case machine.SpaceElection:
+	case command.SpaceElection:
 		return Election
-	case machine.SpaceSemaphore:
+	case command.SpaceSemaphore:
 		return Semaphore
-	case machine.SpaceFence:
+	case command.SpaceFence:
 		return Fence
 	}
 	r.unknown = true

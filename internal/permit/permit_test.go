@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	m "github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -53,90 +54,92 @@ func describe(r Request, err error) string {
 	return strings.Join(parts, ", ")
 }
 
-var guard = m.Guard{Space: m.SpaceElection, Name: "g", Hold: m.HoldRef{Session: 4}}
+var guard = command.Guard{Space: command.SpaceElection, Name: "g", Hold: command.HoldRef{Session: 4}}
 
 var commands = []struct {
-	op   m.Op
-	body m.Message
+	op   command.Op
+	body command.Message
 	want string
 }{
-	{m.OpTick, &m.Suspend{}, "refused"},
-	{m.OpExpire, &m.Expire{}, "refused"},
-	{m.OpVersion, &m.SetVersion{To: 2}, "refused"},
-	{m.OpOpenSession, &m.OpenSession{Node: "n", Origin: 7}, "opens n 7"},
-	{m.OpResume, &m.Resume{Session: 3, Node: "n", Origin: 7}, "resumed 3, opens n 7"},
-	{m.OpKeepAlive, &m.KeepAlive{Sessions: []m.SessionID{3, 4}}, "renewed 3, renewed 4"},
-	{m.OpCloseSession, &m.CloseSession{}, ""},
-	{m.OpSuspend, &m.Suspend{}, ""},
-	{m.OpLend, &m.Lend{For: 1}, ""},
-	{m.OpEndSession, &m.EndSession{Session: 3}, "admin cluster, ended 3"},
-	{m.OpAcquire, &m.Acquire{Space: m.SpaceLock, Name: "a", More: []string{"b"}, Lineage: []m.HoldRef{{Session: 3}}}, "write lock a, write lock b, lineage 3"},
-	{m.OpAcquire, &m.Acquire{Space: m.SpaceFence, Name: "a"}, "write fence a"},
-	{m.OpAcquire, &m.Acquire{Space: 99, Name: "a"}, "refused"},
-	{m.OpCancelWait, &m.CancelWait{Space: m.SpaceSemaphore, Name: "a"}, "write semaphore a, releases"},
-	{m.OpRelease, &m.Release{Space: m.SpaceElection, Name: "a"}, "write election a, releases"},
-	{m.OpAnnounce, &m.Announce{Name: "a"}, "write election a"},
-	{m.OpDowngrade, &m.Downgrade{Name: "a"}, "write lock a"},
-	{m.OpRevoke, &m.Revoke{Space: m.SpaceLock, Name: "a"}, "manage lock a"},
-	{m.OpTransfer, &m.Transfer{Name: "a"}, "manage election a"},
-	{m.OpResize, &m.Resize{Name: "a"}, "manage semaphore a"},
-	{m.OpAdmit, &m.Admit{Name: "a"}, "write fence a"},
-	{m.OpTxn, &m.Txn{
-		Guards:  []m.Guard{guard},
-		Checks:  []m.Check{{Key: "c"}},
-		Ops:     []m.KeyOp{{Kind: m.KeyPut, Key: "p", Session: 3}, {Kind: m.KeyDelete, Key: "d", WantOld: true}, {Kind: m.KeyAppend, Key: "s/"}},
-		Submits: []m.Submit{{Queue: "q", Tasks: []m.TaskSpec{{After: []m.TaskID{9}}}}},
+	{command.OpTick, &command.Suspend{}, "refused"},
+	{command.OpExpire, &command.Expire{}, "refused"},
+	{command.OpVersion, &command.SetVersion{To: 2}, "refused"},
+	{command.OpOpenSession, &command.OpenSession{Node: "n", Origin: 7}, "opens n 7"},
+	{command.OpResume, &command.Resume{Session: 3, Node: "n", Origin: 7}, "resumed 3, opens n 7"},
+	{command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{3, 4}}, "renewed 3, renewed 4"},
+	{command.OpCloseSession, &command.CloseSession{}, ""},
+	{command.OpSuspend, &command.Suspend{}, ""},
+	{command.OpLend, &command.Lend{For: 1}, ""},
+	{command.OpEndSession, &command.EndSession{Session: 3}, "admin cluster, ended 3"},
+	{command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "a", More: []string{"b"}, Lineage: []command.HoldRef{{Session: 3}}}, "write lock a, write lock b, lineage 3"},
+	{command.OpAcquire, &command.Acquire{Space: command.SpaceFence, Name: "a"}, "write fence a"},
+	{command.OpAcquire, &command.Acquire{Space: 99, Name: "a"}, "refused"},
+	{command.OpCancelWait, &command.CancelWait{Space: command.SpaceSemaphore, Name: "a"}, "write semaphore a, releases"},
+	{command.OpRelease, &command.Release{Space: command.SpaceElection, Name: "a"}, "write election a, releases"},
+	{command.OpAnnounce, &command.Announce{Name: "a"}, "write election a"},
+	{command.OpDowngrade, &command.Downgrade{Name: "a"}, "write lock a"},
+	{command.OpRevoke, &command.Revoke{Space: command.SpaceLock, Name: "a"}, "manage lock a"},
+	{command.OpTransfer, &command.Transfer{Name: "a"}, "manage election a"},
+	{command.OpResize, &command.Resize{Name: "a"}, "manage semaphore a"},
+	{command.OpAdmit, &command.Admit{Name: "a"}, "write fence a"},
+	{command.OpTxn, &command.Txn{
+		Guards:  []command.Guard{guard},
+		Checks:  []command.Check{{Key: "c"}},
+		Ops:     []command.KeyOp{{Kind: command.KeyPut, Key: "p", Session: 3}, {Kind: command.KeyDelete, Key: "d", WantOld: true}, {Kind: command.KeyAppend, Key: "s/"}},
+		Submits: []command.Submit{{Queue: "q", Tasks: []command.TaskSpec{{After: []command.TaskID{9}}}}},
 	}, "write key p, write key d, read key d, write key s/*, read key c, read election g, write queue q, ephemeral 3, guard 4, tasks [9]"},
-	{m.OpTxn, &m.Txn{Ops: []m.KeyOp{{Kind: 99, Key: "p"}}}, "refused"},
-	{m.OpReserve, &m.Reserve{Guard: guard, Key: "k"}, "write key k, read election g, guard 4"},
-	{m.OpDelete, &m.Delete{Kind: m.RecordCounter, Name: "a"}, "write counter a"},
-	{m.OpDelete, &m.Delete{Kind: m.RecordDirectory, Name: "a/"}, "write key a/*"},
-	{m.OpDelete, &m.Delete{Kind: m.RecordLimiter, Name: "a"}, "manage limiter a"},
-	{m.OpDelete, &m.Delete{Kind: m.RecordFence, Name: "a"}, "manage fence a"},
-	{m.OpDelete, &m.Delete{Kind: 99, Name: "a"}, "refused"},
-	{m.OpAdd, &m.Add{Name: "a"}, "write counter a"},
-	{m.OpSwapCounter, &m.SwapCounter{Name: "a"}, "write counter a"},
-	{m.OpIDBlock, &m.IDBlock{Name: "a"}, "write counter a"},
-	{m.OpTake, &m.Take{Name: "a", Key: "k"}, "write limiter a"},
-	{m.OpTake, &m.Take{Name: "a", Policy: m.LimitUseStored}, "write limiter a"},
-	{m.OpSetLimit, &m.SetLimit{Name: "a"}, "manage limiter a"},
-	{m.OpCompact, &m.Compact{}, "admin cluster"},
-	{m.OpBounds, &m.Bounds{}, "admin cluster"},
-	{m.OpRestore, &m.Restore{}, "admin cluster"},
-	{m.OpQueue, &m.Declaration{QueueSettings: m.QueueSettings{Queue: "q"}}, "write queue q"},
-	{m.OpQueue, &m.Declaration{QueueSettings: m.QueueSettings{Queue: "q"}, Worker: true}, "work queue q"},
-	{m.OpQueue, &m.Declaration{QueueSettings: m.QueueSettings{Queue: "q", Retention: 1}, Set: m.SetMaxReady}, "write queue q"},
-	{m.OpSubmit, &m.Submit{Queue: "q"}, "write queue q"},
-	{m.OpCron, &m.Cron{Queue: "q", Tasks: []m.TaskSpec{{After: []m.TaskID{9}}}}, "write queue q, tasks [9]"},
-	{m.OpWant, &m.Want{Queue: "q"}, "work queue q"},
-	{m.OpFinish, &m.Finish{Queue: "q", Ends: []m.End{{}, {To: 3}}}, "work queue q, recipient 3, releases"},
-	{m.OpCancelTask, &m.CancelTask{Queue: "q"}, "write queue q"},
-	{m.OpCancelTask, &m.CancelTask{}, "write queue*"},
-	{m.OpRunNow, &m.RunNow{Queue: "q"}, "write queue q"},
-	{m.OpPause, &m.Pause{Queue: "q"}, "manage queue q"},
-	{m.OpSweep, &m.Sweep{Queue: "q"}, "manage queue q"},
-	{m.OpDeleteQueue, &m.DeleteQueue{Queue: "q"}, "manage queue q"},
+	{command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: 99, Key: "p"}}}, "refused"},
+	{command.OpReserve, &command.Reserve{Guard: guard, Key: "k"}, "write key k, read election g, guard 4"},
+	{command.OpDelete, &command.Delete{Kind: command.RecordCounter, Name: "a"}, "write counter a"},
+	{command.OpDelete, &command.Delete{Kind: command.RecordDirectory, Name: "a/"}, "write key a/*"},
+	{command.OpDelete, &command.Delete{Kind: command.RecordLimiter, Name: "a"}, "manage limiter a"},
+	{command.OpDelete, &command.Delete{Kind: command.RecordFence, Name: "a"}, "manage fence a"},
+	{command.OpDelete, &command.Delete{Kind: 99, Name: "a"}, "refused"},
+	{command.OpAdd, &command.Add{Name: "a"}, "write counter a"},
+	{command.OpSwapCounter, &command.SwapCounter{Name: "a"}, "write counter a"},
+	{command.OpIDBlock, &command.IDBlock{Name: "a"}, "write counter a"},
+	{command.OpTake, &command.Take{Name: "a", Key: "k"}, "write limiter a"},
+	{command.OpTake, &command.Take{Name: "a", Policy: command.LimitUseStored}, "write limiter a"},
+	{command.OpSetLimit, &command.SetLimit{Name: "a"}, "manage limiter a"},
+	{command.OpCompact, &command.Compact{}, "admin cluster"},
+	{command.OpBounds, &command.Bounds{}, "admin cluster"},
+	{command.OpRestore, &command.Restore{}, "admin cluster"},
+	{command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q"}}, "write queue q"},
+	{command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q"}, Worker: true}, "work queue q"},
+	{command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q", Retention: 1}, Set: command.SetMaxReady}, "write queue q"},
+	{command.OpSubmit, &command.Submit{Queue: "q"}, "write queue q"},
+	{command.OpCron, &command.Cron{Queue: "q", Tasks: []command.TaskSpec{{After: []command.TaskID{9}}}}, "write queue q, tasks [9]"},
+	{command.OpWant, &command.Want{Queue: "q"}, "work queue q"},
+	{command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{}, {To: 3}}}, "work queue q, recipient 3, releases"},
+	{command.OpCancelTask, &command.CancelTask{Queue: "q"}, "write queue q"},
+	{command.OpCancelTask, &command.CancelTask{}, "write queue*"},
+	{command.OpRunNow, &command.RunNow{Queue: "q"}, "write queue q"},
+	{command.OpPause, &command.Pause{Queue: "q"}, "manage queue q"},
+	{command.OpSweep, &command.Sweep{Queue: "q"}, "manage queue q"},
+	{command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}, "manage queue q"},
 }
 
-func encode(op m.Op, body m.Message) []byte { return (&m.Cmd{Op: op, Body: m.Encode(body)}).Encode() }
+func encode(op command.Op, body command.Message) []byte {
+	return (&command.Cmd{Op: op, Body: command.Encode(body)}).Encode()
+}
 
 func TestEveryCommandHasAVerdict(t *testing.T) {
-	covered := map[m.Op]bool{}
+	covered := map[command.Op]bool{}
 	for _, c := range commands {
 		covered[c.op] = true
 		assert.Equal(t, c.want, describe(Command(encode(c.op, c.body), version.Second)), "%T", c.body)
 	}
 	for i := range 256 {
-		op := m.Op(i)
+		op := command.Op(i)
 		assert.Equal(t, op.Known(), covered[op], "describe Op %d in command.go, and add a row to commands", op)
 		if !op.Known() {
-			assert.Equal(t, "refused", describe(Command(encode(op, &m.Suspend{}), version.Second)))
+			assert.Equal(t, "refused", describe(Command(encode(op, &command.Suspend{}), version.Second)))
 		}
 	}
 }
 
 func TestTheEnvelopeNamesTheSenderAndTheOnceKey(t *testing.T) {
-	c := m.Cmd{Session: 5, Op: m.OpAdd, Body: m.Encode(&m.Add{Name: "a"}), Once: m.OnceKey{Key: "o"}}
+	c := command.Cmd{Session: 5, Op: command.OpAdd, Body: command.Encode(&command.Add{Name: "a"}), Once: command.OnceKey{Key: "o"}}
 	assert.Equal(t, "write counter a, write once_key o, sender 5", describe(Command(c.Encode(), version.Second)))
 	c.Body = []byte{200}
 	assert.Equal(t, "refused", describe(Command(c.Encode(), version.Second)))
@@ -144,7 +147,7 @@ func TestTheEnvelopeNamesTheSenderAndTheOnceKey(t *testing.T) {
 }
 
 func TestVersion1CancelsATaskOfAnyQueue(t *testing.T) {
-	assert.Equal(t, "write queue*", describe(Command(encode(m.OpCancelTask, &m.CancelTask{Queue: "q"}), version.First)))
+	assert.Equal(t, "write queue*", describe(Command(encode(command.OpCancelTask, &command.CancelTask{Queue: "q"}), version.First)))
 }
 
 // constants returns the values of the state machine's constants of one type.
@@ -171,46 +174,46 @@ func constants(t *testing.T, typ string) (values []uint8) {
 }
 
 func TestEveryQueryHasAVerdict(t *testing.T) {
-	want := map[m.QueryKind]string{
-		m.QueryLock: "read lock a", m.QueryLocks: "read lock a*", m.QueryWait: "read lock a, queried 3, releases",
-		m.QuerySession: "queried 3", m.QuerySessions: "monitor cluster", m.QuerySummary: "monitor cluster",
-		m.QueryKey: "read key a", m.QueryScan: "read key a*", m.QueryChildren: "read key a*", m.QueryHistory: "read key a*",
-		m.QueryCounter: "read counter a", m.QueryTask: "read queue a", m.QueryStats: "read queue a", m.QueryTasks: "read queue a",
-		m.QuerySchedule: "read queue a", m.QueryClaims: "work queue a, queried 3", m.QueryQueues: "read queue a*", m.QueryVersion: "",
+	want := map[command.QueryKind]string{
+		command.QueryLock: "read lock a", command.QueryLocks: "read lock a*", command.QueryWait: "read lock a, queried 3, releases",
+		command.QuerySession: "queried 3", command.QuerySessions: "monitor cluster", command.QuerySummary: "monitor cluster",
+		command.QueryKey: "read key a", command.QueryScan: "read key a*", command.QueryChildren: "read key a*", command.QueryHistory: "read key a*",
+		command.QueryCounter: "read counter a", command.QueryTask: "read queue a", command.QueryStats: "read queue a", command.QueryTasks: "read queue a",
+		command.QuerySchedule: "read queue a", command.QueryClaims: "work queue a, queried 3", command.QueryQueues: "read queue a*", command.QueryVersion: "",
 	}
 	for _, kind := range constants(t, "QueryKind") {
-		assert.Contains(t, want, m.QueryKind(kind), "describe the query in query.go, and add it here")
+		assert.Contains(t, want, command.QueryKind(kind), "describe the query in query.go, and add it here")
 	}
 	for i := range 256 {
-		q := m.Query{Kind: m.QueryKind(i), Space: m.SpaceLock, Topic: m.TopicKeys, Name: "a", Session: 3}
+		q := command.Query{Kind: command.QueryKind(i), Space: command.SpaceLock, Topic: command.TopicKeys, Name: "a", Session: 3}
 		verdict, known := want[q.Kind]
 		if !known {
 			verdict = "refused"
 		}
-		assert.Equal(t, verdict, describe(EncodedQuery(m.Encode(&q))), "query %d", i)
+		assert.Equal(t, verdict, describe(EncodedQuery(command.Encode(&q))), "query %d", i)
 	}
-	assert.Equal(t, "read queue*", describe(Query(&m.Query{Kind: m.QueryTask})))
-	assert.Empty(t, describe(Query(&m.Query{Kind: m.QueryKey})))
+	assert.Equal(t, "read queue*", describe(Query(&command.Query{Kind: command.QueryTask})))
+	assert.Empty(t, describe(Query(&command.Query{Kind: command.QueryKey})))
 }
 
 func TestEveryTopicSpaceAndKindHasAVerdict(t *testing.T) {
-	topics := map[m.Topic]string{m.TopicKeys: "read key a*", m.TopicElection: "read election a", m.TopicTasks: "read queue a"}
+	topics := map[command.Topic]string{command.TopicKeys: "read key a*", command.TopicElection: "read election a", command.TopicTasks: "read queue a"}
 	for _, v := range constants(t, "Topic") {
-		assert.Equal(t, topics[m.Topic(v)], describe(Watch(m.Topic(v), "a")))
+		assert.Equal(t, topics[command.Topic(v)], describe(Watch(command.Topic(v), "a")))
 	}
 	assert.Equal(t, "refused", describe(Watch(99, "a")))
-	known := func(op m.Op, body m.Message) {
+	known := func(op command.Op, body command.Message) {
 		_, err := Command(encode(op, body), version.Second)
 		assert.NoError(t, err, "%+v", body)
 	}
 	for _, v := range constants(t, "Space") {
-		known(m.OpAcquire, &m.Acquire{Space: m.Space(v)})
+		known(command.OpAcquire, &command.Acquire{Space: command.Space(v)})
 	}
 	for _, v := range constants(t, "KeyOpKind") {
-		known(m.OpTxn, &m.Txn{Ops: []m.KeyOp{{Kind: m.KeyOpKind(v)}}})
+		known(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyOpKind(v)}}})
 	}
 	for _, v := range constants(t, "RecordKind") {
-		known(m.OpDelete, &m.Delete{Kind: m.RecordKind(v)})
+		known(command.OpDelete, &command.Delete{Kind: command.RecordKind(v)})
 	}
 }
 
@@ -268,26 +271,26 @@ func FuzzAPrefixCoversItsKeys(f *testing.F) {
 // The state machine is the oracle: every change that it reports must have been described.
 func FuzzACommandChangesOnlyWhatItNames(f *testing.F) {
 	for _, c := range commands {
-		f.Add(uint8(c.op), m.Encode(c.body))
+		f.Add(uint8(c.op), command.Encode(c.body))
 	}
-	f.Add(uint8(m.OpTxn), m.Encode(&m.Txn{Ops: []m.KeyOp{{Kind: m.KeyPut, Key: "p"}, {Kind: m.KeyAppend, Key: "s/"}}}))
-	f.Add(uint8(m.OpAcquire), m.Encode(&m.Acquire{Space: m.SpaceElection, Name: "e"}))
+	f.Add(uint8(command.OpTxn), command.Encode(&command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "p"}, {Kind: command.KeyAppend, Key: "s/"}}}))
+	f.Add(uint8(command.OpAcquire), command.Encode(&command.Acquire{Space: command.SpaceElection, Name: "e"}))
 	f.Fuzz(func(t *testing.T, op uint8, body []byte) {
 		_, _ = EncodedQuery(body)
 		_, _ = Command(body, version.First)
 		state := m.New()
-		apply := func(index uint64, cmd []byte) m.Outcome {
-			out, err := state.Apply(index, 1, m.AppendEntry(nil, m.Stamp{Clock: index}, [][]byte{cmd}))
+		apply := func(index uint64, cmd []byte) command.Outcome {
+			out, err := state.Apply(index, 1, command.AppendEntry(nil, command.Stamp{Clock: index}, [][]byte{cmd}))
 			require.NoError(t, err)
 			return out
 		}
-		id := apply(1, encode(m.OpOpenSession, &m.OpenSession{TTL: 1e9, Node: "n"})).Answers[0].Result.N
-		raw := (&m.Cmd{Session: m.SessionID(id), Seq: 1, Op: m.Op(op), Body: body}).Encode()
+		id := apply(1, encode(command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "n"})).Answers[0].Result.N
+		raw := (&command.Cmd{Session: command.SessionID(id), Seq: 1, Op: command.Op(op), Body: body}).Encode()
 		r, err := Command(raw, version.First)
 		if err != nil {
 			return
 		}
-		kinds := map[m.Topic]Kind{m.TopicKeys: Key, m.TopicElection: Election, m.TopicTasks: Queue}
+		kinds := map[command.Topic]Kind{command.TopicKeys: Key, command.TopicElection: Election, command.TopicTasks: Queue}
 		for _, e := range apply(2, raw).Events {
 			described := e.Topic() == 0
 			for _, a := range r.Accesses {

@@ -1,52 +1,52 @@
 package permit
 
-import "github.com/clatter-go/clatter/internal/machine"
+import "github.com/clatter-go/clatter/internal/command"
 
-// EncodedQuery describes an encoded [machine.Query].
+// EncodedQuery describes an encoded [command.Query].
 func EncodedQuery(raw []byte) (Request, error) {
-	var q machine.Query
-	if machine.Decode(raw, &q) != nil {
+	var q command.Query
+	if command.Decode(raw, &q) != nil {
 		return Request{}, ErrUnknown
 	}
 	return Query(&q)
 }
 
 // Query describes a read.
-func Query(q *machine.Query) (Request, error) {
+func Query(q *command.Query) (Request, error) {
 	r := Request{Query: q.Kind}
 	switch q.Kind {
-	case machine.QueryLock:
+	case command.QueryLock:
 		r.name(Read, r.space(q.Space), q.Name)
-	case machine.QueryLocks:
+	case command.QueryLocks:
 		r.prefix(Read, r.space(q.Space), q.Name)
-	case machine.QueryWait:
+	case command.QueryWait:
 		r.name(Read, r.space(q.Space), q.Name)
 		r.session(q.Session, Queried)
 		r.Releases = true
-	case machine.QuerySession:
+	case command.QuerySession:
 		r.session(q.Session, Queried)
-	case machine.QueryKey:
+	case command.QueryKey:
 		if q.Name != "" { // no key has the empty name: nodes read it to test for a quorum
 			r.name(Read, Key, q.Name)
 		}
-	case machine.QueryScan, machine.QueryChildren:
+	case command.QueryScan, command.QueryChildren:
 		r.prefix(Read, Key, q.Name)
-	case machine.QueryHistory:
+	case command.QueryHistory:
 		r.topic(q.Topic, q.Name)
-	case machine.QueryCounter:
+	case command.QueryCounter:
 		r.name(Read, Counter, q.Name)
-	case machine.QueryTask:
+	case command.QueryTask:
 		r.add(Access{Read, Queue, q.Name, q.Name == ""})
-	case machine.QueryStats, machine.QueryTasks, machine.QuerySchedule:
+	case command.QueryStats, command.QueryTasks, command.QuerySchedule:
 		r.name(Read, Queue, q.Name)
-	case machine.QueryClaims:
+	case command.QueryClaims:
 		r.name(Work, Queue, q.Name)
 		r.session(q.Session, Queried)
-	case machine.QueryQueues:
+	case command.QueryQueues:
 		r.prefix(Read, Queue, q.Name)
-	case machine.QuerySessions, machine.QuerySummary:
+	case command.QuerySessions, command.QuerySummary:
 		r.cluster(Monitor)
-	case machine.QueryVersion: // every node needs it
+	case command.QueryVersion: // every node needs it
 	default:
 		r.unknown = true
 	}
@@ -54,19 +54,19 @@ func Query(q *machine.Query) (Request, error) {
 }
 
 // Watch describes a watch of a topic.
-func Watch(topic machine.Topic, name string) (Request, error) {
+func Watch(topic command.Topic, name string) (Request, error) {
 	var r Request
 	r.topic(topic, name)
 	return r.result()
 }
 
-func (r *Request) topic(topic machine.Topic, name string) {
+func (r *Request) topic(topic command.Topic, name string) {
 	switch topic {
-	case machine.TopicKeys:
+	case command.TopicKeys:
 		r.prefix(Read, Key, name)
-	case machine.TopicElection:
+	case command.TopicElection:
 		r.name(Read, Election, name)
-	case machine.TopicTasks:
+	case command.TopicTasks:
 		r.name(Read, Queue, name)
 	default:
 		r.unknown = true
@@ -74,6 +74,6 @@ func (r *Request) topic(topic machine.Topic, name string) {
 }
 
 // SessionLookup returns the session that q looks up, if q lists just one, as Resume does.
-func SessionLookup(q *machine.Query) (machine.SessionID, bool) {
-	return q.Session + 1, q.Kind == machine.QuerySessions && q.Limit == 1
+func SessionLookup(q *command.Query) (command.SessionID, bool) {
+	return q.Session + 1, q.Kind == command.QuerySessions && q.Limit == 1
 }

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // ApplyEntries carries out a message of Work.Apply. It touches nothing but the
@@ -19,7 +19,7 @@ import (
 // Changes of the group are judged and applied to the machine here, and to raft when
 // Step takes the response, before raft learns that they are applied. What is refused
 // changes neither. A snapshot of the machine belongs to [Replica.Configuration].
-func (r *Replica) ApplyEntries(m *raftpb.Message) (outs []machine.Outcome, resp []*raftpb.Message, err error) {
+func (r *Replica) ApplyEntries(m *raftpb.Message) (outs []command.Outcome, resp []*raftpb.Message, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			resp, err = nil, r.fatal("apply entries", p)
@@ -27,7 +27,7 @@ func (r *Replica) ApplyEntries(m *raftpb.Message) (outs []machine.Outcome, resp 
 	}()
 	var verdicts []byte
 	for _, e := range m.GetEntries() {
-		var out machine.Outcome
+		var out command.Outcome
 		var accepted bool
 		switch {
 		case e.GetIndex() <= r.machine.Applied():

@@ -6,21 +6,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestTheLeaderKeepsOneTickInFlightForABacklogAndTheNextLeaderGoesOn(t *testing.T) {
 	c := newCluster(t, 3)
 	leader := c.elect(1)
-	leader.enqueue(machine.OpVersion, machine.Cmd{}, &machine.SetVersion{To: 2})
+	leader.enqueue(command.OpVersion, command.Cmd{}, &command.SetVersion{To: 2})
 	c.pass(20 * ms)
 	owner, other := leader.open("a", 100*second), leader.open("b", 100*second)
-	var txn machine.Txn
+	var txn command.Txn
 	for i := range 100 {
-		txn.Ops = append(txn.Ops, machine.KeyOp{Kind: machine.KeyPut, Key: fmt.Sprint(i), Session: owner})
+		txn.Ops = append(txn.Ops, command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprint(i), Session: owner})
 	}
-	leader.enqueue(machine.OpBounds, machine.Cmd{Session: owner, Seq: 1}, &machine.Bounds{Slice: 2})
-	leader.enqueue(machine.OpTxn, machine.Cmd{Session: owner, Seq: 2}, &txn)
+	leader.enqueue(command.OpBounds, command.Cmd{Session: owner, Seq: 1}, &command.Bounds{Slice: 2})
+	leader.enqueue(command.OpTxn, command.Cmd{Session: owner, Seq: 2}, &txn)
 	c.settle()
 
 	applyQueued := func() (ticks int) {
@@ -36,7 +36,7 @@ func TestTheLeaderKeepsOneTickInFlightForABacklogAndTheNextLeaderGoesOn(t *testi
 		return ticks
 	}
 	leader.busy = true
-	leader.enqueue(machine.OpCloseSession, machine.Cmd{Session: owner, Seq: 3}, &machine.CloseSession{})
+	leader.enqueue(command.OpCloseSession, command.Cmd{Session: owner, Seq: 3}, &command.CloseSession{})
 	c.settle()
 	require.Zero(t, applyQueued())
 	for round := range uint64(3) {
@@ -49,9 +49,9 @@ func TestTheLeaderKeepsOneTickInFlightForABacklogAndTheNextLeaderGoesOn(t *testi
 	}
 
 	c.cut[1] = true
-	require.Equal(t, machine.Busy, c.nodes[2].m.Query(&machine.Query{Kind: machine.QueryScan}).Code)
+	require.Equal(t, command.Busy, c.nodes[2].m.Query(&command.Query{Kind: command.QueryScan}).Code)
 	c.pass(2 * second)
 	for _, id := range []uint64{2, 3} {
-		require.Equal(t, machine.OK, c.nodes[id].m.Query(&machine.Query{Kind: machine.QueryScan}).Code)
+		require.Equal(t, command.OK, c.nodes[id].m.Query(&command.Query{Kind: command.QueryScan}).Code)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // BenchmarkCommit is one command through three replicas in one goroutine, without
@@ -14,7 +14,7 @@ func BenchmarkCommit(b *testing.B) {
 		b.Run(fmt.Sprint("batch=", batch), func(b *testing.B) {
 			c := newCluster(b, 3)
 			n := c.elect(1)
-			n.enqueue(machine.OpOpenSession, machine.Cmd{}, &machine.OpenSession{TTL: 1 << 60, Node: "a", Boot: 1, Nonce: 1})
+			n.enqueue(command.OpOpenSession, command.Cmd{}, &command.OpenSession{TTL: 1 << 60, Node: "a", Boot: 1, Nonce: 1})
 			c.settle()
 			const s = 1 // the first session of a machine
 			b.ReportAllocs()
@@ -22,7 +22,7 @@ func BenchmarkCommit(b *testing.B) {
 			for b.Loop() {
 				for range batch {
 					seq++
-					n.enqueue(machine.OpAdd, machine.Cmd{Session: s, Seq: seq, Floor: seq}, &machine.Add{Name: "n", Delta: 1})
+					n.enqueue(command.OpAdd, command.Cmd{Session: s, Seq: seq, Floor: seq}, &command.Add{Name: "n", Delta: 1})
 				}
 				c.settle()
 				n.packed = nil
@@ -31,7 +31,7 @@ func BenchmarkCommit(b *testing.B) {
 				}
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(seq), "ns/command")
-			if got := n.m.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N; got != seq {
+			if got := n.m.Query(&command.Query{Kind: command.QueryCounter, Name: "n"}).N; got != seq {
 				b.Fatalf("%d of %d commands were carried out", got, seq)
 			}
 		})

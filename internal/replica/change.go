@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -20,16 +21,16 @@ var ErrBusy = errors.New("no change of the voters can begin now")
 // NewChange makes the change of the raft group that takes steps. More than one step
 // goes through a joint configuration, which raft leaves by itself (thesis of D. Ongaro,
 // section 4.3). record names the change and describes the newcomers.
-func NewChange(steps []machine.SeatStep, record machine.SeatRecord) *raftpb.ConfChangeV2 {
-	cc := &raftpb.ConfChangeV2{Context: machine.Encode(&record)}
+func NewChange(steps []command.SeatStep, record command.SeatRecord) *raftpb.ConfChangeV2 {
+	cc := &raftpb.ConfChangeV2{Context: command.Encode(&record)}
 	for _, s := range steps {
 		one := &raftpb.ConfChangeSingle{NodeId: new(s.ID)}
 		switch s.Op {
-		case machine.SeatVoter:
+		case command.SeatVoter:
 			one.Type = raftpb.ConfChangeAddNode.Enum()
-		case machine.SeatLearner:
+		case command.SeatLearner:
 			one.Type = raftpb.ConfChangeAddLearnerNode.Enum()
-		case machine.SeatRemove:
+		case command.SeatRemove:
 			one.Type = raftpb.ConfChangeRemoveNode.Enum()
 		}
 		cc.Changes = append(cc.Changes, one)
@@ -158,7 +159,7 @@ func possible(conf *raftpb.ConfState) error {
 }
 
 // decodeChange reads a change as raft and as the machine see it.
-func decodeChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, *machine.SeatChange, error) {
+func decodeChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, *command.SeatChange, error) {
 	if e.GetType() != raftpb.EntryConfChangeV2 {
 		return nil, nil, fmt.Errorf("entry %d: no change of this type is ever proposed", e.GetIndex())
 	}
@@ -166,20 +167,20 @@ func decodeChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, *machine.SeatChange, e
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 		return nil, nil, err
 	}
-	change := &machine.SeatChange{}
-	if err := machine.Decode(cc.GetContext(), &change.SeatRecord); err != nil {
+	change := &command.SeatChange{}
+	if err := command.Decode(cc.GetContext(), &change.SeatRecord); err != nil {
 		return nil, nil, err
 	}
 	for _, one := range cc.GetChanges() {
-		op, known := map[raftpb.ConfChangeType]machine.SeatOp{
-			raftpb.ConfChangeAddNode:        machine.SeatVoter,
-			raftpb.ConfChangeAddLearnerNode: machine.SeatLearner,
-			raftpb.ConfChangeRemoveNode:     machine.SeatRemove,
+		op, known := map[raftpb.ConfChangeType]command.SeatOp{
+			raftpb.ConfChangeAddNode:        command.SeatVoter,
+			raftpb.ConfChangeAddLearnerNode: command.SeatLearner,
+			raftpb.ConfChangeRemoveNode:     command.SeatRemove,
 		}[one.GetType()]
 		if !known || one.GetNodeId() == raft.None {
 			return nil, nil, fmt.Errorf("entry %d: step %v of %x", e.GetIndex(), one.GetType(), one.GetNodeId())
 		}
-		change.Steps = append(change.Steps, machine.SeatStep{Op: op, ID: one.GetNodeId()})
+		change.Steps = append(change.Steps, command.SeatStep{Op: op, ID: one.GetNodeId()})
 	}
 	return cc, change, nil
 }

@@ -7,26 +7,27 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
-func learner(id uint64) machine.SeatStep {
-	return machine.SeatStep{Op: machine.SeatLearner, ID: id}
+func learner(id uint64) command.SeatStep {
+	return command.SeatStep{Op: command.SeatLearner, ID: id}
 }
-func vote(id uint64) machine.SeatStep   { return machine.SeatStep{Op: machine.SeatVoter, ID: id} }
-func remove(id uint64) machine.SeatStep { return machine.SeatStep{Op: machine.SeatRemove, ID: id} }
+func vote(id uint64) command.SeatStep   { return command.SeatStep{Op: command.SeatVoter, ID: id} }
+func remove(id uint64) command.SeatStep { return command.SeatStep{Op: command.SeatRemove, ID: id} }
 
-func named(change uint64, seats ...machine.Seat) machine.SeatRecord {
-	return machine.SeatRecord{Change: change, Seats: seats}
+func named(change uint64, seats ...command.Seat) command.SeatRecord {
+	return command.SeatRecord{Change: change, Seats: seats}
 }
 
-func change(rec machine.SeatRecord, steps ...machine.SeatStep) *raftpb.ConfChangeV2 {
+func change(rec command.SeatRecord, steps ...command.SeatStep) *raftpb.ConfChangeV2 {
 	return NewChange(steps, rec)
 }
 
 // after says what the last change was when a change is planned.
-func after(last uint64, change uint64, seats ...machine.Seat) machine.SeatRecord {
-	return machine.SeatRecord{Change: change, After: last, Seats: seats}
+func after(last uint64, change uint64, seats ...command.Seat) command.SeatRecord {
+	return command.SeatRecord{Change: change, After: last, Seats: seats}
 }
 
 // join starts node 4 with an empty disk, as one that the leader has invited.
@@ -38,7 +39,7 @@ func (c *cluster) join(id uint64) *node {
 
 func (n *node) Change(cc *raftpb.ConfChangeV2) error { return n.Replica.Change(n.now(), cc) }
 
-var four = machine.Seat{ID: 4, Name: "n4", Durable: true}
+var four = command.Seat{ID: 4, Name: "n4", Durable: true}
 
 func TestALearnerTakesTheSeatOfAVoter(t *testing.T) {
 	c := newCluster(t, 3)
@@ -100,13 +101,13 @@ func TestWhatRaftWouldPanicAtIsRefusedBeforeItIsProposed(t *testing.T) {
 // Apply judges again: a proposer may have seen an older state. Raft and the machine
 // both leave an unlawful change undone, on every replica, and go on.
 func TestAnUnlawfulChangeIsNothingAtApply(t *testing.T) {
-	memory := machine.Seat{ID: 5, Name: "n5"}
+	memory := command.Seat{ID: 5, Name: "n5"}
 	for name, cc := range map[string]*raftpb.ConfChangeV2{
 		"a voter that was no learner":    change(named(1, four), vote(4)),
 		"a learner without a record":     change(named(1), learner(4)),
 		"a seat in memory among disks":   change(named(1, memory), learner(5)),
 		"a voter removed with its vote":  change(named(1), remove(3)),
-		"a name that would vote twice":   change(named(1, machine.Seat{ID: 4, Name: "n2", Durable: true}), learner(4), vote(4)),
+		"a name that would vote twice":   change(named(1, command.Seat{ID: 4, Name: "n2", Durable: true}), learner(4), vote(4)),
 		"a record that does not decode":  {Context: []byte{0xff}, Changes: change(named(1), learner(4)).Changes},
 		"one planned on an older state":  change(after(5, 1, four), learner(4)),
 		"raft's own update":              {Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeUpdateNode.Enum(), NodeId: new(uint64(2))}}},
@@ -130,7 +131,7 @@ func TestAnUnlawfulChangeIsNothingAtApply(t *testing.T) {
 				require.Equal(t, []uint64{1, 2, 3}, n.Configuration().GetVoters())
 				require.Equal(t, leader.m.Hash(), n.m.Hash(), "R1")
 			}
-			require.EqualValues(t, 1, leader.m.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N)
+			require.EqualValues(t, 1, leader.m.Query(&command.Query{Kind: command.QueryCounter, Name: "n"}).N)
 		})
 	}
 }
@@ -139,7 +140,7 @@ func TestARemovedIdNeverGetsASeatAgain(t *testing.T) {
 	c := newCluster(t, 3)
 	leader := c.elect(1)
 	c.join(4)
-	for i, steps := range [][]machine.SeatStep{{learner(4)}, {remove(4)}, {learner(4)}} {
+	for i, steps := range [][]command.SeatStep{{learner(4)}, {remove(4)}, {learner(4)}} {
 		require.NoError(t, leader.Change(change(after(leader.m.LastChange(), uint64(i+1), four), steps...)))
 		c.settle()
 	}
@@ -187,7 +188,7 @@ func TestADeadLeaderAfterASwapDoesNotLeaveTheGroupWithoutOne(t *testing.T) {
 	}
 	require.NoError(t, leader.Change(change(after(7, 9), vote(4), learner(3))))
 	c.settle()
-	leader.enqueue(machine.OpOpenSession, machine.Cmd{}, &machine.OpenSession{TTL: 1 << 40, Node: "a", Boot: 1, Nonce: 1})
+	leader.enqueue(command.OpOpenSession, command.Cmd{}, &command.OpenSession{TTL: 1 << 40, Node: "a", Boot: 1, Nonce: 1})
 	c.settle()
 	require.Equal(t, []uint64{3}, c.nodes[3].Configuration().GetLearners())
 	require.NotEmpty(t, c.nodes[2].Configuration().GetVotersOutgoing())
@@ -228,7 +229,7 @@ func TestARefusalDoesNotCommitWhatIsAboutToBeOverwritten(t *testing.T) {
 		}
 	}
 	c.pass(2 * second)
-	require.Zero(t, c.nodes[1].m.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N)
+	require.Zero(t, c.nodes[1].m.Query(&command.Query{Kind: command.QueryCounter, Name: "n"}).N)
 	c.lose = nil
 	c.pass(2 * second)
 	for _, id := range c.ids {

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -37,7 +38,7 @@ type node struct {
 	appends []*raftpb.Message
 	applies []*raftpb.Message
 	packed  []Packed
-	outs    []machine.Outcome
+	outs    []command.Outcome
 	reads   []raft.ReadState
 	confs   []*raftpb.ConfState
 	lost    int
@@ -112,9 +113,9 @@ func newCluster(t testing.TB, n int) *cluster {
 // founded is the machine before the first entry of a cluster of these voters.
 func founded(ids ...uint64) *machine.Machine {
 	m := machine.New()
-	var first []machine.Seat
+	var first []command.Seat
 	for _, id := range ids {
-		first = append(first, machine.Seat{ID: id, Name: fmt.Sprint("n", id), Durable: true})
+		first = append(first, command.Seat{ID: id, Name: fmt.Sprint("n", id), Durable: true})
 	}
 	m.Found(first)
 	return m
@@ -262,16 +263,16 @@ func (c *cluster) elect(id uint64) *node {
 	return c.nodes[id]
 }
 
-func (n *node) enqueue(op machine.Op, c machine.Cmd, body machine.Message) {
-	c.Op, c.Body = op, machine.Encode(body)
-	require.True(n.cluster.t, n.Enqueue(Prompt, machine.Encode(&c)))
+func (n *node) enqueue(op command.Op, c command.Cmd, body command.Message) {
+	c.Op, c.Body = op, command.Encode(body)
+	require.True(n.cluster.t, n.Enqueue(Prompt, command.Encode(&c)))
 }
 
 // open opens a session and returns its id.
-func (n *node) open(name string, ttl uint64) machine.SessionID {
-	n.enqueue(machine.OpOpenSession, machine.Cmd{}, &machine.OpenSession{TTL: ttl, Node: name, Boot: 1, Nonce: 1})
+func (n *node) open(name string, ttl uint64) command.SessionID {
+	n.enqueue(command.OpOpenSession, command.Cmd{}, &command.OpenSession{TTL: ttl, Node: name, Boot: 1, Nonce: 1})
 	n.cluster.settle()
 	out := n.outs[len(n.outs)-1]
-	require.Equal(n.cluster.t, machine.OK, out.Answers[0].Result.Code, fmt.Sprint(out))
-	return machine.SessionID(out.Answers[0].Result.N)
+	require.Equal(n.cluster.t, command.OK, out.Answers[0].Result.Code, fmt.Sprint(out))
+	return command.SessionID(out.Answers[0].Result.N)
 }

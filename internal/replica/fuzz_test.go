@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
 	"github.com/clatter-go/clatter/internal/machine"
 )
@@ -26,7 +27,7 @@ func FuzzChange(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e := &raftpb.Entry{Index: new(uint64(9)), Type: raftpb.EntryConfChangeV2.Enum(), Data: b}
-		var got *machine.SeatChange
+		var got *command.SeatChange
 		var err error
 		hostile.Bounded(t, len(b), func() { _, got, err = decodeChange(e) })
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestALockOvertakesTheTasksThatWait(t *testing.T) {
@@ -15,7 +15,7 @@ func TestALockOvertakesTheTasksThatWait(t *testing.T) {
 	s := leader.open("a", 1<<40)
 	leader.busy = true // what is committed waits to be applied
 	before := len(leader.packed)
-	tasks := machine.Encode(&machine.Cmd{Session: s, Op: machine.OpSubmit, Body: make([]byte, 1<<10)})
+	tasks := command.Encode(&command.Cmd{Session: s, Op: command.OpSubmit, Body: make([]byte, 1<<10)})
 	for range 100 {
 		require.True(t, leader.Enqueue(Bulk, tasks))
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"encoding/binary"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -56,9 +57,9 @@ func (r *Replica) pass(mono uint64) {
 
 // prepare encodes the commands of the leader itself.
 func (r *Replica) prepare() {
-	expire := machine.Expire{Limit: expireLimit}
-	r.expire = machine.Encode(&machine.Cmd{Op: machine.OpExpire, Body: machine.Encode(&expire)})
-	r.tick = machine.Encode(&machine.Cmd{Op: machine.OpTick})
+	expire := command.Expire{Limit: expireLimit}
+	r.expire = command.Encode(&command.Cmd{Op: command.OpExpire, Body: command.Encode(&expire)})
+	r.tick = command.Encode(&command.Cmd{Op: command.OpTick})
 }
 
 // chore returns the command that the leader itself adds to the entry stamped clock:

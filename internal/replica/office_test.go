@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func (n *node) stamps() (all []uint64) {
@@ -15,12 +15,12 @@ func (n *node) stamps() (all []uint64) {
 	return all
 }
 
-func (n *node) isOpen(s machine.SessionID) bool {
-	return n.m.Query(&machine.Query{Kind: machine.QuerySession, Session: s}).Code == machine.OK
+func (n *node) isOpen(s command.SessionID) bool {
+	return n.m.Query(&command.Query{Kind: command.QuerySession, Session: s}).Code == command.OK
 }
 
-func (n *node) renew(s machine.SessionID) {
-	n.enqueue(machine.OpKeepAlive, machine.Cmd{}, &machine.KeepAlive{Sessions: []machine.SessionID{s}})
+func (n *node) renew(s command.SessionID) {
+	n.enqueue(command.OpKeepAlive, command.Cmd{}, &command.KeepAlive{Sessions: []command.SessionID{s}})
 }
 
 func TestADeadSessionEndsAtItsDeadlineAndNotBefore(t *testing.T) {

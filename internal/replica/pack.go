@@ -3,7 +3,7 @@ package replica
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const (
@@ -77,7 +77,7 @@ func (r *Replica) pack(now Now) []Packed {
 	}
 	// It may write into the array of prompt behind its end, which harms nothing if raft refuses.
 	cmds := append(append(prompt.cmds, writes.cmds[:n[Writes]]...), bulk.cmds[:n[Bulk]]...)
-	stamp := machine.Stamp{Proposer: r.proposer, Number: r.number, Clock: clock, Wall: now.Wall, Version: r.timers.version}
+	stamp := command.Stamp{Proposer: r.proposer, Number: r.number, Clock: clock, Wall: now.Wall, Version: r.timers.version}
 	entries, packed := compose(stamp, cmds, own)
 	err := r.raw.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(r.id), Entries: entries})
 	if err != nil { // not appended: a transfer is under way, or too much is not committed
@@ -123,7 +123,7 @@ func divide(packed []Packed, left [Lines]int) []Packed {
 
 // compose makes entries of the commands. The leader's own command comes last, so
 // that the others keep their places and an Expire finds every renewal before it.
-func compose(stamp machine.Stamp, cmds [][]byte, own []byte) (entries []*raftpb.Entry, packed []Packed) {
+func compose(stamp command.Stamp, cmds [][]byte, own []byte) (entries []*raftpb.Entry, packed []Packed) {
 	for len(cmds) > 0 || own != nil {
 		n, bytes := fit(cmds)
 		part := cmds[:n:n]
@@ -136,7 +136,7 @@ func compose(stamp machine.Stamp, cmds [][]byte, own []byte) (entries []*raftpb.
 			part, own = append(part, own), nil
 		}
 		// Allocated once: 4 bytes for the length of each command, 64 for the stamp.
-		data := machine.AppendEntry(make([]byte, 0, bytes+4*len(part)+64), stamp, part)
+		data := command.AppendEntry(make([]byte, 0, bytes+4*len(part)+64), stamp, part)
 		entries = append(entries, &raftpb.Entry{Data: data})
 	}
 	return entries, packed

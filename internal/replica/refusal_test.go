@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // The schedule is figure 8 of the Raft paper. Messages are only lost or late. With one entry, node 2
@@ -49,7 +49,7 @@ func figure8(c *cluster, entries int) (late, refusal *raftpb.Message) {
 	// Term 2: only nodes 1 and 2 get the entries.
 	c.cut = map[uint64]bool{3: true, 4: true, 5: true}
 	for i := range entries {
-		n1.enqueue(machine.OpOpenSession, machine.Cmd{}, &machine.OpenSession{TTL: 3600 * second, Node: "a", Boot: 1, Nonce: uint64(i + 1)})
+		n1.enqueue(command.OpOpenSession, command.Cmd{}, &command.OpenSession{TTL: 3600 * second, Node: "a", Boot: 1, Nonce: uint64(i + 1)})
 		c.settle()
 	}
 	c.cut[1], c.cut[2] = true, true

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 )
 
@@ -17,7 +18,7 @@ func TestCommandsOfOneTurnAreOneEntryAndAnsweredByPlace(t *testing.T) {
 	leader := c.elect(1)
 	s := leader.open("a", 1<<40)
 	for i := range 5 {
-		leader.enqueue(machine.OpAdd, machine.Cmd{Session: s, Seq: uint64(i + 1)}, &machine.Add{Name: "n", Delta: 1})
+		leader.enqueue(command.OpAdd, command.Cmd{Session: s, Seq: uint64(i + 1)}, &command.Add{Name: "n", Delta: 1})
 	}
 	before := len(leader.outs)
 	c.settle()
@@ -36,8 +37,8 @@ func TestCommandsOfOneTurnAreOneEntryAndAnsweredByPlace(t *testing.T) {
 	}
 }
 
-func add(n *node, s machine.SessionID, seq uint64) {
-	n.enqueue(machine.OpAdd, machine.Cmd{Session: s, Seq: seq}, &machine.Add{Name: "n", Delta: 1})
+func add(n *node, s command.SessionID, seq uint64) {
+	n.enqueue(command.OpAdd, command.Cmd{Session: s, Seq: seq}, &command.Add{Name: "n", Delta: 1})
 }
 
 func TestNoMoreIsPackedThanDepthAppendsUnderWay(t *testing.T) {
@@ -55,7 +56,7 @@ func TestNoMoreIsPackedThanDepthAppendsUnderWay(t *testing.T) {
 	leader.own(leader.write())
 	c.settle()
 	require.Equal(t, Packed{Number: leader.number, Commands: [Lines]int{4}}, leader.packed[len(leader.packed)-1])
-	require.Equal(t, 6, int(leader.m.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N))
+	require.Equal(t, 6, int(leader.m.Query(&command.Query{Kind: command.QueryCounter, Name: "n"}).N))
 }
 
 func TestABatchBeyondTheBoundsOfAnEntryIsSeveralEntries(t *testing.T) {
@@ -126,7 +127,7 @@ func TestCommandsWaitForATransferAndAreKeptIfItFails(t *testing.T) {
 	require.Equal(t, 1, leader.DropQueued())
 	add(leader, s, 1)
 	c.pass(second)
-	require.EqualValues(t, 1, leader.m.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N)
+	require.EqualValues(t, 1, leader.m.Query(&command.Query{Kind: command.QueryCounter, Name: "n"}).N)
 }
 
 func TestAReadRoundIsConfirmedOnAnyVoter(t *testing.T) {

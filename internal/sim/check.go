@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
@@ -25,43 +26,43 @@ type checker struct {
 	prints  []print // of the entries from index 2 on
 
 	genesis *founding.Genesis
-	answers map[command]machine.Result // the first one of each command
-	tokens  map[string]machine.Token   // the last one of each lock
+	answers map[commandID]command.Result // the first one of each command
+	tokens  map[string]command.Token     // the last one of each lock
 	locks   holdings
-	revs    map[string]machine.Rev
-	tasks   map[machine.TaskID]*taskModel
-	claims  machine.Token
+	revs    map[string]command.Rev
+	tasks   map[command.TaskID]*taskModel
+	claims  command.Token
 
 	issued, counted uint64          // additions begun; the highest value answered
 	sums            map[uint64]bool // what additions were answered with
-	boots           map[machine.SessionID]uint64
+	boots           map[command.SessionID]uint64
 	// sole is the cluster time from which on only the process that has a
 	// session now can believe in it.
-	sole    map[machine.SessionID]uint64
-	swapped map[string]machine.Rev
-	newest  machine.Rev     // that was acknowledged to anybody
-	history []machine.Event // all that can be observed, in order
+	sole    map[command.SessionID]uint64
+	swapped map[string]command.Rev
+	newest  command.Rev     // that was acknowledged to anybody
+	history []command.Event // all that can be observed, in order
 }
 
 // print tells entries and states apart.
 type print struct{ term, entry, hash uint64 }
 
-// command names a command of a session for ever.
-type command struct {
-	session machine.SessionID
+// commandID names a command of a session for ever.
+type commandID struct {
+	session command.SessionID
 	seq     uint64
 }
 
 // taskModel is what must be true of a task (T1, T2).
 type taskModel struct {
-	claim machine.Token     // the last one
-	owner machine.SessionID // whose it is; 0 if nobody works on the task
+	claim command.Token     // the last one
+	owner command.SessionID // whose it is; 0 if nobody works on the task
 	ended string            // how, once it is
 }
 
 func newChecker(w *world) *checker {
-	return &checker{w: w, machine: machine.New(), applied: 1, answers: map[command]machine.Result{},
-		tokens: map[string]machine.Token{}, locks: newHoldings(), revs: map[string]machine.Rev{}, tasks: map[machine.TaskID]*taskModel{}, swapped: map[string]machine.Rev{}, sums: map[uint64]bool{}, boots: map[machine.SessionID]uint64{}, sole: map[machine.SessionID]uint64{}}
+	return &checker{w: w, machine: machine.New(), applied: 1, answers: map[commandID]command.Result{},
+		tokens: map[string]command.Token{}, locks: newHoldings(), revs: map[string]command.Rev{}, tasks: map[command.TaskID]*taskModel{}, swapped: map[string]command.Rev{}, sums: map[uint64]bool{}, boots: map[command.SessionID]uint64{}, sole: map[command.SessionID]uint64{}}
 }
 
 // founded takes the first genesis that any node learns for the truth. Every other node must learn
@@ -112,7 +113,7 @@ func (c *checker) entry(n *node, e *raftpb.Entry) {
 		c.w.fail("W1: node %d applies entry %d after %d", n.id, index, c.applied)
 		return
 	}
-	var out machine.Outcome
+	var out command.Outcome
 	var err error
 	if e.GetType() == raftpb.EntryNormal {
 		out, err = c.machine.Apply(index, e.GetTerm(), e.GetData())
@@ -144,40 +145,40 @@ func hashOf(b []byte) uint64 {
 }
 
 // outcome judges what an entry did.
-func (c *checker) outcome(data []byte, out *machine.Outcome) {
-	_, cmds, err := machine.DecodeEntry(data)
+func (c *checker) outcome(data []byte, out *command.Outcome) {
+	_, cmds, err := command.DecodeEntry(data)
 	if err != nil || len(cmds) != len(out.Answers) {
 		c.w.fail("an entry of %d commands has %d answers: %w", len(cmds), len(out.Answers), err)
 		return
 	}
 	var grants []grant
-	var resumed []machine.SessionInfo
+	var resumed []command.SessionInfo
 	for i, raw := range cmds {
-		var cmd machine.Cmd
-		if err := machine.Decode(raw, &cmd); err != nil {
+		var cmd command.Cmd
+		if err := command.Decode(raw, &cmd); err != nil {
 			c.w.fail("a command does not decode: %w", err)
 			return
 		}
 		if c.first(&cmd, &out.Answers[i].Result) {
 			grants = append(grants, c.effect(&cmd, &out.Answers[i].Result)...)
 		}
-		if cmd.Op == machine.OpResume {
+		if cmd.Op == command.OpResume {
 			resumed = c.resumed(resumed, &out.Answers[i].Result)
 		}
 	}
 	for i := range out.Events {
 		switch e := &out.Events[i]; e.Kind {
-		case machine.EventPut, machine.EventDelete, machine.EventLeader:
+		case command.EventPut, command.EventDelete, command.EventLeader:
 			c.history = append(c.history, *e)
-		case machine.EventGranted:
-			grants = append(grants, c.holds(command{e.Session, e.Seq}, e.Token, e.Body)...)
-		case machine.EventAssigned:
+		case command.EventGranted:
+			grants = append(grants, c.holds(commandID{e.Session, e.Seq}, e.Token, e.Body)...)
+		case command.EventAssigned:
 			c.assigned(e)
-		case machine.EventTask:
+		case command.EventTask:
 			c.ended(e)
-		case machine.EventClosed:
+		case command.EventClosed:
 			c.closed(e.Session)
-		case machine.EventRevoked:
+		case command.EventRevoked:
 			c.revoked(e)
 		}
 	}
@@ -199,34 +200,34 @@ func (c *checker) outcome(data []byte, out *machine.Outcome) {
 
 // first reports whether an answer is that of the first copy of a command. Later
 // copies have the same answer, or none that says anything (L4).
-func (c *checker) first(cmd *machine.Cmd, r *machine.Result) bool {
+func (c *checker) first(cmd *command.Cmd, r *command.Result) bool {
 	if cmd.Session == 0 || cmd.Seq == 0 {
 		return false
 	}
 	// These say nothing about the command but that its answer is gone.
-	if r.Code == machine.Stale || r.Code == machine.NoSession || r.Code == machine.WindowFull {
+	if r.Code == command.Stale || r.Code == command.NoSession || r.Code == command.WindowFull {
 		return false
 	}
-	key := command{cmd.Session, cmd.Seq}
+	key := commandID{cmd.Session, cmd.Seq}
 	was, seen := c.answers[key]
 	if !seen {
 		c.answers[key] = *r
 		return true
 	}
-	if r.Code != machine.Cancelled && !same(&was, r) {
+	if r.Code != command.Cancelled && !same(&was, r) {
 		c.w.fail("L4: command %d of session %x is answered %+v and then %+v", cmd.Seq, uint64(cmd.Session), was, *r)
 	}
 	return false
 }
 
 // same compares all that a caller sees of an answer.
-func same(a, b *machine.Result) bool {
+func same(a, b *command.Result) bool {
 	return a.Code == b.Code && a.Token == b.Token && a.Rev == b.Rev && a.N == b.N && string(a.Body) == string(b.Body)
 }
 
 // watched judges a page of a watch: all of what came after the last one, once each
 // and in order (P7).
-func (c *checker) watched(who *client, t *watch, events []machine.Event, upTo machine.Rev) {
+func (c *checker) watched(who *client, t *watch, events []command.Event, upTo command.Rev) {
 	from := sort.Search(len(c.history), func(i int) bool { return c.history[i].Rev > t.at })
 	for _, want := range c.history[from:] {
 		if want.Rev > upTo {
@@ -247,45 +248,45 @@ func (c *checker) watched(who *client, t *watch, events []machine.Event, upTo ma
 }
 
 // acknowledged judges an answer that reached its client.
-func (c *checker) acknowledged(id machine.SessionID, seq uint64, r *machine.Result) {
-	if r.Code == machine.Stale || r.Code == machine.NoSession || r.Code == machine.WindowFull || r.Code == machine.Cancelled {
+func (c *checker) acknowledged(id command.SessionID, seq uint64, r *command.Result) {
+	if r.Code == command.Stale || r.Code == command.NoSession || r.Code == command.WindowFull || r.Code == command.Cancelled {
 		return
 	}
-	if was, ok := c.answers[command{id, seq}]; !ok || !same(&was, r) {
+	if was, ok := c.answers[commandID{id, seq}]; !ok || !same(&was, r) {
 		c.w.fail("W1: command %d of session %x was answered %+v, and the log has %+v", seq, uint64(id), *r, was)
 	}
 }
 
 // effect follows the first copy of a command. The models never see the others, which
 // must change nothing (L4).
-func (c *checker) effect(cmd *machine.Cmd, r *machine.Result) []grant {
+func (c *checker) effect(cmd *command.Cmd, r *command.Result) []grant {
 	if cmd.Op.Locks() {
 		return c.lockEffect(cmd, r)
 	}
-	if r.Code != machine.OK {
+	if r.Code != command.OK {
 		return nil
 	}
 	switch cmd.Op {
-	case machine.OpTxn:
-		var m machine.Txn
-		if machine.Decode(cmd.Body, &m) == nil {
+	case command.OpTxn:
+		var m command.Txn
+		if command.Decode(cmd.Body, &m) == nil {
 			c.changed(&m, r.Rev)
 		}
-	case machine.OpSubmit:
-		var m machine.SubmitAnswer
-		if machine.Decode(r.Body, &m) == nil {
+	case command.OpSubmit:
+		var m command.SubmitAnswer
+		if command.Decode(r.Body, &m) == nil {
 			for _, id := range m.IDs {
 				c.tasks[id] = &taskModel{}
 			}
 		}
-	case machine.OpFinish:
+	case command.OpFinish:
 		c.finished(cmd, r)
 	}
 	return nil
 }
 
 // closed ends what hung on a session.
-func (c *checker) closed(id machine.SessionID) {
+func (c *checker) closed(id command.SessionID) {
 	c.w.stats.Expired++
 	c.locks.held = slices.DeleteFunc(c.locks.held, func(t *tenure) bool { return t.who.session == id })
 	for _, t := range c.tasks {
@@ -297,9 +298,9 @@ func (c *checker) closed(id machine.SessionID) {
 
 // changed judges a transaction that was done: its conditions held (P1), and its
 // guard was the current hold (P5).
-func (c *checker) changed(m *machine.Txn, rev machine.Rev) {
+func (c *checker) changed(m *command.Txn, rev command.Rev) {
 	for _, g := range m.Guards {
-		if t := c.locks.of(command{g.Hold.Session, g.Hold.Seq}); t == nil || t.token != g.Token || c.orphaned(t.who) || c.machine.Clock() >= t.free {
+		if t := c.locks.of(commandID{g.Hold.Session, g.Hold.Seq}); t == nil || t.token != g.Token || c.orphaned(t.who) || c.machine.Clock() >= t.free {
 			c.w.fail("P5: a write under token %d of %q is done, and the hold is %+v", g.Token, g.Name, t)
 		}
 	}
@@ -315,9 +316,9 @@ func (c *checker) changed(m *machine.Txn, rev machine.Rev) {
 
 // assigned judges claims: numbers that grow (T1), and nobody else at work (S1). With a number that
 // was used before, the end of an earlier attempt could end this one.
-func (c *checker) assigned(e *machine.Event) {
-	var a machine.Assignment
-	if err := machine.Decode(e.Body, &a); err != nil {
+func (c *checker) assigned(e *command.Event) {
+	var a command.Assignment
+	if err := command.Decode(e.Body, &a); err != nil {
 		c.w.fail("an assignment does not decode: %w", err)
 		return
 	}
@@ -338,10 +339,10 @@ func (c *checker) assigned(e *machine.Event) {
 }
 
 // finished judges the end of an attempt: taken under the current claim only (T1).
-func (c *checker) finished(cmd *machine.Cmd, r *machine.Result) {
-	var m machine.Finish
-	var a machine.FinishAnswer
-	if machine.Decode(cmd.Body, &m) != nil || machine.Decode(r.Body, &a) != nil {
+func (c *checker) finished(cmd *command.Cmd, r *command.Result) {
+	var m command.Finish
+	var a command.FinishAnswer
+	if command.Decode(cmd.Body, &m) != nil || command.Decode(r.Body, &a) != nil {
 		c.w.fail("T1: an end does not decode")
 		return
 	}
@@ -360,10 +361,10 @@ func (c *checker) finished(cmd *machine.Cmd, r *machine.Result) {
 }
 
 // ended judges the end of a task: it is the only one (T2).
-func (c *checker) ended(e *machine.Event) {
-	var r machine.TaskResult
-	t := c.tasks[machine.TaskID(e.N)]
-	if err := machine.Decode(e.Body, &r); err != nil || t == nil || t.ended != "" {
+func (c *checker) ended(e *command.Event) {
+	var r command.TaskResult
+	t := c.tasks[command.TaskID(e.N)]
+	if err := command.Decode(e.Body, &r); err != nil || t == nil || t.ended != "" {
 		c.w.fail("T2: task %d ends as %q: %+v: %w", e.N, r.State, t, err)
 		return
 	}
@@ -399,15 +400,15 @@ func (c *checker) end() {
 			c.w.fail("R1: node %d ends with another state than the reference", n.id)
 		}
 	}
-	n := c.machine.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N
+	n := c.machine.Query(&command.Query{Kind: command.QueryCounter, Name: "n"}).N
 	// Additions that were given up may have happened or not, so that only the bounds are known.
 	if n < c.counted || n > c.issued {
 		c.w.fail("L4: the counter ends at %d: %d was acknowledged, %d additions were begun", n, c.counted, c.issued)
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.tasks)) {
-		var r machine.TaskResult
-		q := c.machine.Query(&machine.Query{Kind: machine.QueryTask, N: uint64(id)})
-		if q.Code != machine.OK || machine.Decode(q.Body, &r) != nil || r.State != c.tasks[id].ended {
+		var r command.TaskResult
+		q := c.machine.Query(&command.Query{Kind: command.QueryTask, N: uint64(id)})
+		if q.Code != command.OK || command.Decode(q.Body, &r) != nil || r.State != c.tasks[id].ended {
 			c.w.fail("T2: task %d is %q and was %q", id, r.State, c.tasks[id].ended)
 		}
 	}

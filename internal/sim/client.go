@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // client is a node that does not vote: it has a session, a clock of its own and work
@@ -21,8 +21,8 @@ type client struct {
 	session  session
 	opening  bool
 	pending  int             // pieces of work under way
-	ghosts   []machine.Guard // holds of lost sessions: what a process does not know that was asleep
-	zombies  []machine.End   // and tasks
+	ghosts   []command.Guard // holds of lost sessions: what a process does not know that was asleep
+	zombies  []command.End   // and tasks
 	watches  []*watch
 	probe    probe
 	manual   bool // works for a script, and does nothing by itself
@@ -37,18 +37,18 @@ type client struct {
 type call struct {
 	id       uint64
 	cmd      []byte
-	query    *machine.Query
-	session  machine.SessionID // it ends with that session
+	query    *command.Query
+	session  command.SessionID // it ends with that session
 	patience uint64            // own time after which it is given up; 0 is never
 	began    uint64            // local time of the first send
 	attempt  int
-	done     func(machine.Result)
+	done     func(command.Result)
 	failed   func() // it was given up
 }
 
 func newClient(w *world, at int) *client {
 	c := &client{w: w, at: at, clock: w.newClock(), calls: map[uint64]*call{}, lead: w.rnd.IntN(len(w.nodes))}
-	c.watches = []*watch{{topic: machine.TopicKeys, name: "k"}, {topic: machine.TopicElection, name: electionName}}
+	c.watches = []*watch{{topic: command.TopicKeys, name: "k"}, {topic: command.TopicElection, name: electionName}}
 	return c
 }
 
@@ -100,13 +100,13 @@ func (c *client) callIDs() (ids []uint64) {
 	return ids
 }
 
-func encode(cmd machine.Cmd, body machine.Message) []byte {
-	cmd.Body = machine.Encode(body)
-	return machine.Encode(&cmd)
+func encode(cmd command.Cmd, body command.Message) []byte {
+	cmd.Body = command.Encode(body)
+	return command.Encode(&cmd)
 }
 
 // ask sends a query until it is answered or the session is lost.
-func (c *client) ask(q *machine.Query, done func(machine.Result)) {
+func (c *client) ask(q *command.Query, done func(command.Result)) {
 	c.send(&call{query: q, session: c.session.id, done: done})
 }
 
@@ -228,15 +228,15 @@ func (c *client) busy() string {
 }
 
 // background calls are repeated for ever: one is always under way.
-func (k *call) background() bool { return k.query != nil && k.query.Kind == machine.QueryHistory }
+func (k *call) background() bool { return k.query != nil && k.query.Kind == command.QueryHistory }
 
 // what names the call, for reports.
 func (k *call) what() string {
 	if k.query != nil {
 		return fmt.Sprintf("query %d of %q", k.query.Kind, k.query.Name)
 	}
-	var cmd machine.Cmd
-	if machine.Decode(k.cmd, &cmd) != nil {
+	var cmd command.Cmd
+	if command.Decode(k.cmd, &cmd) != nil {
 		return "not a command"
 	}
 	return fmt.Sprintf("op %d, sequence %d of session %x", cmd.Op, cmd.Seq, uint64(cmd.Session))

@@ -35,7 +35,7 @@
 //     its digest; no index ever has two entries.
 //   - W1: what was answered stays in the log, through every loss of power. What a disk
 //     has acknowledged is there when it is opened, or the log says that it is damaged.
-//   - L1, L2, L3: machine.Check after each entry; tokens of a name are consecutive.
+//   - L1, L2, L3: command.Check after each entry; tokens of a name are consecutive.
 //   - L4: copies of a command have one effect: counters return each value once.
 //   - S1: when a lock or a task goes to another, nobody else believes to have it. That holds
 //     for whole sessions, too, which are suspended, resumed by another client while the one

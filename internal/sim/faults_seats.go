@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/voters"
 )
 
@@ -94,7 +94,7 @@ func (f *faults) leave() bool {
 // nobody to take it stays; who has given it away is free to go for ever.
 func (n *node) depart(patience int) {
 	f := &n.w.faults
-	votes := slices.ContainsFunc(n.machine.Seats(), func(s machine.Seat) bool { return s.ID == n.id && s.Voter })
+	votes := slices.ContainsFunc(n.machine.Seats(), func(s command.Seat) bool { return s.ID == n.id && s.Voter })
 	switch {
 	case n.w.calm:
 	case votes && patience == 0:
@@ -124,30 +124,30 @@ func (f *faults) order() bool {
 		return false
 	}
 	w := f.w
-	r := machine.SeatRecord{Change: w.rnd.Uint64() | 1, After: n.machine.LastChange()}
+	r := command.SeatRecord{Change: w.rnd.Uint64() | 1, After: n.machine.LastChange()}
 	stranger := uint64(directory-1)*directory + uint64(n.at+1)
-	seat := machine.Seat{ID: stranger, Name: w.identity(n.at).Name, Durable: true}
-	var step machine.SeatStep
+	seat := command.Seat{ID: stranger, Name: w.identity(n.at).Name, Durable: true}
+	var step command.SeatStep
 	switch w.rnd.IntN(5) {
 	case 0: // planned on a state that is over
 		r.After++
-		r.Seats, step = []machine.Seat{seat}, machine.SeatStep{Op: machine.SeatLearner, ID: stranger}
+		r.Seats, step = []command.Seat{seat}, command.SeatStep{Op: command.SeatLearner, ID: stranger}
 	case 1: // who votes is removed
 		voters := n.rep.Configuration().GetVoters()
-		step = machine.SeatStep{Op: machine.SeatRemove, ID: voters[w.rnd.IntN(len(voters))]}
+		step = command.SeatStep{Op: command.SeatRemove, ID: voters[w.rnd.IntN(len(voters))]}
 	case 2: // nobody knows who that is
-		step = machine.SeatStep{Op: machine.SeatLearner, ID: stranger}
+		step = command.SeatStep{Op: command.SeatLearner, ID: stranger}
 	case 3: // who does not follow gets a vote
-		r.Seats, step = []machine.Seat{seat}, machine.SeatStep{Op: machine.SeatVoter, ID: stranger}
+		r.Seats, step = []command.Seat{seat}, command.SeatStep{Op: command.SeatVoter, ID: stranger}
 	case 4: // who was removed comes back
 		seat.ID = uint64(w.rnd.IntN(len(w.nodes)) + 1)
 		if !n.machine.Removed(seat.ID) {
 			return false
 		}
-		r.Seats, step = []machine.Seat{seat}, machine.SeatStep{Op: machine.SeatLearner, ID: seat.ID}
+		r.Seats, step = []command.Seat{seat}, command.SeatStep{Op: command.SeatLearner, ID: seat.ID}
 	}
 	w.seats.foolish[r.Change] = true
-	return n.propose([]machine.SeatStep{step}, r)
+	return n.propose([]command.SeatStep{step}, r)
 }
 
 // disturb troubles a leader that has begun a change. In the middle of one a majority of two groups
@@ -207,11 +207,11 @@ func (m mutant) insist(v *voters.View, step voters.Step) voters.Step {
 }
 
 // demote is the step that takes a vote.
-func (m mutant) demote(id uint64) machine.SeatStep {
+func (m mutant) demote(id uint64) command.SeatStep {
 	if m == removeFirst {
-		return machine.SeatStep{Op: machine.SeatRemove, ID: id}
+		return command.SeatStep{Op: command.SeatRemove, ID: id}
 	}
-	return machine.SeatStep{Op: machine.SeatLearner, ID: id}
+	return command.SeatStep{Op: command.SeatLearner, ID: id}
 }
 
 // condone lets one replica carry out a change that was planned on another state.
@@ -225,7 +225,7 @@ func (m mutant) condone(n *node, msg *raftpb.Message) *raftpb.Message {
 			cc := &raftpb.ConfChangeV2{}
 			_ = proto.Unmarshal(e.GetData(), cc)
 			r.After = n.machine.LastChange()
-			cc.Context = machine.Encode(&r)
+			cc.Context = command.Encode(&r)
 			e.Data, _ = proto.Marshal(cc)
 		}
 	}

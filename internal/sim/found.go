@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wal"
@@ -25,9 +26,9 @@ func (w *world) identity(at int) founding.Identity {
 // founded is the machine before the first entry.
 func (w *world) founded() *machine.Machine {
 	m := machine.New()
-	var first []machine.Seat
+	var first []command.Seat
 	for _, v := range w.check.genesis.Voters {
-		first = append(first, machine.Seat{ID: v.ID, Name: v.Name, Zone: v.Zone, Durable: v.Durable})
+		first = append(first, command.Seat{ID: v.ID, Name: v.Name, Zone: v.Zone, Durable: v.Durable})
 	}
 	m.Found(first)
 	return m

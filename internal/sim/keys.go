@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // swap reads a key and changes it if nobody else has.
@@ -12,10 +12,10 @@ func (c *client) swap(key string) {
 	// Before the question leaves: what is acknowledged from now on may be in the
 	// answer, and need not (P1).
 	least := c.w.check.swapped[key]
-	c.ask(&machine.Query{Kind: machine.QueryKey, Name: key}, func(r machine.Result) {
-		var e machine.KeyEntry
-		if r.Code == machine.OK {
-			if err := machine.Decode(r.Body, &e); err != nil {
+	c.ask(&command.Query{Kind: command.QueryKey, Name: key}, func(r command.Result) {
+		var e command.KeyEntry
+		if r.Code == command.OK {
+			if err := command.Decode(r.Body, &e); err != nil {
 				c.w.fail("client %d: %q: %w", c.at, key, err)
 			}
 		}
@@ -25,13 +25,13 @@ func (c *client) swap(key string) {
 		if !c.valid() {
 			return
 		}
-		m := &machine.Txn{Guards: c.guards(), Checks: []machine.Check{{Key: key, Rev: e.Rev}}, Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: key, Value: fmt.Append(nil, c.at, c.session.seq)}}}
-		c.do(machine.OpTxn, m, func(r machine.Result) {
+		m := &command.Txn{Guards: c.guards(), Checks: []command.Check{{Key: key, Rev: e.Rev}}, Ops: []command.KeyOp{{Kind: command.KeyPut, Key: key, Value: fmt.Append(nil, c.at, c.session.seq)}}}
+		c.do(command.OpTxn, m, func(r command.Result) {
 			c.pending--
 			switch r.Code {
-			case machine.StaleToken:
+			case command.StaleToken:
 				c.w.stats.Refused++
-			case machine.OK:
+			case command.OK:
 				c.w.stats.Swaps++
 				c.w.check.swapped[key] = max(c.w.check.swapped[key], r.Rev)
 				c.w.check.newest = max(c.w.check.newest, r.Rev)
@@ -45,7 +45,7 @@ func (c *client) swap(key string) {
 func (c *client) add() {
 	c.pending++
 	c.w.check.issued++
-	c.do(machine.OpAdd, &machine.Add{Name: "n", Delta: 1}, func(r machine.Result) {
+	c.do(command.OpAdd, &command.Add{Name: "n", Delta: 1}, func(r command.Result) {
 		c.pending--
 		c.w.check.summed(r.N)
 	})
@@ -54,7 +54,7 @@ func (c *client) add() {
 // total reads the counter.
 func (c *client) total() {
 	least := c.w.check.counted
-	c.ask(&machine.Query{Kind: machine.QueryCounter, Name: "n"}, func(r machine.Result) {
+	c.ask(&command.Query{Kind: command.QueryCounter, Name: "n"}, func(r command.Result) {
 		if r.N < least || r.N > c.w.check.issued {
 			c.w.fail("P1: client %d reads the counter as %d: %d was acknowledged before, %d were begun", c.at, r.N, least, c.w.check.issued)
 		}
@@ -64,9 +64,9 @@ func (c *client) total() {
 // watch follows the changes of some keys, or of an election, page by page: at any
 // voter, as a watcher does whose stream broke after each page.
 type watch struct {
-	topic machine.Topic
+	topic command.Topic
 	name  string
-	at    machine.Rev // everything up to it was seen
+	at    command.Rev // everything up to it was seen
 	asked bool
 }
 
@@ -85,11 +85,11 @@ func (c *client) follow() {
 func (c *client) page(t *watch) {
 	t.asked = true
 	least := c.w.check.newest
-	q := &machine.Query{Kind: machine.QueryHistory, Topic: t.topic, Name: t.name, Rev: t.at, Limit: 1 + c.w.rnd.Uint64N(4)}
-	c.send(&call{query: q, done: func(r machine.Result) {
+	q := &command.Query{Kind: command.QueryHistory, Topic: t.topic, Name: t.name, Rev: t.at, Limit: 1 + c.w.rnd.Uint64N(4)}
+	c.send(&call{query: q, done: func(r command.Result) {
 		t.asked = false
-		var list machine.EventList
-		if r.Code != machine.OK || machine.Decode(r.Body, &list) != nil {
+		var list command.EventList
+		if r.Code != command.OK || command.Decode(r.Body, &list) != nil {
 			c.w.fail("P7: client %d is refused what came after revision %d: %+v", c.at, t.at, r)
 			return
 		}

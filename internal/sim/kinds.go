@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Names whose holders are not always alone, or are so at several names at once. Those of
@@ -65,14 +65,14 @@ func (c *client) other() {
 func (c *client) share() {
 	names := sharedNames()
 	at := c.w.rnd.IntN(len(names))
-	m := &machine.Acquire{Space: machine.SpaceLock, Name: names[at], Try: c.w.chance(4), MaxHold: c.longest()}
+	m := &command.Acquire{Space: command.SpaceLock, Name: names[at], Try: c.w.chance(4), MaxHold: c.longest()}
 	switch c.w.rnd.IntN(8) {
 	case 0, 1, 2:
 		m.Shared = true
 	case 3:
 		m.More = names[at+1:]
 	case 4, 5, 6:
-		m.Space, m.Name, m.Try = machine.SpaceSemaphore, poolName, false
+		m.Space, m.Name, m.Try = command.SpaceSemaphore, poolName, false
 		m.Limit, m.Permits = poolSize, 1+c.w.rnd.Uint64N(poolSize)
 	}
 	c.hurry(c.enter(m))
@@ -99,9 +99,9 @@ func (c *client) readOn() {
 // downgrade makes a reader of a writer, which ends before anything is sent (protocol 12).
 func (c *client) downgrade(h *hold) {
 	h.ending = true
-	c.do(machine.OpDowngrade, &machine.Downgrade{Name: h.name, Target: h.seq, Token: h.token}, func(r machine.Result) {
+	c.do(command.OpDowngrade, &command.Downgrade{Name: h.name, Target: h.seq, Token: h.token}, func(r command.Result) {
 		h.ending = false
-		if r.Code != machine.OK {
+		if r.Code != command.OK {
 			c.w.check.refused(c, h, r)
 			h.token = 0
 			c.cancel(h) // whatever is left of it
@@ -117,7 +117,7 @@ func (c *client) downgrade(h *hold) {
 func (c *client) revoke() {
 	names := append(sharedNames(), lockName(0), lockName(1), electionName, poolName)
 	name := names[c.w.rnd.IntN(len(names))]
-	m := &machine.Revoke{Space: spaceOf(name), Name: name, Unsafe: c.w.force && c.w.chance(2)}
+	m := &command.Revoke{Space: spaceOf(name), Name: name, Unsafe: c.w.force && c.w.chance(2)}
 	if c.w.chance(2) {
 		m.Grace = c.w.upTo(c.w.faults.ttl)
 	}
@@ -125,10 +125,10 @@ func (c *client) revoke() {
 }
 
 // order sends a revocation, and tells the checker what was meant by it.
-func (c *client) order(m *machine.Revoke) {
+func (c *client) order(m *command.Revoke) {
 	seq := c.sequence()
-	c.w.check.locks.orders[command{c.session.id, seq}] = m
-	c.doAt(seq, machine.OpRevoke, m, func(r machine.Result) {
+	c.w.check.locks.orders[commandID{c.session.id, seq}] = m
+	c.doAt(seq, command.OpRevoke, m, func(r command.Result) {
 		if c.w.stats.Kinds.Asked += int(r.N); m.Unsafe {
 			c.w.stats.Kinds.Forced += int(r.N)
 		}
@@ -138,21 +138,21 @@ func (c *client) order(m *machine.Revoke) {
 // transfer makes another client lead, if that wants to.
 func (c *client) transfer() {
 	to := c.w.clients[c.w.rnd.IntN(len(c.w.clients))]
-	c.do(machine.OpTransfer, &machine.Transfer{Name: electionName, Node: fmt.Sprint("c", to.at)}, func(r machine.Result) {
+	c.do(command.OpTransfer, &command.Transfer{Name: electionName, Node: fmt.Sprint("c", to.at)}, func(r command.Result) {
 		c.w.stats.Kinds.Transfers += int(r.N)
 	})
 }
 
 // resize leaves one permit for a while, so that who waits for more is turned away.
 func (c *client) resize() {
-	m := &machine.Resize{Name: poolName, First: poolSize, Permits: []uint64{1, poolSize, poolSize + 1}[c.w.rnd.IntN(3)]}
-	c.do(machine.OpResize, m, func(machine.Result) { c.w.stats.Kinds.Resized++ })
+	m := &command.Resize{Name: poolName, First: poolSize, Permits: []uint64{1, poolSize, poolSize + 1}[c.w.rnd.IntN(3)]}
+	c.do(command.OpResize, m, func(command.Result) { c.w.stats.Kinds.Resized++ })
 }
 
 // hold begins a belief, unless the hold was revoked before its owner knew of it.
 func (c *client) hold(h *hold) {
-	over := func(n machine.Note) bool {
-		return n.Seq == h.seq && (n.What == machine.NoteEnding || n.What == machine.NoteGone)
+	over := func(n command.Note) bool {
+		return n.Seq == h.seq && (n.What == command.NoteEnding || n.What == command.NoteGone)
 	}
 	if slices.ContainsFunc(c.session.notes, over) {
 		c.stop(h)
@@ -197,7 +197,7 @@ func (c *client) obey(h *hold) {
 
 // heed acts on what the answer to a renewal says of single requests, before the renewal
 // counts (protocol 1).
-func (c *client) heed(notes []machine.Note) {
+func (c *client) heed(notes []command.Note) {
 	now := notes
 	if c.w.cfg.mutant.is(heedLate) {
 		now = c.session.notes
@@ -210,14 +210,14 @@ func (c *client) heed(notes []machine.Note) {
 
 // noted acts on one word about a hold or a wait. A belief ends here, before the renewal counts
 // whose answer brought the word: else it would last for another TTL (protocol 1).
-func (c *client) noted(n machine.Note) {
+func (c *client) noted(n command.Note) {
 	h := c.session.request(n.Seq)
 	switch {
 	case h == nil || h.ending:
 	case h.token != 0:
 		c.stop(h)
 	default: // turned away; or granted and revoked, and the grant was told to nobody
-		if n.What == machine.NoteTooMany {
+		if n.What == command.NoteTooMany {
 			c.w.stats.Kinds.TurnedAway++
 		} else {
 			c.w.stats.Kinds.Late++
@@ -227,12 +227,12 @@ func (c *client) noted(n machine.Note) {
 }
 
 // wanted takes the event that tells earlier what a note tells, or only asks for a hold.
-func (c *client) wanted(e *machine.Event) {
+func (c *client) wanted(e *command.Event) {
 	switch h := c.session.request(e.Seq); {
-	case e.Kind == machine.EventTurnedAway:
-		c.noted(machine.Note{Seq: e.Seq, What: machine.NoteTooMany})
+	case e.Kind == command.EventTurnedAway:
+		c.noted(command.Note{Seq: e.Seq, What: command.NoteTooMany})
 	case e.N != 0:
-		n := machine.Note{Seq: e.Seq, What: machine.NoteEnding}
+		n := command.Note{Seq: e.Seq, What: command.NoteEnding}
 		c.session.notes = append(c.session.notes, n) // its grant may not be through yet
 		c.noted(n)
 	case h != nil && h.token != 0:
@@ -252,8 +252,8 @@ func (s *session) request(seq uint64) *hold {
 
 // slots reads the numbers of permits out of a grant.
 func slots(body []byte) (all []uint64) {
-	var g machine.Grants
-	if len(body) == 0 || machine.Decode(body, &g) != nil {
+	var g command.Grants
+	if len(body) == 0 || command.Decode(body, &g) != nil {
 		return nil
 	}
 	for _, one := range g.Each {

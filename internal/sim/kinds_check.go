@@ -4,20 +4,20 @@ import (
 	"math"
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // holdings is the model of who has which lock, as the commands and events of the log
 // tell it. What time does tells nobody: there the reference machine is asked, and the
 // model says whether it was due.
 type holdings struct {
-	held    []*tenure                   // in the order of their grants
-	asked   map[command]machine.Acquire // of all that were let in
-	orders  map[command]*machine.Revoke // as their senders meant them
-	wanted  []*machine.Revoke           // by this entry
-	taken   map[command]bool            // holds that their owners did not give back
-	readers map[string]machine.Token    // of the last generation
-	unseen  map[string]machine.Token    // how many tokens came and went within one entry
+	held    []*tenure                     // in the order of their grants
+	asked   map[commandID]command.Acquire // of all that were let in
+	orders  map[commandID]*command.Revoke // as their senders meant them
+	wanted  []*command.Revoke             // by this entry
+	taken   map[commandID]bool            // holds that their owners did not give back
+	readers map[string]command.Token      // of the last generation
+	unseen  map[string]command.Token      // how many tokens came and went within one entry
 	// permits may have been given out by the semaphore by the end of this entry.
 	permits uint64
 	resized uint64 // and by that of the next one
@@ -31,10 +31,10 @@ const never = math.MaxUint64
 //	wanted, end           the grace is over, or the longest hold: its owner is told to stop
 //	free                  a lease later nobody can believe in it any more: it must be over
 type tenure struct {
-	who     command
-	space   machine.Space
+	who     commandID
+	space   command.Space
 	name    string
-	token   machine.Token
+	token   command.Token
 	permits uint64
 	since   uint64 // index of the entry
 	end     uint64 // cluster time from which on its owner is told to stop
@@ -44,12 +44,12 @@ type tenure struct {
 
 func newHoldings() holdings {
 	return holdings{
-		asked: map[command]machine.Acquire{}, orders: map[command]*machine.Revoke{}, taken: map[command]bool{},
-		readers: map[string]machine.Token{}, unseen: map[string]machine.Token{}, permits: poolSize, resized: poolSize,
+		asked: map[commandID]command.Acquire{}, orders: map[commandID]*command.Revoke{}, taken: map[commandID]bool{},
+		readers: map[string]command.Token{}, unseen: map[string]command.Token{}, permits: poolSize, resized: poolSize,
 	}
 }
 
-func (l *holdings) of(who command) *tenure {
+func (l *holdings) of(who commandID) *tenure {
 	for _, t := range l.held {
 		if t.who == who {
 			return t
@@ -61,45 +61,45 @@ func (l *holdings) of(who command) *tenure {
 // grant is a lock that went to somebody.
 type grant struct {
 	name   string
-	token  machine.Token
-	to     command
+	token  command.Token
+	to     commandID
 	shared bool
 }
 
 // lockEffect follows the first copy of a command about locks.
-func (c *checker) lockEffect(cmd *machine.Cmd, r *machine.Result) []grant {
-	var release machine.Release
-	var cancel machine.CancelWait
-	var resize machine.Resize
+func (c *checker) lockEffect(cmd *command.Cmd, r *command.Result) []grant {
+	var release command.Release
+	var cancel command.CancelWait
+	var resize command.Resize
 	switch {
-	case cmd.Op == machine.OpAcquire:
+	case cmd.Op == command.OpAcquire:
 		return c.acquires(cmd, r)
-	case r.Code != machine.OK:
-	case cmd.Op == machine.OpRelease && machine.Decode(cmd.Body, &release) == nil:
-		c.freed(command{cmd.Session, release.Target})
-	case cmd.Op == machine.OpCancelWait && machine.Decode(cmd.Body, &cancel) == nil:
-		c.freed(command{cmd.Session, cancel.Target})
-	case cmd.Op == machine.OpDowngrade:
+	case r.Code != command.OK:
+	case cmd.Op == command.OpRelease && command.Decode(cmd.Body, &release) == nil:
+		c.freed(commandID{cmd.Session, release.Target})
+	case cmd.Op == command.OpCancelWait && command.Decode(cmd.Body, &cancel) == nil:
+		c.freed(commandID{cmd.Session, cancel.Target})
+	case cmd.Op == command.OpDowngrade:
 		return c.downgrades(cmd, r)
-	case cmd.Op == machine.OpRevoke:
-		c.locks.wanted = append(c.locks.wanted, c.locks.orders[command{cmd.Session, cmd.Seq}])
-	case cmd.Op == machine.OpTransfer && r.N > 0: // 0: it leads already
-		c.locks.wanted = append(c.locks.wanted, &machine.Revoke{Space: machine.SpaceElection, Name: electionName})
-	case cmd.Op == machine.OpResize && machine.Decode(cmd.Body, &resize) == nil:
+	case cmd.Op == command.OpRevoke:
+		c.locks.wanted = append(c.locks.wanted, c.locks.orders[commandID{cmd.Session, cmd.Seq}])
+	case cmd.Op == command.OpTransfer && r.N > 0: // 0: it leads already
+		c.locks.wanted = append(c.locks.wanted, &command.Revoke{Space: command.SpaceElection, Name: electionName})
+	case cmd.Op == command.OpResize && command.Decode(cmd.Body, &resize) == nil:
 		c.resizes(resize.Permits)
 	}
 	return nil
 }
 
 // acquires follows an Acquire that was let in.
-func (c *checker) acquires(cmd *machine.Cmd, r *machine.Result) []grant {
-	var m machine.Acquire
-	if r.Code != machine.OK && r.Code != machine.Queued || machine.Decode(cmd.Body, &m) != nil {
+func (c *checker) acquires(cmd *command.Cmd, r *command.Result) []grant {
+	var m command.Acquire
+	if r.Code != command.OK && r.Code != command.Queued || command.Decode(cmd.Body, &m) != nil {
 		return nil
 	}
-	who := command{cmd.Session, cmd.Seq}
+	who := commandID{cmd.Session, cmd.Seq}
 	c.locks.asked[who] = m
-	if r.Code == machine.Queued {
+	if r.Code == command.Queued {
 		return nil
 	}
 	if t := c.left(who, r.Token); t != nil {
@@ -110,7 +110,7 @@ func (c *checker) acquires(cmd *machine.Cmd, r *machine.Result) []grant {
 }
 
 // holds notes a grant: one lock, or all that were taken in one step.
-func (c *checker) holds(who command, token machine.Token, body []byte) []grant {
+func (c *checker) holds(who commandID, token command.Token, body []byte) []grant {
 	m := c.locks.asked[who]
 	t := &tenure{who: who, space: m.Space, name: m.Name, token: token, permits: m.Permits, since: c.applied, end: never, free: never, wanted: never}
 	if m.MaxHold > 0 {
@@ -121,8 +121,8 @@ func (c *checker) holds(who command, token machine.Token, body []byte) []grant {
 	if len(m.More) == 0 {
 		return []grant{{m.Name, token, who, m.Shared}}
 	}
-	var all machine.Grants
-	if machine.Decode(body, &all) != nil || len(all.Each) != 1+len(m.More) {
+	var all command.Grants
+	if command.Decode(body, &all) != nil || len(all.Each) != 1+len(m.More) {
 		c.w.fail("L1: %d locks are granted to %+v in one step: %+v", 1+len(m.More), who, all)
 	}
 	var grants []grant
@@ -133,7 +133,7 @@ func (c *checker) holds(who command, token machine.Token, body []byte) []grant {
 }
 
 // count lets a test see that a run had something of each kind, and did not pass for want of it.
-func (k *kindStats) count(m *machine.Acquire) {
+func (k *kindStats) count(m *command.Acquire) {
 	switch {
 	case m.Shared:
 		k.Reading++
@@ -167,11 +167,11 @@ func (c *checker) granted(g grant) {
 
 // alone demands that nobody but who may have a lock now believes to have it (S1).
 func (c *checker) alone(g grant) {
-	if c.w.force || spaceOf(g.name) == machine.SpaceSemaphore {
+	if c.w.force || spaceOf(g.name) == command.SpaceSemaphore {
 		return
 	}
 	for _, o := range c.w.clients {
-		if h := o.believes(g.name); h != nil && (command{o.session.id, h.seq}) != g.to && !(h.shared && g.shared) {
+		if h := o.believes(g.name); h != nil && (commandID{o.session.id, h.seq}) != g.to && !(h.shared && g.shared) {
 			c.w.fail("S1: %q is granted to session %x with token %d while client %d believes to hold it with %d for another %d us",
 				g.name, uint64(g.to.session), g.token, o.at, h.token, (o.session.until()-o.now())/microsecond)
 		}
@@ -180,17 +180,17 @@ func (c *checker) alone(g grant) {
 
 // freed is for holds that their owners give back: what else takes one must have
 // had a reason (see lasts).
-func (c *checker) freed(who command) {
+func (c *checker) freed(who commandID) {
 	c.locks.held = slices.DeleteFunc(c.locks.held, func(t *tenure) bool { return t.who == who })
 }
 
 // downgrades follows a writer who reads from now on, under the next token.
-func (c *checker) downgrades(cmd *machine.Cmd, r *machine.Result) []grant {
-	var m machine.Downgrade
-	if machine.Decode(cmd.Body, &m) != nil {
+func (c *checker) downgrades(cmd *command.Cmd, r *command.Result) []grant {
+	var m command.Downgrade
+	if command.Decode(cmd.Body, &m) != nil {
 		return nil
 	}
-	who := command{cmd.Session, m.Target}
+	who := commandID{cmd.Session, m.Target}
 	if t := c.locks.of(who); t != nil {
 		t.token = r.Token
 	}
@@ -204,8 +204,8 @@ func (c *checker) resizes(n uint64) {
 
 // revoked follows the news that a hold is wanted back. Which command of the entry says
 // for when is not known if there are several: then the latest counts.
-func (c *checker) revoked(e *machine.Event) {
-	t, grace, some := c.locks.of(command{e.Session, e.Seq}), uint64(0), false
+func (c *checker) revoked(e *command.Event) {
+	t, grace, some := c.locks.of(commandID{e.Session, e.Seq}), uint64(0), false
 	if t == nil {
 		return
 	}
@@ -267,10 +267,10 @@ func (c *checker) begins(who *client, h *hold) {
 		return
 	}
 	c.backed(who, h)
-	late := c.orphaned(command{who.session.id, h.seq}) // its session has gone on already
+	late := c.orphaned(commandID{who.session.id, h.seq}) // its session has gone on already
 	for _, name := range h.names {
 		for _, o := range c.w.clients {
-			if other := o.believes(name); o != who && other != nil && !h.beside(other, late || c.orphaned(command{o.session.id, other.seq})) {
+			if other := o.believes(name); o != who && other != nil && !h.beside(other, late || c.orphaned(commandID{o.session.id, other.seq})) {
 				c.w.fail("S1: client %d begins to believe that it holds %q with token %d, and client %d believes so with %d",
 					who.at, name, h.token, o.at, other.token)
 			}
@@ -282,7 +282,7 @@ func (c *checker) begins(who *client, h *hold) {
 // one generation, and permits with numbers of their own. An orphan's generation has gone on
 // without its owner.
 func (h *hold) beside(o *hold, orphan bool) bool {
-	if h.space != machine.SpaceSemaphore {
+	if h.space != command.SpaceSemaphore {
 		return h.shared && o.shared && (h.token == o.token || orphan)
 	}
 	return !slices.ContainsFunc(h.slots, func(s uint64) bool { return slices.Contains(o.slots, s) })
@@ -290,14 +290,14 @@ func (h *hold) beside(o *hold, orphan bool) bool {
 
 // backed demands that the log has the hold that a client believes in (S1).
 func (c *checker) backed(who *client, h *hold) {
-	if ref := (command{who.session.id, h.seq}); c.orphaned(ref) {
+	if ref := (commandID{who.session.id, h.seq}); c.orphaned(ref) {
 		if c.locks.of(ref) == nil {
 			c.w.fail("S1: client %d believes that it holds %q with token %d, and the next process of its session has it or gave it away", who.at, h.name, h.token)
 		}
 		return
 	}
-	q := machine.Query{Kind: machine.QueryWait, Space: h.space, Name: h.name, Session: who.session.id, Seq: h.seq}
-	if r := c.machine.Query(&q); r.Code != machine.OK || r.Token != h.token {
+	q := command.Query{Kind: command.QueryWait, Space: h.space, Name: h.name, Session: who.session.id, Seq: h.seq}
+	if r := c.machine.Query(&q); r.Code != command.OK || r.Token != h.token {
 		c.w.fail("S1: client %d believes for another %d us that it holds %q with token %d, and the log has %+v",
 			who.at, (who.session.until()-who.now())/microsecond, h.name, h.token, r)
 	}
@@ -319,8 +319,8 @@ func (c *checker) believed() {
 }
 
 // refused judges an answer that says that a hold is gone which its owner has not given back.
-func (c *checker) refused(who *client, h *hold, r machine.Result) {
-	if !c.locks.taken[command{who.session.id, h.seq}] {
+func (c *checker) refused(who *client, h *hold, r command.Result) {
+	if !c.locks.taken[commandID{who.session.id, h.seq}] {
 		c.w.fail("L1: client %d ends its hold of %q, token %d, and is refused: %+v", who.at, h.name, h.token, r)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // session is what the owner knows of its session. Who believes for how long rests on
@@ -17,7 +17,7 @@ import (
 //
 // The clocks of both run at rates of their own, up to a tenth off.
 type session struct {
-	id       machine.SessionID
+	id       command.SessionID
 	boot     uint64 // how often it was resumed
 	secret   []byte
 	second   bool // the process before may still believe in it, so that this one does nothing yet
@@ -35,9 +35,9 @@ type session struct {
 	newest   uint64   // Assignment.Total of the newest notice
 	wanted   bool     // a Want was sent and not used up
 	holds    map[string]*hold
-	jobs     map[machine.TaskID]*job
-	seen     map[machine.Token]bool // claims that it was told of
-	notes    []machine.Note         // what the last answer to a renewal said of single requests
+	jobs     map[command.TaskID]*job
+	seen     map[command.Token]bool // claims that it was told of
+	notes    []command.Note         // what the last answer to a renewal said of single requests
 }
 
 func sortedNames[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -63,19 +63,19 @@ func (c *client) valid() bool {
 // it over (protocol 2). The nonce makes copies of the request one session.
 func (c *client) openSession() {
 	c.opening = true
-	m := &machine.OpenSession{TTL: c.w.faults.ttl, Node: fmt.Sprint("c", c.at), Boot: 1, Nonce: c.w.rnd.Uint64()}
+	m := &command.OpenSession{TTL: c.w.faults.ttl, Node: fmt.Sprint("c", c.at), Boot: 1, Nonce: c.w.rnd.Uint64()}
 	var secret []byte
 	if !c.w.calm && (c.manual || c.w.chance(2)) { // else it takes tasks
 		secret = fmt.Append(nil, m.Nonce)
-		m.Seal = machine.Seal(machine.Proof(secret, 1))
+		m.Seal = command.Seal(command.Proof(secret, 1))
 	}
-	k := &call{cmd: encode(machine.Cmd{Op: machine.OpOpenSession}, m)}
-	k.done = func(r machine.Result) {
-		if r.Code != machine.OK {
+	k := &call{cmd: encode(command.Cmd{Op: command.OpOpenSession}, m)}
+	k.done = func(r command.Result) {
+		if r.Code != command.OK {
 			c.w.fail("client %d: a session is refused: %+v", c.at, r)
 			return
 		}
-		c.affirm(estate{id: machine.SessionID(r.N), secret: secret}, k.began)
+		c.affirm(estate{id: command.SessionID(r.N), secret: secret}, k.began)
 	}
 	c.send(k)
 }
@@ -88,8 +88,8 @@ func (c *client) affirm(e estate, sent uint64) {
 		c.begun(e, sent)
 		return
 	}
-	k := &call{cmd: encode(machine.Cmd{Op: machine.OpKeepAlive}, &machine.KeepAlive{Sessions: []machine.SessionID{e.id}})}
-	k.done = func(r machine.Result) {
+	k := &call{cmd: encode(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: []command.SessionID{e.id}})}
+	k.done = func(r command.Result) {
 		if s, ok := c.state(r); ok && s.Open {
 			c.affirm(e, k.began)
 			return
@@ -102,8 +102,8 @@ func (c *client) affirm(e estate, sent uint64) {
 // begun is the begin of the belief in a session.
 func (c *client) begun(e estate, sent uint64) {
 	c.session = session{
-		id: e.id, boot: e.boot, secret: e.secret, ttl: c.w.faults.ttl, seq: machine.Sequences(e.boot),
-		holds: map[string]*hold{}, jobs: map[machine.TaskID]*job{}, seen: map[machine.Token]bool{},
+		id: e.id, boot: e.boot, secret: e.secret, ttl: c.w.faults.ttl, seq: command.Sequences(e.boot),
+		holds: map[string]*hold{}, jobs: map[command.TaskID]*job{}, seen: map[command.Token]bool{},
 	}
 	c.session.sent = c.trusted(sent)
 	c.w.note("session", c.at, uint64(e.id), e.boot)
@@ -161,13 +161,13 @@ func (c *client) renew() {
 	id := s.id
 	s.tried, s.renewing = c.now(), true
 	k := &call{session: id, patience: max(s.interval(), 100*millisecond)}
-	k.cmd = encode(machine.Cmd{Op: machine.OpKeepAlive}, &machine.KeepAlive{Sessions: []machine.SessionID{id}, Boots: []uint64{s.boot}})
+	k.cmd = encode(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: []command.SessionID{id}, Boots: []uint64{s.boot}})
 	k.failed = func() {
 		if s.id == id {
 			s.renewing = false
 		}
 	}
-	k.done = func(r machine.Result) {
+	k.done = func(r command.Result) {
 		state, ok := c.state(r)
 		if !ok {
 			return
@@ -199,9 +199,9 @@ func (c *client) renew() {
 }
 
 // state takes an answer apart that is about this session alone.
-func (c *client) state(r machine.Result) (s machine.SessionState, ok bool) {
-	var a machine.KeepAliveAnswer
-	if err := machine.Decode(r.Body, &a); r.Code != machine.OK || err != nil || len(a.States) != 1 {
+func (c *client) state(r command.Result) (s command.SessionState, ok bool) {
+	var a command.KeepAliveAnswer
+	if err := command.Decode(r.Body, &a); r.Code != command.OK || err != nil || len(a.States) != 1 {
 		c.w.fail("client %d: the answer to a renewal makes no sense: %+v", c.at, r)
 		return s, false
 	}
@@ -228,7 +228,7 @@ func (c *client) lose() {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.session.jobs)) {
-		c.zombies = append(c.zombies, machine.End{ID: id, Claim: c.session.jobs[id].claim, How: machine.EndDone})
+		c.zombies = append(c.zombies, command.End{ID: id, Claim: c.session.jobs[id].claim, How: command.EndDone})
 	}
 	c.pending = 0
 	c.session = session{}
@@ -236,7 +236,7 @@ func (c *client) lose() {
 
 // do sends a command of the session until it is answered or the session is lost. It
 // returns the call.
-func (c *client) do(op machine.Op, body machine.Message, done func(machine.Result)) *call {
+func (c *client) do(op command.Op, body command.Message, done func(command.Result)) *call {
 	return c.doAt(c.sequence(), op, body, done)
 }
 
@@ -250,18 +250,18 @@ func (c *client) sequence() uint64 {
 }
 
 // doAt is do for a reserved sequence.
-func (c *client) doAt(seq uint64, op machine.Op, body machine.Message, done func(machine.Result)) *call {
+func (c *client) doAt(seq uint64, op command.Op, body command.Message, done func(command.Result)) *call {
 	s := &c.session
 	id := s.id
-	cmd := machine.Cmd{Session: id, Seq: seq, Floor: s.open[0], Op: op}
+	cmd := command.Cmd{Session: id, Seq: seq, Floor: s.open[0], Op: op}
 	if c.at%2 == 0 { // others rely on the floor alone, as long as it does not lag far
 		cmd.Done = slices.Clone(s.done)
 	}
 	k := &call{session: id, cmd: encode(cmd, body)}
-	k.done = func(r machine.Result) {
+	k.done = func(r command.Result) {
 		c.w.check.acknowledged(id, seq, &r)
 		s.settled(seq)
-		if r.Code == machine.NoSession {
+		if r.Code == command.NoSession {
 			c.lose()
 			return
 		}

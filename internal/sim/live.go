@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // patience is how long after the last fault operations must succeed again, in
@@ -160,7 +160,7 @@ func (w *world) unsettled(nodes []*node, clients []*client) string {
 
 // probe is new work that must succeed: a write, and a lock of its own.
 type probe struct {
-	session       machine.SessionID // of which the work is
+	session       command.SessionID // of which the work is
 	added, locked bool
 }
 
@@ -172,11 +172,11 @@ func (c *client) prove() {
 	}
 	c.probe.session = c.session.id
 	c.w.check.issued++
-	c.do(machine.OpAdd, &machine.Add{Name: "n", Delta: 1}, func(r machine.Result) {
+	c.do(command.OpAdd, &command.Add{Name: "n", Delta: 1}, func(r command.Result) {
 		c.w.check.summed(r.N)
 		c.probe.added = true
 	})
-	h := c.enter(&machine.Acquire{Space: machine.SpaceLock, Name: fmt.Sprint("p", uint64(c.session.id))})
+	h := c.enter(&command.Acquire{Space: command.SpaceLock, Name: fmt.Sprint("p", uint64(c.session.id))})
 	if h == nil { // the last one is still being given back
 		c.probe.locked = true
 		return

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const electionName = "e"
@@ -12,10 +12,10 @@ const electionName = "e"
 // hold is a lock or a leadership that the client asked for, and has once there is a
 // token.
 type hold struct {
-	space  machine.Space
+	space  command.Space
 	name   string
 	seq    uint64
-	token  machine.Token
+	token  command.Token
 	ending bool // a cancel or release is on its way: nothing is believed any more
 	kind
 
@@ -34,23 +34,23 @@ func (c *client) believes(name string) *hold {
 func lockName(i int) string { return [...]string{"l0", "l1", "l2"}[i] }
 
 // spaceOf keeps the names of locks and elections apart, so that one map has both.
-func spaceOf(name string) machine.Space {
+func spaceOf(name string) command.Space {
 	switch name {
 	case electionName:
-		return machine.SpaceElection
+		return command.SpaceElection
 	case poolName:
-		return machine.SpaceSemaphore
+		return command.SpaceSemaphore
 	}
-	return machine.SpaceLock
+	return command.SpaceLock
 }
 
 // acquire draws the options of a request, so that all ways to wait for a name meet one another.
 func (c *client) acquire(name string) {
-	m := &machine.Acquire{Space: spaceOf(name), Name: name, Try: c.w.chance(4), MaxHold: c.longest()}
+	m := &command.Acquire{Space: spaceOf(name), Name: name, Try: c.w.chance(4), MaxHold: c.longest()}
 	if c.w.chance(8) {
 		m.LockDelay = c.w.upTo(300 * millisecond)
 	}
-	if m.Space == machine.SpaceElection {
+	if m.Space == command.SpaceElection {
 		m.Try, m.Score, m.Value = false, c.w.rnd.Uint64N(2), fmt.Append(nil, c.at)
 	}
 	c.hurry(c.enter(m))
@@ -64,7 +64,7 @@ func (c *client) hurry(h *hold) {
 }
 
 // enter asks for a name, or for several, if the client has not asked already.
-func (c *client) enter(m *machine.Acquire) *hold {
+func (c *client) enter(m *command.Acquire) *hold {
 	h := &hold{space: m.Space, name: m.Name, kind: kind{names: append([]string{m.Name}, m.More...), shared: m.Shared}}
 	if slices.ContainsFunc(h.names, func(name string) bool { return c.session.holds[name] != nil }) {
 		return nil
@@ -73,11 +73,11 @@ func (c *client) enter(m *machine.Acquire) *hold {
 		c.session.holds[name] = h
 	}
 	h.seq = c.sequence()
-	c.doAt(h.seq, machine.OpAcquire, m, func(r machine.Result) {
+	c.doAt(h.seq, command.OpAcquire, m, func(r command.Result) {
 		switch r.Code {
-		case machine.OK:
+		case command.OK:
 			c.granted(h, r)
-		case machine.Queued:
+		case command.Queued:
 			c.w.stats.Waits++
 			if !c.manual && !c.w.chance(4) { // the others wait for as long as it takes
 				c.wait(c.w.between(50*millisecond, 4*c.w.faults.ttl), func() { c.cancel(h) })
@@ -93,7 +93,7 @@ func (c *client) enter(m *machine.Acquire) *hold {
 
 // granted begins the belief, and plans its end. A grant may be told three times, by the answer, a
 // notice and the reply to a question: only the first counts.
-func (c *client) granted(h *hold, r machine.Result) {
+func (c *client) granted(h *hold, r command.Result) {
 	if c.session.holds[h.name] != h || h.token != 0 || h.ending {
 		return
 	}
@@ -103,7 +103,7 @@ func (c *client) granted(h *hold, r machine.Result) {
 	if h.granted != nil {
 		h.granted()
 	}
-	if h.space == machine.SpaceElection {
+	if h.space == command.SpaceElection {
 		c.w.stats.Elected++
 		c.announce(h)
 	}
@@ -112,9 +112,9 @@ func (c *client) granted(h *hold, r machine.Result) {
 
 // announce changes what a leader says of itself, if it still is one.
 func (c *client) announce(h *hold) {
-	m := &machine.Announce{Name: h.name, Target: h.seq, Token: h.token, Value: fmt.Append(nil, c.at, h.token)}
-	c.do(machine.OpAnnounce, m, func(r machine.Result) {
-		if r.Code != machine.OK && c.believes(h.name) == h && !c.w.force {
+	m := &command.Announce{Name: h.name, Target: h.seq, Token: h.token, Value: fmt.Append(nil, c.at, h.token)}
+	c.do(command.OpAnnounce, m, func(r command.Result) {
+		if r.Code != command.OK && c.believes(h.name) == h && !c.w.force {
 			c.w.fail("L1: what client %d announces under token %d of %q is refused while it leads: %+v", c.at, h.token, h.name, r)
 		}
 	})
@@ -126,9 +126,9 @@ func (c *client) release(h *hold) {
 		return
 	}
 	h.ending = !c.w.cfg.mutant.is(believeUntilReleased)
-	m := &machine.Release{Space: h.space, Name: h.name, Target: h.seq, Token: h.token}
-	c.do(machine.OpRelease, m, func(r machine.Result) {
-		if r.Code != machine.OK {
+	m := &command.Release{Space: h.space, Name: h.name, Target: h.seq, Token: h.token}
+	c.do(command.OpRelease, m, func(r command.Result) {
+		if r.Code != command.OK {
 			c.w.check.refused(c, h, r)
 		}
 		c.freed(h)
@@ -140,9 +140,9 @@ func (c *client) release(h *hold) {
 
 // releaseAgain is the release of a caller who was not told how the first one ended:
 // under another sequence, perhaps when somebody else has the name (protocol 12).
-func (c *client) releaseAgain(h *hold, m *machine.Release) {
-	c.do(machine.OpRelease, m, func(r machine.Result) {
-		if r.Code != machine.NotFound {
+func (c *client) releaseAgain(h *hold, m *command.Release) {
+	c.do(command.OpRelease, m, func(r command.Result) {
+		if r.Code != command.NotFound {
 			c.w.fail("L1: the second release of %q by client %d, token %d, is answered %+v", h.name, c.at, h.token, r)
 		}
 	})
@@ -170,8 +170,8 @@ func (c *client) cancel(h *hold) {
 			delete(c.calls, id)
 		}
 	}
-	m := &machine.CancelWait{Space: h.space, Name: h.name, Target: h.seq}
-	c.do(machine.OpCancelWait, m, func(machine.Result) {
+	m := &command.CancelWait{Space: h.space, Name: h.name, Target: h.seq}
+	c.do(command.OpCancelWait, m, func(command.Result) {
 		c.session.settled(h.seq) // its outcome is given up
 		c.freed(h)
 	})
@@ -179,8 +179,8 @@ func (c *client) cancel(h *hold) {
 
 // seq returns the sequence of a command, 0 of anything else.
 func (k *call) seq() uint64 {
-	var cmd machine.Cmd
-	if k.cmd == nil || machine.Decode(k.cmd, &cmd) != nil {
+	var cmd command.Cmd
+	if k.cmd == nil || command.Decode(k.cmd, &cmd) != nil {
 		return 0
 	}
 	return cmd.Seq
@@ -207,9 +207,9 @@ func (c *client) askWaits(grants *uint64) {
 	s.asking = true
 	left := len(waits)
 	for _, h := range waits {
-		q := &machine.Query{Kind: machine.QueryWait, Space: h.space, Name: h.name, Session: s.id, Seq: h.seq}
-		c.ask(q, func(r machine.Result) {
-			if r.Code == machine.OK && h.token == 0 {
+		q := &command.Query{Kind: command.QueryWait, Space: h.space, Name: h.name, Session: s.id, Seq: h.seq}
+		c.ask(q, func(r command.Result) {
+			if r.Code == command.OK && h.token == 0 {
 				c.w.stats.Recalled++
 				c.granted(h, r)
 			}
@@ -226,9 +226,9 @@ func (c *client) askWaits(grants *uint64) {
 // look reads a lock as anybody may.
 func (c *client) look(name string) {
 	least := c.w.check.tokens[name]
-	c.ask(&machine.Query{Kind: machine.QueryLock, Space: spaceOf(name), Name: name}, func(r machine.Result) {
-		var info machine.LockInfo
-		if r.Code == machine.OK && machine.Decode(r.Body, &info) != nil || len(info.Holders) > 1 {
+	c.ask(&command.Query{Kind: command.QueryLock, Space: spaceOf(name), Name: name}, func(r command.Result) {
+		var info command.LockInfo
+		if r.Code == command.OK && command.Decode(r.Body, &info) != nil || len(info.Holders) > 1 {
 			c.w.fail("L1: %q has %d holders", name, len(info.Holders))
 		}
 		if info.Last < least {
@@ -237,19 +237,19 @@ func (c *client) look(name string) {
 	})
 }
 
-func (c *client) guard(h *hold) machine.Guard {
-	return machine.Guard{Space: h.space, Name: h.name, Hold: machine.HoldRef{Session: c.session.id, Seq: h.seq}, Token: h.token}
+func (c *client) guard(h *hold) command.Guard {
+	return command.Guard{Space: h.space, Name: h.name, Hold: command.HoldRef{Session: c.session.id, Seq: h.seq}, Token: h.token}
 }
 
 // guards returns a hold for a transaction to depend on: a current one, or one that
 // was lost, or none.
-func (c *client) guards() []machine.Guard {
+func (c *client) guards() []command.Guard {
 	if n := len(c.ghosts); n > 0 && c.w.chance(2) {
 		return c.ghosts[n-1:]
 	}
 	for _, name := range sortedNames(c.session.holds) {
 		if h := c.believes(name); h != nil && c.w.chance(2) {
-			return []machine.Guard{c.guard(h)}
+			return []command.Guard{c.guard(h)}
 		}
 	}
 	return nil

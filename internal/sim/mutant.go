@@ -4,7 +4,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -83,16 +83,16 @@ func (m mutant) overrule(n *node) {
 	}
 	for _, c := range n.w.clients {
 		id := c.session.id
-		if id == 0 || n.machine.Query(&machine.Query{Kind: machine.QuerySession, Session: id}).Code != machine.OK {
+		if id == 0 || n.machine.Query(&command.Query{Kind: command.QuerySession, Session: id}).Code != command.OK {
 			continue
 		}
-		cmd := encode(machine.Cmd{Op: machine.OpKeepAlive}, &machine.KeepAlive{Sessions: []machine.SessionID{id}})
+		cmd := encode(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: []command.SessionID{id}})
 		if m == expireUnchecked {
 			overdue, some := n.machine.Expirable()
 			if !some || overdue > n.machine.Clock()+n.w.faults.ttl/2 {
 				continue
 			}
-			cmd = machine.Encode(&machine.Cmd{Session: id, Seq: 1 << 40, Op: machine.OpCloseSession})
+			cmd = command.Encode(&command.Cmd{Session: id, Seq: 1 << 40, Op: command.OpCloseSession})
 		} else if n.office() == n.entered {
 			continue
 		}
@@ -105,26 +105,26 @@ func (m mutant) overrule(n *node) {
 // shortcut answers a request without the log, and reports whether it did: a renewal
 // out of the leader's memory, or a cancel that finds nothing to end.
 func (m mutant) shortcut(n *node, r request) bool {
-	var c machine.Cmd
-	if m != renewInMemory && m != cancelForgets || !n.rep.Serving() || machine.Decode(r.cmd, &c) != nil {
+	var c command.Cmd
+	if m != renewInMemory && m != cancelForgets || !n.rep.Serving() || command.Decode(r.cmd, &c) != nil {
 		return false
 	}
 	switch {
-	case m == renewInMemory && c.Op == machine.OpKeepAlive:
-		var k machine.KeepAlive
-		_ = machine.Decode(c.Body, &k)
-		a := machine.KeepAliveAnswer{States: make([]machine.SessionState, len(k.Sessions))}
+	case m == renewInMemory && c.Op == command.OpKeepAlive:
+		var k command.KeepAlive
+		_ = command.Decode(c.Body, &k)
+		a := command.KeepAliveAnswer{States: make([]command.SessionState, len(k.Sessions))}
 		for i, id := range k.Sessions {
-			q := n.machine.Query(&machine.Query{Kind: machine.QuerySession, Session: id})
-			_ = machine.Decode(q.Body, &a.States[i]) // not open leaves it zero
+			q := n.machine.Query(&command.Query{Kind: command.QuerySession, Session: id})
+			_ = command.Decode(q.Body, &a.States[i]) // not open leaves it zero
 		}
-		n.reply(r, answered, machine.Result{Body: machine.Encode(&a)})
+		n.reply(r, answered, command.Result{Body: command.Encode(&a)})
 		return true
-	case m == cancelForgets && c.Op == machine.OpCancelWait:
-		var k machine.CancelWait
-		_ = machine.Decode(c.Body, &k)
-		q := n.machine.Query(&machine.Query{Kind: machine.QueryWait, Space: k.Space, Name: k.Name, Session: c.Session, Seq: k.Target})
-		if q.Code == machine.NotFound {
+	case m == cancelForgets && c.Op == command.OpCancelWait:
+		var k command.CancelWait
+		_ = command.Decode(c.Body, &k)
+		q := n.machine.Query(&command.Query{Kind: command.QueryWait, Space: k.Space, Name: k.Name, Session: c.Session, Seq: k.Target})
+		if q.Code == command.NotFound {
 			n.reply(r, answered, q)
 			return true
 		}
@@ -133,8 +133,8 @@ func (m mutant) shortcut(n *node, r request) bool {
 }
 
 // mislead changes a query on its way to the machine.
-func (m mutant) mislead(q *machine.Query) *machine.Query {
-	if m != watchSkips || q.Kind != machine.QueryHistory || q.Rev == 0 {
+func (m mutant) mislead(q *command.Query) *command.Query {
+	if m != watchSkips || q.Kind != command.QueryHistory || q.Rev == 0 {
 		return q
 	}
 	later := *q
@@ -144,13 +144,13 @@ func (m mutant) mislead(q *machine.Query) *machine.Query {
 
 // renumber gives a repeated command a new sequence.
 func (m mutant) renumber(c *client, k *call) {
-	var cmd machine.Cmd
-	if m != noDedup || k.cmd == nil || machine.Decode(k.cmd, &cmd) != nil || cmd.Op != machine.OpAdd && cmd.Op != machine.OpTxn {
+	var cmd command.Cmd
+	if m != noDedup || k.cmd == nil || command.Decode(k.cmd, &cmd) != nil || cmd.Op != command.OpAdd && cmd.Op != command.OpTxn {
 		return
 	}
 	c.session.seq++
 	cmd.Seq, cmd.Floor, cmd.Done = c.session.seq, 0, nil
-	k.cmd = machine.Encode(&cmd)
+	k.cmd = command.Encode(&cmd)
 }
 
 // alter changes one entry on its way into one replica.
@@ -160,9 +160,9 @@ func (m mutant) alter(n *node, msg *raftpb.Message) *raftpb.Message {
 	}
 	msg = proto.Clone(msg).(*raftpb.Message)
 	for _, e := range msg.GetEntries() {
-		if s, cmds, err := machine.DecodeEntry(e.GetData()); err == nil {
+		if s, cmds, err := command.DecodeEntry(e.GetData()); err == nil {
 			s.Wall++
-			e.Data = machine.AppendEntry(nil, s, cmds)
+			e.Data = command.AppendEntry(nil, s, cmds)
 		}
 	}
 	return msg
@@ -170,17 +170,17 @@ func (m mutant) alter(n *node, msg *raftpb.Message) *raftpb.Message {
 
 // rewrite changes a command on its way into the log.
 func (m mutant) rewrite(cmd []byte) []byte {
-	var c machine.Cmd
-	if m != freeAtMark && m != endWithSession && m != mixReaders || machine.Decode(cmd, &c) != nil {
+	var c command.Cmd
+	if m != freeAtMark && m != endWithSession && m != mixReaders || command.Decode(cmd, &c) != nil {
 		return cmd
 	}
-	var revoke machine.Revoke
-	var acquire machine.Acquire
+	var revoke command.Revoke
+	var acquire command.Acquire
 	switch {
-	case m == mixReaders && c.Op == machine.OpAcquire && machine.Decode(c.Body, &acquire) == nil:
-		acquire.Shared = acquire.Space == machine.SpaceLock && len(acquire.More) == 0
+	case m == mixReaders && c.Op == command.OpAcquire && command.Decode(c.Body, &acquire) == nil:
+		acquire.Shared = acquire.Space == command.SpaceLock && len(acquire.More) == 0
 		return encode(c, &acquire)
-	case m != mixReaders && c.Op == machine.OpRevoke && machine.Decode(c.Body, &revoke) == nil:
+	case m != mixReaders && c.Op == command.OpRevoke && command.Decode(c.Body, &revoke) == nil:
 		if revoke.Unsafe = m == freeAtMark; m == endWithSession {
 			revoke.Grace = 1 << 50
 		}

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestProtocol01SessionThatAnOperatorEndsIsFreeOnlyWhenItsOwnerHasStopped(t *testing.T) {
@@ -14,14 +14,14 @@ func TestProtocol01SessionThatAnOperatorEndsIsFreeOnlyWhenItsOwnerHasStopped(t *
 		s.renewal(a)
 		s.net.rule = func(m message) fate { return fate{lost: m.to == a.at && m.class == ofNotice} }
 		old := a.session.estate()
-		operator.do(machine.OpEndSession, &machine.EndSession{Session: old.id, Reason: "upgrade"}, func(machine.Result) {})
+		operator.do(command.OpEndSession, &command.EndSession{Session: old.id, Reason: "upgrade"}, func(command.Result) {})
 		s.waitFor(s.faults.ttl, "the next grant, long before the deadline", func() bool { return h.token != 0 })
 
 		// Cut off, the next owner hears nothing, and believes for as long as it may.
 		next := s.line(operator, "l0")
 		s.renewal(b)
 		s.net.isolate(b.at, true)
-		operator.do(machine.OpEndSession, &machine.EndSession{Session: b.session.id, Reason: "upgrade"}, func(machine.Result) {})
+		operator.do(command.OpEndSession, &command.EndSession{Session: b.session.id, Reason: "upgrade"}, func(command.Result) {})
 		s.pass(s.faults.ttl / 2)
 		s.need(b.believes("l0") == h && next.token == 0, "the session was ended before its time")
 		s.waitFor(s.mourning(0), "the grant after the deadline", func() bool { return next.token != 0 })
@@ -43,7 +43,7 @@ func TestProtocol02ResumedHoldIsBelievedInOnlyWhenTheProcessBeforeCannot(t *test
 		b := s.clients[1]
 		b.close()
 		var h *hold
-		b.takeOver(e, func() { h = b.enter(&machine.Acquire{Space: machine.SpaceLock, Name: "l0"}) })
+		b.takeOver(e, func() { h = b.enter(&command.Acquire{Space: command.SpaceLock, Name: "l0"}) })
 		s.pass(s.faults.ttl / 2)
 		s.need(a.believes("l0") == was || a.session.id != e.id, "the process before is awake and has lost its hold without a word")
 		s.waitFor(s.faults.ttl*2, "the hold of the resumed session", func() bool { return h != nil && h.token != 0 })
@@ -60,7 +60,7 @@ func TestProtocol02RevokedHoldOfAResumedSessionIsFreeOnlyWhenTheProcessBeforeHas
 		b.close()
 		b.takeOver(e, func() {})
 		s.wait("the next process", func() bool { return b.session.id == e.id })
-		s.revoke(c, &machine.Revoke{Name: "l0", Grace: millisecond})
+		s.revoke(c, &command.Revoke{Name: "l0", Grace: millisecond})
 		s.pass(s.faults.ttl / 4)
 		s.need(a.believes("l0") == was, "the process before has stopped early, and nothing is shown")
 		s.waitFor(s.mourning(0), "the next grant", func() bool { return next.token != 0 })
@@ -95,7 +95,7 @@ func TestProtocol02AfterASuspendTheNextProcessBelievesAtOnce(t *testing.T) {
 		s.renewal(a)
 		a.opening = true
 		a.suspend(func() {
-			a.takeOver(e, func() { h = a.enter(&machine.Acquire{Space: machine.SpaceLock, Name: "l0"}) })
+			a.takeOver(e, func() { h = a.enter(&command.Acquire{Space: command.SpaceLock, Name: "l0"}) })
 		})
 		s.waitFor(200*millisecond, "the hold of the resumed session", func() bool { return h != nil && h.token != 0 })
 		s.need(h.token == was.token+1 && next.token == 0, "the hold has token %d after %d, and the next in line %d", h.token, was.token, next.token)
@@ -116,7 +116,7 @@ func TestProtocol02WhatTheProcessBeforeStillSendsIsRefused(t *testing.T) {
 		e := a.session.estate()
 		b.close()
 		var h *hold
-		b.takeOver(e, func() { h = b.enter(&machine.Acquire{Space: machine.SpaceLock, Name: "l0"}) })
+		b.takeOver(e, func() { h = b.enter(&command.Acquire{Space: command.SpaceLock, Name: "l0"}) })
 		s.waitFor(s.faults.ttl*2, "the hold of the resumed session", func() bool { return h != nil && h.token != 0 })
 		s.pass(3 * s.faults.ttl)
 		s.need(s.holder("l0") == e.id && b.believes("l0") == h, "the late release has freed the hold of the next process")

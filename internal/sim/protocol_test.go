@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestProtocol03HolderThatSleptBelievesNothing(t *testing.T) {
@@ -38,7 +38,7 @@ func TestProtocol08HungDiskOfALeaderThatIsReadFromCostsItTheOffice(t *testing.T)
 		var read func()
 		read = func() {
 			for _, n := range []*node{reader, old} {
-				n.ask(request{client: s.clients[0], call: 1 << 40, query: &machine.Query{Kind: machine.QueryCounter, Name: "n"}})
+				n.ask(request{client: s.clients[0], call: 1 << 40, query: &command.Query{Kind: command.QueryCounter, Name: "n"}})
 			}
 			s.after(100*millisecond, read)
 		}
@@ -76,7 +76,7 @@ func TestProtocol11CancelOvertakesItsLock(t *testing.T) {
 			}
 			return f
 		}
-		h := a.enter(&machine.Acquire{Space: machine.SpaceLock, Name: "l0"})
+		h := a.enter(&command.Acquire{Space: command.SpaceLock, Name: "l0"})
 		a.cancel(h)
 		s.wait("the cancel", func() bool { return a.session.holds["l0"] == nil })
 		s.pass(2 * second)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // mourn lets a holder die and the leader change in series, and returns how long the
@@ -138,13 +138,13 @@ func TestProtocol20OfficeIsBasedAnew(t *testing.T) {
 func TestProtocol22DelayOfALockEndsByItself(t *testing.T) {
 	play(t, 2, func(s *script) {
 		a, b := s.clients[0], s.clients[1]
-		h := s.request(a, &machine.Acquire{Space: machine.SpaceLock, Name: "l0", LockDelay: 700 * millisecond})
+		h := s.request(a, &command.Acquire{Space: command.SpaceLock, Name: "l0", LockDelay: 700 * millisecond})
 		s.wait("the grant", func() bool { return h.token != 0 })
 		next := s.line(b, "l0")
 		s.faults.stopClient(a, false, 1000*second)
 		old := a.session.id
 		s.waitFor(s.mourning(0), "the end of the session", func() bool {
-			return s.check.machine.Query(&machine.Query{Kind: machine.QuerySession, Session: old}).Code == machine.NoSession
+			return s.check.machine.Query(&command.Query{Kind: command.QuerySession, Session: old}).Code == command.NoSession
 		})
 		expired := s.now
 		s.waitFor(700*millisecond+second, "the grant after the delay", func() bool { return next.token != 0 })

@@ -3,12 +3,12 @@ package sim
 import (
 	"fmt"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // estate is what a process has to know to take a session over from another one.
 type estate struct {
-	id     machine.SessionID
+	id     command.SessionID
 	boot   uint64 // of the process that has it
 	secret []byte
 }
@@ -17,22 +17,22 @@ func (s *session) estate() estate { return estate{s.id, s.boot, s.secret} }
 
 // close gives the session back as its owner: the belief ends first.
 func (c *client) close() {
-	c.farewell(machine.OpCloseSession, &machine.CloseSession{}, func() {})
+	c.farewell(command.OpCloseSession, &command.CloseSession{}, func() {})
 }
 
 // suspend ends the belief and leaves the session to the client's next process.
 func (c *client) suspend(then func()) {
 	c.w.stats.Suspended++
-	c.farewell(machine.OpSuspend, &machine.Suspend{}, then)
+	c.farewell(command.OpSuspend, &command.Suspend{}, then)
 }
 
 // farewell is the last command of a process to its session. It goes on with the next
 // thing when that is answered, or when it has waited long enough.
-func (c *client) farewell(op machine.Op, body machine.Message, then func()) {
+func (c *client) farewell(op command.Op, body command.Message, then func()) {
 	s := &c.session
 	seq := c.sequence()
-	k := &call{cmd: encode(machine.Cmd{Session: s.id, Seq: seq, Floor: s.open[0], Op: op}, body), patience: s.ttl / 2}
-	k.done, k.failed = func(machine.Result) { then() }, then
+	k := &call{cmd: encode(command.Cmd{Session: s.id, Seq: seq, Floor: s.open[0], Op: op}, body), patience: s.ttl / 2}
+	k.done, k.failed = func(command.Result) { then() }, then
 	c.lose()
 	c.send(k)
 }
@@ -43,15 +43,15 @@ func (c *client) farewell(op machine.Op, body machine.Message, then func()) {
 func (c *client) takeOver(e estate, then func()) {
 	c.opening = true
 	boot := e.boot + 1
-	m := &machine.Resume{
-		Session: e.id, Proof: machine.Proof(e.secret, boot), Seal: machine.Seal(machine.Proof(e.secret, boot+1)),
+	m := &command.Resume{
+		Session: e.id, Proof: command.Proof(e.secret, boot), Seal: command.Seal(command.Proof(e.secret, boot+1)),
 		Node: fmt.Sprint("c", c.at), Boot: 1, Nonce: c.w.rnd.Uint64(),
 	}
-	k := &call{cmd: encode(machine.Cmd{Op: machine.OpResume}, m)}
-	k.done = func(r machine.Result) {
+	k := &call{cmd: encode(command.Cmd{Op: command.OpResume}, m)}
+	k.done = func(r command.Result) {
 		c.opening = false
 		left := c.w.faults.ttl - c.w.faults.ttl/10
-		if r.Code != machine.OK || c.now()-k.began >= left {
+		if r.Code != command.OK || c.now()-k.began >= left {
 			return // beat opens another one
 		}
 		c.w.stats.Taken++
@@ -73,7 +73,7 @@ func (c *client) takeOver(e estate, then func()) {
 }
 
 // alone ends the time in which the process before may still believe.
-func (c *client) alone(id machine.SessionID, then func()) {
+func (c *client) alone(id command.SessionID, then func()) {
 	if c.session.id == id && c.valid() {
 		c.session.second = false
 		then()
@@ -83,7 +83,7 @@ func (c *client) alone(id machine.SessionID, then func()) {
 // reclaim asks for all names that the process before may have held.
 func (c *client) reclaim() {
 	for _, name := range []string{"l0", "l1", "l2", electionName} {
-		c.enter(&machine.Acquire{Space: spaceOf(name), Name: name, Try: true})
+		c.enter(&command.Acquire{Space: spaceOf(name), Name: name, Try: true})
 	}
 }
 
@@ -111,8 +111,8 @@ func (c *client) end() {
 	if o.session.id == 0 {
 		return
 	}
-	c.do(machine.OpEndSession, &machine.EndSession{Session: o.session.id, Reason: "because"}, func(r machine.Result) {
-		if r.Code == machine.OK {
+	c.do(command.OpEndSession, &command.EndSession{Session: o.session.id, Reason: "because"}, func(r command.Result) {
+		if r.Code == command.OK {
 			c.w.stats.Marked++
 		}
 	})

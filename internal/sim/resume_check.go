@@ -3,13 +3,13 @@ package sim
 import (
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // resumed adds a session that has changed hands to those of the same entry.
-func (c *checker) resumed(all []machine.SessionInfo, r *machine.Result) []machine.SessionInfo {
-	var s machine.SessionInfo
-	if r.Code != machine.OK || machine.Decode(r.Body, &s) != nil || s.Boot <= c.boots[s.ID] {
+func (c *checker) resumed(all []command.SessionInfo, r *command.Result) []command.SessionInfo {
+	var s command.SessionInfo
+	if r.Code != command.OK || command.Decode(r.Body, &s) != nil || s.Boot <= c.boots[s.ID] {
 		return all // refused, or a copy
 	}
 	c.boots[s.ID], c.sole[s.ID] = s.Boot, c.machine.Clock()+r.N
@@ -19,7 +19,7 @@ func (c *checker) resumed(all []machine.SessionInfo, r *machine.Result) []machin
 // inherited follows the change of hands: each hold of the session has its next token, and
 // belongs to nobody until the new process asks for it (protocol 2). If it does not, the hold
 // ends a TTL after the process before must have stopped.
-func (c *checker) inherited(s *machine.SessionInfo) (grants []grant) {
+func (c *checker) inherited(s *command.SessionInfo) (grants []grant) {
 	now := c.machine.Clock()
 	for _, t := range c.locks.held {
 		if t.who.session != s.ID {
@@ -27,7 +27,7 @@ func (c *checker) inherited(s *machine.SessionInfo) (grants []grant) {
 		}
 		for _, name := range c.locks.names(t) {
 			if o := c.owner(t, name); o != nil {
-				grants = append(grants, grant{name, o.Token, command{session: s.ID}, o.Shared})
+				grants = append(grants, grant{name, o.Token, commandID{session: s.ID}, o.Shared})
 			} else {
 				c.locks.unseen[name]++ // a later command of this entry has freed it
 			}
@@ -49,19 +49,19 @@ func (l *holdings) names(t *tenure) []string {
 }
 
 // orphaned reports whether an Acquire is of a process whose session has another one now.
-func (c *checker) orphaned(who command) bool {
-	return who.seq < machine.Sequences(c.boots[who.session])
+func (c *checker) orphaned(who commandID) bool {
+	return who.seq < command.Sequences(c.boots[who.session])
 }
 
 // owner finds a hold among those of a name, whichever process it is of.
-func (c *checker) owner(t *tenure, name string) *machine.Owner {
-	var info machine.LockInfo
-	q := c.machine.Query(&machine.Query{Kind: machine.QueryLock, Space: t.space, Name: name})
-	if q.Code != machine.OK || machine.Decode(q.Body, &info) != nil {
+func (c *checker) owner(t *tenure, name string) *command.Owner {
+	var info command.LockInfo
+	q := c.machine.Query(&command.Query{Kind: command.QueryLock, Space: t.space, Name: name})
+	if q.Code != command.OK || command.Decode(q.Body, &info) != nil {
 		return nil
 	}
 	for i := range info.Holders {
-		if info.Holders[i].Hold == (machine.HoldRef{Session: t.who.session, Seq: t.who.seq}) {
+		if info.Holders[i].Hold == (command.HoldRef{Session: t.who.session, Seq: t.who.seq}) {
 			return &info.Holders[i]
 		}
 	}
@@ -73,13 +73,13 @@ func (c *checker) has(t *tenure) bool {
 	if c.orphaned(t.who) {
 		return c.owner(t, t.name) != nil
 	}
-	q := machine.Query{Kind: machine.QueryWait, Space: t.space, Name: t.name, Session: t.who.session, Seq: t.who.seq}
-	return c.machine.Query(&q).Code == machine.OK
+	q := command.Query{Kind: command.QueryWait, Space: t.space, Name: t.name, Session: t.who.session, Seq: t.who.seq}
+	return c.machine.Query(&q).Code == command.OK
 }
 
 // left finds the hold of the process before that an Acquire was answered with: it has gone
 // over to the new name.
-func (c *checker) left(who command, token machine.Token) *tenure {
+func (c *checker) left(who commandID, token command.Token) *tenure {
 	m := c.locks.asked[who]
 	i := slices.IndexFunc(c.locks.held, func(t *tenure) bool {
 		return t.who.session == who.session && t.space == m.Space && t.name == m.Name && t.token == token && c.orphaned(t.who) && !c.has(t)
@@ -91,7 +91,7 @@ func (c *checker) left(who command, token machine.Token) *tenure {
 }
 
 // reclaimed gives a hold to the process that has asked for it.
-func (c *checker) reclaimed(t *tenure, who command) {
+func (c *checker) reclaimed(t *tenure, who commandID) {
 	m := c.locks.asked[who]
 	t.who, t.end, t.free = who, never, never
 	if t.wanted != never { // but not while the process before may believe

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -129,10 +129,10 @@ func (s *script) hold(c *client, name string) *hold {
 
 // line makes a client ask for a lock.
 func (s *script) line(c *client, name string) *hold {
-	return s.request(c, &machine.Acquire{Space: machine.SpaceLock, Name: name})
+	return s.request(c, &command.Acquire{Space: command.SpaceLock, Name: name})
 }
 
-func (s *script) request(c *client, m *machine.Acquire) *hold {
+func (s *script) request(c *client, m *command.Acquire) *hold {
 	h := c.enter(m)
 	s.waitFor(5*second, "a place in line", func() bool { return s.committed(c, h) || s.net.rule != nil })
 	return h
@@ -140,7 +140,7 @@ func (s *script) request(c *client, m *machine.Acquire) *hold {
 
 // committed reports whether the Acquire of a hold was applied.
 func (s *script) committed(c *client, h *hold) bool {
-	_, ok := s.check.answers[command{c.session.id, h.seq}]
+	_, ok := s.check.answers[commandID{c.session.id, h.seq}]
 	return ok
 }
 
@@ -152,9 +152,9 @@ func (s *script) renewal(c *client) {
 
 // put writes a key, whatever it was, and tells when that is answered.
 func (c *client) put(key, value string, done func()) *call {
-	m := &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: key, Value: []byte(value)}}}
-	return c.do(machine.OpTxn, m, func(r machine.Result) {
-		if r.Code != machine.OK {
+	m := &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: key, Value: []byte(value)}}}
+	return c.do(command.OpTxn, m, func(r command.Result) {
+		if r.Code != command.OK {
 			c.w.fail("a write of %q is refused: %+v", key, r)
 		}
 		done()
@@ -164,8 +164,8 @@ func (c *client) put(key, value string, done func()) *call {
 // values lists what a key has ever been.
 func (s *script) values(key string) (all []string) {
 	for _, e := range s.check.history {
-		var c machine.Change
-		if e.Kind == machine.EventPut && e.Name == key && machine.Decode(e.Body, &c) == nil {
+		var c command.Change
+		if e.Kind == command.EventPut && e.Name == key && command.Decode(e.Body, &c) == nil {
 			all = append(all, string(c.Entry.Value))
 		}
 	}
@@ -174,14 +174,14 @@ func (s *script) values(key string) (all []string) {
 
 // count is the counter, as the log has it.
 func (s *script) count() uint64 {
-	return s.check.machine.Query(&machine.Query{Kind: machine.QueryCounter, Name: "n"}).N
+	return s.check.machine.Query(&command.Query{Kind: command.QueryCounter, Name: "n"}).N
 }
 
 // holder says who has a lock, as the log has it.
-func (s *script) holder(name string) machine.SessionID {
-	var info machine.LockInfo
-	r := s.check.machine.Query(&machine.Query{Kind: machine.QueryLock, Space: machine.SpaceLock, Name: name})
-	if r.Code != machine.OK || machine.Decode(r.Body, &info) != nil || len(info.Holders) == 0 {
+func (s *script) holder(name string) command.SessionID {
+	var info command.LockInfo
+	r := s.check.machine.Query(&command.Query{Kind: command.QueryLock, Space: command.SpaceLock, Name: name})
+	if r.Code != command.OK || command.Decode(r.Body, &info) != nil || len(info.Holders) == 0 {
 		return 0
 	}
 	return info.Holders[0].Hold.Session

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/voters"
@@ -200,8 +200,8 @@ func (n *network) rumour(a, b int) bool {
 // autopilot in package consensus.
 func (n *node) carryStep(step voters.Step, last uint64) {
 	stats := &n.w.stats.Seats
-	record := machine.SeatRecord{Change: n.w.rnd.Uint64() | 1, After: last}
-	var steps []machine.SeatStep
+	record := command.SeatRecord{Change: n.w.rnd.Uint64() | 1, After: last}
+	var steps []command.SeatStep
 	switch step.Kind {
 	case voters.Wait:
 		return
@@ -212,12 +212,12 @@ func (n *node) carryStep(step voters.Step, last uint64) {
 		return
 	case voters.Add:
 		stats.Added++
-		record.Seats = []machine.Seat{{ID: step.Node.ID, Name: step.Node.Name, Zone: step.Node.Zone, Durable: step.Node.Durable}}
-		steps = []machine.SeatStep{{Op: machine.SeatLearner, ID: step.Node.ID}}
+		record.Seats = []command.Seat{{ID: step.Node.ID, Name: step.Node.Name, Zone: step.Node.Zone, Durable: step.Node.Durable}}
+		steps = []command.SeatStep{{Op: command.SeatLearner, ID: step.Node.ID}}
 	case voters.Promote, voters.Swap:
 		stats.Promoted++
 		for _, id := range step.In {
-			steps = append(steps, machine.SeatStep{Op: machine.SeatVoter, ID: id})
+			steps = append(steps, command.SeatStep{Op: command.SeatVoter, ID: id})
 		}
 		if step.Kind == voters.Swap {
 			stats.Swapped++
@@ -225,13 +225,13 @@ func (n *node) carryStep(step voters.Step, last uint64) {
 		}
 	case voters.Remove:
 		stats.Removed++
-		steps = []machine.SeatStep{{Op: machine.SeatRemove, ID: step.Out}}
+		steps = []command.SeatStep{{Op: command.SeatRemove, ID: step.Out}}
 	}
 	n.propose(steps, record)
 }
 
 // propose gives a change to raft. In a violent run trouble comes before its end.
-func (n *node) propose(steps []machine.SeatStep, record machine.SeatRecord) (taken bool) {
+func (n *node) propose(steps []command.SeatStep, record command.SeatRecord) (taken bool) {
 	if n.rep.Change(n.now(), replica.NewChange(steps, record)) != nil {
 		return false
 	}

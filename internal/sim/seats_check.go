@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/voters"
 )
 
@@ -18,12 +18,12 @@ type era struct {
 
 // proposal is a change that was in some leader's log, and may come up again.
 type proposal struct {
-	steps []machine.SeatStep
+	steps []command.SeatStep
 	after uint64
 }
 
 // recordOf reads the record of a change of the group that names itself.
-func recordOf(e *raftpb.Entry) (r machine.SeatRecord, ok bool) {
+func recordOf(e *raftpb.Entry) (r command.SeatRecord, ok bool) {
 	if e.GetType() != raftpb.EntryConfChangeV2 {
 		return r, false
 	}
@@ -31,7 +31,7 @@ func recordOf(e *raftpb.Entry) (r machine.SeatRecord, ok bool) {
 	if proto.Unmarshal(e.GetData(), cc) != nil || len(cc.GetChanges()) == 0 {
 		return r, false
 	}
-	return r, machine.Decode(cc.GetContext(), &r) == nil
+	return r, command.Decode(cc.GetContext(), &r) == nil
 }
 
 // reconfigured lets the reference carry out a change, and judges it.
@@ -60,7 +60,7 @@ func (c *checker) reconfigured(e *raftpb.Entry) error {
 }
 
 // proposed notes a change that is in a leader's log. The one before it is over (V1).
-func (c *checker) proposed(n *node, steps []machine.SeatStep, r machine.SeatRecord) {
+func (c *checker) proposed(n *node, steps []command.SeatStep, r command.SeatRecord) {
 	if n.unfinished && n.during == n.office() {
 		c.w.fail("V1: node %x has proposed change %x and not applied %x", n.id, r.Change, n.change)
 	}
@@ -193,7 +193,7 @@ func (s *seating) unnoticed(ids []uint64, n *node) bool {
 			continue
 		}
 		for _, out := range ids {
-			swap := []machine.SeatStep{{Op: machine.SeatVoter, ID: in.ID}, {Op: machine.SeatLearner, ID: out}}
+			swap := []command.SeatStep{{Op: command.SeatVoter, ID: in.ID}, {Op: command.SeatLearner, ID: out}}
 			if !s.stands(after(ids, swap), n.id) {
 				return false
 			}
@@ -203,11 +203,11 @@ func (s *seating) unnoticed(ids []uint64, n *node) bool {
 }
 
 // after returns the voters that steps lead to.
-func after(ids []uint64, steps []machine.SeatStep) []uint64 {
+func after(ids []uint64, steps []command.SeatStep) []uint64 {
 	ids = slices.Clone(ids)
 	for _, one := range steps {
 		ids = slices.DeleteFunc(ids, func(id uint64) bool { return id == one.ID })
-		if one.Op == machine.SeatVoter {
+		if one.Op == command.SeatVoter {
 			ids = append(ids, one.ID)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -18,13 +18,13 @@ type request struct {
 	client *client
 	call   uint64
 	cmd    []byte
-	query  *machine.Query
+	query  *command.Query
 }
 
 // line is where the replica has the command wait.
 func (r *request) line() replica.Line {
-	var c machine.Cmd
-	_ = machine.Decode(r.cmd, &c) // our own
+	var c command.Cmd
+	_ = command.Decode(r.cmd, &c) // our own
 	return flow.LineOf(c.Op, len(r.cmd))
 }
 
@@ -41,7 +41,7 @@ const (
 type reply struct {
 	call    uint64
 	verdict verdict
-	result  machine.Result
+	result  command.Result
 	lead    uint64
 	office  office // of the leader that answered; zero from others
 }
@@ -73,7 +73,7 @@ func (n *node) hear(r request) {
 	}
 	switch {
 	case n.quiet:
-		n.reply(r, notTaken, machine.Result{})
+		n.reply(r, notTaken, command.Result{})
 	case r.query != nil && n.w.cfg.mutant.is(readLocally):
 		n.reply(r, answered, n.machine.Query(r.query))
 	case r.query != nil:
@@ -82,11 +82,11 @@ func (n *node) hear(r request) {
 	case n.rep.Enqueue(r.line(), n.w.cfg.mutant.rewrite(r.cmd)):
 		n.queued[r.line()] = append(n.queued[r.line()], r)
 	default:
-		n.reply(r, notTaken, machine.Result{})
+		n.reply(r, notTaken, command.Result{})
 	}
 }
 
-func (n *node) reply(r request, v verdict, result machine.Result) {
+func (n *node) reply(r request, v verdict, result command.Result) {
 	n.w.note("reply", n.at, r.call, uint64(v)<<32|uint64(result.Code))
 	one := reply{call: r.call, verdict: v, result: result, lead: n.lead, office: n.office()}
 	n.w.net.send(n.at, r.client.at, ofAnswer, func() { r.client.hear(one) })
@@ -98,11 +98,11 @@ func (n *node) abandon() {
 	for _, number := range slices.Sorted(maps.Keys(n.waiting)) {
 		for _, r := range n.waiting[number] {
 			n.w.stats.Unknown++
-			n.reply(r, uncertain, machine.Result{})
+			n.reply(r, uncertain, command.Result{})
 		}
 	}
 	for _, r := range slices.Concat(n.queued[:]...) {
-		n.reply(r, notTaken, machine.Result{})
+		n.reply(r, notTaken, command.Result{})
 	}
 	n.queued = [replica.Lines][]request{}
 	clear(n.waiting)
@@ -111,7 +111,7 @@ func (n *node) abandon() {
 
 // tell answers those who wait for an entry, and tells owners of sessions what
 // happened to them.
-func (n *node) tell(out *machine.Outcome) {
+func (n *node) tell(out *command.Outcome) {
 	if out.Stamp.Proposer == n.id<<32|n.boot {
 		for i, r := range n.waiting[out.Stamp.Number] {
 			if n.w.cfg.mutant.is(shiftAnswers) {
@@ -130,7 +130,7 @@ func (n *node) tell(out *machine.Outcome) {
 }
 
 // owner finds the client of a session: the last process that has it.
-func (w *world) owner(id machine.SessionID) (last *client) {
+func (w *world) owner(id command.SessionID) (last *client) {
 	for _, c := range w.clients {
 		if id != 0 && c.session.id == id && (last == nil || c.session.boot > last.session.boot) {
 			last = c
@@ -192,7 +192,7 @@ func (q *reads) begin(n *node) {
 // whose disk hangs (protocol 8).
 func (q *reads) sendAway(n *node) {
 	for _, r := range append(q.batch, q.next...) {
-		n.reply(r, notTaken, machine.Result{})
+		n.reply(r, notTaken, command.Result{})
 	}
 	q.batch, q.next, q.running = nil, nil, false
 }

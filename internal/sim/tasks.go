@@ -3,19 +3,19 @@ package sim
 import (
 	"slices"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const queueName = "q"
 
 // job is a task that the client works on.
 type job struct {
-	id    machine.TaskID
-	claim machine.Token
+	id    command.TaskID
+	claim command.Token
 }
 
 // works reports under which claim the client takes a task for its own.
-func (c *client) works(id machine.TaskID) machine.Token {
+func (c *client) works(id command.TaskID) command.Token {
 	if j := c.session.jobs[id]; j != nil && c.valid() {
 		return j.claim
 	}
@@ -26,7 +26,7 @@ func (c *client) works(id machine.TaskID) machine.Token {
 // place all the while (T2).
 func (c *client) submit() {
 	c.pending++
-	tasks := make([]machine.TaskSpec, 1+c.w.rnd.IntN(3))
+	tasks := make([]command.TaskSpec, 1+c.w.rnd.IntN(3))
 	for i := range tasks {
 		tasks[i].Payload = []byte{byte(i)}
 		if c.w.chance(4) {
@@ -36,7 +36,7 @@ func (c *client) submit() {
 			tasks[i].OrderKey = "o"
 		}
 	}
-	c.do(machine.OpSubmit, &machine.Submit{Queue: queueName, Tasks: tasks}, func(r machine.Result) {
+	c.do(command.OpSubmit, &command.Submit{Queue: queueName, Tasks: tasks}, func(r command.Result) {
 		c.pending--
 		c.w.stats.Submitted++
 	})
@@ -48,15 +48,15 @@ func (c *client) want() {
 		return
 	}
 	c.session.wanted = true
-	c.do(machine.OpWant, &machine.Want{Queue: queueName, N: 1 + c.w.rnd.Uint64N(3)}, func(machine.Result) {})
+	c.do(command.OpWant, &command.Want{Queue: queueName, N: 1 + c.w.rnd.Uint64N(3)}, func(command.Result) {})
 }
 
 // askClaims finds the assignments whose notices were lost.
 func (c *client) askClaims() {
 	s := c.session.id
-	c.ask(&machine.Query{Kind: machine.QueryClaims, Session: s, Name: queueName}, func(r machine.Result) {
-		var a machine.Assignment
-		if r.Code != machine.OK || machine.Decode(r.Body, &a) != nil || c.session.id != s {
+	c.ask(&command.Query{Kind: command.QueryClaims, Session: s, Name: queueName}, func(r command.Result) {
+		var a command.Assignment
+		if r.Code != command.OK || command.Decode(r.Body, &a) != nil || c.session.id != s {
 			return
 		}
 		c.assigned(&a)
@@ -66,7 +66,7 @@ func (c *client) askClaims() {
 
 // assigned begins the tasks that are news, and counts them. One assignment may be told by a notice
 // and by the reply to a question: claims tell copies apart.
-func (c *client) assigned(a *machine.Assignment) (news uint64) {
+func (c *client) assigned(a *command.Assignment) (news uint64) {
 	if a.Total >= c.session.newest { // an older notice that came late says nothing about now
 		c.session.newest, c.session.wanted = a.Total, a.Want > 0
 	}
@@ -97,14 +97,14 @@ func (c *client) finish(j *job) {
 	if !c.w.cfg.mutant.is(believeUntilReleased) {
 		delete(c.session.jobs, j.id)
 	}
-	how := []machine.TaskEnd{machine.EndDone, machine.EndDone, machine.EndDone, machine.EndRetry, machine.EndRelease}[c.w.rnd.IntN(5)]
+	how := []command.TaskEnd{command.EndDone, command.EndDone, command.EndDone, command.EndRetry, command.EndRelease}[c.w.rnd.IntN(5)]
 	if c.w.calm {
-		how = machine.EndDone
+		how = command.EndDone
 	}
-	m := &machine.Finish{Queue: queueName, Ends: []machine.End{{ID: j.id, Claim: j.claim, How: how, Delay: c.w.upTo(200 * millisecond)}}}
-	c.do(machine.OpFinish, m, func(r machine.Result) {
-		var a machine.FinishAnswer
-		if r.Code != machine.OK || machine.Decode(r.Body, &a) != nil || slices.Contains(a.Refused, 0) {
+	m := &command.Finish{Queue: queueName, Ends: []command.End{{ID: j.id, Claim: j.claim, How: how, Delay: c.w.upTo(200 * millisecond)}}}
+	c.do(command.OpFinish, m, func(r command.Result) {
+		var a command.FinishAnswer
+		if r.Code != command.OK || command.Decode(r.Body, &a) != nil || slices.Contains(a.Refused, 0) {
 			c.w.fail("T1: client %d ends task %d under its claim %d and is refused: %+v", c.at, j.id, j.claim, r)
 		}
 		if c.session.jobs[j.id] == j {
@@ -118,7 +118,7 @@ func (c *client) haunt() {
 	if len(c.zombies) == 0 {
 		return
 	}
-	m := &machine.Finish{Queue: queueName, Ends: c.zombies[:1]}
+	m := &command.Finish{Queue: queueName, Ends: c.zombies[:1]}
 	c.zombies = c.zombies[1:]
-	c.do(machine.OpFinish, m, func(machine.Result) {})
+	c.do(command.OpFinish, m, func(command.Result) {})
 }

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/codec"
 )
 
 // openView is a view of a node's machine that stays open from one snapshot to the next.
 type openView struct {
-	view  *machine.View
+	view  *codec.View
 	index uint64
 	want  []byte
 }

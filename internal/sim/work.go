@@ -3,7 +3,7 @@ package sim
 import (
 	"fmt"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // act begins a piece of work now and then.
@@ -52,26 +52,26 @@ func (c *client) something() {
 }
 
 // notice takes an event of the session, now or when the client thaws.
-func (c *client) notice(e *machine.Event) {
+func (c *client) notice(e *command.Event) {
 	c.later(0, func() {
 		if e.Session != c.session.id {
 			return
 		}
 		switch e.Kind {
-		case machine.EventGranted:
+		case command.EventGranted:
 			if h := c.session.holds[e.Name]; h != nil && h.seq == e.Seq {
-				c.granted(h, machine.Result{Token: e.Token, Body: e.Body})
+				c.granted(h, command.Result{Token: e.Token, Body: e.Body})
 			}
-		case machine.EventRevoked, machine.EventTurnedAway:
+		case command.EventRevoked, command.EventTurnedAway:
 			c.wanted(e)
-		case machine.EventAssigned:
-			var a machine.Assignment
-			if err := machine.Decode(e.Body, &a); err != nil {
+		case command.EventAssigned:
+			var a command.Assignment
+			if err := command.Decode(e.Body, &a); err != nil {
 				c.w.fail("client %d: an assignment: %w", c.at, err)
 				return
 			}
 			c.session.assigned += c.assigned(&a)
-		case machine.EventClosed:
+		case command.EventClosed:
 			c.lose()
 		}
 	})

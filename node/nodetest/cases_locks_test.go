@@ -18,7 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -48,11 +48,11 @@ func free(t *testing.T, m *lock.Mutex, d time.Duration, msg string, args ...any)
 // erase ends a session on the cluster as an operator would, not as its owner.
 func erase(t *testing.T, n *node.Node, id session.ID) {
 	t.Helper()
-	res, err := n.Consensus().Do(t.Context(), machine.Cmd{
-		Session: machine.SessionID(id), Seq: 1 << 40, Op: machine.OpCloseSession, Body: machine.Encode(&machine.CloseSession{}),
+	res, err := n.Consensus().Do(t.Context(), command.Cmd{
+		Session: command.SessionID(id), Seq: 1 << 40, Op: command.OpCloseSession, Body: command.Encode(&command.CloseSession{}),
 	})
 	require.NoError(t, err)
-	require.Equal(t, machine.OK, res.Code)
+	require.Equal(t, command.OK, res.Code)
 }
 
 func TestLK01_AWaiterWhoseSessionDiedIsNotGranted(t *testing.T) {
@@ -187,15 +187,15 @@ func TestLK06_ARenewalOnItsWayDoesNotOutliveTheRelease(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		res, err := c.Node(0).Consensus().Query(t.Context(), &machine.Query{Kind: machine.QueryLocks, Space: machine.SpaceLock})
+		res, err := c.Node(0).Consensus().Query(t.Context(), &command.Query{Kind: command.QueryLocks, Space: command.SpaceLock})
 		require.NoError(t, err)
-		var list machine.LockList
-		require.NoError(t, machine.Decode(res.Body, &list))
+		var list command.LockList
+		require.NoError(t, command.Decode(res.Body, &list))
 		require.Empty(t, list.Locks, "no entries")
 		for id := range sessions.Range {
-			res, err := c.Node(0).Consensus().Query(t.Context(), &machine.Query{Kind: machine.QuerySession, Session: id.(machine.SessionID)})
+			res, err := c.Node(0).Consensus().Query(t.Context(), &command.Query{Kind: command.QuerySession, Session: id.(command.SessionID)})
 			require.NoError(t, err)
-			require.Equal(t, machine.NoSession, res.Code, "nothing is renewed")
+			require.Equal(t, command.NoSession, res.Code, "nothing is renewed")
 		}
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
@@ -51,10 +51,10 @@ func (k *call) follows(w *call) bool {
 	case len(k.holds()) > 0:
 		return slices.Contains(w.holds(), k.holds()[0])
 	}
-	return w.session == k.session || slices.ContainsFunc(w.holds(), func(h machine.HoldRef) bool { return h.Session == k.session })
+	return w.session == k.session || slices.ContainsFunc(w.holds(), func(h command.HoldRef) bool { return h.Session == k.session })
 }
 
-func (k *call) holds() []machine.HoldRef {
+func (k *call) holds() []command.HoldRef {
 	if !k.decoded {
 		k.decoded, k.named = true, flow.Holds(k.body)
 	}

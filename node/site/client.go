@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/issued"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -41,7 +41,7 @@ type client struct {
 	calls    map[uint64]*call
 	bytes    int    // of calls
 	last     uint64 // id of the newest call or watch
-	routes   map[machine.SessionID]func(machine.Event)
+	routes   map[command.SessionID]func(command.Event)
 	link     *link         // nil while there is none
 	relinked chan struct{} // closed when there is a new link
 	why      error         // there is no link
@@ -51,27 +51,27 @@ type client struct {
 // call is a command or read on its way.
 type call struct {
 	frame
-	op      machine.Op
+	op      command.Op
 	asked   consensus.Staleness
 	issued  time.Time // from when its task delays count; zero if it can have none
 	done    chan struct{}
-	session machine.SessionID
+	session command.SessionID
 	began   time.Time // of a renewal
 
 	// Guarded by client.mu until done is closed.
 	written bool // to the current link
 	unsure  bool // an earlier attempt may have been applied
-	result  machine.Result
+	result  command.Result
 	err     error
 	ended   bool
 	parcel  flow.Parcel // its room in the link's backlog
 	decoded bool        // named is set
-	named   []machine.HoldRef
+	named   []command.HoldRef
 }
 
 func newClient(site string, dir *directory) *client {
 	c := &client{
-		site: site, dir: dir, calls: map[uint64]*call{}, routes: map[machine.SessionID]func(machine.Event){},
+		site: site, dir: dir, calls: map[uint64]*call{}, routes: map[command.SessionID]func(command.Event){},
 		relinked: make(chan struct{}), why: errors.New("the connection is being made"),
 	}
 	c.ctx, c.stop = context.WithCancelCause(dir.ctx)
@@ -84,31 +84,31 @@ func (c *client) Hooks() *hooks.Set { return c.hooks }
 
 func (c *client) Genesis() uint64 { return c.genesis.Load() }
 
-func (c *client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+func (c *client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	k := &call{frame: frame{kind: frameDo, body: cmd.Encode()}, op: cmd.Op, session: cmd.Session}
 	if len(k.body) > maxCommand {
-		return machine.Result{}, invalid("a command has %d bytes, and the limit is %d", len(k.body), maxCommand)
+		return command.Result{}, invalid("a command has %d bytes, and the limit is %d", len(k.body), maxCommand)
 	}
 	if cmd.Op.Timed() {
 		k.issued = issued.At(ctx)
 	}
-	if cmd.Op == machine.OpKeepAlive && !flow.IsBarrier(&cmd) {
+	if cmd.Op == command.OpKeepAlive && !flow.IsBarrier(&cmd) {
 		k.began = time.Now()
 		return c.renewer().observe(ctx, hooks.Op(cmd.Op), k)
 	}
 	return c.observe(ctx, hooks.Op(cmd.Op), k)
 }
 
-func (c *client) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
-	return c.observe(ctx, hooks.Read, &call{frame: frame{kind: frameQuery, body: machine.Encode(q)}})
+func (c *client) Query(ctx context.Context, q *command.Query) (command.Result, error) {
+	return c.observe(ctx, hooks.Read, &call{frame: frame{kind: frameQuery, body: command.Encode(q)}})
 }
 
-func (c *client) QueryStale(ctx context.Context, q *machine.Query, s consensus.Staleness) (machine.Result, error) {
-	f := frame{kind: frameQuery, args: [3]uint64{uint64(s.MaxAge), uint64(s.AtLeast)}, body: machine.Encode(q)}
+func (c *client) QueryStale(ctx context.Context, q *command.Query, s consensus.Staleness) (command.Result, error) {
+	f := frame{kind: frameQuery, args: [3]uint64{uint64(s.MaxAge), uint64(s.AtLeast)}, body: command.Encode(q)}
 	return c.observe(ctx, hooks.StaleRead, &call{frame: f, asked: s})
 }
 
-func (c *client) observe(ctx context.Context, op hooks.Op, k *call) (machine.Result, error) {
+func (c *client) observe(ctx context.Context, op hooks.Op, k *call) (command.Result, error) {
 	observed := c.hooks.Call(ctx, op)
 	res, err := c.send(ctx, k)
 	observed.End(err)
@@ -120,7 +120,7 @@ func (c *client) RequireVersion(ctx context.Context, need int) error {
 	if int(c.version.Load()) >= need {
 		return nil
 	}
-	res, err := c.Query(ctx, &machine.Query{Kind: machine.QueryVersion})
+	res, err := c.Query(ctx, &command.Query{Kind: command.QueryVersion})
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (c *client) unserved(ctx context.Context) error {
 }
 
 // Route delivers a session's events to fn, on the goroutine that reads the stream.
-func (c *client) Route(id machine.SessionID, fn func(machine.Event)) (stop func()) {
+func (c *client) Route(id command.SessionID, fn func(command.Event)) (stop func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.routes[id] = fn
@@ -161,9 +161,9 @@ func (c *client) Route(id machine.SessionID, fn func(machine.Event)) (stop func(
 
 // send returns when k is answered or given up. It never writes to the stream itself, which could
 // block beyond the end of ctx.
-func (c *client) send(ctx context.Context, k *call) (machine.Result, error) {
+func (c *client) send(ctx context.Context, k *call) (command.Result, error) {
 	if err := c.add(ctx, k); err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	select {
 	case <-k.done:
@@ -228,11 +228,11 @@ func (c *client) finish(k *call, err error) {
 }
 
 // settle finishes k with a result or a failure. c.mu is held.
-func (c *client) settle(k *call, res machine.Result, err error) {
+func (c *client) settle(k *call, res command.Result, err error) {
 	doubt := k.kind == frameDo && k.unsure
 	switch {
 	case errors.Is(err, consensus.ErrOutcomeLost) && k.kind == frameDo,
-		err == nil && doubt && res.Code == machine.NoSession && res.N == 0 && k.op != machine.OpCloseSession:
+		err == nil && doubt && res.Code == command.NoSession && res.N == 0 && k.op != command.OpCloseSession:
 		err = outcome.OutcomeLost(consensus.ErrSessionExpired)
 	case err != nil && doubt: // the refusal says nothing about the earlier attempt, so it stays out of the chain
 		err = c.unknown(k, fmt.Errorf("sending it again failed: %v", err))
@@ -244,9 +244,9 @@ func (c *client) settle(k *call, res machine.Result, err error) {
 
 // unknown is the error of a command that may have been applied. Its Retry sends the same bytes.
 func (c *client) unknown(k *call, cause error) *outcome.UnknownError {
-	return outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
+	return outcome.Unanswered(cause, func(ctx context.Context) (command.Result, error) {
 		res, err := c.send(ctx, &call{frame: frame{kind: frameDo, body: k.body}, op: k.op, session: k.session, issued: k.issued, unsure: true})
-		if err == nil && res.Code == machine.Stale {
+		if err == nil && res.Code == command.Stale {
 			err = outcome.OutcomeLost(errors.New("its answer was given up"))
 		}
 		return res, err
@@ -256,7 +256,7 @@ func (c *client) unknown(k *call, cause error) *outcome.UnknownError {
 // outgoing returns the frame to send now. A command with task delays says how long it has waited.
 func (k *call) outgoing() frame {
 	f := k.frame
-	var cmd machine.Cmd
+	var cmd command.Cmd
 	if !k.issued.IsZero() && time.Since(k.issued) >= 50*time.Millisecond && cmd.Decode(k.body) == nil {
 		cmd.Waited = uint64(time.Since(k.issued))
 		f.body = cmd.Encode()

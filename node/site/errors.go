@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -101,9 +101,9 @@ func errorOf(f frame, asked consensus.Staleness) error {
 	case code == failNotExported:
 		return &reasonError{text, []error{ErrNotExported, &consensus.DeniedError{Reason: text}}}
 	case code == failStale:
-		return &consensus.StaleError{Age: time.Duration(f.args[1]), Rev: machine.Rev(f.args[2]), MaxAge: asked.MaxAge, AtLeast: asked.AtLeast}
+		return &consensus.StaleError{Age: time.Duration(f.args[1]), Rev: command.Rev(f.args[2]), MaxAge: asked.MaxAge, AtLeast: asked.AtLeast}
 	case code == failCompacted:
-		return &consensus.CompactedError{Oldest: machine.Rev(f.args[1])}
+		return &consensus.CompactedError{Oldest: command.Rev(f.args[1])}
 	case code == 0 || code >= uint64(len(sentinels)):
 		return &reasonError{fmt.Sprintf("%s (failure code %d of a newer build)", text, code), []error{consensus.ErrInvalid}}
 	}

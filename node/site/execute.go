@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/issued"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/permit"
 )
 
@@ -42,8 +42,8 @@ type executor struct {
 	mu       sync.Mutex
 	running  map[uint64]*job
 	watches  int
-	sessions map[machine.SessionID]bool   // known to be the caller's
-	routes   map[machine.SessionID]func() // how to stop each; nil while its owner is being checked
+	sessions map[command.SessionID]bool   // known to be the caller's
+	routes   map[command.SessionID]func() // how to stop each; nil while its owner is being checked
 }
 
 // job is a call or watch under way.
@@ -69,7 +69,7 @@ func (g *gateway) serveSite(ctx context.Context, from string, c conn) {
 		defer g.stats.inbound.Add(-1)
 		x := &executor{
 			g: g, cluster: g.node.Consensus(), caller: site + "/" + h.node, out: newOutbox(), reads: make(chan struct{}, maxReads),
-			running: map[uint64]*job{}, sessions: map[machine.SessionID]bool{}, routes: map[machine.SessionID]func(){},
+			running: map[uint64]*job{}, sessions: map[command.SessionID]bool{}, routes: map[command.SessionID]func(){},
 		}
 		return x.run(ctx, c)
 	})
@@ -127,9 +127,9 @@ func (x *executor) handle(f frame) error {
 			signal(j.credited)
 		}
 	case frameRoute:
-		return x.route(machine.SessionID(f.id))
+		return x.route(command.SessionID(f.id))
 	case frameUnroute:
-		x.unroute(machine.SessionID(f.id))
+		x.unroute(command.SessionID(f.id))
 	default:
 		return invalid("a caller sent a frame of type %d", f.kind)
 	}
@@ -230,8 +230,8 @@ func (x *executor) fail(id uint64, err error) {
 	}
 }
 
-func (x *executor) answer(ctx context.Context, id uint64, res machine.Result) {
-	x.out.send(ctx, frame{kind: frameResult, id: id, body: machine.Encode(&res)})
+func (x *executor) answer(ctx context.Context, id uint64, res command.Result) {
+	x.out.send(ctx, frame{kind: frameResult, id: id, body: command.Encode(&res)})
 }
 
 func (x *executor) command(ctx context.Context, f frame, r *request) error {
@@ -243,16 +243,16 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 		return err
 	}
 	if ended {
-		x.answer(ctx, f.id, machine.Result{Code: machine.NoSession})
+		x.answer(ctx, f.id, command.Result{Code: command.NoSession})
 		return nil
 	}
 	cmd := r.cmd
 	if r.Opens {
 		// An Origin would end the sessions of others, and a Seal would let others take this one over.
-		var open machine.OpenSession
-		_ = machine.Decode(cmd.Body, &open) // parseRequest has decoded it before
+		var open command.OpenSession
+		_ = command.Decode(cmd.Body, &open) // parseRequest has decoded it before
 		open.Node, open.Origin, open.Seal = x.caller, 0, nil
-		cmd.Body = machine.Encode(&open)
+		cmd.Body = command.Encode(&open)
 	}
 	if cmd.Waited > 0 { // the client adds its own wait, and knows whether the cluster reads the field
 		ctx, cmd.Waited = issued.With(ctx, time.Now().Add(-time.Duration(min(cmd.Waited, 1<<62)))), 0
@@ -261,8 +261,8 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 	if err != nil {
 		return err
 	}
-	if r.Opens && res.Code == machine.OK {
-		x.remember(machine.SessionID(res.N))
+	if r.Opens && res.Code == command.OK {
+		x.remember(command.SessionID(res.N))
 	}
 	x.answer(ctx, f.id, *permit.Redact(&res, func(name string) bool { return under(x.g.cfg.Export.Write, name) }))
 	return nil
@@ -278,8 +278,8 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 	if _, err := x.checkSessions(ctx, r); err != nil {
 		return err
 	}
-	res, err := x.cluster.QueryStale(ctx, &r.query, consensus.Staleness{MaxAge: time.Duration(f.args[0]), AtLeast: machine.Rev(f.args[1])})
-	if err == nil && filter && res.Code == machine.OK {
+	res, err := x.cluster.QueryStale(ctx, &r.query, consensus.Staleness{MaxAge: time.Duration(f.args[0]), AtLeast: command.Rev(f.args[1])})
+	if err == nil && filter && res.Code == command.OK {
 		res.Body, err = x.g.cfg.Export.filterPage(res.Body)
 	}
 	if err == nil {
@@ -292,12 +292,12 @@ func (x *executor) query(ctx context.Context, f frame, r *request, filter bool) 
 // cluster keeps its place, as for any slow watcher.
 func (x *executor) watch(ctx context.Context, f frame, j *job, filter bool) error {
 	var sent uint64
-	for u, err := range x.cluster.Watch(ctx, machine.Topic(f.args[0]), string(f.body), machine.Rev(f.args[1])) {
+	for u, err := range x.cluster.Watch(ctx, command.Topic(f.args[0]), string(f.body), command.Rev(f.args[1])) {
 		if err != nil {
 			return err
 		}
 		if u.Synced {
-			u.Event = machine.Event{Rev: u.Rev}
+			u.Event = command.Event{Rev: u.Rev}
 		} else if filter && !x.g.cfg.Export.lists(u.Event.Name) {
 			continue
 		}
@@ -308,7 +308,7 @@ func (x *executor) watch(ctx context.Context, f frame, j *job, filter bool) erro
 				return nil
 			}
 		}
-		update := frame{kind: frameUpdate, id: f.id, body: machine.Encode(&u.Event)}
+		update := frame{kind: frameUpdate, id: f.id, body: command.Encode(&u.Event)}
 		if sent += update.cost(); !x.out.send(ctx, update) {
 			return nil
 		}

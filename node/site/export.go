@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/node/service"
@@ -58,15 +58,15 @@ func (e Export) normalized(bad func(field, format string, args ...any)) Export {
 
 // The operations that can be exported at all.
 var (
-	exportableOps = []machine.Op{
-		machine.OpOpenSession, machine.OpKeepAlive, machine.OpCloseSession,
-		machine.OpAcquire, machine.OpCancelWait, machine.OpRelease, machine.OpAnnounce, machine.OpDowngrade,
-		machine.OpTxn, machine.OpReserve, machine.OpDelete, machine.OpAdd, machine.OpSwapCounter, machine.OpIDBlock,
-		machine.OpSubmit, machine.OpCancelTask,
+	exportableOps = []command.Op{
+		command.OpOpenSession, command.OpKeepAlive, command.OpCloseSession,
+		command.OpAcquire, command.OpCancelWait, command.OpRelease, command.OpAnnounce, command.OpDowngrade,
+		command.OpTxn, command.OpReserve, command.OpDelete, command.OpAdd, command.OpSwapCounter, command.OpIDBlock,
+		command.OpSubmit, command.OpCancelTask,
 	}
-	exportableQueries = []machine.QueryKind{
-		machine.QueryLock, machine.QueryWait, machine.QuerySession, machine.QueryKey, machine.QueryScan, machine.QueryChildren,
-		machine.QueryHistory, machine.QueryCounter, machine.QueryTask, machine.QueryVersion,
+	exportableQueries = []command.QueryKind{
+		command.QueryLock, command.QueryWait, command.QuerySession, command.QueryKey, command.QueryScan, command.QueryChildren,
+		command.QueryHistory, command.QueryCounter, command.QueryTask, command.QueryVersion,
 	}
 )
 
@@ -77,7 +77,7 @@ func (e *Export) check(site string, r *permit.Request) (filter bool, err error) 
 		return false, fmt.Errorf("%w by site %s: %s", ErrNotExported, site, fmt.Sprintf(format, args...))
 	}
 	switch {
-	case r.Op == machine.OpQueue:
+	case r.Op == command.OpQueue:
 		return refuse("only its own nodes can set a queue's limits and retention: open the queue with a zero Config")
 	case r.Op != 0 && !slices.Contains(exportableOps, r.Op), r.Query != 0 && !slices.Contains(exportableQueries, r.Query):
 		return refuse("only its own nodes can make this kind of call")
@@ -90,7 +90,7 @@ func (e *Export) check(site string, r *permit.Request) (filter bool, err error) 
 		case a.Kind == permit.Key && a.Action != permit.Read && strings.HasPrefix(a.Name, service.Prefix+GatewayService+"/"):
 			return refuse("only its own gateways can register the service %s", GatewayService)
 		case allowed:
-		case r.Op == 0 && (r.Query == 0 || r.Query == machine.QueryScan) && a == wholeCatalogue:
+		case r.Op == 0 && (r.Query == 0 || r.Query == command.QueryScan) && a == wholeCatalogue:
 			filter = true
 		case field == "":
 			return refuse("only its own nodes can %s a %s", a.Action, a.Kind)
@@ -142,11 +142,11 @@ func (e *Export) lists(key string) bool {
 
 // filterPage removes the services that are not exported from a page of the whole catalogue.
 func (e *Export) filterPage(body []byte) ([]byte, error) {
-	var page machine.KeyList
-	if err := machine.Decode(body, &page); err != nil {
+	var page command.KeyList
+	if err := command.Decode(body, &page); err != nil {
 		return nil, err
 	}
-	hidden := func(entry machine.KeyEntry) bool { return !e.lists(entry.Key) }
+	hidden := func(entry command.KeyEntry) bool { return !e.lists(entry.Key) }
 	page.Entries, page.Gone = slices.DeleteFunc(page.Entries, hidden), slices.DeleteFunc(page.Gone, hidden)
 	if page.After != "" && !e.lists(page.After) { // it names a hidden service: skip to the next exported one
 		const end = service.Prefix + "\x7f"
@@ -158,5 +158,5 @@ func (e *Export) filterPage(body []byte) ([]byte, error) {
 		}
 		page.After, page.More = next, page.More && next != end
 	}
-	return machine.Encode(&page), nil
+	return command.Encode(&page), nil
 }

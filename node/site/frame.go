@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 )
@@ -20,8 +20,8 @@ import (
 const (
 	// From the caller.
 	frameHello   byte = 1 // protocolVersion, genesis of the caller's cluster; body "site/node"
-	frameDo      byte = 2 // flags; body machine.Cmd
-	frameQuery   byte = 3 // MaxAge, AtLeast; body machine.Query
+	frameDo      byte = 2 // flags; body command.Cmd
+	frameQuery   byte = 3 // MaxAge, AtLeast; body command.Query
 	frameWatch   byte = 4 // topic, revision; body is the name
 	frameCredit  byte = 5 // bytes of a watch that the caller has consumed
 	frameCancel  byte = 6 // ends a call or a watch
@@ -30,10 +30,10 @@ const (
 
 	// To the caller.
 	frameWelcome byte = 16 // genesis and cluster version of the site
-	frameResult  byte = 17 // body machine.Result
+	frameResult  byte = 17 // body command.Result
 	frameFailure byte = 18 // code and its arguments; body is the text; id 0 ends the stream
-	frameEvent   byte = 19 // body machine.Event of a session
-	frameUpdate  byte = 20 // body machine.Event of a watch; without a Kind it is a progress mark
+	frameEvent   byte = 19 // body command.Event of a session
+	frameUpdate  byte = 20 // body command.Event of a watch; without a Kind it is a progress mark
 )
 
 // ownQueuesOnly is a flag of a frameDo: its tasks may depend only on tasks of the queues that it
@@ -91,8 +91,8 @@ func parseFrame(kind byte, payload []byte) (frame, error) {
 // request is a decoded command, query or watch, with what it does.
 type request struct {
 	permit.Request
-	cmd   machine.Cmd
-	query machine.Query
+	cmd   command.Cmd
+	query command.Query
 }
 
 // parseRequest decodes a frameDo, frameQuery or frameWatch. The result aliases f.body.
@@ -101,10 +101,10 @@ func parseRequest(f frame, clusterVersion int) (*request, error) {
 	switch {
 	case f.kind == frameDo && r.cmd.Decode(f.body) == nil:
 		r.Request, err = permit.Decoded(&r.cmd, clusterVersion)
-	case f.kind == frameQuery && machine.Decode(f.body, &r.query) == nil:
+	case f.kind == frameQuery && command.Decode(f.body, &r.query) == nil:
 		r.Request, err = permit.Query(&r.query)
 	case f.kind == frameWatch && f.args[0] <= 255 && len(f.body) <= maxName:
-		r.Request, err = permit.Watch(machine.Topic(f.args[0]), string(f.body))
+		r.Request, err = permit.Watch(command.Topic(f.args[0]), string(f.body))
 	}
 	if err != nil {
 		return nil, invalid("the gateway refuses the request: %v", err)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // link is one stream of a client. client.mu guards the fields that change.
@@ -75,7 +75,7 @@ func (c *client) connect() {
 	routes := maps.Clone(c.routes)
 	c.mu.Unlock()
 	for id, fn := range routes {
-		fn(machine.Event{Kind: machine.EventClosed, Session: id})
+		fn(command.Event{Kind: command.EventClosed, Session: id})
 	}
 }
 
@@ -207,14 +207,14 @@ func (c *client) take(l *link, batch []byte) []byte {
 // receive acts on one frame of the gateway. An error ends the stream.
 func (c *client) receive(l *link, f frame) error {
 	f.body = bytes.Clone(f.body)
-	var res machine.Result
-	var event machine.Event
+	var res command.Result
+	var event command.Event
 	var err error
 	switch f.kind {
 	case frameResult:
-		err = machine.Decode(f.body, &res)
+		err = command.Decode(f.body, &res)
 	case frameEvent, frameUpdate:
-		err = machine.Decode(f.body, &event)
+		err = command.Decode(f.body, &event)
 	case frameFailure:
 		if f.id == 0 {
 			err = errorOf(f, consensus.Staleness{})

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 )
 
@@ -16,17 +16,17 @@ const maxSessions = 1 << 16
 
 // owns reports whether a session is open and the caller's. Another's is an error. A remote session
 // cannot be resumed, so its owner never changes.
-func (x *executor) owns(ctx context.Context, id machine.SessionID) (open bool, err error) {
+func (x *executor) owns(ctx context.Context, id command.SessionID) (open bool, err error) {
 	x.mu.Lock()
 	known := x.sessions[id]
 	x.mu.Unlock()
 	if known {
 		return true, nil
 	}
-	res, err := x.cluster.Query(ctx, &machine.Query{Kind: machine.QuerySessions, Session: id - 1, Limit: 1})
-	var list machine.SessionList
+	res, err := x.cluster.Query(ctx, &command.Query{Kind: command.QuerySessions, Session: id - 1, Limit: 1})
+	var list command.SessionList
 	if err == nil {
-		err = machine.Decode(res.Body, &list)
+		err = command.Decode(res.Body, &list)
 	}
 	switch {
 	case err != nil || len(list.Sessions) == 0 || list.Sessions[0].ID != id:
@@ -38,7 +38,7 @@ func (x *executor) owns(ctx context.Context, id machine.SessionID) (open bool, e
 	return true, nil
 }
 
-func (x *executor) remember(id machine.SessionID) {
+func (x *executor) remember(id command.SessionID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if len(x.sessions) >= maxSessions {
@@ -52,7 +52,7 @@ func (x *executor) remember(id machine.SessionID) {
 // Ids are sequential, so one that is not open could be another's by the time the request is applied.
 // No command may therefore run under such a session, which ended reports, and none may renew it.
 func (x *executor) checkSessions(ctx context.Context, r *request) (ended bool, err error) {
-	gone := map[machine.SessionID]bool{}
+	gone := map[command.SessionID]bool{}
 	for _, s := range r.Sessions {
 		open, err := x.owns(ctx, s.ID)
 		switch {
@@ -66,14 +66,14 @@ func (x *executor) checkSessions(ctx context.Context, r *request) (ended bool, e
 		}
 	}
 	if len(gone) > 0 {
-		var renewal machine.KeepAlive
-		_ = machine.Decode(r.cmd.Body, &renewal) // parseRequest has decoded it before
+		var renewal command.KeepAlive
+		_ = command.Decode(r.cmd.Body, &renewal) // parseRequest has decoded it before
 		for i, id := range renewal.Sessions {
 			if gone[id] {
 				renewal.Sessions[i] = 0 // which the cluster answers as ended
 			}
 		}
-		r.cmd.Body = machine.Encode(&renewal)
+		r.cmd.Body = command.Encode(&renewal)
 	}
 	return ended, nil
 }
@@ -92,9 +92,9 @@ func (x *executor) checkDependencies(ctx context.Context, r *request, flags uint
 	} else if slices.Contains(queues, All) {
 		return nil
 	}
-	in := func(id machine.TaskID, queue string) (bool, error) {
-		res, err := x.cluster.Query(ctx, &machine.Query{Kind: machine.QueryTask, Name: queue, N: uint64(id)})
-		return res.Code == machine.OK, err
+	in := func(id command.TaskID, queue string) (bool, error) {
+		res, err := x.cluster.Query(ctx, &command.Query{Kind: command.QueryTask, Name: queue, N: uint64(id)})
+		return res.Code == command.OK, err
 	}
 	slices.Sort(r.Tasks)
 	for _, id := range slices.Compact(r.Tasks) {
@@ -117,7 +117,7 @@ func (x *executor) checkDependencies(ctx context.Context, r *request, flags uint
 
 // route sends the events of one of the caller's sessions to it. The first is EventResync, because
 // those since its last stream are lost.
-func (x *executor) route(id machine.SessionID) error {
+func (x *executor) route(id command.SessionID) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, routed := x.routes[id]; routed {
@@ -127,8 +127,8 @@ func (x *executor) route(id machine.SessionID) error {
 		return fmt.Errorf("%w: %s has %d sessions at site %s, which is the limit", consensus.ErrOverloaded, x.caller, maxSessions, x.g.cfg.Site)
 	}
 	x.routes[id] = nil
-	tell := func(e machine.Event) {
-		if !x.out.push(frame{kind: frameEvent, body: machine.Encode(&e)}) {
+	tell := func(e command.Event) {
+		if !x.out.push(frame{kind: frameEvent, body: command.Encode(&e)}) {
 			x.end()
 		}
 	}
@@ -141,20 +141,20 @@ func (x *executor) route(id machine.SessionID) error {
 			return
 		}
 		if !open {
-			tell(machine.Event{Kind: machine.EventClosed, Session: id})
+			tell(command.Event{Kind: command.EventClosed, Session: id})
 			return
 		}
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		if stop, wanted := x.routes[id]; wanted && stop == nil {
 			x.routes[id] = x.cluster.Route(id, tell)
-			tell(machine.Event{Kind: consensus.EventResync, Session: id})
+			tell(command.Event{Kind: consensus.EventResync, Session: id})
 		}
 	})
 	return nil
 }
 
-func (x *executor) unroute(id machine.SessionID) {
+func (x *executor) unroute(id command.SessionID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if stop := x.routes[id]; stop != nil {

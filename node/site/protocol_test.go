@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/membership"
@@ -55,75 +55,75 @@ func connectAs(t *testing.T, g *gateway, site, node string) (*rawCaller, frame) 
 	return &rawCaller{T: t, conn: c}, first
 }
 
-func (c *rawCaller) ask(f frame) (machine.Result, error) {
+func (c *rawCaller) ask(f frame) (command.Result, error) {
 	c.id++
 	f.id = c.id
 	answer, err := exchange(c.conn, &f)
 	require.NoError(c, err)
 	if answer.kind == frameFailure {
-		return machine.Result{}, errorOf(answer, consensus.Staleness{})
+		return command.Result{}, errorOf(answer, consensus.Staleness{})
 	}
-	var res machine.Result
-	require.NoError(c, machine.Decode(answer.body, &res))
+	var res command.Result
+	require.NoError(c, command.Decode(answer.body, &res))
 	return res, nil
 }
 
-func (c *rawCaller) do(session machine.SessionID, op machine.Op, body machine.Message) (machine.Result, error) {
+func (c *rawCaller) do(session command.SessionID, op command.Op, body command.Message) (command.Result, error) {
 	c.seq++
-	return c.ask(frame{kind: frameDo, body: (&machine.Cmd{Session: session, Seq: c.seq, Op: op, Body: machine.Encode(body)}).Encode()})
+	return c.ask(frame{kind: frameDo, body: (&command.Cmd{Session: session, Seq: c.seq, Op: op, Body: command.Encode(body)}).Encode()})
 }
 
-func (c *rawCaller) open(m machine.OpenSession) machine.SessionID {
+func (c *rawCaller) open(m command.OpenSession) command.SessionID {
 	m.TTL = uint64(time.Minute)
-	res, err := c.do(0, machine.OpOpenSession, &m)
+	res, err := c.do(0, command.OpOpenSession, &m)
 	require.NoError(c, err)
-	require.Equal(c, machine.OK, res.Code)
-	return machine.SessionID(res.N)
+	require.Equal(c, command.OK, res.Code)
+	return command.SessionID(res.N)
 }
 
 func TestACallerCannotUseTheSessionOfAnotherParty(t *testing.T) {
 	onGateway(t, func(t *testing.T, g *gateway) {
-		res, err := g.node.Consensus().Do(t.Context(), machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: uint64(time.Minute), Node: "local", Boot: 1, Origin: 7})})
+		res, err := g.node.Consensus().Do(t.Context(), command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: uint64(time.Minute), Node: "local", Boot: 1, Origin: 7})})
 		require.NoError(t, err)
 		neighbour, _ := connectAs(t, g, "fra", "b")
 		namesake, _ := connectAs(t, g, "ams", "a")
-		victims := map[string]machine.SessionID{
-			"a local node": machine.SessionID(res.N), "fra/b": neighbour.open(machine.OpenSession{}), "ams/a": namesake.open(machine.OpenSession{}),
+		victims := map[string]command.SessionID{
+			"a local node": command.SessionID(res.N), "fra/b": neighbour.open(command.OpenSession{}), "ams/a": namesake.open(command.OpenSession{}),
 		}
 		c, _ := connectAs(t, g, "fra", "a")
-		own := c.open(machine.OpenSession{Node: "local", Boot: 2, Origin: 7}) // as if it were that node's next start
+		own := c.open(command.OpenSession{Node: "local", Boot: 2, Origin: 7}) // as if it were that node's next start
 		for who, id := range victims {
-			refused := func(_ machine.Result, err error) {
+			refused := func(_ command.Result, err error) {
 				t.Helper()
 				assert.ErrorIs(t, err, ErrNotExported, who)
 			}
-			hold := machine.HoldRef{Session: id, Seq: 1}
-			refused(c.do(id, machine.OpCloseSession, &machine.CloseSession{}))
-			refused(c.do(id, machine.OpRelease, &machine.Release{Space: machine.SpaceLock, Name: "m"}))
-			refused(c.do(0, machine.OpKeepAlive, &machine.KeepAlive{Sessions: []machine.SessionID{own, id}}))
-			refused(c.do(0, machine.OpResume, &machine.Resume{Session: id}))
-			refused(c.do(own, machine.OpEndSession, &machine.EndSession{Session: id, Reason: "x"}))
-			refused(c.do(own, machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "k", Session: id}}}))
-			refused(c.do(own, machine.OpTxn, &machine.Txn{Guards: []machine.Guard{{Space: machine.SpaceLock, Name: "m", Hold: hold}}}))
-			refused(c.ask(frame{kind: frameQuery, body: machine.Encode(&machine.Query{Kind: machine.QuerySession, Session: id})}))
+			hold := command.HoldRef{Session: id, Seq: 1}
+			refused(c.do(id, command.OpCloseSession, &command.CloseSession{}))
+			refused(c.do(id, command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "m"}))
+			refused(c.do(0, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{own, id}}))
+			refused(c.do(0, command.OpResume, &command.Resume{Session: id}))
+			refused(c.do(own, command.OpEndSession, &command.EndSession{Session: id, Reason: "x"}))
+			refused(c.do(own, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Session: id}}}))
+			refused(c.do(own, command.OpTxn, &command.Txn{Guards: []command.Guard{{Space: command.SpaceLock, Name: "m", Hold: hold}}}))
+			refused(c.ask(frame{kind: frameQuery, body: command.Encode(&command.Query{Kind: command.QuerySession, Session: id})}))
 
 			answer, err := exchange(c.conn, &frame{kind: frameRoute, id: uint64(id)})
 			require.NoError(t, err)
-			var e machine.Event
-			require.NoError(t, machine.Decode(answer.body, &e))
-			assert.Equal(t, machine.EventClosed, e.Kind, "it gets none of the events of %s", who)
-			res, err := g.node.Consensus().Query(t.Context(), &machine.Query{Kind: machine.QuerySessions, Session: id - 1, Limit: 1})
-			var list machine.SessionList
+			var e command.Event
+			require.NoError(t, command.Decode(answer.body, &e))
+			assert.Equal(t, command.EventClosed, e.Kind, "it gets none of the events of %s", who)
+			res, err := g.node.Consensus().Query(t.Context(), &command.Query{Kind: command.QuerySessions, Session: id - 1, Limit: 1})
+			var list command.SessionList
 			require.NoError(t, err)
-			require.NoError(t, machine.Decode(res.Body, &list))
+			require.NoError(t, command.Decode(res.Body, &list))
 			assert.Equal(t, id, list.Sessions[0].ID, "the session of %s is still open", who)
 		}
 
 		before, err := g.node.Status(t.Context())
 		require.NoError(t, err)
-		res, err = c.do(own+1, machine.OpCloseSession, &machine.CloseSession{})
+		res, err = c.do(own+1, command.OpCloseSession, &command.CloseSession{})
 		require.NoError(t, err)
-		require.Equal(t, machine.NoSession, res.Code)
+		require.Equal(t, command.NoSession, res.Code)
 		after, err := g.node.Status(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, before.Applied, after.Applied, "a command for a session that may yet be opened must not reach the log")
@@ -133,23 +133,23 @@ func TestACallerCannotUseTheSessionOfAnotherParty(t *testing.T) {
 // A new operation is refused until somebody adds it here and to exportableOps.
 func TestOnlyTheListedOperationsCanBeExported(t *testing.T) {
 	e := Export{Read: []string{All}, Write: []string{All}, Queues: []string{All}, Services: []string{All}}
-	var ops []machine.Op
-	var queries []machine.QueryKind
+	var ops []command.Op
+	var queries []command.QueryKind
 	for i := 1; i < 256; i++ {
-		if _, err := e.check("nyc", &permit.Request{Op: machine.Op(i), Releases: true}); err == nil {
-			ops = append(ops, machine.Op(i))
+		if _, err := e.check("nyc", &permit.Request{Op: command.Op(i), Releases: true}); err == nil {
+			ops = append(ops, command.Op(i))
 		}
-		if _, err := e.check("nyc", &permit.Request{Query: machine.QueryKind(i), Releases: true}); err == nil {
-			queries = append(queries, machine.QueryKind(i))
+		if _, err := e.check("nyc", &permit.Request{Query: command.QueryKind(i), Releases: true}); err == nil {
+			queries = append(queries, command.QueryKind(i))
 		}
 	}
-	require.Equal(t, []machine.Op{2, 3, 4, 10, 11, 12, 13, 14, 20, 30, 31, 32, 41, 44, 90, 91}, ops)
-	require.Equal(t, []machine.QueryKind{1, 2, 3, 10, 11, 12, 13, 20, 30, 41}, queries)
+	require.Equal(t, []command.Op{2, 3, 4, 10, 11, 12, 13, 14, 20, 30, 31, 32, 41, 44, 90, 91}, ops)
+	require.Equal(t, []command.QueryKind{1, 2, 3, 10, 11, 12, 13, 20, 30, 41}, queries)
 	for _, a := range []permit.Access{
 		{Action: permit.Write, Kind: permit.Semaphore}, {Action: permit.Write, Kind: permit.Fence}, {Action: permit.Manage, Kind: permit.Limiter},
 		{Action: permit.Work, Kind: permit.Queue}, {Action: permit.Admin, Kind: permit.Cluster},
 	} {
-		_, err := e.check("nyc", &permit.Request{Op: machine.OpAcquire, Accesses: []permit.Access{a}})
+		_, err := e.check("nyc", &permit.Request{Op: command.OpAcquire, Accesses: []permit.Access{a}})
 		require.ErrorIs(t, err, ErrNotExported, a)
 	}
 }
@@ -163,16 +163,16 @@ func TestMalformedFramesGetAnErrorAndHarmNothing(t *testing.T) {
 			c, _ := connectAs(t, g, site, "a")
 			for _, f := range []frame{
 				{kind: frameDo, body: []byte{0xff}},
-				{kind: frameDo, body: (&machine.Cmd{Op: machine.OpTxn, Body: []byte{200, 1}}).Encode()},
-				{kind: frameDo, body: (&machine.Cmd{Op: machine.OpExpire}).Encode()},
+				{kind: frameDo, body: (&command.Cmd{Op: command.OpTxn, Body: []byte{200, 1}}).Encode()},
+				{kind: frameDo, body: (&command.Cmd{Op: command.OpExpire}).Encode()},
 				{kind: frameQuery, body: []byte{99}},
-				{kind: frameWatch, args: [3]uint64{256 + uint64(machine.TopicKeys)}},
-				{kind: frameWatch, args: [3]uint64{uint64(machine.TopicKeys)}, body: make([]byte, maxName+1)},
+				{kind: frameWatch, args: [3]uint64{256 + uint64(command.TopicKeys)}},
+				{kind: frameWatch, args: [3]uint64{uint64(command.TopicKeys)}, body: make([]byte, maxName+1)},
 			} {
 				_, err := c.ask(f)
 				require.ErrorIs(t, err, consensus.ErrInvalid, "%+v", f.args)
 			}
-			c.open(machine.OpenSession{}) // the stream is still usable
+			c.open(command.OpenSession{}) // the stream is still usable
 
 			for name, bytes := range map[string][]byte{
 				"a short header":  wire.AppendFrame(nil, frameDo, []byte{1, 0x80}),
@@ -228,15 +228,15 @@ func TestAGatewayIsOverloadedBeyondItsLimits(t *testing.T) {
 		require.ErrorIs(t, err, consensus.ErrOverloaded)
 		require.ErrorContains(t, err, "serves 1024 streams")
 
-		session := last.open(machine.OpenSession{})
+		session := last.open(command.OpenSession{})
 		synctest.Wait()
 		g.pending.Add(maxPending)
-		_, err = last.do(session, machine.OpAdd, &machine.Add{Name: "n"})
+		_, err = last.do(session, command.OpAdd, &command.Add{Name: "n"})
 		require.ErrorIs(t, err, consensus.ErrOverloaded)
-		_, err = last.do(0, machine.OpKeepAlive, &machine.KeepAlive{Sessions: []machine.SessionID{session}})
+		_, err = last.do(0, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{session}})
 		require.NoError(t, err, "renewals pass")
 		g.watches.Add(maxAllWatches)
-		_, err = last.ask(frame{kind: frameWatch, args: [3]uint64{uint64(machine.TopicKeys)}})
+		_, err = last.ask(frame{kind: frameWatch, args: [3]uint64{uint64(command.TopicKeys)}})
 		require.ErrorIs(t, err, consensus.ErrOverloaded)
 	})
 }
@@ -278,15 +278,15 @@ func TestTheOrderOfSitesChangesOnlyForAFifth(t *testing.T) {
 func addFrames(f *testing.F) {
 	for _, seed := range []frame{
 		*hello{site: "nyc", node: "a", genesis: 1}.frame(),
-		{kind: frameDo, id: 1, body: (&machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{TTL: 1e9, Node: "a"}), Waited: math.MaxUint64}).Encode()},
-		{kind: frameDo, id: 1, body: (&machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&machine.KeepAlive{Sessions: []machine.SessionID{1, 99}})}).Encode()},
-		{kind: frameQuery, id: 1, args: [3]uint64{math.MaxUint64, 9}, body: machine.Encode(&machine.Query{Kind: machine.QueryScan, Name: wholeCatalogue.Name})},
+		{kind: frameDo, id: 1, body: (&command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{TTL: 1e9, Node: "a"}), Waited: math.MaxUint64}).Encode()},
+		{kind: frameDo, id: 1, body: (&command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{Sessions: []command.SessionID{1, 99}})}).Encode()},
+		{kind: frameQuery, id: 1, args: [3]uint64{math.MaxUint64, 9}, body: command.Encode(&command.Query{Kind: command.QueryScan, Name: wholeCatalogue.Name})},
 		{kind: frameWatch, id: 2, args: [3]uint64{1, 1}, body: []byte("k")},
 		{kind: frameCredit, id: 2, args: [3]uint64{math.MaxUint64}},
 		{kind: frameRoute, id: 1},
-		{kind: frameResult, id: 1, body: machine.Encode(&machine.Result{N: 1})},
+		{kind: frameResult, id: 1, body: command.Encode(&command.Result{N: 1})},
 		{kind: frameFailure, id: 1, args: [3]uint64{failDenied}, body: []byte(`permission denied: node "a" lacks read on key "k": no`)},
-		{kind: frameUpdate, id: 2, body: machine.Encode(&machine.Event{Kind: machine.EventPut, Name: "k", Rev: 2})},
+		{kind: frameUpdate, id: 2, body: command.Encode(&command.Event{Kind: command.EventPut, Name: "k", Rev: 2})},
 	} {
 		f.Add(seed.kind, seed.append(nil)[wire.FrameOverhead:])
 	}
@@ -329,7 +329,7 @@ func FuzzAGatewayServesOthersAfterAnyFrame(f *testing.F) {
 			go func() { _ = c.WriteFrames(wire.AppendFrame(nil, kind, payload)) }()
 			time.Sleep(10 * time.Millisecond)
 			other, _ := connectAs(t, g, "fra", "b")
-			other.open(machine.OpenSession{})
+			other.open(command.OpenSession{})
 		})
 	})
 }

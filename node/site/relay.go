@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -242,12 +242,12 @@ func (g *gateway) subject(ctx context.Context, site string) (transport.Identity,
 
 // redact removes the names that the caller of ctx may not read from a frame of a site.
 func (g *gateway) redact(ctx context.Context, site string, f frame) frame {
-	var res machine.Result
-	if g.host.Access == nil || f.kind != frameResult || machine.Decode(f.body, &res) != nil || res.Code != machine.Deadlock {
+	var res command.Result
+	if g.host.Access == nil || f.kind != frameResult || command.Decode(f.body, &res) != nil || res.Code != command.Deadlock {
 		return f
 	}
 	who, site := g.subject(ctx, site)
-	f.body = machine.Encode(permit.Redact(&res, func(name string) bool {
+	f.body = command.Encode(permit.Redact(&res, func(name string) bool {
 		return g.host.Access.Permits(who, site, permit.Access{Action: permit.Read, Kind: permit.Lock, Name: name})
 	}))
 	return f

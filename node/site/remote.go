@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/service"
@@ -71,7 +71,7 @@ func (r *Remote) Name() string { return r.client.site }
 // genesis returns the identity of the site's cluster. The first call waits until the site answers.
 func (r *Remote) genesis(ctx context.Context) (uint64, error) {
 	if r.client.Genesis() == 0 {
-		if _, err := r.client.Query(ctx, &machine.Query{Kind: machine.QueryVersion}); err != nil {
+		if _, err := r.client.Query(ctx, &command.Query{Kind: command.QueryVersion}); err != nil {
 			return 0, err
 		}
 	}

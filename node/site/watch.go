@@ -6,19 +6,19 @@ import (
 	"iter"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // watch is a watch on one link. client.mu guards the fields that change.
 type watch struct {
 	ready      chan struct{}
-	events     []machine.Event // not taken yet
+	events     []command.Event // not taken yet
 	cost       uint64          // of events
 	unconsumed uint64          // received and not credited
 	err        error           // why it has ended, after events
 }
 
-func (w *watch) add(e machine.Event, cost uint64) error {
+func (w *watch) add(e command.Event, cost uint64) error {
 	if w.unconsumed > watchWindow {
 		return errors.New("the gateway sent more of a watch than it was allowed to")
 	}
@@ -28,12 +28,12 @@ func (w *watch) add(e machine.Event, cost uint64) error {
 }
 
 // Watch resumes by revision on every new link, so it yields each event once.
-func (c *client) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[consensus.Update, error] {
+func (c *client) Watch(ctx context.Context, topic command.Topic, name string, from command.Rev) iter.Seq2[consensus.Update, error] {
 	return func(yield func(consensus.Update, error) bool) {
 		c.watches.Add(1)
 		defer c.watches.Add(-1)
 		seen, more := from, true
-		deliver := func(e machine.Event) bool {
+		deliver := func(e command.Event) bool {
 			u := consensus.Update{Event: e, Rev: e.Rev}
 			if e.Kind == 0 {
 				u = consensus.Update{Synced: true, Rev: e.Rev}
@@ -52,7 +52,7 @@ func (c *client) Watch(ctx context.Context, topic machine.Topic, name string, fr
 }
 
 // watchOnce waits for a link and watches on it. It returns nil if the link or the consumer is gone.
-func (c *client) watchOnce(ctx context.Context, request frame, deliver func(machine.Event) bool) error {
+func (c *client) watchOnce(ctx context.Context, request frame, deliver func(command.Event) bool) error {
 	c.start()
 	w := &watch{ready: make(chan struct{}, 1)}
 	c.mu.Lock()

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/election"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const maxAnnouncedBytes = 256
@@ -17,7 +17,7 @@ type electionRow struct {
 }
 
 func (d *dashboard) elections(ctx context.Context, r request) (any, error) {
-	page, stale, err := d.names(ctx, machine.SpaceElection, r.Get("prefix"), r.Get("after"))
+	page, stale, err := d.names(ctx, command.SpaceElection, r.Get("prefix"), r.Get("after"))
 	if err != nil {
 		return nil, fmt.Errorf("list elections: %w", err)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const maxValueBytes = 64 << 10
@@ -30,7 +30,7 @@ type keyRow struct {
 	Value   *value     `json:"value,omitempty"`
 }
 
-func keyRowOf(e *machine.KeyEntry) keyRow {
+func keyRowOf(e *command.KeyEntry) keyRow {
 	name := e.Key[strings.LastIndexByte(strings.TrimSuffix(e.Key, "/"), '/')+1:]
 	return keyRow{
 		ID: url.PathEscape(e.Key), Key: display.Text(e.Key), Name: display.Text(name), Dir: e.Rev == 0,
@@ -76,26 +76,26 @@ func (d *dashboard) keys(ctx context.Context, r request) (any, error) {
 }
 
 // children reads one page of a directory, and the key that equals the prefix if there is one.
-func (d *dashboard) children(ctx context.Context, prefix, after string) (page machine.KeyList, stale bool, err error) {
+func (d *dashboard) children(ctx context.Context, prefix, after string) (page command.KeyList, stale bool, err error) {
 	for {
 		// A scan that continues needs a recent revision, which the read of any key returns.
-		exact, _, err := d.ask(ctx, &machine.Query{Kind: machine.QueryKey, Name: prefix})
+		exact, _, err := d.ask(ctx, &command.Query{Kind: command.QueryKey, Name: prefix})
 		if err != nil {
 			return page, false, err
 		}
-		res, stale, err := d.ask(ctx, &machine.Query{Kind: machine.QueryChildren, Name: prefix, After: after, Rev: exact.Rev, Limit: pageSize})
+		res, stale, err := d.ask(ctx, &command.Query{Kind: command.QueryChildren, Name: prefix, After: after, Rev: exact.Rev, Limit: pageSize})
 		if err != nil {
 			return page, false, err
 		}
-		if res.Code == machine.Compacted && ctx.Err() == nil {
+		if res.Code == command.Compacted && ctx.Err() == nil {
 			continue
 		}
 		if err := decode(res, &page); err != nil {
 			return page, false, err
 		}
-		var e machine.KeyEntry
+		var e command.KeyEntry
 		if decode(exact, &e) == nil {
-			page.Entries = append([]machine.KeyEntry{e}, page.Entries...)
+			page.Entries = append([]command.KeyEntry{e}, page.Entries...)
 		}
 		return page, stale, nil
 	}
@@ -109,8 +109,8 @@ func (d *dashboard) key(ctx context.Context, r request) (any, error) {
 	if err := r.checkVisible(key); err != nil {
 		return nil, err
 	}
-	var e machine.KeyEntry
-	if _, err := d.query(ctx, &machine.Query{Kind: machine.QueryKey, Name: key}, &e); err != nil {
+	var e command.KeyEntry
+	if _, err := d.query(ctx, &command.Query{Kind: command.QueryKey, Name: key}, &e); err != nil {
 		return nil, fmt.Errorf("key %s: %w", display.Quote(key), err)
 	}
 	row := keyRowOf(&e)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
@@ -25,21 +25,21 @@ type locksView struct {
 	Contended []lock.Info `json:"contended"` // for the wait graph: the longest queues first
 }
 
-func (r request) space() machine.Space {
+func (r request) space() command.Space {
 	if r.Get("kind") == "semaphore" {
-		return machine.SpaceSemaphore
+		return command.SpaceSemaphore
 	}
-	return machine.SpaceLock
+	return command.SpaceLock
 }
 
 // names reads one page of locks, semaphores or elections.
-func (d *dashboard) names(ctx context.Context, space machine.Space, prefix, after string) (page machine.LockList, stale bool, err error) {
+func (d *dashboard) names(ctx context.Context, space command.Space, prefix, after string) (page command.LockList, stale bool, err error) {
 	if prefix != "" {
 		if err := session.CheckName("names that begin with", prefix); err != nil {
 			return page, false, err
 		}
 	}
-	stale, err = d.query(ctx, &machine.Query{Kind: machine.QueryLocks, Space: space, Name: prefix, After: after, Limit: pageSize}, &page)
+	stale, err = d.query(ctx, &command.Query{Kind: command.QueryLocks, Space: space, Name: prefix, After: after, Limit: pageSize}, &page)
 	return page, stale, err
 }
 
@@ -53,8 +53,8 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 		return nil, fmt.Errorf("list locks: %w", err)
 	}
 	// The recorder's report can be two seconds old, and the graph would contradict the list.
-	var summary machine.Summary
-	if _, err := d.query(ctx, &machine.Query{Kind: machine.QuerySummary, Limit: graphLocks}, &summary); err != nil {
+	var summary command.Summary
+	if _, err := d.query(ctx, &command.Query{Kind: command.QuerySummary, Limit: graphLocks}, &summary); err != nil {
 		return nil, fmt.Errorf("wait graph: %w", err)
 	}
 	v := locksView{list: list[lock.Info]{Stale: stale}}
@@ -71,7 +71,7 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 	return v, nil
 }
 
-func (r request) contended(notable []machine.LockInfo) (locks []lock.Info) {
+func (r request) contended(notable []command.LockInfo) (locks []lock.Info) {
 	for i := range notable {
 		if l := lock.InfoOf(&notable[i]); l.Waiting > 0 {
 			locks = append(locks, r.shortened(l, listedOwners))
@@ -92,8 +92,8 @@ func (d *dashboard) lock(ctx context.Context, r request) (any, error) {
 	if err := errors.Join(r.checkVisible(name), session.CheckName("lock", name)); err != nil {
 		return nil, err
 	}
-	var info machine.LockInfo
-	if _, err := d.query(ctx, &machine.Query{Kind: machine.QueryLock, Space: r.space(), Name: name, Limit: detailOwners}, &info); err != nil && !errors.Is(err, errNotFound) {
+	var info command.LockInfo
+	if _, err := d.query(ctx, &command.Query{Kind: command.QueryLock, Space: r.space(), Name: name, Limit: detailOwners}, &info); err != nil && !errors.Is(err, errNotFound) {
 		return nil, fmt.Errorf("lock %s: %w", display.Quote(name), err)
 	}
 	info.Name = name // a name that the cluster does not know is a free lock

@@ -6,20 +6,20 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 func (d *dashboard) sessions(ctx context.Context, r request) (any, error) {
-	q := machine.Query{Kind: machine.QuerySessions, Limit: pageSize}
+	q := command.Query{Kind: command.QuerySessions, Limit: pageSize}
 	if after := r.Get("after"); after != "" {
 		id, err := parseSession(after)
 		if err != nil {
 			return nil, err
 		}
-		q.Session = machine.SessionID(id)
+		q.Session = command.SessionID(id)
 	}
-	var page machine.SessionList
+	var page command.SessionList
 	stale, err := d.query(ctx, &q, &page)
 	if err != nil {
 		return nil, fmt.Errorf("list sessions: %w", err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // queryTimeout is how long a page waits for a current answer before it takes an old one.
@@ -15,8 +15,8 @@ const queryTimeout = 2 * time.Second
 
 // ask makes a linearizable read. Without a quorum it reads whatever replica is in reach, and
 // reports that the result is stale.
-func (d *dashboard) ask(ctx context.Context, q *machine.Query) (res machine.Result, stale bool, err error) {
-	try := func(s consensus.Staleness) (machine.Result, error) {
+func (d *dashboard) ask(ctx context.Context, q *command.Query) (res command.Result, stale bool, err error) {
+	try := func(s consensus.Staleness) (command.Result, error) {
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		return d.node.Consensus().QueryStale(ctx, q, s)
@@ -31,7 +31,7 @@ func (d *dashboard) ask(ctx context.Context, q *machine.Query) (res machine.Resu
 }
 
 // query is ask for a read whose answer is decoded into a message.
-func (d *dashboard) query(ctx context.Context, q *machine.Query, answer machine.Message) (stale bool, err error) {
+func (d *dashboard) query(ctx context.Context, q *command.Query, answer command.Message) (stale bool, err error) {
 	res, stale, err := d.ask(ctx, q)
 	if err != nil {
 		return stale, err
@@ -39,14 +39,14 @@ func (d *dashboard) query(ctx context.Context, q *machine.Query, answer machine.
 	return stale, decode(res, answer)
 }
 
-func decode(res machine.Result, answer machine.Message) error {
-	if res.Code == machine.NotFound {
+func decode(res command.Result, answer command.Message) error {
+	if res.Code == command.NotFound {
 		return errNotFound
 	}
 	if err := session.Refused("read", res); err != nil {
 		return err
 	}
-	return machine.Decode(res.Body, answer)
+	return command.Decode(res.Body, answer)
 }
 
 func (d *dashboard) hasLeader(ctx context.Context) bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -82,8 +82,8 @@ func (s *store) queue(lease time.Duration) (*workqueue.Queue[ticket], error) {
 }
 
 // stats describes the saga's queue. Opening the queue to ask would fix its Config on this node.
-func (s *store) stats(ctx context.Context) (q machine.QueueStats, err error) {
-	res, err := s.host.Consensus().Query(ctx, &machine.Query{Kind: machine.QueryStats, Name: Prefix + s.name})
+func (s *store) stats(ctx context.Context) (q command.QueueStats, err error) {
+	res, err := s.host.Consensus().Query(ctx, &command.Query{Kind: command.QueryStats, Name: Prefix + s.name})
 	if err == nil {
 		err = decodeAnswer(res, &q)
 	}
@@ -93,14 +93,14 @@ func (s *store) stats(ctx context.Context) (q machine.QueueStats, err error) {
 // read returns a run's record from one directory, and the revision of the whole store at the read.
 // With ErrDamaged, the revision is that of the record's key.
 func (s *store) read(ctx context.Context, dir, id string) (*record, kv.Rev, error) {
-	res, err := s.host.Consensus().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: s.prefix + dir + id})
+	res, err := s.host.Consensus().Query(ctx, &command.Query{Kind: command.QueryKey, Name: s.prefix + dir + id})
 	if err != nil {
 		return nil, 0, err
 	}
-	if res.Code == machine.NotFound {
+	if res.Code == command.NotFound {
 		return nil, kv.Rev(res.Rev), ErrNotFound
 	}
-	var e machine.KeyEntry
+	var e command.KeyEntry
 	if err := decodeAnswer(res, &e); err != nil {
 		return nil, 0, err
 	}
@@ -123,11 +123,11 @@ func (s *store) find(ctx context.Context, id string) (*record, kv.Rev, error) {
 	return r, now, err
 }
 
-func decodeAnswer(res machine.Result, into machine.Message) error {
-	if res.Code != machine.OK {
+func decodeAnswer(res command.Result, into command.Message) error {
+	if res.Code != command.OK {
 		return session.Refused("read", res)
 	}
-	return machine.Decode(res.Body, into)
+	return command.Decode(res.Body, into)
 }
 
 // save replaces the record that r was read from, or returns kv.ErrConflict if that has changed. A
@@ -185,11 +185,11 @@ func (s *store) launch(ctx context.Context, q *workqueue.Queue[ticket], r *recor
 // It returns fewer if they exceed about 1 MiB, but none only at the end.
 func (s *store) page(ctx context.Context, dir, after string, limit int) (entries []kv.Entry, more bool, err error) {
 	client := s.host.Consensus()
-	q := machine.Query{Kind: machine.QueryScan, Name: s.prefix + dir, Limit: uint64(limit)}
+	q := command.Query{Kind: command.QueryScan, Name: s.prefix + dir, Limit: uint64(limit)}
 	for {
 		// A scan continues from a revision, and first repeats the earlier keys that have changed since.
 		if after != "" {
-			res, err := client.Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: q.Name})
+			res, err := client.Query(ctx, &command.Query{Kind: command.QueryKey, Name: q.Name})
 			if err != nil {
 				return nil, false, err
 			}
@@ -199,10 +199,10 @@ func (s *store) page(ctx context.Context, dir, after string, limit int) (entries
 		if err != nil {
 			return nil, false, err
 		}
-		if res.Code == machine.Compacted {
+		if res.Code == command.Compacted {
 			continue
 		}
-		var list machine.KeyList
+		var list command.KeyList
 		if err := decodeAnswer(res, &list); err != nil {
 			return nil, false, err
 		}

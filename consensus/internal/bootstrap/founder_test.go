@@ -13,8 +13,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
@@ -70,7 +70,7 @@ func TestACallEndsByItsContextWhileTheDiskHangsInTheFounding(t *testing.T) {
 	go func() {
 		ctx, cancel := enginetest.Within(10 * time.Millisecond)
 		defer cancel()
-		_, err := n.Engine.Client().Do(ctx, machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd})
+		_, err := n.Engine.Client().Do(ctx, command.Cmd{Session: 1, Seq: 1, Op: command.OpAdd})
 		ended <- err
 	}()
 	select {

@@ -11,8 +11,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -80,8 +80,8 @@ type call struct {
 	id      uint64
 	cmd     []byte
 	issued  time.Time // see issuedAt
-	op      machine.Op
-	session machine.SessionID
+	op      command.Op
+	session command.SessionID
 	line    flow.Line       // flow.Prompt for a query, which is never held back
 	prompt  bool            // may take the express lane
 	retry   bool            // asks for the outcome of a call that was given up
@@ -101,8 +101,8 @@ type call struct {
 	parcel  flow.Parcel // its room in the window of its gate
 	express bool        // the link has it in the express lane
 	decoded bool        // named is set
-	named   []machine.HoldRef
-	result  machine.Result
+	named   []command.HoldRef
+	result  command.Result
 	err     error
 }
 
@@ -147,36 +147,36 @@ func (c *Client) Genesis() uint64 {
 // (nothing happened) or an *UnknownError when ctx ends, ErrOverloaded beyond 16 384 outstanding
 // calls or 64 MiB of them (commands that renew or give back are taken all the same), ErrInvalid for
 // a command above 2 MiB, ErrDenied, ErrClosed.
-func (c *Client) Do(ctx context.Context, cmd machine.Cmd) (machine.Result, error) {
+func (c *Client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
 	if err := c.permittedCommand(&cmd); err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	// Encoded once and before anything else, so that every attempt sends the same command.
 	b := cmd.Encode()
 	if len(b) > protocol.MaxCommand {
-		return machine.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
+		return command.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
 	}
 	line := flow.LineOf(cmd.Op, len(b))
 	return c.send(ctx, &call{
 		cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session, line: line, prompt: line == flow.Prompt && !flow.IsBarrier(&cmd),
-		urgent: cmd.Op.Urgent(), closing: cmd.Op == machine.OpCloseSession, done: make(chan struct{}),
+		urgent: cmd.Op.Urgent(), closing: cmd.Op == command.OpCloseSession, done: make(chan struct{}),
 	})
 }
 
 // Query reads the state linearizably: what it returns was current at some moment
 // during the call. It asks this node's replica if there is one and it is in touch with
 // the leader, else the leader, and is repeated until ctx ends, then with ErrNoQuorum.
-func (c *Client) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+func (c *Client) Query(ctx context.Context, q *command.Query) (command.Result, error) {
 	if err := c.permittedQuery(q); err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	for {
 		r, err := c.queryOnce(ctx, q)
-		if err != nil || r.Code != machine.Busy {
+		if err != nil || r.Code != command.Busy {
 			return r, err
 		}
 		if err := awaitCleanup(ctx); err != nil {
-			return machine.Result{}, err
+			return command.Result{}, err
 		}
 	}
 }
@@ -189,7 +189,7 @@ func awaitCleanup(ctx context.Context) error {
 	return nil
 }
 
-func (c *Client) queryOnce(ctx context.Context, q *machine.Query) (machine.Result, error) {
+func (c *Client) queryOnce(ctx context.Context, q *command.Query) (command.Result, error) {
 	if v := c.host.Reader(); v != nil {
 		r, err := v.Query(ctx, q)
 		if err != nil && ctx.Err() != nil {
@@ -201,16 +201,16 @@ func (c *Client) queryOnce(ctx context.Context, q *machine.Query) (machine.Resul
 			return r, err
 		}
 	}
-	return c.send(ctx, &call{cmd: machine.Encode(q), query: true, prompt: promptQuery(q.Kind), done: make(chan struct{})})
+	return c.send(ctx, &call{cmd: command.Encode(q), query: true, prompt: promptQuery(q.Kind), done: make(chan struct{})})
 }
 
 // send returns when a call is answered, refused or given up. The caller's goroutine only waits: it
 // never writes to a stream itself, because one that hangs would keep it beyond the end of ctx (P6).
-func (c *Client) send(ctx context.Context, k *call) (machine.Result, error) {
+func (c *Client) send(ctx context.Context, k *call) (command.Result, error) {
 	if err := c.add(ctx, k); errors.Is(err, errTooLate) {
-		return machine.Result{}, c.tooLate(ctx, k)
+		return command.Result{}, c.tooLate(ctx, k)
 	} else if err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	select {
 	case <-k.done:
@@ -360,7 +360,7 @@ func (c *Client) settle(l link, replies []protocol.Reply) (again bool) {
 			k.result, k.err = r.Result, denial(outcome.DeniedIn(&r.Result))
 			// With an N it is another session that has ended: that of this call lives, and its answer
 			// counts for all attempts.
-			if k.unsure && !k.query && !k.closing && r.Result.Code == machine.NoSession && r.Result.N == 0 {
+			if k.unsure && !k.query && !k.closing && r.Result.Code == command.NoSession && r.Result.N == 0 {
 				// An earlier attempt may have been applied before the session ended.
 				k.err = c.unknown(k, lost)
 			}
@@ -455,7 +455,7 @@ func (c *Client) close() {
 
 // unknown is the error of a call that may have reached the log.
 func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
-	return outcome.Unanswered(cause, func(ctx context.Context) (machine.Result, error) {
+	return outcome.Unanswered(cause, func(ctx context.Context) (command.Result, error) {
 		// unsure from the start, because the first attempt may be in the log: whatever refuses this
 		// one, it can never end as if nothing had happened. Urgent, because that it is refused for want
 		// of room would say so; e has its bytes in memory anyway.
@@ -464,7 +464,7 @@ func (c *Client) unknown(k *call, cause error) *outcome.UnknownError {
 			retry: true, urgent: true, closing: k.closing, unsure: true, done: make(chan struct{}),
 		}
 		r, err := c.send(ctx, again)
-		if err == nil && r.Code == machine.Stale {
+		if err == nil && r.Code == command.Stale {
 			err = c.unknown(again, fmt.Errorf("%w: its answer was given up", outcome.ErrOutcomeLost))
 		}
 		return r, err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -29,7 +29,7 @@ func (p *tape) take(calls ...*call) {
 func (p *tape) takeExpress(calls ...*call) { p.express = append(p.express, calls...) }
 func (p *tape) openExpress() bool          { return true }
 func (p *tape) closeExpress()              {}
-func (p *tape) route(...machine.SessionID) {}
+func (p *tape) route(...command.SessionID) {}
 
 // lonely is a client without a cluster.
 func lonely(t *testing.T) (*Client, func()) {
@@ -43,7 +43,7 @@ type leaderless struct{ Host }
 func (leaderless) Why() error { return errors.New("no leader is known") }
 
 func TestWhatAnAttemptMayHaveDoneIsNeverForgotten(t *testing.T) {
-	add := machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd}
+	add := command.Cmd{Session: 1, Seq: 1, Op: command.OpAdd}
 	for _, c := range []struct {
 		name   string
 		happen func(c *Client, p *tape)
@@ -106,23 +106,23 @@ func TestARetryThatIsRefusedHereLeavesTheOutcomeUnknown(t *testing.T) {
 		cl.up(&tape{})
 		soon, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, first := cl.Do(soon, machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd})
+		_, first := cl.Do(soon, command.Cmd{Session: 1, Seq: 1, Op: command.OpAdd})
 		require.ErrorIs(t, first, outcome.ErrUnknown)
 
 		busy, idle := context.WithCancel(t.Context())
 		for range maxOutstanding {
-			go func() { _, _ = cl.Do(busy, machine.Cmd{Session: 1, Seq: 2, Op: machine.OpAdd}) }()
+			go func() { _, _ = cl.Do(busy, command.Cmd{Session: 1, Seq: 2, Op: command.OpAdd}) }()
 		}
 		synctest.Wait()
 		soon, cancel = context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := outcome.Retry[machine.Result](soon, first)
+		_, err := outcome.Retry[command.Result](soon, first)
 		require.ErrorIs(t, err, outcome.ErrUnknown, "with too much outstanding")
 		require.NotErrorIs(t, err, outcome.ErrOverloaded)
 		idle()
 
 		stop()
-		_, err = outcome.Retry[machine.Result](t.Context(), first)
+		_, err = outcome.Retry[command.Result](t.Context(), first)
 		require.ErrorIs(t, err, outcome.ErrUnknown, "after Close")
 		require.ErrorIs(t, err, outcome.ErrClosed)
 	})
@@ -133,10 +133,10 @@ func TestCallsGoToTheNextLinkInTheirOrderAndAnyAnswerCounts(t *testing.T) {
 		cl, stop := lonely(t)
 		defer stop()
 		const n = 100
-		got := make(chan machine.Result, n)
+		got := make(chan command.Result, n)
 		for i := range n {
 			go func() {
-				r, err := cl.Do(t.Context(), machine.Cmd{Session: 1, Seq: uint64(i + 1), Op: machine.OpAdd})
+				r, err := cl.Do(t.Context(), command.Cmd{Session: 1, Seq: uint64(i + 1), Op: command.OpAdd})
 				require.NoError(t, err)
 				got <- r
 			}()
@@ -150,8 +150,8 @@ func TestCallsGoToTheNextLinkInTheirOrderAndAnyAnswerCounts(t *testing.T) {
 		for i, k := range second.calls {
 			require.Equal(t, first.calls[i], k)
 			require.Greater(t, k.id, uint64(i))
-			cl.settle(first, []protocol.Reply{{ID: k.id, Result: machine.Result{N: k.id}}})
-			cl.settle(second, []protocol.Reply{{ID: k.id, Result: machine.Result{N: 0}}})
+			cl.settle(first, []protocol.Reply{{ID: k.id, Result: command.Result{N: k.id}}})
+			cl.settle(second, []protocol.Reply{{ID: k.id, Result: command.Result{N: 0}}})
 		}
 		for range n {
 			require.NotZero(t, (<-got).N)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -22,7 +22,7 @@ import (
 func (c *Client) Copy(ctx context.Context) (*protocol.Copy, error) {
 	var got protocol.Copy
 	var state bytes.Buffer
-	err := c.CopyTo(ctx, func(index uint64, rev machine.Rev, size int64) (io.Writer, error) {
+	err := c.CopyTo(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
 		got.Index, got.Rev = index, rev
 		state.Grow(int(size))
 		return &state, nil
@@ -48,7 +48,7 @@ func (c *Client) CopyTo(ctx context.Context, to protocol.CopyTarget) error {
 	defer context.AfterFunc(c.ctx, func() { cancel(outcome.ErrClosed) })()
 	begun := false
 	for attempt := 0; ctx.Err() == nil; attempt++ {
-		err := c.copyOnce(ctx, attempt, func(index uint64, rev machine.Rev, size int64) (io.Writer, error) {
+		err := c.copyOnce(ctx, attempt, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
 			begun = true
 			return to(index, rev, size)
 		})

@@ -5,15 +5,15 @@ import (
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Notice is one answer or event on its way to a client.
 type Notice struct {
-	Op    machine.Op // of the command that it answers
+	Op    command.Op // of the command that it answers
 	Call  uint64     // the ID of that command or query
 	Read  bool       // it answers a query
-	Event machine.EventKind
+	Event command.EventKind
 
 	deliver func()
 }
@@ -23,7 +23,7 @@ func (n *Notice) Deliver() { n.deliver() }
 
 // Intercept has fn see every notice for c before anything else does; false keeps it back.
 func (c *Client) Intercept(fn func(*Notice) bool) {
-	s := sieve(func(from link, replies []protocol.Reply, events []machine.Event) (pass []protocol.Reply, through []machine.Event) {
+	s := sieve(func(from link, replies []protocol.Reply, events []command.Event) (pass []protocol.Reply, through []command.Event) {
 		for _, r := range replies {
 			n := c.answerTo(r.ID)
 			n.deliver = func() { c.settle(from, []protocol.Reply{r}) }
@@ -50,8 +50,8 @@ func (c *Client) answerTo(id uint64) *Notice {
 		return n
 	}
 	if n.Read = k.query; !n.Read {
-		var cmd machine.Cmd
-		if machine.Decode(k.cmd, &cmd) == nil {
+		var cmd command.Cmd
+		if command.Decode(k.cmd, &cmd) == nil {
 			n.Op = cmd.Op
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -84,8 +84,8 @@ type far struct {
 
 	// reached is a revision up to which everything is in batches or was taken, by the last progress
 	// frame. The feed's lock guards it.
-	reached machine.Rev
-	seen    machine.Rev // of the last update that Next returned
+	reached command.Rev
+	seen    command.Rev // of the last update that Next returned
 }
 
 // batch is what one frame brought for one watch: updates, or its end.
@@ -236,7 +236,7 @@ func (f *feed) read(st *transport.Stream) {
 			id, b.updates, err = p.Updates()
 		case protocol.FrameGone:
 			id = p.Uvarint()
-			b.err = &outcome.CompactedError{Oldest: machine.Rev(p.Uvarint())}
+			b.err = &outcome.CompactedError{Oldest: command.Rev(p.Uvarint())}
 			if denied := outcome.ParseDenied(string(p.Rest)); denied != nil {
 				b.err = denied
 			}
@@ -257,7 +257,7 @@ func (f *feed) read(st *transport.Stream) {
 
 // advance records a progress frame without waking any watcher. It reports whether the frame is valid.
 func (f *feed) advance(p *protocol.Parser) bool {
-	rev, newest := machine.Rev(p.Uvarint()), p.Uvarint()
+	rev, newest := command.Rev(p.Uvarint()), p.Uvarint()
 	except := map[uint64]bool{}
 	for p.More() {
 		except[p.Uvarint()] = true

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
@@ -118,7 +118,7 @@ func (c *Client) answered(l link, k *call, now time.Duration) {
 	}
 	// It went through the leader's queue of writes, behind whatever earlier links had left there.
 	queued := k.line == flow.Writes || k.releases() && !k.express
-	if queued && k.link == l && k.err == nil && k.result.Code != machine.Invalid {
+	if queued && k.link == l && k.err == nil && k.result.Code != command.Invalid {
 		c.strays = false
 	}
 }

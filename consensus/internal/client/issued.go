@@ -5,20 +5,20 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/issued"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 const (
 	// noticeableWait is the shortest wait that a command reports, because reporting copies it.
 	noticeableWait = 50 * time.Millisecond
-	// waitBytes is the most that machine.Cmd.Waited adds to a command.
+	// waitBytes is the most that command.Cmd.Waited adds to a command.
 	waitBytes = 16
 )
 
 // issuedAt returns the moment from which the task delays and deadlines of a command count, or
 // the zero time if it cannot have any.
-func issuedAt(ctx context.Context, op machine.Op) time.Time {
+func issuedAt(ctx context.Context, op command.Op) time.Time {
 	if op.Timed() {
 		return issued.At(ctx)
 	}
@@ -35,7 +35,7 @@ func (k *call) outgoing() []byte {
 	if waited < noticeableWait || len(k.cmd)+waitBytes > protocol.MaxCommand {
 		return k.cmd
 	}
-	var cmd machine.Cmd
+	var cmd command.Cmd
 	if cmd.Decode(k.cmd) != nil {
 		return k.cmd
 	}

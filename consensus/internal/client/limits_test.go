@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -25,20 +25,20 @@ func TestTooMuchAtOnceIsRefusedBeforeItIsSent(t *testing.T) {
 		ended := make(chan error, client.MaxOutstanding)
 		for i := range client.MaxOutstanding {
 			go func() {
-				_, err := cl.Do(ctx, machine.Cmd{Session: 1, Seq: uint64(i + 1), Op: machine.OpAdd})
+				_, err := cl.Do(ctx, command.Cmd{Session: 1, Seq: uint64(i + 1), Op: command.OpAdd})
 				ended <- err
 			}()
 		}
 		synctest.Wait()
-		_, err := cl.Do(ctx, machine.Cmd{Session: 1, Seq: 1 << 20, Op: machine.OpAdd})
+		_, err := cl.Do(ctx, command.Cmd{Session: 1, Seq: 1 << 20, Op: command.OpAdd})
 		require.ErrorIs(t, err, outcome.ErrOverloaded)
-		for _, op := range []machine.Op{machine.OpKeepAlive, machine.OpResume, machine.OpRelease} {
+		for _, op := range []command.Op{command.OpKeepAlive, command.OpResume, command.OpRelease} {
 			soon, stop := context.WithTimeout(ctx, time.Second)
-			_, err = cl.Do(soon, machine.Cmd{Op: op})
+			_, err = cl.Do(soon, command.Cmd{Op: op})
 			require.ErrorIs(t, err, outcome.ErrNoQuorum, "what renews and gives back is taken all the same")
 			stop()
 		}
-		_, err = cl.Do(ctx, machine.Cmd{Op: machine.OpTxn, Body: make([]byte, protocol.MaxCommand)})
+		_, err = cl.Do(ctx, command.Cmd{Op: command.OpTxn, Body: make([]byte, protocol.MaxCommand)})
 		require.ErrorIs(t, err, outcome.ErrInvalid)
 		cancel()
 		for range client.MaxOutstanding {
@@ -55,11 +55,11 @@ func TestANodeWithTooManyWatchesSaysSo(t *testing.T) {
 		defer c.Stop()
 		cl := c.Nodes[0].Engine.Client()
 		cl.Watching().Store(protocol.MaxWatches)
-		for _, err := range cl.Watch(t.Context(), machine.TopicKeys, "", 0) {
+		for _, err := range cl.Watch(t.Context(), command.TopicKeys, "", 0) {
 			require.ErrorIs(t, err, outcome.ErrOverloaded)
 		}
 		cl.Watching().Store(protocol.MaxWatches - 1)
-		for _, err := range cl.Watch(t.Context(), machine.TopicKeys, "", 0) {
+		for _, err := range cl.Watch(t.Context(), command.TopicKeys, "", 0) {
 			require.NoError(t, err)
 			break
 		}

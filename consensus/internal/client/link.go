@@ -10,7 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -19,7 +19,7 @@ import (
 // All methods are called with Client.mu held and only queue.
 type link interface {
 	take(calls ...*call)
-	route(ids ...machine.SessionID)
+	route(ids ...command.SessionID)
 	// openExpress reports whether the express lane is open, and otherwise begins to open it.
 	openExpress() bool
 	// takeExpress is take for calls that overtake the others. The lane must be open.
@@ -270,7 +270,7 @@ type RemoteLink struct {
 	way   atomic.Uint32 // wayOpen, wayLost, wayBack
 
 	mu     sync.Mutex // guards what follows
-	routes []machine.SessionID
+	routes []command.SessionID
 }
 
 func (l *RemoteLink) take(calls ...*call) {
@@ -280,7 +280,7 @@ func (l *RemoteLink) take(calls ...*call) {
 }
 
 // route wakes the writer by itself: a session may wait for an event and send no other command.
-func (l *RemoteLink) route(ids ...machine.SessionID) {
+func (l *RemoteLink) route(ids ...command.SessionID) {
 	l.mu.Lock()
 	l.routes = append(l.routes, ids...)
 	l.mu.Unlock()
@@ -288,7 +288,7 @@ func (l *RemoteLink) route(ids ...machine.SessionID) {
 }
 
 // greet names the sessions whose events the stream is to bring, and waits until the peer says that it leads.
-func (l *RemoteLink) greet(sessions []machine.SessionID) bool {
+func (l *RemoteLink) greet(sessions []command.SessionID) bool {
 	c := l.client
 	hello := protocol.AppendHello(nil, c.host.Hash(), sessions)
 	first := protocol.FrameHello

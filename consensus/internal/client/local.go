@@ -7,7 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // local is the link of a Client to the replica of its own node while that leads: no frame, no
@@ -21,7 +21,7 @@ type local struct {
 	mu      sync.Mutex // guards what follows
 	replies []protocol.Reply
 	spare   []protocol.Reply // the emptied array of an earlier Flush
-	events  []machine.Event
+	events  []command.Event
 }
 
 // followSelf lives as long as the office. That is over only when every waiter has been told what
@@ -99,14 +99,14 @@ func (l *local) propose(calls []*call, express bool) {
 
 // read queues a query for the reader; false: too many are queued.
 func (l *local) read(k *call) bool {
-	q := new(machine.Query)
-	return machine.Decode(k.cmd, q) == nil && l.leader.Read(l, k.id, q)
+	q := new(command.Query)
+	return command.Decode(k.cmd, q) == nil && l.leader.Read(l, k.id, q)
 }
 
-func (l *local) route(ids ...machine.SessionID) { l.leader.Route(l, ids...) }
+func (l *local) route(ids ...command.SessionID) { l.leader.Route(l, ids...) }
 
 // Answer keeps a copy, since the applier does not wait until it is looked at.
-func (l *local) Answer(id uint64, v protocol.Verdict, r *machine.Result) {
+func (l *local) Answer(id uint64, v protocol.Verdict, r *command.Result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	one := protocol.Reply{ID: id, Verdict: v}
@@ -116,7 +116,7 @@ func (l *local) Answer(id uint64, v protocol.Verdict, r *machine.Result) {
 	l.replies = append(l.replies, one)
 }
 
-func (l *local) Event(e *machine.Event) {
+func (l *local) Event(e *command.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.events = append(l.events, *e)

@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -34,8 +34,8 @@ var kinds = []struct {
 	{"answer of an Unlock", playUnlock},
 	{"grant", playGrant},
 	{"answer of a Submit", playSubmit},
-	{"answer to the settings of a queue", func(t *testing.T, w *scene) { playFirstTask(t, w, machine.OpQueue) }},
-	{"answer of a Want", func(t *testing.T, w *scene) { playFirstTask(t, w, machine.OpWant) }},
+	{"answer to the settings of a queue", func(t *testing.T, w *scene) { playFirstTask(t, w, command.OpQueue) }},
+	{"answer of a Want", func(t *testing.T, w *scene) { playFirstTask(t, w, command.OpWant) }},
 	{"assignment", playAssignment},
 	{"answer of a Finish", playFinish},
 	{"cancellation", playCancellation},
@@ -122,11 +122,11 @@ func newScene(t *testing.T, f fault) *scene {
 // arm names the notice that the fault is for: the next one of its kind.
 func (w *scene) arm(is func(*client.Notice) bool) { w.armed.Store(&is) }
 
-func answers(op machine.Op) func(*client.Notice) bool {
+func answers(op command.Op) func(*client.Notice) bool {
 	return func(n *client.Notice) bool { return n.Op == op }
 }
 
-func events(kind machine.EventKind) func(*client.Notice) bool {
+func events(kind command.EventKind) func(*client.Notice) bool {
 	return func(n *client.Notice) bool { return n.Event == kind }
 }
 
@@ -187,7 +187,7 @@ func playAdd(t *testing.T, w *scene) {
 	require.NoError(t, err)
 	ctx, cancel := w.patience()
 	defer cancel()
-	w.arm(answers(machine.OpAdd))
+	w.arm(answers(command.OpAdd))
 	var got int64
 	err = w.during(func() (err error) { got, err = n.Add(ctx, 5); return err })
 	if w.fault == lost {
@@ -206,7 +206,7 @@ func playAdd(t *testing.T, w *scene) {
 func playLock(t *testing.T, w *scene) {
 	ctx, cancel := w.patience()
 	defer cancel()
-	w.arm(answers(machine.OpAcquire))
+	w.arm(answers(command.OpAcquire))
 	var h *lock.Hold
 	err := w.during(func() (err error) { h, err = w.x.Mutex("m").Lock(ctx); return err })
 	if w.fault == lost {
@@ -231,7 +231,7 @@ func playUnlock(t *testing.T, w *scene) {
 	require.NoError(t, err)
 	ctx, cancel := w.patience()
 	defer cancel()
-	w.arm(answers(machine.OpRelease))
+	w.arm(answers(command.OpRelease))
 	err = w.during(func() error { return h.Unlock(ctx) })
 	require.Equal(t, w.fault == lost, err != nil, "%v", err)
 	again, err := m.Lock(w.ctx)
@@ -268,7 +268,7 @@ func (w *scene) queue(ctx context.Context) (first *lock.Hold, second chan *lock.
 
 func playGrant(t *testing.T, w *scene) {
 	first, second := w.queue(w.ctx)
-	w.arm(events(machine.EventGranted))
+	w.arm(events(command.EventGranted))
 	began := time.Now()
 	var h *lock.Hold
 	require.NoError(t, w.during(func() error {
@@ -297,7 +297,7 @@ func playCancelWait(t *testing.T, w *scene) {
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	first, second := w.queue(ctx)
-	w.arm(answers(machine.OpCancelWait))
+	w.arm(answers(command.OpCancelWait))
 	require.NoError(t, w.during(func() error {
 		cancel()
 		if h, err := take(w, second); h != nil || err != nil {
@@ -364,7 +364,7 @@ func playSubmit(t *testing.T, w *scene) {
 	require.NoError(t, err)
 	ctx, cancel := w.patience()
 	defer cancel()
-	w.arm(answers(machine.OpSubmit))
+	w.arm(answers(command.OpSubmit))
 	var id workqueue.TaskID
 	err = w.during(func() (err error) { id, err = q.Submit(ctx, 2); return err })
 	if w.fault == lost {
@@ -380,7 +380,7 @@ func playSubmit(t *testing.T, w *scene) {
 }
 
 // playFirstTask is about the answers that a node needs before it gets its first task.
-func playFirstTask(t *testing.T, w *scene, op machine.Op) {
+func playFirstTask(t *testing.T, w *scene, op command.Op) {
 	w.arm(answers(op))
 	var j *jobs
 	require.NoError(t, w.during(func() error { j = w.jobs(); return nil }))
@@ -399,7 +399,7 @@ func playFirstTask(t *testing.T, w *scene, op machine.Op) {
 
 func playFinish(t *testing.T, w *scene) {
 	j := w.jobs()
-	w.arm(answers(machine.OpFinish))
+	w.arm(answers(command.OpFinish))
 	var ids []workqueue.TaskID
 	require.NoError(t, w.during(func() error {
 		for i := range 3 {
@@ -432,7 +432,7 @@ func playFinish(t *testing.T, w *scene) {
 
 func playAssignment(t *testing.T, w *scene) {
 	j := w.jobs()
-	w.arm(events(machine.EventAssigned))
+	w.arm(events(command.EventAssigned))
 	began := time.Now()
 	var id workqueue.TaskID
 	require.NoError(t, w.during(func() (err error) {
@@ -457,7 +457,7 @@ func playCancellation(t *testing.T, w *scene) {
 	id, err := j.submit.Submit(w.ctx, 1)
 	require.NoError(t, err)
 	require.Equal(t, 1, takes(w, j.starts))
-	w.arm(events(machine.EventCancel))
+	w.arm(events(command.EventCancel))
 	began := time.Now()
 	require.NoError(t, w.during(func() error {
 		if err := j.submit.Cancel(w.ctx, id, "no"); err != nil {
@@ -484,7 +484,7 @@ func playCancellation(t *testing.T, w *scene) {
 func playRenewal(t *testing.T, w *scene) {
 	s, err := w.x.Session(w.ctx, sceneTTL)
 	require.NoError(t, err)
-	w.arm(answers(machine.OpKeepAlive))
+	w.arm(answers(command.OpKeepAlive))
 	require.NoError(t, w.during(func() error { time.Sleep(sceneTTL); return nil }))
 	require.True(t, s.Valid())
 	before := s.Deadline()
@@ -498,9 +498,9 @@ func playRenewal(t *testing.T, w *scene) {
 // sessions counts the open ones among the ids around that of s.
 func (w *scene) sessions(s *session.Session) (n int) {
 	for id := max(s.ID(), 101) - 100; id < s.ID()+100; id++ {
-		r, err := w.x.Consensus().Query(w.ctx, &machine.Query{Kind: machine.QuerySession, Session: machine.SessionID(id)})
+		r, err := w.x.Consensus().Query(w.ctx, &command.Query{Kind: command.QuerySession, Session: command.SessionID(id)})
 		require.NoError(w.t, err)
-		if r.Code == machine.OK {
+		if r.Code == command.OK {
 			n++
 		}
 	}
@@ -513,7 +513,7 @@ func playOpening(t *testing.T, w *scene) {
 	before := w.sessions(first)
 	ctx, cancel := w.patience()
 	defer cancel()
-	w.arm(answers(machine.OpOpenSession))
+	w.arm(answers(command.OpOpenSession))
 	var s *session.Session
 	err = w.during(func() (err error) { s, err = w.x.Session(ctx, sceneTTL); return err })
 	if w.fault == lost {

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // While answers are timely, all calls share one stream and one order. Once a call has been
@@ -83,8 +83,8 @@ func (c *Client) overtakes(k *call) bool {
 func (k *call) releases() bool { return flow.Releases(k.op) }
 
 // promptQuery reports whether a query has a short answer that a lease or a grant may depend on.
-func promptQuery(kind machine.QueryKind) bool {
-	return kind == machine.QueryWait || kind == machine.QuerySession || kind == machine.QueryVersion
+func promptQuery(kind command.QueryKind) bool {
+	return kind == command.QueryWait || kind == command.QuerySession || kind == command.QueryVersion
 }
 
 // precedence describes the unanswered writes that releases must not overtake, each kind by its
@@ -93,8 +93,8 @@ type precedence struct {
 	// all precedes every release: its caller has stopped waiting and may have gone on to unlock, so
 	// it must not be applied under the next holder.
 	all      uint64
-	holds    map[machine.HoldRef]uint64   // guarded by that hold
-	sessions map[machine.SessionID]uint64 // sent under that session, or guarded by one of its holds
+	holds    map[command.HoldRef]uint64   // guarded by that hold
+	sessions map[command.SessionID]uint64 // sent under that session, or guarded by one of its holds
 }
 
 // precedence looks through all calls. c.mu is held.
@@ -102,7 +102,7 @@ func (c *Client) precedence() *precedence {
 	if c.strays {
 		return &precedence{}
 	}
-	p := &precedence{all: math.MaxUint64, holds: map[machine.HoldRef]uint64{}, sessions: map[machine.SessionID]uint64{}}
+	p := &precedence{all: math.MaxUint64, holds: map[command.HoldRef]uint64{}, sessions: map[command.SessionID]uint64{}}
 	for id := range c.abandoned {
 		p.all = min(p.all, id)
 	}
@@ -116,7 +116,7 @@ func (c *Client) precedence() *precedence {
 		}
 		lower(p.sessions, k.session, id)
 		for _, hold := range k.holds() {
-			if hold == (machine.HoldRef{}) { // a guard that has only a token
+			if hold == (command.HoldRef{}) { // a guard that has only a token
 				p.all = min(p.all, id)
 			}
 			lower(p.holds, hold, id)
@@ -143,7 +143,7 @@ func (p *precedence) precede(k *call) bool {
 
 // holds returns the holds that a command needs or ends. It decodes the command on first use,
 // because only a congested link asks. Client.mu is held.
-func (k *call) holds() []machine.HoldRef {
+func (k *call) holds() []command.HoldRef {
 	if !k.decoded {
 		k.decoded, k.named = true, flow.Holds(k.cmd)
 	}

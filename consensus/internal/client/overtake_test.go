@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
 	"github.com/clatter-go/clatter/internal/logtest"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -41,7 +41,7 @@ func jammed(t *testing.T, test func(t *testing.T, j *jam)) {
 	})
 }
 
-func (j *jam) start(ctx context.Context, cmd machine.Cmd) <-chan error {
+func (j *jam) start(ctx context.Context, cmd command.Cmd) <-chan error {
 	ended := make(chan error, 1)
 	go func() { _, err := j.Do(ctx, cmd); ended <- err }()
 	synctest.Wait()
@@ -55,31 +55,31 @@ func (j *jam) answer(ids ...uint64) {
 	}
 }
 
-func largeWrite(guards ...machine.Guard) machine.Cmd {
-	txn := machine.Txn{Guards: guards, Ops: []machine.KeyOp{{Value: make([]byte, 1<<20)}}}
-	return machine.Cmd{Session: 1, Op: machine.OpTxn, Body: machine.Encode(&txn)}
+func largeWrite(guards ...command.Guard) command.Cmd {
+	txn := command.Txn{Guards: guards, Ops: []command.KeyOp{{Value: make([]byte, 1<<20)}}}
+	return command.Cmd{Session: 1, Op: command.OpTxn, Body: command.Encode(&txn)}
 }
 
-func release(session machine.SessionID, hold uint64) machine.Cmd {
-	return machine.Cmd{Session: session, Op: machine.OpRelease, Body: machine.Encode(&machine.Release{Target: hold})}
+func release(session command.SessionID, hold uint64) command.Cmd {
+	return command.Cmd{Session: session, Op: command.OpRelease, Body: command.Encode(&command.Release{Target: hold})}
 }
 
 func TestWhatMayOvertakeWrites(t *testing.T) {
 	for name, c := range map[string]struct {
-		cmd       machine.Cmd
+		cmd       command.Cmd
 		overtakes bool
 	}{
-		"renewal":                      {machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&machine.KeepAlive{Sessions: []machine.SessionID{1}})}, true},
+		"renewal":                      {command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{Sessions: []command.SessionID{1}})}, true},
 		"barrier":                      {flow.Barrier(), false},
 		"release of another hold":      {release(2, 8), true},
 		"release of the guard":         {release(2, 7), false},
-		"close of the guard's session": {machine.Cmd{Session: 2, Op: machine.OpCloseSession}, false},
-		"close of the writes' session": {machine.Cmd{Session: 1, Op: machine.OpCloseSession}, false},
-		"close of another session":     {machine.Cmd{Session: 3, Op: machine.OpCloseSession}, true},
+		"close of the guard's session": {command.Cmd{Session: 2, Op: command.OpCloseSession}, false},
+		"close of the writes' session": {command.Cmd{Session: 1, Op: command.OpCloseSession}, false},
+		"close of another session":     {command.Cmd{Session: 3, Op: command.OpCloseSession}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			jammed(t, func(t *testing.T, j *jam) {
-				j.start(t.Context(), largeWrite(machine.Guard{Hold: machine.HoldRef{Session: 2, Seq: 7}}))
+				j.start(t.Context(), largeWrite(command.Guard{Hold: command.HoldRef{Session: 2, Seq: 7}}))
 				j.start(t.Context(), c.cmd)
 				j.review(j.tape)
 				require.Equal(t, c.overtakes, len(j.tape.express) == 1)

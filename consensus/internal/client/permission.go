@@ -1,7 +1,7 @@
 package client
 
 import (
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/version"
@@ -19,21 +19,21 @@ func (c *Client) permitted(r *permit.Request) error {
 	return denial(c.cfg.Access.Request(c.cfg.Access.Self(), r))
 }
 
-func (c *Client) permittedCommand(cmd *machine.Cmd) error {
+func (c *Client) permittedCommand(cmd *command.Cmd) error {
 	if !c.checksItself() {
 		return nil
 	}
 	return c.permitted(c.cfg.Access.Command(*cmd, version.Second))
 }
 
-func (c *Client) permittedQuery(q *machine.Query) error {
+func (c *Client) permittedQuery(q *command.Query) error {
 	if _, lookup := permit.SessionLookup(q); lookup || !c.checksItself() {
 		return nil
 	}
 	return c.permitted(c.cfg.Access.Query(*q))
 }
 
-func (c *Client) permittedWatch(topic machine.Topic, name string) error {
+func (c *Client) permittedWatch(topic command.Topic, name string) error {
 	if !c.checksItself() {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const maxNotices = 65536
@@ -19,7 +19,7 @@ const maxNotices = 65536
 //
 // Register a session's route before its first command: events go to the node whose
 // stream last named the session.
-func (c *Client) Route(id machine.SessionID, fn func(machine.Event)) (stop func()) {
+func (c *Client) Route(id command.SessionID, fn func(command.Event)) (stop func()) {
 	r := &route{id: id, fn: fn}
 	first := c.notices.add(r)
 	// The leader sends events of a session to whoever named it last: it must be told before the
@@ -36,8 +36,8 @@ func (c *Client) Route(id machine.SessionID, fn func(machine.Event)) (stop func(
 
 // route is one owner that wants the events of a session. There may be several.
 type route struct {
-	id machine.SessionID
-	fn func(machine.Event)
+	id command.SessionID
+	fn func(command.Event)
 }
 
 // dispatcher calls the routes of events on a goroutine of its own, so that neither
@@ -46,17 +46,17 @@ type route struct {
 // There is one queue for all routes, so that events of one session keep their order and a
 // slow owner costs the others time, but never an event without a word.
 type dispatcher struct {
-	queue mailbox.Mailbox[machine.Event]
+	queue mailbox.Mailbox[command.Event]
 	done  chan struct{}
 	wg    sync.WaitGroup
 
 	mu     sync.Mutex // guards what follows
-	routes map[machine.SessionID][]*route
+	routes map[command.SessionID][]*route
 	lost   bool // events were dropped: every route is to be told
 }
 
 func (d *dispatcher) start() {
-	d.routes = map[machine.SessionID][]*route{}
+	d.routes = map[command.SessionID][]*route{}
 	d.done = make(chan struct{})
 	d.queue.Ready = mailbox.NewSignal()
 	d.queue.Max = maxNotices
@@ -87,7 +87,7 @@ func (d *dispatcher) run() {
 	}
 }
 
-func (d *dispatcher) of(id machine.SessionID) []*route {
+func (d *dispatcher) of(id command.SessionID) []*route {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.routes[id]
@@ -108,12 +108,12 @@ func (d *dispatcher) tellLost() {
 	d.lost = false
 	d.mu.Unlock()
 	for _, r := range all {
-		r.fn(machine.Event{Kind: protocol.EventResync, Session: r.id})
+		r.fn(command.Event{Kind: protocol.EventResync, Session: r.id})
 	}
 }
 
 // tell queues events; at the bound they are dropped and all routes resync.
-func (d *dispatcher) tell(events ...machine.Event) {
+func (d *dispatcher) tell(events ...command.Event) {
 	// Dropping is safe, because an owner that is told so asks for its state and does not rely on
 	// having heard everything (protocol 15).
 	if !d.queue.Put(events...) {
@@ -150,10 +150,10 @@ func (d *dispatcher) remove(r *route) {
 }
 
 // sessions are named in the greeting of every new link, so that their events follow this node.
-func (d *dispatcher) sessions() []machine.SessionID {
+func (d *dispatcher) sessions() []command.SessionID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := make([]machine.SessionID, 0, len(d.routes))
+	all := make([]command.SessionID, 0, len(d.routes))
 	for id := range d.routes {
 		all = append(all, id)
 	}

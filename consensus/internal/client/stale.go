@@ -6,17 +6,17 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
 // judge turns what a replica has said into the outcome of the read.
-func judge(s protocol.Staleness, seen protocol.StaleRead) (machine.Result, error) {
+func judge(s protocol.Staleness, seen protocol.StaleRead) (command.Result, error) {
 	switch {
 	case seen.TooOld:
-		return machine.Result{}, &outcome.StaleError{Age: seen.Age, MaxAge: s.MaxAge, Rev: seen.Rev, AtLeast: s.AtLeast}
+		return command.Result{}, &outcome.StaleError{Age: seen.Age, MaxAge: s.MaxAge, Rev: seen.Rev, AtLeast: s.AtLeast}
 	case seen.Rev < s.AtLeast:
-		return machine.Result{}, fmt.Errorf("query: %w: revision %d has not happened, the newest one is %d", outcome.ErrInvalid, s.AtLeast, seen.Rev)
+		return command.Result{}, fmt.Errorf("query: %w: revision %d has not happened, the newest one is %d", outcome.ErrInvalid, s.AtLeast, seen.Rev)
 	}
 	return seen.Result, denial(outcome.DeniedIn(&seen.Result))
 }
@@ -28,13 +28,13 @@ func judge(s protocol.Staleness, seen protocol.StaleRead) (machine.Result, error
 // A replica that is in touch with the leader always has an answer. Errors: a *[outcome.StaleError],
 // and that soon, if none of those asked is in touch or new enough; [outcome.ErrNoQuorum] when ctx
 // ends first; [outcome.ErrInvalid] for an AtLeast that has not happened; [outcome.ErrClosed].
-func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s protocol.Staleness) (machine.Result, error) {
+func (c *Client) QueryStale(ctx context.Context, q *command.Query, s protocol.Staleness) (command.Result, error) {
 	if s == (protocol.Staleness{}) {
 		return c.Query(ctx, q)
 	}
 	err := c.permittedQuery(q)
 	if err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	var seen protocol.StaleRead
 	v := c.host.Reader()
@@ -47,15 +47,15 @@ func (c *Client) QueryStale(ctx context.Context, q *machine.Query, s protocol.St
 	switch {
 	// Looked at last, because a replica that has ended still has its state.
 	case c.ctx.Err() != nil:
-		return machine.Result{}, outcome.ErrClosed
-	case err == nil && !seen.TooOld && seen.Result.Code == machine.Busy: // a replica has found that it is current
+		return command.Result{}, outcome.ErrClosed
+	case err == nil && !seen.TooOld && seen.Result.Code == command.Busy: // a replica has found that it is current
 		return c.Query(ctx, q)
 	case err == nil:
 		return judge(s, seen)
 	case ctx.Err() != nil:
 		err = outcome.NoQuorum(ctx, "query", c.host.Why())
 	}
-	return machine.Result{}, err
+	return command.Result{}, err
 }
 
 // askAround asks the voters in turn until one is new enough. If none is, what the newest

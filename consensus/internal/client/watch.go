@@ -8,11 +8,11 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
-// Watch yields the events of a topic and name (see [machine.Topic]) in the order
+// Watch yields the events of a topic and name (see [command.Topic]) in the order
 // of their revisions, each once and none left out. from is the revision after which
 // it begins: history first, then a Synced mark, then what happens. From 0 begins
 // now: the first Update is a mark whose Rev is at least that of every change that
@@ -24,7 +24,7 @@ import (
 // cause of ctx, with ErrClosed or ErrDenied, with ErrOverloaded at once where this node has 65 536
 // others, or with a *CompactedError when the history may have dropped an event that it
 // has not seen.
-func (c *Client) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[protocol.Update, error] {
+func (c *Client) Watch(ctx context.Context, topic command.Topic, name string, from command.Rev) iter.Seq2[protocol.Update, error] {
 	return func(yield func(protocol.Update, error) bool) {
 		defer c.watching.Add(-1)
 		if c.watching.Add(1) > protocol.MaxWatches {

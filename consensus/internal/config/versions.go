@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -77,7 +77,7 @@ func Outdated(a Announcement, v int) bool { return LevelOf(a) != 0 && LevelOf(a)
 // Blockers returns the nodes that keep the cluster below version to, by name: living members that
 // do not support it, and Raft members that are down, since they may return with an older build.
 // With holds, members that are configured to hold the version count too.
-func Blockers(to int, members []Peer, seats []machine.Seat, holds bool) []outcome.Blocker {
+func Blockers(to int, members []Peer, seats []command.Seat, holds bool) []outcome.Blocker {
 	var all []outcome.Blocker
 	for _, p := range members {
 		switch level := LevelOf(p.Announcement); {

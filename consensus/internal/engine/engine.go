@@ -14,8 +14,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
@@ -330,7 +330,7 @@ func (e *Engine) current(ctx context.Context) error {
 		return err
 	}
 	// Any read does: only a leader with a majority answers it.
-	_, err := e.client.Query(ctx, &machine.Query{Kind: machine.QueryKey})
+	_, err := e.client.Query(ctx, &command.Query{Kind: command.QueryKey})
 	return err
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -128,7 +128,7 @@ func TestWithoutAQuorumCallsEndByTheirContextAndComeBack(t *testing.T) {
 
 		short, stop := context.WithTimeoutCause(ctx, 2*time.Second, errors.New("my patience"))
 		defer stop()
-		cmd, err := n.Cmd(ctx, machine.OpAdd, &machine.Add{Name: "c", Delta: 5})
+		cmd, err := n.Cmd(ctx, command.OpAdd, &command.Add{Name: "c", Delta: 5})
 		require.NoError(t, err)
 		_, err = n.Engine.Client().Do(short, cmd)
 		require.ErrorIs(t, err, outcome.ErrUnknown, "the old leader took it")
@@ -148,7 +148,7 @@ func TestWithoutAQuorumCallsEndByTheirContextAndComeBack(t *testing.T) {
 		require.ErrorIs(t, err, outcome.ErrNoQuorum)
 
 		c.Net.Heal()
-		r, err := outcome.Retry[machine.Result](ctx, unknown)
+		r, err := outcome.Retry[command.Result](ctx, unknown)
 		require.NoError(t, err)
 		require.Equal(t, uint64(5), r.N, "asked three times, done once")
 	})
@@ -215,9 +215,9 @@ func TestCommandsAreAppliedOnceWhateverIsLost(t *testing.T) {
 		for _, n := range c.Nodes {
 			wg.Go(func() {
 				for range each {
-					r, err := n.Do(ctx, machine.OpAdd, &machine.Add{Name: "c", Delta: 1})
+					r, err := n.Do(ctx, command.OpAdd, &command.Add{Name: "c", Delta: 1})
 					require.NoError(t, err)
-					require.Equal(t, machine.OK, r.Code)
+					require.Equal(t, command.OK, r.Code)
 					time.Sleep(20 * time.Millisecond)
 				}
 			})
@@ -230,7 +230,7 @@ func TestCommandsAreAppliedOnceWhateverIsLost(t *testing.T) {
 			c.Net.Heal()
 		}
 		wg.Wait()
-		r, err := c.Nodes[0].Engine.Client().Query(ctx, &machine.Query{Kind: machine.QueryCounter, Name: "c"})
+		r, err := c.Nodes[0].Engine.Client().Query(ctx, &command.Query{Kind: command.QueryCounter, Name: "c"})
 		require.NoError(t, err)
 		require.Equal(t, uint64(3*each), r.N)
 	})
@@ -270,8 +270,8 @@ func TestAWatchHasNoGapAcrossLeaderChanges(t *testing.T) {
 }
 
 func watchAll(ctx context.Context, c *client.Client, n int, ready chan<- struct{}) error {
-	next, last, synced := 0, machine.Rev(0), false
-	for u, err := range c.Watch(ctx, machine.TopicKeys, "w/", 0) {
+	next, last, synced := 0, command.Rev(0), false
+	for u, err := range c.Watch(ctx, command.TopicKeys, "w/", 0) {
 		switch {
 		case err != nil:
 			return err
@@ -301,12 +301,12 @@ func TestAWatchFromARevisionBeginsWithHistory(t *testing.T) {
 		defer cancel()
 		n := c.Nodes[0]
 		require.NoError(t, n.Put(ctx, "h/1", "x"))
-		r, err := n.Engine.Client().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: "h/1"})
+		r, err := n.Engine.Client().Query(ctx, &command.Query{Kind: command.QueryKey, Name: "h/1"})
 		require.NoError(t, err)
 		require.NoError(t, n.Put(ctx, "h/2", "x"))
 		require.NoError(t, n.Put(ctx, "h/3", "x"))
 		var got []string
-		for u, err := range n.Engine.Client().Watch(ctx, machine.TopicKeys, "h/", r.Rev) {
+		for u, err := range n.Engine.Client().Watch(ctx, command.TopicKeys, "h/", r.Rev) {
 			require.NoError(t, err)
 			if u.Synced {
 				break
@@ -324,21 +324,21 @@ func TestEventsGoToTheNodeOfTheSession(t *testing.T) {
 		ctx, cancel := enginetest.Within(60 * time.Second)
 		defer cancel()
 		a, b := c.Nodes[3], c.Leader()
-		acquire := &machine.Acquire{Space: machine.SpaceLock, Name: "l"}
-		held, err := b.Do(ctx, machine.OpAcquire, acquire)
+		acquire := &command.Acquire{Space: command.SpaceLock, Name: "l"}
+		held, err := b.Do(ctx, command.OpAcquire, acquire)
 		require.NoError(t, err)
-		require.Equal(t, machine.OK, held.Code)
+		require.Equal(t, command.OK, held.Code)
 		target := b.Seq
 		require.NoError(t, a.Put(ctx, "opens", "a session"))
-		granted := make(chan machine.Event, 8)
-		defer a.Engine.Client().Route(a.Session, func(e machine.Event) { granted <- e })()
-		r, err := a.Do(ctx, machine.OpAcquire, acquire)
+		granted := make(chan command.Event, 8)
+		defer a.Engine.Client().Route(a.Session, func(e command.Event) { granted <- e })()
+		r, err := a.Do(ctx, command.OpAcquire, acquire)
 		require.NoError(t, err)
-		require.Equal(t, machine.Queued, r.Code)
-		_, err = b.Do(ctx, machine.OpRelease, &machine.Release{Space: machine.SpaceLock, Name: "l", Target: target, Token: held.Token})
+		require.Equal(t, command.Queued, r.Code)
+		_, err = b.Do(ctx, command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "l", Target: target, Token: held.Token})
 		require.NoError(t, err)
 		e := <-granted
-		require.Equal(t, machine.EventGranted, e.Kind)
+		require.Equal(t, command.EventGranted, e.Kind)
 		require.Equal(t, a.Seq, e.Seq)
 
 		l := c.Leader()
@@ -379,7 +379,7 @@ func TestAfterCloseEveryCallEndsWithErrClosed(t *testing.T) {
 		go func() { pending <- n.Put(ctx, "b", "1") }()
 		go func() { _, err := n.Get(ctx, "b"); pending <- err }()
 		go func() {
-			for _, err := range cl.Watch(ctx, machine.TopicKeys, "", 0) {
+			for _, err := range cl.Watch(ctx, command.TopicKeys, "", 0) {
 				if err != nil {
 					pending <- err
 				}
@@ -390,9 +390,9 @@ func TestAfterCloseEveryCallEndsWithErrClosed(t *testing.T) {
 		for range 3 {
 			require.ErrorIs(t, <-pending, outcome.ErrClosed)
 		}
-		_, err := cl.Do(ctx, machine.Cmd{Op: machine.OpTick})
+		_, err := cl.Do(ctx, command.Cmd{Op: command.OpTick})
 		require.ErrorIs(t, err, outcome.ErrClosed)
-		_, err = cl.Query(ctx, &machine.Query{Kind: machine.QueryKey})
+		_, err = cl.Query(ctx, &command.Query{Kind: command.QueryKey})
 		require.ErrorIs(t, err, outcome.ErrClosed)
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
@@ -231,7 +231,7 @@ func (e *Engine) worthAsking(silence time.Duration) bool {
 	}
 	seats := e.voterSeats()
 	return slices.ContainsFunc(e.cfg.Roster.Peers(), func(p config.Peer) bool {
-		votes := slices.ContainsFunc(seats, func(s machine.Seat) bool { return s.ID == p.RaftID })
+		votes := slices.ContainsFunc(seats, func(s command.Seat) bool { return s.ID == p.RaftID })
 		return p.Phase == config.PhaseFormed && !votes && !p.Dead && !p.Leaving && !p.NonVoter && !p.Sick && !p.NoDir
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Status is what a node knows without asking anybody.
@@ -177,7 +177,7 @@ func (e *Engine) runningVoters() map[string]uint64 {
 	for _, p := range e.cfg.Roster.Peers() {
 		// A node that has just bootstrapped may not have announced its cluster yet.
 		foreign := p.Phase == config.PhaseFormed && p.Cluster != cluster
-		wiped := p.RaftID != 0 && slices.ContainsFunc(seats, func(s machine.Seat) bool { return s.Name == p.Name && s.ID != p.RaftID })
+		wiped := p.RaftID != 0 && slices.ContainsFunc(seats, func(s command.Seat) bool { return s.Name == p.Name && s.ID != p.RaftID })
 		if !p.Dead && !p.Sick && !foreign && !wiped {
 			running[p.Name] = 0
 		}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // hideSuperseded moves voters and standbys from the lists of s to s.Superseded if their name belongs
@@ -30,7 +30,7 @@ func (e *Engine) hideSuperseded(s *Status) {
 		}
 		// A voter that is being replaced is in Voters until the change has ended.
 		for _, names := range []*[]string{&s.Voters, &s.Standbys} {
-			own := slices.ContainsFunc(seats, func(o machine.Seat) bool { return o.ID == now.RaftID && o.Voter == (names == &s.Voters) })
+			own := slices.ContainsFunc(seats, func(o command.Seat) bool { return o.ID == now.RaftID && o.Voter == (names == &s.Voters) })
 			i := slices.Index(*names, seat.Name)
 			if i >= 0 && (!own || slices.Contains((*names)[i+1:], seat.Name)) {
 				*names = slices.Delete(*names, i, i+1)

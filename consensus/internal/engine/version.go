@@ -6,7 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -76,7 +76,7 @@ func (e *Engine) buildLevels() map[string]int {
 }
 
 // knownSeats returns the voters and standbys as far as this node knows them.
-func (e *Engine) knownSeats() []machine.Seat {
+func (e *Engine) knownSeats() []command.Seat {
 	if v := e.member(); v != nil {
 		return v.Members().All
 	}
@@ -88,7 +88,7 @@ func (e *Engine) knownSeats() []machine.Seat {
 
 // readVersion returns the cluster version linearizably.
 func (e *Engine) readVersion(ctx context.Context) (int, error) {
-	res, err := e.client.Query(ctx, &machine.Query{Kind: machine.QueryVersion})
+	res, err := e.client.Query(ctx, &command.Query{Kind: command.QueryVersion})
 	if err != nil {
 		return 0, err
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // why says what a call waits for: nil while a leader takes calls, since then it is not for want of
@@ -68,7 +68,7 @@ func (e *Engine) missing() (why, advice string) {
 	if e.knownSeats() == nil {
 		why += " (these are the initial voters, because no replica has answered)"
 	}
-	inMemory, logsLost := !slices.ContainsFunc(voters, func(s machine.Seat) bool { return s.Durable }), 2*len(anew) >= len(voters)
+	inMemory, logsLost := !slices.ContainsFunc(voters, func(s command.Seat) bool { return s.Durable }), 2*len(anew) >= len(voters)
 	const anewAdvice = "stop all nodes at the same time and start them again, which bootstraps a new, empty cluster"
 	switch {
 	case inMemory && logsLost:
@@ -88,7 +88,7 @@ func list(names []string) string {
 }
 
 // voterSeats returns the seats of those who vote, as far as this node knows.
-func (e *Engine) voterSeats() (all []machine.Seat) {
+func (e *Engine) voterSeats() (all []command.Seat) {
 	if g := e.founder.Genesis(); g != nil {
 		all = voter.InitialMembers(g)
 	}
@@ -97,7 +97,7 @@ func (e *Engine) voterSeats() (all []machine.Seat) {
 		known = v.Members()
 	}
 	if known != nil {
-		all = slices.DeleteFunc(slices.Clone(known.All), func(s machine.Seat) bool { return !s.Voter })
+		all = slices.DeleteFunc(slices.Clone(known.All), func(s command.Seat) bool { return !s.Voter })
 	}
 	return all
 }

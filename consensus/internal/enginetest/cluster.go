@@ -19,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/engine"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -98,7 +98,7 @@ type Node struct {
 	Addr    string
 	FS      *vfs.Mem // nil: the operating system's, in dir
 	Engine  *engine.Engine
-	Session machine.SessionID
+	Session command.SessionID
 	Seq     uint64
 }
 
@@ -186,32 +186,32 @@ func Within(d time.Duration) (context.Context, context.CancelFunc) {
 }
 
 // Cmd returns the node's next command, in a session of its own.
-func (n *Node) Cmd(ctx context.Context, op machine.Op, body machine.Message) (machine.Cmd, error) {
+func (n *Node) Cmd(ctx context.Context, op command.Op, body command.Message) (command.Cmd, error) {
 	if n.Session == 0 {
-		r, err := n.Engine.Client().Do(ctx, machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{
+		r, err := n.Engine.Client().Do(ctx, command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{
 			TTL: uint64(time.Hour), Node: n.Config.Name, Boot: n.Config.Boot, Nonce: n.Config.Boot + 1000})})
 		if err != nil {
-			return machine.Cmd{}, err
+			return command.Cmd{}, err
 		}
-		n.Session = machine.SessionID(r.N)
+		n.Session = command.SessionID(r.N)
 	}
 	n.Seq++
-	return machine.Cmd{Session: n.Session, Seq: n.Seq, Floor: n.Seq, Op: op, Body: machine.Encode(body)}, nil
+	return command.Cmd{Session: n.Session, Seq: n.Seq, Floor: n.Seq, Op: op, Body: command.Encode(body)}, nil
 }
 
 // Do sends a command in the node's session.
-func (n *Node) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
+func (n *Node) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
 	cmd, err := n.Cmd(ctx, op, body)
 	if err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	return n.Engine.Client().Do(ctx, cmd)
 }
 
 // Put writes a key.
 func (n *Node) Put(ctx context.Context, key, value string) error {
-	r, err := n.Do(ctx, machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: key, Value: []byte(value)}}})
-	if err == nil && r.Code != machine.OK {
+	r, err := n.Do(ctx, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: key, Value: []byte(value)}}})
+	if err == nil && r.Code != command.OK {
 		err = fmt.Errorf("put %s: code %d: %s", key, r.Code, r.Body)
 	}
 	return err
@@ -219,13 +219,13 @@ func (n *Node) Put(ctx context.Context, key, value string) error {
 
 // Get reads a key linearizably.
 func (n *Node) Get(ctx context.Context, key string) (string, error) {
-	r, err := n.Engine.Client().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: key})
+	r, err := n.Engine.Client().Query(ctx, &command.Query{Kind: command.QueryKey, Name: key})
 	if err != nil {
 		return "", err
 	}
-	var e machine.KeyEntry
-	if r.Code == machine.OK {
-		err = machine.Decode(r.Body, &e)
+	var e command.KeyEntry
+	if r.Code == command.OK {
+		err = command.Decode(r.Body, &e)
 	}
 	return string(e.Value), err
 }
@@ -283,11 +283,11 @@ func (c *Cluster) Converge(ctx context.Context) {
 }
 
 // RevisionOf returns the revision that a read of key reports.
-func RevisionOf(t *testing.T, n *Node, key string) machine.Rev {
+func RevisionOf(t *testing.T, n *Node, key string) command.Rev {
 	t.Helper()
 	ctx, cancel := Within(60 * time.Second)
 	defer cancel()
-	r, err := n.Engine.Client().Query(ctx, &machine.Query{Kind: machine.QueryKey, Name: key})
+	r, err := n.Engine.Client().Query(ctx, &command.Query{Kind: command.QueryKey, Name: key})
 	require.NoError(t, err)
 	return r.Rev
 }

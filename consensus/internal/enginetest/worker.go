@@ -10,13 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/client"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Worker sends commands in a session of its own.
 type Worker struct {
 	Client  *client.Client
-	Session machine.SessionID
+	Session command.SessionID
 	seq     uint64
 	name    string
 }
@@ -25,26 +25,26 @@ type Worker struct {
 func NewWorker(b testing.TB, n *Node, i int) *Worker {
 	ctx, cancel := Within(10 * time.Second)
 	defer cancel()
-	r, err := n.Engine.Client().Do(ctx, machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&machine.OpenSession{
+	r, err := n.Engine.Client().Do(ctx, command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&command.OpenSession{
 		TTL: uint64(time.Hour), Node: n.Config.Name, Boot: n.Config.Boot, Nonce: rand.Uint64()})})
 	require.NoError(b, err)
-	return &Worker{Client: n.Engine.Client(), Session: machine.SessionID(r.N), name: fmt.Sprint("lock/", i)}
+	return &Worker{Client: n.Engine.Client(), Session: command.SessionID(r.N), name: fmt.Sprint("lock/", i)}
 }
 
 // Do sends one command.
-func (w *Worker) Do(op machine.Op, m machine.Message) (machine.Result, error) {
+func (w *Worker) Do(op command.Op, m command.Message) (command.Result, error) {
 	w.seq++
-	return w.Client.Do(context.Background(), machine.Cmd{Session: w.Session, Seq: w.seq, Floor: w.seq, Op: op, Body: machine.Encode(m)})
+	return w.Client.Do(context.Background(), command.Cmd{Session: w.Session, Seq: w.seq, Floor: w.seq, Op: op, Body: command.Encode(m)})
 }
 
 // LockUnlock acquires and releases the worker's lock.
 func (w *Worker) LockUnlock() error {
-	r, err := w.Do(machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: w.name})
-	if err != nil || r.Code != machine.OK {
+	r, err := w.Do(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: w.name})
+	if err != nil || r.Code != command.OK {
 		return fmt.Errorf("acquire: code %d: %w", r.Code, err)
 	}
-	r, err = w.Do(machine.OpRelease, &machine.Release{Space: machine.SpaceLock, Name: w.name, Target: w.seq, Token: r.Token})
-	if err != nil || r.Code != machine.OK {
+	r, err = w.Do(command.OpRelease, &command.Release{Space: command.SpaceLock, Name: w.name, Target: w.seq, Token: r.Token})
+	if err != nil || r.Code != command.OK {
 		return fmt.Errorf("release: code %d: %w", r.Code, err)
 	}
 	return nil

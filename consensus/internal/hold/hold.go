@@ -28,8 +28,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Causes of the end of a hold's context.
@@ -45,11 +45,11 @@ type Hold struct {
 	name   string           // of several locks, the first
 	sess   *session.Session // that it hangs on, and ends with
 	seq    uint64           // of its Acquire
-	token  machine.Token
-	grants []machine.Grant // of several locks, or of permits; else nil
+	token  command.Token
+	grants []command.Grant // of several locks, or of permits; else nil
 	outer  *Hold           // the hold in whose context this one was asked for
 	values context.Context // of the call that asked
-	space  machine.Space
+	space  command.Space
 	own    bool // sess lives and dies with this hold
 	shared bool // for reading
 
@@ -86,7 +86,7 @@ func innermost(ctx context.Context) *Hold {
 
 // Around returns the innermost hold of the same lock in whose context ctx is, or nil. k is who
 // asks: the lock of that name in another cluster is another lock.
-func Around(ctx context.Context, k *session.Keeper, space machine.Space, name string) *Hold {
+func Around(ctx context.Context, k *session.Keeper, space command.Space, name string) *Hold {
 	for h := innermost(ctx); h != nil; h = h.outer {
 		if h.space == space && h.TokenOf(name) != 0 && h.Gone() == nil && h.in(k) {
 			return h
@@ -162,7 +162,7 @@ func (h *Hold) end(cause error) {
 func (h *Hold) Lost(cause error) { h.end(fmt.Errorf("%w: %w", ErrLost, cause)) }
 
 // Token is the fencing token: of one lock or leadership.
-func (h *Hold) Token() machine.Token {
+func (h *Hold) Token() command.Token {
 	if h == nil {
 		return 0
 	}
@@ -170,7 +170,7 @@ func (h *Hold) Token() machine.Token {
 }
 
 // TokenOf is the fencing token of one of the locks that the hold has; 0 if it has no such lock.
-func (h *Hold) TokenOf(name string) machine.Token {
+func (h *Hold) TokenOf(name string) command.Token {
 	if h.grants == nil && h.name == name {
 		return h.token
 	}
@@ -183,7 +183,7 @@ func (h *Hold) TokenOf(name string) machine.Token {
 }
 
 // Grants lists what the hold has of each, if it is one of several locks or of permits.
-func (h *Hold) Grants() []machine.Grant {
+func (h *Hold) Grants() []command.Grant {
 	if h == nil {
 		return nil
 	}
@@ -197,14 +197,14 @@ func (h *Hold) Name() string { return h.name }
 func (h *Hold) Is(k *session.Keeper, name string) bool { return h.sess.Keeper() == k && h.name == name }
 
 // Permits reports whether it is of permits of a semaphore.
-func (h *Hold) Permits() bool { return h.space == machine.SpaceSemaphore }
+func (h *Hold) Permits() bool { return h.space == command.SpaceSemaphore }
 
 // Shared reports whether it is for reading.
 func (h *Hold) Shared() bool { return h.shared }
 
 // Ref names the hold for ever, by session and sequence.
-func (h *Hold) Ref() machine.HoldRef {
-	return machine.HoldRef{Session: machine.SessionID(h.sess.ID()), Seq: h.seq}
+func (h *Hold) Ref() command.HoldRef {
+	return command.HoldRef{Session: command.SessionID(h.sess.ID()), Seq: h.seq}
 }
 
 // Session is the session that the hold hangs on.
@@ -246,7 +246,7 @@ func (h *Hold) Guard() consensus.Guard {
 	if h == nil {
 		return consensus.Guard{}
 	}
-	g := consensus.Guard{Guard: machine.Guard{Space: h.space, Name: h.name, Hold: h.Ref()}, Session: h.sess}
+	g := consensus.Guard{Guard: command.Guard{Space: h.space, Name: h.name, Hold: h.Ref()}, Session: h.sess}
 	// Token 0 is no hold's: a transaction that is guarded by it is refused.
 	if err := h.Gone(); err == nil || errors.Is(err, ErrLost) && err != ErrLeaving && Closing(h.sess) {
 		g.Token = h.token
@@ -267,13 +267,13 @@ func (h *Hold) Verify(ctx context.Context) error {
 	if err := h.Gone(); err != nil {
 		return fmt.Errorf("verify %q: %w", h.name, err)
 	}
-	res, err := h.sess.Keeper().Query(ctx, &machine.Query{
-		Kind: machine.QueryWait, Space: h.space, Name: h.name, Session: h.Ref().Session, Seq: h.seq,
+	res, err := h.sess.Keeper().Query(ctx, &command.Query{
+		Kind: command.QueryWait, Space: h.space, Name: h.name, Session: h.Ref().Session, Seq: h.seq,
 	})
 	if err != nil {
 		return fmt.Errorf("verify %q: %w", h.name, err)
 	}
-	if res.Code != machine.OK || res.Token != h.token {
+	if res.Code != command.OK || res.Token != h.token {
 		// Given back since the question was asked: what Downgrade has made of it has its sequence, and
 		// must go on hearing of the session.
 		if err := h.Gone(); err != nil {
@@ -395,12 +395,12 @@ func (h *Hold) giveBack(ctx context.Context) error {
 	}
 	send := h.sess.GiveBack
 	op, m := h.farewell()
-	if errors.Is(h.Err(), ErrLost) && op == machine.OpRelease { // else nobody ever had it
+	if errors.Is(h.Err(), ErrLost) && op == command.OpRelease { // else nobody ever had it
 		send = h.sess.Do // not of a session that was suspended: the next process is to have it
 	}
 	res, err := send(ctx, op, m)
-	return outcome(res, err, func(res machine.Result) error {
-		if res.Code == machine.NotFound || res.Code == machine.Cancelled { // there is nothing left to free
+	return outcome(res, err, func(res command.Result) error {
+		if res.Code == command.NotFound || res.Code == command.Cancelled { // there is nothing left to free
 			return nil
 		}
 		return session.Refused("release", res)
@@ -408,9 +408,9 @@ func (h *Hold) giveBack(ctx context.Context) error {
 }
 
 // outcome returns what judge makes of an answer. If that is unknown, Retry returns the same.
-func outcome(res machine.Result, err error, judge func(machine.Result) error) error {
+func outcome(res command.Result, err error, judge func(command.Result) error) error {
 	if err != nil {
-		session.OnRetry(err, func(res machine.Result) (any, error) { return nil, judge(res) })
+		session.OnRetry(err, func(res command.Result) (any, error) { return nil, judge(res) })
 		return err
 	}
 	return judge(res)
@@ -419,13 +419,13 @@ func outcome(res machine.Result, err error, judge func(machine.Result) error) er
 // farewell is the command that frees the hold. A Release names the token, so that it can
 // free no later hold; whoever does not know the token cancels what it has asked for, which
 // has the same effect.
-func (h *Hold) farewell() (machine.Op, machine.Message) {
+func (h *Hold) farewell() (command.Op, command.Message) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.vague {
-		return machine.OpCancelWait, &machine.CancelWait{Space: h.space, Name: h.name, Target: h.seq}
+		return command.OpCancelWait, &command.CancelWait{Space: h.space, Name: h.name, Target: h.seq}
 	}
-	return machine.OpRelease, &machine.Release{Space: h.space, Name: h.name, Target: h.seq, Token: h.token}
+	return command.OpRelease, &command.Release{Space: h.space, Name: h.name, Target: h.seq, Token: h.token}
 }
 
 // Run calls fn, unless the hold is lost already, with a context that ends with ctx and with

@@ -7,8 +7,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/handling"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // errRefused is the error of a request that a leaving node does not admit.
@@ -75,7 +75,7 @@ func (h *Hold) InUse() bool { return h.running() || insideRunning(h.values, h.se
 
 // Election returns the name of the election, or "" if the hold is not a leadership.
 func (h *Hold) Election() string {
-	if h.space != machine.SpaceElection {
+	if h.space != command.SpaceElection {
 		return ""
 	}
 	return h.name
@@ -107,7 +107,7 @@ func insideRunning(ctx context.Context, k *session.Keeper) bool {
 
 // refusing returns the channel that is closed when the node leaves and does not admit r.
 func (r *Request) refusing(k *session.Keeper) <-chan struct{} {
-	return k.Refusing(r.Space == machine.SpaceElection, r.Name)
+	return k.Refusing(r.Space == command.SpaceElection, r.Name)
 }
 
 // refused reports whether the node leaves and does not admit r from the caller that ctx belongs to.

@@ -7,20 +7,20 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/recorder"
 )
 
 // observers returns who observes a name. Nobody observes a place at a fence.
-func observers(k *session.Keeper, space machine.Space, name string, shared bool) hooks.Lock {
+func observers(k *session.Keeper, space command.Space, name string, shared bool) hooks.Lock {
 	kind := observe.Mutex
 	switch {
-	case space == machine.SpaceFence:
+	case space == command.SpaceFence:
 		return hooks.Lock{}
-	case space == machine.SpaceElection:
+	case space == command.SpaceElection:
 		kind = observe.Election
-	case space == machine.SpaceSemaphore:
+	case space == command.SpaceSemaphore:
 		kind = observe.Semaphore
 	case shared:
 		kind = observe.Read
@@ -30,11 +30,11 @@ func observers(k *session.Keeper, space machine.Space, name string, shared bool)
 
 // countFailure counts an acquisition that ended with err, after the answer res if there was one. It
 // is not a failure if the caller cancels it or the node closes.
-func countFailure(ctx context.Context, l *hooks.Lock, res machine.Result, err error) {
+func countFailure(ctx context.Context, l *hooks.Lock, res command.Result, err error) {
 	switch {
-	case res.Code == machine.Locked:
+	case res.Code == command.Locked:
 		l.Failed(recorder.Busy)
-	case res.Code == machine.Deadlock:
+	case res.Code == command.Deadlock:
 		l.Failed(recorder.Deadlock)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		l.Failed(recorder.Timeout)

@@ -8,13 +8,13 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Request says what is asked for, and under which session: the node's own unless Under
 // or Private says otherwise.
 type Request struct {
-	machine.Acquire
+	command.Acquire
 	session *session.Session
 	ttl     time.Duration // of a session that the hold has to itself; 0: none
 	fault   error         // of the first option that cannot work
@@ -77,7 +77,7 @@ func CheckValue(value []byte) error {
 
 // lineage returns the holds of this cluster in whose context ctx is, by which the cluster
 // finds a deadlock: a wait that is made under a hold keeps that from being given back.
-func lineage(ctx context.Context, k *session.Keeper) (refs []machine.HoldRef, err error) {
+func lineage(ctx context.Context, k *session.Keeper) (refs []command.HoldRef, err error) {
 	for h := innermost(ctx); h != nil; h = h.outer {
 		if h.Gone() == nil && h.in(k) {
 			refs = append(refs, h.Ref())
@@ -94,7 +94,7 @@ func lineage(ctx context.Context, k *session.Keeper) (refs []machine.HoldRef, er
 //
 // After ctx ends it returns at once. What may have become of the request is undone
 // in the background: a wait is cancelled, a grant that slipped in is given back.
-func Acquire(ctx context.Context, k *session.Keeper, r Request, what func() string, refusal func(machine.Result) error) (*Hold, error) {
+func Acquire(ctx context.Context, k *session.Keeper, r Request, what func() string, refusal func(command.Result) error) (*Hold, error) {
 	if err := r.Check(); err != nil {
 		return nil, fmt.Errorf("%s: %w", what(), err)
 	}
@@ -122,14 +122,14 @@ func Acquire(ctx context.Context, k *session.Keeper, r Request, what func() stri
 
 // obtain returns a hold, or the answer that refused it, or an error. ctx is caller with the values
 // that hooks have added for the wait, which the hold does not inherit.
-func obtain(ctx, caller context.Context, k *session.Keeper, r Request) (*Hold, machine.Result, error) {
+func obtain(ctx, caller context.Context, k *session.Keeper, r Request) (*Hold, command.Result, error) {
 	for {
 		if r.refused(caller, k) {
-			return nil, machine.Result{}, errRefused
+			return nil, command.Result{}, errRefused
 		}
 		s, own, err := r.open(ctx, k)
 		if err != nil {
-			return nil, machine.Result{}, err
+			return nil, command.Result{}, err
 		}
 		h, res, err := acquire(ctx, caller, s, own, r)
 		if h != nil {
@@ -169,7 +169,7 @@ var errWaited = errors.New("lost while waiting")
 var errUndone = fmt.Errorf("%w: what became of the request was undone when its call ended: ask anew", ErrReleased)
 
 // acquire is one try under one session; own says that it is for this hold alone.
-func acquire(ctx, caller context.Context, s *session.Session, own bool, r Request) (_ *Hold, res machine.Result, err error) {
+func acquire(ctx, caller context.Context, s *session.Session, own bool, r Request) (_ *Hold, res command.Result, err error) {
 	// Now that there is a session this node knows which cluster it belongs to.
 	if r.Lineage, err = lineage(caller, s.Keeper()); err != nil {
 		return nil, res, err
@@ -180,14 +180,14 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	seq := s.Sequence()
 	// Before the command is sent: the grant may come before its answer.
 	s.Await(seq, r.Space, r.Name)
-	res, err = s.DoAt(ctx, seq, machine.OpAcquire, &r.Acquire)
+	res, err = s.DoAt(ctx, seq, command.OpAcquire, &r.Acquire)
 	undo := err != nil && sent(err)
-	session.OnRetry(err, func(machine.Result) (any, error) { return nil, errUndone })
-	if err == nil && res.Code == machine.Queued {
+	session.OnRetry(err, func(command.Result) (any, error) { return nil, errUndone })
+	if err == nil && res.Code == command.Queued {
 		res, err = queue(caller, s, &r, seq, res.N)
-		undo = err != nil || res.Code != machine.OK
+		undo = err != nil || res.Code != command.OK
 	}
-	if err != nil || res.Code != machine.OK {
+	if err != nil || res.Code != command.OK {
 		s.GiveUp(seq)
 		if undo {
 			cancelWait(s, r.Space, r.Name, seq)
@@ -197,8 +197,8 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	h := &Hold{space: r.Space, name: r.Name, sess: s, own: own, seq: seq, token: res.Token, shared: r.Shared, values: caller, outer: innermost(caller)}
 	s.Hold(seq, h)
 	if len(res.Body) > 0 {
-		var all machine.Grants
-		if err = machine.Decode(res.Body, &all); err != nil {
+		var all command.Grants
+		if err = command.Decode(res.Body, &all); err != nil {
 			err = fmt.Errorf("what was granted cannot be read: %w", err)
 		}
 		h.grants = all.Each
@@ -226,25 +226,25 @@ func sent(err error) bool {
 }
 
 // queue waits for what ends a wait.
-func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint64) (machine.Result, error) {
+func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint64) (command.Result, error) {
 	for refusing := r.refusing(s.Keeper()); ; {
 		select {
 		case e := <-s.News(seq):
 			switch e.Kind {
-			case machine.EventTurnedAway:
-				return machine.Result{Code: machine.TooMany, N: e.N}, nil
-			case machine.EventRevoked: // before anybody here knew of the grant
-				return machine.Result{}, revoked(string(e.Body))
+			case command.EventTurnedAway:
+				return command.Result{Code: command.TooMany, N: e.N}, nil
+			case command.EventRevoked: // before anybody here knew of the grant
+				return command.Result{}, revoked(string(e.Body))
 			}
-			return machine.Result{Token: e.Token, Body: e.Body}, nil
+			return command.Result{Token: e.Token, Body: e.Body}, nil
 		case <-ctx.Done():
 			// It is in line until that is cancelled, and may be granted before.
-			return machine.Result{}, consensus.Undone(fmt.Errorf("%w, in line behind the holder and %d others", context.Cause(ctx), max(place, 1)-1), errUndone)
+			return command.Result{}, consensus.Undone(fmt.Errorf("%w, in line behind the holder and %d others", context.Cause(ctx), max(place, 1)-1), errUndone)
 		case <-s.Context().Done():
-			return machine.Result{}, fmt.Errorf("%w: %w", errWaited, context.Cause(s.Context()))
+			return command.Result{}, fmt.Errorf("%w: %w", errWaited, context.Cause(s.Context()))
 		case <-refusing:
 			if refusing = nil; !insideRunning(ctx, s.Keeper()) {
-				return machine.Result{}, errRefused
+				return command.Result{}, errRefused
 			}
 		}
 	}
@@ -252,10 +252,10 @@ func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint6
 
 // cancelWait takes a request out of its line, whatever became of it, in the
 // background: it is sent again until it is answered or the session has ended.
-func cancelWait(s *session.Session, space machine.Space, name string, seq uint64) {
+func cancelWait(s *session.Session, space command.Space, name string, seq uint64) {
 	s.Insist(func(ctx context.Context) error {
-		res, err := s.GiveBack(ctx, machine.OpCancelWait, &machine.CancelWait{Space: space, Name: name, Target: seq})
-		if err == nil && res.Code == machine.WindowFull { // nothing was cancelled
+		res, err := s.GiveBack(ctx, command.OpCancelWait, &command.CancelWait{Space: space, Name: name, Target: seq})
+		if err == nil && res.Code == command.WindowFull { // nothing was cancelled
 			err = session.Refused("cancel", res)
 		}
 		return err

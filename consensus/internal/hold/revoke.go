@@ -9,8 +9,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Wanted takes the news that somebody wants the hold back.
@@ -112,9 +112,9 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 	h.sess.Await(h.seq, h.space, h.name) // or a revocation meanwhile would find nobody
 	h.sess.Drop(h.seq)
 	h.end(ErrReleased)
-	res, err := h.sess.Do(ctx, machine.OpDowngrade, &machine.Downgrade{Name: h.name, Target: h.seq, Token: h.token})
-	session.OnRetry(err, func(machine.Result) (any, error) { return nil, ErrReleased })
-	if err == nil && res.Code != machine.OK {
+	res, err := h.sess.Do(ctx, command.OpDowngrade, &command.Downgrade{Name: h.name, Target: h.seq, Token: h.token})
+	session.OnRetry(err, func(command.Result) (any, error) { return nil, ErrReleased })
+	if err == nil && res.Code != command.OK {
 		err = ErrLost
 	}
 	read := &Hold{
@@ -161,15 +161,15 @@ func (h *Hold) drop() {
 
 // Revoke asks the holders of a name to let go and makes them end after the grace, or frees
 // it at once. n is how many holds were concerned.
-func Revoke(ctx context.Context, k *session.Keeper, m *machine.Revoke) (n int, err error) {
+func Revoke(ctx context.Context, k *session.Keeper, m *command.Revoke) (n int, err error) {
 	if m.Grace > 1<<62 { // a negative duration
 		return 0, fmt.Errorf("%w: a negative grace", consensus.ErrInvalid)
 	}
 	if len(m.Reason) > maxLabel {
 		return 0, fmt.Errorf("%w: a reason has at most %d bytes, this one %d", consensus.ErrInvalid, maxLabel, len(m.Reason))
 	}
-	res, err := order(ctx, k, machine.OpRevoke, m, func(res machine.Result) error {
-		if res.Code == machine.NotFound {
+	res, err := order(ctx, k, command.OpRevoke, m, func(res command.Result) error {
+		if res.Code == command.NotFound {
 			return nil
 		}
 		return session.Refused("refused", res)
@@ -181,10 +181,10 @@ func Revoke(ctx context.Context, k *session.Keeper, m *machine.Revoke) (n int, e
 var ErrNoCandidate = errors.New("the node is not a candidate")
 
 // Transfer makes a node the next leader of an election and ends the leadership of the
-// present one, if that is another. The result is that of [machine.Transfer].
-func Transfer(ctx context.Context, k *session.Keeper, election, node string) (machine.Result, error) {
-	return order(ctx, k, machine.OpTransfer, &machine.Transfer{Name: election, Node: node}, func(res machine.Result) error {
-		if res.Code == machine.NotFound {
+// present one, if that is another. The result is that of [command.Transfer].
+func Transfer(ctx context.Context, k *session.Keeper, election, node string) (command.Result, error) {
+	return order(ctx, k, command.OpTransfer, &command.Transfer{Name: election, Node: node}, func(res command.Result) error {
+		if res.Code == command.NotFound {
 			return ErrNoCandidate
 		}
 		return session.Refused("refused", res)
@@ -193,10 +193,10 @@ func Transfer(ctx context.Context, k *session.Keeper, election, node string) (ma
 
 // order sends a command that concerns the holds of others, under the node's own session.
 // judge says what its answer means, also when that comes by a Retry.
-func order(ctx context.Context, k *session.Keeper, op machine.Op, m machine.Message, judge func(machine.Result) error) (machine.Result, error) {
+func order(ctx context.Context, k *session.Keeper, op command.Op, m command.Message, judge func(command.Result) error) (command.Result, error) {
 	s, err := k.Default(ctx)
 	if err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	res, err := s.Do(ctx, op, m)
 	return res, outcome(res, err, judge)

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Frames of a command stream (node to leader) and of a watch stream (node to any
@@ -15,11 +15,11 @@ import (
 //	welcome  term, ticket                        the sessions' events go here from now on; the first
 //	                                             two releases neither send nor read the ticket
 //	moved    term, name of the leader            this voter does not lead; "" if nobody does; it ends
-//	commands (id, body)...                       body is an encoded machine.Cmd
-//	queries  (id, body)...                       body is an encoded machine.Query
-//	answers  (id, verdict, body)...              body is an encoded machine.Result
+//	commands (id, body)...                       body is an encoded command.Cmd
+//	queries  (id, body)...                       body is an encoded command.Query
+//	answers  (id, verdict, body)...              body is an encoded command.Result
 //	routes   sessions...                         their events go to this stream too
-//	events   body...                             encoded machine.Event
+//	events   body...                             encoded command.Event
 //	relay    as hello                            instead of it: a voter that does not lead passes it on
 //	relayed  name, certificate, hello            instead of it, from that voter: whose stream it is
 //	express  ticket                              this is the express lane of the stream with that ticket:
@@ -29,7 +29,7 @@ import (
 //	follow   id, topic, now, from, name          a watch begins
 //	more     id...                               its watcher has taken a batch: one more may be sent
 //	drop     id...                               it ends
-//	news     id, body...                         a batch of encoded machine.Event; one without a kind
+//	news     id, body...                         a batch of encoded command.Event; one without a kind
 //	                                             says that all up to its revision was sent
 //	gone     id, oldest revision, refusal        it has ended: history is compacted, or it was refused
 //	progress revision, newest id, id...          all watches up to the newest, except those listed, were
@@ -90,12 +90,12 @@ func AppendItem(b []byte, id uint64, body []byte) []byte {
 }
 
 // AppendBody appends the encoding of m with its length in front.
-func AppendBody(b []byte, m machine.Message) []byte {
+func AppendBody(b []byte, m command.Message) []byte {
 	// The length is known only afterwards: room for two bytes is left, enough for
 	// nearly every answer, and a longer one is moved by a byte or two.
 	at := len(b)
 	b = append(b, 0, 0)
-	b = machine.Append(b, m)
+	b = command.Append(b, m)
 	n := len(b) - at - 2
 	var head [binary.MaxVarintLen64]byte
 	h := binary.PutUvarint(head[:], uint64(n))
@@ -110,7 +110,7 @@ func AppendBody(b []byte, m machine.Message) []byte {
 }
 
 // AppendAnswer appends one item of an answers frame. r is used only with Answered.
-func AppendAnswer(b []byte, id uint64, v Verdict, r *machine.Result) []byte {
+func AppendAnswer(b []byte, id uint64, v Verdict, r *command.Result) []byte {
 	b = binary.AppendUvarint(b, id)
 	b = append(b, byte(v))
 	if v != Answered {
@@ -170,7 +170,7 @@ func (p *Parser) Err() error {
 }
 
 // AppendHello appends the protocol version, the genesis hash and the sessions of a node.
-func AppendHello(b []byte, hash [HashSize]byte, sessions []machine.SessionID) []byte {
+func AppendHello(b []byte, hash [HashSize]byte, sessions []command.SessionID) []byte {
 	b = append(b, Version)
 	b = append(b, hash[:]...)
 	return AppendSessions(b, sessions)
@@ -188,7 +188,7 @@ func (p *Parser) Caller() (name string, certificate []byte) {
 }
 
 // AppendSessions appends session IDs.
-func AppendSessions(b []byte, sessions []machine.SessionID) []byte {
+func AppendSessions(b []byte, sessions []command.SessionID) []byte {
 	for _, s := range sessions {
 		b = binary.AppendUvarint(b, uint64(s))
 	}
@@ -196,10 +196,10 @@ func AppendSessions(b []byte, sessions []machine.SessionID) []byte {
 }
 
 // Sessions reads session IDs up to the end of the payload.
-func (p *Parser) Sessions() []machine.SessionID {
-	var all []machine.SessionID
+func (p *Parser) Sessions() []command.SessionID {
+	var all []command.SessionID
 	for p.More() {
-		all = append(all, machine.SessionID(p.Uvarint()))
+		all = append(all, command.SessionID(p.Uvarint()))
 	}
 	return all
 }
@@ -229,7 +229,7 @@ func (p *Parser) Moved() (term uint64, leader string) {
 type Reply struct {
 	ID      uint64
 	Verdict Verdict
-	Result  machine.Result
+	Result  command.Result
 }
 
 // Replies reads an answers frame and appends to into.
@@ -246,7 +246,7 @@ func (p *Parser) Replies(into []Reply) ([]Reply, error) {
 			break
 		}
 		if into = append(into, r); r.Verdict == Answered {
-			if err := machine.Decode(body, &into[len(into)-1].Result); err != nil {
+			if err := command.Decode(body, &into[len(into)-1].Result); err != nil {
 				return into, err
 			}
 		}
@@ -256,16 +256,16 @@ func (p *Parser) Replies(into []Reply) ([]Reply, error) {
 
 // Events reads an events frame. It copies the payload, because the events outlive the stream's
 // buffer.
-func (p *Parser) Events() ([]machine.Event, error) {
+func (p *Parser) Events() ([]command.Event, error) {
 	p.Rest = bytes.Clone(p.Rest)
-	var all []machine.Event
+	var all []command.Event
 	for p.More() {
 		body := p.Body()
 		if p.Bad {
 			break
 		}
-		var e machine.Event
-		if err := machine.Decode(body, &e); err != nil {
+		var e command.Event
+		if err := command.Decode(body, &e); err != nil {
 			return nil, err
 		}
 		all = append(all, e)

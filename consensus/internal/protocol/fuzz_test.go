@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 var ourHash = [HashSize]byte{7, 7, 7}
@@ -84,16 +84,16 @@ var frames = []func(p *Parser) (again []byte, err error){
 // frame costs memory in proportion to its length.
 func FuzzFrames(f *testing.F) {
 	for _, seed := range [][]byte{
-		AppendHello(nil, ourHash, []machine.SessionID{1, 1 << 60}),
-		AppendWatch(nil, 1, WatchRequest{Subject{machine.TopicKeys, "a"}, false, 3}),
-		AppendWatch(nil, 1<<40, WatchRequest{Subject{machine.TopicKeys, ""}, true, 0}),
-		AppendUpdates(nil, 2, []Update{{Event: machine.Event{Kind: machine.EventPut, Name: "a", Rev: 7}, Rev: 7}, {Synced: true, Rev: 8}}),
+		AppendHello(nil, ourHash, []command.SessionID{1, 1 << 60}),
+		AppendWatch(nil, 1, WatchRequest{Subject{command.TopicKeys, "a"}, false, 3}),
+		AppendWatch(nil, 1<<40, WatchRequest{Subject{command.TopicKeys, ""}, true, 0}),
+		AppendUpdates(nil, 2, []Update{{Event: command.Event{Kind: command.EventPut, Name: "a", Rev: 7}, Rev: 7}, {Synced: true, Rev: 8}}),
 		AppendMoved(nil, 7, "n1"),
-		AppendStaleQuery(nil, ourHash, Staleness{MaxAge: time.Second, AtLeast: 9}, &machine.Query{Kind: machine.QueryKey, Name: "a"}),
-		AppendStaleRead(nil, StaleRead{Age: time.Second, Rev: 9, Result: machine.Result{Body: []byte("v")}}),
+		AppendStaleQuery(nil, ourHash, Staleness{MaxAge: time.Second, AtLeast: 9}, &command.Query{Kind: command.QueryKey, Name: "a"}),
+		AppendStaleRead(nil, StaleRead{Age: time.Second, Rev: 9, Result: command.Result{Body: []byte("v")}}),
 		AppendItem(AppendItem(nil, 1, []byte("cmd")), 2, nil),
-		AppendAnswer(AppendAnswer(nil, 1, Answered, &machine.Result{N: 9, Body: make([]byte, 200)}), 2, Uncertain, nil),
-		AppendBody(nil, &machine.Event{Name: "n", Session: 4}),
+		AppendAnswer(AppendAnswer(nil, 1, Answered, &command.Result{N: 9, Body: make([]byte, 200)}), 2, Uncertain, nil),
+		AppendBody(nil, &command.Event{Name: "n", Session: 4}),
 		AppendCopyHeader(nil, &Copy{Index: 7, Rev: 9}, MaxSnapshot),
 		{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1},
 	} {

@@ -6,22 +6,22 @@ import (
 	"io"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Staleness says how old the answer to a read may be. The zero value asks for a
 // linearizable read.
 type Staleness struct {
 	MaxAge  time.Duration // how long ago the state may have been current; outcome.AnyAge sets no bound
-	AtLeast machine.Rev   // the state has this revision, or a later one
+	AtLeast command.Rev   // the state has this revision, or a later one
 }
 
 // StaleRead is a replica's answer to a read that may be stale.
 type StaleRead struct {
 	TooOld bool // it is not what was asked for: the replica is out of touch, and older
 	Age    time.Duration
-	Rev    machine.Rev
-	Result machine.Result // unless TooOld
+	Rev    command.Rev
+	Result command.Result // unless TooOld
 }
 
 // MethodStaleRead is the request for a read that may be stale.
@@ -29,21 +29,21 @@ const MethodStaleRead = "consensus/glance"
 
 // AppendStaleQuery appends a request of MethodStaleRead: hello, maximum age in ns, minimum revision,
 // query.
-func AppendStaleQuery(b []byte, hash [HashSize]byte, s Staleness, q *machine.Query) []byte {
+func AppendStaleQuery(b []byte, hash [HashSize]byte, s Staleness, q *command.Query) []byte {
 	b = AppendHello(b, hash, nil)
 	b = binary.AppendUvarint(b, uint64(s.MaxAge))
 	b = binary.AppendUvarint(b, uint64(s.AtLeast))
-	return machine.Append(b, q)
+	return command.Append(b, q)
 }
 
 // StaleQuery reads what AppendStaleQuery wrote, and rejects it from another cluster.
-func (p *Parser) StaleQuery(hash [HashSize]byte) (s Staleness, q *machine.Query, err error) {
+func (p *Parser) StaleQuery(hash [HashSize]byte) (s Staleness, q *command.Query, err error) {
 	if !p.Hello(hash) {
 		return s, nil, ErrMalformed
 	}
-	s = Staleness{MaxAge: time.Duration(p.Uvarint()), AtLeast: machine.Rev(p.Uvarint())}
-	q = new(machine.Query)
-	return s, q, errors.Join(p.Err(), machine.Decode(p.Rest, q))
+	s = Staleness{MaxAge: time.Duration(p.Uvarint()), AtLeast: command.Rev(p.Uvarint())}
+	q = new(command.Query)
+	return s, q, errors.Join(p.Err(), command.Decode(p.Rest, q))
 }
 
 // AppendStaleRead appends the answer to MethodStaleRead: 1 if it is too old or else 0, age in ns,
@@ -55,18 +55,18 @@ func AppendStaleRead(b []byte, s StaleRead) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(s.Age))
 	b = binary.AppendUvarint(b, uint64(s.Rev))
-	return machine.Append(b, &s.Result)
+	return command.Append(b, &s.Result)
 }
 
 // StaleRead reads what AppendStaleRead wrote.
 func (p *Parser) StaleRead() (s StaleRead, err error) {
 	old := p.Fixed(1)
-	s.Age, s.Rev = time.Duration(p.Uvarint()), machine.Rev(p.Uvarint())
+	s.Age, s.Rev = time.Duration(p.Uvarint()), command.Rev(p.Uvarint())
 	if p.Bad {
 		return s, ErrMalformed
 	}
 	s.TooOld = old[0] != 0
-	return s, machine.Decode(p.Rest, &s.Result)
+	return s, command.Decode(p.Rest, &s.Result)
 }
 
 // Frames of a snapshot stream, on the bulk connection.
@@ -102,12 +102,12 @@ const MaxSnapshot = 16 << 30
 // Copy is the whole replicated state as it was after one entry.
 type Copy struct {
 	Index uint64 // of the entry in the log
-	Rev   machine.Rev
+	Rev   command.Rev
 	State []byte // as the machine encodes it
 }
 
 // CopyTarget returns the writer for the size bytes of the state at a log index.
-type CopyTarget = func(index uint64, rev machine.Rev, size int64) (io.Writer, error)
+type CopyTarget = func(index uint64, rev command.Rev, size int64) (io.Writer, error)
 
 // AppendCopyHeader appends index, revision and the size of the state, as varints. The state follows
 // in parts, between which the sender can wait.
@@ -119,7 +119,7 @@ func AppendCopyHeader(b []byte, c *Copy, size uint64) []byte {
 
 // CopyHeader reads what AppendCopyHeader wrote.
 func (p *Parser) CopyHeader() (c *Copy, size uint64) {
-	c = &Copy{Index: p.Uvarint(), Rev: machine.Rev(p.Uvarint())}
+	c = &Copy{Index: p.Uvarint(), Rev: command.Rev(p.Uvarint())}
 	size = p.Uvarint()
 	p.Bad = p.Bad || size > MaxSnapshot
 	return c, size

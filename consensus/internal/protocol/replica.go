@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // ErrStopped is the answer of a replica that cannot serve reads.
@@ -15,13 +15,13 @@ var ErrMoved = errors.New("consensus: the subscription ended")
 
 // EventResync is the Kind of the event that tells a route that events may have
 // been lost: its owner asks for its waits and claims by Query.
-const EventResync machine.EventKind = 0
+const EventResync command.EventKind = 0
 
 // Sink receives a voter's answers and events: it is a stream, or the client of the same node. Answer
 // and Event only queue, and Flush delivers what is queued. None of them blocks.
 type Sink interface {
-	Answer(id uint64, v Verdict, r *machine.Result)
-	Event(e *machine.Event)
+	Answer(id uint64, v Verdict, r *command.Result)
+	Event(e *command.Event)
 	Flush()
 }
 
@@ -29,7 +29,7 @@ type Sink interface {
 type Proposal struct {
 	Sink Sink
 	ID   uint64
-	Op   machine.Op
+	Op   command.Op
 	// Express says that the command may overtake queued writes even if it is a release.
 	Express bool
 	Cmd     []byte
@@ -44,9 +44,9 @@ type Leader interface {
 	// Propose queues all of the commands, or none if the queue is full.
 	Propose(batch ...Proposal) bool
 	// Read queues a linearizable read that is answered to s, unless the queue is full.
-	Read(s Sink, id uint64, q *machine.Query) bool
+	Read(s Sink, id uint64, q *command.Query) bool
 	// Route sends the events of these sessions to s.
-	Route(s Sink, ids ...machine.SessionID)
+	Route(s Sink, ids ...command.SessionID)
 	// Drop removes all routes to s.
 	Drop(s Sink)
 }
@@ -55,9 +55,9 @@ type Leader interface {
 // the client asks another node.
 type Reader interface {
 	// Query makes a linearizable read.
-	Query(ctx context.Context, q *machine.Query) (machine.Result, error)
+	Query(ctx context.Context, q *command.Query) (command.Result, error)
 	// QueryStale reads the local state if it is recent enough, and otherwise tries a linearizable read.
-	QueryStale(ctx context.Context, q *machine.Query, s Staleness) (StaleRead, error)
+	QueryStale(ctx context.Context, q *command.Query, s Staleness) (StaleRead, error)
 	// Watch starts a watch.
 	Watch(ctx context.Context, w WatchRequest) (Subscription, error)
 	// Copy writes a linearizable copy of the whole state.

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 const (
@@ -17,9 +17,9 @@ const (
 
 // Update is one step of a watch: an event, or a mark.
 type Update struct {
-	Event  machine.Event
+	Event  command.Event
 	Synced bool        // no event: everything up to Rev has been seen
-	Rev    machine.Rev // of the event or the mark; a watch can be resumed from it
+	Rev    command.Rev // of the event or the mark; a watch can be resumed from it
 }
 
 // Subscription is a watch as its watcher sees it, at the local replica or at another node.
@@ -40,7 +40,7 @@ const WatchWindow = 2
 // Subject is what is watched: a topic, and a name or key prefix. Events are looked up by it, so that
 // the cost of a change does not grow with the watchers of other subjects.
 type Subject struct {
-	Topic machine.Topic
+	Topic command.Topic
 	Name  string
 }
 
@@ -48,7 +48,7 @@ type Subject struct {
 type WatchRequest struct {
 	Subject
 	Now  bool        // begin now; else after From, which may be 0
-	From machine.Rev // the last revision that was seen
+	From command.Rev // the last revision that was seen
 }
 
 // AppendWatch appends a watch request. The name comes last, where it needs no length.
@@ -69,7 +69,7 @@ func (p *Parser) Watch() (id uint64, w WatchRequest) {
 	if p.Bad {
 		return 0, w
 	}
-	w = WatchRequest{Subject: Subject{Topic: machine.Topic(t[0])}, Now: t[1] != 0, From: machine.Rev(p.Uvarint())}
+	w = WatchRequest{Subject: Subject{Topic: command.Topic(t[0])}, Now: t[1] != 0, From: command.Rev(p.Uvarint())}
 	w.Name = string(p.Rest)
 	p.Rest = nil
 	return id, w
@@ -81,7 +81,7 @@ func AppendUpdates(b []byte, id uint64, batch []Update) []byte {
 	for i := range batch {
 		u := &batch[i]
 		if u.Synced {
-			b = AppendBody(b, &machine.Event{Rev: u.Rev})
+			b = AppendBody(b, &command.Event{Rev: u.Rev})
 			continue
 		}
 		b = AppendBody(b, &u.Event)

@@ -6,18 +6,18 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Delete removes a record. what names the call in errors. refused is as in [session.Outcome].
-func Delete(ctx context.Context, k *session.Keeper, what string, c machine.Delete, refused func(machine.Result) error) error {
-	if err := k.RequireVersion(ctx, machine.OpDelete.Since()); err != nil {
+func Delete(ctx context.Context, k *session.Keeper, what string, c command.Delete, refused func(command.Result) error) error {
+	if err := k.RequireVersion(ctx, command.OpDelete.Since()); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	s, err := k.Default(ctx)
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	res, err := s.Do(ctx, machine.OpDelete, &c)
+	res, err := s.Do(ctx, command.OpDelete, &c)
 	return session.Outcome(what, res, err, refused)
 }

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -64,7 +64,7 @@ func (v *Voter) apply(m *raftpb.Message) error {
 
 // carryOut changes the machine. Should an invariant break in there, readers must not find the
 // machine locked for ever: stop waits for them.
-func (v *Voter) carryOut(m *raftpb.Message) ([]machine.Outcome, []*raftpb.Message, error) {
+func (v *Voter) carryOut(m *raftpb.Message) ([]command.Outcome, []*raftpb.Message, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	outs, responses, err := v.loop.rep.ApplyEntries(m)
@@ -96,7 +96,7 @@ func (t *sinks) add(s protocol.Sink) {
 
 // answer tells whose commands are in an entry. Nobody waits here for an entry that another leader
 // packed: its callers were told that nobody knows, and ask again by their sequence (L4).
-func (v *Voter) answer(out *machine.Outcome, touched *sinks) {
+func (v *Voter) answer(out *command.Outcome, touched *sinks) {
 	if out.Stamp.Proposer == v.proposer {
 		for i, p := range v.waiting.take(out.Stamp.Number) {
 			p.Sink.Answer(p.ID, protocol.Answered, redactFor(p.Sink, &out.Answers[i].Result))
@@ -114,7 +114,7 @@ func (v *Voter) answer(out *machine.Outcome, touched *sinks) {
 			touched.add(s)
 		}
 		// Behind the event itself, which is the last word to that owner.
-		if e.Kind == machine.EventClosed {
+		if e.Kind == command.EventClosed {
 			v.owners.forget(e.Session)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/replica"
 	"github.com/clatter-go/clatter/internal/voters"
 )
@@ -197,8 +197,8 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 			v.cfg.Logger.Log(context.Background(), level, "consensus: managing voters and standbys", "step", step.Kind, "why", step.Why)
 		}
 	}
-	var steps []machine.SeatStep
-	record := machine.SeatRecord{Change: bootstrap.RandomID(), After: last}
+	var steps []command.SeatStep
+	record := command.SeatRecord{Change: bootstrap.RandomID(), After: last}
 	switch step.Kind {
 	case voters.Wait:
 		return
@@ -207,19 +207,19 @@ func (a *autopilot) do(step voters.Step, last uint64) {
 		return
 	case voters.Add:
 		n := step.Node
-		record.Seats = []machine.Seat{{ID: n.ID, Name: n.Name, Zone: n.Zone, Durable: n.Durable}}
-		steps = []machine.SeatStep{{Op: machine.SeatLearner, ID: n.ID}}
+		record.Seats = []command.Seat{{ID: n.ID, Name: n.Name, Zone: n.Zone, Durable: n.Durable}}
+		steps = []command.SeatStep{{Op: command.SeatLearner, ID: n.ID}}
 	// All of it in one joint change: in two, the group would have an even
 	// number of voters in between.
 	case voters.Promote, voters.Swap:
 		for _, id := range step.In {
-			steps = append(steps, machine.SeatStep{Op: machine.SeatVoter, ID: id})
+			steps = append(steps, command.SeatStep{Op: command.SeatVoter, ID: id})
 		}
 		if step.Kind == voters.Swap {
-			steps = append(steps, machine.SeatStep{Op: machine.SeatLearner, ID: step.Out})
+			steps = append(steps, command.SeatStep{Op: command.SeatLearner, ID: step.Out})
 		}
 	case voters.Remove:
-		steps = []machine.SeatStep{{Op: machine.SeatRemove, ID: step.Out}}
+		steps = []command.SeatStep{{Op: command.SeatRemove, ID: step.Out}}
 	}
 	change := replica.NewChange(steps, record)
 	proposed := make(chan struct{})

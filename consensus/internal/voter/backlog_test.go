@@ -13,7 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -61,9 +61,9 @@ func TestASlowDiskDelaysWritesButNeitherLocksNorTheLeader(t *testing.T) {
 		var wg sync.WaitGroup
 		for i, w := range writers {
 			wg.Go(func() {
-				r, err := w.Do(machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: fmt.Sprint(i), Value: make([]byte, 64<<10)}}})
+				r, err := w.Do(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: fmt.Sprint(i), Value: make([]byte, 64<<10)}}})
 				assert.NoError(t, err)
-				assert.Equal(t, machine.OK, r.Code)
+				assert.Equal(t, command.OK, r.Code)
 			})
 		}
 		for range 3 {

@@ -8,35 +8,35 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
 func TestOnlyTheLeaderItselfExpiresSessions(t *testing.T) {
-	_, err := lawful(machine.Encode(&machine.Cmd{Op: machine.OpExpire}))
+	_, err := lawful(command.Encode(&command.Cmd{Op: command.OpExpire}))
 	require.Error(t, err)
-	_, err = lawful(machine.Encode(&machine.Cmd{Op: machine.OpTick}))
+	_, err = lawful(command.Encode(&command.Cmd{Op: command.OpTick}))
 	require.Error(t, err)
 	_, err = lawful([]byte{0xff})
 	require.Error(t, err)
-	_, err = lawful(machine.Encode(&machine.Cmd{Session: 1, Seq: 1, Op: machine.OpAdd}))
+	_, err = lawful(command.Encode(&command.Cmd{Session: 1, Seq: 1, Op: command.OpAdd}))
 	require.NoError(t, err)
 }
 
 func TestANoticeTooLargeForAFrameMakesItsOwnerAsk(t *testing.T) {
 	c := &caller{}
-	c.Event(&machine.Event{Kind: machine.EventAssigned, Session: 7, N: 2, Body: make([]byte, protocol.MaxFrame)})
-	c.Event(&machine.Event{Kind: machine.EventAssigned, Session: 7, N: 3, Body: []byte{1}})
+	c.Event(&command.Event{Kind: command.EventAssigned, Session: 7, N: 2, Body: make([]byte, protocol.MaxFrame)})
+	c.Event(&command.Event{Kind: command.EventAssigned, Session: 7, N: 3, Body: []byte{1}})
 	typ, payload, err := wire.ReadFrame(bufio.NewReader(bytes.NewReader(c.swap())), nil, protocol.MaxFrame)
 	require.NoError(t, err)
 	require.Equal(t, protocol.FrameEvents, typ)
 	p := protocol.Parser{Rest: payload}
 	events, err := p.Events()
 	require.NoError(t, err)
-	require.Equal(t, []machine.Event{
+	require.Equal(t, []command.Event{
 		{Kind: protocol.EventResync, Session: 7},
-		{Kind: machine.EventAssigned, Session: 7, N: 3, Body: []byte{1}},
+		{Kind: command.EventAssigned, Session: 7, N: 3, Body: []byte{1}},
 	}, events, "the counter of the later notice would hide that the first is lost")
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
@@ -112,18 +112,18 @@ func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *te
 			require.NoError(t, late.Engine.Ready(ctx))
 			v := late.Replica()
 			from := enginetest.RevisionOf(t, lead, "w")
-			sub, err := v.Subscribe(ctx, protocol.WatchRequest{Subject: protocol.Subject{Topic: machine.TopicKeys, Name: "w"}, From: from}, func() {})
+			sub, err := v.Subscribe(ctx, protocol.WatchRequest{Subject: protocol.Subject{Topic: command.TopicKeys, Name: "w"}, From: from}, func() {})
 			require.NoError(t, err)
 			c.Net.Isolate(late.Addr)
 			for i := range 10 {
 				require.NoError(t, lead.Put(ctx, "w", fmt.Sprint(i+1)))
 			}
 			for i := 0; forgets && i < 80; i++ { // more changes than a machine remembers
-				txn := machine.Txn{}
+				txn := command.Txn{}
 				for j := range 128 {
-					txn.Ops = append(txn.Ops, machine.KeyOp{Kind: machine.KeyPut, Key: fmt.Sprint(j)})
+					txn.Ops = append(txn.Ops, command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprint(j)})
 				}
-				_, err := lead.Do(ctx, machine.OpTxn, &txn)
+				_, err := lead.Do(ctx, command.OpTxn, &txn)
 				require.NoError(t, err)
 			}
 			beyond(c, ctx, late)
@@ -138,7 +138,7 @@ func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *te
 			}
 			require.ErrorIs(t, err, protocol.ErrMoved, "its watcher resumes")
 			require.NoError(t, late.Engine.Ready(ctx))
-			again, err := v.Subscribe(ctx, protocol.WatchRequest{Subject: protocol.Subject{Topic: machine.TopicKeys, Name: "w"}, From: from}, func() {})
+			again, err := v.Subscribe(ctx, protocol.WatchRequest{Subject: protocol.Subject{Topic: command.TopicKeys, Name: "w"}, From: from}, func() {})
 			require.NoError(t, err)
 			got, err = again.Take()
 			var gone *outcome.CompactedError
@@ -291,7 +291,7 @@ func TestANodeReadsElsewhereWhileItsReplicaCatchesUp(t *testing.T) {
 			require.Equal(t, "new", got)
 			require.Less(t, time.Since(began), 3*time.Second)
 			began = time.Now()
-			_, err = late.Engine.Client().QueryStale(ctx, &machine.Query{Kind: machine.QueryKey, Name: "k"}, protocol.Staleness{MaxAge: time.Second})
+			_, err = late.Engine.Client().QueryStale(ctx, &command.Query{Kind: command.QueryKey, Name: "k"}, protocol.Staleness{MaxAge: time.Second})
 			require.NoError(t, err)
 			require.Less(t, time.Since(began), 3*time.Second)
 		}

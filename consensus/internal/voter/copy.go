@@ -8,6 +8,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -21,7 +23,7 @@ const (
 )
 
 // encode writes a view to the writer that open returns, while entries are applied.
-func (v *Voter) encode(ctx context.Context, view *machine.View, open func(size int64) (io.Writer, error)) error {
+func (v *Voter) encode(ctx context.Context, view *codec.View, open func(size int64) (io.Writer, error)) error {
 	var w io.Writer
 	rested := time.Now()
 	begin := func(size int64) (err error) {
@@ -53,7 +55,7 @@ func (v *Voter) Copy(ctx context.Context, to protocol.CopyTarget) error {
 }
 
 // freeze returns a view of the machine, and its index and revision.
-func (v *Voter) freeze() (*machine.View, protocol.Copy) {
+func (v *Voter) freeze() (*codec.View, protocol.Copy) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.machine.Freeze(), protocol.Copy{Index: v.machine.Applied(), Rev: v.machine.Rev()}
@@ -70,7 +72,7 @@ func (v *Voter) give(ctx context.Context, st *transport.Stream) error {
 	case <-v.ctx.Done():
 		return protocol.ErrStopped
 	}
-	err := v.Copy(ctx, func(index uint64, rev machine.Rev, size int64) (io.Writer, error) {
+	err := v.Copy(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
 		out := &copySender{ctx: ctx, stream: st, pace: newPacer(time.Now())}
 		return out, out.send(protocol.FrameCopied, protocol.AppendCopyHeader(nil, &protocol.Copy{Index: index, Rev: rev}, uint64(size)))
 	})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
@@ -48,7 +49,7 @@ func TestACopyIsWrittenInPiecesWhileTheVoterApplies(t *testing.T) {
 		n := c.Leader()
 		overwrite(t, ctx, n, "a")
 		var state []byte
-		require.NoError(t, n.Engine.Client().CopyTo(ctx, func(_ uint64, _ machine.Rev, size int64) (io.Writer, error) {
+		require.NoError(t, n.Engine.Client().CopyTo(ctx, func(_ uint64, _ command.Rev, size int64) (io.Writer, error) {
 			return writerFunc(func(piece []byte) error {
 				require.Less(t, len(piece), int(size/10))
 				if state == nil {
@@ -61,7 +62,7 @@ func TestACopyIsWrittenInPiecesWhileTheVoterApplies(t *testing.T) {
 		requireOnly(t, state, "a", "b")
 
 		broken, calls := errors.New("broken pipe"), 0
-		require.ErrorIs(t, n.Engine.Client().CopyTo(ctx, func(uint64, machine.Rev, int64) (io.Writer, error) {
+		require.ErrorIs(t, n.Engine.Client().CopyTo(ctx, func(uint64, command.Rev, int64) (io.Writer, error) {
 			return writerFunc(func([]byte) error { calls++; return broken }), nil
 		}), broken)
 		require.Equal(t, 1, calls, "a copy that has begun is not repeated")

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wal"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -80,7 +80,7 @@ func (s *subscription) Take() ([]protocol.Update, error) { return s.take() }
 func (s *subscription) Drop()                            { s.drop() }
 
 func (p *peers) ByID() map[uint64]*peer      { return p.byID }
-func (p *peers) Seated(seats []machine.Seat) { p.seated(seats) }
+func (p *peers) Seated(seats []command.Seat) { p.seated(seats) }
 
 func (r *receiver) Leave() { r.leave() }
 

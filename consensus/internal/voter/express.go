@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/flow"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
 )
 
@@ -51,9 +51,9 @@ func (c *caller) becomeExpress(p *protocol.Parser) error {
 
 // aboutLeases reports whether an event takes the express lane. The others are about tasks, and keep
 // their order with the assignments, which carry payloads.
-func aboutLeases(kind machine.EventKind) bool {
+func aboutLeases(kind command.EventKind) bool {
 	switch kind {
-	case machine.EventGranted, machine.EventTurnedAway, machine.EventRevoked, machine.EventEnding, machine.EventClosed:
+	case command.EventGranted, command.EventTurnedAway, command.EventRevoked, command.EventEnding, command.EventClosed:
 		return true
 	default:
 		return false

@@ -12,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Ways to break it: no timer for a notice, a read that releases none, a hub that says nothing of its
@@ -45,7 +45,7 @@ func TestAFollowerHearsOfACommitAtOnceOnlyIfSomebodyWaitsThere(t *testing.T) {
 			require.NoError(t, err)
 		}), voter.Linger/2)
 
-		next, stop := iter.Pull2(follower.Engine.Client().Watch(t.Context(), machine.TopicKeys, "other", 0))
+		next, stop := iter.Pull2(follower.Engine.Client().Watch(t.Context(), command.TopicKeys, "other", 0))
 		defer stop()
 		next()
 		require.Less(t, lag(func() {}), voter.Linger/2)

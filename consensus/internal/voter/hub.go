@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
@@ -42,7 +43,7 @@ type hub struct {
 	passed   int         // changes since progress was last recorded
 	bytes    int         // of them
 	unmarked int         // changes since the last mark
-	reached  machine.Rev // every live subscription was given everything up to it
+	reached  command.Rev // every live subscription was given everything up to it
 	streams  []*audience // which record the progress of their watches at the other end
 }
 
@@ -86,7 +87,7 @@ func (h *hub) add(s *subscription) {
 			h.subs, h.prefixes = map[protocol.Subject]map[*subscription]struct{}{}, map[int]int{}
 		}
 		h.subs[at] = map[*subscription]struct{}{}
-		if at.Topic == machine.TopicKeys {
+		if at.Topic == command.TopicKeys {
 			h.prefixes[len(at.Name)]++
 		}
 	}
@@ -112,7 +113,7 @@ func (h *hub) drop(s *subscription) {
 	}
 	delete(h.subs, at)
 	h.watched.Store(len(h.subs) > 0)
-	if n := len(at.Name); at.Topic == machine.TopicKeys {
+	if n := len(at.Name); at.Topic == command.TopicKeys {
 		if h.prefixes[n]--; h.prefixes[n] == 0 {
 			delete(h.prefixes, n)
 		}
@@ -122,27 +123,27 @@ func (h *hub) drop(s *subscription) {
 // publish gives each event to those who watch its place. A key is watched by any
 // prefix of its name, so it is looked up once for each length that somebody watches,
 // whatever the number of watchers.
-func (h *hub) publish(events []machine.Event) {
+func (h *hub) publish(events []command.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.subs) == 0 {
 		return
 	}
-	var last machine.Rev
+	var last command.Rev
 	for i := range events {
 		e := &events[i]
 		if e.Session != 0 { // for the owner of that, who is told by its own stream; it has no revision
 			continue
 		}
 		topic := e.Topic()
-		if last = e.Rev; topic != machine.TopicTasks { // history keeps none of those, so that they push nothing out of it
+		if last = e.Rev; topic != command.TopicTasks { // history keeps none of those, so that they push nothing out of it
 			h.passed++
 			h.bytes += len(e.Name) + len(e.Body)
 		}
 		switch {
-		case e.Kind == machine.EventRestored: // each finds its history gone, and begins anew
+		case e.Kind == command.EventRestored: // each finds its history gone, and begins anew
 			h.endAll()
-		case topic != machine.TopicKeys:
+		case topic != command.TopicKeys:
 			h.tell(protocol.Subject{Topic: topic, Name: e.Name}, *e)
 		default:
 			// With all behind it, which tell whether it is the last one of its transaction.
@@ -174,21 +175,21 @@ func (h *hub) recordProgress() {
 
 // change tells the first of the events, that of a key, to all who watch a prefix of that. h.mu
 // is held.
-func (h *hub) change(events []machine.Event) {
+func (h *hub) change(events []command.Event) {
 	e := events[0]
 	for n := range h.prefixes {
 		if n > len(e.Name) {
 			continue
 		}
-		if at := (protocol.Subject{Topic: machine.TopicKeys, Name: e.Name[:n]}); len(h.subs[at]) > 0 {
-			e.Last = machine.EndOf(at.Name, events)
+		if at := (protocol.Subject{Topic: command.TopicKeys, Name: e.Name[:n]}); len(h.subs[at]) > 0 {
+			e.Last = command.EndOf(at.Name, events)
 			h.tell(at, e)
 		}
 	}
 }
 
 // tell is publish for the watchers of one place. h.mu is held.
-func (h *hub) tell(at protocol.Subject, e machine.Event) {
+func (h *hub) tell(at protocol.Subject, e command.Event) {
 	for s := range h.subs[at] {
 		s.push(protocol.Update{Event: e, Rev: e.Rev})
 	}
@@ -197,14 +198,14 @@ func (h *hub) tell(at protocol.Subject, e machine.Event) {
 // mark tells every watcher that it has been sent everything up to rev. Without marks it
 // could not tell a quiet topic from a voter that is cut off, and would have to resume
 // from far back (protocol 32).
-func (h *hub) mark(rev machine.Rev) {
+func (h *hub) mark(rev command.Rev) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.markAll(rev)
 }
 
 // markAll is mark with h.mu held.
-func (h *hub) markAll(rev machine.Rev) {
+func (h *hub) markAll(rev command.Rev) {
 	h.passed, h.bytes, h.unmarked = 0, 0, 0
 	for _, all := range h.subs {
 		for s := range all {
@@ -253,7 +254,7 @@ type subscription struct {
 	mu     sync.Mutex // guards what follows
 	queue  []protocol.Update
 	bytes  int
-	at     machine.Rev // all up to it was taken or is queued
+	at     command.Rev // all up to it was taken or is queued
 	behind bool
 	ended  bool
 }
@@ -283,7 +284,7 @@ func (s *subscription) drop() {
 // it began, although all that was acknowledged before had. It is of another cluster. Were it
 // looked up with the first page, this cluster could have come to the same number meanwhile, and
 // what it did up to there would be left out.
-const never = machine.Rev(math.MaxUint64)
+const never = command.Rev(math.MaxUint64)
 
 // begin adds the subscription to the hub of its voter. The caller holds the machine
 // against changes.
@@ -313,7 +314,7 @@ func (s *subscription) push(u protocol.Update) {
 }
 
 // markIfAfter queues a mark unless the subscription is at rev already. The hub's lock is held.
-func (s *subscription) markIfAfter(rev machine.Rev) {
+func (s *subscription) markIfAfter(rev command.Rev) {
 	s.mu.Lock()
 	news := rev > s.at
 	s.mu.Unlock()
@@ -346,7 +347,7 @@ func (s *subscription) keep(u protocol.Update) bool {
 // full is asked before an update is queued, so that one update alone is never too much.
 func (s *subscription) full(n int) bool {
 	times := 1
-	if s.Topic == machine.TopicTasks {
+	if s.Topic == command.TopicTasks {
 		times = unkept
 	}
 	return n >= times*maxBacklog || s.bytes >= times*maxBacklogBytes
@@ -386,12 +387,12 @@ func (s *subscription) recall() ([]protocol.Update, error) {
 	defer v.mu.RUnlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := v.machine.Query(&machine.Query{Kind: machine.QueryHistory, Topic: s.Topic, Name: s.Name, Rev: s.at, Limit: maxBacklog})
-	if r.Code != machine.OK {
+	r := v.machine.Query(&command.Query{Kind: command.QueryHistory, Topic: s.Topic, Name: s.Name, Rev: s.at, Limit: maxBacklog})
+	if r.Code != command.OK {
 		return nil, &outcome.CompactedError{Oldest: r.Rev}
 	}
-	var page machine.EventList
-	if err := machine.Decode(r.Body, &page); err != nil {
+	var page command.EventList
+	if err := command.Decode(r.Body, &page); err != nil {
 		return nil, err
 	}
 	got := make([]protocol.Update, 0, len(page.Events)+1)

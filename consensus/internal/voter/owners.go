@@ -4,22 +4,22 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // owners knows to which sink the events of each session go: the one that named the
 // session last.
 type owners struct {
 	mu    sync.Mutex // guards what follows
-	sinks map[machine.SessionID]protocol.Sink
+	sinks map[command.SessionID]protocol.Sink
 }
 
 // add is called for the greeting of a stream, and for each session that begins while it is open.
-func (o *owners) add(s protocol.Sink, ids ...machine.SessionID) {
+func (o *owners) add(s protocol.Sink, ids ...command.SessionID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.sinks == nil {
-		o.sinks = map[machine.SessionID]protocol.Sink{}
+		o.sinks = map[command.SessionID]protocol.Sink{}
 	}
 	for _, id := range ids {
 		// The last one wins: a node that comes back on a new stream is heard there, although the
@@ -41,13 +41,13 @@ func (o *owners) drop(s protocol.Sink) {
 }
 
 // forget drops a session that has ended.
-func (o *owners) forget(id machine.SessionID) {
+func (o *owners) forget(id command.SessionID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.sinks, id)
 }
 
-func (o *owners) of(id machine.SessionID) protocol.Sink {
+func (o *owners) of(id command.SessionID) protocol.Sink {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.sinks[id]

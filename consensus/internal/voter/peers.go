@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -33,7 +33,7 @@ func (p *peers) name(id uint64) string {
 }
 
 // seated learns the names of the seats.
-func (p *peers) seated(seats []machine.Seat) {
+func (p *peers) seated(seats []command.Seat) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range seats {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // A standby that reads asks the leader for a round, and the answer may be due when it has lost its seat.
@@ -24,7 +24,7 @@ func TestALateMessageToWhoHasLeftBeginsNothing(t *testing.T) {
 		v := c.Nodes[0].Replica()
 		late := &raftpb.Message{Type: raftpb.MsgReadIndexResp.Enum(), To: new(uint64(77))}
 		for _, conf := range []*raftpb.ConfState{{Voters: []uint64{v.ID()}, Learners: []uint64{77}}, {Voters: []uint64{v.ID()}}} {
-			v.Peers().Seated([]machine.Seat{{ID: 77, Name: "b"}})
+			v.Peers().Seated([]command.Seat{{ID: 77, Name: "b"}})
 			v.Order(func() { v.Regroup(conf); v.Send(late) })
 			synctest.Wait()
 			require.Equal(t, len(conf.Learners), len(v.Peers().ByID()))

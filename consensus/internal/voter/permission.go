@@ -9,7 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/access"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/version"
@@ -42,7 +42,7 @@ func (e *env) mayVote(ctx context.Context) bool {
 // refusal is the answer that a request gets instead of being served.
 type refusal struct {
 	verdict protocol.Verdict
-	result  machine.Result
+	result  command.Result
 }
 
 func refuse(denied *outcome.DeniedError) *refusal {
@@ -67,7 +67,7 @@ const (
 	foreign
 )
 
-func (g *guard) relation(id machine.SessionID) relation {
+func (g *guard) relation(id command.SessionID) relation {
 	v := g.voter
 	v.mu.RLock()
 	node, resumed := v.machine.SessionOwner(id)
@@ -86,7 +86,7 @@ func (g *guard) relation(id machine.SessionID) relation {
 
 // sessions checks that a request names only the node's own sessions. It returns those that the
 // request must not renew.
-func (g *guard) sessions(r *permit.Request) (lost []machine.SessionID, _ *refusal) {
+func (g *guard) sessions(r *permit.Request) (lost []command.SessionID, _ *refusal) {
 	for _, s := range r.Sessions {
 		if !s.Role.Own() { // EndSession needs Admin, Resume a proof, and a recipient must want the task
 			continue
@@ -98,7 +98,7 @@ func (g *guard) sessions(r *permit.Request) (lost []machine.SessionID, _ *refusa
 		case st == takenOver && s.Role == permit.Renewed: // the node's other sessions are still renewed
 			lost = append(lost, s.ID)
 		case st == takenOver && (s.Role == permit.Sender || s.Role == permit.Queried):
-			return nil, &refusal{protocol.Answered, machine.Result{Code: machine.NoSession}}
+			return nil, &refusal{protocol.Answered, command.Result{Code: command.NoSession}}
 		default:
 			return nil, refuse(g.access.Refuse(g.who, permit.Admin, "the request names a session of another node"))
 		}
@@ -111,7 +111,7 @@ func (g *guard) command(raw []byte) ([]byte, *refusal) {
 	if g == nil {
 		return raw, nil
 	}
-	var c machine.Cmd
+	var c command.Cmd
 	_ = c.Decode(raw) // lawful has decoded it
 	v := g.voter
 	v.mu.RLock()
@@ -147,11 +147,11 @@ func (g *guard) command(raw []byte) ([]byte, *refusal) {
 }
 
 // restrict returns a command without the field that needs an action which the node lacks.
-func (g *guard) restrict(op machine.Op, raw []byte) []byte {
+func (g *guard) restrict(op command.Op, raw []byte) []byte {
 	if !permit.MayOverride(op) {
 		return raw
 	}
-	var c machine.Cmd
+	var c command.Cmd
 	_ = c.Decode(raw) // a malformed one has no override
 	v := g.voter
 	v.mu.RLock()
@@ -176,7 +176,7 @@ func (v *Voter) restrictOwn(batch []protocol.Proposal) []protocol.Proposal {
 }
 
 // redactFor returns an answer without the names that its receiver may not read. v.mu is not held.
-func redactFor(to protocol.Sink, r *machine.Result) *machine.Result {
+func redactFor(to protocol.Sink, r *command.Result) *command.Result {
 	if c, remote := to.(*caller); remote && c.guard != nil {
 		return permit.Redact(r, c.guard.seesLock)
 	}
@@ -187,11 +187,11 @@ func redactFor(to protocol.Sink, r *machine.Result) *machine.Result {
 // name is of, so every kind in which the name is in use must be readable.
 func (g *guard) seesLock(name string) (readable bool) {
 	v := g.voter
-	for space, kind := range map[machine.Space]permit.Kind{
-		machine.SpaceLock: permit.Lock, machine.SpaceElection: permit.Election, machine.SpaceSemaphore: permit.Semaphore,
+	for space, kind := range map[command.Space]permit.Kind{
+		command.SpaceLock: permit.Lock, command.SpaceElection: permit.Election, command.SpaceSemaphore: permit.Semaphore,
 	} {
 		v.mu.RLock()
-		used := v.machine.Query(&machine.Query{Kind: machine.QueryLock, Space: space, Name: name, Limit: 1}).Code != machine.NotFound
+		used := v.machine.Query(&command.Query{Kind: command.QueryLock, Space: space, Name: name, Limit: 1}).Code != command.NotFound
 		v.mu.RUnlock()
 		if used && !g.access.Permits(g.who, "", permit.Access{Action: permit.Read, Kind: kind, Name: name}) {
 			return false
@@ -211,7 +211,7 @@ func (g *guard) mayOpen(r *permit.Request) bool {
 
 // awaited checks a read of the queue of each task that a submitted one waits for. Task IDs are easy to
 // guess, so only the log names the queue, and has Authorize's reason, which may name it too.
-func (g *guard) awaited(tasks []machine.TaskID) *outcome.DeniedError {
+func (g *guard) awaited(tasks []command.TaskID) *outcome.DeniedError {
 	v := g.voter
 	for _, id := range tasks {
 		v.mu.RLock()
@@ -227,10 +227,10 @@ func (g *guard) awaited(tasks []machine.TaskID) *outcome.DeniedError {
 }
 
 // withoutRenewals replaces sessions of a KeepAlive by 0, which is answered as not open.
-func withoutRenewals(c *machine.Cmd, lost []machine.SessionID) []byte {
-	var m machine.KeepAlive
-	_ = machine.Decode(c.Body, &m) // package permit has decoded it
-	gone := map[machine.SessionID]struct{}{}
+func withoutRenewals(c *command.Cmd, lost []command.SessionID) []byte {
+	var m command.KeepAlive
+	_ = command.Decode(c.Body, &m) // package permit has decoded it
+	gone := map[command.SessionID]struct{}{}
 	for _, id := range lost {
 		gone[id] = struct{}{}
 	}
@@ -239,12 +239,12 @@ func withoutRenewals(c *machine.Cmd, lost []machine.SessionID) []byte {
 			m.Sessions[i] = 0
 		}
 	}
-	c.Body = machine.Encode(&m)
+	c.Body = command.Encode(&m)
 	return c.Encode()
 }
 
 // query returns the refusal of a read, or nil.
-func (g *guard) query(q *machine.Query) *refusal {
+func (g *guard) query(q *command.Query) *refusal {
 	if g == nil {
 		return nil
 	}
@@ -258,7 +258,7 @@ func (g *guard) query(q *machine.Query) *refusal {
 		case g.who.Name:
 			return nil
 		case "":
-			return &refusal{protocol.Answered, machine.Result{Body: machine.Encode(&machine.SessionList{})}}
+			return &refusal{protocol.Answered, command.Result{Body: command.Encode(&command.SessionList{})}}
 		}
 	}
 	r := g.access.Query(*q)
@@ -271,7 +271,7 @@ func (g *guard) query(q *machine.Query) *refusal {
 }
 
 // routes returns the sessions whose events the node may receive.
-func (g *guard) routes(ids []machine.SessionID) []machine.SessionID {
+func (g *guard) routes(ids []command.SessionID) []command.SessionID {
 	if g == nil {
 		return ids
 	}
@@ -349,7 +349,7 @@ func (v *Voter) callerGuard(ctx context.Context, st *transport.Stream, first byt
 	switch {
 	case first != protocol.FrameRelayed:
 		reason = "it relays requests without naming their caller: upgrade it and set Authorize"
-	case !slices.ContainsFunc(v.seats.Load().All, func(s machine.Seat) bool { return s.Name == g.who.Name }):
+	case !slices.ContainsFunc(v.seats.Load().All, func(s command.Seat) bool { return s.Name == g.who.Name }):
 		reason = "it relays requests and is neither a voter nor a standby"
 	default:
 		caller := transport.Identity{Name: name}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
@@ -15,12 +16,12 @@ import (
 type reading struct {
 	sink  protocol.Sink // with query: where the answer goes
 	id    uint64
-	query *machine.Query
+	query *command.Query
 	look  func(*machine.Machine) // instead of query; the machine does not change while it runs
 	done  chan error             // instead of sink: gets nil after the read, or why it was not made; one deep
 
 	caller context.Context // with done: once it has ended, the read is not made
-	result machine.Result  // with done and query
+	result command.Result  // with done and query
 }
 
 // confirmed is the answer to one round: the state at index is current enough for
@@ -293,17 +294,17 @@ func (v *Voter) read(ctx context.Context, r *reading) error {
 
 // Query makes a linearizable read. It reuses readings that were answered. The reader may still look
 // at the sink of one, so that field is never written.
-func (v *Voter) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+func (v *Voter) Query(ctx context.Context, q *command.Query) (command.Result, error) {
 	r, _ := v.spareReads.Get().(*reading)
 	if r == nil {
 		r = &reading{done: make(chan error, 1)}
 	}
 	r.caller, r.query = ctx, q
 	if err := v.read(ctx, r); err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	result := r.result
-	r.caller, r.query, r.result = nil, nil, machine.Result{}
+	r.caller, r.query, r.result = nil, nil, command.Result{}
 	v.spareReads.Put(r)
 	return result, nil
 }

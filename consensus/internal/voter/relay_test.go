@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -53,7 +53,7 @@ func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
 					require.Equal(t, "2", got)
 					for i := range 50 {
 						began := time.Now()
-						r, err := x.Do(ctx, machine.OpAdd, &machine.Add{Name: "n", Delta: 1})
+						r, err := x.Do(ctx, command.OpAdd, &command.Add{Name: "n", Delta: 1})
 						require.NoError(t, err)
 						require.Equal(t, uint64(i+1), r.N)
 						require.Less(t, time.Since(began), 100*time.Millisecond, "the way is known")
@@ -169,7 +169,7 @@ func TestCallersThatDoNotReadCostTheirRelayNoLeader(t *testing.T) {
 		x := c.Nodes[3]
 		require.NoError(t, x.Put(ctx, "big", strings.Repeat("x", 900<<10)))
 		lead, relay := c.Leader(), c.Follower()
-		question := machine.Encode(&machine.Query{Kind: machine.QueryKey, Name: "big"})
+		question := command.Encode(&command.Query{Kind: command.QueryKey, Name: "big"})
 		var asked []byte
 		for id := range uint64(4) {
 			asked = wire.AppendFrame(asked, protocol.FrameQueries, protocol.AppendItem(nil, id+1, question))

@@ -9,8 +9,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -31,10 +31,10 @@ const (
 
 // InitialMembers returns the Raft members of the genesis, with which every state machine of the
 // cluster begins.
-func InitialMembers(g *founding.Genesis) []machine.Seat {
-	var first []machine.Seat
+func InitialMembers(g *founding.Genesis) []command.Seat {
+	var first []command.Seat
 	for _, v := range g.Voters {
-		first = append(first, machine.Seat{ID: v.ID, Name: v.Name, Zone: v.Zone, Durable: v.Durable})
+		first = append(first, command.Seat{ID: v.ID, Name: v.Name, Zone: v.Zone, Durable: v.Durable})
 	}
 	return first
 }
@@ -78,7 +78,7 @@ func (v *Voter) admits(id uint64, from transport.Peer) bool {
 // Members are the voters and standbys at one point of the log.
 type Members struct {
 	change uint64 // machine.LastChange
-	All    []machine.Seat
+	All    []command.Seat
 }
 
 // Names returns the names of the voters or of the standbys, in the order of their Raft IDs.
@@ -101,7 +101,7 @@ func (v *Voter) Configurations() [][]string {
 		names := seats.called(old)
 		// A successor of the same name does not count in the place of its predecessor.
 		for i, name := range names {
-			if slices.Contains(halves[0], name) && slices.ContainsFunc(seats.All, func(s machine.Seat) bool { return s.Name == name && !s.Voter && slices.Contains(old, s.ID) }) {
+			if slices.Contains(halves[0], name) && slices.ContainsFunc(seats.All, func(s command.Seat) bool { return s.Name == name && !s.Voter && slices.Contains(old, s.ID) }) {
 				names[i] = ""
 			}
 		}
@@ -164,16 +164,16 @@ func (v *Voter) forgotten(ctx context.Context, id uint64) bool {
 }
 
 func appendSeated(b []byte, knows byte, s *Members) []byte {
-	return machine.Append(append(b, knows), &machine.SeatRecord{Change: s.change, Seats: s.All})
+	return command.Append(append(b, knows), &command.SeatRecord{Change: s.change, Seats: s.All})
 }
 
 // ReadMembers decodes an answer to MethodMembers. That of a node without a replica has no members.
 func ReadMembers(b []byte) (knows byte, s *Members, err error) {
-	var all machine.SeatRecord
+	var all command.SeatRecord
 	if len(b) == 0 {
 		return MemberUnknown, nil, protocol.ErrMalformed
 	}
-	if err := machine.Decode(b[1:], &all); err != nil {
+	if err := command.Decode(b[1:], &all); err != nil {
 		return MemberUnknown, nil, err
 	}
 	return b[0], &Members{change: all.Change, All: all.Seats}, nil
@@ -187,7 +187,7 @@ func (v *Voter) MemberStatus(id uint64) byte {
 	switch {
 	case v.machine.Removed(id):
 		return MemberRemoved
-	case slices.ContainsFunc(v.seats.Load().All, func(s machine.Seat) bool { return s.ID == id }):
+	case slices.ContainsFunc(v.seats.Load().All, func(s command.Seat) bool { return s.ID == id }):
 		return MemberPresent
 	}
 	return MemberUnknown

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/voters"
 )
 
@@ -14,7 +14,7 @@ import (
 // again as it was.
 func FuzzSeats(f *testing.F) {
 	hash := [protocol.HashSize]byte{7, 7, 7}
-	all := &Members{change: 3, All: []machine.Seat{{ID: 7, Name: "a", Zone: "z", Durable: true, Voter: true, Since: 1}, {ID: 9, Name: "b"}}}
+	all := &Members{change: 3, All: []command.Seat{{ID: 7, Name: "a", Zone: "z", Durable: true, Voter: true, Since: 1}, {ID: 9, Name: "b"}}}
 	f.Add(appendSeated(nil, MemberPresent, all))
 	f.Add(AppendIDRequest(hash, 42))
 	f.Add(AppendChangeRequest(hash, voters.StandBy, "n1"))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -140,10 +140,10 @@ func (f *framer) end() {
 
 // Answer queues an answer. One that fits in no frame becomes a refusal that says how much would:
 // sent as it is, it would end the stream with all other answers, and again on the next one.
-func (c *caller) Answer(id uint64, v protocol.Verdict, r *machine.Result) {
+func (c *caller) Answer(id uint64, v protocol.Verdict, r *command.Result) {
 	// The open frame may be nearly protocol.FrameTarget long; 64 bytes are for the numbers beside the body.
 	if r != nil && len(r.Body) > protocol.MaxFrame-protocol.FrameTarget-64 {
-		r = &machine.Result{Code: machine.Full, N: protocol.MaxFrame - protocol.FrameTarget - 64}
+		r = &command.Result{Code: command.Full, N: protocol.MaxFrame - protocol.FrameTarget - 64}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,7 +153,7 @@ func (c *caller) Answer(id uint64, v protocol.Verdict, r *machine.Result) {
 
 // Event queues a notice to the owner of a session. It may get lost with the
 // stream: see [protocol.EventResync].
-func (c *caller) Event(e *machine.Event) {
+func (c *caller) Event(e *command.Event) {
 	if lane := c.lane.Load(); lane != nil && aboutLeases(e.Kind) {
 		c = lane
 		defer lane.Flush()
@@ -162,7 +162,7 @@ func (c *caller) Event(e *machine.Event) {
 	if len(e.Body) > protocol.MaxFrame-protocol.FrameTarget-1024 {
 		// Lost, as events may be. The owner is told so: its counters alone would not say
 		// it once a later notice had arrived.
-		e = &machine.Event{Kind: protocol.EventResync, Session: e.Session}
+		e = &command.Event{Kind: protocol.EventResync, Session: e.Session}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -263,7 +263,7 @@ func (c *caller) commands(ctx context.Context, p *protocol.Parser) error {
 		}
 		var err error
 		if k.Op, err = lawful(k.Cmd); err != nil {
-			c.Answer(k.ID, protocol.Answered, &machine.Result{Code: machine.Invalid, Body: []byte(err.Error())})
+			c.Answer(k.ID, protocol.Answered, &command.Result{Code: command.Invalid, Body: []byte(err.Error())})
 			c.Flush()
 			continue
 		}
@@ -291,8 +291,8 @@ func (c *caller) commands(ctx context.Context, p *protocol.Parser) error {
 func (c *caller) queries(ctx context.Context, p *protocol.Parser) error {
 	p.Rest = bytes.Clone(p.Rest)
 	for p.More() {
-		r := &reading{sink: c, id: p.Uvarint(), query: new(machine.Query)}
-		if err := machine.Decode(p.Body(), r.query); err != nil || p.Bad {
+		r := &reading{sink: c, id: p.Uvarint(), query: new(command.Query)}
+		if err := command.Decode(p.Body(), r.query); err != nil || p.Bad {
 			return protocol.ErrMalformed
 		}
 		if no := c.guard.query(r.query); no != nil {
@@ -311,8 +311,8 @@ func (c *caller) queries(ctx context.Context, p *protocol.Parser) error {
 // lawful refuses what only the leader itself may put in the log, and what a replica could
 // not read there: such an entry would end every replica that applies it. It returns the
 // command's op.
-func lawful(cmd []byte) (machine.Op, error) {
-	var c machine.Cmd
+func lawful(cmd []byte) (command.Op, error) {
+	var c command.Cmd
 	if err := c.Decode(cmd); err != nil {
 		return 0, err
 	}
@@ -320,7 +320,7 @@ func lawful(cmd []byte) (machine.Op, error) {
 		return 0, fmt.Errorf("the leader is of a version that does not know command %d: update all nodes before it is used", c.Op)
 	}
 	if c.Op.LeaderOnly() {
-		if c.Op == machine.OpVersion {
+		if c.Op == command.OpVersion {
 			return 0, errors.New("only the leader raises the cluster version")
 		}
 		return 0, errors.New("only the leader expires sessions and tells the time")

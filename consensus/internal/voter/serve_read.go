@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/transport"
@@ -27,14 +28,14 @@ func (v *Voter) age() time.Duration {
 
 // QueryStale answers from the local state, without any message, if that is recent enough. Otherwise
 // it makes a linearizable read if the replica can.
-func (v *Voter) QueryStale(ctx context.Context, q *machine.Query, s protocol.Staleness) (protocol.StaleRead, error) {
+func (v *Voter) QueryStale(ctx context.Context, q *command.Query, s protocol.Staleness) (protocol.StaleRead, error) {
 	// The age first: the state only gets newer after it.
 	now := protocol.StaleRead{Age: v.age()}
 	v.mu.RLock()
 	now.Rev = v.machine.Rev()
 	if now.TooOld = now.Age > s.MaxAge || now.Rev < s.AtLeast; !now.TooOld {
 		now.Result = v.machine.Query(q)
-		now.TooOld = now.Result.Code == machine.Busy // only later entries bring an answer
+		now.TooOld = now.Result.Code == command.Busy // only later entries bring an answer
 	}
 	v.mu.RUnlock()
 	if !now.TooOld {

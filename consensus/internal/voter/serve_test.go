@@ -11,7 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestAReadAtAnyVoterSeesWhatWasAnsweredBeforeIt(t *testing.T) {
@@ -48,7 +48,7 @@ func TestEachCallerGetsTheAnswerToItsOwnCommand(t *testing.T) {
 			w := enginetest.NewWorker(t, n, i)
 			wg.Go(func() {
 				for turn := range 5 {
-					r, err := w.Do(machine.OpAdd, &machine.Add{Name: fmt.Sprint(i), Delta: int64(i)})
+					r, err := w.Do(command.OpAdd, &command.Add{Name: fmt.Sprint(i), Delta: int64(i)})
 					require.NoError(t, err)
 					require.Equal(t, uint64(i*(turn+1)), r.N)
 				}
@@ -86,10 +86,10 @@ func TestSnapshotsShortenTheLogAndARestartBeginsWithThem(t *testing.T) {
 		got, err := n.Get(ctx, "k99")
 		require.NoError(t, err)
 		require.Equal(t, fmt.Sprint(writes-1), got)
-		cmd := machine.Cmd{Session: n.Session, Seq: n.Seq, Floor: n.Seq, Op: machine.OpTick}
+		cmd := command.Cmd{Session: n.Session, Seq: n.Seq, Floor: n.Seq, Op: command.OpTick}
 		r, err := n.Engine.Client().Do(ctx, cmd)
 		require.NoError(t, err)
-		require.Equal(t, machine.OK, r.Code, "sessions and their answers are in it")
+		require.Equal(t, command.OK, r.Code, "sessions and their answers are in it")
 	})
 }
 
@@ -105,10 +105,10 @@ func TestALogInMemoryGivesBackWhatASnapshotCovers(t *testing.T) {
 		value := make([]byte, 64<<10)
 		const writes = 100
 		for range writes { // refused, so that only the log grows
-			r, err := n.Do(ctx, machine.OpTxn, &machine.Txn{Checks: []machine.Check{{Key: "k", Rev: 1}},
-				Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "k", Value: value}}})
+			r, err := n.Do(ctx, command.OpTxn, &command.Txn{Checks: []command.Check{{Key: "k", Rev: 1}},
+				Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k", Value: value}}})
 			require.NoError(t, err)
-			require.Equal(t, machine.Conflict, r.Code)
+			require.Equal(t, command.Conflict, r.Code)
 		}
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes {

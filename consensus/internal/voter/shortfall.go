@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/voters"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -96,7 +96,7 @@ func (srv *Server) AnswerShortfall(ctx context.Context, from transport.Peer, req
 }
 
 // silentVoters returns the raft ids of the other voters whose nodes do not answer a request.
-func (srv *Server) silentVoters(ctx context.Context, seats []machine.Seat) []uint64 {
+func (srv *Server) silentVoters(ctx context.Context, seats []command.Seat) []uint64 {
 	ctx, cancel := context.WithTimeout(ctx, protocol.RequestTimeout*3/4)
 	defer cancel()
 	silent, hash := make([]uint64, len(seats)), srv.host.Hash()

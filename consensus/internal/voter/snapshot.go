@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -112,7 +113,7 @@ func (s *snapshotter) jumped(v *Voter) {
 // saveSnapshot writes a snapshot, and only then lets the log before it go: until it is durable the
 // log is the only way to this state. A snapshot that fails is retried, unless it has poisoned the
 // log. On a full disk the log is first shortened by what the last snapshot covers.
-func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.ConfState, view *machine.View, still time.Duration) error {
+func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.ConfState, view *codec.View, still time.Duration) error {
 	var size int64
 	began := time.Now()
 	err := v.log.SaveSnapshot(index, conf, func(w io.Writer) error {
@@ -131,7 +132,7 @@ func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.Con
 		return nil // a newer one was installed meanwhile
 	case errors.Is(err, context.Canceled):
 		return nil // the voter is stopping
-	case errors.Is(err, machine.ErrViewChanged): // the log still has everything
+	case errors.Is(err, codec.ErrViewChanged): // the log still has everything
 		v.cfg.Logger.Error("consensus: a snapshot was discarded; please report this bug", "index", index, "err", err)
 		return nil
 	case err != nil:

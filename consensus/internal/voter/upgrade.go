@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -141,7 +141,7 @@ func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.
 		return nil, errSeatsChanging
 	}
 	result := make(verdictSink, 1)
-	cmd := machine.Cmd{Op: machine.OpVersion, Body: machine.Encode(&machine.SetVersion{To: uint64(to)})}
+	cmd := command.Cmd{Op: command.OpVersion, Body: command.Encode(&command.SetVersion{To: uint64(to)})}
 	if !v.propose(protocol.Proposal{Sink: result, Op: cmd.Op, Cmd: cmd.Encode()}) {
 		return nil, outcome.ErrOverloaded
 	}
@@ -162,7 +162,7 @@ func (v *Voter) raiseVersion(ctx context.Context, o *office, to int) ([]outcome.
 }
 
 // confirmLevels asks the other seats for their build levels, and returns those that fall short.
-func (v *Voter) confirmLevels(ctx context.Context, seats []machine.Seat, to int) []outcome.Blocker {
+func (v *Voter) confirmLevels(ctx context.Context, seats []command.Seat, to int) []outcome.Blocker {
 	ctx, cancel := context.WithTimeout(ctx, max(protocol.RequestTimeout, v.cfg.Pace.ElectionTimeout()))
 	defer cancel()
 	found := make([]outcome.Blocker, len(seats))
@@ -190,14 +190,14 @@ func (v *Voter) confirmLevels(ctx context.Context, seats []machine.Seat, to int)
 // verdictSink receives the outcome of one command. It must have a buffer.
 type verdictSink chan protocol.Verdict
 
-func (s verdictSink) Answer(_ uint64, v protocol.Verdict, _ *machine.Result) {
+func (s verdictSink) Answer(_ uint64, v protocol.Verdict, _ *command.Result) {
 	select {
 	case s <- v:
 	default:
 	}
 }
 
-func (verdictSink) Event(*machine.Event) {}
+func (verdictSink) Event(*command.Event) {}
 func (verdictSink) Flush()               {}
 
 // Requests about the cluster version. Each carries the genesis hash and a version, laid out as a

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
@@ -30,7 +30,7 @@ func TestAWrongWallClockIsLoggedOnceAMinute(t *testing.T) {
 			log := slog.New(slog.NewTextHandler(&text, nil))
 			for _, later := range []time.Duration{0, time.Second, time.Minute} {
 				at := now.Add(later)
-				w.observe(log, &machine.Outcome{WallJump: int64(c.jump), Stamp: machine.Stamp{Wall: at.Add(c.ahead).UnixNano()}}, c.own, at)
+				w.observe(log, &command.Outcome{WallJump: int64(c.jump), Stamp: command.Stamp{Wall: at.Add(c.ahead).UnixNano()}}, c.own, at)
 			}
 			if c.want == "" {
 				require.Empty(t, text.String())

@@ -15,7 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -25,12 +25,12 @@ const manyWatchers = 1000
 
 // overflowHistory changes more keys than the history holds.
 func overflowHistory(t *testing.T, n *enginetest.Node) {
-	var txn machine.Txn
+	var txn command.Txn
 	for i := range 128 {
-		txn.Ops = append(txn.Ops, machine.KeyOp{Kind: machine.KeyPut, Key: fmt.Sprint("busy/", i)})
+		txn.Ops = append(txn.Ops, command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprint("busy/", i)})
 	}
 	for range 110 {
-		_, err := n.Do(t.Context(), machine.OpTxn, &txn)
+		_, err := n.Do(t.Context(), command.OpTxn, &txn)
 		require.NoError(t, err)
 		time.Sleep(time.Millisecond)
 	}
@@ -52,7 +52,7 @@ func watchQuietKeys(t *testing.T, n *enginetest.Node) (marks, events *atomic.Int
 	var wg sync.WaitGroup
 	for i := range manyWatchers {
 		wg.Go(func() {
-			for u, err := range n.Engine.Client().Watch(ctx, machine.TopicKeys, fmt.Sprintf("quiet/%d/", i), 0) {
+			for u, err := range n.Engine.Client().Watch(ctx, command.TopicKeys, fmt.Sprintf("quiet/%d/", i), 0) {
 				switch {
 				case ctx.Err() != nil || !assert.NoError(t, err):
 					return
@@ -112,7 +112,7 @@ func TestProgressDoesNotSkipEventsThatASlowWatcherHasNotReceived(t *testing.T) {
 		begun, seen := false, 0
 		ctx, cancel := enginetest.Within(time.Minute)
 		defer cancel()
-		for u, err := range watcher.Engine.Client().Watch(ctx, machine.TopicKeys, "slow", 0) {
+		for u, err := range watcher.Engine.Client().Watch(ctx, command.TopicKeys, "slow", 0) {
 			require.NoError(t, err, "after %d events", seen)
 			if !begun {
 				begun = true
@@ -120,12 +120,12 @@ func TestProgressDoesNotSkipEventsThatASlowWatcherHasNotReceived(t *testing.T) {
 					require.NoError(t, voter.Put(ctx, "slow", "v"))
 					time.Sleep(time.Millisecond)
 				}
-				txn := machine.Txn{Ops: make([]machine.KeyOp, 100)}
+				txn := command.Txn{Ops: make([]command.KeyOp, 100)}
 				for i := range txn.Ops {
-					txn.Ops[i] = machine.KeyOp{Kind: machine.KeyPut, Key: fmt.Sprint("busy/", i)}
+					txn.Ops[i] = command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprint("busy/", i)}
 				}
 				for range 30 { // enough for a progress frame, and too few to overflow the history
-					_, err := voter.Do(ctx, machine.OpTxn, &txn)
+					_, err := voter.Do(ctx, command.OpTxn, &txn)
 					require.NoError(t, err)
 				}
 				time.Sleep(time.Millisecond)
@@ -152,11 +152,11 @@ func TestANodeOfTheFirstReleaseGetsMarksInsteadOfProgressFrames(t *testing.T) {
 		st, err := c.Nodes[1].Config.Transport.Open(t.Context(), voter.Config.Name, transport.ClassWatch)
 		require.NoError(t, err)
 		defer st.Cancel()
-		request := protocol.WatchRequest{Subject: protocol.Subject{Topic: machine.TopicKeys, Name: "quiet"}, Now: true}
+		request := protocol.WatchRequest{Subject: protocol.Subject{Topic: command.TopicKeys, Name: "quiet"}, Now: true}
 		frames := wire.AppendFrame(nil, protocol.FrameWatch, protocol.AppendHello(nil, voter.Replica().Hash(), nil))
 		require.NoError(t, st.WriteFrames(wire.AppendFrame(frames, protocol.FrameFollow, protocol.AppendWatch(nil, 1, request))))
 		require.NoError(t, st.SetReadDeadline(time.Now().Add(protocol.MarkInterval/2)))
-		mark := func() machine.Rev {
+		mark := func() command.Rev {
 			typ, payload, err := st.ReadFrame()
 			require.NoError(t, err)
 			require.Equal(t, protocol.FrameNews, typ)

@@ -14,7 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
 )
 
@@ -34,7 +34,7 @@ func TestKV13_CancelledWatchesLeaveNothing(t *testing.T) {
 		c := enginetest.New(t, 8, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i > 2 })
 		defer c.Stop()
 		watch := func(ctx context.Context, n *enginetest.Node, i int, told func() (more bool)) {
-			for range n.Engine.Client().Watch(ctx, machine.TopicKeys, fmt.Sprint("k", i), 0) {
+			for range n.Engine.Client().Watch(ctx, command.TopicKeys, fmt.Sprint("k", i), 0) {
 				if !told() {
 					return
 				}
@@ -82,7 +82,7 @@ func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
 		n := c.Nodes[0]
 		require.NoError(t, n.Put(t.Context(), "w", "0"))
 		from := enginetest.RevisionOf(t, n, "w") + 2
-		sub, err := n.Replica().Subscribe(t.Context(), protocol.WatchRequest{Subject: protocol.Subject{Topic: machine.TopicKeys, Name: "w"}, From: from}, func() {})
+		sub, err := n.Replica().Subscribe(t.Context(), protocol.WatchRequest{Subject: protocol.Subject{Topic: command.TopicKeys, Name: "w"}, From: from}, func() {})
 		require.NoError(t, err)
 		defer sub.Drop()
 		for range 5 {
@@ -98,14 +98,14 @@ func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
 // Of a quiet name nothing is forgotten, so a change of voter must not end its watch, however
 // much else is written.
 func TestAQuietWatchOutlivesItsVoterUnderLoad(t *testing.T) {
-	small := machine.Txn{}
+	small := command.Txn{}
 	for i := range 128 {
-		small.Ops = append(small.Ops, machine.KeyOp{Kind: machine.KeyPut, Key: fmt.Sprint(i)})
+		small.Ops = append(small.Ops, command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprint(i)})
 	}
-	large := machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "large", Value: make([]byte, 1<<20-1)}}}
+	large := command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "large", Value: make([]byte, 1<<20-1)}}}
 	for _, load := range []struct {
 		times int
-		txn   *machine.Txn
+		txn   *command.Txn
 	}{{90, &small}, {40, &large}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := enginetest.New(t, 1)
@@ -114,7 +114,7 @@ func TestAQuietWatchOutlivesItsVoterUnderLoad(t *testing.T) {
 			marks := 0
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			for u, err := range n.Engine.Client().Watch(ctx, machine.TopicKeys, "quiet", 0) {
+			for u, err := range n.Engine.Client().Watch(ctx, command.TopicKeys, "quiet", 0) {
 				if ctx.Err() != nil {
 					break
 				}
@@ -125,7 +125,7 @@ func TestAQuietWatchOutlivesItsVoterUnderLoad(t *testing.T) {
 				}
 				go func() {
 					for range load.times {
-						if _, err := n.Do(t.Context(), machine.OpTxn, load.txn); err != nil {
+						if _, err := n.Do(t.Context(), command.OpTxn, load.txn); err != nil {
 							t.Error(err)
 						}
 						time.Sleep(time.Millisecond)

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -33,19 +33,19 @@ func New(h workqueue.Host) *Inspector {
 
 var errUnknownQuery = errors.New("the node that answered runs an older release")
 
-func (in *Inspector) query(ctx context.Context, q *machine.Query, into machine.Message) error {
+func (in *Inspector) query(ctx context.Context, q *command.Query, into command.Message) error {
 	res, err := in.ledger.Query(ctx, q)
 	switch {
 	case err != nil:
 		return err
-	case res.Code == machine.Unknown:
+	case res.Code == command.Unknown:
 		return errUnknownQuery
-	case res.Code == machine.Invalid:
+	case res.Code == command.Invalid:
 		return invalid("%s", display.Text(string(res.Body)))
-	case res.Code != machine.OK:
+	case res.Code != command.OK:
 		return fmt.Errorf("the cluster answered with the unexpected code %d", res.Code)
 	}
-	return machine.Decode(res.Body, into)
+	return command.Decode(res.Body, into)
 }
 
 func invalid(format string, args ...any) error {
@@ -92,15 +92,15 @@ func (p *rawPayload) UnmarshalMsgpack(b []byte) error {
 }
 
 // formatID and parseID convert between the task table's numbers and [workqueue.TaskID].
-func formatID(id machine.TaskID) string { return "d" + strconv.FormatUint(uint64(id), 16) }
+func formatID(id command.TaskID) string { return "d" + strconv.FormatUint(uint64(id), 16) }
 
-func parseID(id string) (machine.TaskID, error) {
+func parseID(id string) (command.TaskID, error) {
 	hex, ok := strings.CutPrefix(id, "d")
 	n, err := strconv.ParseUint(hex, 16, 64)
 	if !ok || err != nil {
 		return 0, invalid(`%s is not the ID of a durable task, which is "d" and a hexadecimal number`, display.Quote(id))
 	}
-	return machine.TaskID(n), nil
+	return command.TaskID(n), nil
 }
 
 // timeOf returns the zero time for 0.

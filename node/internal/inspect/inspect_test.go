@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -91,9 +91,9 @@ func TestATypedWorkerRunsAJSONTaskUnderItsOwnSettings(t *testing.T) {
 // firstRelease answers queries as a node of the first release does.
 type firstRelease struct{ workqueue.Ledger }
 
-func (l firstRelease) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
-	if q.Kind == machine.QueryQueues {
-		return machine.Result{Code: machine.Unknown}, nil
+func (l firstRelease) Query(ctx context.Context, q *command.Query) (command.Result, error) {
+	if q.Kind == command.QueryQueues {
+		return command.Result{Code: command.Unknown}, nil
 	}
 	old := *q
 	old.After = ""
@@ -179,8 +179,8 @@ func TestSearchesPageThroughALongQueue(t *testing.T) {
 
 func TestEveryWaitReasonHasASentence(t *testing.T) {
 	seen := map[workqueue.WaitReason]bool{}
-	for r := machine.WaitDelay; r <= machine.WaitBusy; r++ {
-		reason, why := explain(&Task{}, &machine.TaskWait{Reason: r})
+	for r := command.WaitDelay; r <= command.WaitBusy; r++ {
+		reason, why := explain(&Task{}, &command.TaskWait{Reason: r})
 		require.False(t, seen[reason], reason)
 		require.True(t, strings.HasSuffix(why, "."), r)
 		seen[reason] = true

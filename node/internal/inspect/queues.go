@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -84,8 +84,8 @@ func (in *Inspector) Queues(ctx context.Context, prefix string) ([]Queue, error)
 func (in *Inspector) queues(ctx context.Context, prefix string) ([]Queue, error) {
 	all := []Queue{}
 	for after := ""; ; after = all[len(all)-1].Name {
-		var page machine.QueueList
-		if err := in.query(ctx, &machine.Query{Kind: machine.QueryQueues, Name: prefix, After: after}, &page); err != nil {
+		var page command.QueueList
+		if err := in.query(ctx, &command.Query{Kind: command.QueryQueues, Name: prefix, After: after}, &page); err != nil {
 			return nil, err
 		}
 		for i := range page.Queues {
@@ -102,8 +102,8 @@ func (in *Inspector) queues(ctx context.Context, prefix string) ([]Queue, error)
 
 // summarizedQueues lists queues with the queries of the first release.
 func (in *Inspector) summarizedQueues(ctx context.Context, prefix string) ([]Queue, error) {
-	var sum machine.Summary
-	if err := in.query(ctx, &machine.Query{Kind: machine.QuerySummary}, &sum); err != nil {
+	var sum command.Summary
+	if err := in.query(ctx, &command.Query{Kind: command.QuerySummary}, &sum); err != nil {
 		return nil, err
 	}
 	if sum.Queues > uint64(len(sum.Busiest)) {
@@ -112,8 +112,8 @@ func (in *Inspector) summarizedQueues(ctx context.Context, prefix string) ([]Que
 	all := []Queue{}
 	for i := range sum.Busiest {
 		if name := sum.Busiest[i].Name; strings.HasPrefix(name, prefix) {
-			var s machine.QueueStats
-			if err := in.query(ctx, &machine.Query{Kind: machine.QueryStats, Name: name}, &s); err != nil {
+			var s command.QueueStats
+			if err := in.query(ctx, &command.Query{Kind: command.QueryStats, Name: name}, &s); err != nil {
 				return nil, err
 			}
 			all = append(all, queueOf(name, &s))
@@ -123,7 +123,7 @@ func (in *Inspector) summarizedQueues(ctx context.Context, prefix string) ([]Que
 	return all, nil
 }
 
-func queueOf(name string, s *machine.QueueStats) Queue {
+func queueOf(name string, s *command.QueueStats) Queue {
 	return Queue{
 		Name: name, Ready: int(s.Ready), Scheduled: int(s.Scheduled), Waiting: int(s.Waiting), Running: int(s.Running),
 		Retry: int(s.Retry), Dead: int(s.Dead), Done: int(s.Done), Succeeded: int(s.Succeeded), Failed: int(s.Failed),
@@ -134,8 +134,8 @@ func queueOf(name string, s *machine.QueueStats) Queue {
 // exists returns [workqueue.ErrNoQueue] unless the cluster has the queue. A name that was paused
 // before its first use counts, so that it can be resumed.
 func (in *Inspector) exists(ctx context.Context, queue string) error {
-	var s machine.QueueStats
-	err := in.query(ctx, &machine.Query{Kind: machine.QueryStats, Name: queue, N: 1}, &s)
+	var s command.QueueStats
+	err := in.query(ctx, &command.Query{Kind: command.QueryStats, Name: queue, N: 1}, &s)
 	tasks := s.Ready + s.Scheduled + s.Waiting + s.Running + s.Retry + s.Succeeded + s.Failed
 	if err == nil && s.Settings.Queue == "" && !s.Paused && tasks == 0 && len(s.Workers)+len(s.Crons) == 0 {
 		// The first release sends no settings, so its unused queues look like missing ones.

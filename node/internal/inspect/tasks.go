@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -103,14 +103,14 @@ const (
 )
 
 // query returns the first query of the search.
-func (s *Search) query(queue string) (q machine.Query, err error) {
-	q = machine.Query{Kind: machine.QueryTasks, Name: queue, After: s.Key}
+func (s *Search) query(queue string) (q command.Query, err error) {
+	q = command.Query{Kind: command.QueryTasks, Name: queue, After: s.Key}
 	states := States
 	if len(s.States) > 0 {
 		states = s.States
 	}
 	for _, state := range states {
-		mask, ok := machine.TaskStates(state)
+		mask, ok := command.TaskStates(state)
 		if !ok {
 			return q, invalid("%s is not a task state: use %s, succeeded or failed", display.Quote(state), strings.Join(States, ", "))
 		}
@@ -159,7 +159,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 	q.N = 1 // no payloads
 	page, limit := Page{Tasks: []Task{}}, min(cmp.Or(s.Limit, defaultPage), MaxPage)
 	for i := 0; i < maxQueries && len(page.Tasks) < limit; i++ {
-		var list machine.TaskList
+		var list command.TaskList
 		q.Limit = uint64(limit - len(page.Tasks))
 		if err := in.query(ctx, &q, &list); err != nil {
 			return Page{}, err
@@ -174,13 +174,13 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 			return page, nil
 		}
 	}
-	page.Next = formatID(machine.TaskID(q.Seq))
+	page.Next = formatID(command.TaskID(q.Seq))
 	return page, nil
 }
 
 // Task returns one task with its payload and result.
 func (in *Inspector) Task(ctx context.Context, queue, id string) (Task, error) {
-	var list machine.TaskList
+	var list command.TaskList
 	q, err := (&Search{IDs: []string{id}}).query(queue)
 	if err == nil {
 		err = in.query(ctx, &q, &list)
@@ -200,7 +200,7 @@ func (in *Inspector) Task(ctx context.Context, queue, id string) (Task, error) {
 	return t, nil
 }
 
-func taskOf(queue string, m *machine.TaskInfo) Task {
+func taskOf(queue string, m *command.TaskInfo) Task {
 	d := &m.Details
 	t := Task{
 		ID: formatID(m.ID), Queue: queue, State: m.State, Attempts: int(m.Attempts), Lost: int(m.Lost),
@@ -208,7 +208,7 @@ func taskOf(queue string, m *machine.TaskInfo) Task {
 		Node: m.Node, Err: m.Err, OrderKey: m.OrderKey, UniqueKey: m.Unique, FairKey: d.FairKey,
 		Submitted: timeOf(m.Submitted), Started: timeOf(d.Started), Finished: timeOf(d.Ended), NextAttempt: timeOf(d.Next),
 	}
-	if d.Wait.Reason == machine.WaitRetry {
+	if d.Wait.Reason == command.WaitRetry {
 		t.State = "retry"
 	}
 	for _, f := range d.Failures {

@@ -5,44 +5,44 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 // explain says why a task is not running. Both results are empty if it runs or has finished.
-func explain(t *Task, w *machine.TaskWait) (workqueue.WaitReason, string) {
+func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 	until := "the next tick of the cluster's clock"
 	if w.Until != 0 {
 		until = timeOf(w.Until).Format(time.RFC3339)
 	}
 	tasks := strings.Join(t.WaitsFor, ", ")
 	switch w.Reason {
-	case machine.WaitOrderKey:
+	case command.WaitOrderKey:
 		return workqueue.WaitOrderKey, fmt.Sprintf("It waits behind task %s, which has the same order key %s.", tasks, display.Quote(t.OrderKey))
-	case machine.WaitDependency:
+	case command.WaitDependency:
 		return workqueue.WaitDependency, fmt.Sprintf("It waits for the tasks that it depends on: %s.", tasks)
-	case machine.WaitDelay:
+	case command.WaitDelay:
 		return workqueue.WaitDelay, fmt.Sprintf("It is delayed until %s.", until)
-	case machine.WaitRetry:
+	case command.WaitRetry:
 		return workqueue.WaitRetry, fmt.Sprintf("Attempt %d failed, and the next one is due at %s.", t.Attempts, until)
-	case machine.WaitPaused:
+	case command.WaitPaused:
 		return workqueue.WaitPaused, "The queue is paused."
-	case machine.WaitAffinity:
+	case command.WaitAffinity:
 		return workqueue.WaitAffinity, fmt.Sprintf("No worker has the labels that it requires: %s.", display.Text(strings.Join(w.Labels, ", ")))
-	case machine.WaitUndecodable:
+	case command.WaitUndecodable:
 		return workqueue.WaitUndecodable, "No worker can decode its payload."
-	case machine.WaitNoWorker:
+	case command.WaitNoWorker:
 		return workqueue.WaitNoWorker, "No node has a worker for the queue."
-	case machine.WaitKeyCap:
+	case command.WaitKeyCap:
 		return workqueue.WaitKeyConcurrency, fmt.Sprintf("Its fair key %s is at the limit of %d running tasks per key.", display.Quote(t.FairKey), w.Limit)
-	case machine.WaitCap:
+	case command.WaitCap:
 		return workqueue.WaitConcurrency, fmt.Sprintf("The queue is at its limit of %d running tasks.", w.Limit)
-	case machine.WaitRestore:
+	case command.WaitRestore:
 		return workqueue.WaitRestore, fmt.Sprintf("A backup was restored, and no task starts until the earlier leases end at %s.", until)
-	case machine.WaitRate:
+	case command.WaitRate:
 		return workqueue.WaitRate, fmt.Sprintf("The queue's rate limit allows the next start at %s.", until)
-	case machine.WaitBusy:
+	case command.WaitBusy:
 		return workqueue.WaitBusy, "All workers that could run it are busy."
 	}
 	return "", ""

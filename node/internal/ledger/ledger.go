@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -16,7 +16,7 @@ import (
 type Ledger struct{ Keeper *session.Keeper }
 
 // Query reads the state linearizably.
-func (l Ledger) Query(ctx context.Context, q *machine.Query) (machine.Result, error) {
+func (l Ledger) Query(ctx context.Context, q *command.Query) (command.Result, error) {
 	return l.Keeper.Query(ctx, q)
 }
 
@@ -24,25 +24,25 @@ func (l Ledger) Query(ctx context.Context, q *machine.Query) (machine.Result, er
 func (l Ledger) Unserved(ctx context.Context) error { return l.Keeper.Unserved(ctx) }
 
 // Do sends a command under the default session, which is opened anew after a loss.
-func (l Ledger) Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error) {
-	return l.DoOnce(ctx, machine.OnceKey{}, op, body)
+func (l Ledger) Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
+	return l.DoOnce(ctx, command.OnceKey{}, op, body)
 }
 
 // DoOnce is Do with an idempotency key.
-func (l Ledger) DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error) {
+func (l Ledger) DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
 	s, err := l.Keeper.Default(ctx)
 	if err != nil {
-		return machine.Result{}, err
+		return command.Result{}, err
 	}
 	return s.DoOnce(ctx, once, op, body)
 }
 
 // Watch yields each progress mark as an event without a Kind.
-func (l Ledger) Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[machine.Event, error] {
-	return func(yield func(machine.Event, error) bool) {
+func (l Ledger) Watch(ctx context.Context, topic command.Topic, name string, from command.Rev) iter.Seq2[command.Event, error] {
+	return func(yield func(command.Event, error) bool) {
 		for u, err := range l.Keeper.Watch(ctx, topic, name, from) {
 			if err == nil && u.Synced {
-				u.Event = machine.Event{Rev: u.Rev}
+				u.Event = command.Event{Rev: u.Rev}
 			}
 			if !yield(u.Event, err) {
 				return
@@ -81,5 +81,5 @@ func (l Ledger) Hooks() *hooks.Set { return hooks.Of(l.Keeper.Cluster) }
 // claimer is a session that tasks are claimed under.
 type claimer struct{ *session.Session }
 
-func (c claimer) ID() machine.SessionID         { return machine.SessionID(c.Session.ID()) }
-func (c claimer) Events(fn func(machine.Event)) { c.Tasks(fn) }
+func (c claimer) ID() command.SessionID         { return command.SessionID(c.Session.ID()) }
+func (c claimer) Events(fn func(command.Event)) { c.Tasks(fn) }

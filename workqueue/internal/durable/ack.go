@@ -9,12 +9,12 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // report queues an end. h.mu is held.
-func (h *hand) report(e machine.End) {
+func (h *hand) report(e command.End) {
 	h.ends = append(h.ends, e)
 	if !h.sending {
 		h.sending = true
@@ -43,7 +43,7 @@ func (h *hand) send() {
 }
 
 // batch takes the ends that go next.
-func (h *hand) batch() []machine.End {
+func (h *hand) batch() []command.End {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n, size := 0, 0
@@ -65,10 +65,10 @@ func (h *hand) batch() []machine.End {
 
 // finish reports the batch until the ledger has it. False: the session has ended,
 // and its claims with it.
-func (h *hand) finish(batch []machine.End) bool {
+func (h *hand) finish(batch []command.End) bool {
 	for pause, said := 10*time.Millisecond, (time.Time{}); ; {
-		var answer machine.FinishAnswer
-		err := h.do(machine.OpFinish, &machine.Finish{Queue: h.durable.Name, Ends: batch}, &answer)
+		var answer command.FinishAnswer
+		err := h.do(command.OpFinish, &command.Finish{Queue: h.durable.Name, Ends: batch}, &answer)
 		if err == nil {
 			h.acknowledged(batch, answer.Refused)
 			return true
@@ -91,12 +91,12 @@ const answerTime = 5 * time.Second
 // do sends a command and insists on its answer. A hand has one command of a kind on its way
 // at a time, so an answer that got lost would hold up all that follow until the session ends.
 // The answer's Body goes to answer, unless that is nil.
-func (h *hand) do(op machine.Op, body, answer machine.Message) error {
-	judge := func(res machine.Result) (any, error) {
+func (h *hand) do(op command.Op, body, answer command.Message) error {
+	judge := func(res command.Result) (any, error) {
 		if err := refused(res); err != nil || answer == nil {
 			return nil, err
 		}
-		return nil, machine.Decode(res.Body, answer)
+		return nil, command.Decode(res.Body, answer)
 	}
 	send := func(ctx context.Context) error {
 		res, err := h.claimer.Do(ctx, op, body)
@@ -120,7 +120,7 @@ func (h *hand) do(op machine.Op, body, answer machine.Message) error {
 
 // acknowledged notes that the ledger has the ends of a batch; refused are the places of those
 // whose task was no longer ours. Claims that the batch has confirmed may start.
-func (h *hand) acknowledged(batch []machine.End, refused []uint64) {
+func (h *hand) acknowledged(batch []command.End, refused []uint64) {
 	var confirmed []*executor.Job
 	h.mu.Lock()
 	if h.ctx.Err() == nil {
@@ -128,7 +128,7 @@ func (h *hand) acknowledged(batch []machine.End, refused []uint64) {
 			token := batch[i].Claim
 			switch c := h.claims[batch[i].ID]; {
 			case c == nil || c.job.Claim != token:
-			case batch[i].How != machine.EndReceived || slices.Contains(refused, uint64(i)):
+			case batch[i].How != command.EndReceived || slices.Contains(refused, uint64(i)):
 				h.move(c, closed)
 				delete(h.claims, batch[i].ID)
 			case c.stage == queued:

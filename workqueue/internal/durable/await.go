@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -21,11 +21,11 @@ type awaited struct {
 	durable *Queue
 
 	mu      sync.Mutex // guards what follows
-	waiters map[machine.TaskID][]chan queuetype.Result
+	waiters map[command.TaskID][]chan queuetype.Result
 	count   int
 	view    *view // nil: no watch runs
-	recent  map[machine.TaskID]queuetype.Result
-	order   []machine.TaskID // of recent, oldest first
+	recent  map[command.TaskID]queuetype.Result
+	order   []command.TaskID // of recent, oldest first
 	kept    int              // bytes of recent
 	linger  *time.Timer      // calls rest
 }
@@ -44,8 +44,8 @@ const (
 
 func (a *awaited) init(d *Queue) {
 	a.durable = d
-	a.waiters = map[machine.TaskID][]chan queuetype.Result{}
-	a.recent = map[machine.TaskID]queuetype.Result{}
+	a.waiters = map[command.TaskID][]chan queuetype.Result{}
+	a.recent = map[command.TaskID]queuetype.Result{}
 	a.linger = time.AfterFunc(time.Hour, a.rest)
 	a.linger.Stop()
 }
@@ -98,15 +98,15 @@ func (d *Queue) Wait(ctx context.Context, id queuetype.TaskID) (queuetype.Result
 func final(r *queuetype.Result) bool { return r.State != "dead" }
 
 // ask reads the task.
-func (a *awaited) ask(ctx context.Context, id machine.TaskID) (r queuetype.Result, finished bool, err error) {
+func (a *awaited) ask(ctx context.Context, id command.TaskID) (r queuetype.Result, finished bool, err error) {
 	// By the queue, too: the watch tells nothing of the tasks of others, which would be waited for in vain.
-	res, err := a.durable.engine.Ledger.Query(ctx, &machine.Query{Kind: machine.QueryTask, Name: a.durable.Name, N: uint64(id)})
+	res, err := a.durable.engine.Ledger.Query(ctx, &command.Query{Kind: command.QueryTask, Name: a.durable.Name, N: uint64(id)})
 	if err == nil {
 		err = refused(res)
 	}
-	var t machine.TaskResult
+	var t command.TaskResult
 	if err == nil {
-		err = machine.Decode(res.Body, &t)
+		err = command.Decode(res.Body, &t)
 	}
 	if err != nil {
 		return r, false, err
@@ -118,12 +118,12 @@ func (a *awaited) ask(ctx context.Context, id machine.TaskID) (r queuetype.Resul
 	return r, false, nil
 }
 
-func result(t *machine.TaskResult) queuetype.Result {
+func result(t *command.TaskResult) queuetype.Result {
 	return queuetype.Result{State: t.State, Value: slices.Clone(t.Value), Err: t.Err, Attempts: int(t.Attempts), Node: t.Node}
 }
 
 // enter registers a waiter and sees to it that the watch runs. nil: the engine is closed.
-func (a *awaited) enter(id machine.TaskID, ended chan queuetype.Result) *view {
+func (a *awaited) enter(id command.TaskID, ended chan queuetype.Result) *view {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.count++
@@ -148,7 +148,7 @@ func (a *awaited) now() *view {
 	return a.view
 }
 
-func (a *awaited) exit(id machine.TaskID, ended chan queuetype.Result) {
+func (a *awaited) exit(id command.TaskID, ended chan queuetype.Result) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.waiters[id] = slices.DeleteFunc(a.waiters[id], func(c chan queuetype.Result) bool { return c == ended })
@@ -177,7 +177,7 @@ func (a *awaited) follow(ctx context.Context) {
 	e := a.durable.engine
 	for pause := 10 * time.Millisecond; ; {
 		var broke error
-		for ev, err := range e.Ledger.Watch(ctx, machine.TopicTasks, a.durable.Name, 0) {
+		for ev, err := range e.Ledger.Watch(ctx, command.TopicTasks, a.durable.Name, 0) {
 			if broke = err; err != nil {
 				break
 			}
@@ -185,7 +185,7 @@ func (a *awaited) follow(ctx context.Context) {
 			pause = 10 * time.Millisecond
 		}
 		if errors.Is(broke, consensus.ErrDenied) { // the waiters read their tasks, and are refused too
-			a.see(ctx, machine.Event{})
+			a.see(ctx, command.Event{})
 		}
 		if !a.renew(ctx) {
 			return
@@ -219,7 +219,7 @@ func (a *awaited) renew(ctx context.Context) bool {
 }
 
 // see takes one event of the watch.
-func (a *awaited) see(ctx context.Context, ev machine.Event) {
+func (a *awaited) see(ctx context.Context, ev command.Event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	// What a watch yields that was put to rest must not vouch for the view of the next one.
@@ -234,8 +234,8 @@ func (a *awaited) see(ctx context.Context, ev machine.Event) {
 		}
 		return
 	}
-	var t machine.TaskResult
-	if ev.Kind != machine.EventTask || machine.Decode(ev.Body, &t) != nil {
+	var t command.TaskResult
+	if ev.Kind != command.EventTask || command.Decode(ev.Body, &t) != nil {
 		return
 	}
 	r := result(&t)
@@ -249,7 +249,7 @@ func (a *awaited) see(ctx context.Context, ev machine.Event) {
 }
 
 // keep remembers an end for those who wait for it later.
-func (a *awaited) keep(id machine.TaskID, r queuetype.Result) {
+func (a *awaited) keep(id command.TaskID, r queuetype.Result) {
 	if !final(&r) {
 		return
 	}

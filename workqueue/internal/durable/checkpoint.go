@@ -3,7 +3,7 @@ package durable
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -32,13 +32,13 @@ func SaveCheckpoint(j *executor.Job, checkpoint []byte) {
 // note is SaveCheckpoint for a claim that is open. Without a checkpoint only the progress is saved. h.mu is held.
 func (h *hand) note(j *executor.Job, checkpoint []byte) {
 	if h.saves == nil {
-		h.saves = map[machine.TaskID]machine.End{}
+		h.saves = map[command.TaskID]command.End{}
 	}
-	id := machine.TaskID(j.Number)
+	id := command.TaskID(j.Number)
 	if e := h.saves[id]; len(checkpoint) == 0 && e.Claim == j.Claim {
 		checkpoint = e.Checkpoint
 	}
-	h.saves[id] = machine.End{ID: id, Claim: j.Claim, How: machine.EndCheckpoint, Checkpoint: checkpoint}
+	h.saves[id] = command.End{ID: id, Claim: j.Claim, How: command.EndCheckpoint, Checkpoint: checkpoint}
 	if !h.saving {
 		h.saving = true
 		h.engineRun(h.saveAll)
@@ -54,7 +54,7 @@ func (h *hand) saveAll() {
 		if batch == nil {
 			return
 		}
-		if err := h.do(machine.OpFinish, &machine.Finish{Queue: h.durable.Name, Ends: batch}, nil); err != nil {
+		if err := h.do(command.OpFinish, &command.Finish{Queue: h.durable.Name, Ends: batch}, nil); err != nil {
 			h.durable.engine.Log.Debug("checkpoints could not be saved", "queue", h.durable.Name, "tasks", len(batch), "err", err)
 			h.saveAgain(batch)
 		}
@@ -65,7 +65,7 @@ func (h *hand) saveAll() {
 }
 
 // unsaved takes the checkpoints that go next; nil: there are none, and saveAll has ended.
-func (h *hand) unsaved() (batch []machine.End) {
+func (h *hand) unsaved() (batch []command.End) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	size := 0
@@ -88,7 +88,7 @@ func (h *hand) unsaved() (batch []machine.End) {
 }
 
 // saveAgain puts back what was not saved, where there is nothing newer.
-func (h *hand) saveAgain(batch []machine.End) {
+func (h *hand) saveAgain(batch []command.End) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, e := range batch {
@@ -109,13 +109,13 @@ func SaveProgress(j *executor.Job, p queuetype.TaskProgress) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c := h.current(j); c != nil && c.stage != closed {
-		c.progress = &machine.TaskProgress{Reported: true, Done: p.Done, Total: p.Total, Note: check.Truncate(p.Note, maxNote)}
+		c.progress = &command.TaskProgress{Reported: true, Done: p.Done, Total: p.Total, Note: check.Truncate(p.Note, maxNote)}
 		h.note(j, nil)
 	}
 }
 
 // addProgress puts the handler's last report into a message. The hand is locked.
-func (c *claim) addProgress(e *machine.End) {
+func (c *claim) addProgress(e *command.End) {
 	if c.progress != nil {
 		e.Progress = *c.progress
 	}

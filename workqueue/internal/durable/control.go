@@ -10,7 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -23,12 +23,12 @@ var AllStates = []string{"ready", "scheduled", executor.StateRetry, "waiting", "
 const maxFilterIDs = 10_000
 
 // ledgerFilter returns the filter as the ledger has it.
-func ledgerFilter(f *queuetype.Filter, states ...string) (m machine.TaskFilter, err error) {
+func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, err error) {
 	var ok bool
 	if len(f.States) > 0 {
 		states = f.States
 	}
-	if m.States, ok = machine.TaskStates(states...); !ok {
+	if m.States, ok = command.TaskStates(states...); !ok {
 		return m, check.Invalid("Filter.States", "are %.32q, not some of %q", states[:min(len(states), 16)], slices.Concat(AllStates, []string{"succeeded", "failed"}))
 	}
 	if f.Older < 0 || f.Limit < 0 {
@@ -56,20 +56,20 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m machine.TaskFilter, 
 
 // List goes on for as long as the ledger names a next task. An empty page is not the end: the
 // ledger looks at so many tasks at a time, whether they are what f names or not.
-func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*machine.TaskInfo) bool) error {
+func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*command.TaskInfo) bool) error {
 	filter, err := ledgerFilter(&f, AllStates...)
 	if err != nil {
 		return err
 	}
 	left := f.Limit
-	for from := machine.TaskID(0); ; {
-		res, err := d.engine.Ledger.Query(ctx, &machine.Query{Kind: machine.QueryTasks, Name: d.Name, Filter: filter, Seq: uint64(from), Limit: uint64(left)})
+	for from := command.TaskID(0); ; {
+		res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: command.QueryTasks, Name: d.Name, Filter: filter, Seq: uint64(from), Limit: uint64(left)})
 		if err == nil {
 			err = refused(res)
 		}
-		var page machine.TaskList
+		var page command.TaskList
 		if err == nil {
-			err = machine.Decode(res.Body, &page)
+			err = command.Decode(res.Body, &page)
 		}
 		if err != nil {
 			return err
@@ -97,7 +97,7 @@ func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, purg
 	if f.IDs != nil && len(f.IDs) == 0 { // an empty selection must not stand for every task
 		return 0, nil
 	}
-	s := &sweeping{durable: d, next: machine.Sweep{Queue: d.Name, Purge: purge, Filter: filter}, limit: f.Limit}
+	s := &sweeping{durable: d, next: command.Sweep{Queue: d.Name, Purge: purge, Filter: filter}, limit: f.Limit}
 	if n, err = s.run(ctx); err != nil {
 		err = fmt.Errorf("after %d tasks: %w", n, err)
 	}
@@ -113,7 +113,7 @@ func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, purg
 // sweeping is how far a Redrive or a Purge has come, so that each Retry goes on from there.
 type sweeping struct {
 	durable     *Queue
-	next        machine.Sweep
+	next        command.Sweep
 	unknown     error // of next, if that was sent and not answered
 	refusal     error // of next: it is the answer to every Retry
 	done, limit int
@@ -138,22 +138,22 @@ func (s *sweeping) run(ctx context.Context) (n int, err error) {
 
 // part sends the next command, or asks what has become of it.
 func (s *sweeping) part(ctx context.Context) (err error) {
-	var res machine.Result
+	var res command.Result
 	if s.unknown != nil {
-		res, err = consensus.Retry[machine.Result](ctx, s.unknown)
+		res, err = consensus.Retry[command.Result](ctx, s.unknown)
 		s.unknown = nil
 	} else {
 		// Without a Limit it stays 0, which is all. With one it is over before it gets there.
 		s.next.Limit = uint64(max(s.limit-s.done, 0))
-		res, err = s.durable.engine.Ledger.Do(ctx, machine.OpSweep, &s.next)
+		res, err = s.durable.engine.Ledger.Do(ctx, command.OpSweep, &s.next)
 	}
 	if err == nil {
 		s.refusal = refused(res)
 		err = s.refusal
 	}
-	var a machine.SweepAnswer
+	var a command.SweepAnswer
 	if err == nil {
-		err = machine.Decode(res.Body, &a)
+		err = command.Decode(res.Body, &a)
 	}
 	if err != nil {
 		return err
@@ -165,22 +165,22 @@ func (s *sweeping) part(ctx context.Context) (err error) {
 }
 
 func (d *Queue) Stats(ctx context.Context) (queuetype.Stats, error) {
-	return d.queryStats(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.Name})
+	return d.queryStats(ctx, &command.Query{Kind: command.QueryStats, Name: d.Name})
 }
 
 // Counts is Stats for callers that poll and have no use for the schedules, which may be thousands.
 func (d *Queue) Counts(ctx context.Context) (queuetype.Stats, error) {
-	return d.queryStats(ctx, &machine.Query{Kind: machine.QueryStats, Name: d.Name, N: 1})
+	return d.queryStats(ctx, &command.Query{Kind: command.QueryStats, Name: d.Name, N: 1})
 }
 
-func (d *Queue) queryStats(ctx context.Context, q *machine.Query) (queuetype.Stats, error) {
+func (d *Queue) queryStats(ctx context.Context, q *command.Query) (queuetype.Stats, error) {
 	res, err := d.engine.Ledger.Query(ctx, q)
 	if err == nil {
 		err = refused(res)
 	}
-	var m machine.QueueStats
+	var m command.QueueStats
 	if err == nil {
-		err = machine.Decode(res.Body, &m)
+		err = command.Decode(res.Body, &m)
 	}
 	s := queuetype.Stats{
 		Ready: int(m.Ready), Scheduled: int(m.Scheduled), Waiting: int(m.Waiting), Running: int(m.Running),
@@ -203,15 +203,15 @@ func (d *Queue) queryStats(ctx context.Context, q *machine.Query) (queuetype.Sta
 
 // Pause pauses or resumes the queue. what names the call in the log.
 func (d *Queue) Pause(ctx context.Context, what string, paused bool) error {
-	res, err := d.engine.Ledger.Do(ctx, machine.OpPause, &machine.Pause{Queue: d.Name, Paused: paused})
-	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
+	res, err := d.engine.Ledger.Do(ctx, command.OpPause, &command.Pause{Queue: d.Name, Paused: paused})
+	session.OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
 	if err == nil {
 		err = refused(res)
 	}
 	if err != nil {
 		return err
 	}
-	if res.N == machine.NoSuchQueue {
+	if res.N == command.NoSuchQueue {
 		d.warnNoQueue(what)
 	}
 	return nil
@@ -226,14 +226,14 @@ func (d *Queue) RunNow(ctx context.Context, id queuetype.TaskID) error {
 	if err := d.engine.RequireSecond(ctx); err != nil {
 		return err
 	}
-	judge := func(res machine.Result) (any, error) {
-		var t machine.TaskResult
-		if res.Code == machine.Conflict && machine.Decode(res.Body, &t) == nil {
+	judge := func(res command.Result) (any, error) {
+		var t command.TaskResult
+		if res.Code == command.Conflict && command.Decode(res.Body, &t) == nil {
 			return nil, check.Finished(t.State)
 		}
 		return nil, refused(res)
 	}
-	res, err := d.engine.Ledger.Do(ctx, machine.OpRunNow, &machine.RunNow{Queue: d.Name, ID: n})
+	res, err := d.engine.Ledger.Do(ctx, command.OpRunNow, &command.RunNow{Queue: d.Name, ID: n})
 	session.OnRetry(err, judge)
 	if err == nil {
 		_, err = judge(res)

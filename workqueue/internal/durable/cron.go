@@ -10,7 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -39,8 +39,8 @@ func (d *Queue) AddCron(ctx context.Context, name string, s queuetype.Schedule, 
 
 // RemoveCron ends a schedule in the whole cluster.
 func (d *Queue) RemoveCron(ctx context.Context, name string) error {
-	res, err := d.engine.Ledger.Do(ctx, machine.OpCron, &machine.Cron{Queue: d.Name, Name: name, Remove: true})
-	session.OnRetry(err, func(res machine.Result) (any, error) { return nil, refused(res) })
+	res, err := d.engine.Ledger.Do(ctx, command.OpCron, &command.Cron{Queue: d.Name, Name: name, Remove: true})
+	session.OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
 	if err == nil {
 		err = refused(res)
 	}
@@ -67,7 +67,7 @@ type timetable struct {
 	name        string
 	schedule    sane
 	description string
-	definition  machine.CronDefinition
+	definition  command.CronDefinition
 	catchUp     queuetype.CatchUp
 	expiry      time.Duration // 0 is none
 	make        func(tick time.Time) (executor.Spec, error)
@@ -76,7 +76,7 @@ type timetable struct {
 	stop        context.CancelCauseFunc
 
 	// Of the goroutine that runs it.
-	record   machine.CronRecord // as last seen
+	record   command.CronRecord // as last seen
 	previous queuetype.Schedule // that record.Previous describes, or nil
 	last     time.Time          // the last tick that was taken
 	left     time.Time          // the last tick that was left to others
@@ -133,19 +133,19 @@ func (t *timetable) log() *slog.Logger {
 }
 
 // send sends a command for the schedule and learns from its answer.
-func (t *timetable) send(ctx context.Context, c *machine.Cron) (machine.Result, error) {
+func (t *timetable) send(ctx context.Context, c *command.Cron) (command.Result, error) {
 	c.Queue, c.Name, c.Schedule = t.durable.Name, t.name, t.description
 	c.CronDefinition, c.Seen = t.definition, t.record.Rev
-	res, err := t.durable.engine.Ledger.Do(ctx, machine.OpCron, c)
+	res, err := t.durable.engine.Ledger.Do(ctx, command.OpCron, c)
 	if err != nil {
 		return res, err
 	}
 	// A Conflict is an answer, too: another node was quicker, or has registered the schedule.
-	if res.Code != machine.OK && res.Code != machine.Conflict {
+	if res.Code != command.OK && res.Code != command.Conflict {
 		return res, refused(res)
 	}
-	var a machine.CronAnswer
-	if err := machine.Decode(res.Body, &a); err != nil {
+	var a command.CronAnswer
+	if err := command.Decode(res.Body, &a); err != nil {
 		return res, err
 	}
 	t.asked = time.Now()
@@ -154,16 +154,16 @@ func (t *timetable) send(ctx context.Context, c *machine.Cron) (machine.Result, 
 }
 
 // request sends a command that has no ticks.
-func (t *timetable) request(r machine.CronRequest) error {
+func (t *timetable) request(r command.CronRequest) error {
 	ctx, cancel := t.begin(answerTime)
 	defer cancel()
-	_, err := t.send(ctx, &machine.Cron{CronRequest: r})
+	_, err := t.send(ctx, &command.Cron{CronRequest: r})
 	return err
 }
 
 // update takes over the cluster's state of the schedule. It returns ErrNotFound if the schedule was
 // removed and its name is in use for another definition.
-func (t *timetable) update(a *machine.CronAnswer) error {
+func (t *timetable) update(a *command.CronAnswer) error {
 	if a.Born != t.record.Born && a.CronDefinition != t.definition {
 		return queuetype.ErrNotFound
 	}
@@ -178,7 +178,7 @@ func (t *timetable) update(a *machine.CronAnswer) error {
 }
 
 func (t *timetable) register(ctx context.Context) error {
-	if _, err := t.send(ctx, &machine.Cron{New: true}); err != nil {
+	if _, err := t.send(ctx, &command.Cron{New: true}); err != nil {
 		return err
 	}
 	t.rank = t.record.Rev
@@ -211,7 +211,7 @@ func (t *timetable) follow() {
 // says which ticks it has.
 func (t *timetable) turn() error {
 	if time.Since(t.asked) > clockLife || t.inFuture() {
-		if err := t.request(machine.CronRequest{}); err != nil {
+		if err := t.request(command.CronRequest{}); err != nil {
 			return err
 		}
 	}
@@ -326,15 +326,15 @@ func (t *timetable) look() bool {
 func (t *timetable) learn() error {
 	ctx, cancel := t.begin(time.Second)
 	defer cancel()
-	res, err := t.durable.engine.Ledger.Query(ctx, &machine.Query{Kind: machine.QuerySchedule, Name: t.durable.Name, After: t.name})
+	res, err := t.durable.engine.Ledger.Query(ctx, &command.Query{Kind: command.QuerySchedule, Name: t.durable.Name, After: t.name})
 	if err != nil {
 		return err
 	}
-	if res.Code == machine.Unknown {
+	if res.Code == command.Unknown {
 		return t.learnFromStats(ctx)
 	}
-	var a machine.CronAnswer
-	if err := cmp.Or(refused(res), machine.Decode(res.Body, &a)); err != nil {
+	var a command.CronAnswer
+	if err := cmp.Or(refused(res), command.Decode(res.Body, &a)); err != nil {
 		return err
 	}
 	return t.update(&a)
@@ -373,7 +373,7 @@ func (t *timetable) leave(tick time.Time) {
 // submit makes tasks of the ticks that are due. What another node has submitted in between is
 // no error.
 func (t *timetable) submit(ctx context.Context) error {
-	c := &machine.Cron{CronRequest: machine.CronRequest{Expire: uint64(t.expiry)}}
+	c := &command.Cron{CronRequest: command.CronRequest{Expire: uint64(t.expiry)}}
 	size := 0
 	now := time.Now()
 	for _, tick := range t.due() {
@@ -396,13 +396,13 @@ func (t *timetable) submit(ctx context.Context) error {
 		c.Ticks, c.Tasks = append(c.Ticks, uint64(tick.UnixNano())), append(c.Tasks, ledgerTask(&s, now))
 	}
 	res, err := t.sendTicks(ctx, c)
-	t.first = err == nil && res.Code == machine.OK
+	t.first = err == nil && res.Code == command.OK
 	return err
 }
 
 // sendTicks is send between the Submit hooks. They hear ErrDuplicate if the cluster does not take
 // the ticks, as when another node was first.
-func (t *timetable) sendTicks(ctx context.Context, c *machine.Cron) (machine.Result, error) {
+func (t *timetable) sendTicks(ctx context.Context, c *command.Cron) (command.Result, error) {
 	d := t.durable
 	if len(c.Tasks) == 0 || !d.engine.Hooks.Submits() {
 		return t.send(ctx, c)
@@ -412,11 +412,11 @@ func (t *timetable) sendTicks(ctx context.Context, c *machine.Cron) (machine.Res
 		c.Tasks[i].Carry = observed.Carry
 	}
 	res, err := t.send(ctx, c)
-	var a machine.CronAnswer
+	var a command.CronAnswer
 	switch {
-	case err == nil && res.Code == machine.Conflict:
+	case err == nil && res.Code == command.Conflict:
 		observed.End("", queuetype.ErrDuplicate)
-	case err == nil && machine.Decode(res.Body, &a) == nil && len(a.IDs) > 0:
+	case err == nil && command.Decode(res.Body, &a) == nil && len(a.IDs) > 0:
 		observed.End(string(taskid.Durable(a.IDs[0])), nil)
 	default:
 		observed.End("", err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/cron"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -15,7 +15,7 @@ import (
 
 // definition returns the digests by which nodes find out whether they run the same schedule. task
 // has the options and no payload. Timing is stored, so the way it is computed must not change.
-func definition(s sane, c queuetype.CatchUp, task *executor.Spec) machine.CronDefinition {
+func definition(s sane, c queuetype.CatchUp, task *executor.Spec) command.CronDefinition {
 	// A description may be missing or incomplete, so sample ticks are added. For this module's own
 	// schedules they only have to tell zones of the same name apart.
 	samples := 32
@@ -32,8 +32,8 @@ func definition(s sane, c queuetype.CatchUp, task *executor.Spec) machine.CronDe
 		}
 	}
 	options := binary.AppendVarint([]byte{byte(c)}, int64(task.Expiry))
-	options = machine.Append(options, new(ledgerTask(task, time.Time{})))
-	return machine.CronDefinition{Timing: digest(timing), Options: digest(options)}
+	options = command.Append(options, new(ledgerTask(task, time.Time{})))
+	return command.CronDefinition{Timing: digest(timing), Options: digest(options)}
 }
 
 // digest is never 0.
@@ -100,15 +100,15 @@ func (t *timetable) inForce() bool {
 
 // unlisted reports whether this node should add itself to the runners of the definition in force.
 func (t *timetable) unlisted() bool {
-	self := func(r machine.CronRunner) bool { return r.Node == t.durable.engine.Self }
-	return t.record.Rev != 0 && len(t.record.Runners) < machine.MaxCronRunners && !slices.ContainsFunc(t.record.Runners, self)
+	self := func(r command.CronRunner) bool { return r.Node == t.durable.engine.Self }
+	return t.record.Rev != 0 && len(t.record.Runners) < command.MaxCronRunners && !slices.ContainsFunc(t.record.Runners, self)
 }
 
 // abandoned reports whether no other node that runs the definition in force is alive.
 func (t *timetable) abandoned() bool {
 	e := t.durable.engine
 	return !slices.ContainsFunc(e.Peers.List(), func(p executor.Peer) bool {
-		return p.Alive && p.Name != e.Self && slices.Contains(t.record.Runners, machine.CronRunner{Node: p.Name, Boot: p.Boot})
+		return p.Alive && p.Name != e.Self && slices.Contains(t.record.Runners, command.CronRunner{Node: p.Name, Boot: p.Boot})
 	})
 }
 
@@ -149,5 +149,5 @@ func (t *timetable) standBy() error {
 }
 
 func (t *timetable) resume(since time.Time) error {
-	return t.request(machine.CronRequest{Resume: true, Rank: t.rank, Since: since.UnixNano()})
+	return t.request(command.CronRequest{Resume: true, Rank: t.rank, Since: since.UnixNano()})
 }

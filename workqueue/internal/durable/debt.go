@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -118,13 +118,13 @@ func (d *Queue) Steal(o *steal.Victim, want int) {
 	// The engine's start is random: no other start of this node gives a loan the same name.
 	m := peermsg.BorrowRequest{Queue: d.Name, Loan: e.Instance + d.debts.Add(1), Want: want}
 	var a peermsg.BorrowResponse
-	var tasks machine.Assignment
+	var tasks command.Assignment
 	sent := e.clock()
 	if h := d.holding(); h != nil && want > 0 {
 		m.Session = uint64(h.session)
 		// Without an answer it is as with an empty one. What was lent in vain goes back by itself.
-		if peermsg.Call(e.Ctx, e.Peers, steal.RequestTimeout, o.Name, peermsg.MethodBorrow, &m, &a) != nil || machine.Decode(a.Tasks, &tasks) != nil {
-			a, tasks = peermsg.BorrowResponse{}, machine.Assignment{}
+		if peermsg.Call(e.Ctx, e.Peers, steal.RequestTimeout, o.Name, peermsg.MethodBorrow, &m, &a) != nil || command.Decode(a.Tasks, &tasks) != nil {
+			a, tasks = peermsg.BorrowResponse{}, command.Assignment{}
 		}
 	}
 	if len(tasks.Tasks) > 0 {
@@ -135,7 +135,7 @@ func (d *Queue) Steal(o *steal.Victim, want int) {
 }
 
 // borrow puts the tasks of a loan on the executor, which was asked for at a time.
-func (d *Queue) borrow(lender string, number uint64, sent, term time.Duration, tasks machine.Assignment) {
+func (d *Queue) borrow(lender string, number uint64, sent, term time.Duration, tasks command.Assignment) {
 	t := &debt{durable: d, lender: lender, number: number, trip: d.engine.clock() - sent}
 	t.until.Store(int64(sent + term/10*9))
 	t.ctx, t.cancel = context.WithCancelCause(d.engine.Ctx)
@@ -219,9 +219,9 @@ func (t *debt) heed(a *peermsg.RenewResponse) {
 	for _, c := range claims {
 		switch j := c.job; {
 		case slices.Contains(a.Revoked, j.Number):
-			h.revoke(machine.TaskID(j.Number), j.Claim, queuetype.ErrCancelled)
+			h.revoke(command.TaskID(j.Number), j.Claim, queuetype.ErrCancelled)
 		case a.Recalled:
-			h.revoke(machine.TaskID(j.Number), j.Claim, queuetype.ErrDraining)
+			h.revoke(command.TaskID(j.Number), j.Claim, queuetype.ErrDraining)
 		}
 	}
 }
@@ -242,8 +242,8 @@ func (t *debt) Valid() bool {
 }
 
 // Do takes a Finish to the lender. It may be sent twice, because only the first end of a claim counts.
-func (t *debt) Do(ctx context.Context, _ machine.Op, ends machine.Message) (machine.Result, error) {
+func (t *debt) Do(ctx context.Context, _ command.Op, ends command.Message) (command.Result, error) {
 	d := t.durable
-	answer, err := d.engine.Peers.Call(ctx, t.lender, peermsg.MethodRepay, peermsg.Encode(&peermsg.RepayRequest{Queue: d.Name, Loan: t.number, Ends: machine.Encode(ends)}))
-	return machine.Result{Body: answer}, err
+	answer, err := d.engine.Peers.Call(ctx, t.lender, peermsg.MethodRepay, peermsg.Encode(&peermsg.RepayRequest{Queue: d.Name, Loan: t.number, Ends: command.Encode(ends)}))
+	return command.Result{Body: answer}, err
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -16,7 +16,7 @@ func (d *Queue) Delete(ctx context.Context, force bool) error {
 	if err := d.engine.RequireSecond(ctx); err != nil {
 		return err
 	}
-	if err := d.delete(ctx, &machine.DeleteQueue{Queue: d.Name, Force: force}, false); err != nil {
+	if err := d.delete(ctx, &command.DeleteQueue{Queue: d.Name, Force: force}, false); err != nil {
 		return err
 	}
 	d.redeclare() // the cluster says so too, but the next Submit may come first
@@ -25,9 +25,9 @@ func (d *Queue) Delete(ctx context.Context, force bool) error {
 
 // delete sends the command until the queue is gone. begun says that an earlier one may have been
 // applied, so that a missing queue is a success.
-func (d *Queue) delete(ctx context.Context, c *machine.DeleteQueue, begun bool) error {
+func (d *Queue) delete(ctx context.Context, c *command.DeleteQueue, begun bool) error {
 	for ; ; begun = true {
-		res, err := d.engine.Ledger.Do(ctx, machine.OpDeleteQueue, c)
+		res, err := d.engine.Ledger.Do(ctx, command.OpDeleteQueue, c)
 		if left, err := d.deleted(ctx, c, begun, res, err); left == 0 || err != nil {
 			return err
 		}
@@ -35,11 +35,11 @@ func (d *Queue) delete(ctx context.Context, c *machine.DeleteQueue, begun bool) 
 }
 
 // deleted interprets the outcome of one command, and returns how many tasks are left.
-func (d *Queue) deleted(ctx context.Context, c *machine.DeleteQueue, begun bool, res machine.Result, err error) (left uint64, _ error) {
+func (d *Queue) deleted(ctx context.Context, c *command.DeleteQueue, begun bool, res command.Result, err error) (left uint64, _ error) {
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		// Asking for that command, rather than sending another, cannot delete a later queue of the name.
 		return 0, consensus.NewUnknownError(u.Unwrap(), func(ctx context.Context) (any, error) {
-			res, err := consensus.Retry[machine.Result](ctx, u)
+			res, err := consensus.Retry[command.Result](ctx, u)
 			if left, err := d.deleted(ctx, c, begun, res, err); left == 0 || err != nil {
 				return nil, err
 			}
@@ -51,19 +51,19 @@ func (d *Queue) deleted(ctx context.Context, c *machine.DeleteQueue, begun bool,
 		return 0, consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) { return nil, d.delete(ctx, c, true) })
 	case err != nil:
 		return 0, err
-	case res.Code == machine.NotFound && begun:
+	case res.Code == command.NotFound && begun:
 		return 0, nil
-	case res.Code == machine.NotFound:
+	case res.Code == command.NotFound:
 		return 0, queuetype.ErrNoQueue
-	case res.Code == machine.Conflict:
+	case res.Code == command.Conflict:
 		return 0, inUse(res.Body)
 	}
 	return res.N, refused(res)
 }
 
 func inUse(body []byte) error {
-	var use machine.QueueUse
-	if err := machine.Decode(body, &use); err != nil {
+	var use command.QueueUse
+	if err := command.Decode(body, &use); err != nil {
 		return fmt.Errorf("%w: %w", queuetype.ErrInUse, err)
 	}
 	var has []string

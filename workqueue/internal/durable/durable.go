@@ -11,9 +11,9 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/issued"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -49,8 +49,8 @@ type Queue struct {
 	taken   map[string]int // by node: tasks that it was ever lent or transferred
 
 	declared   declared
-	configured machine.QueueSettings // by this process
-	explicit   machine.Setting       // those of them that it has set
+	configured command.QueueSettings // by this process
+	explicit   command.Setting       // those of them that it has set
 }
 
 func newDurable(e *Engine, x *executor.Executor) *Queue {
@@ -64,21 +64,21 @@ func newDurable(e *Engine, x *executor.Executor) *Queue {
 }
 
 // refused turns an answer that is not OK into an error.
-func refused(res machine.Result) error {
+func refused(res command.Result) error {
 	switch res.Code {
-	case machine.OK:
+	case command.OK:
 		return nil
-	case machine.Full:
+	case command.Full:
 		return fmt.Errorf("%w: at most %d %s", queuetype.ErrFull, res.N, display.Text(res.Exhausted()))
-	case machine.NotFound:
+	case command.NotFound:
 		return queuetype.ErrNotFound
-	case machine.WindowFull:
+	case command.WindowFull:
 		return fmt.Errorf("%w: at most %d %s", consensus.ErrOverloaded, res.N, display.Text(res.Exhausted()))
-	case machine.KeyTaken, machine.KeysFull, machine.Stale:
+	case command.KeyTaken, command.KeysFull, command.Stale:
 		return session.Refused("refused", res)
-	case machine.NoSession:
+	case command.NoSession:
 		return consensus.ErrSessionExpired
-	case machine.Invalid:
+	case command.Invalid:
 		return fmt.Errorf("%w: %s", consensus.ErrInvalid, display.Text(string(res.Body)))
 	}
 	return fmt.Errorf("the cluster answered with code %d: another version runs there", res.Code)
@@ -94,14 +94,14 @@ func (d *Queue) Cancel(ctx context.Context, id queuetype.TaskID, reason string) 
 	if err := d.checkOwns(ctx, n); err != nil {
 		return err
 	}
-	judge := func(res machine.Result) (any, error) {
-		var t machine.TaskResult
-		if res.Code == machine.Conflict && machine.Decode(res.Body, &t) == nil {
+	judge := func(res command.Result) (any, error) {
+		var t command.TaskResult
+		if res.Code == command.Conflict && command.Decode(res.Body, &t) == nil {
 			return nil, check.Finished(t.State)
 		}
 		return nil, refused(res)
 	}
-	res, err := d.engine.Ledger.Do(ctx, machine.OpCancelTask, &machine.CancelTask{ID: n, Reason: reason, Queue: d.Name})
+	res, err := d.engine.Ledger.Do(ctx, command.OpCancelTask, &command.CancelTask{ID: n, Reason: reason, Queue: d.Name})
 	session.OnRetry(err, judge)
 	if err == nil {
 		_, err = judge(res)
@@ -111,7 +111,7 @@ func (d *Queue) Cancel(ctx context.Context, id queuetype.TaskID, reason string) 
 
 // checkOwns returns ErrNotFound for a task of another queue while the cluster is at version 1, where
 // a command cannot name the queue. A task never changes its queue, so a read is enough.
-func (d *Queue) checkOwns(ctx context.Context, id machine.TaskID) error {
+func (d *Queue) checkOwns(ctx context.Context, id command.TaskID) error {
 	if err := d.engine.RequireSecond(ctx); !errors.Is(err, consensus.ErrVersion) {
 		return err
 	}
@@ -122,10 +122,10 @@ func (d *Queue) checkOwns(ctx context.Context, id machine.TaskID) error {
 // submission is one Submit or SubmitAll.
 type submission struct {
 	queue *Queue
-	tasks []machine.TaskSpec
+	tasks []command.TaskSpec
 	made  time.Time // the delays and deadlines of tasks count from it
 	size  int
-	once  machine.OnceKey // flies alone then
+	once  command.OnceKey // flies alone then
 	done  chan struct{}   // closed: what follows is final
 	ids   []queuetype.TaskID
 	err   error
@@ -164,7 +164,7 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 	if err := d.supports(ctx, specs...); err != nil {
 		return nil, err
 	}
-	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]machine.TaskSpec, len(specs)), once: named(d.Name, once, specs)}
+	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]command.TaskSpec, len(specs)), once: named(d.Name, once, specs)}
 	s.made = time.Now()
 	for i := range specs {
 		s.tasks[i] = ledgerTask(&specs[i], s.made)
@@ -196,10 +196,10 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 	}
 }
 
-func ledgerTask(s *executor.Spec, now time.Time) machine.TaskSpec {
-	t := machine.TaskSpec{
+func ledgerTask(s *executor.Spec, now time.Time) command.TaskSpec {
+	t := command.TaskSpec{
 		Payload: s.Payload, Priority: uint8(s.Priority), Unique: s.Unique, Window: uint64(s.Window), OrderKey: s.OrderKey, UntilStart: s.UntilStart,
-		Carry: s.Carry, Own: machine.Allowance{Attempts: uint32(s.Limits.Attempts), Timeout: uint64(s.Limits.Timeout)},
+		Carry: s.Carry, Own: command.Allowance{Attempts: uint32(s.Limits.Attempts), Timeout: uint64(s.Limits.Timeout)},
 	}
 	if !s.At.IsZero() {
 		t.Delay = uint64(max(s.At.Sub(now), 0))
@@ -310,26 +310,26 @@ func (d *Queue) board() *flight {
 // full queue refuses the whole command: halves of it may still fit.
 func (d *Queue) fly(f *flight, subs []*submission) {
 	now := time.Now()
-	all := machine.Submit{Queue: d.Name, Tasks: tasksAt(subs, now)}
+	all := command.Submit{Queue: d.Name, Tasks: tasksAt(subs, now)}
 	ctx := issued.With(f.ctx, now)
 	err := d.settings(f.ctx)
-	var res machine.Result
+	var res command.Result
 	if err == nil {
-		res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, machine.OpSubmit, &all)
+		res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, command.OpSubmit, &all)
 		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) {
 			// The session had ended before any copy came: nothing has happened. A new one is opened.
-			res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, machine.OpSubmit, &all)
+			res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, command.OpSubmit, &all)
 		}
 	} else if f.ctx.Err() != nil { // the settings may have been made, the tasks were not sent
 		err = d.engine.Ledger.Unserved(f.ctx)
 	}
 	// Otherwise one large SubmitAll could starve single submits that would fit.
-	if err == nil && res.Code == machine.Full && len(subs) > 1 {
+	if err == nil && res.Code == command.Full && len(subs) > 1 {
 		d.fly(f, subs[:len(subs)/2])
 		d.fly(f, subs[len(subs)/2:])
 		return
 	}
-	var answer machine.SubmitAnswer
+	var answer command.SubmitAnswer
 	if err == nil {
 		answer, err = submitted(res, len(all.Tasks))
 	}
@@ -345,12 +345,12 @@ func (d *Queue) fly(f *flight, subs []*submission) {
 }
 
 // tasksAt returns the tasks of submissions with their delays and deadlines counted from now.
-func tasksAt(subs []*submission, now time.Time) []machine.TaskSpec {
+func tasksAt(subs []*submission, now time.Time) []command.TaskSpec {
 	n := 0
 	for _, s := range subs {
 		n += len(s.tasks)
 	}
-	all := make([]machine.TaskSpec, 0, n)
+	all := make([]command.TaskSpec, 0, n)
 	for _, s := range subs {
 		waited := uint64(now.Sub(s.made))
 		for i := range s.tasks {
@@ -361,11 +361,11 @@ func tasksAt(subs []*submission, now time.Time) []machine.TaskSpec {
 	return all
 }
 
-func submitted(res machine.Result, want int) (a machine.SubmitAnswer, err error) {
+func submitted(res command.Result, want int) (a command.SubmitAnswer, err error) {
 	if err := refused(res); err != nil {
 		return a, err
 	}
-	if err := machine.Decode(res.Body, &a); err != nil {
+	if err := command.Decode(res.Body, &a); err != nil {
 		return a, err
 	}
 	// Told apart by count, because positions are all that connects a task with its id.
@@ -376,7 +376,7 @@ func submitted(res machine.Result, want int) (a machine.SubmitAnswer, err error)
 }
 
 // settle takes the submission's part of an answer.
-func (s *submission) settle(a machine.SubmitAnswer, first int) {
+func (s *submission) settle(a command.SubmitAnswer, first int) {
 	s.ids, s.err = make([]queuetype.TaskID, len(s.tasks)), nil
 	for i := range s.ids {
 		s.ids[i] = taskid.Durable(a.IDs[first+i])
@@ -399,7 +399,7 @@ func (s *submission) retry(ctx context.Context) ([]queuetype.TaskID, error) {
 	if !errors.Is(s.err, consensus.ErrUnknown) {
 		return s.ids, s.err
 	}
-	res, err := consensus.Retry[machine.Result](ctx, s.err)
+	res, err := consensus.Retry[command.Result](ctx, s.err)
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		return nil, s.unknown(u.Unwrap())
 	}

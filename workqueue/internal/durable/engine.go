@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -55,7 +55,7 @@ func (e *Engine) Register() {
 }
 
 // Open makes a durable queue the source of x. Of its settings it declares those that set names.
-func (e *Engine) Open(x *executor.Executor, settings machine.QueueSettings, set machine.Setting) *Queue {
+func (e *Engine) Open(x *executor.Executor, settings command.QueueSettings, set command.Setting) *Queue {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	d := newDurable(e, x)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
@@ -22,17 +22,17 @@ import (
 type hand struct {
 	durable *Queue
 	claimer tenure
-	session machine.SessionID // 0: it is borrowed
+	session command.SessionID // 0: it is borrowed
 	ctx     context.Context   // ends with the session, or when the hand is dropped
 	cancel  context.CancelCauseFunc
 
 	mu       sync.Mutex // guards what follows
-	claims   map[machine.TaskID]*claim
-	refused  map[machine.Token]struct{} // handed back before we were told of them: late news of them is no news
-	newest   machine.Token              // of the claims that we were told of: they grow, so an older one is no news
+	claims   map[command.TaskID]*claim
+	refused  map[command.Token]struct{} // handed back before we were told of them: late news of them is no news
+	newest   command.Token              // of the claims that we were told of: they grow, so an older one is no news
 	open     int                        // claims that wait or run here
 	spare    int                        // those of them that wait and may be lent
-	ends     []machine.End
+	ends     []command.End
 	sending  bool          // ends are on their way
 	total    uint64        // tasks that the session was ever given, by the newest word of the ledger
 	hunger   int           // what the ledger still gives us, as far as we know
@@ -44,9 +44,9 @@ type hand struct {
 	empty    chan struct{} // closed when claims becomes empty; nil if nobody waits
 
 	// By claim: told once the ledger has its end, also if the task is ours again by then. They do not block.
-	heard map[machine.Token]func(current bool)
+	heard map[command.Token]func(current bool)
 
-	saves  map[machine.TaskID]machine.End // checkpoints that the ledger has not got yet
+	saves  map[command.TaskID]command.End // checkpoints that the ledger has not got yet
 	saving bool                           // they are on their way
 
 	credit
@@ -54,7 +54,7 @@ type hand struct {
 
 // tenure is what claims hang on: a session, or a loan. Its methods are those of [Claimer].
 type tenure interface {
-	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
+	Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error)
 	Context() context.Context
 	Valid() bool
 }
@@ -65,7 +65,7 @@ type claim struct {
 	cancel   context.CancelCauseFunc // of its handler, once it has started
 	loan     *loan                   // once it is lent
 	saved    []byte                  // the last checkpoint of its handler, which the ledger may not have yet
-	progress *machine.TaskProgress   // the last report of its handler
+	progress *command.TaskProgress   // the last report of its handler
 	stage    stage
 	lendable bool
 	revoked  bool // the thief is told that its task was cancelled
@@ -117,10 +117,10 @@ func handOf(j *executor.Job) *hand {
 // ClaimContext ends when the session or the loan that a durable job is claimed under ends.
 func ClaimContext(j *executor.Job) context.Context { return handOf(j).ctx }
 
-func newHand(d *Queue, c tenure, session machine.SessionID) *hand {
+func newHand(d *Queue, c tenure, session command.SessionID) *hand {
 	h := &hand{
 		durable: d, claimer: c, session: session,
-		claims: map[machine.TaskID]*claim{}, refused: map[machine.Token]struct{}{}, heard: map[machine.Token]func(bool){},
+		claims: map[command.TaskID]*claim{}, refused: map[command.Token]struct{}{}, heard: map[command.Token]func(bool){},
 	}
 	// The handlers' contexts hang on this one, and the session's ends for its owner before
 	// anybody else can be given its claims.
@@ -178,7 +178,7 @@ func (h *hand) gone() {
 }
 
 // assigned takes new claims.
-func (h *hand) assigned(a machine.Assignment) {
+func (h *hand) assigned(a command.Assignment) {
 	h.mu.Lock()
 	if a.Total > h.total { // what comes late says what the ledger believed before
 		h.hear(&a)
@@ -204,7 +204,7 @@ func (h *hand) assigned(a machine.Assignment) {
 		h.move(c, queued)
 		h.claims[t.ID] = c
 		if t.Confirm { // acknowledged passes it on to the workers
-			h.report(machine.End{ID: t.ID, Claim: t.Claim, How: machine.EndReceived})
+			h.report(command.End{ID: t.ID, Claim: t.Claim, How: command.EndReceived})
 			continue
 		}
 		fresh = append(fresh, c.job)
@@ -220,7 +220,7 @@ func (h *hand) assigned(a machine.Assignment) {
 	h.adjust()
 }
 
-func (h *hand) job(t *machine.Assigned) *executor.Job {
+func (h *hand) job(t *command.Assigned) *executor.Job {
 	return &executor.Job{
 		ID: taskid.Durable(t.ID), Number: uint64(t.ID), Claim: t.Claim,
 		Attempt: int32(t.Attempt), Failed: int32(t.Attempt) - 1 - int32(t.Lost),
@@ -231,7 +231,7 @@ func (h *hand) job(t *machine.Assigned) *executor.Job {
 
 // current returns the claim of a job if it is still ours. h.mu is held.
 func (h *hand) current(j *executor.Job) *claim {
-	c := h.claims[machine.TaskID(j.Number)]
+	c := h.claims[command.TaskID(j.Number)]
 	// By pointer: a task that came back to this node under another claim is another job.
 	if c == nil || c.job != j || h.ctx.Err() != nil {
 		return nil
@@ -264,18 +264,18 @@ func (d *Queue) End(j *executor.Job, v executor.Outcome) {
 }
 
 // endOf is the end of an attempt as the ledger is told.
-func endOf(j *executor.Job, v executor.Outcome) machine.End {
+func endOf(j *executor.Job, v executor.Outcome) command.End {
 	if v.End == executor.Snooze && !v.Undecodable() { // it has not failed, and the text of the last one that has is kept
 		v.Err = ""
 	}
-	return machine.End{
-		ID: machine.TaskID(j.Number), Claim: j.Claim, How: machine.TaskEnd(v.End), Delay: uint64(v.Delay),
+	return command.End{
+		ID: command.TaskID(j.Number), Claim: j.Claim, How: command.TaskEnd(v.End), Delay: uint64(v.Delay),
 		Err: v.Err, Result: v.Result, Checkpoint: v.Checkpoint, Reader: v.Reader,
 	}
 }
 
 func (d *Queue) Release(j *executor.Job) {
-	handOf(j).end(j, machine.End{ID: machine.TaskID(j.Number), Claim: j.Claim, How: machine.EndRelease})
+	handOf(j).end(j, command.End{ID: command.TaskID(j.Number), Claim: j.Claim, How: command.EndRelease})
 }
 
 // Refill is called when a worker ran out of work, and when there are others.
@@ -291,7 +291,7 @@ func (d *Queue) Refill() {
 }
 
 // end queues the end of an attempt for the ledger.
-func (h *hand) end(j *executor.Job, e machine.End) { h.confirm(j, e, nil) }
+func (h *hand) end(j *executor.Job, e command.End) { h.confirm(j, e, nil) }
 
 // ConfirmEnd reports the end of a durable job. heard is called when the ledger has it, with whether
 // the claim was still current, and must not block. If the result is false, heard is never called.
@@ -300,7 +300,7 @@ func ConfirmEnd(j *executor.Job, v executor.Outcome, heard func(current bool)) b
 }
 
 // confirm is end for somebody who waits for the ledger's word. False: there will be none.
-func (h *hand) confirm(j *executor.Job, e machine.End, heard func(current bool)) bool {
+func (h *hand) confirm(j *executor.Job, e command.End, heard func(current bool)) bool {
 	h.mu.Lock()
 	c := h.current(j)
 	// T1: whatever a handler says after its claim was lost is said to nobody.
@@ -309,7 +309,7 @@ func (h *hand) confirm(j *executor.Job, e machine.End, heard func(current bool))
 		return false // lost, cancelled, or given to somebody else: nothing is acknowledged
 	}
 	h.move(c, closed)
-	if e.How == machine.EndRelease && len(e.Checkpoint) == 0 { // handed back over the head of its handler
+	if e.How == command.EndRelease && len(e.Checkpoint) == 0 { // handed back over the head of its handler
 		e.Checkpoint = c.saved
 	}
 	c.addProgress(&e)
@@ -325,7 +325,7 @@ func (h *hand) confirm(j *executor.Job, e machine.End, heard func(current bool))
 // revoke stops the handler of a task, as a rule because it was cancelled. Its claim goes on until the
 // ledger has heard that the handler has returned, because the next of its lane waits
 // for that; what has not been started has stopped already.
-func (h *hand) revoke(id machine.TaskID, token machine.Token, cause error) {
+func (h *hand) revoke(id command.TaskID, token command.Token, cause error) {
 	h.mu.Lock()
 	c := h.claims[id]
 	var cancel context.CancelCauseFunc
@@ -339,7 +339,7 @@ func (h *hand) revoke(id machine.TaskID, token machine.Token, cause error) {
 		c.loan.revoke(c)
 	default:
 		h.move(c, closed)
-		h.report(machine.End{ID: id, Claim: token, How: machine.EndRelease})
+		h.report(command.End{ID: id, Claim: token, How: command.EndRelease})
 	}
 	h.mu.Unlock()
 	if cancel != nil {
@@ -350,12 +350,12 @@ func (h *hand) revoke(id machine.TaskID, token machine.Token, cause error) {
 
 // disown hands back, once, a claim that we were not told of, or have ended before: in
 // that case it changes nothing. h.mu is held.
-func (h *hand) disown(id machine.TaskID, token machine.Token) {
+func (h *hand) disown(id command.TaskID, token command.Token) {
 	if _, told := h.refused[token]; told || h.ctx.Err() != nil {
 		return
 	}
 	h.refused[token] = struct{}{}
-	h.report(machine.End{ID: id, Claim: token, How: machine.EndRelease})
+	h.report(command.End{ID: id, Claim: token, How: command.EndRelease})
 }
 
 // reported waits until the ledger has the end of every claim.

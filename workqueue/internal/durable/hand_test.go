@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/locktest"
@@ -50,7 +50,7 @@ func TestWhatCloseInterruptsIsNoFailedAttempt(t *testing.T) {
 	d := &Queue{Executor: executor.New(e.Env, "jobs", executor.Options{MaxAttempts: 1}), engine: e}
 	h := newHand(d, quietSession{ctx: t.Context()}, 1)
 	h.sending = true
-	j := h.job(&machine.Assigned{ID: 1, Claim: 1, Attempt: 1})
+	j := h.job(&command.Assigned{ID: 1, Claim: 1, Attempt: 1})
 	h.claims[1], h.open = &claim{job: j, stage: started}, 1
 	e.Close()
 	d.End(j, executor.Classify(e.Ctx, d.Options, j, consensus.ErrClosed))
@@ -65,13 +65,13 @@ func TestOldNewsOfAWishDoNotHideALaterOne(t *testing.T) {
 	d.declared.legacy = true // so that a wish needs no declaration
 	h := newHand(d, quietSession{ctx: t.Context()}, 1)
 	h.hunger, h.wish = 0, 0 // all were busy, and it has told the ledger so
-	h.assigned(machine.Assignment{Want: 8, Total: 3})
+	h.assigned(command.Assignment{Want: 8, Total: 3})
 	h.mu.Lock()
 	require.True(t, h.asking, "all are free now")
 	h.mu.Unlock()
 
 	h = newHand(d, quietSession{ctx: t.Context()}, 1)
-	h.compare(machine.Assignment{Want: 8, Total: 3}, nil)
+	h.compare(command.Assignment{Want: 8, Total: 3}, nil)
 	require.Zero(t, h.hunger)
 }
 
@@ -88,14 +88,14 @@ type quietSession struct {
 	ctx context.Context
 }
 
-func (quietSession) ID() machine.SessionID      { return 1 }
-func (quietSession) Events(func(machine.Event)) {}
+func (quietSession) ID() command.SessionID      { return 1 }
+func (quietSession) Events(func(command.Event)) {}
 func (s quietSession) Context() context.Context { return s.ctx }
 func (s quietSession) Valid() bool              { return s.ctx.Err() == nil }
 
-func (quietSession) Do(ctx context.Context, _ machine.Op, _ machine.Message) (machine.Result, error) {
+func (quietSession) Do(ctx context.Context, _ command.Op, _ command.Message) (command.Result, error) {
 	<-ctx.Done()
-	return machine.Result{}, ctx.Err()
+	return command.Result{}, ctx.Err()
 }
 
 // permissive lets every job start, and tells no queue.
@@ -130,8 +130,8 @@ func TestLateNewsOfAClaimThatWasHandedBackIsNoNews(t *testing.T) {
 		var runs atomic.Int32
 		defer hire(d.Executor, 1, func(*executor.Job) { runs.Add(1) })()
 		h := newHand(d, quietSession{ctx: t.Context()}, 1)
-		task := machine.Assigned{ID: 77, Claim: 99, Attempt: 1, Payload: []byte{0x81, 0xa1, 'N', 1}}
-		a := machine.Assignment{Queue: "jobs", Tasks: []machine.Assigned{task}, Want: 1}
+		task := command.Assigned{ID: 77, Claim: 99, Attempt: 1, Payload: []byte{0x81, 0xa1, 'N', 1}}
+		a := command.Assignment{Queue: "jobs", Tasks: []command.Assigned{task}, Want: 1}
 		h.compare(a, nil)
 		h.assigned(a)
 		synctest.Wait()
@@ -148,13 +148,13 @@ func TestWhoWaitsKeepsFewResultsOfOthers(t *testing.T) {
 	var a awaited
 	a.init(&Queue{})
 	value, most := make([]byte, check.MaxResult), 0
-	for id := range machine.TaskID(3 * maxRecent) {
+	for id := range command.TaskID(3 * maxRecent) {
 		a.keep(id/2, queuetype.Result{State: "done", Value: value}) // each comes twice
 		most = max(most, len(a.recent)*len(value))
 		require.Equal(t, len(a.recent)*len(value), a.kept)
 	}
 	require.Equal(t, recentSize, most)
-	for id := range machine.TaskID(3 * maxRecent) {
+	for id := range command.TaskID(3 * maxRecent) {
 		a.keep(1<<20+id, queuetype.Result{State: "done"})
 	}
 	require.Len(t, a.recent, maxRecent)

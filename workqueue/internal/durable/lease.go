@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -136,7 +136,7 @@ func (l *lease) unbind() bool {
 }
 
 // notice takes what the ledger tells a session. It does not block.
-func (l *lease) notice(ev machine.Event) {
+func (l *lease) notice(ev command.Event) {
 	l.engine.settingsChanged(ev)
 	l.mu.Lock()
 	h := l.hands[ev.Name]
@@ -154,16 +154,16 @@ func (l *lease) notice(ev machine.Event) {
 		return
 	}
 	switch ev.Kind {
-	case machine.EventAssigned:
-		var a machine.Assignment
-		if err := machine.Decode(ev.Body, &a); err != nil {
+	case command.EventAssigned:
+		var a command.Assignment
+		if err := command.Decode(ev.Body, &a); err != nil {
 			l.engine.Log.Warn("an assignment is malformed", "queue", ev.Name, "err", err)
 			h.recheck()
 			return
 		}
 		h.assigned(a)
-	case machine.EventCancel:
-		h.revoke(machine.TaskID(ev.N), ev.Token, queuetype.ErrCancelled)
+	case command.EventCancel:
+		h.revoke(command.TaskID(ev.N), ev.Token, queuetype.ErrCancelled)
 	}
 }
 

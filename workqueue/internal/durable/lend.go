@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -168,7 +168,7 @@ func (h *hand) relicense() {
 	answered := make(chan struct{})
 	send := func() {
 		defer close(answered)
-		err := h.do(machine.OpLend, &machine.Lend{For: uint64(d.loanLease())}, nil)
+		err := h.do(command.OpLend, &command.Lend{For: uint64(d.loanLease())}, nil)
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.licensing = nil; err == nil {
@@ -195,7 +195,7 @@ func unlicense(ctx context.Context, c executor.Claimer, hands []*hand) {
 		}
 	}
 	if licensed {
-		_, _ = c.Do(ctx, machine.OpLend, &machine.Lend{}) // if it fails, it only takes longer
+		_, _ = c.Do(ctx, command.OpLend, &command.Lend{}) // if it fails, it only takes longer
 	}
 }
 
@@ -214,7 +214,7 @@ func (h *hand) give(key loanKey, m *peermsg.BorrowRequest, came time.Duration) (
 	case len(claims) == 0:
 	case !h.delegates():
 		a.Transferred = len(claims)
-		h.transfer(claims, machine.SessionID(m.Session))
+		h.transfer(claims, command.SessionID(m.Session))
 	default:
 		h.delegate(key, claims)
 	}
@@ -258,10 +258,10 @@ func (h *hand) sift(jobs []*executor.Job, key loanKey) (claims []*claim, rest []
 }
 
 // transfer ends claims in favour of another session, which hears of its new ones from the ledger. h.mu is held.
-func (h *hand) transfer(claims []*claim, to machine.SessionID) {
+func (h *hand) transfer(claims []*claim, to command.SessionID) {
 	for _, c := range claims {
 		h.move(c, closed)
-		h.report(machine.End{ID: machine.TaskID(c.job.Number), Claim: c.job.Claim, How: machine.EndTransfer, To: to})
+		h.report(command.End{ID: command.TaskID(c.job.Number), Claim: c.job.Claim, How: command.EndTransfer, To: to})
 	}
 }
 

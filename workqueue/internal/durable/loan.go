@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
@@ -35,7 +35,7 @@ type loanKey struct {
 // loan is the claims that one request of a thief has got. hand.mu guards it.
 type loan struct {
 	key     loanKey
-	claims  map[machine.Token]*claim
+	claims  map[command.Token]*claim
 	order   []*claim
 	owed    int           // claims whose ends the ledger has not got
 	revoked []uint64      // tasks that were cancelled
@@ -49,7 +49,7 @@ var errNoLoan = errors.New("workqueue: the loan is repaid, or has run out")
 
 // delegate makes a loan of claims whose jobs are off the executor. h.mu is held.
 func (h *hand) delegate(key loanKey, claims []*claim) {
-	l := &loan{key: key, claims: make(map[machine.Token]*claim, len(claims)), order: claims, owed: len(claims)}
+	l := &loan{key: key, claims: make(map[command.Token]*claim, len(claims)), order: claims, owed: len(claims)}
 	l.timer = time.AfterFunc(steal.RequestTimeout, func() { h.lapse(l) })
 	for _, c := range claims {
 		h.move(c, onLoan)
@@ -64,16 +64,16 @@ func (h *hand) delegate(key loanKey, claims []*claim) {
 
 // parcel is the tasks of a loan as the ledger would give them.
 func (l *loan) parcel() []byte {
-	a := machine.Assignment{Tasks: make([]machine.Assigned, len(l.order))}
+	a := command.Assignment{Tasks: make([]command.Assigned, len(l.order))}
 	for i, c := range l.order {
 		j, own := c.job, c.job.OwnLimits()
-		a.Tasks[i] = machine.Assigned{
-			ID: machine.TaskID(j.Number), Claim: j.Claim, Attempt: uint64(j.Attempt), Lost: uint64(j.Attempt - 1 - j.Failed),
+		a.Tasks[i] = command.Assigned{
+			ID: command.TaskID(j.Number), Claim: j.Claim, Attempt: uint64(j.Attempt), Lost: uint64(j.Attempt - 1 - j.Failed),
 			OrderKey: j.OrderKey, Submitted: j.Submitted, Payload: j.Payload, Checkpoint: j.Checkpoint, Carry: j.Carry,
-			Own: machine.Allowance{Attempts: uint32(own.Attempts), Timeout: uint64(own.Timeout)},
+			Own: command.Allowance{Attempts: uint32(own.Attempts), Timeout: uint64(own.Timeout)},
 		}
 	}
-	return machine.Encode(&a)
+	return command.Encode(&a)
 }
 
 // grant returns the term for a request that came at a time. The first one is short: the answer may
@@ -99,7 +99,7 @@ func (h *hand) lapse(l *loan) {
 	for _, c := range l.order {
 		if c.stage == onLoan {
 			h.move(c, closed)
-			h.report(machine.End{ID: machine.TaskID(c.job.Number), Claim: c.job.Claim, How: machine.EndLost, Node: l.key.thief})
+			h.report(command.End{ID: command.TaskID(c.job.Number), Claim: c.job.Claim, How: command.EndLost, Node: l.key.thief})
 		}
 	}
 	h.strike(l)
@@ -194,11 +194,11 @@ func (d *Queue) impatient() bool {
 // onRepay answers when the ledger has, so that the thief knows as much as if it had asked there.
 func (e *Engine) onRepay(ctx context.Context, from string, _ uint64, req []byte) ([]byte, error) {
 	var m peermsg.RepayRequest
-	var f machine.Finish
+	var f command.Finish
 	if err := peermsg.Decode(req, &m); err != nil {
 		return nil, err
 	}
-	if err := machine.Decode(m.Ends, &f); err != nil {
+	if err := command.Decode(m.Ends, &f); err != nil {
 		return nil, err
 	}
 	h := e.lender(m.Queue)
@@ -208,20 +208,20 @@ func (e *Engine) onRepay(ctx context.Context, from string, _ uint64, req []byte)
 	return h.answerRepay(ctx, loanKey{from, m.Loan}, &f)
 }
 
-func (h *hand) answerRepay(ctx context.Context, key loanKey, f *machine.Finish) ([]byte, error) {
+func (h *hand) answerRepay(ctx context.Context, key loanKey, f *command.Finish) ([]byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	l := h.loans[key]
 	if l == nil {
 		return nil, errNoLoan
 	}
-	var a machine.FinishAnswer
+	var a command.FinishAnswer
 	for i := range f.Ends {
 		h.repaid(l, &f.Ends[i])
 	}
 	for i := range f.Ends {
 		c := l.claims[f.Ends[i].Claim]
-		if c == nil || f.Ends[i].How == machine.EndCheckpoint {
+		if c == nil || f.Ends[i].How == command.EndCheckpoint {
 			continue
 		}
 		if h.await(ctx, l, func() bool { return c.settled || l.over }); !c.settled {
@@ -231,22 +231,22 @@ func (h *hand) answerRepay(ctx context.Context, key loanKey, f *machine.Finish) 
 			a.Refused = append(a.Refused, uint64(i))
 		}
 	}
-	return machine.Encode(&a), nil
+	return command.Encode(&a), nil
 }
 
 // repaid passes on what a thief says of a task; a copy changes nothing. It is made anew from what a
 // handler can have caused, since one end that the ledger finds wrong would keep all of the node's from it.
 // h.mu is held.
-func (h *hand) repaid(l *loan, said *machine.End) {
+func (h *hand) repaid(l *loan, said *command.End) {
 	c := l.claims[said.Claim]
-	if c == nil || c.stage != onLoan || said.How < machine.EndDone || said.How > machine.EndCheckpoint || max(len(said.Result), len(said.Checkpoint)) > check.MaxResult {
+	if c == nil || c.stage != onLoan || said.How < command.EndDone || said.How > command.EndCheckpoint || max(len(said.Result), len(said.Checkpoint)) > check.MaxResult {
 		return
 	}
 	v := executor.Outcome{End: executor.Disposition(said.How), Delay: time.Duration(said.Delay), Err: check.Truncate(said.Err, check.MaxText), Result: said.Result, Checkpoint: said.Checkpoint}.Clone()
 	if said.Progress.Reported {
 		c.progress = new(said.Progress)
 	}
-	if said.How == machine.EndCheckpoint {
+	if said.How == command.EndCheckpoint {
 		h.note(c.job, v.Checkpoint)
 		return
 	}

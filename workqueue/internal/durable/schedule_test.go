@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/cron"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -14,7 +14,7 @@ import (
 
 func TestTicksFromBeforeARewindAreNotCaughtUpAgain(t *testing.T) {
 	now := time.Now().Truncate(time.Hour)
-	table := &timetable{schedule: sane{Interval(time.Hour)}, record: machine.CronRecord{Rewound: now.UnixNano()}}
+	table := &timetable{schedule: sane{Interval(time.Hour)}, record: command.CronRecord{Rewound: now.UnixNano()}}
 	require.True(t, now.Equal(table.pastRewind(now.Add(-24*time.Hour), now.Add(time.Minute))), "the clock jumped forward again")
 	require.Equal(t, now.Add(-time.Hour), table.pastRewind(now.Add(-time.Hour), now), "the time passed")
 }

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -19,7 +19,7 @@ import (
 const defaultDeadRetention = 14 * 24 * time.Hour
 
 // SettingsOf converts settings as the task table stores them.
-func SettingsOf(m *machine.QueueSettings) queuetype.Settings {
+func SettingsOf(m *command.QueueSettings) queuetype.Settings {
 	s := queuetype.Settings{MaxReady: int(m.MaxReady), Concurrency: int(m.MaxRunning), ConcurrencyPerKey: int(m.MaxPerKey), Retention: time.Duration(m.Retention)}
 	s.DeadRetention = cmp.Or(time.Duration(m.DeadRetention), max(defaultDeadRetention, s.Retention))
 	switch {
@@ -79,7 +79,7 @@ type declared struct {
 	submitter context.Context // of the session that declared last; nil if none has
 	worker    context.Context // of the claim session that has declared; nil if none has
 	legacy    bool            // the settings were sent at cluster version 1, which has no declarations
-	logged    machine.QueueSettings
+	logged    command.QueueSettings
 }
 
 // settings declares the queue's settings before this node submits, if it sets any.
@@ -117,7 +117,7 @@ func (d *Queue) declare(ctx context.Context, worker *hand) error {
 		do, session = own.Do, own.Context()
 	}
 	// After an unknown outcome the next call sends the same declaration, which does no harm.
-	res, err := do(ctx, machine.OpQueue, &machine.Declaration{QueueSettings: d.configured, Set: d.explicit, Worker: worker != nil})
+	res, err := do(ctx, command.OpQueue, &command.Declaration{QueueSettings: d.configured, Set: d.explicit, Worker: worker != nil})
 	if err == nil {
 		err = refused(res)
 	}
@@ -176,7 +176,7 @@ func (d *Queue) withdraw() {
 	}
 	s.mu.Unlock()
 	if stopped {
-		err := h.do(machine.OpQueue, &machine.Declaration{QueueSettings: machine.QueueSettings{Queue: d.Name}, Withdraw: true}, nil)
+		err := h.do(command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: d.Name}, Withdraw: true}, nil)
 		if err != nil { // then they end with the session
 			d.engine.Log.Debug("the settings of a queue could not be withdrawn", "queue", d.Name, "err", err)
 		}
@@ -211,8 +211,8 @@ func (d *Queue) redeclare() {
 }
 
 // settingsChanged takes an EventSettings and ignores other events. It does not block.
-func (e *Engine) settingsChanged(ev machine.Event) {
-	if ev.Kind != machine.EventSettings {
+func (e *Engine) settingsChanged(ev command.Event) {
+	if ev.Kind != command.EventSettings {
 		return
 	}
 	switch d := e.durable(ev.Name); {
@@ -224,11 +224,11 @@ func (e *Engine) settingsChanged(ev machine.Event) {
 	}
 }
 
-// logChange logs a machine.SettingsChange once, however many sessions of this node hear of it. It
+// logChange logs a command.SettingsChange once, however many sessions of this node hear of it. It
 // does not block.
 func (d *Queue) logChange(body []byte) {
-	var change machine.SettingsChange
-	if machine.Decode(body, &change) != nil {
+	var change command.SettingsChange
+	if command.Decode(body, &change) != nil {
 		return
 	}
 	d.declared.mu.Lock()
@@ -274,7 +274,7 @@ func (e *Engine) awaitUpgrade() {
 			if !e.Sleep(upgradePoll) {
 				return
 			}
-			res, err := e.Ledger.Query(e.Ctx, &machine.Query{Kind: machine.QueryVersion})
+			res, err := e.Ledger.Query(e.Ctx, &command.Query{Kind: command.QueryVersion})
 			upgraded = err == nil && res.N >= version.Second
 		}
 		e.upgrade.running.Store(false)

@@ -10,7 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -27,7 +27,7 @@ func (d *Queue) supports(ctx context.Context, specs ...executor.Spec) error {
 }
 
 // addDemands adds the demands to a task.
-func addDemands(t *machine.TaskSpec, d *executor.Constraints) {
+func addDemands(t *command.TaskSpec, d *executor.Constraints) {
 	if d == nil {
 		return
 	}
@@ -54,12 +54,12 @@ func (d *Queue) SubmitInTx(ctx context.Context, s *executor.Spec) error {
 	ids := s.Constraints.IDs
 	s.Constraints.Tx.Submit(kv.Submission{
 		Queue: d.Name, Task: ledgerTask(s, time.Now()),
-		Taken: func(id machine.TaskID) {
+		Taken: func(id command.TaskID) {
 			for _, to := range ids {
 				*to = taskid.Durable(id)
 			}
 		},
-		Refused:  func(res machine.Result) error { return fmt.Errorf("submit to %q: %w", d.Name, refused(res)) },
+		Refused:  func(res command.Result) error { return fmt.Errorf("submit to %q: %w", d.Name, refused(res)) },
 		Stripped: func() { d.Metrics.CarryDropped(1) },
 	})
 	return nil
@@ -77,9 +77,9 @@ func sortedLabels(labels map[string]string) []string {
 
 // named is the OnceKey of a submit. Times are left out, because a repeat asks for a
 // delay from its own now.
-func named(queue, once string, specs []executor.Spec) machine.OnceKey {
+func named(queue, once string, specs []executor.Spec) command.OnceKey {
 	if once == "" {
-		return machine.OnceKey{}
+		return command.OnceKey{}
 	}
 	asked := []any{"submit", queue}
 	for i := range specs {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -92,7 +92,7 @@ func (h *hand) ask() {
 			cancel()
 		}
 		if err == nil {
-			err = h.do(machine.OpWant, &machine.Want{Queue: h.durable.Name, N: uint64(n), Labels: h.durable.engine.labels, Reader: reader}, nil)
+			err = h.do(command.OpWant, &command.Want{Queue: h.durable.Name, N: uint64(n), Labels: h.durable.engine.labels, Reader: reader}, nil)
 		}
 		if err == nil {
 			pause = 10 * time.Millisecond
@@ -122,7 +122,7 @@ func (h *hand) ask() {
 
 // hear notes what the ledger still gives us. It may have said so before it had our last wish, and never
 // gives more than that: who believed the larger number would not ask again. h.mu is held.
-func (h *hand) hear(a *machine.Assignment) {
+func (h *hand) hear(a *command.Assignment) {
 	h.total, h.hunger = a.Total, int(min(a.Want, uint64(h.wish)))
 }
 
@@ -144,22 +144,22 @@ func (h *hand) check() {
 		h.recheckd = false
 		// Noted before the question: a claim that comes while it is on its way is not in the answer,
 		// and must not be given up for that.
-		before := make(map[machine.Token]struct{}, len(h.claims))
+		before := make(map[command.Token]struct{}, len(h.claims))
 		for _, c := range h.claims {
 			before[c.job.Claim] = struct{}{}
 		}
 		h.mu.Unlock()
 		ctx, cancel := context.WithTimeout(h.ctx, h.durable.Options.Lease)
-		res, err := h.durable.engine.Ledger.Query(ctx, &machine.Query{
-			Kind: machine.QueryClaims, Session: h.session, Name: h.durable.Name,
+		res, err := h.durable.engine.Ledger.Query(ctx, &command.Query{
+			Kind: command.QueryClaims, Session: h.session, Name: h.durable.Name,
 		})
 		cancel()
 		if err == nil {
 			err = refused(res)
 		}
-		var a machine.Assignment
+		var a command.Assignment
 		if err == nil {
-			err = machine.Decode(res.Body, &a)
+			err = command.Decode(res.Body, &a)
 		}
 		if err == nil {
 			// One linearizable read repairs whatever was lost: assignments, cancellations, wishes.
@@ -184,10 +184,10 @@ func (h *hand) check() {
 // know. An unknown claim is never started: it may be one that we have ended, and
 // whose acknowledgement came after the ledger was read. Handing that back changes
 // nothing.
-func (h *hand) compare(a machine.Assignment, before map[machine.Token]struct{}) {
+func (h *hand) compare(a command.Assignment, before map[command.Token]struct{}) {
 	h.mu.Lock()
 	h.hear(&a)
-	listed := make(map[machine.Token]struct{}, len(a.Tasks))
+	listed := make(map[command.Token]struct{}, len(a.Tasks))
 	var gone []*claim
 	for i := range a.Tasks {
 		t := &a.Tasks[i]
@@ -207,6 +207,6 @@ func (h *hand) compare(a machine.Assignment, before map[machine.Token]struct{}) 
 	}
 	h.mu.Unlock()
 	for _, c := range gone {
-		h.revoke(machine.TaskID(c.job.Number), c.job.Claim, queuetype.ErrCancelled)
+		h.revoke(command.TaskID(c.job.Number), c.job.Claim, queuetype.ErrCancelled)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Ledger is what durable queues need of the consensus room.
@@ -13,25 +13,25 @@ type Ledger interface {
 	// Open opens a session of its own, for claims.
 	Open(ctx context.Context, ttl time.Duration) (Claimer, error)
 	// Query reads the state, linearizably.
-	Query(ctx context.Context, q *machine.Query) (machine.Result, error)
+	Query(ctx context.Context, q *command.Query) (command.Result, error)
 	// Do sends a command under the node's own session. It is applied at most once.
-	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
+	Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error)
 	// DoOnce is Do for a call that its caller has named, beyond the session.
-	DoOnce(ctx context.Context, once machine.OnceKey, op machine.Op, body machine.Message) (machine.Result, error)
+	DoOnce(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error)
 	// Watch yields the events of a topic. The first one, of Kind 0, says that every later one will come.
-	Watch(ctx context.Context, topic machine.Topic, name string, from machine.Rev) iter.Seq2[machine.Event, error]
+	Watch(ctx context.Context, topic command.Topic, name string, from command.Rev) iter.Seq2[command.Event, error]
 	// Unserved is the error of a call that has done nothing when its ctx ended, and says what was missing.
 	Unserved(ctx context.Context) error
 }
 
 // Claimer is a session that claims hang on.
 type Claimer interface {
-	ID() machine.SessionID
+	ID() command.SessionID
 	// Do sends a command under the session. It is applied at most once.
-	Do(ctx context.Context, op machine.Op, body machine.Message) (machine.Result, error)
+	Do(ctx context.Context, op command.Op, body command.Message) (command.Result, error)
 	// Events registers who is told of assignments and cancellations, and by an event
 	// of Kind 0 that some may have been missed. fn does not block.
-	Events(fn func(machine.Event))
+	Events(fn func(command.Event))
 	// Context ends when the session has ended for its owner, before anybody else can be given its claims.
 	Context() context.Context
 	// Valid reports whether the session has not ended for its owner. It does no I/O, and is

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
@@ -30,7 +30,7 @@ func (v *Outcome) Undecodable() bool {
 
 // Readers has the payload types of a queue's Handle and Reserve calls on this node.
 type Readers struct {
-	ID atomic.Uint64 // see [machine.Want].Reader
+	ID atomic.Uint64 // see [command.Want].Reader
 
 	mu       sync.Mutex // guards what follows
 	types    map[reflect.Type]*payloadType
@@ -76,7 +76,7 @@ func (r *Readers) count(p *payloadType, calls int) {
 			sum += p.shape
 		}
 	}
-	if id := (sum | 1<<63) &^ machine.ReaderGeneration; sum != 0 && id != r.ID.Load()&^machine.ReaderGeneration {
+	if id := (sum | 1<<63) &^ command.ReaderGeneration; sum != 0 && id != r.ID.Load()&^command.ReaderGeneration {
 		r.ID.Store(id)
 	}
 }
@@ -115,7 +115,7 @@ func (x *Executor) renewReader() {
 		}
 		r.mu.Lock()
 		id := r.ID.Load()
-		r.ID.Store(id&^machine.ReaderGeneration | (id+1)&machine.ReaderGeneration)
+		r.ID.Store(id&^command.ReaderGeneration | (id+1)&command.ReaderGeneration)
 		r.renewing = false
 		r.mu.Unlock()
 		x.Source.Refill()

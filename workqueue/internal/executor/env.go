@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hooks"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -172,7 +172,7 @@ func (e *Env) RequireSecond(ctx context.Context) error {
 	}); ok {
 		return l.RequireVersion(ctx, version.Second)
 	}
-	res, err := e.Ledger.Query(ctx, &machine.Query{Kind: machine.QueryVersion})
+	res, err := e.Ledger.Query(ctx, &command.Query{Kind: command.QueryVersion})
 	if have := max(int(res.N), version.First); err == nil && have < version.Second {
 		return &consensus.VersionError{Need: version.Second, Have: have}
 	}

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/deque"
-	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -24,7 +24,7 @@ import (
 type Job struct {
 	ID         queuetype.TaskID
 	Number     uint64        // in the ledger, or at the origin
-	Claim      machine.Token // or the number of its hand-over, at a thief
+	Claim      command.Token // or the number of its hand-over, at a thief
 	Attempt    int32
 	Failed     int32 // attempts that failed before
 	OrderKey   string
@@ -56,11 +56,11 @@ func (j *Job) Size() int { return len(j.Payload) + len(j.Checkpoint) + len(j.Car
 type Disposition uint8
 
 const (
-	Done    = Disposition(machine.EndDone)
-	Retry   = Disposition(machine.EndRetry)
-	Dead    = Disposition(machine.EndDead)
-	Discard = Disposition(machine.EndDiscard)
-	Snooze  = Disposition(machine.EndRelease) // also: handed back unstarted
+	Done    = Disposition(command.EndDone)
+	Retry   = Disposition(command.EndRetry)
+	Dead    = Disposition(command.EndDead)
+	Discard = Disposition(command.EndDiscard)
+	Snooze  = Disposition(command.EndRelease) // also: handed back unstarted
 )
 
 func (e Disposition) String() string {

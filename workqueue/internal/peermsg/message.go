@@ -26,7 +26,7 @@ const (
 
 	MethodBorrow = "workqueue/borrow" // BorrowRequest -> BorrowResponse
 	MethodRenew  = "workqueue/renew"  // RenewRequest -> RenewResponse
-	MethodRepay  = "workqueue/repay"  // RepayRequest -> machine.FinishAnswer
+	MethodRepay  = "workqueue/repay"  // RepayRequest -> command.FinishAnswer
 	MethodSpare  = "workqueue/spare"  // Notify -> NotifyResponse
 )
 
@@ -378,7 +378,7 @@ type BorrowResponse struct {
 	Term        time.Duration // of the lease, from when the request came
 	Left        int           // tasks that the lender can still spare
 	Transferred int
-	Tasks       []byte // a machine.Assignment, or nothing
+	Tasks       []byte // a command.Assignment, or nothing
 }
 
 func (m *BorrowResponse) fields(s *scribe) {
@@ -420,7 +420,7 @@ func (m *RenewResponse) fields(s *scribe) {
 type RepayRequest struct {
 	Queue string
 	Loan  uint64
-	Ends  []byte // a machine.Finish
+	Ends  []byte // a command.Finish
 }
 
 func (m *RepayRequest) fields(s *scribe) { s.str(&m.Queue); s.num(&m.Loan); s.bytes(&m.Ends) }

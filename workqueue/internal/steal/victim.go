@@ -3,7 +3,7 @@ package steal
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -106,7 +106,7 @@ func (o *Victim) Receive(a *peermsg.StealResponse, err error, want int, now time
 // two nodes differ.
 func (o *Victim) job(p *peermsg.Task, now time.Time) executor.Job {
 	j := executor.Job{
-		Number: p.Number, Claim: machine.Token(p.Claim), Attempt: int32(p.Attempt), Failed: int32(p.Failed),
+		Number: p.Number, Claim: command.Token(p.Claim), Attempt: int32(p.Attempt), Failed: int32(p.Failed),
 		Submitted: int64(p.Submitted), Payload: p.Payload, Checkpoint: p.Checkpoint, Carry: p.Carry,
 		Owner: o, Instance: o.start, Limits: p.Limits.OrNil(),
 	}

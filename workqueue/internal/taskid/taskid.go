@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -12,16 +12,16 @@ import (
 // start of its node's engine, the number there, and the node's name.
 
 // Durable returns the ID of a durable task.
-func Durable(id machine.TaskID) queuetype.TaskID {
+func Durable(id command.TaskID) queuetype.TaskID {
 	// Hex, since the number carries the cluster's incarnation in its top bits.
 	return queuetype.TaskID("d" + strconv.FormatUint(uint64(id), 16))
 }
 
 // ParseDurable returns the number in the ID of a durable task.
-func ParseDurable(id queuetype.TaskID) (machine.TaskID, bool) {
+func ParseDurable(id queuetype.TaskID) (command.TaskID, bool) {
 	hex, ok := strings.CutPrefix(string(id), "d")
 	n, err := strconv.ParseUint(hex, 16, 64)
-	return machine.TaskID(n), ok && err == nil
+	return command.TaskID(n), ok && err == nil
 }
 
 // Generator makes the ids of the volatile tasks of one start of a node. All but the number is the same

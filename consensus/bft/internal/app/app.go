@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -37,7 +38,7 @@ type App struct {
 
 	accounts map[string]*account   // by name, also of former members
 	members  map[wire.Key]*account // of the current ones
-	sessions map[machine.SessionID]*session
+	sessions map[command.SessionID]*session
 	ledger   ledger
 	machine  *machine.Machine
 
@@ -47,7 +48,7 @@ type App struct {
 // Outcome is what a block has produced.
 type Outcome struct {
 	Mail    []*Mail
-	Changes []machine.Event // that can be watched
+	Changes []command.Event // that can be watched
 	Amended bool
 
 	// Panics are those of the state machine. They would be the same on every replica, so the call is
@@ -84,19 +85,19 @@ func New(c bft.Charter) (*App, error) {
 	a.install(canonical, encoded)
 	a.block = &block{}
 	defer func() { a.block = nil }()
-	a.run(machine.OpVersion, &machine.SetVersion{To: MachineVersion})
+	a.run(command.OpVersion, &command.SetVersion{To: MachineVersion})
 	// Bounds are set by a command, which needs a session.
-	id := machine.SessionID(a.run(machine.OpOpenSession, &machine.OpenSession{TTL: 1, Node: "genesis"}).N)
-	set := a.execute(&machine.Cmd{Session: id, Seq: 1, Op: machine.OpBounds, Body: machine.Encode(&bounds)}, nil)
-	a.execute(&machine.Cmd{Session: id, Seq: 2, Op: machine.OpCloseSession}, nil)
-	if set.Code != machine.OK || a.machine.Version() != MachineVersion {
+	id := command.SessionID(a.run(command.OpOpenSession, &command.OpenSession{TTL: 1, Node: "genesis"}).N)
+	set := a.execute(&command.Cmd{Session: id, Seq: 1, Op: command.OpBounds, Body: command.Encode(&bounds)}, nil)
+	a.execute(&command.Cmd{Session: id, Seq: 2, Op: command.OpCloseSession}, nil)
+	if set.Code != command.OK || a.machine.Version() != MachineVersion {
 		return nil, fmt.Errorf("the state machine refuses its initial settings with code %d", set.Code)
 	}
 	return a, nil
 }
 
 func empty() *App {
-	return &App{accounts: map[string]*account{}, sessions: map[machine.SessionID]*session{}, ledger: newLedger(), machine: machine.New()}
+	return &App{accounts: map[string]*account{}, sessions: map[command.SessionID]*session{}, ledger: newLedger(), machine: machine.New()}
 }
 
 // Height returns the height of the last block.
@@ -220,5 +221,5 @@ func (a *App) install(c bft.Charter, encoded []byte) {
 }
 
 func refusal(v wire.Verdict, reason string) wire.Answer {
-	return wire.Answer{Verdict: v, Result: machine.Result{Body: []byte(reason)}}
+	return wire.Answer{Verdict: v, Result: command.Result{Body: []byte(reason)}}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func TestAStepNeedsTheVotesOfFPlusOneReplicas(t *testing.T) {
@@ -72,7 +72,7 @@ func TestABlockAmendsTheCharterOnce(t *testing.T) {
 }
 
 func streamTx(s wire.Stream, number uint64) []byte {
-	b := wire.Batch{Stream: s, Number: number, Calls: []wire.Call{queryCall(machine.Query{Kind: machine.QueryVersion})}}
+	b := wire.Batch{Stream: s, Number: number, Calls: []wire.Call{queryCall(command.Query{Kind: command.QueryVersion})}}
 	return unsigned(wire.KindBatch, "alice", b.Encode())
 }
 
@@ -105,7 +105,7 @@ func TestTheBatchesOfAForgottenStreamStayExecuted(t *testing.T) {
 
 func TestTheVersionsArePinnedInTheCheckpoint(t *testing.T) {
 	r := newRig(t)
-	require.EqualValues(t, 2, r.ask("alice", queryCall(machine.Query{Kind: machine.QueryVersion})).Result.N)
+	require.EqualValues(t, 2, r.ask("alice", queryCall(command.Query{Kind: command.QueryVersion})).Result.N)
 	checkpoint := r.Checkpoint()
 	require.Equal(t, "clatter bft checkpoint\n\x01\x02", string(checkpoint[:len(magic)+2]))
 	for i := range 2 {
@@ -139,56 +139,56 @@ func TestAFullMemberCanStillDeleteAndStopsNobodyElse(t *testing.T) {
 	alice, bob := r.login("alice"), r.login("bob")
 	r.fill()
 	r.twin = true
-	alice.must(machine.OpTxn, put("s1", 150<<10-recordSize-2))
-	for op, body := range map[machine.Op]machine.Message{
-		machine.OpTxn:         put("a", 0),
-		machine.OpAdd:         &machine.Add{Name: "a", Delta: 1},
-		machine.OpSwapCounter: &machine.SwapCounter{Name: "a", New: 1},
-		machine.OpIDBlock:     &machine.IDBlock{Name: "a", Size: 1},
-		machine.OpAcquire:     acquire("a"),
+	alice.must(command.OpTxn, put("s1", 150<<10-recordSize-2))
+	for op, body := range map[command.Op]command.Message{
+		command.OpTxn:         put("a", 0),
+		command.OpAdd:         &command.Add{Name: "a", Delta: 1},
+		command.OpSwapCounter: &command.SwapCounter{Name: "a", New: 1},
+		command.OpIDBlock:     &command.IDBlock{Name: "a", Size: 1},
+		command.OpAcquire:     acquire("a"),
 	} {
 		require.Equal(t, outOfStorage().Result, alice.do(op, body), "op %d", op)
 	}
 	twice := put("s1", 150<<10)
 	twice.Ops = append(del("s1").Ops, twice.Ops...)
-	require.Equal(t, machine.Full, alice.do(machine.OpTxn, twice).Code, "one key is refunded twice")
-	alice.must(machine.OpTxn, put("s1", 100<<10))
-	require.Equal(t, machine.Full, alice.do(machine.OpTxn, put("a", 100<<10)).Code)
-	bob.must(machine.OpTxn, put("s1", 100<<10))
-	alice.must(machine.OpTxn, put("a", 100<<10))
+	require.Equal(t, command.Full, alice.do(command.OpTxn, twice).Code, "one key is refunded twice")
+	alice.must(command.OpTxn, put("s1", 100<<10))
+	require.Equal(t, command.Full, alice.do(command.OpTxn, put("a", 100<<10)).Code)
+	bob.must(command.OpTxn, put("s1", 100<<10))
+	alice.must(command.OpTxn, put("a", 100<<10))
 }
 
 func TestEveryChargeIsRefunded(t *testing.T) {
 	r := newRig(t)
 	r.twin = true
 	alice, acct := r.login("alice"), r.accounts["alice"]
-	charged := func(op machine.Op, body machine.Message) {
+	charged := func(op command.Op, body command.Message) {
 		before := acct.storage
 		alice.must(op, body)
 		require.Greater(t, acct.storage, before, "op %d", op)
 	}
-	charged(machine.OpTxn, put("a1", 10))
-	charged(machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyAppend, Key: "a/", TTL: 1}, {Kind: machine.KeyPut, Key: "a2", Session: alice.id}}})
-	charged(machine.OpAdd, &machine.Add{Name: "a", Delta: 1})
-	charged(machine.OpIDBlock, &machine.IDBlock{Name: "ai", Size: 1})
-	charged(machine.OpAcquire, &machine.Acquire{Space: machine.SpaceElection, Name: "a"})
-	charged(machine.OpAcquire, acquire("a"))
+	charged(command.OpTxn, put("a1", 10))
+	charged(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyAppend, Key: "a/", TTL: 1}, {Kind: command.KeyPut, Key: "a2", Session: alice.id}}})
+	charged(command.OpAdd, &command.Add{Name: "a", Delta: 1})
+	charged(command.OpIDBlock, &command.IDBlock{Name: "ai", Size: 1})
+	charged(command.OpAcquire, &command.Acquire{Space: command.SpaceElection, Name: "a"})
+	charged(command.OpAcquire, acquire("a"))
 	target := alice.seq
 
 	before := acct.storage
-	alice.do(machine.OpRelease, &machine.Release{Space: machine.SpaceLock, Name: "other", Target: target, Token: 1})
+	alice.do(command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "other", Target: target, Token: 1})
 	alice.seq = 0 // the machine repeats the OK of the first put
-	alice.must(machine.OpDelete, &machine.Delete{Kind: machine.RecordCounter, Name: "ai"})
+	alice.must(command.OpDelete, &command.Delete{Kind: command.RecordCounter, Name: "ai"})
 	require.Equal(t, before, acct.storage, "a refund for something that still exists")
 
 	alice.seq = 100
-	alice.must(machine.OpRelease, &machine.Release{Space: machine.SpaceLock, Name: "a", Target: target, Token: 1})
+	alice.must(command.OpRelease, &command.Release{Space: command.SpaceLock, Name: "a", Target: target, Token: 1})
 	require.Equal(t, 1, acct.holds)
-	alice.must(machine.OpTxn, del("a1"))
-	alice.must(machine.OpAdd, &machine.Add{Name: "a", Delta: -1})
-	alice.must(machine.OpDelete, &machine.Delete{Kind: machine.RecordCounter, Name: "ai"})
-	alice.must(machine.OpDelete, &machine.Delete{Kind: machine.RecordDirectory, Name: "a/"})
-	alice.must(machine.OpCloseSession, &machine.CloseSession{})
+	alice.must(command.OpTxn, del("a1"))
+	alice.must(command.OpAdd, &command.Add{Name: "a", Delta: -1})
+	alice.must(command.OpDelete, &command.Delete{Kind: command.RecordCounter, Name: "ai"})
+	alice.must(command.OpDelete, &command.Delete{Kind: command.RecordDirectory, Name: "a/"})
+	alice.must(command.OpCloseSession, &command.CloseSession{})
 	r.advance(time.Second)
 	require.Equal(t, "0 0 0", fmt.Sprint(acct.sessions, acct.holds, acct.storage))
 }
@@ -197,14 +197,14 @@ func TestAllCopiesOfACommandHaveOneOutcome(t *testing.T) {
 	r := newRig(t)
 	alice := r.login("alice")
 	r.fill()
-	done, refused := alice.next(machine.OpTxn, put("s1", 100<<10)), alice.next(machine.OpTxn, put("a2", 100<<10))
+	done, refused := alice.next(command.OpTxn, put("s1", 100<<10)), alice.next(command.OpTxn, put("a2", 100<<10))
 	first := alice.send(done)
-	require.Equal(t, machine.OK, first.Code)
-	require.Equal(t, machine.Full, alice.send(refused).Code)
+	require.Equal(t, command.OK, first.Code)
+	require.Equal(t, command.Full, alice.send(refused).Code)
 
-	alice.must(machine.OpTxn, del("s1"))
-	require.Equal(t, machine.Invalid, alice.send(refused).Code, "its caller was told that nothing happened")
-	require.Equal(t, machine.NotFound, r.ask("alice", queryCall(machine.Query{Kind: machine.QueryKey, Name: "a2"})).Result.Code)
+	alice.must(command.OpTxn, del("s1"))
+	require.Equal(t, command.Invalid, alice.send(refused).Code, "its caller was told that nothing happened")
+	require.Equal(t, command.NotFound, r.ask("alice", queryCall(command.Query{Kind: command.QueryKey, Name: "a2"})).Result.Code)
 
 	r.ask("bob", r.amendment(func(c *bft.Charter) { c.Members[0].Write = nil }))
 	require.Equal(t, first, alice.send(done), "it has happened, although it is not permitted any more")
@@ -216,56 +216,56 @@ func TestSessionsAndOnceKeysAreLimitedForEachMember(t *testing.T) {
 	for range maxSessions - 1 {
 		r.login("alice")
 	}
-	require.Equal(t, machine.Full, r.tryOpen("alice", time.Minute).Code)
+	require.Equal(t, command.Full, r.tryOpen("alice", time.Minute).Code)
 	r.login("bob")
 
-	once := func(u *user) machine.Code {
-		cmd := u.next(machine.OpAdd, &machine.Add{Name: "s", Delta: 1})
+	once := func(u *user) command.Code {
+		cmd := u.next(command.OpAdd, &command.Add{Name: "s", Delta: 1})
 		cmd.Once.Key = fmt.Sprint(cmd.Seq)
 		return u.send(cmd).Code
 	}
 	r.accounts["alice"].recent.count = maxRecent - 2
-	require.Equal(t, machine.OK, once(alice))
-	alice.must(machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: "a", LockDelay: 1})
-	require.Equal(t, machine.Full, once(alice))
-	require.Equal(t, machine.Full, alice.do(machine.OpAcquire, &machine.Acquire{Space: machine.SpaceLock, Name: "a2", LockDelay: 1}).Code)
-	require.Equal(t, machine.OK, once(bob))
+	require.Equal(t, command.OK, once(alice))
+	alice.must(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "a", LockDelay: 1})
+	require.Equal(t, command.Full, once(alice))
+	require.Equal(t, command.Full, alice.do(command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: "a2", LockDelay: 1}).Code)
+	require.Equal(t, command.OK, once(bob))
 	r.advance(time.Minute)
-	require.Equal(t, machine.OK, once(alice))
+	require.Equal(t, command.OK, once(alice))
 }
 
 func TestUnconfirmedHoldsCountSoThatMaxHoldCannotBeEscaped(t *testing.T) {
 	r := newRig(t)
-	alice := &user{rig: r, name: "alice", id: machine.SessionID(r.tryOpen("alice", time.Second).N)}
+	alice := &user{rig: r, name: "alice", id: command.SessionID(r.tryOpen("alice", time.Second).N)}
 	renew := func(d time.Duration) {
 		for range d / wire.Step {
-			r.ask("alice", commandCall(machine.Cmd{Op: machine.OpKeepAlive, Body: machine.Encode(&machine.KeepAlive{Sessions: []machine.SessionID{alice.id}})}))
+			r.ask("alice", commandCall(command.Cmd{Op: command.OpKeepAlive, Body: command.Encode(&command.KeepAlive{Sessions: []command.SessionID{alice.id}})}))
 			r.advance(wire.Step)
 		}
 	}
 	for i := range maxHolds {
-		alice.must(machine.OpAcquire, acquire(fmt.Sprint("s", i)))
+		alice.must(command.OpAcquire, acquire(fmt.Sprint("s", i)))
 	}
 	renew(4 * time.Second)
-	r.login("bob").must(machine.OpAcquire, acquire(fmt.Sprint("s", maxHolds-1)))
-	release := &machine.Release{Space: machine.SpaceLock, Name: "s0", Target: 1}
-	alice.send(machine.Cmd{Session: alice.id, Seq: 1, Op: machine.OpRelease, Body: machine.Encode(release)}) // not executed
-	require.Equal(t, machine.Full, alice.do(machine.OpAcquire, acquire("a")).Code)
-	alice.do(machine.OpRelease, release)
-	alice.must(machine.OpAcquire, acquire("a"))
+	r.login("bob").must(command.OpAcquire, acquire(fmt.Sprint("s", maxHolds-1)))
+	release := &command.Release{Space: command.SpaceLock, Name: "s0", Target: 1}
+	alice.send(command.Cmd{Session: alice.id, Seq: 1, Op: command.OpRelease, Body: command.Encode(release)}) // not executed
+	require.Equal(t, command.Full, alice.do(command.OpAcquire, acquire("a")).Code)
+	alice.do(command.OpRelease, release)
+	alice.must(command.OpAcquire, acquire("a"))
 }
 
 func TestOneBlockGivesAMemberLimitedAnswers(t *testing.T) {
 	r := newRig(t)
 	alice := r.login("alice")
-	var swapAll machine.Txn
+	var swapAll command.Txn
 	for i := range 5 {
-		alice.must(machine.OpTxn, put(fmt.Sprint("s", i), 250<<10))
-		swapAll.Ops = append(swapAll.Ops, machine.KeyOp{Kind: machine.KeyDelete, Key: fmt.Sprint("s", i), WantOld: true})
+		alice.must(command.OpTxn, put(fmt.Sprint("s", i), 250<<10))
+		swapAll.Ops = append(swapAll.Ops, command.KeyOp{Kind: command.KeyDelete, Key: fmt.Sprint("s", i), WantOld: true})
 	}
-	require.Equal(t, machine.Invalid, alice.do(machine.OpTxn, &swapAll).Code)
+	require.Equal(t, command.Invalid, alice.do(command.OpTxn, &swapAll).Code)
 
-	scan := queryCall(machine.Query{Kind: machine.QueryScan, Name: "s"})
+	scan := queryCall(command.Query{Kind: command.QueryScan, Name: "s"})
 	var txs [][]byte
 	for range 40 {
 		txs = append(txs, r.tx("alice", slices.Repeat([]wire.Call{scan}, wire.MaxCalls)...))
@@ -281,8 +281,8 @@ func TestOneBlockGivesAMemberLimitedAnswers(t *testing.T) {
 func TestAFailureOfTheMachineIsReportedAndSurvived(t *testing.T) {
 	r := newRig(t)
 	r.block = &block{}
-	require.Equal(t, machine.Invalid, r.execute(&machine.Cmd{Op: 250}, nil).Code)
-	require.Equal(t, machine.Invalid, r.read(nil).Code)
+	require.Equal(t, command.Invalid, r.execute(&command.Cmd{Op: 250}, nil).Code)
+	require.Equal(t, command.Invalid, r.read(nil).Code)
 	require.Len(t, r.block.Panics, 2)
 	r.login("alice")
 }
@@ -295,11 +295,11 @@ func TestALargeExpiryIsWorkedOffWithoutFurtherCalls(t *testing.T) {
 	for i := range 3 * maxSlices {
 		txn := put(fmt.Sprint("a", i), 0)
 		txn.Ops[0].TTL = 1
-		alice.must(machine.OpTxn, txn)
+		alice.must(command.OpTxn, txn)
 	}
 	r.twin = true
 	r.advance(2 * wire.Step)
-	scan := queryCall(machine.Query{Kind: machine.QueryScan, Name: "a"})
+	scan := queryCall(command.Query{Kind: command.QueryScan, Name: "a"})
 	require.Equal(t, wire.Answer{Verdict: wire.Again}, r.ask("alice", scan))
 	r.apply()
 	require.Zero(t, r.accounts["alice"].storage)
@@ -311,8 +311,8 @@ func TestCommandsThatAreCostlyToDecodeUseUpTheirMembersShareOfABlock(t *testing.
 	alice := r.login("alice")
 	const n = 140_000
 	body := append(append([]byte{0, 0}, wire.Number(n)...), make([]byte, n)...) // a Txn of n empty operations
-	costly := commandCall(machine.Cmd{Session: alice.id, Seq: 1, Op: machine.OpTxn, Body: body})
+	costly := commandCall(command.Cmd{Session: alice.id, Seq: 1, Op: command.OpTxn, Body: body})
 	answers := r.apply(r.tx("alice", costly, costly, costly)).Mail[0].Letter.Answers
-	require.Equal(t, machine.Invalid, answers[0].Result.Code)
+	require.Equal(t, command.Invalid, answers[0].Result.Code)
 	require.Equal(t, wire.Again, answers[2].Verdict)
 }

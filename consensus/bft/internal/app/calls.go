@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 )
 
@@ -84,19 +84,19 @@ func (a *App) call(c *caller, call *wire.Call) wire.Answer {
 }
 
 func invalid(reason string) wire.Answer {
-	return wire.Answer{Result: machine.Result{Code: machine.Invalid, Body: []byte(reason)}}
+	return wire.Answer{Result: command.Result{Code: command.Invalid, Body: []byte(reason)}}
 }
 
 func (a *App) query(c *caller, body []byte) wire.Answer {
-	var q machine.Query
-	if machine.Decode(body, &q) != nil {
+	var q command.Query
+	if command.Decode(body, &q) != nil {
 		return invalid("malformed query")
 	}
 	switch q.Kind {
-	case machine.QueryKey, machine.QueryCounter, machine.QueryVersion, machine.QuerySession:
-	case machine.QueryWait:
+	case command.QueryKey, command.QueryCounter, command.QueryVersion, command.QuerySession:
+	case command.QueryWait:
 		q.Limit = 1 // counting its place would walk the whole queue
-	case machine.QueryLock, machine.QueryScan, machine.QueryChildren, machine.QueryHistory:
+	case command.QueryLock, command.QueryScan, command.QueryChildren, command.QueryHistory:
 		c.work += heavyWork
 	default:
 		return notOffered()
@@ -108,29 +108,29 @@ func (a *App) query(c *caller, body []byte) wire.Answer {
 	if why := a.forbidden(c.account, &req); why != "" {
 		return refusal(wire.Denied, why)
 	}
-	if q.Kind == machine.QueryHistory && q.Rev == 0 {
-		return wire.Answer{Result: machine.Result{Rev: a.machine.Rev()}} // a watch that begins now
+	if q.Kind == command.QueryHistory && q.Rev == 0 {
+		return wire.Answer{Result: command.Result{Rev: a.machine.Rev()}} // a watch that begins now
 	}
 	res := a.read(&q)
-	if res.Code == machine.Busy {
+	if res.Code == command.Busy {
 		return wire.Answer{Verdict: wire.Again} // every block continues the cleanup that it waits for
 	}
 	return wire.Answer{Result: res}
 }
 
 func (a *App) certify(c *caller, body []byte) wire.Answer {
-	var g machine.Guard
-	if machine.Decode(body, &g) != nil || g.Space != machine.SpaceLock && g.Space != machine.SpaceElection {
+	var g command.Guard
+	if command.Decode(body, &g) != nil || g.Space != command.SpaceLock && g.Space != command.SpaceElection {
 		return invalid("malformed hold")
 	}
 	if why := a.foreign(c.account, g.Hold.Session); why != "" {
 		return refusal(wire.Denied, why)
 	}
-	if res := a.readWait(g.Hold.Session, g.Hold.Seq, g.Space, g.Name); res.Code != machine.OK || res.Token != g.Token {
-		return wire.Answer{Result: machine.Result{Code: machine.StaleToken}}
+	if res := a.readWait(g.Hold.Session, g.Hold.Seq, g.Space, g.Name); res.Code != command.OK || res.Token != g.Token {
+		return wire.Answer{Result: command.Result{Code: command.StaleToken}}
 	}
 	c.work += heavyWork
-	c.mail.Grants = append(c.mail.Grants, wire.Grant{Name: g.Name, Election: g.Space == machine.SpaceElection, Token: uint64(g.Token), Holder: wire.KeyOf(c.Key)})
+	c.mail.Grants = append(c.mail.Grants, wire.Grant{Name: g.Name, Election: g.Space == command.SpaceElection, Token: uint64(g.Token), Holder: wire.KeyOf(c.Key)})
 	return wire.Answer{}
 }
 
@@ -144,7 +144,7 @@ func (a *App) Watchable(member wire.Key, w *wire.Wait) (allowed, ready bool) {
 	if w.After >= a.machine.Rev() {
 		return true, false
 	}
-	var list machine.EventList
-	res := a.machine.Query(&machine.Query{Kind: machine.QueryHistory, Topic: w.Topic, Name: w.Name, Rev: w.After, Limit: 1})
-	return true, res.Code != machine.OK || machine.Decode(res.Body, &list) != nil || len(list.Events) > 0
+	var list command.EventList
+	res := a.machine.Query(&command.Query{Kind: command.QueryHistory, Topic: w.Topic, Name: w.Name, Rev: w.After, Limit: 1})
+	return true, res.Code != command.OK || command.Decode(res.Body, &list) != nil || len(list.Events) > 0
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // A checkpoint is, in this order: magic, Rules, MachineVersion, the height, the step, the charter,
@@ -98,7 +98,7 @@ func decode(checkpoint []byte) (*App, error) {
 	}
 	payer := a.readAccounts(r)
 	for n := r.Count(unlimited); n > 0 && r.OK(); n-- {
-		id, s := machine.SessionID(r.Uint()), &session{owner: payer(), holds: map[uint64]hold{}}
+		id, s := command.SessionID(r.Uint()), &session{owner: payer(), holds: map[uint64]hold{}}
 		s.read(r)
 		s.owner.sessions++
 		a.sessions[id] = s
@@ -193,7 +193,7 @@ func (s *session) read(r *wire.Reader) {
 	s.ttl = r.Uint()
 	s.sequences.read(r)
 	for range r.Count(maxHolds) {
-		s.add(r.Uint(), hold{machine.Space(r.Byte()), r.Text(), r.Uint()})
+		s.add(r.Uint(), hold{command.Space(r.Byte()), r.Text(), r.Uint()})
 	}
 }
 
@@ -207,6 +207,6 @@ func Forge(checkpoint []byte) []byte {
 	}
 	a.block = &block{mail: map[*stream]*Mail{}}
 	a.step += 60 * stepsAMinute
-	a.run(machine.OpExpire, &machine.Expire{Limit: expireLimit})
+	a.run(command.OpExpire, &command.Expire{Limit: expireLimit})
 	return a.Checkpoint()
 }

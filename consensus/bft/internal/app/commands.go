@@ -8,13 +8,13 @@ import (
 	"math"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 )
 
 // command checks, adjusts and executes a member's command.
 func (a *App) command(c *caller, body []byte) wire.Answer {
-	var cmd machine.Cmd
+	var cmd command.Cmd
 	if cmd.Decode(body) != nil {
 		return invalid("malformed command")
 	}
@@ -42,41 +42,41 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 		cmd.Once.Key = hex.EncodeToString(sum[:16])
 	}
 	answer := a.dispatch(c, &cmd)
-	if cmd.Once.Key != "" && answer.Verdict == wire.Answered && answer.Result.Code == machine.OK {
+	if cmd.Once.Key != "" && answer.Verdict == wire.Answered && answer.Result.Code == command.OK {
 		c.recent.add(a.step, uint64(len(answer.Result.Body)))
 	}
 	return answer
 }
 
-func (a *App) dispatch(c *caller, cmd *machine.Cmd) wire.Answer {
+func (a *App) dispatch(c *caller, cmd *command.Cmd) wire.Answer {
 	switch cmd.Op {
-	case machine.OpOpenSession:
+	case command.OpOpenSession:
 		return with(a, c, cmd, (*App).open)
-	case machine.OpKeepAlive:
+	case command.OpKeepAlive:
 		return with(a, c, cmd, (*App).renew)
-	case machine.OpAcquire:
+	case command.OpAcquire:
 		return with(a, c, cmd, (*App).acquire)
-	case machine.OpRelease:
-		return with(a, c, cmd, func(a *App, c *caller, cmd *machine.Cmd, m *machine.Release) wire.Answer {
+	case command.OpRelease:
+		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.Release) wire.Answer {
 			return a.release(c, cmd, m.Target)
 		})
-	case machine.OpCancelWait:
-		return with(a, c, cmd, func(a *App, c *caller, cmd *machine.Cmd, m *machine.CancelWait) wire.Answer {
+	case command.OpCancelWait:
+		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.CancelWait) wire.Answer {
 			return a.release(c, cmd, m.Target)
 		})
-	case machine.OpTxn:
+	case command.OpTxn:
 		return with(a, c, cmd, (*App).txn)
-	case machine.OpAdd:
-		return with(a, c, cmd, func(a *App, c *caller, cmd *machine.Cmd, m *machine.Add) wire.Answer {
+	case command.OpAdd:
+		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.Add) wire.Answer {
 			return a.count(c, cmd, m.Name)
 		})
-	case machine.OpSwapCounter:
-		return with(a, c, cmd, func(a *App, c *caller, cmd *machine.Cmd, m *machine.SwapCounter) wire.Answer {
+	case command.OpSwapCounter:
+		return with(a, c, cmd, func(a *App, c *caller, cmd *command.Cmd, m *command.SwapCounter) wire.Answer {
 			return a.count(c, cmd, m.Name)
 		})
-	case machine.OpIDBlock:
+	case command.OpIDBlock:
 		return with(a, c, cmd, (*App).reserveIDs)
-	case machine.OpDelete:
+	case command.OpDelete:
 		return with(a, c, cmd, (*App).deleteRecord)
 	}
 	return a.pass(c, cmd)
@@ -85,10 +85,10 @@ func (a *App) dispatch(c *caller, cmd *machine.Cmd) wire.Answer {
 // with decodes the body of a command for its handler.
 func with[T any, P interface {
 	*T
-	machine.Message
-}](a *App, c *caller, cmd *machine.Cmd, handle func(*App, *caller, *machine.Cmd, P) wire.Answer) wire.Answer {
+	command.Message
+}](a *App, c *caller, cmd *command.Cmd, handle func(*App, *caller, *command.Cmd, P) wire.Answer) wire.Answer {
 	m := P(new(T))
-	if machine.Decode(cmd.Body, m) != nil {
+	if command.Decode(cmd.Body, m) != nil {
 		return a.refuse(cmd, invalid("malformed command"))
 	}
 	return handle(a, c, cmd, m)
@@ -97,22 +97,22 @@ func with[T any, P interface {
 // placeholder is a command body that the machine refuses whatever its state is, and
 // placeholderAnswer is how that refusal begins. No member can send OpCompact.
 var (
-	placeholder       = machine.Encode(&machine.Compact{Rev: math.MaxUint64})
+	placeholder       = command.Encode(&command.Compact{Rev: math.MaxUint64})
 	placeholderAnswer = []byte("compact ")
 )
 
-func isPlaceholder(res *machine.Result) bool {
-	return res.Code == machine.Invalid && bytes.HasPrefix(res.Body, placeholderAnswer)
+func isPlaceholder(res *command.Result) bool {
+	return res.Code == command.Invalid && bytes.HasPrefix(res.Body, placeholderAnswer)
 }
 
 // refuse makes a refusal final. A client may have sent several copies of a command, and quotas and
 // permissions can change between them. So a placeholder takes the command's sequence number in the
 // machine: no later copy is executed, and if an earlier one was, its result is the answer.
-func (a *App) refuse(cmd *machine.Cmd, refusal wire.Answer) wire.Answer {
+func (a *App) refuse(cmd *command.Cmd, refusal wire.Answer) wire.Answer {
 	if cmd.Session == 0 || cmd.Seq == 0 {
 		return refusal
 	}
-	res := a.execute(&machine.Cmd{Session: cmd.Session, Seq: cmd.Seq, Floor: cmd.Floor, Done: cmd.Done, Op: machine.OpCompact, Body: placeholder}, nil)
+	res := a.execute(&command.Cmd{Session: cmd.Session, Seq: cmd.Seq, Floor: cmd.Floor, Done: cmd.Done, Op: command.OpCompact, Body: placeholder}, nil)
 	if isPlaceholder(&res) {
 		return refusal
 	}
@@ -120,7 +120,7 @@ func (a *App) refuse(cmd *machine.Cmd, refusal wire.Answer) wire.Answer {
 }
 
 // pass hands a permitted command to the machine.
-func (a *App) pass(c *caller, cmd *machine.Cmd) wire.Answer {
+func (a *App) pass(c *caller, cmd *command.Cmd) wire.Answer {
 	if s := a.sessions[cmd.Session]; s != nil && s.sequences.fresh(cmd.Seq) {
 		s.sequences.record(cmd.Seq)
 	}
@@ -131,7 +131,7 @@ func (a *App) pass(c *caller, cmd *machine.Cmd) wire.Answer {
 	return wire.Answer{Result: res}
 }
 
-func (a *App) open(c *caller, cmd *machine.Cmd, m *machine.OpenSession) wire.Answer {
+func (a *App) open(c *caller, cmd *command.Cmd, m *command.OpenSession) wire.Answer {
 	switch {
 	case len(m.Seal) > 0:
 		return notOffered()
@@ -141,9 +141,9 @@ func (a *App) open(c *caller, cmd *machine.Cmd, m *machine.OpenSession) wire.Ans
 		return overQuota(maxSessions, "sessions of one member")
 	}
 	m.TTL = padded(m.TTL)
-	cmd.Body = machine.Encode(m)
+	cmd.Body = command.Encode(m)
 	answer := a.pass(c, cmd)
-	if id := machine.SessionID(answer.Result.N); answer.Result.Code == machine.OK && a.sessions[id] == nil {
+	if id := command.SessionID(answer.Result.N); answer.Result.Code == command.OK && a.sessions[id] == nil {
 		a.sessions[id] = &session{owner: c.account, client: c.batch.Client, ttl: m.TTL, holds: map[uint64]hold{}}
 		c.sessions++
 	}
@@ -152,7 +152,7 @@ func (a *App) open(c *caller, cmd *machine.Cmd, m *machine.OpenSession) wire.Ans
 
 // renew refuses a renewal that was signed more than a TTL ago. A replica that alone has received the
 // last renewals of a dying holder could otherwise submit them one by one, each a TTL later.
-func (a *App) renew(c *caller, cmd *machine.Cmd, m *machine.KeepAlive) wire.Answer {
+func (a *App) renew(c *caller, cmd *command.Cmd, m *command.KeepAlive) wire.Answer {
 	if len(m.Sessions) > maxSessions {
 		return invalid(fmt.Sprintf("a renewal has at most %d sessions", maxSessions))
 	}
@@ -165,14 +165,14 @@ func (a *App) renew(c *caller, cmd *machine.Cmd, m *machine.KeepAlive) wire.Answ
 	return a.pass(c, cmd)
 }
 
-func (a *App) acquire(c *caller, cmd *machine.Cmd, m *machine.Acquire) wire.Answer {
+func (a *App) acquire(c *caller, cmd *command.Cmd, m *command.Acquire) wire.Answer {
 	h := hold{space: m.Space, name: m.Name, size: uint64(len(cmd.Body) + recordSize*(1+len(m.More)))}
-	if m.Space == machine.SpaceElection {
+	if m.Space == command.SpaceElection {
 		h.size += maxAnnounced
 	}
 	switch {
 	// A certificate must mean an exclusive hold, and nobody may overtake the waiters of a lock.
-	case m.Shared || m.Space == machine.SpaceLock && m.Score != 0:
+	case m.Shared || m.Space == command.SpaceLock && m.Score != 0:
 		return a.refuse(cmd, notOffered())
 	case m.LockDelay > uint64(wire.MaxTTL):
 		return a.refuse(cmd, invalid(fmt.Sprintf("a lock delay is at most %v", wire.MaxTTL)))
@@ -187,7 +187,7 @@ func (a *App) acquire(c *caller, cmd *machine.Cmd, m *machine.Acquire) wire.Answ
 		m.MaxHold = limit
 	}
 	m.MaxHold, m.LockDelay = padded(m.MaxHold), padded(m.LockDelay)
-	cmd.Body = machine.Encode(m)
+	cmd.Body = command.Encode(m)
 	if len(m.Lineage) > 0 {
 		c.work += len(m.Lineage)/elementsAWork + heavyWork // the search for a deadlock
 	}
@@ -200,13 +200,13 @@ func (a *App) acquire(c *caller, cmd *machine.Cmd, m *machine.Acquire) wire.Answ
 
 // stands asks the machine whether a request holds or waits. An answer does not tell: it may be that
 // of an earlier command with the same sequence number.
-func (a *App) stands(id machine.SessionID, seq uint64, h hold) bool {
+func (a *App) stands(id command.SessionID, seq uint64, h hold) bool {
 	code := a.readWait(id, seq, h.space, h.name).Code
-	return code == machine.OK || code == machine.Queued
+	return code == command.OK || code == command.Queued
 }
 
 // release executes a Release or a CancelWait.
-func (a *App) release(c *caller, cmd *machine.Cmd, target uint64) wire.Answer {
+func (a *App) release(c *caller, cmd *command.Cmd, target uint64) wire.Answer {
 	answer := a.pass(c, cmd)
 	s := a.sessions[cmd.Session]
 	if s == nil {
@@ -217,10 +217,10 @@ func (a *App) release(c *caller, cmd *machine.Cmd, target uint64) wire.Answer {
 		return answer
 	}
 	// A hold that was taken away leaves a note, which counts until it is confirmed. See maxHolds.
-	var state machine.SessionState
-	res := a.read(&machine.Query{Kind: machine.QuerySession, Session: cmd.Session})
+	var state command.SessionState
+	res := a.read(&command.Query{Kind: command.QuerySession, Session: cmd.Session})
 	c.work += len(res.Body) / bytesAWork * heavyWork
-	if machine.Decode(res.Body, &state) != nil {
+	if command.Decode(res.Body, &state) != nil {
 		return answer
 	}
 	for _, note := range state.Notes {
@@ -232,7 +232,7 @@ func (a *App) release(c *caller, cmd *machine.Cmd, target uint64) wire.Answer {
 	return answer
 }
 
-func (a *App) txn(c *caller, cmd *machine.Cmd, m *machine.Txn) wire.Answer {
+func (a *App) txn(c *caller, cmd *command.Cmd, m *command.Txn) wire.Answer {
 	if len(m.Submits) > 0 {
 		return a.refuse(cmd, notOffered())
 	}
@@ -247,7 +247,7 @@ func (a *App) txn(c *caller, cmd *machine.Cmd, m *machine.Txn) wire.Answer {
 		for i := range m.Ops {
 			m.Ops[i].TTL = padded(m.Ops[i].TTL)
 		}
-		cmd.Body = machine.Encode(m)
+		cmd.Body = command.Encode(m)
 	}
 	c.work += len(m.Ops) / 2
 	before, changes := a.machine.Rev(), len(a.block.Changes)
@@ -255,9 +255,9 @@ func (a *App) txn(c *caller, cmd *machine.Cmd, m *machine.Txn) wire.Answer {
 	for _, e := range a.block.Changes[changes:] {
 		c.work += len(e.Body) / bytesAWork // events copy the old values
 	}
-	if answer.Result.Code == machine.OK && answer.Result.Rev > before {
+	if answer.Result.Code == command.OK && answer.Result.Rev > before {
 		for i := range m.Ops {
-			if m.Ops[i].Kind == machine.KeyAppend {
+			if m.Ops[i].Kind == command.KeyAppend {
 				a.ledger.claim(directories, m.Ops[i].Key, c.account)
 			}
 		}
@@ -266,12 +266,12 @@ func (a *App) txn(c *caller, cmd *machine.Cmd, m *machine.Txn) wire.Answer {
 }
 
 // count executes an Add or a SwapCounter. A counter takes storage while it is not 0.
-func (a *App) count(c *caller, cmd *machine.Cmd, name string) wire.Answer {
+func (a *App) count(c *caller, cmd *command.Cmd, name string) wire.Answer {
 	if !a.ledger.affords(counters, name, c.account) {
 		return a.refuse(cmd, outOfStorage())
 	}
 	answer := a.pass(c, cmd)
-	if a.read(&machine.Query{Kind: machine.QueryCounter, Name: name}).N == 0 {
+	if a.read(&command.Query{Kind: command.QueryCounter, Name: name}).N == 0 {
 		a.ledger.drop(counters, name)
 	} else {
 		a.ledger.claim(counters, name, c.account)
@@ -279,7 +279,7 @@ func (a *App) count(c *caller, cmd *machine.Cmd, name string) wire.Answer {
 	return answer
 }
 
-func (a *App) reserveIDs(c *caller, cmd *machine.Cmd, m *machine.IDBlock) wire.Answer {
+func (a *App) reserveIDs(c *caller, cmd *command.Cmd, m *command.IDBlock) wire.Answer {
 	switch {
 	// Deleting a name raises the first ID of all new names, so large blocks could use up everybody's.
 	case m.Size > maxIDBlock:
@@ -288,7 +288,7 @@ func (a *App) reserveIDs(c *caller, cmd *machine.Cmd, m *machine.IDBlock) wire.A
 		return a.refuse(cmd, outOfStorage())
 	}
 	answer := a.pass(c, cmd)
-	if answer.Result.Code == machine.OK {
+	if answer.Result.Code == command.OK {
 		a.ledger.claim(idBlocks, m.Name, c.account)
 	}
 	return answer
@@ -296,14 +296,14 @@ func (a *App) reserveIDs(c *caller, cmd *machine.Cmd, m *machine.IDBlock) wire.A
 
 // deleteRecord refunds only under a sequence number that is known to be new. Under another, the
 // machine may repeat an earlier OK and delete nothing.
-func (a *App) deleteRecord(c *caller, cmd *machine.Cmd, m *machine.Delete) wire.Answer {
+func (a *App) deleteRecord(c *caller, cmd *command.Cmd, m *command.Delete) wire.Answer {
 	s := a.sessions[cmd.Session]
 	fresh := s != nil && s.sequences.fresh(cmd.Seq)
 	answer := a.pass(c, cmd)
-	if answer.Result.Code != machine.OK || !fresh {
+	if answer.Result.Code != command.OK || !fresh {
 		return answer
 	}
-	if m.Kind == machine.RecordDirectory {
+	if m.Kind == command.RecordDirectory {
 		a.ledger.drop(directories, m.Name)
 	} else {
 		a.ledger.drop(counters, m.Name)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 var seeds = flag.Uint64("seeds", 10, "runs of TestRandomCallsNeverMakeReplicasDiverge")
@@ -23,11 +23,11 @@ const secret = "bob's secret"
 func populated(t testing.TB) (alice, bob *user) {
 	r := newRig(t)
 	alice, bob = r.login("alice"), r.login("bob")
-	bob.must(machine.OpAcquire, acquire("s"))
-	bob.must(machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: "b", Value: []byte(secret), Session: bob.id}}})
-	bob.must(machine.OpAdd, &machine.Add{Name: "b", Delta: 7})
-	alice.must(machine.OpTxn, put("a", 3))
-	require.Equal(t, machine.Queued, alice.do(machine.OpAcquire, acquire("s")).Code)
+	bob.must(command.OpAcquire, acquire("s"))
+	bob.must(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "b", Value: []byte(secret), Session: bob.id}}})
+	bob.must(command.OpAdd, &command.Add{Name: "b", Delta: 7})
+	alice.must(command.OpTxn, put("a", 3))
+	require.Equal(t, command.Queued, alice.do(command.OpAcquire, acquire("s")).Code)
 	r.twin = true
 	return alice, bob
 }
@@ -37,9 +37,9 @@ func untouched(t testing.TB, bob *user) {
 	for _, letter := range letters(bob.last) {
 		require.NotContains(t, string(letter), secret)
 	}
-	require.Contains(t, string(bob.machine.Query(&machine.Query{Kind: machine.QueryKey, Name: "b"}).Body), secret)
-	require.EqualValues(t, 7, bob.machine.Query(&machine.Query{Kind: machine.QueryCounter, Name: "b"}).N)
-	require.True(t, bob.stands(bob.id, 1, hold{space: machine.SpaceLock, name: "s"}))
+	require.Contains(t, string(bob.machine.Query(&command.Query{Kind: command.QueryKey, Name: "b"}).Body), secret)
+	require.EqualValues(t, 7, bob.machine.Query(&command.Query{Kind: command.QueryCounter, Name: "b"}).N)
+	require.True(t, bob.stands(bob.id, 1, hold{space: command.SpaceLock, name: "s"}))
 }
 
 // randomCall returns a call that is mostly well-formed, with few names and many extreme numbers.
@@ -48,38 +48,38 @@ func randomCall(random *rand.Rand, u *user) wire.Call {
 	number := func() uint64 {
 		return []uint64{0, 0, 0, 1, 2, uint64(time.Second), math.MaxInt64, math.MaxUint64}[random.IntN(8)]
 	}
-	session := func() machine.SessionID { return []machine.SessionID{0, 0, u.id, 2, 3, 99}[random.IntN(6)] }
-	ref := machine.HoldRef{Session: session(), Seq: u.seq - random.Uint64N(6)}
-	space, token := machine.Space(1+random.IntN(2)), machine.Token(random.IntN(4))
-	keyOp := func() machine.KeyOp {
-		return machine.KeyOp{Kind: machine.KeyOpKind(1 + random.IntN(3)), Key: name(), Value: []byte("v"), Session: session(), TTL: number(), WantOld: number() > 0, RealTime: number() > 0}
+	session := func() command.SessionID { return []command.SessionID{0, 0, u.id, 2, 3, 99}[random.IntN(6)] }
+	ref := command.HoldRef{Session: session(), Seq: u.seq - random.Uint64N(6)}
+	space, token := command.Space(1+random.IntN(2)), command.Token(random.IntN(4))
+	keyOp := func() command.KeyOp {
+		return command.KeyOp{Kind: command.KeyOpKind(1 + random.IntN(3)), Key: name(), Value: []byte("v"), Session: session(), TTL: number(), WantOld: number() > 0, RealTime: number() > 0}
 	}
-	var cmd machine.Cmd
+	var cmd command.Cmd
 	switch random.IntN(13) {
 	case 0, 1:
-		cmd = u.next(machine.OpAcquire, &machine.Acquire{Space: space, Name: name(), MaxHold: number(), LockDelay: number(), Lineage: []machine.HoldRef{ref}})
+		cmd = u.next(command.OpAcquire, &command.Acquire{Space: space, Name: name(), MaxHold: number(), LockDelay: number(), Lineage: []command.HoldRef{ref}})
 	case 2:
-		cmd = u.next(machine.OpAcquire, &machine.Acquire{Space: space, Name: name(), More: []string{name()}, Try: number() > 0})
+		cmd = u.next(command.OpAcquire, &command.Acquire{Space: space, Name: name(), More: []string{name()}, Try: number() > 0})
 	case 3:
-		cmd = u.next(machine.OpRelease, &machine.Release{Space: space, Name: name(), Target: ref.Seq, Token: token})
+		cmd = u.next(command.OpRelease, &command.Release{Space: space, Name: name(), Target: ref.Seq, Token: token})
 	case 4:
-		cmd = u.next(machine.OpCancelWait, &machine.CancelWait{Space: space, Name: name(), Target: ref.Seq + number()})
+		cmd = u.next(command.OpCancelWait, &command.CancelWait{Space: space, Name: name(), Target: ref.Seq + number()})
 	case 5, 6:
-		cmd = u.next(machine.OpTxn, &machine.Txn{Ops: []machine.KeyOp{keyOp(), keyOp()}[:1+random.IntN(2)]})
+		cmd = u.next(command.OpTxn, &command.Txn{Ops: []command.KeyOp{keyOp(), keyOp()}[:1+random.IntN(2)]})
 	case 7:
-		cmd = u.next(machine.OpAdd, &machine.Add{Name: name(), Delta: int64(number())})
+		cmd = u.next(command.OpAdd, &command.Add{Name: name(), Delta: int64(number())})
 		cmd.Once.Key = name()
 	case 8:
-		cmd = u.next(machine.OpDelete, &machine.Delete{Kind: machine.RecordKind(random.IntN(4)), Name: name()})
+		cmd = u.next(command.OpDelete, &command.Delete{Kind: command.RecordKind(random.IntN(4)), Name: name()})
 	case 9:
-		cmd = u.next(machine.OpOpenSession, &machine.OpenSession{TTL: number(), Node: u.name, Nonce: number()})
+		cmd = u.next(command.OpOpenSession, &command.OpenSession{TTL: number(), Node: u.name, Nonce: number()})
 	case 10:
-		cmd = u.next(machine.Op(random.IntN(100)), &machine.IDBlock{Name: name(), Size: number()})
+		cmd = u.next(command.Op(random.IntN(100)), &command.IDBlock{Name: name(), Size: number()})
 	case 11:
-		return wire.Call{Kind: wire.CallCertify, Body: machine.Encode(&machine.Guard{Space: space, Name: name(), Hold: ref, Token: token})}
+		return wire.Call{Kind: wire.CallCertify, Body: command.Encode(&command.Guard{Space: space, Name: name(), Hold: ref, Token: token})}
 	default:
-		kind := []machine.QueryKind{1, 2, 3, 10, 11, 12, 13, 20}[random.IntN(8)]
-		return queryCall(machine.Query{Kind: kind, Space: space, Session: session(), Name: name(), After: name(), Rev: machine.Rev(number()), Limit: number(), Topic: machine.Topic(space)})
+		kind := []command.QueryKind{1, 2, 3, 10, 11, 12, 13, 20}[random.IntN(8)]
+		return queryCall(command.Query{Kind: kind, Space: space, Session: session(), Name: name(), After: name(), Rev: command.Rev(number()), Limit: number(), Topic: command.Topic(space)})
 	}
 	if random.IntN(8) == 0 {
 		cmd.Seq, cmd.Done = ref.Seq+number(), []uint64{number(), u.seq + 2}
@@ -132,7 +132,7 @@ func FuzzBlock(f *testing.F) {
 	alice, _ := populated(f)
 	start := alice.Checkpoint()
 	f.Add(voteOf(0, 0), voteOf(1, 0))
-	f.Add(alice.tx("alice", commandCall(alice.next(machine.OpTxn, put("a", 1)))), streamTx(wire.Stream{Client: wire.ClientID{1}, Birth: 1}, math.MaxUint64))
+	f.Add(alice.tx("alice", commandCall(alice.next(command.OpTxn, put("a", 1)))), streamTx(wire.Stream{Client: wire.ClientID{1}, Birth: 1}, math.MaxUint64))
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		a, err := decode(start)
 		require.NoError(t, err)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 )
 
@@ -14,11 +14,11 @@ const unavailable = "Byzantine mode does not offer this operation"
 func notOffered() wire.Answer { return refusal(wire.Denied, unavailable) }
 
 // offered is the allow-list of commands.
-func offered(op machine.Op) bool {
+func offered(op command.Op) bool {
 	switch op {
-	case machine.OpOpenSession, machine.OpKeepAlive, machine.OpCloseSession,
-		machine.OpAcquire, machine.OpCancelWait, machine.OpRelease, machine.OpAnnounce,
-		machine.OpTxn, machine.OpAdd, machine.OpSwapCounter, machine.OpIDBlock, machine.OpDelete:
+	case command.OpOpenSession, command.OpKeepAlive, command.OpCloseSession,
+		command.OpAcquire, command.OpCancelWait, command.OpRelease, command.OpAnnounce,
+		command.OpTxn, command.OpAdd, command.OpSwapCounter, command.OpIDBlock, command.OpDelete:
 		return true
 	}
 	return false
@@ -58,7 +58,7 @@ func (a *App) forbidden(acct *account, req *permit.Request) string {
 
 // foreign refuses the session of another member. One that is not open is left to the machine, which
 // reports it as ended: nothing can open it between this check and the command.
-func (a *App) foreign(acct *account, id machine.SessionID) string {
+func (a *App) foreign(acct *account, id command.SessionID) string {
 	if s := a.sessions[id]; s != nil && s.owner != acct {
 		return fmt.Sprintf("session %x belongs to another member", uint64(id))
 	}

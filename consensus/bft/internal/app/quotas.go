@@ -5,7 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // The quotas of one member.
@@ -30,7 +30,7 @@ const (
 )
 
 // bounds cap the machine's tables for all members together. No single member's quotas reach them.
-var bounds = machine.Bounds{
+var bounds = command.Bounds{
 	Sessions: 1000 * maxSessions, Outstanding: 4096, Answers: 1 << 20, AllAnswers: 4 << 30,
 	Waiters: 40_000, Edges: 10_000, Idle: 10_000, Requests: 4_000_000, RequestBytes: 1 << 30,
 	Events: 10_000, EventBytes: 16 << 20,
@@ -53,7 +53,7 @@ type account struct {
 func (acct *account) fits(size uint64) bool { return acct.storage+size <= maxStorage }
 
 func overQuota(limit uint64, what string) wire.Answer {
-	return wire.Answer{Result: machine.Result{Code: machine.Full, N: limit, Body: []byte(what)}}
+	return wire.Answer{Result: command.Result{Code: command.Full, N: limit, Body: []byte(what)}}
 }
 
 func outOfStorage() wire.Answer {
@@ -90,7 +90,7 @@ type session struct {
 
 // hold is a hold or a wait, from its Acquire until its owner has released or cancelled it.
 type hold struct {
-	space machine.Space
+	space command.Space
 	name  string
 	size  uint64
 }
@@ -112,7 +112,7 @@ func (s *session) remove(seq uint64) {
 	delete(s.holds, seq)
 }
 
-func (a *App) ended(id machine.SessionID) {
+func (a *App) ended(id command.SessionID) {
 	s := a.sessions[id]
 	for seq := range s.holds {
 		s.remove(seq)
@@ -176,13 +176,13 @@ func (l *ledger) claim(t table, name string, acct *account) {
 }
 
 // follow keeps the charges for keys in step with the machine's events.
-func (l *ledger) follow(e *machine.Event, payer *account) {
+func (l *ledger) follow(e *command.Event, payer *account) {
 	switch e.Kind {
-	case machine.EventDelete:
+	case command.EventDelete:
 		l.drop(keys, e.Name)
-	case machine.EventPut:
-		var change machine.Change
-		if payer != nil && machine.Decode(e.Body, &change) == nil {
+	case command.EventPut:
+		var change command.Change
+		if payer != nil && command.Decode(e.Body, &change) == nil {
 			l.set(keys, e.Name, charge{payer, sizeOf(e.Name, change.Entry.Value)})
 		}
 	}
@@ -190,16 +190,16 @@ func (l *ledger) follow(e *machine.Event, payer *account) {
 
 // measure returns at most how much more acct would pay after a transaction, about how many bytes of
 // old values it returns, and whether it has a TTL.
-func (l *ledger) measure(acct *account, txn *machine.Txn) (more int64, old uint64, timed bool) {
+func (l *ledger) measure(acct *account, txn *command.Txn) (more int64, old uint64, timed bool) {
 	const digits = 20 // that KeyAppend adds
 	refunded := map[string]bool{}
 	for i := range txn.Ops {
 		op := &txn.Ops[i]
 		timed = timed || op.TTL != 0
-		if op.Kind != machine.KeyDelete {
+		if op.Kind != command.KeyDelete {
 			more += int64(sizeOf(op.Key, op.Value))
 		}
-		if op.Kind == machine.KeyAppend {
+		if op.Kind == command.KeyAppend {
 			if more += digits; l[directories][op.Key].payer == nil {
 				more += int64(sizeOf(op.Key, nil))
 			}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 var privateKeys sync.Map
@@ -114,59 +114,59 @@ func (r *rig) ask(member string, call wire.Call) wire.Answer {
 	return r.apply(r.tx(member, call)).Mail[0].Letter.Answers[0]
 }
 
-func commandCall(cmd machine.Cmd) wire.Call {
+func commandCall(cmd command.Cmd) wire.Call {
 	return wire.Call{Kind: wire.CallCommand, Body: cmd.Encode()}
 }
 
-func queryCall(q machine.Query) wire.Call {
-	return wire.Call{Kind: wire.CallQuery, Body: machine.Encode(&q)}
+func queryCall(q command.Query) wire.Call {
+	return wire.Call{Kind: wire.CallQuery, Body: command.Encode(&q)}
 }
 
 // user is a session of a member.
 type user struct {
 	*rig
 	name string
-	id   machine.SessionID
+	id   command.SessionID
 	seq  uint64
 }
 
-func (r *rig) tryOpen(member string, ttl time.Duration) machine.Result {
-	open := machine.OpenSession{TTL: uint64(ttl), Node: member, Nonce: r.batches}
-	return r.ask(member, commandCall(machine.Cmd{Op: machine.OpOpenSession, Body: machine.Encode(&open)})).Result
+func (r *rig) tryOpen(member string, ttl time.Duration) command.Result {
+	open := command.OpenSession{TTL: uint64(ttl), Node: member, Nonce: r.batches}
+	return r.ask(member, commandCall(command.Cmd{Op: command.OpOpenSession, Body: command.Encode(&open)})).Result
 }
 
 func (r *rig) login(member string) *user {
 	res := r.tryOpen(member, time.Minute)
-	require.Equal(r.t, machine.OK, res.Code)
-	return &user{rig: r, name: member, id: machine.SessionID(res.N)}
+	require.Equal(r.t, command.OK, res.Code)
+	return &user{rig: r, name: member, id: command.SessionID(res.N)}
 }
 
 // next returns a command that acknowledges the answers before the last ten.
-func (u *user) next(op machine.Op, body machine.Message) machine.Cmd {
+func (u *user) next(op command.Op, body command.Message) command.Cmd {
 	u.seq++
-	return machine.Cmd{Session: u.id, Seq: u.seq, Floor: u.seq - min(u.seq, 10), Op: op, Body: machine.Encode(body)}
+	return command.Cmd{Session: u.id, Seq: u.seq, Floor: u.seq - min(u.seq, 10), Op: op, Body: command.Encode(body)}
 }
 
-func (u *user) send(cmd machine.Cmd) machine.Result { return u.ask(u.name, commandCall(cmd)).Result }
+func (u *user) send(cmd command.Cmd) command.Result { return u.ask(u.name, commandCall(cmd)).Result }
 
-func (u *user) do(op machine.Op, body machine.Message) machine.Result {
+func (u *user) do(op command.Op, body command.Message) command.Result {
 	return u.send(u.next(op, body))
 }
 
-func (u *user) must(op machine.Op, body machine.Message) machine.Result {
+func (u *user) must(op command.Op, body command.Message) command.Result {
 	res := u.do(op, body)
-	require.Equal(u.t, machine.OK, res.Code, "%s", res.Body)
+	require.Equal(u.t, command.OK, res.Code, "%s", res.Body)
 	return res
 }
 
-func put(key string, size int) *machine.Txn {
-	return &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyPut, Key: key, Value: make([]byte, size)}}}
+func put(key string, size int) *command.Txn {
+	return &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: key, Value: make([]byte, size)}}}
 }
 
-func del(key string) *machine.Txn {
-	return &machine.Txn{Ops: []machine.KeyOp{{Kind: machine.KeyDelete, Key: key}}}
+func del(key string) *command.Txn {
+	return &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyDelete, Key: key}}}
 }
 
-func acquire(name string) *machine.Acquire {
-	return &machine.Acquire{Space: machine.SpaceLock, Name: name}
+func acquire(name string) *command.Acquire {
+	return &command.Acquire{Space: command.SpaceLock, Name: name}
 }

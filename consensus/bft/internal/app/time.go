@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Cluster time advances one step when f+1 replicas have voted that the current step is over. An
@@ -59,7 +59,7 @@ func (a *App) vote(replica wire.Key, step uint64) {
 	}
 	// Machine.Expirable must not decide this: it may differ on a replica that was restored.
 	for range maxSlices {
-		if a.run(machine.OpExpire, &machine.Expire{Limit: expireLimit}).N == 0 {
+		if a.run(command.OpExpire, &command.Expire{Limit: expireLimit}).N == 0 {
 			break
 		}
 	}
@@ -71,7 +71,7 @@ func (a *App) catchUp() {
 		if at, some := a.machine.NextDue(); !some || at > a.machine.Clock() {
 			return
 		}
-		a.execute(&machine.Cmd{Op: machine.OpTick}, nil)
+		a.execute(&command.Cmd{Op: command.OpTick}, nil)
 	}
 }
 

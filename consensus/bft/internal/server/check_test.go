@@ -14,7 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/app"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 func keyOf(name string) ed25519.PrivateKey {
@@ -37,7 +37,7 @@ func newServer(t *testing.T, cluster string) *Server {
 }
 
 func batch(member string, number uint64, size int) []byte {
-	return SignCommands("test", keyOf(member), number, machine.Cmd{Op: machine.OpKeepAlive, Body: make([]byte, size)})
+	return SignCommands("test", keyOf(member), number, command.Cmd{Op: command.OpKeepAlive, Body: make([]byte, size)})
 }
 
 func apply(t *testing.T, s *Server, txs ...[]byte) {
@@ -80,7 +80,7 @@ func TestCheckSaysWhyItRefuses(t *testing.T) {
 	require.ErrorIs(t, s.Check(vote("alice", 1)), app.ErrStranger)
 	require.ErrorIs(t, s.Check(vote("r2", 0)), app.ErrReplayed)
 	require.ErrorIs(t, s.Check(vote("r2", 3)), app.ErrEarly)
-	require.ErrorIs(t, s.Check(SignCommands("other", keyOf("alice"), 1, machine.Cmd{})), ErrSignature)
+	require.ErrorIs(t, s.Check(SignCommands("other", keyOf("alice"), 1, command.Cmd{})), ErrSignature)
 	for step := uint64(1); step < 3*maxPendingVotes; step++ {
 		require.NoError(t, s.Check(vote("r2", step)), "votes that came too late count as pending")
 		apply(t, s, vote("r0", step), vote("r1", step))

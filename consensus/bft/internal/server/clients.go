@@ -9,7 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/app"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // client is the connection of an authenticated member.
@@ -116,7 +116,7 @@ func (t *clients) unwait(c *client, id uint64) {
 }
 
 // wake tells the waits that a block's changes concern, and reorders changes.
-func (t *clients) wake(changes []machine.Event) {
+func (t *clients) wake(changes []command.Event) {
 	if len(changes) == 0 {
 		return
 	}
@@ -126,10 +126,10 @@ func (t *clients) wake(changes []machine.Event) {
 	for _, m := range t.members {
 		for key, w := range m.waits {
 			if !sorted { // so that each wait costs a binary search
-				slices.SortFunc(changes, func(a, b machine.Event) int { return compareEvent(&a, b.Topic(), b.Name) })
+				slices.SortFunc(changes, func(a, b command.Event) int { return compareEvent(&a, b.Topic(), b.Name) })
 				sorted = true
 			}
-			i, _ := slices.BinarySearchFunc(changes, w, func(e machine.Event, w wire.Wait) int { return compareEvent(&e, w.Topic, w.Name) })
+			i, _ := slices.BinarySearchFunc(changes, w, func(e command.Event, w wire.Wait) int { return compareEvent(&e, w.Topic, w.Name) })
 			if newest > w.After && i < len(changes) && w.Topic.Matches(w.Name, &changes[i]) {
 				key.client.Send(wire.FrameReady, wire.Number(w.ID))
 				delete(m.waits, key)
@@ -138,6 +138,6 @@ func (t *clients) wake(changes []machine.Event) {
 	}
 }
 
-func compareEvent(e *machine.Event, topic machine.Topic, name string) int {
+func compareEvent(e *command.Event, topic command.Topic, name string) int {
 	return cmp.Or(cmp.Compare(e.Topic(), topic), strings.Compare(e.Name, name))
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/app"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // Faults are the ways in which a replica can be made to lie, for tests and demonstrations. Its own
@@ -46,8 +46,8 @@ const falseToken = 1 << 40
 func falsify(m *app.Mail) {
 	for i := range m.Letter.Answers {
 		switch res := &m.Letter.Answers[i].Result; {
-		case res.Code == machine.Queued || res.Code == machine.Locked || res.Token != 0:
-			*res = machine.Result{Token: res.Token + falseToken}
+		case res.Code == command.Queued || res.Code == command.Locked || res.Token != 0:
+			*res = command.Result{Token: res.Token + falseToken}
 		case len(res.Body) > 0:
 			res.Body = slices.Clone(res.Body) // the machine shares it
 			res.Body[len(res.Body)/2] ^= 1

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // These limits decide which transactions are valid, so all replicas must agree on them.
@@ -44,9 +44,9 @@ type CallKind uint8
 
 // The kinds of calls. The numbers are stored in blocks.
 const (
-	CallCommand CallKind = 1 // a machine.Cmd
-	CallQuery   CallKind = 2 // a machine.Query
-	CallCertify CallKind = 3 // a machine.Guard
+	CallCommand CallKind = 1 // a command.Cmd
+	CallQuery   CallKind = 2 // a command.Query
+	CallCertify CallKind = 3 // a command.Guard
 	CallAmend   CallKind = 4 // an Amendment
 )
 
@@ -140,7 +140,7 @@ const (
 type Answer struct {
 	ID      uint64
 	Verdict Verdict
-	Result  machine.Result
+	Result  command.Result
 }
 
 // Letter has all that one block means for one stream. Honest replicas write identical letters.
@@ -150,7 +150,7 @@ type Letter struct {
 	Number  uint64 // from 1, without gaps
 	Step    uint64 // of cluster time, after the block
 	Answers []Answer
-	Events  []machine.Event // of the client's sessions
+	Events  []command.Event // of the client's sessions
 	Lost    bool            // some events did not fit
 }
 
@@ -178,7 +178,7 @@ func (m *Letter) Encode() []byte {
 	}
 	w.Count(len(m.Events))
 	for i := range m.Events {
-		w.Bytes(machine.Encode(&m.Events[i]))
+		w.Bytes(command.Encode(&m.Events[i]))
 	}
 	w.Flag(m.Lost)
 	return w
@@ -203,13 +203,13 @@ func (m *Letter) Decode(b []byte) error {
 	m.readHead(r)
 	m.Answers = make([]Answer, r.Count(MaxAnswers))
 	for i := range m.Answers {
-		m.Answers[i] = Answer{ID: r.Uint(), Verdict: Verdict(r.Byte()), Result: machine.Result{
-			Code: machine.Code(r.Byte()), Token: machine.Token(r.Uint()), Rev: machine.Rev(r.Uint()), N: r.Uint(), Body: r.Bytes(),
+		m.Answers[i] = Answer{ID: r.Uint(), Verdict: Verdict(r.Byte()), Result: command.Result{
+			Code: command.Code(r.Byte()), Token: command.Token(r.Uint()), Rev: command.Rev(r.Uint()), N: r.Uint(), Body: r.Bytes(),
 		}}
 	}
-	m.Events = make([]machine.Event, r.Count(MaxAnswers))
+	m.Events = make([]command.Event, r.Count(MaxAnswers))
 	for i := range m.Events {
-		if machine.Decode(r.Bytes(), &m.Events[i]) != nil {
+		if command.Decode(r.Bytes(), &m.Events[i]) != nil {
 			r.Fail("invalid event")
 		}
 	}
@@ -311,9 +311,9 @@ func (m *Amendment) Decode(b []byte) error {
 // client then reads the history through the log.
 type Wait struct {
 	ID    uint64
-	Topic machine.Topic
+	Topic command.Topic
 	Name  string
-	After machine.Rev
+	After command.Rev
 }
 
 // Encode returns the payload of the frame.
@@ -329,7 +329,7 @@ func (m *Wait) Encode() []byte {
 // Decode reads what Encode wrote.
 func (m *Wait) Decode(b []byte) error {
 	r := NewReader(b)
-	m.ID, m.Topic, m.Name, m.After = r.Uint(), machine.Topic(r.Byte()), r.Text(), machine.Rev(r.Uint())
+	m.ID, m.Topic, m.Name, m.After = r.Uint(), command.Topic(r.Byte()), r.Text(), command.Rev(r.Uint())
 	if len(m.Name) > 1<<10 {
 		r.Fail("name too long")
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 type message interface {
@@ -21,13 +21,13 @@ func examples() []message {
 		&Vote{Step: 1 << 40},
 		&Letter{
 			Member: Key{1}, Stream: stream, Number: 2, Step: 3, Lost: true,
-			Answers: []Answer{{ID: 4, Verdict: Again, Result: machine.Result{Code: 1, Token: 2, Rev: 3, N: 4, Body: []byte("b")}}},
-			Events:  []machine.Event{{Kind: machine.EventGranted, Session: 5, Name: "m"}},
+			Answers: []Answer{{ID: 4, Verdict: Again, Result: command.Result{Code: 1, Token: 2, Rev: 3, N: 4, Body: []byte("b")}}},
+			Events:  []command.Event{{Kind: command.EventGranted, Session: 5, Name: "m"}},
 		},
 		&grant,
 		&Certificate{Cluster: "c", Grant: grant, Signatures: []Signature{{Signer: Key{3}, Value: [64]byte{4}}}},
 		&Amendment{Charter: []byte("c"), Approvals: [][]byte{[]byte("a")}},
-		&Wait{ID: 1, Topic: machine.TopicKeys, Name: "n", After: 2},
+		&Wait{ID: 1, Topic: command.TopicKeys, Name: "n", After: 2},
 	}
 }
 

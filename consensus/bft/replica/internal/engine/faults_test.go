@@ -27,7 +27,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
-	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 var chaos = flag.Duration("chaos", 0, "how long TestRandomFaults runs for each size of cluster")
@@ -226,7 +226,7 @@ func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
 		assert.Error(t, err)
 
 		// A faulty replica proposes, unchecked, mallory's command to close alice's session, and garbage.
-		end := machine.Cmd{Session: hold.Guard().Hold.Session, Seq: 1 << 20, Op: machine.OpCloseSession}
+		end := command.Cmd{Session: hold.Guard().Hold.Session, Seq: 1 << 20, Op: command.OpCloseSession}
 		batch := wire.Batch{
 			Stream: wire.Stream{Client: wire.ClientID{1}, Birth: uint64(c.top())}, Number: 1, Step: faulty[0].server.Status().Step,
 			Calls: []wire.Call{{ID: 1, Kind: wire.CallCommand, Body: end.Encode()}},
