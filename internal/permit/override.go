@@ -2,7 +2,6 @@ package permit
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // Override is a field of a command that needs [Manage], although the command itself does not. A
@@ -20,11 +19,17 @@ type Override struct {
 	Idle bool
 }
 
+// Stored is what [OverrideOf] reads of the state machine.
+type Stored interface {
+	HasOtherLimit(name string, limit command.Limit) bool
+	KeepRetentions(d *command.Declaration) (changed bool)
+}
+
 // MayOverride reports whether a command can have an [Override].
 func MayOverride(op command.Op) bool { return op == command.OpTake || op == command.OpQueue }
 
 // OverrideOf returns the Override of a command, or nil.
-func OverrideOf(c *command.Cmd, state *machine.Machine) *Override {
+func OverrideOf(c *command.Cmd, state Stored) *Override {
 	if c.Op == command.OpTake {
 		var m command.Take
 		if command.Decode(c.Body, &m) != nil || m.Policy == command.LimitRefuse || m.Policy == command.LimitUseStored {

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
-	m "github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -278,7 +278,7 @@ func FuzzACommandChangesOnlyWhatItNames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, op uint8, body []byte) {
 		_, _ = EncodedQuery(body)
 		_, _ = Command(body, version.First)
-		state := m.New()
+		state := machine.New()
 		apply := func(index uint64, cmd []byte) command.Outcome {
 			out, err := state.Apply(index, 1, command.AppendEntry(nil, command.Stamp{Clock: index}, [][]byte{cmd}))
 			require.NoError(t, err)
