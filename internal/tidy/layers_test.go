@@ -41,6 +41,55 @@ func TestClientAndVoterAreIndependentAndOnlyTheVoterNeedsRaft(t *testing.T) {
 	}
 }
 
+func TestCodeThatOnlyTalksToTheClusterDoesNotDependOnTheStateMachine(t *testing.T) {
+	const machine = module + "internal/machine"
+	files, _ := tree(t)
+	var importers []string
+	for _, f := range files {
+		if !f.test && slices.Contains(f.imports(), machine) && !slices.Contains(importers, f.room) {
+			importers = append(importers, f.room)
+		}
+	}
+	// These keep a replica of the state, but for node, which reads backups.
+	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node"}, importers)
+
+	for _, dir := range []string{"consensus/internal/client", "consensus/internal/protocol", "internal/permit"} {
+		paths := dependencies(files, dir)
+		require.Contains(t, paths, module+"internal/command", dir)
+		require.NotContains(t, paths, machine, dir)
+	}
+}
+
+func TestThePackagesOfTheStateMachineDependOnlyOnThoseBelowThem(t *testing.T) {
+	files, _ := tree(t)
+	below := []string{module + "internal/version"}
+	for _, dir := range []string{"internal/codec", "internal/command", "internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine"} {
+		require.Contains(t, packages(files), dir)
+		for _, path := range dependencies(files, dir) {
+			if strings.HasPrefix(path, module) {
+				require.Contains(t, below, path, "%s depends on it", dir)
+			}
+		}
+		below = append(below, module+dir)
+	}
+}
+
+func TestNoPackageIsTooLarge(t *testing.T) {
+	const maxLines, maxFiles = 9000, 60
+	files, set := tree(t)
+	for _, dir := range packages(files) {
+		var lines, n int
+		for _, f := range files {
+			if !f.test && f.room == dir {
+				lines, n = lines+set.File(f.text.Pos()).LineCount(), n+1
+			}
+		}
+		if lines > maxLines || n > maxFiles {
+			t.Errorf("%s has %d source lines in %d files, and may have %d in %d: move one of its jobs to a new package", dir, lines, n, maxLines, maxFiles)
+		}
+	}
+}
+
 func TestNoLibraryUnderInternalDependsOnConsensus(t *testing.T) {
 	files, _ := tree(t)
 	for _, f := range files {
