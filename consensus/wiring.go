@@ -15,11 +15,31 @@ import (
 
 // An alias publishes every exported field and method of its type. internal/tidy lists them.
 
-// Engine is a node's part in the consensus: readiness, status, leaving and operators' requests.
-type Engine = engine.Engine
+// Engine and Client embed a pointer, because the released types have methods on their values too.
+// Embedding through these aliases promotes the methods and exports no field.
+type (
+	innerEngine = engine.Engine
+	innerClient = client.Client
+)
+
+// Engine is a node's part in the consensus. From engine.Engine it has the methods for readiness,
+// status, leaving and operators' requests.
+type Engine struct {
+	*innerEngine
+	client Client
+}
 
 // Start opens the directory, and bootstraps or joins in the background.
-func Start(ctx context.Context, cfg Config) (*Engine, error) { return engine.Start(ctx, cfg) }
+func Start(ctx context.Context, cfg Config) (*Engine, error) {
+	e, err := engine.Start(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Engine{innerEngine: e, client: Client{innerClient: e.Client()}}, nil
+}
+
+// Client returns the node's client.
+func (e *Engine) Client() *Client { return &e.client }
 
 // Status is what a node knows about the leader, the voters and its replica.
 type Status = engine.Status
@@ -28,10 +48,14 @@ type Status = engine.Status
 type PeerGate = engine.PeerGate
 
 // NewPeerGate returns a gate for the cluster of e.
-func NewPeerGate(e *Engine) *PeerGate { return engine.NewPeerGate(e) }
+func NewPeerGate(e *Engine) *PeerGate { return engine.NewPeerGate(e.innerEngine) }
 
-// Client is what the primitives call the cluster with: commands, reads and watches.
-type Client = client.Client
+// Client is what the primitives call the cluster with. From client.Client it has the methods for
+// commands, reads and watches.
+type Client struct {
+	_ [0]func() // not comparable
+	*innerClient
+}
 
 // Staleness has the MaxAge and AtLeast of a read. Zero is linearizable.
 type Staleness = protocol.Staleness
