@@ -48,7 +48,8 @@ func (f slowFile) WriteAt(b []byte, at int64) (int, error) {
 func TestASlowDiskDelaysWritesButNeitherLocksNorTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
-		c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.FS = slowDisk{cfg.FS, &slow} })
+		// The log writes 256 KiB of zeros ahead of small frames. At Fast pace that alone stalls this disk.
+		c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.FS, cfg.Pace = slowDisk{cfg.FS, &slow}, config.LAN })
 		defer c.Stop()
 		leader, locker := c.Leader(), enginetest.NewWorker(t, c.Follower(), 0)
 		writers := make([]*enginetest.Worker, 80)

@@ -94,10 +94,13 @@ func TestAVoterThatCannotPassOnIsPassedBy(t *testing.T) {
 			c.CutPair(x, n)
 		}
 		var stream atomic.Pointer[transport.Stream] // the last one of x at that voter
+		var open atomic.Int64                       // of x alone: deaf may relay through that voter too
 		srv := others[3].Server()
 		others[3].Config.Transport.Handle(transport.ClassCommand, func(ctx context.Context, from transport.Peer, st *transport.Stream) {
 			if from.Name == x.Config.Name {
 				stream.Store(st)
+				open.Add(1)
+				defer open.Add(-1)
 			}
 			srv.ServeCommands(ctx, from, st)
 		})
@@ -108,7 +111,7 @@ func TestAVoterThatCannotPassOnIsPassedBy(t *testing.T) {
 			time.Sleep(time.Duration(i) * 50 * time.Millisecond)
 		}
 		time.Sleep(10 * time.Second) // an express lane stays open for 5 s
-		require.EqualValues(t, 1, others[3].Server().Relays().Load(), "one stream at a time")
+		require.EqualValues(t, 1, open.Load(), "one stream at a time")
 		require.EqualValues(t, voter.MaxRelays, full.Server().Relays().Load())
 	})
 }
