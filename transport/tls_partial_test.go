@@ -53,6 +53,9 @@ func TestACheckHoldsInTheConfigurationAndInAPartialResult(t *testing.T) {
 					returning(c, result)
 					r.a = r.start("a", c)
 					r.requireRefuses(r.ca, says, func(c *tls.Config) { c.CurvePreferences = []tls.CurveID{tls.X25519} })
+					if strings.Contains(says, "revoked") {
+						require.Regexp(t, `has refused a certificate.* serial=\d+ err="it is revoked"`, r.log.String())
+					}
 				})
 			})
 		}

@@ -93,7 +93,7 @@ var floors = map[string][]string{
 	"node/service/dns":                    {"internal/vfs", "consensus", "node/service"},
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter":                    {"node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},
+	"node/cmd/clatter":                    {"internal/outcome", "node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},
 	"node/cmd/clatter/internal/supervise": {},
 	"examples":                            {"node/site", "node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
 }

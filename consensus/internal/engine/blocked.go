@@ -18,6 +18,7 @@ const blockedFor = 3 * time.Second
 type blocked struct {
 	mu          sync.Mutex // guards what follows
 	full, other failure    // for lack of disk space, and for any other cause
+	warned      bool       // a failure was logged, and its end was not yet
 }
 
 // failure is the latest error of one kind.
@@ -40,7 +41,18 @@ func (b *blocked) note(err error) bool {
 	if !f.logged.IsZero() && f.at.Sub(f.logged) < time.Minute {
 		return false
 	}
-	f.logged = f.at
+	f.logged, b.warned = f.at, true
+	return true
+}
+
+// ended reports, once for each logged failure, that no operation waits any more.
+func (b *blocked) ended() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.warned || b.full.current() || b.other.current() {
+		return false
+	}
+	b.warned = false
 	return true
 }
 

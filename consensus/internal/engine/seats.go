@@ -127,6 +127,9 @@ func (e *Engine) mind(ctx context.Context) {
 		case <-ticker.C:
 		}
 		strangers = e.warnOfStrangers(strangers)
+		if e.blocked.ended() {
+			e.cfg.Logger.Info("consensus: storage is no longer blocked")
+		}
 		v, id := e.replica(), e.founder.Identity().RaftID
 		lost := v != nil && v.MemberStatus(id) == voter.MemberRemoved
 		// A replica asks after a second without a leader. There may be none, or it may have been removed.

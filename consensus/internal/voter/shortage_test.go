@@ -185,6 +185,25 @@ func TestAShortageIsReportedWithItsCauseAndDoesNotHoldUpClose(t *testing.T) {
 	})
 }
 
+func TestTheEndOfAShortageIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		c := enginetest.New(t, 1, enginetest.ShortLog, func(_ int, cfg *config.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		defer c.Stop()
+		n := c.Leader()
+		putOften(t, n, 1, 1)
+		fault, _ := failing(vfs.OpSyncDir, "raft", syscall.ENFILE)
+		n.FS.Fault(fault)
+		ctx, cancel := enginetest.Within(5 * time.Second)
+		defer cancel()
+		require.Error(t, n.Put(ctx, "k", strings.Repeat("x", 100<<10)))
+		n.FS.Fault(nil)
+		time.Sleep(10 * time.Second)
+		n.Stop()
+		require.Equal(t, 1, strings.Count(log.String(), "storage is no longer blocked"))
+	})
+}
+
 func TestAFailedSyncOfTheLogIsFatalWhateverItsError(t *testing.T) {
 	for _, cause := range []error{syscall.ENOMEM, syscall.EDQUOT} {
 		synctest.Test(t, func(t *testing.T) {

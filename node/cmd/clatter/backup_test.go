@@ -34,7 +34,7 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 
 	var info node.BackupInfo
 	shell{}.json(t, &info, "backup", "inspect", path)
-	require.Equal(t, []any{"clatter", 1, 2}, []any{info.Cluster, info.Keys, info.Version})
+	require.Equal(t, []any{"clatter", 1, 3}, []any{info.Cluster, info.Keys, info.Version})
 
 	c.ok(t, "kv", "put", "color", "blue")
 	require.Contains(t, c.fails(t, exitConflict, "backup", "save", path), "--force")

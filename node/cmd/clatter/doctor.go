@@ -38,6 +38,9 @@ The exit code is 9 if there is an error or a warning. Notes do not count.`,
 			for range up {
 				e.views = append(e.views, <-views)
 			}
+			if len(e.views) > 0 && !slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.denied() == nil }) {
+				return e.views[0].denied()
+			}
 			if s.noQuorum == nil && s.state != nil {
 				e.backlogs = a.backlogs(ctx, inspect.New(n), s.state.Queues.First)
 			}

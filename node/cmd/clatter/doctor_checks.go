@@ -141,14 +141,20 @@ func (e *examination) checkQuorum() {
 	case led != "":
 		e.report(severityError, "reachability", "Open the UDP ports of the voters to this machine, or run the command nearer to them.",
 			"The nodes have a leader, %s, but this command cannot reach it.", led)
+	case e.guessed && 2*len(lost) >= voters && len(lost) > 0:
+		e.report(severityError, "quorum", e.lostVotersAdvice(),
+			"There is no quorum, so all calls wait: %s down or without a log. No voter or standby has answered, so other nodes may be the voters by now.%s", namesAre(lost), says)
 	case 2*len(lost) >= voters && len(lost) > 0:
 		e.report(severityError, "quorum", e.lostVotersAdvice(),
 			"There is no quorum, so all calls wait: %d of %s must run, and %s down or without a log.", voters/2+1, counted(voters, "voter"), namesAre(lost))
+	case len(stalled) > 0 && len(lost) > 0:
+		e.report(severityError, "quorum", "Start the stopped voters with their data directories, follow the findings about the others, and keep every directory.",
+			"There is no quorum, so all calls wait: of the voters, %s down or without a log, and %s unable to write.", namesAre(lost), namesAre(stalled))
 	case len(stalled) > 0:
 		e.report(severityError, "quorum", "Follow the findings about those nodes, and keep every data directory.",
 			"There is no quorum, so all calls wait: of the voters, %s unable to write.", namesAre(stalled))
 	default:
-		e.report(severityError, "quorum", "Check that the voters are running and reach each other over UDP, and look at their disks and logs. A failure takes some seconds to show here.",
+		e.report(severityError, "quorum", "Check that the voters are running and reach each other over UDP, and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
 			"There is no quorum, so all calls wait, although a majority of the voters is listed as alive.%s", says)
 	}
 }
@@ -158,7 +164,7 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 	case len(down) > 0 && refusal != "":
 		e.report(severityWarning, "refused", refusalAdvice, "Of the voters, %s listed as down. %s", namesAre(down), refusal)
 	case len(down) > 0:
-		e.report(severityWarning, "voter_down", "Start it with its data directory. If it is gone for good, start a new node, or run 'clatter voters remove'.",
+		e.report(severityWarning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. If it is gone for good, start a new node, or run 'clatter voters remove'.",
 			"Of the voters, %s down. The cluster tolerates %s.", namesAre(down), counted(e.raft.Tolerates, "more failure"))
 	case len(e.raft.Superseded) > 0:
 		e.report(severityWarning, "superseded", "Wait a few seconds before you stop another node. If it lasts, check that the node has a data directory and can be dialed.",
@@ -180,8 +186,12 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 
 func (e *examination) checkMembers() {
 	if failed := e.names(func(m member) bool { return !isUp(m.Member) && !m.votes() }); len(failed) > 0 {
+		effect := "The quorum is not affected."
+		if e.guessed {
+			effect = "Voters may be among them."
+		}
 		e.report(severityNote, "member_failed", "Restart what should be running. A node that stops with Leave is not listed; a failed one is forgotten after 24 hours.",
-			"%s listed as failed. The quorum is not affected.", namesAre(failed))
+			"%s listed as failed. %s", namesAre(failed), effect)
 	}
 	if volatile := e.names(func(m member) bool { return m.votes() && m.note.NoDir }); len(volatile) > 0 {
 		e.report(severityWarning, "no_data_directory", "Give the voters a data directory (Dir, or --dir), unless the data is disposable.",
@@ -210,6 +220,8 @@ func (e *examination) checkNodes() {
 		switch {
 		case v.unsupported():
 			e.report(severityNote, "old_build", "Read its /report and /readyz instead.", "%s runs build level 1, which does not report its disk, clock or readiness to this command.", v.name)
+		case v.denied() != nil:
+			e.report(severityWarning, "denied", "Use a certificate whose role has Monitor, and check that all nodes have the same policy.", "%s does not answer this command: %s.", v.name, v.denied())
 		case v.err != nil:
 			e.report(severityWarning, "unreachable", "If it has just stopped, it will soon be listed as failed. Otherwise check its advertised address and the firewall.",
 				"%s is listed as alive, but does not answer this command.", v.name)

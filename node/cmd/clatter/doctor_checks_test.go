@@ -50,6 +50,12 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"error quorum: There is no quorum, so all calls wait, although a majority of the voters is listed as alive. a says: no leader is known.": func(e *examination) {
 			e.noQuorum, e.views[0].NotReady = consensus.ErrNoQuorum, "ready: no quorum (no leader is known): context deadline exceeded"
 		},
+		"error quorum: There is no quorum, so all calls wait: b, c are down or without a log. No voter or standby has answered": func(e *examination) {
+			e.noQuorum, e.guessed, e.members[1].State, e.members[2].State = consensus.ErrNoQuorum, true, membership.StateFailed, membership.StateFailed
+		},
+		`warning denied: d does not answer this command: permission denied: node "cli" lacks monitor`: func(e *examination) {
+			e.views[3].err = &transport.RemoteError{Code: transport.Invalid, Message: `permission denied: node "cli" lacks monitor on cluster: no`}
+		},
 		"error reachability: The nodes have a leader, a,": func(e *examination) { e.noQuorum, e.views[1].Raft.Leader = consensus.ErrNoQuorum, "a" },
 		"warning voter_down: Of the voters, c is down":    func(e *examination) { e.members[2].State = membership.StateFailed },
 		"warning superseded: c is back without a log":     func(e *examination) { e.raft.Superseded = []string{"c"} },

@@ -30,7 +30,9 @@ func (e *examination) checkPolicies() {
 			groups = append(groups, someNames(names)+" with "+digest)
 		}
 		slices.Sort(groups)
-		e.report(severityWarning, "policy_differs", "If a new policy is being rolled out, finish that. Otherwise give all nodes the same Config.Authorize, and restart them one at a time.",
+		e.report(severityWarning, "policy_differs",
+			"Before you restart another node, check that all are ready and that the new policy lets every voter vote; if not, go back to the old one. "+
+				"Then give all nodes the same Config.Authorize, one at a time.",
 			"The nodes have %d different policies, so a permission depends on which node is asked: %s.", len(groups), strings.Join(groups[:min(len(groups), maxRepeats)], "; "))
 	}
 	if len(nodes) > 0 && len(custom) > 0 {

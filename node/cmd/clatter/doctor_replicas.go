@@ -42,6 +42,9 @@ func (e *examination) lostVotersAdvice() string {
 		return "Check the network first. No node in sight has a data directory: if the voters had none and have stopped, " +
 			"stop all nodes at the same time and start them again, which bootstraps a new, empty cluster. Otherwise start them with their data directories."
 	}
+	if e.guessed {
+		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again."
+	}
 	return "Start them with their data directories, or check the network if they are running. Keep every directory. " +
 		"Only if those are lost for good, see 'clatter recover --help'."
 }

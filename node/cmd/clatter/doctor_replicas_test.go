@@ -48,3 +48,24 @@ func TestDoctorReportsARefusalFromBothSidesAndNotAsALostVoter(t *testing.T) {
 		require.NotContains(t, fmt.Sprint(findings), "recover")
 	}
 }
+
+func TestDoctorNamesAStoppedVoterBesideABlockedOne(t *testing.T) {
+	t.Parallel()
+	e := healthyExamination()
+	e.noQuorum, e.members[0].State, e.views[2].Raft.StorageBlocked = consensus.ErrNoQuorum, membership.StateFailed, "too many open files"
+	require.Contains(t, e.diagnose()[0].Problem, "a is down or without a log, and c is unable to write")
+}
+
+func TestDoctorAdvisesNoRecoveryWhileItDoesNotKnowTheVoters(t *testing.T) {
+	t.Parallel()
+	e := healthyExamination()
+	e.noQuorum, e.guessed = consensus.ErrNoQuorum, true
+	for i := 1; i < len(e.members); i++ {
+		e.members[i].State = membership.StateFailed
+	}
+	findings := e.diagnose()
+	require.Len(t, findings, 2)
+	require.Contains(t, findings[0].Action, "Start every stopped node")
+	require.NotContains(t, findings[0].Action, "recover")
+	require.Equal(t, "d is listed as failed. Voters may be among them.", findings[1].Problem)
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/operator"
@@ -34,6 +37,9 @@ func (v *nodeView) unsupported() bool {
 	return ok && remote.Code == transport.NotFound
 }
 
+// denied returns the node's refusal if this command lacks the permission to ask it, or nil.
+func (v *nodeView) denied() *consensus.DeniedError { return access.Remote(v.err) }
+
 // askAll asks nodes for their views, and returns the channel on which exactly one for each arrives.
 func (a *app) askAll(ctx context.Context, names []string, request string) <-chan *nodeView {
 	views, turns := make(chan *nodeView, len(names)), make(chan struct{}, maxAsked)
@@ -55,15 +61,22 @@ func (a *app) askAll(ctx context.Context, names []string, request string) <-chan
 }
 
 // raftStatus returns the best view of the voters: the leader's, else that of the most current
-// voter, else that of this node. It needs no quorum.
+// voter, else that of another member, else that of this node. It needs no quorum.
 func (a *app) raftStatus(ctx context.Context, n *node.Node) (node.Status, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var voters []string
+	var voters, others []string
 	for _, p := range a.members.Peers() {
-		if p.State != membership.StateFailed && (p.Note.Voter || p.Note.Leader) {
+		switch {
+		case p.State == membership.StateFailed:
+		case p.Note.Voter || p.Note.Leader:
 			voters = append(voters, p.Name)
+		case p.Note.Cluster != 0 && len(others) < maxAsked:
+			others = append(others, p.Name)
 		}
+	}
+	if len(voters) == 0 {
+		voters = others // they remember who voted, while this node knows only the initial voters
 	}
 	var best *nodeView
 	oldBuild := false
@@ -73,7 +86,8 @@ func (a *app) raftStatus(ctx context.Context, n *node.Node) (node.Status, error)
 		if v.err == nil && v.Raft.Leader == v.name {
 			return v.Raft, nil
 		}
-		if oldBuild = oldBuild || v.unsupported(); v.err == nil && (best == nil || v.Raft.Applied > best.Raft.Applied) {
+		oldBuild = oldBuild || v.unsupported()
+		if v.err == nil && (best == nil || cmp.Or(cmp.Compare(v.Raft.Applied, best.Raft.Applied), cmp.Compare(v.Raft.Term, best.Raft.Term)) > 0) {
 			best = v
 		}
 	}
@@ -155,6 +169,7 @@ type survey struct {
 	taken    time.Time
 	noQuorum error
 	raft     node.Status
+	guessed  bool // without a quorum, no replica has said who votes
 	members  []member
 	state    *node.State // nil if no node could be asked
 }
@@ -167,7 +182,7 @@ func (a *app) survey(ctx context.Context, n *node.Node) (*survey, error) {
 		return nil, err
 	}
 	if s.noQuorum != nil {
-		s.raft.Leader, s.raft.Tolerates = "", 0
+		s.raft.Leader, s.raft.Tolerates, s.guessed = "", 0, s.raft.Applied == 0
 	}
 	s.members = a.listMembers(s.raft)
 	if len(s.raft.Voters) > 0 {

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -28,6 +29,7 @@ type PKI struct {
 
 	panicked atomic.Bool // a hook's panic was logged
 	warned   sync.Map    // has the names of the overridden fields that were logged
+	refused  sync.Map    // has the hashes of the certificates, all with valid chains, whose refusal was logged
 }
 
 // SPIFFE reads the name of a node from the one URI that a certificate has, as in
@@ -124,8 +126,18 @@ func verifyChain(c *tls.Config, chain []*x509.Certificate, usage x509.ExtKeyUsag
 	return chain[0].Verify(o)
 }
 
-// runVerifiers calls the verification hooks of c in the order of crypto/tls.
-func (p *PKI) runVerifiers(c *tls.Config, cs tls.ConnectionState) error {
+// runVerifiers calls the verification hooks of c in the order of crypto/tls. It logs a refusal once
+// for each certificate, because a refused node keeps dialing.
+func (p *PKI) runVerifiers(c *tls.Config, cs tls.ConnectionState) (refusal error) {
+	defer func() {
+		if refusal == nil || p.Logger == nil {
+			return
+		}
+		leaf := cs.PeerCertificates[0]
+		if _, logged := p.refused.LoadOrStore(sha256.Sum256(leaf.Raw), true); !logged {
+			p.Logger.Warn("a verification hook of Config.TLS has refused a certificate", "subject", leaf.Subject.String(), "serial", leaf.SerialNumber, "err", refusal)
+		}
+	}()
 	if c.VerifyPeerCertificate != nil {
 		raw := make([][]byte, len(cs.PeerCertificates))
 		for i, cert := range cs.PeerCertificates {

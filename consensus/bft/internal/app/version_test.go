@@ -44,7 +44,7 @@ func TestNoMessageOfAMemberHasAFieldNewerThanMachineVersion(t *testing.T) {
 		command.OpAnnounce: &command.Announce{}, command.OpTxn: &command.Txn{}, command.OpAdd: &command.Add{},
 		command.OpSwapCounter: &command.SwapCounter{}, command.OpIDBlock: &command.IDBlock{}, command.OpDelete: &command.Delete{},
 	}
-	messages := []command.Message{&command.Cmd{}, &command.Query{}, &command.Guard{}, &command.Result{}, &command.Event{}}
+	messages := []command.Message{&command.Cmd{}, &command.Query{}, &command.Guard{}, &command.Event{}}
 	for op := range command.Op(255) {
 		if offered(op) {
 			require.Contains(t, bodies, op)
