@@ -78,6 +78,8 @@ func (e *Engine) missing() (why, advice string) {
 	case logsLost:
 		return why, ", which a majority must have: check Dir and the mounts, and start them with their old data directories; " +
 			"keep all directories, and see node.Recover only if those are lost for good"
+	case e.knownSeats() == nil:
+		return why, "; start every stopped node with its data directory"
 	}
 	return why, "; start them with their data directories, or see node.Recover if those are lost"
 }
