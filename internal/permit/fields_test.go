@@ -96,10 +96,10 @@ type fieldSet map[string]bool
 
 // declare adds the fields of a type and of all that it contains.
 func (s fieldSet) declare(t reflect.Type) {
-	switch kind := t.Kind(); {
-	case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Array || kind == reflect.Map:
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		s.declare(t.Elem())
-	case kind == reflect.Struct:
+	case reflect.Struct:
 		for f := range t.Fields() {
 			s[t.Name()+"."+f.Name] = true
 			s.declare(f.Type)
