@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/replica"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // checker is the judge: a reference machine that applies the log once more, and small models
@@ -32,6 +33,8 @@ type checker struct {
 	revs    map[string]command.Rev
 	tasks   map[command.TaskID]*taskModel
 	claims  command.Token
+
+	deferred []*tenure // holds of resumed sessions that await their next token
 
 	issued, counted uint64          // additions begun; the highest value answered
 	sums            map[uint64]bool // what additions were answered with
@@ -115,6 +118,7 @@ func (c *checker) entry(n *node, e *raftpb.Entry) {
 	}
 	var out command.Outcome
 	var err error
+	before := c.machine.Version()
 	if e.GetType() == raftpb.EntryNormal {
 		out, err = c.machine.Apply(index, e.GetTerm(), e.GetData())
 	} else {
@@ -127,6 +131,7 @@ func (c *checker) entry(n *node, e *raftpb.Entry) {
 		c.w.fail("entry %d: %w", index, err)
 		return
 	}
+	c.countVersion(before, &out)
 	p.hash = c.machine.Hash()
 	c.prints = append(c.prints, p)
 	c.applied, c.term = index, e.GetTerm()
@@ -182,7 +187,8 @@ func (c *checker) outcome(data []byte, out *command.Outcome) {
 			c.revoked(e)
 		}
 	}
-	// At last who took a session over: it has what is still held in it after all the rest.
+	// Handovers come last, because they cover what is still held at the end of the entry.
+	grants = append(grants, c.deferredHandovers(resumed)...)
 	for i := range resumed {
 		grants = append(grants, c.inherited(&resumed[i])...)
 	}
@@ -299,8 +305,10 @@ func (c *checker) closed(id command.SessionID) {
 // changed judges a transaction that was done: its conditions held (P1), and its
 // guard was the current hold (P5).
 func (c *checker) changed(m *command.Txn, rev command.Rev) {
+	// With a small batch, a hold can outlast its deadline in the backlog. lasts limits for how long.
+	punctual := c.w.versions.batch == 0 || c.machine.Version() < version.Second
 	for _, g := range m.Guards {
-		if t := c.locks.of(commandID{g.Hold.Session, g.Hold.Seq}); t == nil || t.token != g.Token || c.orphaned(t.who) || c.machine.Clock() >= t.free {
+		if t := c.locks.of(commandID{g.Hold.Session, g.Hold.Seq}); t == nil || t.token != g.Token || c.orphaned(t.who) || punctual && c.machine.Clock() >= t.free {
 			c.w.fail("P5: a write under token %d of %q is done, and the hold is %+v", g.Token, g.Name, t)
 		}
 	}

@@ -176,13 +176,15 @@ func (c *client) hear(r reply) {
 	c.settle(r)
 }
 
-// settle acts on an answer, of whichever copy. Who was not taken asks the node that was named, or
-// anybody: a name may be old, and two nodes may name each other.
+// settle handles the reply to any copy of a call. A query that met the backlog is repeated (protocol 37).
+// A refused call goes to the leader that the reply names, or else to a random node.
 func (c *client) settle(r reply) {
 	c.meet(r.office)
 	k := c.calls[r.call]
 	switch {
 	case k == nil:
+	case r.verdict == answered && k.query != nil && r.result.Code == command.Busy:
+		c.later(c.w.between(millisecond, 20*millisecond), func() { c.try(k) })
 	case r.verdict == answered:
 		delete(c.calls, k.id)
 		c.w.stats.Answers++

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"reflect"
 	"testing"
 
@@ -19,12 +20,16 @@ func TestContestedElectionsBreakNoPromise(t *testing.T) {
 	}
 }
 
-// hintSeed is a contested run that produces figure 8 of the Raft paper around a refused vote. Such seeds
-// are rare: about one in 20,000. If a change to the simulator or the replica spoils this one, the test
-// searches on, which takes minutes, and logs a replacement.
+var rare = flag.Bool("sim.rare", false, "also search for the mutants that few seeds catch")
+
+// hintSeed is a contested run that produces figure 8 of the Raft paper around a refused vote. About one
+// seed in 20,000 does. If schedules change, the test searches on, which takes minutes, and logs a replacement.
 const hintSeed = 30877
 
 func TestContestedElectionsCatchACommitHintWithoutATerm(t *testing.T) {
+	if !*rare {
+		t.Skip("needs -sim.rare; package planted catches the same bug with a fixed schedule")
+	}
 	for seed := uint64(hintSeed); seed < hintSeed+100_000; seed++ {
 		cfg := Config{Seed: seed, Steps: 20_000, Contested: true, mutant: hintWithoutTerm}
 		err := runs(t, cfg).Err

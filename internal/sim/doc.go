@@ -13,16 +13,19 @@
 // package voters: nodes die for good, lose their directories and come back as newcomers,
 // or leave, and trouble strikes in the middle of a change.
 //
+// Each seed also draws a cluster version, an upgrade in mid-run and a cleanup batch, and
+// may step the wall clocks. See docs/simulator.md.
+//
 // A run ends in one of two ways. Either all faults end, and everything must come to
 // rest; or with [Config.Alive] most nodes and some clients are chosen, all other
 // trouble stays for ever, and these must suffice.
 //
 // # Where things are
 //
-//	the world     world.go, time.go, net.go
+//	the world     world.go, time.go, net.go, versions.go
 //	a node        node.go, disk.go, serve.go, catchup.go, found.go, seats.go
 //	a client      client.go, lease.go, resume.go; work.go and what it begins: locks.go, kinds.go,
-//	              keys.go, tasks.go
+//	              keys.go, tasks.go, bulk.go
 //	trouble       faults.go and its neighbours, contest.go; mutant.go for rules that are broken on purpose
 //	the judge     check.go and what ends in _check.go; live.go for what must go on
 //

@@ -32,6 +32,8 @@ const (
 	lagClient
 	freezeClient
 	suspendClient
+	wallStep       // a wall clock is set
+	strandedLeader // a leader and a follower do not notice that they are cut off
 	faultKinds
 )
 
@@ -55,9 +57,8 @@ type faults struct {
 	acts   [allFaults]func() bool
 }
 
-// newFaults draws what this run has to bear, before anything moves. Some runs have clients
-// in trouble and nothing else: an election gives sessions time, and would hide an owner
-// who believes for too long.
+// newFaults draws the kinds of faults for a run. Some runs have only client faults and wall-clock steps,
+// because an election extends sessions and would hide an owner that uses its lease for too long.
 func newFaults(w *world) faults {
 	f := faults{w: w, ttl: []uint64{600 * millisecond, second, 2 * second}[w.rnd.IntN(3)], stalls: 1 << 30, pause: w.between(200*millisecond, 1500*millisecond)}
 	if w.cfg.quiet || w.cfg.Contested {
@@ -70,9 +71,8 @@ func newFaults(w *world) faults {
 		f.kinds, f.pause = w.cfg.kinds, 500*millisecond
 		return f
 	}
-	// Nothing but clients in trouble: their sessions end without an election between.
 	if w.cfg.narrow || !w.cfg.Seats && w.chance(3) {
-		f.kinds = []fault{silenceClient, silenceClient, lagClient, lagClient, freezeClient, suspendClient}
+		f.kinds = []fault{silenceClient, silenceClient, lagClient, lagClient, freezeClient, suspendClient, wallStep}
 		f.pause = f.ttl
 		return f
 	}
@@ -85,8 +85,7 @@ func newFaults(w *world) faults {
 	return f
 }
 
-// wire names the act of each kind. It is called once the world does not move any
-// more: the acts keep its address.
+// wire binds each kind to its method. f must not be copied afterwards.
 func (f *faults) wire() {
 	f.acts = [allFaults]func() bool{
 		wipeNode: f.wipe, loseNode: f.loseNode, leaveNode: f.leave, foolishOrder: f.order,
@@ -94,6 +93,7 @@ func (f *faults) wire() {
 		cutNode: f.cut, splitNet: f.split, oneWay: f.oneWay, slowDisk: f.slow, hungDisk: f.hang, fullDisk: f.fill,
 		brokenDisk: f.damage, rottenDisk: f.rot, transfer: f.transfer, storm: f.storm, snapshot: f.save,
 		silenceClient: f.silenceClient, lagClient: f.lagClient, freezeClient: f.freezeClient, suspendClient: f.suspendClient,
+		wallStep: f.stepWall, strandedLeader: f.strandLeader,
 	}
 }
 

@@ -101,9 +101,9 @@ func (f *faults) heal() {
 	}
 }
 
-// mend ends every trouble of a node.
+// mend ends the faults of a node. Its wall clock stays wrong, because progress must not depend on it.
 func (n *node) mend() {
-	n.away, n.leaving = false, false
+	n.away, n.leaving, n.timeless = false, false, false
 	n.slow = usualWrite
 	n.disk.HaltAt(math.MaxUint64)
 	n.disk.Room(math.MaxInt64)

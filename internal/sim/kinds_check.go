@@ -245,12 +245,13 @@ func (c *checker) settle() {
 	l.permits, l.wanted = l.resized, nil
 }
 
-// lasts reports whether a hold is still there, and judges that.
+// lasts reports whether a hold still exists, and checks that it ends neither early nor late.
 func (c *checker) lasts(t *tenure, now uint64) bool {
 	there := c.has(t)
 	switch {
 	case !there && t.end == never && t.since != c.applied:
 		c.w.fail("L1: %q with token %d is taken from session %x, and nobody wanted it back", t.name, t.token, uint64(t.who.session))
+	case hasBacklog(c.machine): // its timer may be waiting there (protocol 37)
 	case there && now >= t.free:
 		c.w.fail("protocol 1: %q with token %d was revoked, and session %x still has it %d ms after it must be free",
 			t.name, t.token, uint64(t.who.session), (now-t.free)/millisecond)

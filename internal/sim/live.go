@@ -147,6 +147,9 @@ func (w *world) unsettled(nodes []*node, clients []*client) string {
 	if n := w.check.undone(); n > 0 {
 		return fmt.Sprintf("%d of the tasks", n)
 	}
+	if hasBacklog(w.check.machine) {
+		return "the cleanup backlog"
+	}
 	if what := w.seats.unsettled(w); what != "" {
 		return what
 	}

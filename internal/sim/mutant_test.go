@@ -35,33 +35,56 @@ var mutantNames = map[mutant]string{
 // many: the tests named after the rules have it.
 var scripted = map[mutant]bool{quietTicksOnly: true, restartLeases: true, fullAcks: true, beliefFromLastSend: true, deafToCounters: true, heedLate: true}
 
-func TestEveryMutantIsCaught(t *testing.T) {
-	for m := sound + 1; m < mutants; m++ {
-		if scripted[m] || m == hintWithoutTerm { // the latter needs contested runs: see contest_test.go
-			continue
-		}
-		t.Run(mutantNames[m], func(t *testing.T) {
-			// An overlap of beliefs needs a bad clock, a late answer and a cut in the
-			// right moment: these seeds look for nothing else.
-			narrow := m == staleNow || m == beliefFromAnswer || m == beliefFromLastSend || m == thinMargin || m == clockStopsInSuspend
-			cfg := Config{Steps: *steps, mutant: m, narrow: narrow, Alive: m == noWatchdog}
-			if m == brokenAcks { // the disk must break in the moment between a write and the next leader
-				cfg.kinds = []fault{brokenDisk, brokenDisk, cutNode, transfer, freezeNode}
-			}
-			if cfg.Seats = m >= staleSnapshot && m <= swapLeader; cfg.Seats {
-				cfg.Steps *= 2
-			}
-			tries := uint64(*seeds)
-			if narrow {
-				tries *= 4 // one seed in a hundred has the moment for some of them
-			}
-			for cfg.Seed = range tries {
-				if r := runs(t, cfg); r.Err != nil {
-					t.Log(r.Err)
-					return
-				}
-			}
-			require.Fail(t, "not caught", "%d seeds", tries)
-		})
+// slowToFind mutants need dozens of seeds. Scripts catch them too, so they are searched only with -sim.rare.
+var slowToFind = map[mutant]bool{staleNow: true, renewWithoutNotes: true, deafToEnd: true, resumeAtOnce: true, renewAfterLoss: true}
+
+// mutantTries is far above what any mutant needs, so that catching it does not depend on particular seeds.
+const mutantTries = 2000
+
+// exposing returns the kind of run in which a mutant is most likely to break an invariant.
+func exposing(m mutant) Config {
+	cfg := Config{Steps: *steps, mutant: m}
+	switch m {
+	case staleNow, beliefFromAnswer, thinMargin, clockStopsInSuspend:
+		cfg.nodes, cfg.people, cfg.narrow = 1, 4, true
+	case deafToQuorum:
+		cfg.kinds = []fault{cutNode, freezeNode, crashNode, splitNet}
+	case ackBeforeSync:
+		cfg.nodes, cfg.people, cfg.kinds = 3, 3, []fault{slowDisk, slowDisk, blackout}
+	case noWatchdog:
+		cfg.nodes, cfg.people, cfg.Alive, cfg.Steps = 3, 1, true, *steps/10
+	case brokenAcks: // the disk must break between a write and the next election
+		cfg.nodes, cfg.people, cfg.kinds = 3, 3, []fault{brokenDisk, brokenDisk, cutNode, transfer, freezeNode}
+	case forgetSnapshot, installAtReceipt, answerBeforeSwap, swapByAppender:
+		cfg.nodes, cfg.people, cfg.kinds = 3, 3, []fault{crashNode, cutNode}
 	}
+	if cfg.Seats = m >= staleSnapshot && m <= swapLeader; cfg.Seats {
+		cfg.Steps *= 2
+	}
+	return cfg
+}
+
+func TestEveryMutantIsCaught(t *testing.T) {
+	if testing.Short() {
+		t.Skip("searches seeds for each mutant")
+	}
+	var searched []mutant
+	for m := sound + 1; m < mutants; m++ {
+		if !scripted[m] && m != hintWithoutTerm && (*rare || !slowToFind[m]) { // see contest_test.go
+			searched = append(searched, m)
+		}
+	}
+	spread(t, len(searched), func(t *testing.T, i uint64) Stats {
+		cfg := exposing(searched[i-*first])
+		for cfg.Seed = *first; cfg.Seed < *first+mutantTries; cfg.Seed++ {
+			if err := runs(t, cfg).Err; err != nil {
+				t.Logf("%s: %v", mutantNames[cfg.mutant], err)
+				cfg.mutant = sound
+				require.NoError(t, runs(t, cfg).Err, "the same seed without the mutant")
+				return Stats{}
+			}
+		}
+		require.Fail(t, "not caught", "%s: %d seeds", mutantNames[cfg.mutant], mutantTries)
+		return Stats{}
+	})
 }

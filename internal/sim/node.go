@@ -41,6 +41,8 @@ type node struct {
 	disk  *vfs.Mem
 	boot  uint64
 
+	wallError int64 // ns by which its wall clock is ahead
+
 	newcomer
 	founder founder
 	genesis *founding.Genesis // nil until it is decided here
@@ -75,6 +77,7 @@ type process struct {
 	waiting           map[uint64][]request // by number of the entry
 	entered           office               // noted by a mutant
 	hint              blindHint            // noted by a mutant
+	raised            versionProposal
 	lead              uint64
 	role              raft.StateType
 	routes            map[*client]bool // whom this leader tells of what concerns its sessions
@@ -97,10 +100,10 @@ func newNode(w *world, at int) *node {
 
 func (n *node) up() bool { return n.process != nil }
 
-// now lacks the time that the machine slept, as CLOCK_MONOTONIC does. A leader may be slow: it then
-// ends sessions late and never early.
+// now reads the node's clocks. Like CLOCK_MONOTONIC, the monotonic one does not count suspend, so a
+// leader may end sessions late but never early.
 func (n *node) now() replica.Now {
-	return replica.Now{Mono: n.clock.read(n.w.now) - n.slept, Wall: int64(n.w.now)}
+	return replica.Now{Mono: n.clock.read(n.w.now) - n.slept, Wall: wallEpoch + int64(n.w.now) + n.wallError}
 }
 
 // later runs act after a delay, unless the process is gone by then. While it is
@@ -239,6 +242,7 @@ func (n *node) take() {
 		}
 	}
 	n.present()
+	n.raiseVersion()
 	for _, r := range asked {
 		n.hear(r)
 	}

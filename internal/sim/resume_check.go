@@ -16,28 +16,22 @@ func (c *checker) resumed(all []command.SessionInfo, r *command.Result) []comman
 	return append(all, s)
 }
 
-// inherited follows the change of hands: each hold of the session has its next token, and
-// belongs to nobody until the new process asks for it (protocol 2). If it does not, the hold
-// ends a TTL after the process before must have stopped.
+// inherited follows a Resume: each hold of the session gets its next token, now or from the backlog
+// (protocol 2). Unless the new process acquires it, the hold ends one TTL after the old lease.
 func (c *checker) inherited(s *command.SessionInfo) (grants []grant) {
-	now := c.machine.Clock()
 	for _, t := range c.locks.held {
 		if t.who.session != s.ID {
 			continue
 		}
-		for _, name := range c.locks.names(t) {
-			if o := c.owner(t, name); o != nil {
-				grants = append(grants, grant{name, o.Token, commandID{session: s.ID}, o.Shared})
-			} else {
-				c.locks.unseen[name]++ // a later command of this entry has freed it
-			}
+		if c.awaitsHandover(t) {
+			c.deferred = append(c.deferred, t)
+			c.w.stats.Versions.Deferred++
+		} else {
+			grants = append(grants, c.handedOver(t)...)
 		}
-		if o := c.owner(t, t.name); o != nil {
-			t.token = o.Token
-			if !o.Ending {
-				t.free = now + c.w.lease() + c.w.faults.ttl
-				t.end = t.free
-			}
+		if o := c.owner(t, t.name); o != nil && !o.Ending {
+			t.free = c.machine.Clock() + c.w.lease() + c.w.faults.ttl
+			t.end = t.free
 		}
 	}
 	return grants
@@ -53,13 +47,15 @@ func (c *checker) orphaned(who commandID) bool {
 	return who.seq < command.Sequences(c.boots[who.session])
 }
 
-// owner finds a hold among those of a name, whichever process it is of.
+// owner finds a hold among those of a name, whichever process made it. It uses a listing, because
+// QueryLock is Busy while an ended session's hold of that name is in the backlog.
 func (c *checker) owner(t *tenure, name string) *command.Owner {
-	var info command.LockInfo
-	q := c.machine.Query(&command.Query{Kind: command.QueryLock, Space: t.space, Name: name})
-	if q.Code != command.OK || command.Decode(q.Body, &info) != nil {
+	var page command.LockList
+	q := c.machine.Query(&command.Query{Kind: command.QueryLocks, Space: t.space, Name: name, Limit: 1})
+	if q.Code != command.OK || command.Decode(q.Body, &page) != nil || len(page.Locks) == 0 || page.Locks[0].Name != name {
 		return nil
 	}
+	info := &page.Locks[0]
 	for i := range info.Holders {
 		if info.Holders[i].Hold == (command.HoldRef{Session: t.who.session, Seq: t.who.seq}) {
 			return &info.Holders[i]
@@ -77,12 +73,13 @@ func (c *checker) has(t *tenure) bool {
 	return c.machine.Query(&q).Code == command.OK
 }
 
-// left finds the hold of the process before that an Acquire was answered with: it has gone
-// over to the new name.
+// left finds the previous process's hold that an Acquire has taken over. If its handover was deferred,
+// the token is new, and deferredHandovers checks it.
 func (c *checker) left(who commandID, token command.Token) *tenure {
 	m := c.locks.asked[who]
 	i := slices.IndexFunc(c.locks.held, func(t *tenure) bool {
-		return t.who.session == who.session && t.space == m.Space && t.name == m.Name && t.token == token && c.orphaned(t.who) && !c.has(t)
+		matches := t.token == token || slices.Contains(c.deferred, t)
+		return t.who.session == who.session && t.space == m.Space && t.name == m.Name && matches && c.orphaned(t.who) && !c.has(t)
 	})
 	if i < 0 {
 		return nil

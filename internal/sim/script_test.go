@@ -17,27 +17,31 @@ import (
 // what its rule speaks of. All clocks run at the same rate unless it says so.
 type script struct{ *world }
 
-// play plays a script on a sound cluster, where nothing may break, and with each
-// mutant, where something must: or else the script shows nothing. Some need a chance beside
-// the script, so there are a few seeds; where a mutant breaks, the sound cluster does not.
+// play requires a script to pass without a mutant and to fail with each of the given ones. Some mutants
+// also need luck, so several seeds are tried. The seed that fails must pass without the mutant.
 func play(t *testing.T, clients int, act func(s *script), broken ...mutant) {
-	require.NoError(t, stage(t, clients, act, sound, 0))
+	try := func(m mutant, seed uint64) error {
+		return stage(t, Config{Seed: seed, mutant: m, nodes: 3, people: clients}, act)
+	}
+	require.NoError(t, try(sound, 0))
 	for _, m := range broken {
 		var err error
 		seed := uint64(0)
-		for err = stage(t, clients, act, m, seed); err == nil && seed < 16; err = stage(t, clients, act, m, seed) {
+		for err = try(m, seed); err == nil && seed < 16; err = try(m, seed) {
 			seed++
 		}
 		require.Error(t, err, "with the mutant: %s", mutantNames[m])
 		t.Logf("%s: %v", mutantNames[m], err)
-		require.NoError(t, stage(t, clients, act, sound, seed))
+		require.NoError(t, try(sound, seed))
 	}
 }
 
-func stage(t *testing.T, clients int, act func(s *script), m mutant, seed uint64) error {
+// stage runs a script once all its clients have a session.
+func stage(t *testing.T, cfg Config, act func(s *script)) error {
 	cryptotest.SetGlobalRandom(t, 1)
-	logger := replica.NewLogger(nil, &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)})
-	s := &script{newWorld(Config{Seed: seed, Logger: logger, mutant: m, quiet: true, nodes: 3, people: clients})}
+	cfg.quiet = true
+	cfg.Logger = replica.NewLogger(nil, &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)})
+	s := &script{newWorld(cfg)}
 	s.tick, s.faults.ttl = 20*millisecond, 2*second
 	for _, n := range s.nodes {
 		n.clock.rate = 1000

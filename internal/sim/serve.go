@@ -86,7 +86,11 @@ func (n *node) hear(r request) {
 	}
 }
 
+// reply answers a request, unless it is the leader's own.
 func (n *node) reply(r request, v verdict, result command.Result) {
+	if r.client == nil {
+		return
+	}
 	n.w.note("reply", n.at, r.call, uint64(v)<<32|uint64(result.Code))
 	one := reply{call: r.call, verdict: v, result: result, lead: n.lead, office: n.office()}
 	n.w.net.send(n.at, r.client.at, ofAnswer, func() { r.client.hear(one) })

@@ -19,26 +19,31 @@ import (
 // sumPrefix begins the line on which a shard reports what its seeds came to.
 const sumPrefix = "sum of the shard: "
 
-// spread runs one for n seeds, shared out to as many processes as there are
-// processors: raft draws from one source per process, and a seed repeats only if
-// nobody else draws from it. It returns the sum of what the seeds came to. In each
-// process the test that called it begins anew, so that what it does before must be little
-// and always the same.
+// spread calls one for n seeds and returns the sum of their counts. Raft has one random source for each
+// process, so the seeds are shared among child processes, in parallel with other tests. Each child runs
+// the calling test from its start. A single seed runs in this process, so that its trace is visible.
 func spread(t *testing.T, n int, one func(t *testing.T, seed uint64) Stats) (sum Stats) {
 	shard, shards := 0, 0
 	if _, err := fmt.Sscanf(os.Getenv("SIM_SHARD"), "%d/%d", &shard, &shards); err == nil {
 		runShard(t, n, shard, shards, one)
 	}
-	if shards = min(runtime.GOMAXPROCS(0), n); shards <= 1 {
+	if n <= 1 {
 		for seed := range uint64(n) {
 			sum.add(one(t, *first+seed))
 		}
 		return sum
 	}
+	t.Parallel()
+	return inChildren(t, *first, n)
+}
+
+// inChildren runs the calling test's n seeds in child processes, starting at seed from.
+func inChildren(t *testing.T, from uint64, n int) (sum Stats) {
+	shards := min(runtime.GOMAXPROCS(0), n)
 	var group sync.WaitGroup
 	outs, errs := make([][]byte, shards), make([]error, shards)
 	for i := range shards {
-		group.Go(func() { outs[i], errs[i] = startShard(t.Name(), i, shards) })
+		group.Go(func() { outs[i], errs[i] = startShard(t.Name(), from, i, shards) })
 	}
 	group.Wait()
 	for i, out := range outs {
@@ -65,17 +70,16 @@ func runShard(t *testing.T, n, shard, shards int, one func(t *testing.T, seed ui
 	t.SkipNow()
 }
 
-func startShard(test string, shard, shards int) ([]byte, error) {
+func startShard(test string, from uint64, shard, shards int) ([]byte, error) {
 	args := []string{"-test.run=^" + strings.ReplaceAll(test, "/", "$/^") + "$", "-test.timeout=0"}
 	flag.Visit(func(f *flag.Flag) {
-		if strings.HasPrefix(f.Name, "sim.") {
+		if strings.HasPrefix(f.Name, "sim.") || f.Name == "test.short" {
 			args = append(args, "-"+f.Name+"="+f.Value.String())
 		}
 	})
+	args = append(args, fmt.Sprint("-sim.seed=", from))
 	cmd := exec.Command(os.Args[0], args...)
-	// A run keeps little alive and throws much away: a larger heap saves a third of
-	// the time.
-	cmd.Env = append(os.Environ(), fmt.Sprintf("SIM_SHARD=%d/%d", shard, shards), "GOMAXPROCS=1", "GOGC=400")
+	cmd.Env = append(os.Environ(), fmt.Sprintf("SIM_SHARD=%d/%d", shard, shards), "GOMAXPROCS=1")
 	return cmd.CombinedOutput()
 }
 
@@ -100,9 +104,18 @@ func counts(to, from reflect.Value, path string, visit func(path string, to, fro
 	}
 }
 
-// requireEach refuses runs in which something never happened: what a run does not
-// do it does not test. Each count is below that of 100 seeds.
+// requireEach fails if some kind of event hardly occurs. A few kinds occur only a few times in 100 seeds,
+// so the sweep continues for up to 400 seeds rather than depend on which seeds have them.
 func (s *Stats) requireEach(t *testing.T) {
+	for done := *seeds; done < 400 && len(s.scarce()) > 0; done += *seeds {
+		t.Logf("too few after %d seeds: %v", done, s.scarce())
+		s.add(inChildren(t, *first+uint64(done), *seeds))
+	}
+	require.Empty(t, s.scarce(), "these events hardly occur")
+}
+
+// scarce returns the counts that are below their minimum.
+func (s *Stats) scarce() (paths []string) {
 	v := reflect.ValueOf(s).Elem()
 	counts(v, v, "Stats", func(path string, n, _ reflect.Value) {
 		least := int64(5)
@@ -127,6 +140,9 @@ func (s *Stats) requireEach(t *testing.T) {
 		case "Stats.Kinds.TurnedAway":
 			least = int64(*seeds) / 1000 // somebody must wait for several permits when all but one are taken away
 		}
-		require.GreaterOrEqual(t, n.Int(), least, path)
+		if n.Int() < least {
+			paths = append(paths, path)
+		}
 	})
+	return paths
 }

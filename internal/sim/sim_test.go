@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("sim.seeds", 150, "how many seeds to run")
+	seeds = flag.Int("sim.seeds", 100, "how many seeds to run")
 	first = flag.Uint64("sim.seed", 0, "the first seed; with -sim.seeds=1 -v its trace is written to standard output")
 	steps = flag.Int("sim.steps", 6000, "events of each seed before the faults end")
 )

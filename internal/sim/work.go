@@ -9,6 +9,7 @@ import (
 // act begins a piece of work now and then.
 func (c *client) act() {
 	if c.valid() && !c.session.second && !c.w.calm && c.pending < 3 {
+		c.shrinkBatch()
 		if c.something(); c.valid() { // it may have given its session away
 			c.others()
 		}
@@ -23,11 +24,15 @@ func (c *client) act() {
 	c.wait(c.w.between(c.w.pace/8, c.w.pace), c.act)
 }
 
-// something begins a piece of the work that every program does. Once in a while it is a change of
-// processes: that costs all that the session holds, and often would leave nothing to fight for.
+// something begins a random piece of work. Work that ends the session is rare, or few locks would be
+// held for long enough to be contended.
 func (c *client) something() {
 	if c.w.chance(60) {
 		c.restart()
+		return
+	}
+	if c.w.versions.batchSet && c.w.chance(30) {
+		c.bulk()
 		return
 	}
 	switch c.w.rnd.IntN(12) {

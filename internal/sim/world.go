@@ -64,6 +64,7 @@ type Stats struct {
 	Kinds                                     kindStats
 	Seats                                     seatStats
 	Contest                                   contestStats
+	Versions                                  versionStats
 }
 
 // world is a run under way.
@@ -90,6 +91,8 @@ type world struct {
 	carried uint64   // transfers of snapshots that began
 	seats   *seating // nil where the voters never change
 	contest *contest // nil unless Config.Contested
+
+	versions versionPlan
 }
 
 // Run runs a seed to its end, or until an invariant is broken.
@@ -112,8 +115,8 @@ func Run(cfg Config) Report {
 	return Report{Seed: cfg.Seed, Hash: w.hash, Err: w.err, Stats: w.stats}
 }
 
-// newWorld draws the kind of run from the seed, in a fixed order: one draw more makes
-// another run of every seed.
+// newWorld draws the kind of run from the seed, in a fixed order. Adding a draw changes the
+// schedule of every seed.
 func newWorld(cfg Config) *world {
 	w := &world{cfg: cfg, rnd: rand.New(rand.NewPCG(cfg.Seed, 0x636c6174746572))}
 	n, people := []int{1, 3, 3, 3, 5}[w.rnd.IntN(5)], 3+w.rnd.IntN(3)
@@ -134,6 +137,7 @@ func newWorld(cfg Config) *world {
 		n, people = w.contest.voters, w.contest.clients
 		w.stats.Nodes = n
 	}
+	w.versions = drawVersions(&cfg)
 	w.check = newChecker(w)
 	for i := range n {
 		w.nodes = append(w.nodes, newNode(w, i))
