@@ -1,0 +1,43 @@
+package matrix
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/node/site"
+)
+
+func init() {
+	column(condition{name: "restore", run: func(c *cell) {
+		c.startAll()
+		c.warmUp()
+		c.rollBack(func() {
+			var backup bytes.Buffer
+			c.must(c.admin().Snapshot(c.ctx(), &backup))
+			c.addNames(1) // a name that the backup does not have
+			c.work(5 * time.Second)
+			c.allow(slices.Concat(timeouts, lostLeases, []error{consensus.ErrCompacted})...)
+			c.must(c.admin().Restore(c.ctx(), &backup))
+		})
+	}})
+	column(condition{name: "restore_elsewhere", run: func(c *cell) {
+		c.startAll()
+		c.warmUp()
+		c.rollBack(func() {
+			var backup bytes.Buffer
+			c.must(c.admin().Snapshot(c.ctx(), &backup))
+			c.work(period)
+			c.allow(slices.Concat(timeouts, lostLeases, []error{consensus.ErrCompacted, site.ErrSiteChanged})...)
+			c.closeAll()
+			for _, h := range c.home() {
+				h.disk = vfs.NewMem()
+			}
+			c.start(c.core)
+			c.must(c.admin().Restore(c.ctx(), &backup))
+		})
+		c.start(slices.DeleteFunc(c.hosts(), func(h *host) bool { return h == c.core })...)
+	}})
+}

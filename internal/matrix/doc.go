@@ -1,0 +1,3 @@
+// Package matrix tests every public feature under every operating condition, in fake time.
+// It contains only tests; see docs/test-matrix.md.
+package matrix

@@ -1,0 +1,53 @@
+package matrix
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+// A feature is a row: a workload, and what the manual promises for it.
+type feature struct {
+	name        string
+	packages    []string    // the public packages that the row covers
+	promises    promises    // in addition to commonPromises
+	grants      []node.Role // what the manual requires beyond write access to the own prefix
+	twoSites    bool        // the row needs a second cluster, and gateways
+	inbound     bool        // the workload runs in the second cluster
+	drains      string      // the promise that accepted work finishes, if that holds at a limit too
+	interrupted bool        // the workload has functions that run until Leave interrupts them
+
+	// workload is called once for each name. Its variables stand for the world outside the
+	// cluster: all nodes share them, and they survive restarts.
+	workload func(name string) program
+}
+
+// A program is what an application does when its node has started. It is repeated until it succeeds.
+type program func(p *process) (step, error)
+
+// A step is one unit of work. Each application node begins one in every period, unless it is busy.
+type step func(ctx context.Context, c *call) error
+
+// promises maps the name of a promise to its text.
+type promises map[string]string
+
+var commonPromises = promises{
+	"progress":      "When the condition has ended, the workload succeeds on every node.",
+	"errors":        "Calls fail only with the errors that the manual gives for the condition.",
+	"keeps-running": "A call that needs no retry loop, such as Handle, runs until its node stops.",
+	"frees":         "Unlocking, cancelling, closing and deleting work at a limit.",
+	"drains":        "Work that was accepted finishes at a limit, which is how a full cluster frees itself.",
+	"leave-soon":    "Leave returns as soon as the work is done.",
+	"drain-api":     "A function that runs when Leave begins can use the whole API until it returns.",
+	"handover":      "After Leave the node has no session, and so holds nothing.",
+	"leave":         "Leave finishes all its steps within its deadline.",
+}
+
+var features []feature
+
+// row adds a feature to the matrix.
+func row(f feature) { features = append(features, f) }
+
+// promise returns the text of a promise, or "" if the row does not make it.
+func (f feature) promise(name string) string { return cmp.Or(f.promises[name], commonPromises[name]) }

@@ -1,0 +1,78 @@
+package matrix
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/site"
+)
+
+// The condition acts on the site of the copy in one row, and on the source in the other.
+func init() {
+	f := feature{
+		name:     "mirrors",
+		packages: []string{"node/site"},
+		workload: func(name string) program { return mirror("far", name) },
+		twoSites: true,
+		grants: []node.Role{
+			{Read: []string{"app/"}, Sites: []string{"far"}},
+			{Read: []string{"clatter.mirror/"}, Kinds: []node.Kind{node.KindKey, node.KindElection}},
+		},
+		promises: promises{
+			"whole":    "The copy takes the transactions of the source whole.",
+			"complete": "Every change of the source reaches the copy.",
+			"rev":      "Every change up to the revision in the status is in the copy.",
+		},
+	}
+	row(f)
+	f.name, f.inbound = "mirrors_inbound", true
+	f.workload = func(name string) program { return mirror("home", name) }
+	row(f)
+}
+
+func mirror(source, name string) program {
+	from, to := name+"/source/", name+"/copy/"
+	return func(p *process) (step, error) {
+		far := p.site(source)
+		p.serve(func(ctx context.Context) error {
+			err := far.Mirror(ctx, from, to)
+			if errors.Is(err, site.ErrSiteChanged) && p.allows(err) { // remove the mirror, and begin again
+				for e, err := range p.KV(to).Scan(ctx, "") {
+					if err := cmp.Or(err, errOf(p.KV(to).Delete(ctx, e.Key))); err != nil {
+						return err
+					}
+				}
+				return cmp.Or(errOf(p.KV("clatter.mirror/").Delete(ctx, to)), far.Mirror(ctx, from, to))
+			}
+			return err
+		})
+		return func(ctx context.Context, c *call) error {
+			rev, err := putPair(ctx, p.remote().KV(from), c.id, c.id)
+			if errors.Is(err, consensus.ErrClosed) {
+				return errNotYet // the writer's node has stopped
+			}
+			if err := cmp.Or(err, pause(ctx, workTime)); err != nil {
+				return err
+			}
+			c.eventually("complete", isPresent(to+c.id+"/left"))
+			status, err := far.Mirrored(ctx, to)
+			if except(err, kv.ErrNotFound) != nil {
+				return err
+			}
+			copied := 0
+			for _, err := range p.KV(to).Scan(ctx, c.id+"/") {
+				if err != nil {
+					return err
+				}
+				copied++
+			}
+			c.check("whole", copied != 1 || !status.Synced, "half of transaction %s", c.id)
+			c.check("rev", copied == 2 || status.Rev < rev || c.undone(), "revision %d is missing at %+v", rev, status)
+			return want(copied == 2 && status.Synced && !status.Stale(), "revision %d, status %+v", rev, status)
+		}, nil
+	}
+}

@@ -1,0 +1,61 @@
+package matrix
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/service"
+)
+
+func init() {
+	row(feature{
+		name:     "services",
+		packages: []string{"node/service"},
+		workload: useServices,
+		grants:   []node.Role{{Write: []string{"app-"}, Kinds: []node.Kind{node.KindService}}},
+		promises: promises{
+			"listed":  "No instance of a live node disappears.",
+			"drained": "Callers learn that an instance is draining.",
+		},
+	})
+}
+
+func useServices(name string) program {
+	name = strings.ReplaceAll(name, "/", "-")
+	return func(p *process) (step, error) {
+		catalog := service.Open(p.Node, service.Config{Logger: slog.New(slog.DiscardHandler)})
+		p.atExit(func() { _ = catalog.Close() }) // the node is closed, so nothing can be deregistered
+		passing := service.Check{Probe: func(context.Context) error { return nil }}
+		if _, err := catalog.Register(p.ctx, service.Instance{Name: name, Addr: ":8080", Tags: []string{p.Name(), "stable"}}, passing); err != nil {
+			return nil, err
+		}
+		wasListed := false
+		return func(ctx context.Context, c *call) error {
+			own, err := catalog.Lookup(ctx, name, service.Tag(p.Name()))
+			if err != nil {
+				return err
+			}
+			c.check("listed", len(own) == 1 || !wasListed || c.mayRepeat(), "%s has the instances %v", p.Name(), own)
+			wasListed = len(own) == 1
+
+			canary, err := catalog.Register(ctx, service.Instance{Name: name, Addr: fmt.Sprint(":", 10000+c.began), Tags: []string{c.id}})
+			if err != nil {
+				return err
+			}
+			if err = cmp.Or(pause(ctx, workTime), canary.Drain(ctx, "shutting down"), pause(ctx, workTime)); err == nil {
+				left, err := catalog.Lookup(ctx, name, service.Tag(c.id))
+				c.check("drained", err != nil || len(left) == 0, "%+v", left)
+			}
+			if err := errors.Join(err, p.frees(canary.Close(ctx))); err != nil {
+				return err
+			}
+			all, err := catalog.Lookup(ctx, name, service.Tag("stable"))
+			return cmp.Or(err, want(len(all) == 2, "healthy instances: %+v", all))
+		}, nil
+	}
+}
