@@ -25,7 +25,7 @@ func TestTickets(t *testing.T) {
 	nodetest.Explore(t, *seeds, func(t *testing.T, seed uint64) {
 		var history linear.History[int64, int64]
 		c := nodetest.New(t, 3, nodetest.Seed(seed))
-		c.Chaos(nodetest.Schedule{Seed: seed}, func(ctx context.Context, _ int, n *node.Node) {
+		c.Chaos(nodetest.Schedule{Seed: seed, Kinds: nodetest.AllFaultKinds()}, func(ctx context.Context, _ int, n *node.Node) {
 			tickets := Tickets{Node: n, Planted: *planted}
 			for ctx.Err() == nil {
 				if _, err := history.Record("tickets", 1, func() (int64, error) { return tickets.Next(ctx) }); err != nil {

@@ -39,8 +39,8 @@ func Explore(t *testing.T, seeds int, test func(t *testing.T, seed uint64)) {
 type Service func(ctx context.Context, i int, n *node.Node)
 
 // Chaos runs service on every node while it injects the faults of s, one at a time. When a node
-// crashes, the context of its service ends, and the service starts again on the restarted node.
-// service may be nil.
+// has crashed or left, the context of its service ends, and the service starts again on the
+// restarted node. service may be nil.
 //
 // Chaos returns when the last fault is over, the cluster is ready and every service has returned.
 // All nodes must be running when it is called, and it lifts any cuts that the test has made. If
@@ -52,7 +52,12 @@ func (c *Cluster) Chaos(s Schedule, service Service) {
 	if err != nil {
 		c.t.Fatalf("nodetest: %v", err)
 	}
-	r := &chaosRun{Cluster: c, service: service, stops: make([]func() bool, len(c.nodes))}
+	for i, cfg := range c.cfgs {
+		if cfg.Dir == "" && !cfg.NonVoter && slices.Contains(s.Kinds, FaultCrashAll) {
+			c.t.Fatalf("nodetest: n%d has no Dir, so FaultCrashAll could lose the cluster's state: give it a Dir, or remove that kind from Kinds", i)
+		}
+	}
+	r := &chaosRun{Cluster: c, service: service, services: make([]runningService, len(c.nodes))}
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
 			c.t.Logf("nodetest: faults of seed %d:\n%s", s.Seed, strings.Join(r.log, "\n"))
@@ -74,18 +79,20 @@ func (c *Cluster) Chaos(s Schedule, service Service) {
 	}
 	r.settle(ctx)
 	time.Sleep(cmp.Or(s.MaxGap, defaultMaxGap)) // the service is seen to work again
-	cancel()
-	for i := range c.nodes {
-		r.stop(i)
-	}
+	r.stop(c.all()...)
 }
 
 // chaosRun is one call of Chaos.
 type chaosRun struct {
 	*Cluster
-	service Service
-	stops   []func() bool // each ends a node's service and reports whether it returned
-	log     []string
+	service  Service
+	services []runningService // by node
+	log      []string
+}
+
+type runningService struct {
+	cancel context.CancelFunc
+	done   <-chan struct{}
 }
 
 func (r *chaosRun) start(ctx context.Context, i int) {
@@ -97,21 +104,21 @@ func (r *chaosRun) start(ctx context.Context, i int) {
 			r.service(ctx, i, n)
 		}
 	}()
-	r.stops[i] = func() bool {
-		cancel()
-		select {
-		case <-done:
-			return true
-		case <-time.After(patience):
-			return false
-		}
-	}
+	r.services[i] = runningService{cancel, done}
 }
 
-func (r *chaosRun) stop(i int) {
+// stop ends the contexts of the nodes' services together, and waits for the services to return.
+func (r *chaosRun) stop(nodes ...int) {
 	r.t.Helper()
-	if !r.stops[i]() {
-		r.t.Fatalf("nodetest: the service on n%d did not return within %v after its context ended", i, patience)
+	for _, i := range nodes {
+		r.services[i].cancel()
+	}
+	for _, i := range nodes {
+		select {
+		case <-r.services[i].done:
+		case <-time.After(patience):
+			r.t.Fatalf("nodetest: the service on n%d did not return within %v after its context ended", i, patience)
+		}
 	}
 }
 
@@ -126,36 +133,73 @@ func (r *chaosRun) awaitLeader(ctx context.Context) int {
 func (r *chaosRun) inject(ctx context.Context, f Fault) {
 	r.t.Helper()
 	i := f.Nodes[0]
+	rest := slices.DeleteFunc(r.all(), func(j int) bool { return slices.Contains(f.Nodes, j) })
 	switch f.Kind {
-	case FaultKillLeader:
-		r.Crash(i)
-		r.stop(i)
-		time.Sleep(f.Length)
-		r.Restart(i)
-		r.start(ctx, i)
+	case FaultKillLeader, FaultCrash, FaultCrashAll:
+		for _, j := range f.Nodes {
+			r.Isolate(j) // Crash takes one node after another, and the later ones must not work on meanwhile
+		}
+		r.Crash(f.Nodes...)
+		r.restartAfter(ctx, f)
+	case FaultLeave:
+		r.leave(ctx, i)
+		r.restartAfter(ctx, f)
 	case FaultPartition:
-		r.Partition(f.Nodes, slices.DeleteFunc(r.all(), func(j int) bool { return slices.Contains(f.Nodes, j) }))
+		r.Partition(f.Nodes, rest)
+		time.Sleep(f.Length)
+		r.Heal()
+	case FaultOneWay:
+		for _, from := range f.Nodes {
+			for _, to := range rest {
+				r.OneWay(from, to)
+			}
+		}
 		time.Sleep(f.Length)
 		r.Heal()
 	case FaultDelay:
-		r.delay(i, f.Delay)
+		r.degrade(i, f.Delay, 0)
 		time.Sleep(f.Length)
-		r.delay(i, 0)
+		r.degrade(i, 0, 0)
+	case FaultLoss:
+		r.degrade(i, 0, lossRate)
+		time.Sleep(f.Length)
+		r.degrade(i, 0, 0)
 	case FaultPause:
 		r.Pause(i, f.Length)
 		time.Sleep(f.Length)
 	}
 }
 
-// delay gives the links from and to node i the test's own rules, with d more delay and jitter.
-func (r *chaosRun) delay(i int, d time.Duration) {
+func (r *chaosRun) leave(ctx context.Context, i int) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := r.nodes[i].Leave(ctx); err != nil {
+		r.t.Errorf("nodetest: Leave of n%d: %v", i, err)
+	}
+}
+
+// restartAfter ends the services of the nodes that f has stopped, and starts both again when f is over.
+func (r *chaosRun) restartAfter(ctx context.Context, f Fault) {
+	r.t.Helper()
+	r.stop(f.Nodes...)
+	time.Sleep(f.Length)
+	r.Restart(f.Nodes...)
+	for _, i := range f.Nodes {
+		r.start(ctx, i)
+	}
+}
+
+// degrade gives the links from and to node i the test's own rules, with more delay, jitter and loss.
+func (r *chaosRun) degrade(i int, delay time.Duration, loss float64) {
 	for j := range r.nodes {
 		for _, link := range [][2]int{{i, j}, {j, i}} {
 			rule, ok := r.links[link]
 			if !ok {
 				rule = r.link
 			}
-			rule.Delay, rule.Jitter = rule.Delay+d, rule.Jitter+d/2
+			rule.Delay, rule.Jitter = rule.Delay+delay, rule.Jitter+delay/2
+			rule.Drop += (1 - rule.Drop) * loss
 			r.net.Set(r.addr(link[0]), r.addr(link[1]), atLeast(rule))
 		}
 	}
