@@ -3,7 +3,6 @@ package matrix
 import (
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -38,13 +37,13 @@ func (l answerLimit) reach(c *cell) {
 	c.must(c.admin().SetLimit(c.ctx(), node.LimitSessionAnswerBytes, 1<<30))
 	c.must(c.admin().SetLimit(c.ctx(), l.name, l.value))
 	store, ctx, value := c.a.node.KV("ballast/"), c.ctx(), make([]byte, l.size)
-	c.must(together(l.calls, func(i int) error { return errOf(c.core.node.KV("ballast/").Put(ctx, strconv.Itoa(i), value)) }))
+	c.must(errOf(c.core.node.KV("ballast/").Put(ctx, "value", value)))
 	c.must(errOf(store.Put(ctx, "session", nil)))
 
 	unknown := make([]error, l.calls)
 	for i := range unknown {
 		brief, cancel := context.WithTimeout(ctx, fastLink.Delay)
-		_, unknown[i] = store.Swap(brief, strconv.Itoa(i), nil)
+		_, unknown[i] = store.Swap(brief, "value", nil, kv.OnceKey("ballast")) // each repeat gets the first result
 		cancel()
 		require.ErrorIs(c.t, unknown[i], consensus.ErrUnknown)
 	}

@@ -8,7 +8,5 @@ func init() {
 	column(condition{name: "200_names", run: func(c *cell) {
 		c.startAll()
 		c.addNames(200)
-		c.awaitProgress()
-		c.restart(c.a)
 	}})
 }

@@ -20,6 +20,14 @@ func isolate(c *cell, hosts ...*host) {
 		c.network.Isolate(h.addr())
 		c.network.Isolate(h.gatewayAddr())
 	}
-	c.work(23 * time.Second)
-	c.network.Heal()
+	c.work(19 * time.Second)
+	// The application nodes return one by one, so that their order does not depend on retry timers.
+	for _, h := range slices.Backward(hosts) {
+		c.network.Rejoin(h.addr())
+		c.network.Rejoin(h.gatewayAddr())
+		if h == c.b {
+			c.must(h.node.Ready(c.ctx()))
+			c.work(5 * time.Second)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node/site"
+	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func init() {
@@ -17,6 +18,8 @@ func init() {
 		c.rollBack(func() {
 			var backup bytes.Buffer
 			c.must(c.admin().Snapshot(c.ctx(), &backup))
+			// With different distances, the nodes react to the restore in a fixed order.
+			c.network.Set(c.a.addr(), c.core.addr(), memnet.Rule{Delay: 20 * time.Millisecond})
 			c.addNames(1) // a name that the backup does not have
 			c.work(5 * time.Second)
 			c.allow(slices.Concat(timeouts, lostLeases, []error{consensus.ErrCompacted})...)

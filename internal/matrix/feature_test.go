@@ -36,10 +36,11 @@ var commonPromises = promises{
 	"progress":      "When the condition has ended, the workload succeeds on every node.",
 	"errors":        "Calls fail only with the errors that the manual gives for the condition.",
 	"keeps-running": "A call that needs no retry loop, such as Handle, runs until its node stops.",
-	"frees":         "Unlocking, cancelling, closing and deleting work at a limit.",
+	"frees":         "Unlocking, cancelling, draining, closing and deleting work at a limit.",
 	"drains":        "Work that was accepted finishes at a limit, which is how a full cluster frees itself.",
 	"leave-soon":    "Leave returns as soon as the work is done.",
 	"drain-api":     "A function that runs when Leave begins can use the whole API until it returns.",
+	"grace":         "Leave gives a running function half of its time before it interrupts it.",
 	"handover":      "After Leave the node has no session, and so holds nothing.",
 	"leave":         "Leave finishes all its steps within its deadline.",
 }

@@ -34,6 +34,7 @@ type boot struct {
 	node      *node.Node
 	sites     func() *site.Sites
 	processes []*process
+	stopped   atomic.Bool // like stopping, but readable from a later bubble
 	running   sync.WaitGroup
 
 	ctx, stopping, stepping   context.Context // each is a child of the one before
@@ -60,7 +61,11 @@ func (h *host) start(network *memnet.Net, cfg node.Config) error {
 	}
 	b := &boot{node: n, sites: sync.OnceValue(func() *site.Sites { return site.Open(n) })}
 	b.ctx, b.exit = context.WithCancel(context.Background())
-	b.stopping, b.beginStop = context.WithCancel(b.ctx)
+	stopping, stop := context.WithCancel(b.ctx)
+	b.stopping, b.beginStop = stopping, func() {
+		b.stopped.Store(true)
+		stop()
+	}
 	b.stepping, b.endSteps = context.WithCancel(b.stopping)
 	h.boot = b
 	h.latest.Store(n)

@@ -73,7 +73,7 @@ func (p *process) succeededSince(stamp int64) error {
 	return want(p.goodAt > stamp, "no step succeeds on %s; last error: %v", p.Name(), p.lastErr)
 }
 
-func (p *process) stopping() bool { return p.boot.stopping.Err() != nil }
+func (p *process) stopping() bool { return p.boot.stopped.Load() }
 
 // serve runs a call that must last as long as the node. It repeats a call that returns early, so
 // that the other promises are still tested.
@@ -109,6 +109,12 @@ func (p *process) site(name string) *site.Remote { return p.boot.sites().At(name
 // frees checks and returns the result of a call that gives capacity back.
 func (p *process) frees(err error) error {
 	p.check("frees", !isAny(err, refusals), "%v", err)
+	return err
+}
+
+// brief checks and returns the result of work that takes far less time than Leave has.
+func (p *process) brief(err error) error {
+	p.check("grace", err == nil || !p.stopping() || p.allows(context.DeadlineExceeded), "%v", err)
 	return err
 }
 

@@ -3,6 +3,10 @@ package matrix
 import (
 	"cmp"
 	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
@@ -15,18 +19,26 @@ func init() {
 		workload: useAdmin,
 		grants:   []node.Role{{Admin: true}},
 		promises: promises{
-			"raise": "An operator can raise a limit when one is reached.",
+			"vacancy": "The metrics show an election that has lost its leader.",
+			"raise":   "An operator can raise a limit when one is reached.",
 		},
 	})
 }
 
-func useAdmin(string) program {
+func useAdmin(name string) program {
+	var vacated atomic.Bool
 	return func(p *process) (step, error) {
 		return func(ctx context.Context, c *call) error {
 			err := p.Admin().SetLimit(ctx, node.LimitIdleNames, 20_000)
 			c.check("raise", !isAny(err, refusals), "%v", err)
 			if err := cmp.Or(err, errOf(p.Admin().Report(ctx))); err != nil {
 				return err
+			}
+			if !vacated.Load() {
+				if err := vacate(ctx, c, name); err != nil {
+					return err
+				}
+				vacated.Store(true)
 			}
 			alive := 0
 			for m := range p.Members() {
@@ -37,4 +49,22 @@ func useAdmin(string) program {
 			return want(alive == 3, "%d members are alive", alive)
 		}, nil
 	}
+}
+
+// vacate leads one election and resigns from another of the same class.
+func vacate(ctx context.Context, c *call, name string) error {
+	l, err := c.Election(name+"/vacant").Campaign(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(l.Resign(ctx), errOf(c.Election(name+"/"+c.id).Campaign(ctx, nil))); err != nil {
+		return err
+	}
+	c.eventually("vacancy", func(ctx context.Context, n *node.Node) error {
+		page := httptest.NewRecorder()
+		n.Handler().ServeHTTP(page, httptest.NewRequestWithContext(ctx, http.MethodGet, "/metrics", nil))
+		_, rest, found := strings.Cut(page.Body.String(), `clatter_election_vacant_seconds{class="app"} `)
+		return want(found && !strings.HasPrefix(rest, "0\n") || c.mayRepeat(), "no vacancy is shown")
+	})
+	return nil
 }

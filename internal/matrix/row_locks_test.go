@@ -34,7 +34,7 @@ func useLocks(name string) program {
 			})
 			err := p.Mutex(name).Do(ctx, func(ctx context.Context, h *lock.Hold) error {
 				if err := invoice.use(ctx, p, h.Token(), workTime); err != nil {
-					return err
+					return p.brief(err)
 				}
 				return p.underLease(p.Fence().Run(ctx, name, h.Token(), func(ctx context.Context) error {
 					return errOf(p.KV(name).Put(ctx, "/paid", nil, kv.Guard(h)))

@@ -21,6 +21,7 @@ func init() {
 		workload:    useLongWork,
 		interrupted: true,
 		promises: promises{
+			"deadline":          "A task that has started in time does not expire because it is interrupted.",
 			"task-pays-nothing": "A task that is interrupted keeps its attempts and its checkpoint.",
 			"saga-pays-nothing": "A saga step that is interrupted is repeated, and has not failed.",
 		},
@@ -28,7 +29,7 @@ func init() {
 }
 
 func useLongWork(name string) program {
-	const parts = 8 // together longer than Leave waits
+	const parts = 11 // together longer than Leave waits
 	var done tally
 	var begun atomic.Bool
 	return func(p *process) (step, error) {
@@ -41,6 +42,21 @@ func useLongWork(name string) program {
 		if err != nil {
 			return nil, err
 		}
+		urgent, err := workqueue.Open[string](p.Node, name+"/urgent", workqueue.Config{})
+		if err != nil {
+			return nil, err
+		}
+		p.serve(func(ctx context.Context) error {
+			return urgent.Handle(ctx, func(ctx context.Context, t *workqueue.Task[string]) error {
+				err := pause(ctx, parts*time.Second)
+				if err == nil {
+					done.add(string(t.ID))
+				} else if errors.Is(err, workqueue.ErrDraining) {
+					p.expect(expectation{promise: "deadline", test: done.has(string(t.ID))})
+				}
+				return err
+			}, workqueue.Workers{N: 1})
+		})
 		p.serve(func(ctx context.Context) error { return exports.Handle(ctx, workqueue.Workers{N: 1}) })
 		p.serve(func(ctx context.Context) error {
 			return q.Handle(ctx, func(ctx context.Context, t *workqueue.Task[string]) error {
@@ -64,6 +80,9 @@ func useLongWork(name string) program {
 			}
 			id, err := q.Submit(ctx, "report", workqueue.OnceKey(name))
 			if err := cmp.Or(err, exports.Start(ctx, "report", "")); err != nil {
+				return err
+			}
+			if _, err := urgent.Submit(ctx, "code", workqueue.ExpireAfter(time.Second)); err != nil {
 				return err
 			}
 			begun.Store(true)

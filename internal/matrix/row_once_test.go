@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
@@ -16,6 +18,7 @@ func init() {
 		packages: []string{"consensus/once"},
 		workload: useOnce,
 		promises: promises{
+			"http":     "Handler serves a request with an Idempotency-Key, for a node that may write its own names.",
 			"once":     "The function runs again only if its node failed before the result was stored.",
 			"replayed": "Later calls on any node get the stored result.",
 			"reserved": "At a limit, Do is refused without running the function.",
@@ -31,7 +34,7 @@ func useOnce(name string) program {
 			pay := func(ctx context.Context, n *node.Node) (string, bool, error) {
 				return once.Do(ctx, n, key, func(ctx context.Context, _ lock.Token) (string, error) {
 					if err := pause(ctx, workTime); err != nil {
-						return "", err
+						return "", p.brief(err)
 					}
 					count := charges.add(key)
 					c.check("once", count == 1 || c.mayRepeat(), "%s ran twice", key)
@@ -47,6 +50,11 @@ func useOnce(name string) program {
 				again, replayed, err := pay(ctx, n)
 				return cmp.Or(err, want(replayed && again == receipt, "%q, and at first %q", again, receipt))
 			})
+			request, response := httptest.NewRequestWithContext(ctx, http.MethodPost, "/pay", nil), httptest.NewRecorder()
+			request.Header.Set("Idempotency-Key", c.id)
+			created := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusCreated) })
+			once.Handler(p.Node, func(*http.Request) string { return name }, created).ServeHTTP(response, request)
+			c.check("http", response.Code == http.StatusCreated || p.stopping() || p.allows(context.DeadlineExceeded), "status %d", response.Code)
 			return nil
 		}, nil
 	}

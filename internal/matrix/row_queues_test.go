@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -18,6 +20,7 @@ func init() {
 		workload: useQueues,
 		drains:   "not-lost",
 		promises: promises{
+			"memory":    "Working off tasks is never refused for memory, also if the handler is made idempotent with once.Do.",
 			"not-lost":  "A durable task runs after Submit has returned nil.",
 			"no-effect": "A task that was refused never runs.",
 			"exclusive": "Tasks with one OrderKey run one at a time.",
@@ -43,6 +46,8 @@ func useQueues(name string) program {
 				} else if err := cmp.Or(t.Checkpoint("begun"), ordered.use(ctx, p, 0, workTime)); err != nil {
 					return err
 				}
+				_, _, err := once.Do(ctx, p.Node, name+"/"+string(t.ID), func(context.Context, lock.Token) (bool, error) { return true, nil })
+				p.check("memory", err == nil || !strings.Contains(err.Error(), string(node.LimitMemoryBytes)), "%v", err)
 				done.add(t.Payload)
 				return t.SetResult(t.Payload)
 			}, workqueue.Workers{N: 2})

@@ -18,7 +18,8 @@ func init() {
 		workload: useSagas,
 		drains:   "finishes",
 		promises: promises{
-			"finishes":    "A run that was started ends as done, or as undone if a step fails.",
+			"no-new-work": "A node that is leaving begins no further step.",
+			"finishes":    "A run that was started ends as done, undone or stuck, as its steps decide.",
 			"state":       "Each call sees the last committed state.",
 			"compensated": "If a step fails, the steps so far are undone.",
 			"repeats":     "A call that has succeeded is repeated only after a failure of its node.",
@@ -28,8 +29,8 @@ func init() {
 
 func useSagas(name string) program {
 	type order struct {
-		ID                 string
-		Declined, Reserved bool
+		ID                          string
+		Declined, Invalid, Reserved bool
 	}
 	var calls tally
 	return func(p *process) (step, error) {
@@ -42,6 +43,10 @@ func useSagas(name string) program {
 			return nil
 		}
 		charge := func(_ context.Context, _ saga.Call, o *order) error {
+			p.check("no-new-work", !p.stopping() || p.allows(context.DeadlineExceeded), "%s charged %s", p.Name(), o.ID)
+			if o.Invalid {
+				return errors.New("no such account")
+			}
 			p.check("state", o.Reserved, "%+v", o)
 			if o.Declined {
 				return saga.Fail(errors.New("card declined"))
@@ -50,16 +55,19 @@ func useSagas(name string) program {
 		}
 		orders, err := saga.Open(p.Node, name, saga.Config{},
 			saga.Step[order]{Name: "reserve", Do: reserve, Undo: reserve},
-			saga.Step[order]{Name: "charge", Do: charge, Final: true})
+			saga.Step[order]{Name: "charge", Do: charge, Final: true, Attempts: 1})
 		if err != nil {
 			return nil, err
 		}
 		p.serve(func(ctx context.Context) error { return orders.Handle(ctx, workqueue.Workers{N: 4}) })
 		return func(ctx context.Context, c *call) error {
-			return together(2, func(i int) error {
-				o, status := order{ID: fmt.Sprint(c.id, "-", i), Declined: i == 1}, saga.Done
+			return together(3, func(i int) error {
+				o, status := order{ID: fmt.Sprint(c.id, "-", i), Declined: i == 1, Invalid: i == 2}, saga.Done
 				if err := orders.Start(ctx, o.ID, o); err != nil {
 					return err
+				}
+				if o.Invalid {
+					status = saga.Stuck
 				}
 				if o.Declined {
 					status = saga.Undone

@@ -34,20 +34,23 @@ func useServices(name string) program {
 		if _, err := catalog.Register(p.ctx, service.Instance{Name: name, Addr: ":8080", Tags: []string{p.Name(), "stable"}}, passing); err != nil {
 			return nil, err
 		}
-		wasListed := false
-		return func(ctx context.Context, c *call) error {
-			own, err := catalog.Lookup(ctx, name, service.Tag(p.Name()))
-			if err != nil {
-				return err
+		p.serve(func(ctx context.Context) error {
+			wasListed := false
+			for own, err := range catalog.Watch(ctx, name, service.Tag(p.Name())) {
+				if err != nil {
+					return err
+				}
+				p.check("listed", len(own) == 1 || !wasListed || p.stopping(), "%s has the instances %v", p.Name(), own)
+				wasListed = len(own) == 1
 			}
-			c.check("listed", len(own) == 1 || !wasListed || c.mayRepeat(), "%s has the instances %v", p.Name(), own)
-			wasListed = len(own) == 1
-
+			return nil
+		})
+		return func(ctx context.Context, c *call) error {
 			canary, err := catalog.Register(ctx, service.Instance{Name: name, Addr: fmt.Sprint(":", 10000+c.began), Tags: []string{c.id}})
 			if err != nil {
 				return err
 			}
-			if err = cmp.Or(pause(ctx, workTime), canary.Drain(ctx, "shutting down"), pause(ctx, workTime)); err == nil {
+			if err = cmp.Or(pause(ctx, workTime), p.frees(canary.Drain(ctx, "shutting down")), pause(ctx, workTime)); err == nil {
 				left, err := catalog.Lookup(ctx, name, service.Tag(c.id))
 				c.check("drained", err != nil || len(left) == 0, "%+v", left)
 			}

@@ -42,7 +42,7 @@ func callSite(target, name string) program {
 		return func(ctx context.Context, c *call) error {
 			err := remote.Mutex(name).Do(ctx, func(ctx context.Context, h *lock.Hold) error {
 				if err := deploy.use(ctx, p, h.Token(), workTime); err != nil {
-					return p.underLease(err)
+					return p.brief(err)
 				}
 				return p.underLease(errOf(remote.KV(name).Put(ctx, "/release", []byte(c.id), kv.Guard(h))))
 			})
