@@ -40,7 +40,14 @@ type session struct {
 	notes    []command.Note         // what the last answer to a renewal said of single requests
 }
 
-func sortedNames[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedNames[V any](m map[string]V) []string {
+	names := make([]string, 0, len(m))
+	for name := range m {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}
 
 // interval is the time between two renewals: that of package session.
 func (s *session) interval() uint64 { return min(s.ttl/5, 2*second) }

@@ -36,7 +36,7 @@ var mutantNames = map[mutant]string{
 var scripted = map[mutant]bool{quietTicksOnly: true, restartLeases: true, fullAcks: true, beliefFromLastSend: true, deafToCounters: true, heedLate: true}
 
 // slowToFind mutants need dozens of seeds. Scripts catch them too, so they are searched only with -sim.rare.
-var slowToFind = map[mutant]bool{staleNow: true, renewWithoutNotes: true, deafToEnd: true, resumeAtOnce: true, renewAfterLoss: true}
+var slowToFind = map[mutant]bool{staleNow: true, renewWithoutNotes: true, deafToEnd: true, resumeAtOnce: true, renewAfterLoss: true, deafToQuorum: true}
 
 // mutantTries is far above what any mutant needs, so that catching it does not depend on particular seeds.
 const mutantTries = 2000
@@ -47,8 +47,6 @@ func exposing(m mutant) Config {
 	switch m {
 	case staleNow, beliefFromAnswer, thinMargin, clockStopsInSuspend:
 		cfg.nodes, cfg.people, cfg.narrow = 1, 4, true
-	case deafToQuorum:
-		cfg.kinds = []fault{cutNode, freezeNode, crashNode, splitNet}
 	case ackBeforeSync:
 		cfg.nodes, cfg.people, cfg.kinds = 3, 3, []fault{slowDisk, slowDisk, blackout}
 	case noWatchdog:

@@ -110,18 +110,18 @@ func (n *node) now() replica.Now {
 // frozen act waits.
 func (n *node) later(delay uint64, act func()) {
 	p := n.process
-	var run func()
-	run = func() {
-		switch {
-		case n.process != p:
-			n.w.stats.Steps-- // a timer that nobody waits for is no event
-		case n.frozen:
-			n.thaw = append(n.thaw, run)
-		default:
-			act()
-		}
+	n.w.after(delay, func() { n.runIn(p, act) })
+}
+
+func (n *node) runIn(p *process, act func()) {
+	switch {
+	case n.process != p:
+		n.w.stats.Steps-- // a timer of an ended process is not an event
+	case n.frozen:
+		n.thaw = append(n.thaw, func() { n.runIn(p, act) })
+	default:
+		act()
 	}
-	n.w.after(delay, run)
 }
 
 func (n *node) options() wal.Options {

@@ -23,9 +23,9 @@ const sumPrefix = "sum of the shard: "
 // process, so the seeds are shared among child processes, in parallel with other tests. Each child runs
 // the calling test from its start. A single seed runs in this process, so that its trace is visible.
 func spread(t *testing.T, n int, one func(t *testing.T, seed uint64) Stats) (sum Stats) {
-	shard, shards := 0, 0
-	if _, err := fmt.Sscanf(os.Getenv("SIM_SHARD"), "%d/%d", &shard, &shards); err == nil {
-		runShard(t, n, shard, shards, one)
+	shard, shards, count := 0, 0, 0
+	if _, err := fmt.Sscanf(os.Getenv("SIM_SHARD"), "%d/%d of %d", &shard, &shards, &count); err == nil {
+		runShard(t, count, shard, shards, one)
 	}
 	if n <= 1 {
 		for seed := range uint64(n) {
@@ -43,7 +43,7 @@ func inChildren(t *testing.T, from uint64, n int) (sum Stats) {
 	var group sync.WaitGroup
 	outs, errs := make([][]byte, shards), make([]error, shards)
 	for i := range shards {
-		group.Go(func() { outs[i], errs[i] = startShard(t.Name(), from, i, shards) })
+		group.Go(func() { outs[i], errs[i] = startShard(t.Name(), from, n, i, shards) })
 	}
 	group.Wait()
 	for i, out := range outs {
@@ -70,7 +70,7 @@ func runShard(t *testing.T, n, shard, shards int, one func(t *testing.T, seed ui
 	t.SkipNow()
 }
 
-func startShard(test string, from uint64, shard, shards int) ([]byte, error) {
+func startShard(test string, from uint64, n, shard, shards int) ([]byte, error) {
 	args := []string{"-test.run=^" + strings.ReplaceAll(test, "/", "$/^") + "$", "-test.timeout=0"}
 	flag.Visit(func(f *flag.Flag) {
 		if strings.HasPrefix(f.Name, "sim.") || f.Name == "test.short" {
@@ -79,7 +79,7 @@ func startShard(test string, from uint64, shard, shards int) ([]byte, error) {
 	})
 	args = append(args, fmt.Sprint("-sim.seed=", from))
 	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("SIM_SHARD=%d/%d", shard, shards), "GOMAXPROCS=1")
+	cmd.Env = append(os.Environ(), fmt.Sprintf("SIM_SHARD=%d/%d of %d", shard, shards, n), "GOMAXPROCS=1")
 	return cmd.CombinedOutput()
 }
 
@@ -107,9 +107,10 @@ func counts(to, from reflect.Value, path string, visit func(path string, to, fro
 // requireEach fails if some kind of event hardly occurs. A few kinds occur only a few times in 100 seeds,
 // so the sweep continues for up to 400 seeds rather than depend on which seeds have them.
 func (s *Stats) requireEach(t *testing.T) {
-	for done := *seeds; done < 400 && len(s.scarce()) > 0; done += *seeds {
+	const more = 25
+	for done := *seeds; done < 400 && len(s.scarce()) > 0; done += more {
 		t.Logf("too few after %d seeds: %v", done, s.scarce())
-		s.add(inChildren(t, *first+uint64(done), *seeds))
+		s.add(inChildren(t, *first+uint64(done), more))
 	}
 	require.Empty(t, s.scarce(), "these events hardly occur")
 }
