@@ -19,7 +19,7 @@ func newNamespace() (namespace, error) {
 	holder := exec.Command("sleep", "infinity")
 	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	if err := holder.Start(); err != nil {
-		return namespace{}, fmt.Errorf("create a network namespace: %w; run the test as root or under unshare -r", err)
+		return namespace{}, fmt.Errorf("create a network namespace: %w; run the test as root", err)
 	}
 	return namespace{holder}, nil
 }

@@ -39,7 +39,7 @@ func readAndWrite(ctx context.Context, store *kv.KV) {
 	// A new key every few seconds keeps each history small enough to search.
 	key, start := fmt.Sprint(period(4*time.Second)), now()
 	e, err := store.Get(ctx, key)
-	var unchanged kv.PutOption = kv.IfRev(e.Rev)
+	unchanged := kv.IfRev(e.Rev)
 	if errors.Is(err, kv.ErrNotFound) {
 		unchanged, err = kv.IfAbsent(), nil
 	}
