@@ -3,6 +3,7 @@ package matrix
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,8 +13,8 @@ import (
 )
 
 func init() {
-	for name, b := range ballasts {
-		column(condition{name: "full_" + string(name), run: func(c *cell) { reachLimit(c, name, b) }})
+	for _, name := range slices.Sorted(maps.Keys(ballasts)) {
+		column(condition{name: "full_" + string(name), run: func(c *cell) { reachLimit(c, name, ballasts[name]) }})
 	}
 }
 

@@ -11,7 +11,7 @@ var runAll = flag.Bool("matrix.all", false, "run every cell of the matrix")
 
 func TestMain(m *testing.M) {
 	// Cells allocate much and keep little, so the default settings collect far too often.
-	debug.SetGCPercent(-1)
+	debug.SetGCPercent(1000)
 	debug.SetMemoryLimit(768 << 20)
 	m.Run()
 }

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
+	"time"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -28,7 +31,7 @@ func init() {
 func useServices(name string) program {
 	name = strings.ReplaceAll(name, "/", "-")
 	return func(p *process) (step, error) {
-		catalog := service.Open(p.Node, service.Config{Logger: slog.New(slog.DiscardHandler)})
+		catalog := service.Open(&slowOwner{Node: p.Node}, service.Config{Logger: slog.New(slog.DiscardHandler)})
 		p.atExit(func() { _ = catalog.Close() }) // the node is closed, so nothing can be deregistered
 		passing := service.Check{Probe: func(context.Context) error { return nil }}
 		if _, err := catalog.Register(p.ctx, service.Instance{Name: name, Addr: ":8080", Tags: []string{p.Name(), "stable"}}, passing); err != nil {
@@ -61,4 +64,19 @@ func useServices(name string) program {
 			return cmp.Or(err, want(len(all) == 2, "healthy instances: %+v", all))
 		}, nil
 	}
+}
+
+// A slowOwner takes a moment to replace a lost session. Otherwise retry timers would decide
+// whether callers learn of the loss before the instances are registered again.
+type slowOwner struct {
+	*node.Node
+	opened atomic.Bool
+}
+
+func (o *slowOwner) Session(ctx context.Context, ttl time.Duration, opts ...session.Option) (*session.Session, error) {
+	s, err := o.Node.Session(ctx, ttl, opts...)
+	if err == nil && o.opened.Swap(true) {
+		_ = pause(ctx, 3*time.Second) // the session is open either way
+	}
+	return s, err
 }
