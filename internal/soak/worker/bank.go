@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -28,7 +27,7 @@ func startBank(ctx context.Context, w *worker) {
 		finish(scanBank(ctx, bank, event.Scan, w.site))
 	})
 	w.serve(ctx, "View", func() error {
-		view, err := bank.View(ctx, "")
+		view, err := kv.MapOf[slowNumber](bank).View(ctx, "")
 		if err != nil {
 			return err
 		}
@@ -39,7 +38,7 @@ func startBank(ctx context.Context, w *worker) {
 			}
 			e := event.Event{Kind: event.View, Key: w.site}
 			for key, value := range s.All() {
-				tally(&e, key, value)
+				tally(&e, key, int64(value))
 			}
 			record(e)
 		}
@@ -58,7 +57,7 @@ func transfer(ctx context.Context, bank *kv.KV, site string) {
 				return err
 			}
 			next := number(e.Value) + delta
-			tx.Put(key, strconv.AppendInt(nil, next, 10))
+			tx.Put(key, encode(next))
 			if key == versionKey {
 				call.N = next
 			}
@@ -74,25 +73,16 @@ func scanBank(ctx context.Context, bank *kv.KV, kind event.Kind, site string) (e
 		if err != nil {
 			return e, err
 		}
-		tally(&e, entry.Key, entry.Value)
+		tally(&e, entry.Key, number(entry.Value))
 	}
 	return e, nil
 }
 
 // tally adds one key of a bank to the observation e.
-func tally(e *event.Event, key string, value []byte) {
+func tally(e *event.Event, key string, value int64) {
 	if key == versionKey {
-		e.N = number(value)
+		e.N = value
 	} else {
-		e.Sum += number(value)
+		e.Sum += value
 	}
-}
-
-// number decodes a stored number. A missing value is zero.
-func number(value []byte) int64 {
-	n, err := strconv.ParseInt(cmp.Or(string(value), "0"), 10, 64)
-	if err != nil {
-		fail("decode a stored number", err)
-	}
-	return n
 }

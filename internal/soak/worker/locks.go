@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -45,7 +44,7 @@ func incrementLocked(ctx context.Context, home cluster) {
 	if e, err := home.KV("").Get(ctx, name); err == nil || errors.Is(err, kv.ErrNotFound) {
 		sleep(ctx, rand.N(600*time.Millisecond))
 		write := event.Event{Kind: event.Fenced, Start: now(), Key: name, Token: call.Token, N: number(e.Value) + 1}
-		_, err = home.KV("").Put(ctx, name, strconv.AppendInt(nil, write.N, 10), kv.Guard(h))
+		_, err = home.KV("").Put(ctx, name, encode(write.N), kv.Guard(h))
 		finish(write, err)
 	}
 	if at := now(); h.Valid() {
