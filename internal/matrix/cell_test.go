@@ -12,8 +12,8 @@ import (
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
-// patience is how long a workload may take to recover. The longest delay in the manual is two minutes.
-const patience = 150 * time.Second
+// patience is how long a workload may take to recover. Schedules and services may need a minute.
+const patience = 75 * time.Second
 
 // A cell runs one feature under one condition. The operator works on core, which is also the
 // gateway, and the application on a and b. far is a cluster of its own.

@@ -49,7 +49,7 @@ func (l answerLimit) reach(c *cell) {
 	}
 	c.must(pause(ctx, 10*time.Millisecond))
 	require.True(c.t, usage(c, l.name).Full, "the limit is not reached")
-	workAtLimit(c, nil)
+	workAtLimit(c, l.name, nil)
 	for _, err := range unknown {
 		c.must(except(errOf(consensus.Retry[kv.Entry](c.ctx(), err)), refusals...))
 	}

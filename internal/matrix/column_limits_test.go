@@ -25,6 +25,7 @@ func reachLimit(c *cell, name node.Limit, b ballast) {
 	ctx, n := c.core.ctx, c.core.node
 	releases := make([]release, b.units)
 	c.must(together(b.units, func(i int) (err error) {
+		<-time.After(time.Duration(i) * time.Microsecond) // one large batch would cost more copies
 		releases[i], err = b.add(ctx, n, fmt.Sprint("ballast/", i))
 		return err
 	}))
@@ -36,7 +37,7 @@ func reachLimit(c *cell, name node.Limit, b ballast) {
 	if !usage(c, name).Full {
 		require.ErrorContains(c.t, errOf(b.add(c.ctx(), n, "ballast/refused")), string(name), "the limit is not reached")
 	}
-	workAtLimit(c, slices.DeleteFunc(c.due(), func(e expectation) bool { return e.promise != c.feature.drains }))
+	workAtLimit(c, name, slices.DeleteFunc(c.due(), func(e expectation) bool { return e.promise != c.feature.drains }))
 
 	if b.units == 0 {
 		c.must(c.admin().SetLimit(c.ctx(), name, before.Max))
@@ -45,10 +46,15 @@ func reachLimit(c *cell, name node.Limit, b ballast) {
 	c.must(together(b.units, func(i int) error { return releases[i](ctx) }))
 }
 
-// workAtLimit uses a new name and restarts a node, and waits for the accepted work.
-func workAtLimit(c *cell, accepted []expectation) {
+// restartAt lists the limits that a new process needs more than a new name does.
+var restartAt = []node.Limit{node.LimitSessions, node.LimitWorkers, node.LimitMemoryBytes, node.LimitAnswerBytes}
+
+// workAtLimit uses a new name, and waits for the accepted work.
+func workAtLimit(c *cell, name node.Limit, accepted []expectation) {
 	c.addNames(1)
-	c.restart(c.b)
+	if slices.Contains(restartAt, name) {
+		c.restart(c.b)
+	}
 	_ = c.progress(13 * time.Second) // a workload that the limit does not affect needs no more time
 	for promise, err := range c.unmet(accepted, time.Minute) {
 		c.check("drains", false, "%s: %v", promise, err)

@@ -11,7 +11,7 @@ var runAll = flag.Bool("matrix.all", false, "run every cell of the matrix")
 
 func TestMain(m *testing.M) {
 	// Cells allocate much and keep little, so the default settings collect far too often.
-	debug.SetGCPercent(1000)
+	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(768 << 20)
 	m.Run()
 }
@@ -43,7 +43,7 @@ func TestMatrix(t *testing.T) {
 func selected(cond condition) bool {
 	columns := []string{"own_prefix"}
 	if !testing.Short() {
-		columns = append(columns, "full_keys", "restore", "rolling_restart", "partition")
+		columns = append(columns, "full_keys", "restore", "rolling_restart")
 	}
 	return *runAll || slices.Contains(columns, cond.name)
 }
