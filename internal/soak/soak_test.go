@@ -21,7 +21,7 @@ var (
 	seed     = flag.Uint64("soak.seed", 0, "the seed of the faults; 0 draws one")
 	smallLog = flag.Bool("soak.small-log", true, "keep 1 MiB of Raft log instead of the default")
 	keep     = flag.Bool("soak.keep", false, "keep the histories and logs of a run that passes")
-	recheck  = flag.String("soak.recheck", "", "check the histories in this directory instead of running")
+	recheck  = flag.String("soak.recheck", "", "only check the histories that an ended run left in this directory")
 )
 
 func TestSoak(t *testing.T) {
