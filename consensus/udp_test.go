@@ -13,9 +13,11 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestThreeNodesOnLoopbackWriteWithinASecond(t *testing.T) {
+	testsize.Medium(t)
 	began := time.Now()
 	c := enginetest.Loopback(t, 3, 3)
 	defer c.Stop()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/netns"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -69,6 +70,8 @@ func (e *ear) Close() error {
 }
 
 func TestNodesWithoutAnyAddressFindEachOther(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, lan := memnet.New(1), &segment{}
 		var nodes []*testNode

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -67,7 +68,9 @@ func (c *churn) up(i int) {
 // restarts and splits happen on a lossy network and checks every watcher's story (M1),
 // and that all see all once it is over.
 func TestWatchersAgreeThatMembersComeAndGoByTurnsUnderChurn(t *testing.T) {
-	for seed := range uint64(6) {
+	testsize.Medium(t)
+	t.Parallel()
+	for seed := range uint64(testsize.Pick(1, 6)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, mem *memnet.Net) {
 				c := &churn{t: t, mem: mem, rng: rand.New(rand.NewPCG(seed, 1))}
@@ -110,7 +113,9 @@ func requireAlternation(t *testing.T, n *testNode) {
 // node tells of itself then arrives all the same, and sooner than by an exchange of whole
 // lists, which is every 30 s.
 func TestNewsArrivesAmongManyStartsThatAreGone(t *testing.T) {
-	for seed := range 10 {
+	testsize.Medium(t)
+	t.Parallel()
+	for seed := range testsize.Pick(2, 10) {
 		inBubble(t, func(t *testing.T, mem *memnet.Net) {
 			nodes := group(t, mem, 3, seedsOf(2))
 			for range 12 {

@@ -15,11 +15,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestNodesThatNameOneAnotherFormAtOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, n := range []int{3, 10} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, mem *memnet.Net) {
@@ -154,6 +157,8 @@ func TestAFarewellDoesNotDependOnGossip(t *testing.T) {
 }
 
 func TestALeaveIsHeardInSpiteOfLoss(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 6, seedsOf(6))
 		mem.SetAll(memnet.Rule{Drop: 0.2, Delay: 2 * time.Millisecond, Jitter: 5 * time.Millisecond})
@@ -210,6 +215,8 @@ func TestALeaveEndsWithItsContext(t *testing.T) {
 }
 
 func TestARestartAtTheSameAddressIsSeenAtOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 5, seedsOf(5))
 		nodes[4].crash()
@@ -231,6 +238,8 @@ func TestARestartAtTheSameAddressIsSeenAtOnce(t *testing.T) {
 }
 
 func TestARestartElsewhereIsSeenAtOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 3, seedsOf(3))
 		nodes[2].crash()
@@ -244,6 +253,8 @@ func TestARestartElsewhereIsSeenAtOnce(t *testing.T) {
 }
 
 func TestALongSplitHeals(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for name, forget := range map[string]bool{"by the seed on one side": false, "by calling on the lost": true, "among many dead": true} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, mem *memnet.Net) {
@@ -325,6 +336,8 @@ func TestIslandsThatWereBornApartMeetThroughTheirSeeds(t *testing.T) {
 }
 
 func TestLossOfAFifthIsNoFailure(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		mem.SetAll(memnet.Rule{Drop: 0.2, Dup: 0.01, Delay: 2 * time.Millisecond, Jitter: 5 * time.Millisecond})
 		var nodes []*testNode
@@ -424,6 +437,8 @@ func TestAWatchEndsWithItsContext(t *testing.T) {
 }
 
 func TestAStrangerNeverBecomesAMember(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 2, seedsOf(2))
 		stranger := bring(t, mem, 2, seedsOf(2), func(c *nodeConfig) { c.secret = bytes.Repeat([]byte("x"), 32) })
@@ -453,6 +468,8 @@ func TestTwoFoundedClustersDoNotMerge(t *testing.T) {
 
 // Protocol 31: who comes second under the name of a living node is not let in.
 func TestACopyOfALivingNameIsNotLetIn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 3, seedsOf(3))
 		_, first, _ := nodes[0].Lookup("n01")
@@ -468,6 +485,8 @@ func TestACopyOfALivingNameIsNotLetIn(t *testing.T) {
 
 // It is let in where the first does not answer. Once both are there, it is a conflict.
 func TestACopiedNameIsAConflictAndTheNewestBootIsShown(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 3, seedsOf(3))
 		mem.Isolate(ip(1))

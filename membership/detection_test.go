@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -84,6 +85,8 @@ func requireNoFailureAmong(t *testing.T, observers, healthy []*testNode) {
 }
 
 func TestDetectionOfAnyNumberOfDeathsTakesFifteenProbeIntervalsAtMost(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, test := range []struct {
 		dead, of int
 		pace     Pace
@@ -122,6 +125,8 @@ func TestDetectionOfAnyNumberOfDeathsTakesFifteenProbeIntervalsAtMost(t *testing
 }
 
 func TestDetectionTakesSevenSecondsWhileGossipHoldsOthersAlive(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	t.Run("after its restart", func(t *testing.T) {
 		trials(t, 3, func(c trial) time.Duration {
 			c.nodes[0].crash()
@@ -162,6 +167,8 @@ func TestDetectionIsNotUndoneByOldNews(t *testing.T) {
 }
 
 func TestDetectionOverrulesTheReportedDeathOfAMemberThatAnswers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	trials(t, 3, func(c trial) time.Duration {
 		accused, witness := c.nodes[0], c.nodes[1]
 		witness.see(sight{incarnation: accused.process().incarnation, addr: accused.self.Addr}, nil)
@@ -173,6 +180,8 @@ func TestDetectionOverrulesTheReportedDeathOfAMemberThatAnswers(t *testing.T) {
 }
 
 func TestDetectionShowsAPartitionToBothSidesAndLetsThemMerge(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, test := range []struct {
 		cut, of int
 		lasts   time.Duration // after it was seen
@@ -197,6 +206,8 @@ func TestDetectionShowsAPartitionToBothSidesAndLetsThemMerge(t *testing.T) {
 }
 
 func TestDetectionFailsNobodyInFiveMinutesWithAQuarterOfThePacketsLost(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, size := range []int{2, 3, 5, 33} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			trials(t, size, func(c trial) time.Duration {
@@ -210,6 +221,8 @@ func TestDetectionFailsNobodyInFiveMinutesWithAQuarterOfThePacketsLost(t *testin
 }
 
 func TestDetectionByANodeThatWasCutOffOrPausedDoesNotSpread(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for name, disturb := range map[string]func(mem *memnet.Net, addr string, d time.Duration){
 		"cut off": func(mem *memnet.Net, addr string, d time.Duration) {
 			mem.Isolate(addr)
@@ -248,6 +261,8 @@ func (w lossyWire) WritePacket(b []byte, to netip.AddrPort, name string) error {
 }
 
 func TestDetectionSparesAMemberThatCanBeReachedSomehow(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	t.Run("through another member", func(t *testing.T) {
 		trials(t, 5, func(c trial) time.Duration {
 			for _, n := range c.nodes[2:] {
@@ -274,6 +289,8 @@ func TestDetectionSparesAMemberThatCanBeReachedSomehow(t *testing.T) {
 }
 
 func TestDetectionAddsFewPacketsToAnIdleNode(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, size := range []int{3, 5, 10, 33} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			var packets atomic.Int64

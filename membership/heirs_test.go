@@ -7,12 +7,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 // Protocol 31: two nodes of one name that met only after a partition. The later one
 // goes on, without any back and forth; once it is gone the first is a member again.
 func TestTheFirstOfANameIsAMemberAgainOnceItsTwinIsGone(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, left := range []bool{true, false} {
 		inBubble(t, func(t *testing.T, mem *memnet.Net) {
 			nodes := group(t, mem, 3, seedsOf(3))
@@ -54,6 +57,8 @@ func TestTheFirstOfANameIsAMemberAgainOnceItsTwinIsGone(t *testing.T) {
 
 // A node that restarts and goes for good leaves no past self behind.
 func TestThePastOfANodeThatIsGoneNeverComesBack(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 3, seedsOf(3))
 		nodes[2].crash()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -24,6 +25,8 @@ func withoutListing(nodes ...*testNode) {
 }
 
 func TestAnObserverFollowsTheMembersAndIsNeverOne(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, prepare := range map[string]func(...*testNode){"current": func(...*testNode) {}, "first release": withoutListing} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, mem *memnet.Net) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -99,6 +100,8 @@ func TestNewsIsPacedOnlyInALargeCluster(t *testing.T) {
 }
 
 func TestANodeThatSuspectsAllMembersDialsFewAtATime(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var sent trafficCounts
 	trials(t, 10, func(c trial) time.Duration {
 		last := 0 // not a seed, which has a connection to everybody

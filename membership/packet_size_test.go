@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -25,6 +26,8 @@ func (w measuredWire) WritePacket(b []byte, to netip.AddrPort, name string) erro
 }
 
 func TestFullGossipPacketsStayWithinTheLimit(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		var mu sync.Mutex
 		largest := 0

@@ -10,10 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestRumoursTravelWithProbesUnlessTheyAreEmptyOrTooLong(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 5, seedsOf(5))
 		defer stopAll(nodes...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -20,6 +21,8 @@ func peerNames(peers []Peer) (names []string) {
 }
 
 func TestANodeThatStartsInAnotherClusterIsOnlyEverAStranger(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		a, b := bring(t, mem, 0, nil, inCluster(1)), bring(t, mem, 1, seedsOf(1), inCluster(2))
 		defer stopAll(a, b)
@@ -36,6 +39,8 @@ func TestANodeThatStartsInAnotherClusterIsOnlyEverAStranger(t *testing.T) {
 }
 
 func TestAMemberLeavesOnBothSidesWhenItNamesAnotherCluster(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, mem *memnet.Net) {
 		nodes := group(t, mem, 4, seedsOf(1), inCluster(1))
 		late := bring(t, mem, 4, seedsOf(1))

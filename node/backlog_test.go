@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -83,6 +84,8 @@ func lockBeside(t *testing.T, n *node.Node, load func()) {
 }
 
 func TestLocksOvertakeWrites(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, c := range []struct {
 		writer, locker string
 		size           int
@@ -98,6 +101,8 @@ func TestLocksOvertakeWrites(t *testing.T) {
 }
 
 func TestLocksOvertakeLargeAnswersAndWatchEvents(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cluster, nodes := slowCluster(t)
 		n := nodes["client"]
@@ -124,6 +129,8 @@ func TestLocksOvertakeLargeAnswersAndWatchEvents(t *testing.T) {
 }
 
 func TestLocksOvertakeTasksWhichStillRunOnce(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const tasks = 16
 		cluster, nodes := slowCluster(t)
@@ -157,6 +164,8 @@ func TestLocksOvertakeTasksWhichStillRunOnce(t *testing.T) {
 }
 
 func TestWritesThatWaitAreCounted(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cluster, nodes := slowCluster(t)
 		cluster.SetLinks(slowLink)
@@ -177,6 +186,8 @@ func TestWritesThatWaitAreCounted(t *testing.T) {
 }
 
 func TestAnUnlockStaysBehindTheWritesThatItsHoldGuards(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

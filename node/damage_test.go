@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
 func TestDamagedDataIsRefusedAtStartWithItsPlace(t *testing.T) {
+	testsize.Medium(t)
 	nodes, cfgs := real(t, 1, nil)
 	const mark = "a value that is easily found"
 	for i := range 50 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -46,6 +47,7 @@ func contents(t *testing.T, dir string) map[string]string {
 
 // Each name of a used directory in turn is moved outside, and something else takes its place.
 func TestNothingOutsideDirIsChanged(t *testing.T) {
+	testsize.Medium(t)
 	used := t.TempDir()
 	require.NoError(t, runOnce(t, node.Config{Dir: used}))
 	for name := range contents(t, used) {

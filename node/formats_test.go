@@ -23,6 +23,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -100,6 +101,8 @@ func TestAReleasedLogReplaysToTheSameBytes(t *testing.T) {
 }
 
 func TestAReleasedDirectoryOpensAndUpgrades(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	eachFormat(t, func(t *testing.T, g golden) {
 		for _, name := range []string{"log", "snapshot"} {
 			dir := g.unpack(t, name)

@@ -18,9 +18,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
-var faults = flag.Int("faults", 8, "how often TestTasksOfProcessesThatDieOrStandStillCountOnce hits the processes")
+var faults = flag.Int("faults", testsize.Pick(4, 8), "how often TestTasksOfProcessesThatDieOrStandStillCountOnce hits the processes")
 
 // attempt is one claim of a task as its worker has noted it. Times are ns of the machine's clock.
 type attempt struct {
@@ -253,9 +255,7 @@ func (p *plant) settled() (done int) {
 //
 //	go test ./node -run CountOnce -timeout 30m -v -faults 200
 func TestTasksOfProcessesThatDieOrStandStillCountOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("half a minute of faults")
-	}
+	testsize.Large(t)
 	t.Parallel() // it waits most of the time
 	p := newPlant(t)
 	for i := range p.all {
@@ -302,6 +302,7 @@ func TestTasksOfProcessesThatDieOrStandStillCountOnce(t *testing.T) {
 }
 
 func TestAWorkerThatStoodStillIsToldAndItsWordDoesNotCount(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel() // it waits most of the time
 	p := newPlant(t)
 	lost := p.leader() // a worker that leads has more to catch up with

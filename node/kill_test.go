@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var (
-	kills    = flag.Int("kills", 40, "how many processes TestProcessesThatAreKilledLoseNothingAcknowledged kills")
+	kills    = flag.Int("kills", testsize.Pick(12, 40), "how many processes TestProcessesThatAreKilledLoseNothingAcknowledged kills")
 	killSeed = flag.Uint64("kills.seed", 1, "whom it kills and when")
 )
 
@@ -172,9 +174,7 @@ func (l *books) await(more int64) {
 //
 //	go test ./node -run KilledLoseNothing -timeout 30m -v -kills 500
 func TestProcessesThatAreKilledLoseNothingAcknowledged(t *testing.T) {
-	if testing.Short() {
-		t.Skip("half a minute of killing")
-	}
+	testsize.Large(t)
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(*killSeed, 2))
 	ctx, cancel := context.WithCancel(t.Context())

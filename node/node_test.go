@@ -22,6 +22,7 @@ import (
 	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/internal/netns"
 	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
@@ -167,6 +168,7 @@ func TestAnAddressInUseIsAnErrorOfStart(t *testing.T) {
 }
 
 func TestASecretFileIsMadeOnceAndShared(t *testing.T) {
+	testsize.Medium(t)
 	file := filepath.Join(t.TempDir(), "secret")
 	nodes, _ := real(t, 3, func(_ int, c *node.Config) { c.Secret, c.SecretFile = "", file })
 	info, err := os.Stat(file)
@@ -177,6 +179,7 @@ func TestASecretFileIsMadeOnceAndShared(t *testing.T) {
 }
 
 func TestOtherSecretsAndOtherClustersStayOut(t *testing.T) {
+	testsize.Medium(t)
 	nodes, cfgs := real(t, 3, nil)
 	for name, change := range map[string]func(*node.Config){
 		"other secret":  func(c *node.Config) { c.Secret = "another secret of the tests" },
@@ -243,6 +246,7 @@ func TestAClosedNodeAnswersEveryCallAtOnce(t *testing.T) {
 
 // Nothing but a secret in common, as on the laptops of a workshop.
 func TestNodesOnOneNetworkNeedNoAddresses(t *testing.T) {
+	testsize.Medium(t)
 	netns.Run(t, func(t *testing.T) {
 		nodes, _ := real(t, 3, func(_ int, c *node.Config) {
 			c.Listen, c.Join = "0.0.0.0:0", []string{"lan://"}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // process is one testnode. Any number of commands can be under way at once.
@@ -118,7 +120,7 @@ func (p *process) signal(t *testing.T, s syscall.Signal) {
 
 func processes(t testing.TB, n int) []*process {
 	bin := filepath.Join(t.TempDir(), "testnode")
-	out, err := exec.Command("go", "build", "-o", bin, "./nodetest/testnode").CombinedOutput()
+	out, err := exec.Command("go", "build", "-ldflags=-w", "-o", bin, "./nodetest/testnode").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	at := addrs(t, n)
 	all := make([]*process, n)
@@ -143,6 +145,7 @@ func token(t testing.TB, answer string) uint64 {
 }
 
 func TestAStoppedHolderDoesNotBelieveWhenItWakesUp(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel() // it waits most of the time
 	all := processes(t, 3)
 	first := token(t, all[0].ask("lock m"))

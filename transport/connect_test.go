@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -165,6 +166,8 @@ func TestBookOfANewerStartIsNotAnsweredByTheOlder(t *testing.T) {
 // Both ends dial at the same moment and use what they get at once: every stream must
 // be served to its end, and one connection remain.
 func TestSimultaneousDialsLoseNothing(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRace(t, memnet.Rule{Delay: time.Millisecond, Jitter: time.Duration(seed) * time.Millisecond}, seed)
@@ -183,6 +186,8 @@ func TestSimultaneousDialsLoseNothing(t *testing.T) {
 // The same with streams that their opener writes, closes and forgets, over links that
 // lose packets: only the counts of opened streams tell that some are still to come.
 func TestSimultaneousDialsLoseNothingThatWasCast(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRace(t, memnet.Rule{Delay: time.Millisecond, Jitter: 3 * time.Millisecond, Drop: 0.2}, seed)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // quic-go looks at the buffers of a socket once in a process, so that another one has to tell.
@@ -138,6 +140,7 @@ func (n *narrow) run() {
 // A connection lives for weeks, and its path may come to lead through a tunnel. What is small would
 // still pass and keep it alive, and all else would wait for ever.
 func TestAPathThatBecomesNarrowerStopsNothing(t *testing.T) {
+	testsize.Medium(t)
 	a, b := pair(t)
 	b.Answer("echo", func(_ context.Context, _ Peer, req []byte) ([]byte, error) { return req, nil })
 	path := &narrow{UDPConn: loopback(t), a: net.UDPAddrFromAddrPort(a.Self().Addr), b: net.UDPAddrFromAddrPort(b.Self().Addr)}

@@ -9,11 +9,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // Strangers may use up what a node takes of new connections. Whoever was a peer before is let in
 // all the same, or four machines could keep a cluster from coming together again.
 func TestStrangersDoNotShutAPeerOut(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, a, b, book := memPair(t)
 		a.Handle(ClassCommand, echo)

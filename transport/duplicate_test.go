@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -15,6 +16,8 @@ import (
 // Who dials it may meet a peer that has dialed us long ago. Both ends must keep the same
 // connection, whichever hears of the other's choice first.
 func TestADialByAnotherAddressLeavesAConnection(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
 			net, book := memnet.New(seed), &pages{}

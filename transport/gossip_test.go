@@ -13,6 +13,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/internal/seal"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -160,6 +161,7 @@ func TestGossipOfANewerStartDoesNotReachTheOlder(t *testing.T) {
 
 // The filter on a real socket must hand on batches in which gossip and QUIC are mixed.
 func TestGossipAndStreamsShareARealSocket(t *testing.T) {
+	testsize.Medium(t)
 	a, b := pair(t)
 	b.Handle(ClassBulk, echo)
 	s, err := a.Open(within(t, 5*time.Second), "b", ClassBulk)

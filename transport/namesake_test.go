@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -35,6 +36,8 @@ func (l *lines) String() string {
 // Protocol 31: who met a newer start is no longer shut out once that is gone; while it
 // lives the older one is told where, and nothing goes back and forth.
 func TestAnOlderStartIsLetInAgainOnceTheNewerIsGone(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, end := range []string{"closed", "cut off"} {
 		t.Run(end, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

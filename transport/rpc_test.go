@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -190,6 +191,8 @@ func TestOverloadedPeerRefusesUnseen(t *testing.T) {
 
 // Unsent must never be true for a call whose handler ran, however the connection ends.
 func TestUnsentIsHonest(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for cut := range 40 {
 		synctest.Test(t, func(t *testing.T) {
 			net, a, b, _ := memPair(t)
@@ -248,6 +251,8 @@ func TestDeadPooledStreamIsReplaced(t *testing.T) {
 }
 
 func TestCallsSurviveARetiredConnection(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, book := memnet.New(1), &pages{}
 		net.SetAll(memnet.Rule{Delay: time.Millisecond})
@@ -286,6 +291,8 @@ func TestCallsSurviveARetiredConnection(t *testing.T) {
 // Calls that wait for a peer that is slow, or gone, are not in flight: they may not keep others from
 // being made.
 func TestCallsThatWaitForOnePeerHoldUpNoneToAnother(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, a, b, book := memPair(t)
 		c := mem(t, net, "c", 1, "10.0.0.3:7000", book)
@@ -310,6 +317,8 @@ func TestCallsThatWaitForOnePeerHoldUpNoneToAnother(t *testing.T) {
 
 // A slow link may be full of commands or their answers for as long as somebody has more of them.
 func TestCommandsKeepNoCallFromEnding(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, a, b, _ := memPair(t)
 		net.SetAll(memnet.Rule{Delay: 5 * time.Millisecond, Rate: 2 << 20})

@@ -15,6 +15,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/internal/identity"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -120,6 +121,8 @@ func TestStuckHandlersLeaveOtherClassesAlone(t *testing.T) {
 // A peer that opens and resets streams as fast as it can gets no more handlers than
 // its limit, and everybody else is still served.
 func TestRapidResetGetsNoMoreHandlers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, a, b, book := memPair(t)
 		var running, most atomic.Int64
@@ -316,6 +319,8 @@ func TestStreamThatSaysNothingIsEnded(t *testing.T) {
 
 // Whatever a member sends on any class, the node lives and serves others.
 func TestNoiseHurtsNobody(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		mem, a, b, _ := memPair(t)
 		for _, c := range []Class{ClassRaftCtl, ClassRaftLog, ClassCommand, ClassWatch, ClassBulk} {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // returning makes c's GetConfigForClient return result.
@@ -19,6 +21,7 @@ func returning(c, result *tls.Config) {
 
 // Each field is tested again beside a GetConfigForClient whose result sets nothing.
 func TestAnEmptyResultOfGetConfigForClientChangesNoField(t *testing.T) {
+	testsize.Large(t)
 	for field := range reflect.TypeFor[tls.Config]().Fields() {
 		if field.IsExported() {
 			t.Run(field.Name, func(t *testing.T) {
@@ -32,6 +35,8 @@ func TestAnEmptyResultOfGetConfigForClientChangesNoField(t *testing.T) {
 }
 
 func TestACheckHoldsInTheConfigurationAndInAPartialResult(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	revoked := errors.New("it is revoked")
 	for says, check := range map[string]func(*tls.Config){
 		"revoked": func(c *tls.Config) { c.VerifyConnection = func(tls.ConnectionState) error { return revoked } },

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -371,6 +372,7 @@ var tlsFields = map[string]tlsFieldTest{
 }
 
 func TestEachFieldOfTLSWorksOrIsRefused(t *testing.T) {
+	testsize.Large(t)
 	for field := range reflect.TypeFor[tls.Config]().Fields() {
 		if !field.IsExported() {
 			continue

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -38,6 +39,7 @@ func TestFramesTravelBothWays(t *testing.T) {
 }
 
 func TestCallIsAnswered(t *testing.T) {
+	testsize.Medium(t)
 	a, b := pair(t)
 	b.Answer("double", func(_ context.Context, from Peer, req []byte) ([]byte, error) {
 		require.Equal(t, a.Self(), from)

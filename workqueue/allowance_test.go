@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // The node that submits the tasks runs none, so that in a volatile queue all are stolen.
 func TestWhatATaskHasOfItsOwnGoesBeforeTheConfigOfWhoRunsIt(t *testing.T) {
+	testsize.Large(t)
 	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		at := func(int, error) time.Duration { return 0 }
 		_, stop := serve(t, nodes[1:], Config{Mode: mode, MaxAttempts: 2, Timeout: time.Minute, Backoff: at}, 4, func(string) Handler[load] {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestMiddlewareWrapsEveryAttempt(t *testing.T) {
@@ -186,6 +187,7 @@ func TestQU04_AHandlerThatIgnoresItsEndIsGivenUp(t *testing.T) {
 }
 
 func TestADeadlineEndsAlsoATaskThatIsDelayed(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		qs, stop := serve(t, nodes, Config{Mode: mode}, 1, func(string) Handler[load] {
 			return func(context.Context, *Task[load]) error { return RetryAfter(time.Hour, errors.New("later")) }

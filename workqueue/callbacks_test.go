@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 type fault struct{ why string }
@@ -64,6 +66,7 @@ type mute struct{ Schedule }
 func (mute) String() string { panic("boom") }
 
 func TestAScheduleOutlivesWhatItsOwnerWrote(t *testing.T) {
+	testsize.Medium(t)
 	for name, fail := range map[string]func(){"panic": func() { panic("boom") }, "goexit": runtime.Goexit} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 )
 
@@ -113,6 +114,8 @@ func TestDeadTasksAreListedRedrivenAndPurged(t *testing.T) {
 }
 
 func TestSweepsGoOnUntilAllIsDone(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[load](nodes[0], "jobs", Config{})
 		require.NoError(t, err)
@@ -178,6 +181,8 @@ func TestOnlyDurableQueuesCanBeLookedAfter(t *testing.T) {
 }
 
 func TestAPurgeThatIsHalfDoneDoesNotSayThatNothingHappened(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[load](nodes[0], "jobs", Config{})
 		require.NoError(t, err)

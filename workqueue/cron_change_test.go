@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/cron"
 )
@@ -42,6 +43,8 @@ func parsedLine(t *testing.T, line string) Schedule {
 }
 
 func TestAfterAChangeOnlyTicksThatWereDueAreCaughtUp(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	const s = time.Second
 	for name, c := range map[string]struct {
 		from, to Schedule

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
 
@@ -67,6 +68,8 @@ func TestATickBecomesOneTaskHoweverManyNodesRunIt(t *testing.T) {
 }
 
 func TestARemovedScheduleEndsEverywhere(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		a, err := Open[string](nodes[0], "jobs", Config{})
 		require.NoError(t, err)
@@ -115,6 +118,8 @@ func TestTicksThatNobodyCouldSubmitAreCaughtUpWith(t *testing.T) {
 // The ledger takes no tick before one that it has, so who cannot make one has to wait with those
 // that follow.
 func TestATickThatOneNodeCannotMakeIsMadeByAnother(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	// However long nobody can submit: who tries first then depends on it.
 	for outage := time.Duration(0); outage < 30*time.Second; outage += 2300 * time.Millisecond {
 		t.Run(outage.String(), func(t *testing.T) {
@@ -214,6 +219,7 @@ func TestSchedulesThatCannotWorkAreRefused(t *testing.T) {
 
 // It was one a second, of each schedule on each node.
 func TestAFullQueueIsAWarningAMinuteOfASchedule(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		var said logtest.Buffer
 		nodes[0].env.Log = slog.New(slog.NewTextHandler(&said, nil))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestSubmitsShareCommits(t *testing.T) {
@@ -53,6 +54,8 @@ func TestAnIdleQueueStartsATaskAfterOneCommitAndOnePush(t *testing.T) {
 
 // Without a quorum nothing lands, and who submits a MiB at a time would fill the memory of its host.
 func TestWhatWaitsToBeSubmittedIsBoundedInBytes(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[[]byte](nodes[0], "jobs", Config{})
 		require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -297,6 +298,7 @@ var mishaps = map[string]func(s *workshop){
 // Protocol 5. Seen to fail: a lease counted from the answer, a term that is not that of the licence, a loan
 // that lapses with its term, a ledger that frees at a close or a restart, a lapse reported as a failure.
 func TestABorrowedTaskHasStoppedBeforeItStartsAgain(t *testing.T) {
+	testsize.Large(t)
 	for name, befall := range mishaps {
 		for _, rates := range [][2]int64{{0, 0}, {0, -9}, {9, 0}} { // of the lender's clock and the thief's
 			for _, after := range []time.Duration{0, 4300 * time.Millisecond} {
@@ -368,6 +370,8 @@ func TestNothingIsLentBeforeTheLedgerKnows(t *testing.T) {
 }
 
 func TestACancellationReachesTheThiefAndTheNextOfTheKeyWaitsForIt(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, delay := range []time.Duration{0, time.Second} {
 		inWorkshop(t, func(s *workshop) {
 			id := s.lent(chore{"long", forEver}, OrderKey("k"))
@@ -386,6 +390,8 @@ func TestACancellationReachesTheThiefAndTheNextOfTheKeyWaitsForIt(t *testing.T) 
 }
 
 func TestWhoLeavesWaitsForALoanAsForItsOwnHandlers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, leaver := range []int{0, 1} {
 		for _, takes := range []time.Duration{3 * time.Second, forEver} {
 			t.Run(fmt.Sprint("n", leaver, " ", takes), func(t *testing.T) {
@@ -518,6 +524,8 @@ func TestAThiefCannotSpoilTheLendersReports(t *testing.T) {
 }
 
 func TestIdleNodesOfADurableQueueCallNobody(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	inWorkshop(t, func(s *workshop) {
 		calls := func() (n int) {
 			s.world.set(func() { n = s.world.calls })
@@ -537,6 +545,8 @@ func TestIdleNodesOfADurableQueueCallNobody(t *testing.T) {
 }
 
 func TestLoansOverABadNetworkLoseNothingAndNeverOverlap(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	stolen, again := 0, 0
 	for seed := range uint64(8) {
 		inWorkshop(t, func(s *workshop) {
@@ -581,6 +591,7 @@ func TestLoansOverABadNetworkLoseNothingAndNeverOverlap(t *testing.T) {
 
 // Without a loan a restart frees a node's claims at once, and a leave waits for nobody who is dead.
 func TestALongLeaseIsNotThatOfItsLoans(t *testing.T) {
+	testsize.Medium(t)
 	for name, befall := range map[string]func(s *workshop){
 		"the thief restarts":  func(s *workshop) { s.nodes[1].kill(); s.nodes[1] = s.world.node("n1", 2) },
 		"the lender restarts": mishaps["the lender restarts unseen"],
@@ -638,6 +649,8 @@ func TestAThiefDoesNotWaitForALastAnswerThatGotLost(t *testing.T) {
 
 // Each has a call on its way for as long as it lasts, and a node has 256 to another one, for all that it does.
 func TestBeyondSoManyLoansTasksAreTransferred(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inWorkshop(t, func(s *workshop) {
 		work := func(ctx context.Context, t *Task[chore]) error { return s.work(ctx, "", t) }
 		staff := func(i int, queue string) *Queue[chore] {

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -81,6 +82,7 @@ func TestDeadTasksAreKeptForDeadRetention(t *testing.T) {
 }
 
 func TestSuccessesDisplaceNoVolatileDeadTask(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 1, func(t *testing.T, _ *world, nodes []*node) {
 		qs, stop := serve(t, nodes, Config{Mode: Volatile}, 1, func(string) Handler[load] {
 			return func(context.Context, *Task[load]) error { return nil }
@@ -139,6 +141,7 @@ func TestOperatorCallsOnAMistypedNameWarn(t *testing.T) {
 }
 
 func TestDeleteRemovesAQueueThatNobodyWorksAt(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		q := openNamed(t, nodes[0], "jobs", Config{})
 		require.ErrorIs(t, q.Delete(t.Context(), DeleteOptions{}), consensus.ErrVersion)

@@ -9,9 +9,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestOnlyBusyQueuesAndAFewOthersLookForWorkersToStealFrom(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		calls := func() (n int) {
 			w.set(func() { n = w.calls })

@@ -6,10 +6,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // Nodes are taken for dead, die, leave and start anew while messages are lost.
 func TestAtMostOnceHoldsWhateverFails(t *testing.T) {
+	testsize.Medium(t)
 	lost := 0
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

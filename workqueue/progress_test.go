@@ -6,9 +6,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestProgressTellsHowFarAQueueHasCome(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: mode, Retention: time.Second}, 2, func(n string) Handler[load] {

@@ -17,9 +17,11 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestTasksSubmittedOnOneNodeRunOnAll(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 3, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: mode}, 4, func(n string) Handler[load] { return runs.handler(n, 25*time.Millisecond) })
@@ -45,6 +47,7 @@ func TestTasksSubmittedOnOneNodeRunOnAll(t *testing.T) {
 }
 
 func TestTasksSurviveTheirWorker(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 3, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: mode, Lease: 3 * time.Second}, 4, func(n string) Handler[load] { return runs.handler(n, 50*time.Millisecond) })
@@ -72,6 +75,7 @@ func TestTasksSurviveTheirWorker(t *testing.T) {
 }
 
 func TestFailingTasksRetryThenDie(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		cfg := Config{Mode: mode, MaxAttempts: 3, Backoff: func(attempt int, err error) time.Duration { return time.Duration(attempt) * time.Second }}
 		var mu sync.Mutex
@@ -181,6 +185,7 @@ func TestCheckpointsReachTheNextAttempt(t *testing.T) {
 }
 
 func TestWaitWorksFromEveryNode(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 3, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: mode, Retention: time.Minute}, 1, func(n string) Handler[load] { return runs.handler(n, 20*time.Second) })
@@ -217,6 +222,7 @@ func TestWaitWorksFromEveryNode(t *testing.T) {
 }
 
 func TestDelayedTasksStartOnTimeAndLateOnesDie(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 2, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		began := time.Now()
 		qs, stop := serve(t, nodes, Config{Mode: mode}, 1, func(string) Handler[load] {
@@ -419,6 +425,7 @@ func TestCloseEndsEverything(t *testing.T) {
 }
 
 func TestCancelEndsATask(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		causes := make(chan error, 10)
 		qs, stop := serve(t, nodes, Config{Mode: mode}, 1, func(string) Handler[load] {

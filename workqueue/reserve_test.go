@@ -12,10 +12,12 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
 func TestLoopsOfTheirOwnHaveEachTaskOnce(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
 		var mu sync.Mutex
 		runs := map[int]int{}
@@ -275,6 +277,8 @@ func (c *slowly) Done() <-chan struct{} {
 
 // The task came, was handed back for the end of ctx, and the error said nothing.
 func TestAReserveThatFindsOutLateSaysWhy(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		q, err := Open[load](nodes[0], "jobs", Config{})
 		require.NoError(t, err)
@@ -290,6 +294,7 @@ func TestAReserveThatFindsOutLateSaysWhy(t *testing.T) {
 }
 
 func TestNothingIsReservedByARetry(t *testing.T) {
+	testsize.Medium(t)
 	for d := time.Millisecond / 2; d < 20*time.Millisecond; d += time.Millisecond {
 		bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 			q, err := Open[load](nodes[0], "jobs", Config{})

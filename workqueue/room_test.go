@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestAnIdleQueueForgetsItsResults(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 1, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
 		qs, stop := serve(t, nodes, Config{Mode: Volatile, Retention: time.Minute}, 4, func(n string) Handler[load] { return runs.handler(n, 0) })

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // most counts how many handlers run at once, each for a second.
@@ -22,6 +24,7 @@ func most(running, peak *atomic.Int32) Handler[load] {
 
 // A web server that was restarted lifted the bound that its workers had set.
 func TestWhoOnlySubmitsLeavesTheBoundsOfTheQueueAsTheyAre(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
 		var running, peak atomic.Int32
 		_, stop := serve(t, nodes[:1], Config{Concurrency: 2}, 8, func(string) Handler[load] { return most(&running, &peak) })

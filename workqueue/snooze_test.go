@@ -6,10 +6,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // A long task that is done slice by slice. Each of its nodes ends one slice, and dies in the next.
 func TestASnoozeWithoutADelayEndsARowOfLosses(t *testing.T) {
+	testsize.Medium(t)
 	inBothModes(t, 1, func(t *testing.T, w *world, nodes []*node, mode Mode) {
 		q, err := Open[load](nodes[0], "jobs", Config{Mode: mode})
 		require.NoError(t, err)

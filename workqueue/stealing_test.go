@@ -8,12 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/internal/peermsg"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
 )
 
 // A node has died and nobody knows it yet.
 func TestAnAskWithoutAnAnswerHoldsUpNobody(t *testing.T) {
+	testsize.Medium(t)
 	for range 10 {
 		bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
 			w.set(func() { nodes[4].peer.down = true })
@@ -34,6 +36,7 @@ func TestAnAskWithoutAnAnswerHoldsUpNobody(t *testing.T) {
 
 // The submitter stands still for a while: others take it for dead, and it does not take them for dead.
 func TestAnOriginThatWasTakenForDeadLosesNothing(t *testing.T) {
+	testsize.Medium(t)
 	for _, c := range []struct {
 		dead     time.Duration
 		attempts int
@@ -69,6 +72,7 @@ func TestAnOriginThatWasTakenForDeadLosesNothing(t *testing.T) {
 
 // One node works, another one submits, three others do neither.
 func TestWhoWorksFindsWhoSubmits(t *testing.T) {
+	testsize.Medium(t)
 	for range 10 {
 		bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
 			runs := newRuns()
@@ -89,6 +93,7 @@ func TestWhoWorksFindsWhoSubmits(t *testing.T) {
 
 // The news of a task goes to a node that has no room any more, or is gone, while another is idle.
 func TestNewsOfATaskReachWhoIsIdle(t *testing.T) {
+	testsize.Medium(t)
 	for range 10 {
 		bubble(t, 3, func(t *testing.T, w *world, nodes []*node) {
 			runs := newRuns()
@@ -110,6 +115,7 @@ func TestNewsOfATaskReachWhoIsIdle(t *testing.T) {
 
 // Who submits has told everybody before anybody worked.
 func TestWhoComesToWorkFindsWhatHasWaited(t *testing.T) {
+	testsize.Medium(t)
 	for range 5 {
 		bubble(t, 16, func(t *testing.T, w *world, nodes []*node) {
 			q, err := Open[load](nodes[7], "jobs", Config{Mode: Volatile})
@@ -127,6 +133,7 @@ func TestWhoComesToWorkFindsWhatHasWaited(t *testing.T) {
 }
 
 func TestThievesAskInTheirZoneFirstAndOnlyThereIfTold(t *testing.T) {
+	testsize.Medium(t)
 	for _, only := range []bool{false, true} {
 		t.Run(fmt.Sprint(only), func(t *testing.T) {
 			bubble(t, 6, func(t *testing.T, w *world, nodes []*node) {
@@ -226,6 +233,7 @@ func TestSuspectsHideNoOtherTaskBehindThem(t *testing.T) {
 }
 
 func TestAFullOutboxStopsStealingUntilItIsTold(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
 		_, stop := serve(t, nodes[1:], Config{Mode: Volatile}, 4, func(n string) Handler[load] { return runs.handler(n, 0) })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // stubborn is a handler that goes on for a while after its ctx has ended. It tells
@@ -44,6 +45,7 @@ func (s *stubborn) handle(ctx context.Context, task *Task[load]) error {
 // Seen to fail: with a machine that lets the lane go on when it cancels, and with a
 // hand that reports the end of a revoked claim at once.
 func TestACancelledTaskKeepsItsPlaceUntilItsHandlerHasReturned(t *testing.T) {
+	testsize.Medium(t)
 	for name, one := range map[string]struct {
 		cfg   Config
 		order []TaskOption

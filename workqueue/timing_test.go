@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestTheDefaultBackoffIsSpreadOverAnIntervalThatDoubles(t *testing.T) {
@@ -49,6 +51,7 @@ func TestATaskThatIsPutOffComesBackWhenItWasToldTo(t *testing.T) {
 
 // Seen to fail: with a thief that takes nothing ahead.
 func TestAThiefTakesShortTasksAheadAndLongOnesNot(t *testing.T) {
+	testsize.Medium(t)
 	for takes, want := range map[time.Duration][2]int{100 * time.Microsecond: {20, 150}, time.Second: {1, 2}} {
 		bubble(t, 2, func(t *testing.T, w *world, nodes []*node) {
 			q, err := Open[load](nodes[0], "jobs", Config{Mode: Volatile})

@@ -12,9 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestNothingIsLostOnALossyNetwork(t *testing.T) {
+	testsize.Medium(t)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, 4, func(t *testing.T, w *world, nodes []*node) {
@@ -41,6 +43,7 @@ func TestNothingIsLostOnALossyNetwork(t *testing.T) {
 }
 
 func TestAnIdleClusterIsSilentAndStartsAtOnce(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 5, func(t *testing.T, w *world, nodes []*node) {
 		runs := newRuns()
 		var mu sync.Mutex
@@ -75,6 +78,7 @@ func TestAnIdleClusterIsSilentAndStartsAtOnce(t *testing.T) {
 }
 
 func TestATaskWakesFewNodesHoweverFarTheyAre(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, 30, func(t *testing.T, w *world, nodes []*node) {
 		w.set(func() { w.trip = 40 * time.Millisecond })
 		runs := newRuns()

@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/barrier"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -31,6 +32,8 @@ func within(t *testing.T, d time.Duration) context.Context {
 }
 
 func TestALatchOpensAfterItsCountOverADeadLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		c.Network().SetAll(memnet.Rule{Drop: 0.02, Dup: 0.02, Delay: time.Millisecond, Jitter: 3 * time.Millisecond})
@@ -97,6 +100,8 @@ func TestAnotherNumberIsAMismatch(t *testing.T) {
 // Seen to fail: with a Leave that does not wait, and with places that count for two
 // generations.
 func TestGenerationsBeginAndEndTogether(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5)
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -155,6 +160,8 @@ func TestOneMoreThanFitsWaitsForTheNextGeneration(t *testing.T) {
 
 // A place goes with the call that took it, and with the session of its node.
 func TestPlacesOfTheGoneAreFree(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.Expect, cfg.NonVoter = 3, i == 3
@@ -196,6 +203,8 @@ func TestPlacesOfTheGoneAreFree(t *testing.T) {
 
 // The cluster has the place and its caller does not know, and has given up.
 func TestAPlaceWhoseAnswerWasLostIsFreed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -230,6 +239,8 @@ func TestAPlaceWhoseAnswerWasLostIsFreed(t *testing.T) {
 // The cluster keeps 256 answers that a node may ask for again. That of a place can be gone before its turn
 // to be given back has come, behind 600 others.
 func TestAPlaceOfWhichNobodyCanLearnAnyMoreIsFreed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -370,6 +381,8 @@ func TestWhoAsksAgainWhetherAllHaveLeftTakesNobodyElseOut(t *testing.T) {
 
 // The first Enter of a name writes the number of parties down. That this was done lets nobody in.
 func TestNobodyEntersAloneByARetry(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))

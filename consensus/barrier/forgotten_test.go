@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -30,6 +31,8 @@ func forgotten(t *testing.T, c *nodetest.Cluster, cut int) {
 }
 
 func TestWhoWaitsGoesOnAfterACutOfManyChanges(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		cut := (c.Index(c.WaitLeader(t.Context())) + 1) % 3

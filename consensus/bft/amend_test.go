@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func amended(c bft.Charter, change func(*bft.Charter)) bft.Charter {
@@ -45,6 +46,8 @@ func (r *rig) forceAmendment(next bft.Charter, approvals [][]byte) uint64 {
 }
 
 func TestInvalidAmendmentsAreRefusedByClientsAndReplicas(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		c, q, alice := r.charter, r.charter.Quorum(), r.dial("alice")
 		next := amended(c, func(c *bft.Charter) { c.MaxHold = time.Minute })
@@ -87,6 +90,8 @@ func TestInvalidAmendmentsAreRefusedByClientsAndReplicas(t *testing.T) {
 }
 
 func TestClientsFollowTheReplacementOfAReplica(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{FalseAnswers: true, EarlyVotes: true})
 		alice, bob := r.dial("alice"), r.dial("bob")
@@ -117,6 +122,8 @@ func TestClientsFollowTheReplacementOfAReplica(t *testing.T) {
 }
 
 func TestAnAmendmentChangesWhatMembersMayDo(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		alice, bob := r.dial("alice"), r.dial("bob")
 		_, err := alice.Counter("shared/n").Add(r.ctx, 1)

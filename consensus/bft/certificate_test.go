@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 type guard struct{ of consensus.Guard }
@@ -19,6 +20,8 @@ type guard struct{ of consensus.Guard }
 func (g guard) Guard() consensus.Guard { return g.of }
 
 func TestOnlyACurrentHoldOfOnesOwnIsCertified(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{FalseAnswers: true})
 		alice, bob := r.dial("alice"), r.dial("bob")
@@ -66,6 +69,7 @@ func certificate(kind wire.Kind, cluster string, g wire.Grant, signers ...string
 }
 
 func TestForgedTruncatedAndForeignCertificatesAreRefused(t *testing.T) {
+	testsize.Medium(t)
 	for _, c := range []bft.Charter{charterOf(4), charterOf(7)} {
 		enough := []string{"r0", "r1", "r2"}[:c.Faults()+1]
 		liars := slices.Clip(enough[:c.Faults()])

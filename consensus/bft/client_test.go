@@ -21,6 +21,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var lies = map[string]server.Faults{
@@ -55,6 +56,7 @@ func (r *rig) contend(work func(c *bft.Client, worker int)) {
 }
 
 func TestHoldsNeverOverlapAndTokensAreConsecutive(t *testing.T) {
+	testsize.Large(t)
 	for name, faults := range lies {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, r *rig) {
@@ -81,6 +83,7 @@ func TestHoldsNeverOverlapAndTokensAreConsecutive(t *testing.T) {
 }
 
 func TestHistoriesAreLinearizable(t *testing.T) {
+	testsize.Large(t)
 	type call struct{ add, put int64 } // a read if both are 0
 	for name, faults := range lies {
 		t.Run(name, func(t *testing.T) {
@@ -122,6 +125,8 @@ func TestHistoriesAreLinearizable(t *testing.T) {
 }
 
 func TestFalseAnswersAreIgnoredAndTheirSignersNamed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		alice, bob := r.dial("alice"), r.dial("bob")
 		_, err := alice.Mutex("shared/m").Lock(r.ctx)
@@ -139,6 +144,8 @@ func TestFalseAnswersAreIgnoredAndTheirSignersNamed(t *testing.T) {
 }
 
 func TestNoAnswerIsAcceptedFromFReplicas(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		n := r.dial("alice").Counter("alice/n")
 		_, err := n.Add(r.ctx, 1)
@@ -160,6 +167,8 @@ func TestNoAnswerIsAcceptedFromFReplicas(t *testing.T) {
 }
 
 func TestAGrantThatWasMissedIsFoundAgain(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		alice, bob := r.dial("alice"), r.dial("bob")
 		h, err := alice.Mutex("shared/m").Lock(r.ctx)
@@ -254,6 +263,8 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 }
 
 func TestWatchesFollowKeysAndLeaders(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{FalseAnswers: true})
 		alice, bob := r.dial("alice"), r.dial("bob")
@@ -309,6 +320,8 @@ func TestOnceKeysBelongToTheirMember(t *testing.T) {
 }
 
 func TestLargeValuesPassAndOversizedOnesAreRefused(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		store := r.dial("alice").KV("alice/")
 		_, err := store.Put(r.ctx, "k", make([]byte, 256<<10))
@@ -334,6 +347,8 @@ func TestLargeValuesPassAndOversizedOnesAreRefused(t *testing.T) {
 }
 
 func TestAClientThatWasForgottenBeginsANewStream(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		n := r.dial("alice").Counter("alice/n")
 		_, err := n.Add(r.ctx, 1)
@@ -348,6 +363,8 @@ func TestAClientThatWasForgottenBeginsANewStream(t *testing.T) {
 }
 
 func TestConcurrentCallsShareSignatures(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		n := r.dial("alice").Counter("alice/n")
 		var callers sync.WaitGroup
@@ -390,6 +407,8 @@ func BenchmarkWrites(b *testing.B) {
 }
 
 func TestALostBatchIsSentAgainWhileOtherCallsKeepComing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		n := r.dial("alice").Counter("alice/n")
 		_, err := n.Add(r.ctx, 1)

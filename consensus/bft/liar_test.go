@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // impersonate replaces what r0 says to clients. reply is called with each batch.
@@ -61,6 +62,8 @@ func falseLetter(signer string, b *wire.Batch, number uint64) []byte {
 }
 
 func TestNothingThatOneReplicaSendsDisturbsAClient(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, reply := range map[string]func(*wire.Conn, *wire.Batch){
 		"the same letter many times": func(c *wire.Conn, b *wire.Batch) {
 			for range 5 {
@@ -166,6 +169,8 @@ func TestAReplicaDisconnectsAMemberThatSendsNonsense(t *testing.T) {
 }
 
 func TestAMemberThatDoesNotReadIsDisconnectedAndDelaysNobody(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		store := r.dial("alice").KV("shared/")
 		_, err := store.Put(r.ctx, "k", make([]byte, 250<<10))

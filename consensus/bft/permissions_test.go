@@ -11,9 +11,12 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestAMemberCannotUseAnothersSessionOrPrefix(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{FalseAnswers: true})
 		alice, bob := r.dial("alice"), r.dial("bob")

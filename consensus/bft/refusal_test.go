@@ -13,9 +13,12 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestARemovedMemberGetsAKeyErrorAtOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		alice, bob := r.dial("alice"), r.dial("bob")
 		_, err := bob.Mutex("shared/m").Lock(r.ctx)
@@ -41,6 +44,8 @@ func TestARemovedMemberGetsAKeyErrorAtOnce(t *testing.T) {
 }
 
 func TestFRefusalsDoNotShutOutAMember(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		without := r.charter.Clone()
 		without.Members = without.Members[1:]
@@ -58,6 +63,8 @@ func TestFRefusalsDoNotShutOutAMember(t *testing.T) {
 }
 
 func TestReplicasThatAreBehindDoNotShutOutANewMember(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		next := amended(r.charter, func(c *bft.Charter) { c.Members = append(c.Members, bft.Member{Name: "dave", Key: publicOf("dave")}) })
 		_, err := r.tryDial(next, "dave")
@@ -94,6 +101,8 @@ func TestDamageInTransitIsNoRefusal(t *testing.T) {
 }
 
 func TestShortConnectionsDoNotSlowDownReconnecting(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		alice := r.dial("alice")
 		for cut := range 10 {

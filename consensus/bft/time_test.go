@@ -13,9 +13,12 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestEarlyVotesDoNotShortenALease(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.lie(server.Faults{EarlyVotes: true})
 		alice, bob := r.dial("alice"), r.dial("bob")
@@ -33,6 +36,8 @@ func TestEarlyVotesDoNotShortenALease(t *testing.T) {
 }
 
 func TestTimeAdvancesWithoutTheVotesOfLiars(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		r.setCensor(func(tx []byte) bool {
 			for _, liar := range r.charter.Replicas[:r.charter.Faults()] {
@@ -71,6 +76,8 @@ func TestLostVotesAreRepeatedAndAnIdleClusterWritesNothing(t *testing.T) {
 }
 
 func TestALifetimeThatBeginsLateInAStepIsNotCutShort(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		store := r.dial("alice").KV("alice/")
 		_, err := store.Put(r.ctx, "first", nil)
@@ -89,6 +96,8 @@ func TestALifetimeThatBeginsLateInAStepIsNotCutShort(t *testing.T) {
 }
 
 func TestReplayedRenewalsDoNotKeepADeadHoldersLock(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, r *rig) {
 		_, err := r.dial("alice").Mutex("shared/m").Lock(r.ctx)
 		require.NoError(t, err)
@@ -104,6 +113,8 @@ func TestReplayedRenewalsDoNotKeepADeadHoldersLock(t *testing.T) {
 }
 
 func TestWithheldRenewalsCannotBeSpreadOut(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withCharter(t, charterOf(4), func(t *testing.T, r *rig) {
 		_, err := r.dial("alice").Mutex("shared/m").Lock(r.ctx)
 		require.NoError(t, err)
@@ -128,6 +139,8 @@ func TestWithheldRenewalsCannotBeSpreadOut(t *testing.T) {
 }
 
 func TestMaxHoldEndsTheHoldOfAMemberThatDoesNotLetGo(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	c := charterOf(4)
 	c.MaxHold = 2 * time.Second
 	withCharter(t, c, func(t *testing.T, r *rig) {

@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/internal/history"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -24,6 +25,8 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestAddsAreExactOverLossesAndADeadLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		c.Network().SetAll(memnet.Rule{Drop: 0.02, Dup: 0.02, Delay: time.Millisecond, Jitter: 3 * time.Millisecond})
@@ -98,6 +101,8 @@ type result struct {
 }
 
 func TestCountersAreLinearizableWhileLeadersAreLost(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	var log history.Log[call, result]
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -165,6 +170,8 @@ func TestCountersAreLinearizableWhileLeadersAreLost(t *testing.T) {
 // No clock is in an id, so that none can be set back; what is left is that a node comes back
 // and knows nothing of the ids that it gave before.
 func TestRI07_NoIdComesTwiceOverCrashesAndNodes(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		seen := map[uint64]bool{}

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -27,6 +28,8 @@ func cluster(t *testing.T, n int) *nodetest.Cluster {
 }
 
 func TestObserversSeeEachLeaderOnceAndInOrder(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)
 		lead := c.WaitLeader(t.Context())
@@ -123,6 +126,8 @@ func TestPreferenceGoesBeforeOrder(t *testing.T) {
 }
 
 func TestRunCampaignsAgainAfterALoss(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)
 		lead := c.WaitLeader(t.Context())

@@ -14,11 +14,14 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // The one who leads stops before the other begins, and stands in line again.
 func TestATransferIsInOrder(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		ctx, stop := context.WithCancel(t.Context())
@@ -76,6 +79,8 @@ func TestATransferIsInOrder(t *testing.T) {
 }
 
 func TestATransferToWhoHasGoneMeanwhileEnds(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		for _, others := range []int{0, 1} { // nobody leads in the end, or somebody else

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -53,6 +54,8 @@ func (y *tally) settle(t *testing.T) int {
 }
 
 func TestKV02_NoCallHappensTwiceHoweverItsAnswerIsLost(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		n := c.Node(3)
@@ -140,6 +143,8 @@ func changes(t *testing.T, k *kv.KV, prefix string, opts ...kv.ReadOption) <-cha
 }
 
 func TestKV04_DeletesAreChangesLikeAnyOther(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		k := c.Node(0).KV("")
@@ -205,6 +210,8 @@ func told(t *testing.T, k *kv.KV) (tick func(*kv.KV), latest func() time.Duratio
 }
 
 func TestKV08_ASlowWatcherHoldsUpNobodyAndMissesNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		writer := c.Node(0).KV("")
@@ -247,6 +254,8 @@ func TestKV08_ASlowWatcherHoldsUpNobodyAndMissesNothing(t *testing.T) {
 }
 
 func TestKV08_AWatcherOfForgottenHistoryLearnsWhereToGoOn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		writer := c.Node(0).KV("")
@@ -297,6 +306,8 @@ func TestKV14_AWatchFromTheRevisionOfAnEmptyStoreSeesTheFirstChange(t *testing.T
 
 // A lock or a queue built from watches has one for each who waits.
 func TestANodeWithoutAReplicaHasThousandsOfWatches(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		const n = 1000

@@ -20,6 +20,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -95,6 +96,8 @@ func TestRetryBringsTheOutcomeOfALostAnswer(t *testing.T) {
 }
 
 func TestRetryAfterTheEndOfTheSessionStaysUnknown(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		at := 0
@@ -153,6 +156,8 @@ func interrupted(t *testing.T, then func(k *kv.KV, pages int)) (seen string, pag
 func big(c byte) []byte { return bytes.Repeat([]byte{c}, 300<<10) }
 
 func TestAScanMissesNoneOfManyLargeChangesBetweenItsPages(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		seen, _ := interrupted(t, func(k *kv.KV, pages int) {
 			for i := 0; pages == 2 && i < 12; i++ { // those that were read do not fit a page any more
@@ -165,6 +170,8 @@ func TestAScanMissesNoneOfManyLargeChangesBetweenItsPages(t *testing.T) {
 }
 
 func TestAScanComesToItsEndHoweverMuchIsWritten(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		seen, pages := interrupted(t, func(k *kv.KV, _ int) {
 			for range 40 { // 4000 changes: more than are kept, before the scan is over

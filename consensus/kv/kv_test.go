@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -103,6 +104,8 @@ func TestWhateverIsHeldGuardsAWrite(t *testing.T) {
 }
 
 func TestTransactionsDoNotLoseUpdates(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		var wg sync.WaitGroup
@@ -146,6 +149,8 @@ func TestTransactionsDoNotLoseUpdates(t *testing.T) {
 
 // Seen to fail: where all run again at once, whenever one has got on, these are 12 000 runs.
 func TestManyWhoChangeOneKeyAtOnceGiveWay(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		c.WaitLeader(t.Context())
@@ -169,6 +174,8 @@ func TestManyWhoChangeOneKeyAtOnceGiveWay(t *testing.T) {
 }
 
 func TestAWatchHasNoGapsWhateverServesIt(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)
 		lead := c.WaitLeader(t.Context())
@@ -240,6 +247,8 @@ func TestAWatchHasNoGapsWhateverServesIt(t *testing.T) {
 }
 
 func TestEphemeralAndTimedKeysGo(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		ctx := t.Context()
@@ -265,6 +274,8 @@ func TestEphemeralAndTimedKeysGo(t *testing.T) {
 }
 
 func TestAScanIsOneRevisionOverManyPages(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 1)
 		k := c.Node(0).KV("s/")

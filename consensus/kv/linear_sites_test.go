@@ -14,11 +14,14 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/site"
 )
 
 func TestRegistersOfAnotherSiteAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	var log history.Log[access, seen]
 	synctest.Test(t, func(t *testing.T) {
 		w := nodetest.NewWAN(t)

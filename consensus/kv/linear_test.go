@@ -16,6 +16,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -154,6 +155,8 @@ func (c *troubled) during(t *testing.T, nodes int, callers ...func()) {
 }
 
 func TestKV01_RegistersAreLinearizableWhileLeadersAreLost(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var log history.Log[access, seen]
 	synctest.Test(t, func(t *testing.T) {
 		c := &troubled{Cluster: cluster(t, 3)}
@@ -174,6 +177,8 @@ func TestKV01_RegistersAreLinearizableWhileLeadersAreLost(t *testing.T) {
 
 // Two keys that are read together and written together are one object.
 func TestTransactionsAreLinearizableWhileLeadersAreLost(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	type pair [2]string
 	var log history.Log[pair, pair] // what is written, "" for a transaction that only reads, and what was read
 	synctest.Test(t, func(t *testing.T) {
@@ -221,6 +226,8 @@ func TestTransactionsAreLinearizableWhileLeadersAreLost(t *testing.T) {
 
 // A directory is one object: its values in the order of their numbers.
 func TestAppendsAreLinearizableWhileLeadersAreLost(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	type listing struct {
 		number int    // of an append
 		all    string // of a scan

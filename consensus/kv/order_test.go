@@ -11,12 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // A client changes a configuration key by key and then says that it is complete. While
 // leaders are lost, nobody sees the word without the keys: neither who reads, one by one or
 // at once, nor who watches.
 func TestCallsOfAClientTakeEffectInTheirOrder(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := &troubled{Cluster: withClient(t)}
 		parts := []string{"a", "b", "complete"}

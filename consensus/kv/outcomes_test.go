@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -30,6 +31,8 @@ func retried[T any](t *testing.T, c *nodetest.Cluster, call func(ctx context.Con
 }
 
 func TestRetryGivesWhatTheCallWouldHaveReturned(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		e, err := retried[kv.Entry](t, c, func(ctx context.Context, i int) error {
@@ -88,6 +91,8 @@ func TestRetryGivesWhatTheCallWouldHaveReturned(t *testing.T) {
 
 // What a lost call was undone for must not come back by its Retry.
 func TestRetryOfALockOrASeatBringsNoHold(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		_, err := retried[any](t, c, func(ctx context.Context, i int) error {
@@ -110,6 +115,8 @@ func TestRetryOfALockOrASeatBringsNoHold(t *testing.T) {
 }
 
 func TestRetryOfWhatGivesBackEndsWithNil(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		var held *lock.Hold
@@ -150,6 +157,8 @@ func as(t *testing.T, err error) *consensus.UnknownError {
 // A name makes one call of many, from whatever node: for the whole cluster, beyond
 // sessions, restarts of the caller and changes of leader.
 func TestACallWithAOnceKeyIsCarriedOutOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		ctx := t.Context()
@@ -222,6 +231,8 @@ func TestACallWithAOnceKeyIsCarriedOutOnce(t *testing.T) {
 // A call that stands behind a large one, on a connection that is stuck, has not left its
 // node when its ctx ends. It must not leave it later, when the connection goes on.
 func TestACallThatSaysNothingHappenedDoesNotHappenLater(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		k := c.Node(3).KV("")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func value(t *testing.T, k *kv.KV, key string, opts ...kv.ReadOption) string {
@@ -22,6 +23,8 @@ func value(t *testing.T, k *kv.KV, key string, opts ...kv.ReadOption) string {
 }
 
 func TestAReplicaThatIsCutOffAnswersWhatMayBeOldAndSaysWhenItIsTooOld(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		for i := range 3 { // the leader is among them: one that is deposed makes nothing fresh
@@ -60,6 +63,8 @@ func TestAReplicaThatIsCutOffAnswersWhatMayBeOldAndSaysWhenItIsTooOld(t *testing
 }
 
 func TestANodeWithoutAReplicaAsksTheVotersForWhatMayBeOld(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		k := c.Node(3).KV("")
@@ -91,6 +96,8 @@ func TestANodeWithoutAReplicaAsksTheVotersForWhatMayBeOld(t *testing.T) {
 
 // Whoever has seen a revision sees nothing from before it, on whatever replica.
 func TestAReadAtLeastAtARevisionHasIt(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		rev, err := c.Node(0).KV("").Put(t.Context(), "k", nil)
@@ -168,6 +175,8 @@ func TestChildrenAreOneLevelOfTheHierarchy(t *testing.T) {
 // More than fit a page, while they come and go: moving is one step, so none is missing or
 // there twice.
 func TestChildrenOfABusyDirectoryAreOneRevision(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 1)
 		k := c.Node(0).KV("")

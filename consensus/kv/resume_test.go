@@ -11,12 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // A cluster without a Dir that was stopped as a whole begins anew, and what its consumers
 // remember is of another one.
 func TestAWatchFromARevisionThatHasNotHappenedIsRefused(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		for _, at := range []int{0, 1, 2, 3} { // at the leader, at followers, and over the network
@@ -40,6 +43,8 @@ func TestAWatchFromARevisionThatHasNotHappenedIsRefused(t *testing.T) {
 
 // A revision may be newer than the replica that is to go on from it.
 func TestAWatchFromARevisionThatItsReplicaDoesNotHaveYetGoesOn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -102,6 +103,8 @@ func awaitSnapshot[T any](t *testing.T, v *kv.View[T], want func(kv.Snapshot[T])
 }
 
 func TestAViewReportsAnOutageAndCatchesUp(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := withClient(t)
 		k := c.Node(0).KV("config/")

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // watcher writes down what it is told of a prefix. It breaks off now and then, and goes on from
@@ -57,6 +58,8 @@ func mix(rng *rand.Rand, value string) func(*kv.Tx) error {
 }
 
 func TestWhoeverWatchesIsToldTheSameWhileLeadersAreLost(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := &troubled{Cluster: withClient(t)}
 		for i := range c.now {

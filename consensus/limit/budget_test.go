@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // TestNoScheduleGetsMoreThanTheBudget lets greedy nodes take whatever they may, whenever
@@ -23,8 +24,9 @@ import (
 // later one; tokens that are kept and given back; an answer that is taken for that of the
 // request before.
 func TestNoScheduleGetsMoreThanTheBudget(t *testing.T) {
+	testsize.Medium(t)
 	taken, most := 0.0, 0.0
-	for seed := range uint64(400) {
+	for seed := range uint64(testsize.Pick(60, 400)) {
 		w := newWorld(t, seed)
 		for w.now < 60*time.Second {
 			w.step()

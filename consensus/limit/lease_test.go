@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestANodeForgetsKeysAfterTheirLease(t *testing.T) {
+	testsize.Medium(t)
 	var s Leases
 	now := time.Now()
 	kept := s.find(bucket{"l", "kept"}, now)

@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -66,6 +67,8 @@ func TestOneNodeHasTheWholeBurstAndWhatComesBack(t *testing.T) {
 }
 
 func TestMostLeasedCallsAskNobody(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.New(t, 3).Node(0)
 		l := n.Limiter("api", limit.Limit{Rate: 1000})
@@ -86,6 +89,7 @@ func TestMostLeasedCallsAskNobody(t *testing.T) {
 // Nodes that are cut off, crash and come back, and leaders that change, cost tokens and
 // never give any.
 func TestNoTroubleGivesMoreThanTheBudget(t *testing.T) {
+	testsize.Large(t)
 	for _, mode := range modes {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 5)
@@ -134,6 +138,8 @@ func TestNoTroubleGivesMoreThanTheBudget(t *testing.T) {
 }
 
 func TestWithoutAQuorumNothingIsLetThroughButWhatWasLeased(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		l := c.Node(0).Limiter("api", limit.Limit{Rate: 100})
@@ -206,6 +212,8 @@ func TestANamedCallTakesItsTokensOnce(t *testing.T) {
 }
 
 func TestTheFirstUseDecidesAndSetChanges(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		first := c.Node(0).Limiter("api", limit.Limit{Rate: 60, Per: time.Minute, Burst: 10})
@@ -343,6 +351,8 @@ func TestWhatIsNoLimitIsRefusedBeforeAnythingIsSent(t *testing.T) {
 }
 
 func TestAKeyThatCannotBeIsSaidToBeSoAlsoWithoutAQuorum(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		c.WaitLeader(t.Context())
@@ -356,6 +366,7 @@ func TestAKeyThatCannotBeIsSaidToBeSoAlsoWithoutAQuorum(t *testing.T) {
 
 // The session under which a call was begun has ended before anybody heard of the call.
 func TestACallOutlivesTheSessionOfItsNode(t *testing.T) {
+	testsize.Large(t)
 	for _, mode := range modes {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 3)

@@ -11,12 +11,15 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 type key struct{}
 
 func TestANestedHoldHasItsOwnContextAndEnd(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		i := follower(t, c, 3)
@@ -62,6 +65,8 @@ func TestDoOfANestedHoldEndsWithTheHold(t *testing.T) {
 }
 
 func TestDoEndsByItsContextAlsoWithoutAQuorum(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		i := follower(t, c, 3)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
@@ -127,6 +128,8 @@ func (s *story) all() []string {
 }
 
 func TestWhoRunsAtTheClustersFenceAndDiesIsWaitedForUntilItStoppedBelieving(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)
 		i := follower(t, c, 5)
@@ -168,6 +171,8 @@ func TestRunAtTheClustersFenceSaysThatItsFunctionWasNotAlone(t *testing.T) {
 // Every copy of a command that the network makes or keeps back, and every change of leader,
 // is a chance to let a late token in beside a larger one.
 func TestTheClustersFenceKeepsItsOrderOverLossesAndADeadLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)
 		c.Network().SetAll(memnet.Rule{Drop: 0.02, Dup: 0.05, Delay: time.Millisecond, Jitter: 5 * time.Millisecond})

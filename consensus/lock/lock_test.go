@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -40,6 +41,8 @@ func follower(t *testing.T, c *nodetest.Cluster, n int) int {
 }
 
 func TestAHolderStopsBelievingBeforeTheNextIsGranted(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)
 		i := follower(t, c, 5)
@@ -66,6 +69,8 @@ func TestAHolderStopsBelievingBeforeTheNextIsGranted(t *testing.T) {
 }
 
 func TestWaitersAreServedInOrderOverADeadLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 5)
 		lead := c.WaitLeader(t.Context())
@@ -252,6 +257,8 @@ func TestWithoutAQuorumLocksEndByTheirContext(t *testing.T) {
 }
 
 func TestAHoldWithItsOwnSessionSurvivesTheNodesSession(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		h, err := c.Node(0).Mutex("m").Lock(t.Context(), lock.WithTTL(time.Minute))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -24,6 +25,8 @@ func apart(t *testing.T, h *lock.Hold, partition func(...[]int), heal func()) {
 
 // Protocol 24. The clock of the cluster has stood still, so it would keep the lock for a lease.
 func TestWhatWasLostForWantOfAQuorumIsFreeSoonAfter(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		h, err := c.Node(0).Mutex("m").Lock(t.Context())
@@ -48,6 +51,8 @@ func TestWhatWasLostForWantOfAQuorumIsFreeSoonAfter(t *testing.T) {
 }
 
 func TestWhatWasLostIsNotFreeUnderAFunctionThatStillRuns(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		beside, err := c.Node(0).Mutex("beside").Lock(t.Context())
@@ -74,6 +79,8 @@ func TestWhatWasLostIsNotFreeUnderAFunctionThatStillRuns(t *testing.T) {
 
 // Who is told to stop may need longer for that than a lease lasts, as within a Leave of 30 s.
 func TestWhoClosesInOrderKeepsItsLocksUntilItsFunctionsHaveReturned(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, stop := range map[string]func(context.Context, *node.Node, *session.Session) error{
 		"the node":    func(ctx context.Context, n *node.Node, _ *session.Session) error { return n.Leave(ctx) },
 		"the session": func(ctx context.Context, _ *node.Node, s *session.Session) error { return s.Close(ctx) },
@@ -110,6 +117,8 @@ func TestWhoClosesInOrderKeepsItsLocksUntilItsFunctionsHaveReturned(t *testing.T
 
 // To the cluster its node has failed, and nobody waits for the function.
 func TestDoSaysThatItsFunctionWasNotAloneAfterTheCloseOfItsNode(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		i := follower(t, c, 3)

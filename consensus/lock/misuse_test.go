@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -64,6 +65,8 @@ func TestWhatCanNeverWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 }
 
 func TestHoldsAndSessionsOfOthersAreRefused(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, other := cluster(t, 3), nodetest.Single(t)
 		for _, n := range []interface {

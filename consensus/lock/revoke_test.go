@@ -10,11 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // More than a session can have revoked at one time (4096).
 func TestHoldsThatAreTakenAwayAndNeverUnlockedAreForgotten(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		for i := range 5000 {
@@ -80,6 +83,8 @@ func TestWhoWasAskedForALockBeforeADowngradeKnowsItAfter(t *testing.T) {
 
 // A revocation leaves the session alive, which says nothing then.
 func TestDoSaysThatItsFunctionWasNotAloneAfterARevocation(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster(t, 3)
 		m := c.Node(0).Mutex("m")

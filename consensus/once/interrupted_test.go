@@ -17,6 +17,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -44,6 +45,8 @@ func forOneSecond(t *testing.T) context.Context {
 var cacheAllErrors = once.CacheErrors(func(error) bool { return true })
 
 func TestARequestIsNotStoredWhateverEndsItsContext(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	// Each cause interrupts the request on node i.
 	for name, cause := range map[string]func(c *nodetest.Cluster, i int, cancel func()) error{
 		"client gone": func(_ *nodetest.Cluster, _ int, cancel func()) error { cancel(); return nil },
@@ -187,6 +190,8 @@ func TestCompletedWorkIsStored(t *testing.T) {
 }
 
 func TestALateSuccessWithoutTheLockIsNotAnswered(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		i := (c.Index(c.WaitLeader(t.Context())) + 1) % 3

@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -72,6 +73,8 @@ func TestAllWhoWaitHearOfTheResultTogether(t *testing.T) {
 
 // RI-05: the runner dies, or is only taken for dead and comes back with its result.
 func TestRI05_ADeadRunnerBlocksTheKeyNoLongerThanItsLeaseAndItsLateResultIsRefused(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, pauses := range []bool{false, true} {
 		t.Run(fmt.Sprint("pauses=", pauses), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -147,6 +150,8 @@ func never[T any](t *testing.T) func(context.Context, lock.Token) (v T, err erro
 }
 
 func TestWhatIsKeptAndWhatIsNot(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		busy, refused := errors.New("the bank is busy"), errors.New("card refused")
@@ -295,6 +300,8 @@ func TestWhoseNodeIsClosedWhileItStandsInLineHearsThat(t *testing.T) {
 
 // Whoever takes "nothing has run" at its word pays once more.
 func TestWhatHasRunIsNotSaidToHaveDoneNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		at := (c.Index(c.WaitLeader(t.Context())) + 1) % 3
@@ -312,6 +319,8 @@ func TestWhatHasRunIsNotSaidToHaveDoneNothing(t *testing.T) {
 
 // Leave waits for what runs, and an ordinary restart must not be a reason to pay twice.
 func TestWhatRunsWhileItsNodeLeavesIsKept(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		left := make(chan error, 1)
@@ -335,6 +344,8 @@ func TestWhatRunsWhileItsNodeLeavesIsKept(t *testing.T) {
 
 // That a refusal was written down, or its lock given back, is not that the card was charged.
 func TestARetryTellsWhatTheFunctionHasReturned(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, refused := range []error{nil, errors.New("card refused")} {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 3)

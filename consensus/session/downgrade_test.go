@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // herald lets a test say what the cluster would, at any moment.
@@ -27,6 +28,7 @@ func (h *herald) Route(id command.SessionID, fn func(command.Event)) (stop func(
 // A revocation finds the hold for writing or the one for reading, whenever it comes. Seen to fail, in
 // one of some thousand runs: with a Downgrade that passes on nothing.
 func TestARevocationDuringADowngradeIsNotLost(t *testing.T) {
+	testsize.Medium(t)
 	c := &herald{Scene: session.NewScene(t)}
 	k := session.NewKeeper(c, "a", 1, 0, time.Hour, time.Second, slog.New(slog.DiscardHandler))
 	defer k.Close()

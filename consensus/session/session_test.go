@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -251,6 +252,8 @@ func TestLeavingOutOfTimeLeavesWhatRunsToExpire(t *testing.T) {
 }
 
 func TestWhatIsInsistedOnIsRepeatedUntilItIsDone(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		k := newFake().keeper(t, "a", ttl)
 		s, err := k.Default(t.Context())
@@ -302,6 +305,8 @@ func TestContextsHaveEndedWhenTheKeeperIsClosed(t *testing.T) {
 
 // Without it a node with many sessions would send as many commands for each renewal.
 func TestTheSessionsOfANodeShareTheirRenewals(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
 		k := f.keeper(t, "a", ttl)

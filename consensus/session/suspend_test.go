@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 const ttl = 10 * time.Second
@@ -95,6 +96,8 @@ func TestAShortSuspendIsOnlyTimeThatPasses(t *testing.T) {
 }
 
 func TestLK21_LocksUsedOnceLeaveNothingAtTheirClient(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		k := session.NewSleeper(t, ttl)
 		for i := range 10_000 {

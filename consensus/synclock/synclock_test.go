@@ -14,10 +14,13 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/synclock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 func TestLockersOnThreeNodesExcludeEachOther(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		var inside, entries atomic.Int64
@@ -43,6 +46,8 @@ func TestLockersOnThreeNodesExcludeEachOther(t *testing.T) {
 }
 
 func TestALostLeaseIsReportedAndStillExcludesLocalGoroutines(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		errs := make(chan error, 100)
@@ -71,6 +76,8 @@ func TestALostLeaseIsReportedAndStillExcludesLocalGoroutines(t *testing.T) {
 }
 
 func TestLockAndUnlockSurviveAnOutage(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		mu := synclock.New(c.Node(0).Mutex("m"), func(error) {})

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/twophase"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -87,6 +88,7 @@ var faults = map[string]func(r *rig, i int, resume func()){
 }
 
 func TestAFaultAtAnyMomentConservesMoneyAndLeavesNothingPrepared(t *testing.T) {
+	testsize.Large(t)
 	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 3, func(t *testing.T, r *rig) {
@@ -177,6 +179,8 @@ func TestAFailedOrUnansweredParticipantCallIsFinishedByRecovery(t *testing.T) {
 }
 
 func TestRecoveryMeetsItsDeadlinesAfterACoordinatorDies(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		points    []string
 		recoverer bool
@@ -208,6 +212,8 @@ func TestRecoveryMeetsItsDeadlinesAfterACoordinatorDies(t *testing.T) {
 }
 
 func TestADecisionThatArrivesAfterTheRollbackIsRefused(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, 3, func(t *testing.T, r *rig) {
 		_, victim, other := r.roles()
 		r.procs[other].recover(t)
@@ -226,6 +232,8 @@ func TestADecisionThatArrivesAfterTheRollbackIsRefused(t *testing.T) {
 }
 
 func TestAnUnansweredDecisionTouchesNoBranchUntilRetry(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, closed := range []bool{false, true} {
 		inBubble(t, 3, func(t *testing.T, r *rig) {
 			leader, victim, other := r.roles()
@@ -255,6 +263,8 @@ func TestAnUnansweredDecisionTouchesNoBranchUntilRetry(t *testing.T) {
 }
 
 func TestWithoutAQuorumBranchesStayPreparedAndNothingBegins(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, 3, func(t *testing.T, r *rig) {
 		leader, victim, other := r.roles()
 		r.procs[leader].recover(t)
@@ -277,6 +287,8 @@ func TestWithoutAQuorumBranchesStayPreparedAndNothingBegins(t *testing.T) {
 }
 
 func TestAStalledRecovererAndItsSuccessorAgree(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, 3, func(t *testing.T, r *rig) {
 		leader, first, second := r.roles()
 		for _, point := range []string{"after list a", "before commit a", "after commit a", "before rollback b", "after rollback b"} {

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/twophase"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // namedLink is a link whose identity is the name that names gives to its bank.
@@ -104,6 +105,8 @@ func TestARepeatThatFailsBeforeTheDecisionIsAConflict(t *testing.T) {
 }
 
 func TestLeaveWaitsForTransactionsAndRefusesNewOnes(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, 3, func(t *testing.T, r *rig) {
 		leader, leaver, _ := r.roles()
 		p := r.procs[leaver]

@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/twophase"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -82,6 +83,8 @@ func TestABranchPreparedAfterItsRollbackIsRolledBack(t *testing.T) {
 }
 
 func TestABrokenParticipantDelaysNoOtherAndKeepsTheRecord(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var count atomic.Int64
 	for name, broken := range map[string]func(context.Context) error{
 		"fails": func(context.Context) error {
@@ -138,6 +141,8 @@ func TestABrokenParticipantDelaysNoOtherAndKeepsTheRecord(t *testing.T) {
 }
 
 func TestBranchesFromBeforeARestoreAreForeignAndLeftAlone(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, newCluster := range []bool{false, true} {
 		inBubble(t, 1, func(t *testing.T, r *rig) {
 			n := r.Node(0)
@@ -202,6 +207,8 @@ func TestARestoreDuringARoundDoesNotRollBackACommittedTransaction(t *testing.T) 
 }
 
 func TestCoordinatorsAndClustersThatShareADatabaseLeaveEachOtherAlone(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, 1, func(t *testing.T, r *rig) {
 		others := []*process{
 			newProcess(t, r.Node(0), "pay/x", r.banks()),
@@ -282,6 +289,8 @@ func TestAnUnreadableRecordIsNotTakenForAnAbort(t *testing.T) {
 }
 
 func TestTheReportIsBoundedAndIsNotWrittenUnderOrdinaryLoad(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, 1, func(t *testing.T, r *rig) {
 		p := r.procs[0]
 		require.Empty(t, r.status(0).Recoverer)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/nodetest/linear"
@@ -17,7 +18,7 @@ import (
 
 var (
 	planted = flag.Bool("planted", false, "test the service with its planted race")
-	seeds   = flag.Int("seeds", 2, "how many fault schedules to try")
+	seeds   = flag.Int("seeds", 1, "how many fault schedules to try")
 )
 
 // TestTickets is the test to copy.
@@ -40,6 +41,7 @@ func TestTickets(t *testing.T) {
 }
 
 func TestThePlantedRaceIsFoundAndItsSeedPrinted(t *testing.T) {
+	testsize.Large(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	out, err := exec.CommandContext(t.Context(), self, "-test.run=^TestTickets$", "-planted", "-seeds=100").CombinedOutput()

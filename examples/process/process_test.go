@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // TestMain lets the test binary be the program as well: the child processes below are
@@ -112,9 +114,7 @@ func (ts *terminals) now() int {
 }
 
 func TestAKilledProcessIsReplacedAndComesBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testsize.Large(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	ts := &terminals{t: t, ctx: ctx, dir: t.TempDir(), addrs: freeAddrs(t, "a", "b", "c"), more: make(chan struct{})}

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func TestAllPicturesBecomeSmallAndTheTornOneIsNamed(t *testing.T) {
+	testsize.Large(t)
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), &out, io.Discard), "%s", &out)
 	require.Contains(t, out.String(), "120 thumbnails")

@@ -32,6 +32,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/consensus/twophase"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
@@ -233,6 +234,8 @@ func uses(ctx context.Context, n *node.Node) map[string]use {
 }
 
 func TestEveryPrimitiveWorksWithinThePrefixesAndIsRefusedOutside(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		n, all := c.Node(unguarded), uses(ctx, c.Node(unguarded))
 		for what, u := range all {
@@ -318,6 +321,8 @@ func TestARestrictedNodeCannotAdministrate(t *testing.T) {
 }
 
 func TestOnlyAnAdminFinalizes(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		_ = requireDenied(t, c.Node(unguarded).Admin().Finalize(ctx), "finalize")
 		require.NoError(t, c.Node(1).Admin().Finalize(ctx))
@@ -325,6 +330,8 @@ func TestOnlyAnAdminFinalizes(t *testing.T) {
 }
 
 func TestARestrictedNodeNeverBecomesAVoterOrStandby(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		c.Crash(0)
 		time.Sleep(20 * time.Second)
@@ -337,6 +344,8 @@ func TestARestrictedNodeNeverBecomesAVoterOrStandby(t *testing.T) {
 }
 
 func TestANodeThatMayVoteStillBecomesAStandby(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		time.Sleep(15 * time.Second)
 		assert.Equal(t, []string{"n3"}, must(c.Node(1).Status(ctx)).Standbys)
@@ -348,6 +357,8 @@ func TestANodeThatMayVoteStillBecomesAStandby(t *testing.T) {
 }
 
 func TestARestrictedNodeCannotUseAnothersSession(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		other := must(c.Node(app).Session(ctx, 5*time.Second))
 		held := must(c.Node(app).Mutex("app/m").Lock(ctx, lock.WithSession(other)))
@@ -395,6 +406,8 @@ func TestARestrictedNodeCannotUseAnothersSession(t *testing.T) {
 }
 
 func TestSessionsAreResumedAndTheOthersOfTheirNodeLiveOn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		n := c.Node(app)
 		s := must(n.Session(ctx, 5*time.Second))
@@ -412,6 +425,8 @@ func TestSessionsAreResumedAndTheOthersOfTheirNodeLiveOn(t *testing.T) {
 }
 
 func TestARelayedRequestHasItsCallersPermissions(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, relaysAuthorize := range map[string]bool{"relays with Authorize": true, "relays without": false} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
@@ -437,6 +452,8 @@ func TestARelayedRequestHasItsCallersPermissions(t *testing.T) {
 }
 
 func TestVolatileTasksMoveOnlyBetweenPermittedNodes(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		moves := func(name string, from, to int) bool {
 			open := func(i int) *workqueue.Queue[int] {
@@ -477,6 +494,8 @@ func (l *lockedLog) count(text string) int {
 }
 
 func TestRefusalsAreCountedAndLoggedAndLeaveTheSessionUsable(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var log lockedLog
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		const calls = 5000 // more than a session may leave unacknowledged
@@ -499,6 +518,8 @@ func TestRefusalsAreCountedAndLoggedAndLeaveTheSessionUsable(t *testing.T) {
 }
 
 func TestAPanicRefusesAndTheLeaderChecksItsOwnRequests(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		for i := range 5 {
 			n := c.Node(i)
@@ -522,6 +543,7 @@ func TestAPanicRefusesAndTheLeaderChecksItsOwnRequests(t *testing.T) {
 }
 
 func TestAfterAPermissionIsWithdrawnHoldsEndAndCopiesKeepTheirAnswers(t *testing.T) {
+	testsize.Medium(t)
 	var withdrawn atomic.Bool
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		n := c.Node(app)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
@@ -27,6 +28,8 @@ func openQueue(n *node.Node, name string, cfg workqueue.Config) *workqueue.Queue
 }
 
 func TestAdoptChangesALimitOnlyWithManage(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var log lockedLog
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		require.NoError(t, c.Node(0).Admin().Transfer(ctx, "n1"))
@@ -50,6 +53,8 @@ func TestAdoptChangesALimitOnlyWithManage(t *testing.T) {
 }
 
 func TestOnlyAManagerShortensTheRetentionOfFinishedTasks(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	const month = 30 * 24 * time.Hour
 	short := workqueue.Config{Retention: time.Second, DeadRetention: time.Second, MaxReady: 7}
 	for name, finalize := range map[string]time.Duration{"the newest version": 0, "version 1": node.FinalizeManually} {
@@ -84,6 +89,8 @@ func TestOnlyAManagerShortensTheRetentionOfFinishedTasks(t *testing.T) {
 }
 
 func TestAWriterSetsARetentionThatErasesNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		submit := func(i int, name string, retention time.Duration) time.Duration {
 			q := openQueue(c.Node(i), name, workqueue.Config{Retention: retention})
@@ -102,6 +109,8 @@ func TestAWriterSetsARetentionThatErasesNothing(t *testing.T) {
 }
 
 func TestARefusalOfAfterDoesNotNameTheQueue(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var log lockedLog
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		id := must(openQueue(c.Node(0), "other/merger", workqueue.Config{}).Submit(ctx, 1))
@@ -121,6 +130,8 @@ func TestARefusalOfAfterDoesNotNameTheQueue(t *testing.T) {
 }
 
 func TestATenantCannotTakeTheNamesOfGatewaysAndMirrors(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		n := c.Node(app)
 		catalog := service.Open(n, service.Config{})

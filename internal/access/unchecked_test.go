@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport"
@@ -42,6 +43,8 @@ var policyOnOneVoter = nodetest.Configure(func(i int, c *node.Config) {
 })
 
 func TestANodeWithoutThePolicySharesTasksOnlyWithVoters(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var log lockedLog
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		n, peer := c.Node(unguarded), c.Node(app)
@@ -66,6 +69,8 @@ func TestANodeWithoutThePolicySharesTasksOnlyWithVoters(t *testing.T) {
 }
 
 func TestAFollowerWithoutThePolicyServesNoState(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	var log lockedLog
 	inCluster(t, func(t *testing.T, ctx context.Context, c *nodetest.Cluster) {
 		require.NoError(t, c.Node(0).Admin().Transfer(ctx, "n0"))

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // The model explores every interleaving of the atomic and the plain accesses of one
@@ -451,16 +453,14 @@ func check(mutant string, ops int, steals uint8) (count, states int, err error) 
 }
 
 func TestEveryInterleavingTakesEveryElementOnce(t *testing.T) {
-	ops := 6
-	if testing.Short() {
-		ops = 5
-	}
-	programs, states, err := check(sound, ops, 2)
+	testsize.Medium(t)
+	programs, states, err := check(sound, testsize.Pick(5, 6), 2)
 	require.NoError(t, err)
 	t.Logf("%d programs, %d states", programs, states)
 }
 
 func TestTheModelSeesEveryMutant(t *testing.T) {
+	testsize.Medium(t)
 	for _, mutant := range mutants {
 		t.Run(mutant, func(t *testing.T) {
 			programs, states, err := check(mutant, 5, 2)

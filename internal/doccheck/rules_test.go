@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var (
@@ -58,6 +60,7 @@ func goComments(src []byte) (comments []string) {
 }
 
 func TestCitedRulesHaveAnchors(t *testing.T) {
+	testsize.Medium(t)
 	defined := readPage(t, "docs/protocol.md").anchors()
 	cited := map[string]bool{}
 	for _, name := range append(filesWith(t, checkout, ".go"), filesWith(t, checkout, ".txt")...) {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var onlyPage = flag.String("page", "", "check the snippets of this page only, for example docs/locks.md")
@@ -22,6 +24,7 @@ var onlyPage = flag.String("page", "", "check the snippets of this page only, fo
 const patience = 3 * time.Minute
 
 func TestSnippets(t *testing.T) {
+	testsize.Large(t)
 	m := newModule(t)
 	for _, name := range filesWith(t, checkout, ".md") {
 		if (name == "README.md" || strings.HasPrefix(name, "docs/")) && (*onlyPage == "" || *onlyPage == name) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // world is a population under a hostile schedule: messages are lost, doubled and
@@ -219,13 +221,14 @@ func (w *world) living() (n int) {
 }
 
 func TestAtMostOneClusterIsFounded(t *testing.T) {
+	testsize.Medium(t)
 	for _, c := range []struct {
 		n, expect, late int
 		durable         bool
 	}{{1, 1, 0, true}, {2, 2, 0, true}, {3, 3, 0, true}, {5, 5, 0, true}, {6, 6, 0, true}, {6, 3, 3, true}, {5, 5, 0, false}, {3, 3, 0, false}} {
 		t.Run(fmt.Sprintf("%d nodes expect %d late %d durable %v", c.n, c.expect, c.late, c.durable), func(t *testing.T) {
-			formed := 0
-			for seed := range uint64(300) {
+			formed, seeds := 0, testsize.Pick(30, 300)
+			for seed := range uint64(seeds) {
 				w := newWorld(seed, c.n, c.expect, c.late, c.durable)
 				for range 2500 {
 					w.step()
@@ -238,8 +241,8 @@ func TestAtMostOneClusterIsFounded(t *testing.T) {
 				}
 				formed += min(len(w.born), 1)
 			}
-			t.Logf("%d of 300 hostile schedules founded a cluster", formed)
-			require.Greater(t, formed, 30, "the check is empty if next to nothing is ever founded")
+			t.Logf("%d of %d hostile schedules founded a cluster", formed, seeds)
+			require.Greater(t, formed, seeds/10, "the check is empty if next to nothing is ever founded")
 		})
 	}
 }

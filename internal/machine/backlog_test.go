@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // bulk is a machine whose tables a test fills by the thousand.
@@ -333,6 +334,7 @@ func (c *bulk) lead() bool {
 }
 
 func TestNoEntryChangesMoreThanAFewSlices(t *testing.T) {
+	testsize.Medium(t)
 	const slice, n = 10, 600
 	for _, event := range massEvents {
 		t.Run(event.name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -17,6 +18,7 @@ var backlogSeeds = flag.Int("backlog-seeds", 4, "random histories of TestASnapsh
 // With a slice of one record nearly everything goes through the backlog. A machine that is restored
 // from a snapshot now and then must do the same work in the same entries.
 func TestASnapshotKeepsTheBacklog(t *testing.T) {
+	testsize.Large(t)
 	seen := map[string]int{}
 	for seed := range uint64(*backlogSeeds) {
 		c := newChance(t, seed)

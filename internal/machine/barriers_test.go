@@ -11,12 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
 var (
-	workloadSeeds  = flag.Uint64("workload-seeds", 5, "random histories of each TestVariedWorkloads test")
-	workloadRounds = flag.Int("workload-rounds", 5, "length of those histories, in rounds of about 25 entries")
+	workloadSeeds  = flag.Uint64("workload-seeds", testsize.Pick[uint64](5, 50), "random histories of each TestVariedWorkloads test")
+	workloadRounds = flag.Int("workload-rounds", testsize.Pick(5, 16), "length of those histories, in rounds of about 25 entries")
 )
 
 func forEachWorkload(t *testing.T, test func(t *testing.T, w *variedWorkload)) {
@@ -37,6 +38,7 @@ func (w *variedWorkload) upgrade() {
 // Each entry is applied under a new view and under an older one, and also by a machine that was just
 // restored from a snapshot.
 func TestVariedWorkloadsCallEveryWriteBarrier(t *testing.T) {
+	testsize.Medium(t)
 	forEachWorkload(t, func(t *testing.T, w *variedWorkload) {
 		upgradeAt := drawOne(w.chance, 0, 0, 0, *workloadRounds/4)
 		for round := range *workloadRounds {
@@ -70,6 +72,7 @@ func (w *variedWorkload) applyBesideRestored(entry []byte) {
 // A voter runs queries and encodes views under a read lock. The race detector also finds the writes that
 // do not show in a snapshot.
 func TestVariedWorkloadsAreReadWithoutWrites(t *testing.T) {
+	testsize.Medium(t)
 	forEachWorkload(t, func(t *testing.T, w *variedWorkload) {
 		w.upgrade()
 		w.m.limit.Events = 5

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // load feeds a machine entries of many commands, as the leader packs them.
@@ -179,6 +180,7 @@ func hold(l *load, n uint64) {
 }
 
 func TestHeldLocksAreSmall(t *testing.T) {
+	testsize.Large(t)
 	const n = 100_000
 	measure := func() uint64 {
 		runtime.GC()

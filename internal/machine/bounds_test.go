@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // rig is a machine with sessions 1 to n on which single commands are tried.
@@ -286,6 +287,7 @@ func TestSizesThatAreRefused(t *testing.T) {
 // Of n who wait for several locks each was looked at by all behind it: with 4000 of them the search
 // took seconds, in which no replica applied anything.
 func TestALongLineIsSearchedOnce(t *testing.T) {
+	testsize.Medium(t)
 	b := newRig(t, 3)
 	names := []string{"m1", "m2", "m3", "m4", "m5", "m6", "m7", "m8", "m9"}
 	require.Equal(t, command.OK, b.acquire(0, 1, "m9").Code)

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // FuzzApply feeds a machine arbitrary entries, commands and queries. Nothing panics;
@@ -21,6 +22,7 @@ import (
 // The input is a list of byte strings: an even first byte makes one a whole entry,
 // an odd one a command, with the time since the one before it in front.
 func FuzzApply(f *testing.F) {
+	testsize.Medium(f)
 	for _, seed := range recordedLogs(f) {
 		f.Add(seed)
 	}
@@ -106,6 +108,7 @@ func chunks(all [][]byte) []byte {
 // FuzzRestore restores arbitrary bytes: an error, or a state that holds the
 // invariants and has one encoding.
 func FuzzRestore(f *testing.F) {
+	testsize.Medium(f)
 	l := newLoad(f)
 	hold(l, 5)
 	f.Add(l.m.Encode())

@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestAChangeIndexMissesNoChangeAndStaysBounded(t *testing.T) {
+	testsize.Medium(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	padding := strings.Repeat("x", 500) // so that generations fill quickly
 	var x changeIndex

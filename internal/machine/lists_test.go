@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func init() {
@@ -76,6 +77,7 @@ func TestTheFirstOfAHeapAreThoseOfTheSortedList(t *testing.T) {
 
 // What waits for one name may have 10 MiB of labels, and an answer has 4 at most.
 func TestAListFitsAMessageWhateverTheLabels(t *testing.T) {
+	testsize.Medium(t)
 	l := newLoad(t)
 	s := l.open(1)[0]
 	l.m.sessions.limit.Outstanding = 1 << 20

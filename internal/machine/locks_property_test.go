@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // TestAnyMixOfHoldsKeepsTheLaw lets three owners take locks alone, together, for reading
@@ -20,6 +21,7 @@ import (
 // several locks granted when only one of them is free, a line that stands still after the
 // first in it has left, an ending hold freed at once.
 func TestAnyMixOfHoldsKeepsTheLaw(t *testing.T) {
+	testsize.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := &mixer{witness: newWitness(t), ends: map[command.HoldRef]uint64{}}
 		t.Repeat(map[string]func(*rapid.T){

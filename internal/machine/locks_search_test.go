@@ -6,12 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // For each wait in the context of a hold all were searched who have what it waits for. With 4000 of
 // both that took seconds, in which no replica applied anything. Now the bound on what one search
 // looks at is far enough for the circle behind them.
 func TestManyHoldersAreSearchedOnce(t *testing.T) {
+	testsize.Medium(t)
 	for what, c := range map[string]struct{ held, wanted command.Acquire }{
 		"lock":      {command.Acquire{Space: command.SpaceLock, Name: "x", Shared: true}, command.Acquire{Space: command.SpaceLock, Name: "x"}},
 		"semaphore": {command.Acquire{Space: command.SpaceSemaphore, Name: "x", Permits: 1, Limit: 4000}, command.Acquire{Space: command.SpaceSemaphore, Name: "x", Permits: 1, Limit: 4000}},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // fillers each return a command that makes one table larger.
@@ -79,6 +80,7 @@ func liveHeap() uint64 {
 const testMemory = 4 << 20
 
 func TestEveryTableStopsAtTheMemoryLimitAndTheHeapIsWithinIt(t *testing.T) {
+	testsize.Large(t)
 	for _, filler := range table.SortedKeys(fillers) {
 		t.Run(filler, func(t *testing.T) {
 			before := liveHeap()
@@ -129,6 +131,7 @@ func TestAFullStateStillDeletesUnlocksFinishesAndRenews(t *testing.T) {
 }
 
 func TestWhatTasksReportStaysWithinTheMemoryLimit(t *testing.T) {
+	testsize.Large(t)
 	large := make([]byte, 20_000)
 	for _, end := range []command.End{
 		{How: command.EndDone, Result: large}, {How: command.EndDead, Result: large, Checkpoint: large, Err: string(large)},
@@ -202,6 +205,7 @@ func TestNoDeadLetterIsDroppedForMemory(t *testing.T) {
 }
 
 func TestABackupIsRestoredOnlyIfItsStateFits(t *testing.T) {
+	testsize.Medium(t)
 	full := newBulk(t, command.Bounds{Memory: testMemory})
 	require.False(t, full.m.boundUsage()[0].Full)
 	full.fill("counters")

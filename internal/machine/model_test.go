@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // TestCancelledAcquireNeverStays searches all orders in which the commands of one
@@ -21,6 +22,7 @@ import (
 // Seen to fail: without the tombstone in cancelUnseen, with Release by token alone,
 // and with answers forgotten before the sender said so.
 func TestCancelledAcquireNeverStays(t *testing.T) {
+	testsize.Large(t)
 	e := newExplorer(t)
 	e.walk(nil)
 	require.Greater(t, e.states, 1000, "the search has lost its space")

@@ -9,12 +9,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // LK-21: one lock name per job, for ever. After the first ten thousand nothing grows.
 //
 // Seen to fail: without trim in rest, and with rest left out of vacate.
 func TestNamesUsedOnceLeaveNothingBehind(t *testing.T) {
+	testsize.Large(t)
 	l := newLoad(t)
 	s := l.open(1)[0]
 	seq, jobs := uint64(0), 0
@@ -54,6 +56,7 @@ type tokens map[string]command.Token
 // forgotten token instead of the largest, with a floor left out of the snapshot, and
 // with a record that is made at 0 instead of the floor.
 func TestForgettingNeverReusesAToken(t *testing.T) {
+	testsize.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		m, seq := New(), uint64(0)
 		do := func(op command.Op, body command.Message) command.Result {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // TestAnyHistoryKeepsTheLaw drives a machine with whatever three owners, their
@@ -21,6 +22,7 @@ import (
 // (L2), ended that grants while its session's waits still stand in line (L3),
 // remember left out of once (L4).
 func TestAnyHistoryKeepsTheLaw(t *testing.T) {
+	testsize.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWitness(t)
 		t.Repeat(map[string]func(*rapid.T){

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -148,6 +149,7 @@ var hourTimers = map[string]func(r *timedRig) func() bool{
 }
 
 func TestTaskTimesFollowTheWallClock(t *testing.T) {
+	testsize.Medium(t)
 	const before, gap = 10 * time.Minute, 30 * time.Minute
 	// elsewhere moves the state to a new cluster through a backup, gap later.
 	elsewhere := func(r *timedRig) {
@@ -277,6 +279,7 @@ func TestEveryUseOfAPendingTimeSeesTheCorrections(t *testing.T) {
 }
 
 func TestTheLastCorrectionThatARecordCanCountIsAppliedAndTheNextIsNot(t *testing.T) {
+	testsize.Medium(t)
 	r := newTimedRig(t, version.Second)
 	for range math.MaxUint16 - 1 {
 		r.m.tasks.CorrectClock(0, 0, 0) // it covers no task
@@ -314,6 +317,7 @@ func TestAClockThatStaysBehindIsReportedAndThenAccepted(t *testing.T) {
 }
 
 func TestNoWallClockEndsALeaseOrLeavesATickDue(t *testing.T) {
+	testsize.Medium(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 10 {
 		r := newTimedRig(t, version.Second)

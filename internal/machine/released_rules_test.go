@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -38,6 +39,7 @@ func (l *releasedLog) add(t *testing.T, m *Machine, entry []byte) {
 
 // Replicas of this build and of a release apply one log until the cluster version rises.
 func TestAReleasedVersionAnswersAndStoresWhatItsReleaseDoes(t *testing.T) {
+	testsize.Medium(t)
 	if *recordLogs {
 		recordReleasedLogs(t)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hostile"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func init() {
@@ -117,6 +118,7 @@ func scripted(tb testing.TB) (states [][]byte) {
 }
 
 func TestEveryStateTakesTheBackupOfEveryOther(t *testing.T) {
+	testsize.Large(t)
 	all := scripted(t)
 	for _, from := range all {
 		backup, err := Backup(from)
@@ -151,6 +153,7 @@ func TestEveryStateTakesTheBackupOfEveryOther(t *testing.T) {
 // FuzzBackup makes backups of arbitrary bytes: an error, or a backup that every cluster takes
 // without a panic, and whose machine goes on.
 func FuzzBackup(f *testing.F) {
+	testsize.Medium(f)
 	l := newLoad(f)
 	hold(l, 5)
 	f.Add(l.m.Encode())

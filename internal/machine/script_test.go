@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var update = flag.Bool("update", false, "write the output of the scripts in testdata anew")
@@ -24,6 +25,7 @@ var update = flag.Bool("update", false, "write the output of the scripts in test
 // invariants hold, a snapshot restores to the same state, and a second machine fed
 // the same entries agrees.
 func TestScripts(t *testing.T) {
+	testsize.Medium(t)
 	paths, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // desk is one session that submits and works.
@@ -40,6 +41,7 @@ func (d *desk) claims() (a command.Assignment) {
 // What a worker is given at a time is as much as it asks for, up to the bound. It is told in
 // messages that get through: a larger one would be lost whenever it was sent again.
 func TestAWorkerIsGivenLargeTasksInSeveralMessages(t *testing.T) {
+	testsize.Medium(t)
 	d := newDesk(t)
 	for range 20 {
 		r := d.do(command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Payload: make([]byte, 1<<20)}}}).Answers[0].Result

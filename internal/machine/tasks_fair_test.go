@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -48,6 +49,7 @@ func (c *chance) crowd(body any) {
 // Random task commands at version 2 keep the invariants, and a snapshot loses no turn, declined
 // reader or declaration.
 func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
+	testsize.Medium(t)
 	ops := []command.Op{command.OpSubmit, command.OpSubmit, command.OpWant, command.OpWant, command.OpFinish, command.OpFinish, command.OpFinish, command.OpKeepAlive, command.OpKeepAlive, command.OpQueue, command.OpRunNow, command.OpCancelTask, command.OpSweep, command.OpOpenSession, command.OpExpire}
 	var rounds, capped, declined int
 	for seed := range uint64(4) {
@@ -89,6 +91,7 @@ func TestTenantsSurviveAnyCommandsAndSnapshots(t *testing.T) {
 }
 
 func TestATenantWith100000TasksDelaysAnotherByOneTurn(t *testing.T) {
+	testsize.Medium(t)
 	m := New()
 	m.migrate(version.Second, 0, 0)
 	var id command.SessionID

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -63,6 +64,7 @@ func TestOnlyDeadLettersDisplaceDeadLetters(t *testing.T) {
 }
 
 func TestBusyQueuesLoseTheirFinishedTasksBeforeAQuietOne(t *testing.T) {
+	testsize.Medium(t)
 	for _, how := range []command.TaskEnd{command.EndDone, command.EndDead} {
 		r := newTimedRig(t, version.Second)
 		r.do(command.OpBounds, new(poolsFor(t, 10)))
@@ -107,6 +109,7 @@ func TestRedriveTakesAUniqueKeyAgain(t *testing.T) {
 }
 
 func TestRedriveObeysTheLimitsOfSubmit(t *testing.T) {
+	testsize.Medium(t)
 	r := newTimedRig(t, version.Second)
 	redrive := func(id command.TaskID) command.Result {
 		return r.do(command.OpSweep, &command.Sweep{Queue: "q", Filter: command.TaskFilter{States: 1 << command.StateDead, IDs: []command.TaskID{id}}})

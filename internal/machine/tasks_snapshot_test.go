@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // A damaged snapshot is refused, or it is a state that holds the invariants and goes
@@ -19,14 +20,15 @@ import (
 //
 // Seen to fail: without the look for ids that were never minted, which mint would give again.
 func TestADamagedSnapshotIsRefusedOrSound(t *testing.T) {
+	testsize.Medium(t)
 	paths, err := filepath.Glob("testdata/*s_*.txt")
 	require.NoError(t, err)
-	sound := 0
+	sound, stride := 0, testsize.Pick(23, 1)
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
-		for _, state := range states(t, string(text)) {
-			for i := range state {
+		for k, state := range states(t, string(text)) {
+			for i := k % stride; i < len(state); i += stride {
 				hurt := append([]byte(nil), state...)
 				hurt[i] ^= [...]byte{1, 2, 4, 0x80, 0xff}[i%5]
 				if live(t, hurt) {
@@ -88,6 +90,7 @@ func live(t *testing.T, snapshot []byte) bool {
 
 // Nothing is applied while a snapshot is encoded, and to make room again and again took two thirds of that time.
 func TestALargeSnapshotIsWrittenIntoOneBuffer(t *testing.T) {
+	testsize.Medium(t)
 	d := newDesk(t)
 	for i := range 100 {
 		d.do(command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: fmt.Sprint("k", i), Value: make([]byte, 50<<10)}}})

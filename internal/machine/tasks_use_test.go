@@ -8,12 +8,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // TestAnyUseOfAQueueKeepsItsInvariants drives two queues with all that its users may ask
 // for at once: labels, dependencies, a pace, pauses, schedules, sweeps, checkpoints. The
 // invariants hold after each command, also of the state that a snapshot brings back.
 func TestAnyUseOfAQueueKeepsItsInvariants(t *testing.T) {
+	testsize.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		u := &user{m: New()}
 		u.open(t)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -20,6 +21,7 @@ import (
 //
 // Seen to fail: a snapshot that forgets whose turn it is, or when a queue may start its next task.
 func TestASnapshotForgetsNothing(t *testing.T) {
+	testsize.Large(t)
 	done := map[command.Op]bool{}
 	for seed := range uint64(30) {
 		c := &chance{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, m: New(), seqs: map[command.SessionID]uint64{}, done: done}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 )
 
@@ -126,6 +127,7 @@ func TestATaggedSnapshotNeverLosesStateSilently(t *testing.T) {
 }
 
 func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
+	testsize.Medium(t)
 	for _, state := range scripted(t) {
 		m := New()
 		require.NoError(t, m.Restore(state))

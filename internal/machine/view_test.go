@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // pauses is a Locker that calls a function whenever it is released.
@@ -55,6 +56,7 @@ func (c *chance) applyUnwatched() {
 }
 
 func TestAViewKeepsItsStateWhileEntriesAreApplied(t *testing.T) {
+	testsize.Medium(t)
 	for seed := range uint64(12) {
 		c := newChance(t, seed)
 		var older *codec.View
@@ -159,6 +161,7 @@ var largeTables = []struct {
 func tableName(i int) string { return fmt.Sprintf("key/%012x", uint32(i)*2654435761) }
 
 func TestAViewOfALargeTableHoldsTheLockOnlyForSlices(t *testing.T) {
+	testsize.Medium(t)
 	const n = 4 * sliceRecords
 	for _, large := range largeTables {
 		t.Run(large.name, func(t *testing.T) {
@@ -284,6 +287,7 @@ func TestAChangeOfSizeBetweenThePassesIsAnError(t *testing.T) {
 }
 
 func TestLoadReadsInPiecesWhatRestoreReads(t *testing.T) {
+	testsize.Large(t)
 	f := newTables(t)
 	for i := range 1500 {
 		for _, large := range largeTables {

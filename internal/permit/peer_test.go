@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var (
@@ -19,6 +21,7 @@ var (
 )
 
 func TestEveryPeerMethodAndStreamClassHasAVerdict(t *testing.T) {
+	testsize.Medium(t)
 	var names, answered []string
 	declared := map[string]bool{}
 	require.NoError(t, filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func identity(name string) string { return name }
@@ -50,6 +52,7 @@ func TestTheSumHoldsMoreThanADurationCan(t *testing.T) {
 }
 
 func TestAMillionNamesMakeAtMost101Classes(t *testing.T) {
+	testsize.Medium(t)
 	r := New(nil)
 	var wg sync.WaitGroup
 	for w := range 4 {

@@ -5,9 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestNoTypeOfMessageEndsAReplicaByItsTerm(t *testing.T) {
+	testsize.Medium(t)
 	for number := range raftpb.MessageType_name {
 		for term := range uint64(4) { // none, an old one, the present one, the next
 			for _, to := range []uint64{1, 2} {

@@ -25,6 +25,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -104,6 +105,7 @@ func startCapped(t *testing.T, n int, limit int64) (context.Context, *node.Node)
 }
 
 func TestVotersUnderAMemoryCap(t *testing.T) {
+	testsize.Large(t)
 	type load struct {
 		name           string
 		bytes, perCall int

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/consensus_api.txt")
@@ -20,6 +22,7 @@ var update = flag.Bool("update", false, "rewrite testdata/consensus_api.txt")
 // Most types of package consensus are aliases. An alias publishes every exported field and method
 // of its internal type, and neither go doc nor apidiff shows them.
 func TestPackageConsensusExportsOnlyWhatIsListed(t *testing.T) {
+	testsize.Medium(t)
 	const golden = "testdata/consensus_api.txt"
 	tree(t) // reading the sources makes a cached result depend on them
 	pkg, err := importer.ForCompiler(token.NewFileSet(), "gc", exportData).Import(module + "consensus")

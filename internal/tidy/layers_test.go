@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // dependencies returns the import paths that dir reaches through packages of this module.
@@ -28,6 +30,7 @@ func dependencies(files []*source, dir string) []string {
 }
 
 func TestClientAndVoterAreIndependentAndOnlyTheVoterNeedsRaft(t *testing.T) {
+	testsize.Medium(t)
 	const client, voter, raft = "consensus/internal/client", "consensus/internal/voter", "go.etcd.io/raft/v3"
 	files, _ := tree(t)
 	require.Contains(t, dependencies(files, voter), raft)
@@ -91,14 +94,17 @@ func TestNoPackageIsTooLarge(t *testing.T) {
 }
 
 func TestNoLibraryUnderInternalDependsOnConsensus(t *testing.T) {
+	testsize.Medium(t)
 	files, _ := tree(t)
+	checked := map[string]bool{}
 	for _, f := range files {
 		if f.test || !under(f.room, "internal") {
 			continue
 		}
 		require.NotContains(t, f.imports(), module+"consensus", f.path)
 		// A test program starts a node as an application does, and nothing can import it.
-		if f.text.Name.Name != "main" {
+		if f.text.Name.Name != "main" && !checked[f.room] {
+			checked[f.room] = true
 			require.NotContains(t, dependencies(files, f.room), module+"consensus", f.path)
 		}
 	}

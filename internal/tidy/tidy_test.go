@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // floors says on what each room may stand. Whatever is missing here is forbidden:
@@ -29,6 +31,7 @@ var floors = map[string][]string{
 	"internal/wire":     {},
 	"internal/seam":     {"internal/vfs"},
 	"internal/hostile":  {},
+	"internal/testsize": {},
 	"internal/netns":    {},
 	"internal/turns":    {},
 	"internal/outcome":  {},
@@ -310,6 +313,7 @@ var bent = map[string]string{
 }
 
 func TestTheHostIsNeverHarmed(t *testing.T) {
+	testsize.Medium(t)
 	files, set := tree(t)
 	for _, f := range files {
 		if f.test || f.text.Name.Name == "main" { // a program is its own host
@@ -379,6 +383,7 @@ func TestTestsDoNotSleepOnRealTime(t *testing.T) {
 }
 
 func TestNothingIsLeftForLater(t *testing.T) {
+	testsize.Medium(t)
 	files, set := tree(t)
 	words := []string{"TO" + "DO", "FIX" + "ME", "XX" + "X", "not impl" + "emented"}
 	for _, f := range files {

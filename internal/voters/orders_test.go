@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // An operator who has to fight the pilot has no orders to give.
@@ -14,8 +16,9 @@ import (
 // Seen to fail: with a voter of any zone given up for one that is promoted, and without
 // the rest for the evening of zones.
 func TestThePilotChangesNoOrderBack(t *testing.T) {
-	obeyed := 0
-	for seed := range uint64(300) {
+	testsize.Medium(t)
+	obeyed, seeds := 0, testsize.Pick(30, 300)
+	for seed := range uint64(seeds) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
 		set := Settings{Voters: []int{1, 3, 5}[rnd.IntN(3)], Standbys: 1 + rnd.IntN(2), ReplaceAfter: 30 * time.Second}
 		v := View{Self: 1, Commit: 10, Now: time.Second}
@@ -50,5 +53,5 @@ func TestThePilotChangesNoOrderBack(t *testing.T) {
 			require.Equal(t, now, voters(time.Hour), "seed %d: %s", seed, name)
 		}
 	}
-	require.Greater(t, obeyed, 50)
+	require.Greater(t, obeyed, seeds/6)
 }

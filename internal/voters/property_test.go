@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // world is a cluster as the rules see it: nodes die, come back, lose their disks and
@@ -182,8 +184,9 @@ func (w *world) step() Step {
 }
 
 func TestNoStepBreaksTheRulesWhateverHappens(t *testing.T) {
-	kinds := map[Kind]int{}
-	for seed := range uint64(400) {
+	testsize.Medium(t)
+	kinds, seeds := map[Kind]int{}, testsize.Pick(100, 400)
+	for seed := range uint64(seeds) {
 		w := newWorld(t, seed)
 		twice := map[uint64]int{}
 		for range 400 {
@@ -211,13 +214,14 @@ func TestNoStepBreaksTheRulesWhateverHappens(t *testing.T) {
 		}
 	}
 	for k := Wait; k <= Transfer; k++ {
-		require.Greater(t, kinds[k], 100, "%v", k) // a run that decides nothing breaks nothing
+		require.Greater(t, kinds[k], seeds/4, "%v", k) // a run that decides nothing breaks nothing
 	}
 }
 
 // Four nodes of seven die one after the other, and each time the group is whole again
 // before the next one: nobody has to help.
 func TestFourDeathsInSequenceAreMended(t *testing.T) {
+	testsize.Medium(t)
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 4))
 		v := View{Self: 1, Commit: 10, Now: time.Second}

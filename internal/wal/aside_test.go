@@ -6,11 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // Whoever asks again and again is given every entry once and in order, from the disk and then from
 // memory, and never waits for a read.
 func TestEntriesAreReadAside(t *testing.T) {
+	testsize.Medium(t)
 	l := created(t, Options{Dir: t.TempDir(), RaftID: 7, TailBytes: 64 << 10, SegmentBytes: 1 << 20})
 	defer l.Close()
 	want := entries(2, 5000, 1, 2000)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -102,6 +103,7 @@ func TestRetiredSegmentsServeOnAFullDiskAfterAStart(t *testing.T) {
 }
 
 func TestPowerLostWhileARetiredSegmentIsUsedAgainLosesNothingAcknowledged(t *testing.T) {
+	testsize.Medium(t)
 	begun := func() (*vfs.Mem, *Log) {
 		mem := vfs.NewMem()
 		l := compactable(t, mem)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -120,6 +121,7 @@ func losses() map[string]func(*vfs.Mem) {
 }
 
 func TestPowerLostAtAnyOperationLosesNothingAcknowledged(t *testing.T) {
+	testsize.Medium(t)
 	states, counts := reference(t)
 	end := counts[len(counts)-1]
 	t.Logf("%d operations", end)
@@ -150,6 +152,7 @@ func TestPowerLostAtAnyOperationLosesNothingAcknowledged(t *testing.T) {
 
 // First the process was killed, or the power went; then it goes while the log is opened.
 func TestPowerLostWhileOpeningLosesNothingEither(t *testing.T) {
+	testsize.Medium(t)
 	states, counts := reference(t)
 	for at := counts[0] + 1; at < counts[len(counts)-1]; at++ {
 		for again := uint64(1); again < 12; again++ {
@@ -178,6 +181,7 @@ var errIO = errors.New("input/output error")
 // After a failed sync the pages count as clean: what a new opening reads may not be on
 // disk, and must be by the time it is relied on.
 func TestAFailedOperationPoisonsAndOpeningAgainIsSafe(t *testing.T) {
+	testsize.Medium(t)
 	states, counts := reference(t)
 	poisoned := 0
 	for at := counts[0] + 1; at <= counts[len(counts)-1]; at++ {
@@ -236,6 +240,7 @@ func TestTheFirstErrorOfAWriteOrASyncPoisons(t *testing.T) {
 }
 
 func TestAFullDiskIsMetBeforeAnythingIsWrittenAndTheLogGoesOn(t *testing.T) {
+	testsize.Medium(t)
 	states, _ := reference(t)
 	met := 0
 	for room := int64(1 << 10); room < 20<<10; room += 300 {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -98,6 +99,7 @@ var lastFrames = map[string]string{
 }
 
 func TestEachFlippedBitIsReportedOrHarmless(t *testing.T) {
+	testsize.Large(t)
 	for kind, last := range lastFrames {
 		t.Run(kind, func(t *testing.T) {
 			o, all, want := smallLog(t, last)
@@ -133,6 +135,7 @@ func requireDamage(t *testing.T, err error, name string) {
 }
 
 func TestEachBitOfTheLastFrameCounts(t *testing.T) {
+	testsize.Large(t)
 	for kind, last := range lastFrames {
 		t.Run(kind, func(t *testing.T) {
 			o, all, _ := smallLog(t, last)
@@ -152,6 +155,7 @@ func TestEachBitOfTheLastFrameCounts(t *testing.T) {
 }
 
 func TestATruncatedFileIsReported(t *testing.T) {
+	testsize.Medium(t)
 	o, all, _ := smallLog(t, "x")
 	for name, b := range all {
 		for n := range b {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -46,6 +47,7 @@ func (f *copyingFile) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func TestALogGoesOnOnceThereIsRoomWhereNothingIsOverwrittenInPlace(t *testing.T) {
+	testsize.Medium(t)
 	states, _ := reference(t)
 	met := 0
 	for sectors := range int64(4) {

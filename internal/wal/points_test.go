@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/internal/hostile"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -84,6 +85,7 @@ func requireAllOrDamage(t *testing.T, o Options, want content, name string, size
 }
 
 func TestEachByteOfEachFileIsServedAsItWasOrReported(t *testing.T) {
+	testsize.Large(t)
 	for _, own := range []bool{false, true} {
 		o, all, want := left(t, longScript(own))
 		spares, points, refused := 0, 0, 0
@@ -126,6 +128,7 @@ func TestEachByteOfEachFileIsServedAsItWasOrReported(t *testing.T) {
 // A log from which a file was taken away is not a shorter log. What compaction would
 // take, the snapshot holds.
 func TestEachFileThatIsRemovedIsMissed(t *testing.T) {
+	testsize.Medium(t)
 	for kind, steps := range map[string][]step{"script": script(), "install": installScript(), "long": longScript(true)} {
 		t.Run(kind, func(t *testing.T) {
 			mem, states := vfs.NewMem(), []content(nil)
@@ -204,6 +207,7 @@ func recycled(t *testing.T) (*vfs.Mem, *Log, string) {
 // never reached the disk from a damaged one, and one flipped bit would cut an
 // acknowledged frame.
 func TestARecycledSegmentIsZeroSoThatATornFrameIsToldFromADamagedOne(t *testing.T) {
+	testsize.Medium(t)
 	mem, l, name := recycled(t)
 	before, old := contentOf(t, l), filesOf(t, scripted(mem))
 	last, err := l.LastIndex()

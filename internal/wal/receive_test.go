@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -91,6 +92,7 @@ func playSteps(o Options, steps []step, each func(*Log)) (reached int, err error
 // RF-07, RF-23: whenever the power goes, the log is the one before or the one behind
 // the snapshot, and what was half received is gone.
 func TestPowerLostAtAnyOperationOfAnInstallLosesNothingAcknowledged(t *testing.T) {
+	testsize.Medium(t)
 	var states []content
 	steps, ref := installScript(), vfs.NewMem()
 	_, err := playSteps(receiving(ref), steps, func(l *Log) { states = append(states, contentOf(t, l)) })
@@ -125,6 +127,7 @@ func TestPowerLostAtAnyOperationOfAnInstallLosesNothingAcknowledged(t *testing.T
 }
 
 func TestAFullDiskStopsAnInstallAndRoomLetsItGoOn(t *testing.T) {
+	testsize.Medium(t)
 	var states []content
 	_, err := playSteps(receiving(vfs.NewMem()), installScript(), func(l *Log) { states = append(states, contentOf(t, l)) })
 	require.NoError(t, err)
@@ -205,6 +208,7 @@ func TestASnapshotThatFindsNoRoomLeavesNothingOnTheDisk(t *testing.T) {
 
 // Each single byte that the disk changes before the file is complete is found.
 func TestNoDamagedSnapshotIsInstalled(t *testing.T) {
+	testsize.Medium(t)
 	offer, body := offered(30, 2, 500)
 	end := 1
 	for at := 0; at < end; at++ {

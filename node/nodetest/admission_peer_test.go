@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -84,6 +85,7 @@ func offerTasks(t *testing.T, c *nodetest.Cluster) {
 }
 
 func TestQueuesDoNotTalkToAPeerThatIsNotKnownToBeInTheCluster(t *testing.T) {
+	testsize.Medium(t)
 	for name, genesis := range map[string]func(*testing.T, *nodetest.Cluster) *[]byte{
 		"no cluster":      func(*testing.T, *nodetest.Cluster) *[]byte { return nil },
 		"another cluster": func(t *testing.T, c *nodetest.Cluster) *[]byte { return genesisAt(t, c, 3) },
@@ -107,6 +109,7 @@ func TestQueuesDoNotTalkToAPeerThatIsNotKnownToBeInTheCluster(t *testing.T) {
 
 // A rolling upgrade must not fail calls while gossip about a restarted node is under way.
 func TestQueuesTalkToAPeerOfTheClusterBeforeItsAnnouncement(t *testing.T) {
+	testsize.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		g := genesisAt(t, c, 0)
@@ -120,6 +123,8 @@ func TestQueuesTalkToAPeerOfTheClusterBeforeItsAnnouncement(t *testing.T) {
 }
 
 func TestNodesWithoutAClusterExchangeNoTasks(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 3)
 		for i := range 2 { // too few to bootstrap
@@ -140,6 +145,7 @@ func TestNodesWithoutAClusterExchangeNoTasks(t *testing.T) {
 
 // A node that reads its directory is visible before it answers for its cluster.
 func TestNoClusterIsBootstrappedBesideANodeThatAnnouncesOne(t *testing.T) {
+	testsize.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 3, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Join = append(cfg.Join, "127.0.8.2:7946") }))
 		require.NoError(t, c.Begin(t.Context(), 0))

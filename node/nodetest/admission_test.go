@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -108,6 +109,8 @@ func requireTasksStayHome(t *testing.T, c *nodetest.Cluster, groups ...[]int) {
 }
 
 func TestARestartedNodeIsNeverAMemberOfAnotherCluster(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := twoClusters(t)
 		joined := recordJoins(t, c.Node(0))
@@ -122,6 +125,8 @@ func TestARestartedNodeIsNeverAMemberOfAnotherCluster(t *testing.T) {
 }
 
 func TestANewNodeWithSeedsInTwoClustersEndsUpInExactlyOne(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := twoClusters(t)
 		c.Reconfigure(6, func(cfg *node.Config) { cfg.Join = []string{c.At(0), c.At(3), c.At(4)} })
@@ -148,6 +153,8 @@ func TestANewNodeWithSeedsInTwoClustersEndsUpInExactlyOne(t *testing.T) {
 
 // Members call on the address of a failed member for a day, and addresses are reused.
 func TestANewNodeAtTheAddressOfAFailedMemberIsNotPulledIn(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := twoClusters(t)
 		c.Restart(6)
@@ -170,6 +177,8 @@ func TestANewNodeAtTheAddressOfAFailedMemberIsNotPulledIn(t *testing.T) {
 
 // Two deployments of one program have the same node names, too.
 func TestANodeOfAnotherClusterDoesNotTakeTheNameOfAnAbsentMember(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := twoClusters(t, nodetest.Configure(func(i int, cfg *node.Config) {
 			if i == 4 {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // cases are failures that other systems have had, by the id under which we keep them.
@@ -97,6 +99,7 @@ var cases = map[string][]string{
 var declared = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
 
 func TestEveryCaseHasATestOrAReason(t *testing.T) {
+	testsize.Medium(t)
 	there := map[string]bool{}
 	root := filepath.Join("..", "..")
 	require.NoError(t, filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {

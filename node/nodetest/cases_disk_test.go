@@ -12,12 +12,15 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // A disk that says synced and is not loses what its node has acknowledged. The leader,
 // which counts on it, finds that out.
 func TestRF03_AFollowerWhoseDiskLiedStopsToVoteAndTheHostLives(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -67,6 +70,8 @@ func fillUp(t *testing.T, c *nodetest.Cluster, through int, which ...int) (err e
 }
 
 func TestRF20_ReadersAndHoldersAreNotMisledByFullDisks(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -112,6 +117,8 @@ func TestRF20_ReadersAndHoldersAreNotMisledByFullDisks(t *testing.T) {
 
 // A service whose disks are all full must come back, or nobody can make space in it.
 func TestRF20_NodesStartOnFullDisksAndGoOnOnceThereIsRoom(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for what, end := range map[string]func(*nodetest.Cluster, int){
 		"killed":        (*nodetest.Cluster).Kill,
 		"without power": func(c *nodetest.Cluster, i int) { c.Crash(i) },
@@ -142,6 +149,8 @@ func TestRF20_NodesStartOnFullDisksAndGoOnOnceThereIsRoom(t *testing.T) {
 
 // The segments have not even room for a vote: nobody leads until there is some.
 func TestRF20_NodesStartWithLogsThatAreFullToTheLastByte(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Retain(0, 0, 0, 1<<20)) // small segments
 		for i := range 3 {
@@ -176,6 +185,8 @@ func TestRF20_NodesStartWithLogsThatAreFullToTheLastByte(t *testing.T) {
 }
 
 func TestRF26_LocksThroughANodeWithAHungDiskAreTakenAndKept(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -204,6 +215,8 @@ func TestRF26_LocksThroughANodeWithAHungDiskAreTakenAndKept(t *testing.T) {
 
 // What is kept of the log for voters that lag is no reason to stand still.
 func TestRF20_ALogThatHasFilledTheDiskMakesRoomForItself(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Retain(60, 1<<20, 16<<20, 16<<20))
 		for i := range 3 {

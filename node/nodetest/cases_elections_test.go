@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -72,6 +73,8 @@ func (r *reigns) last() lock.Token {
 }
 
 func TestEL01_AnOldEntryMakesNobodyLeaderAgain(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(clients), nodetest.Configure(short))
 		r := watched(t)
@@ -106,6 +109,8 @@ func TestEL01_AnOldEntryMakesNobodyLeaderAgain(t *testing.T) {
 // A Campaign here follows no history that could be compacted: it fails by its context, before,
 // while and after its entry is written, and by the loss of its answer.
 func TestEL04_AFailedCampaignLeavesNoOrphan(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: time.Millisecond}))
 		rng := rand.New(rand.NewPCG(4, 4))
@@ -138,6 +143,8 @@ func TestEL04_AFailedCampaignLeavesNoOrphan(t *testing.T) {
 }
 
 func TestEL05_TheLeasesOfOthersAreNotJudgedByOnesOwn(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(clients))
 		a, err := c.Node(3).Election("e").Campaign(t.Context(), nil, election.WithTTL(30*time.Second))
@@ -167,6 +174,8 @@ func TestEL05_TheLeasesOfOthersAreNotJudgedByOnesOwn(t *testing.T) {
 }
 
 func TestEL06_AFailedRenewalStopsTheWork(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		r := watched(t)
@@ -203,6 +212,8 @@ func TestEL06_AFailedRenewalStopsTheWork(t *testing.T) {
 }
 
 func TestEL07_BeliefEndsBeforeTheResignationIsSent(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(clients))
 		for voter := range 3 {
@@ -241,6 +252,8 @@ func TestEL07_BeliefEndsBeforeTheResignationIsSent(t *testing.T) {
 // The function of each leader makes calls without a time-out, an observer does as well, and
 // the leadership goes back and forth a hundred times in 20 s.
 func TestEL11_QuickChangesBlockNobody(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		ctx, stop := context.WithCancel(t.Context())

@@ -12,12 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // The voter jumps over the changes that its watchers wait for, and nothing changes after
 // that: whoever relied on new changes to wake up would sleep for ever.
 func TestKV07_AThousandWatchersAreToldWhatCameWithASnapshot(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newEars()
 		c := nodetest.New(t, 3, shortLogs(), e.option())

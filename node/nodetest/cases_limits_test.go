@@ -12,11 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // The leader and a client die while thousands of keys are used for the first time.
 func TestRI01_EveryKeyLetsThroughAgainWhoeverDiedWithIt(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(clients))
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -50,6 +53,8 @@ func TestRI01_EveryKeyLetsThroughAgainWhoeverDiedWithIt(t *testing.T) {
 }
 
 func TestRI02_ASteadyCallerBelowTheLimitIsNeverRefused(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.New(t, 1).Node(0)
 		for begin, i := time.Now(), 0; time.Since(begin) < time.Hour; i++ {
@@ -70,6 +75,8 @@ func TestRI02_ASteadyCallerBelowTheLimitIsNeverRefused(t *testing.T) {
 }
 
 func TestRI03_FiveNodesHaveOneLimit(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5)
 		var taken, cut atomic.Int64

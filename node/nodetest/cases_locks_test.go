@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -56,6 +57,8 @@ func erase(t *testing.T, n *node.Node, id session.ID) {
 }
 
 func TestLK01_AWaiterWhoseSessionDiedIsNotGranted(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		a, err := c.Node(0).Mutex("k").Lock(t.Context())
@@ -80,6 +83,8 @@ func TestLK01_AWaiterWhoseSessionDiedIsNotGranted(t *testing.T) {
 }
 
 func TestLK02_ACutOffHolderGoesOnWritingInVain(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients), nodetest.Configure(short))
 		r := lock.NewMemoryFence()
@@ -129,6 +134,8 @@ func TestLK02_ACutOffHolderGoesOnWritingInVain(t *testing.T) {
 }
 
 func TestLK05_AHandleNeverSaysHeldAfterTheLoss(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		a, err := c.Node(3).Mutex("k").Lock(t.Context())
@@ -152,6 +159,8 @@ func TestLK05_AHandleNeverSaysHeldAfterTheLoss(t *testing.T) {
 }
 
 func TestLK06_ARenewalOnItsWayDoesNotOutliveTheRelease(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients), nodetest.Configure(func(_ int, c *node.Config) { c.Pace = node.Fast }))
 		for voter := range 3 { // between the holder and all who renew for it
@@ -201,6 +210,7 @@ func TestLK06_ARenewalOnItsWayDoesNotOutliveTheRelease(t *testing.T) {
 }
 
 func TestLK07_ACancelledAcquireKeepsNothing(t *testing.T) {
+	testsize.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: time.Millisecond}))
 		rng := rand.New(rand.NewPCG(7, 7))
@@ -231,6 +241,7 @@ func TestLK07_ACancelledAcquireKeepsNothing(t *testing.T) {
 }
 
 func TestLK10_TheHolderIsGoneAndTheLockLivesOn(t *testing.T) {
+	testsize.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		m, rival := c.Node(0).Mutex("k"), c.Node(1).Mutex("k")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -43,6 +44,8 @@ func submitted(t *testing.T, q *workqueue.Queue[string]) map[string]int {
 }
 
 func TestQU17_ElectedAgainAndAgainASchedulerDoublesNothing(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		began := time.Now()
@@ -70,6 +73,8 @@ func TestQU17_ElectedAgainAndAgainASchedulerDoublesNothing(t *testing.T) {
 }
 
 func TestQU18_NoTickFallsIntoAnElection(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		const every = 10 * time.Second
@@ -120,6 +125,8 @@ func submit(t *testing.T, q *workqueue.Queue[string], n int, opts ...workqueue.T
 }
 
 func TestQU01_NoTaskRunsForEverWithoutAWorker(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		cfg := workqueue.Config{Lease: 4 * time.Second}
@@ -158,6 +165,8 @@ func TestQU01_NoTaskRunsForEverWithoutAWorker(t *testing.T) {
 }
 
 func TestQU02_ALostWorkerCostsNoAttempt(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		cfg := workqueue.Config{MaxAttempts: 2, Lease: 4 * time.Second}
@@ -243,6 +252,8 @@ func TestQU05_CancelHasADefinedResultInEveryState(t *testing.T) {
 
 // Who acknowledges hears whether the ledger has it, so that "after the ack" has a meaning.
 func TestQU07_AnAcknowledgedTaskIsNeverRescued(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -295,6 +306,8 @@ func TestQU07_AnAcknowledgedTaskIsNeverRescued(t *testing.T) {
 }
 
 func TestQU08_APoisonTaskEndsAmongTheDeadAndNotItsWorkers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		cfg := workqueue.Config{Lease: 4 * time.Second}
@@ -344,6 +357,8 @@ func TestQU08_APoisonTaskEndsAmongTheDeadAndNotItsWorkers(t *testing.T) {
 }
 
 func TestQU09_AScheduledTaskIsNotHandedOutBeforeItsTime(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		cfg := workqueue.Config{Lease: 4 * time.Second}
@@ -377,6 +392,8 @@ func TestQU09_AScheduledTaskIsNotHandedOutBeforeItsTime(t *testing.T) {
 }
 
 func TestQU13_ARollingRestartRunsNothingTwice(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		var saw diary
@@ -406,6 +423,8 @@ func TestQU13_ARollingRestartRunsNothingTwice(t *testing.T) {
 }
 
 func TestQU15_WhoLeavesHandsBackWhatItCannotFinish(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		cfg := workqueue.Config{MaxAttempts: 1, Lease: time.Hour}

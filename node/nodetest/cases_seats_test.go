@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -17,6 +18,8 @@ import (
 // Joiners that advertise what leads nowhere are heard, since they dial the others; but two
 // of them would not hear one another, and as voters could not go on without the third.
 func TestRF12_WhoNobodyCanDialGetsNoSeatAndStopsNoWrite(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, founders := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.Empty(t, founders+2, nodetest.Configure(func(i int, cfg *node.Config) {
@@ -51,6 +54,8 @@ func TestRF12_WhoNobodyCanDialGetsNoSeatAndStopsNoWrite(t *testing.T) {
 }
 
 func TestRF31_AnAddressThatANodeHasLeftIsDialedNoMoreAndGoodForAnother(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 5, nodetest.Configure(expect3))
 		for i := range 4 {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -30,6 +31,8 @@ func term(t *testing.T, n *node.Node) uint64 {
 }
 
 func TestRF02_AReconnectedFollowerForcesNoElection(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -66,6 +69,8 @@ func TestRF02_AReconnectedFollowerForcesNoElection(t *testing.T) {
 }
 
 func TestRF08_AFreshLeaderAnswersNoReadFromThePast(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		for i := range 15 {
@@ -85,6 +90,8 @@ func TestRF08_AFreshLeaderAnswersNoReadFromThePast(t *testing.T) {
 }
 
 func TestRF15_WhatWasJustMadeIsThereWhenAllAreKilled(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		for i := range 10 {
@@ -116,6 +123,8 @@ func TestRF15_WhatWasJustMadeIsThereWhenAllAreKilled(t *testing.T) {
 }
 
 func TestRF31_TwoVotersThatSwapTheirAddressesStayWhoTheyAre(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		before, err := c.Node(0).Status(t.Context())
@@ -136,6 +145,8 @@ func TestRF31_TwoVotersThatSwapTheirAddressesStayWhoTheyAre(t *testing.T) {
 }
 
 func TestLS03_ARestartOfAllVotersRestartsNoLease(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 6 * time.Second
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
@@ -163,6 +174,8 @@ func TestLS03_ARestartOfAllVotersRestartsNoLease(t *testing.T) {
 }
 
 func TestLS04_HoldersSurviveTheDeathOfTenLeaders(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		var holds []*lock.Hold
@@ -187,6 +200,8 @@ func TestLS04_HoldersSurviveTheDeathOfTenLeaders(t *testing.T) {
 }
 
 func TestLS05_ADeadSessionEndsSoonAfterItsTTLAndNeverBefore(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		for ttl := 3 * time.Second; ttl <= 10*time.Second; ttl += time.Second {
@@ -209,6 +224,8 @@ func TestLS05_ADeadSessionEndsSoonAfterItsTTLAndNeverBefore(t *testing.T) {
 }
 
 func TestLS06_ASessionIsTiedToNoServer(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		h, err := c.Node(3).Mutex("m").Lock(t.Context(), lock.WithTTL(3*time.Second))

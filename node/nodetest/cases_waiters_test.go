@@ -16,12 +16,15 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestLK12_ACutHolderStopsBelievingBeforeTheNextIsGranted(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		for round := range repeats(10, 100) {
@@ -64,6 +67,8 @@ func TestLK12_ACutHolderStopsBelievingBeforeTheNextIsGranted(t *testing.T) {
 }
 
 func TestLK13_ATimedOutWaiterBlocksNobody(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, heals := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 5, nodetest.Configure(clients), nodetest.Configure(short))
@@ -102,6 +107,8 @@ func TestLK13_ATimedOutWaiterBlocksNobody(t *testing.T) {
 
 // The answer of the release is lost, then the request itself.
 func TestLK14_AReleaseWhoseResultIsNotKnownIsRepeated(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = time.Minute }))
 		lead := c.Index(c.WaitLeader(t.Context()))
@@ -157,6 +164,8 @@ func looping(t *testing.T, wg *sync.WaitGroup, stop <-chan struct{}, d time.Dura
 }
 
 func TestLK16_NeitherReadersNorWritersStarve(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	const hold = 50 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -204,6 +213,8 @@ func TestLK16_NeitherReadersNorWritersStarve(t *testing.T) {
 }
 
 func TestLK17_AMissedWakeUpIsMadeUpFor(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 8, nodetest.Configure(clients), nodetest.Configure(func(_ int, c *node.Config) { c.Join = c.Join[:3] }))
 		told := func(r memnet.Rule) {
@@ -297,6 +308,8 @@ func TestLK20_OneNameForManyKindsOfThings(t *testing.T) {
 }
 
 func TestSB01_ACancelledAcquireLosesNoPermit(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Links(memnet.Rule{Delay: time.Millisecond, Jitter: 3 * time.Millisecond}))
 		sem := func(i int) *lock.Semaphore { return c.Node(i%3).Semaphore("s", 3) }
@@ -342,6 +355,8 @@ func TestSB01_ACancelledAcquireLosesNoPermit(t *testing.T) {
 // The bound is that of a session whose owner dies when the leader changes (package session):
 // 1.1 TTL, a second, and the time without a leader.
 func TestSB03_ADeadHoldersPermitsComeBack(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients), nodetest.Configure(short))
 		for range 5 {

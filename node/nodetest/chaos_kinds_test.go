@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -55,6 +56,7 @@ func oneChaosFault(t *testing.T, kind nodetest.FaultKind) (nodetest.Schedule, no
 }
 
 func TestChaosRestartsThePlannedNodesAndOnlyLeaveFreesTheirLocks(t *testing.T) {
+	testsize.Medium(t)
 	t.Parallel()
 	for _, kind := range []nodetest.FaultKind{nodetest.FaultCrash, nodetest.FaultCrashAll, nodetest.FaultLeave} {
 		t.Run(string(kind), func(t *testing.T) {
@@ -120,6 +122,7 @@ func chaosLinkLoss(t *testing.T, c *nodetest.Cluster, from, to int) float64 {
 }
 
 func TestChaosDropsPacketsOnThePlannedLinksAndThenRestoresThem(t *testing.T) {
+	testsize.Medium(t)
 	t.Parallel()
 	for _, kind := range []nodetest.FaultKind{nodetest.FaultLoss, nodetest.FaultOneWay} {
 		t.Run(string(kind), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -37,6 +38,8 @@ func TestAScheduleFollowsFromItsSeed(t *testing.T) {
 }
 
 func TestChaosInjectsEachKindOfFaultAndUndoesIt(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, kind := range []nodetest.FaultKind{nodetest.FaultKillLeader, nodetest.FaultPartition, nodetest.FaultDelay, nodetest.FaultPause} {
 		t.Run(string(kind), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -31,6 +32,8 @@ func index(c *nodetest.Cluster, n int, name string) int {
 }
 
 func TestAPartitionedClusterGoesOnWhereTheMajorityIs(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := index(c, 3, c.WaitLeader(t.Context()))
@@ -55,6 +58,8 @@ func TestAPartitionedClusterGoesOnWhereTheMajorityIs(t *testing.T) {
 }
 
 func TestAcknowledgedWritesSurviveTheLossOfPowerEverywhere(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		k := c.Node(1).KV("")
@@ -100,6 +105,8 @@ func TestAcknowledgedWritesSurviveTheLossOfPowerEverywhere(t *testing.T) {
 }
 
 func TestEveryCallEndsByItsContextWhateverTheNetworkDoes(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Seed(7), nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = 3 * time.Second }))
 		stop := make(chan struct{})
@@ -138,7 +145,7 @@ func TestEveryCallEndsByItsContextWhateverTheNetworkDoes(t *testing.T) {
 				}
 			})
 		}
-		for round := range 6 {
+		for round := range testsize.Pick(3, 6) {
 			switch round % 3 {
 			case 0:
 				c.Partition([]int{0, 1}, []int{2, 3, 4})
@@ -163,6 +170,7 @@ func TestEveryCallEndsByItsContextWhateverTheNetworkDoes(t *testing.T) {
 }
 
 func TestLeavingGivesBackAtOnceAndIsNoFailure(t *testing.T) {
+	testsize.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = 10 * time.Minute }))
 		lead := index(c, 5, c.WaitLeader(t.Context()))
@@ -200,6 +208,8 @@ func TestOneNodeAloneWorks(t *testing.T) {
 }
 
 func TestANodeThatStartsAgainFreesWhatItHeldBefore(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = time.Hour }))
 		lead := index(c, 3, c.WaitLeader(t.Context()))

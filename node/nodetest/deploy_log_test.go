@@ -9,11 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 func TestTheLogNamesAMistakeInARestartOnce(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for want, mistake := range map[string]func(*node.Config){
 		"not ready because redundancy is missing": func(c *node.Config) { c.Dir = "" },
 		"has a different secret: neither": func(c *node.Config) {
@@ -40,6 +43,8 @@ func TestTheLogNamesAMistakeInARestartOnce(t *testing.T) {
 }
 
 func TestTheLogTellsOfABootstrapInMemory(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
 		nodetest.New(t, 3, nodetest.Configure(func(_ int, cfg *node.Config) {

@@ -10,12 +10,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestAPausedLeaderIsReplacedAndFollowsWhenItGoesOn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		old := c.Index(c.WaitLeader(t.Context()))
@@ -43,6 +46,8 @@ func TestAPausedLeaderIsReplacedAndFollowsWhenItGoesOn(t *testing.T) {
 }
 
 func TestLinksAreAsSlowAsTheyAreSet(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		slow := memnet.Rule{Delay: 20 * time.Millisecond}
 		c := nodetest.New(t, 3, nodetest.Links(slow))
@@ -71,6 +76,8 @@ func TestLinksAreAsSlowAsTheyAreSet(t *testing.T) {
 }
 
 func TestNodesThatNeedOneAnotherRestartTogether(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		_, err := c.Node(0).KV("").Put(t.Context(), "k", []byte("v"))

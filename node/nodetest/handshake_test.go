@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -60,6 +61,8 @@ func (h handshake) order(t *testing.T, head time.Duration, change func(context.C
 }
 
 func TestANodeThatMissesAStepOfAMembershipChangeBecomesAMemberAgain(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	// Each step returns the node that goes away at that moment.
 	steps := map[string]func(*testing.T, handshake) int{
 		"before it is added": func(_ *testing.T, h handshake) int {
@@ -117,6 +120,8 @@ func TestANodeThatMissesAStepOfAMembershipChangeBecomesAMemberAgain(t *testing.T
 }
 
 func TestANodeThatCrashesWhileItIsDecommissionedCanJoinAgain(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, after := range []time.Duration{time.Millisecond, 250 * time.Millisecond, 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			h := newHandshake(t)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -136,6 +137,8 @@ func (r *healthRig) check(want healthWant) {
 }
 
 func TestHealthSignalsAreTrueOnEveryKindOfNode(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	all := []int{0, 1, 2, 3, 4, 5}
 	for name, fault := range map[string]func(r *healthRig) (want healthWant, repair func()){
 		"all voters crash": func(r *healthRig) (healthWant, func()) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -98,6 +99,8 @@ func TestACarryThatCannotTravelIsDroppedAndCounted(t *testing.T) {
 }
 
 func TestACarryNeverMakesABatchOrTransactionTooLarge(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log hookLog
 		const tasks = 3000 // with a carry each, more than a command holds

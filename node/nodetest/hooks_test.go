@@ -20,6 +20,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -156,6 +157,8 @@ func useHookedAPI(t *testing.T, wg *sync.WaitGroup, n *node.Node) {
 }
 
 func TestUnderFaultsEveryBeginningHasOneEnd(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		seed := rand.Uint64()
 		t.Log("seed", seed)
@@ -291,6 +294,8 @@ func misbehaving(begin func(hook string) context.Context, end func(hook string))
 
 // n0 takes a lock and a task, and is cut off. n1 gets both, and keeps them.
 func TestNoHookLetsTwoHoldersOverlap(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	const blocked = 12 * time.Second // several leases
 	detach, nothing := func(string) context.Context { return context.Background() }, func(string) {}
 	blockUnlessWait := func(hook string) {

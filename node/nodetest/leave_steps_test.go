@@ -17,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -76,6 +77,8 @@ func heldLocks(t *testing.T, n *node.Node, names ...string) []string {
 }
 
 func TestATaskThatLeaveInterruptsPaysNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		ctx    func(*testing.T) context.Context
 		within time.Duration
@@ -141,6 +144,8 @@ func TestATaskThatLeaveInterruptsPaysNothing(t *testing.T) {
 }
 
 func TestFunctionsThatIgnoreLeaveKeepOnlyWhatTheyHold(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, budget := range map[string]time.Duration{"a deadline": 6 * time.Second, "no deadline": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -237,6 +242,8 @@ func useEverything(ctx context.Context, n *node.Node) error {
 }
 
 func TestWhatLeaveWaitsForCanUseTheWholeAPI(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, start := range map[string]func(t *testing.T, n *node.Node, used chan<- error){
 		"a handler": func(t *testing.T, n *node.Node, used chan<- error) {
 			q := leaveQueue(t, n, "q", workqueue.Config{})
@@ -305,6 +312,8 @@ func TestWhatLeaveWaitsForCanUseTheWholeAPI(t *testing.T) {
 }
 
 func TestLoopsThatLockAgainDoNotKeepLeaveFromFinishing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		n, ended := c.Node(0), make(chan error, 4)
@@ -350,6 +359,8 @@ func TestLoopsThatLockAgainDoNotKeepLeaveFromFinishing(t *testing.T) {
 }
 
 func TestOtherNodesFinishTheVolatileTasksOfANodeThatLeaves(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		cfg, done := workqueue.Config{Mode: workqueue.Volatile}, make(chan struct{}, 10)
@@ -371,6 +382,8 @@ func TestOtherNodesFinishTheVolatileTasksOfANodeThatLeaves(t *testing.T) {
 }
 
 func TestLeaveWithoutAQuorumDoesNotWaitForItsDeadline(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = time.Hour }))
 		n := c.Node(0)
@@ -389,6 +402,8 @@ func TestLeaveWithoutAQuorumDoesNotWaitForItsDeadline(t *testing.T) {
 }
 
 func TestStoppingAllNodesAtOnceCostsARunningTaskNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		q := leaveQueue(t, c.Node(0), "q", workqueue.Config{})

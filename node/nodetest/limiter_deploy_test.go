@@ -14,11 +14,14 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 func TestADeployWithANewRateKeepsServing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for level := 1; level <= 2; level++ {
 		t.Run(fmt.Sprint("version ", level), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

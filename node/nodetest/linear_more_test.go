@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -48,6 +49,8 @@ func (p pair) step(a ask, got *told) (pair, bool) {
 
 // Seen to fail: with a LockAll that looks only whether the first of its locks is free.
 func TestSeveralLocksAtOnceAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	log := contend(t, 5, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		object, id := x.turn()
 		names := []string{object + " first", object + " second"}
@@ -67,6 +70,8 @@ func TestSeveralLocksAtOnceAreLinearizable(t *testing.T) {
 
 // Seen to fail: with a fence that forgets every third token.
 func TestTheFenceOfTheClusterIsLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	log := contend(t, 6, repeats(200, 4000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		object, id := x.turn()
 		token := id + rng.IntN(4) // somebody is always a little late

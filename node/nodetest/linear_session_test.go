@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -43,6 +44,8 @@ func (x *contest) peek(n *node.Node, id session.ID) {
 //
 // Seen to fail: with an owner that always believes, and with a Close that sends nothing.
 func TestSessionsAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	var callers sync.Map
 	log := contend(t, 7, repeats(20, 600), func(x *contest, n *node.Node, rng *rand.Rand) {
 		callers.Store(n, true)

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -82,11 +83,15 @@ func contendAcrossSites(t *testing.T, seed uint64, faults int, turn func(x *cont
 }
 
 func TestMutexesOfAnotherSiteAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	log := contendAcrossSites(t, 1, repeats(7, 140), func(x *contest, h holder, rng *rand.Rand) { x.lockTurn(h.Mutex, rng) })
 	require.NoError(t, history.Check(log, shared{}, shared.step))
 }
 
 func TestElectionsOfAnotherSiteAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	log := contendAcrossSites(t, 2, repeats(3, 140), func(x *contest, h holder, rng *rand.Rand) { x.electionTurn(h.Election, rng) })
 	require.NoError(t, history.Check(log, seat{}, seat.step))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/history"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -241,6 +242,8 @@ func (x *contest) lockTurn(mutex func(string) *lock.Mutex, rng *rand.Rand) {
 // Seen to fail: with sessions whose owners believe for three TTLs, and with an Unlock that is
 // acknowledged before it is sent.
 func TestMutexesAreLinearizable(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	log := contend(t, 1, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		x.lockTurn(n.Mutex, rng)
 	})
@@ -249,6 +252,8 @@ func TestMutexesAreLinearizable(t *testing.T) {
 
 // Seen to fail: with a downgrade that keeps the writer's token.
 func TestRWMutexesAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	log := contend(t, 2, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		object, id := x.turn()
 		m := n.RWMutex(object)
@@ -294,6 +299,8 @@ func permits(id int) int { return 1 + id%2 }
 
 // Seen to fail: with one permit too many.
 func TestSemaphoresAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	log := contend(t, 3, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		object, id := x.turn()
 		s := n.Semaphore(object, 3)
@@ -392,6 +399,8 @@ func (x *contest) electionTurn(named func(string) *election.Election, rng *rand.
 
 // Seen to fail: with an Announce that changes nothing.
 func TestElectionsAreLinearizable(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	log := contend(t, 4, repeats(60, 2000), func(x *contest, n *node.Node, rng *rand.Rand) {
 		x.electionTurn(n.Election, rng)
 	})

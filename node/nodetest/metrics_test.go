@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/once"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -56,6 +57,8 @@ func withEveryRole(t *testing.T, test func(t *testing.T, r *healthRig, roles []*
 }
 
 func TestLockMetricsCountTheCallsOfEachKindOfNode(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withEveryRole(t, func(t *testing.T, _ *healthRig, roles []*node.Node) {
 		for _, n := range roles {
 			const labels = `{kind="mutex",class="orders"`
@@ -84,6 +87,8 @@ func TestLockMetricsCountTheCallsOfEachKindOfNode(t *testing.T) {
 }
 
 func TestAnOutageShowsInTheMetricsOfEachKindOfNode(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	withEveryRole(t, func(t *testing.T, r *healthRig, roles []*node.Node) {
 		var before []node.Activity
 		for _, n := range roles {
@@ -114,6 +119,8 @@ func TestAnOutageShowsInTheMetricsOfEachKindOfNode(t *testing.T) {
 
 // The candidate has the only session, so after its crash the cluster writes no entries.
 func TestAVacancyGrowsOnAnIdleCluster(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(expect3), nodetest.Configure(short), nodetest.Configure(func(i int, cfg *node.Config) { cfg.NonVoter = i > 2 }))
 		const vacant = `election_vacant_seconds{class="shard"}`
@@ -134,6 +141,8 @@ func TestAVacancyGrowsOnAnIdleCluster(t *testing.T) {
 }
 
 func TestTaskMetricsAreCountedWhereTheTaskRuns(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		q, err := workqueue.Open[int](c.Node(0), "jobs", workqueue.Config{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -20,6 +21,8 @@ import (
 
 // Whichever of the two nodes submits, the task waits: the one with the durable queue says why, once.
 func TestNodesThatOpenAQueueInTwoModesSaySo(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, submits := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			var log notes
@@ -51,6 +54,8 @@ func TestNodesThatOpenAQueueInTwoModesSaySo(t *testing.T) {
 
 // Clusters that were founded apart, with one secret, meet each other, and share nothing.
 func TestClustersFoundedApartShareNoTasks(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
 		c := nodetest.New(t, 2, nodetest.Configure(func(i int, cfg *node.Config) {

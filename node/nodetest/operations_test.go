@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -20,12 +21,14 @@ import (
 
 var (
 	operationsSeed  = flag.Uint64("operations.seed", 0, "the first seed of TestOperations")
-	operationsSeeds = flag.Uint64("operations.seeds", 4, "how many seeds TestOperations runs")
+	operationsSeeds = flag.Uint64("operations.seeds", testsize.Pick[uint64](1, 4), "how many seeds TestOperations runs")
 )
 
 // An operator restarts, scales, wipes and stops a cluster under load, and waits only for what the
 // manual says to wait for: the return of Leave or Decommission, and Ready.
 func TestOperationsLoseNothingAndFailNoCall(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for seed := *operationsSeed; seed < *operationsSeed+*operationsSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -15,6 +16,8 @@ import (
 
 // What is said at node.Pace, at its limit.
 func TestEachPaceBearsTheWayThatItPromises(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for pace, way := range map[node.Pace]time.Duration{
 		node.Fast: 75 * time.Millisecond, node.LAN: 300 * time.Millisecond, node.WAN: 600 * time.Millisecond,
 	} {
@@ -37,6 +40,8 @@ func TestEachPaceBearsTheWayThatItPromises(t *testing.T) {
 
 // A voter at another pace takes the leader for dead, or is taken for dead by it.
 func TestNodesOfDifferentPaceDoNotFoundAndSayWhy(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 3, nodetest.Configure(func(i int, cfg *node.Config) {
 			if i == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -66,6 +67,8 @@ func (j *longJob) info() workqueue.TaskInfo {
 // After an outage the sessions of the dead workers end one by one, and the task is assigned to
 // those that are left.
 func TestOneOutageCostsATaskOneAttempt(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		j := newLongJob(t, 5, func(*workqueue.Task[string]) {})
 		for outages := 1; outages <= 2; outages++ {
@@ -85,6 +88,8 @@ func TestOneOutageCostsATaskOneAttempt(t *testing.T) {
 }
 
 func TestOnlyATaskWithoutProgressIsPoison(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, c := range []struct {
 		name       string
 		checkpoint func(attempt int) string

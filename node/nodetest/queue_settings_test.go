@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -33,6 +34,8 @@ func TestASubmitterSetsItsSettingsAgainAfterAnotherNodeDeletedTheQueue(t *testin
 }
 
 func TestQueueSettingsFollowTheRunningProcesses(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
 		c := nodetest.New(t, 3, nodetest.Configure(func(i int, cfg *node.Config) {

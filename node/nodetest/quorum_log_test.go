@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -38,6 +39,8 @@ func (n *notes) String() string {
 
 // Who waits with a context that never ends learns from the log why, once, and who is missing.
 func TestTheLogSaysWhyCallsWait(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
 		c := nodetest.New(t, 3, nodetest.Configure(func(i int, cfg *node.Config) {
@@ -78,6 +81,8 @@ func TestTheLogSaysWhyCallsWait(t *testing.T) {
 // Without a Dir two of three voters are gone with their processes, also when these are back: nobody
 // can know that but who is told.
 func TestVotersThatCameBackEmptyAreNamed(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Dir = "" }))
 		time.Sleep(time.Second)
@@ -96,6 +101,8 @@ func TestVotersThatCameBackEmptyAreNamed(t *testing.T) {
 // Whoever called it, a call that ends says what was missing; and nobody is told that there was no
 // quorum who has just changed his mind.
 func TestErrorsSayWhatWasMissing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		n := c.Node(0)
@@ -168,6 +175,8 @@ func TestTheLogTellsOfAConfigForNothing(t *testing.T) {
 // Disks that are equally large are full at one time, and then there is a majority of the voters and
 // no leader.
 func TestFullDisksAreNamedAndNotAllTheTime(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
 		c := nodetest.New(t, 3, nodetest.Configure(func(i int, cfg *node.Config) {
@@ -220,6 +229,8 @@ func TestTheLogTellsOfATaskWhoseHandlerIsDeaf(t *testing.T) {
 
 // Not even level Info said who leads.
 func TestTheLogSaysWhoLeadsOnceAChange(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log notes
 		talk := nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -28,6 +29,8 @@ func readyWithin(t *testing.T, n *node.Node, d time.Duration) error {
 
 // However a voter comes back, any other voter may crash as soon as it is ready.
 func TestReadyMeansThatTheNextNodeMayCrash(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for name, x := range map[string]struct {
 		nodes  int
 		dir    string
@@ -69,6 +72,8 @@ func TestReadyMeansThatTheNextNodeMayCrash(t *testing.T) {
 }
 
 func TestAWipedStandbyIsReadyWhenItFollowsTheLog(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4)
 		time.Sleep(10 * time.Second)
@@ -84,6 +89,8 @@ func TestAWipedStandbyIsReadyWhenItFollowsTheLog(t *testing.T) {
 
 // A forgotten volume stops a rolling update at its first node.
 func TestAVoterThatCannotTakeItsVoteBackIsNotReady(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		c.Crash(2)
@@ -103,6 +110,8 @@ func TestAVoterThatCannotTakeItsVoteBackIsNotReady(t *testing.T) {
 }
 
 func TestAnotherNodesFailureMakesNobodyUnready(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 7)
 		time.Sleep(10 * time.Second)
@@ -125,6 +134,8 @@ func TestAnotherNodesFailureMakesNobodyUnready(t *testing.T) {
 }
 
 func TestAReadyNodeKnowsTheCurrentVoters(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5)
 		time.Sleep(10 * time.Second)
@@ -144,6 +155,8 @@ func TestAReadyNodeKnowsTheCurrentVoters(t *testing.T) {
 
 // The leader may hear from the new nodes before gossip shows them as members of the cluster.
 func TestNodesThatJoinOneVoterTogetherAreReadyAsVoters(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, c *node.Config) {
 			if c.Join, c.Expect = c.Join[:1], 0; i == 0 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -65,6 +66,8 @@ func inBothOrders(t *testing.T, name string, test func(t *testing.T, together bo
 }
 
 func TestVotesMoveToClientsWhenAllVotersAndStandbysLeave(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, size := range []struct{ voters, standbys int }{{1, 0}, {3, 2}, {5, 0}} {
 		inBothOrders(t, fmt.Sprintf("%+v", size), func(t *testing.T, together bool) {
 			all := 2*size.voters + size.standbys + 1
@@ -94,6 +97,8 @@ func TestVotesMoveToClientsWhenAllVotersAndStandbysLeave(t *testing.T) {
 }
 
 func TestAnyMajorityResumesAClusterThatHasLeft(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, voters := range []int{3, 5} {
 		inBothOrders(t, fmt.Sprint(voters), func(t *testing.T, together bool) {
 			var log notes
@@ -116,6 +121,8 @@ func TestAnyMajorityResumesAClusterThatHasLeft(t *testing.T) {
 }
 
 func TestStoppingAllNodesAtOnceMovesNoVote(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(expect3))
 		warm(t, c, 2, 0, 1, 2)
@@ -128,6 +135,8 @@ func TestStoppingAllNodesAtOnceMovesNoVote(t *testing.T) {
 }
 
 func TestNodesThatCannotComeBackShrinkTheVoterSetToOne(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for dir, stop := range map[string]stopFunc{"": (*node.Node).Leave, "/data": (*node.Node).Decommission} {
 		inBothOrders(t, "dir="+dir, func(t *testing.T, together bool) {
 			c := nodetest.New(t, 5, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Voters, cfg.Dir = 5, dir }))
@@ -148,6 +157,8 @@ func TestNodesThatCannotComeBackShrinkTheVoterSetToOne(t *testing.T) {
 }
 
 func TestDecommissionKeepsTheQuorumWhileAnotherVoterIsDown(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		names := leaderFirst(leaderStatus(t, c))
@@ -160,6 +171,8 @@ func TestDecommissionKeepsTheQuorumWhileAnotherVoterIsDown(t *testing.T) {
 }
 
 func TestDecommissionSaysWhenTheVoteStays(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 2, nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.Join, cfg.Expect, cfg.NonVoter = cfg.Join[:1], 1-i, i == 1
@@ -178,6 +191,8 @@ func TestDecommissionSaysWhenTheVoteStays(t *testing.T) {
 }
 
 func TestLeaveReportsAVoteThatItHadNoTimeToHandOver(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Standbys = -1 }))
 		c.Disk(3).Room(c.Disk(3).Used()) // the successor cannot store the log
@@ -192,6 +207,8 @@ func TestLeaveReportsAVoteThatItHadNoTimeToHandOver(t *testing.T) {
 }
 
 func TestADrainingStandbyGetsNoVoteAndKeepsItsQuorum(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3))
 		warm(t, c, 1, 0, 1, 2)
@@ -214,6 +231,8 @@ func TestADrainingStandbyGetsNoVoteAndKeepsItsQuorum(t *testing.T) {
 }
 
 func TestDeadVotersAreRemovedWithoutAStandby(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Voters = 5 }))
 		c.Crash(3)
@@ -232,6 +251,8 @@ func TestDeadVotersAreRemovedWithoutAStandby(t *testing.T) {
 }
 
 func TestTheNumberOfVotersDoesNotDependOnWhoLeads(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(expect3), nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Voters = 3 }))
 		restart := func(i, voters int) {
@@ -259,6 +280,8 @@ func TestTheNumberOfVotersDoesNotDependOnWhoLeads(t *testing.T) {
 }
 
 func TestASoleVoterIsDemotedAndPromoted(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 2, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Voters = 1 }))
 		warm(t, c, 1, 0, 1)

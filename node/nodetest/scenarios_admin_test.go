@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -39,6 +40,8 @@ func nodes(owners []lock.Owner) (names []string) {
 }
 
 func TestEveryNodeSeesWhoHoldsAndWhoWaits(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(func(i int, c *node.Config) { c.NonVoter, c.Expect = i == 3, 3 }))
 		h, err := c.Node(0).Mutex("orders/1").Lock(t.Context(), lock.WithOwner("import"))
@@ -76,6 +79,8 @@ func TestEveryNodeSeesWhoHoldsAndWhoWaits(t *testing.T) {
 }
 
 func TestAListOfManyPagesMissesNoName(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		for i := range 25 {
@@ -126,6 +131,8 @@ func TestAnOperatorEndsASessionOfAnotherNode(t *testing.T) {
 }
 
 func TestAnElectionTellsItsLeadersAndTheTimeWithoutOne(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		first, err := c.Node(0).Election("boss").Campaign(t.Context(), []byte("10.0.0.1"))
@@ -156,6 +163,8 @@ func TestAnElectionTellsItsLeadersAndTheTimeWithoutOne(t *testing.T) {
 }
 
 func TestAReportSumsUpANodeAndItsCluster(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(func(i int, c *node.Config) { c.NonVoter, c.Expect = i == 3, 3 }))
 		for i := range 300 {

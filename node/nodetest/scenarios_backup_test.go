@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -49,6 +50,8 @@ func read(t *testing.T, n *node.Node, key string) string {
 // KV-12: the backup is of revision r, the cluster and its watchers went on from there. The
 // revisions and tokens of that time never come again with another content.
 func TestKV12_WatchersAheadOfARestoredBackupBeginAnew(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients)) // n3 is none
 		h, err := c.Node(0).Mutex("m").Lock(t.Context())
@@ -116,6 +119,8 @@ func TestKV12_WatchersAheadOfARestoredBackupBeginAnew(t *testing.T) {
 // Protocol 1: a cut holder does not hear of the restore. Its lock is given to nobody until it
 // has stopped to believe.
 func TestARestoreGivesNobodyWhatAnotherBelievesToHold(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		backup := save(t, c, 0)
@@ -161,6 +166,8 @@ func many(t *testing.T, c *nodetest.Cluster) {
 }
 
 func TestARestoreGoesOnWhenItsLeaderDiesAndWhenItsNodeIsCutOffForLong(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients), shortLogs())
 		many(t, c)
@@ -199,6 +206,8 @@ func TestARestoreGoesOnWhenItsLeaderDiesAndWhenItsNodeIsCutOffForLong(t *testing
 }
 
 func TestARestoreThatIsGivenUpOrOvertakenChangesNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		many(t, c)
@@ -226,6 +235,8 @@ func TestARestoreThatIsGivenUpOrOvertakenChangesNothing(t *testing.T) {
 
 // Whenever ctx ends, the error says what has become of the restore.
 func TestTheOutcomeOfARestoreIsTrue(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		write(t, c.Node(0), "k", "saved")
@@ -263,6 +274,8 @@ func TestTheOutcomeOfARestoreIsTrue(t *testing.T) {
 }
 
 func TestABackupIsMadeByEveryNodeInTouchAndByNoOther(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		many(t, c)
@@ -287,6 +300,8 @@ func TestABackupIsMadeByEveryNodeInTouchAndByNoOther(t *testing.T) {
 }
 
 func TestABackupThatAVoterCannotFinishComesFromAnother(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))
 		many(t, c)
@@ -309,6 +324,8 @@ func TestABackupThatAVoterCannotFinishComesFromAnother(t *testing.T) {
 
 // All voters are gone with their disks. A new cluster takes the work up.
 func TestTheWorkOfALostClusterGoesOnInANewOne(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		lost := nodetest.New(t, 3)
 		q, err := workqueue.Open[int](lost.Node(0), "jobs", workqueue.Config{})

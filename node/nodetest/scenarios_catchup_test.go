@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -60,9 +61,8 @@ func calm(t *testing.T, e *ears, elections int64, before, after node.Status, hol
 // transfer could fill for seconds, while the others write: no heartbeat comes too late and
 // no session ends.
 func TestALargeStateStreamsToALateVoterAndNobodyNotices(t *testing.T) {
-	if testing.Short() {
-		t.Skip("megabytes take minutes under the race detector; the smaller transfers run the same code")
-	}
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newEars()
 		c := nodetest.New(t, 3, nodetest.Retain(1000, 6<<20, 64<<10, 2<<20), nodetest.Links(thin), e.option())
@@ -88,6 +88,8 @@ func TestALargeStateStreamsToALateVoterAndNobodyNotices(t *testing.T) {
 
 // A transfer that took all of the link would make each of these wait for 80 to 130 ms.
 func TestASnapshotLeavesRoomForOthersOnItsLink(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newEars()
 		c := nodetest.New(t, 3, shortLogs(), nodetest.Links(thin), e.option())
@@ -128,9 +130,8 @@ func writing(t *testing.T, ctx context.Context, n *node.Node) (done chan struct{
 // The same to a node that was not there before: it is invited, its log begins with the
 // genesis, which nobody's log reaches, and later it has the vote of one that died.
 func TestALargeStateStreamsToANewNodeThatThenVotes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("megabytes take minutes under the race detector; the smaller transfers run the same code")
-	}
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newEars()
 		c := nodetest.Empty(t, 4, nodetest.Retain(1000, 6<<20, 64<<10, 2<<20), nodetest.Links(thin), nodetest.Configure(expect3),

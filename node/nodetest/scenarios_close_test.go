@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -23,7 +24,9 @@ import (
 // A node is closed or left in the middle of everything. The bubble itself fails if a
 // goroutine is left or all of them wait for ever.
 func TestANodeThatIsClosedInTheMiddleLeavesNothingBehind(t *testing.T) {
-	for seed := range uint64(8) {
+	testsize.Medium(t)
+	t.Parallel()
+	for seed := range uint64(testsize.Pick(2, 8)) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 9))
 			c := nodetest.New(t, 3, nodetest.Seed(seed+1), nodetest.Configure(short))
@@ -120,6 +123,7 @@ func ignore(err error, n *node.Node) error {
 
 // Many keys and locks: what they cost and how long a restart takes.
 func TestManyKeysAndLocksAreCheap(t *testing.T) {
+	testsize.Large(t)
 	const keys, locks = 100_000, 20_000
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 1, nodetest.Configure(func(_ int, c *node.Config) { c.Join, c.SessionTTL = nil, 10*time.Minute }))

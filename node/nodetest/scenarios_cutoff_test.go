@@ -9,12 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 // Whoever has lost a lock learns that, and waits for nobody: his node may be cut off for long.
 func TestWhoHasLostALockWaitsForNobody(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		other, began := c.Index(c.WaitLeader(t.Context())), time.Now()
@@ -41,6 +44,8 @@ func TestWhoHasLostALockWaitsForNobody(t *testing.T) {
 }
 
 func TestNodesThatAllHaveOneNameSaySo(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 3, nodetest.Configure(func(_ int, c *node.Config) { c.Name = "copied" }))
 		for i := range 3 {

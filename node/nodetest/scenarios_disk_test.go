@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -52,6 +53,8 @@ func sameState(t *testing.T, c *nodetest.Cluster, which ...int) {
 
 // RF-26: the disk of the leader hangs.
 func TestALeaderWithAHungDiskIsReplacedAndComesBack(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := index(c, 3, c.WaitLeader(t.Context()))
@@ -88,6 +91,8 @@ func TestALeaderWithAHungDiskIsReplacedAndComesBack(t *testing.T) {
 
 // RF-26: reads that are under way when the disk of their voter hangs move on.
 func TestReadsThroughAVoterWithAHungDiskMoveOn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := index(c, 3, c.WaitLeader(t.Context()))
@@ -139,6 +144,8 @@ func TestReadsThroughAVoterWithAHungDiskMoveOn(t *testing.T) {
 
 // RF-20: the disk of one voter is full, then of all, then there is space again.
 func TestAFullDiskIsWaitedFor(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := index(c, 3, c.WaitLeader(t.Context()))
@@ -223,6 +230,8 @@ func TestABrokenDiskMakesAClientOfTheNode(t *testing.T) {
 
 // RF-15, RF-18, RF-19: the power goes everywhere at once, in the middle of writing.
 func TestTornTailsEverywhereLoseNothingAcknowledged(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for seed := range uint64(3) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
@@ -305,6 +314,7 @@ func snapshotted(t *testing.T, c *nodetest.Cluster, i int, cut bool) (names []st
 
 // Enough entries for a snapshot and a cut log; then everything starts again.
 func TestAVoterRestartsFromItsSnapshot(t *testing.T) {
+	testsize.Large(t)
 	for _, size := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, size, nodetest.Configure(func(i int, cfg *node.Config) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -68,6 +69,7 @@ func requireBroken(t *testing.T, c *nodetest.Cluster, who int, cause error, msg 
 // EIO, or a file system that the kernel has made read-only: this opening of the log has
 // ended, and says so; the office goes to another; the node is a client from then on.
 func TestAnyFailingWriteEndsTheReplicaAndNothingElse(t *testing.T) {
+	testsize.Large(t)
 	for i, b := range append(ofAppends, ofAppends[0]) {
 		cause := syscall.EIO
 		if i == len(ofAppends) {
@@ -114,6 +116,7 @@ func TestAnyFailingWriteEndsTheReplicaAndNothingElse(t *testing.T) {
 // The first promise, the decision, the log and the mark that raft has begun each meet a
 // full disk. Nothing is promised that is not written, and nobody gives up.
 func TestAFullDiskDelaysTheFoundingAndNoMore(t *testing.T) {
+	testsize.Large(t)
 	full := []breakage{
 		{vfs.OpCreate, "identity"}, {vfs.OpWrite, "identity"}, {vfs.OpSync, "identity"},
 		{vfs.OpCreate, "snapshot.tmp"}, {vfs.OpWrite, "snapshot.tmp"}, {vfs.OpResize, "segment.tmp"},
@@ -151,6 +154,8 @@ func TestAFullDiskDelaysTheFoundingAndNoMore(t *testing.T) {
 
 // What a start writes first is its number: without it there is no start.
 func TestAStartOnADiskThatCannotBeWrittenSaysSo(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, cause := range []syscall.Errno{syscall.EROFS, syscall.ENOSPC, syscall.EIO, syscall.EACCES} {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 3)
@@ -185,6 +190,8 @@ func TestAStartOnADiskThatCannotBeWrittenSaysSo(t *testing.T) {
 
 // 200 ms for each sync is slow and no fault: nobody is replaced for it.
 func TestSlowDisksCauseNoElections(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		c.WaitLeader(t.Context())
@@ -229,6 +236,8 @@ func TestSlowDisksCauseNoElections(t *testing.T) {
 // Nothing but the speed hangs on how far the nodes are from each other: here as far as
 // Europe from Australia, at the pace for one site.
 func TestNodesThatAreFarFromEachOtherReadAndLock(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3))
 		c.Network().SetAll(memnet.Rule{Delay: 150 * time.Millisecond})

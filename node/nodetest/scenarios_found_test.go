@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -21,6 +22,8 @@ import (
 
 // MB-10, F1: however five nodes meet for the first time, one cluster comes of it.
 func TestFiveNodesThatMeetBadlyFoundOneCluster(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 5))
@@ -63,6 +66,8 @@ func TestFiveNodesThatMeetBadlyFoundOneCluster(t *testing.T) {
 
 // Protocol 7a: two late nodes of the founders' configuration, cut off, found nothing.
 func TestLateNodesOfTheSameConfigurationFoundNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 5, nodetest.Configure(func(_ int, c *node.Config) { c.Expect = 3 }))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -94,6 +99,8 @@ func TestLateNodesOfTheSameConfigurationFoundNothing(t *testing.T) {
 
 // P12, RF-31: all addresses are new after a restart.
 func TestAClusterRestartsAtNewAddresses(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		_, err := c.Node(0).KV("").Put(t.Context(), "k", []byte("v"))
@@ -141,6 +148,8 @@ func TestAClusterRestartsAtNewAddresses(t *testing.T) {
 
 // Vote amnesia, protocol 14: an empty disk under an old name has no vote.
 func TestAWipedVoterComesBackWithoutItsVote(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		for i := range 20 {
@@ -170,6 +179,8 @@ func TestAWipedVoterComesBackWithoutItsVote(t *testing.T) {
 
 // A node of one cluster that is told to join another one says so, and does not wait for ever.
 func TestADirectoryOfAnotherClusterIsNamed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 6, nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.Expect, cfg.Join = 3, slices.Clone(cfg.Join[i/3*3:i/3*3+3])
@@ -190,6 +201,8 @@ func TestADirectoryOfAnotherClusterIsNamed(t *testing.T) {
 // A node that is misconfigured stands in the Join of all others. While they have no quorum that is no
 // reason for theirs to be refused.
 func TestWhoIsInTheClusterIsNotRefusedByAStranger(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {
 			if cfg.Expect = 3; i == 3 {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -109,7 +110,9 @@ func disturb(t *testing.T, c *nodetest.Cluster, rng *rand.Rand, restarted func(i
 // workers; only what was submitted between the backup and its return is gone. With -full there are
 // more histories.
 func TestTheHistoryOfAQueueIsRightWhateverHappensAroundIt(t *testing.T) {
-	for seed := range uint64(repeats(3, 40)) {
+	testsize.Large(t)
+	t.Parallel()
+	for seed := range uint64(repeats(testsize.Pick(1, 3), 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 1))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -18,6 +19,8 @@ import (
 // When a whole service is stopped the last nodes have nobody to agree with. They do not wait
 // for that longer than what they held lasts, whatever their ctx says.
 func TestTheLastNodesLeaveToo(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, n := range []int{1, 3, 5} {
 		for _, gap := range []time.Duration{0, 50 * time.Millisecond, 5 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
@@ -62,6 +65,8 @@ func works(t *testing.T, n *node.Node) {
 // A program may close what it leaves, from another goroutine: whoever has asked for the end of the
 // node is not told that it has failed because it came.
 func TestALeaveThatIsOvertakenByCloseIsNoFailure(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for after := time.Duration(0); after < 400*time.Millisecond; after += 20 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 3)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -122,6 +123,7 @@ var harms = map[string]func(m *mill, lender, thief int){
 
 // Protocol 5 on whole nodes: none is lost, one end counts, and no two attempts overlap.
 func TestBorrowedTasksCountOnceWhateverBefallsTheirTwoNodes(t *testing.T) {
+	testsize.Large(t)
 	for name, harm := range harms {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -23,6 +24,8 @@ func short(_ int, c *node.Config) { c.SessionTTL = 3 * time.Second }
 
 // LS-03, LS-04: a cut leader every two seconds.
 func TestFlappingLeadersFreeDeadSessionsAndKeepLiveOnes(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.SessionTTL = 6 * time.Second
@@ -65,6 +68,8 @@ func TestFlappingLeadersFreeDeadSessionsAndKeepLiveOnes(t *testing.T) {
 // LK-07, LK-13: a cancelled Lock leaves nothing behind, whenever it is cancelled, also where
 // others want the lock as well.
 func TestCancelledLocksLeaveNoZombie(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		c.Network().SetAll(memnet.Rule{Delay: time.Millisecond, Jitter: 4 * time.Millisecond})
@@ -116,6 +121,8 @@ func TestCancelledLocksLeaveNoZombie(t *testing.T) {
 
 // RF-02 and asymmetric cuts: who hears nobody but is heard topples no leader for long.
 func TestOneWayCutsOfAVoterStopNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		lead := index(c, 3, c.WaitLeader(t.Context()))
@@ -160,6 +167,8 @@ func TestOneWayCutsOfAVoterStopNothing(t *testing.T) {
 // KV-02: twenty per cent of everything is lost, some comes twice and out of order, and
 // leaders are cut off while calls are under way, so that these are sent again.
 func TestCountersAreExactOnABadNetwork(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Seed(11))
 		c.Network().SetAll(memnet.Rule{Drop: 0.2, Dup: 0.1, Delay: time.Millisecond, Jitter: 10 * time.Millisecond})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -30,6 +31,8 @@ func refused(t *testing.T, err error, reason string) {
 }
 
 func TestTheLeadershipGoesWhereAnOperatorWants(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3))
 		warm(t, c, 1, 0, 1, 2, 3)
@@ -48,6 +51,8 @@ func TestTheLeadershipGoesWhereAnOperatorWants(t *testing.T) {
 // The autopilot looks at them 60 times, and the voters stay as they were ordered. That zones
 // change nothing either is shown in internal/voters.
 func TestVotesGoWhereAnOperatorWantsAndStayThere(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(expect3))
 		warm(t, c, 2, 0, 1, 2, 3, 4)
@@ -74,6 +79,8 @@ func TestVotesGoWhereAnOperatorWantsAndStayThere(t *testing.T) {
 // A leader that has just been elected has not heard of its standbys: it must not say that
 // there is none.
 func TestAnOrderToANewLeaderIsNotRefusedForThat(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3))
 		warm(t, c, 1, 0, 1, 2, 3)
@@ -89,6 +96,8 @@ func TestAnOrderToANewLeaderIsNotRefusedForThat(t *testing.T) {
 }
 
 func TestADeadNodeLosesItsPlaceAtOnceAndALivingOneNever(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3))
 		warm(t, c, 1, 0, 1, 2, 3)
@@ -114,6 +123,8 @@ func TestADeadNodeLosesItsPlaceAtOnceAndALivingOneNever(t *testing.T) {
 }
 
 func TestNoOrderCostsTheQuorum(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		leader := c.Index(c.WaitLeader(t.Context()))

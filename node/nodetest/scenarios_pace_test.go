@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -30,6 +31,8 @@ func atPace(t *testing.T, f func(t *testing.T, c *nodetest.Cluster, least time.D
 }
 
 func TestDefaultsWorkAtEveryPace(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	atPace(t, func(t *testing.T, c *nodetest.Cluster, _ time.Duration) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -49,6 +52,8 @@ func TestDefaultsWorkAtEveryPace(t *testing.T) {
 // What hangs on a lease of its own is told at once that it is too short: a try that is made
 // again and again would look like a cluster without work.
 func TestALeaseThatNoChangeOfLeaderLeavesAliveIsRefused(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	atPace(t, func(t *testing.T, c *nodetest.Cluster, least time.Duration) {
 		n := c.Node(0)
 		_, err := workqueue.Open[int](n, "q", workqueue.Config{Lease: least - 1})

@@ -13,12 +13,15 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 func TestQU10_AnIsolatedWorkerStopsBeforeItsTaskStartsElsewhere(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -135,6 +138,8 @@ func TestAPoisonTaskHarmsNobodyElse(t *testing.T) {
 
 // The submitter is cut off while it submits, the workers go on.
 func TestSubmitsAcrossAPartitionRunAsOftenAsTheySay(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -215,6 +220,8 @@ func TestSubmitsAcrossAPartitionRunAsOftenAsTheySay(t *testing.T) {
 // KV-05, KV-08: a slow watcher on a node that is cut off and whose leaders change
 // sees every change once and in order.
 func TestAWatchSurvivesLeadersAndSlowReaders(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(func(i int, cfg *node.Config) { cfg.NonVoter, cfg.Expect = i == 3, 3 }))
 		ctx, cancel := context.WithCancel(t.Context())
@@ -287,6 +294,8 @@ func TestAWatchSurvivesLeadersAndSlowReaders(t *testing.T) {
 
 // The lease of a lost node may be long. Only what it has waits for that, and not what is submitted later.
 func TestNewTasksDoNotWaitForALostWorker(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		var saw diary

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -35,6 +36,7 @@ var cuts = []cut{
 // LS-06: a node is not tied to the one link between it and the leader. Locks, keys,
 // watches, tasks and keepalives go on by way of another voter.
 func TestANodeCutOffFromTheLeaderOnlyGoesOnWorking(t *testing.T) {
+	testsize.Large(t)
 	for _, f := range cuts {
 		t.Run(f.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { f.run(t) })

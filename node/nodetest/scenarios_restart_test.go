@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -16,6 +17,8 @@ import (
 // A process that comes back in the same directory proves that the one before is gone: its
 // tasks are given out again at once, and not only when their lease has passed.
 func TestARestartGivesBackWhatTheProcessBeforeHadClaimed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const lease = time.Hour
 		c := nodetest.New(t, 3, nodetest.Configure(short))

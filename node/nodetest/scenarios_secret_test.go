@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -17,6 +18,8 @@ import (
 // A leaked secret is replaced while the cluster works: nodes with the files of two rounds
 // that follow each other let each other in, and at last the old secret opens nothing.
 func TestASecretIsChangedWhileTheClusterWorks(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const leaked, fresh = "the one that has leaked", "the one that takes its place"
 		dir := t.TempDir()

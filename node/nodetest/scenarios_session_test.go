@@ -14,10 +14,13 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 func TestARollingRestartOfAllNodesKeepsEveryLock(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		name := func(i int) string { return fmt.Sprint("shard/", i) }
@@ -56,6 +59,8 @@ func TestARollingRestartOfAllNodesKeepsEveryLock(t *testing.T) {
 // Protocol 2, over real nodes: the one before is cut off and believes for as long as it may,
 // while leaders change.
 func TestASessionThatIsTakenOverHasOneOwnerAtATime(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(clients))
 		var believers atomic.Int32

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -76,6 +77,8 @@ func await(t *testing.T, what string, done func() bool) {
 // again while they go on; its watchers see every change once and in order; nobody is
 // elected and no lock is lost on the way.
 func TestAVoterPastTheLogsOfTheOthersCatchesUpUnderLoad(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newEars()
 		c := nodetest.New(t, 3, shortLogs(), e.option())
@@ -155,6 +158,8 @@ func TestAVoterPastTheLogsOfTheOthersCatchesUpUnderLoad(t *testing.T) {
 }
 
 func TestATransferThatIsCutGoesOnWhereItWas(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newEars()
 		c := nodetest.New(t, 3, shortLogs(), e.option())
@@ -187,6 +192,8 @@ func TestATransferThatIsCutGoesOnWhereItWas(t *testing.T) {
 // RF-23: the receiver loses its power at different moments of the transfer, then the
 // sender does. Nothing half received is ever loaded, and nothing is left behind.
 func TestATransferSurvivesTheRestartOfEitherEnd(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := newEars()
 		c := nodetest.New(t, 3, shortLogs(), e.option())
@@ -225,6 +232,8 @@ func TestATransferSurvivesTheRestartOfEitherEnd(t *testing.T) {
 // RF-23 at the last moment: the receiver loses its power once the snapshot is installed, and
 // before the leader has heard of it.
 func TestAVoterThatDiesRightAfterAnInstallFollowsAgain(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, shortLogs())
 		lead := index(c, 3, c.WaitLeader(t.Context()))

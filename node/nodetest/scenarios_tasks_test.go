@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -62,6 +63,8 @@ func (d *diary) of(what string) []run {
 }
 
 func TestTasksGoWhereTheirLabelsAre(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.Zone = fmt.Sprint("z", i)
@@ -113,6 +116,8 @@ func TestTasksGoWhereTheirLabelsAre(t *testing.T) {
 }
 
 func TestTasksAreSubmittedWithTheirTransactionOrNotAtAll(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		var qs []*workqueue.Queue[string]
@@ -231,6 +236,8 @@ func TestAQueueThatRefusesRefusesTheTransaction(t *testing.T) {
 }
 
 func TestDelayedTasksStartWithin20ms(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		var saw diary
@@ -258,6 +265,8 @@ func TestDelayedTasksStartWithin20ms(t *testing.T) {
 // Whatever a lost worker had starts elsewhere within 1.1 leases and a second, also if it led the
 // cluster: the rest of the second is for an election then.
 func TestALostWorkersTaskStartsElsewhereWhenItsLeaseIsOver(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, led := range []bool{false, true} {
 		t.Run(fmt.Sprint("led=", led), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -322,6 +331,8 @@ func TestWaitAfterARedriveTellsTheNewEnd(t *testing.T) {
 
 // A durable one pays with one attempt at most, a volatile one that snoozes with none.
 func TestTasksThatNeedTheClusterOutliveALossOfItsQuorum(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for mode, attempts := range map[workqueue.Mode]int{workqueue.Durable: 2, workqueue.Volatile: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 3)

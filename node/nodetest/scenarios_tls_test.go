@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -59,6 +60,8 @@ func commonName(c *x509.Certificate) (string, error) { return c.Subject.CommonNa
 
 // Who has the secret, but no certificate of the company, stays outside.
 func TestNodesHaveCertificatesOfAnAuthorityOfTheUsers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		corp, other := newAuthority(t), newAuthority(t)
 		c := nodetest.New(t, 4, nodetest.Configure(func(i int, c *node.Config) {

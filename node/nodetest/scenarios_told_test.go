@@ -11,10 +11,13 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 func TestWhoAsksIsToldOfTheLineAndOfLosses(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(short))
 		for i := range 3 {
@@ -40,6 +43,8 @@ func TestWhoAsksIsToldOfTheLineAndOfLosses(t *testing.T) {
 }
 
 func TestAWatcherIsToldWhichKeysWentByThemselves(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		s, err := c.Node(0).Session(t.Context(), 5*time.Second)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -16,6 +17,8 @@ import (
 // P4, protocol 2: a process of a copied name on another machine proves nothing about
 // the death of the first, which is cut off here and believes in its lock.
 func TestATwinDoesNotFreeWhatALivingHolderBelievesIn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.NonVoter, cfg.Expect = i > 2, 3
@@ -44,6 +47,8 @@ func TestATwinDoesNotFreeWhatALivingHolderBelievesIn(t *testing.T) {
 // Protocol 31: a second node under the name of a living one is refused, and is told
 // where the first is. The first notices nothing, also after the other is gone.
 func TestASecondNodeOfALivingNameIsRefusedAndTheFirstGoesOn(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {
 			if cfg.Expect = 3; i == 3 {
@@ -82,6 +87,8 @@ func TestASecondNodeOfALivingNameIsRefusedAndTheFirstGoesOn(t *testing.T) {
 // A restart is not refused: at its old address at once, at another as soon as the peers
 // find nobody at the old one.
 func TestARestartElsewhereTakesTheNameOver(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		for i := range 3 {

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -111,6 +112,8 @@ func TestAFunctionThatHasFailedDoesNotSucceedByARetry(t *testing.T) {
 }
 
 func TestTheRetryOfAPurgeDoesTheRest(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := answeredLate(t)
 		q, err := workqueue.Open[int](n, "mails", workqueue.Config{})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -78,6 +79,8 @@ func volatileHistory(t *testing.T, seed uint64, cfg workqueue.Config, saw *diary
 //
 // Seen to fail: with an origin that runs nothing again, and with one that does so in spite of AtMostOnce.
 func TestTheHistoryOfAVolatileQueueIsRightWhoeverIsTakenForDead(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for seed := range uint64(repeats(2, 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -77,7 +78,9 @@ func expect3(i int, cfg *node.Config) {
 // Protocol 14, consensus.md 9: four deaths in sequence, each with time to mend between,
 // cost neither the quorum nor a write, and nobody has to help.
 func TestFourNodesDieOneAfterTheOtherAndTheClusterMendsItself(t *testing.T) {
-	for seed := range uint64(3) {
+	testsize.Large(t)
+	t.Parallel()
+	for seed := range uint64(testsize.Pick(1, 3)) {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 7, nodetest.Seed(seed+1))
 			live := []int{0, 1, 2, 3, 4, 5, 6}
@@ -122,6 +125,8 @@ func remove(t *testing.T, disk *vfs.Mem, dir, suffix string) {
 
 // 9.4, protocol 14: a wiped directory comes back under a new raft id, and votes again.
 func TestAWipedVoterVotesAgainUnderANewId(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		put(t, c.Node(1), "k", "v")
@@ -152,6 +157,8 @@ func TestAWipedVoterVotesAgainUnderANewId(t *testing.T) {
 
 // One voter after the other is wiped under a held lock, while another wants it.
 func TestLK03_ALockOutlivesAllDisksThatItWasTakenOn(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) { cfg.NonVoter = i == 3 }))
 		h, err := c.Node(3).Mutex("k").Lock(t.Context())
@@ -178,6 +185,8 @@ func TestLK03_ALockOutlivesAllDisksThatItWasTakenOn(t *testing.T) {
 
 // LS-02: the voters change, the leader among them, and no session notices.
 func TestLS02_SessionsOutliveTheReplacementOfVotersAndLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 6, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.NonVoter, cfg.ReplaceAfter = i == 5, 5*time.Second
@@ -237,6 +246,8 @@ func least(sessions []*session.Session) (left func() time.Duration) {
 // Leave hands the seat to a standby, the leader's too, and a node without one to hand
 // it to keeps it.
 func TestWhoLeavesHandsItsSeatToAStandby(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 6, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) { cfg.NonVoter = i == 5 }))
 		warm(t, c, 2, 0, 1, 2, 3, 4)
@@ -261,6 +272,8 @@ func TestWhoLeavesHandsItsSeatToAStandby(t *testing.T) {
 
 // Five voters of which two were taken away cannot lose another one, until the rest wishes for three.
 func TestAClusterIsScaledDown(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Voters = 5 }))
 		for _, i := range []int{3, 4} {
@@ -279,6 +292,8 @@ func TestAClusterIsScaledDown(t *testing.T) {
 
 // Protocol 30: where acknowledged means on disks, a node without one gets no seat.
 func TestANodeWithoutADirectoryGetsNoSeatBesideDisks(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
 			if i == 3 {
@@ -298,6 +313,8 @@ func TestANodeWithoutADirectoryGetsNoSeatBesideDisks(t *testing.T) {
 // In memory a restart is a new node: its old id is gone with the process and its seat
 // goes to the new one at once, so that restarts one by one cost nothing (protocol 30).
 func TestVotersInMemoryRestartOneByOne(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Dir = "" }))
 		put(t, c.Node(0), "k", "v")
@@ -318,6 +335,7 @@ func TestVotersInMemoryRestartOneByOne(t *testing.T) {
 // RF-01: removed while it was cut off, a voter comes back, is told, and joins as a
 // newcomer without knocking the leader over.
 func TestAVoterThatWasRemovedBehindItsBackComesBackAsANewcomer(t *testing.T) {
+	testsize.Large(t)
 	for _, full := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) { removedBehindItsBack(t, full) })
 	}
@@ -358,6 +376,8 @@ func removedBehindItsBack(t *testing.T, full bool) {
 // RF-11, RF-31: an address is an attribute. One voter and one standby move while the
 // others run, and stay what they were.
 func TestAnAddressChangesAndTheSeatStays(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3))
 		warm(t, c, 1, 0, 1, 2, 3)
@@ -381,6 +401,8 @@ func TestAnAddressChangesAndTheSeatStays(t *testing.T) {
 // Who has left and comes back stands by again, in the same office of the same leader: a
 // rolling restart must not use the standbys up.
 func TestWhoComesBackFromALeaveTakesASeatAgain(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 5, nodetest.Configure(expect3))
 		warm(t, c, 2, 0, 1, 2, 3, 4)

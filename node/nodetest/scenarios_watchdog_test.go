@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -56,6 +57,8 @@ func readEvery(t *testing.T, tick time.Duration, c *nodetest.Cluster, who ...int
 // transfer fails, and from then on every read round would reset the election timer of
 // the other one. Only silence ends the office of the leader whose disk hangs.
 func TestALeaderWithAHungDiskThatIsReadFromFallsSilent(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := index(c, 3, c.WaitLeader(t.Context()))
@@ -97,6 +100,8 @@ func TestALeaderWithAHungDiskThatIsReadFromFallsSilent(t *testing.T) {
 // Overview, decision 21: 500 ms without an answer of the disk, then one transfer. An
 // election timeout is not waited for, unless the transfer fails.
 func TestALeaderWithAHungDiskGivesItsOfficeAway(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		lead := index(c, 3, c.WaitLeader(t.Context()))

@@ -11,11 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
 func TestASecretIsRotatedByEditingFiles(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const leaked, fresh = "the one that has leaked", "the one that takes its place"
 		dir := t.TempDir()
@@ -52,6 +55,8 @@ func TestASecretIsRotatedByEditingFiles(t *testing.T) {
 }
 
 func TestReadySaysWhatKeepsANodeOut(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		missing := filepath.Join(t.TempDir(), "peers.txt")
 		c := nodetest.Empty(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
@@ -38,6 +39,8 @@ func TestOnlyTheReplicaProbeFailsWhenAReplicaHasStopped(t *testing.T) {
 }
 
 func TestAStandbyIsReportedAsMissingUntilItsShortageEnds(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := newHandshake(t)
 		h.Disk(h.spare).Fault(func(vfs.Op) error { return syscall.EMFILE })

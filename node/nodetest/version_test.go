@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -101,6 +102,8 @@ func requireBlockedBy(t *testing.T, err error, nodes ...string) {
 }
 
 func TestANewClusterHasTheNewestVersionWhenItIsReady(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, size := range []int{1, 3, 7} {
 		synctest.Test(t, func(t *testing.T) {
 			u := upgrading{nodetest.Empty(t, size, nodetest.Links(memnet.Rule{Delay: 10 * time.Millisecond})), t, size}
@@ -128,6 +131,8 @@ func TestANewClusterHasTheNewestVersionWhenItIsReady(t *testing.T) {
 }
 
 func TestACallBeforeReadyWaitsForTheVersionOfANewCluster(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, size := range []int{1, 3, 7} {
 		synctest.Test(t, func(t *testing.T) {
 			u := upgrading{nodetest.Empty(t, size, nodetest.Links(memnet.Rule{Delay: 10 * time.Millisecond})), t, size}
@@ -146,6 +151,8 @@ func TestACallBeforeReadyWaitsForTheVersionOfANewCluster(t *testing.T) {
 }
 
 func TestAnUpgradedClusterFinalizesAfterTheWait(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 1, 2, 1, 1})
 		time.Sleep(2 * upgradeWait)
@@ -173,6 +180,8 @@ func TestAnUpgradedClusterFinalizesAfterTheWait(t *testing.T) {
 }
 
 func TestTheDefaultWaitIsTenMinutes(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := upgrading{nodetest.Empty(t, 1), t, 1}
 		u.restartAt(1, 0)
@@ -185,6 +194,8 @@ func TestTheDefaultWaitIsTenMinutes(t *testing.T) {
 }
 
 func TestARollbackStartsTheWaitAgain(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 2, 2, 1})
 		u.restartAt(2, 3)
@@ -200,6 +211,8 @@ func TestARollbackStartsTheWaitAgain(t *testing.T) {
 }
 
 func TestTheMostCautiousNodeDecidesTheWait(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 2, 2, 2, 2}, nodetest.Configure(func(i int, c *node.Config) {
 			if i == 2 {
@@ -221,6 +234,8 @@ func TestTheMostCautiousNodeDecidesTheWait(t *testing.T) {
 }
 
 func TestFinalizeNamesTheBlockersAndOverridesAHold(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 1, 2, 2, 1, 2}, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
 		time.Sleep(5 * time.Second)
@@ -250,6 +265,8 @@ func TestFinalizeNamesTheBlockersAndOverridesAHold(t *testing.T) {
 }
 
 func TestFinalizeWithoutAQuorumChangesNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 2, 1})
 		u.restartAt(2, 2)
@@ -266,6 +283,8 @@ func TestFinalizeWithoutAQuorumChangesNothing(t *testing.T) {
 }
 
 func TestABuildThatIsTooOldIsRefusedAndToldWhy(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 2, 2, 2, 2})
 		u.Crash(4)
@@ -280,6 +299,8 @@ func TestABuildThatIsTooOldIsRefusedAndToldWhy(t *testing.T) {
 }
 
 func TestABackupNeedsAClusterOfAtLeastItsVersion(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	backupOf := func(level int) (backup bytes.Buffer) {
 		synctest.Test(t, func(t *testing.T) {
 			u := upgrading{nodetest.Empty(t, 1), t, 1}
@@ -318,6 +339,8 @@ func TestABackupNeedsAClusterOfAtLeastItsVersion(t *testing.T) {
 // Power fails on all nodes at each instant of a finalization, 50 µs apart, which is the network
 // latency. The cluster must come back at one version, and at the new one if Finalize succeeded.
 func TestPowerLossDuringFinalizationLeavesOneVersion(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	outcomes := map[int]int{}
 	for step := range 10 {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {

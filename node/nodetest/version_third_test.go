@@ -9,10 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
 func TestAClusterOfAnyOlderVersionUpgradesInOneStepAndCanRollBackUntilThen(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, old := range []int{1, 2} {
 		t.Run(fmt.Sprint("from ", old), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -38,6 +41,8 @@ func TestAClusterOfAnyOlderVersionUpgradesInOneStepAndCanRollBackUntilThen(t *te
 
 // The result must not depend on the build of the leader: one of level 2 would go to version 2.
 func TestANewClusterOfMixedBuildsStartsAtTheVersionThatAllSupport(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for older := range 3 {
 		synctest.Test(t, func(t *testing.T) {
 			levels := []int{3, 3, 3}
@@ -56,6 +61,8 @@ func TestANewClusterOfMixedBuildsStartsAtTheVersionThatAllSupport(t *testing.T) 
 }
 
 func TestEachVersionHasAWaitOfItsOwn(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{3, 3, 3, 1})
 		u.restartAt(2, 3)

@@ -11,11 +11,14 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )
 
 func TestAFullServiceRefusesFurtherInstances(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, n := t.Context(), nodetest.Single(t)
 		keys := []string{"orders/n0/restarted:1"}

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/leaktest"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
@@ -178,6 +179,8 @@ func TestMalformedRecordsAreIgnored(t *testing.T) {
 }
 
 func TestSteadyInstancesWriteNothingAndADeletedRecordReturns(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		c := open(t, n)
@@ -222,6 +225,8 @@ func TestAFullStoreRefusesNewInstancesButTakesVerdicts(t *testing.T) {
 }
 
 func TestAWatcherSkipsToTheNewestListAndOutlivesIdleTime(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.Single(t)
 		c := open(t, n)

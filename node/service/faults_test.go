@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -28,6 +29,8 @@ func oneEach(t *testing.T, nodes int) (*nodetest.Cluster, []*service.Catalog) {
 }
 
 func TestADeadNodeIsVetoedAndThenDeleted(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, catalogs := oneEach(t, 3)
 		require.Len(t, lookup(t, catalogs[0]), 3)
@@ -41,6 +44,8 @@ func TestADeadNodeIsVetoedAndThenDeleted(t *testing.T) {
 }
 
 func TestTheRecordOfARestartedNodeIsVetoedUntilItRegistersAgain(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, catalogs := oneEach(t, 3)
 		c.Crash(2)
@@ -54,6 +59,8 @@ func TestTheRecordOfARestartedNodeIsVetoedUntilItRegistersAgain(t *testing.T) {
 }
 
 func TestALeavingNodeIsGoneAtOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, catalogs := oneEach(t, 3)
 		require.Len(t, lookup(t, catalogs[0]), 3)
@@ -65,6 +72,8 @@ func TestALeavingNodeIsGoneAtOnce(t *testing.T) {
 }
 
 func TestNoInstanceDisappearsDuringOrAfterALossOfQuorum(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c, catalogs := oneEach(t, 5)
@@ -111,6 +120,8 @@ func TestNoInstanceDisappearsDuringOrAfterALossOfQuorum(t *testing.T) {
 }
 
 func TestAReaderThatWasCutOffConvergesAfterCompaction(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, catalogs := oneEach(t, 4)
 		reader := 0

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
@@ -32,6 +33,8 @@ func picks(t *testing.T, c *service.Catalog, n int, result func(addr string) err
 func succeed(string) error { return nil }
 
 func TestPickPrefersTheZoneThenTheSiteThenFailover(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c := nodetest.New(t, 2, nodetest.Configure(func(i int, cfg *node.Config) { cfg.Zone = fmt.Sprint("z", i) }))
@@ -61,6 +64,8 @@ func TestPickPrefersTheZoneThenTheSiteThenFailover(t *testing.T) {
 }
 
 func TestPickFollowsWeightsAndLoad(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := open(t, nodetest.Single(t))
 		for _, w := range []int{2, 3, 5} {

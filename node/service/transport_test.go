@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -118,6 +119,7 @@ func TestTLSVerifiesTheLogicalName(t *testing.T) {
 }
 
 func TestARollingRestartLosesNoRequest(t *testing.T) {
+	testsize.Medium(t)
 	cluster := nodetest.New(t, 3)
 	caller := open(t, cluster.Node(0))
 	client := clientOf(t, caller, nil)

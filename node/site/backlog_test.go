@@ -11,12 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestALockInAnotherSiteOutlastsBulkDataInBothDirections(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, remote := pair(f, site.Export{Write: []string{site.All}})
 		slow := memnet.Rule{Delay: 20 * time.Millisecond, Rate: 200_000}

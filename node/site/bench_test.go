@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/site"
 )
@@ -31,6 +32,8 @@ func distant(t testing.TB, f *sitetest.Federation) (fra, nyc *sitetest.Site, rem
 }
 
 func TestAWarmCallTakesOneRoundTrip(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, _, remote := distant(t, sitetest.New(t))
 		for name, call := range map[string]func(i int) error{
@@ -53,6 +56,8 @@ func TestAWarmCallTakesOneRoundTrip(t *testing.T) {
 var crashes = flag.Int("crashes", 1, "how many gateways TestADeadGatewayIsReplacedWithinThreeSeconds crashes on each side")
 
 func TestADeadGatewayIsReplacedWithinThreeSeconds(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		fra, nyc, remote := distant(t, sitetest.New(t))
 		for _, s := range []*sitetest.Site{fra, nyc} {
@@ -102,6 +107,8 @@ func BenchmarkRemoteWrite(b *testing.B) {
 
 // In fake time only the protocol limits the rate: windows, batches and congestion control.
 func TestManyCallersShareEachRoundTrip(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, _, remote := pair(sitetest.New(t), sitetest.Everything)
 		const callers = 512

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -109,6 +110,8 @@ func TestCallsThatCannotWorkSayWhy(t *testing.T) {
 }
 
 func TestTheSecretOfOneNetworkDoesNotOpenTheOther(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		var own node.Config
 		fra := f.Add("fra", 1, 1, sitetest.Everything, nodetest.Configure(func(_ int, c *node.Config) { own = *c }))
@@ -147,6 +150,8 @@ func TestTheSecretOfOneNetworkDoesNotOpenTheOther(t *testing.T) {
 }
 
 func TestASiteHasAtMostEightGateways(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra := f.Add("fra", site.MaxGateways+1, site.MaxGateways, site.Export{})
 		time.Sleep(500 * time.Millisecond)
@@ -170,6 +175,8 @@ func TestHooksAreToldTheSiteOfACall(t *testing.T) {
 }
 
 func TestLeaveFreesRemoteHoldsAndCloseEndsThem(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc := f.Add("fra", 2, 1, site.Export{}), f.Add("nyc", 1, 1, sitetest.Everything)
 		ctx := within(t, time.Minute)
@@ -184,6 +191,7 @@ func TestLeaveFreesRemoteHoldsAndCloseEndsThem(t *testing.T) {
 }
 
 func TestNoGoroutineOutlivesCloseAndServe(t *testing.T) {
+	testsize.Medium(t)
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, remote := pair(f, sitetest.Everything)
 		must(remote.Mutex("m").Lock(t.Context()))(t)

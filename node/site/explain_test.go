@@ -14,6 +14,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -26,6 +27,8 @@ func logTo(logs *logtest.Buffer) nodetest.Option {
 }
 
 func TestPickSaysWhyFailoverIsNotPossible(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		services := []node.Kind{node.KindService}
 		fra := f.Add("fra", 3, 1, site.Export{}, nodetest.Configure(func(i int, c *node.Config) {
@@ -130,6 +133,8 @@ func TestARefusedMirrorNamesItsPrefix(t *testing.T) {
 }
 
 func TestWaitingForASiteIsLoggedOnceAMinute(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		var logs logtest.Buffer
 		fra, nyc := f.Add("fra", 1, 1, site.Export{}, logTo(&logs)), f.Add("nyc", 2, 1, sitetest.Everything)
@@ -160,6 +165,8 @@ func TestWaitingForASiteIsLoggedOnceAMinute(t *testing.T) {
 }
 
 func TestWaitingForAQuorumIsLogged(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		var here, there logtest.Buffer
 		fra, nyc := f.Add("fra", 1, 1, site.Export{}, logTo(&here)), f.Add("nyc", 3, 1, exportSource, logTo(&there))
@@ -174,6 +181,8 @@ func TestWaitingForAQuorumIsLogged(t *testing.T) {
 }
 
 func TestTheWarningAboutAnotherSecretNamesTheFile(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "other.secret")
 	require.NoError(t, os.WriteFile(file, []byte("not the secret of the federation"), 0o600))
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {

@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/counter"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/node/site"
@@ -31,6 +32,8 @@ func reaches(t testing.TB, s *site.Sites, name string) bool {
 }
 
 func TestACutLeavesLocalLatencyUnchanged(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc := f.Add("fra", 3, 2, sitetest.Everything), f.Add("nyc", 1, 1, sitetest.Everything)
 		f.Settle()
@@ -77,6 +80,8 @@ func TestACallThatWasNeverSentIsUnreachableAndHasNoEffect(t *testing.T) {
 }
 
 func TestACallThatWasSentIsUnknownAndItsRetryAppliesItOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, lost := range []string{"request", "answer"} {
 		t.Run(lost, func(t *testing.T) {
 			bubble(t, func(t *testing.T, f *sitetest.Federation) {
@@ -102,6 +107,8 @@ func TestACallThatWasSentIsUnknownAndItsRetryAppliesItOnce(t *testing.T) {
 }
 
 func TestAfterItsSessionOnlyAOnceKeyRecoversAnOutcome(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, remote := pair(f, sitetest.Everything)
 		must(remote.Counter("n").Add(t.Context(), 1))(t)
@@ -115,6 +122,8 @@ func TestAfterItsSessionOnlyAOnceKeyRecoversAnOutcome(t *testing.T) {
 }
 
 func TestACutEndsAHoldBeforeTheSiteFreesIt(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, remote := pair(f, sitetest.Everything)
 		hold := must(remote.Mutex("m").Lock(t.Context()))(t)
@@ -129,6 +138,8 @@ func TestACutEndsAHoldBeforeTheSiteFreesIt(t *testing.T) {
 }
 
 func TestTasksForASiteThatIsCutOffAreNotBuffered(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, remote := pair(f, sitetest.Everything)
 		q := must(workqueue.Open[int](remote, "q", workqueue.Config{}))(t)
@@ -168,6 +179,8 @@ func inUse(t testing.TB, s *sitetest.Site) int {
 }
 
 func TestLosingAGatewayCostsNoHoldNoChangeAndNoGrant(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for name, lose := range map[string]func(testing.TB, *sitetest.Site, *sitetest.Site){
 		"own crashes": func(t testing.TB, fra, _ *sitetest.Site) { fra.Crash(inUse(t, fra)) },
 		"far crashes": func(t testing.TB, _, nyc *sitetest.Site) { nyc.Crash(inUse(t, nyc)) },
@@ -213,6 +226,8 @@ func TestLosingAGatewayCostsNoHoldNoChangeAndNoGrant(t *testing.T) {
 }
 
 func TestServicesFailOverToTheNearestSiteAndBack(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		export := site.Export{Services: []string{"orders"}}
 		fra, ams := f.Add("fra", 1, 1, export), f.Add("ams", 1, 1, site.Export{})
@@ -293,6 +308,8 @@ func TestARefoundedSiteEndsItsRemoteAndANewOneAcceptsIt(t *testing.T) {
 }
 
 func TestCallsAreRefusedWhileTwoClustersClaimOneName(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, _, remote := pair(f, sitetest.Everything)
 		must(remote.KV("").Put(t.Context(), "k", nil))(t)
@@ -309,6 +326,8 @@ func TestCallsAreRefusedWhileTwoClustersClaimOneName(t *testing.T) {
 }
 
 func TestLargeValuesCrossASlowAndDistantLink(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, remote := pair(f, sitetest.Everything)
 		link := memnet.Rule{Delay: 300 * time.Millisecond, Rate: 100_000}
@@ -323,6 +342,8 @@ func TestLargeValuesCrossASlowAndDistantLink(t *testing.T) {
 }
 
 func TestASlowWatcherDelaysNoCallAndMissesNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		_, nyc, remote := pair(f, sitetest.Everything)
 		ctx, release, keys := within(t, time.Minute), make(chan struct{}), make(chan string, 32)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/site"
 )
@@ -25,6 +26,8 @@ func siteMetrics(t *testing.T, s *sitetest.Site) map[string]float64 {
 }
 
 func TestMetricsShowGatewaysAndMirrors(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, r := pair(f, exportSource)
 		stop := startMirror(t, r, "copy/")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -115,6 +116,8 @@ func (c *crasher) check(keys map[string]string, synced bool) {
 }
 
 func TestAMirrorThatCrashesAfterEveryWriteConvergesAndNeverGoesBack(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		c, ctx := newCrasher(t, f), t.Context()
 		source := c.nyc.Node(0).KV("src/")

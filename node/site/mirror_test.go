@@ -15,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/site"
@@ -70,6 +71,8 @@ func putAll(t testing.TB, keys *kv.KV, name string, count int, value string, opt
 }
 
 func TestAMirrorIsReadableDuringACutAndCatchesUp(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, r := pair(f, exportSource)
 		ctx, source := t.Context(), nyc.Node(0).KV("src/")
@@ -104,6 +107,8 @@ func TestAMirrorIsReadableDuringACutAndCatchesUp(t *testing.T) {
 }
 
 func TestAnotherNodeContinuesAMirrorAndEachChangeIsCopiedOnce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc := f.Add("fra", 3, 3, site.Export{}), f.Add("nyc", 1, 1, exportSource)
 		ctx, source := t.Context(), nyc.Node(0).KV("src/")
@@ -142,6 +147,8 @@ func TestAnotherNodeContinuesAMirrorAndEachChangeIsCopiedOnce(t *testing.T) {
 }
 
 func TestAMirrorKeepsItsCopyWhenTheSourceIsBootstrappedAgain(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, r := pair(f, exportSource)
 		ctx, done := within(t, 10*time.Minute), make(chan error)
@@ -232,6 +239,8 @@ func TestAMirrorRefusesWhatWouldLoseKeys(t *testing.T) {
 }
 
 func TestAMirrorWaitsForRoomInAFullStore(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, r := pair(f, exportSource)
 		require.NoError(t, fra.Node(0).Admin().SetLimit(t.Context(), node.LimitKeys, 5))

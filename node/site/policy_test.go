@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -40,6 +41,8 @@ func oneVoter(withPolicy bool) nodetest.Option {
 }
 
 func TestAGatewayWithoutThePolicyServesOnlyWhileTheClusterHasNone(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		var log logtest.Buffer
 		// Of the three voters only n0 has the policy. n3 is the gateway, and n4 a tenant.
@@ -93,6 +96,8 @@ func TestAnotherSiteCannotRegisterGateways(t *testing.T) {
 }
 
 func TestAMirrorRunsUnderARoleForItsLocalPrefix(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra := f.Add("fra", 3, 1, site.Export{}, oneVoter(true))
 		nyc := f.Add("nyc", 1, 1, sitetest.Everything)
@@ -110,6 +115,8 @@ func TestAMirrorRunsUnderARoleForItsLocalPrefix(t *testing.T) {
 }
 
 func TestADeadlockNamesOnlyTheLocksThatItsCallerMayRead(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, export := range map[string]site.Export{"at home": {}, "not exported": {Write: []string{"shared/"}}, "not in the role": sitetest.Everything} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, f *sitetest.Federation) {

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -214,6 +215,8 @@ func TestANodeOfAnotherClusterWithTheSameSecretIsRefused(t *testing.T) {
 }
 
 func TestAGatewayIsOverloadedBeyondItsLimits(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	onGateway(t, func(t *testing.T, g *gateway) {
 		var last *rawCaller
 		for i := range MaxStreams {
@@ -322,6 +325,7 @@ func FuzzDecodersAndTheClientSurviveAnyFrame(f *testing.F) {
 }
 
 func FuzzAGatewayServesOthersAfterAnyFrame(f *testing.F) {
+	testsize.Medium(f)
 	addFrames(f)
 	f.Fuzz(func(t *testing.T, kind byte, payload []byte) {
 		onGateway(t, func(t *testing.T, g *gateway) {

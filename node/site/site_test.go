@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/node/site"
@@ -59,6 +60,8 @@ func must[T any](v T, err error) func(testing.TB) T {
 func errOf[T any](_ T, err error) error { return err }
 
 func TestEveryPrimitiveWorksInAnotherSite(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra := f.Add("fra", 2, 1, site.Export{})
 		nyc := f.Add("nyc", 2, 1, site.Export{Write: []string{"shared/"}, Queues: []string{"mail"}, Services: []string{"Orders"}})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/site"
@@ -38,6 +39,8 @@ func newAuthority(t *testing.T) func(name string) *tls.Config {
 }
 
 func TestWithTLSOnlyGatewaysOfTheAuthorityJoin(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		ours, theirs := newAuthority(t), newAuthority(t)
 		fra, nyc, sfo := f.Add("fra", 1, 0, site.Export{}), f.Add("nyc", 1, 0, sitetest.Everything), f.Add("sfo", 1, 0, sitetest.Everything)

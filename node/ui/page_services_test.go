@@ -9,11 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )
 
 func TestServicesArePagedAndHideWhatTheApplicationWrote(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, c := t.Context(), nodetest.New(t, 3)
 		register := func(i int, instances ...service.Instance) (last *service.Registration) {

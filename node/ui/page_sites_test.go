@@ -7,11 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/internal/sitetest"
 	"github.com/clatter-go/clatter/node/site"
 )
 
 func TestSitesShowACutAndAStaleMirror(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := sitetest.New(t)
 		fra, nyc := f.Add("fra", 1, 1, site.Export{}), f.Add("nyc", 1, 1, sitetest.Everything)

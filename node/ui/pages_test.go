@@ -12,11 +12,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
 func TestListsComeInPagesThatMissNothing(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, ctx := nodetest.New(t, 1).Node(0), t.Context()
 		const count = 2*pageSize + 7
@@ -54,6 +57,8 @@ func TestListsComeInPagesThatMissNothing(t *testing.T) {
 }
 
 func TestWithoutAQuorumPagesShowWhatTheNodeKnows(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cluster, ctx := nodetest.New(t, 3), t.Context()
 		n := cluster.Node(0)

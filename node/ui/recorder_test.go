@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -20,6 +21,8 @@ import (
 // recorder ends with its node.
 
 func TestTheRecorderRunsOnlyWhileItIsWanted(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n := nodetest.New(t, 1).Node(0)
 		lazy, eager := newClient(t, n, Config{}), newClient(t, n, Config{Record: true})

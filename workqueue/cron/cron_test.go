@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/cron"
 )
 
@@ -55,6 +56,7 @@ func TestSchedulesFindTheirTicks(t *testing.T) {
 
 // A day has one tick at a fixed time, whatever the clocks do.
 func TestEachDayHasItsTick(t *testing.T) {
+	testsize.Medium(t)
 	for _, name := range []string{"Europe/Berlin", "America/Santiago", "Australia/Lord_Howe", "Africa/Casablanca", "Asia/Kathmandu", "UTC"} {
 		zone, err := time.LoadLocation(name)
 		require.NoError(t, err)

@@ -6,10 +6,13 @@ import (
 	_ "time/tzdata"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // Next leaps over days and months, and must find what a look at each minute finds.
 func TestNextPassesNoTick(t *testing.T) {
+	testsize.Medium(t)
 	for zone, around := range map[string]string{
 		"UTC": "2026-02-25", "Europe/Berlin": "2026-03-27", "America/Santiago": "2026-09-04", "Australia/Lord_Howe": "2026-10-02",
 		"Pacific/Apia": "2011-12-28", // the 30th was left out

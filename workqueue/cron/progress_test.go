@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // ruleZone returns a zone whose transitions all follow from a POSIX TZ rule, whatever zone
@@ -18,6 +20,7 @@ func ruleZone(t *testing.T, rule string) *time.Location {
 }
 
 func TestNextFindsEveryTickAroundTheEndOfALeapYear(t *testing.T) {
+	testsize.Medium(t)
 	for _, rule := range []string{
 		"CET-1CEST,M3.5.0,M10.5.0/3",
 		"PST8PDT,M3.2.0,M11.1.0",

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/forkjoin"
 )
 
@@ -192,6 +193,7 @@ func TestAClosedPoolRunsNothing(t *testing.T) {
 
 // The function that joins one that has panicked may be unwound before the run knows of the panic.
 func TestManyPanicsOfOneRunEndItOnly(t *testing.T) {
+	testsize.Medium(t)
 	p := pool(t, 2)
 	for range 3000 {
 		err := p.Run(t.Context(), func(w *forkjoin.Worker) {

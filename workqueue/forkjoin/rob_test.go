@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // A ring that is empty has no room yet for what a thief is still copying out of it: who robs
 // somebody at that moment must keep all the same what it has taken.
 func TestWhatWasStolenIsKeptWhileAThiefEmptiesTheRing(t *testing.T) {
+	testsize.Medium(t)
 	const all = ringSize - 24
 	p := &Pool{}
 	run := &run{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -181,6 +182,8 @@ func crashingCluster(t *testing.T, letters string, crashes func(step string, cra
 }
 
 func TestAStepThatKillsItsNodesMakesTheRunStuck(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, run := crashingCluster(t, "abc", func(step string, _ int) bool { return step == "b" })
 		require.NoError(t, s.Start(t.Context(), "o1", ""))
@@ -194,6 +197,8 @@ func TestAStepThatKillsItsNodesMakesTheRunStuck(t *testing.T) {
 }
 
 func TestOneCrashInEachStepDoesNotMakeTheRunStuck(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, run := crashingCluster(t, "abcde", func(_ string, before int) bool { return before == 0 })
 		require.NoError(t, s.Start(t.Context(), "o1", ""))

@@ -6,11 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
 func TestARunThatWorkersKeepRefusingBecomesStuck(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, n *node.Node) {
 		ctx := t.Context()
 		var sc script

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue/saga"
@@ -238,6 +239,7 @@ func TestTheTrialsCoverEveryPoint(t *testing.T) {
 
 // The stall fails if a commit has no IfRev: the late write would reopen the run.
 func TestAFaultBeforeOrAfterAnyWriteOrCallConservesMoney(t *testing.T) {
+	testsize.Medium(t)
 	for _, kind := range []faultKind{crash, stall, lose} {
 		t.Run(string(kind), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
@@ -93,6 +94,8 @@ func TestStartRefusesABadIDOrStateAndStoresNothing(t *testing.T) {
 }
 
 func TestARunAtEveryLimitWorks(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	inBubble(t, func(t *testing.T, n *node.Node) {
 		steps := make([]saga.Step[string], saga.MaxSteps)
 		for i := range steps {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -39,6 +40,7 @@ func realNode(t *testing.T, name, dir string, join ...string) *node.Node {
 }
 
 func TestAKilledProcessConservesMoneyAtEveryPoint(t *testing.T) {
+	testsize.Medium(t)
 	trials := newTrials(crash, nil, "done", "refused by the final step")
 	if join := os.Getenv(joinVariable); join != "" {
 		coordinateUntilKilled(t, join, trials)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -22,6 +23,7 @@ import (
 )
 
 func TestARunEndsAsItsStepsDecide(t *testing.T) {
+	testsize.Medium(t)
 	refuse, down := returns(saga.Fail(errors.New("refused"))), returns(errDown)
 	once := func(_ context.Context, c saga.Call, _ *string) error {
 		if c.Attempt == 1 {
@@ -183,6 +185,8 @@ func TestRetryOfAnUnansweredStartGivesItsResult(t *testing.T) {
 }
 
 func TestEveryWaiterGetsItsOwnRunWithoutDelay(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
 		steps := new(script).steps("ab")
@@ -221,6 +225,8 @@ func TestWaitEndsWithItsContextOrItsNode(t *testing.T) {
 }
 
 func TestAnOrderlyStopRepeatsNoStep(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, how := range []string{"Handle ends", "node leaves"} {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

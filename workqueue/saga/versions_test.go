@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue/saga"
@@ -25,6 +26,8 @@ func TestARunKeepsTheStepsItStartedWith(t *testing.T) {
 }
 
 func TestAWorkerThatLacksAStepLeavesTheRunToOthers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for _, newer := range []int{0, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			c := nodetest.New(t, 3)

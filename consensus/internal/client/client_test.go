@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // tape is a link that keeps what it is given.
@@ -100,6 +101,8 @@ func TestWhatAnAttemptMayHaveDoneIsNeverForgotten(t *testing.T) {
 
 // What a Retry asks for may have happened, whatever this node says to the question.
 func TestARetryThatIsRefusedHereLeavesTheOutcomeUnknown(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cl, stop := lonely(t)
 		defer stop()

@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -51,6 +52,8 @@ func failover(t *testing.T, round int, prepare func(*enginetest.Node)) (voter, o
 }
 
 func TestANodeWithoutAReplicaWritesAgainAsSoonAsAVoterDoes(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	var voters, outsiders []time.Duration
 	for round := range *failovers {
 		voter, outsider := failover(t, round, func(*enginetest.Node) {})
@@ -67,6 +70,8 @@ func TestANodeWithoutAReplicaWritesAgainAsSoonAsAVoterDoes(t *testing.T) {
 }
 
 func TestVotersOfTheFirstReleaseArePolledForTheNextLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for round := range *failovers {
 		voter, outsider := failover(t, round, func(n *enginetest.Node) {
 			n.Config.Transport.Answer(protocol.MethodNextLeader, func(context.Context, transport.Peer, []byte) ([]byte, error) {

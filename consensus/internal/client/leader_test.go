@@ -9,11 +9,14 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
 
 func TestACallerIsSentOnToTheNewLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
 		defer c.Stop()
@@ -39,6 +42,8 @@ func TestACallerIsSentOnToTheNewLeader(t *testing.T) {
 // A node without a replica knows who leads by what it is told. Its link would end as soon as the
 // hint is looked at: on a long way before any answer is here.
 func TestALeaderOfAnotherClusterOfTheNameIsNotFollowed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter, cfg.Pace = 3, i == 3, config.WAN })
 		defer c.Stop()
@@ -61,6 +66,8 @@ func TestALeaderOfAnotherClusterOfTheNameIsNotFollowed(t *testing.T) {
 
 // The name of a voter that lost its directory may be that of a node of another cluster by now.
 func TestNobodyOfAnotherClusterIsAskedWhoLeads(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.ReplaceAfter = time.Hour })
 		defer c.Stop()

@@ -14,9 +14,12 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestTooMuchAtOnceIsRefusedBeforeItIsSent(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 1, func(_ int, cfg *config.Config) { cfg.Expect = 3 })
 		defer c.Stop()

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -56,6 +57,7 @@ const (
 )
 
 func TestNoFateOfANoticeBreaksAPromise(t *testing.T) {
+	testsize.Large(t)
 	for _, k := range kinds {
 		for _, f := range []fault{lost, broken, late, elected, doubled} {
 			t.Run(k.name+"/"+string(f), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/client"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 )
 
@@ -35,6 +36,8 @@ func TestWhoStillBelievesIsNotConfirmedWithoutAQuorum(t *testing.T) {
 }
 
 func TestWhoHasNotHeardOfItsLossIsRefusedByTheCluster(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newScene(t, lost)
 		h, err := w.x.Mutex("m").Lock(w.ctx)

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -37,6 +38,8 @@ func TestNoReadThatMayBeOldIsAnsweredAfterTheEnd(t *testing.T) {
 }
 
 func TestAReadThatMayBeOldEndsWithItsEngine(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
 		defer c.Stop()

@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestOneNodeFoundsAloneAndServes(t *testing.T) {
@@ -88,6 +89,8 @@ func TestNodesThatOnlyJoinUseTheClusterOfOthers(t *testing.T) {
 }
 
 func TestALeaderThatDiesIsReplacedAndNothingIsLost(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) {
 			cfg.Expect, cfg.NonVoter = 3, i == 3
@@ -155,6 +158,8 @@ func TestWithoutAQuorumCallsEndByTheirContextAndComeBack(t *testing.T) {
 }
 
 func TestAClusterRestartsFromItsDisks(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3)
 		ctx, cancel := enginetest.Within(60 * time.Second)
@@ -204,6 +209,8 @@ func TestAVoterWhoseLogIsGoneNeverVotesAgain(t *testing.T) {
 }
 
 func TestCommandsAreAppliedOnceWhateverIsLost(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3)
 		defer c.Stop()
@@ -237,6 +244,8 @@ func TestCommandsAreAppliedOnceWhateverIsLost(t *testing.T) {
 }
 
 func TestAWatchHasNoGapAcrossLeaderChanges(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
 		defer c.Stop()

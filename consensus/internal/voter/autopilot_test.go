@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -29,6 +30,8 @@ func caughtUpLearners(v *voter.Voter) (n int) {
 // With one of three voters dead the second half of the change, which ends the joint configuration,
 // needs the one that leaves. If that went before, nobody could ever write again.
 func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(_ int, cfg *config.Config) { cfg.Standbys, cfg.Pace, cfg.ReplaceAfter = 1, config.LAN, time.Hour })
 		defer c.Stop()
@@ -61,6 +64,8 @@ func TestAVoterThatMayLeaveIsNotNeededAnyMore(t *testing.T) {
 // A large state takes longer to come than a dead voter is waited for. Each newcomer that is invited
 // meanwhile would need the same state, until all nodes of the cluster are sent it.
 func TestNobodyElseIsInvitedWhileAStandbyIsSentTheState(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 6, enginetest.ShortLog, func(i int, cfg *config.Config) {
 			if cfg.Standbys, cfg.Pace, cfg.ReplaceAfter, cfg.Expect = 1, config.LAN, 10*time.Second, 3; i < 3 {

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -46,6 +47,8 @@ func (f slowFile) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func TestASlowDiskDelaysWritesButNeitherLocksNorTheLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		// The log writes 256 KiB of zeros ahead of small frames. At Fast pace that alone stalls this disk.

@@ -12,11 +12,14 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 // Nothing is applied any more, and still the whole state is encoded each second.
 func TestAFullDiskHasNoStateEncodedTwice(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 1, func(_ int, cfg *config.Config) {
 			cfg.Retain = config.Retention{Entries: 1000, Keep: 64 << 10, Snapshot: 1 << 30}
@@ -51,6 +54,7 @@ func TestAFullDiskHasNoStateEncodedTwice(t *testing.T) {
 
 // The applier breaks an invariant while it has the machine: the replica ends, and Close returns.
 func TestABrokenInvariantInTheApplierLeavesTheMachineUnlocked(t *testing.T) {
+	testsize.Medium(t)
 	c := enginetest.New(t, 1)
 	n := c.Nodes[0]
 	require.NoError(t, enginetest.Fill(n, 3))

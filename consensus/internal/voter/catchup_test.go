@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -48,6 +49,8 @@ func beyond(c *enginetest.Cluster, ctx context.Context, late *enginetest.Node) {
 
 // RF-23, KV-05, KV-07: under load, and without an election.
 func TestAVoterThatWasCutOffPastTheBoundCatchesUpUnderLoad(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, enginetest.ShortLog)
 		defer c.Stop()
@@ -100,6 +103,8 @@ func TestAVoterThatWasCutOffPastTheBoundCatchesUpUnderLoad(t *testing.T) {
 // What a watcher of the cut voter missed comes with the snapshot, in order and without
 // a gap, or it learns where history begins.
 func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, forgets := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := enginetest.New(t, 3, enginetest.ShortLog)
@@ -164,6 +169,8 @@ func TestKV05_WatchersOfAVoterThatJumpedSeeEverythingOrLearnThatTheyCannot(t *te
 // The receiver waits no longer for a resumed transfer than for any other chunk, whatever part of a
 // large state a slow disk has read to it before.
 func TestATransferGoesOnWhereItWasCutHoweverSlowTheDiskOfItsSenderIs(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, enginetest.ShortLog)
 		defer c.Stop()
@@ -223,6 +230,8 @@ func verifying(c *enginetest.Cluster, ctx context.Context) (lead, late *enginete
 // A large state takes longer to read back than a silent peer is waited for. Whoever offered it must
 // keep its log meanwhile: without that the voter would need the next snapshot at once, for ever.
 func TestAVoterCatchesUpUnderLoadHoweverLongItTakesToVerifyTheSnapshot(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, enginetest.ShortLog, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
 		defer c.Stop()
@@ -240,6 +249,8 @@ func TestAVoterCatchesUpUnderLoadHoweverLongItTakesToVerifyTheSnapshot(t *testin
 
 // What is committed is so under every later leader: nobody need send it, or verify it, again.
 func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, enginetest.ShortLog, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
 		defer c.Stop()
@@ -275,6 +286,8 @@ func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
 
 // It is in touch with the leader, and what it would answer is not there yet. Others have it.
 func TestANodeReadsElsewhereWhileItsReplicaCatchesUp(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, enginetest.ShortLog, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
 		defer c.Stop()

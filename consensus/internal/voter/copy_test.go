@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -102,6 +103,8 @@ func TestASnapshotOnASlowDiskHasTheStateOfItsIndex(t *testing.T) {
 }
 
 func TestANodeWithoutAReplicaKeepsACopyOnItsDiskIfThereIsRoom(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 2, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 1-i, i == 1 })
 		defer c.Stop()

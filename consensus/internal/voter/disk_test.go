@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
 )
@@ -158,9 +159,13 @@ func stalled(t *testing.T, hang, still time.Duration) (log string) {
 
 // After the suspend of a machine the disk was not asked for long.
 func TestATimeInWhichTheProcessStoodStillIsNoSilenceOfTheDisk(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	require.NotContains(t, stalled(t, time.Minute, time.Minute), "disk")
 }
 
 func TestADiskThatHangsIsFoundOnABusyMachine(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	require.Contains(t, stalled(t, time.Second, 40*time.Millisecond), "the disk does not answer")
 }

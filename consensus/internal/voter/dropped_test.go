@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -61,6 +62,8 @@ func TestTicksMissedInAPauseAreDropped(t *testing.T) {
 }
 
 func TestARaftStreamEndsAtAMessageThatItMayNotCarry(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3)
 		defer c.Stop()

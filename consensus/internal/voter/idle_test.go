@@ -10,10 +10,13 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // Nothing is to be done between two heartbeats, so nobody wakes up for the ticks between them.
 func TestAnIdleVoterSleepsBetweenHeartbeats(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
 		defer c.Stop()
@@ -41,6 +44,8 @@ func TestAnIdleVoterSleepsBetweenHeartbeats(t *testing.T) {
 // Ticks that are slept through count all the same: a leader is called lost an election timeout
 // after its last word, give or take a heartbeat.
 func TestAnIdleFollowerCallsItsLeaderLostInTime(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.Pace = config.LAN })
 		defer c.Stop()

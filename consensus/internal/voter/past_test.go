@@ -10,12 +10,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 // What a follower lacks may be in memory no more. The leader's disk gives 64 MiB/s here: whoever
 // writes meanwhile is not to wait for it, and nobody is to be elected.
 func TestALeaderDoesNotStandStillWhileItReadsOldEntries(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3)
 		defer c.Stop()

@@ -24,6 +24,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -109,6 +110,8 @@ func TestARestrictedNodeCannotSpeakRaftOrRelay(t *testing.T) {
 }
 
 func TestANodeThatMayNotVoteIsNotTakenForTheLeader(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	withRestrictedNode(t, func(ctx context.Context, c *enginetest.Cluster) {
 		client := c.Nodes[4]
 		c.Gossip.Update("n3", func(p *config.Peer) { p.Voter, p.Leader, p.Term = true, true, 1000 })

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 	"github.com/clatter-go/clatter/transport/memnet"
@@ -23,6 +24,8 @@ import (
 
 // LS-06, and its converse: the leader lives, and only this node does not reach it.
 func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for _, votes := range []bool{false, true} {
 		for _, way := range []string{"both ways", "to the leader", "from the leader"} {
 			name := map[bool]string{false: "a node without a vote, ", true: "a voter, "}[votes] + way
@@ -73,6 +76,8 @@ func TestWhoReachesAVoterButNotTheLeaderGoesOn(t *testing.T) {
 // A voter that passes on as many streams as it may, or hears no leader itself, refuses:
 // another one is asked.
 func TestAVoterThatCannotPassOnIsPassedBy(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 6, func(i int, cfg *config.Config) { cfg.Expect, cfg.Voters, cfg.NonVoter = 5, 5, i == 5 })
 		defer c.Stop()
@@ -126,6 +131,8 @@ func relayed(c *enginetest.Cluster) (n int64) {
 // Half of the callers that lose their leader ask the voter that is about to follow it:
 // that one must not go on waiting for the dead on their behalf.
 func TestWhoLosesItsLeaderWritesAgainAsSoonAsThereIsAnother(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3)
 		defer c.Stop()
@@ -163,6 +170,8 @@ func TestWhoLosesItsLeaderWritesAgainAsSoonAsThereIsAnother(t *testing.T) {
 // Callers that do not read stop who passes their answers on, and with it the leader's streams to it.
 // What the two say to each other as voters must go on.
 func TestCallersThatDoNotReadCostTheirRelayNoLeader(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
 		defer c.Stop()

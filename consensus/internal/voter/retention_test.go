@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // The log behind the oldest snapshot on its way is kept, and no longer than that: what a
@@ -27,6 +28,7 @@ func TestTheLogBehindATransferIsKeptUntilItEnds(t *testing.T) {
 // A restore brings the state through the log. Written anew for each Keep bytes of it, a state of
 // n of them would be written n times, half of it on average.
 func TestARestoreWritesItsStateAFewTimesHoweverLargeItIs(t *testing.T) {
+	testsize.Medium(t)
 	r := config.RetentionOf(&config.Config{Dir: "d"})
 	const piece = 1 << 20
 	for _, whole := range []int64{1 << 30, 8 << 30, 64 << 30} {

@@ -12,9 +12,12 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestAReadAtAnyVoterSeesWhatWasAnsweredBeforeIt(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
 		defer c.Stop()
@@ -37,6 +40,8 @@ func TestAReadAtAnyVoterSeesWhatWasAnsweredBeforeIt(t *testing.T) {
 }
 
 func TestEachCallerGetsTheAnswerToItsOwnCommand(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 4, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i == 3 })
 		defer c.Stop()
@@ -94,6 +99,8 @@ func TestSnapshotsShortenTheLogAndARestartBeginsWithThem(t *testing.T) {
 }
 
 func TestALogInMemoryGivesBackWhatASnapshotCovers(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3, func(_ int, cfg *config.Config) {
 			cfg.Dir, cfg.FS, cfg.Retain = "", nil, config.Retention{Snapshot: 1 << 20, Keep: 3 << 20}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -94,7 +95,8 @@ func requireHealthy(t *testing.T, c *enginetest.Cluster) {
 }
 
 func TestAShortageAtEachFileOperationIsWaitedOut(t *testing.T) {
-	for _, cause := range []error{syscall.EMFILE, syscall.ENOMEM, syscall.EDQUOT} {
+	testsize.Large(t)
+	for _, cause := range []error{syscall.EMFILE, syscall.ENOMEM, syscall.EDQUOT}[:testsize.Pick(1, 3)] {
 		t.Run(cause.Error(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				sites := &callSites{cause: cause, failed: map[string]bool{}}
@@ -138,6 +140,7 @@ func TestAShortageAtEachFileOperationIsWaitedOut(t *testing.T) {
 }
 
 func TestAShortageWhileOldEntriesAreReadIsWaitedOut(t *testing.T) {
+	testsize.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 3)
 		defer c.Stop()

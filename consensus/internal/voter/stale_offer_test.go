@@ -14,12 +14,15 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
 // The new leader has a newer snapshot, and a log that continues the one that is being verified. Its
 // offer is waiting at the receiver when that one is installed, or is repeated while the state is restored.
 func TestANewLeaderSendsNoSecondSnapshotToAVoterThatItsLogReaches(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	for name, wait := range map[string]time.Duration{"waiting": time.Second, "repeated": 2*protocol.BulkTimeout + voter.CarryPause + 10*time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

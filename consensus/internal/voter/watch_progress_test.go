@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -70,6 +71,8 @@ func watchQuietKeys(t *testing.T, n *enginetest.Node) (marks, events *atomic.Int
 }
 
 func TestManyQuietWatchersSleepThroughOtherChangesAndStillResume(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	for name, place := range map[string]func(c *enginetest.Cluster) *enginetest.Node{
 		"at the voter": func(c *enginetest.Cluster) *enginetest.Node { return c.Nodes[0] },
 		"elsewhere":    func(c *enginetest.Cluster) *enginetest.Node { return c.Nodes[1] },
@@ -102,6 +105,8 @@ func TestManyQuietWatchersSleepThroughOtherChangesAndStillResume(t *testing.T) {
 }
 
 func TestProgressDoesNotSkipEventsThatASlowWatcherHasNotReceived(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := voterAndOutsider(t)
 		defer c.Stop()
@@ -143,6 +148,8 @@ func TestProgressDoesNotSkipEventsThatASlowWatcherHasNotReceived(t *testing.T) {
 }
 
 func TestANodeOfTheFirstReleaseGetsMarksInsteadOfProgressFrames(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := voterAndOutsider(t)
 		defer c.Stop()

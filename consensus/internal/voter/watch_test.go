@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // watchers counts the subscriptions at all replicas.
@@ -30,6 +31,7 @@ func watchers(c *enginetest.Cluster) (n int) {
 }
 
 func TestKV13_CancelledWatchesLeaveNothing(t *testing.T) {
+	testsize.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := enginetest.New(t, 8, func(i int, cfg *config.Config) { cfg.Expect, cfg.NonVoter = 3, i > 2 })
 		defer c.Stop()
@@ -98,6 +100,8 @@ func TestAWatchOfTheFutureIsRefusedHoweverSoonThatComes(t *testing.T) {
 // Of a quiet name nothing is forgotten, so a change of voter must not end its watch, however
 // much else is written.
 func TestAQuietWatchOutlivesItsVoterUnderLoad(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	small := command.Txn{}
 	for i := range 128 {
 		small.Ops = append(small.Ops, command.KeyOp{Kind: command.KeyPut, Key: fmt.Sprint(i)})

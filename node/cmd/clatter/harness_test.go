@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -247,6 +248,7 @@ type cluster struct {
 // newCluster starts agents n1, n2 and so on for one test, which may break them. flags go to each.
 func newCluster(t *testing.T, size int, flags ...string) *cluster {
 	t.Helper()
+	testsize.Medium(t)
 	c := &cluster{dir: t.TempDir()}
 	t.Cleanup(func() { require.NoError(t, c.stop()) })
 	c.bootstrap(t, size, flags...)
@@ -263,6 +265,7 @@ var (
 // of its own, and does not restore a backup or stop the agent.
 func shared(t *testing.T) *cluster {
 	t.Helper()
+	testsize.Medium(t)
 	sharedOnce.Do(func() {
 		sharedCluster.dir = scratch
 		sharedCluster.bootstrap(t, 1)

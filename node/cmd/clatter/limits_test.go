@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 )
 
@@ -28,6 +29,7 @@ func TestQuantitiesAreReadAsPeopleTypeThem(t *testing.T) {
 }
 
 func TestAFullClusterSaysSoAndItsLimitIsRaised(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	c.ok(t, "status")

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus/election"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // daemon starts a command without a controlling terminal, as a service manager does.
@@ -111,6 +112,7 @@ trap ': >term' TERM; echo ready; wait; wait; wait`
 
 // The faults run at the same time, because most take a whole lease.
 func TestCommandsNeverOverlapAfterALostLease(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c, isolated := newCluster(t, 1), newCluster(t, 1)
 	type victim struct {

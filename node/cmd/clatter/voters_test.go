@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // roles returns the role of each voter and standby.
@@ -48,6 +50,7 @@ func (s shell) finds(t *testing.T, check string, args ...string) bool {
 }
 
 func TestVotersAreChangedAndRemoved(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.ok(t, "status")
@@ -71,6 +74,7 @@ func TestVotersAreChangedAndRemoved(t *testing.T) {
 }
 
 func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
+	testsize.Large(t)
 	t.Parallel()
 	c := newCluster(t, 3, "--replace-after=1h")
 	events := c.start(t, "events", "-o=json")

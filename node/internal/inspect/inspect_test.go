@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
@@ -101,6 +102,8 @@ func (l firstRelease) Query(ctx context.Context, q *command.Query) (command.Resu
 }
 
 func TestAllQueuesAndSchedulesAreListed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, ctx := nodetest.New(t, 1).Node(0), t.Context()
 		in, old := New(n), New(n)
@@ -132,6 +135,8 @@ func TestAllQueuesAndSchedulesAreListed(t *testing.T) {
 }
 
 func TestSearchesPageThroughALongQueue(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, ctx := nodetest.New(t, 1).Node(0), t.Context()
 		q, in, old := open(t, n, "mail", workqueue.Config{}), New(n), New(n)

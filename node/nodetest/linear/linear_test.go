@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest/linear"
 )
 
@@ -99,6 +100,8 @@ func TestAStaleReadOfARegisterIsFoundInItsObject(t *testing.T) {
 }
 
 func TestASearchWithoutEndGivesUpInsideABubble(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var h counterHistory
 		for i := range 40 {

@@ -10,10 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/service"
 )
 
 func TestDigReadsTheAnswers(t *testing.T) {
+	testsize.Medium(t)
 	path, err := exec.LookPath("dig")
 	if err != nil {
 		t.Skip("dig is not installed; Debian has it in bind9-dnsutils")

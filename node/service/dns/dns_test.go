@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -47,6 +48,7 @@ var orders = []service.Instance{
 }
 
 func TestGosResolverReadsEveryRecordType(t *testing.T) {
+	testsize.Medium(t)
 	instances := append([]service.Instance(nil), orders...)
 	for i := range 500 {
 		instances = append(instances, service.Instance{Name: "many", Addr: fmt.Sprintf("10.1.%d.%d:80", i/256, i%256)})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/deque"
 	"github.com/clatter-go/clatter/internal/logtest"
+	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -106,12 +107,13 @@ func (b *burst) run(ctx context.Context, j *Job) {
 // Seen to fail when keep exposes nothing, when it does not count as stocked, when find wakes
 // nobody, when park does not look once more, and when next drops the job of a pool that has stopped.
 func TestEachJobRunsOnceAlsoBehindAHandlerThatBlocks(t *testing.T) {
+	testsize.Medium(t)
 	for _, workers := range []int{2, 3, 16} {
 		x, hire := alone(t, &nobody{})
 		var current atomic.Pointer[burst]
 		run := func(ctx context.Context, j *Job) { current.Load().run(ctx, j) }
 		defer hire(workers, run)()
-		for round := range 3000 {
+		for round := range testsize.Pick(500, 3000) {
 			jobs := make([]*Job, 2+rand.IntN(1<<rand.IntN(9)))
 			for i := range jobs {
 				jobs[i] = &Job{Number: uint64(i), Owner: ours}
@@ -216,6 +218,7 @@ func TestALongTaskAmongBriefOnesIsNoticed(t *testing.T) {
 // Seen to fail when recall loads the leash after it has judged the job, and when tie stores the two
 // the other way round.
 func TestARecallEndsTheCtxOfItsTaskAndOfNoOther(t *testing.T) {
+	testsize.Medium(t)
 	x, hire := alone(t, &nobody{})
 	var left sync.WaitGroup
 	var wrong atomic.Int64

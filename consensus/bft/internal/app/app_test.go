@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 func TestAStepNeedsTheVotesOfFPlusOneReplicas(t *testing.T) {
@@ -235,6 +236,7 @@ func TestSessionsAndOnceKeysAreLimitedForEachMember(t *testing.T) {
 }
 
 func TestUnconfirmedHoldsCountSoThatMaxHoldCannotBeEscaped(t *testing.T) {
+	testsize.Medium(t)
 	r := newRig(t)
 	alice := &user{rig: r, name: "alice", id: command.SessionID(r.tryOpen("alice", time.Second).N)}
 	renew := func(d time.Duration) {
@@ -307,6 +309,7 @@ func TestALargeExpiryIsWorkedOffWithoutFurtherCalls(t *testing.T) {
 }
 
 func TestCommandsThatAreCostlyToDecodeUseUpTheirMembersShareOfABlock(t *testing.T) {
+	testsize.Medium(t)
 	r := newRig(t)
 	alice := r.login("alice")
 	const n = 140_000

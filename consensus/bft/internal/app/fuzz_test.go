@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 var seeds = flag.Uint64("seeds", 10, "runs of TestRandomCallsNeverMakeReplicasDiverge")
@@ -88,6 +89,7 @@ func randomCall(random *rand.Rand, u *user) wire.Call {
 }
 
 func TestRandomCallsNeverMakeReplicasDiverge(t *testing.T) {
+	testsize.Medium(t)
 	defer func(was uint64) { bounds.Slice = was }(bounds.Slice)
 	for seed := range *seeds {
 		bounds.Slice = 1 + seed%2*999 // 1 leaves a backlog in the machine
@@ -109,6 +111,7 @@ func TestRandomCallsNeverMakeReplicasDiverge(t *testing.T) {
 
 // FuzzCall is a dishonest member, who signs whatever the fuzzer makes.
 func FuzzCall(f *testing.F) {
+	testsize.Medium(f)
 	alice, bob := populated(f)
 	start := alice.Checkpoint()
 	random := rand.New(rand.NewPCG(1, 1))

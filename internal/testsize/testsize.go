@@ -1,0 +1,49 @@
+// Package testsize lets a test choose how much work it does. There are four sizes:
+//
+//	go test -short ./...              the fast tests
+//	go test ./...                     also the medium tests
+//	CLATTER_TESTS=all go test ./...   also the large tests, as in .ci/run
+//	CLATTER_TESTS=long go test ./...  all tests, with every sweep in full, as in .ci/long
+//
+// The size is an environment variable because go test ./... fails in packages that lack a flag.
+package testsize
+
+import (
+	"flag"
+	"os"
+	"testing"
+)
+
+const variable = "CLATTER_TESTS"
+
+// Pick returns the extent of a sweep, such as a number of seeds. It can be a flag's default.
+func Pick[T any](usual, long T) T {
+	if os.Getenv(variable) == "long" {
+		return long
+	}
+	return usual
+}
+
+// Medium skips the test under -short. Use it from about 0.1 s.
+func Medium(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("skipped with -short")
+	}
+}
+
+// Large skips the test unless CLATTER_TESTS is set or -run selects it. Use it from about 1 s, if
+// [Pick] cannot make the test smaller.
+func Large(t testing.TB) {
+	t.Helper()
+	Medium(t)
+	switch size := os.Getenv(variable); size {
+	case "all", "long":
+	case "":
+		if flag.Lookup("test.run").Value.String() == "" {
+			t.Skip("a large test: select it with -run, or set " + variable + "=all")
+		}
+	default:
+		t.Fatalf("%s is %q: use all or long, or unset it", variable, size)
+	}
+}

@@ -1,0 +1,44 @@
+package testsize
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// recorder notes a skip or a failure instead of ending the test.
+type recorder struct {
+	testing.TB
+	outcome string
+}
+
+func (r *recorder) Skip(...any)           { r.outcome = "skips" }
+func (r *recorder) Fatalf(string, ...any) { r.outcome = "fails" }
+
+func setFlag(t *testing.T, name, value string) {
+	old := flag.Lookup(name).Value.String()
+	require.NoError(t, flag.Set(name, value))
+	t.Cleanup(func() { require.NoError(t, flag.Set(name, old)) })
+}
+
+func TestFlagsAndEnvironmentChooseTheSize(t *testing.T) {
+	for _, c := range []struct{ short, size, run, want string }{
+		{"true", "", "", "skips skips 1"},
+		{"true", "all", "TestOne", "skips skips 1"},
+		{"false", "", "", "runs skips 1"},
+		{"false", "", "TestOne", "runs runs 1"},
+		{"false", "all", "", "runs runs 1"},
+		{"false", "long", "", "runs runs 100"},
+		{"false", "lnog", "", "runs fails 1"},
+	} {
+		t.Setenv(variable, c.size)
+		setFlag(t, "test.short", c.short)
+		setFlag(t, "test.run", c.run)
+		medium, large := &recorder{t, "runs"}, &recorder{t, "runs"}
+		Medium(medium)
+		Large(large)
+		require.Equal(t, c.want, fmt.Sprintf("%s %s %d", medium.outcome, large.outcome, Pick(1, 100)), "%+v", c)
+	}
+}
