@@ -2,7 +2,7 @@
 # A step is a function step_NAME. It runs in a subshell, with a directory of its own in $tmp.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export GOFLAGS=-mod=readonly GOWORK=off
+export GOFLAGS=-mod=readonly GOWORK=off CLATTER_TESTS=all
 . .ci/modules.sh
 
 fail() {
@@ -13,9 +13,10 @@ fail() {
 command -v go >/dev/null || fail "Go 1.26 or newer is not installed"
 
 # run_steps runs the steps in its arguments, or else all of $steps. A failure does not stop
-# the later steps, so one run reports everything.
+# the later steps, so one run reports everything. The last line names the steps that failed or were
+# skipped, including those skipped by a run inside a step.
 run_steps() {
-	local name began status result summary=() failed=()
+	local name began status result summary=() failed=() skipped=() note=
 	[ $# != 0 ] || set -- "${steps[@]}"
 	for name; do
 		[[ " ${steps[*]} " == *" $name "* ]] || fail "unknown step '$name'; usage: $0 [STEP]...; the steps are: ${steps[*]}"
@@ -28,12 +29,16 @@ run_steps() {
 		set +e # inside a condition or before ||, set -e would have no effect on the step
 		(
 			set -e
+			export CI_SKIPPED=$tmp/skipped
 			"step_${name//-/_}"
 		)
 		status=$?
 		set -e
 		result=ok
-		[ ! -e "$tmp/skipped" ] || result=skipped
+		if [ -s "$tmp/skipped" ]; then
+			mapfile -t -O ${#skipped[@]} skipped <"$tmp/skipped"
+			[ "${skipped[-1]}" = "$name" ] && result=skipped || result=partial
+		fi
 		[ $status = 0 ] || { result=FAILED && failed+=("$name"); }
 		rm -rf "$tmp"
 		summary+=("$(printf '%-14s %-7s %4d s' "$name" $result $((SECONDS - began)))")
@@ -41,8 +46,12 @@ run_steps() {
 	done
 	echo "=== summary"
 	printf '%s\n' "${summary[@]}"
-	[ ${#failed[@]} = 0 ] || fail "FAILED after $SECONDS s; to repeat: ${sample:+CI_SAMPLE=$sample }$0 ${failed[*]}"
-	echo "ci: all green in $SECONDS s"
+	if [ ${#skipped[@]} != 0 ]; then
+		note="; NOT RUN, because there is no ../shared: ${skipped[*]}"
+		printf '%s\n' "${skipped[@]}" >>"${CI_SKIPPED:-/dev/null}"
+	fi
+	[ ${#failed[@]} = 0 ] || fail "FAILED after $SECONDS s$note; to repeat: ${sample:+CI_SAMPLE=$sample }$0 ${failed[*]}"
+	if [ -n "$note" ]; then echo "ci: incomplete after $SECONDS s, no step failed$note"; else echo "ci: all green in $SECONDS s"; fi
 }
 
 # need_shared ends the step as skipped if there is no ../shared at all. If the directory
@@ -50,7 +59,7 @@ run_steps() {
 need_shared() {
 	[ ! -e ../shared ] && [ ! -L ../shared ] || return 0
 	echo "skipped: there is no ../shared beside this checkout"
-	touch "$tmp/skipped"
+	echo "$name" >>"$CI_SKIPPED"
 	exit 0
 }
 
@@ -76,19 +85,35 @@ readme_tests() {
 	$command "$@"
 }
 
-# race_packages prints the packages that are worth running under the race detector. The
-# simulator and the cores are single-threaded.
-race_packages() {
-	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... |
-		grep -vE '/internal/(sim|machine|founding|voters|replica|tidy|doccheck)$'
-}
+tested_packages() { go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...; }
+
+# These packages are single-threaded, or do their work in other processes.
+sequential='/internal/(sim|sim/planted|machine|founding|voters|replica|tidy|doccheck)$'
+
+# race_packages prints the packages in which the race detector has the most to find.
+race_packages() { tested_packages | grep -vE "$sequential"; }
 
 # race PACKAGE [FLAG]... tests one package under the race detector. A package that uses synctest
 # gets one processor: with two, the detector crashes on a bubble's timers (golang/go#78156).
+# The two skipped tests would take many minutes, and smaller transfers run the same code.
 race() {
 	local cpu=()
-	[[ $(go list -f '{{.TestImports}} {{.XTestImports}}' "$1") != *testing/synctest* ]] || cpu=(-cpu 1)
-	go test -race -count=1 -timeout 60m "${cpu[@]}" "$@"
+	[[ $(go list -f '{{.TestImports}} {{.XTestImports}}' "$1") != *@(testing/synctest|node/nodetest)* ]] || cpu=(-cpu 1)
+	go test -race -count=1 -timeout 2h -skip '^TestALargeStateStreams' "${cpu[@]}" "$@"
+}
+
+# compile_32bit MODULE compiles the module's packages and tests for a 32-bit processor, without linking.
+compile_32bit() {
+	echo "GOARCH=386: module $1, with its tests"
+	GOWORK=$(workspace "$1") GOOS=linux GOARCH=386 go -C "$1" list -trimpath -export -test ./... >/dev/null
+}
+
+# cross_build DIR OS/ARCH builds the command in DIR for another platform.
+cross_build() {
+	local gowork=off
+	[ ! -e "$1/go.mod" ] || gowork=$(workspace "$1")
+	echo "$2: $1"
+	GOWORK=$gowork GOOS=${2%/*} GOARCH=${2#*/} go -C "$1" build -trimpath -ldflags='-s -w' -o /dev/null .
 }
 
 # simulate FLAG... runs the simulator's seed sweeps.

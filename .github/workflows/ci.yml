@@ -1,0 +1,38 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: golang:1.26-bookworm # the scripts install Debian's packages
+      options: --init --privileged # some tests create network namespaces
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests and the linter need the released commits
+          persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /go
+            ~/.cache/go-build
+          key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}
+      - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user
+      - shell: bash
+        run: .ci/run 2>&1 | tee "$RUNNER_TEMP/log"
+      - name: Report failed and skipped steps
+        if: ${{ !cancelled() }}
+        run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY" | sed -n '/NOT RUN/s/^/::warning::/p'

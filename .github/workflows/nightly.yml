@@ -1,0 +1,33 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    name: ${{ matrix.script }}
+    strategy:
+      fail-fast: false
+      matrix:
+        script: [.ci/long, .ci/vulncheck]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: golang:1.26-bookworm # the scripts install Debian's packages
+      options: --init --privileged # some tests create network namespaces
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user
+      - shell: bash
+        run: ${{ matrix.script }} 2>&1 | tee "$RUNNER_TEMP/log"
+      - name: Report failed and skipped steps
+        if: ${{ !cancelled() }}
+        run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY" | sed -n '/NOT RUN/s/^/::warning::/p'
