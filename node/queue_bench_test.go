@@ -221,7 +221,7 @@ func BenchmarkLockBesideTasks(b *testing.B) {
 			ctx, cancel := context.WithCancel(b.Context())
 			var load sync.WaitGroup
 			if c.batch > 0 {
-				load.Go(func() { feed(ctx, b, queues, 1<<40, c.batch, 100) })
+				load.Go(func() { feed(ctx, b, queues, 1<<30, c.batch, 100) })
 			}
 			var took sample
 			locker := follower(b, nodes) // at the leader it takes half as long

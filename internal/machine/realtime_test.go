@@ -302,7 +302,7 @@ func TestAClockThatStaysBehindIsReportedAndThenAccepted(t *testing.T) {
 	require.Zero(t, r.last.WallJump, "an outage")
 	r.wall += 20 * second
 	r.pass(0)
-	require.EqualValues(t, 20*second, r.last.WallJump)
+	require.EqualValues(t, uint64(20*second), r.last.WallJump)
 	r.elect(-24 * time.Hour)
 	require.EqualValues(t, -24*time.Hour, r.last.WallJump)
 	r.pass(time.Minute)
@@ -374,7 +374,7 @@ func TestTheAgeOfAReadyTaskCountsFromWhenItBecameReady(t *testing.T) {
 			wait(r)
 			r.pass(2 * time.Second)
 			r.elect(time.Minute)
-			require.EqualValues(t, 62*second, r.stats("q").Oldest)
+			require.EqualValues(t, uint64(62*second), r.stats("q").Oldest)
 		})
 	}
 }

@@ -98,11 +98,11 @@ func TestATickThatExpiredOnItsWayMakesNoTask(t *testing.T) {
 	b.wall = 1030 * second
 	_, a := b.ticks(r, 1010)
 	require.Empty(t, a.IDs)
-	require.EqualValues(t, 1010*second, a.Last)
+	require.EqualValues(t, uint64(1010*second), a.Last)
 	_, a = b.ticks(r, 1020, 1023)
 	require.Len(t, a.IDs, 1)
 	deadline, _ := b.m.NextDue()
-	require.EqualValues(t, 3*second, deadline-b.m.clock)
+	require.EqualValues(t, uint64(3*second), deadline-b.m.clock)
 }
 
 func TestOneScheduleIsReadWithoutTheOthers(t *testing.T) {

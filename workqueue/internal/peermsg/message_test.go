@@ -2,6 +2,7 @@ package peermsg
 
 import (
 	"bytes"
+	"math"
 	"reflect"
 	"testing"
 	"time"
@@ -28,7 +29,7 @@ func samples() []Message {
 		&Cancel{Queue: "q", Instance: 9, Claims: []uint64{1, 1 << 40}},
 		&NotifyResponse{Full: true},
 		&StealsRequest{Queue: "q"},
-		&StealsResponse{By: []queuetype.NodeLoad{{Node: "a", Running: 1, Taken: 1 << 40}, {Node: "b"}}},
+		&StealsResponse{By: []queuetype.NodeLoad{{Node: "a", Running: 1, Taken: min(1<<40, math.MaxInt)}, {Node: "b"}}},
 		&WaitRequest{Queue: "q", Instance: 1, Number: 2},
 		&WaitResponse{Finished: true, Result: queuetype.Result{State: "done", Value: []byte("v"), Attempts: 2, Node: "n"}},
 		&BorrowRequest{Queue: "q", Loan: 1 << 63, Session: 7, Want: 12},

@@ -37,6 +37,6 @@ func TestOneStepStoresTheClockCorrectionsOfAtMostItsBudget(t *testing.T) {
 		require.Equal(t, [2]int{left, left}, [2]int{alarms, windows})
 	}
 	next, _ := r.Next()
-	require.EqualValues(t, 2*hour, next)
+	require.EqualValues(t, uint64(2*hour), next)
 	require.NoError(t, r.Check(command.TaskID(r.shared.IDs), hour))
 }
