@@ -28,10 +28,10 @@ type cell struct {
 	core, a, b, far *host
 }
 
-// runCell returns the evidence for each promise that the feature breaks under the condition.
-func runCell(t *testing.T, f feature, cond condition) map[string]string {
+// runCell runs one row under one column, and returns the promises that it tested and broke.
+func runCell(t *testing.T, f feature, cond condition) *verdict {
 	c := &cell{
-		verdict: &verdict{broken: map[string]string{}}, feature: f, condition: cond,
+		verdict: &verdict{broken: map[string]string{}, checked: map[string]bool{}}, feature: f, condition: cond,
 		core: newHost("core", "127.0.0.1"), a: newHost("app-a", "127.0.0.2"), b: newHost("app-b", "127.0.0.3"), far: newHost("far", "127.0.1.1"),
 	}
 	if cond.earlier != nil {
@@ -42,7 +42,7 @@ func runCell(t *testing.T, f feature, cond condition) map[string]string {
 		c.awaitProgress()
 		c.settle()
 	})
-	return c.broken
+	return c.verdict
 }
 
 func (c *cell) inBubble(t *testing.T, f func()) {

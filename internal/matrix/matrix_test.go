@@ -2,8 +2,10 @@ package matrix
 
 import (
 	"flag"
+	"maps"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -21,29 +23,46 @@ func TestMatrix(t *testing.T) {
 	for _, f := range features {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			for _, cond := range conditions {
-				if !selected(cond) {
-					continue
-				}
-				t.Run(cond.name, func(t *testing.T) {
-					broken := runCell(t, f, cond)
-					for promise, evidence := range broken {
-						t.Logf("red: %s %s %s: %s", f.name, cond.name, promise, evidence)
-					}
-					for _, problem := range compare(f, broken, red[cellName{f.name, cond.name}]) {
-						t.Error(problem)
-					}
-				})
-			}
+			runRow(t, f, red)
 		})
 	}
 }
 
-// selected reports whether a column belongs to this run. Every run has all rows.
+func runRow(t *testing.T, f feature, red map[cellName][]string) {
+	ran, checked := 0, map[string]bool{}
+	for _, cond := range conditions {
+		if !selected(cond) {
+			continue
+		}
+		t.Run(cond.name, func(t *testing.T) {
+			v := runCell(t, f, cond)
+			ran++
+			maps.Copy(checked, v.checked)
+			for promise, evidence := range v.broken {
+				t.Logf("red: %s %s %s: %s", f.name, cond.name, promise, evidence)
+			}
+			for _, problem := range compare(f, v.broken, red[cellName{f.name, cond.name}]) {
+				t.Error(problem)
+			}
+		})
+	}
+	for promise := range checked {
+		if f.promise(promise) == "" {
+			t.Errorf("the row checks the promise %q, which it does not declare", promise)
+		}
+	}
+	for promise := range f.promises {
+		if ran == len(conditions) && !checked[promise] {
+			t.Errorf("the row declares the promise %q, but no cell checked it", promise)
+		}
+	}
+}
+
+// selected reports whether a column belongs to this run. All do if -run names rows or cells.
 func selected(cond condition) bool {
 	columns := []string{"own_prefix"}
 	if !testing.Short() {
 		columns = append(columns, "full_keys", "restore", "rolling_restart")
 	}
-	return *runAll || slices.Contains(columns, cond.name)
+	return *runAll || strings.Contains(flag.Lookup("test.run").Value.String(), "/") || slices.Contains(columns, cond.name)
 }

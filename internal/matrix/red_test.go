@@ -95,7 +95,7 @@ func TestAListedPromiseMustBeBrokenAndHidesNoOther(t *testing.T) {
 	broken := runCell(t, faulty, condition{run: func(c *cell) {
 		c.startAll()
 		c.addNames(1)
-	}})
+	}}).broken
 	all := []string{"errors", "exclusive", "frees", "keeps-running", "not-lost", "progress", "tokens"}
 	require.Empty(t, compare(faulty, broken, all))
 	require.Equal(t, []string{`promise "errors" is broken: ` + commonPromises["errors"]}, compare(faulty, broken, all[1:]))

@@ -19,6 +19,7 @@ type verdict struct {
 
 	mu           sync.Mutex
 	broken       map[string]string // the first evidence for each promise
+	checked      map[string]bool   // the promises that were tested
 	allowed      []error
 	expectations []expectation
 	lostFrom     int64 // a restore may undo the writes between these stamps
@@ -39,6 +40,7 @@ func (v *verdict) stamp() int64 { return v.stamps.Add(1) }
 func (v *verdict) check(promise string, ok bool, format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.checked[promise] = true
 	if !ok && v.broken[promise] == "" {
 		v.broken[promise] = time.Now().UTC().Format("15:04:05.000 ") + fmt.Sprintf(format, args...)
 	}
@@ -60,6 +62,7 @@ func (v *verdict) allows(err error) bool {
 func (v *verdict) expect(e expectation) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.checked[e.promise] = true
 	v.expectations = append(v.expectations, e)
 }
 

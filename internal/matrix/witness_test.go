@@ -51,9 +51,11 @@ func (r *resource) use(held context.Context, p *process, token lock.Token, d tim
 	id := p.stamp()
 	r.mu.Lock()
 	if held.Err() == nil {
+		alone := true
 		for _, other := range r.users {
-			p.check("exclusive", other.Err() != nil, "%s entered beside another holder", p.Name())
+			alone = alone && other.Err() != nil
 		}
+		p.check("exclusive", alone, "%s entered beside another holder", p.Name())
 		if token != 0 {
 			p.check("tokens", token > r.token, "token %d follows %d", token, r.token)
 			r.token = token
@@ -92,6 +94,9 @@ func isPresent(key string) func(context.Context, *node.Node) error {
 func isAbsent(key string) func(context.Context, *node.Node) error {
 	return func(ctx context.Context, n *node.Node) error {
 		_, err := n.KV("").Get(ctx, key)
+		if err == nil {
+			return want(false, "%s still exists", key)
+		}
 		return want(errors.Is(err, kv.ErrNotFound), "read %s: error %v", key, err)
 	}
 }
