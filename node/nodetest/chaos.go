@@ -52,11 +52,7 @@ func (c *Cluster) Chaos(s Schedule, service Service) {
 	if err != nil {
 		c.t.Fatalf("nodetest: %v", err)
 	}
-	for i, cfg := range c.cfgs {
-		if cfg.Dir == "" && !cfg.NonVoter && slices.Contains(s.Kinds, FaultCrashAll) {
-			c.t.Fatalf("nodetest: n%d has no Dir, so FaultCrashAll could lose the cluster's state: give it a Dir, or remove that kind from Kinds", i)
-		}
-	}
+	c.requireStateSurvives(s.Kinds)
 	r := &chaosRun{Cluster: c, service: service, services: make([]runningService, len(c.nodes))}
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
@@ -80,6 +76,30 @@ func (c *Cluster) Chaos(s Schedule, service Service) {
 	r.settle(ctx)
 	time.Sleep(cmp.Or(s.MaxGap, defaultMaxGap)) // the service is seen to work again
 	r.stop(c.all()...)
+}
+
+// requireStateSurvives ends the test if a kind of fault would wipe the cluster, which would look
+// like a bug in the service. FaultKillLeader is exempt, so that existing tests keep running.
+func (c *Cluster) requireStateSurvives(kinds []FaultKind) {
+	c.t.Helper()
+	eligible := slices.DeleteFunc(c.all(), func(i int) bool { return c.cfgs[i].NonVoter })
+	for _, i := range eligible {
+		if c.cfgs[i].Dir != "" {
+			continue
+		}
+		var kind string
+		switch {
+		case slices.Contains(kinds, FaultCrashAll):
+			kind = "FaultCrashAll"
+		case slices.Contains(kinds, FaultCrash) && (len(eligible) < 3 || c.cfgs[i].Voters == 1):
+			kind = "FaultCrash with a single voter"
+		case slices.Contains(kinds, FaultLeave) && len(eligible) == 1:
+			kind = "FaultLeave of the only node that may vote"
+		default:
+			continue
+		}
+		c.t.Fatalf("nodetest: n%d has no Dir, so %s could lose the cluster's state: give it a Dir, or remove that kind from Kinds", i, kind)
+	}
 }
 
 // chaosRun is one call of Chaos.

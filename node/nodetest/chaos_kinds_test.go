@@ -174,16 +174,21 @@ func (f *chaosFailures) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-func TestChaosRefusesToCrashAllNodesWithoutADir(t *testing.T) {
+func TestChaosRefusesFaultsThatWouldWipeAClusterWithoutADir(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		tb := &chaosFailures{TB: t}
-		c := nodetest.New(tb, 1, nodetest.Configure(func(_ int, c *node.Config) { c.Dir = "" }))
-		var chaos sync.WaitGroup
-		chaos.Go(func() { c.Chaos(nodetest.Schedule{Kinds: nodetest.AllFaultKinds()}, nil) })
-		chaos.Wait()
-		require.Contains(t, tb.text, "n0 has no Dir, so FaultCrashAll")
-	})
+	for name, x := range map[string]struct {
+		kind  nodetest.FaultKind
+		nodes int
+	}{"FaultCrashAll": {nodetest.FaultCrashAll, 3}, "FaultCrash": {nodetest.FaultCrash, 2}, "FaultLeave": {nodetest.FaultLeave, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			tb := &chaosFailures{TB: t}
+			c := nodetest.New(tb, x.nodes, nodetest.Configure(func(_ int, c *node.Config) { c.Dir = "" }))
+			var chaos sync.WaitGroup
+			chaos.Go(func() { c.Chaos(nodetest.Schedule{Kinds: []nodetest.FaultKind{x.kind}}, nil) })
+			chaos.Wait()
+			require.Contains(t, tb.text, "n0 has no Dir, so "+name+" ")
+		})
+	}
 }
 
 func TestChaosReportsAServiceThatBlocksLeave(t *testing.T) {
