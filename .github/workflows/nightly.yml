@@ -9,12 +9,25 @@ permissions:
   contents: read
 
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      scripts: ${{ steps.list.outputs.scripts }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: .ci/long --list | jq -Rrn '"scripts=\([".ci/long " + inputs, ".ci/vulncheck"])"' >>"$GITHUB_OUTPUT"
+
   nightly:
+    needs: list
     name: ${{ matrix.script }}
     strategy:
       fail-fast: false
       matrix:
-        script: [.ci/long, .ci/vulncheck]
+        script: ${{ fromJSON(needs.list.outputs.scripts) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
@@ -31,3 +44,13 @@ jobs:
       - name: Report failed and skipped steps
         if: ${{ !cancelled() }}
         run: tail -n 1 "$RUNNER_TEMP/log" | tee -a "$GITHUB_STEP_SUMMARY" | sed -n '/NOT RUN/s/^/::warning::/p'
+      - name: Keep soak histories and fuzz inputs
+        if: ${{ failure() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: failure-${{ strategy.job-index }}
+          if-no-files-found: ignore
+          path: |
+            /tmp/clatter-soak-*/*.jsonl
+            /tmp/clatter-soak-*/*.log
+            **/testdata/fuzz

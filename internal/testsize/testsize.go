@@ -3,7 +3,7 @@
 //	go test -short ./...              the fast tests
 //	go test ./...                     also the medium tests
 //	CLATTER_TESTS=all go test ./...   also the large tests, as in .ci/run
-//	CLATTER_TESTS=long go test ./...  all tests, with every sweep in full, as in .ci/long
+//	CLATTER_TESTS=long go test ./...  all tests, with longer sweeps, as in .ci/long
 //
 // The size is an environment variable because go test ./... fails in packages that lack a flag.
 package testsize
@@ -27,6 +27,7 @@ func Pick[T any](usual, long T) T {
 // Medium skips the test under -short. Use it from about 0.1 s.
 func Medium(t testing.TB) {
 	t.Helper()
+	_ = os.Getenv(variable) // go test's cache misses what Pick reads for a flag, before the tests start
 	if testing.Short() {
 		t.Skip("skipped with -short")
 	}

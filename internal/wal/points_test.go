@@ -20,7 +20,7 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-var every = flag.Int("wal.every", 8, "at which bytes of a log the damage is tried; 1 is at each, which takes half a minute")
+var every = flag.Int("wal.every", testsize.Pick(8, 1), "at which bytes of a log the damage is tried; 1 is at each, which takes half a minute")
 
 // longScript leaves all that a log's directory can hold: an installed snapshot or one of
 // our own, segments that ended, one of a size of its own, recycled ones in use and spare.
