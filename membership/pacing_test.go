@@ -85,11 +85,11 @@ func TestNewsIsPacedOnlyInALargeCluster(t *testing.T) {
 			{pacedMost, wireAlive, time.Second / 15},
 			{2 * pacedMost, wireSuspect, time.Second / 15},
 		} {
-			n.mu.Lock()
+			n.List.mu.Lock()
 			for boot := uint64(1); len(n.detector.nodes) < want.members-1; boot++ {
 				n.detector.gossipAlive(sight{incarnation: incarnation{"other", boot}, up: true}, false, time.Now())
 			}
-			n.mu.Unlock()
+			n.List.mu.Unlock()
 			began := time.Now()
 			_, err := n.port.WriteToAddress([]byte{want.kind}, peerAddr)
 			require.NoError(c, err)

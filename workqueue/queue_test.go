@@ -471,7 +471,7 @@ func TestWhatCannotWorkIsRefusedBeforeAnythingIsSent(t *testing.T) {
 			require.ErrorIs(t, err, consensus.ErrInvalid)
 		}
 		for _, cfg := range []Config{{Mode: 7}, {MaxAttempts: -1}, {Lease: -1}, {Timeout: -1}, {MaxReady: -1}, {Retention: -1}, {Concurrency: -1}, {Mode: Volatile, Concurrency: 1}, {AtMostOnce: true}, {Steal: Steal{Batch: -1}},
-			{Rate: Rate{Starts: -1}}, {Rate: Rate{Burst: 3}}, {Rate: Rate{Starts: 1, Per: -1}}, {Rate: Rate{Starts: min(1<<40, math.MaxInt)}}, {Mode: Volatile, Rate: Rate{Starts: 1}}} {
+			{Rate: Rate{Starts: -1}}, {Rate: Rate{Burst: 3}}, {Rate: Rate{Starts: 1, Per: -1}}, {Rate: Rate{Starts: min(1<<40, math.MaxInt-1)}}, {Mode: Volatile, Rate: Rate{Starts: 1}}} {
 			_, err := Open[load](nodes[0], "q", cfg)
 			var bad *InvalidError
 			require.ErrorAs(t, err, &bad, "%+v", cfg)

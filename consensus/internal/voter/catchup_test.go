@@ -257,10 +257,10 @@ func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
 		ctx, cancel := enginetest.Within(400 * time.Second)
 		defer cancel()
 		lead, late := verifying(c, ctx)
-		received := 0
+		var received atomic.Int32
 		late.FS.Fault(func(op vfs.Op) error {
 			if strings.HasSuffix(op.Name, "incoming.tmp") && op.Kind == vfs.OpCreate {
-				received++
+				received.Add(1)
 			} else if strings.HasSuffix(op.Name, "incoming.tmp") && op.Kind == vfs.OpRead {
 				time.Sleep(time.Second)
 			}
@@ -268,13 +268,13 @@ func TestASnapshotThatIsHereOutlivesTheOfficeOfItsSender(t *testing.T) {
 		})
 		defer late.FS.Fault(nil)
 		time.Sleep(20 * time.Second)
-		require.Equal(t, 1, received)
+		require.EqualValues(t, 1, received.Load())
 		require.NoError(t, lead.Engine.Resign(ctx))
 		require.NotSame(t, lead, c.Leader())
 		for late.Replica().Installed().Load() == 0 {
 			time.Sleep(100 * time.Millisecond)
 			require.NoError(t, ctx.Err())
-			require.Equal(t, 1, received, "it is sent once more")
+			require.EqualValues(t, 1, received.Load(), "it is sent once more")
 		}
 		require.NoError(t, c.Leader().Put(ctx, "k", "new"))
 		for late.Engine.Status().Applied < c.Leader().Engine.Status().Applied {
