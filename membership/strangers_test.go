@@ -93,8 +93,8 @@ func TestTheTableOfStrangersIsBounded(t *testing.T) {
 			s := sight{incarnation: incarnation{"other", boot}, up: true, addr: addrs(ip(1))[0], meta: meta{note: Note{Cluster: 2}}}
 			require.Error(t, n.admit(s))
 		}
-		n.mu.Lock()
-		defer n.mu.Unlock()
+		n.List.mu.Lock()
+		defer n.List.mu.Unlock()
 		require.Len(t, n.strangers, maxStrangers)
 	})
 }

@@ -168,16 +168,9 @@ func TestGossipAndStreamsShareARealSocket(t *testing.T) {
 	require.NoError(t, err)
 	var work sync.WaitGroup
 	stop := make(chan struct{})
-	work.Go(func() {
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-				_ = a.WritePacket(make([]byte, 300), b.Self().Addr, "b#1")
-			}
-		}
-	})
+	// Each packet that arrives causes the next. An unlimited sender would keep the socket's buffer
+	// full on a slow machine, until the connection timed out.
+	gossip := func() { _ = a.WritePacket(make([]byte, 300), b.Self().Addr, "b#1") }
 	got := 0
 	work.Go(func() {
 		for {
@@ -186,11 +179,15 @@ func TestGossipAndStreamsShareARealSocket(t *testing.T) {
 				return
 			case <-b.Packets():
 				got++
+				gossip()
 			}
 		}
 	})
 	frame := appendFrame(nil, 1, make([]byte, 1<<19))
 	for range 20 {
+		for range 4 {
+			gossip()
+		}
 		require.NoError(t, s.WriteFrames(frame))
 		_, payload, err := s.ReadFrame()
 		require.NoError(t, err)
