@@ -126,7 +126,7 @@ var massEvents = []struct {
 		c.closeLost()
 		c.anHourLater()
 	}, func(c *bulk) int { return c.requests() + int(c.m.locks.delays) }},
-	{"buckets", (*bulk).take, (*bulk).anHourLater, func(c *bulk) int { return int(c.m.limits.buckets) }},
+	{"buckets", (*bulk).take, (*bulk).anHourLater, func(c *bulk) int { return int(c.m.limits.Usage().Buckets) }},
 	{"delayed_tasks", func(c *bulk, _ string) { c.submit(command.TaskSpec{Delay: second}) }, (*bulk).anHourLater, func(c *bulk) int { return int(c.stats().Scheduled) }},
 	{"deadlines", func(c *bulk, _ string) { c.submit(command.TaskSpec{Deadline: second}) }, (*bulk).anHourLater, func(c *bulk) int { return int(c.stats().Ready) }},
 	{"unique_windows", func(c *bulk, name string) { c.submit(command.TaskSpec{Unique: name, Window: second}) }, (*bulk).anHourLater, func(c *bulk) int { return int(c.m.used().Uniques) }},
@@ -461,7 +461,7 @@ func TestALargeLimiterChangesWithoutVisitingItsBuckets(t *testing.T) {
 		for step, to := range []command.Limit{{Tokens: 1, Span: 7 * second, Burst: 4}, {Tokens: 3, Span: 100 * second, Burst: 20}, {Tokens: 1, Span: 60 * second, Burst: 6}} {
 			c.clock += 5 * second
 			c.do(c.owner, command.OpSetLimit, &command.SetLimit{Name: "l", First: first, Limit: to})
-			require.Equal(t, c == lazy, c.m.limits.byName["l"].outdated == 50)
+			require.Equal(t, c == lazy, c.m.limits.Outdated() == 50)
 			require.NoError(t, c.m.Restore(c.m.Encode()))
 			for key := step; key < 50; key += 4 {
 				c.clock += second / 10

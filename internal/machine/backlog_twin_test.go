@@ -140,9 +140,7 @@ func noteBacklog(t *testing.T, m *Machine, seen map[string]int) {
 			seen["abandoned waits"]++
 		}
 	}
-	for _, l := range m.limits.byName {
-		seen["buckets"] += l.outdated
-	}
+	seen["buckets"] += m.limits.Outdated()
 	all := listTasks(t, m)
 	finished := map[command.TaskID]bool{}
 	for _, x := range all {

@@ -43,7 +43,7 @@ func (m *Machine) Check() error {
 	if err := m.fences.check(); err != nil {
 		return err
 	}
-	if err := m.limits.check(m.clock); err != nil {
+	if err := m.limits.Check(m.clock); err != nil {
 		return err
 	}
 	if err := m.arrival.check(&m.sessions); err != nil {

@@ -15,7 +15,7 @@ func (m *Machine) deleteRecord(c *command.Delete) command.Result {
 	case command.RecordDirectory:
 		m.keys.deleteDirectory(c.Name)
 	case command.RecordLimiter:
-		m.limits.delete(c.Name)
+		m.limits.Delete(c.Name)
 	case command.RecordFence:
 		return m.fences.delete(c.Name)
 	default:
@@ -41,18 +41,6 @@ func (t *keys) deleteDirectory(dir string) {
 		t.savedDirs.BeforeWrite(dir)
 		delete(t.appended, dir)
 	}
-}
-
-func (t *limits) delete(name string) {
-	l := t.byName[name]
-	if l == nil {
-		return
-	}
-	if len(l.used) > 0 {
-		t.used.Remove(l.place)
-	}
-	t.buckets, t.leases, t.keyBytes = t.buckets-uint64(len(l.used)), t.leases-l.leases, t.keyBytes-l.keyBytes
-	delete(t.byName, name)
 }
 
 // delete only marks a fence. Tokens of different locks cannot be compared, so no floor can stand in

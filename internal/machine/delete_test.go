@@ -68,7 +68,7 @@ func TestAFormerLimitIsAdoptedOnlyWhenThePresentOneIsOutOfUse(t *testing.T) {
 	take := func(l command.Limit, p command.LimitPolicy) command.Limit {
 		r := b.send(command.OpTake, &command.Take{Name: "api", Limit: l, N: 1, Policy: p})
 		require.Equal(t, command.OK, r.Code)
-		return b.m.limits.byName["api"].now
+		return b.m.limits.Limit("api")
 	}
 	take(older, command.LimitAdopt)
 	require.Equal(t, older, take(newer, command.LimitUseStored))

@@ -168,9 +168,9 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 	case command.OpIDBlock:
 		return table.Run(in, func(c *command.IDBlock) command.Result { return m.counters.block(a, c) })
 	case command.OpTake:
-		return table.Run(in, func(c *command.Take) command.Result { return m.limits.take(a, s, c) })
+		return table.Run(in, func(c *command.Take) command.Result { return m.limits.Take(&a.Step, s.ID, c) })
 	case command.OpSetLimit:
-		return table.Run(in, func(c *command.SetLimit) command.Result { return m.limits.set(a, c) })
+		return table.Run(in, func(c *command.SetLimit) command.Result { return m.limits.Set(&a.Step, c) })
 	case command.OpBounds:
 		return table.Run(in, func(c *command.Bounds) command.Result { return m.bound(a, c) })
 	case command.OpRestore:

@@ -30,7 +30,7 @@
 //	memory*                      the estimate of the memory that all tables take, and its limit
 //	sessions*, window            who is there, and which of their commands were carried out
 //	locks*, line, names          locks, elections and semaphores; then revoke and waitgraph
-//	fences, keys*, counters, limits*, oncekeys
+//	fences, keys*, counters, oncekeys
 //	history*                     recent events for watchers, and a summary of the dropped ones
 //	delete                       removal of the named records that never expire
 //	task_adapter                 connects package tasktable, which keeps queues, tasks and schedules

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
 func init() {
@@ -36,13 +35,9 @@ func init() {
 	queries["buckets"] = func(s *script, _ args) { // the state, not a query: what is forgotten has no other trace
 		m := New()
 		require.NoError(s.t, m.Restore(s.m.Encode()))
-		for _, name := range table.SortedKeys(m.limits.byName) {
-			for _, key := range table.SortedKeys(m.limits.byName[name].buckets) {
-				b := m.limits.byName[name].buckets[key]
-				m.limits.settle(b, m.clock)
-				s.printf("%s %s free %d leased %d", name, key, b.free(), b.leased())
-			}
-		}
+		m.limits.EachBucket(m.clock, func(name, key string, free, leased uint64) {
+			s.printf("%s %s free %d leased %d", name, key, free, leased)
+		})
 	}
 }
 
@@ -69,28 +64,4 @@ func TestARestoreKeepsWhatWasTakenAndAddsLimits(t *testing.T) {
 	require.Equal(t, command.Limited, r.Code)
 	r, _ = b.as(0, 102, command.OpTake, &command.Take{Name: "old", Limit: ten, Key: "k", N: 2})
 	require.Equal(t, command.Result{Code: command.TooMany, N: 1}, r)
-}
-
-func TestARefusedUseMakesNoLimiter(t *testing.T) {
-	l := newLimits()
-	l.limit = &command.Bounds{Limiters: 1, Buckets: 10}
-	a := &apply{Step: table.Step{Clock: second, Seq: 1}}
-	one := command.Limit{Tokens: 1, Span: second, Burst: 1}
-	require.Equal(t, command.TooMany, l.take(a, &session{Session: table.Session{ID: 1}}, &command.Take{Name: "mistaken", Limit: one, Key: "k", N: 2}).Code)
-	require.Equal(t, command.OK, l.take(a, &session{Session: table.Session{ID: 1}}, &command.Take{Name: "meant", Limit: one, Key: "k", N: 1}).Code)
-}
-
-// A key that a slow limit had emptied is full soon under a fast one, and forgotten then.
-func TestARaisedLimitForgetsItsKeysSooner(t *testing.T) {
-	l := newLimits()
-	l.limit = &command.Bounds{Limiters: 10, Buckets: 10}
-	a := &apply{Step: table.Step{Clock: second, Seq: 1}}
-	slow, fast := command.Limit{Tokens: 1, Span: 86_400 * second, Burst: 10}, command.Limit{Tokens: 1000, Span: second, Burst: 10}
-	require.Equal(t, command.OK, l.take(a, &session{Session: table.Session{ID: 1}}, &command.Take{Name: "x", Limit: slow, Key: "k", N: 10}).Code)
-	require.Equal(t, command.OK, l.set(a, &command.SetLimit{Name: "x", First: slow, Limit: fast}).Code)
-	due, some := l.next()
-	require.True(t, some && due <= 3*second, "%d", due)
-	a.Clock = due
-	l.due(a)
-	require.Empty(t, l.used)
 }

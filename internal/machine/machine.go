@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/limittable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/machine/internal/tasktable"
 	"github.com/clatter-go/clatter/internal/version"
@@ -35,7 +36,7 @@ type Machine struct {
 	seats    seats
 	onceKeys onceKeys
 	fences   fences
-	limits   limits
+	limits   *limittable.Table
 	arrival  arrival
 
 	// parts are those to which time or the end of a session does something, in the order in
@@ -52,7 +53,7 @@ func New() *Machine {
 		Shared:   table.Shared{ClusterVersion: version.First, LastRev: 1}, // of the empty state: to watchers revision 0 means now
 		limit:    defaultBounds,
 		sessions: newSessions(), keys: newKeys(), counters: newCounters(),
-		seats: newSeats(), onceKeys: newOnceKeys(), fences: newFences(), limits: newLimits(),
+		seats: newSeats(), onceKeys: newOnceKeys(), fences: newFences(), limits: limittable.New(),
 	}
 	m.tasks = tasktable.New(m.taskEnv())
 	m.wire()
@@ -68,12 +69,13 @@ func (m *Machine) Rev() command.Rev { return m.LastRev }
 func (m *Machine) wire() {
 	l := &m.limit
 	m.history.limit, m.sessions.limit, m.locks.limit, m.keys.limit = l, l, l, l
-	m.counters.limit, m.onceKeys.limit, m.fences.limit, m.limits.limit, m.arrival.limit = l, l, l, l, l
+	m.counters.limit, m.onceKeys.limit, m.fences.limit, m.arrival.limit = l, l, l, l
+	m.limits.Attach(l)
 	m.locks.sessions = &m.sessions
 	m.fences.locks = &m.locks
 	m.tasks.Attach(m.taskEnv())
 	m.keys.real = &m.Real
-	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, taskPart{m.tasks}, &m.fences, &m.limits, &m.arrival}
+	m.parts = []part{&m.sessions, &m.locks, &m.keys, &m.counters, taskPart{m.tasks}, &m.fences, limitPart{m.limits}, &m.arrival}
 	m.sessions.parts = m.parts
 }
 

@@ -57,9 +57,9 @@ func (m *Machine) memory() uint64 {
 
 // storedMemory is memory without the history and the finished tasks, which have shares of their own.
 func (m *Machine) storedMemory() uint64 {
-	l := &m.locks
+	l, limits := &m.locks, m.limits.Usage()
 	taskBytes, taskRecords := m.tasks.StoredMemory()
-	bytes := m.sessions.answers + l.bytes + m.keys.bytes + m.counters.nameBytes + m.fences.nameBytes + m.limits.keyBytes +
+	bytes := m.sessions.answers + l.bytes + m.keys.bytes + m.counters.nameBytes + m.fences.nameBytes + limits.KeyBytes +
 		m.onceKeys.bytes + taskBytes + m.arrival.size
 	n := uint64(len(m.sessions.byID)+len(m.sessions.remains.turns))*sessionMemory + l.requests*holdMemory + uint64(len(l.reserved))*reservedBytes
 	for i := range l.names {
@@ -68,7 +68,7 @@ func (m *Machine) storedMemory() uint64 {
 	}
 	n += uint64(m.keys.byName.Len())*keyMemory + uint64(len(m.counters.values)+len(m.counters.blocks))*counterMemory
 	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.byKey))*onceMemory
-	n += uint64(len(m.limits.byName))*limiterMemory + m.limits.buckets*bucketMemory + m.limits.leases*leaseMemory
+	n += limits.Limiters*limiterMemory + limits.Buckets*bucketMemory + limits.Leases*leaseMemory
 	return n + table.Allocated(bytes) + taskRecords + m.history.trimmed.memory()
 }
 

@@ -55,7 +55,7 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, shar
 	case command.OpIDBlock:
 		more = unless(m.counters.blocks[name] != 0, counterMemory)
 	case command.OpSetLimit:
-		more = unless(m.limits.byName[name] != nil, limiterMemory)
+		more = unless(m.limits.Has(name), limiterMemory)
 	case command.OpAcquire:
 		var c command.Acquire
 		c.Fields(in)
@@ -67,8 +67,7 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, shar
 	case command.OpTake:
 		var c command.Take
 		c.Fields(in)
-		l := m.limits.byName[name]
-		return unless(l != nil && l.buckets[c.Key] != nil, bucketMemory), m.limit.LockMemory()
+		return unless(m.limits.HasBucket(name, c.Key), bucketMemory), m.limit.LockMemory()
 	default:
 	}
 	return more, m.limit.DataMemory()

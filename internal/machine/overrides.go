@@ -7,8 +7,7 @@ import "github.com/clatter-go/clatter/internal/command"
 
 // HasOtherLimit reports whether a limiter exists with a limit other than this one.
 func (m *Machine) HasOtherLimit(name string, limit command.Limit) bool {
-	l := m.limits.byName[name]
-	return l != nil && l.now != limit
+	return m.limits.Has(name) && m.limits.Limit(name) != limit
 }
 
 // KeepRetentions raises the retentions that d would shorten to those in force, and reports whether

@@ -149,7 +149,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	m.inheritRealTime(a, old)
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
-	m.limits.recall(&old.limits)
+	m.limits.Recall(old.limits)
 	m.tasks.DropDeclarations(&a.Step)
 	old.tasks.KeepSettings(m.tasks, a.Clock)
 	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys

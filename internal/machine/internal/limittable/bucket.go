@@ -1,4 +1,4 @@
-package machine
+package limittable
 
 import (
 	"github.com/clatter-go/clatter/internal/codec"
@@ -69,7 +69,7 @@ func (b *bucket) soonest() (at int) {
 
 // settle brings a bucket to the present. Leases that ended meanwhile count as spent at the
 // last moment.
-func (t *limits) settle(b *bucket, clock uint64) {
+func (t *Table) settle(b *bucket, clock uint64) {
 	b.of.saved.BeforeWrite(b.key)
 	for len(b.leases) > 0 {
 		i := b.soonest()
@@ -97,7 +97,7 @@ func (b *bucket) pay(clock uint64) {
 // convert brings what a bucket owes under another limit. It is counted in parts of a token whose
 // size depends on the limit, and rounded up, so that a change never gives a token away. Leases are
 // cut to what the new burst can hold.
-func (t *limits) convert(b *bucket, from, to command.Limit) {
+func (t *Table) convert(b *bucket, from, to command.Limit) {
 	left := to.Burst
 	for i := 0; i < len(b.leases); i++ {
 		l := &b.leases[i]
@@ -113,7 +113,7 @@ func (t *limits) convert(b *bucket, from, to command.Limit) {
 // file forgets a bucket that is full, or puts it where it belongs among the others. It is
 // looked at again at the first whole second at which it may be full: a moment for each would
 // cost the log an entry for each.
-func (t *limits) file(b *bucket) {
+func (t *Table) file(b *bucket) {
 	if b.owed == 0 && len(b.leases) == 0 {
 		t.remove(b)
 		return
@@ -139,7 +139,7 @@ func (b *bucket) Less(o *bucket) bool {
 
 func (b *bucket) SetIndex(i int) { b.place = int32(i) }
 
-// Fields codes times as they are and not by instant, because a backup has no buckets: see fill.
+// Fields codes times as they are and not by instant, because a backup has no buckets: see Fill.
 func (b *bucket) Fields(k *codec.Coder) {
 	k.String(&b.key)
 	k.Uint64(&b.owed)

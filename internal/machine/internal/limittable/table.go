@@ -1,4 +1,4 @@
-package machine
+package limittable
 
 import (
 	"fmt"
@@ -11,10 +11,10 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-// limits have a bucket for each key that is in use. One that is full again is forgotten: it is as
+// Table has a bucket for each key that is in use. One that is full again is forgotten: it is as
 // if it had never been used. A name and its limit stay until a Delete, because whoever used a
 // forgotten name first would set its limit anew, for all.
-type limits struct {
+type Table struct {
 	byName map[string]*limiter
 	used   table.Heap[*limiter] // those with buckets, by the bucket that is due first
 	limit  *command.Bounds
@@ -30,11 +30,11 @@ type limiter struct {
 	buckets map[string]*bucket
 	saved   table.MapBarrier // of buckets
 	used    table.Heap[*bucket]
-	place   int // in limits.used
+	place   int // in Table.used
 
 	leases, keyBytes uint64 // of its buckets
 
-	// See limits_change.go.
+	// See change.go.
 	former     []formerLimit // the latest last
 	generation uint32        // counts changes
 	outdated   int           // buckets of an earlier generation
@@ -56,11 +56,15 @@ func (l *limiter) become(to command.Limit) {
 	l.now = to
 }
 
-func newLimits() limits { return limits{byName: map[string]*limiter{}} }
+// New returns an empty table, which needs [Table.Attach].
+func New() *Table { return &Table{byName: map[string]*limiter{}} }
+
+// Attach gives the table the hard limits of its machine.
+func (t *Table) Attach(bounds *command.Bounds) { t.limit = bounds }
 
 // named returns the limiter of a name. A new one is not in the books before its first use is
 // taken: what is refused changes nothing. Without one the Result says why.
-func (t *limits) named(name string, first command.Limit) (*limiter, command.Result) {
+func (t *Table) named(name string, first command.Limit) (*limiter, command.Result) {
 	if why := command.NameProblem(name); why != "" {
 		return nil, table.Invalid("limiter " + why)
 	}
@@ -77,9 +81,9 @@ func (t *limits) named(name string, first command.Limit) (*limiter, command.Resu
 	return l, command.Result{}
 }
 
-// take decides about one Take. The first one of a name sets its limit. A key has a bucket only
+// Take decides about one Take. The first one of a name sets its limit. A key has a bucket only
 // while something of it is missing: file drops the new one again if nothing was taken.
-func (t *limits) take(a *apply, s *session, c *command.Take) command.Result {
+func (t *Table) Take(a *table.Step, s command.SessionID, c *command.Take) command.Result {
 	if why := command.NameProblem(c.Key); c.Key != "" && why != "" {
 		return table.Invalid("key of a limiter: " + why)
 	}
@@ -111,15 +115,15 @@ func (t *limits) take(a *apply, s *session, c *command.Take) command.Result {
 	}
 	t.update(b)
 	t.settle(b, a.Clock)
-	r := t.serve(a, b, s.ID, c)
+	r := t.serve(a, b, s, c)
 	t.file(b)
 	return r
 }
 
-func (t *limits) room() bool { return t.buckets+t.leases < t.limit.Buckets }
+func (t *Table) room() bool { return t.buckets+t.leases < t.limit.Buckets }
 
 // serve decides by a bucket that is up to date.
-func (t *limits) serve(a *apply, b *bucket, s command.SessionID, c *command.Take) command.Result {
+func (t *Table) serve(a *table.Step, b *bucket, s command.SessionID, c *command.Take) command.Result {
 	leases := c.Lease != 0 && t.giveBack(b, s, a.Seq, c.Unused)
 	free := b.free()
 	r := command.Taken{Left: free}
@@ -145,7 +149,7 @@ func (t *limits) serve(a *apply, b *bucket, s command.SessionID, c *command.Take
 
 // giveBack ends the lease that a session has of a bucket. It is false for a command that was
 // overtaken by a later one, which has said what is true now.
-func (t *limits) giveBack(b *bucket, s command.SessionID, seq, unused uint64) bool {
+func (t *Table) giveBack(b *bucket, s command.SessionID, seq, unused uint64) bool {
 	i := slices.IndexFunc(b.leases, func(l lease) bool { return l.session == s })
 	if i < 0 {
 		return true
@@ -159,15 +163,15 @@ func (t *limits) giveBack(b *bucket, s command.SessionID, seq, unused uint64) bo
 	return true
 }
 
-func (t *limits) end(b *bucket, i int) {
+func (t *Table) end(b *bucket, i int) {
 	b.leases = slices.Delete(b.leases, i, i+1)
 	t.count(b.of, -1, 0)
 }
 
-// set changes the limit of all buckets at once. They keep what they owe, but no more than
+// Set changes the limit of all buckets at once. They keep what they owe, but no more than
 // the new limit can. What was leased before counts until its time is over, whatever its
 // owners say: they may have taken more than the new limit has.
-func (t *limits) set(a *apply, c *command.SetLimit) command.Result {
+func (t *Table) Set(a *table.Step, c *command.SetLimit) command.Result {
 	if !c.Limit.Valid() {
 		return table.Invalid("a limiter needs a rate, a time and a burst that is full again in less than centuries")
 	}
@@ -182,8 +186,8 @@ func (t *limits) set(a *apply, c *command.SetLimit) command.Result {
 	return command.Result{}
 }
 
-// due forgets what is full again.
-func (t *limits) due(a *apply) {
+// Due forgets what is full again.
+func (t *Table) Due(a *table.Step) {
 	if !a.Spend(table.WorkBuckets) {
 		return
 	}
@@ -193,26 +197,24 @@ func (t *limits) due(a *apply) {
 	t.file(b)
 }
 
-func (t *limits) next() (uint64, bool) {
+// Next returns the cluster time at which a bucket is due.
+func (t *Table) Next() (uint64, bool) {
 	if len(t.used) == 0 {
 		return 0, false
 	}
 	return t.used[0].used[0].due, true
 }
 
-// ended does nothing: a lease goes by time alone, whatever becomes of its owner's session.
-func (t *limits) ended(*apply, command.SessionID, bool) {}
-
-// fill makes all buckets full, for a backup: whoever restores it has newer ones, or none.
-func (t *limits) fill() {
+// Fill makes all buckets full, for a backup: whoever restores it has newer ones, or none.
+func (t *Table) Fill() {
 	for _, l := range t.byName {
 		*l = limiter{name: l.name, now: l.now, was: l.was, usedAt: l.usedAt, buckets: map[string]*bucket{}}
 	}
-	*t = limits{byName: t.byName, limit: t.limit}
+	*t = Table{byName: t.byName, limit: t.limit}
 }
 
-// recall takes over the limits of the names that only the backup knows.
-func (t *limits) recall(old *limits) {
+// Recall takes over the limits of the names that only the backup knows.
+func (t *Table) Recall(old *Table) {
 	for name, l := range old.byName {
 		if t.byName[name] == nil {
 			t.byName[name] = &limiter{name: name, now: l.now, was: slices.Clone(l.was), buckets: map[string]*bucket{}}
@@ -220,8 +222,8 @@ func (t *limits) recall(old *limits) {
 	}
 }
 
-// check verifies P9: what is leased of a bucket is owed by it, so that nobody else can take it.
-func (t *limits) check(clock uint64) error {
+// Check verifies P9: what is leased of a bucket is owed by it, so that nobody else can take it.
+func (t *Table) Check(clock uint64) error {
 	var buckets, leases uint64
 	for _, name := range table.SortedKeys(t.byName) {
 		l := t.byName[name]
@@ -259,7 +261,8 @@ func (t *limits) check(clock uint64) error {
 	return nil
 }
 
-func (t *limits) Fields(k *codec.Coder) {
+// Fields codes the table for a snapshot.
+func (t *Table) Fields(k *codec.Coder) {
 	names := table.SortedKeys(t.byName)
 	n := k.Count(len(names))
 	for i := 0; i < n && k.Err == nil; i++ {
@@ -285,7 +288,7 @@ func (t *limits) Fields(k *codec.Coder) {
 	}
 }
 
-func (t *limits) bucketFields(k *codec.Coder, l *limiter) {
+func (t *Table) bucketFields(k *codec.Coder, l *limiter) {
 	if !k.Reading {
 		table.WriteMap(k, &l.saved, l.buckets, func(k *codec.Coder, _ string, b *bucket) any { b.Fields(k); return nil })
 		return
@@ -319,4 +322,17 @@ func scaled(x, to, from, most uint64) uint64 {
 		quo++
 	}
 	return min(quo, most)
+}
+
+// Delete removes a limiter with all its buckets.
+func (t *Table) Delete(name string) {
+	l := t.byName[name]
+	if l == nil {
+		return
+	}
+	if len(l.used) > 0 {
+		t.used.Remove(l.place)
+	}
+	t.buckets, t.leases, t.keyBytes = t.buckets-uint64(len(l.used)), t.leases-l.leases, t.keyBytes-l.keyBytes
+	delete(t.byName, name)
 }

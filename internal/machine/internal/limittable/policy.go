@@ -1,4 +1,4 @@
-package machine
+package limittable
 
 import (
 	"github.com/clatter-go/clatter/internal/command"
@@ -12,16 +12,16 @@ const adoptAfter = 60 * second
 // adopt changes a limiter to the limit of a Take. A limit that it has not had is adopted at once. A
 // former one belongs to the old half of a deploy or to a rollback, which differ only in whether the
 // present limit is still in use. So two versions that both serve requests never take turns.
-func (t *limits) adopt(a *apply, l *limiter, to command.Limit) {
+func (t *Table) adopt(a *table.Step, l *limiter, to command.Limit) {
 	if to != l.now && (!l.knows(to) || a.Clock >= table.Later(l.usedAt, adoptAfter)) {
 		t.change(a, l, to)
 	}
 }
 
-// startLimiterUse is the migration that gives usedAt one value on all replicas: snapshots of
+// StartUse is the migration that gives usedAt one value on all replicas: snapshots of
 // version 1 do not have it.
-func startLimiterUse(m *Machine, clock uint64, _ int64) {
-	for _, l := range m.limits.byName {
+func (t *Table) StartUse(clock uint64) {
+	for _, l := range t.byName {
 		l.usedAt = clock
 	}
 }

@@ -1,4 +1,4 @@
-package machine
+package limittable
 
 import (
 	"github.com/clatter-go/clatter/internal/codec"
@@ -21,7 +21,7 @@ func (f *formerLimit) Fields(k *codec.Coder) { f.Limit.Fields(k); k.Uint64(&f.un
 const maxFormer = 256
 
 // change gives a limiter another limit.
-func (t *limits) change(a *apply, l *limiter, to command.Limit) {
+func (t *Table) change(a *table.Step, l *limiter, to command.Limit) {
 	l.usedAt = a.Clock
 	l.former = append(l.former, formerLimit{l.now, a.Clock})
 	l.generation++
@@ -52,7 +52,7 @@ func (b *bucket) limit() *command.Limit {
 }
 
 // update applies to a bucket the changes that it has missed.
-func (t *limits) update(b *bucket) {
+func (t *Table) update(b *bucket) {
 	l := b.of
 	if b.lag() == 0 {
 		return
@@ -75,7 +75,7 @@ func (l *limiter) Less(o *limiter) bool { return l.used[0].Less(o.used[0]) }
 func (l *limiter) SetIndex(i int) { l.place = i }
 
 // add enters a new bucket.
-func (t *limits) add(b *bucket) {
+func (t *Table) add(b *bucket) {
 	l := b.of
 	l.buckets[b.key] = b
 	if l.used.Push(b); len(l.used) == 1 {
@@ -88,7 +88,7 @@ func (t *limits) add(b *bucket) {
 }
 
 // remove forgets a bucket that has no leases.
-func (t *limits) remove(b *bucket) {
+func (t *Table) remove(b *bucket) {
 	l := b.of
 	delete(l.buckets, b.key)
 	if l.used.Remove(int(b.place)); len(l.used) == 0 {
@@ -101,7 +101,7 @@ func (t *limits) remove(b *bucket) {
 }
 
 // count changes the sums of a limiter and of all.
-func (t *limits) count(l *limiter, leases, keyBytes int) {
+func (t *Table) count(l *limiter, leases, keyBytes int) {
 	l.leases, t.leases = l.leases+uint64(leases), t.leases+uint64(leases)
 	l.keyBytes, t.keyBytes = l.keyBytes+uint64(keyBytes), t.keyBytes+uint64(keyBytes)
 }
