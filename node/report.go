@@ -73,6 +73,9 @@ type QueueReport struct {
 	Failed    int           `json:"failed"`    // ever dead or cancelled
 	Paused    bool          `json:"paused"`
 	Oldest    time.Duration `json:"oldest_ns"` // longest time that a task has been ready
+
+	OldestRunning time.Duration `json:"oldest_running_ns"` // age of the oldest running attempt
+	Expired       int           `json:"expired"`           // those of Dead that missed their deadline
 }
 
 const (
@@ -198,5 +201,6 @@ func queueOf(q *command.QueueSummary) QueueReport {
 		Name: q.Name, Ready: int(q.Ready), Scheduled: int(q.Scheduled), Waiting: int(q.Waiting), Running: int(q.Running),
 		Retry: int(q.Retry), Dead: int(q.Dead), Done: int(q.Done),
 		Succeeded: int(q.Succeeded), Failed: int(q.Failed), Paused: q.Paused, Oldest: time.Duration(q.Oldest),
+		OldestRunning: time.Duration(q.OldestRunning), Expired: int(q.Expired),
 	}
 }

@@ -71,6 +71,10 @@ type Declaration struct {
 	Set      Setting // the settings that the sender sets; a 0 among them lifts a limit
 	Worker   bool    // the sender runs tasks of the queue
 	Withdraw bool    // it ends the sender's declaration, as the end of its session does; the answer is empty
+
+	// Rank orders the declarations of a queue, and the highest wins. A process sends 0 at first, and
+	// with later sessions the rank that it was given. From version 3 on.
+	Rank uint64
 }
 
 func (m *Declaration) Fields(k *codec.Coder) {
@@ -80,6 +84,26 @@ func (m *Declaration) Fields(k *codec.Coder) {
 		k.Bool(&m.Worker)
 		k.Bool(&m.Withdraw)
 	}
+	if k.Has(version.Third) {
+		k.Uint64(&m.Rank)
+	}
+}
+
+// Overridable are the settings that an OverrideQueue can set.
+const Overridable = SetMaxRunning | SetMaxPerKey | SetRate
+
+// OverrideQueue sets limits that take precedence over all declarations and belong to no session. It
+// creates the queue if Set is not empty.
+type OverrideQueue struct {
+	QueueSettings
+	Set   Setting // the settings to override; a 0 among them lifts a limit
+	Reset bool    // remove all earlier overrides first
+}
+
+func (m *OverrideQueue) Fields(k *codec.Coder) {
+	m.QueueSettings.Fields(k)
+	k.Uint64((*uint64)(&m.Set))
+	k.Bool(&m.Reset)
 }
 
 // SettingsChange is the Body of EventSettings and of the answer to a Declaration.
@@ -87,6 +111,7 @@ type SettingsChange struct {
 	Before, After QueueSettings
 	Node          string // whose declaration was made or has ended
 	Ended         bool
+	Rank          uint64 // in an answer, that of the declaration; from version 3 on
 }
 
 func (m *SettingsChange) Fields(k *codec.Coder) {
@@ -94,6 +119,9 @@ func (m *SettingsChange) Fields(k *codec.Coder) {
 	nested(k, &m.After)
 	k.String(&m.Node)
 	k.Bool(&m.Ended)
+	if k.Has(version.Third) {
+		k.Uint64(&m.Rank)
+	}
 }
 
 // Pause stops the start of a queue's tasks, or lets it go on. Those that run are not
@@ -158,15 +186,29 @@ func (f *TaskFilter) Problem() string {
 // MaxTasksExamined is how many tasks one command or query looks at: it must not hold up the log.
 const MaxTasksExamined = 10_000
 
-// Sweep puts dead tasks back in line, or forgets tasks that no worker has. A command does
-// a part of them, because all replicas stand still for that long: the answer's Body is a
-// SweepAnswer.
+// SweepAction is what a Sweep does to each task.
+type SweepAction uint8
+
+// The actions; stored in logs.
+const (
+	SweepRedrive SweepAction = iota
+	SweepCancel
+	SweepRunNow
+)
+
+// Sweep redrives, cancels, expedites or forgets the tasks that a filter selects. One command handles
+// a part of them, because it holds up the log. The answer's Body is a SweepAnswer.
 type Sweep struct {
 	Queue  string
 	Purge  bool
 	Filter TaskFilter
 	Limit  uint64 // 0 is all
 	From   TaskID // the first one to look at
+
+	// From version 3 on.
+	Action SweepAction // ignored with Purge
+	Key    string      // only tasks with this order key, unique key or fair key; "" is all
+	Reason string      // for SweepCancel
 }
 
 func (m *Sweep) Fields(k *codec.Coder) {
@@ -175,6 +217,11 @@ func (m *Sweep) Fields(k *codec.Coder) {
 	m.Filter.Fields(k)
 	k.Uint64(&m.Limit)
 	k.Uint64((*uint64)(&m.From))
+	if k.Has(version.Third) {
+		k.Uint8((*uint8)(&m.Action))
+		k.String(&m.Key)
+		k.String(&m.Reason)
+	}
 }
 
 // SweepAnswer says how many tasks were swept, and from which one to go on; 0 is the end.
@@ -185,6 +232,10 @@ type SweepAnswer struct {
 	// From version 2 on.
 	Skipped uint64 // dead tasks that were not redriven because of a unique key
 	NoQueue bool   // there is no such queue
+
+	// From version 3 on: other dead tasks that were not redriven.
+	Expired  uint64 // their deadline has passed
+	Orphaned uint64 // a predecessor has not succeeded
 }
 
 func (m *SweepAnswer) Fields(k *codec.Coder) {
@@ -193,6 +244,10 @@ func (m *SweepAnswer) Fields(k *codec.Coder) {
 	if k.Has(version.Second) {
 		k.Uint64(&m.Skipped)
 		k.Bool(&m.NoQueue)
+	}
+	if k.Has(version.Third) {
+		k.Uint64(&m.Expired)
+		k.Uint64(&m.Orphaned)
 	}
 }
 
@@ -211,6 +266,10 @@ type QueueStats struct {
 
 	Settings    QueueSettings // in force; zero if there is no such queue
 	Undecodable uint64        // ready tasks that a worker could not decode
+
+	OldestRunning uint64  // ns since the oldest current claim was given; 0 at version 1
+	Expired       uint64  // those of Dead that missed their deadline; from version 3 on
+	Overridden    Setting // the settings that an OverrideQueue has set
 }
 
 func (m *QueueStats) Fields(k *codec.Coder) {
@@ -229,6 +288,9 @@ func (m *QueueStats) Fields(k *codec.Coder) {
 	codec.List(k, &m.Crons)
 	nested(k, &m.Settings)
 	k.Uint64(&m.Undecodable)
+	k.Uint64(&m.OldestRunning)
+	k.Uint64(&m.Expired)
+	k.Uint64((*uint64)(&m.Overridden))
 }
 
 // WorkerLoad is a session that works at a queue.

@@ -59,8 +59,13 @@ func TaskStates(names ...string) (mask uint64, ok bool) {
 	return mask, true
 }
 
+// ExpiredTasks is the bit of TaskFilter.States for the dead tasks that missed their deadline. It
+// selects none before version 3.
+const ExpiredTasks = 1 << 32
+
 // stateGroups are the states that only QueueStats names.
 var stateGroups = map[string]uint64{
+	"expired":   ExpiredTasks,
 	"retry":     1 << StateRetrying,
 	"succeeded": 1<<StateDone | 1<<StateDiscarded,
 	"failed":    1<<StateDead | 1<<StateStopping | 1<<StateCancelled,
@@ -353,6 +358,10 @@ type End struct {
 	// Progress may come with any end, from version 2 on. An EndCheckpoint with it and without a
 	// Checkpoint keeps the stored one.
 	Progress TaskProgress
+
+	// Interrupted, with EndRelease, says that the attempt had started and its worker is stopping. The
+	// task may start again after its deadline. From version 3 on.
+	Interrupted bool
 }
 
 // Problem says what is wrong with an end at cluster version v, whatever the state is.
@@ -383,6 +392,9 @@ func (m *End) Fields(k *codec.Coder) {
 	if k.Has(version.Second) {
 		k.Uint64(&m.Reader)
 		m.Progress.Fields(k)
+	}
+	if k.Has(version.Third) {
+		k.Bool(&m.Interrupted)
 	}
 }
 

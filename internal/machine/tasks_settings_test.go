@@ -26,7 +26,7 @@ func init() {
 		}
 		return s.settingsChange(r.Body)
 	}
-	travelling = append(travelling, &command.Declaration{}, &command.SettingsChange{})
+	travelling = append(travelling, &command.Declaration{}, &command.SettingsChange{}, &command.OverrideQueue{})
 	eventNames[command.EventSettings] = "settings"
 	told[command.EventSettings] = func(s *script, e *command.Event) string { return s.settingsChange(e.Body) }
 	queries["settings"] = func(s *script, a args) {

@@ -68,7 +68,7 @@ var decisions = map[string]map[string]string{
 		"Keys KeyBytes Dirs Counters Blocks Requests RequestBytes Ledger Queues Uniques Workers Blames Crons Fences Runs Backup Claimed " +
 		"Limiters Buckets Dead AllKept AllDead Memory Slice"},
 
-	"Declaration":   {judged: "QueueSettings Set Worker Withdraw"},
+	"Declaration":   {judged: "QueueSettings Set Worker Withdraw", setting: "Rank"},
 	"QueueSettings": {judged: "Queue Retention DeadRetention", setting: "MaxReady MaxRunning MaxCrashes Every Burst Starts Per MaxPerKey"},
 	"Submit":        {judged: "Queue Tasks"},
 	"TaskSpec":      {judged: "After", within: "Payload Delay Priority Deadline Unique Window OrderKey Needs Soft Own FairKey UntilStart Carry"},
@@ -77,11 +77,11 @@ var decisions = map[string]map[string]string{
 	"CronRequest":   {within: "CronDefinition Seen Expire Resume Rank Since Rewind"},
 	"Want":          {judged: "Queue", ownState: "N Labels Reader"},
 	"Finish":        {judged: "Queue Ends"},
-	"End":           {judged: "To", ownState: "ID Claim How Delay Err Result Checkpoint Node Reader Progress"},
+	"End":           {judged: "To", ownState: "ID Claim How Delay Err Result Checkpoint Node Reader Progress Interrupted"},
 	"CancelTask":    {judged: "Queue", within: "ID Reason"},
 	"RunNow":        {judged: "Queue", within: "ID"},
 	"Pause":         {judged: "Queue", underRole: "Paused"},
-	"Sweep":         {judged: "Queue", underRole: "Purge Filter Limit From"},
+	"Sweep":         {judged: "Queue Purge Action", within: "Filter Limit From Key Reason"},
 	"DeleteQueue":   {judged: "Queue", underRole: "Force"},
 
 	"CronDefinition": {within: "Timing Options"},

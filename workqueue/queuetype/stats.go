@@ -36,6 +36,13 @@ type Stats struct {
 	Paused    bool          // durable
 	Oldest    time.Duration // longest time that a task has been ready; delays and waits for other tasks do not count
 	Schedules []CronInfo    // durable: see Cron
+
+	// OldestRunning is how long ago the oldest running attempt of a durable queue was given to its node.
+	// It needs cluster version 2.
+	OldestRunning time.Duration
+
+	Expired   int       // durable: those of Dead that missed their deadline; needs cluster version 3
+	Overrides Overrides // durable: the part of Settings that workqueue.Queue.Override has set
 }
 
 // NodeLoad is what a node has of a queue.
@@ -62,4 +69,12 @@ type Settings struct {
 	Rate              Rate
 	Retention         time.Duration
 	DeadRetention     time.Duration
+}
+
+// Overrides are limits of a durable queue that take precedence over the Config of every process. A
+// zero field is not overridden. workqueue.Unlimited, as a concurrency or as Rate.Starts, lifts a limit.
+type Overrides struct {
+	Concurrency       int
+	ConcurrencyPerKey int
+	Rate              Rate
 }

@@ -31,6 +31,9 @@ type Queue struct {
 	Oldest      time.Duration `json:"oldest_ns"`
 	Workers     int           `json:"workers"` // nodes that work at it
 	Schedules   int           `json:"schedules"`
+
+	OldestRunning time.Duration `json:"oldest_running_ns"`
+	Expired       int           `json:"expired"`
 }
 
 // QueueDetail is a queue with its settings, workers and schedules.
@@ -128,6 +131,7 @@ func queueOf(name string, s *command.QueueStats) Queue {
 		Name: name, Ready: int(s.Ready), Scheduled: int(s.Scheduled), Waiting: int(s.Waiting), Running: int(s.Running),
 		Retry: int(s.Retry), Dead: int(s.Dead), Done: int(s.Done), Succeeded: int(s.Succeeded), Failed: int(s.Failed),
 		Undecodable: int(s.Undecodable), Paused: s.Paused, Oldest: time.Duration(s.Oldest), Workers: len(s.Workers), Schedules: len(s.Crons),
+		OldestRunning: time.Duration(s.OldestRunning), Expired: int(s.Expired),
 	}
 }
 
@@ -184,6 +188,7 @@ func countsOf(name string, s *workqueue.Stats) Queue {
 		Name: name, Ready: s.Ready, Scheduled: s.Scheduled, Waiting: s.Waiting, Running: s.Running, Retry: s.Retry,
 		Dead: s.Dead, Done: s.Done, Succeeded: s.Succeeded, Failed: s.Failed, Undecodable: s.Undecodable,
 		Paused: s.Paused, Oldest: s.Oldest, Workers: len(s.Nodes), Schedules: len(s.Schedules),
+		OldestRunning: s.OldestRunning, Expired: s.Expired,
 	}
 }
 

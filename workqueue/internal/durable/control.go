@@ -186,7 +186,7 @@ func (d *Queue) queryStats(ctx context.Context, q *command.Query) (queuetype.Sta
 		Ready: int(m.Ready), Scheduled: int(m.Scheduled), Waiting: int(m.Waiting), Running: int(m.Running),
 		Retry: int(m.Retry), Dead: int(m.Dead), Done: int(m.Done),
 		Paused: m.Paused, Oldest: time.Duration(m.Oldest), Succeeded: int(m.Succeeded), Failed: int(m.Failed),
-		Undecodable: int(m.Undecodable),
+		Undecodable: int(m.Undecodable), Expired: int(m.Expired), OldestRunning: time.Duration(m.OldestRunning),
 	}
 	if s.Settings = SettingsOf(&m.Settings); m.Settings.Queue == "" { // nobody has used the queue
 		s.Settings = d.Options.Settings

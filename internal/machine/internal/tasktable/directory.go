@@ -37,6 +37,7 @@ func (t *Table) listQueues(q *command.Query, now moment) command.Result {
 			}
 			if found {
 				page.Queues[i].WorkerCount++
+				page.Queues[i].OldestRunning = max(page.Queues[i].OldestRunning, w.oldestClaim(now))
 			}
 		}
 	}
@@ -58,8 +59,11 @@ func (t *Table) Busiest(most int, clock uint64, wall int64) []command.QueueSumma
 		at, _ := slices.BinarySearchFunc(first, one, order)
 		first = slices.Insert(first, at, one)[:min(len(first)+1, most)]
 	}
+	ages := t.oldestClaims(now)
 	for i := range first {
-		first[i].QueueStats = t.queues[first[i].Name].stats(now)
+		q := t.queues[first[i].Name]
+		first[i].QueueStats = q.stats(now)
+		first[i].OldestRunning = ages[q]
 	}
 	return first
 }

@@ -52,12 +52,13 @@ func (t *Table) stats(name string, now moment) command.QueueStats {
 	for _, id := range table.SortedKeys(t.owners) {
 		if w := t.worker(id, name); w != nil {
 			s.Workers = append(s.Workers, w.load())
+			s.OldestRunning = max(s.OldestRunning, w.oldestClaim(now))
 		}
 	}
 	return s
 }
 
-// stats is all of them but the workers, which are not listed by queue, and the schedules.
+// stats leaves out the schedules and what depends on the workers, which are not listed by queue.
 func (q *queue) stats(now moment) command.QueueStats {
 	s := command.QueueStats{
 		Ready:     q.count[command.StateReady] + q.count[command.StateBlocked],
@@ -75,6 +76,9 @@ func (q *queue) stats(now moment) command.QueueStats {
 		Undecodable: q.undecodable(),
 		Oldest:      q.oldestKeyed(now),
 	}
+	if !q.deadApart {
+		s.Settings.DeadRetention = s.Settings.Retention
+	}
 	for i := range len(q.choosy) + 1 {
 		for _, ranked := range q.lineAt(i).ready {
 			for _, l := range ranked {
@@ -85,6 +89,34 @@ func (q *queue) stats(now moment) command.QueueStats {
 		}
 	}
 	return s
+}
+
+// oldestClaim returns the age of the worker's oldest claim in ns. Claims are in the order of their
+// starts, except that a cancelled one moves to the end.
+func (w *worker) oldestClaim(now moment) (age uint64) {
+	for x := w.claims.First; x != nil; x = x.mates.Next {
+		if x.more == nil || x.more.started == 0 { // claimed at version 1
+			continue
+		}
+		age = max(age, uint64(max(table.SubWall(now.wall, x.more.started), 0)))
+		if w.queue.count[command.StateStopping] == 0 {
+			break
+		}
+	}
+	return age
+}
+
+// oldestClaims returns QueueStats.OldestRunning of the queues that have claims.
+func (t *Table) oldestClaims(now moment) map[*queue]uint64 {
+	ages := map[*queue]uint64{}
+	for _, o := range t.owners {
+		for _, w := range o.workers {
+			if w.running > 0 {
+				ages[w.queue] = max(ages[w.queue], w.oldestClaim(now))
+			}
+		}
+	}
+	return ages
 }
 
 func (w *worker) load() command.WorkerLoad {
