@@ -9,6 +9,8 @@
 // or shortened to three letters or more. Sunday may be at either end of a range: sat-sun, 7-2. If
 // neither day field begins with * a day that fits one of them is enough, as in crontab.
 //
+// In the day of month, L is the last day of the month and L-2 is two days before it.
+//
 // A descriptor may replace the five fields:
 //
 //	@yearly, @annually   0 0 1 1 *
@@ -45,6 +47,7 @@
 //   - A day field is unrestricted if it begins with *, as in crontab. So "0 0 */2 * fri" means
 //     Fridays with an odd date; in robfig/cron it means odd dates and also Fridays. There a field is
 //     unrestricted if any element of its list is * without a step above 1.
+//   - robfig/cron has no L.
 //   - The days of the week end at 7, so the open range 1/2 includes Sunday.
 //   - A step larger than its field (*/90), an empty list element and a date that never occurs are
 //     errors.
@@ -65,6 +68,7 @@ type Spec struct {
 	text                              string
 	zone                              *time.Location
 	minutes, hours, days, months, wds uint64 // a bit for each value
+	lastDays                          uint64 // bit n is L-n
 	either                            bool   // one of the day fields is enough
 
 	every time.Duration // of @every, which has no fields
@@ -93,7 +97,10 @@ var fields = [5]field{
 	{"day of week", 0, 7, 7, []string{"sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"}},
 }
 
-var weekdays = &fields[4]
+var monthDays, weekdays = &fields[2], &fields[4]
+
+// lastDayBit is the bit of L in a parsed day of month. L-n follows n bits later.
+const lastDayBit = 32
 
 const everyHour = 1<<24 - 1
 
@@ -125,7 +132,7 @@ func Parse(spec string, zone *time.Location) (*Spec, error) {
 	s := &Spec{
 		text: strings.Join(parts, " "), zone: zone,
 		minutes: bits[0], hours: bits[1], days: bits[2], months: bits[3], wds: bits[4] | bits[4]>>7&1,
-		either: parts[2][0] != '*' && parts[4][0] != '*',
+		lastDays: bits[2] >> lastDayBit, either: parts[2][0] != '*' && parts[4][0] != '*',
 	}
 	if !s.possible() {
 		return nil, &SyntaxError{spec, "day of month", "none of the months has such a day"}
@@ -137,7 +144,7 @@ func Parse(spec string, zone *time.Location) (*Spec, error) {
 func (s *Spec) possible() bool {
 	longest := [...]int{0, 31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}
 	for m := 1; m <= 12; m++ {
-		if s.months>>m&1 != 0 && s.days&(1<<(longest[m]+1)-1) != 0 {
+		if s.months>>m&1 != 0 && (s.days|s.lastDays<<1)&(1<<(longest[m]+1)-1) != 0 {
 			return true
 		}
 	}
@@ -146,6 +153,14 @@ func (s *Spec) possible() bool {
 
 func (f *field) parse(text string) (bits uint64, err error) {
 	for part := range strings.SplitSeq(text, ",") {
+		if f == monthDays && (part == "l" || strings.HasPrefix(part, "l-")) {
+			offset, err := strconv.Atoi(cmp.Or(part[1:], "0"))
+			if err != nil || offset < -30 {
+				return 0, fmt.Errorf("%s is not L, or L-1 to L-30", display.Quote(part))
+			}
+			bits |= 1 << (lastDayBit - offset)
+			continue
+		}
 		span, step, stepped := strings.Cut(part, "/")
 		from, to, err := f.span(span, stepped)
 		if err != nil {
@@ -216,7 +231,7 @@ func (f *field) value(text string) (int, error) {
 		return v, nil
 	}
 	if quartz(text) {
-		return 0, fmt.Errorf("%s is not %d to %d: L, W and # of Quartz are not supported", display.Quote(text), f.from, f.to)
+		return 0, fmt.Errorf("%s is not %d to %d: of the extensions of Quartz, only L and L-n as the day of month are supported", display.Quote(text), f.from, f.to)
 	}
 	return 0, fmt.Errorf("%s is not %d to %d", display.Quote(text), f.from, f.to)
 }
@@ -294,6 +309,10 @@ func civil(t time.Time) time.Time {
 // today reports whether the day fits. A field of * fits every day, so that the other one decides.
 func (s *Spec) today(c time.Time) bool {
 	day, weekday := s.days>>c.Day()&1 != 0, s.wds>>c.Weekday()&1 != 0
+	if !day && s.lastDays != 0 {
+		last := time.Date(c.Year(), c.Month()+1, 0, 0, 0, 0, 0, time.UTC).Day()
+		day = s.lastDays>>(last-c.Day())&1 != 0
+	}
 	return s.months>>c.Month()&1 != 0 && (day && weekday || s.either && (day || weekday))
 }
 

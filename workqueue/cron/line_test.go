@@ -81,7 +81,7 @@ func TestARefusedLineNamesTheCause(t *testing.T) {
 		"differ between":      {"TZ=Local 0 9 * * *"},
 		"zone goes first":     {"0 9 * * * UTC", "0 9 * * * TZ=Asia/Tokyo"},
 		"use @every":          {"*/90 * * * *", "0 */25 * * *", "0 0 * * */8"},
-		"Quartz":              {"0 9 * * 5#2", "0 9 * * FRI#2", "0 9 L * *", "0 9 15W * *"},
+		"Quartz":              {"0 9 * * 5#2", "0 9 * * FRI#2", "0 9 * * 5L", "0 9 LW * *", "0 9 15W * *"},
 		"wraps around":        {"0 9 * * fri-mon", "0 22-2 * * *", "0 22-0 * * *"},
 		"is not 0 to 7":       {"0 9 * * su", "0 9 * * mondays", "0 9 * * sat-x"},
 		"has 0 fields, not 5": {"# 0 9 * * *", "TZ=UTC", `""`},
