@@ -70,6 +70,8 @@ type TaskInfo struct {
 	Failures    []Failure    // the last five, the oldest first
 	Progress    TaskProgress // see Task.SetProgress
 	Waiting     Waiting      // why it is not running
+	Group       Group        // that it is a member of; its Queue is empty once the group is forgotten
+	Members     *GroupInfo   // nil unless it is the final task of a group
 
 	// What the task has of its own; 0: the Config of the node that runs it decides.
 	MaxAttempts int

@@ -31,7 +31,7 @@ import (
 // node leaves the tick to others, and under [RunAll] waits for 3 s with the later ones, because ticks
 // are taken in order. opts hold for each task: with OrderKey(name) a task waits for the one before,
 // with Unique(name, 0) it is left out if that has not ended, with [ExpireAfter] it does not start late.
-// At, Delay, Deadline, After and OnceKey name one time or one call: they are an [*InvalidError], as is
+// At, Delay, Debounce, Deadline, After, InGroup and OnceKey name one time or one call: they are an [*InvalidError], as is
 // a schedule that has no tick to come.
 //
 // The leader's time of day counts, not that of the nodes. A last tick in the future is logged, and
@@ -79,8 +79,8 @@ func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts
 		err = check.Invalid("the function that makes payloads", "is nil")
 	case c > RunAll:
 		err = check.Invalid("CatchUp", "is %d, none of RunOnce, SkipMissed and RunAll", c)
-	case !options.At.IsZero() || !options.Deadline.IsZero() || options.alone() != nil || options.Constraints != nil && len(options.Constraints.After) > 0:
-		err = check.Invalid("a schedule", "cannot have At, Delay, Deadline, After, InTx or OnceKey: they name one time or one call; for ticks that expire use ExpireAfter")
+	case !options.At.IsZero() || !options.Deadline.IsZero() || options.alone() != nil || options.Constraints != nil && (len(options.Constraints.After) > 0 || options.Constraints.Group != nil):
+		err = check.Invalid("a schedule", "cannot have At, Delay, Debounce, Deadline, After, InGroup, InTx or OnceKey: they name one time or one call; for ticks that expire use ExpireAfter")
 	default:
 		err = cmp.Or(durable.CheckSchedule(s, time.Now()), check.Text("schedule name", name))
 	}
@@ -91,17 +91,7 @@ func (q *Queue[T]) checkCron(name string, s Schedule, mute bool, c CatchUp, opts
 // tick, and a later Cron begins anew. Tasks that it has made stay. A schedule that nobody runs
 // any more takes a place in the ledger until it is removed, of 10 000.
 func (q *Queue[T]) RemoveCron(ctx context.Context, name string) error {
-	d, err := q.durable("remove cron")
-	if err != nil {
-		return err
-	}
-	if err := check.Text("schedule name", name); err != nil {
-		return q.failed("remove cron of", err)
-	}
-	if err := d.RemoveCron(ctx, name); err != nil {
-		return q.failed(fmt.Sprintf("remove cron %s of", display.Quote(name)), err)
-	}
-	return nil
+	return q.onCron("remove cron", name, func(d *durable.Queue) error { return d.RemoveCron(ctx, name) })
 }
 
 // Every is the schedule whose ticks are the multiples of d since the Unix epoch, so that all

@@ -116,7 +116,7 @@ func TestALaterDefinitionComesBackAfterItsNodeWasTakenForDead(t *testing.T) {
 		pass(17 * time.Second)
 		w.set(func() { nodes[1].peer.alive = true })
 		pass(35 * time.Second)
-		require.Equal(t, []string{"old 00:10", "old 00:20", "new 00:25", "new 00:50"}, ticks(t, q))
+		require.Equal(t, []string{"old 00:10", "new 00:25", "new 00:50"}, ticks(t, q))
 	})
 }
 

@@ -33,6 +33,14 @@ var (
 	ErrNoQueue = queuetype.ErrNoQueue
 	// ErrInUse reports that a queue was not deleted; the text says what it still has.
 	ErrInUse = queuetype.ErrInUse
+	// ErrNoSchedule reports that the queue has no schedule of that name.
+	ErrNoSchedule = queuetype.ErrNoSchedule
+	// ErrNoRunner reports that no node has submitted a manual run of a schedule.
+	ErrNoRunner = queuetype.ErrNoRunner
+	// ErrStarted reports that a task cannot be changed because a worker has it.
+	ErrStarted = queuetype.ErrStarted
+	// ErrGroupEnded reports that a group has ended, or that its final task has failed.
+	ErrGroupEnded = queuetype.ErrGroupEnded
 )
 
 // Snooze, returned by a handler, hands the task back: it is ready again after d, and

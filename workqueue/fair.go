@@ -14,8 +14,8 @@ func FairKey(key string) TaskOption {
 
 // UniqueUntilStarted is [Unique] until the task is first given to a node. A submit that gets
 // [ErrDuplicate] is thus always followed by a start of the task that has the key, unless that task
-// is cancelled or expires. With a [Delay] it merges a burst of submits into one run. Add an
-// [OrderKey] to keep that run from overlapping the one before.
+// is cancelled or expires. With a [Delay] it merges a burst of submits into one run with the first
+// payload; [Debounce] keeps the last. Add an [OrderKey] to keep that run from overlapping the one before.
 //
 // Durable queues only. It needs cluster version 2.
 func UniqueUntilStarted(key string) TaskOption {

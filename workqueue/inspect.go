@@ -27,6 +27,7 @@ func (t *Task[T]) SetProgress(p TaskProgress) {
 func (i *TaskInfo) addDetails(t *command.TaskInfo) {
 	d := &t.Details
 	i.FairKey, i.Waiting = d.FairKey, waitingOf(t)
+	i.addGroups(d)
 	i.Started, i.Finished, i.NextAttempt = timeOf(d.Started), timeOf(d.Ended), timeOf(d.Next)
 	i.Progress = TaskProgress{Done: d.Progress.Done, Total: d.Progress.Total, Note: d.Progress.Note}
 	for _, f := range d.Failures {

@@ -30,6 +30,10 @@ func demandedBy(d *executor.Constraints) string {
 		return "Affinity"
 	case d.HasFairKey:
 		return "FairKey"
+	case d.Debounce || d.MaxDelay != nil:
+		return "Debounce"
+	case d.OpensGroup || d.Group != nil:
+		return "a group"
 	}
 	return "After"
 }

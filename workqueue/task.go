@@ -104,6 +104,8 @@ type spec struct {
 	counted bool // MaxAttempts was given
 	timed   bool // Timeout was given
 	expires bool // ExpireAfter was given
+
+	quiet time.Duration // of Debounce
 }
 
 // Delay keeps the task from starting until d has passed. A negative d is an [*InvalidError].
@@ -166,7 +168,7 @@ func (s *spec) check(m Mode) error {
 	if s.ordered {
 		errs = append(errs, check.Text("order key", s.OrderKey))
 	}
-	return errors.Join(append(errs, checkDemands(s.Constraints))...)
+	return errors.Join(append(errs, checkDemands(s.Constraints), s.checkDebounce(), s.checkGroup())...)
 }
 
 // alone refuses the options of a Submit that make no sense for one task of many.

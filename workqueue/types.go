@@ -23,6 +23,12 @@ type (
 	NodeLoad = queuetype.NodeLoad
 	// CronInfo is the state of a schedule. See [queuetype.CronInfo].
 	CronInfo = queuetype.CronInfo
+	// CronStatus is a schedule with its last and next tick. See [queuetype.CronStatus].
+	CronStatus = queuetype.CronStatus
+	// Group names a group of tasks. See [queuetype.Group] and [Queue.OpenGroup].
+	Group = queuetype.Group
+	// GroupInfo counts the members of a group. See [queuetype.GroupInfo].
+	GroupInfo = queuetype.GroupInfo
 	// Settings are the fields of [Config] that apply in the whole cluster. See [queuetype.Settings].
 	Settings = queuetype.Settings
 	// Rate limits how often the tasks of a queue start. See [queuetype.Rate].
@@ -54,6 +60,7 @@ type (
 // The reasons why a task is not running. [queuetype.WaitReason] describes each.
 const (
 	WaitOrderKey       = queuetype.WaitOrderKey
+	WaitGroup          = queuetype.WaitGroup
 	WaitDependency     = queuetype.WaitDependency
 	WaitDelay          = queuetype.WaitDelay
 	WaitRetry          = queuetype.WaitRetry

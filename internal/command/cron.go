@@ -9,7 +9,8 @@ import (
 // room for all, the first of them are taken, up to Last of the answer. With New and no
 // ticks it registers the schedule; else it is NotFound unless that has been done. The answer's
 // Body is a CronAnswer, also that of Conflict: a tick is not after the last one taken, or is
-// still to come by the leader's clock, or the sender has not seen the latest registration.
+// still to come by the leader's clock, the sender has not seen the latest registration, or the
+// schedule is paused.
 type Cron struct {
 	Queue    string
 	Name     string
@@ -56,7 +57,7 @@ func (c *Cron) Problem() string {
 
 const maxTicks = 1000 // of one command
 
-// CronRequest has the fields of [Cron] that cluster version 2 added.
+// CronRequest has the fields of [Cron] that cluster versions 2 and 3 added.
 type CronRequest struct {
 	CronDefinition        // the sender's
 	Seen           uint64 // ticks, Resume and Rewind are a Conflict unless this is the schedule's Rev
@@ -70,6 +71,10 @@ type CronRequest struct {
 
 	// Rewind moves the last tick back to the wall clock if it is more than CronRewindAfter ahead.
 	Rewind bool
+
+	// From version 3 on.
+	Next   int64 // the sender's next tick; 0 is none
+	Manual bool  // the one tick is CronStatus.Requested, and not a tick of the schedule
 }
 
 func (m *CronRequest) Fields(k *codec.Coder) {
@@ -80,6 +85,10 @@ func (m *CronRequest) Fields(k *codec.Coder) {
 	k.Uint64(&m.Rank)
 	k.Int64(&m.Since)
 	k.Bool(&m.Rewind)
+	if k.Has(version.Third) {
+		k.Int64(&m.Next)
+		k.Bool(&m.Manual)
+	}
 }
 
 // CronAnswer tells who runs a schedule what it needs to find the next tick, whatever its own
@@ -119,6 +128,8 @@ type CronRecord struct {
 	Previous string
 
 	Rewound int64 // the last tick before the schedule was moved back to the wall clock; 0 if it never was
+
+	CronStatus // from version 3 on
 }
 
 func (m *CronRecord) Fields(k *codec.Coder) {
@@ -130,7 +141,13 @@ func (m *CronRecord) Fields(k *codec.Coder) {
 	k.Int64(&m.Since)
 	k.String(&m.Previous)
 	k.Int64(&m.Rewound)
+	if k.Has(version.Third) {
+		nested(k, &m.CronStatus)
+	}
 }
+
+// Stamp grows with every change that the nodes which run the schedule must notice.
+func (m *CronRecord) Stamp() uint64 { return max(m.Rev, m.Controlled) }
 
 // CronDefinition has digests that the nodes compute of the arguments of a schedule.
 type CronDefinition struct {
@@ -162,10 +179,19 @@ type CronState struct {
 	Name     string
 	Schedule string
 	Last     int64 // the last tick taken, or when it was registered; Unix ns
+
+	Stamp   uint64 // see CronRecord.Stamp
+	Overdue bool   // no node has dealt with a tick that is long past
+	CronStatus
 }
 
 func (m *CronState) Fields(k *codec.Coder) {
 	k.String(&m.Name)
 	k.String(&m.Schedule)
 	k.Int64(&m.Last)
+	if k.Has(version.Third) {
+		k.Uint64(&m.Stamp)
+		k.Bool(&m.Overdue)
+		nested(k, &m.CronStatus)
+	}
 }

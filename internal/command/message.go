@@ -26,8 +26,11 @@ func Encode(m Message) []byte {
 }
 
 // Decode reads m from b. Byte slices in m alias b.
-func Decode(b []byte, m Message) error {
-	c := codec.Coder{Buf: b, Reading: true}
+func Decode(b []byte, m Message) error { return DecodeAt(b, m, 0) }
+
+// DecodeAt is Decode without the fields that are newer than a cluster version; 0 reads all.
+func DecodeAt(b []byte, m Message, clusterVersion uint8) error {
+	c := codec.Coder{Buf: b, Reading: true, Version: clusterVersion}
 	m.Fields(&c)
 	return c.Err
 }

@@ -47,6 +47,10 @@ const (
 
 	OpDeleteQueue Op = 70 // body DeleteQueue
 
+	OpControlCron Op = 110 // body ControlCron
+	OpUpdateTask  Op = 111 // body UpdateTask
+	OpCloseGroup  Op = 112 // body CloseGroup
+
 	OpReserve Op = 90 // body Reserve
 	OpDelete  Op = 91 // body Delete
 )
@@ -116,6 +120,9 @@ var ops = [256]struct {
 	OpLend:        {version.First, onTasks},
 	OpRunNow:      {version.Second, onTasks},
 	OpDeleteQueue: {version.Second, onTasks},
+	OpControlCron: {version.Third, onTasks},
+	OpUpdateTask:  {version.Third, onTasks | hasDelays},
+	OpCloseGroup:  {version.Third, onTasks | endsWork},
 }
 
 func (op Op) has(t trait) bool { return ops[op].traits&t != 0 }

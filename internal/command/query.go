@@ -86,7 +86,7 @@ const (
 	QueryVersion QueryKind = 41
 
 	// QuerySchedule reads the schedule After of the queue Name. Body is a CronAnswer. A build of
-	// level 1 answers Unknown.
+	// level 1 answers Unknown. Without After, N is the highest CronRecord.Stamp in the cluster.
 	QuerySchedule QueryKind = 60
 )
 
@@ -118,6 +118,7 @@ func (m *Query) Fields(k *codec.Coder) {
 	k.Uint8((*uint8)(&m.Topic))
 	if k.Reading || m.Kind == QueryTasks { // it is the last field: all other questions are shorter without it
 		m.Filter.Fields(k)
+		m.Filter.groupFields(k)
 	}
 }
 

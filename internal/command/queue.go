@@ -166,6 +166,10 @@ type TaskFilter struct {
 	OrderKey string // "" is all
 	Older    uint64 // ns since the submit by the leader's wall clock, at least
 	IDs      []TaskID
+
+	// From version 3 on; see groupFields.
+	Group  TaskID // members of this group; 0 is all tasks
+	Groups bool   // final tasks of groups
 }
 
 func (m *TaskFilter) Fields(k *codec.Coder) {
@@ -173,6 +177,14 @@ func (m *TaskFilter) Fields(k *codec.Coder) {
 	k.String(&m.OrderKey)
 	k.Uint64(&m.Older)
 	codec.Uint64s(k, &m.IDs)
+}
+
+// groupFields is coded at the end of the enclosing message, because a filter has no length.
+func (m *TaskFilter) groupFields(k *codec.Coder) {
+	if k.Has(version.Third) {
+		k.Uint64((*uint64)(&m.Group))
+		k.Bool(&m.Groups)
+	}
 }
 
 // Problem says what is wrong with a filter.
@@ -217,6 +229,7 @@ func (m *Sweep) Fields(k *codec.Coder) {
 	m.Filter.Fields(k)
 	k.Uint64(&m.Limit)
 	k.Uint64((*uint64)(&m.From))
+	m.Filter.groupFields(k)
 	if k.Has(version.Third) {
 		k.Uint8((*uint8)(&m.Action))
 		k.String(&m.Key)
@@ -267,6 +280,9 @@ type QueueStats struct {
 	Settings    QueueSettings // in force; zero if there is no such queue
 	Undecodable uint64        // ready tasks that a worker could not decode
 
+	Groups       uint64 // final tasks of groups among Waiting
+	OverdueCrons uint64 // see CronState.Overdue
+
 	OldestRunning uint64  // ns since the oldest current claim was given; 0 at version 1
 	Expired       uint64  // those of Dead that missed their deadline; from version 3 on
 	Overridden    Setting // the settings that an OverrideQueue has set
@@ -288,6 +304,8 @@ func (m *QueueStats) Fields(k *codec.Coder) {
 	codec.List(k, &m.Crons)
 	nested(k, &m.Settings)
 	k.Uint64(&m.Undecodable)
+	k.Uint64(&m.Groups)
+	k.Uint64(&m.OverdueCrons)
 	k.Uint64(&m.OldestRunning)
 	k.Uint64(&m.Expired)
 	k.Uint64((*uint64)(&m.Overridden))

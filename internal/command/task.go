@@ -141,6 +141,12 @@ func (c *Submit) Problem() string {
 			return fmt.Sprintf("task %d: a carry has at most %d bytes, not %d", i, MaxCarry, len(s.Carry))
 		case len(s.After) > maxAfter:
 			return fmt.Sprintf("task %d: it may wait for at most %d others, not %d", i, maxAfter, len(s.After))
+		case s.Replace && (s.Unique == "" || s.Window != 0 || s.UntilStart || len(s.After) > 0 || s.Opens || s.Group != 0):
+			return fmt.Sprintf("task %d: a debounced task has a key that lasts until it ends, and no predecessor or group", i)
+		case s.Opens && s.OrderKey != "":
+			return fmt.Sprintf("task %d: the final task of a group cannot have an order key", i)
+		case s.Group != 0 && slices.Contains(s.After, s.Group):
+			return fmt.Sprintf("task %d: it cannot wait for the final task of its own group", i)
 		case !ValidLabels(s.Needs):
 			return fmt.Sprintf("task %d: labels are sorted, at most %d of %d bytes", i, MaxLabels, MaxOrderKey)
 		}
@@ -171,6 +177,10 @@ type TaskSpec struct {
 	FairKey    string // keys take turns; "" is none
 	UntilStart bool   // Unique is free once the task is assigned
 	Carry      string // opaque context that is given to its workers; at most MaxCarry bytes
+
+	// From version 3 on.
+	Debounce
+	Grouping
 }
 
 func (m *TaskSpec) Fields(k *codec.Coder) {
@@ -189,6 +199,15 @@ func (m *TaskSpec) Fields(k *codec.Coder) {
 		k.String(&m.FairKey)
 		k.Bool(&m.UntilStart)
 		k.Carry(&m.Carry)
+	}
+	if k.Has(version.Third) {
+		rare := m.Debounce != Debounce{} || m.Grouping != Grouping{} // other tasks pay one byte
+		if k.Bool(&rare); rare {
+			m.Debounce.Fields(k)
+			m.Grouping.Fields(k)
+		} else if k.Reading {
+			m.Debounce, m.Grouping = Debounce{}, Grouping{}
+		}
 	}
 }
 

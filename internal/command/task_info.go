@@ -1,6 +1,9 @@
 package command
 
-import "github.com/clatter-go/clatter/internal/codec"
+import (
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // TaskList is a page of the tasks of a queue, in the order of their submits. Next is with
 // which to go on; 0 is the end. A page may be empty although others follow.
@@ -48,6 +51,9 @@ type TaskDetails struct {
 	Failures             []TaskFailure
 	Progress             TaskProgress
 	Wait                 TaskWait
+
+	Grouping
+	Members GroupState // if Opens is set
 }
 
 func (m *TaskDetails) Fields(k *codec.Coder) {
@@ -58,6 +64,11 @@ func (m *TaskDetails) Fields(k *codec.Coder) {
 	codec.List(k, &m.Failures)
 	nested(k, &m.Progress)
 	nested(k, &m.Wait)
+	if k.Has(version.Third) {
+		if m.Grouping.Fields(k); m.Opens {
+			nested(k, &m.Members)
+		}
+	}
 }
 
 // WaitReason says why a task is not running.
@@ -78,6 +89,7 @@ const (
 	WaitRestore  // Until
 	WaitRate     // Until
 	WaitBusy
+	WaitGroup
 )
 
 // TaskWait is why a task is not running; zero if it runs or is finished.

@@ -86,6 +86,7 @@ var bodies = map[command.Op]command.Message{
 	command.OpQueue: &command.Declaration{}, command.OpSubmit: &command.Submit{}, command.OpWant: &command.Want{}, command.OpFinish: &command.Finish{}, command.OpCancelTask: &command.CancelTask{}, command.OpPause: &command.Pause{},
 	command.OpSweep: &command.Sweep{}, command.OpCron: &command.Cron{}, command.OpLend: &command.Lend{}, command.OpBounds: &command.Bounds{}, command.OpRestore: &command.Restore{}, command.OpVersion: &command.SetVersion{},
 	command.OpReserve: &command.Reserve{}, command.OpDelete: &command.Delete{}, command.OpDeleteQueue: &command.DeleteQueue{},
+	command.OpControlCron: &command.ControlCron{}, command.OpUpdateTask: &command.UpdateTask{}, command.OpCloseGroup: &command.CloseGroup{},
 }
 
 var (
@@ -206,6 +207,10 @@ func (c *chance) fit(cmd *command.Cmd, body any) {
 		b.To = c.Uint64N(version.Newest + 1)
 	case *command.Restore:
 		c.fitRestore(b)
+	case *command.UpdateTask:
+		b.Queue = c.m.QueueOf(b.ID)
+	case *command.CloseGroup:
+		b.ID, b.Queue = c.group()
 	case *command.Finish, *command.Cron, *command.Sweep:
 		c.fitTasks(cmd, b)
 	default:
@@ -246,6 +251,29 @@ func (c *chance) fitTasks(cmd *command.Cmd, body any) {
 		}
 	case *command.Sweep:
 		b.Filter.States, b.Filter.IDs = c.Uint64(), nil
+		if c.IntN(4) > 0 {
+			b.Filter.Group, b.Filter.Groups = 0, false
+		}
+	}
+}
+
+// group draws a group that is waiting, or none.
+func (c *chance) group() (id command.TaskID, queue string) {
+	for _, x := range listTasks(c.t, c.m) {
+		if x.Details.Wait.Reason == command.WaitGroup && (id == 0 || c.IntN(2) == 0) {
+			id = x.ID
+		}
+	}
+	return id, c.m.QueueOf(id)
+}
+
+// fitSpec removes the combinations with debouncing and groups that are invalid.
+func (c *chance) fitSpec(s *command.TaskSpec) {
+	s.Grouping = command.Grouping{Opens: s.Opens && s.OrderKey == ""}
+	if s.Replace = s.Replace && s.Unique != ""; s.Replace {
+		s.Window, s.UntilStart, s.After, s.Opens = 0, false, nil, false
+	} else if c.IntN(3) == 0 {
+		s.Group, s.GroupQueue = c.group()
 	}
 }
 
@@ -339,6 +367,9 @@ func (c *chance) fill(v reflect.Value, field string) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			c.fill(v.Field(i), v.Type().Field(i).Name)
+		}
+		if s, ok := v.Addr().Interface().(*command.TaskSpec); ok {
+			c.fitSpec(s)
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() == reflect.Uint8 {

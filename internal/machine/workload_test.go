@@ -27,7 +27,7 @@ var workloadSubjects = [][]command.Op{
 	nil,
 	{
 		command.OpSubmit, command.OpSubmit, command.OpWant, command.OpFinish, command.OpFinish, command.OpFinish, command.OpQueue,
-		command.OpCancelTask, command.OpSweep, command.OpRunNow, command.OpKeepAlive, command.OpCron,
+		command.OpCancelTask, command.OpSweep, command.OpRunNow, command.OpKeepAlive, command.OpCron, command.OpUpdateTask, command.OpCloseGroup,
 	},
 	{
 		command.OpSubmit, command.OpSubmit, command.OpWant, command.OpFinish, command.OpFinish, command.OpOpenSession,
@@ -170,6 +170,7 @@ func (w *variedWorkload) tightBounds() (b command.Bounds) {
 
 // simplify removes most of the options that keep a task from running.
 func (w *variedWorkload) simplify(s *command.TaskSpec) {
+	w.fitSpec(s)
 	if w.IntN(3) > 0 {
 		s.After = nil
 	}

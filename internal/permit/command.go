@@ -18,7 +18,16 @@ func Command(raw []byte, clusterVersion int) (Request, error) {
 
 // Decoded is [Command] for a command whose envelope is already decoded.
 func Decoded(c *command.Cmd, clusterVersion int) (Request, error) {
-	r := Request{Op: c.Op}
+	return describeCommand(Request{Op: c.Op}, c, clusterVersion)
+}
+
+// Pinned is [Decoded] for a cluster whose version never rises. It ignores newer fields, so every
+// build gives the same description.
+func Pinned(c *command.Cmd, clusterVersion uint8) (Request, error) {
+	return describeCommand(Request{Op: c.Op, pinned: clusterVersion}, c, int(clusterVersion))
+}
+
+func describeCommand(r Request, c *command.Cmd, clusterVersion int) (Request, error) {
 	r.session(c.Session, Sender)
 	if !r.onSessions(c) && !r.onLocks(c) && !r.onData(c) && !r.onTasks(c, clusterVersion) {
 		r.unknown = true
@@ -30,7 +39,7 @@ func Decoded(c *command.Cmd, clusterVersion int) (Request, error) {
 }
 
 func (r *Request) decode(c *command.Cmd, m command.Message) {
-	if command.Decode(c.Body, m) != nil {
+	if command.DecodeAt(c.Body, m, r.pinned) != nil {
 		r.unknown = true
 	}
 }
@@ -261,6 +270,18 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		var m command.RunNow
 		r.decode(c, &m)
 		r.name(Write, Queue, m.Queue)
+	case command.OpControlCron:
+		var m command.ControlCron
+		r.decode(c, &m)
+		r.name(Write, Queue, m.Queue)
+	case command.OpUpdateTask:
+		var m command.UpdateTask
+		r.decode(c, &m)
+		r.name(Write, Queue, m.Queue)
+	case command.OpCloseGroup:
+		var m command.CloseGroup
+		r.decode(c, &m)
+		r.name(Write, Queue, m.Queue)
 	case command.OpPause:
 		var m command.Pause
 		r.decode(c, &m)
@@ -283,5 +304,8 @@ func (r *Request) submit(queue string, tasks []command.TaskSpec) {
 	r.name(Write, Queue, queue)
 	for i := range tasks {
 		r.Tasks = append(r.Tasks, tasks[i].After...)
+		if g := tasks[i].Grouping; g.Group != 0 && (i == 0 || g != tasks[i-1].Grouping) { // a member delays the final task
+			r.name(Write, Queue, g.GroupQueue)
+		}
 	}
 }

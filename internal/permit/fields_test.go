@@ -71,10 +71,10 @@ var decisions = map[string]map[string]string{
 	"Declaration":   {judged: "QueueSettings Set Worker Withdraw", setting: "Rank"},
 	"QueueSettings": {judged: "Queue Retention DeadRetention", setting: "MaxReady MaxRunning MaxCrashes Every Burst Starts Per MaxPerKey"},
 	"Submit":        {judged: "Queue Tasks"},
-	"TaskSpec":      {judged: "After", within: "Payload Delay Priority Deadline Unique Window OrderKey Needs Soft Own FairKey UntilStart Carry"},
+	"TaskSpec":      {judged: "After Grouping", within: "Debounce Payload Delay Priority Deadline Unique Window OrderKey Needs Soft Own FairKey UntilStart Carry"},
 	"Allowance":     {within: "Attempts Timeout"},
 	"Cron":          {judged: "Queue Tasks", within: "Name Schedule Ticks Remove New CronRequest"},
-	"CronRequest":   {within: "CronDefinition Seen Expire Resume Rank Since Rewind"},
+	"CronRequest":   {within: "CronDefinition Seen Expire Resume Rank Since Rewind Next Manual"},
 	"Want":          {judged: "Queue", ownState: "N Labels Reader"},
 	"Finish":        {judged: "Queue Ends"},
 	"End":           {judged: "To", ownState: "ID Claim How Delay Err Result Checkpoint Node Reader Progress Interrupted"},
@@ -84,11 +84,17 @@ var decisions = map[string]map[string]string{
 	"Sweep":         {judged: "Queue Purge Action", within: "Filter Limit From Key Reason"},
 	"DeleteQueue":   {judged: "Queue", underRole: "Force"},
 
+	"ControlCron": {judged: "Queue", within: "Name Action"},
+	"UpdateTask":  {judged: "Queue", within: "ID Payload Reschedule Delay"},
+	"CloseGroup":  {judged: "Queue", within: "ID"},
+	"Grouping":    {judged: "Group GroupQueue", within: "Opens"},
+	"Debounce":    {within: "Replace MaxDelay"},
+
 	"CronDefinition": {within: "Timing Options"},
 	"TaskProgress":   {ownState: "Reported Done Total Note"},
 
 	"Query":      {judged: "Kind Space Session Name Topic Limit", within: "Seq Rev N After Filter"},
-	"TaskFilter": {within: "States OrderKey Older IDs"},
+	"TaskFilter": {within: "States OrderKey Older IDs Group Groups"},
 }
 
 // fieldSet has fields in the form Type.Field.

@@ -115,7 +115,8 @@ type Request struct {
 	// It is safe to allow whatever its Accesses are, and refusing it would leave a lock taken.
 	Releases bool
 
-	unknown bool // a part has a number that this build does not know
+	pinned  uint8 // see Pinned
+	unknown bool  // a part has a number that this build does not know
 }
 
 func (r *Request) name(a Action, k Kind, name string) { r.add(Access{a, k, name, false}) }

@@ -46,4 +46,12 @@ var (
 	ErrNoQueue = errors.New("no such queue")
 	// ErrInUse reports that a queue was not deleted; the text says what it still has.
 	ErrInUse = errors.New("queue is in use")
+	// ErrNoSchedule reports that the queue has no schedule of that name.
+	ErrNoSchedule = errors.New("no such schedule")
+	// ErrNoRunner reports that no node has submitted a manual run of a schedule.
+	ErrNoRunner = errors.New("no node has submitted the run")
+	// ErrStarted reports that a task cannot be changed because a worker has it.
+	ErrStarted = errors.New("task has started")
+	// ErrGroupEnded reports that a group has ended, or that its final task has failed.
+	ErrGroupEnded = errors.New("group has ended")
 )

@@ -21,6 +21,7 @@ type Stats struct {
 	Done      int // done or discarded, not yet forgotten
 
 	Undecodable int // those of Ready that a worker could not decode, and that wait for another
+	Groups      int // those of Waiting that are the final tasks of groups
 
 	Succeeded int // tasks that were ever done or discarded
 	Failed    int // tasks that were ever dead or cancelled
@@ -57,7 +58,16 @@ type NodeLoad struct {
 type CronInfo struct {
 	Name     string
 	Schedule string    // as its String method says, if it has one
-	Last     time.Time // the last tick that became a task, or else when the schedule was registered or changed
+	Last     time.Time // no tick up to this time is submitted any more: the last tick, or the registration, change or resume
+}
+
+// CronStatus is a schedule with its last and next tick.
+type CronStatus struct {
+	CronInfo
+	LastTick time.Time // the last tick that was submitted; zero if there is none
+	Next     time.Time // the next tick; zero if the schedule is paused or none is known
+	Paused   bool
+	Overdue  bool // a tick has not been submitted for 2 minutes: no node runs the schedule, or the queue is full
 }
 
 // Settings are the fields of workqueue.Config that apply to a durable queue in the whole cluster. A

@@ -50,6 +50,10 @@ type Filter struct {
 	Older    time.Duration // submitted so long ago at least, by the leader's clock
 	IDs      []TaskID      // at most 10 000; default any. For Redrive and Purge, an empty slice that is not nil names no task
 	Limit    int           // the first so many of them; default all
+
+	// These need cluster version 3.
+	Group  TaskID // only the members of the group with this ID; default any task
+	Groups bool   // only the final tasks of groups
 }
 
 // TaskProgress is how far a task has come, in units of its handler's choice.

@@ -15,6 +15,7 @@ type WaitReason string
 // The reasons, with the fields of [Waiting] that they set. If several apply, the first one is given.
 const (
 	WaitOrderKey       WaitReason = "order_key"       // Key; Tasks has the task of that key whose turn it is
+	WaitGroup          WaitReason = "group"           // its group is open or has unfinished members
 	WaitDependency     WaitReason = "dependency"      // Tasks: those of its After that have not finished
 	WaitDelay          WaitReason = "delay"           // Until: the end of its Delay, At or Snooze
 	WaitRetry          WaitReason = "retry"           // Until: its next attempt

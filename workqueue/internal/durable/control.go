@@ -43,6 +43,11 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, 
 		}
 	}
 	m.OrderKey, m.Older = f.OrderKey, uint64(f.Older)
+	if m.Groups = f.Groups; f.Group != "" {
+		if m.Group, ok = taskid.ParseDurable(f.Group); !ok || m.Group == 0 {
+			return m, check.Invalid("Filter.Group", check.NotDurableID, string(f.Group))
+		}
+	}
 	for _, id := range f.IDs {
 		n, ok := taskid.ParseDurable(id)
 		if !ok {
@@ -58,6 +63,9 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, 
 // ledger looks at so many tasks at a time, whether they are what f names or not.
 func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*command.TaskInfo) bool) error {
 	filter, err := ledgerFilter(&f, AllStates...)
+	if err == nil {
+		err = d.supportsGroupFilter(ctx, &filter)
+	}
 	if err != nil {
 		return err
 	}
@@ -91,6 +99,9 @@ func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*command
 // counts what was done before an error, too.
 func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, purge bool) (n int, err error) {
 	filter, err := ledgerFilter(&f, "dead")
+	if err == nil {
+		err = d.supportsGroupFilter(ctx, &filter)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -186,7 +197,7 @@ func (d *Queue) queryStats(ctx context.Context, q *command.Query) (queuetype.Sta
 		Ready: int(m.Ready), Scheduled: int(m.Scheduled), Waiting: int(m.Waiting), Running: int(m.Running),
 		Retry: int(m.Retry), Dead: int(m.Dead), Done: int(m.Done),
 		Paused: m.Paused, Oldest: time.Duration(m.Oldest), Succeeded: int(m.Succeeded), Failed: int(m.Failed),
-		Undecodable: int(m.Undecodable), Expired: int(m.Expired), OldestRunning: time.Duration(m.OldestRunning),
+		Undecodable: int(m.Undecodable), Groups: int(m.Groups), Expired: int(m.Expired), OldestRunning: time.Duration(m.OldestRunning),
 	}
 	if s.Settings = SettingsOf(&m.Settings); m.Settings.Queue == "" { // nobody has used the queue
 		s.Settings = d.Options.Settings
@@ -196,7 +207,7 @@ func (d *Queue) queryStats(ctx context.Context, q *command.Query) (queuetype.Sta
 	}
 	slices.SortFunc(s.Nodes, func(a, b queuetype.NodeLoad) int { return strings.Compare(a.Node, b.Node) })
 	for _, c := range m.Crons {
-		s.Schedules = append(s.Schedules, queuetype.CronInfo{Name: c.Name, Schedule: c.Schedule, Last: time.Unix(0, c.Last)})
+		s.Schedules = append(s.Schedules, cronInfo(&c))
 	}
 	return s, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -23,6 +24,7 @@ func (d *Queue) AddCron(ctx context.Context, name string, s queuetype.Schedule, 
 	t := &timetable{
 		durable: d, name: name, schedule: sane{s}, catchUp: c, expiry: options.Expiry,
 		description: sane{s}.String(), definition: definition(sane{s}, c, options), make: mk,
+		changed: make(chan struct{}, 1),
 	}
 	err := d.supports(ctx, *options)
 	if err == nil {
@@ -74,18 +76,22 @@ type timetable struct {
 	rank        uint64          // orders the registrations of all nodes; 0 at cluster version 1
 	ctx         context.Context // ends when another one replaces it, or it is removed
 	stop        context.CancelCauseFunc
+	changed     chan struct{} // the cluster has a newer record; see cronWatch
+	stamp       atomic.Uint64 // of record
 
 	// Of the goroutine that runs it.
-	record   command.CronRecord // as last seen
-	previous queuetype.Schedule // that record.Previous describes, or nil
-	last     time.Time          // the last tick that was taken
-	left     time.Time          // the last tick that was left to others
-	ahead    time.Duration      // of the leader's clock before ours
-	asked    time.Time          // when that was learnt
-	first    bool               // the last tick that was taken was ours
-	yielded  time.Time          // when another definition was last seen running; zero while ours is in force
-	warned   bool               // the last tick is in the future, and the log says so
-	active   bool               // it holds one of Engine.cronSlots
+	record    command.CronRecord // as last seen
+	previous  queuetype.Schedule // that record.Previous describes, or nil
+	last      time.Time          // the last tick that was taken
+	left      time.Time          // the last tick that was left to others
+	ahead     time.Duration      // of the leader's clock before ours
+	asked     time.Time          // when that was learnt
+	first     bool               // the last tick that was taken was ours
+	yielded   time.Time          // when another definition was last seen running; zero while ours is in force
+	warned    bool               // the last tick is in the future, and the log says so
+	active    bool               // it holds one of Engine.cronSlots
+	stale     bool               // record must be read again
+	attempted int64              // the last manual run that this node has tried to submit
 }
 
 const (
@@ -113,6 +119,7 @@ func (d *Queue) run(t *timetable) bool {
 	if old != nil {
 		old.stop(nil)
 	}
+	d.engine.watchCrons(d)
 	return d.engine.Go(t.follow)
 }
 
@@ -135,7 +142,7 @@ func (t *timetable) log() *slog.Logger {
 // send sends a command for the schedule and learns from its answer.
 func (t *timetable) send(ctx context.Context, c *command.Cron) (command.Result, error) {
 	c.Queue, c.Name, c.Schedule = t.durable.Name, t.name, t.description
-	c.CronDefinition, c.Seen = t.definition, t.record.Rev
+	c.CronDefinition, c.Seen, c.Next = t.definition, t.record.Rev, t.nextTick()
 	res, err := t.durable.engine.Ledger.Do(ctx, command.OpCron, c)
 	if err != nil {
 		return res, err
@@ -167,10 +174,13 @@ func (t *timetable) update(a *command.CronAnswer) error {
 	if a.Born != t.record.Born && a.CronDefinition != t.definition {
 		return queuetype.ErrNotFound
 	}
+	t.first = t.first && a.Rev == t.record.Rev // a later registration goes first
 	if a.Previous != t.record.Previous {
 		t.previous = described(a.Previous)
 	}
 	t.record, t.last = a.CronRecord, time.Unix(0, a.Last).UTC()
+	t.stale = false
+	t.stamp.Store(a.Stamp())
 	if t.inForce() {
 		t.yielded = time.Time{}
 	}
@@ -215,11 +225,20 @@ func (t *timetable) turn() error {
 			return err
 		}
 	}
+	if t.stale {
+		if err := t.learn(); err != nil {
+			return err
+		}
+	}
 	switch {
 	case !t.inForce():
 		return t.standBy()
 	case t.unlisted():
 		return t.resume(t.now())
+	case t.runRequested():
+		return t.submitManual()
+	case t.nextOutdated():
+		return t.request(command.CronRequest{})
 	}
 	if err := t.checkClock(); err != nil || t.due() == nil || !t.first && !t.look() {
 		return err
@@ -231,7 +250,7 @@ func (t *timetable) turn() error {
 
 // due returns the ticks that this node should submit.
 func (t *timetable) due() []time.Time {
-	if !t.inForce() {
+	if !t.inForce() || t.record.Paused {
 		return nil
 	}
 	from, now := t.last, t.now()
@@ -252,16 +271,16 @@ func (t *timetable) due() []time.Time {
 func (t *timetable) wait() bool {
 	pending := t.yielded.IsZero()
 	if t.inForce() {
-		pending = t.due() != nil || t.unlisted() || t.inFuture() && !t.warned
+		pending = t.due() != nil || t.unlisted() || t.runRequested() || t.inFuture() && !t.warned
 	}
-	if pending {
+	if pending || t.stale {
 		return t.sleep(0)
 	}
 	nap := longNap
 	if next := t.schedule.Next(t.now()); !next.IsZero() {
 		nap = min(nap, next.Sub(t.now()))
 	}
-	return t.sleep(nap)
+	return t.sleepOr(nap, t.changed)
 }
 
 // activeCrons bounds the schedules of a node that have a request in flight. Thousands of ticks at one
@@ -290,12 +309,18 @@ func (t *timetable) rest() {
 }
 
 // sleep waits; false: the schedule has ended here, or the node is being left.
-func (t *timetable) sleep(d time.Duration) bool {
+func (t *timetable) sleep(d time.Duration) bool { return t.sleepOr(d, nil) }
+
+// sleepOr is a sleep that a change of the schedule ends.
+func (t *timetable) sleepOr(d time.Duration, changed <-chan struct{}) bool {
 	t.rest()
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
+		return true
+	case <-changed:
+		t.stale = true
 		return true
 	case <-t.ctx.Done():
 	case <-t.durable.engine.Draining:

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/cron"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -32,8 +34,9 @@ func definition(s sane, c queuetype.CatchUp, task *executor.Spec) command.CronDe
 		}
 	}
 	options := binary.AppendVarint([]byte{byte(c)}, int64(task.Expiry))
-	options = command.Append(options, new(ledgerTask(task, time.Time{})))
-	return command.CronDefinition{Timing: digest(timing), Options: digest(options)}
+	k := codec.Coder{Buf: options, Version: version.Second} // later fields would make builds disagree
+	new(ledgerTask(task, time.Time{})).Fields(&k)
+	return command.CronDefinition{Timing: digest(timing), Options: digest(k.Buf)}
 }
 
 // digest is never 0.
@@ -125,6 +128,7 @@ func (t *timetable) standBy() error {
 			return err
 		}
 		if t.rank > t.record.Rank {
+			since = time.Unix(0, t.record.Since) // the ticks that it missed while it was cut off count
 			break
 		}
 		if !t.abandoned() {

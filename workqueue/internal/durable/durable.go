@@ -307,7 +307,7 @@ func (d *Queue) board() *flight {
 }
 
 // fly sends submissions as one command and tells each its part of the answer. A
-// full queue refuses the whole command: halves of it may still fit.
+// refusal is of the whole command, so halves of it may still be accepted.
 func (d *Queue) fly(f *flight, subs []*submission) {
 	now := time.Now()
 	all := command.Submit{Queue: d.Name, Tasks: tasksAt(subs, now)}
@@ -323,8 +323,9 @@ func (d *Queue) fly(f *flight, subs []*submission) {
 	} else if f.ctx.Err() != nil { // the settings may have been made, the tasks were not sent
 		err = d.engine.Ledger.Unserved(f.ctx)
 	}
-	// Otherwise one large SubmitAll could starve single submits that would fit.
-	if err == nil && res.Code == command.Full && len(subs) > 1 {
+	// Otherwise one large SubmitAll could starve single submits that would fit, and a caller would
+	// get the error of another one's predecessor or group.
+	if err == nil && (res.Code == command.Full || res.Code == command.NotFound || res.Code == command.Conflict) && len(subs) > 1 {
 		d.fly(f, subs[:len(subs)/2])
 		d.fly(f, subs[len(subs)/2:])
 		return
@@ -361,8 +362,20 @@ func tasksAt(subs []*submission, now time.Time) []command.TaskSpec {
 	return all
 }
 
+// submitRefused is refused for a submit, which may name a predecessor or a group.
+func submitRefused(res command.Result) error {
+	switch res.Code {
+	case command.NotFound:
+		return fmt.Errorf("predecessor or group %s: %w", taskid.Durable(command.TaskID(res.N)), queuetype.ErrNotFound)
+	case command.Conflict:
+		return fmt.Errorf("add to %s: %w", taskid.Durable(command.TaskID(res.N)), queuetype.ErrGroupEnded)
+	default:
+		return refused(res)
+	}
+}
+
 func submitted(res command.Result, want int) (a command.SubmitAnswer, err error) {
-	if err := refused(res); err != nil {
+	if err := submitRefused(res); err != nil {
 		return a, err
 	}
 	if err := command.Decode(res.Body, &a); err != nil {

@@ -26,6 +26,7 @@ type Engine struct {
 	defaults queuetype.Settings
 
 	cronSlots   chan struct{} // see activeCrons
+	cronWatch   cronWatch
 	borrowers   *steal.Lifelines
 	quietQueues quietQueues
 	loans       atomic.Int64 // that its hands have open

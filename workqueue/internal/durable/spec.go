@@ -11,19 +11,27 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 )
 
-// supports refuses the options that a cluster at version 1 would ignore.
+// supports refuses the options that the cluster would ignore at its version.
 func (d *Queue) supports(ctx context.Context, specs ...executor.Spec) error {
+	need := version.First
 	for i := range specs {
-		if s := &specs[i]; s.UntilStart || s.Constraints != nil && s.Constraints.HasFairKey {
-			return d.engine.RequireSecond(ctx)
+		switch c := specs[i].Constraints; {
+		case c != nil && (c.Debounce || c.OpensGroup || c.Group != nil):
+			need = version.Third
+		case specs[i].UntilStart || c != nil && c.HasFairKey:
+			need = max(need, version.Second)
 		}
 	}
-	return nil
+	if need == version.First {
+		return nil
+	}
+	return d.engine.RequireVersion(ctx, need)
 }
 
 // addDemands adds the demands to a task.
@@ -32,6 +40,14 @@ func addDemands(t *command.TaskSpec, d *executor.Constraints) {
 		return
 	}
 	t.Needs, t.Soft, t.FairKey = sortedLabels(d.Labels), d.Soft, d.FairKey
+	t.Replace, t.Opens = d.Debounce, d.OpensGroup
+	if d.MaxDelay != nil {
+		t.MaxDelay = uint64(*d.MaxDelay)
+	}
+	if g := d.Group; g != nil {
+		t.Group, _ = taskid.ParseDurable(g.ID)
+		t.GroupQueue = g.Queue
+	}
 	for _, id := range d.After {
 		n, _ := taskid.ParseDurable(id)
 		t.After = append(t.After, n)
@@ -59,7 +75,7 @@ func (d *Queue) SubmitInTx(ctx context.Context, s *executor.Spec) error {
 				*to = taskid.Durable(id)
 			}
 		},
-		Refused:  func(res command.Result) error { return fmt.Errorf("submit to %q: %w", d.Name, refused(res)) },
+		Refused:  func(res command.Result) error { return fmt.Errorf("submit to %q: %w", d.Name, submitRefused(res)) },
 		Stripped: func() { d.Metrics.CarryDropped(1) },
 	})
 	return nil
@@ -89,6 +105,12 @@ func named(queue, once string, specs []executor.Spec) command.OnceKey {
 			asked = append(asked, sortedLabels(d.Labels), d.Soft, d.After)
 			if d.HasFairKey {
 				asked = append(asked, "fair", d.FairKey)
+			}
+			if d.Debounce || d.OpensGroup {
+				asked = append(asked, d.Debounce, d.OpensGroup)
+			}
+			if d.Group != nil {
+				asked = append(asked, "group", string(d.Group.ID))
 			}
 		}
 		if s.UntilStart {

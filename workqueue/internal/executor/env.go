@@ -164,17 +164,20 @@ func (e *Env) IsClosed() bool {
 	return e.closed
 }
 
-// RequireSecond returns a *[consensus.VersionError] until the cluster has reached version 2. A
+// RequireSecond is RequireVersion for version 2.
+func (e *Env) RequireSecond(ctx context.Context) error { return e.RequireVersion(ctx, version.Second) }
+
+// RequireVersion returns a *[consensus.VersionError] until the cluster has reached a version. A
 // node's Ledger answers without I/O once it has.
-func (e *Env) RequireSecond(ctx context.Context) error {
+func (e *Env) RequireVersion(ctx context.Context, need int) error {
 	if l, ok := e.Ledger.(interface {
 		RequireVersion(context.Context, int) error
 	}); ok {
-		return l.RequireVersion(ctx, version.Second)
+		return l.RequireVersion(ctx, need)
 	}
 	res, err := e.Ledger.Query(ctx, &command.Query{Kind: command.QueryVersion})
-	if have := max(int(res.N), version.First); err == nil && have < version.Second {
-		return &consensus.VersionError{Need: version.Second, Have: have}
+	if have := max(int(res.N), version.First); err == nil && have < need {
+		return &consensus.VersionError{Need: need, Have: have}
 	}
 	return err
 }

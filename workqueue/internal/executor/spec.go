@@ -18,6 +18,12 @@ type Constraints struct {
 	FairKey    string
 	HasFairKey bool // FairKey was given
 
+	Debounce bool
+	MaxDelay *time.Duration // nil unless it was given
+
+	OpensGroup bool
+	Group      *queuetype.Group // nil unless InGroup was given
+
 	InTx bool // InTx was given
 	Tx   *kv.Tx
 	IDs  []*queuetype.TaskID

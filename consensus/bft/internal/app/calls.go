@@ -89,7 +89,7 @@ func invalid(reason string) wire.Answer {
 
 func (a *App) query(c *caller, body []byte) wire.Answer {
 	var q command.Query
-	if command.Decode(body, &q) != nil {
+	if command.DecodeAt(body, &q, MachineVersion) != nil {
 		return invalid("malformed query")
 	}
 	switch q.Kind {

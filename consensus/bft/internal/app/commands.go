@@ -25,7 +25,7 @@ func (a *App) command(c *caller, body []byte) wire.Answer {
 	if !offered(cmd.Op) {
 		return a.refuse(&cmd, notOffered())
 	}
-	req, err := permit.Decoded(&cmd, MachineVersion)
+	req, err := permit.Pinned(&cmd, MachineVersion)
 	if err != nil {
 		c.work += len(body) / elementsAWork // each byte may have been decoded as an element
 		return a.refuse(&cmd, invalid("malformed command"))
@@ -88,7 +88,7 @@ func with[T any, P interface {
 	command.Message
 }](a *App, c *caller, cmd *command.Cmd, handle func(*App, *caller, *command.Cmd, P) wire.Answer) wire.Answer {
 	m := P(new(T))
-	if command.Decode(cmd.Body, m) != nil {
+	if command.DecodeAt(cmd.Body, m, MachineVersion) != nil {
 		return a.refuse(cmd, invalid("malformed command"))
 	}
 	return handle(a, c, cmd, m)

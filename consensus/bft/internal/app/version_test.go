@@ -35,8 +35,8 @@ func setEveryField(v reflect.Value) {
 	}
 }
 
-// This package and package permit decode and encode with all fields of the build. If a message
-// gained a field after MachineVersion, replicas of two builds would judge the same bytes differently.
+// This package decodes bodies and queries at MachineVersion, but codes the rest with all fields of the
+// build. If a message gained a field, replicas of two builds would disagree.
 func TestNoMessageOfAMemberHasAFieldNewerThanMachineVersion(t *testing.T) {
 	bodies := map[command.Op]command.Message{
 		command.OpOpenSession: &command.OpenSession{}, command.OpKeepAlive: &command.KeepAlive{}, command.OpCloseSession: &command.CloseSession{},
@@ -53,6 +53,9 @@ func TestNoMessageOfAMemberHasAFieldNewerThanMachineVersion(t *testing.T) {
 	}
 	for _, m := range messages {
 		setEveryField(reflect.ValueOf(m).Elem())
+		if txn, ok := m.(*command.Txn); ok {
+			txn.Submits = nil // they are refused, and never encoded
+		}
 		pinned := codec.Coder{Version: MachineVersion}
 		m.Fields(&pinned)
 		require.Equal(t, pinned.Buf, command.Encode(m), "%T has a newer field: make this package code it at MachineVersion", m)

@@ -46,10 +46,18 @@ func (t *Table) tick(a *table.Step, s *table.Session, c *command.Cron) command.R
 		return e.answer(a, command.Conflict, nil)
 	case c.Resume:
 		e.resume(a, s, c)
+		t.noteStamp(e)
 	case c.Rewind:
 		e.rewind(a.Wall)
+	case c.Manual:
+		return t.submitManual(a, e, c)
+	case e.Paused:
+		return e.answer(a, command.Conflict, nil)
 	default:
 		return t.submitTicks(a, e, c)
+	}
+	if c.CronDefinition == e.CronDefinition {
+		e.Next = c.Next
 	}
 	return e.answer(a, command.OK, nil)
 }
@@ -64,7 +72,7 @@ func (t *Table) submitTicks(a *table.Step, e *cron, c *command.Cron) command.Res
 		return e.answer(a, command.Conflict, nil)
 	}
 	if expired := dropExpired(c, a.Wall); len(c.Ticks) == 0 {
-		e.last = expired
+		e.last, e.Next = expired, c.Next
 		return e.answer(a, command.OK, nil)
 	}
 	t.FreeExpiredKeys(a, c.Queue, c.Tasks)
@@ -79,6 +87,9 @@ func (t *Table) submitTicks(a *table.Step, e *cron, c *command.Cron) command.Res
 		return r
 	}
 	e.last = int64(c.Ticks[len(submit.Tasks)-1])
+	if a.ClusterVersion >= version.Third {
+		e.Ticked, e.Next = e.last, c.Next
+	}
 	return e.answer(a, command.OK, t.Enqueue(a, submit).IDs)
 }
 
@@ -95,6 +106,9 @@ func (t *Table) schedule(a *table.Step, s *table.Session, c *command.Cron) comma
 			return table.Full(command.BoundCrons, "schedules of all queues", t.limit.Crons)
 		}
 		e = &cron{schedule: c.Schedule, last: a.Wall}
+		if a.ClusterVersion >= version.Third {
+			e.Ticked = command.NeverTicked
+		}
 		q.crons[c.Name] = e
 		t.crons++
 	}
@@ -105,6 +119,8 @@ func (t *Table) schedule(a *table.Step, s *table.Session, c *command.Cron) comma
 	if e.register(a, s, c); created {
 		e.Born, e.Since = e.Rev, a.Wall
 	}
+	e.Next = c.Next
+	t.noteStamp(e)
 	return e.answer(a, command.OK, nil)
 }
 
@@ -117,9 +133,10 @@ func (e *cron) Fields(k *codec.Coder) {
 }
 
 // schedules lists the schedules of a queue by name.
-func (q *queue) schedules() (all []command.CronState) {
+func (q *queue) schedules(wall int64) (all []command.CronState) {
 	for _, name := range table.SortedKeys(q.crons) {
-		all = append(all, command.CronState{Name: name, Schedule: q.crons[name].schedule, Last: q.crons[name].last})
+		e := q.crons[name]
+		all = append(all, command.CronState{Name: name, Schedule: e.schedule, Last: e.last, Stamp: e.Stamp(), Overdue: e.overdue(wall), CronStatus: e.CronStatus})
 	}
 	return all
 }

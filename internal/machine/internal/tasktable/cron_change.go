@@ -85,7 +85,7 @@ func dropExpired(c *command.Cron, wall int64) (last int64) {
 // restored returns what replaces the schedule e when a backup that has it as old is restored: the
 // backup's progress under the present definition, which is the one that the nodes run.
 func (e *cron) restored(old *cron) *cron {
-	if e.Rev == 0 && old.Rev == 0 {
+	if e.Stamp() == 0 && old.Stamp() == 0 {
 		return old
 	}
 	if !old.sameTiming(e.schedule, e.Timing) {
@@ -96,11 +96,15 @@ func (e *cron) restored(old *cron) *cron {
 		old.retime(e.schedule, since)
 	}
 	e.last, e.Since, e.Previous, e.Rewound = old.last, old.Since, old.Previous, old.Rewound
+	e.Ticked = old.Ticked
 	return e
 }
 
 // querySchedule answers QuerySchedule.
 func (t *Table) querySchedule(q *command.Query, wall int64) command.Result {
+	if q.After == "" {
+		return command.Result{N: t.cronStamp}
+	}
 	e := t.cron(q.Name, q.After)
 	if e == nil {
 		return command.Result{Code: command.NotFound}

@@ -102,6 +102,10 @@ func (t *Table) checkpoint(x *task, b []byte) {
 // again puts a task back in line that has left its worker. Whatever ends an attempt in order is cleared of having killed
 // its workers, a snooze as well, which asks for a delay; what is handed back has not been tried.
 func (t *Table) again(a *table.Step, x *task, r rank, e *command.End) {
+	if (r == fresh || e.Delay != 0) && t.superseded(x) { // its retries would hold up the later payload
+		t.conclude(a, x, command.StateCancelled, "superseded by a later submit", nil)
+		return
+	}
 	t.progress(a, x, e.Checkpoint)
 	delayed := command.StateScheduled
 	if r == fresh {
@@ -168,6 +172,9 @@ func (t *Table) settled(x *task, how command.TaskState, err string, value []byte
 		if more.ties != nil {
 			more.ties.after = nil
 		}
+		if g := x.members(); g != nil {
+			g.Ended = true
+		}
 	}
 	if u := more.unique; u != nil && (u.until == 0 || how == command.StateDead || how == command.StateCancelled) {
 		t.free(u)
@@ -189,6 +196,7 @@ func (t *Table) bury(a *table.Step, x *task, how command.TaskState) {
 	x.more.at = a.Now()
 	t.setAlarm(x)
 	t.advance(a, x)
+	t.countMember(a, x, command.StateRunning, how)
 	if how != command.StateDead {
 		x.lane = nil
 	}

@@ -30,6 +30,12 @@ func (t *Table) Execute(a *table.Step, s *table.Session, op command.Op, in *code
 		return table.Run(in, func(c *command.CancelTask) command.Result { return t.cancel(a, s, c) })
 	case command.OpRunNow:
 		return table.Run(in, func(c *command.RunNow) command.Result { return t.runNow(a, c) })
+	case command.OpControlCron:
+		return table.Run(in, func(c *command.ControlCron) command.Result { return t.controlCron(a, c) })
+	case command.OpUpdateTask:
+		return table.Run(in, func(c *command.UpdateTask) command.Result { return t.updateTask(a, c) })
+	case command.OpCloseGroup:
+		return table.Run(in, func(c *command.CloseGroup) command.Result { return t.closeGroup(a, c) })
 	case command.OpPause:
 		return table.Run(in, t.pause)
 	case command.OpDeleteQueue:

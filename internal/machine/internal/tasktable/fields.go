@@ -91,6 +91,7 @@ func (t *Table) readQueue(k *codec.Coder) {
 		k.String(&name)
 		e.Fields(k)
 		q.crons[name] = e
+		t.noteStamp(e)
 	}
 	t.crons += uint64(len(q.crons))
 	q.state(k)
@@ -234,6 +235,8 @@ type stored struct {
 	own         command.Allowance
 	fairKey     string
 	untilStart  bool
+	members     *group
+	memberOf    command.TaskID
 }
 
 func (x *task) stored() stored {
@@ -243,6 +246,7 @@ func (x *task) stored() stored {
 	}
 	if s.ties != nil {
 		s.after, s.fairKey, s.untilStart = s.ties.after, s.ties.fairKey, s.ties.untilStart
+		s.members, s.memberOf = s.ties.members, s.ties.memberOf
 		if l := s.ties.line; l != nil {
 			s.needs, s.soft, s.excluded = l.needs, l.soft, l.excluded
 		}
@@ -296,6 +300,12 @@ func (s *stored) Fields(k *codec.Coder) {
 		}
 		if codec.Optional(k, &s.carried) {
 			k.String(s.carried)
+		}
+	}
+	if k.Has(version.Third) {
+		k.Uint64((*uint64)(&s.memberOf))
+		if codec.Optional(k, &s.members) {
+			s.members.Fields(k)
 		}
 	}
 }
@@ -389,7 +399,10 @@ func (t *Table) restore(s *stored) bool {
 		more.checkpoint, more.value = table.Clone(more.checkpoint), table.Clone(more.value)
 		x.more = &more
 	}
-	if !t.relane(x, s.lane, to) || !command.ValidLabels(s.needs) || (to == command.StateWaiting) != (len(s.after) > 0 && to != command.StateBlocked && to != command.StateDead) {
+	if s.members != nil || s.memberOf != 0 {
+		x.tie().members, x.tie().memberOf = s.members, s.memberOf
+	}
+	if !t.relane(x, s.lane, to) || !command.ValidLabels(s.needs) || (to == command.StateWaiting) != ((len(s.after) > 0 || x.gathering()) && to != command.StateBlocked && to != command.StateDead) {
 		return false
 	}
 	if len(s.needs)+len(s.excluded) > 0 {

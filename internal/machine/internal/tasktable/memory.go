@@ -60,8 +60,11 @@ func (x *task) aside() (n uint64) {
 	if x.place == command.StateDead && x.lane != nil {
 		n += laneMemory + uint64(len(x.lane.key))
 	}
-	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart) {
+	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart || s.members != nil || s.memberOf != 0) {
 		n += tiesMemory + uint64(len(s.fairKey)+24*len(s.after))
+		if s.members != nil {
+			n += groupMemory
+		}
 	}
 	return n
 }
@@ -93,6 +96,15 @@ func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (mor
 		if more = t.SubmitGrowth(&command.Submit{Queue: c.Queue, Tasks: c.Tasks}); c.New && t.cron(c.Queue, c.Name) == nil {
 			more += size + scheduleMemory
 		}
+	case command.OpUpdateTask:
+		var c command.UpdateTask
+		c.Fields(in)
+		more = table.Allocated(t.updateGrowth(&c))
+	case command.OpControlCron:
+		var c command.ControlCron
+		if c.Fields(in); c.Action == command.CronRun {
+			more = t.SubmitGrowth(&command.Submit{Queue: c.Queue, Tasks: make([]command.TaskSpec, 1)})
+		}
 	case command.OpWant:
 		if t.queues[name] == nil || t.workers >= table.AlwaysAdmitted && t.worker(s, name) == nil {
 			return size + workerMemory, t.limit.SessionMemory()
@@ -111,8 +123,15 @@ func (t *Table) SubmitGrowth(c *command.Submit) (more uint64) {
 	q := t.queues[c.Queue]
 	for i := range c.Tasks {
 		s := &c.Tasks[i]
-		if q != nil && q.uniques[s.Unique] != nil {
+		if old := t.replaced(q, s); old != nil {
+			more += old.growth(s.Payload, s.Carry)
 			continue
+		}
+		if !s.Replace && q != nil && q.uniques[s.Unique] != nil {
+			continue
+		}
+		if s.Opens || s.Group != 0 {
+			more += tiesMemory + groupMemory
 		}
 		more += taskRoom + uint64(len(s.Payload)+len(s.Carry)+24*len(s.After)) + uint64(labelBytes(s.Needs)) + taskMemory
 		for _, key := range []string{s.Unique, s.OrderKey, s.FairKey} {

@@ -18,7 +18,7 @@ func (t *Table) query(q *command.Query, now moment) command.Result {
 	case command.QueryStats:
 		stats := t.stats(q.Name, now)
 		if queue := t.queues[q.Name]; queue != nil && q.N != 1 {
-			stats.Crons = queue.schedules()
+			stats.Crons = queue.schedules(now.wall)
 		}
 		return command.Result{Body: command.Encode(&stats)}
 	case command.QueryTasks:
@@ -73,8 +73,10 @@ func (q *queue) stats(now moment) command.QueueStats {
 		Failed:    q.failed,
 		Settings:  q.settings,
 
-		Undecodable: q.undecodable(),
-		Oldest:      q.oldestKeyed(now),
+		Undecodable:  q.undecodable(),
+		Groups:       q.groups,
+		OverdueCrons: q.overdueCrons(now.wall),
+		Oldest:       q.oldestKeyed(now),
 	}
 	if !q.deadApart {
 		s.Settings.DeadRetention = s.Settings.Retention

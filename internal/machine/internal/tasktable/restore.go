@@ -12,6 +12,7 @@ func (t *Table) KeepSettings(present *Table, clock uint64) {
 		mine.repace(clock)
 		t.armRetention(mine)
 		for name, e := range q.crons {
+			t.noteStamp(e)
 			if mine.crons[name] == nil {
 				mine.crons[name] = e
 				t.crons++

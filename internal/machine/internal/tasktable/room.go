@@ -48,21 +48,31 @@ func (t *Table) lacks(c *command.Submit) command.Result {
 	if q == nil {
 		q = &queue{settings: withDefaults(command.QueueSettings{})}
 	}
-	n, bytes, keys := q.adds(c)
+	n, bytes, keys := t.adds(q, c)
 	if n == 0 {
-		return command.Result{} // all are duplicates: whoever asks for them again is told their ids even now
+		return t.lacksBytes(q, 0, bytes) // all are replacements or duplicates: whoever asks for them again is told their ids even now
 	}
-	switch {
+	switch short := t.lacksBytes(q, n, bytes); {
 	case q.unstarted()+n > q.settings.MaxReady:
 		return table.Full(command.NoBound, "tasks of the queue that are not started", q.settings.MaxReady)
-	case q.pending+bytes > t.limit.Pending:
-		return table.Full(command.BoundPending, "bytes of unfinished tasks of the queue", t.limit.Pending)
-	case t.pending+bytes+n*taskRoom > t.limit.Ledger:
-		return table.Full(command.BoundLedger, "bytes of unfinished tasks of all queues", t.limit.Ledger)
+	case short.Code != command.OK:
+		return short
 	case keys > 0 && t.uniques+keys > t.limit.Uniques:
 		return table.Full(command.BoundUniques, "unique keys of all queues", t.limit.Uniques)
 	case len(q.choosy)+q.newDemands(c) > maxChoosy:
 		return table.Full(command.NoBound, "different demands for workers in the queue", maxChoosy)
+	}
+	return command.Result{}
+}
+
+// lacksBytes refuses n more tasks and their bytes if they exceed a limit on bytes.
+func (t *Table) lacksBytes(q *queue, n, bytes uint64) command.Result {
+	switch {
+	case n == 0 && bytes == 0:
+	case q.pending+bytes > t.limit.Pending:
+		return table.Full(command.BoundPending, "bytes of unfinished tasks of the queue", t.limit.Pending)
+	case t.pending+bytes+n*taskRoom > t.limit.Ledger:
+		return table.Full(command.BoundLedger, "bytes of unfinished tasks of all queues", t.limit.Ledger)
 	}
 	return command.Result{}
 }
@@ -87,11 +97,18 @@ func (q *queue) newDemands(c *command.Submit) int {
 }
 
 // adds counts the tasks that a submit would make, their bytes and their unique keys.
-func (q *queue) adds(c *command.Submit) (n, bytes, keys uint64) {
+func (t *Table) adds(q *queue, c *command.Submit) (n, bytes, keys uint64) {
 	var seen map[string]bool
 	for i := range c.Tasks {
 		if key := c.Tasks[i].Unique; key != "" {
-			if seen[key] || q.uniques[key] != nil {
+			switch s, old := &c.Tasks[i], t.replaced(q, &c.Tasks[i]); {
+			case old != nil:
+				bytes += old.growth(s.Payload, s.Carry)
+				continue
+			case s.Replace && seen[key]:
+				bytes += uint64(len(s.Payload) + len(s.Carry))
+				continue
+			case !s.Replace && (seen[key] || q.uniques[key] != nil):
 				continue
 			}
 			if seen == nil {

@@ -67,6 +67,11 @@ func (t *Table) CheckSubmit(c *command.Submit) command.Result {
 		if q != nil && q.uniques[c.Tasks[i].Unique] != nil {
 			continue // a duplicate waits for nothing
 		}
+		if c.Tasks[i].Group != 0 {
+			if r := t.checkGroup(&c.Tasks[i].Grouping); r.Code != command.OK {
+				return r
+			}
+		}
 		for _, id := range c.Tasks[i].After {
 			if t.byID.at(id) == nil { // nobody knows whether it has succeeded
 				return command.Result{Code: command.NotFound, N: uint64(id)}
@@ -82,6 +87,10 @@ func (t *Table) Enqueue(a *table.Step, c *command.Submit) command.SubmitAnswer {
 	answer := command.SubmitAnswer{IDs: make([]command.TaskID, len(c.Tasks))}
 	for i := range c.Tasks {
 		spec := &c.Tasks[i]
+		if spec.Replace {
+			answer.IDs[i] = t.debounce(a, q, spec).id
+			continue
+		}
 		if u := q.uniques[spec.Unique]; u != nil {
 			answer.IDs[i] = u.id
 			answer.Duplicates = append(answer.Duplicates, uint64(i))
@@ -118,6 +127,7 @@ func (t *Table) add(a *table.Step, q *queue, spec *command.TaskSpec) *task {
 	q.choose(x, spec.Needs, spec.Soft)
 	x.allow(spec.Own)
 	x.group(spec.FairKey, spec.UntilStart)
+	t.setGrouping(a, x, &spec.Grouping)
 	broken := t.follow(x, spec.After)
 	if spec.OrderKey != "" && !q.lane(spec.OrderKey).join(x) {
 		t.move(x, command.StateBlocked, nil)

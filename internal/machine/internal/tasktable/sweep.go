@@ -63,6 +63,7 @@ func (t *Table) firstFrom(q *queue, from command.TaskID) *task {
 
 func filterNames(f *command.TaskFilter, x *task, wall int64) bool {
 	return f.States&(1<<x.place) != 0 && (f.OrderKey == "" || x.lane != nil && x.lane.key == f.OrderKey) &&
+		(f.Group == 0 || x.memberOf() == f.Group) && (!f.Groups || x.members() != nil) &&
 		(f.Older == 0 || uint64(max(wall-x.submitted, 0)) >= f.Older)
 }
 
@@ -86,6 +87,7 @@ func (t *Table) list(q *command.Query, now moment) command.Result {
 			one.Payload, one.Value = nil, nil
 		}
 		one.Details = explain.details(x)
+		t.describeGroups(x, &one.Details)
 		size += infoSize(&one)
 		if n := len(page.Tasks); n > 0 && (size > command.MaxPayload || q.Limit > 0 && uint64(n) >= q.Limit) {
 			return false
@@ -187,6 +189,7 @@ func (t *Table) purge(a *table.Step, x *task) {
 
 // redrive puts a dead task back in line, with all its attempts before it.
 func (t *Table) redrive(a *table.Step, x *task) {
+	t.regroup(a, x)
 	t.exhume(x)
 	more := x.more
 	more.err, more.value, more.at, more.deadline = "", nil, 0, 0

@@ -36,6 +36,7 @@ type Table struct {
 	pausedEarly map[string]bool // names that were paused and are no queues yet
 	declarers   declarers
 	corrections corrections
+	cronStamp   uint64 // see noteStamp
 
 	over []outcome // finished tasks whose successors have not been told, the oldest first
 
@@ -93,6 +94,7 @@ type queue struct {
 	uniques   map[string]*unique
 	hungry    workerRing
 	crons     map[string]*cron
+	groups    uint64 // final tasks of groups that are waiting
 	paused    bool
 	onTime    uint64           // cluster time at which the next start would be as Every demands
 	still     uint64           // until then those who worked here before a restore may believe that they do
@@ -271,6 +273,12 @@ func (t *Table) move(x *task, to command.TaskState, w *worker) {
 	}
 	from := x.place
 	x.place, x.owner = to, w
+	if from == command.StateWaiting && x.members() != nil {
+		q.groups--
+	}
+	if to == command.StateWaiting && x.members() != nil {
+		q.groups++
+	}
 	if x.fairKey() != "" {
 		q.shift(x, from)
 	}
@@ -296,6 +304,8 @@ func (x *task) wakes() uint64 {
 			return 0
 		}
 		return table.Later(x.more.at, x.queue.retention(x.pool()))
+	case x.place == command.StateWaiting && x.more.deadline == 0:
+		return x.abandonAt()
 	// In line nothing but the deadline is left to wake it; a delayed one wakes by what comes first.
 	case x.place == command.StateReady || x.place == command.StateBlocked || x.place == command.StateWaiting || x.more.deadline != 0 && x.more.deadline < x.more.at:
 		return x.more.deadline
@@ -338,6 +348,8 @@ func (t *Table) Due(a *table.Step) {
 		case t.correctTask(x):
 		case t.late(a, x):
 			t.conclude(a, x, command.StateDead, "deadline", nil)
+		case x.gathering():
+			t.conclude(a, x, command.StateDead, "its group was idle for 7 days and never closed", nil)
 		default:
 			t.move(x, command.StateReady, nil)
 			t.touch(x.queue)

@@ -19,6 +19,9 @@ type ties struct {
 
 	fairKey    string
 	untilStart bool // its unique key is free once it is assigned
+
+	members  *group         // nil unless it is the final task of a group
+	memberOf command.TaskID // the final task of its group; 0 is none
 }
 
 func (x *task) tie() *ties {
@@ -91,8 +94,10 @@ func (t *Table) wait(x *task) {
 	}))
 }
 
-// held reports whether the task waits for others, or did when it died.
-func (x *task) held() bool { return x.more != nil && x.more.ties != nil && len(x.more.ties.after) > 0 }
+// held reports whether the task waits for predecessors or for its group, or did when it died.
+func (x *task) held() bool {
+	return x.more != nil && x.more.ties != nil && (len(x.more.ties.after) > 0 || x.gathering())
+}
 
 // outcome is how a task has ended that others wait for. It may outlive the task.
 type outcome struct {

@@ -1,0 +1,177 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/workqueue/internal/taskid"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// ControlCron pauses or resumes a schedule.
+func (d *Queue) ControlCron(ctx context.Context, name string, action command.CronAction) error {
+	return d.call(ctx, command.OpControlCron, &command.ControlCron{Queue: d.Name, Name: name, Action: action}, func(res command.Result) error {
+		_, err := d.cronAnswer(name, res)
+		return err
+	})
+}
+
+// cronAnswer decodes the state of a schedule, and tells this node's timetable of a change.
+func (d *Queue) cronAnswer(name string, res command.Result) (a command.CronAnswer, err error) {
+	if res.Code == command.NotFound {
+		return a, queuetype.ErrNoSchedule
+	}
+	if err = cmp.Or(refused(res), command.Decode(res.Body, &a)); err == nil {
+		d.wakeCron(name, a.Stamp())
+	}
+	return a, err
+}
+
+// RunCron asks for a manual run, and waits until a node that can make its payload has submitted it.
+func (d *Queue) RunCron(ctx context.Context, name string) (queuetype.TaskID, error) {
+	if err := d.engine.RequireVersion(ctx, command.OpControlCron.Since()); err != nil {
+		return "", err
+	}
+	res, err := d.engine.Ledger.Do(ctx, command.OpControlCron, &command.ControlCron{Queue: d.Name, Name: name, Action: command.CronRun})
+	return d.followRun(ctx, name, res, err)
+}
+
+// followRun continues RunCron from the outcome of its request.
+func (d *Queue) followRun(ctx context.Context, name string, res command.Result, err error) (queuetype.TaskID, error) {
+	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		return "", consensus.NewUnknownError(u.Unwrap(), func(ctx context.Context) (any, error) {
+			res, err := consensus.Retry[command.Result](ctx, u)
+			return d.followRun(ctx, name, res, err)
+		})
+	}
+	if err != nil {
+		return "", err
+	}
+	request, err := d.cronAnswer(name, res)
+	if err != nil {
+		return "", err
+	}
+	return d.awaitRun(ctx, name, request.Served)
+}
+
+// awaitRun returns the task of the manual run that follows the one requested at previous.
+func (d *Queue) awaitRun(ctx context.Context, name string, previous int64) (queuetype.TaskID, error) {
+	for {
+		d.engine.Sleep(standIn)
+		res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: command.QuerySchedule, Name: d.Name, After: name})
+		if cause := cmp.Or(context.Cause(ctx), context.Cause(d.engine.Ctx), err); cause != nil {
+			return "", consensus.NewUnknownError(cause, func(ctx context.Context) (any, error) { return d.awaitRun(ctx, name, previous) })
+		}
+		switch a, err := d.cronAnswer(name, res); {
+		case err != nil:
+			return "", err
+		case a.Served != previous && a.Duplicate:
+			return taskid.Durable(a.Task), queuetype.ErrDuplicate
+		case a.Served != previous:
+			return taskid.Durable(a.Task), nil
+		case !a.RunPending(a.Now):
+			return "", fmt.Errorf("%w within %v: check that a node which calls Cron for the schedule is running, and read its log",
+				queuetype.ErrNoRunner, time.Duration(command.CronRunWait))
+		}
+	}
+}
+
+func (t *timetable) runRequested() bool {
+	return t.inForce() && t.attempted != t.record.Requested && t.record.RunPending(t.now().UnixNano())
+}
+
+// submitManual submits the task of a manual run. As with ticks, the latest registration goes first.
+func (t *timetable) submitManual() error {
+	if t.rank != t.record.Rev {
+		if !t.sleep(cronPoll + standIn) {
+			return nil
+		}
+		if err := t.learn(); err != nil || !t.runRequested() {
+			return err
+		}
+	}
+	at := t.record.Requested
+	s, err := t.make(time.Unix(0, at).UTC())
+	if err != nil {
+		t.attempted = at
+		t.log().Warn("a manual run of a schedule is left to other nodes", "err", err)
+		return nil
+	}
+	ctx, cancel := t.begin(answerTime)
+	defer cancel()
+	_, err = t.sendTicks(ctx, &command.Cron{
+		Ticks: []uint64{uint64(at)}, Tasks: []command.TaskSpec{ledgerTask(&s, time.Now())}, CronRequest: command.CronRequest{Manual: true},
+	})
+	return err
+}
+
+// nextTick returns CronRequest.Next.
+func (t *timetable) nextTick() int64 {
+	next := t.schedule.Next(t.now())
+	if next.IsZero() || next.After(time.Unix(0, math.MaxInt64)) {
+		return 0
+	}
+	return next.UnixNano()
+}
+
+// nextOutdated reports whether the next tick that the cluster shows has passed and needs no task.
+func (t *timetable) nextOutdated() bool {
+	return !t.record.Paused && t.record.Next != 0 && t.record.Next <= t.now().UnixNano() && t.due() == nil
+}
+
+// Crons lists the schedules by name.
+func (d *Queue) Crons(ctx context.Context) (all []queuetype.CronStatus, err error) {
+	states, err := d.cronStates(ctx)
+	for i := range states {
+		all = append(all, cronStatus(&states[i], time.Now()))
+	}
+	return all, err
+}
+
+func (d *Queue) cronStates(ctx context.Context) ([]command.CronState, error) {
+	res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: command.QueryStats, Name: d.Name})
+	var stats command.QueueStats
+	if err := cmp.Or(err, refused(res), command.Decode(res.Body, &stats)); err != nil {
+		return nil, err
+	}
+	return stats.Crons, nil
+}
+
+func cronInfo(c *command.CronState) queuetype.CronInfo {
+	return queuetype.CronInfo{Name: c.Name, Schedule: c.Schedule, Last: time.Unix(0, c.Last)}
+}
+
+// cronStatus describes a schedule. What the cluster has not recorded, as before version 3, is derived
+// from the schedule's description.
+func cronStatus(c *command.CronState, now time.Time) queuetype.CronStatus {
+	info := queuetype.CronStatus{CronInfo: cronInfo(c), Paused: c.Paused, Overdue: c.Overdue}
+	if c.Ticked > 0 {
+		info.LastTick = time.Unix(0, c.Ticked)
+	} else if c.Ticked == 0 && isTick(described(c.Schedule), info.Last) {
+		info.LastTick = info.Last
+	}
+	switch next := time.Unix(0, c.Next); {
+	case c.Paused:
+	case next.After(now):
+		info.Next = next
+	default:
+		if s := described(c.Schedule); s != nil {
+			info.Next = s.Next(now).Local()
+		}
+	}
+	return info
+}
+
+// isTick tells a tick from the time of a registration. If s is nil, only a tick is a whole second.
+func isTick(s queuetype.Schedule, at time.Time) bool {
+	if s == nil {
+		return at.Nanosecond() == 0
+	}
+	return s.Next(at.Add(-1)).Equal(at)
+}

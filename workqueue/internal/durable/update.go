@@ -1,0 +1,31 @@
+package durable
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/taskid"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Update changes a task that has no worker. It fills in the Queue and ID of c.
+func (d *Queue) Update(ctx context.Context, id queuetype.TaskID, c *command.UpdateTask) error {
+	n, ok := taskid.ParseDurable(id)
+	if !ok {
+		return queuetype.ErrNotFound
+	}
+	c.Queue, c.ID = d.Name, n
+	return d.call(ctx, command.OpUpdateTask, c, func(res command.Result) error {
+		var t command.TaskResult
+		switch {
+		case res.Code != command.Conflict || command.Decode(res.Body, &t) != nil:
+			return refused(res)
+		case t.State == command.StateRunning.Name():
+			return fmt.Errorf("%w on node %s", queuetype.ErrStarted, display.Name(t.Node))
+		}
+		return check.Finished(t.State)
+	})
+}
