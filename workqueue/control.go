@@ -87,7 +87,7 @@ func (t *TaskInfo) Payload(into any) error {
 	if len(t.payload) == 0 {
 		return fmt.Errorf("payload of %s: %w: a task that is %s has none any more", t.ID, ErrNotFound, t.State)
 	}
-	return wire.Unmarshal(t.payload, into)
+	return wire.UnmarshalPayload(t.payload, into)
 }
 
 // List yields the tasks that f names, the oldest first. It asks for them page by page, and

@@ -39,7 +39,7 @@ func decodePayload[T any](b []byte, into *T) error {
 			return nil
 		}
 	}
-	return wire.Unmarshal(b, into)
+	return wire.UnmarshalPayload(b, into)
 }
 
 // unencodable turns an error of the encoder into an [*InvalidError]. The error of a value's own

@@ -96,9 +96,10 @@ func tasksSubmitCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "submit QUEUE [JSON]", Short: "Submit a task and print its ID",
 		Long: `Submit a task and print its ID. Without JSON, or with "-", the payload is read from
-standard input. Its keys are the names of the Go fields, or their msgpack tags, in the
-same case. Write a time.Time as {"$time": "2030-01-02T15:04:05Z"}, a float32 as
-{"$float32": 0.5} and binary data as {"$binary": "BASE64"}.`,
+standard input. Its keys are the names of the Go fields, or their json or msgpack tags.
+Write a time.Time as "2030-01-02T15:04:05Z" and binary data as {"$binary": "BASE64"}.
+A task with an unknown key or a value of the wrong type does not run: it waits, and
+--wait and 'clatter tasks show' name the field.`,
 		Example: `  clatter tasks submit mail '{"To": "ops@example.com"}' --delay 10m`,
 		Args:    argCount(1, 2), ValidArgsFunction: a.completeFirst(queueNames),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -30,7 +31,7 @@ func (in *Inspector) Submit(ctx context.Context, queue string, payload []byte, c
 	}
 	var id workqueue.TaskID
 	submit := func(q *workqueue.Queue[rawPayload]) (err error) {
-		id, err = q.Submit(ctx, encoded, opts...)
+		id, err = q.Submit(ctx, wire.MarkJSON(encoded), opts...)
 		return err
 	}
 	if create {

@@ -1,0 +1,202 @@
+package wire
+
+import (
+	"cmp"
+	"encoding"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
+)
+
+// A payload from a program may have fields that its reader lacks, so unknown keys are skipped. In one
+// that a person wrote as JSON, an unknown key is a mistake. Such a payload is marked by a 32-bit length
+// on its outermost map or array where 16 bits would do: Marshal never writes that, and every msgpack
+// decoder reads it.
+
+// MarkJSON marks b, which has passed [Check], as converted from JSON. A scalar stays as it is.
+func MarkJSON(b []byte) []byte {
+	w := walk{rest: b, budget: MaxElements}
+	switch _, n := w.next(); {
+	case isMap(b[0]):
+		return append(binary.BigEndian.AppendUint32([]byte{msgpcode.Map32}, uint32(n/2)), w.rest...)
+	case isArray(b[0]):
+		return append(binary.BigEndian.AppendUint32([]byte{msgpcode.Array32}, uint32(n)), w.rest...)
+	}
+	return b
+}
+
+func markedJSON(b []byte) bool {
+	return len(b) >= 5 && (b[0] == msgpcode.Map32 || b[0] == msgpcode.Array32) && b[1] == 0 && b[2] == 0
+}
+
+func isArray(first byte) bool {
+	return msgpcode.IsFixedArray(first) || first == msgpcode.Array16 || first == msgpcode.Array32
+}
+
+// UnmarshalPayload is [Unmarshal] with errors that name the field. After [MarkJSON] it also accepts the
+// names and values that encoding/json does, and refuses a key that matches no field.
+func UnmarshalPayload(b []byte, v any) (err error) {
+	a := adapter{fromJSON: markedJSON(b)}
+	if !a.fromJSON {
+		if err = Unmarshal(b, v); err == nil || len(b) == 0 || !isMap(b[0]) && !isArray(b[0]) {
+			return err
+		}
+	}
+	t := reflect.TypeOf(v)
+	if t == nil || t.Kind() != reflect.Pointer || way(t, 1) >= 0 || Check(b, MaxElements) != nil {
+		if err != nil {
+			return err
+		}
+		return Unmarshal(b, v)
+	}
+	if err := a.value(b, t, ""); err != nil {
+		return fmt.Errorf("decode %T: %w", v, err)
+	}
+	if err != nil {
+		return err
+	}
+	return Unmarshal(a.out, v)
+}
+
+// adapter rewrites a checked value for a type. Without fromJSON it only finds the field at fault.
+type adapter struct {
+	fromJSON bool
+	out      []byte
+}
+
+// value appends b as a t. tag is the json tag of the enclosing field, if that was found by its JSON name.
+func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
+	for i := 0; i < MaxDepth && t.Kind() == reflect.Pointer; i++ {
+		t = t.Elem()
+	}
+	switch kind := t.Kind(); {
+	case b[0] == msgpcode.Nil:
+		a.out = append(a.out, b...)
+		return nil
+	case way(t, 1) >= 0:
+	case isMap(b[0]) && kind == reflect.Struct && !endless(t):
+		return a.structure(a.open(b), t)
+	case isMap(b[0]) && kind == reflect.Map:
+		for entry := range slices.Chunk(a.open(b), 2) {
+			if err := a.scalar(entry[0], t.Key(), ",string"); err != nil { // JSON quotes every key
+				return fmt.Errorf("a key: %w", err)
+			}
+			if err := a.value(entry[1], t.Elem(), tag); err != nil {
+				return err
+			}
+		}
+		return nil
+	case isArray(b[0]) && (kind == reflect.Slice || kind == reflect.Array) && t.Elem().Kind() != reflect.Uint8:
+		for i, item := range a.open(b) {
+			if err := a.value(item, t.Elem(), tag); err != nil {
+				return fmt.Errorf("element %d: %w", i, err)
+			}
+		}
+		return nil
+	}
+	return a.scalar(b, t, tag)
+}
+
+// open appends the head of a map or an array, and returns the values in it.
+func (a *adapter) open(b []byte) (items [][]byte) {
+	w := walk{rest: b, budget: MaxElements}
+	head, n := w.next()
+	a.out = append(a.out, head...)
+	for range n {
+		from := w.rest
+		_ = w.fit(nil) // without a shape it only skips the value
+		items = append(items, from[:len(from)-len(w.rest)])
+	}
+	return items
+}
+
+func (a *adapter) structure(items [][]byte, t reflect.Type) error {
+	all, seen := fields(t), map[string]bool{}
+	for f := range exported(t) {
+		if embedded(f) != nil { // it may also be given as a whole
+			all = append(all, f)
+		}
+	}
+	for entry := range slices.Chunk(items, 2) {
+		key, tag := string(content(entry[0])), ""
+		i := slices.IndexFunc(all, func(f reflect.StructField) bool {
+			return name(f) == key || slices.Contains(strings.Split(f.Tag.Get("msgpack"), ","), "alias:"+key)
+		})
+		if i < 0 && !a.fromJSON {
+			continue
+		}
+		if i < 0 {
+			if i = jsonField(all, key); i < 0 {
+				return fmt.Errorf("%w: %v has no field %.64q", ErrMalformed, t, key)
+			}
+			tag = all[i].Tag.Get("json")
+		}
+		f := all[i]
+		if seen[name(f)] {
+			return fmt.Errorf("%w: field %s is given twice", ErrMalformed, f.Name)
+		}
+		seen[name(f)] = true
+		encoded, err := Marshal(name(f))
+		if a.out = append(a.out, encoded...); err == nil {
+			err = a.value(entry[1], f.Type, tag)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+	}
+	return nil
+}
+
+// jsonField returns the index of the field that has key as its JSON name, preferably in the same case, or -1.
+func jsonField(all []reflect.StructField, key string) int {
+	var names []string
+	for _, f := range all {
+		called, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		names = append(names, cmp.Or(called, f.Name))
+	}
+	if i := slices.Index(names, key); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(names, func(called string) bool { return strings.EqualFold(called, key) })
+}
+
+// scalar appends a value that the adapter does not look into. Where both msgpack and JSON can read a
+// string, as for a []byte, JSON goes first if there is a tag or the type has a text form.
+func (a *adapter) scalar(b []byte, t reflect.Type, tag string) error {
+	err := Unmarshal(b, reflect.New(t).Interface())
+	_, textual := reflect.New(t).Interface().(encoding.TextUnmarshaler)
+	if a.fromJSON && (err != nil || msgpcode.IsString(b[0]) && (tag != "" || textual)) {
+		if converted, ok := viaJSON(b, t, strings.Contains(tag, ",string")); ok {
+			b, err = converted, nil
+		}
+	}
+	a.out = append(a.out, b...)
+	return err
+}
+
+// viaJSON reads b into a t with encoding/json, and encodes that. quoted says that a number may be in a
+// string. Errors are dropped, because they quote the value, which may be a secret.
+func viaJSON(b []byte, t reflect.Type, quoted bool) (converted []byte, ok bool) {
+	defer func() { _ = recover() }() // the type's methods are the user's
+	var value any
+	if Unmarshal(b, &value) != nil {
+		return nil, false
+	}
+	v := reflect.New(t).Interface()
+	doc, err := json.Marshal(value)
+	if err == nil {
+		err = json.Unmarshal(doc, v)
+	}
+	if text, isText := value.(string); err != nil && isText && quoted {
+		err = json.Unmarshal([]byte(text), v)
+	}
+	if err == nil {
+		converted, err = Marshal(v)
+	}
+	return converted, err == nil
+}
