@@ -37,8 +37,9 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 //  1. No new task starts. Running handlers get their Workers.Drain, but are told to stop half way
 //     to the deadline of ctx at the latest, or 10 s before it if that is later. An interrupted
 //     task goes back to its queue with its checkpoint, and the attempt does not count.
-//  2. Functions under Do and Run are told to stop, and waited for. Then locks, leaderships and
-//     sessions are released, and other nodes get time to finish this node's volatile tasks.
+//  2. Leaders are told to stop. Functions under Do, also in other sites, may finish until that same
+//     point in time, or for 10 s if ctx has no deadline. All are waited for. Then locks, leaderships
+//     and sessions are released, and other nodes get time to finish this node's volatile tasks.
 //  3. Meanwhile the node's vote and the Raft leadership go to members that stay. If no member can
 //     take the vote, a voter with a Dir keeps it and is expected back.
 //
@@ -128,6 +129,8 @@ func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) er
 // those that have not returned, and unreleased what the cluster has not confirmed.
 func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unreleased error) {
 	waiting := plan.ctx[stageGiveUp]
+	grace, endGrace := plan.grace()
+	defer endGrace()
 	told, returned := n.queues.StopWorkers(plan.ctx[stageInterrupt])
 	var handlers, tasks error
 	var queues sync.WaitGroup
@@ -142,9 +145,9 @@ func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unre
 	closedBefore(waiting, told)
 	overdue, cancel := context.WithTimeout(plan.ctx[stageLastCall], overdueAfter)
 	defer cancel()
-	functions := leaveStep("stop lock and election holders", n.sessions.Drain(waiting, session.DrainSignals{
-		Handlers: returned, Overdue: overdue.Done(), LastCall: plan.ctx[stageLastCall].Done(),
-	}))
+	functions := leaveStep("stop lock and election holders", session.DrainAll(waiting, session.DrainSignals{
+		Handlers: returned, GraceOver: grace.Done(), Overdue: overdue.Done(), LastCall: plan.ctx[stageLastCall].Done(),
+	}, func() []*session.Keeper { return []*session.Keeper{n.sessions} }))
 	idle := functions == nil && closedBefore(waiting, returned)
 	if idle {
 		queues.Go(func() { n.queues.FinishVolatile(waiting) })

@@ -13,6 +13,10 @@ const (
 	// cancelGrace is how long Leave goes on after its ctx was cancelled.
 	cancelGrace = time.Second
 
+	// defaultGrace is how long functions under Do may go on if Leave has no deadline. Some of them
+	// return only when they are told to.
+	defaultGrace = 10 * time.Second
+
 	// overdueAfter is how long holds that nobody uses wait for functions that were told to stop.
 	overdueAfter = 5 * time.Second
 )
@@ -21,7 +25,7 @@ const (
 type stage int
 
 const (
-	stageInterrupt stage = iota // task handlers are told to stop
+	stageInterrupt stage = iota // task handlers and functions under Do are told to stop
 	stageLastCall               // so are the holders of what was acquired during Leave
 	stageGiveUp                 // functions that still run are not waited for any longer
 	stageRelease                // nor is the release of tasks and holds
@@ -60,6 +64,15 @@ func newLeavePlan(ctx context.Context) *leavePlan {
 		p.ctx[s], p.cancel[s] = context.WithCancelCause(base)
 	}
 	return p
+}
+
+// grace returns a context that ends when functions under Do have to stop.
+func (p *leavePlan) grace() (context.Context, context.CancelFunc) {
+	ctx := p.ctx[stageInterrupt]
+	if _, limited := ctx.Deadline(); limited {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, defaultGrace)
 }
 
 func part(reserve time.Duration, s stage) time.Duration {

@@ -17,6 +17,8 @@ import (
 type leaver interface {
 	// Stop tells the holder to stop. The cluster keeps the hold.
 	Stop()
+	// StopWhenIdle is Stop, but spares the functions under Do that depend on the hold.
+	StopWhenIdle()
 	// InHandler reports whether a task handler that has not returned took the hold.
 	InHandler() bool
 	// InUse reports whether a function or handler that has not returned runs under the hold, or took it.
@@ -45,45 +47,76 @@ type DrainSignals struct {
 	Overdue <-chan struct{}
 	// LastCall is closed when what was acquired during the drain has to stop as well.
 	LastCall <-chan struct{}
+	// GraceOver is closed when functions under Do have had their time to finish. If it is nil they get none.
+	GraceOver <-chan struct{}
 }
 
 // Drain tells every holder of a lock or leadership to stop, and waits for the node's task handlers
-// and for the functions that run under Do and Run. The sessions stay valid, so those functions can
+// and for the functions that run under Do and Run. Those under Do are told only at GraceOver.
+// The sessions stay valid, so those functions can
 // use the whole API. Once they have returned, other callers cannot acquire anything, which ends
 // loops that lock again. The error says that ctx ended first. Drain is called once, and is followed
 // by [Keeper.Release].
 func (k *Keeper) Drain(ctx context.Context, on DrainSignals) error {
-	k.resign()
-	// A handler learns from its own ctx when to stop, and may need its locks until it returns.
-	told := k.stopHolders(func(h leaver) bool { return !h.InHandler() })
-	for (told != nil || on.Handlers != nil) && ctx.Err() == nil {
-		select {
-		case <-told:
-			told = nil
-		case <-on.Handlers:
-			on.Handlers = nil
-		case <-on.Overdue:
-			on.Overdue = nil
-			for _, h := range k.leavers() {
-				if h.Abandon(); h.InHandler() {
-					h.Stop()
-				}
-			}
-		case <-on.LastCall:
-			on.LastCall = nil
-			k.lastCall()
-		case <-ctx.Done():
-		}
+	return DrainAll(ctx, on, func() []*Keeper { return []*Keeper{k} })
+}
+
+// DrainAll is [Keeper.Drain] for all keepers of a node, which has one for each site that it calls.
+// They drain together because a function under one may use the others. It is for package node.
+func DrainAll(ctx context.Context, on DrainSignals, keepers func() []*Keeper) error {
+	d := drainer{on, keepers}
+	for _, k := range keepers() {
+		k.resign()
 	}
+	d.awaitRunning(ctx)
 	// Functions may start others, so this repeats until a round finds none.
-	for told = k.lastCall(); told != nil; told = k.lastCall() {
+	for told := d.lastCall(); len(told) > 0; told = d.lastCall() {
 		select {
-		case <-told:
+		case <-told[0]:
+		case <-d.GraceOver:
 		case <-ctx.Done():
 			return fmt.Errorf("functions under Do or Run have not returned, and what they hold is left to expire: %w", context.Cause(ctx))
 		}
 	}
 	return nil
+}
+
+// drainer is one call of DrainAll. It sets each signal to nil when it has acted on it.
+type drainer struct {
+	DrainSignals
+	keepers func() []*Keeper
+}
+
+// awaitRunning waits for the handlers and functions that run when the drain begins.
+func (d *drainer) awaitRunning(ctx context.Context) {
+	told := d.nextRound()
+	// A handler learns from its own ctx when to stop, and may need its locks until it returns.
+	d.stop(slices.DeleteFunc(d.leavers(), leaver.InHandler))
+	for (len(told) > 0 || d.Handlers != nil) && ctx.Err() == nil {
+		var next <-chan struct{}
+		if len(told) > 0 {
+			next = told[0]
+		}
+		select {
+		case <-next:
+			told = told[1:]
+		case <-d.Handlers:
+			d.Handlers = nil
+		case <-d.GraceOver:
+			d.stop(slices.DeleteFunc(d.leavers(), leaver.InHandler))
+		case <-d.Overdue:
+			d.Overdue = nil
+			for _, h := range d.leavers() {
+				if h.Abandon(); h.InHandler() {
+					h.Stop()
+				}
+			}
+		case <-d.LastCall:
+			d.LastCall = nil
+			d.lastCall()
+		case <-ctx.Done():
+		}
+	}
 }
 
 // resign ends the node's candidacies, and keeps it from standing in the same elections again.
@@ -109,36 +142,65 @@ func (k *Keeper) resign() {
 	}
 }
 
-// lastCall refuses further requests from outside of running functions, and stops every holder.
-func (k *Keeper) lastCall() <-chan struct{} {
-	k.mu.Lock()
-	select {
-	case <-k.drain.closing:
-	default:
-		close(k.drain.closing)
+// lastCall refuses further requests from outside of running functions, and stops every holder. It
+// returns the result of nextRound.
+func (d *drainer) lastCall() []<-chan struct{} {
+	for _, k := range d.keepers() {
+		k.resign() // it may have been opened during the drain
+		k.mu.Lock()
+		select {
+		case <-k.drain.closing:
+		default:
+			close(k.drain.closing)
+		}
+		k.mu.Unlock()
 	}
-	k.mu.Unlock()
-	return k.stopHolders(func(leaver) bool { return true })
+	told := d.nextRound()
+	d.stop(d.leavers())
+	return told
 }
 
-// stopHolders stops the chosen holders. The channel is closed when the functions that run at this
-// moment have returned; it is nil if there are none.
-func (k *Keeper) stopHolders(chosen func(leaver) bool) <-chan struct{} {
-	// Counted first: a function that starts in between is stopped without being counted, which is
-	// harmless. One that is counted and not stopped would be waited for in vain.
-	k.mu.Lock()
-	k.drain.round++
-	k.drain.told.n = 0
-	for _, t := range k.running {
-		k.drain.told.n += t.n
+// nextRound returns channels that are closed when the functions that run at this moment have
+// returned. It comes before stop: a function that starts in between is stopped without being counted,
+// which is harmless, but one that is counted and not stopped would be waited for in vain.
+func (d *drainer) nextRound() (told []<-chan struct{}) {
+	for _, k := range d.keepers() {
+		k.mu.Lock()
+		k.drain.round++
+		k.drain.told.n = 0
+		for _, t := range k.running {
+			k.drain.told.n += t.n
+		}
+		if returned := k.drain.told.over(); returned != nil {
+			told = append(told, returned)
+		}
+		k.mu.Unlock()
 	}
-	returned := k.drain.told.over()
-	k.mu.Unlock()
-	// Chosen first: what a stopped function acquires in order to clean up must not be stopped with it.
-	for _, h := range slices.DeleteFunc(k.leavers(), func(h leaver) bool { return !chosen(h) }) {
-		h.Stop()
+	return told
+}
+
+// stop stops holders. They are listed beforehand, because what a stopped function acquires in order
+// to clean up must not be stopped with it.
+func (d *drainer) stop(holders []leaver) {
+	select {
+	case <-d.GraceOver:
+		d.GraceOver = nil
+	default:
 	}
-	return returned
+	for _, h := range holders {
+		if d.GraceOver != nil {
+			h.StopWhenIdle()
+		} else {
+			h.Stop()
+		}
+	}
+}
+
+func (d *drainer) leavers() (all []leaver) {
+	for _, k := range d.keepers() {
+		all = append(all, k.leavers()...)
+	}
+	return all
 }
 
 func (k *Keeper) leavers() (all []leaver) {

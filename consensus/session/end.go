@@ -202,17 +202,47 @@ func (s *Session) leave(ctx context.Context) error {
 // Close ends the session: first for its owner, then on the cluster, which frees at
 // once all that hangs on it. In between functions that run under Do and Run are waited for; so
 // one of them may call it only with a ctx that ends. If ctx ends before the cluster has
-// answered, the session is left to expire; Close may be called again.
+// answered, Close returns an error and continues in the background. The session
+// is no longer renewed then, so it expires if a function does not return. Close may be called again.
 func (s *Session) Close(ctx context.Context) error {
 	if s.missing() {
 		return fmt.Errorf("close: %w", errMissing)
 	}
 	// First for its owner: the cluster frees what hangs on it as soon as it applies the command.
 	s.end(consensus.ErrClosed)
-	if err := s.quiet(ctx); err != nil {
-		return fmt.Errorf("close session %s: %w", s.ID(), err)
+	if s.quiet(ctx) != nil {
+		s.closeInBackground()
+		return consensus.NothingDone(fmt.Errorf("close session %s: %w: functions of Do or Run have not returned, and nothing is freed until they do or the session expires", s.ID(), context.Cause(ctx)))
 	}
-	return s.Discard(ctx)
+	err := s.Discard(ctx)
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	s.closeInBackground()
+	return fmt.Errorf("close session %s, which goes on in the background: %w", s.ID(),
+		consensus.NewUnknownError(context.Cause(ctx), func(ctx context.Context) (any, error) { return nil, s.Close(ctx) }))
+}
+
+// closeInBackground closes the session when its functions have returned, unless it has expired by then.
+func (s *Session) closeInBackground() {
+	k := s.keeper
+	// For its first second the close counts as a running function, so that a Leave does not cut it off.
+	round := k.run(0, 1, 0)
+	done := sync.OnceFunc(func() { k.run(0, -1, round) })
+	time.AfterFunc(time.Second, done)
+	k.Go(func(ctx context.Context) {
+		defer done()
+		ctx, cancel := context.WithTimeout(ctx, 2*s.ttl)
+		defer cancel()
+		if idle := k.idle(s.id); idle != nil {
+			select {
+			case <-idle:
+			case <-ctx.Done():
+				return
+			}
+		}
+		_ = s.Discard(ctx) // after an error the session expires
+	})
 }
 
 // Discard is a Close that waits for no function. It is for who has the session for one hold

@@ -90,7 +90,7 @@ var floors = map[string][]string{
 	"node/internal/inspect":               {"internal/wire", "consensus", "workqueue"},
 	"node/internal/series":                {"consensus/session"},
 	"node/service":                        {"node/internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
-	"node/internal/attach":                {"internal/outcome", "transport", "consensus/observe"},
+	"node/internal/attach":                {"internal/outcome", "transport", "consensus/session", "consensus/observe"},
 	"node/internal/ledger":                {"consensus/observe", "consensus/session", "workqueue"},
 	"node/internal/sitetest":              {"consensus", "node/nodetest", "node/site"},
 	"node/site":                           {"node/internal/series", "internal/outcome", "internal/wire", "transport", "membership", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue", "node", "node/internal/attach", "node/internal/ledger", "node/service"},

@@ -174,7 +174,7 @@ func TestFunctionsThatIgnoreLeaveKeepOnlyWhatTheyHold(t *testing.T) {
 				left := make(chan error, 1)
 				if budget == 0 {
 					go func() { left <- leaver.Leave(t.Context()) }()
-					time.Sleep(7 * time.Second)
+					time.Sleep(graceWithoutDeadline + time.Second)
 					require.Empty(t, left)
 				} else {
 					began := time.Now()
@@ -349,7 +349,7 @@ func TestLoopsThatLockAgainDoNotKeepLeaveFromFinishing(t *testing.T) {
 		time.Sleep(time.Second)
 		began := time.Now()
 		require.NoError(t, n.Leave(t.Context()))
-		require.Less(t, time.Since(began), 4*time.Second)
+		require.Less(t, time.Since(began), graceWithoutDeadline+4*time.Second)
 		for range cap(ended) {
 			require.ErrorIs(t, <-ended, consensus.ErrClosed)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -215,6 +216,13 @@ func (s *Sites) opened() []*Remote {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.Clone(s.all)
+}
+
+func (s *Sites) keepers() (all []*session.Keeper) {
+	for _, r := range s.opened() {
+		all = append(all, r.keeper)
+	}
+	return all
 }
 
 // leave closes the remote sessions.

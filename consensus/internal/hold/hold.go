@@ -61,9 +61,11 @@ type Hold struct {
 	freed    bool       // the cluster has freed it
 	vague    bool       // its token may be another by now
 	stopped  bool       // the holder was told to stop, and the cluster keeps the hold: see Stop
+	stopDue  bool       // it is stopped when busy reaches 0
 	observed bool       // observers have heard of its beginning, and not of its end
 	nests    int32      // nested holds of the same lock that are not given back yet
 	runs     int32      // functions of Run that have not returned
+	busy     int32      // functions that StopWhenIdle waits for
 	cause    error      // why it has ended; final unless stopped
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -434,9 +436,14 @@ func (h *Hold) farewell() (command.Op, command.Message) {
 // back what it has.
 func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error) (err error) {
 	// From here on the session is closed only after fn has returned, whatever happens to belief.
-	defer h.sess.Running()()
+	returned := h.sess.Running()
+	defer returned()
 	h.count(1)
 	defer h.count(-1)
+	if h.finite() {
+		h.protect(1)
+		defer h.protect(-1)
+	}
 	inner, cancel := h.hooked(ctx)
 	defer cancel(nil)
 	ended, lost := h.Context(), h.Err
@@ -446,6 +453,7 @@ func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error)
 	stop := context.AfterFunc(ended, func() { cancel(h.Err()) })
 	defer stop()
 	defer func() {
+		defer time.AfterFunc(releaseWait, returned).Stop()
 		late, done := outlast(ctx, time.Second)
 		defer done()
 		freeing := release(late)
@@ -462,6 +470,10 @@ func (h *Hold) Run(ctx context.Context, fn, release func(context.Context) error)
 	}
 	return fn(inner)
 }
+
+// releaseWait is how long a leaving node waits for the release that follows a function. The hold may
+// be in a site that never answers.
+const releaseWait = 2 * time.Second
 
 // outlast returns a context that ends when ctx has ended and d has passed.
 func outlast(ctx context.Context, d time.Duration) (context.Context, func()) {

@@ -19,9 +19,40 @@ var ErrLeaving = fmt.Errorf("%w: %w", ErrLost, errRefused)
 
 // Stop tells the holder that its node leaves: the context ends and Valid is false. The cluster
 // keeps the hold until it is released, so [Hold.Gone] stays nil.
-func (h *Hold) Stop() {
+func (h *Hold) Stop() { h.stop(true) }
+
+// StopWhenIdle is Stop, but waits for the functions under Do that run under the hold or in its
+// context. It leaves alone a lock that such a function has taken.
+func (h *Hold) StopWhenIdle() {
+	for o := h.outer; o != nil && h.finite(); o = o.outer {
+		if o.finite() && o.running() {
+			return
+		}
+	}
+	h.stop(false)
+}
+
+// finite reports whether functions under the hold are expected to return by themselves. A leader's
+// function runs until it is stopped.
+func (h *Hold) finite() bool { return h.space != command.SpaceElection }
+
+// protect adds n to the functions that StopWhenIdle waits for, in the hold and in those around it.
+func (h *Hold) protect(n int32) {
+	for ; h != nil; h = h.outer {
+		h.mu.Lock()
+		h.busy += n
+		due := h.stopDue && h.busy == 0
+		h.mu.Unlock()
+		if due {
+			h.stop(false)
+		}
+	}
+}
+
+func (h *Hold) stop(now bool) {
 	h.mu.Lock()
-	if h.cause != nil {
+	h.stopDue = true
+	if h.cause != nil || !now && h.busy > 0 {
 		h.mu.Unlock()
 		return
 	}
@@ -95,10 +126,11 @@ func (h *Hold) count(n int32) {
 }
 
 // insideRunning reports whether ctx derives from the context of a task handler, or of a function
-// under a hold of k's node, that has not returned.
+// under a hold of k's node, that has not returned. A node has another keeper for each site, and all
+// of them begin to refuse requests together.
 func insideRunning(ctx context.Context, k *session.Keeper) bool {
 	for h := innermost(ctx); h != nil; h = h.outer {
-		if h.sess.Keeper() == k && h.running() {
+		if own := h.sess.Keeper(); (own == k || closed(own.Refusing(false, ""))) && h.running() {
 			return true
 		}
 	}
@@ -112,9 +144,13 @@ func (r *Request) refusing(k *session.Keeper) <-chan struct{} {
 
 // refused reports whether the node leaves and does not admit r from the caller that ctx belongs to.
 func (r *Request) refused(ctx context.Context, k *session.Keeper) bool {
+	return closed(r.refusing(k)) && !insideRunning(ctx, k)
+}
+
+func closed(c <-chan struct{}) bool {
 	select {
-	case <-r.refusing(k):
-		return !insideRunning(ctx, k)
+	case <-c:
+		return true
 	default:
 		return false
 	}
