@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -57,7 +59,7 @@ type Config struct {
 	MaxAttempts int                                        // failed attempts after which a task is dead; default 25
 	Backoff     func(attempt int, err error) time.Duration // wait after failed attempt 1, 2, ...; default full jitter up to 1 s, 2 s, 4 s ... 15 min
 	Lease       time.Duration                              // durable: how long claims outlive a node that is not heard of; default 10 s, at WAN pace 15 s
-	Timeout     time.Duration                              // the handler's ctx ends after it; default none. Durable: a handler that is not back a Lease later is given up
+	Timeout     time.Duration                              // the handler's ctx ends after it; default none. If it is not back a Lease later, its worker is replaced and a durable attempt fails
 	MaxReady    int                                        // Submit beyond so many unfinished tasks is ErrFull; durable: in the cluster, volatile: submitted here; default 1 000 000
 	Concurrency int                                        // durable: most tasks that nodes have claimed at once in the cluster; default no bound
 	Rate        Rate                                       // durable: most tasks that are started in the cluster per time; default no bound
@@ -198,7 +200,13 @@ func (c Config) check() error {
 	case c.Steal.Batch < 0:
 		return check.Invalid("Steal.Batch", "is negative")
 	}
-	return nil
+	return cmp.Or(
+		check.Unit("Timeout", duration.Setting(c.Timeout)),
+		check.Unit("Lease", duration.Setting(c.Lease)),
+		check.Unit("Rate.Per", duration.Computed(c.Rate.Per)),
+		check.Unit("Retention", duration.SettingOrNone(c.Retention)),
+		check.Unit("DeadRetention", duration.Setting(c.DeadRetention)),
+	)
 }
 
 // outlives refuses a lease under which no session would ever be opened: tasks would be taken and
@@ -223,7 +231,7 @@ func (w Workers) check() error {
 	if w.Drain < 0 {
 		return check.Invalid("Workers.Drain", "is negative")
 	}
-	return nil
+	return check.Unit("Workers.Drain", duration.SettingOrNone(w.Drain))
 }
 
 // Unlimited, as a concurrency in [Config] or as [Rate].Starts, lifts the limit that another process

@@ -1,6 +1,7 @@
 package workqueue
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -108,6 +110,13 @@ func (s *spec) checkOwn() error {
 	}
 	if s.timed && (s.Limits.Timeout <= 0 || s.Limits.Timeout > mostTime) {
 		errs = append(errs, check.Invalid("Timeout", "is %v, not above 0 and at most %v", s.Limits.Timeout, mostTime))
+	}
+	if err := cmp.Or(
+		check.Unit("Timeout", duration.Computed(s.Limits.Timeout)),
+		check.Unit("ExpireAfter", duration.Computed(s.Expiry)),
+		check.Unit("the window of Unique", duration.Computed(s.Window)),
+	); err != nil {
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

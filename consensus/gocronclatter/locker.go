@@ -46,8 +46,8 @@ func NewLocker(c Client, name string, period time.Duration, opts ...Option) (*Lo
 	if name == "" || len(name) > maxName || display.Name(name) != name {
 		return nil, fmt.Errorf("gocron locker %s: %w: the name must be 1 to %d bytes of printable text", display.Quote(name), consensus.ErrInvalid, maxName)
 	}
-	if period <= 0 {
-		return nil, fmt.Errorf("gocron locker %q: %w: the period is %v, and must be positive", name, consensus.ErrInvalid, period)
+	if period < time.Millisecond {
+		return nil, fmt.Errorf("gocron locker %q: %w: the period is %v, and must be positive and have a unit, as in time.Minute", name, consensus.ErrInvalid, period)
 	}
 	return &Locker{client: c, prefix: name + "/", period: period, options: optionsOf(opts)}, nil
 }

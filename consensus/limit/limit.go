@@ -43,6 +43,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/duration"
 )
 
 // Limit says how much may be taken of each key.
@@ -123,6 +124,9 @@ func (l Limit) terms() (command.Limit, error) {
 		return command.Limit{}, fmt.Errorf("%w: OnMismatch is %d: it must be UseStored, Adopt or Refuse", consensus.ErrInvalid, l.OnMismatch)
 	case l.Burst < 1 || l.Burst > maxBurst:
 		return command.Limit{}, fmt.Errorf("%w: a limit of %v: Burst must be 1 to %d", consensus.ErrInvalid, l, maxBurst)
+	}
+	if err := duration.Computed(l.Per); err != nil {
+		return command.Limit{}, fmt.Errorf("%w: Per %w", consensus.ErrInvalid, err)
 	}
 	tokens, span, burst := uint64(l.Rate), uint64(l.Per), uint64(l.Burst)
 	divisor := gcd(tokens, span)

@@ -344,7 +344,7 @@ func TestWhatIsNoLimitIsRefusedBeforeAnythingIsSent(t *testing.T) {
 		require.ErrorIs(t, try(), consensus.ErrInvalid, "%d", i)
 	}
 	for _, l := range []limit.Limit{
-		{Rate: 0.001}, {Rate: 99_999, Per: 24 * time.Hour}, {Rate: 1e9, Burst: 1_000_000_000}, {Rate: 1.0 / 3}, {Rate: 7, Per: 1},
+		{Rate: 0.001}, {Rate: 99_999, Per: 24 * time.Hour}, {Rate: 1e9, Burst: 1_000_000_000}, {Rate: 1.0 / 3}, {Rate: 700_000, Per: 100 * time.Microsecond},
 	} {
 		require.True(t, allow(t, n.Limiter(fmt.Sprint(l), l), "k", 1).OK, "%v", l)
 	}

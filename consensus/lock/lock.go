@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
 )
 
 // Token is a fencing token. The tokens of one lock name are consecutive (n, n+1,
@@ -151,6 +152,8 @@ func WithLockDelay(d time.Duration) Option {
 	return func(r *request) {
 		if r.LockDelay = uint64(d); d < 0 {
 			r.Refuse("a lock delay of %v", d)
+		} else if err := duration.Computed(d); err != nil {
+			r.Refuse("WithLockDelay %v", err)
 		}
 	}
 }
@@ -161,6 +164,8 @@ func WithMaxHold(d time.Duration) Option {
 	return func(r *request) {
 		if r.MaxHold = uint64(d); d <= 0 {
 			r.Refuse("a hold of %v at most", d)
+		} else if err := duration.Computed(d); err != nil {
+			r.Refuse("WithMaxHold %v", err)
 		}
 	}
 }

@@ -41,6 +41,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -258,6 +259,9 @@ func collect(opts []Option) (options, error) {
 			return o, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
 		}
 		opt(&o)
+	}
+	if err := duration.Setting(o.retain); err != nil {
+		return o, fmt.Errorf("%w: Retain %w", consensus.ErrInvalid, err)
 	}
 	if o.retain <= 0 {
 		return o, fmt.Errorf("%w: results are kept for %v", consensus.ErrInvalid, o.retain)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/duration"
 )
 
 // Option is an option of a session that a program opens or resumes.
@@ -42,6 +43,8 @@ func apply(opts []Option) (o options, err error) {
 		err = fmt.Errorf("%w: a health check that is nil", consensus.ErrInvalid)
 	case h.every <= 0:
 		err = fmt.Errorf("%w: a health check every %v", consensus.ErrInvalid, h.every)
+	case duration.Setting(h.every) != nil:
+		err = fmt.Errorf("%w: the interval of WithHealth %w", consensus.ErrInvalid, duration.Setting(h.every))
 	}
 	return o, err
 }

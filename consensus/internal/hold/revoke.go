@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
 )
 
 // Wanted takes the news that somebody wants the hold back.
@@ -164,6 +165,9 @@ func (h *Hold) drop() {
 func Revoke(ctx context.Context, k *session.Keeper, m *command.Revoke) (n int, err error) {
 	if m.Grace > 1<<62 { // a negative duration
 		return 0, fmt.Errorf("%w: a negative grace", consensus.ErrInvalid)
+	}
+	if err := duration.Computed(time.Duration(m.Grace)); err != nil {
+		return 0, fmt.Errorf("%w: the grace %w", consensus.ErrInvalid, err)
 	}
 	if len(m.Reason) > maxLabel {
 		return 0, fmt.Errorf("%w: a reason has at most %d bytes, this one %d", consensus.ErrInvalid, maxLabel, len(m.Reason))

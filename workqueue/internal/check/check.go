@@ -42,6 +42,14 @@ func Invalid(what, reason string, args ...any) error {
 	return &queuetype.InvalidError{What: what, Reason: fmt.Sprintf(reason, args...)}
 }
 
+// Unit turns a result of package duration into an [*queuetype.InvalidError], or nil.
+func Unit(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return Invalid(what, "%v", err)
+}
+
 // TooLarge returns an [*queuetype.InvalidError] for a size above its limit.
 func TooLarge(what string, size, most int) error {
 	return Invalid(what, "has %d bytes, at most %d are allowed", size, most)

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -33,6 +34,9 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, 
 	}
 	if f.Older < 0 || f.Limit < 0 {
 		return m, check.Invalid("Filter", "has a negative Older or Limit")
+	}
+	if err := check.Unit("Filter.Older", duration.Computed(f.Older)); err != nil {
+		return m, err
 	}
 	if len(f.IDs) > maxFilterIDs {
 		return m, check.Invalid("Filter.IDs", "has %d tasks, at most %d are allowed", len(f.IDs), maxFilterIDs)
