@@ -51,7 +51,7 @@ type CallActivity struct {
 	Took Histogram `json:"took"`
 }
 
-// QueueActivity covers the attempts that ran on this node. For a volatile queue it is an estimate:
+// QueueActivity covers the attempts that ran on this node. For a volatile queue the histograms are estimates:
 // one task in 64 is timed and counts 64 times.
 type QueueActivity struct {
 	Queue string    `json:"queue"`
@@ -60,6 +60,23 @@ type QueueActivity struct {
 
 	// CarryDropped counts the tasks that this node submitted without their trace context.
 	CarryDropped uint64 `json:"carry_dropped"`
+
+	Attempts AttemptCounts `json:"attempts"`
+
+	// OldestRunning is the age of the oldest handler call or reservation, even if its task was given up.
+	OldestRunning time.Duration `json:"oldest_running_ns"`
+}
+
+// AttemptCounts counts the attempts that have ended, by outcome.
+type AttemptCounts struct {
+	Done        uint64 `json:"done"`
+	Failed      uint64 `json:"failed"` // an error, panic or timeout; the task is retried
+	Dead        uint64 `json:"dead"`   // a failure that ended the task
+	Discarded   uint64 `json:"discarded"`
+	Snoozed     uint64 `json:"snoozed"`
+	Interrupted uint64 `json:"interrupted"` // by a drain, a cancellation or a lost claim
+	Overloaded  uint64 `json:"overloaded"`  // the handler was refused at a limit
+	Undecodable uint64 `json:"undecodable"` // the payload could not be decoded
 }
 
 // Activity returns what this node has done so far. It does no I/O, and works without a quorum and
@@ -88,7 +105,15 @@ func activityOf(r *recorder.Recorder) Activity {
 		a.Calls = append(a.Calls, CallActivity{c.Op, histogramOf(&c.Took)})
 	}
 	for _, q := range r.Queues() {
-		a.Queues = append(a.Queues, QueueActivity{q.Name, histogramOf(&q.Delay), histogramOf(&q.Run), q.NoCarry.Load()})
+		a.Queues = append(a.Queues, QueueActivity{
+			Queue: q.Name, Delay: histogramOf(&q.Delay), Run: histogramOf(&q.Run), CarryDropped: q.NoCarry.Load(), OldestRunning: q.OldestRunning(),
+			Attempts: AttemptCounts{
+				Done: q.Attempts[recorder.Done].Load(), Failed: q.Attempts[recorder.Failed].Load(),
+				Dead: q.Attempts[recorder.Dead].Load(), Discarded: q.Attempts[recorder.Discarded].Load(),
+				Snoozed: q.Attempts[recorder.Snoozed].Load(), Interrupted: q.Attempts[recorder.Interrupted].Load(),
+				Overloaded: q.Attempts[recorder.Overloaded].Load(), Undecodable: q.Attempts[recorder.Undecodable].Load(),
+			},
+		})
 	}
 	slices.SortFunc(a.Locks, func(x, y LockActivity) int {
 		return cmp.Or(cmp.Compare(x.Class, y.Class), cmp.Compare(x.Kind, y.Kind))

@@ -55,6 +55,21 @@ func (a *Activity) metrics(t *exposition) {
 	for _, q := range a.Queues {
 		t.histogram(q.Run, q.Queue)
 	}
+	t.family("counter", "clatter_task_attempts_total", "Attempts that have ended on this node.", "queue", "outcome")
+	for _, q := range a.Queues {
+		t.sample(float64(q.Attempts.Done), q.Queue, "done")
+		t.sample(float64(q.Attempts.Failed), q.Queue, "failed")
+		t.sample(float64(q.Attempts.Dead), q.Queue, "dead")
+		t.sample(float64(q.Attempts.Discarded), q.Queue, "discarded")
+		t.sample(float64(q.Attempts.Snoozed), q.Queue, "snoozed")
+		t.sample(float64(q.Attempts.Interrupted), q.Queue, "interrupted")
+		t.sample(float64(q.Attempts.Overloaded), q.Queue, "overloaded")
+		t.sample(float64(q.Attempts.Undecodable), q.Queue, "undecodable")
+	}
+	t.family("gauge", "clatter_task_oldest_running_seconds", "Age of the oldest attempt that runs on this node; 0 if there is none.", "queue")
+	for _, q := range a.Queues {
+		t.sample(q.OldestRunning.Seconds(), q.Queue)
+	}
 	t.family("counter", "clatter_task_carry_dropped_total", "Tasks that this node submitted without their trace context.", "queue")
 	for _, q := range a.Queues {
 		t.sample(float64(q.CarryDropped), q.Queue)

@@ -2,20 +2,18 @@ package workqueue
 
 import (
 	"context"
-	"fmt"
 	"reflect"
-	"runtime/debug"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
-// run makes a typed handler one that runs jobs.
-func (q *Queue[T]) run(h Handler[T]) func(ctx context.Context, j *executor.Job) *executor.Outcome {
+// run makes a typed handler one that runs jobs. If timed is false, h applies the Timeout itself.
+func (q *Queue[T]) run(h Handler[T], timed bool) func(ctx context.Context, j *executor.Job) *executor.Outcome {
 	return func(ctx context.Context, j *executor.Job) *executor.Outcome {
 		// The cause tells the handler why, and Classify whose fault it was.
-		if timeout := j.EffectiveLimits(&q.executor.Options).Timeout; timeout > 0 {
+		if timeout := j.EffectiveLimits(&q.executor.Options).Timeout; timed && timeout > 0 {
 			limited, cancel := context.WithTimeoutCause(ctx, timeout, ErrTimeout)
 			defer cancel()
 			ctx = limited
@@ -68,11 +66,8 @@ func (q *Queue[T]) newTask(j *executor.Job) *Task[T] {
 // call turns a panic into an error: it must not harm the host.
 func (q *Queue[T]) call(ctx context.Context, h Handler[T], t *Task[T]) (err error) {
 	defer func() {
-		// The stack goes to the log here, where it is still known, and only the value to the task:
-		// results are stored, and stacks are long.
 		if p := recover(); p != nil {
-			q.engine.env.Log.Warn("a handler panicked", "queue", q.name, "task", t.ID, "attempt", t.Attempt, "panic", p, "stack", string(debug.Stack()))
-			err = fmt.Errorf("handler panicked: %v", p)
+			err = q.executor.Panicked(t.job, p)
 		}
 	}()
 	return h(ctx, t)

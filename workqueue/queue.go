@@ -239,7 +239,12 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 	if h == nil {
 		return q.failed("handle", check.Invalid("the Handler", "is nil"))
 	}
-	h, err := q.wrap(h, w.Use)
+	return q.serve(ctx, h, w.Use, executor.PoolOptions{N: w.N, Drain: w.Drain})
+}
+
+// serve is Handle for arguments that were checked.
+func (q *Queue[T]) serve(ctx context.Context, h Handler[T], use []Middleware, w executor.PoolOptions) error {
+	h, err := q.wrap(h, use)
 	if err != nil {
 		return q.failed("handle", err)
 	}
@@ -247,7 +252,7 @@ func (q *Queue[T]) Handle(ctx context.Context, h Handler[T], w Workers) error {
 		defer d.BeginHandling(w.Drain)()
 	}
 	defer q.executor.Readers.Use(q.engine.env, reflect.TypeFor[T]())()
-	return q.executor.Serve(ctx, executor.PoolOptions{N: w.N, Drain: w.Drain}, q.run(h))
+	return q.executor.Serve(ctx, w, q.run(h, !w.Batch))
 }
 
 // Wait returns the result of a task when it is finished, at once if it is already.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/internal/duration"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -72,8 +72,8 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	if err := q.engine.checkWorker(); err != nil {
 		return nil, q.failed("reserve from", err)
 	}
-	if d <= 0 {
-		return nil, q.failed("reserve from", check.Invalid("the time of a reservation", "is not positive"))
+	if err := checkReservation(d); err != nil {
+		return nil, q.failed("reserve from", err)
 	}
 	if ctx.Err() != nil {
 		return nil, q.failed("reserve from", context.Cause(ctx))
@@ -97,7 +97,7 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	}
 	select {
 	case r := <-got:
-		if err := wire.Unmarshal(r.job.Payload, &r.Payload); err != nil {
+		if err := decodePayload(r.job.Payload, &r.Payload); err != nil {
 			_ = r.settle(ctx, "hand back", q.executor.Decline(reflect.TypeFor[T](), r.job, err), err) // goes on in the background if it has to; its Retry would pass for a reservation
 			return nil, q.failed("reserve from", err)
 		}
@@ -149,7 +149,7 @@ func (r *Reservation[T]) wait() executor.Outcome {
 	r.answer = &answer{known: make(chan struct{})}
 	r.answer.is(r.lost())
 	r.observed.EndAsync(r.queue.engine.env, context.Cause(r.ctx))
-	return executor.Classify(r.ctx, r.queue.executor.Options, r.job, context.Cause(r.ctx))
+	return r.queue.executor.Fail(r.ctx, r.job, nil, context.Cause(r.ctx))
 }
 
 // Context ends when the caller has to stop, before anybody else can be given the task. Its cause
@@ -163,9 +163,9 @@ func (r *Reservation[T]) Context() context.Context { return r.hooked }
 func (r *Reservation[T]) Extend(d time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case d <= 0:
-		return r.failed("extend", check.Invalid("the time of a reservation", "is not positive"))
+	switch err := checkReservation(d); {
+	case err != nil:
+		return r.failed("extend", err)
 	case r.answer != nil && r.answer.call != "":
 		return r.failed("extend", errSettled)
 	case r.ctx.Err() != nil:
@@ -178,6 +178,14 @@ func (r *Reservation[T]) Extend(d time.Duration) error {
 	}
 	r.timer.Reset(d)
 	return nil
+}
+
+func checkReservation(d time.Duration) error {
+	const what = "the time of a reservation"
+	if d <= 0 {
+		return check.Invalid(what, "is not positive")
+	}
+	return check.Unit(what, duration.Computed(d))
 }
 
 var errSettled = fmt.Errorf("%w: the task was settled before", consensus.ErrInvalid)
@@ -215,6 +223,7 @@ func (r *Reservation[T]) settle(ctx context.Context, call string, v executor.Out
 	if a == nil {
 		a = &answer{call: call, known: make(chan struct{})}
 		r.answer, observed = a, r.observed
+		r.queue.executor.Record(r.ctx, r.job, &v)
 		r.part()
 		if !durable.ConfirmEnd(r.job, v, a.heard) {
 			a.is(r.lost())

@@ -95,6 +95,10 @@ type Queue struct {
 	Name       string
 	Delay, Run Histogram
 	NoCarry    atomic.Uint64 // see CarryDropped
+	Attempts   [outcomes]atomic.Uint64
+
+	mu     sync.Mutex
+	oldest []func() time.Duration // see Track
 }
 
 // Queue returns the series of a queue.

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/handling"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -23,7 +24,7 @@ const (
 
 // Handle works on the saga's runs on this node, w.N at a time, as [workqueue.Queue.Handle] does on
 // tasks. When ctx ends it finishes the calls in progress, within w.Drain, hands their runs to other
-// nodes and returns nil. When the node leaves or is closed, the error Is [consensus.ErrClosed].
+// nodes and returns nil. A leaving node does the same. Then, and after Close, the error Is [consensus.ErrClosed].
 //
 // Handle also finds runs whose task has died, because it lost three nodes in one call or was
 // cancelled, and makes them [Stuck] within two minutes.
@@ -38,8 +39,8 @@ func (s *Saga[T]) Handle(ctx context.Context, w workqueue.Workers) error {
 	}, w)
 }
 
-// drive advances a run until it ends, has to wait, or handling ends. Its result is for the queue.
-func (s *Saga[T]) drive(ctx, handling context.Context, t *workqueue.Task[ticket]) error {
+// drive advances a run until it ends, has to wait, or the worker stops. Its result is for the queue.
+func (s *Saga[T]) drive(ctx, serving context.Context, t *workqueue.Task[ticket]) error {
 	var r *record // nil: read it again
 	for {
 		if r == nil {
@@ -59,7 +60,7 @@ func (s *Saga[T]) drive(ctx, handling context.Context, t *workqueue.Task[ticket]
 			return nil
 		case r.Stuck: // a dead task shows in the node's log and in the queue's metrics
 			return workqueue.Dead(fmt.Errorf("run %s is stuck at step %s: %s", display.Quote(r.id), display.Quote(r.step()), display.Text(r.errText())))
-		case ctx.Err() != nil || handling.Err() != nil:
+		case ctx.Err() != nil || serving.Err() != nil || handling.Stopping(ctx):
 			return workqueue.Snooze(0)
 		}
 		afterLoss := t.Attempt > max(r.TaskAttempt, 1)

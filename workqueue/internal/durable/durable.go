@@ -69,7 +69,11 @@ func refused(res command.Result) error {
 	case command.OK:
 		return nil
 	case command.Full:
-		return fmt.Errorf("%w: at most %d %s", queuetype.ErrFull, res.N, display.Text(res.Exhausted()))
+		err := fmt.Errorf("%w: at most %d %s", queuetype.ErrFull, res.N, display.Text(res.Exhausted()))
+		if res.RefusedBy() != command.NoBound {
+			return executor.AtLimit(err)
+		}
+		return err
 	case command.NotFound:
 		return queuetype.ErrNotFound
 	case command.WindowFull:

@@ -157,8 +157,13 @@ func (h *hand) drop() {
 	d.mu.Unlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	running := false
 	for _, c := range h.claims {
+		running = running || c.stage == started
 		h.move(c, closed)
+	}
+	if running {
+		d.WatchLost(h)
 	}
 	for _, l := range h.loans {
 		h.strike(l)
@@ -335,6 +340,7 @@ func (h *hand) revoke(id command.TaskID, token command.Token, cause error) {
 	case c.stage == closed: // its end is on the way, and stops it as well
 	case c.stage == started:
 		cancel = c.cancel
+		h.durable.WatchCancelled(c.job)
 	case c.stage == onLoan:
 		c.loan.revoke(c)
 	default:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 )
@@ -93,7 +94,7 @@ func (r *Readers) inspect(t reflect.Type, payload []byte) (decodable, opaque boo
 	}
 	r.mu.Unlock()
 	for _, other := range others {
-		decodable = decodable || wire.Unmarshal(payload, reflect.New(other).Interface()) == nil
+		decodable = decodable || wire.UnmarshalPayload(payload, reflect.New(other).Interface()) == nil
 	}
 	return decodable, opaque
 }
@@ -134,6 +135,7 @@ func (x *Executor) Decline(t reflect.Type, j *Job, err error) Outcome {
 	if decodable {
 		return Outcome{End: Snooze, Delay: minDeclineDelay}
 	}
+	x.Metrics.Ended(recorder.Undecodable, 1)
 	if opaque {
 		x.renewReader()
 	}

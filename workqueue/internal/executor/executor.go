@@ -71,7 +71,8 @@ func (e Disposition) String() string {
 // five, so that an end can be handed on as it is.
 type Outcome struct {
 	End        Disposition
-	Delay      time.Duration // before the next attempt
+	cause      recorder.Outcome // of a Snooze, if it is not that the handler asked for one; stays on this node
+	Delay      time.Duration    // before the next attempt
 	Err        string
 	Result     []byte
 	Checkpoint []byte
@@ -141,8 +142,10 @@ type Executor struct {
 	inbox   inbox
 	Readers Readers
 	Metrics *recorder.Queue
-	dead    obituary // tasks that died at a handler here
-	unread  obituary // those whose payload it could not read
+	tracked sync.Once // Metrics keeps the executor for good, so it learns only of one that has workers
+
+	// Each kind of trouble has its own rate-limited log, so that none hides another.
+	dead, failed, overloaded, panicked, unread, ignoring obituary
 
 	Local       atomic.Int64 // ready jobs whose records are here; the others were given to this node
 	stocked     atomic.Int32 // workers that may have jobs in their rings, or on the way there
@@ -151,6 +154,7 @@ type Executor struct {
 	Running     atomic.Int32              // workers in a stint
 	lent        atomic.Int32              // workers of the crew that run one task
 	stuck       atomic.Int32              // workers that take nothing more: their handler was given up, or they had one task
+	extra       atomic.Int32              // workers in place of hung ones
 	Stopping    atomic.Int32              // Handle calls that have ended, and wait for their handlers
 	ServiceTime atomic.Int64              // mean ns of an attempt; 0 is not measured yet
 	LowWater    atomic.Int64              // with as few ready jobs the source is told
@@ -159,6 +163,7 @@ type Executor struct {
 	mu    sync.Mutex // guards what follows, and who replaces workers
 	idle  []*worker
 	staff []*worker // all whose handlers may be running, the dismissed included
+	hung  map[queuetype.TaskID][]*hang
 
 	shedder  *time.Timer // calls shed
 	watching atomic.Bool // shed will be called
@@ -169,7 +174,7 @@ type Executor struct {
 func New(e *Env, queue string, cfg Options) *Executor {
 	// The timer is made stopped: only watch may start it, or an executor that never had a job
 	// would wake up for ever.
-	x := &Executor{Name: queue, Options: cfg, env: e, Metrics: e.Hooks.Queue(queue)}
+	x := &Executor{Name: queue, Options: cfg, env: e, Metrics: e.Hooks.Queue(queue), hung: map[queuetype.TaskID][]*hang{}}
 	x.searching.Processors = runtime.GOMAXPROCS(0)
 	x.workers.Store(new([]*worker))
 	x.shedder = time.AfterFunc(time.Hour, x.shed)
@@ -253,7 +258,7 @@ func (x *Executor) shed() {
 	ready := int64(x.Ready())
 	// Never more than what others gave us: our own tasks have nowhere else to go, since this
 	// node keeps their records.
-	surplus := min(ready-int64(x.Target())+int64(x.Running.Load()), ready-x.Local.Load())
+	surplus := min(ready-int64(x.Target())+int64(x.Running.Load()-x.stuck.Load()), ready-x.Local.Load())
 	for buf := make([]*Job, refill); surplus > 0; {
 		n := x.Pull(buf[:min(int64(len(buf)), surplus)])
 		x.handBack(buf[:n])
@@ -365,7 +370,7 @@ func (x *Executor) Prefetch(d time.Duration, limit int) int {
 		return 0
 	}
 	crew := x.crew()
-	hands := len(crew) - int(x.lent.Load()) // who runs one task needs none ahead
+	hands := len(crew) - int(x.lent.Load()+x.extra.Load()) // a worker that runs one task, or hangs, needs none ahead
 	// While nobody has finished, the mean is about the past. A crew that is stuck in long tasks
 	// would otherwise go on taking tasks that others could start at once.
 	if int(x.Running.Load()) >= len(crew) { // what runs now may be longer than what has run

@@ -110,6 +110,7 @@ func (x *Executor) CancelRunning(cancelled func(*Job) bool) {
 		l := w.leash.Load()
 		if j := w.current.Load(); l != nil && j != nil && cancelled(j) {
 			l.ctx().cancel(queuetype.ErrCancelled)
+			x.WatchCancelled(j)
 		}
 	}
 }

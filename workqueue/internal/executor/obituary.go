@@ -17,7 +17,7 @@ type obituary struct {
 	unsaid int
 }
 
-func (o *obituary) tell(e *Env, queue string, j *Job, what, why string) {
+func (o *obituary) tell(e *Env, queue string, j *Job, what, why string, attrs ...any) {
 	o.mu.Lock()
 	now := time.Now()
 	if !o.said.IsZero() && now.Sub(o.said) < sayEvery {
@@ -28,5 +28,5 @@ func (o *obituary) tell(e *Env, queue string, j *Job, what, why string) {
 	others := o.unsaid
 	o.said, o.unsaid = now, 0
 	o.mu.Unlock()
-	e.Log.Warn(what, "queue", queue, "task", j.ID, "attempt", j.Attempt, "err", why, "others since the last line", others)
+	e.Log.Warn(what, append([]any{"queue", queue, "task", j.ID, "attempt", j.Attempt, "err", why, "others since the last line", others}, attrs...)...)
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -21,7 +22,8 @@ func FullJitter(attempt int, _ error) time.Duration {
 	return time.Duration(rand.Int64N(int64(limit)))
 }
 
-// OutcomeError is an error that tells the queue what to do with the task.
+// OutcomeError is an error that tells the queue what to do with the task. A Snooze with an Err is
+// the failure of a handler that counts attempts itself, as a saga does.
 type OutcomeError struct {
 	End   Disposition
 	Delay time.Duration
@@ -50,12 +52,10 @@ var ErrGoexit = errors.New("handler ended its goroutine")
 // would take a sixth of the time that the executor needs for a task.
 var Succeeded = &Outcome{End: Done}
 
-// Fail is what follows from the error of an attempt, and what the log is told of it.
+// Fail classifies the error of an attempt, and records the outcome.
 func (x *Executor) Fail(ctx context.Context, j *Job, checkpoint []byte, err error) Outcome {
 	v := Classify(ctx, x.Options, j, err)
-	if v.End == Dead {
-		x.dead.tell(x.env, x.Name, j, "a task is dead", v.Err)
-	}
+	x.Record(ctx, j, &v)
 	// Only failed attempts keep one: a finished task has nothing to resume.
 	v.Checkpoint = checkpoint
 	return v
@@ -73,7 +73,13 @@ func Classify(ctx context.Context, cfg Options, j *Job, err error) Outcome {
 		return v
 	case told != nil && told.End != Retry:
 		v.End, v.Delay = told.End, max(told.Delay, 0)
+		if v.End == Snooze && told.Err != nil {
+			v.cause = recorder.Failed
+		}
 		return v
+	// Nor does it pay for a lack of capacity. Dead tasks would keep a full cluster full.
+	case told == nil && !cfg.AtMostOnce && Overloaded(err):
+		v.End, v.Delay, v.cause = Snooze, overloadDelay(j), recorder.Overloaded
 	case int(j.Failed)+1 >= j.EffectiveLimits(&cfg).Attempts:
 		v.End = Dead
 	case told != nil:

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -20,9 +21,11 @@ const UnboundedDrain = 30 * time.Second
 
 // PoolOptions are those of one Handle call.
 type PoolOptions struct {
-	N      int
-	Drain  time.Duration
-	single bool // the one worker runs one task
+	N       int
+	Drain   time.Duration
+	Batch   bool          // the attempts of several workers share a call of the handler
+	Stopped chan struct{} // if set, it is closed when nothing more may start
+	single  bool          // the one worker runs one task
 }
 
 // pool is the workers of one Handle call.
@@ -37,6 +40,9 @@ type pool struct {
 	denied   chan error      // 1: the node may not work on the queue
 	over     atomic.Bool     // the same, for who looks before every job
 	single   bool            // its worker runs one task
+	batch    bool            // see PoolOptions.Batch
+	size     int             // workers that were asked for
+	extra    int             // workers in place of hung ones; guarded by Executor.mu
 	work     sync.WaitGroup
 }
 
@@ -50,9 +56,9 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	// Workers.Drain to finish what they have begun.
 	handlers, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer end(nil)
-	handlers, returned := handling.Begin(handlers)
+	handlers, returned := handling.Begin(handlers, e.Draining)
 	defer returned()
-	p := &pool{executor: x, run: run, ctx: handlers, stopping: make(chan struct{}), denied: make(chan error, 1), single: w.single}
+	p := &pool{executor: x, run: run, ctx: handlers, stopping: cmp.Or(w.Stopped, make(chan struct{})), denied: make(chan error, 1), single: w.single, batch: w.Batch, size: w.N}
 	// Counted before anything runs, so that Drain and Close wait for this call.
 	if !e.enter() {
 		return fmt.Errorf("handle %q: %w", x.Name, consensus.ErrClosed)
@@ -63,6 +69,7 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	if ctx.Err() != nil { // or a worker could start a task before it hears of that
 		return nil
 	}
+	x.tracked.Do(func() { x.Metrics.Track(x.oldestRunning) })
 	crew := make([]*worker, w.N)
 	for i := range crew {
 		crew[i] = newWorker(p)
@@ -171,7 +178,7 @@ func (w *worker) loop() {
 	for j := w.next(); j != nil; j = w.next() {
 		ran := w.attempt(w.tie(j), j)
 		w.untie()
-		if ran && w.pool.single {
+		if w.retired() || ran && w.pool.single {
 			break
 		}
 	}
@@ -182,7 +189,8 @@ func (w *worker) loop() {
 // the loop: its attempt failed, and another goroutine takes the worker's place.
 func (w *worker) ended() {
 	w.clockOut()
-	if w.finished {
+	w.untie()
+	if w.finished || w.retired() {
 		for j, ok := w.ring.Shift(); ok; j, ok = w.ring.Shift() {
 			w.executor.inbox.push(j)
 		}
@@ -193,7 +201,6 @@ func (w *worker) ended() {
 		w.executor.wake()
 		return
 	}
-	w.untie()
 	// The ring stays: its owner is whoever runs the loop, and the old goroutine has ended.
 	w.pool.start(w)
 }
@@ -208,6 +215,9 @@ func (w *worker) attempt(ctx context.Context, j *Job) bool {
 	defer cancel()
 	w.clockIn()
 	v := w.pool.run(ctx, j)
+	if v.End == Done && !w.pool.single && (!w.suspect.Load() || !x.givenUp(j)) {
+		w.stint.done++
+	}
 	// Before the source hears of the end, so that it finds the worker free.
 	last := w.ring.Len() == 0 || w.stint.made >= w.stint.most
 	if last {
@@ -219,40 +229,6 @@ func (w *worker) attempt(ctx context.Context, j *Job) bool {
 		x.Source.Refill()
 	}
 	return true
-}
-
-// WatchTimeout ends the attempt of a handler that is not back a Lease after its time: its node renews
-// the claim for as long as it lives, so nobody else would ever get the task. The handler keeps
-// its worker, and what it reports later changes nothing. back is called when it returns.
-func (x *Executor) WatchTimeout(ctx context.Context, j *Job, timeout time.Duration) (back func()) {
-	if !x.Options.Durable {
-		return func() {}
-	}
-	returned := make(chan bool) // true: it was given up
-	late := time.AfterFunc(timeout, func() {
-		// The Lease begins when the handler can know that its time is over. Where the process stood
-		// still, one timer for both would accuse every handler before it has run again.
-		<-ctx.Done()
-		select {
-		case returned <- false:
-			return
-		case <-time.After(x.Options.Lease):
-		}
-		x.env.Log.Warn("a handler ignores the end of its ctx: its task is given up, its worker is not free", "queue", x.Name, "task", j.ID, "attempt", j.Attempt)
-		x.stuck.Add(1)
-		v := Classify(ctx, x.Options, j, queuetype.ErrTimeout)
-		if v.End == Dead {
-			x.dead.tell(x.env, x.Name, j, "a task is dead", v.Err)
-		}
-		x.Source.End(j, v)
-		returned <- true
-	})
-	return func() {
-		if !late.Stop() && <-returned {
-			x.stuck.Add(-1)
-			x.Source.Refill()
-		}
-	}
 }
 
 // longestPostponement is the longest Lease for which the task of a handler that ignores its ctx

@@ -1,6 +1,10 @@
 package executor
 
-import "time"
+import (
+	"time"
+
+	"github.com/clatter-go/clatter/internal/recorder"
+)
 
 // stint is attempts that a worker makes in a row, and that are timed and counted as one: two looks at
 // the clock and the counts that all workers share cost several times as much as a brief task.
@@ -9,6 +13,7 @@ type stint struct {
 	began time.Time
 	made  int // attempts; 0: there is no stint
 	most  int
+	done  uint64 // attempts that succeeded
 }
 
 // stintTime is how long a stint is meant to take: for so long others may not learn that jobs run low.
@@ -43,7 +48,8 @@ func (w *worker) clockOut() {
 	if !w.pool.single {
 		w.executor.observe(time.Since(w.stint.began), w.stint.made)
 	}
-	w.stint.made = 0
+	w.executor.Metrics.Ended(recorder.Done, w.stint.done)
+	w.stint.made, w.stint.done = 0, 0
 	w.began.Store(0)
 	w.executor.Running.Add(-1)
 }

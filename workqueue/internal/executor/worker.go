@@ -28,6 +28,8 @@ type worker struct {
 	leash    atomic.Pointer[leash] // of the current job, if it is volatile
 	leashes  []leash               // to be used
 	began    atomic.Int64          // the stint, Unix ns; 0 while there is none
+	suspect  atomic.Bool           // hang may be set
+	hang     *hang                 // nil unless its handler is hung; guarded by Executor.mu
 }
 
 func newWorker(p *pool) *worker {
@@ -43,7 +45,6 @@ func (w *worker) next() *Job {
 	}
 	if !ok {
 		w.clockOut()
-		w.current.Store(nil) // or a worker that sleeps would keep its last payload
 		j = w.find()
 	}
 	// Looked at with the job in hand: a pool that was dismissed meanwhile must not start it, because

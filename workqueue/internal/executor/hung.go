@@ -1,0 +1,195 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// A handler is hung if it has not returned one Lease after its context ended. A goroutine cannot be
+// stopped, so its pool gets an extra worker until the handler returns.
+
+const (
+	// maxHungPerTask is the number of hung handlers on one node at which their task is dead.
+	maxHungPerTask = 3
+
+	// maxExtraWorkers limits the extra workers of a pool, unless the pool is so large that it needs
+	// more to hang maxHungPerTask times over.
+	maxExtraWorkers = 1024
+)
+
+// hang is the state of a hung handler. Executor.mu guards it.
+type hang struct {
+	job      *Job
+	replaced bool // the pool has an extra worker
+	released bool // the node no longer has the task, so the worker counts in Executor.stuck
+}
+
+// WatchTimeout watches a handler whose ctx ends after timeout. If it hangs, a durable attempt is
+// given up, because the node would renew the claim for ever. back is called when the handler returns.
+func (x *Executor) WatchTimeout(ctx context.Context, j *Job, timeout time.Duration) (back func()) {
+	returned := make(chan struct{})
+	late := time.AfterFunc(timeout, func() {
+		// The Lease begins when the handler can know that its time is over. Where the process stood
+		// still, one timer for both would accuse every handler before it has run again.
+		<-ctx.Done()
+		select {
+		case returned <- struct{}{}:
+			return
+		case <-time.After(x.Options.Lease):
+		}
+		x.markHung(x.Options.Durable, func(_ *worker, running *Job) bool { return running == j })
+		if x.Options.Durable {
+			x.giveUp(ctx, j)
+		}
+		returned <- struct{}{}
+	})
+	return func() {
+		if !late.Stop() {
+			<-returned
+		}
+	}
+}
+
+// giveUp fails the attempt of a hung handler. What the handler returns later changes nothing.
+func (x *Executor) giveUp(ctx context.Context, j *Job) {
+	v := Classify(ctx, x.Options, j, queuetype.ErrTimeout)
+	if n := x.HungHandlers(j.ID); v.End == Retry && n >= maxHungPerTask {
+		v = Outcome{End: Dead, Err: fmt.Sprintf("%v: %d attempts on node %s ignored their context and still run", queuetype.ErrTimeout, n, x.env.Self)}
+	}
+	x.record(ctx, j, &v)
+	x.Source.End(j, v)
+}
+
+// WatchCancelled watches the handler of a job whose context has just ended while the node keeps the
+// job. A batch may go on for the sake of its other tasks, and is not hung then.
+func (x *Executor) WatchCancelled(j *Job) {
+	time.AfterFunc(x.Options.Lease, func() {
+		x.markHung(false, func(w *worker, running *Job) bool { return running == j && !w.pool.batch })
+	})
+}
+
+// WatchLost watches the handlers whose claims have just ended with their owner.
+func (x *Executor) WatchLost(owner Owner) {
+	time.AfterFunc(x.Options.Lease, func() { x.markHung(true, func(_ *worker, j *Job) bool { return j.Owner == owner }) })
+}
+
+// markHung replaces the workers that still run one of the chosen jobs. See hang for released.
+func (x *Executor) markHung(released bool, chosen func(*worker, *Job) bool) {
+	if x.closed.Load() {
+		return
+	}
+	var found []hang
+	x.mu.Lock()
+	for _, w := range x.staff {
+		j := w.current.Load()
+		if j == nil || w.pool.single || !chosen(w, j) {
+			continue
+		}
+		// The worker clears current and then reads suspect, so one of the two sees the other.
+		if w.suspect.Store(true); w.current.Load() != j {
+			continue
+		}
+		if w.hang == nil {
+			w.hang = &hang{job: j, replaced: w.pool.addExtra()}
+			x.hung[j.ID] = append(x.hung[j.ID], w.hang)
+			found = append(found, *w.hang)
+		}
+		if released && !w.hang.released {
+			w.hang.released = true
+			x.stuck.Add(1)
+		}
+	}
+	x.mu.Unlock()
+	for _, h := range found {
+		effect := "its worker is not free"
+		if h.replaced {
+			effect = "another worker takes its place"
+		}
+		x.ignoring.tell(x.env, x.Name, h.job, "a handler ignores the end of its ctx: "+effect, "it has not returned within "+x.Options.Lease.String())
+	}
+	if len(found) > 0 {
+		x.Source.Refill()
+	}
+}
+
+// addExtra starts one more worker, unless the pool has stopped or is at its limit. Executor.mu is held.
+func (p *pool) addExtra() bool {
+	if p.stopped() || p.extra >= max(maxExtraWorkers, maxHungPerTask*p.size) {
+		return false
+	}
+	x, w := p.executor, newWorker(p)
+	p.extra++
+	x.extra.Add(1)
+	x.workers.Store(new(append(slices.Clone(x.crew()), w)))
+	x.staff = append(x.staff, w)
+	p.start(w)
+	return true
+}
+
+// retired is called after each attempt. It reports whether the worker was replaced and must end.
+func (w *worker) retired() bool {
+	if w.current.Store(nil); !w.suspect.Load() {
+		return false
+	}
+	x := w.executor
+	defer x.Source.Refill()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	h := w.hang
+	w.hang = nil
+	if w.suspect.Store(false); h == nil {
+		return false
+	}
+	id := h.job.ID
+	if x.hung[id] = without(x.hung[id], h); len(x.hung[id]) == 0 {
+		delete(x.hung, id)
+	}
+	if h.released {
+		x.stuck.Add(-1)
+	}
+	if h.replaced {
+		w.pool.extra--
+		x.extra.Add(-1)
+		x.workers.Store(new(without(x.crew(), w)))
+		x.staff = without(x.staff, w)
+	}
+	return h.replaced
+}
+
+func without[T comparable](all []T, one T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return v == one })
+}
+
+// HungHandlers returns how many attempts of a task hang on this node.
+func (x *Executor) HungHandlers(id queuetype.TaskID) int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return len(x.hung[id])
+}
+
+// givenUp reports whether an attempt has ended without its handler.
+func (x *Executor) givenUp(j *Job) bool {
+	if x.stuck.Load() == 0 {
+		return false
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.ContainsFunc(x.hung[j.ID], func(h *hang) bool { return h.job == j && h.released })
+}
+
+// oldestRunning returns the age of the oldest attempt on this node, including hung ones.
+func (x *Executor) oldestRunning() (age time.Duration) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	now := time.Now().UnixNano()
+	for _, w := range x.staff {
+		if began := w.began.Load(); began != 0 {
+			age = max(age, time.Duration(now-began))
+		}
+	}
+	return age
+}

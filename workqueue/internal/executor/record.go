@@ -1,0 +1,57 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/clatter-go/clatter/internal/recorder"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Record counts the outcome of an attempt that ran under ctx, and logs a failure. Workers count their
+// successes themselves, once for each stint.
+func (x *Executor) Record(ctx context.Context, j *Job, v *Outcome) {
+	if !x.givenUp(j) {
+		x.record(ctx, j, v)
+	}
+}
+
+func (x *Executor) record(ctx context.Context, j *Job, v *Outcome) {
+	outcome := recorder.Snoozed
+	switch {
+	case v.End == Done:
+		outcome = recorder.Done
+	case v.Undecodable(): // Decline has recorded it
+		return
+	case v.End == Dead && errors.Is(context.Cause(ctx), queuetype.ErrDraining), v.End == Dead && !interrupted(ctx):
+		outcome = recorder.Dead
+		x.dead.tell(x.env, x.Name, j, "a task is dead", v.Err)
+	case interrupted(ctx):
+		outcome = recorder.Interrupted
+	case v.End == Discard:
+		outcome = recorder.Discarded
+	case v.End == Retry || v.cause == recorder.Failed:
+		outcome = recorder.Failed
+		x.failed.tell(x.env, x.Name, j, "an attempt failed, and the task will be retried", v.Err, "retry_in", v.Delay)
+	case v.cause == recorder.Overloaded:
+		outcome = recorder.Overloaded
+		x.overloaded.tell(x.env, x.Name, j, "a handler was refused at a limit; the task will be retried, and the attempt does not count", v.Err, "retry_in", v.Delay)
+	}
+	x.Metrics.Ended(outcome, 1)
+}
+
+// interrupted reports whether an attempt was stopped from outside: by a drain, a cancellation or the
+// loss of its claim.
+func interrupted(ctx context.Context) bool {
+	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), queuetype.ErrTimeout)
+}
+
+// Panicked logs the panic that its caller has recovered, and returns it as an error. Only the log gets
+// the stack, because errors are stored with the task.
+func (x *Executor) Panicked(j *Job, p any) error {
+	err := fmt.Errorf("handler panicked: %v", p)
+	x.panicked.tell(x.env, x.Name, j, "a handler panicked", err.Error(), "panic", p, "stack", string(debug.Stack()))
+	return err
+}
