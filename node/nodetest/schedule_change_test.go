@@ -67,3 +67,23 @@ func TestARestoreKeepsTheDefinitionThatTheNodesRun(t *testing.T) {
 		require.Equal(t, map[string]int{"00:30 10s": 1, "00:50 10s": 1, "01:00 10s": 1, "01:10 10s": 1}, submitted(t, q))
 	})
 }
+
+func TestAfterAPartitionTheLatestScheduleIsInForce(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	for cut := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			c := nodetest.New(t, 3)
+			q := deploySchedule(t, c.Node(0), 2*time.Second)
+			deploySchedule(t, c.Node(1), 24*time.Hour)
+			time.Sleep(3 * time.Second)
+			c.Isolate(cut)
+			time.Sleep(30 * time.Second)
+			c.Heal()
+			time.Sleep(10 * time.Second)
+			before := submitted(t, q)
+			time.Sleep(15 * time.Second)
+			require.Equal(t, before, submitted(t, q), "node %d was cut off", cut)
+		})
+	}
+}
