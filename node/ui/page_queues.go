@@ -110,6 +110,7 @@ type queueView struct {
 	Settings *inspect.Settings  `json:"settings,omitempty"`
 	Nodes    []inspect.Worker   `json:"nodes"`
 	Crons    []inspect.Schedule `json:"crons"`
+	Finals   []inspect.Task     `json:"finals,omitempty"` // of the oldest waiting groups
 }
 
 func (d *dashboard) queue(ctx context.Context, r request) (any, error) {
@@ -132,9 +133,16 @@ func (d *dashboard) queue(ctx context.Context, r request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	finals, err := d.queues.Groups(ctx, name, min(q.Groups, listedTasks))
+	if err != nil {
+		return nil, err
+	}
+	for i := range finals {
+		finals[i] = finals[i].Redacted()
+	}
 	return queueView{
 		queueRow: d.charted(q.Queue, false, true, maxPoints),
-		Settings: &q.Settings, Nodes: first(q.Nodes, pageSize), Crons: first(q.Crons, 4*pageSize),
+		Settings: &q.Settings, Nodes: first(q.Nodes, pageSize), Crons: first(q.Crons, 4*pageSize), Finals: finals,
 	}, nil
 }
 
@@ -223,4 +231,21 @@ func deadLetterResult(verb string, n int, queue string, err error) (string, erro
 
 func (d *dashboard) removeSchedule(ctx context.Context, a arguments) (string, error) {
 	return fmt.Sprintf("Removed schedule %s of queue %s", a.ID, a.Name), d.queues.RemoveSchedule(ctx, a.Name, a.ID)
+}
+
+func (d *dashboard) closeGroup(ctx context.Context, a arguments) (string, error) {
+	return fmt.Sprintf("Closed group %s of queue %s", a.ID, a.Name), d.queues.CloseGroup(ctx, a.Name, a.ID)
+}
+
+func (d *dashboard) pauseSchedule(ctx context.Context, a arguments) (string, error) {
+	return fmt.Sprintf("Paused schedule %s of queue %s", a.ID, a.Name), d.queues.PauseSchedule(ctx, a.Name, a.ID)
+}
+
+func (d *dashboard) resumeSchedule(ctx context.Context, a arguments) (string, error) {
+	return fmt.Sprintf("Resumed schedule %s of queue %s", a.ID, a.Name), d.queues.ResumeSchedule(ctx, a.Name, a.ID)
+}
+
+func (d *dashboard) runSchedule(ctx context.Context, a arguments) (string, error) {
+	id, err := d.queues.RunSchedule(ctx, a.Name, a.ID)
+	return fmt.Sprintf("Submitted task %s for schedule %s of queue %s", id, a.ID, a.Name), err
 }

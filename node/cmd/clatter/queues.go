@@ -18,7 +18,7 @@ func init() { register(queuesCommand) }
 func queuesCommand(a *app) *cobra.Command {
 	return listByDefault(&cobra.Command{Use: "queues", Aliases: []string{"queue"}, Short: "List, pause and delete durable queues and their schedules"},
 		queuesListCommand(a), queuesShowCommand(a), queuesPauseCommand(a), queuesResumeCommand(a), queuesDeleteCommand(a),
-		schedulesCommand(a), unscheduleCommand(a))
+		schedulesListCommand(a, "schedules"), schedulesRemoveCommand(a, "unschedule"))
 }
 
 // queueAction is the body of a command whose first argument, if any, names a queue.
@@ -38,8 +38,11 @@ func (a *app) onQueue(do queueAction) action {
 			return withExit(exitNotFound, err)
 		case errors.Is(err, workqueue.ErrNotFound), errors.Is(err, inspect.ErrNoSchedule):
 			return withExit(exitNotFound, err)
-		case errors.Is(err, workqueue.ErrInUse), errors.Is(err, workqueue.ErrDuplicate), errors.Is(err, workqueue.ErrFull):
+		case errors.Is(err, workqueue.ErrInUse), errors.Is(err, workqueue.ErrDuplicate), errors.Is(err, workqueue.ErrFull),
+			errors.Is(err, workqueue.ErrStarted), errors.Is(err, workqueue.ErrGroupEnded):
 			return withExit(exitConflict, err)
+		case errors.Is(err, workqueue.ErrNoRunner):
+			return withExit(exitUnavailable, err)
 		}
 		return err
 	}
@@ -193,53 +196,4 @@ func queuesDeleteCommand(a *app) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "also if it has unfinished tasks, dead tasks or schedules")
 	return cmd
-}
-
-func schedulesTable(all []inspect.Schedule) *table {
-	t := newTable("QUEUE", "NAME", "SCHEDULE", "LAST TICK")
-	t.empty = "No schedules."
-	for _, s := range all {
-		t.add(s.Queue, s.Name, s.Schedule, s.Last)
-	}
-	return t
-}
-
-func schedulesCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use: "schedules [QUEUE]", Short: "List the schedules of one queue or of all",
-		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
-		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
-			all, err := in.Schedules(ctx, optionalArg(args))
-			if err != nil {
-				return err
-			}
-			return a.print(all, schedulesTable(all))
-		})),
-	}
-}
-
-func unscheduleCommand(a *app) *cobra.Command {
-	schedules := func(ctx context.Context, n *node.Node, args []string, _ string) (names []string) {
-		all, _ := inspect.New(n).Schedules(ctx, args[0])
-		for _, s := range all {
-			names = append(names, s.Name)
-		}
-		return names
-	}
-	return &cobra.Command{
-		Use: "unschedule QUEUE NAME", Short: "Remove a schedule until a program registers it again",
-		Args: argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, schedules),
-		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
-			what := fmt.Sprintf("schedule %s of %s", display.Quote(args[1]), display.Quote(args[0]))
-			if err := a.confirm(ctx, "Remove %s", what); err != nil {
-				return err
-			}
-			ctx, cancel := a.bounded(ctx)
-			defer cancel()
-			if err := in.RemoveSchedule(ctx, args[0], args[1]); err != nil {
-				return err
-			}
-			return a.printLine(map[string]string{"queue": args[0], "name": args[1]}, "Removed %s.", what)
-		})),
-	}
 }

@@ -17,7 +17,7 @@ func init() { register(tasksCommand) }
 func tasksCommand(a *app) *cobra.Command {
 	cmd := &cobra.Command{Use: "tasks", Aliases: []string{"task"}, GroupID: groupData, Short: "List, show, submit, cancel, redrive and purge tasks"}
 	cmd.AddCommand(tasksListCommand(a), tasksShowCommand(a), tasksSubmitCommand(a), tasksRunCommand(a), tasksCancelCommand(a),
-		tasksRedriveCommand(a), tasksPurgeCommand(a))
+		tasksRescheduleCommand(a), tasksRedriveCommand(a), tasksPurgeCommand(a))
 	return cmd
 }
 
@@ -45,7 +45,7 @@ func tasksListCommand(a *app) *cobra.Command {
 		Args:    argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
-		if err := rejectEmpty(cmd.Flags(), "state", "key"); err != nil {
+		if err := rejectEmpty(cmd.Flags(), "state", "key", "group"); err != nil {
 			return err
 		}
 		page, err := a.searchTasks(ctx, in, args[0], search)
@@ -70,6 +70,7 @@ func tasksListCommand(a *app) *cobra.Command {
 	listFlag(flags, &search.States, "state", "only these `states`: ready, scheduled, retry, waiting, running, done, dead, discarded, cancelled")
 	flags.StringVar(&search.Key, "key", "", "only tasks with this order, unique or fair `key`")
 	flags.DurationVar(&search.Older, "older-than", 0, "only tasks submitted at least this long ago")
+	flags.StringVar(&search.Group, "group", "", "only the members of the group with this `ID`")
 	flags.StringVar(&search.From, "from", "", "begin with the task of this `ID`")
 	flags.IntVar(&search.Limit, "limit", 100, "at most this `number` of tasks; 0 is all")
 	completeWith(cmd, "state", inspect.States...)
@@ -133,6 +134,9 @@ func (a *app) printTask(t *inspect.Task) error {
 	addIfSet(facts, "Order key", t.OrderKey)
 	addIfSet(facts, "Unique key", t.UniqueKey)
 	addIfSet(facts, "Fair key", t.FairKey)
+	addIfSet(facts, "Group", t.Group)
+	addIfSet(facts, "Group's queue", t.GroupQueue)
+	addIfSet(facts, "Members", t.Members)
 	addIfSet(facts, "Submitted", t.Submitted)
 	addIfSet(facts, "Started", t.Started)
 	addIfSet(facts, "Finished", t.Finished)

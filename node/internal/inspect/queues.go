@@ -31,6 +31,7 @@ type Queue struct {
 	Oldest      time.Duration `json:"oldest_ns"`
 	Workers     int           `json:"workers"` // nodes that work at it
 	Schedules   int           `json:"schedules"`
+	Groups      int           `json:"groups"` // whose final tasks are waiting
 
 	OldestRunning time.Duration `json:"oldest_running_ns"`
 	Expired       int           `json:"expired"`
@@ -63,12 +64,16 @@ type Worker struct {
 	Wants   int    `json:"wants"`
 }
 
-// Schedule is a registered schedule; see [workqueue.CronInfo].
+// Schedule is a registered schedule; see [workqueue.CronStatus].
 type Schedule struct {
 	Queue    string    `json:"queue"`
 	Name     string    `json:"name"`
 	Schedule string    `json:"schedule"`
 	Last     time.Time `json:"last"`
+	LastTick time.Time `json:"last_tick,omitzero"`
+	NextTick time.Time `json:"next_tick,omitzero"`
+	Paused   bool      `json:"paused"`
+	Overdue  bool      `json:"overdue"`
 }
 
 // Queues returns all durable queues whose names begin with prefix, by name. If a node of the first
@@ -131,7 +136,7 @@ func queueOf(name string, s *command.QueueStats) Queue {
 		Name: name, Ready: int(s.Ready), Scheduled: int(s.Scheduled), Waiting: int(s.Waiting), Running: int(s.Running),
 		Retry: int(s.Retry), Dead: int(s.Dead), Done: int(s.Done), Succeeded: int(s.Succeeded), Failed: int(s.Failed),
 		Undecodable: int(s.Undecodable), Paused: s.Paused, Oldest: time.Duration(s.Oldest), Workers: len(s.Workers), Schedules: len(s.Crons),
-		OldestRunning: time.Duration(s.OldestRunning), Expired: int(s.Expired),
+		OldestRunning: time.Duration(s.OldestRunning), Expired: int(s.Expired), Groups: int(s.Groups),
 	}
 }
 
@@ -157,8 +162,11 @@ func (in *Inspector) exists(ctx context.Context, queue string) error {
 // Queue describes one queue.
 func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error) {
 	var s workqueue.Stats
+	var crons []workqueue.CronStatus
 	err := in.withExisting(ctx, name, func(q *workqueue.Queue[rawPayload]) (err error) {
-		s, err = q.Stats(ctx)
+		if s, err = q.Stats(ctx); err == nil && len(s.Schedules) > 0 {
+			crons, err = q.Crons(ctx)
+		}
 		return err
 	})
 	if err != nil {
@@ -177,8 +185,11 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 	for _, n := range s.Nodes {
 		d.Nodes = append(d.Nodes, Worker{Node: n.Node, Running: n.Running, Wants: n.Wants})
 	}
-	for _, c := range s.Schedules {
-		d.Crons = append(d.Crons, Schedule{Queue: name, Name: c.Name, Schedule: c.Schedule, Last: c.Last.UTC()})
+	for _, c := range crons {
+		d.Crons = append(d.Crons, Schedule{
+			Queue: name, Name: c.Name, Schedule: c.Schedule, Last: c.Last.UTC(),
+			LastTick: c.LastTick.UTC(), NextTick: c.Next.UTC(), Paused: c.Paused, Overdue: c.Overdue,
+		})
 	}
 	return d, nil
 }
@@ -188,7 +199,7 @@ func countsOf(name string, s *workqueue.Stats) Queue {
 		Name: name, Ready: s.Ready, Scheduled: s.Scheduled, Waiting: s.Waiting, Running: s.Running, Retry: s.Retry,
 		Dead: s.Dead, Done: s.Done, Succeeded: s.Succeeded, Failed: s.Failed, Undecodable: s.Undecodable,
 		Paused: s.Paused, Oldest: s.Oldest, Workers: len(s.Nodes), Schedules: len(s.Schedules),
-		OldestRunning: s.OldestRunning, Expired: s.Expired,
+		OldestRunning: s.OldestRunning, Expired: s.Expired, Groups: s.Groups,
 	}
 }
 

@@ -39,6 +39,10 @@ type Task struct {
 	Failures    []Failure     `json:"failures,omitempty"`
 	Progress    *Progress     `json:"progress,omitempty"`
 
+	Group      string   `json:"group,omitempty"` // the final task of the group that it is a member of
+	GroupQueue string   `json:"group_queue,omitempty"`
+	Members    *Members `json:"members,omitempty"` // if it is a final task
+
 	WaitReason workqueue.WaitReason `json:"wait_reason,omitempty"`
 	Why        string               `json:"why,omitempty"`       // the reason as a sentence
 	WaitsFor   []string             `json:"waits_for,omitempty"` // IDs of tasks, of any queue
@@ -85,6 +89,9 @@ type Search struct {
 	Older  time.Duration // submitted at least so long ago
 	From   string        // Page.Next of the previous page
 	Limit  int           // default 100, at most MaxPage
+
+	Group  string // only the members of this group
+	Groups bool   // only the final tasks of groups
 }
 
 // Page is part of the result of a Search. It may be short, or empty, while Next is set.
@@ -153,6 +160,9 @@ func (in *Inspector) Tasks(ctx context.Context, queue string, s Search) (Page, e
 
 func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, error) {
 	q, err := s.query(queue)
+	if err == nil {
+		err = in.filterGroups(ctx, s, &q.Filter)
+	}
 	if err != nil {
 		return Page{}, err
 	}
@@ -220,6 +230,7 @@ func taskOf(queue string, m *command.TaskInfo) Task {
 	for _, id := range d.Wait.Tasks {
 		t.WaitsFor = append(t.WaitsFor, formatID(id))
 	}
+	t.addGroups(d)
 	t.WaitReason, t.Why = explain(&t, &d.Wait)
 	return t
 }

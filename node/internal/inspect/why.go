@@ -22,6 +22,11 @@ func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 		return workqueue.WaitOrderKey, fmt.Sprintf("It waits behind task %s, which has the same order key %s.", tasks, display.Quote(t.OrderKey))
 	case command.WaitDependency:
 		return workqueue.WaitDependency, fmt.Sprintf("It waits for the tasks that it depends on: %s.", tasks)
+	case command.WaitGroup:
+		if t.Members != nil && t.Members.Closed {
+			return workqueue.WaitGroup, fmt.Sprintf("It waits for the members of its group: %v.", t.Members)
+		}
+		return workqueue.WaitGroup, fmt.Sprintf("Its group is still open: %v.", t.Members)
 	case command.WaitDelay:
 		return workqueue.WaitDelay, fmt.Sprintf("It is delayed until %s.", until)
 	case command.WaitRetry:

@@ -7,7 +7,7 @@ import {heatmap} from '../heatmap.js';
 import {href, state} from '../state.js';
 import {actionColumn, badge, card, empty, facts, muted, nodeChip, number, pager, recordedSince, search, stats, table, tabs, when} from '../widgets.js';
 import {pauseOrResume, scheduleTable} from './queues.js';
-import {stateBadge, taskActions} from './task.js';
+import {groupProgress, stateBadge, taskActions} from './task.js';
 
 // The matrix asks every node and waits for those that have failed, so it loads beside the page.
 let steals = {};
@@ -63,6 +63,14 @@ function taskList(q, tasks, params) {
     pager(tasks.next));
 }
 
+const groupList = q => card('Groups', {note: `${count(q.groups)} unfinished, the oldest first`}, table(q.finals, [
+  ['Final task', t => h('a.mono', {href: href('task', {queue: q.name, id: t.id})}, t.id)],
+  ['Key', t => t.unique_key ?? muted('–')],
+  ['Members', t => groupProgress(t.members), 'wide'],
+  ['Last change', t => when(t.members.active)],
+  actionColumn(taskActions),
+], {key: t => t.id}));
+
 export default {
   title: params => params.name ?? 'Queue',
   parent: 'queues',
@@ -87,10 +95,12 @@ export default {
         chart('Depth', q.points, [{label: 'ready', of: p => p.ready, color: 'c2'}, {label: 'running', of: p => p.running, color: 'c0'}], {tall: true}),
         chart('Throughput', q.points, [{label: 'done', of: p => p.succeeded, color: 'c1'}, {label: 'failed', of: p => p.failed, color: 'red'}], {unit: '/s', tall: true}))),
       card('Steal matrix', {note: 'Tasks that each node has taken from another'}, steals.matrix ? heatmap(steals.matrix) : empty(steals.error?.message ?? 'Asking the nodes…'))),
+    q.finals && groupList(q),
     !q.volatile && taskList(q, tasks, params),
     q.settings && h('div.split.top',
       card('Workers', {}, table(q.nodes, [['Node', n => nodeChip(n.node)], ['Claimed', n => number(n.running), 'num'], ['Would take', n => number(n.wants), 'num']],
         {key: n => n.node, none: 'No node works on this queue.'})),
-      h('div.page', card('Settings', {}, settings(q)), card('Schedules', {}, scheduleTable(q.crons)))),
+      h('div.page', card('Settings', {}, settings(q)))),
+    q.settings && card('Schedules', {}, scheduleTable(q.crons)),
   ],
 };

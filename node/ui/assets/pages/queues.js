@@ -8,13 +8,22 @@ import {actionColumn, badge, card, mono, muted, number, pager, search, table, wh
 
 export const pauseOrResume = q => q.paused ? action('Resume', 'queue.resume', {name: q.name}) : action('Pause', 'queue.pause', {name: q.name});
 
+function scheduleActions(s) {
+  const args = {name: s.queue, id: s.name};
+  return [
+    action('Run now', 'schedule.run', args, {title: `Run schedule ${s.name} now?`, text: 'This submits one extra task. The regular ticks are not affected.'}),
+    s.paused ? action('Resume', 'schedule.resume', args) : action('Pause', 'schedule.pause', args),
+    action('Remove', 'schedule.remove', args, {danger: true, title: `Remove schedule ${s.name}?`, text: 'It creates no more tasks until a node registers it again.'}),
+  ];
+}
+
 export const scheduleTable = (schedules, withQueue) => table(schedules, [
   ['Name', s => h('span.name', s.name)],
   withQueue && ['Queue', s => h('a', {href: href('queue', {name: s.queue})}, s.queue)],
   ['Schedule', s => mono(s.schedule)],
-  ['Last tick', s => when(s.last)],
-  actionColumn(s => action('Remove', 'schedule.remove', {name: s.queue, id: s.name},
-    {danger: true, title: `Remove schedule ${s.name}?`, text: 'It creates no more tasks until a node registers it again.'})),
+  ['Last tick', s => when(s.last_tick)],
+  ['Next tick', s => s.paused ? badge('paused', 'warn') : s.overdue ? badge('overdue', 'bad') : when(s.next_tick)],
+  actionColumn(scheduleActions),
 ], {key: s => `${s.queue}\n${s.name}`, none: 'No schedules.'});
 
 const trend = (q, line, text) => h('div.inline.trend', sparkline(q.points, line), h('span', text));

@@ -8,10 +8,15 @@ import {badge, card, facts, meter, mono, muted, nodeChip, notice, stored, table,
 const tones = {running: 'accent', done: 'good', dead: 'bad', retry: 'warn'};
 export const stateBadge = state => badge(state, tones[state]);
 
+export const groupProgress = m => h('div.inline', meter(m.total - m.pending, m.total, 'Members that have ended'), `${count(m.total - m.pending)} of ${count(m.total)}`,
+  m.dead > 0 && badge(`${count(m.dead)} dead`, 'bad'), m.cancelled > 0 && badge(`${count(m.cancelled)} cancelled`), !m.closed && badge('open'));
+
 export function taskActions(t) {
   const args = {name: t.queue, id: t.id};
   return [
     ['scheduled', 'retry'].includes(t.state) && action('Run now', 'task.run', args),
+    t.state === 'waiting' && t.members?.closed === false && action('Close group', 'group.close', args,
+      {title: `Close group ${t.id}?`, text: 'Its final task runs as soon as all members have ended. A program that is still adding members may then be refused.'}),
     t.state === 'dead' && action('Redrive', 'task.redrive', args),
     ['ready', 'scheduled', 'retry', 'waiting', 'running'].includes(t.state) && action('Cancel', 'task.cancel', args,
       {danger: true, reason: true, title: `Cancel task ${t.id}?`, text: 'It does not start again. If it is running, the context of its handler ends.'}),
@@ -35,6 +40,8 @@ export default {
       ['Next attempt', t.next_attempt && when(t.next_attempt)],
       ['Timeout', t.timeout_ns && nanos(t.timeout_ns)],
       ['Order key', t.order_key], ['Unique key', t.unique_key], ['Fair key', t.fair_key],
+      ['Group', t.group_queue && h('a.mono', {href: href('task', {queue: t.group_queue, id: t.group})}, t.group)],
+      ['Members', t.members && groupProgress(t.members)],
       ['Waits for', t.waits_for && mono(t.waits_for.join(', '))],
       ['Progress', t.progress && h('div.inline', meter(t.progress.done, t.progress.total, 'Progress'), `${count(t.progress.done)} of ${count(t.progress.total)}`, muted(t.progress.note))],
       ['Last error', t.err],

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+)
+
+func init() { register(schedulesCommand) }
+
+func schedulesCommand(a *app) *cobra.Command {
+	return listByDefault(&cobra.Command{Use: "schedules", Aliases: []string{"schedule"}, Short: "List, pause, run and remove schedules"},
+		schedulesListCommand(a, "list"), schedulesPauseCommand(a), schedulesResumeCommand(a), schedulesRunCommand(a), schedulesRemoveCommand(a, "remove"))
+}
+
+func scheduleNames(ctx context.Context, n *node.Node, args []string, _ string) (names []string) {
+	all, _ := inspect.New(n).Schedules(ctx, args[0])
+	for _, s := range all {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+func schedulesTable(all []inspect.Schedule) *table {
+	t := newTable("QUEUE", "NAME", "SCHEDULE", "LAST TICK", "NEXT TICK", "STATE")
+	t.empty = "No schedules."
+	for _, s := range all {
+		state := cell{text: "active"}
+		if s.Paused {
+			state = cell{"paused", yellow}
+		} else if s.Overdue {
+			state = cell{"overdue", red}
+		}
+		t.add(s.Queue, s.Name, s.Schedule, s.LastTick, s.NextTick, state)
+	}
+	return t
+}
+
+func schedulesListCommand(a *app, name string) *cobra.Command {
+	return &cobra.Command{
+		Use: name + " [QUEUE]", Short: "List the schedules of one queue or of all",
+		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(queueNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			all, err := in.Schedules(ctx, optionalArg(args))
+			if err != nil {
+				return err
+			}
+			return a.print(all, schedulesTable(all))
+		})),
+	}
+}
+
+func schedulesRemoveCommand(a *app, name string) *cobra.Command {
+	return &cobra.Command{
+		Use: name + " QUEUE NAME", Short: "Remove a schedule until a program registers it again",
+		Args: argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, scheduleNames),
+		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			what := fmt.Sprintf("schedule %s of %s", display.Quote(args[1]), display.Quote(args[0]))
+			if err := a.confirm(ctx, "Remove %s", what); err != nil {
+				return err
+			}
+			ctx, cancel := a.bounded(ctx)
+			defer cancel()
+			if err := in.RemoveSchedule(ctx, args[0], args[1]); err != nil {
+				return err
+			}
+			return a.printLine(map[string]string{"queue": args[0], "name": args[1]}, "Removed %s.", what)
+		})),
+	}
+}
+
+func schedulesPauseCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "pause QUEUE NAME", Short: "Skip the ticks of a schedule until it is resumed",
+		Args: argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, scheduleNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			if err := in.PauseSchedule(ctx, args[0], args[1]); err != nil {
+				return err
+			}
+			return a.printLine(pauseResult{args[1], true}, "Paused schedule %s of %s.", display.Quote(args[1]), display.Quote(args[0]))
+		})),
+	}
+}
+
+func schedulesResumeCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "resume QUEUE NAME", Short: "Continue a paused schedule with its next tick",
+		Args: argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, scheduleNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			if err := in.ResumeSchedule(ctx, args[0], args[1]); err != nil {
+				return err
+			}
+			return a.printLine(pauseResult{args[1], false}, "Resumed schedule %s of %s.", display.Quote(args[1]), display.Quote(args[0]))
+		})),
+	}
+}
+
+func schedulesRunCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "run-now QUEUE NAME", Aliases: []string{"run"}, Short: "Submit one extra task of a schedule and print its ID",
+		Args: argCount(2, 2), ValidArgsFunction: a.completeArgs(queueNames, scheduleNames),
+		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+			id, err := in.RunSchedule(ctx, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			return a.printLine(taskRef{args[0], id}, "%s", id)
+		})),
+	}
+}
