@@ -88,7 +88,7 @@ func (in *Inspector) Delete(ctx context.Context, queue string, force bool) error
 }
 
 // ErrNoSchedule reports that a queue has no schedule of that name.
-var ErrNoSchedule = errors.New("no such schedule")
+var ErrNoSchedule = workqueue.ErrNoSchedule
 
 // RemoveSchedule ends a schedule in the whole cluster.
 func (in *Inspector) RemoveSchedule(ctx context.Context, queue, name string) error {
