@@ -147,10 +147,10 @@ func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte
 //   - Keys, counters, queues and tasks, results of OnceKeys, and bounds are those of the
 //     backup. Tasks that ran when it was made are ready again, and that attempt does not
 //     count; where tasks run now, nothing is started before the lease of their nodes is over.
-//     What was to happen in an hour does so an hour after the restore.
+//     From cluster version 2 on, start times and deadlines of tasks follow the wall clock.
 //   - Not in it are sessions and what hangs on them: holds, waits, leaderships, ephemeral keys.
 //     The voters and members of this cluster stay who they are. Queues keep the settings that
-//     they have now, and stay paused; those and schedules that the backup does not know stay,
+//     they have now, and stay paused or resumed; those and schedules that the backup does not know stay,
 //     without tasks.
 //   - Tasks keep their ids. Before it works for others, a new cluster is to be restored: else
 //     somebody may wait for a task of its own that has the id of one in the backup.

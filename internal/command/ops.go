@@ -45,7 +45,8 @@ const (
 	OpRestore      Op = 51 // body Restore
 	OpVersion      Op = 60 // body SetVersion
 
-	OpDeleteQueue Op = 70 // body DeleteQueue
+	OpDeleteQueue   Op = 70  // body DeleteQueue
+	OpOverrideQueue Op = 100 // body OverrideQueue
 
 	OpControlCron Op = 110 // body ControlCron
 	OpUpdateTask  Op = 111 // body UpdateTask
@@ -109,20 +110,21 @@ var ops = [256]struct {
 	OpReserve:     {version.Second, 0},
 	OpDelete:      {version.Second, 0},
 
-	OpQueue:       {version.First, onTasks},
-	OpSubmit:      {version.First, onTasks | takesOnce | hasDelays},
-	OpWant:        {version.First, onTasks},
-	OpFinish:      {version.First, onTasks | endsWork | hasDelays},
-	OpCancelTask:  {version.First, onTasks | endsWork},
-	OpPause:       {version.First, onTasks},
-	OpSweep:       {version.First, onTasks},
-	OpCron:        {version.First, onTasks | hasDelays},
-	OpLend:        {version.First, onTasks},
-	OpRunNow:      {version.Second, onTasks},
-	OpDeleteQueue: {version.Second, onTasks},
-	OpControlCron: {version.Third, onTasks},
-	OpUpdateTask:  {version.Third, onTasks | hasDelays},
-	OpCloseGroup:  {version.Third, onTasks | endsWork},
+	OpQueue:         {version.First, onTasks},
+	OpSubmit:        {version.First, onTasks | takesOnce | hasDelays},
+	OpWant:          {version.First, onTasks},
+	OpFinish:        {version.First, onTasks | endsWork | hasDelays},
+	OpCancelTask:    {version.First, onTasks | endsWork},
+	OpPause:         {version.First, onTasks},
+	OpSweep:         {version.First, onTasks},
+	OpCron:          {version.First, onTasks | hasDelays},
+	OpLend:          {version.First, onTasks},
+	OpRunNow:        {version.Second, onTasks},
+	OpOverrideQueue: {version.Third, onTasks},
+	OpDeleteQueue:   {version.Second, onTasks},
+	OpControlCron:   {version.Third, onTasks},
+	OpUpdateTask:    {version.Third, onTasks | hasDelays},
+	OpCloseGroup:    {version.Third, onTasks | endsWork},
 }
 
 func (op Op) has(t trait) bool { return ops[op].traits&t != 0 }

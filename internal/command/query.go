@@ -74,6 +74,10 @@ const (
 	// unique key or fair key, and if N is 1 it may leave out payloads and results.
 	QueryTasks QueryKind = 33
 
+	// QueryNewestTasks is QueryTasks with the newest first, from the id Seq down unless that is 0.
+	// A build below level 3 answers Unknown.
+	QueryNewestTasks QueryKind = 100
+
 	// QueryQueues lists the queues that begin with Name and come after After, Limit of them and
 	// 1000 at most. Body is a QueueList. A build of level 1 answers Unknown.
 	QueryQueues QueryKind = 34
@@ -116,7 +120,7 @@ func (m *Query) Fields(k *codec.Coder) {
 	k.String(&m.Name)
 	k.String(&m.After)
 	k.Uint8((*uint8)(&m.Topic))
-	if k.Reading || m.Kind == QueryTasks { // it is the last field: all other questions are shorter without it
+	if k.Reading || m.Kind == QueryTasks || m.Kind == QueryNewestTasks { // it is the last field: all other questions are shorter without it
 		m.Filter.Fields(k)
 		m.Filter.groupFields(k)
 	}

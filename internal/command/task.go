@@ -378,7 +378,7 @@ type End struct {
 	// Checkpoint keeps the stored one.
 	Progress TaskProgress
 
-	// Interrupted, with EndRelease, says that the attempt had started and its worker is stopping. The
+	// Interrupted, with EndRelease or EndReceived, says that the attempt had started and its worker is stopping. The
 	// task may start again after its deadline. From version 3 on.
 	Interrupted bool
 }

@@ -58,6 +58,7 @@ var opNames = [...]struct {
 	{command.OpRestore, "restore"},
 	{command.OpVersion, "version"},
 	{command.OpDeleteQueue, "delete_queue"},
+	{command.OpOverrideQueue, "override_queue"},
 	{command.OpReserve, "reserve"},
 	{command.OpDelete, "delete"},
 }

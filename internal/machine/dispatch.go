@@ -208,7 +208,7 @@ func (m *Machine) Query(q *command.Query) command.Result {
 		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.LastRev)
 	case command.QueryCounter:
 		return m.counters.query(q)
-	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks, command.QueryQueues, command.QuerySchedule:
+	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks, command.QueryNewestTasks, command.QueryQueues, command.QuerySchedule:
 		return m.tasks.Query(q, m.clock, m.wall)
 	case command.QueryHistory:
 		return m.history.query(q, m.LastRev)

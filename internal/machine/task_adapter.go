@@ -44,3 +44,5 @@ func (s *session) core() *table.Session {
 
 // separateDeadLetters is the migration to version 2 that moves dead tasks to their own pool.
 func separateDeadLetters(m *Machine, _ uint64, _ int64) { m.tasks.SeparateDeadLetters() }
+
+func migrateTasksToThird(m *Machine, _ uint64, _ int64) { m.tasks.MigrateToThird() }

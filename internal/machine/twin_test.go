@@ -85,7 +85,7 @@ var bodies = map[command.Op]command.Message{
 	command.OpAdmit: &command.Admit{}, command.OpAdd: &command.Add{}, command.OpSwapCounter: &command.SwapCounter{}, command.OpIDBlock: &command.IDBlock{}, command.OpTake: &command.Take{}, command.OpSetLimit: &command.SetLimit{},
 	command.OpQueue: &command.Declaration{}, command.OpSubmit: &command.Submit{}, command.OpWant: &command.Want{}, command.OpFinish: &command.Finish{}, command.OpCancelTask: &command.CancelTask{}, command.OpPause: &command.Pause{},
 	command.OpSweep: &command.Sweep{}, command.OpCron: &command.Cron{}, command.OpLend: &command.Lend{}, command.OpBounds: &command.Bounds{}, command.OpRestore: &command.Restore{}, command.OpVersion: &command.SetVersion{},
-	command.OpReserve: &command.Reserve{}, command.OpDelete: &command.Delete{}, command.OpDeleteQueue: &command.DeleteQueue{},
+	command.OpReserve: &command.Reserve{}, command.OpDelete: &command.Delete{}, command.OpDeleteQueue: &command.DeleteQueue{}, command.OpOverrideQueue: &command.OverrideQueue{},
 	command.OpControlCron: &command.ControlCron{}, command.OpUpdateTask: &command.UpdateTask{}, command.OpCloseGroup: &command.CloseGroup{},
 }
 
@@ -207,6 +207,8 @@ func (c *chance) fit(cmd *command.Cmd, body any) {
 		b.To = c.Uint64N(version.Newest + 1)
 	case *command.Restore:
 		c.fitRestore(b)
+	case *command.OverrideQueue:
+		b.Set = command.Setting(c.Uint64()) & command.Overridable
 	case *command.UpdateTask:
 		b.Queue = c.m.QueueOf(b.ID)
 	case *command.CloseGroup:
@@ -252,7 +254,8 @@ func (c *chance) fitTasks(cmd *command.Cmd, body any) {
 	case *command.Sweep:
 		b.Filter.States, b.Filter.IDs = c.Uint64(), nil
 		if c.IntN(4) > 0 {
-			b.Filter.Group, b.Filter.Groups = 0, false
+			b.Filter.Group, b.Filter.Groups, b.Key = 0, false, ""
+			b.Action = command.SweepAction(max(c.IntN(5)-2, 0))
 		}
 	}
 }

@@ -33,6 +33,9 @@ var migrations = [version.Newest + 1][]func(m *Machine, clock uint64, wall int64
 		startRealTime,
 		separateDeadLetters,
 	},
+	version.Third: {
+		migrateTasksToThird,
+	},
 }
 
 // targetVersion returns the version that an encoded OpVersion command asks for, or 0 if the

@@ -81,7 +81,8 @@ var decisions = map[string]map[string]string{
 	"CancelTask":    {judged: "Queue", within: "ID Reason"},
 	"RunNow":        {judged: "Queue", within: "ID"},
 	"Pause":         {judged: "Queue", underRole: "Paused"},
-	"Sweep":         {judged: "Queue Purge Action", within: "Filter Limit From Key Reason"},
+	"Sweep":         {judged: "Queue", underRole: "Purge Action Filter Limit From Key Reason"},
+	"OverrideQueue": {judged: "QueueSettings", underRole: "Set Reset"},
 	"DeleteQueue":   {judged: "Queue", underRole: "Force"},
 
 	"ControlCron": {judged: "Queue", within: "Name Action"},

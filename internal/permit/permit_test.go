@@ -119,6 +119,7 @@ var commands = []struct {
 	{command.OpSubmit, &command.Submit{Queue: "q", Tasks: []command.TaskSpec{{Grouping: command.Grouping{Group: 9, GroupQueue: "g"}}}}, "write queue q, write queue g"},
 	{command.OpRunNow, &command.RunNow{Queue: "q"}, "write queue q"},
 	{command.OpPause, &command.Pause{Queue: "q"}, "manage queue q"},
+	{command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: "q"}}, "manage queue q"},
 	{command.OpSweep, &command.Sweep{Queue: "q"}, "manage queue q"},
 	{command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}, "manage queue q"},
 }
@@ -183,7 +184,8 @@ func TestEveryQueryHasAVerdict(t *testing.T) {
 		command.QuerySession: "queried 3", command.QuerySessions: "monitor cluster", command.QuerySummary: "monitor cluster",
 		command.QueryKey: "read key a", command.QueryScan: "read key a*", command.QueryChildren: "read key a*", command.QueryHistory: "read key a*",
 		command.QueryCounter: "read counter a", command.QueryTask: "read queue a", command.QueryStats: "read queue a", command.QueryTasks: "read queue a",
-		command.QuerySchedule: "read queue a", command.QueryClaims: "work queue a, queried 3", command.QueryQueues: "read queue a*", command.QueryVersion: "",
+		command.QueryNewestTasks: "read queue a",
+		command.QuerySchedule:    "read queue a", command.QueryClaims: "work queue a, queried 3", command.QueryQueues: "read queue a*", command.QueryVersion: "",
 	}
 	for _, kind := range constants(t, "QueryKind") {
 		assert.Contains(t, want, command.QueryKind(kind), "describe the query in query.go, and add it here")

@@ -37,7 +37,7 @@ func Query(q *command.Query) (Request, error) {
 		r.name(Read, Counter, q.Name)
 	case command.QueryTask:
 		r.add(Access{Read, Queue, q.Name, q.Name == ""})
-	case command.QueryStats, command.QueryTasks, command.QuerySchedule:
+	case command.QueryStats, command.QueryTasks, command.QueryNewestTasks, command.QuerySchedule:
 		r.name(Read, Queue, q.Name)
 	case command.QueryClaims:
 		r.name(Work, Queue, q.Name)

@@ -227,7 +227,7 @@ func (t *Table) assign(a *table.Step, q *queue) (finished bool) {
 			if !a.Spend(table.WorkAlarms) {
 				return false
 			}
-			t.conclude(a, x, command.StateDead, "deadline", nil)
+			t.expire(a, x)
 			continue
 		}
 		if w.owner.session.Silent(a.Clock) {

@@ -44,6 +44,7 @@ func (t *Table) finish(a *table.Step, s *table.Session, c *command.Finish) comma
 func (t *Table) end(a *table.Step, x *task, e *command.End) {
 	x.changing()
 	x.noteProgress(e.Progress)
+	x.noteInterruption(e)
 	switch e.How {
 	case command.EndCheckpoint:
 		if e.Progress.Reported && len(e.Checkpoint) == 0 {
@@ -128,11 +129,7 @@ func (t *Table) again(a *table.Step, x *task, r rank, e *command.End) {
 	if len(e.Checkpoint) > 0 {
 		t.save(x, e.Checkpoint)
 	}
-	if t.late(a, x) {
-		t.conclude(a, x, command.StateDead, "deadline", nil)
-		return
-	}
-	t.enter(a, x, delayed)
+	t.requeue(a, x, delayed)
 }
 
 // cut makes an error text as long as one may be, at the end of a rune.
@@ -161,7 +158,7 @@ func (t *Table) settled(x *task, how command.TaskState, err string, value []byte
 	} else {
 		x.queue.failed++
 	}
-	more.err, more.value = err, nil
+	more.err, more.value, more.interrupted = err, nil, false
 	if len(value) > 0 {
 		more.value = table.Clone(value)
 	}
@@ -193,6 +190,9 @@ func (t *Table) announce(a *table.Step, x *task) {
 // next of its lane go.
 func (t *Table) bury(a *table.Step, x *task, how command.TaskState) {
 	q := x.queue
+	if how == command.StateDead {
+		t.rememberStart(a, x)
+	}
 	x.more.at = a.Now()
 	t.setAlarm(x)
 	t.advance(a, x)
@@ -201,8 +201,7 @@ func (t *Table) bury(a *table.Step, x *task, how command.TaskState) {
 		x.lane = nil
 	}
 	if x.more.ties != nil && len(x.more.ties.next) > 0 {
-		t.over = append(t.over, outcome{x.id, how, x.more.ties.next})
-		x.more.ties.next = nil
+		t.tellSuccessors(x, how)
 	}
 	t.keep(x)
 	t.touch(q)
@@ -216,6 +215,7 @@ func (x *task) keeps() uint64 {
 // forget drops a finished task.
 func (t *Table) forget(x *task) {
 	t.exhume(x)
+	t.unwatch(x)
 	x.queue.unchoose(x)
 	x.queue.all.Remove(x, inQueue)
 	t.byID.remove(x)
@@ -340,7 +340,7 @@ func (t *Table) takeBack(a *table.Step, x *task, crashed, alone bool) {
 	case crashed && !x.unconfirmed():
 		t.lose(a, x, x.owner.owner, alone)
 	default:
-		t.end(a, x, &command.End{How: command.EndRelease})
+		t.end(a, x, &command.End{How: command.EndRelease, Interrupted: t.wasRunning(a, x)})
 	}
 }
 
@@ -365,12 +365,8 @@ func (t *Table) lose(a *table.Step, x *task, o *owner, alone bool) {
 	if x.rank = lost; again {
 		x.rank = suspects
 	}
-	if t.late(a, x) {
-		t.conclude(a, x, command.StateDead, "deadline", nil)
-		return
-	}
 	x.extra().at = 0
-	t.enter(a, x, command.StateScheduled)
+	t.requeue(a, x, command.StateScheduled)
 }
 
 // SessionOpened hears that a node opened a session. The same boot as before proves that

@@ -36,6 +36,8 @@ func (t *Table) Execute(a *table.Step, s *table.Session, op command.Op, in *code
 		return table.Run(in, func(c *command.UpdateTask) command.Result { return t.updateTask(a, c) })
 	case command.OpCloseGroup:
 		return table.Run(in, func(c *command.CloseGroup) command.Result { return t.closeGroup(a, c) })
+	case command.OpOverrideQueue:
+		return table.Run(in, func(c *command.OverrideQueue) command.Result { return t.overrideQueue(a, s, c) })
 	case command.OpPause:
 		return table.Run(in, t.pause)
 	case command.OpDeleteQueue:

@@ -8,23 +8,26 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Tasks with a FairKey belong to a tenant. Within a priority, the tenant whose last start lies
 // furthest back goes next, and the tasks without a key count as one more tenant. A tenant's ready
 // tasks stand in backlogs of its own, and each line keeps its backlogs in heaps by turn: a start
 // costs O(log tenants), however many tasks wait. A queue without such tasks has none of this state.
+//
+// At version 2 a tenant has one turn for all its backlogs. From version 3 on it has one in each round.
 
 // fairness is the tenants of a queue that have ready or running tasks.
 type fairness struct {
 	tenants map[string]*tenant
 	turns   uint64 // the last one given
-	unkeyed uint64 // the turn of the tasks without a key
+	unkeyed uint64 // the turn of the tasks without a key, at version 2
 }
 
 type tenant struct {
 	key      string
-	turn     uint64     // the lowest goes first; unique in the queue
+	turn     uint64     // of all its backlogs, at version 2; unique in the queue
 	busy     uint64     // its tasks that a worker has
 	capped   bool       // busy has reached QueueSettings.MaxPerKey
 	backlogs []*backlog // sorted by compareBacklogs
@@ -36,8 +39,69 @@ type backlog struct {
 	line     *line
 	priority uint8
 	rank     rank
-	place    int // in its heap
+	turn     uint64 // the lowest goes first; no other tenant has the same
+	place    int    // in its heap
 	tasks    taskList
+}
+
+// round is the tasks among which tenants take turns: those of one priority that the same workers may run.
+type round struct {
+	line     *line
+	priority uint8
+}
+
+func (q *queue) round(l *line, priority uint8) round {
+	if l.soft && len(l.excluded) == 0 { // a preference excludes no worker, and earns no extra turn
+		l = &q.open
+	}
+	return round{l, priority}
+}
+
+// firstTurn returns the turn of a backlog that is about to be added.
+func (q *queue) firstTurn(b *backlog) uint64 {
+	if !q.turnsApart {
+		return b.tenant.turn
+	}
+	for _, other := range b.tenant.backlogs {
+		if q.round(other.line, other.priority) == q.round(b.line, b.priority) {
+			return other.turn
+		}
+	}
+	q.fair.turns++
+	return q.fair.turns
+}
+
+// unkeyedTurn returns the turn of the tasks without a key.
+func (q *queue) unkeyedTurn(l *line, priority uint8) *uint64 {
+	if !q.turnsApart {
+		return &q.fair.unkeyed
+	}
+	return &q.round(l, priority).line.unkeyed[priority]
+}
+
+func (l *line) resetTurns(turn uint64) {
+	for p := range l.unkeyed {
+		l.unkeyed[p] = turn
+	}
+}
+
+// resetTurns gives the tasks without a key the same turn in all rounds.
+func (q *queue) resetTurns() {
+	for i := range len(q.choosy) + 1 {
+		q.lineAt(i).resetTurns(q.fair.unkeyed)
+	}
+}
+
+// separateTurns migrates the queue to version 3.
+func (q *queue) separateTurns() {
+	if q.turnsApart = true; q.fair != nil {
+		q.resetTurns()
+	}
+}
+
+func (b *backlog) setTurn(turn uint64) {
+	b.turn = turn
+	b.heap().Fix(b.place)
 }
 
 // turnOrder has the backlogs of a line by priority and class.
@@ -58,7 +122,7 @@ func (b *backlog) Less(o *backlog) bool {
 	if b.tenant.capped != o.tenant.capped {
 		return o.tenant.capped
 	}
-	return b.tenant.turn < o.tenant.turn || b.tenant == o.tenant && b.rank < o.rank
+	return b.turn < o.turn || b.turn == o.turn && b.rank < o.rank
 }
 
 func (b *backlog) SetIndex(i int) { b.place = i }
@@ -95,6 +159,7 @@ func (q *queue) shift(x *task, from command.TaskState) {
 	switch {
 	case x.place == command.StateReady && !found:
 		b := &backlog{tenant: n, line: x.line(), priority: x.priority, rank: x.rank}
+		b.turn = q.firstTurn(b)
 		if b.line.turns == nil {
 			b.line.turns = &turnOrder{}
 		}
@@ -123,6 +188,7 @@ func (q *queue) shift(x *task, from command.TaskState) {
 func (q *queue) tenant(key string) *tenant {
 	if q.fair == nil {
 		q.fair = &fairness{tenants: map[string]*tenant{}}
+		q.resetTurns()
 	}
 	n := q.fair.tenants[key]
 	if n == nil {
@@ -147,6 +213,9 @@ func (q *queue) reorder(n *tenant, turn uint64) {
 	}
 	n.turn, n.capped = turn, capped
 	for _, b := range n.backlogs {
+		if !q.turnsApart {
+			b.turn = turn
+		}
 		b.heap().Push(b)
 	}
 }
@@ -175,10 +244,17 @@ func (q *queue) passTurn(x *task) {
 		return
 	}
 	q.fair.turns++
-	if key := x.fairKey(); key != "" {
-		q.reorder(q.fair.tenants[key], q.fair.turns)
-	} else {
-		q.fair.unkeyed = q.fair.turns
+	switch n := q.fair.tenants[x.fairKey()]; {
+	case n == nil:
+		*q.unkeyedTurn(x.line(), x.priority) = q.fair.turns
+	case !q.turnsApart:
+		q.reorder(n, q.fair.turns)
+	default: // the claim has passed the tenant's write barrier
+		for _, b := range n.backlogs {
+			if q.round(b.line, b.priority) == q.round(x.line(), x.priority) {
+				b.setTurn(q.fair.turns)
+			}
+		}
 	}
 }
 
@@ -194,8 +270,8 @@ func (c inTurn) before(o inTurn) bool {
 }
 
 // nextOf returns the task of a line, priority and class whose turn it is, if there is one.
-func (f *fairness) nextOf(l *line, priority int, class rank) inTurn {
-	next := inTurn{l.ready[priority][class].First, f.unkeyed}
+func (q *queue) nextOf(l *line, priority int, class rank) inTurn {
+	next := inTurn{l.ready[priority][class].First, *q.unkeyedTurn(l, uint8(priority))}
 	if class == fresh {
 		next.task = cmp.Or(l.ready[priority][returned].First, next.task)
 	}
@@ -203,7 +279,7 @@ func (f *fairness) nextOf(l *line, priority int, class rank) inTurn {
 		return next
 	}
 	b := l.turns[priority][class][0]
-	if keyed := (inTurn{b.tasks.First, b.tenant.turn}); !b.tenant.capped && keyed.before(next) {
+	if keyed := (inTurn{b.tasks.First, b.turn}); !b.tenant.capped && keyed.before(next) {
 		return keyed
 	}
 	return next
@@ -216,7 +292,7 @@ func (q *queue) matchInTurn(priority int) (*task, *worker) {
 		var who *worker
 		for i := range len(q.choosy) + 1 {
 			l := q.lineAt(i)
-			if next := q.fair.nextOf(l, priority, class); !l.vain && next.before(best) {
+			if next := q.nextOf(l, priority, class); !l.vain && next.before(best) {
 				if w := q.pick(l, class == suspects); w != nil {
 					best, who = next, w
 				}
@@ -269,6 +345,11 @@ func (t *Table) TurnFields(k *codec.Coder) {
 			continue
 		}
 		k.Uint64(&q.fair.turns)
+		for i := 0; k.Has(version.Third) && i <= len(q.choosy); i++ {
+			for p := range command.NumPriorities {
+				k.Uint64(&q.lineAt(i).unkeyed[p])
+			}
+		}
 		if k.Uint64(&q.fair.unkeyed); !k.Reading {
 			k.Defer(q.freezeTenants(k).WriteAll)
 			continue
@@ -276,16 +357,25 @@ func (t *Table) TurnFields(k *codec.Coder) {
 		for _, key := range table.SortedKeys(q.fair.tenants) {
 			var turn uint64
 			k.Uint64(&turn)
-			q.reorder(q.fair.tenants[key], turn)
+			n := q.fair.tenants[key]
+			q.reorder(n, turn)
+			for i := 0; k.Has(version.Third) && i < len(n.backlogs); i++ {
+				k.Uint64(&turn)
+				n.backlogs[i].setTurn(turn)
+			}
 		}
 	}
 }
 
-// freezeTenants returns an image that writes the turn of a tenant, and links to the first task of
+// freezeTenants returns an image that writes the turns of a tenant, and links to the first task of
 // each of its backlogs.
 func (q *queue) freezeTenants(k *codec.Coder) *table.MapImage {
 	return table.FreezeMap(k, &q.savedTenants, q.fair.tenants, func(k *codec.Coder, _ string, n *tenant) any {
-		if k.Uint64(&n.turn); len(n.backlogs) == 1 {
+		k.Uint64(&n.turn)
+		for i := 0; k.Has(version.Third) && i < len(n.backlogs); i++ {
+			k.Uint64(&n.backlogs[i].turn)
+		}
+		if len(n.backlogs) == 1 {
 			return n.backlogs[0].tasks.First
 		}
 		var heads []*task
@@ -314,7 +404,7 @@ func (q *queue) checkTenants() error {
 		}
 		turns[n.turn] = true
 		for _, b := range n.backlogs {
-			if h := *b.heap(); b.tasks.First == nil || h[b.place] != b || b.Less(h[max(b.place-1, 0)/2]) {
+			if h := *b.heap(); b.tasks.First == nil || b.turn > q.fair.turns || h[b.place] != b || b.Less(h[max(b.place-1, 0)/2]) {
 				return fmt.Errorf("T2: the ready tasks of key %q of %q are out of turn", key, q.settings.Queue)
 			}
 		}

@@ -66,6 +66,10 @@ func (q *queue) state(k *codec.Coder) {
 	for i := range q.passed {
 		k.Uint8(&q.passed[i])
 	}
+	if k.Has(version.Third) {
+		k.Bool(&q.resumed)
+		q.override.Fields(k)
+	}
 }
 
 // readQueue reads what queue.Fields has written and must change with it. They are two functions,
@@ -219,7 +223,7 @@ func (q *queue) lists() (all []*taskList) {
 		}
 	}
 	all = append(all, q.fair.lists()...)
-	return append(all, &q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters)
+	return append(all, &q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters, &q.expired)
 }
 
 // stored is a task as a snapshot has it: with names instead of pointers.
@@ -303,6 +307,8 @@ func (s *stored) Fields(k *codec.Coder) {
 		}
 	}
 	if k.Has(version.Third) {
+		k.Bool(&s.interrupted)
+		k.Bool(&s.extras.expired)
 		k.Uint64((*uint64)(&s.memberOf))
 		if codec.Optional(k, &s.members) {
 			s.members.Fields(k)
@@ -361,12 +367,16 @@ func (t *Table) rejoin(k *codec.Coder) {
 	}
 	for x := range t.byID.all() {
 		x.queue.all.Push(x, inQueue)
-		if !x.held() || x.place == command.StateDead {
+		if !x.held() || x.place == command.StateDead && !t.third() {
 			continue
 		}
 		for _, after := range x.more.ties.after {
+			t.watch(x, after)
 			if i := ended[after]; i > 0 {
 				t.over[i-1].next = append(t.over[i-1].next, x)
+				continue
+			}
+			if x.place == command.StateDead {
 				continue
 			}
 			y := t.byID.at(after)
@@ -385,6 +395,9 @@ func (t *Table) restore(s *stored) bool {
 	to := s.place
 	if to == command.StateStopping && (len(s.payload)+len(s.checkpoint) > 0 || s.carried != nil) {
 		return false // given back when it was cancelled
+	}
+	if s.extras.expired && to != command.StateDead {
+		return false
 	}
 	if q == nil || to == command.StateNone || to >= command.NumStates || s.priority >= command.NumPriorities || s.rank >= ranks || t.byID.at(s.id) != nil || (w != nil) != to.Busy() {
 		return false

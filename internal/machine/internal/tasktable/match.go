@@ -17,6 +17,7 @@ type line struct {
 	standing uint64                                 // those of them that are ready
 	ready    [command.NumPriorities][ranks]taskList // those without a FairKey
 	turns    *turnOrder                             // the others; nil if it never had any
+	unkeyed  [command.NumPriorities]uint64          // the turns of those without a FairKey, if turnsApart
 
 	// vain: it admits none of the hungry workers. It follows from the rest, and spares each start
 	// a look at all workers for each demand that nobody meets.
@@ -160,6 +161,9 @@ func (q *queue) join(x *task, l *line) {
 	if !found {
 		q.choosy = slices.Insert(q.choosy, i, l)
 		q.index(l.memory())
+		if q.fair != nil {
+			l.resetTurns(q.fair.turns)
+		}
 	}
 	x.tie().line = q.choosy[i]
 	q.choosy[i].tasks++

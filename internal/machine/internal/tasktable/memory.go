@@ -23,8 +23,8 @@ const (
 // rounds up, and records is all the rest.
 func (t *Table) StoredMemory() (bytes, records uint64) {
 	n := uint64(len(t.queues)+len(t.pausedEarly))*queueMemory + (t.workers+t.declarers.n)*workerMemory + t.crons*scheduleMemory
-	n += (uint64(t.byID.n)-t.pools[resultPool].tasks-t.pools[letterPool].tasks)*taskMemory + uint64(len(t.byID.pages))*8*(rollSize+8)
-	return t.pending + t.asides + uint64(*t.indexBytes), n + t.pools[letterPool].memory()
+	n += (uint64(t.byID.n)-t.pools[resultPool].tasks-t.pools[letterPool].tasks-t.pools[expiredPool].tasks)*taskMemory + uint64(len(t.byID.pages))*8*(rollSize+8)
+	return t.pending + t.asides + uint64(*t.indexBytes), n + t.pools[letterPool].memory() + t.pools[expiredPool].memory()
 }
 
 // ResultMemory estimates the heap of the finished tasks but the dead, which have a share of their own.
@@ -104,6 +104,10 @@ func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (mor
 		var c command.ControlCron
 		if c.Fields(in); c.Action == command.CronRun {
 			more = t.SubmitGrowth(&command.Submit{Queue: c.Queue, Tasks: make([]command.TaskSpec, 1)})
+		}
+	case command.OpOverrideQueue:
+		if t.queues[name] == nil {
+			more = queueMemory
 		}
 	case command.OpWant:
 		if t.queues[name] == nil || t.workers >= table.AlwaysAdmitted && t.worker(s, name) == nil {

@@ -21,7 +21,7 @@ func (t *Table) query(q *command.Query, now moment) command.Result {
 			stats.Crons = queue.schedules(now.wall)
 		}
 		return command.Result{Body: command.Encode(&stats)}
-	case command.QueryTasks:
+	case command.QueryTasks, command.QueryNewestTasks:
 		return t.list(q, now)
 	}
 	s := t.sessions.Open(q.Session)
@@ -74,6 +74,8 @@ func (q *queue) stats(now moment) command.QueueStats {
 		Settings:  q.settings,
 
 		Undecodable:  q.undecodable(),
+		Expired:      q.shares[expiredPool].tasks,
+		Overridden:   q.override.set,
 		Groups:       q.groups,
 		OverdueCrons: q.overdueCrons(now.wall),
 		Oldest:       q.oldestKeyed(now),

@@ -6,6 +6,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // memo is what a task has given up and needs again if it is redriven. Tasks have one from cluster
@@ -14,6 +15,7 @@ type memo struct {
 	unique *unique  // its key, which is free or another task's; nil if it had none
 	needs  []string // of a dead task: the labels that it asked for
 	soft   bool
+	start  uint64 // real time before which it must not start; 0 is none. From version 3 on
 }
 
 func (x *task) memorize() *memo {
@@ -43,12 +45,22 @@ func (m *memo) Fields(k *codec.Coder) {
 	}
 	codec.Strings(k, &m.needs)
 	k.Bool(&m.soft)
+	if k.Has(version.Third) {
+		k.RealTime(&m.start)
+	}
 }
 
 // rememberKey keeps the unique key that a task has lost, if the task is dead or may still die.
 func (t *Table) rememberKey(x *task, u *unique) {
 	if t.second() && (x.place < command.StateStopping || x.place == command.StateDead) {
 		x.memorize().unique = u
+	}
+}
+
+// rememberStart keeps the start time of a task that dies before it is due. A backoff is not kept.
+func (t *Table) rememberStart(a *table.Step, x *task) {
+	if at, _ := t.corrections.times(x); t.third() && x.attempt == 0 && at > a.Now() {
+		x.memorize().start = x.more.at
 	}
 }
 
@@ -80,6 +92,67 @@ func (t *Table) staysDead(x *task, skipped map[command.TaskID]bool) bool {
 	})
 }
 
+// orphaned reports whether a dead task is to run after one that is dead, cancelled or forgotten.
+func (t *Table) orphaned(x *task) bool {
+	return x.held() && slices.ContainsFunc(x.more.ties.after, func(id command.TaskID) bool {
+		y := t.byID.at(id)
+		return y == nil || y.place >= command.StateStopping && !succeeded(y.place)
+	})
+}
+
+// redriveAll redrives those of the dead tasks that a submit would accept and let run, and counts the
+// others in answer. It returns a refusal only if it has redriven none.
+func (t *Table) redriveAll(a *table.Step, f *command.TaskFilter, dead []*task, answer *command.SweepAnswer) command.Result {
+	skipped := map[command.TaskID]bool{}
+	for _, x := range dead {
+		if m := x.more.memo; m != nil && m.unique != nil {
+			t.freeIfLapsed(a, x.queue, m.unique.key)
+		}
+		named := len(f.IDs) > 0 || x.expired() && f.States&command.ExpiredTasks != 0
+		switch {
+		case t.third() && !named && (x.expired() || t.late(a, x)):
+			answer.Expired++
+		case t.staysDead(x, skipped):
+			skipped[x.id] = true
+			answer.Skipped++
+		case t.third() && t.orphaned(x):
+			answer.Orphaned++
+		default:
+			if r := t.refuseRedrive(x); r.Code != command.OK {
+				if answer.Done == 0 {
+					return r
+				}
+				answer.Next = x.id
+				return command.Result{}
+			}
+			answer.Done++
+			t.redrive(a, x)
+		}
+	}
+	return command.Result{}
+}
+
+// redrive admits a dead task again, with all its attempts. From version 3 on it keeps its start time,
+// and its deadline unless that has passed.
+func (t *Table) redrive(a *table.Step, x *task) {
+	t.regroup(a, x)
+	t.exhume(x)
+	more := x.more
+	if !t.third() || more.expired || t.late(a, x) {
+		more.deadline = 0
+	}
+	more.err, more.value, more.at, more.expired = "", nil, 0, false
+	x.attempt, x.lost, x.crashes, x.rank = 0, 0, 0, fresh
+	t.load(x)
+	t.reclaim(a, x)
+	t.wait(x)
+	orderKey := ""
+	if x.lane != nil {
+		orderKey, x.lane = x.lane.key, nil
+	}
+	t.admit(a, x, orderKey)
+}
+
 // refuseRedrive applies the limits of a submit to a dead task.
 func (t *Table) refuseRedrive(x *task) command.Result {
 	q, m := x.queue, x.more.memo
@@ -97,14 +170,14 @@ func (t *Table) refuseRedrive(x *task) command.Result {
 	return command.Result{}
 }
 
-// reclaim gives a redriven task its demand and its unique key back. The key is held for the rest
+// reclaim gives a redriven task its start time, demand and unique key back. The key is held for the rest
 // of its window, or until the task ends if the window is over.
 func (t *Table) reclaim(a *table.Step, x *task) {
 	m := x.more.memo
 	if m == nil {
 		return
 	}
-	x.more.memo = nil
+	x.more.memo, x.more.at = nil, m.start
 	x.queue.choose(x, m.needs, m.soft)
 	if u := m.unique; u != nil && x.more.unique == nil {
 		u.queue, u.id = x.queue, x.id

@@ -8,7 +8,8 @@ func (t *Table) KeepSettings(present *Table, clock uint64) {
 	// In any order: no queue depends on another, and heaps are ordered by what is in them (R1).
 	for name, q := range present.queues {
 		mine := t.queue(name)
-		mine.settings, mine.paused, mine.still = q.settings, mine.paused || q.paused, max(q.still, present.lastBelief(q))
+		mine.inheritControls(q)
+		mine.still = max(q.still, present.lastBelief(q))
 		mine.repace(clock)
 		t.armRetention(mine)
 		for name, e := range q.crons {
@@ -21,6 +22,18 @@ func (t *Table) KeepSettings(present *Table, clock uint64) {
 			}
 		}
 	}
+}
+
+// inheritControls gives a queue of a backup the present settings, pause and overrides. The backup's
+// pause and overrides stay if nobody has changed them in this cluster, as in a new one.
+func (q *queue) inheritControls(present *queue) {
+	q.paused = present.paused || q.paused && !present.resumed
+	q.resumed = q.resumed || present.resumed
+	if present.override.used {
+		q.settings, q.override = present.settings, present.override
+		return
+	}
+	q.settings = q.override.apply(present.settings)
 }
 
 // lastBelief is when the lease of the last session is over that has claims of a queue.

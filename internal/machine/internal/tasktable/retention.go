@@ -1,19 +1,21 @@
 package tasktable
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
 
-// Finished tasks are kept in two pools with separate limits, so that successes never displace dead
+// Finished tasks are kept in pools with separate limits, so that successes never displace dead
 // letters. When a pool is over its limit, the queue with the largest share of it loses its oldest
 // task: a queue is not affected while it holds less than an equal share. At cluster version 1 all
 // finished tasks are in the first pool, and only the limits of each queue apply.
 const (
-	resultPool = iota // done, discarded and cancelled tasks
-	letterPool        // dead letters
+	resultPool  = iota // done, discarded and cancelled tasks
+	letterPool         // dead letters
+	expiredPool        // from version 3 on, expired tasks: they get the room that dead letters leave
 	pools
 )
 
@@ -44,6 +46,9 @@ func (s *share) SetIndex(i int) { s.place = i }
 
 // pool returns the pool of a finished task.
 func (x *task) pool() int {
+	if x.expired() {
+		return expiredPool
+	}
 	if x.place == command.StateDead && x.queue.deadApart {
 		return letterPool
 	}
@@ -52,8 +57,11 @@ func (x *task) pool() int {
 
 // keptIn returns the queue's tasks in a pool, the oldest first.
 func (q *queue) keptIn(pool int) *taskList {
-	if pool == letterPool {
+	switch pool {
+	case letterPool:
 		return &q.letters
+	case expiredPool:
+		return &q.expired
 	}
 	return &q.finished
 }
@@ -82,7 +90,7 @@ func (t *Table) armRetention(q *queue) {
 
 // keep counts a task that has entered a list of finished tasks.
 func (t *Table) keep(x *task) {
-	if x.pool() == letterPool {
+	if x.pool() != resultPool {
 		x.shelveDemand()
 	}
 	p, s := &t.pools[x.pool()], &x.queue.shares[x.pool()]
@@ -127,14 +135,17 @@ func (t *Table) trim(a *table.Step, q *queue) (finished bool) {
 		}
 		t.forget(q.finished.First)
 	}
-	for q.shares[letterPool].tasks > t.limit.Dead {
+	for q.deadLetters() > t.limit.Dead {
 		if !a.Spend(table.WorkEvict) {
 			return false
 		}
-		t.forget(q.letters.First)
+		t.forget(cmp.Or(q.expired.First, q.letters.First))
 	}
 	return true
 }
+
+// deadLetters counts the tasks that Bounds.Dead limits.
+func (q *queue) deadLetters() uint64 { return q.shares[letterPool].tasks + q.shares[expiredPool].tasks }
 
 // touchOverfull has the queues trimmed that are above a lowered limit. At version 1 that waits for their next use.
 func (t *Table) touchOverfull() {
@@ -143,7 +154,7 @@ func (t *Table) touchOverfull() {
 	}
 	for _, name := range table.SortedKeys(t.queues) {
 		q := t.queues[name]
-		if s := &q.shares[resultPool]; s.tasks > t.limit.Finished || s.bytes > t.limit.Kept || q.shares[letterPool].tasks > t.limit.Dead {
+		if s := &q.shares[resultPool]; s.tasks > t.limit.Finished || s.bytes > t.limit.Kept || q.deadLetters() > t.limit.Dead {
 			t.touch(q)
 		}
 	}
@@ -162,6 +173,9 @@ func (t *Table) trimPools(a *table.Step) {
 // letters are never dropped for memory: they count as data, so new data is refused instead.
 func (t *Table) overfull(pool int) bool {
 	p := &t.pools[pool]
+	if pool == expiredPool {
+		return p.tasks > 0 && p.weight+t.pools[letterPool].weight > t.limit.AllDead
+	}
 	if pool == letterPool {
 		return t.second() && p.weight > t.limit.AllDead
 	}
@@ -224,12 +238,12 @@ func (t *Table) KeepRetentions(d *command.Declaration) (changed bool) {
 		set = command.SetRetention | command.SetDeadRetention
 	}
 	defaults, declared := &queue{settings: withDefaults(command.QueueSettings{})}, &queue{settings: q.settings}
-	for pool, field := range [pools]*uint64{resultPool: &d.Retention, letterPool: &d.DeadRetention} {
+	for pool, field := range [...]*uint64{resultPool: &d.Retention, letterPool: &d.DeadRetention} {
 		// Inside the loop, because the default for dead letters depends on the other retention.
 		adoptSettings(&declared.settings, &d.QueueSettings, set)
 		declared.settings = withDefaults(declared.settings)
 		inForce := q.retention(pool)
-		unused := d.Worker && q.keptIn(pool).First == nil && inForce == defaults.retention(pool)
+		unused := d.Worker && q.keptIn(pool).First == nil && (pool == resultPool || q.expired.First == nil) && inForce == defaults.retention(pool)
 		if declared.retention(pool) < inForce && !unused {
 			*field, changed = inForce, true
 		}

@@ -142,10 +142,10 @@ func (t *Table) save(x *task, checkpoint []byte) {
 func (t *Table) Usage(used *command.Bounds) {
 	used.Queues, used.Ledger, used.Uniques = uint64(len(t.queues)), t.pending, t.uniques
 	used.Workers, used.Crons, used.Blames = t.workers, t.crons, uint64(len(t.blames))
-	used.AllKept, used.AllDead = t.pools[resultPool].weight, t.pools[letterPool].weight
+	used.AllKept, used.AllDead = t.pools[resultPool].weight, t.pools[letterPool].weight+t.pools[expiredPool].weight
 	for _, q := range t.queues {
 		results := &q.shares[resultPool]
-		used.Pending, used.Dead = max(used.Pending, q.pending), max(used.Dead, q.shares[letterPool].tasks)
+		used.Pending, used.Dead = max(used.Pending, q.pending), max(used.Dead, q.deadLetters())
 		used.Finished, used.Kept = max(used.Finished, results.tasks), max(used.Kept, results.bytes)
 	}
 	for _, o := range t.owners {

@@ -3,6 +3,7 @@ package tasktable
 import (
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
@@ -10,7 +11,8 @@ import (
 )
 
 // From version 2 on, a session declares the settings that its process sets, and changes no others.
-// For each setting, the newest declaration of an open session is in force.
+// For each setting, the newest declaration of an open session is in force. From version 3 on, a process
+// keeps its place when it declares again with a later session, and an override beats all declarations.
 //
 // When a session ends, the settings that it set follow the remaining declarations. One that none of
 // them sets returns to its default if the queue has a live worker, and otherwise keeps its value, so
@@ -110,22 +112,44 @@ func (t *Table) set(a *table.Step, s *table.Session, c *command.Declaration) com
 	q.savedDeclared.BeforeWrite(q)
 	switch {
 	case known: // a repeated declaration keeps its place
-		q.declared[q.declarationOf(s.ID)].Declaration = *c
+		d := &q.declared[q.declarationOf(s.ID)]
+		c.Rank = d.Rank
+		d.Declaration = *c
 	case s.Ending == "":
-		q.declared = append(q.declared, declaration{s.ID, *c})
+		c.Rank = t.rankOf(a, q, c.Rank)
+		at := sort.Search(len(q.declared), func(i int) bool { return q.declared[i].Rank > c.Rank })
+		q.declared = slices.Insert(q.declared, at, declaration{s.ID, *c})
 		t.declarers.add(s.ID, c.Queue)
 	}
-	t.configure(a, q, q.settings, &change)
+	t.configure(a, q, q.configured(), &change)
+	change.Rank = c.Rank
 	return command.Result{Body: a.Encode(&change, 128)}
 }
 
-// configure puts the declarations in force on top of base. It completes change, and reports it to
+// rankOf returns the rank of a new declaration: the one that its process had before, or else one
+// above all others. The log index also orders it after the processes that are cut off at the moment.
+func (t *Table) rankOf(a *table.Step, q *queue, earlier uint64) uint64 {
+	if !t.third() {
+		return 0
+	}
+	const perEntry = 1 << 12
+	next := a.Index * perEntry
+	if n := len(q.declared); n > 0 {
+		next = max(next, q.declared[n-1].Rank+1)
+	}
+	if earlier != 0 {
+		return min(earlier, next)
+	}
+	return next
+}
+
+// configure puts the declarations and the override in force on top of base. It completes change, and reports it to
 // the sessions with a declaration if the settings differ.
 func (t *Table) configure(a *table.Step, q *queue, base command.QueueSettings, change *command.SettingsChange) {
 	for i := range q.declared {
 		adoptSettings(&base, &q.declared[i].QueueSettings, q.declared[i].Set)
 	}
-	change.Before, change.After = q.settings, withDefaults(base)
+	change.Before, change.After = q.settings, q.override.apply(withDefaults(base))
 	t.enforce(a, q, change.After)
 	if change.Before == change.After || len(q.declared) == 0 {
 		return
@@ -152,7 +176,7 @@ func (t *Table) withdrawFrom(a *table.Step, q *queue, s *table.Session) {
 	set := q.declared[i].Set
 	q.declared = slices.Delete(q.declared, i, i+1)
 	t.declarers.remove(s.ID, q.settings.Queue)
-	base := q.settings
+	base := q.configured()
 	if t.hasLiveWorker(q, a.Clock) {
 		defaults := withDefaults(command.QueueSettings{})
 		defaults.Retention = max(defaults.Retention, base.Retention)

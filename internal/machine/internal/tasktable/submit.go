@@ -11,7 +11,7 @@ func (t *Table) queue(name string) *queue {
 	if q == nil {
 		q = &queue{lanes: map[string]*lane{}, uniques: map[string]*unique{}, crons: map[string]*cron{}, allIndexBytes: t.indexBytes}
 		q.settings = withDefaults(command.QueueSettings{Queue: name})
-		q.deadApart, q.paused = t.second(), t.pausedEarly[name]
+		q.deadApart, q.turnsApart, q.paused = t.second(), t.third(), t.pausedEarly[name]
 		delete(t.pausedEarly, name)
 		t.queues[name] = q
 	}
@@ -129,32 +129,13 @@ func (t *Table) add(a *table.Step, q *queue, spec *command.TaskSpec) *task {
 	x.group(spec.FairKey, spec.UntilStart)
 	t.setGrouping(a, x, &spec.Grouping)
 	broken := t.follow(x, spec.After)
-	if spec.OrderKey != "" && !q.lane(spec.OrderKey).join(x) {
-		t.move(x, command.StateBlocked, nil)
-	} else {
-		t.enter(a, x, command.StateScheduled)
-	}
+	t.admit(a, x, spec.OrderKey)
 	if broken != nil {
 		t.orphan(a, x, broken.id, broken.place)
 	} else if lateOnArrival(a, spec) {
-		t.conclude(a, x, command.StateDead, "deadline", nil)
+		t.expire(a, x)
 	}
 	return x
-}
-
-// enter puts an unfinished task in line, or at first where it waits or is delayed.
-func (t *Table) enter(a *table.Step, x *task, delayed command.TaskState) {
-	to := command.StateReady
-	switch at, _ := t.corrections.times(x); {
-	case x.held():
-		to = command.StateWaiting
-	case at > a.Now():
-		to = delayed
-	default:
-		x.markReady(a)
-	}
-	t.move(x, to, nil)
-	t.touch(x.queue)
 }
 
 func (q *queue) lane(key string) *lane {

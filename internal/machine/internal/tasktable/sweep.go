@@ -2,6 +2,7 @@ package tasktable
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
@@ -10,11 +11,11 @@ import (
 // sweepSlices times Bounds.Slice is how many tasks one command changes, from version 2 on.
 const sweepSlices = 2
 
-// search hands the tasks that a filter names to take, the oldest first, until that has no
-// more room. It begins with the task of an id, and returns that with which to go on; 0 is the end.
-func (t *Table) search(q *queue, f *command.TaskFilter, from command.TaskID, wall int64, take func(*task) bool) (next command.TaskID) {
+// search hands the candidates that a filter selects to take, until that has no more room. It returns
+// the ID with which to go on; 0 is the end.
+func search(candidates iter.Seq[*task], f *command.TaskFilter, wall int64, take func(*task) bool) (next command.TaskID) {
 	looked := 0
-	for x := range t.candidates(q, f, from) {
+	for x := range candidates {
 		if looked++; looked > command.MaxTasksExamined || filterNames(f, x, wall) && !take(x) {
 			return x.id
 		}
@@ -46,6 +47,28 @@ func (t *Table) candidates(q *queue, f *command.TaskFilter, from command.TaskID)
 	}
 }
 
+// newestCandidates is candidates in reverse. It begins at from, or with the newest task if that is 0.
+func (t *Table) newestCandidates(q *queue, f *command.TaskFilter, from command.TaskID) iter.Seq[*task] {
+	return func(yield func(*task) bool) {
+		if len(f.IDs) > 0 {
+			for _, x := range slices.Backward(slices.Collect(t.candidates(q, f, 0))) {
+				if (from == 0 || x.id <= from) && !yield(x) {
+					return
+				}
+			}
+			return
+		}
+		x := q.all.Last
+		if x != nil && from != 0 && from < x.id {
+			if x = t.byID.at(from); x == nil || x.queue != q { // forgotten meanwhile
+				x = t.firstFrom(q, from).peers.Prev
+			}
+		}
+		for ; x != nil && yield(x); x = x.peers.Prev {
+		}
+	}
+}
+
 // firstFrom returns the first task of a queue whose id is at least from, or nil. It walks the queue and
 // the ids around from at the same pace, and the shortest way ends the search.
 func (t *Table) firstFrom(q *queue, from command.TaskID) *task {
@@ -62,12 +85,18 @@ func (t *Table) firstFrom(q *queue, from command.TaskID) *task {
 }
 
 func filterNames(f *command.TaskFilter, x *task, wall int64) bool {
-	return f.States&(1<<x.place) != 0 && (f.OrderKey == "" || x.lane != nil && x.lane.key == f.OrderKey) &&
+	inState := f.States&(1<<x.place) != 0 || f.States&command.ExpiredTasks != 0 && x.expired()
+	return inState && (f.OrderKey == "" || x.lane != nil && x.lane.key == f.OrderKey) &&
 		(f.Group == 0 || x.memberOf() == f.Group) && (!f.Groups || x.members() != nil) &&
 		(f.Older == 0 || uint64(max(wall-x.submitted, 0)) >= f.Older)
 }
 
-// list answers QueryTasks.
+// hasKey reports whether key is empty, or is the task's order key, fair key or current unique key.
+func (x *task) hasKey(key string) bool {
+	return key == "" || key == x.fairKey() || x.lane != nil && key == x.lane.key || x.more != nil && x.more.unique != nil && key == x.more.unique.key
+}
+
+// list answers QueryTasks and QueryNewestTasks.
 func (t *Table) list(q *command.Query, now moment) command.Result {
 	var page command.TaskList
 	if why := q.Filter.Problem(); why != "" {
@@ -78,11 +107,15 @@ func (t *Table) list(q *command.Query, now moment) command.Result {
 		return command.Result{Body: command.Encode(&page)}
 	}
 	size, explain := 0, t.explainer(queue, now)
-	page.Next = t.search(queue, &q.Filter, command.TaskID(q.Seq), now.wall, func(x *task) bool {
-		one := x.info()
-		if key := q.After; key != "" && key != one.OrderKey && key != one.Unique && key != x.fairKey() {
+	candidates := t.candidates
+	if q.Kind == command.QueryNewestTasks {
+		candidates = t.newestCandidates
+	}
+	page.Next = search(candidates(queue, &q.Filter, command.TaskID(q.Seq)), &q.Filter, now.wall, func(x *task) bool {
+		if !x.hasKey(q.After) {
 			return true
 		}
+		one := x.info()
 		if q.N == 1 {
 			one.Payload, one.Value = nil, nil
 		}
@@ -117,9 +150,23 @@ func (x *task) info() command.TaskInfo {
 	return i
 }
 
-// sweep redrives or purges the tasks that a filter names, some at a time: the answer says
-// where to go on. What a worker has is never swept, and only the dead can be redriven: of
-// the others nothing is left to run.
+// sweptStates returns the states that a sweep can act on, or 0 for an unknown action.
+func sweptStates(c *command.Sweep) uint64 {
+	const unstarted = 1<<command.StateRunning - 1
+	switch {
+	case c.Purge:
+		return ^uint64(1<<command.StateRunning | 1<<command.StateStopping)
+	case c.Action == command.SweepRedrive:
+		return 1<<command.StateDead | command.ExpiredTasks
+	case c.Action == command.SweepCancel:
+		return unstarted | 1<<command.StateRunning
+	case c.Action == command.SweepRunNow:
+		return unstarted
+	}
+	return 0
+}
+
+// sweep acts on the tasks that a filter selects, some at a time: the answer says where to go on.
 func (t *Table) sweep(a *table.Step, c *command.Sweep) command.Result {
 	answer := command.SweepAnswer{}
 	if why := c.Filter.Problem(); why != "" {
@@ -130,11 +177,9 @@ func (t *Table) sweep(a *table.Step, c *command.Sweep) command.Result {
 		answer.NoQueue = true
 		return command.Result{Body: a.Encode(&answer, 16)}
 	}
-	c.Filter.States &^= 1<<command.StateRunning | 1<<command.StateStopping
-	if !c.Purge {
-		c.Filter.States &= 1 << command.StateDead
-	}
-	if !c.Purge && len(t.over) > 0 { // tasks are still dying with their predecessors
+	c.Filter.States &= sweptStates(c)
+	redrive := !c.Purge && c.Action == command.SweepRedrive
+	if redrive && len(t.over) > 0 { // tasks are still dying with their predecessors
 		answer.Next = max(c.From, 1)
 		return command.Result{Body: a.Encode(&answer, 16)}
 	}
@@ -142,39 +187,41 @@ func (t *Table) sweep(a *table.Step, c *command.Sweep) command.Result {
 		c.Limit = most
 	}
 	var named []*task // first, because the end of one may forget others
-	answer.Next = t.search(q, &c.Filter, c.From, a.Wall, func(x *task) bool {
+	answer.Next = search(t.candidates(q, &c.Filter, c.From), &c.Filter, a.Wall, func(x *task) bool {
+		if !x.hasKey(c.Key) {
+			return true
+		}
 		if c.Limit > 0 && uint64(len(named)) >= c.Limit {
 			return false
 		}
 		named = append(named, x)
 		return true
 	})
-	skipped := map[command.TaskID]bool{}
-	for _, x := range named {
-		if c.Purge {
-			answer.Done++
-			t.purge(a, x)
-			continue
-		}
-		if m := x.more.memo; m != nil && m.unique != nil {
-			t.freeIfLapsed(a, q, m.unique.key)
-		}
-		if t.staysDead(x, skipped) {
-			skipped[x.id] = true
-			answer.Skipped++
-			continue
-		}
-		if r := t.refuseRedrive(x); r.Code != command.OK {
-			if answer.Done == 0 {
-				return r
-			}
-			answer.Next = x.id
-			break
-		}
-		answer.Done++
-		t.redrive(a, x)
+	if !redrive {
+		answer.Done = t.changeAll(a, c, named)
+	} else if r := t.redriveAll(a, &c.Filter, named, &answer); r.Code != command.OK {
+		return r
 	}
 	return command.Result{N: answer.Done, Body: a.Encode(&answer, 16)}
+}
+
+// changeAll purges, cancels or expedites tasks, and returns how many.
+func (t *Table) changeAll(a *table.Step, c *command.Sweep, tasks []*task) (done uint64) {
+	for _, x := range tasks {
+		var r command.Result
+		switch {
+		case c.Purge:
+			t.purge(a, x)
+		case c.Action == command.SweepCancel:
+			r = t.cancel(a, nil, &command.CancelTask{ID: x.id, Reason: c.Reason})
+		default:
+			r = t.runNow(a, &command.RunNow{Queue: c.Queue, ID: x.id})
+		}
+		if r.Code == command.OK {
+			done++
+		}
+	}
+	return done
 }
 
 // purge forgets a task. One that is not finished is cancelled first, for those who wait.
@@ -185,25 +232,6 @@ func (t *Table) purge(a *table.Step, x *task) {
 	if t.byID.at(x.id) == x {
 		t.forget(x)
 	}
-}
-
-// redrive puts a dead task back in line, with all its attempts before it.
-func (t *Table) redrive(a *table.Step, x *task) {
-	t.regroup(a, x)
-	t.exhume(x)
-	more := x.more
-	more.err, more.value, more.at, more.deadline = "", nil, 0, 0
-	x.attempt, x.lost, x.crashes, x.rank = 0, 0, 0, fresh
-	t.load(x)
-	t.reclaim(a, x)
-	t.wait(x)
-	lane := x.lane
-	x.lane = nil
-	if lane != nil && !x.queue.lane(lane.key).join(x) {
-		t.move(x, command.StateBlocked, nil)
-		return
-	}
-	t.enter(a, x, command.StateScheduled)
 }
 
 // roomFor reports whether a dead task may be unfinished again.
@@ -230,7 +258,7 @@ func (t *Table) pause(c *command.Pause) command.Result {
 		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	}
 	q := t.queue(c.Queue)
-	q.paused = c.Paused
+	q.paused, q.resumed = c.Paused, q.resumed || !c.Paused && t.third()
 	t.touch(q)
 	return command.Result{}
 }

@@ -89,6 +89,7 @@ type queue struct {
 	finished  taskList // the oldest first
 	letters   taskList // likewise the dead ones, if deadApart
 	deadApart bool     // from cluster version 2 on
+	expired   taskList // likewise the dead ones that missed their deadline, from version 3 on
 	shares    [pools]share
 	lanes     map[string]*lane
 	uniques   map[string]*unique
@@ -106,6 +107,11 @@ type queue struct {
 	succeeded uint64           // tasks that ever ended so, a redriven one each time
 	failed    uint64
 	dirty     bool // it is in Table.dirty
+
+	// From cluster version 3 on.
+	turnsApart bool // a tenant has a turn in each round; see round
+	resumed    bool // it was ever resumed, so a restore does not pause it
+	override   override
 
 	savedTasks                             table.Barrier
 	savedUniques, savedLanes, savedTenants table.MapBarrier
@@ -174,6 +180,8 @@ type extras struct {
 	ended      int64    // wall clock of its last end
 
 	unconfirmed bool // its worker has yet to send EndReceived
+	interrupted bool // its deadline is suspended; see noteInterruption
+	expired     bool // it is dead because of its deadline
 	corrected   corrected
 	counted     uint32 // task.aside, as it is in Table.asides
 }
@@ -307,8 +315,8 @@ func (x *task) wakes() uint64 {
 	case x.place == command.StateWaiting && x.more.deadline == 0:
 		return x.abandonAt()
 	// In line nothing but the deadline is left to wake it; a delayed one wakes by what comes first.
-	case x.place == command.StateReady || x.place == command.StateBlocked || x.place == command.StateWaiting || x.more.deadline != 0 && x.more.deadline < x.more.at:
-		return x.more.deadline
+	case x.place == command.StateReady || x.place == command.StateBlocked || x.place == command.StateWaiting || x.more.activeDeadline() != 0 && x.more.deadline < x.more.at:
+		return x.more.activeDeadline()
 	}
 	return x.more.at
 }
@@ -347,7 +355,7 @@ func (t *Table) Due(a *table.Step) {
 			t.forget(x)
 		case t.correctTask(x):
 		case t.late(a, x):
-			t.conclude(a, x, command.StateDead, "deadline", nil)
+			t.expire(a, x)
 		case x.gathering():
 			t.conclude(a, x, command.StateDead, "its group was idle for 7 days and never closed", nil)
 		default:
@@ -358,15 +366,9 @@ func (t *Table) Due(a *table.Step) {
 	t.Settle(a)
 }
 
-// late reports whether the task may not be started any more.
-func (t *Table) late(a *table.Step, x *task) bool {
-	_, deadline := t.corrections.times(x)
-	return deadline != 0 && deadline <= a.Now()
-}
-
 // Next returns the cluster time at which something will be due.
 func (t *Table) Next() (clock uint64, some bool) {
-	if len(t.over) > 0 || t.overfull(resultPool) || t.overfull(letterPool) {
+	if len(t.over) > 0 || t.overfull(resultPool) || t.overfull(letterPool) || t.overfull(expiredPool) {
 		return 0, true
 	}
 	if u := t.firstWindow(); u != nil {

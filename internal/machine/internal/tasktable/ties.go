@@ -60,10 +60,11 @@ func (t *Table) follow(x *task, after []command.TaskID) (broken *task) {
 	for _, id := range after {
 		y := t.byID.at(id)
 		switch {
-		case y.place == command.StateDone || y.place == command.StateDiscarded || slices.Contains(x.tie().after, id):
+		case succeeded(y.place) || slices.Contains(x.tie().after, id):
 			continue
 		case y.place >= command.StateStopping:
 			broken = cmp.Or(broken, y)
+			t.watch(x, id)
 		default:
 			y.tie().lead(x)
 		}
@@ -75,9 +76,53 @@ func (t *Table) follow(x *task, after []command.TaskID) (broken *task) {
 // lead files a task that waits, in the order of the submits: a snapshot brings them back
 // in that order. It may be there already, if it has died of something else and was redriven.
 func (s *ties) lead(x *task) {
-	i, found := slices.BinarySearchFunc(s.next, x.id, func(y *task, id command.TaskID) int { return cmp.Compare(y.id, id) })
-	if !found {
+	if i, found := s.find(x); !found {
 		s.next = slices.Insert(s.next, i, x)
+	}
+}
+
+func (s *ties) find(x *task) (int, bool) {
+	return slices.BinarySearchFunc(s.next, x.id, func(y *task, id command.TaskID) int { return cmp.Compare(y.id, id) })
+}
+
+func succeeded(s command.TaskState) bool {
+	return s == command.StateDone || s == command.StateDiscarded
+}
+
+// watch has x told when a predecessor succeeds, even if either is dead in between. From version 3 on,
+// the list of a dead task thus has only predecessors that have not succeeded, including forgotten ones.
+func (t *Table) watch(x *task, id command.TaskID) {
+	if y := t.byID.at(id); t.third() && y != nil && (y.place < command.StateStopping || y.place == command.StateDead) {
+		y.tie().lead(x)
+	}
+}
+
+// unwatch keeps the predecessors of a forgotten task from holding on to its memory.
+func (t *Table) unwatch(x *task) {
+	if !x.held() || !t.third() {
+		return
+	}
+	for _, id := range x.more.ties.after {
+		y := t.byID.at(id)
+		if y == nil || y.more == nil || y.more.ties == nil {
+			continue
+		}
+		s := y.more.ties
+		if i, found := s.find(x); found && i == 0 { // the usual case, which needs no copy
+			s.next[0], s.next = nil, s.next[1:]
+		} else if found {
+			s.next = slices.Delete(s.next, i, i+1)
+		}
+	}
+}
+
+// tellSuccessors queues the outcome of a task for followAll.
+func (t *Table) tellSuccessors(x *task, how command.TaskState) {
+	next := x.more.ties.next
+	t.over = append(t.over, outcome{x.id, how, next})
+	x.more.ties.next = nil
+	if how == command.StateDead && t.third() { // it may still be redriven
+		x.more.ties.next = slices.Clone(next)
 	}
 }
 
@@ -112,6 +157,11 @@ func (x *task) awaits(id command.TaskID) bool {
 	return (x.place == command.StateWaiting || x.place == command.StateBlocked) && slices.Contains(x.more.ties.after, id)
 }
 
+// concerns reports whether a successor has yet to be told of an outcome.
+func (t *Table) concerns(o *outcome, y *task) bool {
+	return y.awaits(o.id) || t.third() && y.place == command.StateDead && succeeded(o.how) && slices.Contains(y.more.ties.after, o.id)
+}
+
 // followAll lets those go that waited for finished tasks, or ends them too. It stops only at a task
 // that still waits, because a snapshot does not have the others.
 func (t *Table) followAll(a *table.Step) {
@@ -122,7 +172,7 @@ func (t *Table) followAll(a *table.Step) {
 			continue
 		}
 		y := o.next[0]
-		waits := y.awaits(o.id)
+		waits := t.concerns(o, y)
 		if waits && !a.Spend(table.WorkFollow) {
 			return
 		}
@@ -134,7 +184,7 @@ func (t *Table) followAll(a *table.Step) {
 
 // followed tells a task how one that it waits for has ended.
 func (t *Table) followed(a *table.Step, y *task, ended command.TaskID, how command.TaskState) {
-	if how != command.StateDone && how != command.StateDiscarded {
+	if !succeeded(how) {
 		t.orphan(a, y, ended, how)
 		return
 	}
@@ -157,7 +207,7 @@ func (o *outcome) Fields(k *codec.Coder) { k.Uint64((*uint64)(&o.id)); k.Uint8((
 func (t *Table) OutcomeFields(k *codec.Coder) {
 	var awaited []outcome
 	for _, o := range t.over {
-		if slices.ContainsFunc(o.next, func(y *task) bool { return y.awaits(o.id) }) {
+		if slices.ContainsFunc(o.next, func(y *task) bool { return t.concerns(&o, y) }) {
 			awaited = append(awaited, o)
 		}
 	}

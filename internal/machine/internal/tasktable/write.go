@@ -147,7 +147,7 @@ func (w *taskWriter) addQueue(q *queue) {
 	if q.fair != nil {
 		w.addLinked(q.freezeTenants(w.k))
 	}
-	for _, l := range [...]*taskList{&q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters} {
+	for _, l := range [...]*taskList{&q.scheduled, &q.retrying, &q.waiting, &q.finished, &q.letters, &q.expired} {
 		w.add(l)
 	}
 }

@@ -1,0 +1,56 @@
+package tasktable
+
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/table"
+)
+
+// A task that misses its deadline is dead. From version 3 on it is also marked as expired, which keeps
+// it apart from real failures, and a task whose attempt was interrupted may start late.
+
+const deadlineText = "deadline"
+
+// startedAfter is the age from which a claim counts as started if its worker has not said so.
+// Workers hand unstarted tasks back sooner.
+const startedAfter = second
+
+// late reports whether the task's deadline forbids another start.
+func (t *Table) late(a *table.Step, x *task) bool {
+	_, deadline := t.corrections.times(x)
+	return deadline != 0 && deadline <= a.Now() && !x.more.interrupted
+}
+
+// activeDeadline returns the stored deadline, or 0 while it is suspended.
+func (m *extras) activeDeadline() uint64 {
+	if m.interrupted {
+		return 0
+	}
+	return m.deadline
+}
+
+// expire ends a task that has missed its deadline.
+func (t *Table) expire(a *table.Step, x *task) {
+	x.extra().expired = t.third()
+	t.conclude(a, x, command.StateDead, deadlineText, nil)
+}
+
+func (x *task) expired() bool { return x.more != nil && x.more.expired }
+
+// noteInterruption suspends the deadline after an interrupted attempt, until a handler fails or
+// snoozes. A worker that hands the task back unstarted changes nothing.
+func (x *task) noteInterruption(e *command.End) {
+	if x.more == nil || x.more.deadline == 0 {
+		return
+	}
+	switch snoozed := e.How == command.EndRelease && e.Delay != 0 && e.Reader == 0; {
+	case e.How == command.EndRetry, snoozed && !e.Interrupted:
+		x.more.interrupted = false
+	case e.Interrupted:
+		x.more.interrupted = true
+	}
+}
+
+// wasRunning reports whether the claim of a closed session counts as an interrupted attempt.
+func (t *Table) wasRunning(a *table.Step, x *task) bool {
+	return t.third() && x.more != nil && !x.unconfirmed() && table.SubWall(a.Wall, x.more.started) >= startedAfter
+}
