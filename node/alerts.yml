@@ -169,6 +169,24 @@ groups:
           summary: A task of {{ $labels.queue }} has been ready for {{ $value | humanizeDuration }}.
           description: Add workers, or resume the queue if it is paused.
 
+      - alert: ClatterTaskAttemptsFailing
+        expr: |
+          sum by (job, queue) (rate(clatter_task_attempts_total{outcome=~"failed|dead|overloaded"}[15m]))
+          / sum by (job, queue) (rate(clatter_task_attempts_total[15m])) > 0.2
+          and sum by (job, queue) (increase(clatter_task_attempts_total{outcome=~"failed|overloaded"}[15m])) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the attempts of {{ $labels.queue }} fail.'
+          description: The workers' logs and 'clatter tasks list --state retry' show the errors.
+
+      - alert: ClatterTaskRunningTooLong
+        expr: clatter_task_oldest_running_seconds > 900
+        labels: {severity: warning}
+        annotations:
+          summary: An attempt of {{ $labels.queue }} has run on {{ $labels.instance }} for {{ $value | humanizeDuration }}.
+          description: Find it with 'clatter tasks list --state running' or in the node's log. If it hangs, give the queue a Timeout.
+
       - alert: ClatterTasksFailed
         expr: max by (job, queue) (increase(clatter_queue_failed_total[10m]) and on (job, instance) clatter_state_stale == 0) > 0
         labels: {severity: warning}

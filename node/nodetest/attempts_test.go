@@ -10,10 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
 func loggedNode(t *testing.T) (*node.Node, *logtest.Buffer) {
@@ -100,5 +102,23 @@ func TestAHandlerThatHangsAfterLosingItsClaimIsReplaced(t *testing.T) {
 		r, err := q.Wait(leaveBudget(t, time.Minute), id)
 		require.NoError(t, err)
 		require.Equal(t, "done", r.State)
+	})
+}
+
+func TestSagaStepsReportFailuresAndDoNotPayForAnOverload(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, log := loggedNode(t)
+		results := []error{consensus.ErrOverloaded, consensus.ErrOverloaded, errors.New("carrier is down"), nil}
+		s, err := saga.Open(n, "orders", saga.Config{}, saga.Step[int]{Name: "ship", Final: true, Attempts: 2, Do: func(context.Context, saga.Call, *int) (err error) {
+			err, results = results[0], results[1:]
+			return err
+		}})
+		require.NoError(t, err)
+		go func() { _ = s.Handle(t.Context(), workqueue.Workers{N: 1}) }()
+		require.NoError(t, s.Start(t.Context(), "o1", 0))
+		time.Sleep(10 * time.Second)
+		require.Equal(t, node.AttemptCounts{Overloaded: 2, Failed: 1, Done: 1}, n.Activity().Queues[0].Attempts)
+		require.Regexp(t, "an attempt failed.*o1.*ship.*carrier is down", log.String())
 	})
 }

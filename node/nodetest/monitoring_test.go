@@ -82,6 +82,13 @@ func (s *scraped) work() {
 	require.NoError(s.t, errorOf(s.jobs.Submit(s.t.Context(), "job")))
 }
 
+// startTask runs one task in a queue of its own.
+func (s *scraped) startTask(h workqueue.Handler[string]) {
+	q := leaveQueue(s.t, s.client, "troubled", workqueue.Config{})
+	go func() { _ = q.Handle(s.t.Context(), h, workqueue.Workers{N: 1}) }()
+	require.NoError(s.t, errorOf(q.Submit(s.t.Context(), "job")))
+}
+
 func (s *scraped) lock(name string) *lock.Hold {
 	h, err := s.client.Mutex(name).Lock(s.t.Context())
 	require.NoError(s.t, err)
@@ -284,6 +291,16 @@ var alertFaults = []struct {
 		require.NoError(s.t, s.jobs.Pause(s.t.Context()))
 		s.work()
 		s.run(6*time.Minute, nil)
+	}},
+	{alert: "TaskAttemptsFailing", fault: func(s *scraped) {
+		s.startTask(func(context.Context, *workqueue.Task[string]) error {
+			return workqueue.RetryAfter(20*time.Second, syscall.ECONNREFUSED)
+		})
+		s.run(7*time.Minute, nil)
+	}},
+	{alert: "TaskRunningTooLong", fault: func(s *scraped) {
+		s.startTask(func(ctx context.Context, _ *workqueue.Task[string]) error { return workFor(ctx, time.Hour) })
+		s.run(16*time.Minute, nil)
 	}},
 	{alert: "TasksFailed", fault: func(s *scraped) {
 		id, err := s.jobs.Submit(s.t.Context(), "job", workqueue.Delay(time.Hour))

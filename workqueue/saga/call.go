@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 // failure is a failed attempt.
@@ -22,6 +23,7 @@ const (
 	transient  failureKind = iota // another attempt may succeed
 	permanent                     // the step returned Fail
 	unstorable                    // the call succeeded, but its state cannot be stored
+	overloaded                    // the call was refused at a limit, and does not count
 )
 
 // call makes one attempt of a step and returns the encoded state. The attempt has its own goroutine,
@@ -64,6 +66,8 @@ func failureOf(ctx context.Context, err error) *failure {
 	}
 	if _, ok := errors.AsType[*permanentError](err); ok {
 		f.kind = permanent
+	} else if executor.Overloaded(err) {
+		f.kind = overloaded
 	} else if errors.Is(context.Cause(ctx), workqueue.ErrTimeout) && !errors.Is(err, workqueue.ErrTimeout) {
 		f.text = fmt.Sprintf("%v: %s", workqueue.ErrTimeout, f.text)
 	}

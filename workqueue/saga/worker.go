@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/handling"
 	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
 const (
@@ -64,7 +65,7 @@ func (s *Saga[T]) drive(ctx, serving context.Context, t *workqueue.Task[ticket])
 			return workqueue.Snooze(0)
 		}
 		afterLoss := t.Attempt > max(r.TaskAttempt, 1)
-		changed, pause := s.attempt(ctx, r)
+		changed, wait := s.attempt(ctx, r)
 		if changed {
 			r.Task, r.TaskAttempt = t.ID, t.Attempt
 			err := s.commit(ctx, r)
@@ -75,26 +76,30 @@ func (s *Saga[T]) drive(ctx, serving context.Context, t *workqueue.Task[ticket])
 				return workqueue.Snooze(0)
 			}
 		}
+		if wait != nil {
+			return wait
+		}
 		// The queue gives up on a task that loses three nodes in a row. A snooze resets that count, so
 		// that it applies to each call and not to a whole run.
-		if pause > 0 || afterLoss && !r.finished() && !r.Stuck {
-			return workqueue.Snooze(pause)
+		if afterLoss && !r.finished() && !r.Stuck {
+			return workqueue.Snooze(0)
 		}
 	}
 }
 
-// attempt makes the run's next call and applies the result to r. pause is the wait before the next.
-func (s *Saga[T]) attempt(ctx context.Context, r *record) (changed bool, pause time.Duration) {
+// attempt makes the run's next call and applies the result to r. If the run must wait before the
+// next, wait is the result for the queue, which logs and counts a failure.
+func (s *Saga[T]) attempt(ctx context.Context, r *record) (changed bool, wait error) {
 	state, blocked := s.prepare(r)
 	if blocked != "" {
 		if changed = r.block(blocked, time.Now(), s.cfg.StuckAfter); r.Stuck {
-			return true, 0
+			return true, nil
 		}
-		return changed, jitter(blockedPause)
+		return changed, workqueue.Snooze(jitter(blockedPause))
 	}
 	r.Blocked = ""
 	if s.skipNilUndos(r) { // only after Abort, which does not know the steps
-		return true, 0
+		return true, nil
 	}
 	step := s.steps[r.Steps[r.At]]
 	if step.Undo != nil {
@@ -107,12 +112,20 @@ func (s *Saga[T]) attempt(ctx context.Context, r *record) (changed bool, pause t
 		r.State = encoded
 		r.advance()
 	case ctx.Err() != nil: // the error may only describe the interruption
-		return false, 0
+		return false, nil
+	case f.kind == overloaded:
+		return false, executor.AtLimit(f.of(r))
 	case r.fail(f, step.Attempts):
-		return true, jitter(min(time.Second<<min(r.Failures-1, 10), maxBackoff))
+		delay := jitter(min(time.Second<<min(r.Failures-1, 10), maxBackoff))
+		return true, &executor.OutcomeError{End: executor.Snooze, Delay: delay, Err: f.of(r)}
 	}
 	s.skipNilUndos(r)
-	return true, 0
+	return true, nil
+}
+
+// of describes the failure as one of r's current step.
+func (f *failure) of(r *record) error {
+	return fmt.Errorf("run %s, step %s: %s", display.Quote(r.id), display.Quote(r.step()), display.Text(f.text))
 }
 
 // prepare decodes the run's state, or says why this worker cannot take the run.
