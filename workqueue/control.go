@@ -90,7 +90,7 @@ func (t *TaskInfo) Payload(into any) error {
 	return wire.UnmarshalPayload(t.payload, into)
 }
 
-// List yields the tasks that f names, the oldest first. It asks for them page by page, and
+// List yields the tasks that f names, the oldest first unless f.Newest is set. It asks page by page, and
 // each page is how things are then. The last pair carries the error that ended it, if there
 // was one.
 func (q *Queue[T]) List(ctx context.Context, f Filter) iter.Seq2[TaskInfo, error] {
@@ -116,28 +116,47 @@ func (q *Queue[T]) info(t *command.TaskInfo, f *Filter) TaskInfo {
 	return info
 }
 
-// Redrive puts the dead tasks that f names back in line, with all their attempts before them,
-// and returns how many. Those that waited for a task wait for it again if it is redriven, too.
-// With [ErrFull] or when ctx ends some may have been: to call it again does the rest.
+// Redrive runs the dead tasks that f selects again, with all their attempts, and returns how many.
+// After [ErrFull] or the end of ctx some may have been redriven; call it again for the rest.
 //
-// A task takes its [Unique] key again, for the rest of its window or else until it ends. If another
-// task holds the key, it stays dead, as do the tasks that wait for it; they are logged and not counted.
+// A task keeps the conditions of its submit. It stays dead, and is logged and not counted, if:
+//   - another task holds its [Unique] key. Otherwise it takes the key again, for the rest of its
+//     window or else until it ends.
+//   - a task that it is to run [After] is dead or cancelled, or was forgotten without succeeding.
+//     Redrive the predecessors first; within one queue, one call does both.
+//   - its [Deadline] has passed, unless f names it by ID or by the state "expired". It then runs
+//     without a deadline.
+//
+// Before cluster version 3, Redrive ignores failed predecessors, deadlines and start times.
 func (q *Queue[T]) Redrive(ctx context.Context, f Filter) (int, error) {
-	return q.sweep(ctx, "redrive", f, false)
+	return q.sweep(ctx, "redrive", f, command.Sweep{})
 }
 
 // Purge forgets the tasks that f names, and returns how many; those that are not finished are
 // cancelled first. What a node has is left alone: see [Queue.Cancel].
 func (q *Queue[T]) Purge(ctx context.Context, f Filter) (int, error) {
-	return q.sweep(ctx, "purge", f, true)
+	return q.sweep(ctx, "purge", f, command.Sweep{Purge: true})
 }
 
-func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, purge bool) (n int, err error) {
+// CancelAll is [Queue.Cancel] for the unfinished tasks that f selects, including running ones, and
+// returns how many. An empty Filter selects all of them. It works in parts, so after an error some
+// may be cancelled. It needs a durable queue and cluster version 3.
+func (q *Queue[T]) CancelAll(ctx context.Context, f Filter, reason string) (int, error) {
+	return q.sweep(ctx, "cancel", f, command.Sweep{Action: command.SweepCancel, Reason: check.Truncate(reason, check.MaxText)})
+}
+
+// RunAllNow is [Queue.RunNow] for the tasks that f selects, and returns how many. Without States or
+// IDs it selects those that are delayed or between attempts. Otherwise it is like [Queue.CancelAll].
+func (q *Queue[T]) RunAllNow(ctx context.Context, f Filter) (int, error) {
+	return q.sweep(ctx, "run now", f, command.Sweep{Action: command.SweepRunNow})
+}
+
+func (q *Queue[T]) sweep(ctx context.Context, what string, f Filter, c command.Sweep) (n int, err error) {
 	d, err := q.durable(what)
 	if err != nil {
 		return 0, err
 	}
-	if n, err = d.Sweep(ctx, what, f, purge); err != nil {
+	if n, err = d.Sweep(ctx, what, f, c); err != nil {
 		err = q.failed(what, err)
 	}
 	return n, err

@@ -3,6 +3,7 @@ package workqueue
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"sync"
@@ -208,6 +209,8 @@ func (r *Reservation[T]) Nack(ctx context.Context, err error) error {
 	v := executor.Outcome{End: executor.Snooze}
 	if err != nil {
 		v = executor.Classify(r.ctx, r.queue.executor.Options, r.job, err)
+	} else if errors.Is(context.Cause(r.ctx), ErrDraining) {
+		v = executor.Interrupted(0)
 	}
 	v.Checkpoint = r.checkpoint
 	return r.settle(ctx, "hand back", v, cmp.Or(err, errHandedBack))

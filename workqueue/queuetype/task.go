@@ -43,17 +43,20 @@ func (r Result) Into(v any) error {
 //
 // States also accepts, in any case, the other names that [Stats] uses: "succeeded" is done or
 // discarded, "failed" is dead or cancelled, and "retry" is those scheduled tasks that wait for another
-// attempt. List reports such a task as "retry" only if States names that.
+// attempt. List reports such a task as "retry" only if States names that. From cluster version 3 on,
+// "expired" selects the dead tasks that missed their deadline.
 type Filter struct {
 	States   []string      // ready, scheduled, waiting, running, done, dead, discarded, cancelled; default every one for List, dead for Redrive and Purge
 	OrderKey string        // default any
 	Older    time.Duration // submitted so long ago at least, by the leader's clock
-	IDs      []TaskID      // at most 10 000; default any. For Redrive and Purge, an empty slice that is not nil names no task
+	IDs      []TaskID      // at most 10 000; default any. Except for List, an empty slice that is not nil names no task
 	Limit    int           // the first so many of them; default all
 
 	// These need cluster version 3.
 	Group  TaskID // only the members of the group with this ID; default any task
 	Groups bool   // only the final tasks of groups
+	Key    string // only tasks with this order key, fair key or unique key
+	Newest bool   // List yields the newest first
 }
 
 // TaskProgress is how far a task has come, in units of its handler's choice.

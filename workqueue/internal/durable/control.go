@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
@@ -30,7 +31,7 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, 
 		states = f.States
 	}
 	if m.States, ok = command.TaskStates(states...); !ok {
-		return m, check.Invalid("Filter.States", "are %.32q, not some of %q", states[:min(len(states), 16)], slices.Concat(AllStates, []string{"succeeded", "failed"}))
+		return m, check.Invalid("Filter.States", "are %.32q, not some of %q", states[:min(len(states), 16)], slices.Concat(AllStates, []string{"succeeded", "failed", "expired"}))
 	}
 	if f.Older < 0 || f.Limit < 0 {
 		return m, check.Invalid("Filter", "has a negative Older or Limit")
@@ -43,6 +44,11 @@ func ledgerFilter(f *queuetype.Filter, states ...string) (m command.TaskFilter, 
 	}
 	if f.OrderKey != "" {
 		if err := check.Text("Filter.OrderKey", f.OrderKey); err != nil {
+			return m, err
+		}
+	}
+	if f.Key != "" {
+		if err := check.Text("Filter.Key", f.Key); err != nil {
 			return m, err
 		}
 	}
@@ -70,12 +76,19 @@ func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*command
 	if err == nil {
 		err = d.supportsGroupFilter(ctx, &filter)
 	}
+	if err == nil && (f.Newest || f.Key != "" || filter.States&command.ExpiredTasks != 0) {
+		err = d.engine.RequireVersion(ctx, version.Third)
+	}
 	if err != nil {
 		return err
 	}
+	kind := command.QueryTasks
+	if f.Newest {
+		kind = command.QueryNewestTasks
+	}
 	left := f.Limit
 	for from := command.TaskID(0); ; {
-		res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: command.QueryTasks, Name: d.Name, Filter: filter, Seq: uint64(from), Limit: uint64(left)})
+		res, err := d.engine.Ledger.Query(ctx, &command.Query{Kind: kind, Name: d.Name, After: f.Key, Filter: filter, Seq: uint64(from), Limit: uint64(left)})
 		if err == nil {
 			err = refused(res)
 		}
@@ -99,10 +112,28 @@ func (d *Queue) List(ctx context.Context, f queuetype.Filter, each func(*command
 	}
 }
 
-// Sweep asks for one part after the other, because all replicas stand still while one is done. n
+// defaultStates returns the states that a sweep selects if its filter names none.
+func defaultStates(action command.SweepAction, f *queuetype.Filter) []string {
+	switch {
+	case action == command.SweepRedrive:
+		return []string{"dead"}
+	case action == command.SweepRunNow && len(f.IDs) == 0:
+		return []string{"scheduled"}
+	}
+	return AllStates // the task table leaves out those that the action does not apply to
+}
+
+// Sweep applies the action of c to the tasks that f selects.
+// It asks for one part after the other, because all replicas stand still while one is done. n
 // counts what was done before an error, too.
-func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, purge bool) (n int, err error) {
-	filter, err := ledgerFilter(&f, "dead")
+func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, c command.Sweep) (n int, err error) {
+	if f.Newest && f.Limit > 0 {
+		return 0, check.Invalid("Filter.Newest", "cannot choose the tasks to %s: List them and pass their IDs", what)
+	}
+	filter, err := ledgerFilter(&f, defaultStates(c.Action, &f)...)
+	if err == nil && (c.Action != command.SweepRedrive || f.Key != "" || filter.States&command.ExpiredTasks != 0) {
+		err = d.engine.RequireVersion(ctx, version.Third)
+	}
 	if err == nil {
 		err = d.supportsGroupFilter(ctx, &filter)
 	}
@@ -112,7 +143,8 @@ func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, purg
 	if f.IDs != nil && len(f.IDs) == 0 { // an empty selection must not stand for every task
 		return 0, nil
 	}
-	s := &sweeping{durable: d, next: command.Sweep{Queue: d.Name, Purge: purge, Filter: filter}, limit: f.Limit}
+	c.Queue, c.Filter, c.Key = d.Name, filter, f.Key
+	s := &sweeping{durable: d, next: c, limit: f.Limit}
 	if n, err = s.run(ctx); err != nil {
 		err = fmt.Errorf("after %d tasks: %w", n, err)
 	}
@@ -122,10 +154,16 @@ func (d *Queue) Sweep(ctx context.Context, what string, f queuetype.Filter, purg
 	if s.skipped > 0 {
 		d.engine.Log.Info("workqueue: Redrive left tasks dead because other tasks hold their unique keys", "queue", d.Name, "tasks", s.skipped)
 	}
+	if s.expired > 0 {
+		d.engine.Log.Info("workqueue: Redrive left tasks dead because their deadlines have passed; name them in Filter.IDs to run them anyway", "queue", d.Name, "tasks", s.expired)
+	}
+	if s.orphaned > 0 {
+		d.engine.Log.Warn("workqueue: Redrive left tasks dead because their predecessors have not succeeded; redrive those first", "queue", d.Name, "tasks", s.orphaned)
+	}
 	return n, err
 }
 
-// sweeping is how far a Redrive or a Purge has come, so that each Retry goes on from there.
+// sweeping is how far a sweep has come, so that each Retry goes on from there.
 type sweeping struct {
 	durable     *Queue
 	next        command.Sweep
@@ -133,6 +171,8 @@ type sweeping struct {
 	refusal     error // of next: it is the answer to every Retry
 	done, limit int
 	skipped     uint64
+	expired     uint64
+	orphaned    uint64
 	noQueue     bool
 	over        bool
 }
@@ -175,6 +215,7 @@ func (s *sweeping) part(ctx context.Context) (err error) {
 	}
 	s.done, s.next.From = s.done+int(a.Done), a.Next
 	s.skipped, s.noQueue = s.skipped+a.Skipped, a.NoQueue
+	s.expired, s.orphaned = s.expired+a.Expired, s.orphaned+a.Orphaned
 	s.over = a.Next == 0 || s.limit > 0 && s.done >= s.limit
 	return nil
 }
@@ -206,6 +247,7 @@ func (d *Queue) queryStats(ctx context.Context, q *command.Query) (queuetype.Sta
 	if s.Settings = SettingsOf(&m.Settings); m.Settings.Queue == "" { // nobody has used the queue
 		s.Settings = d.Options.Settings
 	}
+	s.Overrides = overridesOf(s.Settings, m.Overridden)
 	for _, w := range m.Workers {
 		s.Nodes = append(s.Nodes, queuetype.NodeLoad{Node: w.Node, Running: int(w.Running), Wants: int(w.Want)})
 	}

@@ -270,12 +270,13 @@ func (d *Queue) End(j *executor.Job, v executor.Outcome) {
 
 // endOf is the end of an attempt as the ledger is told.
 func endOf(j *executor.Job, v executor.Outcome) command.End {
+	interrupted := v.WasInterrupted()
 	if v.End == executor.Snooze && !v.Undecodable() { // it has not failed, and the text of the last one that has is kept
 		v.Err = ""
 	}
 	return command.End{
 		ID: command.TaskID(j.Number), Claim: j.Claim, How: command.TaskEnd(v.End), Delay: uint64(v.Delay),
-		Err: v.Err, Result: v.Result, Checkpoint: v.Checkpoint, Reader: v.Reader,
+		Err: v.Err, Result: v.Result, Checkpoint: v.Checkpoint, Reader: v.Reader, Interrupted: interrupted,
 	}
 }
 
@@ -390,8 +391,12 @@ func (h *hand) emptied() <-chan struct{} {
 	return empty
 }
 
-// endsReported waits until the ledger has the end of every attempt that has ended.
+// endsReported waits until the ledger has the end of every attempt that has ended, and knows that
+// those which still run are interrupted.
 func (d *Queue) endsReported(ctx context.Context) error {
+	if h := d.holding(); h != nil && !d.atVersion1() {
+		h.reportInterruptions()
+	}
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
 	for h := d.holding(); h != nil && h.reporting(); {
@@ -404,8 +409,19 @@ func (d *Queue) endsReported(ctx context.Context) error {
 	return nil
 }
 
+// reportInterruptions suspends the deadlines of running tasks whose claims are left to expire.
+func (h *hand) reportInterruptions() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for id, c := range h.claims {
+		if c.stage == started {
+			h.report(command.End{ID: id, Claim: c.job.Claim, How: command.EndReceived, Interrupted: true})
+		}
+	}
+}
+
 func (h *hand) reporting() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.claims) > h.open
+	return len(h.claims) > h.open || h.sending && h.ctx.Err() == nil
 }

@@ -3,6 +3,7 @@ package durable
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -80,6 +82,8 @@ type declared struct {
 	worker    context.Context // of the claim session that has declared; nil if none has
 	legacy    bool            // the settings were sent at cluster version 1, which has no declarations
 	logged    command.QueueSettings
+	rank      uint64          // see command.Declaration; 0 until the cluster has given one
+	watched   context.Context // the session whose end starts redeclareSubmitter
 }
 
 // settings declares the queue's settings before this node submits, if it sets any.
@@ -116,26 +120,67 @@ func (d *Queue) declare(ctx context.Context, worker *hand) error {
 		own.Events(d.engine.settingsChanged)
 		do, session = own.Do, own.Context()
 	}
+	d.declared.mu.Lock()
+	rank := d.declared.rank
+	d.declared.mu.Unlock()
 	// After an unknown outcome the next call sends the same declaration, which does no harm.
-	res, err := do(ctx, command.OpQueue, &command.Declaration{QueueSettings: d.configured, Set: d.explicit, Worker: worker != nil})
+	res, err := do(ctx, command.OpQueue, &command.Declaration{QueueSettings: d.configured, Set: d.explicit, Worker: worker != nil, Rank: rank})
 	if err == nil {
 		err = refused(res)
+	}
+	var change command.SettingsChange
+	if err == nil {
+		err = command.Decode(res.Body, &change)
 	}
 	if err != nil {
 		return err
 	}
-	d.declared.mu.Lock()
-	d.declared.legacy, d.declared.submitter = len(res.Body) == 0, session
-	if worker != nil {
-		d.declared.worker = session
+	legacy := len(res.Body) == 0
+	d.noteDeclared(session, worker != nil, legacy, change.Rank)
+	if legacy {
+		d.engine.awaitUpgrade(version.Second)
+		return nil
 	}
-	d.declared.mu.Unlock()
-	if len(res.Body) == 0 {
-		d.engine.awaitUpgrade()
-	} else {
-		d.logChange(res.Body)
+	if change.Rank == 0 && d.explicit != 0 {
+		d.engine.awaitUpgrade(version.Third)
 	}
+	d.logChange(res.Body)
 	return nil
+}
+
+func (d *Queue) noteDeclared(session context.Context, worker, legacy bool, rank uint64) {
+	s := &d.declared
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.legacy, s.submitter, s.rank = legacy, session, rank
+	if worker {
+		s.worker = session
+	} else if rank != 0 && s.watched != session {
+		s.watched = session
+		context.AfterFunc(session, func() { d.engine.Go(d.redeclareSubmitter) })
+	}
+}
+
+// redeclareSubmitter puts the settings of a process that only submits back in force after it has lost
+// its session. Its next submit may be a long time away.
+func (d *Queue) redeclareSubmitter() {
+	e := d.engine
+	for pause := time.Second; e.Sleep(pause) && !e.IsDraining(); pause = min(2*pause, upgradePoll) {
+		d.declared.mu.Lock()
+		withdrawn := d.declared.rank == 0
+		d.declared.mu.Unlock()
+		if withdrawn {
+			return
+		}
+		var stats command.QueueStats
+		res, err := e.Ledger.Query(e.Ctx, &command.Query{Kind: command.QueryStats, Name: d.Name, N: 1})
+		if err == nil && res.Code == command.OK && command.Decode(res.Body, &stats) == nil && stats.Settings.Queue != "" { // it was not deleted
+			err = d.settings(e.Ctx)
+		}
+		if !errors.Is(err, consensus.ErrUnknown) && !errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrNoQuorum) {
+			return // after any other error the next submit declares them, and reports it
+		}
+	}
 }
 
 func (d *Queue) isDeclared(worker *hand) bool {
@@ -172,7 +217,7 @@ func (d *Queue) withdraw() {
 	s.mu.Lock()
 	stopped := !s.legacy && s.worker == h.ctx && d.WorkerCount() == 0 && d.Stopping.Load() == 0
 	if stopped {
-		s.submitter, s.worker = nil, nil
+		s.submitter, s.worker, s.rank = nil, nil, 0
 	}
 	s.mu.Unlock()
 	if stopped {
@@ -253,20 +298,23 @@ func (d *Queue) logChange(body []byte) {
 		})
 	} else if others, _ := e.changes(d.Options.Settings, inForce); others != "" {
 		e.Go(func() {
-			e.Log.Info("another process has changed the settings of a queue: to override one, set it in the Config (workqueue.Unlimited lifts a limit; under a policy, a shorter retention needs manage)",
+			e.Log.Info("another process has changed the settings of a queue: to override one, set it in the Config (workqueue.Unlimited lifts a limit; under a policy, a shorter retention needs manage); limits that an operator has overridden stay until they are reset",
 				"queue", d.Name, "changes", others)
 		})
 	}
 }
 
-// upgradeWatch notices when a cluster leaves version 1.
-type upgradeWatch struct{ running atomic.Bool }
+// upgradeWatch notices when a cluster reaches a version.
+type upgradeWatch struct {
+	running [version.Newest + 1]atomic.Bool
+}
 
 const upgradePoll = 10 * time.Second
 
-// awaitUpgrade has the queues declare their settings once the cluster keeps declarations.
-func (e *Engine) awaitUpgrade() {
-	if !e.upgrade.running.CompareAndSwap(false, true) {
+// awaitUpgrade has the queues declare their settings again once the cluster has version v: version 2
+// keeps declarations, and version 3 ranks them.
+func (e *Engine) awaitUpgrade(v uint64) {
+	if !e.upgrade.running[v].CompareAndSwap(false, true) {
 		return
 	}
 	e.Go(func() {
@@ -275,9 +323,9 @@ func (e *Engine) awaitUpgrade() {
 				return
 			}
 			res, err := e.Ledger.Query(e.Ctx, &command.Query{Kind: command.QueryVersion})
-			upgraded = err == nil && res.N >= version.Second
+			upgraded = err == nil && res.N >= v
 		}
-		e.upgrade.running.Store(false)
+		e.upgrade.running[v].Store(false)
 		for _, d := range e.durables() {
 			d.redeclare()
 		}

@@ -61,6 +61,19 @@ func (x *Executor) Fail(ctx context.Context, j *Job, checkpoint []byte, err erro
 	return v
 }
 
+// textInterrupted marks the outcome of an interrupted attempt. It is a text so that it passes through
+// the messages between nodes of any release.
+const textInterrupted = "interrupted because its worker is stopping"
+
+// Interrupted is the outcome of an attempt that its worker's stop has cut short. The task may start
+// again after delay, even if its deadline has passed.
+func Interrupted(delay time.Duration) Outcome {
+	return Outcome{End: Snooze, Delay: delay, Err: textInterrupted}
+}
+
+// WasInterrupted reports whether the outcome is that of [Interrupted].
+func (v *Outcome) WasInterrupted() bool { return v.End == Snooze && v.Err == textInterrupted }
+
 // Classify says what follows from an error of a handler.
 func Classify(ctx context.Context, cfg Options, j *Job, err error) Outcome {
 	text, told := read(err)
@@ -69,8 +82,7 @@ func Classify(ctx context.Context, cfg Options, j *Job, err error) Outcome {
 	// The task does not pay for an interruption, unless doing half of its work twice is worse. This
 	// includes Dead and Discard, which may only describe a call that the interruption has cut short.
 	case context.Cause(ctx) == queuetype.ErrDraining && !cfg.AtMostOnce:
-		v.End = Snooze
-		return v
+		return Interrupted(0)
 	case told != nil && told.End != Retry:
 		v.End, v.Delay = told.End, max(told.Delay, 0)
 		if v.End == Snooze && told.Err != nil {

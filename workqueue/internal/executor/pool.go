@@ -250,7 +250,7 @@ func (x *Executor) PostponeRunning() (running, postponed int) {
 		}
 		if running++; postpone {
 			postponed++
-			x.Source.End(j, Outcome{End: Snooze, Delay: x.Options.Lease + x.Options.Lease/10})
+			x.Source.End(j, Interrupted(x.Options.Lease+x.Options.Lease/10))
 		}
 	}
 	return running, postponed

@@ -327,7 +327,10 @@ func (v *Queue) conclude(sh *shard, r *record, d executor.Outcome, node string) 
 	// Whoever ends, however badly, has not killed its node. What is handed back unstarted has no delay.
 	if d.End == executor.Retry || d.Delay > 0 {
 		r.lost, r.suspect, r.crashes = false, false, 0
-		next.Declined = nil
+		next.Declined, next.Deadline = nil, r.begun.Deadline
+	}
+	if d.WasInterrupted() { // it started in time
+		next.Deadline = 0
 	}
 	if len(d.Checkpoint) > 0 {
 		v.pending.Add(int64(len(d.Checkpoint) - len(next.Checkpoint)))

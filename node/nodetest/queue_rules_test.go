@@ -1,0 +1,134 @@
+package nodetest_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+func statsOfQueue(t *testing.T, q *workqueue.Queue[string]) workqueue.Stats {
+	t.Helper()
+	s, err := q.Stats(t.Context())
+	require.NoError(t, err)
+	return s
+}
+
+func TestADrainExpiresOnlyTheTasksThatHadNotStarted(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, func(t *testing.T, cfg workqueue.Config) {
+		n := nodetest.Single(t)
+		q := leaveQueue(t, n, "jobs", cfg)
+		submit(t, q, 2, workqueue.ExpireAfter(2*time.Second))
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		block := func(ctx context.Context, _ *workqueue.Task[string]) error { <-ctx.Done(); return ctx.Err() }
+		require.NoError(t, q.Handle(ctx, block, workqueue.Workers{N: 1, Drain: 3 * time.Second}))
+		time.Sleep(time.Second)
+		handle(t, n, cfg, workqueue.Workers{N: 1}, succeed)
+		time.Sleep(time.Second)
+		s := statsOfQueue(t, q)
+		require.Equal(t, []int{1, 1}, []int{s.Done, s.Dead})
+	})
+}
+
+func TestLeaveDoesNotExpireTheTaskOfAHandlerThatIgnoresIt(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	for _, cfg := range []workqueue.Config{{}, {Concurrency: 1}} { // handed back, and left to its lease
+		synctest.Test(t, func(t *testing.T) {
+			c := nodetest.New(t, 3)
+			handle(t, c.Node(0), cfg, workqueue.Workers{N: 1}, func(context.Context, *workqueue.Task[string]) error { <-t.Context().Done(); return nil })
+			id := submit(t, leaveQueue(t, c.Node(1), "jobs", cfg), 1, workqueue.ExpireAfter(time.Second))[0]
+			time.Sleep(2 * time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			require.ErrorContains(t, c.Node(0).Leave(ctx), "still running")
+			r, err := handle(t, c.Node(1), cfg, workqueue.Workers{N: 1}, succeed).Wait(t.Context(), id)
+			require.NoError(t, err)
+			require.Equal(t, "done", r.State, r.Err)
+		})
+	}
+}
+
+func TestTheLatestSettingsOutlastAPartitionOfEitherProcess(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.New(t, 3)
+		q := handle(t, c.Node(0), workqueue.Config{Concurrency: 50}, workqueue.Workers{N: 1}, succeed)
+		time.Sleep(time.Second)
+		submit(t, leaveQueue(t, c.Node(1), "jobs", workqueue.Config{Concurrency: 2}), 1)
+		for cut := range 2 {
+			c.Isolate(cut)
+			time.Sleep(30 * time.Second)
+			c.Heal()
+			time.Sleep(30 * time.Second)
+			require.Equal(t, 2, statsOfQueue(t, q).Settings.Concurrency, "node %d was cut off", cut)
+		}
+	})
+}
+
+func TestSettingsFromBeforeAnUpgradeKeepTheirOrder(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.Empty(t, 3)
+		for i := range 3 {
+			require.NoError(t, c.BeginAt(t.Context(), i, version.Second))
+		}
+		for i := range 3 {
+			require.NoError(t, c.Node(i).Ready(t.Context()))
+		}
+		for i := range 3 {
+			c.Crash(i)
+			require.NoError(t, c.BeginAt(t.Context(), i, version.Newest))
+			require.NoError(t, c.Node(i).Ready(t.Context()))
+		}
+		var q *workqueue.Queue[string]
+		for i := range 2 {
+			q = handle(t, c.Node(i), workqueue.Config{Concurrency: i + 1}, workqueue.Workers{N: 1}, succeed)
+			time.Sleep(5 * time.Second)
+		}
+		require.ErrorContains(t, q.Override(t.Context(), workqueue.Overrides{Concurrency: 9}), "version 3")
+		require.ErrorContains(t, errorOf(q.CancelAll(t.Context(), workqueue.Filter{}, "")), "version 3")
+		require.NoError(t, c.Node(0).Admin().Finalize(t.Context()))
+		time.Sleep(11 * time.Second)
+		c.Isolate(0)
+		time.Sleep(15 * time.Second)
+		c.Heal()
+		time.Sleep(30 * time.Second)
+		require.Equal(t, 2, statsOfQueue(t, q).Settings.Concurrency)
+	})
+}
+
+func TestOverridesApplyAtOnceUntilTheyAreReset(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, cfg := nodetest.Single(t), workqueue.Config{Concurrency: 4}
+		q := leaveQueue(t, n, "jobs", cfg)
+		running := func(o workqueue.Overrides) int {
+			require.NoError(t, q.Override(t.Context(), o))
+			time.Sleep(time.Second)
+			return statsOfQueue(t, q).Running
+		}
+		running(workqueue.Overrides{Rate: workqueue.Rate{Starts: 1, Per: time.Hour}})
+		submit(t, q, 8)
+		handle(t, n, cfg, workqueue.Workers{N: 8}, func(context.Context, *workqueue.Task[string]) error { <-t.Context().Done(); return nil })
+		require.Equal(t, 1, running(workqueue.Overrides{Concurrency: 2}))
+		require.Equal(t, 2, running(workqueue.Overrides{Rate: workqueue.Rate{Starts: workqueue.Unlimited}}))
+		require.NoError(t, q.ResetOverrides(t.Context()))
+		require.Zero(t, statsOfQueue(t, q).Overrides)
+		require.Equal(t, 4, statsOfQueue(t, q).Running)
+		require.Equal(t, 8, running(workqueue.Overrides{Concurrency: workqueue.Unlimited}))
+		require.ErrorContains(t, q.Override(t.Context(), workqueue.Overrides{}), "is empty")
+		require.ErrorContains(t, q.Override(t.Context(), workqueue.Overrides{Concurrency: -1}), "is negative")
+	})
+}

@@ -1,0 +1,42 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"math"
+
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Override sets or resets the limits that take precedence over all declarations.
+func (d *Queue) Override(ctx context.Context, c *command.OverrideQueue) error {
+	if err := d.engine.RequireVersion(ctx, command.OpOverrideQueue.Since()); err != nil {
+		return err
+	}
+	res, err := d.engine.Ledger.Do(ctx, command.OpOverrideQueue, c)
+	session.OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
+	if err != nil {
+		return err
+	}
+	if res.Code == command.OK && res.N == command.NoSuchQueue {
+		d.warnNoQueue("reset overrides")
+	}
+	return refused(res)
+}
+
+// overridesOf returns the overridden part of the settings in force.
+func overridesOf(s queuetype.Settings, set command.Setting) (o queuetype.Overrides) {
+	const unlimited = math.MaxInt
+	if set&command.SetMaxRunning != 0 {
+		o.Concurrency = cmp.Or(s.Concurrency, unlimited)
+	}
+	if set&command.SetMaxPerKey != 0 {
+		o.ConcurrencyPerKey = cmp.Or(s.ConcurrencyPerKey, unlimited)
+	}
+	if set&command.SetRate != 0 {
+		o.Rate = cmp.Or(s.Rate, queuetype.Rate{Starts: unlimited})
+	}
+	return o
+}

@@ -1,0 +1,48 @@
+package workqueue
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/queuetype"
+)
+
+// Overrides are limits that take precedence over [Config]. See [queuetype.Overrides].
+type Overrides = queuetype.Overrides
+
+// Override changes the rate or concurrency of a durable queue in the whole cluster, at once. It changes
+// only the fields that are not zero, and [Unlimited] lifts a limit. Tasks that nodes have already
+// claimed still run.
+//
+// The values take precedence over the [Config] of every process, through restarts and deploys, until
+// [Queue.ResetOverrides]. [Stats].Overrides shows them. Override creates the queue if necessary, and
+// needs cluster version 3.
+func (q *Queue[T]) Override(ctx context.Context, o Overrides) error {
+	const what = "override the limits of"
+	if o == (Overrides{}) {
+		return q.failed(what, check.Invalid("Overrides", "is empty: use Unlimited to lift a limit, Pause to stop the queue, or ResetOverrides"))
+	}
+	cfg := Config{Concurrency: o.Concurrency, ConcurrencyPerKey: o.ConcurrencyPerKey, Rate: o.Rate}
+	if err := cfg.check(); err != nil {
+		return q.failed(what, err)
+	}
+	cfg = cfg.withDefaults(0)
+	return q.override(ctx, what, &command.OverrideQueue{QueueSettings: cfg.shared(q.name), Set: cfg.set})
+}
+
+// ResetOverrides removes all that [Queue.Override] has set, so that the values of [Config] apply again.
+func (q *Queue[T]) ResetOverrides(ctx context.Context) error {
+	return q.override(ctx, "reset the overrides of", &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: q.name}, Reset: true})
+}
+
+func (q *Queue[T]) override(ctx context.Context, what string, c *command.OverrideQueue) error {
+	d, err := q.durable("override")
+	if err != nil {
+		return err
+	}
+	if err := d.Override(ctx, c); err != nil {
+		return q.failed(what, err)
+	}
+	return nil
+}
