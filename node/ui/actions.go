@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
 const (
@@ -36,6 +37,8 @@ var actions = map[string]action{
 	"queue.delete":      (*dashboard).deleteQueue,
 	"queue.redrive":     (*dashboard).redriveQueue,
 	"queue.purge":       (*dashboard).purgeQueue,
+	"queue.override":    (*dashboard).overrideQueue,
+	"queue.reset":       (*dashboard).resetQueue,
 	"schedule.remove":   (*dashboard).removeSchedule,
 	"schedule.pause":    (*dashboard).pauseSchedule,
 	"schedule.resume":   (*dashboard).resumeSchedule,
@@ -44,6 +47,10 @@ var actions = map[string]action{
 	"task.run":          (*dashboard).runTask,
 	"task.cancel":       (*dashboard).cancelTask,
 	"task.redrive":      (*dashboard).redriveTask,
+	"tasks.run":         (*dashboard).runTasks,
+	"tasks.cancel":      (*dashboard).cancelTasks,
+	"tasks.redrive":     (*dashboard).redriveTasks,
+	"tasks.delete":      (*dashboard).deleteTasks,
 	"saga.redrive":      (*dashboard).redriveSaga,
 	"saga.abort":        (*dashboard).abortSaga,
 	"key.delete":        (*dashboard).deleteKey,
@@ -56,6 +63,9 @@ type arguments struct {
 	Node   string `json:"node"`
 	Rev    string `json:"rev"`
 	Reason string `json:"reason"`
+
+	Tasks taskSelection `json:"tasks"`
+	inspect.Limits
 }
 
 func (a arguments) reason() string { return cmp.Or(a.Reason, "requested in the dashboard") }

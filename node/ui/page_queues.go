@@ -202,27 +202,34 @@ func (d *dashboard) resumeQueue(ctx context.Context, a arguments) (string, error
 	return "Resumed queue " + a.Name, d.queues.Resume(ctx, a.Name)
 }
 
+func (d *dashboard) overrideQueue(ctx context.Context, a arguments) (string, error) {
+	return "Overrode the limits of queue " + a.Name, d.queues.Override(ctx, a.Name, a.Limits)
+}
+
+func (d *dashboard) resetQueue(ctx context.Context, a arguments) (string, error) {
+	return "Reset the limits of queue " + a.Name, d.queues.ResetOverrides(ctx, a.Name)
+}
+
 func (d *dashboard) deleteQueue(ctx context.Context, a arguments) (string, error) {
 	return "Deleted queue " + a.Name, d.queues.Delete(ctx, a.Name, false)
 }
 
 func (d *dashboard) redriveQueue(ctx context.Context, a arguments) (string, error) {
 	n, err := d.queues.Redrive(ctx, a.Name, workqueue.Filter{})
-	return deadLetterResult("Redrove", n, a.Name, err)
+	return bulkResult("Redrove", n, "dead letter", a.Name, err)
 }
 
 func (d *dashboard) purgeQueue(ctx context.Context, a arguments) (string, error) {
 	n, err := d.queues.Purge(ctx, a.Name, workqueue.Filter{})
-	return deadLetterResult("Purged", n, a.Name, err)
+	return bulkResult("Purged", n, "dead letter", a.Name, err)
 }
 
-// deadLetterResult describes a change of many tasks, which can fail half way.
-func deadLetterResult(verb string, n int, queue string, err error) (string, error) {
-	letters := "dead letters"
-	if n == 1 {
-		letters = "dead letter"
+// bulkResult describes a change of many tasks, which can fail half way.
+func bulkResult(verb string, n int, noun, queue string, err error) (string, error) {
+	if n != 1 {
+		noun += "s"
 	}
-	message := fmt.Sprintf("%s %d %s of queue %s", verb, n, letters, queue)
+	message := fmt.Sprintf("%s %d %s of queue %s", verb, n, noun, queue)
 	if err != nil && n > 0 {
 		err = fmt.Errorf("%s, and then: %w", message, err)
 	}

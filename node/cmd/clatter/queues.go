@@ -16,8 +16,9 @@ import (
 func init() { register(queuesCommand) }
 
 func queuesCommand(a *app) *cobra.Command {
-	return listByDefault(&cobra.Command{Use: "queues", Aliases: []string{"queue"}, Short: "List, pause and delete durable queues and their schedules"},
+	return listByDefault(&cobra.Command{Use: "queues", Aliases: []string{"queue"}, Short: "List, pause, throttle and delete durable queues and their schedules"},
 		queuesListCommand(a), queuesShowCommand(a), queuesPauseCommand(a), queuesResumeCommand(a), queuesDeleteCommand(a),
+		queuesSetCommand(a), queuesResetCommand(a),
 		schedulesListCommand(a, "schedules"), schedulesRemoveCommand(a, "unschedule"))
 }
 
@@ -105,21 +106,15 @@ func queuesShowCommand(a *app) *cobra.Command {
 				return err
 			}
 			facts, s := newTable(), q.Settings
-			limit := func(name string, n int, text string) {
-				if n == 0 {
-					text = "unlimited"
-				}
-				facts.add(name, text)
-			}
 			facts.add("Ever succeeded", q.Succeeded)
 			facts.add("Ever failed", q.Failed)
 			if q.Undecodable > 0 {
 				facts.add("Undecodable", cell{fmt.Sprint(q.Undecodable), red})
 			}
+			addIfSet(facts, "Expired", q.Expired)
+			addIfSet(facts, "Oldest attempt", q.OldestRunning)
 			facts.add("Max ready", s.MaxReady)
-			limit("Concurrency", s.Concurrency, fmt.Sprint(s.Concurrency))
-			limit("Concurrency per key", s.ConcurrencyPerKey, fmt.Sprint(s.ConcurrencyPerKey))
-			limit("Rate", s.RateStarts, fmt.Sprintf("%d per %v, burst %d", s.RateStarts, s.RatePer, s.RateBurst))
+			addQueueLimits(facts, &s)
 			facts.add("Retention", s.Retention)
 			facts.add("Dead retention", s.DeadRetention)
 			workers := newTable("WORKER", "RUNNING", "WANTS")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -40,8 +41,8 @@ func taskState(t *inspect.Task) cell {
 func tasksListCommand(a *app) *cobra.Command {
 	var search inspect.Search
 	cmd := &cobra.Command{
-		Use: "list QUEUE", Aliases: []string{"ls"}, Short: "List the tasks of a queue, the oldest first",
-		Example: "  clatter tasks list mail --state dead,retry\n  clatter tasks list mail --key customer-7",
+		Use: "list QUEUE", Aliases: []string{"ls"}, Short: "List the tasks of a queue, the oldest first or with --newest",
+		Example: "  clatter tasks list mail --state dead,retry\n  clatter tasks list mail --key customer-7\n  clatter tasks list mail --newest --payloads",
 		Args:    argCount(1, 1), ValidArgsFunction: a.completeFirst(queueNames),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
@@ -52,13 +53,7 @@ func tasksListCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t := newTable("ID", "STATE", "ATTEMPTS", "AGE", "NODE", "KEY", "DETAIL")
-		t.empty = "No tasks."
-		for _, task := range page.Tasks {
-			detail := cmp.Or(task.Why, preview([]byte(task.Err)))
-			t.add(task.ID, taskState(&task), task.Attempts, ageOf(task.Submitted), task.Node, cmp.Or(task.OrderKey, task.UniqueKey, task.FairKey), detail)
-		}
-		if err := a.print(page, t); err != nil {
+		if err := a.print(page, tasksTable(page.Tasks, search.Payloads)); err != nil {
 			return err
 		}
 		if page.Next != "" && !a.wantsJSON() {
@@ -67,7 +62,9 @@ func tasksListCommand(a *app) *cobra.Command {
 		return nil
 	}))
 	flags := cmd.Flags()
-	listFlag(flags, &search.States, "state", "only these `states`: ready, scheduled, retry, waiting, running, done, dead, discarded, cancelled")
+	listFlag(flags, &search.States, "state", "only these `states`: ready, scheduled, retry, waiting, running, done, dead, discarded, cancelled, expired")
+	flags.BoolVar(&search.Newest, "newest", false, "list the newest first")
+	flags.BoolVar(&search.Payloads, "payloads", false, "show the payloads of unfinished and dead tasks; -o json has them in full")
 	flags.StringVar(&search.Key, "key", "", "only tasks with this order, unique or fair `key`")
 	flags.DurationVar(&search.Older, "older-than", 0, "only tasks submitted at least this long ago")
 	flags.StringVar(&search.Group, "group", "", "only the members of the group with this `ID`")
@@ -75,6 +72,38 @@ func tasksListCommand(a *app) *cobra.Command {
 	flags.IntVar(&search.Limit, "limit", 100, "at most this `number` of tasks; 0 is all")
 	completeWith(cmd, "state", inspect.States...)
 	return cmd
+}
+
+func tasksTable(tasks []inspect.Task, payloads bool) *table {
+	columns := []string{"ID", "STATE", "ATTEMPTS", "AGE", "NODE", "KEY", "RUN TIME", "LAST ERROR", "DETAIL"}
+	if payloads {
+		columns = append(columns, "PAYLOAD")
+	}
+	t := newTable(columns...)
+	t.empty = "No tasks."
+	for _, task := range tasks {
+		ran := ""
+		if task.RunTime > 0 {
+			ran = shortDuration(task.RunTime)
+		}
+		row := []any{
+			task.ID, taskState(&task), task.Attempts, ageOf(task.Submitted), task.Node, cmp.Or(task.OrderKey, task.UniqueKey, task.FairKey),
+			ran, excerpt(task.Err), task.Why, excerpt(string(task.Payload)),
+		}
+		t.add(row[:len(columns)]...)
+	}
+	return t
+}
+
+// excerpt returns the first line of a text. Of a long line it keeps both ends, since the cause of a
+// wrapped error comes last.
+func excerpt(text string) string {
+	const half = 48
+	line, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
+	if runes := []rune(line); len(runes) > 2*half+3 {
+		return string(runes[:half]) + "..." + string(runes[len(runes)-half:])
+	}
+	return line
 }
 
 // searchTasks joins pages up to the search's limit, where 0 is none. Each page has --timeout.
@@ -140,6 +169,7 @@ func (a *app) printTask(t *inspect.Task) error {
 	addIfSet(facts, "Submitted", t.Submitted)
 	addIfSet(facts, "Started", t.Started)
 	addIfSet(facts, "Finished", t.Finished)
+	addIfSet(facts, "Run time", t.RunTime)
 	addIfSet(facts, "Next attempt", t.NextAttempt)
 	if p := t.Progress; p != nil {
 		facts.add("Progress", fmt.Sprintf("%d of %d %s", p.Done, p.Total, p.Note))

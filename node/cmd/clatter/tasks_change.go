@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,57 +17,104 @@ import (
 )
 
 func tasksRunCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use: "run-now QUEUE ID", Aliases: []string{"run"}, Short: "End the delay or backoff of a task",
-		Args: argCount(2, 2), ValidArgsFunction: a.completeTask("scheduled"),
-		RunE: a.online(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
-			queue, id := args[0], args[1]
-			if err := in.RunNow(ctx, queue, id); err != nil {
-				return err
-			}
-			why := ""
-			if t, err := in.Task(ctx, queue, id); err == nil && t.Why != "" { // it may be finished and forgotten
-				why = " " + t.Why
-			}
-			return a.printLine(taskRef{queue, id}, "Task %s is due.%s", id, why)
-		})),
+	var s taskSelection
+	cmd := &cobra.Command{
+		Use: "run-now QUEUE [ID...]", Aliases: []string{"run"}, Short: "End the delay or backoff of tasks",
+		Example: "  clatter tasks run-now mail d1f d20\n  clatter tasks run-now mail --state retry",
+		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask("scheduled"),
 	}
+	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+		if len(args) == 2 && !filtersTasks(cmd) {
+			return a.runOne(ctx, in, args[0], args[1])
+		}
+		if len(args) == 1 && len(s.States) == 0 && !cmd.Flags().Changed("state") {
+			s.States = []string{"scheduled"}
+		}
+		err := s.completeUnfinished(cmd, args[1:], "ready", "scheduled", "retry", "waiting")
+		if err == nil && len(s.IDs) == 0 {
+			err = a.confirmSweep(ctx, in, &s, "Run", args)
+		}
+		if err != nil {
+			return err
+		}
+		return a.sweep(ctx, in, &s, args, "Ended the delay of", stateChanged, in.RunAllNow)
+	}))
+	s.addUnfinished(cmd, "scheduled and retry")
+	return cmd
+}
+
+func (a *app) runOne(ctx context.Context, in *inspect.Inspector, queue, id string) error {
+	ctx, cancel := a.bounded(ctx)
+	defer cancel()
+	if err := in.RunNow(ctx, queue, id); err != nil {
+		return err
+	}
+	why := ""
+	if t, err := in.Task(ctx, queue, id); err == nil && t.Why != "" { // it may be finished and forgotten
+		why = " " + t.Why
+	}
+	return a.printLine(taskRef{queue, id}, "Task %s is due.%s", id, why)
 }
 
 func tasksCancelCommand(a *app) *cobra.Command {
+	var s taskSelection
 	var reason string
+	unfinished := []string{"ready", "scheduled", "retry", "waiting", "running"}
 	cmd := &cobra.Command{
-		Use: "cancel QUEUE ID", Short: "Cancel an unfinished task, also one that is running",
-		Args: argCount(2, 2), ValidArgsFunction: a.completeTask("ready", "scheduled", "waiting", "running"),
-		RunE: a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
-			queue, id := args[0], args[1]
-			looking, cancel := a.bounded(ctx)
-			t, err := in.Task(looking, queue, id)
-			cancel()
-			if err != nil {
-				return err
-			}
-			if err := a.confirm(ctx, "Cancel task %s of %s (%s)", id, display.Quote(queue), t.State); err != nil {
-				return err
-			}
-			ctx, cancel = a.bounded(ctx)
-			defer cancel()
-			if err := in.Cancel(ctx, queue, id, reason); err != nil {
-				return err
-			}
-			return a.printLine(taskRef{queue, id}, "Cancelled task %s.", id)
-		})),
+		Use: "cancel QUEUE [ID...]", Short: "Cancel unfinished tasks, including running ones",
+		Example: "  clatter tasks cancel mail d1f d20\n  clatter tasks cancel mail --key customer-7",
+		Args:    argCount(1, -1), ValidArgsFunction: a.completeTask(unfinished...),
 	}
+	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
+		if len(args) == 2 && !filtersTasks(cmd) {
+			return a.cancelOne(ctx, in, args[0], args[1], reason)
+		}
+		if err := s.completeUnfinished(cmd, args[1:], unfinished...); err != nil {
+			return err
+		}
+		if err := a.confirmSweep(ctx, in, &s, "Cancel", args); err != nil {
+			return err
+		}
+		return a.sweep(ctx, in, &s, args, "Cancelled", stateChanged, func(ctx context.Context, queue string, f workqueue.Filter) (int, error) {
+			return in.CancelAll(ctx, queue, f, reason)
+		})
+	}))
+	s.addUnfinished(cmd, "all unfinished ones")
 	cmd.Flags().StringVar(&reason, "reason", operatorReason, "`text` that becomes the task's error")
 	return cmd
 }
 
-// taskSelection holds the flags that select tasks to redrive or purge.
-type taskSelection struct{ workqueue.Filter }
+func (a *app) cancelOne(ctx context.Context, in *inspect.Inspector, queue, id, reason string) error {
+	looking, cancel := a.bounded(ctx)
+	t, err := in.Task(looking, queue, id)
+	cancel()
+	if err != nil {
+		return err
+	}
+	if err := a.confirm(ctx, "Cancel task %s of %s (%s)", id, display.Quote(queue), t.State); err != nil {
+		return err
+	}
+	ctx, cancel = a.bounded(ctx)
+	defer cancel()
+	if err := in.Cancel(ctx, queue, id, reason); err != nil {
+		return err
+	}
+	return a.printLine(taskRef{queue, id}, "Cancelled task %s.", id)
+}
+
+const stateChanged = "the state has just changed"
+
+// taskSelection holds the flags that select the tasks to change.
+type taskSelection struct {
+	workqueue.Filter
+	all bool
+}
 
 func (s *taskSelection) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&s.OrderKey, "order-key", "", "only tasks with this order `key`")
+	flags.StringVar(&s.Key, "key", "", "only tasks with this order, unique or fair `key`")
+	flags.StringVar((*string)(&s.Group), "group", "", "only the members of the group with this `ID`")
 	flags.DurationVar(&s.Older, "older-than", 0, "only tasks submitted at least this long ago")
 	flags.IntVar(&s.Limit, "limit", 0, "only this `number` of tasks, the oldest first")
 }
@@ -76,7 +124,57 @@ func (s *taskSelection) complete(cmd *cobra.Command, ids []string) error {
 		return usageErrorf("--limit %d: use a positive number, or leave the flag out for all", s.Limit)
 	}
 	s.IDs = taskIDs(slices.Compact(slices.Sorted(slices.Values(ids))))
-	return rejectEmpty(cmd.Flags(), "order-key")
+	return rejectEmpty(cmd.Flags(), "order-key", "key", "group")
+}
+
+func (s *taskSelection) addUnfinished(cmd *cobra.Command, defaultStates string) {
+	s.add(cmd)
+	cmd.Flags().BoolVar(&s.all, "all", false, "every such task of the queue")
+	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default "+defaultStates+")")
+	completeWith(cmd, "state", inspect.States...)
+}
+
+func filtersTasks(cmd *cobra.Command) bool {
+	return slices.ContainsFunc([]string{"state", "key", "order-key", "group", "older-than", "limit"}, cmd.Flags().Changed)
+}
+
+// completeUnfinished is complete for a command that applies to some states only. It insists on a
+// selection, so that an empty shell variable in place of the IDs does not select the whole queue.
+func (s *taskSelection) completeUnfinished(cmd *cobra.Command, ids []string, states ...string) error {
+	if len(ids) == 0 && !s.all && !filtersTasks(cmd) {
+		return usageErrorf("name the tasks by ID, select them with a flag such as --state, or use --all")
+	}
+	if err := rejectEmpty(cmd.Flags(), "state"); err != nil {
+		return err
+	}
+	for _, state := range s.States {
+		if !slices.Contains(states, strings.ToLower(state)) {
+			return usageErrorf("--state %s: %s applies to these states: %s", display.Quote(state), cmd.Name(), strings.Join(states, ", "))
+		}
+	}
+	if len(s.States) == 0 {
+		s.States = states
+	}
+	return s.complete(cmd, ids)
+}
+
+// search finds the selected tasks, and may find some with another order key.
+func (s *taskSelection) search(ids []string, limit int) inspect.Search {
+	return inspect.Search{States: s.States, IDs: ids, Key: cmp.Or(s.Key, s.OrderKey), Group: string(s.Group), Older: s.Older, Limit: limit}
+}
+
+// sweep changes the selected tasks and reports the result; see reportSweep.
+func (a *app) sweep(ctx context.Context, in *inspect.Inspector, s *taskSelection, args []string, verb, otherwise string,
+	change func(context.Context, string, workqueue.Filter) (int, error),
+) error {
+	obstacles := a.obstacles(ctx, in, s, args)
+	ctx, cancel := a.bounded(ctx)
+	defer cancel()
+	n, err := change(ctx, args[0], s.Filter)
+	if err != nil {
+		return err
+	}
+	return a.reportSweep(s, verb, args[0], n, obstacles, otherwise)
 }
 
 // obstacles says for each named task that the selection will miss why that is. It is called before
@@ -89,7 +187,7 @@ func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelec
 	if err != nil {
 		return nil
 	}
-	selected, err := a.searchTasks(ctx, in, args[0], inspect.Search{IDs: args[1:], States: s.States, Older: s.Older})
+	selected, err := a.searchTasks(ctx, in, args[0], s.search(args[1:], 0))
 	if err != nil {
 		return nil
 	}
@@ -105,6 +203,8 @@ func (a *app) obstacles(ctx context.Context, in *inspect.Inspector, s *taskSelec
 			continue
 		case time.Since(named.Tasks[i].Submitted) < s.Older:
 			why = "is newer than --older-than"
+		case (s.Key != "" || s.Group != "") && slices.Contains(s.States, named.Tasks[i].State):
+			why = "does not have that --key or --group"
 		case named.Tasks[i].State == "running":
 			why = "is running"
 		default:
@@ -135,29 +235,34 @@ func (a *app) reportSweep(s *taskSelection, verb, queue string, n int, obstacles
 }
 
 func tasksRedriveCommand(a *app) *cobra.Command {
+	var expired bool
 	var s taskSelection
 	cmd := &cobra.Command{
-		Use: "redrive QUEUE [ID...]", Aliases: []string{"retry"}, Short: "Run dead tasks again; without IDs all of them, after asking",
+		Use: "redrive QUEUE [ID...]", Aliases: []string{"retry"}, Short: "Run dead tasks again; without IDs all that have not expired, after asking",
 		Args: argCount(1, -1), ValidArgsFunction: a.completeTask("dead"),
 	}
 	cmd.RunE = a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, args []string) error {
 		err := s.complete(cmd, args[1:])
-		if s.States = []string{"dead"}; err == nil && len(s.IDs) == 0 {
+		if s.States = []string{"dead"}; expired {
+			s.States = []string{"expired"}
+		}
+		if err == nil && len(s.IDs) == 0 {
 			err = a.confirmSweep(ctx, in, &s, "Redrive", args)
 		}
 		if err != nil {
 			return err
 		}
-		obstacles := a.obstacles(ctx, in, &s, args)
-		ctx, cancel := a.bounded(ctx)
-		defer cancel()
-		n, err := in.Redrive(ctx, args[0], s.Filter)
-		if err != nil {
-			return err
-		}
-		return a.reportSweep(&s, "Redrove", args[0], n, obstacles, "another task has the unique key, or the state has just changed")
+		selected, _ := a.searchTasks(ctx, in, args[0], s.search(args[1:], inspect.MaxPage)) // only for the note
+		return a.sweep(ctx, in, &s, args, "Redrove", inspect.StaysDead, func(ctx context.Context, queue string, f workqueue.Filter) (int, error) {
+			n, err := in.Redrive(ctx, queue, f)
+			if err == nil && len(s.IDs) == 0 && n < len(selected.Tasks) && (s.Limit == 0 || n < s.Limit) {
+				a.note("Some tasks stay dead: the deadline has passed (name them, or use --expired), %s.", inspect.StaysDead)
+			}
+			return n, err
+		})
 	}))
 	s.add(cmd)
+	cmd.Flags().BoolVar(&expired, "expired", false, "the tasks that missed their deadline, instead of those that failed")
 	return cmd
 }
 
@@ -188,14 +293,7 @@ func tasksPurgeCommand(a *app) *cobra.Command {
 		if err := a.confirmSweep(ctx, in, &s, "Delete", args); err != nil {
 			return err
 		}
-		obstacles := a.obstacles(ctx, in, &s, args)
-		ctx, cancel := a.bounded(ctx)
-		defer cancel()
-		n, err := in.Purge(ctx, args[0], s.Filter)
-		if err != nil {
-			return err
-		}
-		return a.reportSweep(&s, "Purged", args[0], n, obstacles, "the state has just changed")
+		return a.sweep(ctx, in, &s, args, "Purged", stateChanged, in.Purge)
 	}))
 	s.add(cmd)
 	listFlag(cmd.Flags(), &s.States, "state", "tasks in these `states` (default dead, or any with IDs)")
@@ -209,7 +307,7 @@ func (a *app) confirmSweep(ctx context.Context, in *inspect.Inspector, s *taskSe
 		return nil
 	}
 	const counted = 10_000
-	page, err := a.searchTasks(ctx, in, args[0], inspect.Search{States: s.States, IDs: args[1:], Key: s.OrderKey, Older: s.Older, Limit: counted})
+	page, err := a.searchTasks(ctx, in, args[0], s.search(args[1:], counted))
 	if err != nil {
 		return err
 	}

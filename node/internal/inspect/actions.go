@@ -70,6 +70,27 @@ func (in *Inspector) Purge(ctx context.Context, queue string, f workqueue.Filter
 	return n, err
 }
 
+// CancelAll cancels unfinished tasks and returns how many, also with an error.
+func (in *Inspector) CancelAll(ctx context.Context, queue string, f workqueue.Filter, reason string) (n int, err error) {
+	err = in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) (err error) {
+		n, err = q.CancelAll(ctx, f, reason)
+		return err
+	})
+	return n, err
+}
+
+// RunAllNow ends the delay or backoff of tasks and returns how many, also with an error.
+func (in *Inspector) RunAllNow(ctx context.Context, queue string, f workqueue.Filter) (n int, err error) {
+	err = in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) (err error) {
+		n, err = q.RunAllNow(ctx, f)
+		return err
+	})
+	return n, err
+}
+
+// StaysDead says why Redrive may skip a dead task that is named by its ID.
+const StaysDead = "a predecessor has not succeeded (redrive that first), or another task has the unique key"
+
 // Pause keeps the tasks of a queue from starting.
 func (in *Inspector) Pause(ctx context.Context, queue string) error {
 	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.Pause(ctx) })

@@ -1,7 +1,7 @@
 // Package inspect shows and operates durable queues without knowing their payload types. The command
 // line and the dashboard share it.
 //
-// It never opens a queue on the host's engine, changes no settings, and creates a queue only when
+// It never opens a queue on the host's engine, declares no settings, and creates a queue only when
 // asked to. Text is returned as it is stored, so callers escape it where they show it.
 package inspect
 

@@ -55,6 +55,7 @@ type Settings struct {
 	RateBurst         int           `json:"rate_burst"`
 	Retention         time.Duration `json:"retention_ns"`
 	DeadRetention     time.Duration `json:"dead_retention_ns"`
+	Overridden        Overridden    `json:"overridden,omitzero"`
 }
 
 // Worker is a node that works at a queue.
@@ -178,7 +179,7 @@ func (in *Inspector) Queue(ctx context.Context, name string) (QueueDetail, error
 		Settings: Settings{
 			MaxReady: set.MaxReady, Concurrency: set.Concurrency, ConcurrencyPerKey: set.ConcurrencyPerKey,
 			RateStarts: set.Rate.Starts, RatePer: set.Rate.Per, RateBurst: set.Rate.Burst,
-			Retention: set.Retention, DeadRetention: set.DeadRetention,
+			Retention: set.Retention, DeadRetention: set.DeadRetention, Overridden: overriddenBy(s.Overrides),
 		},
 		Nodes: []Worker{}, Crons: []Schedule{},
 	}

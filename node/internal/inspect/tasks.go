@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/workqueue"
@@ -36,6 +38,7 @@ type Task struct {
 	Started     time.Time     `json:"started,omitzero"`
 	Finished    time.Time     `json:"finished,omitzero"`
 	NextAttempt time.Time     `json:"next_attempt,omitzero"`
+	RunTime     time.Duration `json:"run_time_ns,omitempty"` // of the current or last attempt
 	Failures    []Failure     `json:"failures,omitempty"`
 	Progress    *Progress     `json:"progress,omitempty"`
 
@@ -47,7 +50,7 @@ type Task struct {
 	Why        string               `json:"why,omitempty"`       // the reason as a sentence
 	WaitsFor   []string             `json:"waits_for,omitempty"` // IDs of tasks, of any queue
 
-	// Only [Inspector.Task] sets these; see [ToJSON]. A payload is kept while the task is unfinished or dead.
+	// Only [Inspector.Task] and a Search with Payloads set these; see [ToJSON]. A payload is kept while the task is unfinished or dead.
 	Payload json.RawMessage `json:"payload,omitempty"`
 	Result  json.RawMessage `json:"result,omitempty"`
 }
@@ -90,6 +93,9 @@ type Search struct {
 	From   string        // Page.Next of the previous page
 	Limit  int           // default 100, at most MaxPage
 
+	Newest   bool // the newest first
+	Payloads bool // with payloads and results
+
 	Group  string // only the members of this group
 	Groups bool   // only the final tasks of groups
 }
@@ -104,14 +110,21 @@ const (
 	// MaxPage is the most tasks of a Page.
 	MaxPage = 1000
 
-	defaultPage = 100
-	maxQueries  = 128 // for one page; each looks at 10 000 tasks
-	maxIDs      = 10_000
+	defaultPage  = 100
+	maxQueries   = 128     // for one page; each looks at 10 000 tasks
+	maxPageBytes = 8 << 20 // of payloads and results
+	maxIDs       = 10_000
 )
 
 // query returns the first query of the search.
 func (s *Search) query(queue string) (q command.Query, err error) {
 	q = command.Query{Kind: command.QueryTasks, Name: queue, After: s.Key}
+	if s.Newest {
+		q.Kind = command.QueryNewestTasks
+	}
+	if !s.Payloads {
+		q.N = 1
+	}
 	states := States
 	if len(s.States) > 0 {
 		states = s.States
@@ -119,7 +132,7 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	for _, state := range states {
 		mask, ok := command.TaskStates(state)
 		if !ok {
-			return q, invalid("%s is not a task state: use %s, succeeded or failed", display.Quote(state), strings.Join(States, ", "))
+			return q, invalid("%s is not a task state: use %s, succeeded, failed or expired", display.Quote(state), strings.Join(States, ", "))
 		}
 		q.Filter.States |= mask
 	}
@@ -146,9 +159,12 @@ func (s *Search) query(queue string) (q command.Query, err error) {
 	return q, nil
 }
 
-// Tasks returns a page of the tasks that s selects, the oldest first and without payloads.
+// Tasks returns a page of the tasks that s selects.
 func (in *Inspector) Tasks(ctx context.Context, queue string, s Search) (Page, error) {
 	page, err := in.tasks(ctx, queue, &s)
+	if errors.Is(err, errUnknownQuery) {
+		err = fmt.Errorf("%w: %w, which lists only the oldest first", consensus.ErrVersion, err)
+	}
 	if err != nil {
 		return Page{}, fmt.Errorf("list tasks of %s: %w", display.Quote(queue), err)
 	}
@@ -166,9 +182,8 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 	if err != nil {
 		return Page{}, err
 	}
-	q.N = 1 // no payloads
 	page, limit := Page{Tasks: []Task{}}, min(cmp.Or(s.Limit, defaultPage), MaxPage)
-	for i := 0; i < maxQueries && len(page.Tasks) < limit; i++ {
+	for i, size := 0, 0; i < maxQueries && size < maxPageBytes && len(page.Tasks) < limit; i++ {
 		var list command.TaskList
 		q.Limit = uint64(limit - len(page.Tasks))
 		if err := in.query(ctx, &q, &list); err != nil {
@@ -177,6 +192,10 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 		for i := range list.Tasks {
 			// A node of the first release ignores the key.
 			if t := taskOf(queue, &list.Tasks[i]); s.Key == "" || s.Key == t.OrderKey || s.Key == t.UniqueKey || s.Key == t.FairKey {
+				if m := &list.Tasks[i]; s.Payloads {
+					t.Payload, t.Result = ToJSON(m.Payload), ToJSON(m.Value)
+					size += len(t.Payload) + len(t.Result)
+				}
 				page.Tasks = append(page.Tasks, t)
 			}
 		}
@@ -191,7 +210,7 @@ func (in *Inspector) tasks(ctx context.Context, queue string, s *Search) (Page, 
 // Task returns one task with its payload and result.
 func (in *Inspector) Task(ctx context.Context, queue, id string) (Task, error) {
 	var list command.TaskList
-	q, err := (&Search{IDs: []string{id}}).query(queue)
+	q, err := (&Search{IDs: []string{id}, Payloads: true}).query(queue)
 	if err == nil {
 		err = in.query(ctx, &q, &list)
 	}
@@ -231,6 +250,22 @@ func taskOf(queue string, m *command.TaskInfo) Task {
 		t.WaitsFor = append(t.WaitsFor, formatID(id))
 	}
 	t.addGroups(d)
+	t.RunTime = t.runTime()
 	t.WaitReason, t.Why = explain(&t, &d.Wait)
 	return t
+}
+
+// runTime returns how long the current or last attempt has run, or 0 if that is not known.
+func (t *Task) runTime() time.Duration {
+	var end time.Time
+	switch n := len(t.Failures); {
+	case t.Started.IsZero():
+	case t.State == "running":
+		end = time.Now()
+	case t.State == "done" || t.State == "discarded":
+		end = t.Finished
+	case n > 0:
+		end = t.Failures[n-1].At
+	}
+	return max(end.Sub(t.Started), 0)
 }

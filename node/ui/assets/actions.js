@@ -23,7 +23,7 @@ async function perform(name, args, then) {
   state.refresh();
 }
 
-function confirm(label, name, args, {title, text, danger, reason, type, then}) {
+function confirm(label, name, args, {title, text, danger, reason, type, then, fields = []}) {
   const submit = e => {
     e.preventDefault();
     const form = e.target.elements;
@@ -33,11 +33,13 @@ function confirm(label, name, args, {title, text, danger, reason, type, then}) {
       return;
     }
     dialog.close();
-    perform(name, reason ? {...args, reason: form.reason.value} : args, then);
+    const entered = Object.fromEntries(fields.map(([field]) => [field, form[field].value]));
+    perform(name, {...args, ...entered, ...reason && {reason: form.reason.value}}, then);
   };
   patch(dialog); // forget what was typed the last time
   patch(dialog, h('form', {onsubmit: submit},
     h('h2', {id: 'dialog-title'}, title), h('p', text),
+    fields.map(([field, caption, placeholder]) => h('label', caption, h('input', {name: field, placeholder, autocomplete: 'off'}))),
     reason && h('label', 'Reason (optional)', h('input', {name: 'reason', maxlength: 80, autocomplete: 'off'})),
     type && h('label', 'Type the name to confirm', h('input', {name: 'typed', autocomplete: 'off', oninput: e => e.target.setCustomValidity('')})),
     h('div.tools',
@@ -47,7 +49,8 @@ function confirm(label, name, args, {title, text, danger, reason, type, then}) {
 }
 
 // action returns a button, or nothing if the user may not operate. With a title in the options it
-// asks first; "reason" adds a field for one, and "type" is a name that the user must type.
+// asks first; "reason" adds a field for one, and "type" is a name that the user must type. "fields"
+// asks for further arguments, each [name, caption, placeholder].
 export function action(label, name, args, options = {}) {
   return state.status.operate && h('button', {
     key: name, type: 'button', 'data-action': name, class: options.danger && 'danger', disabled: !state.status.quorum,

@@ -60,6 +60,7 @@ function update(el, v) {
     if (value === old?.props[name]) continue;
     if (name.startsWith('on')) el[name] = value;
     else if (name === 'value' && v.tag === 'input') setValue(el, value ?? '');
+    else if (name === 'checked') el.checked = value;
     else if (value == null || value === false) el.removeAttribute(name);
     else el.setAttribute(name, value === true ? '' : value);
   }

@@ -2,12 +2,13 @@ import {action} from '../actions.js';
 import {get} from '../api.js';
 import {chart} from '../charts.js';
 import {h} from '../dom.js';
-import {clip, count, nanos, plural} from '../format.js';
+import {count, nanos, plural} from '../format.js';
 import {heatmap} from '../heatmap.js';
 import {href, state} from '../state.js';
-import {actionColumn, badge, card, empty, facts, muted, nodeChip, number, pager, recordedSince, search, stats, table, tabs, when} from '../widgets.js';
+import {taskList} from '../tasklist.js';
+import {actionColumn, badge, card, empty, facts, muted, nodeChip, number, recordedSince, stats, table, when} from '../widgets.js';
 import {pauseOrResume, scheduleTable} from './queues.js';
-import {groupProgress, stateBadge, taskActions} from './task.js';
+import {groupProgress, taskActions} from './task.js';
 
 // The matrix asks every node and waits for those that have failed, so it loads beside the page.
 let steals = {};
@@ -32,36 +33,24 @@ const figures = q => stats([
 
 function settings({settings: s, undecodable}) {
   const limit = n => n > 0 && n < 2 ** 53 ? count(n) : 'unlimited';
+  const marked = (name, text) => [text, s.overridden?.[name] && [' ', badge('overridden', 'warn')]];
   return s && facts([
-    ['Concurrency', limit(s.concurrency)], ['Per fair key', limit(s.concurrency_per_key)],
-    ['Rate', s.rate_starts > 0 && s.rate_per_ns > 0 ? `${count(s.rate_starts)} per ${nanos(s.rate_per_ns)}` : 'unlimited'],
+    ['Concurrency', marked('concurrency', limit(s.concurrency))], ['Per fair key', marked('concurrency_per_key', limit(s.concurrency_per_key))],
+    ['Rate', marked('rate', s.rate_starts > 0 && s.rate_per_ns > 0 ? `${count(s.rate_starts)} per ${nanos(s.rate_per_ns)}` : 'unlimited')],
     ['Capacity', s.max_ready > 0 && limit(s.max_ready)],
     ['Retention', s.retention_ns > 0 && nanos(s.retention_ns)], ['Dead letters kept', s.dead_retention_ns > 0 && nanos(s.dead_retention_ns)],
     ['Undecodable', undecodable > 0 && badge(count(undecodable), 'bad')],
   ]);
 }
 
-function taskList(q, tasks, params) {
-  const args = {name: q.name}, letters = plural(q.dead, 'dead letter');
-  const deadTools = params.state === 'dead' && q.dead > 0 && [
-    action('Redrive all', 'queue.redrive', args, {title: `Redrive all dead letters of ${q.name}?`, text: `${letters} will run again with fresh attempts. The search does not limit this.`}),
-    action('Purge all', 'queue.purge', args, {danger: true, type: q.name, title: `Purge all dead letters of ${q.name}?`, text: `${letters} will be deleted for good. The search does not limit this.`}),
-  ];
-  return card('Tasks', {note: 'The oldest first', tools: [deadTools, search('text', 'Task ID or key')]},
-    tabs('state', [['', 'All'], ['ready', 'Ready', q.ready], ['running', 'Running', q.running], ['scheduled', 'Scheduled', q.scheduled], ['retry', 'Retry', q.retry],
-      ['waiting', 'Waiting', q.waiting], ['succeeded', 'Done', q.done], ['dead', 'Dead letters', q.dead], ['cancelled', 'Cancelled']]),
-    tasks.error ? empty(tasks.error.message) : table(tasks.rows, [
-      ['Task', t => h('a.mono', {href: href('task', {queue: q.name, id: t.id})}, t.id)],
-      ['State', t => stateBadge(t.state)],
-      ['Attempts', t => number(t.attempts), 'num'],
-      ['Node', t => nodeChip(t.node)],
-      ['Key', t => t.order_key ?? t.unique_key ?? t.fair_key ?? muted('–')],
-      ['Submitted', t => when(t.submitted)],
-      ['Note', t => muted(clip(t.err ?? t.why ?? '', 90)), 'wide'],
-      actionColumn(taskActions),
-    ], {key: t => t.id, none: tasks.next ? 'No match so far. The next page continues the search.' : 'No task matches.'}),
-    pager(tasks.next));
-}
+const limitTools = q => [
+  action('Change limits', 'queue.override', {name: q.name}, {
+    title: `Override the limits of ${q.name}`,
+    text: 'They apply at once and outlast restarts and deploys, until you reset them. An empty field stays as it is, and "unlimited" lifts a limit.',
+    fields: [['concurrency', 'Concurrency'], ['concurrency_per_key', 'Concurrency per fair key'], ['rate', 'Rate', 'such as 10/s or 100/5m'], ['burst', 'Burst of the rate']],
+  }),
+  q.settings.overridden && action('Reset', 'queue.reset', {name: q.name}, {title: `Reset the limits of ${q.name}?`, text: 'The values that the programs configure apply again.'}),
+];
 
 const groupList = q => card('Groups', {note: `${count(q.groups)} unfinished, the oldest first`}, table(q.finals, [
   ['Final task', t => h('a.mono', {href: href('task', {queue: q.name, id: t.id})}, t.id)],
@@ -74,15 +63,15 @@ const groupList = q => card('Groups', {note: `${count(q.groups)} unfinished, the
 export default {
   title: params => params.name ?? 'Queue',
   parent: 'queues',
-  async load({name, kind, state: taskState, text, after}) {
+  async load({name, kind, state: taskState, text, after, order = 'newest'}) {
     loadSteals(name);
     const queue = await get('queue', {name, kind});
     // A search for a state that no task has would read the whole queue.
-    const tasks = queue.volatile || queue[taskState] === 0 ? {} : await get('tasks', {queue: name, state: taskState, text, after}).catch(error => ({error}));
+    const tasks = queue.volatile || queue[taskState] === 0 ? {} : await get('tasks', {queue: name, state: taskState, text, after, order}).catch(error => ({error}));
     return {queue, tasks, stale: queue.stale};
   },
   tools: ({queue: q}) => q.volatile ? badge(`volatile, submitted on ${state.status.node}`) : [
-    q.paused && badge('paused', 'warn'), pauseOrResume(q),
+    q.paused && badge('paused', 'warn'), q.settings?.overridden && badge('limits overridden', 'warn'), pauseOrResume(q),
     action('Delete', 'queue.delete', {name: q.name}, {
       danger: true, type: q.name, title: `Delete queue ${q.name}?`, then: () => { location.hash = href('queues'); },
       text: 'Its finished tasks, counts and settings are deleted for good. This fails while it has workers, schedules, dead letters or unfinished tasks.',
@@ -100,7 +89,7 @@ export default {
     q.settings && h('div.split.top',
       card('Workers', {}, table(q.nodes, [['Node', n => nodeChip(n.node)], ['Claimed', n => number(n.running), 'num'], ['Would take', n => number(n.wants), 'num']],
         {key: n => n.node, none: 'No node works on this queue.'})),
-      h('div.page', card('Settings', {}, settings(q)))),
+      h('div.page', card('Settings', {tools: limitTools(q)}, settings(q)))),
     q.settings && card('Schedules', {}, scheduleTable(q.crons)),
   ],
 };

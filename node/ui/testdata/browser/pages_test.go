@@ -175,6 +175,31 @@ func tasks(t *testing.T, b *tab, nodes []*node.Node) {
 	b.confirm("")
 	b.succeeded("Cancelled task " + string(id))
 	require.Equal(t, "cancelled", stateOf(t, q, id))
+	severalTasks(t, b, openQueue(t, nodes[1], "several", workqueue.Config{}))
+}
+
+func severalTasks(t *testing.T, b *tab, q *workqueue.Queue[mail]) {
+	later := workqueue.Delay(time.Hour)
+	oldest, newest := submit(t, q, later), submit(t, q, later)
+	b.open("queue?name=several&state=scheduled")
+	b.see("[aria-label=Tasks] tbody", "9223372036854775809")
+	b.click("tbody [type=checkbox]", "")
+	b.inspected("selection")
+	b.act("main", "", "tasks.cancel")
+	b.confirm("")
+	b.succeeded("Cancelled 1 task")
+	require.Equal(t, "cancelled", stateOf(t, q, newest))
+	b.click("button", "Run all")
+	b.confirm("")
+	b.succeeded("Ended the delay of 1 task")
+	require.Equal(t, "ready", stateOf(t, q, oldest))
+
+	b.act("main", "", "queue.override")
+	b.confirm("3")
+	b.see("[aria-label=Settings] dd", "3 overridden")
+	b.act("main", "", "queue.reset")
+	b.confirm("")
+	b.succeeded("Reset the limits")
 }
 
 func queues(t *testing.T, b *tab, nodes []*node.Node) {

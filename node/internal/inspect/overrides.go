@@ -1,0 +1,100 @@
+package inspect
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// Limits are [workqueue.Overrides] as an operator types them. An empty field is left as it is.
+type Limits struct {
+	Concurrency       string `json:"concurrency"` // a number, or "unlimited"
+	ConcurrencyPerKey string `json:"concurrency_per_key"`
+	Rate              string `json:"rate"` // such as "10/s", "100/5m" or "unlimited"
+	Burst             string `json:"burst"`
+}
+
+func (l Limits) parse() (o workqueue.Overrides, err error) {
+	if o.Concurrency, err = parseLimit("concurrency", l.Concurrency); err != nil {
+		return o, err
+	}
+	if o.ConcurrencyPerKey, err = parseLimit("concurrency per key", l.ConcurrencyPerKey); err != nil {
+		return o, err
+	}
+	if o.Rate, err = parseRate(l.Rate); err != nil {
+		return o, err
+	}
+	switch o.Rate.Burst, err = parseLimit("burst", l.Burst); {
+	case err != nil:
+	case o.Rate.Burst != 0 && o.Rate.Per == 0:
+		err = invalid("a burst needs a rate, such as 10/s")
+	case o == workqueue.Overrides{}:
+		err = invalid("give a rate, a concurrency or a concurrency per key")
+	}
+	return o, err
+}
+
+func parseLimit(what, text string) (int, error) {
+	text = strings.TrimSpace(text)
+	switch n, err := strconv.Atoi(text); {
+	case text == "":
+		return 0, nil
+	case strings.EqualFold(text, "unlimited"):
+		return workqueue.Unlimited, nil
+	case err != nil || n < 1:
+		return 0, invalid(`%s %s: use a whole number above 0, or "unlimited"; to start no tasks, pause the queue`, what, display.Quote(text))
+	default:
+		return n, nil
+	}
+}
+
+var ratePeriods = map[string]time.Duration{
+	"s": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
+	"h": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "1d": 24 * time.Hour, "day": 24 * time.Hour,
+}
+
+func parseRate(text string) (r workqueue.Rate, err error) {
+	starts, period, hasPeriod := strings.Cut(text, "/")
+	r.Starts, err = parseLimit("rate", starts)
+	counted := r.Starts != 0 && r.Starts != workqueue.Unlimited
+	if err != nil || !counted && !hasPeriod {
+		return r, err
+	}
+	period = strings.TrimSpace(period)
+	if r.Per = ratePeriods[period]; r.Per == 0 {
+		r.Per, err = time.ParseDuration(period)
+	}
+	if err != nil || r.Per <= 0 || !counted {
+		return r, invalid("rate %s: give the starts and a period with its unit, such as 10/s, 100/5m or 1000/day", display.Quote(text))
+	}
+	return r, nil
+}
+
+// Override sets limits that take precedence over the Config of every process.
+func (in *Inspector) Override(ctx context.Context, queue string, l Limits) error {
+	o, err := l.parse()
+	if err != nil {
+		return err
+	}
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.Override(ctx, o) })
+}
+
+// ResetOverrides removes all that Override has set.
+func (in *Inspector) ResetOverrides(ctx context.Context, queue string) error {
+	return in.withExisting(ctx, queue, func(q *workqueue.Queue[rawPayload]) error { return q.ResetOverrides(ctx) })
+}
+
+// Overridden says which settings an operator has overridden.
+type Overridden struct {
+	Concurrency       bool `json:"concurrency"`
+	ConcurrencyPerKey bool `json:"concurrency_per_key"`
+	Rate              bool `json:"rate"`
+}
+
+func overriddenBy(o workqueue.Overrides) Overridden {
+	return Overridden{o.Concurrency != 0, o.ConcurrencyPerKey != 0, o.Rate.Starts != 0}
+}

@@ -1,0 +1,35 @@
+package ui
+
+import (
+	"net/http"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node/nodetest"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+func TestBulkActionsChangeOnlyTheSelection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		q, err := workqueue.Open[string](n, "mail", workqueue.Config{})
+		require.NoError(t, err)
+		for _, key := range []string{"a", "a", "b"} {
+			_, err := q.Submit(t.Context(), "private", workqueue.FairKey(key))
+			require.NoError(t, err)
+		}
+		require.NotContains(t, newClient(t, n, Config{}).get("tasks?queue=mail").Body.String(), "private")
+		c := newClient(t, n, Config{Authorize: func(*http.Request, Permission) error { return nil }})
+		newest := read[tasksView](c, "tasks?queue=mail&order=newest").Rows[0]
+		require.Equal(t, []string{"b", `"private"`}, []string{newest.FairKey, newest.Payload.Text})
+
+		require.Equal(t, http.StatusBadRequest, c.post("tasks.delete", `{"name":"mail","tasks":{"ids":[]}}`).Code)
+		require.Contains(t, c.post("tasks.cancel", `{"name":"mail","tasks":{"state":"ready","key":"a"}}`).Body.String(), "Cancelled 2 tasks")
+		one := `{"name":"mail","tasks":{"ids":["` + newest.ID + `"]}}`
+		require.Contains(t, c.post("tasks.redrive", one).Body.String(), "Skipped 1")
+		require.Contains(t, c.post("tasks.delete", one).Body.String(), "Deleted 1 task ")
+	})
+}
