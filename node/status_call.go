@@ -22,6 +22,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			operator.Network
 		}
 		if string(req) == operator.CheckReady {
+			answer.Attempts = operator.AttemptsOf(n.metrics)
 			ctx, cancel := context.WithTimeout(ctx, operator.ReadyWait)
 			defer cancel()
 			if err := n.engine.Ready(ctx); err != nil {

@@ -20,9 +20,38 @@ const (
 
 // Ended counts n attempts.
 func (q *Queue) Ended(o Outcome, n uint64) {
-	if q != nil && n > 0 {
-		q.Attempts[o].Add(n)
+	if q == nil || n == 0 {
+		return
 	}
+	q.Attempts[o].Add(n)
+	if o == Failed || o == Overloaded {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.streak = streak{q.failing() + n, q.Attempts[Done].Load(), time.Now()}
+	}
+}
+
+// streak is a run of failed attempts. A success ends it without taking a lock, by changing the count of Done.
+type streak struct {
+	length, done uint64
+	last         time.Time
+}
+
+// streakGap is the time without a failure that also ends a streak.
+const streakGap = 5 * time.Minute
+
+// Failing returns how many recent attempts in a row were Failed or Overloaded.
+func (q *Queue) Failing() uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.failing()
+}
+
+func (q *Queue) failing() uint64 {
+	if q.streak.done != q.Attempts[Done].Load() || time.Since(q.streak.last) > streakGap {
+		return 0
+	}
+	return q.streak.length
 }
 
 // Track adds a source for OldestRunning. The queues beyond the label limit share one series.

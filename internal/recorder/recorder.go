@@ -99,6 +99,7 @@ type Queue struct {
 
 	mu     sync.Mutex
 	oldest []func() time.Duration // see Track
+	streak streak
 }
 
 // Queue returns the series of a queue.

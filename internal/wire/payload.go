@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"cmp"
 	"encoding"
 	"encoding/binary"
@@ -190,7 +191,9 @@ func viaJSON(b []byte, t reflect.Type, quoted bool) (converted []byte, ok bool) 
 	v := reflect.New(t).Interface()
 	doc, err := json.Marshal(value)
 	if err == nil {
-		err = json.Unmarshal(doc, v)
+		d := json.NewDecoder(bytes.NewReader(doc))
+		d.DisallowUnknownFields()
+		err = d.Decode(v)
 	}
 	if text, isText := value.(string); err != nil && isText && quoted {
 		err = json.Unmarshal([]byte(text), v)

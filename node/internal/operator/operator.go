@@ -53,6 +53,8 @@ type Details struct {
 
 	// Policy is PolicyNone, PolicyFunc or a digest of a node.Policy. The first two releases leave it out.
 	Policy string `json:"policy,omitempty"`
+
+	Attempts []Attempts `json:"attempts,omitempty"` // only with CheckReady
 }
 
 type progressKey struct{}
