@@ -131,3 +131,13 @@ func TestMistakesWithDebounceAndGroupsAreNamed(t *testing.T) {
 		}
 	})
 }
+
+func TestADebouncedTaskThatIsTooLateExpires(t *testing.T) {
+	atVersion3(t, 1, func(t *testing.T, q *Queue[string], _ []*node) {
+		submitText(t, q, "a", Debounce("k", time.Hour))
+		submitText(t, q, "b", Debounce("k", 0), Deadline(time.Now().Add(-time.Second)))
+		s, err := q.Stats(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, 1, s.Expired)
+	})
+}

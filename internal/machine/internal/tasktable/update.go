@@ -5,7 +5,6 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
-	"github.com/clatter-go/clatter/internal/version"
 )
 
 func (t *Table) updateTask(a *table.Step, c *command.UpdateTask) command.Result {
@@ -81,12 +80,13 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 	if s.Deadline != 0 {
 		r.deadline = max(after(a, s.Deadline), 1)
 	}
+	x.extra().interrupted = false // the new deadline applies
 	if x.own() != s.Own {
 		x.tie().own = nil
 		x.allow(s.Own)
 	}
 	if t.revise(a, x, &r); lateOnArrival(a, s) {
-		t.conclude(a, x, command.StateDead, "deadline", nil)
+		t.expire(a, x)
 	}
 	return x
 }
@@ -95,7 +95,7 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 // an unfinished task lose a key that lasts until its end.
 func (t *Table) superseded(x *task) bool {
 	m, s := x.more.memo, x.more.ties
-	return t.shared.ClusterVersion >= version.Third && m != nil && m.unique != nil && m.unique.until == 0 &&
+	return t.third() && m != nil && m.unique != nil && m.unique.until == 0 &&
 		(s == nil || !s.untilStart) && x.queue.uniques[m.unique.key] != nil
 }
 
