@@ -153,6 +153,20 @@ func TestAStartInAnotherRoundCostsATenantNoTurn(t *testing.T) {
 	}
 }
 
+func TestAnotherPoolDoesNotStarveALowPriority(t *testing.T) {
+	t.Parallel()
+	sinceThird(t, "ready", "running", func(r *timedRig) string {
+		gpu := []string{"gpu"}
+		id := r.submit("q", command.TaskSpec{Needs: gpu})
+		for range 33 {
+			r.ran("q", command.TaskSpec{}, command.EndDone)
+			r.submit("q", command.TaskSpec{Needs: gpu, Priority: 5})
+			r.do(command.OpWant, &command.Want{Queue: "q", N: 1, Labels: gpu})
+		}
+		return r.state(id)
+	})
+}
+
 func TestARestoreKeepsWhatOperatorsHaveSet(t *testing.T) {
 	t.Parallel()
 	old := newTimedRig(t, version.Third)

@@ -39,6 +39,21 @@ func TestADrainExpiresOnlyTheTasksThatHadNotStarted(t *testing.T) {
 	})
 }
 
+func TestExpiredVolatileTasksDoNotDisplaceAFailure(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		fail := func(context.Context, *workqueue.Task[string]) error { return workqueue.Dead(nil) }
+		q := handle(t, nodetest.Single(t), workqueue.Config{Mode: workqueue.Volatile}, workqueue.Workers{N: 1}, fail)
+		failed := submit(t, q, 1)[0]
+		for range 101 {
+			submit(t, q, 1000, workqueue.Delay(time.Hour), workqueue.Deadline(time.Now().Add(time.Millisecond)))
+			time.Sleep(2 * time.Millisecond)
+		}
+		require.NoError(t, errorOf(q.Info(t.Context(), failed)))
+	})
+}
+
 func TestLeaveDoesNotExpireTheTaskOfAHandlerThatIgnoresIt(t *testing.T) {
 	testsize.Medium(t)
 	t.Parallel()

@@ -27,6 +27,7 @@ type shard struct {
 	latest   *page   // the one looked at last, mostly the next as well
 	finished archive // all but the dead
 	letters  archive // the dead, which the others do not displace
+	expired  archive // the dead that missed their deadline
 	ready    readyList
 	count    [states]int
 	ended    [states]int // how many ever ended so
@@ -38,8 +39,11 @@ type archive struct {
 	kept  int // bytes of their results
 }
 
-// archive returns the one for tasks that ended in a state.
-func (s *shard) archive(as state) *archive {
+// archive returns the one for tasks that ended in a state with an error text.
+func (s *shard) archive(as state, err string) *archive {
+	if as == isDead && err == textDeadline {
+		return &s.expired
+	}
 	if as == isDead {
 		return &s.letters
 	}
@@ -132,7 +136,8 @@ func (s *shard) move(r *record, to state) {
 // was opened. The shard is locked.
 func (s *shard) forget(now time.Duration, cfg *executor.Options) {
 	s.trim(&s.finished, now-cfg.Settings.Retention)
-	if s.letters.tasks.Len() > 0 {
+	if s.count[isDead] > 0 {
+		s.trim(&s.expired, now-cfg.Settings.DeadRetention)
 		s.trim(&s.letters, now-cfg.Settings.DeadRetention)
 	}
 }

@@ -369,13 +369,13 @@ func (v *Queue) finish(sh *shard, r *record, as state, res queuetype.Result) {
 	if !plain(&res) {
 		kept := res // or every result would be made on the heap
 		e.result = &kept
-		sh.archive(as).kept += executor.ResultSize(&kept)
+		sh.archive(as, res.Err).kept += executor.ResultSize(&kept)
 	}
 	v.pending.Add(-int64(r.job.Size()))
 	v.unfinished.Add(-1)
 	r.job, r.lane = nil, nil
 	now := time.Since(v.opened)
-	sh.archive(as).tasks.Push(finished{r.number, now})
+	sh.archive(as, res.Err).tasks.Push(finished{r.number, now})
 	sh.forget(now, &v.Options)
 }
 

@@ -242,7 +242,7 @@ func (t *Table) assign(a *table.Step, q *queue) (finished bool) {
 			return false
 		}
 		a.Spent[table.WorkAssign] += len(x.payload) >> 10 // it is copied into the event
-		q.passBy(int(x.priority))
+		q.passBy(int(x.priority), w)
 		t.claim(a, x, w)
 	}
 	return true

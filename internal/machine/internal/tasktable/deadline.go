@@ -10,6 +10,15 @@ import (
 
 const deadlineText = "deadline"
 
+// deadlineState is stored in snapshots from version 3 on.
+type deadlineState uint8
+
+const (
+	deadlineApplies   deadlineState = iota
+	deadlineSuspended               // see noteInterruption
+	deadlineMissed                  // the task is dead because of it
+)
+
 // startedAfter is the age from which a claim counts as started if its worker has not said so.
 // Workers hand unstarted tasks back sooner.
 const startedAfter = second
@@ -17,12 +26,12 @@ const startedAfter = second
 // late reports whether the task's deadline forbids another start.
 func (t *Table) late(a *table.Step, x *task) bool {
 	_, deadline := t.corrections.times(x)
-	return deadline != 0 && deadline <= a.Now() && !x.more.interrupted
+	return deadline != 0 && deadline <= a.Now() && x.more.deadlineState != deadlineSuspended
 }
 
 // activeDeadline returns the stored deadline, or 0 while it is suspended.
 func (m *extras) activeDeadline() uint64 {
-	if m.interrupted {
+	if m.deadlineState == deadlineSuspended {
 		return 0
 	}
 	return m.deadline
@@ -30,11 +39,13 @@ func (m *extras) activeDeadline() uint64 {
 
 // expire ends a task that has missed its deadline.
 func (t *Table) expire(a *table.Step, x *task) {
-	x.extra().expired = t.third()
+	if t.third() {
+		x.extra().deadlineState = deadlineMissed
+	}
 	t.conclude(a, x, command.StateDead, deadlineText, nil)
 }
 
-func (x *task) expired() bool { return x.more != nil && x.more.expired }
+func (x *task) expired() bool { return x.more != nil && x.more.deadlineState == deadlineMissed }
 
 // noteInterruption suspends the deadline after an interrupted attempt, until a handler fails or
 // snoozes. A worker that hands the task back unstarted changes nothing.
@@ -44,9 +55,9 @@ func (x *task) noteInterruption(e *command.End) {
 	}
 	switch snoozed := e.How == command.EndRelease && e.Delay != 0 && e.Reader == 0; {
 	case e.How == command.EndRetry, snoozed && !e.Interrupted:
-		x.more.interrupted = false
+		x.more.deadlineState = deadlineApplies
 	case e.Interrupted:
-		x.more.interrupted = true
+		x.more.deadlineState = deadlineSuspended
 	}
 }
 

@@ -158,7 +158,10 @@ func (t *Table) settled(x *task, how command.TaskState, err string, value []byte
 	} else {
 		x.queue.failed++
 	}
-	more.err, more.value, more.interrupted = err, nil, false
+	more.err, more.value = err, nil
+	if more.deadlineState == deadlineSuspended {
+		more.deadlineState = deadlineApplies
+	}
 	if len(value) > 0 {
 		more.value = table.Clone(value)
 	}

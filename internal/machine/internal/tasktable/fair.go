@@ -94,6 +94,9 @@ func (q *queue) resetTurns() {
 
 // separateTurns migrates the queue to version 3.
 func (q *queue) separateTurns() {
+	for _, l := range q.choosy {
+		l.passed = q.passed
+	}
 	if q.turnsApart = true; q.fair != nil {
 		q.resetTurns()
 	}
@@ -286,13 +289,13 @@ func (q *queue) nextOf(l *line, priority int, class rank) inTurn {
 }
 
 // matchInTurn is matchAt for a queue with tenants.
-func (q *queue) matchInTurn(priority int) (*task, *worker) {
+func (q *queue) matchInTurn(priority int, minPassed uint8) (*task, *worker) {
 	for _, class := range [...]rank{suspects, lost, fresh} {
 		var best inTurn
 		var who *worker
 		for i := range len(q.choosy) + 1 {
 			l := q.lineAt(i)
-			if next := q.nextOf(l, priority, class); !l.vain && next.before(best) {
+			if next := q.nextOf(l, priority, class); !l.vain && q.passedOver(l)[priority] >= minPassed && next.before(best) {
 				if w := q.pick(l, class == suspects); w != nil {
 					best, who = next, w
 				}
@@ -341,15 +344,13 @@ func (q *queue) oldestKeyed(now moment) (ns uint64) {
 // TurnFields codes whose turn it is. The tenants themselves come with their tasks.
 func (t *Table) TurnFields(k *codec.Coder) {
 	for _, q := range t.sortedQueues(k) {
+		if k.Has(version.Third) {
+			q.lineTurnFields(k)
+		}
 		if q.fair == nil {
 			continue
 		}
 		k.Uint64(&q.fair.turns)
-		for i := 0; k.Has(version.Third) && i <= len(q.choosy); i++ {
-			for p := range command.NumPriorities {
-				k.Uint64(&q.lineAt(i).unkeyed[p])
-			}
-		}
 		if k.Uint64(&q.fair.unkeyed); !k.Reading {
 			k.Defer(q.freezeTenants(k).WriteAll)
 			continue
@@ -363,6 +364,19 @@ func (t *Table) TurnFields(k *codec.Coder) {
 				k.Uint64(&turn)
 				n.backlogs[i].setTurn(turn)
 			}
+		}
+	}
+}
+
+func (q *queue) lineTurnFields(k *codec.Coder) {
+	for i := 0; q.fair != nil && i <= len(q.choosy); i++ {
+		for p := range command.NumPriorities {
+			k.Uint64(&q.lineAt(i).unkeyed[p])
+		}
+	}
+	for _, l := range q.choosy {
+		for p := range l.passed {
+			k.Uint8(&l.passed[p])
 		}
 	}
 }

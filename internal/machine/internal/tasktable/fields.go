@@ -307,8 +307,7 @@ func (s *stored) Fields(k *codec.Coder) {
 		}
 	}
 	if k.Has(version.Third) {
-		k.Bool(&s.interrupted)
-		k.Bool(&s.extras.expired)
+		k.Uint8((*uint8)(&s.deadlineState))
 		k.Uint64((*uint64)(&s.memberOf))
 		if codec.Optional(k, &s.members) {
 			s.members.Fields(k)
@@ -396,7 +395,7 @@ func (t *Table) restore(s *stored) bool {
 	if to == command.StateStopping && (len(s.payload)+len(s.checkpoint) > 0 || s.carried != nil) {
 		return false // given back when it was cancelled
 	}
-	if s.extras.expired && to != command.StateDead {
+	if s.deadlineState > deadlineMissed || s.deadlineState == deadlineMissed && to != command.StateDead {
 		return false
 	}
 	if q == nil || to == command.StateNone || to >= command.NumStates || s.priority >= command.NumPriorities || s.rank >= ranks || t.byID.at(s.id) != nil || (w != nil) != to.Busy() {

@@ -18,6 +18,7 @@ type line struct {
 	ready    [command.NumPriorities][ranks]taskList // those without a FairKey
 	turns    *turnOrder                             // the others; nil if it never had any
 	unkeyed  [command.NumPriorities]uint64          // the turns of those without a FairKey, if turnsApart
+	passed   [command.NumPriorities]uint8           // see passedOver
 
 	// vain: it admits none of the hungry workers. It follows from the rest, and spares each start
 	// a look at all workers for each demand that nobody meets.
@@ -37,8 +38,8 @@ func (q *queue) match(refused *bool) (*task, *worker) {
 		return nil, nil
 	}
 	for p := range command.NumPriorities { // the lowest first, which waits the longest
-		if q.passed[p] >= patience && q.standing[p] > 0 {
-			if x, w := q.matchAt(p, refused); x != nil {
+		if q.standing[p] > 0 && (q.passed[p] >= patience || slices.ContainsFunc(q.choosy, func(l *line) bool { return l.passed[p] >= patience })) {
+			if x, w := q.matchAt(p, patience, refused); x != nil {
 				return x, w
 			}
 		}
@@ -47,21 +48,43 @@ func (q *queue) match(refused *bool) (*task, *worker) {
 		if q.standing[p] == 0 {
 			continue
 		}
-		if x, w := q.matchAt(p, refused); x != nil {
+		if x, w := q.matchAt(p, 0, refused); x != nil {
 			return x, w
 		}
 	}
 	return nil, nil
 }
 
-// passBy counts that a task of a priority goes before those of lower ones.
-func (q *queue) passBy(priority int) {
-	q.passed[priority] = 0
-	for p := range priority {
-		if q.standing[p] > 0 {
-			q.passed[p] = min(q.passed[p]+1, patience)
+// passedOver returns how often higher priorities went before each priority of a line. From version 3
+// on, only the starts of workers that the line admits count, so one pool does not starve another.
+func (q *queue) passedOver(l *line) *[command.NumPriorities]uint8 {
+	if q.turnsApart && l != &q.open {
+		return &l.passed
+	}
+	return &q.passed
+}
+
+// passBy counts that a worker starts a task of a priority before those of lower ones.
+func (q *queue) passBy(priority int, w *worker) {
+	q.passed = q.counted(q.passed, priority)
+	if !q.turnsApart {
+		return
+	}
+	for _, l := range q.choosy {
+		if passed := q.counted(l.passed, priority); passed != l.passed && l.admits(w) {
+			l.passed = passed
 		}
 	}
+}
+
+func (q *queue) counted(passed [command.NumPriorities]uint8, priority int) [command.NumPriorities]uint8 {
+	passed[priority] = 0
+	for p := range priority {
+		if q.standing[p] > 0 {
+			passed[p] = min(passed[p]+1, patience)
+		}
+	}
+	return passed
 }
 
 // lineAt numbers the lines, the open one first.
@@ -73,16 +96,16 @@ func (q *queue) lineAt(i int) *line {
 }
 
 // matchAt looks at one priority: suspects first, then what was handed back, and of all
-// lines the task that was submitted first.
-func (q *queue) matchAt(priority int, refused *bool) (best *task, who *worker) {
+// lines the task that was submitted first. It skips lines that were passed over fewer than minPassed times.
+func (q *queue) matchAt(priority int, minPassed uint8, refused *bool) (best *task, who *worker) {
 	if q.fair != nil {
-		return q.matchInTurn(priority)
+		return q.matchInTurn(priority, minPassed)
 	}
 	for r := range ranks {
 		for i := range len(q.choosy) + 1 {
 			l := q.lineAt(i)
 			x := l.ready[priority][r].First
-			if x == nil || l.vain || best != nil && best.id < x.id || r == suspects && *refused {
+			if x == nil || l.vain || q.passedOver(l)[priority] < minPassed || best != nil && best.id < x.id || r == suspects && *refused {
 				continue
 			}
 			w := q.pick(l, r == suspects)

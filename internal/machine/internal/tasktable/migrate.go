@@ -52,7 +52,7 @@ func (t *Table) migrateLetter(x *task, untold map[command.TaskID]bool) {
 	}
 	if x.more.deadline != 0 && x.more.err == deadlineText {
 		t.exhume(x)
-		x.more.expired = true
+		x.more.deadlineState = deadlineMissed
 		t.move(x, command.StateDead, nil)
 		t.keep(x)
 	}

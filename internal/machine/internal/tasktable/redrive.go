@@ -138,10 +138,10 @@ func (t *Table) redrive(a *table.Step, x *task) {
 	t.regroup(a, x)
 	t.exhume(x)
 	more := x.more
-	if !t.third() || more.expired || t.late(a, x) {
+	if !t.third() || x.expired() || t.late(a, x) {
 		more.deadline = 0
 	}
-	more.err, more.value, more.at, more.expired = "", nil, 0, false
+	more.err, more.value, more.at, more.deadlineState = "", nil, 0, deadlineApplies
 	x.attempt, x.lost, x.crashes, x.rank = 0, 0, 0, fresh
 	t.load(x)
 	t.reclaim(a, x)

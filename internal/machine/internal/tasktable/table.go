@@ -81,7 +81,7 @@ type queue struct {
 	open      line                          // the ready tasks that any worker may have
 	choosy    []*line                       // those that ask for certain workers, by what they ask for
 	fair      *fairness                     // nil while no task with a FairKey is ready or running
-	passed    [command.NumPriorities]uint8  // how often higher priorities went before this one
+	passed    [command.NumPriorities]uint8  // how often higher priorities went before this one; see passedOver
 	standing  [command.NumPriorities]uint32 // ready tasks by priority
 	scheduled taskList
 	retrying  taskList
@@ -179,11 +179,10 @@ type extras struct {
 	started    int64    // wall clock of its last assignment
 	ended      int64    // wall clock of its last end
 
-	unconfirmed bool // its worker has yet to send EndReceived
-	interrupted bool // its deadline is suspended; see noteInterruption
-	expired     bool // it is dead because of its deadline
-	corrected   corrected
-	counted     uint32 // task.aside, as it is in Table.asides
+	unconfirmed   bool // its worker has yet to send EndReceived
+	deadlineState deadlineState
+	corrected     corrected
+	counted       uint32 // task.aside, as it is in Table.asides
 }
 
 func (x *task) extra() *extras {
