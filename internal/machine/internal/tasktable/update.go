@@ -80,7 +80,7 @@ func (t *Table) debounce(a *table.Step, q *queue, s *command.TaskSpec) *task {
 	if s.Deadline != 0 {
 		r.deadline = max(after(a, s.Deadline), 1)
 	}
-	x.extra().interrupted = false // the new deadline applies
+	x.extra().deadlineState = deadlineApplies // the new deadline applies
 	if x.own() != s.Own {
 		x.tie().own = nil
 		x.allow(s.Own)
