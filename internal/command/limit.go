@@ -69,7 +69,7 @@ const (
 type Taken struct {
 	Leased uint64 // beyond N
 	Left   uint64 // in the bucket
-	Stored Limit  // the limit that applied, if it is not that of the Take; not with LimitRefuse
+	Stored Limit  // the limit that applied, if it is not that of the Take; with LimitRefuse only from version 3
 }
 
 func (m *Taken) Fields(k *codec.Coder) {
@@ -89,3 +89,32 @@ type SetLimit struct {
 }
 
 func (m *SetLimit) Fields(k *codec.Coder) { k.String(&m.Name); m.First.Fields(k); m.Limit.Fields(k) }
+
+// Bucket looks at a key of a limiter or gives tokens back to it. It stores nothing new, and is
+// answered like a Take.
+type Bucket struct {
+	Name   string
+	Key    string
+	Action BucketAction
+	N      uint64
+	Burst  uint64 // what the key has if the limiter does not exist
+}
+
+// Fields implements [Message].
+func (m *Bucket) Fields(k *codec.Coder) {
+	k.String(&m.Name)
+	k.String(&m.Key)
+	k.Uint8((*uint8)(&m.Action))
+	k.Uint64(&m.N)
+	k.Uint64(&m.Burst)
+}
+
+// BucketAction says what a [Bucket] command does.
+type BucketAction uint8
+
+// The actions; stored in logs.
+const (
+	BucketPeek   BucketAction = 0 // decides about N tokens without taking them
+	BucketRefund BucketAction = 1 // gives N tokens back
+	BucketReset  BucketAction = 2 // gives back all that are not leased
+)

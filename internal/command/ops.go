@@ -54,6 +54,8 @@ const (
 
 	OpReserve Op = 90 // body Reserve
 	OpDelete  Op = 91 // body Delete
+
+	OpBucket Op = 125 // body Bucket
 )
 
 // trait is a set of properties of a kind of command.
@@ -108,6 +110,7 @@ var ops = [256]struct {
 	OpBounds:      {version.First, 0},
 	OpRestore:     {version.First, 0},
 	OpReserve:     {version.Second, 0},
+	OpBucket:      {version.Third, takesOnce},
 	OpDelete:      {version.Second, 0},
 
 	OpQueue:         {version.First, onTasks},

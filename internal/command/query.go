@@ -57,6 +57,23 @@ const (
 	// used.
 	QueryCounter QueryKind = 20
 
+	// QueryCounters lists the counters that begin with Name and come after After, Limit of them and
+	// 1000 at most. Body is a CounterList. Builds below level 3 answer Unknown to it and the next three.
+	QueryCounters QueryKind = 125
+
+	// QueryLimiters lists limiters likewise. Body is a LimiterList.
+	QueryLimiters QueryKind = 126
+
+	// QueryBuckets lists the keys in use of the limiter Name from and including After, since "" is a
+	// key. Body is a BucketList, or the answer is NotFound. An idle cluster's clock lags, so
+	// the buckets are shown as refilled until N, the caller's time in Unix ns.
+	QueryBuckets QueryKind = 127
+
+	// QueryRange reads the keys that begin with Name, upwards from and including After. If N is 1 it
+	// reads downwards from below After, or from the last key without one. Body is a KeyList of Limit
+	// entries and 1 MiB at most, whose After is the first key that did not fit.
+	QueryRange QueryKind = 128
+
 	// QueryTask asks what became of the task N of the queue Name, or of any without one. Body is a
 	// TaskResult; NotFound also once it is finished for longer than its queue keeps it.
 	QueryTask QueryKind = 30

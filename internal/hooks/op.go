@@ -43,6 +43,7 @@ var opNames = [...]struct {
 	{command.OpSwapCounter, "swap_counter"},
 	{command.OpIDBlock, "id_block"},
 	{command.OpTake, "take"},
+	{command.OpBucket, "bucket"},
 	{command.OpSetLimit, "set_limit"},
 	{command.OpQueue, "queue"},
 	{command.OpCancelTask, "cancel_task"},

@@ -56,7 +56,7 @@ func (m *Machine) IntoBackup() ([]byte, error) {
 	}
 	m.tasks.Settle(&a.Step)
 	m.locks.due(&apply{m: m, Step: table.Step{Shared: a.Shared, Clock: 1<<64 - 1, Out: a.Out}}) // lock delays are all that is left
-	m.limits.Fill()
+	m.limits.IntoBackup(&a.Step)
 	m.history.restart(m.LastRev)
 	if err := m.Check(); err != nil {
 		return nil, fmt.Errorf("machine: backup: %w", err)

@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
@@ -109,6 +110,16 @@ func (t *counters) block(a *apply, c *command.IDBlock) command.Result {
 }
 
 func (t *counters) query(q *command.Query) command.Result { return command.Result{N: t.values[q.Name]} }
+
+// list answers QueryCounters. A name that has only given ids is listed with the value 0.
+func (t *counters) list(q *command.Query) command.Result {
+	names, more := table.PageOfNames(q.Limit, func(name string) bool { return name > q.After && strings.HasPrefix(name, q.Name) }, t.values, t.blocks)
+	page := command.CounterList{More: more}
+	for _, name := range names {
+		page.Counters = append(page.Counters, command.CounterEntry{Name: name, Value: int64(t.values[name])})
+	}
+	return command.Result{Body: command.Encode(&page)}
+}
 
 func (t *counters) ended(*apply, command.SessionID, bool) {}
 

@@ -169,6 +169,8 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 		return table.Run(in, func(c *command.IDBlock) command.Result { return m.counters.block(a, c) })
 	case command.OpTake:
 		return table.Run(in, func(c *command.Take) command.Result { return m.limits.Take(&a.Step, s.ID, c) })
+	case command.OpBucket:
+		return table.Run(in, func(c *command.Bucket) command.Result { return m.limits.Bucket(&a.Step, c) })
 	case command.OpSetLimit:
 		return table.Run(in, func(c *command.SetLimit) command.Result { return m.limits.Set(&a.Step, c) })
 	case command.OpBounds:
@@ -206,6 +208,14 @@ func (m *Machine) Query(q *command.Query) command.Result {
 		return m.keys.query(q, m.lapseAt(m.clock), m.LastRev)
 	case command.QueryScan, command.QueryChildren:
 		return m.keys.scan(q, &m.history, m.lapseAt(m.clock), m.LastRev)
+	case command.QueryRange:
+		return m.keys.readRange(q, m.lapseAt(m.clock), m.LastRev)
+	case command.QueryLimiters:
+		return m.limits.List(q)
+	case command.QueryBuckets:
+		return m.limits.ListBuckets(q, table.Later(m.clock, uint64(max(table.SubWall(int64(q.N), m.wall), 0))))
+	case command.QueryCounters:
+		return m.counters.list(q)
 	case command.QueryCounter:
 		return m.counters.query(q)
 	case command.QueryTask, command.QueryStats, command.QueryClaims, command.QueryTasks, command.QueryNewestTasks, command.QueryQueues, command.QuerySchedule:

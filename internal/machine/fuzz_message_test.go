@@ -27,6 +27,7 @@ var travelling = []command.Message{
 	&command.Note{}, &command.Grants{}, &command.Grant{}, &command.Downgrade{}, &command.Revoke{}, &command.Transfer{}, &command.Resize{}, &command.LockList{}, &command.Usage{},
 	&command.DeleteQueue{}, &command.QueueUse{}, &command.Pause{}, &command.Sweep{}, &command.SweepAnswer{}, &command.Cron{}, &command.CronAnswer{}, &command.CronState{}, &command.TaskFilter{}, &command.TaskList{}, &command.QueueList{}, &command.QueueEntry{}, &command.TaskInfo{}, &command.WorkerLoad{},
 	&command.Seat{}, &command.SeatRecord{}, &command.Bounds{}, &command.Restore{}, &command.OnceKey{}, &command.Cmd{}, &command.Stamp{}, &command.Result{}, &command.Event{},
+	&command.Bucket{}, &command.BucketEntry{}, &command.BucketList{}, &command.LimiterEntry{}, &command.LimiterList{}, &command.CounterEntry{}, &command.CounterList{},
 	&command.Summary{}, &command.NameSummary{}, &command.QueueSummary{}, &command.Limit{}, &command.Take{}, &command.Taken{}, &command.SetLimit{}, &command.Allowance{}, &command.Lend{}, &command.SetVersion{},
 	&command.Reserve{}, &command.Delete{}, &command.BoundUsage{}, &command.CronRecord{}, &command.WallClock{},
 	&command.CronDefinition{}, &command.CronRunner{}, &command.CronRequest{}, &command.TaskWait{}, &command.TaskDetails{}, &command.TaskFailure{}, &command.TaskProgress{}, &command.RunNow{}, &command.Declaration{}, &command.SettingsChange{},

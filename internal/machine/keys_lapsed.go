@@ -12,6 +12,7 @@ import (
 //
 //	a read of the key    NotFound
 //	a transaction        deletes it first, with the event that the backlog would have made
+//	a range              skips it
 //	a scan               Busy. To skip the key would start a watch from a state that no revision had.
 
 // lapse decides which keys have lapsed at one moment. A nil one says that none has.
@@ -19,6 +20,7 @@ type lapse struct {
 	clock, now uint64
 	overdue    bool // some lifetime has ended
 	ended      *remains
+	exact      bool // mayCover looks at the keys; from version 3
 }
 
 // lapseAt returns nil unless a key may have lapsed at a cluster time.
@@ -31,7 +33,7 @@ func (m *Machine) lapseAt(clock uint64) *lapse {
 	if !overdue && len(m.sessions.remains.turns) == 0 {
 		return nil
 	}
-	return &lapse{clock, now, overdue, &m.sessions.remains}
+	return &lapse{clock, now, overdue, &m.sessions.remains, m.ClusterVersion >= version.Third}
 }
 
 func (l *lapse) has(r *record) bool {
@@ -41,14 +43,15 @@ func (l *lapse) has(r *record) bool {
 	return r.due != 0 && (r.real && r.due <= l.now || !r.real && r.due <= l.clock) || r.Session != 0 && l.ended.byID[r.Session] != nil
 }
 
-// mayCover reports whether a key with a prefix may have lapsed. It is exact for a few ended sessions.
+// mayCover reports whether a key with a prefix may have lapsed. Below version 3 it is exact only for
+// a few ended sessions.
 func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 	const few = 256
 	if l == nil {
 		return false
 	}
 	if l.overdue || len(l.ended.turns) > few {
-		return true
+		return !l.exact || l.hasBelow(t, prefix)
 	}
 	for _, s := range l.ended.turns {
 		t.owned.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Session: s.ID, Key: prefix}}, func(r *record) bool {
@@ -56,6 +59,17 @@ func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 			return false
 		})
 	}
+	return found
+}
+
+// hasBelow reports whether a key with a prefix has lapsed. It may visit all of them, which costs
+// less than the scan that has just read them.
+func (l *lapse) hasBelow(t *keys, prefix string) (found bool) {
+	t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: prefix}}, func(r *record) bool {
+		below := strings.HasPrefix(r.Key, prefix)
+		found = below && l.has(r)
+		return below && !found
+	})
 	return found
 }
 

@@ -32,12 +32,16 @@ func init() {
 		require.NoError(s.t, command.Decode(r.Body, &b))
 		return fmt.Sprintf("leased %d left %d", b.Leased, b.Left)
 	}
-	queries["buckets"] = func(s *script, _ args) { // the state, not a query: what is forgotten has no other trace
-		m := New()
-		require.NoError(s.t, m.Restore(s.m.Encode()))
-		m.limits.EachBucket(m.clock, func(name, key string, free, leased uint64) {
-			s.printf("%s %s free %d leased %d", name, key, free, leased)
-		})
+	queries["buckets"] = func(s *script, _ args) {
+		var all command.LimiterList
+		require.NoError(s.t, command.Decode(s.m.Query(&command.Query{Kind: command.QueryLimiters}).Body, &all))
+		for _, l := range all.Limiters {
+			var page command.BucketList
+			require.NoError(s.t, command.Decode(s.m.Query(&command.Query{Kind: command.QueryBuckets, Name: l.Name}).Body, &page))
+			for _, b := range page.Buckets {
+				s.printf("%s %s free %d leased %d", l.Name, b.Key, b.Free, b.Leased)
+			}
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ const backupTooLarge = "bytes of memory, and the backup needs more"
 // What a restore replaces, and what stays. At one entry of the log, on all replicas:
 //
 //	from the backup     keys, counters, tasks, results of OnceKeys, bounds
-//	the larger of both  last tokens of names, tokens at fences
+//	the larger of both  last tokens of names, tokens at fences, what was taken of limiters
 //	as it was           seats, index, cluster clock and version, settings of queues
 //	gone                history, and all sessions but the one that brings the backup
 //
@@ -134,7 +134,7 @@ func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
 
 // inherit puts the keys, counters, tasks, results of OnceKeys and bounds of a backup in the
 // place of the present ones, and keeps the larger of what both know of names, fences and
-// queues. Seats, clock and index stay as they are, and so does what was taken of limits.
+// queues. Seats, clock and index stay as they are.
 //
 // The sessions are marked as ending, but for the one that brings the backup. So what they
 // hold stays taken until their owners have stopped to believe in it, and those
@@ -149,7 +149,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	m.inheritRealTime(a, old)
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
-	m.limits.Recall(old.limits)
+	m.limits.Recall(&a.Step, old.limits, uint64(max(table.SubWall(a.Wall, old.wall), 0)))
 	m.tasks.DropDeclarations(&a.Step)
 	old.tasks.KeepSettings(m.tasks, a.Clock)
 	m.keys, m.counters, m.tasks, m.onceKeys = old.keys, old.counters, old.tasks, old.onceKeys

@@ -85,7 +85,7 @@ var bodies = map[command.Op]command.Message{
 	command.OpAdmit: &command.Admit{}, command.OpAdd: &command.Add{}, command.OpSwapCounter: &command.SwapCounter{}, command.OpIDBlock: &command.IDBlock{}, command.OpTake: &command.Take{}, command.OpSetLimit: &command.SetLimit{},
 	command.OpQueue: &command.Declaration{}, command.OpSubmit: &command.Submit{}, command.OpWant: &command.Want{}, command.OpFinish: &command.Finish{}, command.OpCancelTask: &command.CancelTask{}, command.OpPause: &command.Pause{},
 	command.OpSweep: &command.Sweep{}, command.OpCron: &command.Cron{}, command.OpLend: &command.Lend{}, command.OpBounds: &command.Bounds{}, command.OpRestore: &command.Restore{}, command.OpVersion: &command.SetVersion{},
-	command.OpReserve: &command.Reserve{}, command.OpDelete: &command.Delete{}, command.OpDeleteQueue: &command.DeleteQueue{}, command.OpOverrideQueue: &command.OverrideQueue{},
+	command.OpBucket: &command.Bucket{}, command.OpReserve: &command.Reserve{}, command.OpDelete: &command.Delete{}, command.OpDeleteQueue: &command.DeleteQueue{}, command.OpOverrideQueue: &command.OverrideQueue{},
 	command.OpControlCron: &command.ControlCron{}, command.OpUpdateTask: &command.UpdateTask{}, command.OpCloseGroup: &command.CloseGroup{},
 }
 

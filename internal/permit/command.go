@@ -162,6 +162,10 @@ func (r *Request) onData(c *command.Cmd) bool {
 		var m command.Take
 		r.decode(c, &m)
 		r.name(Write, Limiter, m.Name)
+	case command.OpBucket:
+		var m command.Bucket
+		r.decode(c, &m)
+		r.name(bucketAction(m.Action), Limiter, m.Name)
 	case command.OpSetLimit:
 		var m command.SetLimit
 		r.decode(c, &m)
@@ -211,6 +215,17 @@ func (r *Request) txn(m *command.Txn) {
 func (r *Request) guard(g *command.Guard) {
 	r.name(Read, r.space(g.Space), g.Name)
 	r.session(g.Hold.Session, Guard)
+}
+
+func bucketAction(a command.BucketAction) Action {
+	switch a {
+	case command.BucketPeek:
+		return Read
+	case command.BucketRefund:
+		return Write
+	default:
+		return Manage
+	}
 }
 
 func (r *Request) deleteRecord(m *command.Delete) {

@@ -60,6 +60,7 @@ var decisions = map[string]map[string]string{
 	"SwapCounter": {judged: "Name", within: "Old New"},
 	"IDBlock":     {judged: "Name", within: "Size"},
 	"Take":        {judged: "Name Policy", firstUse: "Limit", within: "Key N Want", ownState: "Lease Unused"},
+	"Bucket":      {judged: "Name Action", within: "Key N Burst"},
 	"SetLimit":    {judged: "Name", underRole: "First Limit"},
 	"Limit":       {firstUse: "Tokens Span Burst"},
 	"Compact":     {underRole: "Rev"},

@@ -29,10 +29,16 @@ func Query(q *command.Query) (Request, error) {
 		if q.Name != "" { // no key has the empty name: nodes read it to test for a quorum
 			r.name(Read, Key, q.Name)
 		}
-	case command.QueryScan, command.QueryChildren:
+	case command.QueryScan, command.QueryChildren, command.QueryRange:
 		r.prefix(Read, Key, q.Name)
 	case command.QueryHistory:
 		r.topic(q.Topic, q.Name)
+	case command.QueryCounters:
+		r.prefix(Read, Counter, q.Name)
+	case command.QueryLimiters:
+		r.prefix(Read, Limiter, q.Name)
+	case command.QueryBuckets:
+		r.name(Read, Limiter, q.Name)
 	case command.QueryCounter:
 		r.name(Read, Counter, q.Name)
 	case command.QueryTask:

@@ -66,7 +66,7 @@ var (
 	}
 	exportableQueries = []command.QueryKind{
 		command.QueryLock, command.QueryWait, command.QuerySession, command.QueryKey, command.QueryScan, command.QueryChildren,
-		command.QueryHistory, command.QueryCounter, command.QueryTask, command.QueryVersion,
+		command.QueryRange, command.QueryHistory, command.QueryCounter, command.QueryTask, command.QueryVersion,
 	}
 )
 

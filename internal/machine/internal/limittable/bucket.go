@@ -1,6 +1,9 @@
 package limittable
 
 import (
+	"math"
+	"math/bits"
+
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
@@ -20,6 +23,10 @@ type bucket struct {
 	owed   uint64 // in Span-th parts of a token: each ns pays Tokens of them, and nothing is rounded
 	at     uint64 // cluster time of owed
 	leases []lease
+
+	// excess is the whole tokens that were owed beyond a lowered burst. They do not block the key, but
+	// are owed again when the burst is raised. The refill of a full bucket pays them off.
+	excess uint64
 
 	due        uint64 // when to look whether it is full
 	place      int32  // in limiter.used
@@ -87,6 +94,7 @@ func (t *Table) settle(b *bucket, clock uint64) {
 func (b *bucket) pay(clock uint64) {
 	l := b.limit()
 	if passed := clock - b.at; passed > b.owed/l.Tokens {
+		b.payExcess(passed - b.owed/l.Tokens - 1)
 		b.owed = 0
 	} else {
 		b.owed -= passed * l.Tokens
@@ -94,10 +102,20 @@ func (b *bucket) pay(clock uint64) {
 	b.owed, b.at = max(b.owed, b.leased()*l.Span), clock
 }
 
+// payExcess takes off the whole tokens that come back in so many ns.
+func (b *bucket) payExcess(ns uint64) {
+	l := b.limit()
+	paid := b.excess
+	if hi, lo := bits.Mul64(ns, l.Tokens); paid > 0 && hi < l.Span {
+		paid, _ = bits.Div64(hi, lo, l.Span)
+	}
+	b.excess -= min(paid, b.excess)
+}
+
 // convert brings what a bucket owes under another limit. It is counted in parts of a token whose
 // size depends on the limit, and rounded up, so that a change never gives a token away. Leases are
-// cut to what the new burst can hold.
-func (t *Table) convert(b *bucket, from, to command.Limit) {
+// cut to what the new burst can hold. So is the debt, whose rest is forgiven without keepExcess.
+func (t *Table) convert(b *bucket, from, to command.Limit, keepExcess bool) {
 	left := to.Burst
 	for i := 0; i < len(b.leases); i++ {
 		l := &b.leases[i]
@@ -107,18 +125,26 @@ func (t *Table) convert(b *bucket, from, to command.Limit) {
 			i--
 		}
 	}
-	b.owed = max(scaled(b.owed, to.Span, from.Span, to.Burst*to.Span), b.leased()*to.Span)
+	if keepExcess {
+		tokens, part := table.Later(b.excess, b.owed/from.Span), scaled(b.owed%from.Span, to.Span, from.Span, to.Span)
+		fit := min(tokens, to.Burst-min(part, 1))
+		b.owed, b.excess = fit*to.Span+part, tokens-fit
+	} else {
+		b.owed = scaled(b.owed, to.Span, from.Span, to.Burst*to.Span)
+	}
+	b.owed = max(b.owed, b.leased()*to.Span)
 }
 
 // file forgets a bucket that is full, or puts it where it belongs among the others. It is
 // looked at again at the first whole second at which it may be full: a moment for each would
 // cost the log an entry for each.
 func (t *Table) file(b *bucket) {
-	if b.owed == 0 && len(b.leases) == 0 {
+	if b.owed == 0 && b.excess == 0 && len(b.leases) == 0 {
 		t.remove(b)
 		return
 	}
 	due := table.Later(b.at, b.owed/b.of.now.Tokens+1)
+	due = table.Later(due, scaled(b.excess, b.of.now.Span, b.of.now.Tokens, math.MaxUint64))
 	for _, l := range b.leases {
 		due = max(due, l.end)
 	}
@@ -139,11 +165,16 @@ func (b *bucket) Less(o *bucket) bool {
 
 func (b *bucket) SetIndex(i int) { b.place = int32(i) }
 
-// Fields codes times as they are and not by instant, because a backup has no buckets: see Fill.
+// Fields shifts only one time for a restore: a backup has no leases, and Recall sets due anew.
 func (b *bucket) Fields(k *codec.Coder) {
 	k.String(&b.key)
 	k.Uint64(&b.owed)
-	k.Uint64(&b.at)
+	if k.Has(version.Third) {
+		k.Uint64(&b.excess)
+		k.ClusterTime(&b.at)
+	} else {
+		k.Uint64(&b.at)
+	}
 	k.Uint64(&b.due)
 	if k.Has(version.Second) {
 		k.Uint32(&b.generation)

@@ -4,6 +4,7 @@ import (
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // A limiter with more buckets than one entry may convert keeps its former limit, and converts each
@@ -12,10 +13,17 @@ import (
 // formerLimit is a limit that some buckets are still counted in.
 type formerLimit struct {
 	command.Limit
-	until uint64 // cluster time at which it was replaced
+	until      uint64 // cluster time at which it was replaced
+	keepExcess bool   // that was at version 3 or later
 }
 
-func (f *formerLimit) Fields(k *codec.Coder) { f.Limit.Fields(k); k.Uint64(&f.until) }
+func (f *formerLimit) Fields(k *codec.Coder) {
+	f.Limit.Fields(k)
+	k.Uint64(&f.until)
+	if k.Has(version.Third) {
+		k.Bool(&f.keepExcess)
+	}
+}
 
 // maxFormer is the number of former limits at which a change converts all buckets at once.
 const maxFormer = 256
@@ -23,7 +31,7 @@ const maxFormer = 256
 // change gives a limiter another limit.
 func (t *Table) change(a *table.Step, l *limiter, to command.Limit) {
 	l.usedAt = a.Clock
-	l.former = append(l.former, formerLimit{l.now, a.Clock})
+	l.former = append(l.former, formerLimit{l.now, a.Clock, a.ClusterVersion >= version.Third})
 	l.generation++
 	l.outdated = len(l.buckets)
 	l.become(to)
@@ -61,7 +69,7 @@ func (t *Table) update(b *bucket) {
 		was := l.former[len(l.former)-int(b.lag())]
 		t.settle(b, was.until)
 		b.generation++
-		t.convert(b, was.Limit, *b.limit())
+		t.convert(b, was.Limit, *b.limit(), was.keepExcess)
 	}
 	if l.outdated--; l.outdated == 0 {
 		l.former = nil

@@ -1,6 +1,9 @@
 package limittable
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 )
@@ -35,13 +38,41 @@ func (t *Table) Outdated() (n int) {
 	return n
 }
 
-// EachBucket settles and visits all buckets in order. It is for tests.
-func (t *Table) EachBucket(clock uint64, visit func(name, key string, free, leased uint64)) {
-	for _, name := range table.SortedKeys(t.byName) {
-		for _, key := range table.SortedKeys(t.byName[name].buckets) {
-			b := t.byName[name].buckets[key]
-			t.settle(b, clock)
-			visit(name, key, b.free(), b.leased())
-		}
+func (l *limiter) entry() command.LimiterEntry {
+	return command.LimiterEntry{Name: l.name, Limit: l.now, Buckets: uint64(len(l.buckets))}
+}
+
+// List answers QueryLimiters.
+func (t *Table) List(q *command.Query) command.Result {
+	names, more := table.PageOfNames(q.Limit, func(name string) bool { return name > q.After && strings.HasPrefix(name, q.Name) }, t.byName)
+	page := command.LimiterList{More: more}
+	for _, name := range names {
+		page.Limiters = append(page.Limiters, t.byName[name].entry())
 	}
+	return command.Result{Body: command.Encode(&page)}
+}
+
+// ListBuckets answers QueryBuckets as of a cluster time that is not before the last entry.
+func (t *Table) ListBuckets(q *command.Query, clock uint64) command.Result {
+	l := t.byName[q.Name]
+	if l == nil {
+		return command.Result{Code: command.NotFound}
+	}
+	keys, more := table.PageOfNames(q.Limit, func(key string) bool { return key >= q.After }, l.buckets)
+	page := command.BucketList{Limiter: l.entry(), More: more}
+	for _, key := range keys {
+		b := l.buckets[key].preview(clock)
+		page.Buckets = append(page.Buckets, command.BucketEntry{Key: key, Free: b.free(), Leased: b.leased()})
+	}
+	return command.Result{Body: command.Encode(&page)}
+}
+
+// preview returns an up-to-date copy of b. A query must not change the state.
+func (b *bucket) preview(clock uint64) *bucket {
+	var scratch Table
+	c := *b
+	c.of, c.leases = &limiter{now: b.of.now, former: b.of.former, generation: b.of.generation}, slices.Clone(b.leases)
+	scratch.update(&c)
+	scratch.settle(&c, clock)
+	return &c
 }

@@ -32,6 +32,10 @@ type limiter struct {
 	used    table.Heap[*bucket]
 	place   int // in Table.used
 
+	// declared has the limits that programs were made with, which no number of changes pushes out:
+	// the oldest one, and then the others by their last use. From version 3.
+	declared []command.Limit
+
 	leases, keyBytes uint64 // of its buckets
 
 	// See change.go.
@@ -45,7 +49,25 @@ type limiter struct {
 const maxWas = 16
 
 // knows reports whether a caller may go by a limit.
-func (l *limiter) knows(one command.Limit) bool { return one == l.now || slices.Contains(l.was, one) }
+func (l *limiter) knows(one command.Limit) bool {
+	return one == l.now || slices.Contains(l.was, one) || slices.Contains(l.declared, one)
+}
+
+// declare notes that a program was made with a limit.
+func (l *limiter) declare(one command.Limit) {
+	if len(l.declared) == 0 { // the limiter is new, or older than version 3
+		l.declared = append(slices.Clone(l.was), l.now)
+	}
+	switch i := slices.Index(l.declared, one); {
+	case i == 0:
+		return
+	case i > 0:
+		l.declared = slices.Delete(l.declared, i, i+1)
+	case len(l.declared) > maxWas:
+		l.declared = slices.Delete(l.declared, 1, 2)
+	}
+	l.declared = append(l.declared, one)
+}
 
 // become changes the limit and keeps the present one among the old.
 func (l *limiter) become(to command.Limit) {
@@ -91,8 +113,15 @@ func (t *Table) Take(a *table.Step, s command.SessionID, c *command.Take) comman
 	if l == nil {
 		return refused
 	}
+	third := a.ClusterVersion >= version.Third
+	if third && c.N == 0 && l.buckets[c.Key] == nil { // the end of a lease must not undo a Delete
+		return command.Result{Body: command.Encode(&command.Taken{Left: l.now.Burst})}
+	}
 	if c.Policy == command.LimitAdopt {
 		t.adopt(a, l, c.Limit)
+	}
+	if third && l.knows(c.Limit) {
+		l.declare(c.Limit)
 	}
 	if c.Limit == l.now {
 		l.usedAt = a.Clock
@@ -103,19 +132,56 @@ func (t *Table) Take(a *table.Step, s command.SessionID, c *command.Take) comman
 	case c.N > l.now.Burst:
 		return command.Result{Code: command.TooMany, N: l.now.Burst}
 	}
-	l.saved.BeforeWrite(c.Key)
-	b := l.buckets[c.Key]
-	if b == nil && !t.room() {
+	if l.buckets[c.Key] == nil && !t.room() {
 		return table.Full(command.BoundBuckets, "keys of limiters in use, and leases of them", t.limit.Buckets)
 	}
+	t.byName[c.Name] = l
+	b := t.current(l, c.Key, a.Clock)
+	r := t.serve(a, b, s, c)
+	t.file(b)
+	return r
+}
+
+// current returns the up-to-date bucket of a key, which may be new. The caller must file it.
+func (t *Table) current(l *limiter, key string, clock uint64) *bucket {
+	l.saved.BeforeWrite(key)
+	b := l.buckets[key]
 	if b == nil {
-		b = &bucket{of: l, key: c.Key, at: a.Clock, generation: l.generation}
-		t.byName[c.Name] = l
+		b = &bucket{of: l, key: key, at: clock, generation: l.generation}
 		t.add(b)
 	}
 	t.update(b)
-	t.settle(b, a.Clock)
-	r := t.serve(a, b, s, c)
+	t.settle(b, clock)
+	return b
+}
+
+// Bucket looks at a key or gives tokens back to it. Leased tokens stay owed (P9).
+func (t *Table) Bucket(a *table.Step, c *command.Bucket) command.Result {
+	l, burst := t.byName[c.Name], c.Burst
+	if l != nil {
+		burst = l.now.Burst
+	}
+	switch {
+	case c.Action > command.BucketReset:
+		return table.Invalid("unknown action on a key of a limiter")
+	case c.Action == command.BucketPeek && c.N > burst:
+		return command.Result{Code: command.TooMany, N: burst}
+	case !t.HasBucket(c.Name, c.Key):
+		return command.Result{Body: command.Encode(&command.Taken{Left: burst})}
+	}
+	var r command.Result
+	b := t.current(l, c.Key, a.Clock)
+	switch leased := b.leased() * l.now.Span; c.Action {
+	case command.BucketPeek:
+		if c.N > b.free() {
+			r = command.Result{Code: command.Limited, N: b.wait(c.N)}
+		}
+	case command.BucketRefund:
+		b.owed -= min(min(c.N, burst)*l.now.Span, b.owed-leased)
+	case command.BucketReset:
+		b.owed, b.excess = leased, 0
+	}
+	r.Body = command.Encode(&command.Taken{Left: b.free()})
 	t.file(b)
 	return r
 }
@@ -127,7 +193,7 @@ func (t *Table) serve(a *table.Step, b *bucket, s command.SessionID, c *command.
 	leases := c.Lease != 0 && t.giveBack(b, s, a.Seq, c.Unused)
 	free := b.free()
 	r := command.Taken{Left: free}
-	if c.Policy != command.LimitRefuse && c.Limit != b.of.now { // never at version 1, whose answers lack the field
+	if (c.Policy != command.LimitRefuse || a.ClusterVersion >= version.Third) && c.Limit != b.of.now { // never at version 1, whose answers lack the field
 		r.Stored = b.of.now
 	}
 	if c.N > free {
@@ -168,8 +234,8 @@ func (t *Table) end(b *bucket, i int) {
 	t.count(b.of, -1, 0)
 }
 
-// Set changes the limit of all buckets at once. They keep what they owe, but no more than
-// the new limit can. What was leased before counts until its time is over, whatever its
+// Set changes the limit of all buckets at once. They keep what they owe; see convert.
+// What was leased before counts until its time is over, whatever its
 // owners say: they may have taken more than the new limit has.
 func (t *Table) Set(a *table.Step, c *command.SetLimit) command.Result {
 	if !c.Limit.Valid() {
@@ -180,6 +246,10 @@ func (t *Table) Set(a *table.Step, c *command.SetLimit) command.Result {
 		return refused
 	}
 	t.byName[c.Name] = l
+	// A tool has no limit of its own, and names the new one as First.
+	if a.ClusterVersion >= version.Third && (c.First != c.Limit || len(l.declared) == 0) {
+		l.declare(c.First)
+	}
 	if l.now != c.Limit {
 		t.change(a, l, c.Limit)
 	}
@@ -205,29 +275,12 @@ func (t *Table) Next() (uint64, bool) {
 	return t.used[0].used[0].due, true
 }
 
-// Fill makes all buckets full, for a backup: whoever restores it has newer ones, or none.
-func (t *Table) Fill() {
-	for _, l := range t.byName {
-		*l = limiter{name: l.name, now: l.now, was: l.was, usedAt: l.usedAt, buckets: map[string]*bucket{}}
-	}
-	*t = Table{byName: t.byName, limit: t.limit}
-}
-
-// Recall takes over the limits of the names that only the backup knows.
-func (t *Table) Recall(old *Table) {
-	for name, l := range old.byName {
-		if t.byName[name] == nil {
-			t.byName[name] = &limiter{name: name, now: l.now, was: slices.Clone(l.was), buckets: map[string]*bucket{}}
-		}
-	}
-}
-
 // Check verifies P9: what is leased of a bucket is owed by it, so that nobody else can take it.
 func (t *Table) Check(clock uint64) error {
 	var buckets, leases uint64
 	for _, name := range table.SortedKeys(t.byName) {
 		l := t.byName[name]
-		if !l.now.Valid() || slices.ContainsFunc(l.was, func(old command.Limit) bool { return !old.Valid() || old == l.now }) || len(l.was) > maxWas {
+		if !l.now.Valid() || slices.ContainsFunc(l.was, func(old command.Limit) bool { return !old.Valid() || old == l.now }) || len(l.was) > maxWas || len(l.declared) > maxWas+1 {
 			return fmt.Errorf("limits: %q has none that can be", name)
 		}
 		for i, f := range l.former {
@@ -277,6 +330,9 @@ func (t *Table) Fields(k *codec.Coder) {
 			k.ClusterTime(&l.usedAt)
 			k.Uint32(&l.generation)
 			codec.List(k, &l.former)
+		}
+		if k.Has(version.Third) {
+			codec.List(k, &l.declared)
 		}
 		if k.Reading {
 			if t.byName[l.name] != nil {

@@ -1,0 +1,47 @@
+package machine
+
+import (
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// readRange answers QueryRange. Unlike the pages of a scan, each answer stands alone.
+func (t *keys) readRange(q *command.Query, lapsed *lapse, now command.Rev) command.Result {
+	p := page{limit: q.Limit}
+	visit := func(r *record) bool {
+		switch {
+		case !strings.HasPrefix(r.Key, q.Name):
+			return false
+		case lapsed.has(r):
+		case p.add(r.KeyEntry, true):
+			p.Entries = append(p.Entries, r.KeyEntry)
+		default:
+			p.After = r.Key
+		}
+		return !p.More
+	}
+	end := prefixEnd(q.Name)
+	if end == "" || q.After != "" && q.After < end {
+		end = q.After
+	}
+	switch {
+	case q.N == 0:
+		t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: max(q.Name, q.After)}}, visit)
+	case end == "":
+		t.byName.Descend(visit)
+	default:
+		t.byName.DescendLessOrEqual(&record{KeyEntry: command.KeyEntry{Key: end}}, func(r *record) bool { return r.Key == end || visit(r) })
+	}
+	return command.Result{Rev: now, Body: command.Append(make([]byte, 0, p.size), &p.KeyList)}
+}
+
+// prefixEnd returns the first string after all that have a prefix, or "" if there is none.
+func prefixEnd(prefix string) string {
+	for i := len(prefix) - 1; i >= 0; i-- {
+		if prefix[i] != 0xff {
+			return prefix[:i] + string([]byte{prefix[i] + 1})
+		}
+	}
+	return ""
+}
