@@ -187,6 +187,14 @@ groups:
           summary: An attempt of {{ $labels.queue }} has run on {{ $labels.instance }} for {{ $value | humanizeDuration }}.
           description: Find it with 'clatter tasks list --state running' or in the node's log. If it hangs, give the queue a Timeout.
 
+      - alert: ClatterScheduleOverdue
+        expr: max by (job, queue) (clatter_queue_overdue_schedules and on (job, instance) clatter_state_stale == 0) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A schedule of {{ $labels.queue }} has missed a tick.
+          description: Find it with 'clatter schedules'. Start a program that registers it, or read the log of one that does.
+
       - alert: ClatterTasksFailed
         expr: max by (job, queue) (increase(clatter_queue_failed_total[10m]) and on (job, instance) clatter_state_stale == 0) > 0
         labels: {severity: warning}

@@ -121,6 +121,7 @@ var queueMetrics = []metric[*QueueReport]{
 	{"counter", "clatter_queue_succeeded_total", "Tasks of a durable queue that were ever done or discarded.", func(q *QueueReport) float64 { return float64(q.Succeeded) }},
 	{"counter", "clatter_queue_failed_total", "Tasks that were ever dead or cancelled.", func(q *QueueReport) float64 { return float64(q.Failed) }},
 	{"gauge", "clatter_queue_paused", "1 while the queue is paused.", func(q *QueueReport) float64 { return truth(q.Paused) }},
+	{"gauge", "clatter_queue_overdue_schedules", "Schedules with a tick that no node has submitted for 2 minutes.", func(q *QueueReport) float64 { return float64(q.OverdueSchedules) }},
 	{"gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q *QueueReport) float64 { return q.Oldest.Seconds() }},
 }
 

@@ -76,6 +76,8 @@ type QueueReport struct {
 
 	OldestRunning time.Duration `json:"oldest_running_ns"` // age of the oldest running attempt
 	Expired       int           `json:"expired"`           // those of Dead that missed their deadline
+
+	OverdueSchedules int `json:"overdue_schedules,omitempty"` // see workqueue.CronStatus
 }
 
 const (
@@ -201,6 +203,6 @@ func queueOf(q *command.QueueSummary) QueueReport {
 		Name: q.Name, Ready: int(q.Ready), Scheduled: int(q.Scheduled), Waiting: int(q.Waiting), Running: int(q.Running),
 		Retry: int(q.Retry), Dead: int(q.Dead), Done: int(q.Done),
 		Succeeded: int(q.Succeeded), Failed: int(q.Failed), Paused: q.Paused, Oldest: time.Duration(q.Oldest),
-		OldestRunning: time.Duration(q.OldestRunning), Expired: int(q.Expired),
+		OldestRunning: time.Duration(q.OldestRunning), Expired: int(q.Expired), OverdueSchedules: int(q.OverdueCrons),
 	}
 }

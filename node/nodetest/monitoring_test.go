@@ -302,6 +302,12 @@ var alertFaults = []struct {
 		s.startTask(func(ctx context.Context, _ *workqueue.Task[string]) error { return workFor(ctx, time.Hour) })
 		s.run(16*time.Minute, nil)
 	}},
+	{alert: "ScheduleOverdue", fault: func(s *scraped) {
+		q := leaveQueue(s.t, s.client, "full", workqueue.Config{MaxReady: 1})
+		require.NoError(s.t, errorOf(q.Submit(s.t.Context(), "job", workqueue.Delay(time.Hour))))
+		require.NoError(s.t, q.Cron(s.t.Context(), "report", workqueue.Every(10*time.Second), time.Time.String, workqueue.RunOnce))
+		s.run(4*time.Minute, nil)
+	}},
 	{alert: "TasksFailed", fault: func(s *scraped) {
 		id, err := s.jobs.Submit(s.t.Context(), "job", workqueue.Delay(time.Hour))
 		require.NoError(s.t, err)

@@ -143,6 +143,9 @@ func (t *timetable) log() *slog.Logger {
 func (t *timetable) send(ctx context.Context, c *command.Cron) (command.Result, error) {
 	c.Queue, c.Name, c.Schedule = t.durable.Name, t.name, t.description
 	c.CronDefinition, c.Seen, c.Next = t.definition, t.record.Rev, t.nextTick()
+	if len(c.Ticks) == 0 && !c.New && t.due() != nil { // the schedule stays overdue
+		c.Next = t.record.Next
+	}
 	res, err := t.durable.engine.Ledger.Do(ctx, command.OpCron, c)
 	if err != nil {
 		return res, err

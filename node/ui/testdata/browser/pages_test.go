@@ -33,7 +33,7 @@ func TestEveryPageAndAction(t *testing.T) {
 	}{
 		{"locks", locks}, {"elections", elections}, {"sessions", sessions}, {"tasks", tasks}, {"queues", queues},
 		{"steals", steals}, {"sagas", sagas}, {"services", services}, {"keys", keys}, {"events", events}, {"keyboard", keyboard},
-		{"sites", sites},
+		{"sites", sites}, {"groups", groups},
 	} {
 		t.Run(page.name, func(t *testing.T) { page.test(t, b.in(t), nodes) })
 	}
@@ -404,4 +404,25 @@ func TestWithoutAuthorizationNoValueAndNoButtonIsShown(t *testing.T) {
 
 	require.NoError(t, n.Close())
 	b.see(".notice", "Disconnected")
+}
+
+func groups(t *testing.T, b *tab, nodes []*node.Node) {
+	q, err := workqueue.Open[mail](nodes[0], "imports", workqueue.Config{})
+	require.NoError(t, err)
+	g, err := q.OpenGroup(t.Context(), mail{}, workqueue.Unique(hostile, 0))
+	require.NoError(t, err)
+	require.NoError(t, q.Cancel(t.Context(), submit(t, q, workqueue.InGroup(g)), ""))
+	require.NoError(t, q.Cron(t.Context(), "nightly", workqueue.Every(10000*time.Hour), func(time.Time) mail { return mail{} }, workqueue.RunOnce))
+
+	b.open("queues")
+	b.click("td a.name", "imports")
+	b.see("[aria-label=Groups] tbody", "1 of 1")
+	b.inspected("groups")
+	b.act("[aria-label=Groups] tbody tr", hostile, "group.close")
+	b.confirm("")
+	b.succeeded("Closed group " + string(g.ID))
+	require.Equal(t, "ready", stateOf(t, q, g.ID))
+	b.act("[aria-label=Schedules] tbody tr", "nightly", "schedule.run")
+	b.confirm("")
+	b.succeeded("Submitted task")
 }
