@@ -13,7 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 )
 
-// ReadOption is an option of Get, Scan, Children and Watch. Without one reads are
+// ReadOption is an option of Get, the scans, Children and Watch. Without one reads are
 // linearizable.
 type ReadOption func(*read)
 

@@ -207,7 +207,7 @@ func (w *world) ask(s *shop) {
 	if s.asks != 0 || w.now < s.frozen {
 		return
 	}
-	s.lease.crowd += uint64(w.rnd.IntN(100))
+	s.lease.crowd = uint64(w.rnd.IntN(100))
 	c := s.lease.request(uint64(w.rnd.IntN(min(int(w.burst), 9)+1)), w.time(s))
 	c.Name, c.Key, c.Limit = "l", "k", w.limit
 	s.seq++

@@ -1,6 +1,7 @@
 package limit
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -18,19 +19,21 @@ const (
 // lease is what a node knows of one key. It decides, and neither waits nor reads a clock.
 type lease struct {
 	limit command.Limit
+	most  uint64 // tokens to lease in advance: the refill of half a lease, under the stored limit
 	left  uint64 // leased tokens that nobody has taken yet
 	until time.Time
 	rest  uint64 // tokens that the cluster had left
 
 	sent  time.Time // when the cluster was asked last
 	taken uint64    // tokens since then
-	crowd uint64    // tokens that callers wait for while it is being asked
+	crowd uint64    // tokens that waiting callers need
 
 	short uint64    // so many tokens there are not before ready; 0: nothing is known
 	ready time.Time // by this node's clock
 	again time.Time // when to ask again all the same: others may give tokens back, or the limit may change
 
 	asking chan struct{} // closed once the one who asks the cluster is done; nil: nobody does
+	expiry *time.Timer   // gives back what is left at until; set by Leases
 }
 
 // over reports whether a time has come. The monotonic clock stands while the machine is
@@ -57,26 +60,30 @@ func (e *lease) take(limit *command.Limit, n uint64, now time.Time) (r Result, d
 // whatever becomes of the command, nothing is taken twice.
 func (e *lease) request(n uint64, now time.Time) command.Take {
 	c := command.Take{N: n, Lease: uint64(life), Unused: e.left, Want: max(e.want(now), e.crowd)}
-	e.left, e.crowd, e.sent, e.taken = 0, 0, now, 0
+	e.left, e.sent, e.taken = 0, now, 0
 	return c
 }
 
 // want is what half a lease needs at the present pace, and no more than twice what was just
-// used: what a key leases and does not use is lost to all.
+// used. Other nodes lack these tokens, and they are lost if this one dies, so a slow quota is
+// not leased in advance at all.
 func (e *lease) want(now time.Time) uint64 {
 	passed := max(now.Sub(e.sent), 1)
-	return uint64(min(2, float64(life/2)/float64(passed)) * float64(e.taken))
+	return min(e.most, uint64(min(2, float64(life/2)/float64(passed))*float64(e.taken)))
 }
 
 // decision is an answer of the cluster.
 type decision struct {
 	Result
-	leased uint64 // tokens beyond those that were asked for
+	leased uint64        // tokens beyond those that were asked for
+	stored command.Limit // the limit that applied, if it is known to be another
 }
 
 // answered takes in what the cluster has said, and returns what the caller is told.
 func (e *lease) answered(c *command.Take, d decision, now time.Time) Result {
 	e.limit, e.left, e.rest, e.short = c.Limit, d.leased, uint64(d.Remaining)-d.leased, 0
+	stored := cmp.Or(d.stored, c.Limit)
+	e.most = uint64(min(float64(life/2)*float64(stored.Tokens)/float64(stored.Span), maxBurst))
 	if d.OK {
 		e.taken += c.N
 		e.until = e.sent.Add(life * 9 / 10) // the cluster adds a tenth on its side
@@ -131,10 +138,13 @@ func (s *Leases) find(at bucket, now time.Time) *lease {
 
 // take decides by what there is. Else it says whom to wait for, or, to the first who finds
 // too little, of which lease: that caller is to ask the cluster. With a decision the lease
-// means that these were its last tokens.
-func (s *Leases) take(at bucket, limit *command.Limit, n uint64, now time.Time) (r Result, e *lease, asked <-chan struct{}) {
+// means that these were its last tokens. A caller that has waited passes the lease that it waited for.
+func (s *Leases) take(at bucket, limit *command.Limit, n uint64, waited *lease, now time.Time) (r Result, e *lease, asked <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if waited != nil {
+		waited.crowd -= n
+	}
 	e = s.find(at, now)
 	r, decided := e.take(limit, n, now)
 	switch {
@@ -144,10 +154,37 @@ func (s *Leases) take(at bucket, limit *command.Limit, n uint64, now time.Time) 
 		return r, nil, nil
 	case e.asking != nil:
 		e.crowd += n
-		return r, nil, e.asking
+		return r, e, e.asking
 	}
 	e.asking = make(chan struct{})
 	return r, e, nil
+}
+
+// abandon notes that a caller no longer waits for n tokens.
+func (s *Leases) abandon(e *lease, n uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e.crowd -= n
+}
+
+// end returns the lease of a key if the caller is to give its tokens back, or what to wait for
+// before trying again. With expired, it returns only a lease that is over.
+func (s *Leases) end(at bucket, expired bool, now time.Time) (e *lease, asked <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e = s.find(at, now)
+	if e.asking != nil || e.left == 0 || expired && !over(e.until, now) {
+		return nil, e.asking
+	}
+	e.asking, e.taken = make(chan struct{}), 0 // so that it asks for no more
+	return e, nil
+}
+
+// forgetRefusal makes the next call for a key ask the cluster.
+func (s *Leases) forgetRefusal(at bucket) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.find(at, time.Now()).short = 0
 }
 
 // renew returns the lease of a key if it is spent and nobody asks for the next one yet: the
@@ -170,14 +207,21 @@ func (s *Leases) request(e *lease, n uint64) command.Take {
 	return e.request(n, time.Now())
 }
 
-// answered ends it.
-func (s *Leases) answered(e *lease, c *command.Take, d decision, err error) Result {
+// answered ends it. If tokens were leased, expire is called when the lease is over.
+func (s *Leases) answered(e *lease, c *command.Take, d decision, err error, expire func()) Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(e.asking)
 	e.asking = nil
+	if e.expiry != nil {
+		e.expiry.Stop()
+	}
 	if err != nil {
 		return Result{}
 	}
-	return e.answered(c, d, time.Now())
+	r := e.answered(c, d, time.Now())
+	if e.left > 0 {
+		e.expiry = time.AfterFunc(time.Until(e.until), expire)
+	}
+	return r
 }

@@ -33,7 +33,7 @@ func TestALeaseEndsWhileTheMachineIsSuspended(t *testing.T) {
 	now := time.Now()
 	limit := command.Limit{Tokens: 1, Span: 1, Burst: 100}
 	e := lease{sent: now}
-	e.answered(&command.Take{Limit: limit}, decision{Result{OK: true, Remaining: 90}, 10}, now)
+	e.answered(&command.Take{Limit: limit}, decision{Result: Result{OK: true, Remaining: 90}, leased: 10}, now)
 	r, _ := e.take(&limit, 1, now)
 	require.Equal(t, Result{OK: true, Remaining: 89}, r)
 	e.until = e.until.Round(0).Add(-time.Hour) // the wall clock has gone on, compared with it

@@ -13,7 +13,8 @@
 // [Leased], the default: nodes lease some of the tokens for a few seconds and give them out
 // without asking anybody, so that most calls cost no I/O. What one node has leased and does
 // not use is missing to the others meanwhile: never too much is let through, sometimes a
-// little less than could be. Keys that are rarely used are asked for one by one.
+// little less than could be. Unused tokens go back within 5 s. Keys that are rarely used, and limits
+// below 24 a minute, are asked for one by one.
 //
 // [Strict]: each call is one committed command, and exact. For three tries at a password.
 //

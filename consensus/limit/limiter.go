@@ -37,7 +37,7 @@ func New(k *session.Keeper, leases *Leases, name string, l Limit) *Limiter {
 	return m
 }
 
-// Option is an option of Allow.
+// Option is an option of Allow and Refund.
 type Option func(*request)
 
 type request struct {
@@ -65,20 +65,27 @@ func (l *Limiter) Allow(ctx context.Context, key string, n int, opts ...Option) 
 	case l.limit.Mode == Leased && len(opts) == 0:
 		return l.share(ctx, key, uint64(n))
 	}
+	once, err := onceKey(opts)
+	if err != nil {
+		return Result{}, l.failed("take of", key, err)
+	}
+	d, err := l.send(ctx, &command.Take{Key: key, N: uint64(n)}, once)
+	return d.Result, err
+}
+
+// onceKey returns the id of a [OnceKey] among the options, or "".
+func onceKey(opts []Option) (string, error) {
 	var r request
 	for _, o := range opts {
 		if o == nil {
-			return Result{}, l.failed("take of", key, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid))
+			return "", fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
 		}
 		o(&r)
 	}
 	if r.named {
-		if err := session.CheckName("once key", r.once); err != nil {
-			return Result{}, l.failed("take of", key, err)
-		}
+		return r.once, session.CheckName("once key", r.once)
 	}
-	d, err := l.send(ctx, &command.Take{Key: key, N: uint64(n)}, r.once)
-	return d.Result, err
+	return "", nil
 }
 
 // check says why the limiter can never work. One that New has not made has no name.
@@ -95,21 +102,25 @@ func (l *Limiter) failed(what, key string, err error) error {
 
 // share decides by what this node has leased, or asks for more.
 func (l *Limiter) share(ctx context.Context, key string, n uint64) (Result, error) {
+	var waited *lease
 	for {
-		r, e, asked := l.leases.take(bucket{l.name, key}, &l.terms, n, time.Now())
+		r, e, asked := l.leases.take(bucket{l.name, key}, &l.terms, n, waited, time.Now())
 		switch {
+		case asked != nil:
+			waited = e
 		case e != nil && r.OK:
 			// Tokens come back from the moment on at which the cluster knows that they are spent.
 			l.keeper.Go(func(ctx context.Context) { l.renew(ctx, key) })
 			return r, nil
 		case e != nil:
 			return l.ask(ctx, e, key, n)
-		case asked == nil:
+		default:
 			return r, nil
 		}
 		select {
 		case <-asked:
 		case <-ctx.Done():
+			l.leases.abandon(e, n)
 			return Result{}, l.failed("take of", key, l.keeper.Unserved(ctx))
 		}
 	}
@@ -124,12 +135,22 @@ func (l *Limiter) renew(ctx context.Context, key string) {
 	}
 }
 
+// expire gives back the unused tokens of a lease that is over. The cluster would count them as spent
+// a second later.
+func (l *Limiter) expire(ctx context.Context, key string) {
+	ctx, cancel := context.WithTimeout(ctx, life)
+	defer cancel()
+	if e, _ := l.leases.end(bucket{l.name, key}, true, time.Now()); e != nil {
+		_, _ = l.ask(ctx, e, key, 0) // a failure costs only those tokens
+	}
+}
+
 // ask is run by one caller at a time for each key: the one whom [Leases] has told to.
 func (l *Limiter) ask(ctx context.Context, e *lease, key string, n uint64) (Result, error) {
 	c := l.leases.request(e, n)
 	c.Key = key
 	d, err := l.send(ctx, &c, "")
-	r := l.leases.answered(e, &c, d, err)
+	r := l.leases.answered(e, &c, d, err, func() { l.keeper.Go(func(ctx context.Context) { l.expire(ctx, key) }) })
 	return r, err
 }
 
@@ -145,14 +166,7 @@ func (l *Limiter) send(ctx context.Context, c *command.Take, once string) (decis
 	sent := *c
 	sent.Policy = l.limit.OnMismatch.command()
 	for {
-		s, err := l.keeper.Default(ctx)
-		if err != nil {
-			return decision{}, l.failed("take of", c.Key, err)
-		}
-		res, err := s.DoOnce(ctx, key, command.OpTake, &sent)
-		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) && ctx.Err() == nil {
-			continue // it had ended unnoticed, so that nothing has happened: the next one is new
-		}
+		res, err := l.do(ctx, key, command.OpTake, &sent)
 		session.OnRetry(err, func(res command.Result) (Result, error) {
 			d, err := l.judge(c, res)
 			return d.Result, err
@@ -169,17 +183,40 @@ func (l *Limiter) send(ctx context.Context, c *command.Take, once string) (decis
 	}
 }
 
+// do sends a command under the node's session, and under a new one if that had ended unnoticed.
+func (l *Limiter) do(ctx context.Context, once command.OnceKey, op command.Op, body command.Message) (command.Result, error) {
+	for {
+		s, err := l.keeper.Default(ctx)
+		if err != nil {
+			return command.Result{}, err
+		}
+		res, err := s.DoOnce(ctx, once, op, body)
+		if !errors.Is(err, consensus.ErrSessionExpired) || errors.Is(err, consensus.ErrUnknown) || ctx.Err() != nil {
+			return res, err
+		}
+	}
+}
+
 // judge turns an answer into a decision.
-func (l *Limiter) judge(c *command.Take, res command.Result) (d decision, err error) {
+func (l *Limiter) judge(c *command.Take, res command.Result) (decision, error) {
+	d, err := l.decide(c, res)
+	if err != nil {
+		return decision{}, l.failed("take of", c.Key, err)
+	}
+	return d, nil
+}
+
+// decide is judge without the call's name in errors.
+func (l *Limiter) decide(c *command.Take, res command.Result) (d decision, err error) {
 	var has command.Taken
 	var other command.Limit
 	switch res.Code {
 	case command.OK, command.Limited:
 		err = command.Decode(res.Body, &has)
-		if has.Stored != (command.Limit{}) {
+		if has.Stored != (command.Limit{}) && l.limit.OnMismatch.command() != command.LimitRefuse {
 			l.warn(has.Stored)
 		}
-		d.leased = has.Leased
+		d.leased, d.stored = has.Leased, has.Stored
 		d.Result = Result{OK: res.Code == command.OK, Remaining: int(has.Left + has.Leased)}
 		if !d.OK {
 			d.RetryAfter = time.Duration(res.N)
@@ -196,15 +233,14 @@ func (l *Limiter) judge(c *command.Take, res command.Result) (d decision, err er
 	default:
 		err = session.Refused("refused", res)
 	}
-	if err != nil {
-		return decision{}, l.failed("take of", c.Key, err)
-	}
-	return d, nil
+	return d, err
 }
 
 // Set changes the limit for the whole cluster: at once for what is free, and within 6 s for
 // what nodes have leased. Limiters that were made with another limit go on working,
 // as their [Policy] says. Mode and OnMismatch are not changed: each Limiter keeps its own.
+//
+// From cluster version 3, what a key has taken stays taken if the limit is lowered and raised again.
 func (l *Limiter) Set(ctx context.Context, to Limit) error {
 	to = to.withDefaults()
 	what := fmt.Sprintf("set the limit of %s to %v", display.Quote(l.name), to)

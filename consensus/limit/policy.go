@@ -23,7 +23,7 @@ const (
 
 	// Adopt makes this limit the stored one, on all nodes. A limit that is new to the name is adopted
 	// by the first call. One of its last 16 limits is adopted only after no Limiter made with the stored
-	// limit has asked the cluster for a minute. So the two versions of a rolling deploy do not take
+	// limit has asked the cluster for a minute. So two busy versions in a rolling deploy do not take
 	// turns, and a rollback takes effect a minute after the newer version has stopped. It also undoes a
 	// [Limiter.Set] after a minute. Below cluster version 2, only new limits are adopted.
 	//
@@ -32,6 +32,8 @@ const (
 	Adopt
 
 	// Refuse returns a [*MismatchError] and admits nothing, unless the limit is one of the name's last 16.
+	// From cluster version 3, its first limit and the last 16 that Limiters were used with count too,
+	// however often [Limiter.Set] is called.
 	Refuse
 )
 

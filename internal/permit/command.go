@@ -218,14 +218,10 @@ func (r *Request) guard(g *command.Guard) {
 }
 
 func bucketAction(a command.BucketAction) Action {
-	switch a {
-	case command.BucketPeek:
+	if a == command.BucketPeek {
 		return Read
-	case command.BucketRefund:
-		return Write
-	default:
-		return Manage
 	}
+	return Write
 }
 
 func (r *Request) deleteRecord(m *command.Delete) {

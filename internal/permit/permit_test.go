@@ -102,7 +102,7 @@ var commands = []struct {
 	{command.OpTake, &command.Take{Name: "a", Policy: command.LimitUseStored}, "write limiter a"},
 	{command.OpBucket, &command.Bucket{Name: "a", Action: command.BucketPeek}, "read limiter a"},
 	{command.OpBucket, &command.Bucket{Name: "a", Action: command.BucketRefund}, "write limiter a"},
-	{command.OpBucket, &command.Bucket{Name: "a", Action: command.BucketReset}, "manage limiter a"},
+	{command.OpBucket, &command.Bucket{Name: "a", Action: command.BucketReset}, "write limiter a"},
 	{command.OpSetLimit, &command.SetLimit{Name: "a"}, "manage limiter a"},
 	{command.OpCompact, &command.Compact{}, "admin cluster"},
 	{command.OpBounds, &command.Bounds{}, "admin cluster"},

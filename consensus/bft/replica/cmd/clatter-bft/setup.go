@@ -66,6 +66,27 @@ func checkCommand() *cobra.Command {
 	}
 }
 
+// decimal is an integer flag that reads 010 as ten. The usual one reads it as octal.
+type decimal int
+
+func decimalFlag(cmd *cobra.Command, name string, value int, usage string) *int {
+	cmd.Flags().Var((*decimal)(&value), name, usage)
+	return &value
+}
+
+func (d *decimal) String() string { return strconv.Itoa(int(*d)) }
+func (d *decimal) Type() string   { return "int" }
+
+func (d *decimal) Set(text string) error {
+	base := 10
+	if strings.HasPrefix(text, "0x") {
+		base = 0
+	}
+	n, err := strconv.ParseInt(strings.ReplaceAll(text, "_", ""), base, 0)
+	*d = decimal(n)
+	return err
+}
+
 func initCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init DIR",
@@ -75,10 +96,10 @@ func initCommand() *cobra.Command {
 		Args: operands("DIR"),
 	}
 	name := cmd.Flags().String("name", "trial", "the cluster's name")
-	replicas := cmd.Flags().Int("replicas", 4, "the number of replicas, from 4 to 13")
+	replicas := decimalFlag(cmd, "replicas", 4, "the number of replicas, from 4 to 13")
 	members := cmd.Flags().StringSlice("members", []string{"alice", "bob"}, "the members' names; each may write everything")
 	host := cmd.Flags().String("host", "127.0.0.1", "the replicas' address")
-	port := cmd.Flags().Int("port", 7400, "the first port; each replica takes two")
+	port := decimalFlag(cmd, "port", 7400, "the first port; each replica takes two")
 	cmd.RunE = action(func(cmd *cobra.Command, args []string) error {
 		if *replicas < 4 || *replicas > 13 {
 			return fmt.Errorf("--replicas is %d; a cluster has 4 to 13", *replicas)
