@@ -38,6 +38,7 @@ func Guard(arg string) error {
 	syscall.CloseOnExec(fd)
 	conn := os.NewFile(uintptr(fd), "guard")
 	// A service manager signals every process. The caller passes such signals on.
+	KeepIgnored()
 	Notify(make(chan os.Signal, 1))
 	runtime.LockOSThread() // the parent-death signal follows the thread that started the program
 

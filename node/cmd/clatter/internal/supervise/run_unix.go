@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"strconv"
 	"sync"
 	"syscall"
@@ -17,19 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Notify relays to c the signals that are passed on to a program. Ignored signals stay ignored, as
-// under nohup.
-func Notify(c chan<- os.Signal) {
-	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2} {
-		if !signal.Ignored(s) {
-			signal.Notify(c, s)
-		}
-	}
-}
-
 // Run runs the program, and returns when it and its descendants have ended. It starts this
 // executable with guardArg and one more argument, and that process must call [Guard].
 func Run(c *Command, guardArg string) (Result, error) {
+	seen := startWitnesses(terminalGroup()) // first, so that they are not in the tree
+	defer seen.stop()
 	// If the guard dies, its descendants become this process's.
 	fallback, err := newTree()
 	if err != nil {
@@ -41,19 +32,29 @@ func Run(c *Command, guardArg string) (Result, error) {
 	}
 	defer func() { _ = conn.Close() }()
 
-	p := plan{Path: []byte(c.Path), Grace: c.Grace, Deadline: c.deadline(), Group: terminalGroup()}
+	p := plan{Path: []byte(c.Path), Grace: c.Grace, Deadline: c.deadline(), Group: seen.group}
 	for _, arg := range c.Args {
 		p.Args = append(p.Args, []byte(arg))
 	}
 	out, in := json.NewEncoder(conn), json.NewDecoder(conn)
 	_ = out.Encode(&p) // writes fail if the guard has died, and then so do reads
+	var sending sync.Mutex
+	write := func(o order) {
+		sending.Lock()
+		defer sending.Unlock()
+		_ = out.Encode(o)
+	}
+	signals := make(chan order, maxSignals) // they wait for the witnesses, and renewals must not
 	send := func(o order) {
-		if !typed(o.Signal, p.Group) {
-			_ = out.Encode(o)
+		if o.Signal == 0 {
+			write(o)
+		} else if len(signals) < cap(signals) {
+			signals <- o
 		}
 	}
 	done := make(chan struct{})
 	var relay sync.WaitGroup
+	relay.Go(func() { seen.annotate(signals, write, done) })
 	frozen := false // the guard was still there after the deadline
 	relay.Go(func() { c.relay(p.Deadline, send, func() { frozen, _ = true, guard.Process.Kill() }, done) })
 
@@ -111,15 +112,6 @@ func terminalGroup() int {
 	_ = tty.Close()
 	group, _ := unix.Getpgid(0) // it cannot fail for the caller
 	return group
-}
-
-// typed reports whether a signal presumably came from the keyboard, which sent it to the program too.
-func typed(s syscall.Signal, group int) bool {
-	if group == 0 || s != syscall.SIGINT && s != syscall.SIGQUIT {
-		return false
-	}
-	foreground, err := unix.IoctlGetInt(syscall.Stdin, unix.TIOCGPGRP)
-	return err == nil && foreground == group
 }
 
 // clock is the same in all processes, and counts suspends on Linux and macOS.

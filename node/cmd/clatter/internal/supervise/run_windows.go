@@ -17,6 +17,9 @@ import (
 // Notify relays to c the signals that are passed on to a program, as Ctrl-Break.
 func Notify(c chan<- os.Signal) { signal.Notify(c, os.Interrupt, syscall.SIGTERM) }
 
+// KeepIgnored does nothing on Windows.
+func KeepIgnored() {}
+
 // Guard is not used on Windows.
 func Guard(string) error { return errors.ErrUnsupported }
 
@@ -117,9 +120,9 @@ func (t *tree) admit() error {
 	return nil
 }
 
-func (t *tree) track()                 {}
-func (t *tree) forward(syscall.Signal) { t.terminate() }
-func (t *tree) kill()                  { _ = windows.TerminateJobObject(t.job, 1) }
+func (t *tree) track()        {}
+func (t *tree) forward(order) { t.terminate() }
+func (t *tree) kill()         { _ = windows.TerminateJobObject(t.job, 1) }
 
 // terminate does nothing to a program without a console, which is killed after the grace period.
 func (t *tree) terminate() { _ = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, t.pid) }

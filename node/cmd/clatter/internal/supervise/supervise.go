@@ -24,6 +24,8 @@ type Command struct {
 	Grace time.Duration
 	// Stop is closed to stop the program at once.
 	Stop <-chan struct{}
+	// Asked is closed to send SIGTERM while the lease goes on. The grace period begins only with Stop.
+	Asked <-chan struct{}
 	// Signals are passed on; see [Notify].
 	Signals <-chan os.Signal
 }
@@ -31,7 +33,7 @@ type Command struct {
 // Result is how a program ended.
 type Result struct {
 	Code    int  // its exit status, or 128 plus the signal that ended it
-	Stopped bool // by Stop or by the deadline
+	Stopped bool // by Stop, by Asked or by the deadline
 }
 
 // StartError reports that the program could not be started.
@@ -44,12 +46,20 @@ type order struct {
 	Deadline time.Duration  `json:",omitempty"` // by clock, which all processes share
 	Stop     bool           `json:",omitempty"`
 	Signal   syscall.Signal `json:",omitempty"`
+	Ask      bool           `json:",omitempty"`
+
+	// Of a Signal: when it arrived, and who has it already: a process group, everyone, or 0.
+	At      time.Duration `json:",omitempty"`
+	Reached int           `json:",omitempty"`
 }
 
 const (
 	// idlePoll is the longest sleep. Timers stand still while the machine is suspended.
 	idlePoll = 100 * time.Millisecond
 	busyPoll = 10 * time.Millisecond
+
+	// spread is how long a sender may take to signal one process after another.
+	spread = 100 * time.Millisecond
 )
 
 // deadline reads the clock first, so that a pause in between makes the result earlier.
@@ -63,16 +73,19 @@ func (c *Command) deadline() time.Duration {
 func (c *Command) relay(deadline time.Duration, send func(order), overdue func(), done <-chan struct{}) {
 	tick := time.NewTicker(min(idlePoll, max(c.Grace/4, busyPoll)))
 	defer tick.Stop()
-	for stop := c.Stop; ; {
+	for stop, asked := c.Stop, c.Asked; ; {
 		select {
 		case <-done:
 			return
 		case <-stop:
 			stop = nil
 			send(order{Stop: true})
+		case <-asked:
+			asked = nil
+			send(order{Ask: true})
 		case s := <-c.Signals:
 			if number, ok := s.(syscall.Signal); ok {
-				send(order{Signal: number})
+				send(order{Signal: number, At: clock()})
 			}
 		case <-tick.C:
 			if next := c.deadline(); next > deadline+busyPoll && (stop != nil || c.Stop == nil) {
@@ -88,19 +101,24 @@ func (c *Command) relay(deadline time.Duration, send func(order), overdue func()
 // watch carries out orders, and returns when every process has ended. A closed channel of orders
 // means stop. Processes that outlive the program are stopped too, since the lease ends with it.
 func watch(t *tree, deadline, grace time.Duration, orders <-chan order) (r Result) {
-	var wanted, exited, stopping bool
+	var wanted, asked, exited, stopping bool
+	var exitedAt time.Duration
 	for {
 		if exited && t.empty() {
 			return r
 		}
 		now := clock()
-		if !stopping && (wanted || exited || now >= deadline-grace) {
+		// A SIGTERM that has ended the program may have reached its children too. Its order says so.
+		leftovers := exited && !asked && now >= exitedAt+3*spread
+		if !stopping && (wanted || leftovers || now >= deadline-grace) {
 			stopping, deadline = true, min(deadline, now+grace)
 			r.Stopped = r.Stopped || !exited
-			t.terminate()
+			if !asked {
+				t.terminate()
+			}
 		}
 		pause := busyPoll
-		if !stopping {
+		if !stopping && !exited {
 			pause = min(idlePoll, deadline-grace-now)
 			t.track()
 		} else if now >= deadline {
@@ -108,7 +126,7 @@ func watch(t *tree, deadline, grace time.Duration, orders <-chan order) (r Resul
 		}
 		select {
 		case r.Code = <-t.exit:
-			exited = true
+			exited, exitedAt = true, clock()
 			r.Stopped = r.Stopped || clock() >= deadline // this process was frozen
 		case o, open := <-orders:
 			switch {
@@ -116,8 +134,13 @@ func watch(t *tree, deadline, grace time.Duration, orders <-chan order) (r Resul
 				wanted, orders = true, nil
 			case o.Stop:
 				wanted = true
+			case o.Ask:
+				if !stopping && !exited {
+					asked, r.Stopped = true, true
+					t.terminate()
+				}
 			case o.Signal != 0:
-				t.forward(o.Signal)
+				t.forward(o)
 			case !stopping && !wanted:
 				deadline = o.Deadline
 			}

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // process is a row of the system's process table.
@@ -28,6 +31,9 @@ type tree struct {
 	group   int         // the program's own process group; 0 if it shares the terminal's
 	foreign map[id]bool // children from before, which a shell leaves to the program that it execs
 	known   map[id]bool // descendants seen so far, for systems where orphans leave the tree
+
+	warned                     []process // by the last forwarded SIGTERM
+	warnedAt, startedAt, grace time.Duration
 
 	pid       int      // of the program
 	exit      chan int // its status
@@ -50,6 +56,7 @@ func (t *tree) start(p *plan) (err error) {
 	for i, arg := range p.Args {
 		args[i] = string(arg)
 	}
+	t.startedAt, t.grace = clock(), p.Grace
 	attr := &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: processAttr(p.Group)}
 	t.pid, err = syscall.ForkExec(string(p.Path), args, attr)
 	if errors.Is(err, syscall.ENOEXEC) { // a script without #!, which shells and execvp run too
@@ -123,18 +130,35 @@ func (t *tree) track() {
 // signal sends s once to every process. Errors mean that a process has ended or belongs to another
 // user; the callers wait for the end in either case.
 func (t *tree) signal(s syscall.Signal) []process {
+	return t.signalExcept(s, func(process) bool { return false })
+}
+
+// signalExcept is signal without the processes that have s already.
+func (t *tree) signalExcept(s syscall.Signal, has func(process) bool) []process {
 	members := t.members() // first, or it would include what the handlers of s start
-	if t.group != 0 {
-		_ = syscall.Kill(-t.group, s)
-	} else if len(members) == 0 { // there is no process table
-		t.signalProgram(s)
+	targets := members
+	if len(members) == 0 { // there may be no process table
+		targets = []process{t.program()}
 	}
-	for _, p := range members {
-		if t.group == 0 || p.group != t.group {
+	asGroup := t.group != 0 && !slices.ContainsFunc(targets, has)
+	if asGroup {
+		_ = syscall.Kill(-t.group, s)
+	}
+	for _, p := range targets {
+		switch {
+		case has(p), asGroup && p.group == t.group:
+		case len(members) == 0:
+			t.signalProgram(s)
+		default:
 			_ = syscall.Kill(p.pid, s)
 		}
 	}
 	return members
+}
+
+func (t *tree) program() process {
+	group, _ := unix.Getpgid(t.pid) // it may have ended
+	return process{id: id{pid: t.pid}, group: group}
 }
 
 func (t *tree) signalProgram(s syscall.Signal) {
@@ -145,16 +169,27 @@ func (t *tree) signalProgram(s syscall.Signal) {
 
 // forward sends a request to exit to every process, and other signals to the program alone: they
 // would end children that do not expect them.
-func (t *tree) forward(s syscall.Signal) {
-	if s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGQUIT {
-		t.signal(s)
-	} else {
+// It leaves out the processes that the sender has reached itself.
+func (t *tree) forward(o order) {
+	has := func(p process) bool {
+		return o.At >= t.startedAt && (o.Reached == everyone || o.Reached != 0 && p.group == o.Reached)
+	}
+	switch s := o.Signal; {
+	case s == syscall.SIGTERM:
+		t.warned, t.warnedAt = t.signalExcept(s, has), clock()
+	case s == syscall.SIGINT || s == syscall.SIGQUIT:
+		t.signalExcept(s, has)
+	case !has(t.program()):
 		t.signalProgram(s)
 	}
 }
 
+// terminate sends SIGTERM to the processes that are not already acting on a forwarded one.
 func (t *tree) terminate() {
-	t.signal(syscall.SIGTERM)
+	recent := t.reaped.Load() || clock() < t.warnedAt+t.grace
+	t.signalExcept(syscall.SIGTERM, func(p process) bool {
+		return recent && slices.ContainsFunc(t.warned, func(w process) bool { return w.id == p.id })
+	})
 	t.signal(syscall.SIGCONT) // a stopped process cannot handle it
 }
 
