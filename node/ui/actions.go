@@ -53,15 +53,22 @@ var actions = map[string]action{
 	"tasks.delete":      (*dashboard).deleteTasks,
 	"saga.redrive":      (*dashboard).redriveSaga,
 	"saga.abort":        (*dashboard).abortSaga,
+	"counter.add":       (*dashboard).addToCounter,
+	"counter.set":       (*dashboard).setCounter,
+	"counter.delete":    (*dashboard).deleteCounter,
+	"limiter.set":       (*dashboard).setLimiter,
+	"limiter.reset":     (*dashboard).resetLimiterKey,
+	"limiter.delete":    (*dashboard).deleteLimiter,
 	"key.delete":        (*dashboard).deleteKey,
 }
 
 // arguments is the body of an action. Each action uses some of the fields.
 type arguments struct {
-	Name   string `json:"name"` // of the lock, election, queue or saga
+	Name   string `json:"name"` // of the lock, election, queue, saga, counter or limiter
 	ID     string `json:"id"`   // of the session, task, schedule, run or key
 	Node   string `json:"node"`
 	Rev    string `json:"rev"`
+	Amount string `json:"amount"`
 	Reason string `json:"reason"`
 
 	Tasks taskSelection `json:"tasks"`

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
@@ -44,6 +45,9 @@ var views = map[string]view{
 	"services":  (*dashboard).services,
 	"service":   (*dashboard).service,
 	"sites":     (*dashboard).sites,
+	"counters":  (*dashboard).counters,
+	"limiters":  (*dashboard).limiters,
+	"limiter":   (*dashboard).limiter,
 	"keys":      (*dashboard).keys,
 	"key":       (*dashboard).key,
 	"events":    (*dashboard).events,
@@ -122,7 +126,7 @@ func httpStatus(err error) int {
 	switch {
 	case is(errForbidden):
 		return http.StatusForbidden
-	case is(errNotFound, kv.ErrNotFound, session.ErrNotFound, workqueue.ErrNotFound, workqueue.ErrNoQueue, saga.ErrNotFound):
+	case is(errNotFound, inspect.ErrNoLimiter, kv.ErrNotFound, session.ErrNotFound, workqueue.ErrNotFound, workqueue.ErrNoQueue, saga.ErrNotFound):
 		return http.StatusNotFound
 	case is(consensus.ErrInvalid):
 		return http.StatusBadRequest

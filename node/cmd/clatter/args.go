@@ -47,10 +47,18 @@ func argCount(least, most int) cobra.PositionalArgs {
 
 // listByDefault makes a command without a subcommand do what list does.
 func listByDefault(parent, list *cobra.Command, others ...*cobra.Command) *cobra.Command {
-	parent.GroupID, parent.RunE = groupData, list.RunE
+	parent.GroupID, parent.PreRunE, parent.RunE = groupData, list.PreRunE, list.RunE
 	parent.Flags().AddFlagSet(list.Flags())
 	parent.AddCommand(append(others, list)...)
 	return parent
+}
+
+// withList lets a command that lists by itself be called as "NAME list" too.
+func withList(cmd *cobra.Command, short string) *cobra.Command {
+	list := &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: short, Args: argCount(0, 0), RunE: cmd.RunE}
+	list.Flags().AddFlagSet(cmd.Flags())
+	cmd.AddCommand(list)
+	return cmd
 }
 
 // rejectEmpty refuses flags that were given an empty value, as by an unset shell variable. Ignoring

@@ -78,7 +78,7 @@ func valueError(f *pflag.Flag, err error) error {
 	switch f.Value.Type() {
 	case "duration":
 		return errors.New("use a number with a unit, such as 500ms, 30s, 5m, 24h or 7d")
-	case "int", "int64", "uint", "uint64":
+	case "int", "int64", "uint", "uint32", "uint64":
 		return errors.New("use a whole number")
 	case "bool":
 		return errors.New("use true or false")

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -34,7 +35,17 @@ var (
 	binary  string // the built program
 )
 
+// testPrograms are what the test binary can be when it runs under "clatter lock".
+var testPrograms = map[string]func(){}
+
 func TestMain(m *testing.M) {
+	if program := testPrograms[os.Getenv("CLATTER_TEST_PROGRAM")]; program != nil {
+		program()
+		return
+	}
+	if signal.Ignored(os.Interrupt) { // as in a script's background job; commands must not inherit that
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	}
 	code, err := buildAndRun(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -248,17 +248,21 @@ func (a *app) deletePrefix(ctx context.Context, n *node.Node, args []string) err
 
 func kvListCommand(a *app) *cobra.Command {
 	var children, msgpack bool
+	var part keyRange
 	cmd := &cobra.Command{
 		Use: "ls [PREFIX]", Aliases: []string{"list"}, Short: "List keys",
-		Args: argCount(0, 1), ValidArgsFunction: a.completeFirst(keyNames),
+		Example: "  clatter kv ls orders/ --start orders/2030 --end orders/2031\n  clatter kv ls log/ --reverse --limit 20",
+		Args:    argCount(0, 1), ValidArgsFunction: a.completeFirst(keyNames),
 		RunE: a.online(func(ctx context.Context, n *node.Node, args []string) error {
-			read := n.KV("").Scan
+			entries := n.KV("").Scan(ctx, optionalArg(args))
 			if children {
-				read = n.KV("").Children
+				entries = n.KV("").Children(ctx, optionalArg(args))
+			} else if part != (keyRange{}) {
+				entries = part.scan(ctx, n.KV(""), optionalArg(args))
 			}
 			all, t := []keyView{}, newTable("KEY", "BYTES", "REV", "VALUE")
 			t.empty = "No keys."
-			for e, err := range read(ctx, optionalArg(args)) {
+			for e, err := range entries {
 				switch {
 				case err != nil:
 					return err
@@ -272,10 +276,15 @@ func kvListCommand(a *app) *cobra.Command {
 					t.add(e.Key, len(e.Value), e.Rev, preview(e.Value))
 				}
 			}
+			if part.last != "" {
+				defer a.noteMore("--after", part.last)
+			}
 			return a.print(all, t)
 		}),
+		PreRunE: part.check,
 	}
 	cmd.Flags().BoolVar(&children, "children", false, "treat PREFIX as a directory, and list only what is directly in it")
+	part.addFlags(cmd)
 	cmd.Flags().BoolVar(&msgpack, "msgpack", false, msgpackUsage)
 	return cmd
 }

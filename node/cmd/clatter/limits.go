@@ -27,16 +27,20 @@ or the oldest records dropped.
 
 VALUE is a number such as 2000000, 2,000,000 or 2e6. It may have a unit:
 k, M, G and T (or kB, MB, ...) are powers of 1000, and Ki, Mi, Gi and Ti
-(or KiB, MiB, ...) are powers of 1024.`,
+(or KiB, MiB, ...) are powers of 1024. A number that reads differently from country
+to country, such as 100.000 or 1,500G, is refused.`,
 		Example: "  clatter limits set memory_bytes 1GiB",
 		Args:    cobra.ExactArgs(2),
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			_, err := parseQuantity(args[1])
+			if err == nil && !strings.Contains(strings.ToLower(args[0]), "bytes") && bareBytes.MatchString(args[1]) {
+				return usageErrorf("%s is a size in bytes, and %s is not: write the number in full", display.Quote(args[1]), display.Quote(args[0]))
+			}
 			return err
 		},
 		RunE: a.streaming(a.setLimit),
 	})
-	return cmd
+	return withList(cmd, "List the limits and their use")
 }
 
 func (a *app) listLimits(ctx context.Context, n *node.Node, _ []string) error {
@@ -95,13 +99,23 @@ func limitAmount(name node.Limit, n int64) string {
 
 // quantity matches a number and its unit in lower case. Commas count only between groups of three
 // digits, so that "1,5G" is not read as 15.
-var quantity = regexp.MustCompile(`^((?:\d{1,3}(?:[,_ ]\d{3})+|\d+)(?:\.\d+)?(?:e\d+)?) *(?:([kmgt])(i?))?b?$`)
+var quantity = regexp.MustCompile(`^((?:[1-9]\d{0,2}(?:[,_ ]\d{3})+|\d+)(?:\.\d+)?(?:e\d+)?) *(?:([kmgt])(i?))?b?$`)
+
+var (
+	// ambiguous matches a separator that marks thousands in some countries and decimals in others. A
+	// comma is in doubt only before a unit or an exponent, where a fraction makes sense.
+	ambiguous = regexp.MustCompile(`^[1-9]\d{0,2}(\.\d{3}(\D|$)|,\d{3} *[ekmgt])`)
+	bareBytes = regexp.MustCompile(`\d *[bB]`) // for a count, "2B" means billions
+)
 
 // parseQuantity reads a count or a size.
 func parseQuantity(text string) (int64, error) {
 	parts := quantity.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
 	if parts == nil {
 		return 0, usageErrorf("%s is not a positive number: write it like 2000000, 2M or 512MiB", display.Quote(text))
+	}
+	if ambiguous.MatchString(parts[0]) {
+		return 0, usageErrorf("%s is not clear, because its separator may mark thousands or decimals: write the number without one, like 100000 or 1536MiB", display.Quote(text))
 	}
 	value, err := strconv.ParseFloat(strings.NewReplacer(",", "", "_", "", " ", "").Replace(parts[1]), 64)
 	if parts[2] != "" {

@@ -22,7 +22,10 @@ func TestQuantitiesAreReadAsPeopleTypeThem(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
-	for _, text := range []string{"", "0", "-1", "1,5G", "1.5", "64 MiBs", "MiB", "1e400", "9999999T", "off"} {
+	for _, text := range []string{
+		"", "0", "-1", "1,5G", "1.5", "64 MiBs", "MiB", "1e400", "9999999T", "off",
+		"100.000", "1.000.000", "1.024MiB", "1,500 GB", "0,500", "2.000 B",
+	} {
 		_, err := parseQuantity(text)
 		require.ErrorContains(t, err, fmt.Sprintf("%q is not", text))
 	}

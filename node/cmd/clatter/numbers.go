@@ -3,6 +3,7 @@ package main
 import (
 	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -25,9 +26,21 @@ type durationFlag struct{ pflag.Value }
 
 func (d durationFlag) Set(text string) error { return d.Value.Set(daysToHours(text)) }
 
-// acceptDays makes a durationFlag of every duration flag of cmd and its subcommands.
-func acceptDays(cmd *cobra.Command) {
+var leadingZeros = regexp.MustCompile(`^([-+]?)0[0_]*(\d)`)
+
+// decimalFlag is an integer flag that reads 010 as ten. By itself, pflag reads it as octal.
+type decimalFlag struct{ pflag.Value }
+
+func (d decimalFlag) Set(text string) error {
+	return d.Value.Set(leadingZeros.ReplaceAllString(strings.TrimSpace(text), "$1$2"))
+}
+
+// wrapNumbers makes a durationFlag or a decimalFlag of every such flag of cmd and its subcommands.
+func wrapNumbers(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
+		if strings.HasPrefix(strings.TrimPrefix(f.Value.Type(), "u"), "int") {
+			f.Value = decimalFlag{f.Value}
+		}
 		if f.Value.Type() != "duration" {
 			return
 		}
@@ -38,6 +51,6 @@ func acceptDays(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(wrap)
 	cmd.PersistentFlags().VisitAll(wrap)
 	for _, sub := range cmd.Commands() {
-		acceptDays(sub)
+		wrapNumbers(sub)
 	}
 }

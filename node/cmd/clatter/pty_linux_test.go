@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"syscall"
 	"testing"
 
@@ -14,6 +15,12 @@ import (
 // onTerminal starts a command with a pseudo-terminal of 100 by 30 as its three streams. The screen
 // is collected in the process's stdout, and what is written to keyboard is typed.
 func (s shell) onTerminal(t *testing.T, args ...string) (p *process, keyboard io.Writer) {
+	t.Helper()
+	return startOnTerminal(t, s.command(args...))
+}
+
+// startOnTerminal is onTerminal for a command that may have its own input.
+func startOnTerminal(t *testing.T, cmd *exec.Cmd) (p *process, keyboard io.Writer) {
 	t.Helper()
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	require.NoError(t, err)
@@ -26,9 +33,10 @@ func (s shell) onTerminal(t *testing.T, args ...string) (p *process, keyboard io
 	tty, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
 
-	cmd := s.command(args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if cmd.Stdout, cmd.Stderr = tty, tty; cmd.Stdin == nil {
+		cmd.Stdin = tty
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true, Ctty: 1}
 	require.NoError(t, cmd.Start())
 	p = &process{cmd: cmd, done: make(chan struct{})}
 	go func() {

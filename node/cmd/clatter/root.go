@@ -111,7 +111,7 @@ in the environment.`,
 	for _, constructor := range commands {
 		root.AddCommand(constructor(a))
 	}
-	acceptDays(root)
+	wrapNumbers(root)
 	root.InitDefaultCompletionCmd()
 	rejectUnknownSubcommands(root)
 	return root

@@ -18,9 +18,8 @@ import (
 func init() { register(sagasCommand) }
 
 func sagasCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "sagas", Aliases: []string{"saga"}, Short: "List, redrive, abort and discard the runs of sagas", GroupID: groupData}
-	cmd.AddCommand(sagasListCommand(a), sagasShowCommand(a), sagasRedriveCommand(a), sagasAbortCommand(a), sagasDiscardCommand(a))
-	return cmd
+	cmd := &cobra.Command{Use: "sagas", Aliases: []string{"saga"}, Short: "List, redrive, abort and discard the runs of sagas"}
+	return listByDefault(cmd, sagasListCommand(a), sagasShowCommand(a), sagasRedriveCommand(a), sagasAbortCommand(a), sagasDiscardCommand(a))
 }
 
 func sagasListCommand(a *app) *cobra.Command {
@@ -59,10 +58,10 @@ func (a *app) listSagas(ctx context.Context, in *saga.Inspector, page saga.Page)
 	for _, s := range sagas {
 		t.add(s.Name, s.Active, stuckSagaRuns(s), s.Workers)
 	}
-	return a.printSagaPage(struct {
+	return a.printPage(struct {
 		Sagas []saga.Info `json:"sagas"`
 		Next  string      `json:"next"`
-	}{sagas, next}, t, next)
+	}{sagas, next}, next, "--after", t)
 }
 
 func stuckSagaRuns(s saga.Info) cell {
@@ -93,18 +92,10 @@ func (a *app) listSagaRuns(ctx context.Context, in *saga.Inspector, name string,
 	for _, r := range runs {
 		t.add(r.ID, sagaStatus(r.Status), r.Step, r.Updated, r.Err)
 	}
-	return a.printSagaPage(struct {
+	return a.printPage(struct {
 		Runs []saga.RunInfo `json:"runs"`
 		Next string         `json:"next"`
-	}{runs, next}, t, next)
-}
-
-func (a *app) printSagaPage(value any, t *table, next string) error {
-	err := a.print(value, t)
-	if err == nil && next != "" && !a.wantsJSON() {
-		a.note("There are more. Continue with --after %s", display.Quote(next))
-	}
-	return err
+	}{runs, next}, next, "--after", t)
 }
 
 func sagaStatus(s saga.Status) cell {

@@ -19,7 +19,7 @@ type federation struct {
 }
 
 func sitesCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	return withList(&cobra.Command{
 		Use: "sites", Short: "List the sites that this cluster's gateways know, and its mirrors",
 		GroupID: groupInspect, Args: cobra.NoArgs,
 		RunE: a.online(func(ctx context.Context, n *node.Node, _ []string) error {
@@ -39,7 +39,7 @@ func sitesCommand(a *app) *cobra.Command {
 			}
 			return a.print(federation{append([]site.Info{}, list...), append([]site.MirrorInfo{}, mirrors...)}, tables...)
 		}),
-	}
+	}, "List the sites and mirrors")
 }
 
 func siteTable(sites []site.Info) *table {

@@ -1,5 +1,5 @@
-// Package inspect shows and operates durable queues without knowing their payload types. The command
-// line and the dashboard share it.
+// Package inspect shows and operates durable queues without knowing their payload types, and lists
+// counters and rate limiters. The command line and the dashboard share it.
 //
 // It never opens a queue on the host's engine, declares no settings, and creates a queue only when
 // asked to. Text is returned as it is stored, so callers escape it where they show it.
@@ -40,6 +40,8 @@ func (in *Inspector) query(ctx context.Context, q *command.Query, into command.M
 		return err
 	case res.Code == command.Unknown:
 		return errUnknownQuery
+	case res.Code == command.NotFound && q.Kind == command.QueryBuckets:
+		return ErrNoLimiter
 	case res.Code == command.Invalid:
 		return invalid("%s", display.Text(string(res.Body)))
 	case res.Code != command.OK:

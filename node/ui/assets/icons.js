@@ -13,6 +13,8 @@ export const outlines = {
   server: 'M4 4.5h16v6H4zM4 13.5h16v6H4zM7.5 7.5h.2M7.5 16.5h.2',
   globe: circle(12, 12, 8.5) + 'M3.5 12h17M12 3.5q-8 8.5 0 17 8-8.5 0-17',
   key: circle(8, 16, 4) + 'M11 13l9-9M16 8l3 3',
+  hash: 'M10 4 8 20M16 4l-2 16M5 9h15M4 15h15',
+  gauge: 'M5 18a8.5 8.5 0 1 1 14 0M12 14l4-5',
   pulse: 'M3 12h4l3-7 4 14 3-7h4',
   folder: 'M3 6h6l2 2.5h10V19H3z',
   check: 'M5.5 12.5l4.5 4.5 8.5-9.5',

@@ -33,7 +33,7 @@ func TestEveryPageAndAction(t *testing.T) {
 	}{
 		{"locks", locks}, {"elections", elections}, {"sessions", sessions}, {"tasks", tasks}, {"queues", queues},
 		{"steals", steals}, {"sagas", sagas}, {"services", services}, {"keys", keys}, {"events", events}, {"keyboard", keyboard},
-		{"sites", sites}, {"groups", groups},
+		{"sites", sites}, {"groups", groups}, {"limiters", limiters},
 	} {
 		t.Run(page.name, func(t *testing.T) { page.test(t, b.in(t), nodes) })
 	}

@@ -1,0 +1,52 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/clatter-go/clatter/consensus/counter"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+// Counter is a row of a list of counters.
+type Counter struct {
+	Name  string `json:"name"`
+	Value int64  `json:"value,string"`
+}
+
+// Counters returns one page of the counters with a prefix. next is the after of the next page, or "".
+func (in *Inspector) Counters(ctx context.Context, prefix, after string, most int) (rows []Counter, next string, err error) {
+	var page command.CounterList
+	if err := in.query(ctx, &command.Query{Kind: command.QueryCounters, Name: prefix, After: after, Limit: uint64(most)}, &page); err != nil {
+		return nil, "", fmt.Errorf("list counters: %w", err)
+	}
+	rows = []Counter{}
+	for _, c := range page.Counters {
+		if rows = append(rows, Counter(c)); page.More {
+			next = c.Name
+		}
+	}
+	return rows, next, nil
+}
+
+// SetCounter replaces the value of a counter, and returns the one that it had.
+func SetCounter(ctx context.Context, c *counter.Counter, value int64) (old int64, err error) {
+	for swapped := false; !swapped && err == nil; {
+		if old, err = c.Get(ctx); err == nil {
+			swapped, err = c.CompareAndSwap(ctx, old, value)
+		}
+	}
+	return old, err
+}
+
+// ParseWhole reads a decimal integer that an operator has typed.
+func ParseWhole(what, text string) (int64, error) {
+	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	if err != nil {
+		return 0, invalid("%s %s: use a whole number of at most 64 bits, without separators", what, display.Quote(text))
+	}
+	return n, nil
+}
