@@ -62,7 +62,7 @@ var (
 		command.OpOpenSession, command.OpKeepAlive, command.OpCloseSession,
 		command.OpAcquire, command.OpCancelWait, command.OpRelease, command.OpAnnounce, command.OpDowngrade,
 		command.OpTxn, command.OpReserve, command.OpDelete, command.OpAdd, command.OpSwapCounter, command.OpIDBlock,
-		command.OpSubmit, command.OpCancelTask, command.OpUpdateTask, command.OpCloseGroup,
+		command.OpSubmit, command.OpCancelTask, command.OpCloseGroup,
 	}
 	exportableQueries = []command.QueryKind{
 		command.QueryLock, command.QueryWait, command.QuerySession, command.QueryKey, command.QueryScan, command.QueryChildren,
