@@ -19,11 +19,11 @@ func init() {
 	}
 }
 
-// offer fills in what package site uses of a node that has started.
+// offer fills in what packages site and doctor use of a node that has started.
 func (n *Node) offer(cfg Config, env seam.Env) {
 	h := &n.host
 	h.Cluster, h.Transport, h.Hooks, h.Logger = n.cluster, n.wire, n.hooks, cfg.Logger
-	h.Access, h.Unchecked = n.access, n.unchecked
+	h.Members, h.Access, h.Unchecked = n.members, n.access, n.unchecked
 	h.Listen = func(ctx context.Context, w *attach.Network) (*transport.Transport, func() error, error) {
 		c := &Config{
 			Name: w.Name, Cluster: w.Cluster, Listen: w.Listen, Advertise: w.Advertise, Join: w.Join,

@@ -8,16 +8,6 @@ import (
 	"github.com/clatter-go/clatter/node"
 )
 
-// commandAdvice turns the library's advice to call a function into the command that does the same.
-var commandAdvice = strings.NewReplacer(
-	"call Admin.Remove", "run 'clatter voters remove'",
-	"call Admin.Finalize", "run 'clatter version finalize'",
-	"with Admin.SetLimit", "with 'clatter limits set'",
-	"see node.Recover", "see 'clatter recover --help'",
-	"(call Decommission on it, or stop it first)", "(stop it first)",
-	"ready: no quorum", "no quorum",
-)
-
 var (
 	configField = regexp.MustCompile(`(^| )(Name|Cluster|Dir|Listen|Advertise|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL)\b`)
 	wordStart   = regexp.MustCompile(`([a-z])([A-Z])`)

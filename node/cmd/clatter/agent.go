@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 func init() { register(agentCommand) }
@@ -253,6 +254,6 @@ func logReadiness(ctx context.Context, n *node.Node, log *slog.Logger) {
 			log.Info("the node is ready", "node", n.Name())
 			return
 		}
-		log.Warn("the node is not ready yet", "node", n.Name(), "why", commandAdvice.Replace(waitReason(cmp.Or(errors.Unwrap(err), err).Error())))
+		log.Warn("the node is not ready yet", "node", n.Name(), "why", doctor.CommandAdvice.Replace(doctor.WaitReason(cmp.Or(errors.Unwrap(err), err).Error())))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 // fetch returns the answer of a server of the test. An empty host keeps the URL's.
@@ -44,10 +45,10 @@ func TestAnAgentTakesVariablesServesHTTPAndLeaves(t *testing.T) {
 	_, metrics := fetch(t, "http://"+agent.HTTP+"/metrics", "")
 	require.Contains(t, metrics, "clatter_raft_voters 1")
 
-	var members []member
+	var members []doctor.Member
 	c.json(t, &members, "members")
 	require.Len(t, members, 2)
-	require.Equal(t, []string{roleLeader, roleClient}, []string{members[0].Role, members[1].Role})
+	require.Equal(t, []string{doctor.RoleLeader, doctor.RoleClient}, []string{members[0].Role, members[1].Role})
 	require.Equal(t, membership.StateAlive, members[1].State)
 	require.Equal(t, "eu-1", members[1].Zone)
 	require.Equal(t, map[string]string{"disk": "ssd", "note": "\x1b[2J"}, members[1].Labels)

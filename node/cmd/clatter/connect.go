@@ -19,7 +19,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
@@ -100,23 +99,10 @@ func (a *app) connect(ctx context.Context) (*node.Node, error) {
 	}
 	ctx, cancel := a.bounded(ctx)
 	defer cancel()
-	if err := a.awaitQuorum(ctx, n); err != nil {
+	if err := a.doctor(n).AwaitQuorum(ctx); err != nil {
 		return nil, err
 	}
 	return n, nil
-}
-
-// awaitQuorum is Ready, with an error that speaks of the cluster and not of this node.
-func (a *app) awaitQuorum(ctx context.Context, n *node.Node) error {
-	err := n.Ready(ctx)
-	if err != nil && !a.bootstrapped() {
-		return fmt.Errorf("%w: the cluster has not bootstrapped ('clatter doctor' says why): %w", consensus.ErrNoQuorum, context.Cause(ctx))
-	}
-	return cmp.Or(errors.Unwrap(err), err)
-}
-
-func (a *app) bootstrapped() bool {
-	return slices.ContainsFunc(a.members.Peers(), func(p membership.Peer) bool { return p.Note.Cluster != 0 })
 }
 
 // join is connect without the wait for a quorum: it returns when one member has answered. The node
@@ -258,7 +244,7 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 		if _, _, member := a.members.Lookup(self); member || a.metNamesake.Load() || a.wire.Namesake() != nil {
 			return withExit(exitRefused, fmt.Errorf("the certificate names %s, which a member or another running command uses: give this command a certificate of its own", self))
 		}
-		if slices.ContainsFunc(slices.Collect(a.members.Members()), isUp) {
+		if slices.ContainsFunc(slices.Collect(a.members.Members()), func(m membership.Member) bool { return m.State != membership.StateFailed }) {
 			return nil
 		}
 		if err := a.refusal(ctx); err != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 // silentAddr returns the address of a socket of the test that never answers.
@@ -98,7 +100,7 @@ func TestACommandIsNeverAMember(t *testing.T) {
 	running := c.start(t, "events")
 	running.await(t, "leader")
 
-	var members []member
+	var members []doctor.Member
 	c.json(t, &members, "members")
 	require.NotEmpty(t, members)
 	for _, m := range members {

@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/internal/inspect"
-	"github.com/clatter-go/clatter/node/internal/operator"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 func init() { register(doctorCommand) }
@@ -28,61 +26,38 @@ The exit code is 9 if there is an error or a warning. Notes do not count.`,
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {
-			s, err := a.survey(ctx, n)
+			s, err := a.doctor(n).Survey(ctx)
 			if err != nil {
 				return err
 			}
-			e := &examination{survey: s, now: time.Now()}
-			up := s.names(func(m member) bool { return isUp(m.Member) })
-			views := a.askAll(ctx, up, operator.CheckReady)
-			for range up {
-				e.views = append(e.views, <-views)
+			findings, err := a.doctor(n).Examine(ctx, s)
+			if err != nil {
+				return err
 			}
-			if len(e.views) > 0 && !slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.denied() == nil }) {
-				return e.views[0].denied()
-			}
-			if s.noQuorum == nil && s.state != nil {
-				e.backlogs = a.backlogs(ctx, inspect.New(n), s.state.Queues.First)
-			}
-			if interrupted(ctx) {
-				return context.Cause(ctx)
-			}
-			slices.SortFunc(e.views, func(a, b *nodeView) int { return strings.Compare(a.name, b.name) })
-			return a.printDiagnosis(e.diagnose(), s.summary(a.conn.cluster))
+			return a.printDiagnosis(findings, summarize(s, a.conn.cluster))
 		}),
 	}
 }
 
-// backlogs asks why the ready tasks of queues wait. It leaves out what it cannot learn in time.
-func (a *app) backlogs(ctx context.Context, in *inspect.Inspector, busiest []node.QueueReport) map[string]backlog {
-	if !slices.ContainsFunc(busiest, func(q node.QueueReport) bool { return q.Ready > 0 }) {
-		return nil
-	}
-	ctx, cancel := a.bounded(ctx)
-	defer cancel()
-	found := map[string]backlog{}
-	queues, _ := in.Queues(ctx, "")
-	for _, q := range queues {
-		if (q.Undecodable > 0 || q.Oldest > longWait) && slices.ContainsFunc(busiest, func(b node.QueueReport) bool { return b.Name == q.Name }) {
-			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
-			found[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks}
-		}
-	}
-	return found
+// doctor returns a Doctor whose steps obey --timeout.
+func (a *app) doctor(n *node.Node) *doctor.Doctor {
+	d := doctor.New(n)
+	d.Limit = a.boundedBy
+	return d
 }
 
 // diagnosis is the output of "clatter doctor".
 type diagnosis struct {
-	Healthy  bool      `json:"healthy"`
-	Findings []finding `json:"findings"`
+	Healthy  bool             `json:"healthy"`
+	Findings []doctor.Finding `json:"findings"`
 }
 
-func (a *app) printDiagnosis(findings []finding, status *clusterStatus) (err error) {
-	d := diagnosis{Findings: findings, Healthy: !slices.ContainsFunc(findings, func(f finding) bool { return f.Severity != severityNote })}
+func (a *app) printDiagnosis(findings []doctor.Finding, status *clusterStatus) (err error) {
+	d := diagnosis{Findings: findings, Healthy: !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Severity != doctor.Note })}
 	var paragraphs []*table
 	for _, f := range findings {
 		t := newTable()
-		t.add(cell{fmt.Sprintf("%-7s", strings.ToUpper(string(f.Severity))), map[severity]color{severityError: red, severityWarning: yellow}[f.Severity]}, f.Problem)
+		t.add(cell{fmt.Sprintf("%-7s", strings.ToUpper(string(f.Severity))), map[doctor.Severity]color{doctor.Error: red, doctor.Warning: yellow}[f.Severity]}, f.Problem)
 		t.add(" ", f.Action)
 		paragraphs = append(paragraphs, t)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 // Exit codes. They are documented in docs/cli.md, and scripts depend on them.
@@ -71,7 +72,7 @@ func (a *app) report(ctx context.Context, err error) int {
 	case errors.Is(err, syscall.EPIPE): // as in "clatter members | head -1"
 		return exitSignal + int(syscall.SIGPIPE)
 	}
-	_, _ = fmt.Fprintln(a.stderr, "clatter:", display.Text(commandAdvice.Replace(strings.ReplaceAll(err.Error(), "\n", "; "))))
+	_, _ = fmt.Fprintln(a.stderr, "clatter:", display.Text(doctor.CommandAdvice.Replace(strings.ReplaceAll(err.Error(), "\n", "; "))))
 	if hasCode {
 		return coded.code
 	}

@@ -125,7 +125,7 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 	reaching, cancel := r.reaching(ctx)
 	n, err := r.join(reaching)
 	if err == nil {
-		err = r.awaitQuorum(reaching, n)
+		err = r.doctor(n).AwaitQuorum(reaching)
 	}
 	cancel()
 	if err != nil {

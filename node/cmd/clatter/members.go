@@ -24,11 +24,11 @@ The list is the view of the node at --addr. A failed node is listed for 24 hours
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {
-			raft, err := a.raftStatus(ctx, n)
+			raft, err := a.doctor(n).RaftStatus(ctx)
 			if err != nil {
 				return err
 			}
-			members := a.listMembers(raft)
+			members := a.doctor(n).Members(raft)
 			t := newTable("NAME", "STATE", "FOR", "ROLE", "ADDRESS", "ZONE", "BUILD", "LABELS")
 			for _, m := range members {
 				var labels []string

@@ -209,19 +209,6 @@ func textWidth(s string) (width int) {
 	return width
 }
 
-// shortDuration rounds d to about three digits.
-func shortDuration(d time.Duration) string {
-	switch size := d.Abs(); {
-	case size >= 48*time.Hour:
-		return fmt.Sprintf("%dd%dh", d/(24*time.Hour), size%(24*time.Hour)/time.Hour)
-	case size >= time.Hour:
-		return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
-	case size >= 10*time.Second:
-		return d.Round(time.Second).String()
-	case size >= time.Second:
-		return d.Round(100 * time.Millisecond).String()
-	case size >= time.Millisecond:
-		return d.Round(time.Millisecond).String()
-	}
-	return d.Round(time.Microsecond).String()
-}
+func shortDuration(d time.Duration) string { return display.Duration(d) }
+
+func counted(n int, noun string) string { return display.Count(n, noun) }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 func init() { register(statusCommand) }
@@ -23,15 +24,15 @@ a cluster that is starting, give --timeout.`,
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {
-			s, err := a.survey(ctx, n)
+			s, err := a.doctor(n).Survey(ctx)
 			if err != nil {
 				return err
 			}
-			status := s.summary(a.conn.cluster)
+			status := summarize(s, a.conn.cluster)
 			if err := a.print(status, status.table()); err != nil {
 				return err
 			}
-			return s.noQuorum
+			return s.NoQuorum
 		}),
 	}
 }
@@ -59,17 +60,17 @@ type clusterStatus struct {
 	State          *node.State `json:"state"`
 }
 
-func (s *survey) summary(cluster string) *clusterStatus {
-	up := len(s.names(func(m member) bool { return isUp(m.Member) }))
+func summarize(s *doctor.Survey, cluster string) *clusterStatus {
+	up := len(s.Names(doctor.Member.Up))
 	status := &clusterStatus{
-		Cluster: cluster, Health: healthOK, Leader: s.raft.Leader, Term: s.raft.Term, Tolerates: s.raft.Tolerates,
-		Voters: s.names(member.votes), VotersDown: s.votersDown(), Standbys: s.names(func(m member) bool { return m.Role == roleStandby }),
-		ClusterVersion: s.raft.ClusterVersion, MembersAlive: up, MembersFailed: len(s.members) - up, State: s.state,
+		Cluster: cluster, Health: healthOK, Leader: s.Raft.Leader, Term: s.Raft.Term, Tolerates: s.Raft.Tolerates,
+		Voters: s.Names(doctor.Member.Votes), VotersDown: s.VotersDown(), Standbys: s.Names(func(m doctor.Member) bool { return m.Role == doctor.RoleStandby }),
+		ClusterVersion: s.Raft.ClusterVersion, MembersAlive: up, MembersFailed: len(s.Members) - up, State: s.State,
 	}
 	switch {
-	case s.noQuorum != nil:
+	case s.NoQuorum != nil:
 		status.Health = healthNoQuorum
-	case len(status.VotersDown) > 0 || len(s.raft.Superseded) > 0 || status.Tolerates < (len(status.Voters)-1)/2:
+	case len(status.VotersDown) > 0 || len(s.Raft.Superseded) > 0 || status.Tolerates < (len(status.Voters)-1)/2:
 		status.Health = healthDegraded
 	}
 	return status
@@ -136,14 +137,6 @@ func (s *clusterStatus) table() *table {
 		}
 	}
 	return t
-}
-
-// counted returns "1 voter" or "2 voters".
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // unlessZero formats a number for which 0 means unknown.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 func init() { register(topCommand) }
@@ -37,9 +38,9 @@ A terminal is redrawn in place. Otherwise the frames follow each other, and with
 		RunE: a.observing(func(ctx context.Context, n *node.Node, _ []string) error {
 			ticker := time.NewTicker(interval)
 			defer ticker.Stop()
-			var before *survey
+			var before *doctor.Survey
 			for shown := 1; ; shown++ {
-				now, err := a.survey(ctx, n)
+				now, err := a.doctor(n).Survey(ctx)
 				if interrupted(ctx) {
 					return nil
 				}
@@ -88,10 +89,10 @@ type topLock struct {
 }
 
 // newTopFrame computes the rates between two surveys. before may be nil.
-func newTopFrame(cluster string, before, now *survey) *topFrame {
-	f := &topFrame{Time: time.Now(), Status: now.summary(cluster), Stale: now.state == nil || now.state.Stale, Queues: []topQueue{}, Locks: []topLock{}}
+func newTopFrame(cluster string, before, now *doctor.Survey) *topFrame {
+	f := &topFrame{Time: time.Now(), Status: summarize(now, cluster), Stale: now.State == nil || now.State.Stale, Queues: []topQueue{}, Locks: []topLock{}}
 	f.Status.State = nil
-	if now.state == nil {
+	if now.State == nil {
 		return f
 	}
 	var elapsed time.Duration
@@ -102,26 +103,26 @@ func newTopFrame(cluster string, before, now *survey) *topFrame {
 		return new(float64(to-from) / elapsed.Seconds())
 	}
 	queues, locks := map[string]node.QueueReport{}, map[string]lock.Usage{}
-	if before != nil && before.state != nil && !f.Stale {
-		elapsed = now.taken.Sub(before.taken)
-		if before.raft.Applied > 0 {
-			f.Entries = perSecond(int(before.raft.Applied), int(now.raft.Applied))
+	if before != nil && before.State != nil && !f.Stale {
+		elapsed = now.Taken.Sub(before.Taken)
+		if before.Raft.Applied > 0 {
+			f.Entries = perSecond(int(before.Raft.Applied), int(now.Raft.Applied))
 		}
-		for _, q := range before.state.Queues.First {
+		for _, q := range before.State.Queues.First {
 			queues[q.Name] = q
 		}
-		for _, l := range before.state.Locks.First {
+		for _, l := range before.State.Locks.First {
 			locks[l.Name] = l.Usage
 		}
 	}
-	for _, q := range now.state.Queues.First {
+	for _, q := range now.State.Queues.First {
 		row := topQueue{QueueReport: q}
 		if was, known := queues[q.Name]; known {
 			row.SucceededRate, row.FailedRate = perSecond(was.Succeeded, q.Succeeded), perSecond(was.Failed, q.Failed)
 		}
 		f.Queues = append(f.Queues, row)
 	}
-	for _, l := range now.state.Locks.First {
+	for _, l := range now.State.Locks.First {
 		row := topLock{Info: l}
 		if was, known := locks[l.Name]; known {
 			row.HoldRate = perSecond(was.Holds, l.Usage.Holds)

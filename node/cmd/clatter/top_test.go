@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 func TestTopShowsTheLocksOfACluster(t *testing.T) {
@@ -33,10 +34,10 @@ func TestTopShowsTheLocksOfACluster(t *testing.T) {
 
 func TestTopComputesRatesBetweenFrames(t *testing.T) {
 	t.Parallel()
-	sample := func(second int64, applied uint64, succeeded, holds int) *survey {
-		s := &survey{taken: time.Unix(second, 0), raft: node.Status{Applied: applied}, state: &node.State{}}
-		s.state.Queues.First = []node.QueueReport{{Name: "mail", Succeeded: succeeded}}
-		s.state.Locks.First = []lock.Info{{Name: "cron", Usage: lock.Usage{Holds: holds}}}
+	sample := func(second int64, applied uint64, succeeded, holds int) *doctor.Survey {
+		s := &doctor.Survey{Taken: time.Unix(second, 0), Raft: node.Status{Applied: applied}, State: &node.State{}}
+		s.State.Queues.First = []node.QueueReport{{Name: "mail", Succeeded: succeeded}}
+		s.State.Locks.First = []lock.Info{{Name: "cron", Usage: lock.Usage{Holds: holds}}}
 		return s
 	}
 	require.Nil(t, newTopFrame("c", nil, sample(10, 100, 7, 1)).Queues[0].SucceededRate)

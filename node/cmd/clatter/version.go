@@ -50,7 +50,7 @@ version and each member's build level, which is the highest version it supports.
 			n, err := a.connect(cmd.Context())
 			var raft node.Status
 			if err == nil {
-				raft, err = a.raftStatus(cmd.Context(), n)
+				raft, err = a.doctor(n).RaftStatus(cmd.Context())
 			}
 			if err != nil {
 				_ = a.print(info, own) // the other error matters more
@@ -59,8 +59,8 @@ version and each member's build level, which is the highest version it supports.
 			info.ClusterVersion, info.BuildLevels = raft.ClusterVersion, map[string]int{}
 			own.add("Cluster version", unlessZero(info.ClusterVersion))
 			levels := newTable("NODE", "BUILD LEVEL")
-			for _, m := range a.listMembers(raft) {
-				if isUp(m.Member) {
+			for _, m := range a.doctor(n).Members(raft) {
+				if m.Up() {
 					info.BuildLevels[m.Name] = m.BuildLevel
 					levels.add(m.Name, unlessZero(m.BuildLevel))
 				}
@@ -83,7 +83,7 @@ It is refused while a member runs an older build, or a voter or standby is down.
 }
 
 func (a *app) finalize(ctx context.Context, n *node.Node, _ []string) error {
-	raft, err := a.raftStatus(ctx, n)
+	raft, err := a.doctor(n).RaftStatus(ctx)
 	if err != nil {
 		return err
 	}

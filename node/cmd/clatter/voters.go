@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 func init() { register(votersCommand) }
@@ -47,24 +48,24 @@ func votersCommand(a *app) *cobra.Command {
 
 // voterRow is a row of "clatter voters".
 type voterRow struct {
-	member
+	doctor.Member
 	Lag *uint64 `json:"lag"` // log entries behind the leader; null if the leader does not tell
 }
 
 func (a *app) listVoters(ctx context.Context, n *node.Node, _ []string) error {
-	raft, err := a.raftStatus(ctx, n)
+	raft, err := a.doctor(n).RaftStatus(ctx)
 	if err != nil {
 		return err
 	}
 	rows := []voterRow{}
 	t := newTable("NAME", "ROLE", "STATE", "LAG", "ADDRESS", "ZONE")
 	t.empty = "No voters: the cluster has not bootstrapped."
-	for _, m := range a.listMembers(raft) {
-		if m.Role == roleClient {
+	for _, m := range a.doctor(n).Members(raft) {
+		if m.Role == doctor.RoleClient {
 			continue
 		}
-		row, shown := voterRow{member: m}, ""
-		if lag, known := raft.Lag[m.Name]; known || m.Role == roleLeader {
+		row, shown := voterRow{Member: m}, ""
+		if lag, known := raft.Lag[m.Name]; known || m.Role == doctor.RoleLeader {
 			row.Lag, shown = &lag, fmt.Sprint(lag)
 		}
 		rows = append(rows, row)
@@ -87,13 +88,13 @@ func (c voterChange) command(a *app) *cobra.Command {
 		ValidArgsFunction: a.completeFirst(memberNames),
 		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
 			name := args[0]
-			raft, err := a.raftStatus(ctx, n)
+			raft, err := a.doctor(n).RaftStatus(ctx)
 			if err != nil {
 				return err
 			}
 			known := slices.Clone(raft.Superseded)
-			for _, m := range a.listMembers(raft) {
-				if m.Name == name && m.note.NonVoter && (c.verb == "promote" || c.verb == "transfer") {
+			for _, m := range a.doctor(n).Members(raft) {
+				if m.Name == name && m.Note.NonVoter && (c.verb == "promote" || c.verb == "transfer") {
 					return withExit(exitConflict, fmt.Errorf("%s never votes, because it runs with NonVoter (--non-voter): restart it without that, or choose another node", name))
 				}
 				known = append(known, m.Name)

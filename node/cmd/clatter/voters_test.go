@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
 // roles returns the role of each voter and standby.
@@ -46,7 +47,7 @@ func (s shell) finds(t *testing.T, check string, args ...string) bool {
 		return false
 	}
 	require.Equal(t, map[bool]int{true: exitOK, false: exitProblems}[d.Healthy], r.code)
-	return slices.ContainsFunc(d.Findings, func(f finding) bool { return f.Check == check })
+	return slices.ContainsFunc(d.Findings, func(f doctor.Finding) bool { return f.Check == check })
 }
 
 func TestVotersAreChangedAndRemoved(t *testing.T) {
@@ -55,14 +56,14 @@ func TestVotersAreChangedAndRemoved(t *testing.T) {
 	c := newCluster(t, 3)
 	c.ok(t, "status")
 	c.addAgent(t).await(t, "this node follows the log")
-	eventually(t, "n4 is a standby", func() bool { return c.roles(t)["n4"] == roleStandby })
+	eventually(t, "n4 is a standby", func() bool { return c.roles(t)["n4"] == doctor.RoleStandby })
 
 	require.Equal(t, "n3 is not a voter\n", c.changeVoter(t, "demote", "n3"))
-	eventually(t, "n3 is a standby", func() bool { return c.roles(t)["n3"] == roleStandby })
+	eventually(t, "n3 is a standby", func() bool { return c.roles(t)["n3"] == doctor.RoleStandby })
 	c.changeVoter(t, "promote", "n3")
 	eventually(t, "n3 leads", func() bool {
 		c.changeVoter(t, "transfer", "n3")
-		return c.roles(t)["n3"] == roleLeader
+		return c.roles(t)["n3"] == doctor.RoleLeader
 	})
 
 	require.Contains(t, c.fails(t, exitNotFound, "voters", "remove", "nn3"), "did you mean n3?")

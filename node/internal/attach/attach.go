@@ -1,4 +1,4 @@
-// Package attach is what package site needs from a node beyond its public API.
+// Package attach is what packages site and doctor need from a node beyond its public API.
 package attach
 
 import (
@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -21,6 +22,7 @@ var Of func(node any) *Host
 type Host struct {
 	Cluster   string
 	Transport *transport.Transport
+	Members   *membership.List
 	Hooks     *hooks.Set
 	Logger    *slog.Logger
 	Access    access.Checker    // nil without Config.Authorize

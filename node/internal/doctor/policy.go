@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"maps"
@@ -30,26 +30,26 @@ func (e *examination) checkPolicies() {
 			groups = append(groups, someNames(names)+" with "+digest)
 		}
 		slices.Sort(groups)
-		e.report(severityWarning, "policy_differs",
+		e.report(Warning, "policy_differs",
 			"Before you restart another node, check that all are ready and that the new policy lets every voter vote; if not, go back to the old one. "+
 				"Then give all nodes the same Config.Authorize, one at a time.",
 			"The nodes have %d different policies, so a permission depends on which node is asked: %s.", len(groups), strings.Join(groups[:min(len(groups), maxRepeats)], "; "))
 	}
 	if len(nodes) > 0 && len(custom) > 0 {
-		e.report(severityNote, "policy_function", "Check that the function allows the same as the node.Policy of the other nodes.",
+		e.report(Note, "policy_function", "Check that the function allows the same as the node.Policy of the other nodes.",
 			"%s running with an AuthorizeFunc, which cannot be compared with the policy of the others.", namesAre(custom))
 	}
 }
 
 func (e *examination) checkMissingPolicies(without, with []string) {
 	const action = "Give every node the same Config.Authorize, and restart them one at a time. An agent cannot have a policy: "
-	replicas := e.names(func(m member) bool { return slices.Contains(without, m.Name) && (m.votes() || m.Role == roleStandby) })
+	replicas := e.Names(func(m Member) bool { return slices.Contains(without, m.Name) && (m.Votes() || m.Role == RoleStandby) })
 	if len(replicas) > 0 {
-		e.report(severityError, "policy_missing", action+"let nodes that have one vote instead.",
+		e.report(Error, "policy_missing", action+"let nodes that have one vote instead.",
 			"%s voting or a standby without the policy of %s. While such a node leads, no permission is checked.", namesAre(replicas), someNames(with))
 	}
 	if others := slices.DeleteFunc(without, func(name string) bool { return slices.Contains(replicas, name) }); len(others) > 0 {
-		e.report(severityWarning, "policy_missing", action+"run gateways in nodes that have one.",
+		e.report(Warning, "policy_missing", action+"run gateways in nodes that have one.",
 			"%s running without the policy of %s. Where voters have a policy, such a node is no gateway and shares tasks only with voters.", namesAre(others), someNames(with))
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"errors"
@@ -19,11 +19,11 @@ import (
 
 // healthyExamination has the voters a, b and c, and the client d.
 func healthyExamination() *examination {
-	e := &examination{now: time.Now(), survey: &survey{raft: node.Status{Leader: "a", Tolerates: 1, ClusterVersion: 2}, state: &node.State{}}}
-	for i, role := range []string{roleLeader, roleVoter, roleVoter, roleClient} {
+	e := &examination{now: time.Now(), Survey: &Survey{Raft: node.Status{Leader: "a", Tolerates: 1, ClusterVersion: 2}, State: &node.State{}}}
+	for i, role := range []string{RoleLeader, RoleVoter, RoleVoter, RoleClient} {
 		name := string(rune('a' + i))
-		e.members = append(e.members, member{
-			Member: membership.Member{Name: name, State: membership.StateAlive}, Role: role, BuildLevel: 2, note: membership.Note{Cluster: 1},
+		e.Members = append(e.Members, Member{
+			Member: membership.Member{Name: name, State: membership.StateAlive}, Role: role, BuildLevel: 2, Note: membership.Note{Cluster: 1},
 		})
 		e.views = append(e.views, &nodeView{name: name, Raft: node.Status{Applied: 7, Hash: 1}})
 	}
@@ -35,7 +35,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 	require.Empty(t, healthyExamination().diagnose())
 	queue := func(q node.QueueReport) func(*examination) {
 		q.Name = "mail"
-		return func(e *examination) { e.state.Queues.First = []node.QueueReport{q} }
+		return func(e *examination) { e.State.Queues.First = []node.QueueReport{q} }
 	}
 	waiting := func(reason workqueue.WaitReason, undecodable int) func(*examination) {
 		return func(e *examination) {
@@ -45,26 +45,26 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 	}
 	for want, change := range map[string]func(*examination){
 		"error quorum: There is no quorum, so all calls wait: 2 of 3 voters must run, and b, c are down": func(e *examination) {
-			e.noQuorum, e.members[1].State, e.members[2].State = consensus.ErrNoQuorum, membership.StateFailed, membership.StateFailed
+			e.NoQuorum, e.Members[1].State, e.Members[2].State = consensus.ErrNoQuorum, membership.StateFailed, membership.StateFailed
 		},
 		"error quorum: There is no quorum, so all calls wait, although a majority of the voters is listed as alive. a says: no leader is known.": func(e *examination) {
-			e.noQuorum, e.views[0].NotReady = consensus.ErrNoQuorum, "ready: no quorum (no leader is known): context deadline exceeded"
+			e.NoQuorum, e.views[0].NotReady = consensus.ErrNoQuorum, "ready: no quorum (no leader is known): context deadline exceeded"
 		},
 		"error quorum: There is no quorum, so all calls wait: b, c are down or without a log. No voter or standby has answered": func(e *examination) {
-			e.noQuorum, e.guessed, e.members[1].State, e.members[2].State = consensus.ErrNoQuorum, true, membership.StateFailed, membership.StateFailed
+			e.NoQuorum, e.guessed, e.Members[1].State, e.Members[2].State = consensus.ErrNoQuorum, true, membership.StateFailed, membership.StateFailed
 		},
 		`warning denied: d does not answer this command: permission denied: node "cli" lacks monitor`: func(e *examination) {
 			e.views[3].err = &transport.RemoteError{Code: transport.Invalid, Message: `permission denied: node "cli" lacks monitor on cluster: no`}
 		},
-		"error reachability: The nodes have a leader, a,": func(e *examination) { e.noQuorum, e.views[1].Raft.Leader = consensus.ErrNoQuorum, "a" },
-		"warning voter_down: Of the voters, c is down":    func(e *examination) { e.members[2].State = membership.StateFailed },
-		"warning superseded: c is back without a log":     func(e *examination) { e.raft.Superseded = []string{"c"} },
-		"warning redundancy: The cluster has two voters":  func(e *examination) { e.members[2].Role = roleClient },
-		"warning redundancy: One more failure":            func(e *examination) { e.raft.Tolerates = 0 },
-		"warning lag: b is 50000 log entries behind":      func(e *examination) { e.raft.Lag = map[string]uint64{"b": 50_000, "c": 3} },
-		"note member_failed: d is listed as failed":       func(e *examination) { e.members[3].State = membership.StateFailed },
-		"warning no_data_directory: b is voting":          func(e *examination) { e.members[1].note.NoDir, e.members[3].note.NoDir = true, true },
-		`note zones: Zone "x" has 2 of the 3`:             func(e *examination) { e.members[0].Zone, e.members[1].Zone, e.members[2].Zone = "x", "x", "y" },
+		"error reachability: The nodes have a leader, a,": func(e *examination) { e.NoQuorum, e.views[1].Raft.Leader = consensus.ErrNoQuorum, "a" },
+		"warning voter_down: Of the voters, c is down":    func(e *examination) { e.Members[2].State = membership.StateFailed },
+		"warning superseded: c is back without a log":     func(e *examination) { e.Raft.Superseded = []string{"c"} },
+		"warning redundancy: The cluster has two voters":  func(e *examination) { e.Members[2].Role = RoleClient },
+		"warning redundancy: One more failure":            func(e *examination) { e.Raft.Tolerates = 0 },
+		"warning lag: b is 50000 log entries behind":      func(e *examination) { e.Raft.Lag = map[string]uint64{"b": 50_000, "c": 3} },
+		"note member_failed: d is listed as failed":       func(e *examination) { e.Members[3].State = membership.StateFailed },
+		"warning no_data_directory: b is voting":          func(e *examination) { e.Members[1].Note.NoDir, e.Members[3].Note.NoDir = true, true },
+		`note zones: Zone "x" has 2 of the 3`:             func(e *examination) { e.Members[0].Zone, e.Members[1].Zone, e.Members[2].Zone = "x", "x", "y" },
 		"note old_build: d runs build level 1":            func(e *examination) { e.views[3].err = &transport.RemoteError{Code: transport.NotFound} },
 		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
 		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
@@ -73,16 +73,16 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 			e.views[1].Raft.StorageBlocked = "too many open files"
 		},
 		"warning socket: The UDP socket of b":             func(e *examination) { e.views[1].SocketShortage = "no buffer space available" },
-		"warning standbys: The cluster lacks 1 standby":   func(e *examination) { e.raft.MissingStandbys = []string{"d"} },
+		"warning standbys: The cluster lacks 1 standby":   func(e *examination) { e.Raft.MissingStandbys = []string{"d"} },
 		"warning not_ready: d is not ready: behind.":      func(e *examination) { e.views[3].NotReady = "ready: behind: context deadline exceeded" },
 		"in the last 5 minutes: x, y (by a, b).":          func(e *examination) { e.views[0].Strangers, e.views[1].Strangers = []string{"x"}, []string{"x", "y"} },
 		"warning pace: ":                                  func(e *examination) { e.views[2].Pace = "WAN" },
 		"error diverged: c and d have different states":   func(e *examination) { e.views[3].Raft.Hash = 2 },
 		"warning clock: The clock of b is 1m0s ahead":     func(e *examination) { e.views[1].Time = e.views[1].Time.Add(time.Minute) },
-		"warning clock: The leader's clock is 30s behind": func(e *examination) { e.state.WallClock.Behind = 30 * time.Second },
-		"note upgrade: b is running an older build":       func(e *examination) { e.members[1].BuildLevel = 1 },
+		"warning clock: The leader's clock is 30s behind": func(e *examination) { e.State.WallClock.Behind = 30 * time.Second },
+		"note upgrade: b is running an older build":       func(e *examination) { e.Members[1].BuildLevel = 1 },
 		`warning limit: 81 of 100 are used of the limit "keys"`: func(e *examination) {
-			e.state.Limits = []node.LimitUsage{{Name: node.LimitKeys, Max: 100, Used: 81, Hard: true}, {Name: node.LimitIdleNames, Max: 1, Used: 1}}
+			e.State.Limits = []node.LimitUsage{{Name: node.LimitKeys, Max: 100, Used: 81, Hard: true}, {Name: node.LimitIdleNames, Max: 1, Used: 1}}
 		},
 		`a worker cannot decode, such as d7.`:           waiting(workqueue.WaitUndecodable, 1),
 		`note queue_restored: Queue "mail"`:             waiting(workqueue.WaitRestore, 0),
@@ -93,7 +93,7 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		`note dead_tasks: Queue "mail" has 2 dead task`: queue(node.QueueReport{Dead: 2}),
 		`warning lock_wait: d has held "cron" for 1h0m`: func(e *examination) {
 			old := []lock.Owner{{Node: "d", Since: e.now.Add(-time.Hour)}}
-			e.state.Locks.First = []lock.Info{{Name: "cron", Holders: old, Waiters: old, Waiting: 1}, {Name: "alone", Holders: old}}
+			e.State.Locks.First = []lock.Info{{Name: "cron", Holders: old, Waiters: old, Waiting: 1}, {Name: "alone", Holders: old}}
 		},
 	} {
 		e := healthyExamination()
@@ -108,12 +108,12 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 func TestDoctorPutsErrorsFirstAndLimitsRepeats(t *testing.T) {
 	t.Parallel()
 	e := healthyExamination()
-	e.members[3].State = membership.StateFailed
+	e.Members[3].State = membership.StateFailed
 	for range 25 {
-		e.state.Limits = append(e.state.Limits, node.LimitUsage{Max: 1, Used: 1, Hard: true})
+		e.State.Limits = append(e.State.Limits, node.LimitUsage{Max: 1, Used: 1, Hard: true})
 	}
 	findings := e.diagnose()
 	require.Len(t, findings, maxRepeats+1)
 	require.Contains(t, findings[maxRepeats-1].Problem, "15 more like this")
-	require.Equal(t, severityNote, findings[maxRepeats].Severity)
+	require.Equal(t, Note, findings[maxRepeats].Severity)
 }

@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ func TestDoctorNamesAnEmptyDirectoryOnlyForDamageBesideAQuorum(t *testing.T) {
 	}{{damaged, true, true}, {damaged, false, false}, {"input/output error", true, false}} {
 		e := healthyExamination()
 		if e.views[1].Err = c.cause; !c.quorum {
-			e.noQuorum, e.views[2].Err = consensus.ErrNoQuorum, c.cause
+			e.NoQuorum, e.views[2].Err = consensus.ErrNoQuorum, c.cause
 		}
 		said := fmt.Sprint(e.diagnose())
 		require.Contains(t, said, "restart the node on the same directory")
@@ -34,11 +34,11 @@ func TestDoctorNamesAnEmptyDirectoryOnlyForDamageBesideAQuorum(t *testing.T) {
 func TestDoctorReportsARefusalFromBothSidesAndNotAsALostVoter(t *testing.T) {
 	t.Parallel()
 	refused := healthyExamination()
-	refused.noQuorum, refused.members[1].State, refused.members[2].State = consensus.ErrNoQuorum, membership.StateFailed, membership.StateFailed
+	refused.NoQuorum, refused.Members[1].State, refused.Members[2].State = consensus.ErrNoQuorum, membership.StateFailed, membership.StateFailed
 	refused.views[0].NotReady = "ready: no quorum (refused: the nodes at [10.0.0.2:1] have another Secret): context deadline exceeded"
 
 	refusing := healthyExamination()
-	refusing.members[2].State, refusing.members[2].Addr = membership.StateFailed, "10.0.0.3:1"
+	refusing.Members[2].State, refusing.Members[2].Addr = membership.StateFailed, "10.0.0.3:1"
 	refusing.views[0].Refused = []string{"10.0.0.3:1"}
 
 	for _, e := range []*examination{refused, refusing} {
@@ -52,16 +52,16 @@ func TestDoctorReportsARefusalFromBothSidesAndNotAsALostVoter(t *testing.T) {
 func TestDoctorNamesAStoppedVoterBesideABlockedOne(t *testing.T) {
 	t.Parallel()
 	e := healthyExamination()
-	e.noQuorum, e.members[0].State, e.views[2].Raft.StorageBlocked = consensus.ErrNoQuorum, membership.StateFailed, "too many open files"
+	e.NoQuorum, e.Members[0].State, e.views[2].Raft.StorageBlocked = consensus.ErrNoQuorum, membership.StateFailed, "too many open files"
 	require.Contains(t, e.diagnose()[0].Problem, "a is down or without a log, and c is unable to write")
 }
 
 func TestDoctorAdvisesNoRecoveryWhileItDoesNotKnowTheVoters(t *testing.T) {
 	t.Parallel()
 	e := healthyExamination()
-	e.noQuorum, e.guessed = consensus.ErrNoQuorum, true
-	for i := 1; i < len(e.members); i++ {
-		e.members[i].State = membership.StateFailed
+	e.NoQuorum, e.guessed = consensus.ErrNoQuorum, true
+	for i := 1; i < len(e.Members); i++ {
+		e.Members[i].State = membership.StateFailed
 	}
 	findings := e.diagnose()
 	require.Len(t, findings, 2)

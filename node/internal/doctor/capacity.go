@@ -1,0 +1,26 @@
+package doctor
+
+import (
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+)
+
+func (e *examination) checkCapacity() {
+	for _, l := range e.State.Limits {
+		refusesAt, when := l.Max, "when it is reached"
+		if l.Name == node.LimitMemoryBytes {
+			refusesAt, when = l.Max/4*3, "from three quarters of it"
+		}
+		if !l.Hard || l.Max <= 0 || !l.Full && float64(l.Used)*100 <= float64(refusesAt)*limitPercent {
+			continue
+		}
+		level, effect := Warning, "Calls will be refused "+when
+		if l.Full || l.Used >= l.Max {
+			level, effect = Error, "Calls that need more are refused"
+		}
+		e.report(level, "limit", "Raise the limit with 'clatter limits set', or delete data that is no longer needed.", "%d of %d are used of the limit %q. %s.", l.Used, l.Max, l.Name, effect)
+	}
+	if behind := e.State.WallClock.Behind; behind > maxClockSkew {
+		e.report(Warning, "clock", "Fix time synchronization on the voters.", "The leader's clock is %s behind earlier readings in the log.", display.Duration(behind))
+	}
+}

@@ -1,0 +1,85 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Thresholds of the checks.
+const (
+	maxClockSkew = 5 * time.Second
+	maxLag       = 10_000 // log entries
+	longWait     = 5 * time.Minute
+	limitPercent = 80
+	maxRepeats   = 10 // findings of one check
+)
+
+// Severity says how urgent a finding is.
+type Severity string
+
+// The severities.
+const (
+	Error   Severity = "error"   // calls fail or wait, or data is at risk
+	Warning Severity = "warning" // needs attention soon
+	Note    Severity = "note"    // may be intended
+)
+
+var severities = []Severity{Error, Warning, Note}
+
+// Finding is one problem. Check is a stable name for scripts; the sentences may change.
+type Finding struct {
+	Severity Severity `json:"severity"`
+	Check    string   `json:"check"`
+	Problem  string   `json:"problem"`
+	Action   string   `json:"action"`
+}
+
+// examination is all that the checks look at. They do no I/O.
+type examination struct {
+	*Survey
+	views    []*nodeView        // of the live members, by name
+	backlogs map[string]backlog // by queue
+	now      time.Time
+
+	findings []Finding
+}
+
+// diagnose returns the findings, the most severe first.
+func (e *examination) diagnose() []Finding {
+	e.checkQuorum()
+	e.checkStandbys()
+	e.checkMembers()
+	e.checkNodes()
+	e.checkStrangers()
+	e.checkAgreement()
+	e.checkVersions()
+	e.checkPolicies()
+	if e.State != nil && !e.State.Stale {
+		e.checkCapacity()
+		e.checkQueues()
+		e.checkLocks()
+	}
+	slices.SortStableFunc(e.findings, func(a, b Finding) int {
+		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
+	})
+	total, seen := map[string]int{}, map[string]int{}
+	for _, f := range e.findings {
+		total[f.Check]++
+	}
+	shown := []Finding{}
+	for _, f := range e.findings {
+		if seen[f.Check]++; seen[f.Check] == maxRepeats && total[f.Check] > maxRepeats {
+			f.Problem += fmt.Sprintf(" There are %d more like this.", total[f.Check]-maxRepeats)
+		}
+		if seen[f.Check] <= maxRepeats {
+			shown = append(shown, f)
+		}
+	}
+	return shown
+}
+
+func (e *examination) report(s Severity, check, action, problem string, args ...any) {
+	e.findings = append(e.findings, Finding{s, check, CommandAdvice.Replace(fmt.Sprintf(problem, args...)), action})
+}

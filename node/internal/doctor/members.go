@@ -1,0 +1,72 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+func (e *examination) checkMembers() {
+	if failed := e.Names(func(m Member) bool { return !m.Up() && !m.Votes() }); len(failed) > 0 {
+		effect := "The quorum is not affected."
+		if e.guessed {
+			effect = "Voters may be among them."
+		}
+		e.report(Note, "member_failed", "Restart what should be running. A node that stops with Leave is not listed; a failed one is forgotten after 24 hours.",
+			"%s listed as failed. %s", namesAre(failed), effect)
+	}
+	if volatile := e.Names(func(m Member) bool { return m.Votes() && m.Note.NoDir }); len(volatile) > 0 {
+		e.report(Warning, "no_data_directory", "Give the voters a data directory (Dir, or --dir), unless the data is disposable.",
+			"%s voting without a data directory. If a majority of the voters restarts at once, all data is lost.", namesAre(volatile))
+	}
+	voters, byZone, zones := 0, map[string]int{}, map[string]bool{}
+	for _, m := range e.Members {
+		if m.Votes() {
+			voters++
+			byZone[m.Zone]++
+		}
+		if m.Up() && m.Zone != "" {
+			zones[m.Zone] = true
+		}
+	}
+	for zone, n := range byZone {
+		if zone != "" && voters > 1 && 2*n > voters && len(zones) > 1 {
+			e.report(Note, "zones", "To survive the loss of a zone, run nodes that can vote in three zones.",
+				"Zone %s has %d of the %d voters, so the cluster stops if that zone fails.", display.Quote(zone), n, voters)
+		}
+	}
+}
+
+func (e *examination) checkStrangers() {
+	var witnesses, strangers []string
+	for _, v := range e.views {
+		if len(v.Strangers) > 0 {
+			witnesses, strangers = append(witnesses, v.name), append(strangers, v.Strangers...)
+		}
+	}
+	if len(witnesses) > 0 {
+		slices.Sort(strangers)
+		e.report(Error, "second_cluster",
+			"Check Join and Cluster. Save a backup of each cluster, and stop the nodes of the one that you do not want, keeping their directories. "+
+				"This finding clears 5 minutes after they have stopped.",
+			"A second cluster with the same name and secret, which grants the same locks, was seen in the last 5 minutes: %s (by %s).",
+			someNames(slices.Compact(strangers)), someNames(witnesses))
+	}
+}
+
+func (e *examination) checkVersions() {
+	newest := 0
+	for _, m := range e.Members {
+		if m.Up() {
+			newest = max(newest, m.BuildLevel)
+		}
+	}
+	older := e.Names(func(m Member) bool { return m.Up() && m.BuildLevel != 0 && m.BuildLevel < newest })
+	switch version := e.Raft.ClusterVersion; {
+	case len(older) > 0:
+		e.report(Note, "upgrade", "Finish the upgrade, or roll it back.", "%s running an older build than the other nodes.", namesAre(older))
+	case version != 0 && version < newest:
+		e.report(Note, "upgrade", "Wait for FinalizeAfter, or run 'clatter version finalize' once you will not roll back.",
+			"All nodes support cluster version %d, but the cluster is at version %d.", newest, version)
+	}
+}

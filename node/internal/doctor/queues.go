@@ -1,0 +1,89 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+// backlog describes a queue whose ready tasks do not start.
+type backlog struct {
+	workers, undecodable int
+	oldest               []inspect.Task // the first ready tasks
+}
+
+// readBacklogs asks why the ready tasks of queues wait.
+func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
+	busiest := e.State.Queues.First
+	if !slices.ContainsFunc(busiest, func(q node.QueueReport) bool { return q.Ready > 0 }) {
+		return nil
+	}
+	in := inspect.New(d.node)
+	e.backlogs = map[string]backlog{}
+	queues, err := in.Queues(ctx, "")
+	for _, q := range queues {
+		if (q.Undecodable > 0 || q.Oldest > longWait) && slices.ContainsFunc(busiest, func(b node.QueueReport) bool { return b.Name == q.Name }) {
+			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
+			e.backlogs[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks}
+		}
+	}
+	return err
+}
+
+func (e *examination) checkQueues() {
+	for _, q := range e.State.Queues.First {
+		e.checkQueue(q, e.backlogs[q.Name])
+	}
+}
+
+func (e *examination) checkQueue(q node.QueueReport, b backlog) {
+	name := display.Quote(q.Name)
+	if b.undecodable > 0 {
+		var ids []string
+		for _, t := range b.oldest {
+			if t.WaitReason == workqueue.WaitUndecodable && len(ids) < maxRepeats {
+				ids = append(ids, t.ID)
+			}
+		}
+		which := ""
+		if len(ids) > 0 {
+			which = ", such as " + strings.Join(ids, ", ")
+		}
+		e.report(Warning, "undecodable_tasks", "'clatter tasks show' has the error. Start a worker whose payload type fits, or run 'clatter tasks cancel' and submit again.",
+			"Queue %s has %s whose payload a worker cannot decode%s.", name, display.Count(b.undecodable, "task"), which)
+	}
+	var first inspect.Task
+	if len(b.oldest) > 0 {
+		first = b.oldest[0]
+	}
+	waits := fmt.Sprintf("Queue %s has %s, and the oldest has waited for %s.", name, display.Count(q.Ready, "ready task"), display.Duration(q.Oldest))
+	switch reason := first.WaitReason; {
+	case q.Paused:
+		e.report(Note, "queue_paused", "Run 'clatter queues resume' when it should continue.", "Queue %s is paused, with %s.", name, display.Count(q.Ready, "ready task"))
+	case q.Oldest <= longWait, reason == workqueue.WaitUndecodable:
+	case reason == workqueue.WaitRestore:
+		e.report(Note, "queue_restored", "Wait. The queue continues by itself.", "Queue %s has %s. %s", name, display.Count(q.Ready, "ready task"), first.Why)
+	case reason == workqueue.WaitAffinity:
+		e.report(Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
+	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
+		e.report(Warning, "queue_backlog", "Raise that limit, or submit less.", "%s %s", waits, first.Why)
+	case q.Running == 0:
+		action := "Start a worker for the queue. 'clatter tasks show' says why a task waits."
+		if b.workers > 0 {
+			action = "The queue has a worker. If this lasts, read its log; 'clatter tasks show' says why a task waits."
+		}
+		e.report(Warning, "queue_stalled", action, "Queue %s runs nothing, although a task has been ready for %s.", name, display.Duration(q.Oldest))
+	default:
+		e.report(Warning, "queue_backlog", "Add workers, or raise their concurrency.", "%s", waits)
+	}
+	if q.Dead > 0 {
+		e.report(Note, "dead_tasks", "Read their errors with 'clatter tasks list', fix the cause, and run 'clatter tasks redrive'.",
+			"Queue %s has %s.", name, display.Count(q.Dead, "dead task"))
+	}
+}

@@ -1,0 +1,105 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+func (e *examination) checkQuorum() {
+	voters, down := len(e.Names(Member.Votes))+len(e.Raft.Superseded), e.VotersDown()
+	if e.NoQuorum == nil {
+		e.checkRedundancy(voters, down)
+		return
+	}
+	says, led := "", ""
+	for _, v := range e.views {
+		if v.err == nil && v.NotReady != "" && says == "" {
+			says = fmt.Sprintf(" %s says: %s.", v.name, WaitReason(v.NotReady))
+		}
+		if v.err == nil && v.NotReady == "" {
+			led = cmp.Or(led, v.Raft.Leader)
+		}
+	}
+	switch lost, refusal, stalled := slices.Concat(down, e.Raft.Superseded), e.refusal(), e.stalledVoters(); {
+	case refusal != "" && led == "":
+		e.report(Error, "refused", refusalAdvice, "Nodes refuse each other, so this command finds no quorum. %s", refusal)
+	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Note.Cluster != 0 }):
+		e.report(Error, "bootstrap", "Start the missing nodes. Check that all have the same Expect, Voters and Pace, and that their Join names each other.",
+			"The cluster has not bootstrapped.%s", says)
+	case led != "":
+		e.report(Error, "reachability", "Open the UDP ports of the voters to this machine, or run the command nearer to them.",
+			"The nodes have a leader, %s, but this command cannot reach it.", led)
+	case e.guessed && 2*len(lost) >= voters && len(lost) > 0:
+		e.report(Error, "quorum", e.lostVotersAdvice(),
+			"There is no quorum, so all calls wait: %s down or without a log. No voter or standby has answered, so other nodes may be the voters by now.%s", namesAre(lost), says)
+	case 2*len(lost) >= voters && len(lost) > 0:
+		e.report(Error, "quorum", e.lostVotersAdvice(),
+			"There is no quorum, so all calls wait: %d of %s must run, and %s down or without a log.", voters/2+1, display.Count(voters, "voter"), namesAre(lost))
+	case len(stalled) > 0 && len(lost) > 0:
+		e.report(Error, "quorum", "Start the stopped voters with their data directories, follow the findings about the others, and keep every directory.",
+			"There is no quorum, so all calls wait: of the voters, %s down or without a log, and %s unable to write.", namesAre(lost), namesAre(stalled))
+	case len(stalled) > 0:
+		e.report(Error, "quorum", "Follow the findings about those nodes, and keep every data directory.",
+			"There is no quorum, so all calls wait: of the voters, %s unable to write.", namesAre(stalled))
+	default:
+		e.report(Error, "quorum", "Check that the voters are running and reach each other over UDP, and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
+			"There is no quorum, so all calls wait, although a majority of the voters is listed as alive.%s", says)
+	}
+}
+
+func (e *examination) checkRedundancy(voters int, down []string) {
+	switch refusal := e.refusal(); {
+	case len(down) > 0 && refusal != "":
+		e.report(Warning, "refused", refusalAdvice, "Of the voters, %s listed as down. %s", namesAre(down), refusal)
+	case len(down) > 0:
+		e.report(Warning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. If it is gone for good, start a new node, or run 'clatter voters remove'.",
+			"Of the voters, %s down. The cluster tolerates %s.", namesAre(down), display.Count(e.Raft.Tolerates, "more failure"))
+	case len(e.Raft.Superseded) > 0:
+		e.report(Warning, "superseded", "Wait a few seconds before you stop another node. If it lasts, check that the node has a data directory and can be dialed.",
+			"%s back without a log, and not yet restored as a voter or standby.", namesAre(e.Raft.Superseded))
+	case voters == 1:
+		e.report(Note, "redundancy", "For production, run three nodes that can vote.", "The cluster has one voter, so it tolerates no failure.")
+	case voters == 2:
+		e.report(Warning, "redundancy", "Start a third node that can vote.", "The cluster has two voters, so it stops if either fails.")
+	case e.Raft.Tolerates == 0:
+		e.report(Warning, "redundancy", "Run 'clatter voters' to see which voter has no lag figure, and check its network and disk.",
+			"One more failure stops the cluster: not all of its %d voters follow the leader.", voters)
+	}
+	for _, m := range e.Members {
+		if lag := e.Raft.Lag[m.Name]; lag > maxLag {
+			e.report(Warning, "lag", "Check its disk and network, unless it has just started.", "%s is %d log entries behind the leader.", m.Name, lag)
+		}
+	}
+}
+
+// stalledVoters returns the running voters whose replica has stopped or waits for its storage.
+func (e *examination) stalledVoters() []string {
+	return e.Names(func(m Member) bool {
+		return m.Votes() && slices.ContainsFunc(e.views, func(v *nodeView) bool {
+			return v.name == m.Name && (v.Err != "" || v.Raft.DiskFull || v.Raft.StorageBlocked != "")
+		})
+	})
+}
+
+// lostVotersAdvice is for a majority of the voters that is down or has come back without a log.
+func (e *examination) lostVotersAdvice() string {
+	if len(e.Names(func(m Member) bool { return m.Note.Cluster != 0 && !m.Note.NoDir })) == 0 {
+		return "Check the network first. No node in sight has a data directory: if the voters had none and have stopped, " +
+			"stop all nodes at the same time and start them again, which bootstraps a new, empty cluster. Otherwise start them with their data directories."
+	}
+	if e.guessed {
+		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again."
+	}
+	return "Start them with their data directories, or check the network if they are running. Keep every directory. " +
+		"Only if those are lost for good, see 'clatter recover --help'."
+}
+
+func (e *examination) checkStandbys() {
+	if missing := e.Raft.MissingStandbys; len(missing) > 0 {
+		e.report(Warning, "standbys", "Read their logs and the leader's. Check their disks and advertised addresses, and upgrade them if they run an older build.",
+			"The cluster lacks %s, so a failed voter may not be replaced: %s running and allowed to vote, but not following the log.", display.Count(len(missing), "standby"), namesAre(missing))
+	}
+}

@@ -1,0 +1,182 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node"
+)
+
+// RaftStatus returns the best view of the voters: the leader's, else that of the most current
+// voter, else that of another member, else that of this node. It needs no quorum.
+func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var voters, others []string
+	for _, p := range d.members.Peers() {
+		switch {
+		case p.State == membership.StateFailed:
+		case p.Note.Voter || p.Note.Leader:
+			voters = append(voters, p.Name)
+		case p.Note.Cluster != 0 && len(others) < maxAsked:
+			others = append(others, p.Name)
+		}
+	}
+	if len(voters) == 0 {
+		voters = others // they remember who voted, while this node knows only the initial voters
+	}
+	var best *nodeView
+	oldBuild := false
+	views := d.askAll(ctx, voters, "")
+	for range voters {
+		v := <-views
+		if v.err == nil && v.Raft.Leader == v.name {
+			return v.Raft, nil
+		}
+		oldBuild = oldBuild || v.unsupported()
+		if v.err == nil && (best == nil || cmp.Or(cmp.Compare(v.Raft.Applied, best.Raft.Applied), cmp.Compare(v.Raft.Term, best.Raft.Term)) > 0) {
+			best = v
+		}
+	}
+	if best != nil {
+		return best.Raft, nil
+	}
+	if oldBuild {
+		_ = d.probeQuorum(ctx) // makes this node's view current, if that is possible
+	}
+	status, err := d.node.Status(ctx)
+	delete(status.BuildLevels, d.node.Name())
+	return status, err
+}
+
+// probeQuorum waits briefly for a quorum, for commands that go on without one.
+func (d *Doctor) probeQuorum(ctx context.Context) error {
+	ctx, cancel := d.Limit(ctx, briefWait)
+	defer cancel()
+	return d.AwaitQuorum(ctx)
+}
+
+// AwaitQuorum is Ready, with an error that speaks of the cluster and not of this node.
+func (d *Doctor) AwaitQuorum(ctx context.Context) error {
+	err := d.node.Ready(ctx)
+	if err != nil && !d.bootstrapped() {
+		return fmt.Errorf("%w: the cluster has not bootstrapped ('clatter doctor' says why): %w", consensus.ErrNoQuorum, context.Cause(ctx))
+	}
+	return cmp.Or(errors.Unwrap(err), err)
+}
+
+func (d *Doctor) bootstrapped() bool {
+	return slices.ContainsFunc(d.members.Peers(), func(p membership.Peer) bool { return p.Note.Cluster != 0 })
+}
+
+// Roles of a member.
+const (
+	RoleLeader  = "leader"
+	RoleVoter   = "voter"
+	RoleStandby = "standby"
+	RoleClient  = "client"
+)
+
+// Member is a node with its role. Its JSON form is a row of "clatter members".
+type Member struct {
+	membership.Member
+	Role       string `json:"role"`
+	BuildLevel int    `json:"build_level"` // 0 if unknown
+
+	Note membership.Note `json:"-"`
+}
+
+// Up reports whether the member is not listed as failed.
+func (m Member) Up() bool { return m.State != membership.StateFailed }
+
+// Votes reports whether the member is the leader or another voter.
+func (m Member) Votes() bool { return m.Role == RoleLeader || m.Role == RoleVoter }
+
+// Members returns the members by name. Voters and standbys that gossip has forgotten are failed.
+func (d *Doctor) Members(raft node.Status) []Member {
+	byName := map[string]Member{}
+	for _, name := range slices.Concat(raft.Voters, raft.Standbys) {
+		byName[name] = Member{Member: membership.Member{Name: name, State: membership.StateFailed}}
+	}
+	for m := range d.members.Members() {
+		byName[m.Name] = Member{Member: m}
+	}
+	notes := map[string]membership.Note{}
+	for _, p := range d.members.Peers() {
+		notes[p.Name] = p.Note
+	}
+	members := make([]Member, 0, len(byName))
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		m := byName[name]
+		m.Note, m.Role = notes[name], RoleClient
+		switch {
+		case name == raft.Leader:
+			m.Role = RoleLeader
+		case slices.Contains(raft.Voters, name):
+			m.Role = RoleVoter
+		case slices.Contains(raft.Standbys, name):
+			m.Role = RoleStandby
+		}
+		m.Voter = m.Votes()
+		if m.BuildLevel = int(m.Note.BuildLevel); m.BuildLevel == 0 && m.Note.RaftID != 0 {
+			m.BuildLevel = 1 // the first release announces none
+		}
+		members = append(members, m)
+	}
+	return members
+}
+
+// Survey is the cluster at one moment, as far as it can be seen.
+type Survey struct {
+	Taken    time.Time
+	NoQuorum error
+	Raft     node.Status
+	guessed  bool // without a quorum, no replica has said who votes
+	Members  []Member
+	State    *node.State // nil if no node could be asked
+}
+
+// Survey looks at the cluster, with or without a quorum.
+func (d *Doctor) Survey(ctx context.Context) (*Survey, error) {
+	s := &Survey{NoQuorum: d.probeQuorum(ctx)}
+	var err error
+	if s.Raft, err = d.RaftStatus(ctx); err != nil {
+		return nil, err
+	}
+	if s.NoQuorum != nil {
+		s.Raft.Leader, s.Raft.Tolerates, s.guessed = "", 0, s.Raft.Applied == 0
+	}
+	s.Members = d.Members(s.Raft)
+	if len(s.Raft.Voters) > 0 {
+		report, _ := d.node.Admin().Report(ctx) // an error leaves State nil
+		s.State = report.State
+	}
+	s.Taken = time.Now()
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return s, nil
+}
+
+// Names returns the names of the members for which keep is true.
+func (s *Survey) Names(keep func(Member) bool) []string {
+	names := []string{}
+	for _, m := range s.Members {
+		if keep(m) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// VotersDown returns the voters that are listed as failed.
+func (s *Survey) VotersDown() []string {
+	return s.Names(func(m Member) bool { return m.Votes() && !m.Up() })
+}
