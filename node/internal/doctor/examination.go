@@ -56,6 +56,7 @@ func (e *examination) diagnose() []Finding {
 	e.checkAgreement()
 	e.checkVersions()
 	e.checkPolicies()
+	e.checkAttempts()
 	if e.State != nil && !e.State.Stale {
 		e.checkCapacity()
 		e.checkQueues()

@@ -1,0 +1,91 @@
+package doctor
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+const (
+	longAttempt = 15 * time.Minute // as in the alert ClatterTaskRunningTooLong
+	manyRetries = 10               // tasks that wait for another attempt
+	longStreak  = 3                // failures in a row on one node
+)
+
+// attempts combines what the cluster's state and the nodes say about the attempts of one queue.
+type attempts struct {
+	idle     bool // the state has no unfinished task
+	retrying int
+	failing  []string // nodes with a long streak
+	oldest   time.Duration
+	oldestOn string // a node, if one has reported a long attempt
+}
+
+func (e *examination) attemptsByQueue() map[string]attempts {
+	all := map[string]attempts{}
+	for _, v := range e.views {
+		for _, own := range v.Attempts {
+			a := all[own.Queue]
+			if own.Failing >= longStreak {
+				a.failing = append(a.failing, display.Name(v.name))
+			}
+			if own.OldestRunning > max(a.oldest, longWait) {
+				a.oldest, a.oldestOn = own.OldestRunning, display.Name(v.name)
+			}
+			all[own.Queue] = a
+		}
+	}
+	if e.State == nil || e.State.Stale {
+		return all
+	}
+	for _, q := range e.State.Queues.First {
+		a := all[q.Name]
+		a.retrying, a.idle = q.Retry, q.Ready+q.Scheduled+q.Running+q.Retry == 0
+		if q.OldestRunning > a.oldest+time.Minute { // on a node that has not reported it
+			a.oldest, a.oldestOn = q.OldestRunning, ""
+		}
+		all[q.Name] = a
+	}
+	return all
+}
+
+func (e *examination) checkAttempts() {
+	all := e.attemptsByQueue()
+	for _, queue := range slices.Sorted(maps.Keys(all)) {
+		e.checkFailing(display.Quote(queue), all[queue])
+		e.checkRunning(display.Quote(queue), all[queue])
+	}
+}
+
+func (e *examination) checkFailing(queue string, a attempts) {
+	switch {
+	case a.retrying > 0:
+		severity := Note
+		if a.retrying >= manyRetries || len(a.failing) > 0 {
+			severity = Warning
+		}
+		e.report(severity, "failing_tasks", "Read the errors with 'clatter tasks list QUEUE --state retry', and fix the cause. The tasks are retried by themselves.",
+			"Queue %s has %s waiting for a retry after a failed attempt.", queue, display.Count(a.retrying, "task"))
+	case len(a.failing) > 0 && !a.idle:
+		e.report(Warning, "failing_tasks", "Read the errors in the log there, and fix the cause. The tasks are retried by themselves.",
+			"The recent attempts of queue %s have all failed on %s.", queue, strings.Join(a.failing[:min(len(a.failing), maxRepeats)], ", "))
+	}
+}
+
+func (e *examination) checkRunning(queue string, a attempts) {
+	if a.oldest <= longWait {
+		return
+	}
+	severity, where := Note, ""
+	if a.oldest > longAttempt {
+		severity = Warning
+	}
+	if a.oldestOn != "" {
+		where = " on " + a.oldestOn
+	}
+	e.report(severity, "long_attempt", "Find the task with 'clatter tasks list QUEUE --state running' or in the node's log. If it hangs, set a Timeout that the handler obeys, and restart the node.",
+		"An attempt of queue %s has been running%s for %s.", queue, where, display.Duration(a.oldest))
+}
