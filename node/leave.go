@@ -147,7 +147,7 @@ func (n *Node) handOverWork(ctx context.Context, plan *leavePlan) (running, unre
 	defer cancel()
 	functions := leaveStep("stop lock and election holders", session.DrainAll(waiting, session.DrainSignals{
 		Handlers: returned, GraceOver: grace.Done(), Overdue: overdue.Done(), LastCall: plan.ctx[stageLastCall].Done(),
-	}, func() []*session.Keeper { return []*session.Keeper{n.sessions} }))
+	}, func() []*session.Keeper { return append(n.host.Keepers(), n.sessions) }))
 	idle := functions == nil && closedBefore(waiting, returned)
 	if idle {
 		queues.Go(func() { n.queues.FinishVolatile(waiting) })

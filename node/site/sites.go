@@ -60,7 +60,7 @@ func Open(n *node.Node) *Sites {
 	d.node, d.host, d.spawn, d.polled = n, attach.Of(n), s.spawn, map[string]error{}
 	d.ctx, s.stop = context.WithCancelCause(context.Background())
 	d.view.Store(&view{problem: errNoCatalog, replaced: make(chan struct{})})
-	s.part = attach.Part{Leave: func(ctx context.Context) { _ = s.leave(ctx) }, Close: s.close} // what is not given back expires
+	s.part = attach.Part{Keepers: s.keepers, Leave: func(ctx context.Context) { _ = s.leave(ctx) }, Close: s.close} // what is not given back expires
 	if d.host == nil {
 		d.node, d.host = nil, &attach.Host{Hooks: hooks.Of(nil), Logger: slog.Default()}
 		s.stop(invalid("the sites were opened with a node that is nil or was not started"))

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/membership"
@@ -51,6 +52,8 @@ type Network struct {
 
 // Part is something that ends with its node.
 type Part struct {
+	// Keepers, if set, returns the keepers of the part's sessions, which Leave drains with the node's own.
+	Keepers func() []*session.Keeper
 	// Leave, if set, gives back what the part holds while the node can still make calls.
 	Leave func(ctx context.Context)
 	// Close stops the part without a network call, and waits for its goroutines.
@@ -74,6 +77,19 @@ func (h *Host) Remove(p *Part) {
 	if i := slices.Index(h.parts, p); i >= 0 {
 		h.parts = append(h.parts[:i:i], h.parts[i+1:]...) // a copy, because Leave and Close iterate without the lock
 	}
+}
+
+// Keepers returns the keepers of every part.
+func (h *Host) Keepers() (all []*session.Keeper) {
+	h.mu.Lock()
+	parts := h.parts
+	h.mu.Unlock()
+	for _, p := range parts {
+		if p.Keepers != nil {
+			all = append(all, p.Keepers()...)
+		}
+	}
+	return all
 }
 
 // Leave calls Leave of every part.
