@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,6 +69,7 @@ const leasedHelp = `
 If the lease is revoked or cannot be renewed, the command and its children get
 SIGTERM, and SIGKILL after --grace, before anybody else can be granted it. That
 also happens if clatter is killed. Children that outlive the command are stopped.
+The time given to "locks revoke --grace" is added to --grace.
 
 The exit status is the command's, or 5 if the wait ended, 8 if the lease was lost,
 126 if the command cannot be run and 127 if it does not exist.`
@@ -114,6 +115,7 @@ func (r *leasedRun) run(cmd *cobra.Command, kind string, args []string) error {
 	if err := errors.Join(r.checkFlags(cmd), session.CheckName(kind, args[0])); err != nil {
 		return err
 	}
+	supervise.KeepIgnored()
 	r.what = kind + " " + display.Quote(args[0])
 	path, err := exec.LookPath(args[1])
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist) {
@@ -176,23 +178,17 @@ func (r *leasedRun) once(ctx context.Context, n *node.Node, c *supervise.Command
 	if ctx.Err() != nil { // a signal came first
 		return result, nil, context.Cause(ctx)
 	}
-	held, stop := context.WithCancelCause(l.ctx)
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
-	defer stop(nil)
-	watcher.Go(func() {
-		select {
-		case <-l.asked:
-			stop(errors.New("it was revoked"))
-		case <-held.Done():
-		}
-	})
-	c.Env, c.Stop, c.Signals = append(os.Environ(), l.env...), held.Done(), signals
+	c.Env, c.Stop, c.Asked, c.Signals = append(os.Environ(), l.env...), l.ctx.Done(), l.asked, signals
 	// A session ends for its owner this long before 0.9 TTL, to let functions stop. The cluster waits for 1.1 TTL.
 	margin := min(r.ttl/10, time.Second)
 	c.Deadline = func() time.Time { return s.Deadline().Add(margin) }
 	if result, err = supervise.Run(c, guardName); result.Stopped {
-		why := context.Cause(held)
+		why := context.Cause(l.ctx)
+		select {
+		case <-l.asked:
+			why = cmp.Or(why, errors.New("it was revoked"))
+		default:
+		}
 		if why == nil {
 			why = errors.New("the lease could not be renewed in time")
 		}

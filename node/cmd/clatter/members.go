@@ -15,7 +15,7 @@ import (
 func init() { register(membersCommand) }
 
 func membersCommand(a *app) *cobra.Command {
-	return &cobra.Command{
+	return withList(&cobra.Command{
 		Use:   "members",
 		Short: "List the nodes with their states and roles",
 		Long: `List the nodes with their states and roles. It needs no quorum.
@@ -39,7 +39,7 @@ The list is the view of the node at --addr. A failed node is listed for 24 hours
 			}
 			return a.print(members, t)
 		}),
-	}
+	}, "List the nodes")
 }
 
 func memberState(s membership.State) cell {

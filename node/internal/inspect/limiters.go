@@ -72,6 +72,9 @@ type LimiterKeys struct {
 
 // Limiter reads a limiter and at most that many of its keys in use, from the key start on.
 func (in *Inspector) Limiter(ctx context.Context, name, start string, most int) (LimiterKeys, error) {
+	if why := command.NameProblem(name); why != "" {
+		return LimiterKeys{}, invalid("limiter %s", why)
+	}
 	var page command.BucketList
 	q := &command.Query{Kind: command.QueryBuckets, Name: name, After: start, Limit: uint64(most) + 1, N: uint64(time.Now().UnixNano())}
 	if err := in.query(ctx, q, &page); err != nil {
