@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
 )
 
@@ -148,7 +149,7 @@ func appendEdges(edges []lock.Edge, l *lock.Info) ([]lock.Edge, bool) {
 // why it cannot be done; when ctx ends first [consensus.ErrNoQuorum] if no leader was
 // found, else [consensus.ErrUnknown]; [consensus.ErrInvalid] for what is no node's name.
 func (a *Admin) Transfer(ctx context.Context, node string) error {
-	return about(node, func() error { return a.node.engine.Transfer(ctx, node) })
+	return a.changeRole(ctx, audit.TransferRaft, node, a.node.engine.Transfer)
 }
 
 // Promote gives a standby ([Status].Standbys) a vote. Unless there are fewer voters than
@@ -156,7 +157,7 @@ func (a *Admin) Transfer(ctx context.Context, node string) error {
 // of the same zone, else one of the zone with the most. The leader does not change that back.
 // Errors as [Admin.Transfer].
 func (a *Admin) Promote(ctx context.Context, node string) error {
-	return about(node, func() error { return a.node.engine.Promote(ctx, node) })
+	return a.changeRole(ctx, audit.Promote, node, a.node.engine.Promote)
 }
 
 // Demote gives the vote of a node to a standby. Without one it is refused, unless there is an even
@@ -165,7 +166,7 @@ func (a *Admin) Promote(ctx context.Context, node string) error {
 // [Config].NonVoter is for nodes that must never vote. A leader transfers its leadership first.
 // Errors as [Admin.Transfer].
 func (a *Admin) Demote(ctx context.Context, node string) error {
-	return about(node, func() error { return a.node.engine.Demote(ctx, node) })
+	return a.changeRole(ctx, audit.Demote, node, a.node.engine.Demote)
 }
 
 // Remove removes a stopped voter or standby without waiting for [Config].ReplaceAfter. Its vote goes
@@ -175,13 +176,13 @@ func (a *Admin) Demote(ctx context.Context, node string) error {
 // After a crash, Remove waits until gossip reports the node as failed. A running node is refused:
 // use [Node.Decommission]. Errors as [Admin.Transfer].
 func (a *Admin) Remove(ctx context.Context, node string) error {
-	return about(node, func() error { return a.node.engine.Remove(ctx, node) })
+	return a.changeRole(ctx, audit.Remove, node, a.node.engine.Remove)
 }
 
-// about calls do unless nobody can have that name.
-func about(node string, do func() error) error {
+// changeRole checks the name of a node, calls do for it, and logs the act.
+func (a *Admin) changeRole(ctx context.Context, act audit.Act, node string, do func(context.Context, string) error) error {
 	if !nameForm.MatchString(node) {
 		return fmt.Errorf("node %.64q: %w: a name has the form %s", node, consensus.ErrInvalid, nameForm)
 	}
-	return do()
+	return a.node.audited(ctx, act, node, do(ctx, node))
 }

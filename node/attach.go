@@ -24,6 +24,8 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 	h := &n.host
 	h.Cluster, h.Transport, h.Hooks, h.Logger = n.cluster, n.wire, n.hooks, cfg.Logger
 	h.Members, h.Access, h.Unchecked = n.members, n.access, n.unchecked
+	h.Observer = n.departure.observer
+	h.AllQueues = func(ctx context.Context, state any) error { return n.readAllQueues(ctx, state.(*State)) }
 	h.Listen = func(ctx context.Context, w *attach.Network) (*transport.Transport, func() error, error) {
 		c := &Config{
 			Name: w.Name, Cluster: w.Cluster, Listen: w.Listen, Advertise: w.Advertise, Join: w.Join,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
@@ -86,6 +87,7 @@ func (a *Admin) Snapshot(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
+	a.node.audit(ctx, audit.Backup, "")
 	return nil
 }
 

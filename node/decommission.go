@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/audit"
 )
 
 // Decommission is [Node.Leave] for a node that will not come back. Its vote goes to a member that
@@ -22,6 +23,7 @@ func (n *Node) Decommission(ctx context.Context) error {
 		return fmt.Errorf("decommission node %s: %w: call Admin.Remove on another node", n.name, consensus.ErrClosed)
 	}
 	n.engine.BeginLeave(true) // also if a Leave is under way
+	n.audit(ctx, audit.Decommission, n.name)
 	if err := n.leave(ctx, true); err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ const probeTime = 900 * time.Millisecond
 //	          It ends with the request or the node, so http.Server.Shutdown waits for it in vain
 //
 // Metrics of the shared state are the same on every node: graph their max. Those of the node's
-// own [Activity] differ: graph their sum. Queues are labels, 100 at most. Locks and elections are
+// own [Activity] differ: graph their sum. Queues are labels: 100, and "other". Locks and elections are
 // labelled by class, since their names may be without end, and told by name in /report.
 //
 // Whoever may ask learns the names of nodes, locks, semaphores, elections and queues, addresses,

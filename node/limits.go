@@ -130,10 +130,7 @@ func (a *Admin) SetLimit(ctx context.Context, name Limit, value int64) error {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	res, err := s.Do(ctx, command.OpBounds, change)
-	if err = session.Outcome(what, res, err, nil); err == nil {
-		a.node.sessions.Logger().Info("cluster limit set", "limit", string(name), "value", value)
-	}
-	return err
+	return session.Outcome(what, res, err, nil)
 }
 
 // checkRoom refuses a backup that does not fit into memory_bytes. The replicas check that too, but

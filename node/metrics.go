@@ -6,8 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node/internal/series"
 )
@@ -40,21 +42,47 @@ type Sample struct {
 
 // Metrics returns what /metrics serves, for export to another monitoring system. Without a quorum
 // it takes up to two seconds and succeeds: the metrics of the shared state are then old or absent,
-// and clatter_state_stale is 1. After Close the error is [consensus.ErrClosed].
+// and clatter_state_stale is 1. No counter decreases while the node runs. After Close
+// the error is [consensus.ErrClosed].
 func (n *Node) Metrics(ctx context.Context) ([]Metric, error) {
 	report, err := n.Admin().Report(ctx)
 	if err != nil && (report.Node == "" || errors.Is(err, consensus.ErrClosed)) {
 		return nil, err
 	}
+	reading, cancel := context.WithTimeout(ctx, wholeStateWait)
+	defer cancel()
+	s := &n.scrapes
+	select {
+	case s.turn <- struct{}{}: // preferred to a ctx that the report has used up
+	default:
+		select {
+		case s.turn <- struct{}{}:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	defer func() { <-s.turn }()
+	if state := report.State; state != nil && !state.Stale {
+		err := errors.Join(n.readAllQueues(reading, state), n.readVacancies(reading, state))
+		if err != nil && ctx.Err() == nil && time.Since(s.warned) > time.Minute {
+			s.warned = time.Now()
+			n.sessions.Logger().Warn("the metrics may cover only 100 queues and elections", "node", n.name, "err", display.Error(err))
+		}
+	}
+	report.Members.First = slices.Collect(n.Members())
 	activity := n.Activity()
-	all := metricsOf(&report, &activity, n.metrics.Class)
-	all.attached(series.Collect(n.sessions), false)
+	all := metricsOf(&report, &activity, &s.queues, n.metrics.Class)
+	s.keepHighest(all)
+	all.attached(s.accumulate(series.Collect(n.sessions)), false)
 	return all, nil
 }
 
+// wholeStateWait limits the reading of the queues and elections that a report leaves out.
+const wholeStateWait = 3 * time.Second
+
 // DescribeMetrics returns every metric that [Node.Metrics] can return, without samples.
 func DescribeMetrics() []Metric {
-	all := metricsOf(&Report{State: &State{}}, &Activity{}, nil)
+	all := metricsOf(&Report{State: &State{}}, &Activity{}, &queueCounters{}, nil)
 	all.attached(nil, true)
 	for i := range all {
 		all[i].Samples = nil
@@ -62,11 +90,13 @@ func DescribeMetrics() []Metric {
 	return all
 }
 
-func metricsOf(r *Report, a *Activity, class func(name string) string) exposition {
+func metricsOf(r *Report, a *Activity, counters *queueCounters, class func(name string) string) exposition {
 	var t exposition
 	r.metrics(&t)
 	if r.State != nil {
 		r.State.metrics(&t)
+		counters.observe(r.State)
+		counters.metrics(&t)
 		r.State.vacancies(&t, class)
 	}
 	a.metrics(&t)
@@ -118,8 +148,6 @@ var limitMetrics = []metric[LimitUsage]{
 }
 
 var queueMetrics = []metric[*QueueReport]{
-	{"counter", "clatter_queue_succeeded_total", "Tasks of a durable queue that were ever done or discarded.", func(q *QueueReport) float64 { return float64(q.Succeeded) }},
-	{"counter", "clatter_queue_failed_total", "Tasks that were ever dead or cancelled.", func(q *QueueReport) float64 { return float64(q.Failed) }},
 	{"gauge", "clatter_queue_paused", "1 while the queue is paused.", func(q *QueueReport) float64 { return truth(q.Paused) }},
 	{"gauge", "clatter_queue_overdue_schedules", "Schedules with a tick that no node has submitted for 2 minutes.", func(q *QueueReport) float64 { return float64(q.OverdueSchedules) }},
 	{"gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q *QueueReport) float64 { return q.Oldest.Seconds() }},
@@ -133,7 +161,7 @@ func (r *Report) metrics(t *exposition) {
 	for _, m := range r.Members.First {
 		count[m.State]++
 	}
-	t.family("gauge", "clatter_members", "Nodes that this node lists, itself among them, 1000 at most.", "state")
+	t.family("gauge", "clatter_members", "Nodes that this node lists, itself among them.", "state")
 	for _, s := range []membership.State{membership.StateAlive, membership.StateLeaving, membership.StateFailed} {
 		t.sample(float64(count[s]), s.String())
 	}
@@ -171,7 +199,8 @@ func (s *State) metrics(t *exposition) {
 		}
 	}
 	t.family("gauge", "clatter_queue_tasks", "Tasks of a durable queue.", "queue", "state")
-	for _, q := range s.Queues.First {
+	queues := labelledQueues(s.Queues.First)
+	for _, q := range queues {
 		for _, in := range []struct {
 			state string
 			tasks int
@@ -184,8 +213,8 @@ func (s *State) metrics(t *exposition) {
 	}
 	for _, m := range queueMetrics {
 		t.family(m.kind, m.name, m.help, "queue")
-		for i := range s.Queues.First {
-			t.sample(m.of(&s.Queues.First[i]), s.Queues.First[i].Name)
+		for i := range queues {
+			t.sample(m.of(&queues[i]), queues[i].Name)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestTheNamesOfMetricsAreKept(t *testing.T) {
 		LeaderChanges: 2, Leaderless: 1500 * time.Millisecond,
 	}
 	const path = "testdata/metrics.txt"
-	got := metricsText(metricsOf(&r, &a, recorder.New(nil).Class))
+	got := metricsText(metricsOf(&r, &a, &queueCounters{}, recorder.New(nil).Class))
 	if flag.Lookup("update").Value.String() == "true" {
 		require.NoError(t, os.WriteFile(path, got, 0o644))
 	}

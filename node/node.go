@@ -24,6 +24,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/audit"
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/recorder"
 	"github.com/clatter-go/clatter/internal/seam"
@@ -62,6 +64,8 @@ type Node struct {
 
 	metrics *recorder.Recorder
 	hooks   *hooks.Set
+	acts    audit.Log
+	scrapes scrapes
 
 	departure departure
 	host      attach.Host
@@ -107,8 +111,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if env.NoMetrics {
 		record = nil
 	}
-	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: record, Version: n.clusterVersion, Logger: cfg.Logger})
+	n.hooks = hooks.New(hooks.Config{Node: id.Name, Hooks: cfg.Hooks, Recorder: record, Version: n.clusterVersion, Audit: n.audit, Logger: cfg.Logger})
 	n.departure.init(cfg)
+	n.scrapes.turn = make(chan struct{}, 1)
 	if id.fresh {
 		err = cfg.checkFounding()
 	}
@@ -120,6 +125,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		n.stop()
 		return nil, fmt.Errorf("start node %s: %w", id.Name, err)
 	}
+	cfg.Logger.Info("node started", "node", n.name, "cluster", display.Text(n.cluster), "addr", n.Addr(), "dir", display.Text(cfg.Dir),
+		"boot", id.Boot, "build_level", n.engine.Status().BuildLevel)
 	return n, nil
 }
 
@@ -161,6 +168,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 	}
 	n.watchForPolicy(n.engine)
 	n.answerStatusCalls(&cfg)
+	n.answerAuditCalls(cfg.Logger)
 	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
 	if id.again {
 		n.succeed(cfg.Logger)
@@ -178,7 +186,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config {
 	return consensus.Config{
 		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: cfg.consensusPath(),
-		Transport: n.wire, Roster: roster{n.members}, Barred: n.obstacles, OnLeader: n.hooks.Leader, Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
+		Transport: n.wire, Roster: roster{n.members, &n.host.Note}, Barred: n.obstacles, OnLeader: n.leaderObserver(cfg.Logger), Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
 		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain), Access: n.access,
 	}
@@ -384,7 +392,8 @@ type Status struct {
 	Err error `json:"-"`
 }
 
-// Status returns this node's own view. The error is [consensus.ErrClosed] after Close.
+// Status returns this node's own view, without waiting for the network or the state machine. The
+// error is [consensus.ErrClosed] after Close.
 func (n *Node) Status(ctx context.Context) (Status, error) {
 	if err := ctx.Err(); err != nil {
 		return Status{}, context.Cause(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/netip"
+	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
@@ -26,7 +27,10 @@ func (p Pace) gossip() membership.Pace {
 }
 
 // roster is what consensus needs of membership.
-type roster struct{ list *membership.List }
+type roster struct {
+	list *membership.List
+	own  *atomic.Pointer[membership.Note] // the last announcement
+}
 
 func (r roster) Changed() <-chan struct{} { return r.list.Changed() }
 func (r roster) Seeds() []netip.AddrPort  { return r.list.Seeds() }
@@ -50,7 +54,11 @@ func consensusPeers(seen []membership.Peer) []consensus.Peer {
 	return all
 }
 
-func (r roster) Announce(a consensus.Announcement) { r.list.Note(membership.Note(a)) }
+func (r roster) Announce(a consensus.Announcement) {
+	note := membership.Note(a)
+	r.own.Store(&note)
+	r.list.Note(note)
+}
 
 // placed are the labels that tasks can ask for. Name and zone are there without being said, so
 // that a task can be sent where its data is.

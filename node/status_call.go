@@ -15,7 +15,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 	if cfg.Authorize != nil {
 		policy = cfg.Authorize.digest()
 	}
-	n.wire.Answer(operator.MethodStatus, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
+	n.host.Status = func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		var answer struct {
 			Raft Status `json:"raft"`
 			operator.Details
@@ -39,5 +39,6 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		}
 		_, answer.SocketShortage = n.wire.Shortages()
 		return json.Marshal(&answer)
-	})
+	}
+	n.wire.Answer(operator.MethodStatus, n.host.Status)
 }

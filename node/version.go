@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"time"
+
+	"github.com/clatter-go/clatter/internal/audit"
 )
 
 // FinalizeManually, as [Config].FinalizeAfter, holds the cluster version until [Admin.Finalize].
@@ -19,4 +21,6 @@ const FinalizeManually time.Duration = -1
 // Otherwise Finalize fails after a few seconds with a [*consensus.VersionError] that names the
 // nodes. If ctx ends first, the error is [consensus.ErrNoQuorum] when no leader was reached, and
 // [consensus.ErrUnknown] when the version may have been raised.
-func (a *Admin) Finalize(ctx context.Context) error { return a.node.engine.Finalize(ctx) }
+func (a *Admin) Finalize(ctx context.Context) error {
+	return a.node.audited(ctx, audit.Finalize, "", a.node.engine.Finalize(ctx))
+}

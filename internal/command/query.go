@@ -103,6 +103,15 @@ const (
 	// of each kind and 100 at most.
 	QuerySummary QueryKind = 40
 
+	// QueryAllQueues is QueryQueues for a caller that may read the Summary. A build below level 3
+	// answers Unknown to it and to the next.
+	QueryAllQueues QueryKind = 135
+
+	// QueryVacancies lists the elections after After that have no leader, with only Name and Free.
+	// Body is a LockList; with More, its last entry may have a leader. Without sessions the cluster's
+	// clock may stand still, and N is then the Unix time in ns at which Free was measured.
+	QueryVacancies QueryKind = 136
+
 	// QueryVersion reads the cluster version into N. A build of level 1 answers Unknown.
 	QueryVersion QueryKind = 41
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/recorder"
 )
@@ -27,6 +28,8 @@ type Config struct {
 	Recorder *recorder.Recorder // also supplies classes, so it is required with Hooks
 	Version  func() int         // the cluster version without I/O; required with a Submit hook
 	Logger   *slog.Logger       // default slog.Default()
+
+	Audit func(ctx context.Context, act audit.Act, name string) // see Set.Audit
 }
 
 // Set is the observers of one node.
@@ -62,6 +65,13 @@ func (s *Set) At(site string, version func() int) *Set {
 	cfg := s.cfg
 	cfg.Site, cfg.Version = site, version
 	return New(cfg)
+}
+
+// Audit reports an operator's act on name to the cluster's log.
+func (s *Set) Audit(ctx context.Context, act audit.Act, name string) {
+	if s.cfg.Audit != nil {
+		s.cfg.Audit(ctx, act, name)
+	}
 }
 
 // Source is implemented by the adapters through which a node hands its cluster to other

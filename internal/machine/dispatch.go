@@ -197,7 +197,7 @@ func (m *Machine) Query(q *command.Query) command.Result {
 		r.Rev = m.LastRev // where to watch on from
 		return r
 	case command.QueryLocks:
-		return m.locks.list(q, m.clock)
+		return m.locks.list(q, m.clock, m.ClusterVersion >= version.Third)
 	case command.QueryWait:
 		return m.lines(q.Space).queryWait(q)
 	case command.QuerySession:
@@ -224,6 +224,10 @@ func (m *Machine) Query(q *command.Query) command.Result {
 		return m.history.query(q, m.LastRev)
 	case command.QuerySummary:
 		return m.summary(q)
+	case command.QueryAllQueues:
+		return m.tasks.Query(&command.Query{Kind: command.QueryQueues, After: q.After}, m.clock, m.wall)
+	case command.QueryVacancies:
+		return m.vacancies(q.After)
 	case command.QueryVersion:
 		return command.Result{N: uint64(m.ClusterVersion)}
 	}

@@ -24,8 +24,9 @@ const (
 
 // list returns a page of the names that are held or waited for, and of all elections that
 // are remembered: one without a leader is what somebody may be looking for. It goes on by
-// name and not by number, because names come and go between two pages.
-func (l *locks) list(q *command.Query, now uint64) command.Result {
+// name and not by number, because names come and go between two pages. With live it leaves out
+// what ended sessions still have in the backlog (rule 37).
+func (l *locks) list(q *command.Query, now uint64, live bool) command.Result {
 	n := l.of(q.Space)
 	if n == nil {
 		return table.Invalid("list: unknown space")
@@ -47,10 +48,53 @@ func (l *locks) list(q *command.Query, now uint64) command.Result {
 			break
 		}
 		info := k.info(now, everybody)
+		if live && k.dropEnded(&info) && q.Space != command.SpaceElection {
+			continue
+		}
 		size += lockInfoSize(&info)
 		page.Locks = append(page.Locks, info)
 	}
 	return command.Result{Body: command.Append(make([]byte, 0, size), &page)}
+}
+
+// dropEnded removes the holders and waiters of ended sessions from the lock's info. It reports
+// whether they were the only ones.
+func (k *lock) dropEnded(info *command.LockInfo) (emptied bool) {
+	open := func(r *request, listed []command.Owner, count *uint64) []command.Owner {
+		kept := listed[:0]
+		for _, owner := range listed {
+			if r.session.Ended {
+				*count--
+			} else {
+				kept = append(kept, owner)
+			}
+			r = r.next
+		}
+		return kept
+	}
+	info.Holders, info.Waiters = open(k.holder, info.Holders, &info.Held), open(k.first, info.Waiters, &info.Waiting)
+	return k.held+k.waiting > 0 && info.Held+info.Waiting+info.Delay == 0
+}
+
+// vacancies answers QueryVacancies.
+func (m *Machine) vacancies(after string) command.Result {
+	var page command.LockList
+	seen := 0
+	for k := range m.locks.of(command.SpaceElection).from(after + "\x00") {
+		seen++
+		page.More = seen == 20*table.MaxPage || len(page.Locks) == table.MaxPage-1
+		if k.holder == nil || page.More {
+			page.Locks = append(page.Locks, command.LockInfo{Name: k.name, Free: k.info(m.clock, 0).Free})
+		}
+		if page.More {
+			break
+		}
+	}
+	r := command.Result{Body: command.Encode(&page)}
+	if len(m.sessions.byID) == 0 {
+		r.N = uint64(m.wallClock().Time)
+	}
+	return r
 }
 
 // ownerSize is about what an Owner takes in a message.

@@ -53,6 +53,9 @@ var peers = [...]struct {
 	{"seats/depart", Cluster, "", Vote, Nothing},
 	{"seats/leave", Cluster, "", Vote, Nothing},
 
+	// The callee logs an act under the name of the caller.
+	{"node/audit", Cluster, "", Vote, Nothing},
+
 	// The handlers of these check each command, query, watch, backup and snapshot.
 	{"command", Cluster, "", Vote, Log},
 	{"watch", Cluster, "", Vote, State},

@@ -185,6 +185,7 @@ func TestEveryQueryHasAVerdict(t *testing.T) {
 	want := map[command.QueryKind]string{
 		command.QueryLock: "read lock a", command.QueryLocks: "read lock a*", command.QueryWait: "read lock a, queried 3, releases",
 		command.QuerySession: "queried 3", command.QuerySessions: "monitor cluster", command.QuerySummary: "monitor cluster",
+		command.QueryAllQueues: "monitor cluster", command.QueryVacancies: "monitor cluster",
 		command.QueryKey: "read key a", command.QueryScan: "read key a*", command.QueryChildren: "read key a*", command.QueryHistory: "read key a*",
 		command.QueryRange: "read key a*", command.QueryCounters: "read counter a*", command.QueryLimiters: "read limiter a*", command.QueryBuckets: "read limiter a",
 		command.QueryCounter: "read counter a", command.QueryTask: "read queue a", command.QueryStats: "read queue a", command.QueryTasks: "read queue a",

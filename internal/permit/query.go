@@ -50,7 +50,7 @@ func Query(q *command.Query) (Request, error) {
 		r.session(q.Session, Queried)
 	case command.QueryQueues:
 		r.prefix(Read, Queue, q.Name)
-	case command.QuerySessions, command.QuerySummary:
+	case command.QuerySessions, command.QuerySummary, command.QueryAllQueues, command.QueryVacancies:
 		r.cluster(Monitor)
 	case command.QueryVersion: // every node needs it
 	default:

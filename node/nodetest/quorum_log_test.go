@@ -235,7 +235,7 @@ func TestTheLogSaysWhoLeadsOnceAChange(t *testing.T) {
 		var log notes
 		talk := nodetest.Configure(func(_ int, cfg *node.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		nodetest.New(t, 1, talk)
-		require.Empty(t, log.String(), "alone there is nothing to say")
+		require.Regexp(t, `^.*"node started".*\n$`, log.String(), "a single node logs only its start")
 		c := nodetest.New(t, 3, talk)
 		time.Sleep(time.Minute)
 		first := c.WaitLeader(t.Context())

@@ -6,7 +6,9 @@ import (
 	"strconv"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -48,6 +50,9 @@ func (d *dashboard) addToCounter(ctx context.Context, a arguments) (string, erro
 	if err == nil {
 		_, err = d.node.Counter(a.Name).Add(ctx, delta)
 	}
+	if err == nil {
+		attach.Audit(ctx, d.node, audit.ChangeCounter, a.Name)
+	}
 	return "Added to counter " + display.Text(a.Name), err
 }
 
@@ -55,6 +60,9 @@ func (d *dashboard) setCounter(ctx context.Context, a arguments) (string, error)
 	value, err := inspect.ParseWhole("value", a.Amount)
 	if err == nil {
 		_, err = inspect.SetCounter(ctx, d.node.Counter(a.Name), value)
+	}
+	if err == nil {
+		attach.Audit(ctx, d.node, audit.ChangeCounter, a.Name)
 	}
 	return "Set counter " + display.Text(a.Name), err
 }

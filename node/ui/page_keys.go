@@ -10,8 +10,10 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/attach"
 )
 
 const maxValueBytes = 64 << 10
@@ -130,6 +132,8 @@ func (d *dashboard) deleteKey(ctx context.Context, a arguments) (string, error) 
 	if err != nil || rev == 0 {
 		return "", fmt.Errorf("%w: %s is not a revision", consensus.ErrInvalid, display.Quote(a.Rev))
 	}
-	_, err = d.node.KV("").Delete(ctx, key, kv.IfRev(kv.Rev(rev)))
+	if _, err = d.node.KV("").Delete(ctx, key, kv.IfRev(kv.Rev(rev))); err == nil {
+		attach.Audit(ctx, d.node, audit.DeleteKey, key)
+	}
 	return "Deleted key " + display.Text(request{}.shown(key)), err
 }

@@ -55,9 +55,11 @@ type overviewView struct {
 	Limits   []node.LimitUsage       `json:"limits"`
 	Points   []clusterPoint          `json:"points"`
 	Events   []event                 `json:"events"`
+	Doctor   diagnosis               `json:"doctor"`
 }
 
-func (d *dashboard) overview(ctx context.Context, _ request) (any, error) {
+func (d *dashboard) overview(ctx context.Context, r request) (any, error) {
+	found := r.visibleDiagnosis(d.recorder.doctor.latest(ctx))
 	s, err := d.node.Status(ctx)
 	if err != nil {
 		return nil, err
@@ -66,7 +68,7 @@ func (d *dashboard) overview(ctx context.Context, _ request) (any, error) {
 	return overviewView{
 		Raft: s, Members: list[membership.Member]{Rows: members[:min(len(members), maxMembers)], Total: len(members)},
 		Locks: state.Locks.Used, Sessions: state.Sessions.Total, Queues: state.Queues.Total, Limits: state.Limits,
-		Points: d.recorder.charts.clusterPoints(), Events: d.recorder.events.find("", "", 6),
+		Points: d.recorder.charts.clusterPoints(), Events: d.recorder.events.find("", "", 6), Doctor: found,
 	}, nil
 }
 

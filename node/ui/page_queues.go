@@ -8,9 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -241,7 +243,11 @@ func (d *dashboard) removeSchedule(ctx context.Context, a arguments) (string, er
 }
 
 func (d *dashboard) closeGroup(ctx context.Context, a arguments) (string, error) {
-	return fmt.Sprintf("Closed group %s of queue %s", a.ID, a.Name), d.queues.CloseGroup(ctx, a.Name, a.ID)
+	err := d.queues.CloseGroup(ctx, a.Name, a.ID)
+	if err == nil {
+		attach.Audit(ctx, d.node, audit.CloseGroup, a.Name+"/"+a.ID)
+	}
+	return fmt.Sprintf("Closed group %s of queue %s", a.ID, a.Name), err
 }
 
 func (d *dashboard) pauseSchedule(ctx context.Context, a arguments) (string, error) {

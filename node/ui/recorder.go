@@ -29,6 +29,7 @@ type recorder struct {
 	events eventLog
 	terms  termLog
 	charts charts
+	doctor examiner
 
 	mu       sync.Mutex
 	sampled  chan struct{} // closed after the first sample; nil while the recorder does not run
@@ -49,6 +50,7 @@ type snapshot struct {
 func newRecorder(n *node.Node, queues *inspect.Inspector, always bool) *recorder {
 	r := &recorder{node: n, queues: queues, always: always}
 	r.terms.events, r.terms.elections.limit = &r.events, maxElections
+	r.doctor.wanted = make(chan chan struct{})
 	r.charts.queues.limit = maxChartedQueues
 	return r
 }
@@ -81,6 +83,7 @@ func (r *recorder) run(sampled chan<- struct{}) {
 		defer cancel() // the events end when the node closes
 		r.watchMembers(ctx)
 	})
+	wg.Go(func() { r.doctor.run(ctx, r.node) })
 
 	r.sample(ctx, true)
 	close(sampled)

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -153,4 +156,12 @@ func (s *store) relaunch(ctx context.Context, r *record) error {
 		_, _ = q.Purge(ctx, workqueue.Filter{IDs: []workqueue.TaskID{dead}})
 	}
 	return nil
+}
+
+// audited returns the error of an operator's act on a run, and logs the act if it has or may have happened.
+func (s *store) audited(ctx context.Context, act audit.Act, id string, err error) error {
+	if err == nil || errors.Is(err, consensus.ErrUnknown) {
+		hooks.Of(kv.KeeperOf(s.keys).Cluster).Audit(ctx, act, s.name+"/"+id)
+	}
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -226,17 +227,17 @@ func (in *Inspector) Run(ctx context.Context, saga, id string) (info RunInfo, er
 
 // Abort is [Saga.Abort] for the saga of that name.
 func (in *Inspector) Abort(ctx context.Context, saga, id, reason string) error {
-	return in.onRun(ctx, "abort", saga, id, func(s *store) error { return s.abort(ctx, id, reason) })
+	return in.onRun(ctx, "abort", saga, id, func(s *store) error { return s.audited(ctx, audit.AbortSaga, id, s.abort(ctx, id, reason)) })
 }
 
 // Redrive is [Saga.Redrive] for the saga of that name.
 func (in *Inspector) Redrive(ctx context.Context, saga, id string) error {
-	return in.onRun(ctx, "redrive", saga, id, func(s *store) error { return s.redrive(ctx, id) })
+	return in.onRun(ctx, "redrive", saga, id, func(s *store) error { return s.audited(ctx, audit.RedriveSaga, id, s.redrive(ctx, id)) })
 }
 
 // Discard deletes a [Stuck] run with its state. Nothing is undone, and a Start with its ID begins a new
 // run. It also accepts a damaged record, and any unfinished run of a saga that has no worker, because
 // only a worker can make a run stuck. Errors: [ErrNotStuck], [ErrNotFound], and those of a transaction.
 func (in *Inspector) Discard(ctx context.Context, saga, id string) error {
-	return in.onRun(ctx, "discard", saga, id, func(s *store) error { return s.discard(ctx, id) })
+	return in.onRun(ctx, "discard", saga, id, func(s *store) error { return s.audited(ctx, audit.DiscardSaga, id, s.discard(ctx, id)) })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
@@ -191,9 +192,11 @@ func (s *Saga[T]) result(op, id string, r *record, err error) (Run[T], error) {
 //
 // Errors: [ErrTooLate], [ErrNotFound], and those of [kv.KV.Txn].
 func (s *Saga[T]) Abort(ctx context.Context, id, reason string) error {
-	return s.store.abort(ctx, id, reason)
+	return s.store.audited(ctx, audit.AbortSaga, id, s.store.abort(ctx, id, reason))
 }
 
 // Redrive lets a [Stuck] run continue in the direction it had, with all attempts of the call at which
 // it stopped. Errors: [ErrNotStuck], [ErrNotFound], and those of [kv.KV.Txn].
-func (s *Saga[T]) Redrive(ctx context.Context, id string) error { return s.store.redrive(ctx, id) }
+func (s *Saga[T]) Redrive(ctx context.Context, id string) error {
+	return s.store.audited(ctx, audit.RedriveSaga, id, s.store.redrive(ctx, id))
+}

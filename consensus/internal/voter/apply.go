@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/replica"
 )
@@ -74,6 +75,7 @@ func (v *Voter) carryOut(m *raftpb.Message) ([]command.Outcome, []*raftpb.Messag
 		v.hub.publish(outs[i].Events)
 	}
 	v.readSeats(false)
+	v.publishState()
 	v.memory.observe(v.cfg.Logger, v.machine.MemoryLimit())
 	if err == nil {
 		v.applied.Store(v.machine.Applied())
@@ -99,6 +101,9 @@ func (t *sinks) add(s protocol.Sink) {
 func (v *Voter) answer(out *command.Outcome, touched *sinks) {
 	if out.Stamp.Proposer == v.proposer {
 		for i, p := range v.waiting.take(out.Stamp.Number) {
+			if audit.Covers(p.Op) {
+				v.audit(p, &out.Answers[i].Result)
+			}
 			p.Sink.Answer(p.ID, protocol.Answered, redactFor(p.Sink, &out.Answers[i].Result))
 			touched.add(p.Sink)
 		}

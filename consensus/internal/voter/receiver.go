@@ -305,6 +305,7 @@ func (v *Voter) exchange(m *raftpb.Message, from *restored) (responses []*raftpb
 	defer v.mu.Unlock()
 	responses, err = v.loop.rep.Swap(m, from.meta, from.machine)
 	v.readSeats(true)
+	v.publishState()
 	v.hub.move()
 	return responses, v.machine.Applied(), err
 }

@@ -57,7 +57,7 @@ func (srv *Server) serveCommands(ctx context.Context, from transport.Peer, st *t
 	if !ok {
 		return
 	}
-	c := &caller{voter: v, guard: g, stream: st, bell: mailbox.NewSignal(), office: o}
+	c := &caller{voter: v, peer: from.Name, guard: g, stream: st, bell: mailbox.NewSignal(), office: o}
 	// Before the welcome, so that no event falls between the two.
 	v.owners.add(c, g.routes(sessions)...)
 	defer v.owners.drop(c)
@@ -100,6 +100,7 @@ func (srv *Server) awaitOffice(ctx context.Context, v *Voter) *office {
 // other end of a remote link.
 type caller struct {
 	voter  *Voter
+	peer   string
 	guard  *guard
 	stream *transport.Stream
 	office *office

@@ -212,6 +212,7 @@ func (v *Voter) restore() error {
 		return err
 	}
 	v.machine = from.machine
+	v.publishState()
 	v.applied.Store(from.meta.GetIndex())
 	return nil
 }

@@ -2,6 +2,7 @@ package voter
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 )
@@ -85,9 +86,24 @@ func (v *Voter) HeardLeader() bool { return v.heard.Swap(false) }
 // LeavesForGood reports whether p has told this replica, as the leader, that it will not come back.
 func (v *Voter) LeavesForGood(p *config.Peer) bool { return v.leaving.permanent(p) }
 
-// State returns the index of the last applied entry and the hash of the state after it.
+// publishedState has a lock of its own, because a restore holds that of the machine for seconds.
+type publishedState struct {
+	mu            sync.Mutex
+	applied, hash uint64
+}
+
+// publishState is called by whoever has just changed the machine.
+func (v *Voter) publishState() {
+	applied, hash := v.machine.Applied(), v.machine.Hash()
+	v.state.mu.Lock()
+	defer v.state.mu.Unlock()
+	v.state.applied, v.state.hash = applied, hash
+}
+
+// State returns the index of the last applied entry and the hash of the state after it. It does not
+// wait for the state machine.
 func (v *Voter) State() (applied, hash uint64) {
-	v.mu.RLock()
-	defer v.mu.RUnlock()
-	return v.machine.Applied(), v.machine.Hash()
+	v.state.mu.Lock()
+	defer v.state.mu.Unlock()
+	return v.state.applied, v.state.hash
 }

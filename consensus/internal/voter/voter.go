@@ -91,6 +91,9 @@ type Voter struct {
 	seat     atomic.Pointer[office] // not nil while this voter serves as the leader
 	view     atomic.Pointer[view]
 
+	auditor auditor
+	state   publishedState
+
 	mu      sync.RWMutex // guards machine: the applier writes, readers read
 	machine *machine.Machine
 

@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -165,7 +167,12 @@ func (a *app) restoreBackup(ctx context.Context, path string) error {
 	}
 	what := fmt.Sprintf("the backup of %s taken at %s (%s, %s)",
 		display.Quote(info.Cluster), info.Time.Local().Format(time.RFC3339), counted(info.Keys, "key"), counted(info.Queues.Total, "queue"))
-	if err := a.confirm(ctx, "Replace all data of the cluster %s with %s", display.Quote(a.conn.cluster), what); err != nil {
+	raft, err := a.doctor(n).RaftStatus(ctx)
+	if err != nil {
+		return err
+	}
+	target := fmt.Sprintf("%s at %s (leader %s)", display.Quote(a.conn.cluster), strings.Join(a.seeds(), ", "), cmp.Or(raft.Leader, "unknown"))
+	if err := a.confirm(ctx, "Replace all data of the cluster %s with %s", target, what); err != nil {
 		return err
 	}
 	ctx, cancel := a.boundedBy(ctx, transferWait)

@@ -5,8 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -70,6 +72,7 @@ func (a *app) addToCounter(ctx context.Context, n *node.Node, args []string) err
 	if err != nil {
 		return err
 	}
+	attach.Audit(ctx, n, audit.ChangeCounter, args[0])
 	return a.printLine(inspect.Counter{Name: args[0], Value: value}, "%d", value)
 }
 
@@ -87,6 +90,7 @@ func (a *app) setCounter(ctx context.Context, n *node.Node, args []string) error
 	if err != nil {
 		return err
 	}
+	attach.Audit(ctx, n, audit.ChangeCounter, args[0])
 	return a.printLine(inspect.Counter{Name: args[0], Value: value}, "Set counter %s from %d to %d.", display.Quote(args[0]), old, value)
 }
 

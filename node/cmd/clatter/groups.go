@@ -5,7 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -68,6 +70,7 @@ func groupsCloseCommand(a *app) *cobra.Command {
 			if err := in.CloseGroup(ctx, queue, id); err != nil {
 				return err
 			}
+			attach.Audit(ctx, a.node, audit.CloseGroup, queue+"/"+id)
 			return a.printLine(taskRef{queue, id}, "Closed group %s.", id)
 		})),
 	}

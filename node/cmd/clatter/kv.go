@@ -14,8 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -149,6 +151,7 @@ func kvPutCommand(a *app) *cobra.Command {
 				if err != nil {
 					return kvError(err)
 				}
+				attach.Audit(ctx, n, audit.PutKey, args[0])
 				return a.printLine(viewOfKey(args[0], rev), "Set %s at revision %d.", display.Quote(args[0]), rev)
 			})(cmd, args)
 		},
@@ -197,6 +200,7 @@ func kvDeleteCommand(a *app) *cobra.Command {
 				if err != nil {
 					return kvError(err)
 				}
+				attach.Audit(ctx, n, audit.DeleteKey, args[0])
 				return a.printLine(deletedKeys{1}, "Deleted %s.", display.Quote(args[0]))
 			})(cmd, args)
 		},
@@ -240,6 +244,9 @@ func (a *app) deletePrefix(ctx context.Context, n *node.Node, args []string) err
 			return withExit(exitUnknown, fmt.Errorf("deleted %d of %s; repeat the command for the rest: %w", done, what, err))
 		} else if err != nil {
 			return err
+		}
+		if done == 0 {
+			attach.Audit(context.WithoutCancel(ctx), n, audit.DeletePrefix, prefix)
 		}
 		done += len(batch)
 	}

@@ -53,6 +53,7 @@ func TestKVDeletesAPrefixOnlyWhenConfirmed(t *testing.T) {
 	require.Contains(t, c.fails(t, exitUsage, "kv", "del", "--prefix", "", "--yes"), "empty")
 	require.Contains(t, c.fails(t, exitUsage, "kv", "del", "--prefix", "clatt"), "200 keys")
 	c.ok(t, "kv", "del", "--prefix", "clatt", "--yes")
+	c.agents[0].await(t, `command="delete prefix" caller=cli-`)
 	for prefix, want := range map[string]int{"clatt/": 0, "clatter.test/": 100} {
 		left, err := listAll(store.Scan(t.Context(), prefix))
 		require.NoError(t, err)

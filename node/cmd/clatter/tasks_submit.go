@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -118,6 +120,9 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 				submitting, cancel := a.bounded(ctx)
 				id, err := in.Submit(submitting, args[0], payload, create, opts...)
 				cancel()
+				if err == nil {
+					attach.Audit(ctx, a.node, audit.Submit, args[0])
+				}
 				switch {
 				case errors.Is(err, workqueue.ErrNoQueue):
 					return fmt.Errorf("%w (--create creates it)", err)

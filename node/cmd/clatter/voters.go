@@ -50,6 +50,8 @@ func votersCommand(a *app) *cobra.Command {
 type voterRow struct {
 	doctor.Member
 	Lag *uint64 `json:"lag"` // log entries behind the leader; null if the leader does not tell
+
+	Fault string `json:"fault,omitempty"` // why a running node cannot write
 }
 
 func (a *app) listVoters(ctx context.Context, n *node.Node, _ []string) error {
@@ -60,16 +62,22 @@ func (a *app) listVoters(ctx context.Context, n *node.Node, _ []string) error {
 	rows := []voterRow{}
 	t := newTable("NAME", "ROLE", "STATE", "LAG", "ADDRESS", "ZONE")
 	t.empty = "No voters: the cluster has not bootstrapped."
-	for _, m := range a.doctor(n).Members(raft) {
+	members := a.doctor(n).Members(raft)
+	faults := a.doctor(n).Faults(ctx, members)
+	for _, m := range members {
 		if m.Role == doctor.RoleClient {
 			continue
 		}
-		row, shown := voterRow{Member: m}, ""
+		row, shown := voterRow{Member: m, Fault: faults[m.Name]}, ""
 		if lag, known := raft.Lag[m.Name]; known || m.Role == doctor.RoleLeader {
 			row.Lag, shown = &lag, fmt.Sprint(lag)
 		}
 		rows = append(rows, row)
-		t.add(m.Name, m.Role, memberState(m.State), shown, m.Addr, m.Zone)
+		state := memberState(m.State)
+		if row.Fault != "" {
+			state = cell{row.Fault, red}
+		}
+		t.add(m.Name, m.Role, state, shown, m.Addr, m.Zone)
 	}
 	return a.print(rows, t)
 }

@@ -1,4 +1,4 @@
-// Package attach is what packages site and doctor need from a node beyond its public API.
+// Package attach is what package site and the tools need from a node beyond its public API.
 package attach
 
 import (
@@ -8,9 +8,11 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/transport"
@@ -19,15 +21,30 @@ import (
 // Of returns the Host of a *node.Node, or nil for one that was not started. Package node sets it.
 var Of func(node any) *Host
 
+// Audit logs an operator's act that a tool has made through a *node.Node.
+func Audit(ctx context.Context, node any, act audit.Act, name string) {
+	Of(node).Hooks.Audit(ctx, act, name)
+}
+
 // Host is the inside of one node.
 type Host struct {
 	Cluster   string
 	Transport *transport.Transport
 	Members   *membership.List
+	Observer  bool // the node is no member; see operator.WithObserver
 	Hooks     *hooks.Set
 	Logger    *slog.Logger
 	Access    access.Checker    // nil without Config.Authorize
 	Unchecked *access.Unchecked // nil with it
+
+	// Note is what the node last announced about itself.
+	Note atomic.Pointer[membership.Note]
+
+	// Status is the node's handler of operator.MethodStatus.
+	Status func(ctx context.Context, from transport.Peer, req []byte) ([]byte, error)
+
+	// AllQueues makes a *node.State list every queue.
+	AllQueues func(ctx context.Context, state any) error
 
 	// Listen opens a second transport, by the same rules as the node's own. Its errors name the
 	// fields of node.Config. stop closes the transport.

@@ -7,10 +7,13 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
@@ -32,15 +35,17 @@ type Doctor struct {
 	node    *node.Node
 	wire    *transport.Transport
 	members *membership.List
+	host    *attach.Host
 }
 
 // New returns a Doctor for a node that has started.
 func New(n *node.Node) *Doctor {
 	host := attach.Of(n)
-	return &Doctor{Limit: context.WithTimeout, node: n, wire: host.Transport, members: host.Members}
+	return &Doctor{Limit: context.WithTimeout, node: n, wire: host.Transport, members: host.Members, host: host}
 }
 
 // Examine asks every live member about itself and returns the findings, the most severe first.
+// It sets s.Faults, and completes the list of queues in s.State.
 func (d *Doctor) Examine(ctx context.Context, s *Survey) ([]Finding, error) {
 	e := &examination{Survey: s, now: time.Now()}
 	up := s.Names(Member.Up)
@@ -52,13 +57,48 @@ func (d *Doctor) Examine(ctx context.Context, s *Survey) ([]Finding, error) {
 	if len(e.views) > 0 && !slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.denied() == nil }) {
 		return nil, e.views[0].denied()
 	}
-	if s.NoQuorum == nil && s.State != nil {
-		reading, cancel := d.Limit(ctx, readWait)
-		defer cancel()
-		_ = d.readBacklogs(reading, e) // the checks use what was read in time
+	d.findRefusals(ctx, e)
+	if s.NoQuorum == nil && s.State != nil && !s.State.Stale {
+		d.read(ctx, e, []subject{
+			{"queues", d.readBacklogs}, {"locks", d.readLocks}, {"sagas", d.readSagas},
+			{"two-phase commits", d.readCoordinators}, {"services", d.readServices}, {"sites", d.readSites},
+		})
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	s.Faults = faultsOf(e.views)
+	for name := range e.refused {
+		s.Faults[name] = "refused"
+	}
 	return e.diagnose(), nil
+}
+
+// subject is a part of the shared state. Its function sets only its own fields of the examination.
+type subject struct {
+	name string
+	read func(context.Context, *examination) error
+}
+
+// read reads the subjects concurrently, and reports those that the checks will see only in part.
+func (d *Doctor) read(ctx context.Context, e *examination, subjects []subject) {
+	ctx, cancel := d.Limit(ctx, readWait)
+	defer cancel()
+	errs := make([]error, len(subjects))
+	var wg sync.WaitGroup
+	for i, s := range subjects {
+		wg.Go(func() { errs[i] = s.read(ctx, e) })
+	}
+	wg.Wait()
+	var denied []string
+	for i, err := range errs {
+		if errors.Is(err, consensus.ErrDenied) {
+			denied = append(denied, subjects[i].name)
+		} else if err != nil {
+			e.report(Note, "unchecked", "Run 'clatter doctor' with a longer --timeout.", "Not all %s were checked: %s.", subjects[i].name, hidden(err.Error()))
+		}
+	}
+	if len(denied) > 0 {
+		e.report(Note, "unchecked", "Use a certificate whose role may read them.", "For lack of permission, these were not fully checked: %s.", someNames(denied))
+	}
 }

@@ -5,6 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/twophase"
+	"github.com/clatter-go/clatter/node/service"
+	"github.com/clatter-go/clatter/node/site"
+	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
 // Thresholds of the checks.
@@ -34,6 +40,9 @@ type Finding struct {
 	Check    string   `json:"check"`
 	Problem  string   `json:"problem"`
 	Action   string   `json:"action"`
+
+	// Public is Problem without the text that may quote stored values.
+	Public string `json:"-"`
 }
 
 // examination is all that the checks look at. They do no I/O.
@@ -43,12 +52,21 @@ type examination struct {
 	backlogs map[string]backlog // by queue
 	now      time.Time
 
+	refused      map[string]string // what differs, by member
+	locks        []lock.Info       // replace those of State, unless nil
+	sagas        []saga.Info
+	coordinators []twophase.Status
+	services     map[string][]service.Instance
+	sites        []site.Info
+	mirrors      []site.MirrorInfo
+
 	findings []Finding
 }
 
 // diagnose returns the findings, the most severe first.
 func (e *examination) diagnose() []Finding {
 	e.checkQuorum()
+	e.checkRefusals()
 	e.checkStandbys()
 	e.checkMembers()
 	e.checkNodes()
@@ -61,6 +79,10 @@ func (e *examination) diagnose() []Finding {
 		e.checkCapacity()
 		e.checkQueues()
 		e.checkLocks()
+		e.checkSagas()
+		e.checkCoordinators()
+		e.checkServices()
+		e.checkSites()
 	}
 	slices.SortStableFunc(e.findings, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
@@ -72,7 +94,8 @@ func (e *examination) diagnose() []Finding {
 	shown := []Finding{}
 	for _, f := range e.findings {
 		if seen[f.Check]++; seen[f.Check] == maxRepeats && total[f.Check] > maxRepeats {
-			f.Problem += fmt.Sprintf(" There are %d more like this.", total[f.Check]-maxRepeats)
+			more := fmt.Sprintf(" There are %d more like this.", total[f.Check]-maxRepeats)
+			f.Problem, f.Public = f.Problem+more, f.Public+more
 		}
 		if seen[f.Check] <= maxRepeats {
 			shown = append(shown, f)
@@ -81,6 +104,18 @@ func (e *examination) diagnose() []Finding {
 	return shown
 }
 
+// hidden is an argument of report that Finding.Public leaves out.
+type hidden string
+
 func (e *examination) report(s Severity, check, action, problem string, args ...any) {
-	e.findings = append(e.findings, Finding{s, check, CommandAdvice.Replace(fmt.Sprintf(problem, args...)), action})
+	public := slices.Clone(args)
+	for i, arg := range args {
+		if _, ok := arg.(hidden); ok {
+			public[i] = "(hidden)"
+		}
+	}
+	e.findings = append(e.findings, Finding{
+		Severity: s, Check: check, Action: action,
+		Problem: CommandAdvice.Replace(fmt.Sprintf(problem, args...)), Public: CommandAdvice.Replace(fmt.Sprintf(problem, public...)),
+	})
 }

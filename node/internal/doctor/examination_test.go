@@ -90,7 +90,11 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		`note queue_paused: Queue "mail"`:               queue(node.QueueReport{Paused: true, Oldest: time.Hour}),
 		`warning queue_stalled: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Oldest: time.Hour}),
 		`warning queue_backlog: Queue "mail"`:           queue(node.QueueReport{Ready: 1, Running: 1, Oldest: time.Hour}),
+		`warning schedule_overdue: Queue "mail"`:        queue(node.QueueReport{OverdueSchedules: 1}),
 		`note dead_tasks: Queue "mail" has 2 dead task`: queue(node.QueueReport{Dead: 2}),
+		"note memory_unlimited: The state takes 64 MiB": func(e *examination) {
+			e.State.Limits = []node.LimitUsage{{Name: node.LimitMemoryBytes, Max: defaultMemoryLimit, Used: largeState, Hard: true}}
+		},
 		`warning lock_wait: d has held "cron" for 1h0m`: func(e *examination) {
 			old := []lock.Owner{{Node: "d", Since: e.now.Add(-time.Hour)}}
 			e.State.Locks.First = []lock.Info{{Name: "cron", Holders: old, Waiters: old, Waiting: 1}, {Name: "alone", Holders: old}}

@@ -1,19 +1,58 @@
 package doctor
 
 import (
+	"context"
+	"iter"
 	"slices"
+	"strings"
 
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
 )
 
+// readLocks reads the locks and semaphores that have waiters, if the report may not list them all.
+func (d *Doctor) readLocks(ctx context.Context, e *examination) error {
+	cut := func(x node.Excerpt[lock.Info]) bool {
+		return len(x.First) < x.Used && !slices.ContainsFunc(x.First, func(l lock.Info) bool { return l.Waiting == 0 })
+	}
+	if !cut(e.State.Locks) && !cut(e.State.Semaphores) {
+		return nil
+	}
+	var awaited []lock.Info
+	for _, list := range []iter.Seq2[lock.Info, error]{d.node.Admin().Holds(ctx, ""), d.node.Admin().Semaphores(ctx, "")} {
+		for l, err := range list {
+			if err != nil {
+				return err
+			}
+			if l.Waiting > 0 {
+				awaited = append(awaited, l)
+			}
+		}
+	}
+	e.locks = awaited
+	return nil
+}
+
+func lockName(name string) any {
+	if strings.HasPrefix(name, once.Prefix) { // the rest is an idempotency key
+		return hidden(display.Quote(name))
+	}
+	return display.Quote(name)
+}
+
 func (e *examination) checkLocks() {
-	for _, l := range slices.Concat(e.State.Locks.First, e.State.Semaphores.First) {
+	if e.locks == nil {
+		e.locks = slices.Concat(e.State.Locks.First, e.State.Semaphores.First)
+	}
+	for _, l := range e.locks {
 		if len(l.Holders) == 0 || len(l.Waiters) == 0 {
 			continue
 		}
 		if held, waited := e.now.Sub(l.Holders[0].Since), e.now.Sub(l.Waiters[0].Since); min(held, waited) > longWait {
 			e.report(Warning, "lock_wait", "Check whether the holder is stuck. 'clatter locks revoke' takes a lock from it.",
-				"%s has held %s for %s, and has %s, the first for %s.", l.Holders[0].Node, display.Quote(l.Name), display.Duration(held), display.Count(l.Waiting, "waiter"), display.Duration(waited))
+				"%s has held %s for %s, and has %s, the first for %s.", l.Holders[0].Node, lockName(l.Name), display.Duration(held), display.Count(l.Waiting, "waiter"), display.Duration(waited))
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func (e *examination) checkMembers() {
-	if failed := e.Names(func(m Member) bool { return !m.Up() && !m.Votes() }); len(failed) > 0 {
+	if failed := e.Names(func(m Member) bool { return !m.Up() && !m.Votes() && e.refused[m.Name] == "" }); len(failed) > 0 {
 		effect := "The quorum is not affected."
 		if e.guessed {
 			effect = "Voters may be among them."

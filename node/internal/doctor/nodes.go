@@ -12,6 +12,7 @@ import (
 func (e *examination) checkNodes() {
 	for _, v := range e.views {
 		switch {
+		case e.refused[v.name] != "": // see checkRefusals
 		case v.unsupported():
 			e.report(Note, "old_build", "Read its /report and /readyz instead.", "%s runs build level 1, which does not report its disk, clock or readiness to this command.", v.name)
 		case v.denied() != nil:
@@ -20,7 +21,7 @@ func (e *examination) checkNodes() {
 			e.report(Warning, "unreachable", "If it has just stopped, it will soon be listed as failed. Otherwise check its advertised address and the firewall.",
 				"%s is listed as alive, but does not answer this command.", v.name)
 		case v.Err != "":
-			e.report(Error, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, v.Err)
+			e.report(Error, "replica_failed", e.failedReplicaAdvice(v), "The replica of %s has stopped: %s.", v.name, hidden(v.Err))
 		case v.Raft.DiskFull:
 			e.report(Error, "disk_full", "Free space there, or raise the quota. Leave the files in its data directory alone. The node continues by itself, and nothing is lost.",
 				"The disk of %s is full, so its writes wait%s.", v.name, strings.TrimSuffix(": "+v.Raft.StorageBlocked, ": "))

@@ -20,15 +20,17 @@ type backlog struct {
 
 // readBacklogs asks why the ready tasks of queues wait.
 func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
-	busiest := e.State.Queues.First
-	if !slices.ContainsFunc(busiest, func(q node.QueueReport) bool { return q.Ready > 0 }) {
+	if err := d.host.AllQueues(ctx, e.State); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(e.State.Queues.First, func(q node.QueueReport) bool { return q.Ready > 0 }) {
 		return nil
 	}
 	in := inspect.New(d.node)
 	e.backlogs = map[string]backlog{}
 	queues, err := in.Queues(ctx, "")
 	for _, q := range queues {
-		if (q.Undecodable > 0 || q.Oldest > longWait) && slices.ContainsFunc(busiest, func(b node.QueueReport) bool { return b.Name == q.Name }) {
+		if q.Undecodable > 0 || q.Oldest > longWait {
 			page, _ := in.Tasks(ctx, q.Name, inspect.Search{States: []string{"ready"}})
 			e.backlogs[q.Name] = backlog{workers: q.Workers, undecodable: q.Undecodable, oldest: page.Tasks}
 		}
@@ -38,6 +40,9 @@ func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
 
 func (e *examination) checkQueues() {
 	for _, q := range e.State.Queues.First {
+		if strings.HasPrefix(q.Name, sagaQueues) {
+			q.Dead, q.Expired = 0, 0 // they belong to stuck runs, and redriving a task does not continue its run
+		}
 		e.checkQueue(q, e.backlogs[q.Name])
 	}
 }
@@ -82,8 +87,12 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 	default:
 		e.report(Warning, "queue_backlog", "Add workers, or raise their concurrency.", "%s", waits)
 	}
-	if q.Dead > 0 {
+	if q.OverdueSchedules > 0 {
+		e.report(Warning, "schedule_overdue", "Find it with 'clatter schedules'. Start a program that registers it, or read the log of one that does.",
+			"Queue %s has %s with a missed tick.", name, display.Count(q.OverdueSchedules, "schedule"))
+	}
+	if dead := q.Dead - q.Expired; dead > 0 { // a redrive leaves expired tasks alone
 		e.report(Note, "dead_tasks", "Read their errors with 'clatter tasks list', fix the cause, and run 'clatter tasks redrive'.",
-			"Queue %s has %s.", name, display.Count(q.Dead, "dead task"))
+			"Queue %s has %s.", name, display.Count(dead, "dead task"))
 	}
 }

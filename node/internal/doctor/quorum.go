@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
 )
@@ -16,7 +17,7 @@ func (e *examination) checkQuorum() {
 	}
 	says, led := "", ""
 	for _, v := range e.views {
-		if v.err == nil && v.NotReady != "" && says == "" {
+		if v.err == nil && v.Err == "" && v.NotReady != "" && says == "" && (!strings.Contains(v.NotReady, "Recover") || len(e.refusingAddrs())+len(e.refused) == 0) {
 			says = fmt.Sprintf(" %s says: %s.", v.name, WaitReason(v.NotReady))
 		}
 		if v.err == nil && v.NotReady == "" {
@@ -26,6 +27,9 @@ func (e *examination) checkQuorum() {
 	switch lost, refusal, stalled := slices.Concat(down, e.Raft.Superseded), e.refusal(), e.stalledVoters(); {
 	case refusal != "" && led == "":
 		e.report(Error, "refused", refusalAdvice, "Nodes refuse each other, so this command finds no quorum. %s", refusal)
+		if dead := e.Names(func(m Member) bool { return m.Votes() && !m.Up() && m.Addr != "" && e.refused[m.Name] == "" }); len(dead) > 0 {
+			e.report(Error, "voter_down", "Start it with its data directory.", "Of the voters, %s down.", namesAre(dead))
+		}
 	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Note.Cluster != 0 }):
 		e.report(Error, "bootstrap", "Start the missing nodes. Check that all have the same Expect, Voters and Pace, and that their Join names each other.",
 			"The cluster has not bootstrapped.%s", says)
@@ -51,12 +55,12 @@ func (e *examination) checkQuorum() {
 }
 
 func (e *examination) checkRedundancy(voters int, down []string) {
-	switch refusal := e.refusal(); {
-	case len(down) > 0 && refusal != "":
-		e.report(Warning, "refused", refusalAdvice, "Of the voters, %s listed as down. %s", namesAre(down), refusal)
-	case len(down) > 0:
+	dead := slices.DeleteFunc(slices.Clone(down), func(name string) bool { return e.refused[name] != "" })
+	switch {
+	case len(dead) > 0:
 		e.report(Warning, "voter_down", "Start it with its data directory; if it is running, its log says why it is refused. If it is gone for good, start a new node, or run 'clatter voters remove'.",
-			"Of the voters, %s down. The cluster tolerates %s.", namesAre(down), display.Count(e.Raft.Tolerates, "more failure"))
+			"Of the voters, %s down. The cluster tolerates %s.", namesAre(dead), display.Count(e.Raft.Tolerates, "more failure"))
+	case len(down) > 0: // see checkRefusals
 	case len(e.Raft.Superseded) > 0:
 		e.report(Warning, "superseded", "Wait a few seconds before you stop another node. If it lasts, check that the node has a data directory and can be dialed.",
 			"%s back without a log, and not yet restored as a voter or standby.", namesAre(e.Raft.Superseded))
@@ -79,13 +83,16 @@ func (e *examination) checkRedundancy(voters int, down []string) {
 func (e *examination) stalledVoters() []string {
 	return e.Names(func(m Member) bool {
 		return m.Votes() && slices.ContainsFunc(e.views, func(v *nodeView) bool {
-			return v.name == m.Name && (v.Err != "" || v.Raft.DiskFull || v.Raft.StorageBlocked != "")
+			return v.name == m.Name && v.fault() != ""
 		})
 	})
 }
 
 // lostVotersAdvice is for a majority of the voters that is down or has come back without a log.
 func (e *examination) lostVotersAdvice() string {
+	if len(e.refusingAddrs())+len(e.refused) > 0 {
+		return "Start them with their data directories, and keep every directory. If they are running, they may be refused: compare their secret, certificates and cluster name."
+	}
 	if len(e.Names(func(m Member) bool { return m.Note.Cluster != 0 && !m.Note.NoDir })) == 0 {
 		return "Check the network first. No node in sight has a data directory: if the voters had none and have stopped, " +
 			"stop all nodes at the same time and start them again, which bootstraps a new, empty cluster. Otherwise start them with their data directories."

@@ -39,6 +39,7 @@ func TestDoctorReportsARefusalFromBothSidesAndNotAsALostVoter(t *testing.T) {
 
 	refusing := healthyExamination()
 	refusing.Members[2].State, refusing.Members[2].Addr = membership.StateFailed, "10.0.0.3:1"
+	refusing.refused = map[string]string{"c": unknownDifference}
 	refusing.views[0].Refused = []string{"10.0.0.3:1"}
 
 	for _, e := range []*examination{refused, refusing} {

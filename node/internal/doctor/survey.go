@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 )
@@ -20,7 +21,7 @@ func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var voters, others []string
-	for _, p := range d.members.Peers() {
+	for _, p := range d.peers() {
 		switch {
 		case p.State == membership.StateFailed:
 		case p.Note.Voter || p.Note.Leader:
@@ -60,6 +61,10 @@ func (d *Doctor) RaftStatus(ctx context.Context) (node.Status, error) {
 func (d *Doctor) probeQuorum(ctx context.Context) error {
 	ctx, cancel := d.Limit(ctx, briefWait)
 	defer cancel()
+	if !d.host.Observer { // Ready also fails for faults of a member's own replica
+		_, err := d.node.Consensus().Query(ctx, &command.Query{Kind: command.QueryKey})
+		return err
+	}
 	return d.AwaitQuorum(ctx)
 }
 
@@ -73,7 +78,7 @@ func (d *Doctor) AwaitQuorum(ctx context.Context) error {
 }
 
 func (d *Doctor) bootstrapped() bool {
-	return slices.ContainsFunc(d.members.Peers(), func(p membership.Peer) bool { return p.Note.Cluster != 0 })
+	return slices.ContainsFunc(d.peers(), func(p membership.Peer) bool { return p.Note.Cluster != 0 })
 }
 
 // Roles of a member.
@@ -109,7 +114,7 @@ func (d *Doctor) Members(raft node.Status) []Member {
 		byName[m.Name] = Member{Member: m}
 	}
 	notes := map[string]membership.Note{}
-	for _, p := range d.members.Peers() {
+	for _, p := range d.peers() {
 		notes[p.Name] = p.Note
 	}
 	members := make([]Member, 0, len(byName))
@@ -141,6 +146,9 @@ type Survey struct {
 	guessed  bool // without a quorum, no replica has said who votes
 	Members  []Member
 	State    *node.State // nil if no node could be asked
+
+	// Faults says by name, in a few words, why a running node cannot do its part.
+	Faults map[string]string
 }
 
 // Survey looks at the cluster, with or without a quorum.

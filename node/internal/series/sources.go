@@ -8,7 +8,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 )
 
-// maxSeries is the most series that a node reports of one metric.
+// maxSeries is the most series that a node reports of one metric, apart from alarming ones.
 const maxSeries = 1000
 
 // Add reports the value of one series.
@@ -56,6 +56,17 @@ func collect(node *session.Keeper) []Sample {
 	return merge(all)
 }
 
+// alarming reports whether an alert may depend on the sample.
+func (s Sample) alarming() bool {
+	switch s.ID {
+	case ServiceInstances, ServiceRegistered:
+		return s.Value == 0 && slices.Contains(s.Labels[1:], "healthy")
+	case SiteReachable, SiteMirrorSynced:
+		return s.Value == 0
+	}
+	return s.ID == SiteMirrorAge && s.Value > 30
+}
+
 // merge sorts samples and combines those of one series.
 func merge(all []Sample) (merged []Sample) {
 	compare := func(a, b Sample) int { return cmp.Or(cmp.Compare(a.ID, b.ID), slices.Compare(a.Labels, b.Labels)) }
@@ -68,10 +79,12 @@ func merge(all []Sample) (merged []Sample) {
 			merged[last].Value = max(merged[last].Value, s.Value)
 		case same:
 			merged[last].Value += s.Value
-		case kept[s.ID] < maxSeries:
+		default:
 			merged = append(merged, s)
-			kept[s.ID]++
 		}
 	}
-	return merged
+	return slices.DeleteFunc(merged, func(s Sample) bool {
+		kept[s.ID]++
+		return kept[s.ID] > maxSeries && !s.alarming()
+	})
 }

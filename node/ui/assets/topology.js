@@ -16,18 +16,18 @@ export function topology(nodes) {
     const angle = 2 * Math.PI * (i + 0.5) / ring.length - Math.PI / 2;
     return {...n, x: Math.round(cx + rx * Math.cos(angle)), y: Math.round(cy + ry * Math.sin(angle)), r: radius};
   });
-  const look = n => n.state === 'alive' ? n.role : n.state;
+  const look = n => n.state !== 'alive' ? n.state : n.fault ? 'unknown' : n.role;
   const all = leader ? [...placed, {...leader, x: cx, y: cy, r: 30}] : placed;
   return h('svg.topology', {class: crowded && 'crowded', viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: 'img', 'aria-label': 'The nodes and their roles, as in the table of nodes'},
     h('ellipse.orbit', {cx, cy, rx, ry}),
     leader ? placed.filter(n => n.role !== 'client').map(n => h('path.link', {key: n.name, class: look(n), d: `M${cx} ${cy}L${n.x} ${n.y}`}))
       : h('text.vacant', {x: cx, y: cy + 5}, 'no leader'),
     all.toSorted((a, b) => a.name < b.name ? -1 : 1).map(n => h('g.node', {key: n.name, class: look(n), 'data-node': n.name, transform: `translate(${n.x} ${n.y})`},
-      h('title', `${n.name}: ${n.role}, ${n.state}`),
+      h('title', `${n.name}: ${n.role}, ${n.fault ?? n.state}`),
       n === all.at(-1) && leader && h('circle.halo', {key: 'halo', r: n.r + 7}),
       h('circle.disc', {r: n.r}),
       h('path.symbol', {d: outlines[symbols[look(n)] ?? 'warning'], transform: `scale(${n.r / 24}) translate(-12 -12)`}),
       h('text.name', {y: n.r + (n.role === 'leader' ? 24 : 17)}, clip(n.name, crowded ? 12 : 18)),
-      h('text.role', {y: n.r + (n.role === 'leader' ? 38 : 31)}, n.state === 'alive' ? n.role : `${n.role}, ${n.state}`))),
+      h('text.role', {y: n.r + (n.role === 'leader' ? 38 : 31)}, n.state === 'alive' && !n.fault ? n.role : `${n.role}, ${n.fault ?? n.state}`))),
     nodes.length > drawn.size && h('text.role', {x: cx, y: HEIGHT - 2}, `and ${plural(nodes.length - drawn.size, 'more node')}`));
 }

@@ -5,18 +5,19 @@ import {h} from '../dom.js';
 import {age, bytes, compact, count, plural, seconds} from '../format.js';
 import {href, hrefWith, state} from '../state.js';
 import {topology} from '../topology.js';
-import {actionColumn, badge, card, meter, mono, muted, nodeChip, recordedSince, stats, table} from '../widgets.js';
+import {actionColumn, badge, card, meter, mono, muted, nodeChip, recordedSince, stats, table, when} from '../widgets.js';
 import {eventList} from './events.js';
 
 const LISTED_NODES = 25;
 
 // nodesOf joins gossip and Raft. A voter that gossip has forgotten still counts toward the quorum.
-function nodesOf({raft, members}) {
+function nodesOf({raft, members, doctor}) {
   const voters = raft.voters ?? [], standbys = raft.standbys ?? [];
   const byName = new Map([...voters, ...standbys].map(name => [name, {name, state: 'unknown'}]));
   for (const m of members.rows ?? []) byName.set(m.name, m);
+  const faults = new Map(Object.entries(doctor.faults ?? {}));
   const role = name => name === raft.leader ? 'leader' : voters.includes(name) ? 'voter' : standbys.includes(name) ? 'standby' : 'client';
-  return [...byName.values()].map(n => ({...n, role: role(n.name)})).sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
+  return [...byName.values()].map(n => ({...n, role: role(n.name), fault: faults.get(n.name)})).sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
 }
 
 function figures(data, nodes) {
@@ -24,11 +25,20 @@ function figures(data, nodes) {
   const voters = raft.voters?.length ?? 0, living = alive.filter(n => raft.voters?.includes(n.name)).length;
   return stats([
     ['Raft leader', raft.leader || 'none', `term ${raft.term}`, !raft.leader && 'bad'],
-    ['Voters alive', `${living} of ${voters}`, voters ? `a quorum is ${Math.floor(voters / 2) + 1}` : 'not bootstrapped', !state.status.quorum ? 'bad' : living < voters && 'warn'],
+    ['Voters alive', `${living} of ${voters}`, voters ? `a quorum is ${Math.floor(voters / 2) + 1}` : 'not bootstrapped', !state.status.quorum ? 'bad' : (living < voters || alive.some(n => n.fault)) && 'warn'],
     ['Nodes alive', count(alive.length), failed ? `${count(failed)} failed` : plural(raft.standbys?.length ?? 0, 'standby'), failed > 0 && 'warn'],
     ['Locks in use', h('a', {href: href('locks')}, count(data.locks)), plural(data.sessions, 'session')],
     ['Durable queues', h('a', {href: href('queues')}, count(data.queues)), `cluster version ${raft.cluster_version || 'unknown'}`],
   ]);
+}
+
+function findings({time, findings, err}) {
+  const tones = {error: 'bad', warning: 'warn'};
+  return card('Doctor', {tools: time && when(time)}, table(findings ?? [], [
+    ['Severity', f => badge(f.severity, tones[f.severity])],
+    ['Problem', f => f.problem, 'wide'],
+    ['What to do', f => f.action, 'wide'],
+  ], {none: err ? `Cannot examine the cluster: ${err}` : time ? 'No problems found.' : 'Examining the cluster…'}));
 }
 
 function charts(points) {
@@ -55,13 +65,13 @@ function charts(points) {
 
 function nodeActions(n) {
   const args = {node: n.name};
-  if (n.role === 'client') return null;
+  if (n.role === 'client' || n.fault === 'refused') return null;
   if (n.state !== 'alive') {
     return action('Remove', 'raft.remove', args, {danger: true, title: `Remove ${n.name} from Raft?`, text: 'A standby takes its vote, if there is one. If the node comes back, it joins as a new member.'});
   }
-  if (n.role === 'standby') return action('Promote', 'raft.promote', args, {title: `Promote ${n.name} to voter?`, text: 'If the cluster has all its voters, one of them becomes a standby.'});
+  if (n.role === 'standby') return !n.fault && action('Promote', 'raft.promote', args, {title: `Promote ${n.name} to voter?`, text: 'If the cluster has all its voters, one of them becomes a standby.'});
   return [
-    n.role === 'voter' && action('Make leader', 'raft.transfer', args, {title: `Make ${n.name} the Raft leader?`, text: 'Calls pause briefly during the transfer.'}),
+    n.role === 'voter' && !n.fault && action('Make leader', 'raft.transfer', args, {title: `Make ${n.name} the Raft leader?`, text: 'Calls pause briefly during the transfer.'}),
     action('Demote', 'raft.demote', args, {title: `Demote ${n.name} to standby?`, text: 'A standby takes its vote.'}),
   ];
 }
@@ -73,7 +83,7 @@ function nodeTable(nodes, {raft, members}, all) {
   return card('Nodes', {tools: listed.length < nodes.length && h('a', {href: hrefWith({all: 1})}, `Show all ${count(members.total)}`)}, table(listed, [
     ['Node', n => nodeChip(n.name)],
     ['Role', n => badge(n.role, n.role === 'leader' && 'accent')],
-    ['State', n => [badge(n.state, tones[n.state]), n.since && muted(` for ${age(n.since)}`)]],
+    ['State', n => n.fault ? badge(n.fault, 'bad') : [badge(n.state, tones[n.state]), n.since && muted(` for ${age(n.since)}`)]],
     ['Address', n => mono(n.addr)],
     some('zone') && ['Zone', n => n.zone],
     some('labels') && ['Labels', n => Object.entries(n.labels ?? {}).map(([k, v]) => badge(`${k}=${v}`))],
@@ -102,6 +112,7 @@ export default {
     const member = data.members.total > nodes.length || nodes.some(n => n.name === state.status.node); // the node of `clatter ui` is none, and its calls are the dashboard's
     return [
       figures(data, nodes),
+      findings(data.doctor),
       h('div.split', card('Topology', {note: `As ${state.status.node} sees it`, kind: 'picture'}, topology(nodes)),
         card('Cluster', {note: `Charts ${recordedSince()}`, kind: 'fill'}, h('div.charts.two', cluster))),
       member && local && card(`Calls on ${state.status.node}`, {}, h('div.charts', local)),

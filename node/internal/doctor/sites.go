@@ -1,0 +1,40 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/site"
+)
+
+func (d *Doctor) readSites(ctx context.Context, e *examination) error {
+	sites := site.Open(d.node)
+	defer func() { _ = sites.Close() }() // it has no sessions
+	var mirrorsErr, listErr error
+	e.mirrors, mirrorsErr = sites.Mirrors(ctx)
+	e.sites, listErr = sites.List(ctx)
+	return cmp.Or(mirrorsErr, listErr)
+}
+
+func (e *examination) checkSites() {
+	for _, s := range e.sites {
+		switch {
+		case s.Conflict:
+			e.report(Error, "site_conflict", "'clatter sites' lists the gateways. Give one of the clusters another site name, or stop its gateways.",
+				"Two clusters claim the site name %s, so calls to it fail.", display.Quote(s.Name))
+		case !s.Reachable && !s.Local:
+			e.report(Warning, "site_unreachable", "Check that its gateways are running, that their UDP ports are open to the gateways here, and that both sides have the same site secret.",
+				"Site %s is unreachable.", display.Quote(s.Name))
+		}
+	}
+	for _, m := range e.mirrors {
+		const action = "Check with 'clatter sites' that the site is reachable, that it has a quorum and exports the prefix, and that a node here runs the mirror."
+		switch {
+		case m.Stale() && !m.Heard.IsZero():
+			e.report(Warning, "mirror_stale", action, "The mirror %s last heard from site %s %s ago.", display.Quote(m.To), display.Quote(m.Site), display.Duration(e.now.Sub(m.Heard)))
+		case !m.Synced:
+			e.report(Note, "mirror_incomplete", "Wait for the copy. "+action, "The mirror %s of site %s is not complete.", display.Quote(m.To), display.Quote(m.Site))
+		}
+	}
+}
