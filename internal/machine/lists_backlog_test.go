@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 func TestAListingHasNoHoldOfAnEndedSession(t *testing.T) {
 	c := newBulk(t, command.Bounds{Slice: 1})
+	c.do(0, command.OpVersion, &command.SetVersion{To: version.Third})
 	for i := range 40 {
 		c.do(c.owner, command.OpAcquire, &command.Acquire{Space: command.SpaceLock, Name: fmt.Sprint(i), Shared: true})
 	}
