@@ -49,6 +49,7 @@ func TestABackupIsSavedInspectedAndRestored(t *testing.T) {
 	require.Equal(t, exitUsage, truncated.code)
 	require.Contains(t, truncated.stderr, "truncated")
 	require.Contains(t, c.fails(t, exitUsage, "backup", "restore", path), "add --yes")
+	require.Contains(t, c.fails(t, exitUsage, "backup", "restore", path), c.agents[0].Addr+" (leader n1)")
 	c.fails(t, exitNotFound, "backup", "restore", path+"x", "--yes")
 	require.Contains(t, c.ok(t, "kv", "get", "color"), "blue")
 

@@ -2,10 +2,10 @@ import {action} from '../actions.js';
 import {get} from '../api.js';
 import {chart} from '../charts.js';
 import {h} from '../dom.js';
-import {age, bytes, compact, count, plural, seconds} from '../format.js';
+import {age, bytes, clock, compact, count, plural, seconds} from '../format.js';
 import {href, hrefWith, state} from '../state.js';
 import {topology} from '../topology.js';
-import {actionColumn, badge, card, meter, mono, muted, nodeChip, recordedSince, stats, table, when} from '../widgets.js';
+import {actionColumn, badge, card, meter, mono, muted, nodeChip, recordedSince, stats, table} from '../widgets.js';
 import {eventList} from './events.js';
 
 const LISTED_NODES = 25;
@@ -34,7 +34,7 @@ function figures(data, nodes) {
 
 function findings({time, findings, err}) {
   const tones = {error: 'bad', warning: 'warn'};
-  return card('Doctor', {tools: time && when(time)}, table(findings ?? [], [
+  return card('Doctor', {note: time && `Examined at ${clock(time)}`}, table(findings ?? [], [
     ['Severity', f => badge(f.severity, tones[f.severity])],
     ['Problem', f => f.problem, 'wide'],
     ['What to do', f => f.action, 'wide'],

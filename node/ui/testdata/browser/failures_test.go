@@ -38,6 +38,7 @@ func TestALeaderKillAndALostQuorumAreSeenLive(t *testing.T) {
 	b.see(".stats", "2 of 3")
 	b.see(".title", "no failure tolerated")
 	b.see(".events", "Node n1 failed")
+	b.see("td.wide", "n1 is down")
 	b.screenshot("failed")
 
 	require.NoError(t, last.Close())
