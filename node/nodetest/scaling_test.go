@@ -214,9 +214,8 @@ func TestADrainingStandbyGetsNoVoteAndKeepsItsQuorum(t *testing.T) {
 		warm(t, c, 1, 0, 1, 2)
 		written := make(chan error, 1)
 		go func() {
-			written <- c.Node(3).Mutex("m").Do(t.Context(), func(ctx context.Context, h *lock.Hold) error {
-				<-ctx.Done()
-				time.Sleep(2 * time.Second)
+			written <- c.Node(3).Mutex("m").Do(t.Context(), func(_ context.Context, h *lock.Hold) error {
+				time.Sleep(3 * time.Second) // until 2 s after Leave begins
 				return h.Verify(limited(t))
 			})
 		}()
