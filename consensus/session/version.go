@@ -23,5 +23,8 @@ func (k *Keeper) RequireVersion(ctx context.Context, need int) error {
 	return err
 }
 
+// Closed returns a channel that is closed by [Keeper.Close], for packages that build primitives.
+func (k *Keeper) Closed() <-chan struct{} { return k.ctx.Done() }
+
 // Logger returns the node's logger, for packages that build primitives.
 func (k *Keeper) Logger() *slog.Logger { return k.log }

@@ -29,7 +29,7 @@ func useElections(name string) program {
 	return func(p *process) (step, error) {
 		e := p.Election(name)
 		p.loop(func(ctx context.Context) error {
-			return e.Run(ctx, func(ctx context.Context, l *election.Leadership) error {
+			return e.Keep(ctx, func(ctx context.Context, l *election.Leadership) error {
 				if err := l.Announce(ctx, []byte(p.Name())); err != nil {
 					return err
 				}
