@@ -164,6 +164,10 @@ type Config struct {
 	// at WAN pace 15 s.
 	SessionTTL time.Duration
 
+	// LeaveTimeout is how long [Run] may take to stop. Keep it below the time after which your
+	// platform kills the process. Default 25 s.
+	LeaveTimeout time.Duration
+
 	// Logger receives what happens. Default slog.Default().
 	Logger *slog.Logger
 
@@ -226,6 +230,9 @@ func (c Config) withDefaults() Config {
 	if c.ReplaceAfter == 0 {
 		c.ReplaceAfter = 30 * time.Second
 	}
+	if c.LeaveTimeout == 0 {
+		c.LeaveTimeout = defaultLeaveTimeout
+	}
 	if c.SessionTTL == 0 {
 		c.SessionTTL = max(10*time.Second, c.Pace.leastTTL())
 	}
@@ -251,6 +258,9 @@ func (c *Config) check() error {
 		bad("Cluster", "%s: use letters, digits, '.', '_' and '-', at most 63, a letter or digit first", display.Quote(c.Cluster))
 	} else if strings.Contains(c.Cluster+".", "..") { // certificates have it as a host
 		bad("Cluster", "%s: put something after each '.'", display.Quote(c.Cluster))
+	}
+	if c.LeaveTimeout != 0 && c.LeaveTimeout < time.Millisecond {
+		bad("LeaveTimeout", "%v: use a positive duration with a unit, such as 25*time.Second", c.LeaveTimeout)
 	}
 	if c.Expect < 0 {
 		bad("Expect", "%d: use the number of nodes that found the cluster, or 0 to join only", c.Expect)

@@ -18,6 +18,7 @@ import (
 type departure struct {
 	log      *slog.Logger
 	election time.Duration // outlasts a change of leader
+	timeout  time.Duration // Config.LeaveTimeout
 	observer bool          // the node is not a member, and has nothing to tell the leader
 
 	begun atomic.Bool
@@ -26,7 +27,7 @@ type departure struct {
 }
 
 func (d *departure) init(cfg Config) {
-	d.log, d.election, d.done = cfg.Logger, cfg.Pace.leastTTL(), make(chan struct{})
+	d.log, d.election, d.timeout, d.done = cfg.Logger, cfg.Pace.leastTTL(), cfg.LeaveTimeout, make(chan struct{})
 }
 
 // errQuorumGone is why a Leave stops waiting for the cluster.

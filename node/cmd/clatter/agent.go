@@ -19,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/doctor"
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
 func init() { register(agentCommand) }
@@ -31,12 +32,12 @@ type agentFlags struct {
 	http          string
 	logLevel      string
 	logFormat     string
-	leaveTimeout  time.Duration
 	duties        dutyFlags
 }
 
-func agentCommand(a *app) *cobra.Command {
-	var f agentFlags
+func agentCommand(a *app) *cobra.Command { return newAgentCommand(a, &agentFlags{}) }
+
+func newAgentCommand(a *app, f *agentFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Run a standalone node, such as a dedicated voter",
@@ -51,7 +52,7 @@ short. The log goes to standard error.`,
     --join n1:7946,n2:7946,n3:7946 --secret-file /etc/clatter/secret --http :8080`,
 		GroupID: groupRun,
 		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runAgent(cmd.Context(), &f) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runAgent(cmd.Context(), f) },
 	}
 	flags, c := cmd.Flags(), &f.config
 	flags.StringVar(&c.Name, "name", "", "unique `name` of the node (default: random, kept in the data directory)")
@@ -71,7 +72,7 @@ short. The log goes to standard error.`,
 	flags.StringVar(&f.http, "http", "", "`host:port` for /livez, /readyz, /metrics, /report and /events, without authentication")
 	flags.StringVar(&f.logLevel, "log-level", "info", "`level`: debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
-	flags.DurationVar(&f.leaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
+	flags.DurationVar(&c.LeaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
 	fromEnv(flags, "name", "dir", "listen", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
 		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout")
 	f.duties.add(flags)
@@ -106,16 +107,15 @@ func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
 	if cfg.Standbys == 0 {
 		cfg.Standbys = -1 // none
 	}
-	if f.leaveTimeout <= 0 || cfg.ReplaceAfter == 0 {
+	if cfg.LeaveTimeout <= 0 || cfg.ReplaceAfter == 0 {
 		errs = append(errs, errors.New("--leave-timeout and --replace-after must be positive"))
 	}
-	if wait := strings.ToLower(f.finalizeAfter); wait == "manual" || wait == "manually" {
-		cfg.FinalizeAfter = node.FinalizeManually
-	} else if cfg.FinalizeAfter, err = time.ParseDuration(daysToHours(wait)); err != nil || cfg.FinalizeAfter < time.Second {
-		errs = append(errs, fmt.Errorf("--finalize-after %s: use 1s or more, such as 10m or 24h, or manual", display.Quote(f.finalizeAfter)))
+	if cfg.FinalizeAfter, err = setting.FinalizeAfter(f.finalizeAfter); err != nil {
+		errs = append(errs, fmt.Errorf("--finalize-after %s: %w", display.Quote(f.finalizeAfter), err))
 	}
-	cfg.Labels, err = parseNodeLabels(f.labels)
-	errs = append(errs, err)
+	if cfg.Labels, err = setting.Labels(strings.Join(f.labels, ",")); err != nil {
+		errs = append(errs, fmt.Errorf("--label %w", err))
+	}
 	cfg.Logger, err = a.agentLogger(f)
 	if err := errors.Join(append(errs, err)...); err != nil {
 		return cfg, usageErrorf("%s", strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -123,41 +123,19 @@ func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
 	return cfg, nil
 }
 
-func parseNodeLabels(lists []string) (map[string]string, error) {
-	labels := map[string]string{}
-	for pair := range strings.SplitSeq(strings.Join(lists, ","), ",") {
-		if pair = address.Trim(pair); pair == "" {
-			continue
-		}
-		key, value, ok := strings.Cut(pair, "=")
-		key, value = address.Trim(key), address.Trim(value)
-		if !ok {
-			return nil, fmt.Errorf("--label %s: use key=value", display.Quote(pair))
-		}
-		if other, twice := labels[key]; twice && other != value {
-			return nil, fmt.Errorf("--label: %s has two values", display.Quote(key))
-		}
-		labels[key] = value
-	}
-	return labels, nil
-}
-
 func (a *app) agentLogger(f *agentFlags) (*slog.Logger, error) {
-	var level slog.Level
-	if level.UnmarshalText([]byte(strings.Replace(strings.ToLower(f.logLevel), "warning", "warn", 1))) != nil {
-		return nil, fmt.Errorf("--log-level %s: use debug, info, warn or error", display.Quote(f.logLevel))
+	level, err := setting.LogLevel(f.logLevel)
+	if err != nil {
+		return nil, fmt.Errorf("--log-level %s: %w", display.Quote(f.logLevel), err)
 	}
 	if a.verbose {
 		level = slog.LevelDebug
 	}
-	options := &slog.HandlerOptions{Level: level}
-	switch strings.ToLower(f.logFormat) {
-	case "text":
-		return slog.New(slog.NewTextHandler(a.stderr, options)), nil
-	case "json":
-		return slog.New(slog.NewJSONHandler(a.stderr, options)), nil
+	json, err := setting.LogIsJSON(f.logFormat)
+	if err != nil {
+		return nil, fmt.Errorf("--log-format %s: %w", display.Quote(f.logFormat), err)
 	}
-	return nil, fmt.Errorf("--log-format %s: use text or json", display.Quote(f.logFormat))
+	return setting.Logger(a.stderr, level, json), nil
 }
 
 // agentAddrs is the one line that an agent writes to standard output.
@@ -221,7 +199,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 
 	leave, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	leave, cancel := context.WithTimeout(leave, f.leaveTimeout)
+	leave, cancel := context.WithTimeout(leave, cfg.LeaveTimeout)
 	defer cancel()
 	cfg.Logger.Info("the node is leaving", "node", n.Name(), "cause", context.Cause(ctx))
 	awaitDuties()

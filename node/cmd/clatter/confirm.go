@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
 // confirm asks before a destructive step, which is described in the imperative: "Delete 3 keys".
@@ -33,7 +34,7 @@ func (a *app) confirm(ctx context.Context, format string, args ...any) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case line := <-answer:
-		if plainBool(strings.TrimSpace(line)) != "true" {
+		if setting.PlainBool(strings.TrimSpace(line)) != "true" {
 			return errors.New("not confirmed, nothing was changed")
 		}
 		return nil

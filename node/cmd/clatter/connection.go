@@ -2,15 +2,12 @@ package main
 
 import (
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/clatter-go/clatter/internal/textfile"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
 const defaultCluster = "clatter"
@@ -48,47 +45,8 @@ func (c *connection) config() (node.Config, error) {
 }
 
 func (c *connection) tlsConfig() (*tls.Config, error) {
-	if c.tlsCA == "" && c.tlsCert == "" && c.tlsKey == "" {
-		return nil, nil
-	}
-	if c.tlsCA == "" || c.tlsCert == "" || c.tlsKey == "" {
-		return nil, errors.New("--tls-ca, --tls-cert and --tls-key are needed together")
-	}
-	authority, caErr := readPEM("--tls-ca", c.tlsCA)
-	chain, certErr := readPEM("--tls-cert", c.tlsCert)
-	key, keyErr := readPEM("--tls-key", c.tlsKey)
-	if err := errors.Join(caErr, certErr, keyErr); err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(authority) {
-		return nil, fmt.Errorf("--tls-ca: %s holds no certificate", c.tlsCA)
-	}
-	pair, err := tls.X509KeyPair(chain, key)
-	if err == nil {
-		pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0]) // GODEBUG can leave it unset
-	}
-	if err != nil {
-		return nil, fmt.Errorf("--tls-cert %s and --tls-key %s: %w", c.tlsCert, c.tlsKey, err)
-	}
-	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots}, nil
-}
-
-// readPEM reads a PEM file in any Unicode encoding, with any line endings and indentation.
-func readPEM(flag, path string) ([]byte, error) {
-	file, err := textfile.Read(path)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
-	}
-	if len(file) == 0 {
-		return nil, fmt.Errorf("%s: %s is empty", flag, path)
-	}
-	lines, err := textfile.Lines(file)
-	text := strings.Join(lines, "\n") + "\n"
-	if err != nil || !strings.Contains(text, "-----BEGIN ") {
-		return nil, fmt.Errorf("%s: %s is not a PEM file: convert DER or PKCS #12 with openssl first", flag, path)
-	}
-	return []byte(text), nil
+	files := setting.TLSFiles{CA: c.tlsCA, Cert: c.tlsCert, Key: c.tlsKey}
+	return files.Load(setting.TLSFiles{CA: "--tls-ca", Cert: "--tls-cert", Key: "--tls-key"})
 }
 
 // paceFlag is the value of --pace.
@@ -98,11 +56,7 @@ func (p *paceFlag) String() string { return strings.ToLower(node.Pace(*p).String
 func (p *paceFlag) Type() string   { return "pace" }
 
 func (p *paceFlag) Set(value string) error {
-	for _, pace := range []node.Pace{node.LAN, node.Fast, node.WAN} {
-		if strings.EqualFold(value, pace.String()) {
-			*p = paceFlag(pace)
-			return nil
-		}
-	}
-	return errors.New("use lan, fast or wan")
+	pace, err := setting.OneOf(value, node.LAN, node.Fast, node.WAN)
+	*p = paceFlag(pace)
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/setting"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -122,7 +123,7 @@ func TestTheLossOfTheLeaderIsAnEvent(t *testing.T) {
 func TestDurationsTakeDays(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{"7d": "168h", "2d3h": "48h3h", "1.5d": "36h", "5m": "5m", "d": "d"} {
-		require.Equal(t, want, daysToHours(text))
+		require.Equal(t, want, setting.DaysToHours(text))
 	}
 	require.Contains(t, shell{}.fails(t, exitUsage, "lock", "a", "--ttl=1d", "--grace=1d", "--", "echo"), "at least 48h")
 	require.NotContains(t, shell{}.ok(t, "lock", "--help"), "(default 0")

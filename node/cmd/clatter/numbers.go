@@ -2,29 +2,18 @@ package main
 
 import (
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
-
-var leadingDays = regexp.MustCompile(`^([-+]?[0-9.]+)d(.*)$`)
-
-// daysToHours rewrites a duration such as 7d or 2d12h for time.ParseDuration. A day has 24 hours.
-func daysToHours(text string) string {
-	if m := leadingDays.FindStringSubmatch(text); m != nil {
-		if days, err := strconv.ParseFloat(m[1], 64); err == nil {
-			return strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + m[2]
-		}
-	}
-	return text
-}
 
 // durationFlag is a duration flag that also takes days, as the tables print them.
 type durationFlag struct{ pflag.Value }
 
-func (d durationFlag) Set(text string) error { return d.Value.Set(daysToHours(text)) }
+func (d durationFlag) Set(text string) error { return d.Value.Set(setting.DaysToHours(text)) }
 
 var leadingZeros = regexp.MustCompile(`^([-+]?)0[0_]*(\d)`)
 

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/node/internal/setting"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -33,7 +34,7 @@ func (a *app) onQueue(do queueAction) action {
 		case errors.Is(err, workqueue.ErrNoQueue):
 			ctx, cancel := a.bounded(ctx)
 			defer cancel()
-			if similar := closest(optionalArg(args), queueNames(ctx, n, nil, "")); similar != "" {
+			if similar := setting.Closest(optionalArg(args), queueNames(ctx, n, nil, "")); similar != "" {
 				err = fmt.Errorf("%w; did you mean %s?", err, display.Quote(similar))
 			}
 			return withExit(exitNotFound, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/doctor"
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
 func init() { register(votersCommand) }
@@ -109,7 +110,7 @@ func (c voterChange) command(a *app) *cobra.Command {
 			}
 			if !slices.Contains(known, name) {
 				hint := "see 'clatter members'"
-				if similar := closest(name, known); similar != "" {
+				if similar := setting.Closest(name, known); similar != "" {
 					hint = "did you mean " + similar + "?"
 				}
 				return withExit(exitNotFound, fmt.Errorf("no node is named %s; %s", display.Quote(name), hint))

@@ -77,7 +77,7 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 	case reason == workqueue.WaitAffinity:
 		e.report(Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
 	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
-		e.report(Warning, "queue_backlog", "Raise that limit, or submit less.", "%s %s", waits, first.Why)
+		e.report(Warning, "queue_backlog", "Raise that limit with 'clatter queues set' or in the program, or submit less.", "%s %s", waits, first.Why)
 	case q.Running == 0:
 		action := "Start a worker for the queue. 'clatter tasks show' says why a task waits."
 		if b.workers > 0 {

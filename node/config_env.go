@@ -1,0 +1,106 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/clatter-go/clatter/internal/address"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/setting"
+)
+
+// ConfigFromEnv returns the configuration that "clatter agent" would take from the environment:
+// CLATTER_JOIN, CLATTER_EXPECT, CLATTER_SECRET_FILE and the others of docs/configuration.md. As there,
+// Listen is "127.0.0.1:7946" by default. Logger is set only by CLATTER_LOG_LEVEL or CLATTER_LOG_FORMAT.
+//
+// The error has a *[ConfigError] for each variable that cannot be read; [Start] checks the result as
+// a whole. A CLATTER_ variable that has no effect is logged, with the name that was probably meant.
+func ConfigFromEnv() (Config, error) {
+	cfg := Config{Listen: "127.0.0.1:7946", Secret: os.Getenv(setting.Prefix + "SECRET")} // every byte of it counts
+	var files setting.TLSFiles
+	var level slog.Level
+	var json bool
+	variables := map[string]func(string) error{
+		"NAME":           textInto(&cfg.Name),
+		"CLUSTER":        textInto(&cfg.Cluster),
+		"DIR":            textInto(&cfg.Dir),
+		"LISTEN":         textInto(&cfg.Listen),
+		"ADVERTISE":      textInto(&cfg.Advertise),
+		"JOIN":           func(seeds string) error { cfg.Join = []string{seeds}; return nil },
+		"EXPECT":         parseInto(&cfg.Expect, setting.Int),
+		"FOUND_ALONE":    parseInto(&cfg.FoundAlone, setting.Bool),
+		"VOTERS":         parseInto(&cfg.Voters, setting.Int),
+		"STANDBYS":       parseInto(&cfg.Standbys, setting.Int),
+		"NON_VOTER":      parseInto(&cfg.NonVoter, setting.Bool),
+		"REPLACE_AFTER":  parseInto(&cfg.ReplaceAfter, setting.PositiveDuration),
+		"FINALIZE_AFTER": parseInto(&cfg.FinalizeAfter, setting.FinalizeAfter),
+		"LEAVE_TIMEOUT":  parseInto(&cfg.LeaveTimeout, setting.PositiveDuration),
+		"ZONE":           textInto(&cfg.Zone),
+		"LABEL":          parseInto(&cfg.Labels, setting.Labels),
+		"PACE":           parseInto(&cfg.Pace, func(text string) (Pace, error) { return setting.OneOf(text, LAN, Fast, WAN) }),
+		"SECRET_FILE":    textInto(&cfg.SecretFile),
+		"TLS_CA":         textInto(&files.CA),
+		"TLS_CERT":       textInto(&files.Cert),
+		"TLS_KEY":        textInto(&files.Key),
+		"LOG_LEVEL":      parseInto(&level, setting.LogLevel),
+		"LOG_FORMAT":     parseInto(&json, setting.LogIsJSON),
+	}
+
+	var errs []error
+	bad := func(name, reason string) {
+		errs = append(errs, &ConfigError{Field: setting.Prefix + name, Reason: reason})
+	}
+	names, given := slices.Sorted(maps.Keys(variables)), map[string]bool{}
+	for _, name := range names {
+		value, set := os.LookupEnv(setting.Prefix + name)
+		value = address.Trim(value) // env files keep quotes and carriage returns
+		// These two may not have been filled in. Taken for unset, they would start a cluster that
+		// forgets everything, or a second one.
+		given[name] = value != "" || set && (name == "DIR" || name == "JOIN")
+		if !given[name] {
+			continue
+		}
+		if err := variables[name](value); err != nil {
+			bad(name, fmt.Sprintf("%s: %v", display.Quote(value), err))
+		}
+	}
+	if given["DIR"] && cfg.Dir == "" {
+		bad("DIR", "it is empty: give a directory, or unset it to keep everything in memory")
+	}
+	if given["STANDBYS"] && cfg.Standbys == 0 {
+		cfg.Standbys = -1 // none
+	}
+	if given["LOG_LEVEL"] || given["LOG_FORMAT"] {
+		cfg.Logger = setting.Logger(os.Stderr, level, json)
+	}
+	var err error
+	if cfg.TLS, err = files.Load(setting.TLSFiles{CA: "CLATTER_TLS_CA", Cert: "CLATTER_TLS_CERT", Key: "CLATTER_TLS_KEY"}); err != nil {
+		errs = append(errs, &ConfigError{Field: "TLS", Reason: err.Error()})
+	}
+
+	// The last three are for the command line in the same container.
+	for variable, similar := range setting.Unknown(append(names, "SECRET", "ADDR", "OUTPUT", "TIMEOUT")) {
+		log := cmp.Or(cfg.Logger, slog.Default())
+		if similar != "" {
+			log = log.With("did_you_mean", similar)
+		}
+		log.Warn("an environment variable is ignored", "variable", display.Name(variable))
+	}
+	return cfg, errors.Join(errs...)
+}
+
+func textInto(field *string) func(string) error {
+	return func(text string) error { *field = text; return nil }
+}
+
+func parseInto[T any](field *T, parse func(string) (T, error)) func(string) error {
+	return func(text string) (err error) {
+		*field, err = parse(text)
+		return err
+	}
+}

@@ -1,0 +1,165 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+)
+
+const defaultLeaveTimeout = 25 * time.Second
+
+// drainTime is the part of Config.LeaveTimeout for which Run waits before it calls Leave.
+func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout / 5 * 2 }
+
+// Run starts a node, calls each function in a goroutine of its own, and leaves the cluster when it is
+// time to stop: on SIGINT or SIGTERM, when ctx ends, when a function fails or panics, or when all have
+// returned. It does not wait for [Node.Ready] first, so that probes can be served meanwhile.
+//
+// Stopping takes at most [Config].LeaveTimeout, 25 s by default:
+//
+//  1. The functions' context is cancelled. They have 40% of the time to return, with the whole API.
+//  2. [Node.Leave] gets the rest. It interrupts the task handlers that still run, whatever their
+//     Workers.Drain, and hands over tasks, locks and the vote.
+//
+// A second signal cuts this short to about a second.
+//
+// Run returns nil after an orderly stop; errors that only report the stop, such as context.Canceled,
+// are dropped. Otherwise it returns the errors of [Start], the functions and Leave, and names each
+// function that is still running.
+func Run(ctx context.Context, cfg Config, fns ...func(context.Context, *Node) error) error {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	defer signal.Stop(signals)
+	return runUntil(ctx, signals, cfg, fns)
+}
+
+func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []func(context.Context, *Node) error) error {
+	if i := slices.IndexFunc(fns, func(fn func(context.Context, *Node) error) bool { return fn == nil }); i >= 0 {
+		return fmt.Errorf("run node: %w: function %d is nil", consensus.ErrInvalid, i+1)
+	}
+	patient, hurry := context.WithCancelCause(context.WithoutCancel(ctx))
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	watched := make(chan struct{})
+	defer func() { hurry(nil); <-watched }()
+	go func() {
+		defer close(watched)
+		for _, cancel := range []context.CancelCauseFunc{stop, hurry} {
+			select {
+			case s := <-signals:
+				cancel(fmt.Errorf("%w by signal %q", context.Canceled, s))
+			case <-patient.Done():
+			}
+		}
+	}()
+
+	n, err := Start(ctx, cfg)
+	if err != nil {
+		return unlessStopped(ctx, err)
+	}
+	g := startFunctions(ctx, stop, n, fns)
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-n.closed:
+			stop(consensus.ErrClosed)
+		case r := <-g.results:
+			if g.record(r); len(g.running) == 0 {
+				stop(errors.New("all functions have returned"))
+			}
+		}
+	}
+
+	timeout := n.departure.timeout
+	n.departure.log.Info("the node is leaving", "node", n.name, "cause", context.Cause(ctx), "timeout", timeout)
+	leave, cancel := context.WithTimeout(patient, timeout)
+	defer cancel()
+	drain, cancel := context.WithTimeout(leave, drainTime(timeout))
+	defer cancel()
+	g.wait(drain)
+	err = n.Leave(leave)
+	g.wait(leave)
+	return errors.Join(g.err(), err)
+}
+
+// unlessStopped drops an error that only reports the end of ctx, or what follows from it.
+func unlessStopped(ctx context.Context, err error) error {
+	stops := []error{ctx.Err(), context.Cause(ctx), consensus.ErrClosed, http.ErrServerClosed}
+	if ctx.Err() != nil && slices.ContainsFunc(stops, func(stop error) bool { return errors.Is(err, stop) }) {
+		return nil
+	}
+	return err
+}
+
+// functions collects the results of the functions of Run.
+type functions struct {
+	results chan functionResult
+	running []int // positions among the arguments, from 1
+	errs    []error
+}
+
+type functionResult struct {
+	position int
+	err      error
+}
+
+// startFunctions starts fns. The first that fails calls stop.
+func startFunctions(ctx context.Context, stop context.CancelCauseFunc, n *Node, fns []func(context.Context, *Node) error) *functions {
+	g := &functions{results: make(chan functionResult, len(fns))}
+	for i, fn := range fns {
+		g.running = append(g.running, i+1)
+		go func() {
+			err := fmt.Errorf("run node: function %d called runtime.Goexit", i+1)
+			defer func() {
+				if p := recover(); p != nil {
+					err = fmt.Errorf("run node: function %d: panic: %v\n%s", i+1, p, debug.Stack())
+				}
+				if err != nil {
+					line, _, _ := strings.Cut(err.Error(), "\n")
+					stop(fmt.Errorf("%w because function %d failed: %s", context.Canceled, i+1, line))
+				}
+				g.results <- functionResult{i + 1, err}
+			}()
+			result := fn(ctx, n)
+			if n.departure.begun.Load() { // the program has called Leave or Decommission itself
+				stop(consensus.ErrClosed)
+			}
+			err = unlessStopped(ctx, result)
+		}()
+	}
+	return g
+}
+
+func (g *functions) record(r functionResult) {
+	g.running = slices.DeleteFunc(g.running, func(position int) bool { return position == r.position })
+	g.errs = append(g.errs, r.err)
+}
+
+// wait returns when all functions have returned or ctx has ended.
+func (g *functions) wait(ctx context.Context) {
+	for len(g.running) > 0 && (ctx.Err() == nil || len(g.results) > 0) {
+		select {
+		case r := <-g.results:
+			g.record(r)
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (g *functions) err() error {
+	errs := g.errs
+	for _, position := range g.running {
+		errs = append(errs, fmt.Errorf("run node: function %d did not return after its context ended", position))
+	}
+	return errors.Join(errs...)
+}
