@@ -83,7 +83,7 @@ var floors = map[string][]string{
 	"workqueue/internal/durable":          {"internal/wire", "consensus", "consensus/session", "consensus/kv", "workqueue/cron", "workqueue/queuetype", "workqueue/internal/check", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg", "workqueue/internal/steal"},
 	"workqueue/forkjoin":                  {"internal/deque"},
 	"workqueue/progress":                  {"workqueue"},
-	"workqueue/saga":                      {"internal/wire", "consensus", "consensus/session", "consensus/kv", "consensus/observe", "workqueue", "workqueue/internal/executor"},
+	"workqueue/saga":                      {"internal/wire", "consensus", "consensus/session", "consensus/kv", "consensus/observe", "workqueue", "workqueue/internal/executor", "workqueue/internal/durable"},
 	"node":                                {"node/internal/setting", "internal/outcome", "node/internal/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
 	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                             {"consensus/limit", "node/site", "node/service", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect", "node/internal/attach", "node/internal/doctor"},

@@ -169,3 +169,6 @@ func (r *record) restart() {
 	r.Stuck, r.Failures, r.Err, r.Blocked = false, 0, "", ""
 	r.Ticket, r.Task, r.TaskAttempt = rand.Uint64(), "", 0
 }
+
+// taskKey is the Unique key of the run's task, which shows the run's ID in lists of tasks.
+func (r *record) taskKey() string { return fmt.Sprintf("%s#%016x", clip(r.id, MaxID-17), r.Ticket) }

@@ -1,17 +1,14 @@
 package saga
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"iter"
 	"reflect"
 	"time"
 
-	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
@@ -101,49 +98,6 @@ func open[T any](h Host, name string, cfg Config, steps []Step[T]) (*Saga[T], er
 	s.queue, err = st.queue(cfg.Lease)
 	return s, err
 }
-
-// Start begins a run, and returns when that is durable. An ID is 1 to [MaxID] bytes of UTF-8 without
-// control characters. While the run is kept, another Start with its ID and an equal state does nothing,
-// so Start can be repeated after any error. Struct fields at their zero value are not compared, so
-// that holds across a deploy that adds one.
-//
-// Errors: [consensus.ErrKeyTaken] if the run was started with another state; [*InvalidError];
-// [consensus.ErrOverloaded] or [workqueue.ErrFull] at a limit of the cluster; [consensus.ErrNoQuorum]
-// or [consensus.ErrUnknown] when ctx ends first.
-func (s *Saga[T]) Start(ctx context.Context, id string, state T) error {
-	encoded, err := encodeState(&state)
-	if err = cmp.Or(checkID(id), err); err == nil {
-		input := sha256.Sum256(wire.Canonical(wire.WithoutZeroFields(encoded, &state)))
-		r := &record{id: id, Steps: s.names, Final: s.final, Undos: s.undos, State: encoded, Input: input[:16], Lease: s.cfg.Lease, Started: time.Now().UnixNano()}
-		err = s.started(ctx, r, s.store.launch(ctx, s.queue, r))
-	}
-	return runError("start", s.store.name, id, err)
-}
-
-// started turns the result of a new run's launch into that of Start.
-func (s *Saga[T]) started(ctx context.Context, r *record, err error) error {
-	for errors.Is(err, kv.ErrConflict) {
-		var earlier *record
-		earlier, _, err = s.store.find(ctx, r.id)
-		switch {
-		case errors.Is(err, ErrNotFound): // it has just expired
-			err = s.store.launch(ctx, s.queue, r)
-		case err == nil && !bytes.Equal(earlier.Input, r.Input):
-			return takenError{}
-		}
-	}
-	if unknown, ok := errors.AsType[*consensus.UnknownError](err); ok {
-		return consensus.NewUnknownError(unknown.Unwrap(), func(ctx context.Context) (any, error) {
-			return nil, s.started(ctx, r, unknown.Retry(ctx))
-		})
-	}
-	return err
-}
-
-type takenError struct{}
-
-func (takenError) Error() string        { return "a run with this ID was started with another state" }
-func (takenError) Is(target error) bool { return target == consensus.ErrKeyTaken }
 
 // Get returns a run as it stands. The error is [ErrNotFound] if there is none.
 func (s *Saga[T]) Get(ctx context.Context, id string) (Run[T], error) {

@@ -3,7 +3,6 @@ package saga
 import (
 	"context"
 	"errors"
-	"fmt"
 	"reflect"
 	"strings"
 	"time"
@@ -170,12 +169,11 @@ func (s *store) launch(ctx context.Context, q *workqueue.Queue[ticket], r *recor
 	if err != nil {
 		return err
 	}
-	unique := fmt.Sprintf("%s#%016x", clip(r.id, MaxID-17), r.Ticket)
 	_, err = s.txn(ctx, func(tx *kv.Tx) error {
 		tx.Delete(finishedDir+r.id, kv.IfAbsent()) // only a condition
 		tx.Delete(stuckDir + r.id)
 		tx.Put(openDir+r.id, value, kv.IfRev(r.rev))
-		_, err := q.Submit(ctx, ticket{ID: r.id, Ticket: r.Ticket}, workqueue.InTx(tx), workqueue.Unique(unique, 0))
+		_, err := q.Submit(ctx, ticket{ID: r.id, Ticket: r.Ticket}, workqueue.InTx(tx), workqueue.Unique(r.taskKey(), 0))
 		return err
 	})
 	return err
