@@ -130,6 +130,15 @@ func newRig(t testing.TB, c bft.Charter) *rig {
 	for i, replica := range c.Replicas {
 		r.start(replica, time.Duration(max(0, i+1-c.Faults()))*time.Millisecond, nil)
 	}
+	var consents [][]byte
+	for _, replica := range r.replicas {
+		consents = append(consents, replica.Consent(server.NewestRules))
+	}
+	upgrade := r.replicas[0].Upgrade(server.NewestRules, consents)
+	for _, replica := range r.replicas {
+		_, err := replica.Apply(1, [][]byte{upgrade})
+		require.NoError(t, err)
+	}
 	r.work.Go(r.order)
 	return r
 }
@@ -188,7 +197,9 @@ func (s submitter) Submit(tx []byte) error {
 	defer r.mu.Unlock()
 	if (r.censor == nil || !r.censor(tx)) && !slices.ContainsFunc(r.pool, func(o []byte) bool { return slices.Equal(o, tx) }) {
 		r.pool = append(r.pool, tx)
-		r.poke()
+		if !server.SpanOf(tx).Lazy {
+			r.poke()
+		}
 	}
 	return nil
 }

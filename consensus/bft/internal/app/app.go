@@ -4,13 +4,15 @@
 // amends the charter.
 //
 // Like package machine, it is deterministic: it has no goroutines, clocks or I/O, and no result
-// depends on the order of a map. Any change to what Apply does needs a new [Rules] number.
+// depends on the order of a map. Any change to what Apply does needs new rules; see [NewestRules].
 package app
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 
 	"github.com/clatter-go/clatter/consensus/bft"
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
@@ -19,19 +21,15 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 )
 
-const (
-	// Rules numbers the behavior of this package and the layout of its checkpoints.
-	Rules = 1
-
-	// MachineVersion is the cluster version at which the state machine runs, whatever newer ones the
-	// build has. Both numbers are in every checkpoint, and so in the application hash.
-	MachineVersion = version.Second
-)
+// MachineVersion is the cluster version at which the state machine runs, whatever newer ones the
+// build has. Like the rules, it is in every checkpoint, and so in the application hash.
+const MachineVersion = version.Second
 
 // App is the state of one replica. Methods that only read may run beside each other.
 type App struct {
 	charter bft.Charter
 	encoded []byte // the charter
+	rules   uint64
 	height  uint64
 	step    uint64            // of cluster time
 	votes   map[wire.Key]bool // for each replica of the charter: whether it has voted that step is over
@@ -50,6 +48,9 @@ type Outcome struct {
 	Mail    []*Mail
 	Changes []command.Event // that can be watched
 	Amended bool
+
+	// Rules is not 0 if the block raises the rules. If they are above NewestRules, nothing was applied.
+	Rules uint64
 
 	// Panics are those of the state machine. They would be the same on every replica, so the call is
 	// refused and the cluster goes on.
@@ -97,7 +98,7 @@ func New(c bft.Charter) (*App, error) {
 }
 
 func empty() *App {
-	return &App{accounts: map[string]*account{}, sessions: map[command.SessionID]*session{}, ledger: newLedger(), machine: machine.New()}
+	return &App{rules: FirstRules, accounts: map[string]*account{}, sessions: map[command.SessionID]*session{}, ledger: newLedger(), machine: machine.New()}
 }
 
 // Height returns the height of the last block.
@@ -112,6 +113,12 @@ func (a *App) Charter() (bft.Charter, []byte) { return a.charter, a.encoded }
 // IsMember reports whether key is that of a member.
 func (a *App) IsMember(key wire.Key) bool { return a.members[key] != nil }
 
+// IsReplica reports whether key is that of a replica.
+func (a *App) IsReplica(key wire.Key) bool {
+	_, ok := a.votes[key]
+	return ok
+}
+
 // Why a transaction would be skipped.
 var (
 	ErrStranger = errors.New("the charter does not allow its signer to send it")
@@ -120,11 +127,13 @@ var (
 	ErrEarly    = errors.New("it is a vote for a future step")
 )
 
-// Tx is a decoded transaction: a batch or a vote.
+// Tx is a decoded transaction: a batch, a time vote or an upgrade.
 type Tx struct {
 	wire.Signed
-	Batch wire.Batch
-	Vote  wire.Vote
+	Batch   wire.Batch
+	Vote    wire.Vote
+	Span    wire.Span
+	Upgrade wire.Upgrade
 }
 
 // Parse decodes a transaction without verifying its signature. The result aliases raw.
@@ -142,6 +151,10 @@ func Parse(raw []byte) (*Tx, error) {
 		return tx, tx.Batch.Decode(tx.Body)
 	case wire.KindVote:
 		return tx, tx.Vote.Decode(tx.Body)
+	case wire.KindSpan:
+		return tx, tx.Span.Decode(tx.Body)
+	case wire.KindUpgrade:
+		return tx, tx.Upgrade.Decode(tx.Body)
 	}
 	return nil, fmt.Errorf("%w: a message of kind %d is not a transaction", wire.ErrMalformed, tx.Kind)
 }
@@ -149,8 +162,13 @@ func Parse(raw []byte) (*Tx, error) {
 // Admit returns nil if tx is worth ordering, provided that its signature is valid. It allows for
 // this replica being a little behind.
 func (a *App) Admit(tx *Tx) error {
-	if tx.Kind == wire.KindVote {
+	switch tx.Kind {
+	case wire.KindVote:
 		return a.admitVote(tx.Signer, tx.Vote.Step)
+	case wire.KindSpan:
+		return a.admitSpan(tx.Signer, &tx.Span)
+	case wire.KindUpgrade:
+		return a.admitUpgrade(tx)
 	}
 	acct := a.members[tx.Signer]
 	if acct == nil {
@@ -165,22 +183,47 @@ func (a *App) Apply(txs [][]byte, verify func(*wire.Signed) bool) Outcome {
 	b := &block{mail: map[*stream]*Mail{}, spent: map[*account]*spending{}}
 	a.block = b
 	defer func() { a.block = nil }()
+	for tx := range a.valid(txs, verify, wire.KindUpgrade) {
+		b.Rules = max(b.Rules, tx.Upgrade.Rules)
+	}
+	if b.Rules > NewestRules {
+		return b.Outcome
+	}
+	ordered := []wire.Kind{wire.KindBatch, wire.KindVote}
+	if a.rules >= SecondRules {
+		a.countSpans(a.valid(txs, verify, wire.KindSpan, wire.KindVote))
+		ordered = []wire.Kind{wire.KindBatch}
+	}
 	a.height++
-	for _, raw := range txs {
-		tx, err := Parse(raw)
-		switch {
-		case err != nil || a.Admit(tx) != nil || !verify(&tx.Signed):
-		case tx.Kind == wire.KindVote:
+	for tx := range a.valid(txs, verify, ordered...) {
+		if tx.Kind == wire.KindVote {
 			a.vote(tx.Signer, tx.Vote.Step)
-		default:
+		} else {
 			a.batch(a.members[tx.Signer], &tx.Batch)
 		}
+	}
+	if b.Rules != 0 {
+		a.raise(b.Rules)
 	}
 	a.catchUp()
 	for _, m := range b.Mail {
 		m.Letter.Step = a.step
 	}
 	return b.Outcome
+}
+
+// valid yields the transactions of some kinds that are valid when their turn comes.
+func (a *App) valid(txs [][]byte, verify func(*wire.Signed) bool, kinds ...wire.Kind) iter.Seq[*Tx] {
+	return func(yield func(*Tx) bool) {
+		for _, raw := range txs {
+			if s, err := wire.Peek(raw); err != nil || !slices.Contains(kinds, s.Kind) {
+				continue
+			}
+			if tx, err := Parse(raw); err == nil && a.Admit(tx) == nil && tx.Authentic(verify) && !yield(tx) {
+				return
+			}
+		}
+	}
 }
 
 // mailTo returns this block's mail for a stream.

@@ -111,7 +111,7 @@ func TestTheVersionsArePinnedInTheCheckpoint(t *testing.T) {
 	require.Equal(t, "clatter bft checkpoint\n\x01\x02", string(checkpoint[:len(magic)+2]))
 	for i := range 2 {
 		newer := slices.Clone(checkpoint)
-		newer[len(magic)+i]++
+		newer[len(magic)+i] += NewestRules
 		_, err := Restore(newer, sha256.Sum256(newer))
 		require.ErrorContains(t, err, "but this build has 1 and 2")
 	}

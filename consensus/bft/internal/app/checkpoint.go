@@ -14,7 +14,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 )
 
-// A checkpoint is, in this order: magic, Rules, MachineVersion, the height, the step, the charter,
+// A checkpoint is, in this order: magic, the rules, MachineVersion, the height, the step, the charter,
 // each replica's vote, the accounts, the sessions, the ledger and the machine's snapshot. Maps are
 // written in the order of their keys, and accounts are referred to by their position.
 const magic = "clatter bft checkpoint\n"
@@ -31,7 +31,7 @@ func (e *CheckpointError) Error() string { return "invalid checkpoint: " + e.Rea
 // Checkpoint returns the whole state. Replicas at the same height return the same bytes.
 func (a *App) Checkpoint() []byte {
 	w := wire.Writer(magic)
-	w.Uint(Rules)
+	w.Uint(a.rules)
 	w.Uint(MachineVersion)
 	w.Uint(a.height)
 	w.Uint(a.step)
@@ -82,10 +82,11 @@ func decode(checkpoint []byte) (*App, error) {
 		return nil, errors.New("it does not begin like one")
 	}
 	r := wire.NewReader(rest)
-	if rules, v := r.Uint(), r.Uint(); rules != Rules || v != MachineVersion {
-		return nil, fmt.Errorf("it has rules %d and state machine version %d, but this build has %d and %d: run the build that the other replicas run", rules, v, Rules, MachineVersion)
-	}
 	a := empty()
+	a.rules = r.Uint()
+	if v := r.Uint(); a.rules < FirstRules || a.rules > NewestRules || v != MachineVersion {
+		return nil, fmt.Errorf("it has rules %d and state machine version %d, but this build has rules up to %d and version %d: run the build that the other replicas run", a.rules, v, NewestRules, MachineVersion)
+	}
 	a.height, a.step = r.Uint(), r.Uint()
 	encoded := slices.Clone(r.Bytes())
 	var charter bft.Charter

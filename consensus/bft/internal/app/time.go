@@ -1,7 +1,10 @@
 package app
 
 import (
+	"iter"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
@@ -10,6 +13,10 @@ import (
 // Cluster time advances one step when f+1 replicas have voted that the current step is over. An
 // honest replica votes a full step after it saw the step begin, and one of any f+1 is honest, so
 // time never runs fast. The honest replicas are more than f, so liars cannot stop it.
+//
+// From SecondRules on, a vote can span several steps, so that time needs no blocks of its own while
+// nothing is due. A lease must not be charged for time that passed before it began. So votes are
+// counted before a block's commands, and a span counts in full only if its signer knew the last block.
 
 const (
 	stepNanos = uint64(wire.Step)
@@ -19,12 +26,53 @@ const (
 	expireLimit = 1000
 )
 
-// WantsVote reports whether the replica should vote once the current step is over. Time stands
-// still while nothing depends on it, so an idle cluster writes no blocks.
-func (a *App) WantsVote(replica wire.Key) bool {
-	voted, isReplica := a.votes[replica]
-	_, due := a.machine.NextDue()
-	return isReplica && !voted && (due || len(a.sessions) > 0)
+// NextDue returns the first step at which something expires. Time stands still while nothing
+// depends on it, so a cluster without sessions and TTLs writes no blocks.
+func (a *App) NextDue() (step uint64, some bool) {
+	at, some := a.machine.NextDue()
+	if deadline, ok := a.machine.FirstDeadline(); ok && (!some || deadline < at) {
+		at, some = deadline, true
+	}
+	return at/stepNanos + min(at%stepNanos, 1), some
+}
+
+// Voted reports whether the replica's vote for the current step has been counted.
+func (a *App) Voted(replica wire.Key) bool { return a.votes[replica] }
+
+func (a *App) admitSpan(replica wire.Key, s *wire.Span) error {
+	switch {
+	case a.rules < SecondRules:
+		return ErrEarly
+	case a.IsReplica(replica) && s.Step == a.step && s.Steps > 1 && s.Height == a.height:
+		return nil // it says more than a vote that has been counted
+	}
+	return a.admitVote(replica, s.Step)
+}
+
+// countSpans advances time as far as f+1 replicas have voted. a.height is still that of the last block.
+func (a *App) countSpans(txs iter.Seq[*Tx]) {
+	steps := map[wire.Key]uint64{}
+	for tx := range txs {
+		span := tx.Span
+		if tx.Kind == wire.KindVote {
+			span.Step = tx.Vote.Step
+		}
+		if span.Step != a.step {
+			continue
+		}
+		a.votes[tx.Signer] = true
+		if span.Height == a.height {
+			steps[tx.Signer] = max(steps[tx.Signer], span.Steps)
+		}
+	}
+	for key, voted := range a.votes {
+		if voted {
+			steps[key] = max(steps[key], 1)
+		}
+	}
+	if i := len(steps) - 1 - a.charter.Faults(); i >= 0 {
+		a.advance(slices.Sorted(maps.Values(steps))[i])
+	}
 }
 
 func (a *App) admitVote(replica wire.Key, step uint64) error {
@@ -50,10 +98,13 @@ func (a *App) vote(replica wire.Key, step uint64) {
 			n++
 		}
 	}
-	if n < a.charter.Faults()+1 {
-		return
+	if n > a.charter.Faults() {
+		a.advance(1)
 	}
-	a.step++
+}
+
+func (a *App) advance(steps uint64) {
+	a.step += steps
 	for key := range a.votes {
 		a.votes[key] = false
 	}

@@ -25,7 +25,16 @@ var (
 // IsVote reports whether tx claims to be a time vote. An engine orders these first.
 func IsVote(tx []byte) bool {
 	s, err := wire.Peek(tx)
-	return err == nil && s.Kind == wire.KindVote
+	return err == nil && (s.Kind == wire.KindVote || s.Kind == wire.KindSpan)
+}
+
+// SpanOf returns the span that tx votes for, or the zero Span. An engine keeps only a replica's
+// latest span for each step, and begins no block for a lazy one.
+func SpanOf(tx []byte) (span wire.Span) {
+	if s, err := wire.Peek(tx); err != nil || s.Kind != wire.KindSpan || span.Decode(s.Body) != nil {
+		return wire.Span{}
+	}
+	return span
 }
 
 // Signer returns the key by which tx claims to be signed, or nil.
@@ -47,7 +56,7 @@ func (s *Server) Check(raw []byte) error {
 	s.mu.RLock()
 	err = s.app.Admit(tx)
 	s.mu.RUnlock()
-	if err == nil && !s.verify(&tx.Signed) {
+	if err == nil && !tx.Authentic(s.verify) {
 		return ErrSignature
 	}
 	// Under the lock, or a transaction that is applied just now would stay on the books.
@@ -59,6 +68,9 @@ func (s *Server) Check(raw []byte) error {
 	if err != nil {
 		s.pending.ordered([][]byte{raw})
 		return err
+	}
+	if tx.Kind == wire.KindSpan {
+		return nil // the engine limits them; see SpanOf
 	}
 	return s.pending.add(tx, raw)
 }

@@ -60,7 +60,7 @@ type Server struct {
 
 	mu        sync.RWMutex
 	app       *app.App
-	stepBegan time.Time // when this replica saw the current step begin
+	stepBegan time.Time // when the current step began, by this replica's clock
 }
 
 // New returns a server with the state before the first block.
@@ -104,8 +104,8 @@ func (s *Server) Close() error {
 }
 
 // Apply executes a decided block and sends the answers. The block may contain anything. It fails
-// only if height is not the next one. amended reports that the charter has changed, which it does
-// at most once in a block.
+// only if height is not the next one, or with [ErrNewerRules]. amended reports that the charter has
+// changed, which it does at most once in a block.
 func (s *Server) Apply(height uint64, txs [][]byte) (amended bool, err error) {
 	s.writer.Lock()
 	defer s.writer.Unlock()
@@ -114,12 +114,13 @@ func (s *Server) Apply(height uint64, txs [][]byte) (amended bool, err error) {
 		s.mu.Unlock()
 		return false, fmt.Errorf("apply block %d: the last block was %d", height, last)
 	}
-	step := s.app.Step()
+	step, rules := s.app.Step(), s.app.Rules()
 	out := s.app.Apply(txs, s.verify)
-	if s.app.Step() != step {
-		s.stepBegan = time.Now()
-	}
+	s.noteTime(s.app.Step()-step, rules)
 	s.mu.Unlock()
+	if out.Rules > NewestRules {
+		return false, fmt.Errorf("%w: block %d raises them to %d, and this build has %d; start a newer build on the same directory", ErrNewerRules, height, out.Rules, NewestRules)
+	}
 	s.pending.ordered(txs)
 	s.applied.Notify()
 

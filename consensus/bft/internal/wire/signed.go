@@ -20,6 +20,9 @@ const (
 	KindLetter   Kind = 3 // by a replica: a Letter
 	KindGrant    Kind = 4 // by a replica: a Grant
 	KindApproval Kind = 5 // by a replica: the hashes of a charter and of its successor
+	KindConsent  Kind = 6 // by a replica: the number of the rules that it is ready to follow
+	KindUpgrade  Kind = 7 // by a replica: an Upgrade
+	KindSpan     Kind = 8 // by a replica: a Span
 )
 
 // Key is an Ed25519 public key that can index a map.
