@@ -6,6 +6,7 @@ require (
 	github.com/clatter-go/clatter v0.0.0
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/jackc/pgx/v5 v5.13.0
+	github.com/lib/pq v1.12.3
 )
 
 require (
