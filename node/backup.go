@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/internal/operator"
@@ -224,7 +225,7 @@ func (u *upload) Read(b []byte) (int, error) {
 // bring sends a backup under a session of its own. With that goes what the cluster has of it
 // if this is not all.
 func (a *Admin) bring(ctx context.Context, backup []byte) error {
-	s, err := a.node.sessions.Open(ctx, restoreLease)
+	s, err := a.node.sessions.Open(headroom.ForOperator(ctx), restoreLease)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}

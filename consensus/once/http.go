@@ -23,10 +23,13 @@ const maxRequest = 1 << 20 // bytes of a body that comes with a key
 var errPassing = errors.New("the answer may be another next time")
 
 // passes reports whether a status tells of the moment and not of the request: the server was at
-// fault, or somebody was too early, too often or not alone.
+// fault, the client was too early, too frequent or not alone, or it can succeed with other credentials,
+// other headers or another connection.
 func passes(status int) bool {
 	switch status {
-	case http.StatusRequestTimeout, http.StatusConflict, http.StatusPreconditionFailed, http.StatusTooEarly, http.StatusTooManyRequests:
+	case http.StatusRequestTimeout, http.StatusConflict, http.StatusPreconditionFailed, http.StatusTooEarly, http.StatusTooManyRequests,
+		http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired, http.StatusMisdirectedRequest,
+		http.StatusLocked, http.StatusUpgradeRequired, http.StatusPreconditionRequired:
 		return true
 	}
 	return status >= 500
@@ -36,12 +39,14 @@ func passes(status int) bool {
 // Requests without a [KeyHeader] go to next as they are.
 //
 // caller names who asks, such as the account that the request was signed in with: the keys of
-// one caller are no business of another. nil: all share their keys.
+// one caller are no business of another. nil: all share their keys. The keys begin with "http/";
+// a node whose role does not cover that needs [KeyPrefix].
 //
 // Answers: 409 while the first request is being served, 422 for a key that came with another
 // method, path or body, 413 for a body of more than 1 MiB, 503 without a quorum or while
 // the store is full, in which case next is not called. What next
-// answers with 408, 409, 412, 425, 429 or from 500 on is passed on and not kept, and so is an answer of
+// answers with 401, 403, 407, 408, 409, 412, 421, 423, 425, 426, 428, 429 or from 500 on
+// is passed on and not kept, and so is an answer of
 // more than 1 MiB: the request is served anew when it comes again.
 //
 // # Interrupted requests
@@ -116,6 +121,8 @@ func refuse(w http.ResponseWriter, err error) {
 		http.Error(w, "this key came with another request", http.StatusUnprocessableEntity)
 	case errors.Is(err, consensus.ErrOverloaded):
 		http.Error(w, "the server is at capacity and did not process this request: try again later", http.StatusServiceUnavailable)
+	case errors.Is(err, consensus.ErrDenied):
+		http.Error(w, "the server has no permission to store idempotency keys and did not process this request: see once.KeyPrefix", http.StatusServiceUnavailable)
 	default:
 		http.Error(w, "it is not known whether this request was served before: send it again", http.StatusServiceUnavailable)
 	}

@@ -34,6 +34,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -42,6 +43,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/wire"
 )
 
@@ -64,6 +66,7 @@ type Client interface {
 type Option func(*options)
 
 type options struct {
+	prefix string
 	retain time.Duration
 	input  []byte // SHA-256 of it, nil if none was given
 	noWait bool
@@ -73,6 +76,11 @@ type options struct {
 // Retain keeps the result for d of real time, which includes outages (see [kv.Retain]); a later call
 // runs the function again. Default 24 h.
 func Retain(d time.Duration) Option { return func(o *options) { o.retain = d } }
+
+// KeyPrefix puts prefix before the key, and counts towards its length. With it, [Handler] works on a
+// node that may write only names with that prefix; its own keys have 69 bytes. All nodes that serve
+// the same requests need the same prefix, because results under another one are not found.
+func KeyPrefix(prefix string) Option { return func(o *options) { o.prefix = prefix } }
 
 // Input binds the key to what is asked for: the same key with other input is [ErrKeyReused],
 // not the result of another request.
@@ -119,6 +127,9 @@ type record[T any] struct {
 // or call Do again.
 func Do[T any](ctx context.Context, c Client, key string, fn func(context.Context, lock.Token) (T, error), opts ...Option) (v T, replayed bool, err error) {
 	o, err := collect(opts)
+	if key != "" {
+		key = o.prefix + key
+	}
 	switch {
 	case err != nil:
 	case missing(c) || fn == nil:
@@ -213,9 +224,27 @@ func (k *call[T]) run(ctx context.Context, h *lock.Hold) (err error) {
 		r.Failed = cmp.Or(err.Error(), "an error without a text") // "" is a success
 	}
 	// What has run is kept also when the caller is in a hurry, or the node leaves: as long as the lock is ours.
-	ours, cancel := context.WithDeadlineCause(context.WithoutCancel(ctx), h.Deadline(), lock.ErrLost)
+	ours, cancel := whileLeased(headroom.ForWork(ctx), h)
 	defer cancel()
 	return errors.Join(err, k.keep(ours, r, kv.Guard(h), kv.Retain(k.retain)))
+}
+
+// whileLeased returns a context with the values of ctx that ends when the lease of h runs out. Unlike
+// the context of h, it outlasts the start of Leave.
+func whileLeased(ctx context.Context, h *lock.Hold) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel(lock.ErrLost)
+		for left := time.Until(h.Deadline()); left > 0; left = time.Until(h.Deadline()) {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(left):
+			}
+		}
+	})
+	return ctx, func() { cancel(nil); watcher.Wait() }
 }
 
 // reserve sets capacity aside for the result, or takes the result that an earlier holder has stored.
@@ -287,12 +316,16 @@ func (k *call[T]) known(ctx context.Context) error {
 	return nil
 }
 
+// maxOverload is how long keep repeats a refused write. Before cluster version 3, a limit can refuse it for ever.
+const maxOverload = time.Minute
+
 // keep writes a result until it is known that it is there. It waits out an overload, such as too
 // many commands in flight on this node, because the function would otherwise run again.
 func (k *call[T]) keep(ctx context.Context, r record[T], opts ...kv.PutOption) error {
 	results := kv.MapOf[record[T]](k.store)
 	_, err := results.Put(ctx, k.key, r, opts...)
-	for wait := 10 * time.Millisecond; errors.Is(err, consensus.ErrOverloaded) && ctx.Err() == nil; wait = min(2*wait, time.Second) {
+	refused := time.Now()
+	for wait := 10 * time.Millisecond; errors.Is(err, consensus.ErrOverloaded) && ctx.Err() == nil && time.Since(refused) < maxOverload; wait = min(2*wait, time.Second) {
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):

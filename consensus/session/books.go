@@ -24,6 +24,9 @@ type books struct {
 	settled map[uint64]struct{} // settled sequences above floor
 	untold  []uint64            // those of them that the cluster may not know of yet
 	unknown []uint64            // outcomes that may still be asked for, oldest first
+
+	received  uint64 // at least the bytes of received answers that the cluster still stores
+	atRenewal uint64 // seq at the last renewal
 }
 
 const (
@@ -69,6 +72,14 @@ func (b *books) told(done []uint64) {
 	if len(done) > 0 {
 		b.untold = slices.DeleteFunc(b.untold, func(q uint64) bool { return slices.Contains(done, q) })
 	}
+}
+
+// receive counts the answer to cmd.
+func (b *books) receive(cmd *command.Cmd, size int) {
+	if cmd.Floor == b.seq { // it has acknowledged all others
+		b.received = 0
+	}
+	b.received += uint64(size) + answerOverhead
 }
 
 // settle marks a command as answered or given up: a late copy of it will be refused.

@@ -302,6 +302,7 @@ func (s *Session) renewed(sent, now time.Duration, st command.SessionState) {
 		return
 	}
 	s.ask(&st.Grants)
+	s.acknowledgeIfIdle()
 	if behind {
 		s.keeper.Go(func(ctx context.Context) { s.awaitNotices(ctx, st) })
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 // ID names a session for ever. It prints as hex.
@@ -224,7 +225,7 @@ func (s *Session) DoAt(ctx context.Context, seq uint64, op command.Op, body comm
 // send sends a command and enters in the books what became of it. Once the session is left to
 // the next process only what is due goes out.
 func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.Result, error) {
-	cmd.Session = s.id
+	cmd.Session, cmd.Headroom = s.id, headroom.Of(ctx)
 	// What whoever is told of the end would give back now is the next process's.
 	if left := s.sign(&cmd); left && !due {
 		return command.Result{Code: command.NoSession}, fmt.Errorf("session %s: %w: %w", s.ID(), consensus.ErrSessionExpired, errSuspended)
@@ -234,7 +235,12 @@ func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.
 		// The answer stays in the cluster for as long as the sequence is not settled.
 		seq := cmd.Seq // or every command would be on the heap for the few that get here
 		s.record(func(b *books) { b.mayRetry(seq) })
-		u.Settled(func() { s.record(func(b *books) { b.settle(seq) }) })
+		u.Settled(func() {
+			s.record(func(b *books) {
+				b.settle(seq)
+				b.received += worthAcknowledging // its size is not known here
+			})
+		})
 		// What is in the error of a context that has ended may be of another session.
 		if ctx.Err() == nil && errors.Is(err, consensus.ErrSessionExpired) {
 			s.end(consensus.ErrSessionExpired)
@@ -244,6 +250,7 @@ func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.
 	s.record(func(b *books) {
 		if err == nil { // an answer proves that the command's list of settled sequences was applied with it
 			b.told(cmd.Done)
+			b.receive(&cmd, len(res.Body))
 		}
 		b.settle(cmd.Seq)
 	})

@@ -8,7 +8,7 @@ import (
 // Bounds are what the tables of the machine hold at most, so that no caller, by mistake or
 // by malice, can fill the memory of every node. Beyond one a command is answered Full and
 // changes nothing; commands that only end something are let through at any time, because a
-// full table could not be emptied otherwise.
+// full table could not be emptied otherwise. Others may have [Headroom].
 //
 // They are part of the state and changed by this command alone. A node that took them from a
 // configuration of its own would forget or refuse where another does not, and the two would
@@ -35,7 +35,7 @@ type Bounds struct {
 	OnceBytes   uint64 // of those results
 
 	// AllAnswers bounds the bytes of the answers kept for all sessions, and some for each answer.
-	// What ends something may take as much again, see sessions.crammed in package machine.
+	// What ends something may take more, see sessions.crammed in package machine.
 	AllAnswers uint64
 
 	Keys         uint64
@@ -116,15 +116,6 @@ func (b *Bounds) SnapshotFields(k *codec.Coder) {
 
 // BatchSize returns Bounds.Slice as a count.
 func (b *Bounds) BatchSize() int { return int(min(b.Slice, 1<<24)) }
-
-// DataMemory is the usage beyond which new data is refused.
-func (b *Bounds) DataMemory() uint64 { return b.Memory / 32 * 24 }
-
-// LockMemory is the usage beyond which locks, fences, rate limits and reports of tasks are refused.
-func (b *Bounds) LockMemory() uint64 { return b.Memory / 32 * 25 }
-
-// SessionMemory is the usage beyond which sessions and workers are refused.
-func (b *Bounds) SessionMemory() uint64 { return b.Memory / 32 * 26 }
 
 // HistoryMemory is the share of Memory for the history.
 func (b *Bounds) HistoryMemory() uint64 { return b.Memory / 16 }

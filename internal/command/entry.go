@@ -49,6 +49,8 @@ type Cmd struct {
 	// Waited is how many ns the sender had the command before it sent this copy. The delays and
 	// deadlines of tasks in Body are shortened by it. From version 2 on.
 	Waited uint64
+
+	Headroom Headroom // from version 3 on
 }
 
 func (c *Cmd) Fields(k *codec.Coder) {
@@ -58,12 +60,16 @@ func (c *Cmd) Fields(k *codec.Coder) {
 	codec.Uint64s(k, &c.Done)
 	k.Uint8((*uint8)(&c.Op))
 	k.Bytes(&c.Body)
-	if !k.Reading && c.Once.Key == "" && c.Waited == 0 {
+	headroom := k.Has(version.Third) && (k.Reading || c.Headroom != NoHeadroom)
+	if !k.Reading && c.Once.Key == "" && c.Waited == 0 && !headroom {
 		return // most commands are shorter without the last fields
 	}
 	c.Once.Fields(k)
-	if k.Has(version.Second) && (k.Reading || c.Waited != 0) {
+	if k.Has(version.Second) && (k.Reading || c.Waited != 0 || headroom) {
 		k.Uint64(&c.Waited)
+	}
+	if headroom {
+		k.Uint8((*uint8)(&c.Headroom))
 	}
 }
 
@@ -368,6 +374,10 @@ type OnceKey struct {
 }
 
 func (m *OnceKey) Fields(k *codec.Coder) { k.String(&m.Key); k.Bytes(&m.Digest) }
+
+// LatchPrefix begins the keys of latches. From version 3 on, deleting such a key voids the OnceKeys
+// that counted it down.
+const LatchPrefix = "clatter.barrier/latch/"
 
 // maxDigest is the length of a SHA-256, in bytes.
 const maxDigest = 32

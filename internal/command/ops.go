@@ -56,6 +56,8 @@ const (
 	OpDelete  Op = 91 // body Delete
 
 	OpBucket Op = 125 // body Bucket
+
+	OpAcknowledge Op = 145 // nothing but Cmd.Floor and Cmd.Done
 )
 
 // trait is a set of properties of a kind of command.
@@ -71,6 +73,8 @@ const (
 	hasDelays                     // may carry task delays or deadlines that count from the call
 	onLocks                       // belongs to the lock table
 	onTasks                       // belongs to the task table
+	relieves                      // helps an operator to free a full cluster; see Cmd.AnswerFactor
+	ofWorker                      // is needed to claim tasks; see Cmd.AnswerFactor
 )
 
 // ops declares every command: the first cluster version that has it, and its traits. All
@@ -88,44 +92,45 @@ var ops = [256]struct {
 	OpResume:       {version.First, sessionless | urgent},
 	OpCloseSession: {version.First, endsByName | urgent},
 	OpSuspend:      {version.First, endsByName | urgent},
-	OpEndSession:   {version.First, 0},
+	OpAcknowledge:  {version.Third, endsByName},
+	OpEndSession:   {version.First, relieves},
 
 	OpAcquire:    {version.First, onLocks},
 	OpCancelWait: {version.First, onLocks | endsByName | urgent},
 	OpRelease:    {version.First, onLocks | endsByName | urgent},
 	OpAnnounce:   {version.First, onLocks},
 	OpDowngrade:  {version.First, onLocks},
-	OpRevoke:     {version.First, onLocks},
-	OpTransfer:   {version.First, onLocks},
+	OpRevoke:     {version.First, onLocks | relieves},
+	OpTransfer:   {version.First, onLocks | relieves},
 	OpResize:     {version.First, onLocks},
 
 	OpTxn:         {version.First, takesOnce | hasDelays}, // also ends, if it only deletes: see Cmd.OnlyEnds
-	OpCompact:     {version.First, 0},
+	OpCompact:     {version.First, relieves},
 	OpAdmit:       {version.First, 0},
 	OpAdd:         {version.First, takesOnce},
 	OpSwapCounter: {version.First, takesOnce},
 	OpIDBlock:     {version.First, 0},
 	OpTake:        {version.First, takesOnce},
 	OpSetLimit:    {version.First, 0},
-	OpBounds:      {version.First, 0},
-	OpRestore:     {version.First, 0},
+	OpBounds:      {version.First, relieves},
+	OpRestore:     {version.First, relieves},
 	OpReserve:     {version.Second, 0},
 	OpBucket:      {version.Third, takesOnce},
-	OpDelete:      {version.Second, 0},
+	OpDelete:      {version.Second, relieves},
 
-	OpQueue:         {version.First, onTasks},
+	OpQueue:         {version.First, onTasks | ofWorker},
 	OpSubmit:        {version.First, onTasks | takesOnce | hasDelays},
-	OpWant:          {version.First, onTasks},
+	OpWant:          {version.First, onTasks | ofWorker},
 	OpFinish:        {version.First, onTasks | endsWork | hasDelays},
 	OpCancelTask:    {version.First, onTasks | endsWork},
-	OpPause:         {version.First, onTasks},
-	OpSweep:         {version.First, onTasks},
+	OpPause:         {version.First, onTasks | relieves},
+	OpSweep:         {version.First, onTasks | relieves},
 	OpCron:          {version.First, onTasks | hasDelays},
-	OpLend:          {version.First, onTasks},
-	OpRunNow:        {version.Second, onTasks},
-	OpOverrideQueue: {version.Third, onTasks},
-	OpDeleteQueue:   {version.Second, onTasks},
-	OpControlCron:   {version.Third, onTasks},
+	OpLend:          {version.First, onTasks | ofWorker},
+	OpRunNow:        {version.Second, onTasks | relieves},
+	OpOverrideQueue: {version.Third, onTasks | relieves},
+	OpDeleteQueue:   {version.Second, onTasks | relieves},
+	OpControlCron:   {version.Third, onTasks | relieves},
 	OpUpdateTask:    {version.Third, onTasks | hasDelays},
 	OpCloseGroup:    {version.Third, onTasks | endsWork},
 }

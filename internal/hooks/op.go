@@ -26,6 +26,7 @@ var opNames = [...]struct {
 	{command.OpWant, "want"},
 	{command.OpTick, "tick"},
 	{command.OpOpenSession, "open_session"},
+	{command.OpAcknowledge, "acknowledge"},
 	{command.OpCloseSession, "close_session"},
 	{command.OpExpire, "expire"},
 	{command.OpEndSession, "end_session"},

@@ -28,7 +28,7 @@ func (m *Machine) used() *command.Bounds {
 		Events:       uint64(len(m.history.kept())),
 		EventBytes:   m.history.bytes,
 		Idle:         p.idle,
-		OnceKeys:     uint64(len(m.onceKeys.byKey)),
+		OnceKeys:     uint64(len(m.onceKeys.line)),
 		OnceBytes:    m.onceKeys.bytes,
 	}
 	m.tasks.Usage(used)

@@ -12,16 +12,30 @@ func (m *Machine) deleteRecord(c *command.Delete) command.Result {
 	switch c.Kind {
 	case command.RecordCounter:
 		m.counters.delete(c.Name)
+		m.onceKeys.void(counterSubject, c.Name)
 	case command.RecordDirectory:
 		m.keys.deleteDirectory(c.Name)
 	case command.RecordLimiter:
 		m.limits.Delete(c.Name)
+		m.onceKeys.void(limiterSubject, c.Name)
 	case command.RecordFence:
 		return m.fences.delete(c.Name)
 	default:
 		return table.Invalid("delete: unknown kind of record")
 	}
 	return command.Result{}
+}
+
+// deleteQueue deletes a queue, or the next part of a large one, and voids the once keys of its submits.
+func (m *Machine) deleteQueue(a *apply, s *session, in *codec.Coder) command.Result {
+	var c command.DeleteQueue
+	again := *in
+	c.Fields(&again)
+	r := m.tasks.Execute(&a.Step, &s.Session, command.OpDeleteQueue, in)
+	if r.Code == command.OK {
+		m.onceKeys.void(queueSubject, c.Queue)
+	}
+	return r
 }
 
 // delete raises the floor, so that the name gives no id twice if it is used again.

@@ -9,7 +9,7 @@ import (
 
 // The way of a command through the machine:
 //
-//	command    decodes it
+//	command    decodes it, and widens the bounds by its headroom
 //	once       finds out whether a copy of it was here before (L4)
 //	named      does the same for calls that have a name of their own, see OnceKey
 //	execute    decodes what it asks for and does it
@@ -29,7 +29,7 @@ func (m *Machine) command(a *apply, raw []byte, answer *command.Answer) {
 		return
 	}
 	a.Seq, a.Waited = c.Seq, c.Waited
-	answer.Result = m.once(a, &c)
+	answer.Result = m.withHeadroom(a, &c)
 	m.dropNewerFields(&answer.Result)
 }
 
@@ -76,13 +76,13 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 	if r, seen := s.window.seen(c.Seq); seen {
 		return r
 	}
-	full, refused := m.sessions.crammed(s, c)
+	full, refused := m.sessions.crammed(s, c, m.ClusterVersion)
 	if refused.Code != command.OK {
 		s.window.refuse(c.Seq) // the sender is told that nothing happened: no copy may happen after that
 		return refused
 	}
 	r := m.onceKeys.named(a, c, func() command.Result {
-		if r := m.admit(s, c.Op, c.Body); r.Code != command.OK {
+		if r := m.admit(s, c); r.Code != command.OK {
 			return r
 		}
 		return m.execute(a, s, c.Op, in)
@@ -124,6 +124,8 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 		return table.Run(in, func(c *command.EndSession) command.Result { return m.sessions.mark(a, c) })
 	case command.OpSuspend:
 		return m.sessions.suspend(a, s)
+	case command.OpAcknowledge:
+		return command.Result{}
 
 	case command.OpAcquire:
 		return table.Run(in, func(c *command.Acquire) command.Result { return m.lines(c.Space).acquire(a, s, c) })
@@ -152,6 +154,9 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 				m.tasks.FreeExpiredKeys(&a.Step, c.Submits[i].Queue, c.Submits[i].Tasks)
 			}
 			r := m.keys.txn(a, c)
+			if r.Code == command.OK {
+				m.onceKeys.voidLatches(c)
+			}
 			c.Submits = nil // their payloads alias the log entry
 			return r
 		})
@@ -179,6 +184,8 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 		return table.Run(in, func(c *command.Restore) command.Result { return m.arrival.take(a, s, c) })
 	case command.OpLend:
 		return table.Run(in, func(c *command.Lend) command.Result { return m.sessions.lend(a, s, c) })
+	case command.OpDeleteQueue:
+		return m.deleteQueue(a, s, in)
 	case command.OpWant:
 		if s.seal != "" { // nobody could tell the claims of its processes apart
 			return table.Invalid("want: a session that can be resumed takes no tasks")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // The life of an Acquire. It is let in as a request, which waits in the line of each name that
@@ -274,7 +275,7 @@ func (l *locks) cancel(a *apply, s *session, c *command.CancelWait) command.Resu
 	delete(s.notes, c.Target)
 	r := s.request(c.Space, c.Name, c.Target)
 	if r == nil {
-		return l.cancelUnseen(s, c)
+		return l.cancelUnseen(a, s, c)
 	}
 	if r.held() {
 		l.release(a, s, &command.Release{Space: c.Space, Name: c.Name, Target: c.Target, Token: r.token})
@@ -293,7 +294,7 @@ func (l *locks) cancel(a *apply, s *session, c *command.CancelWait) command.Resu
 //
 // Such an answer is kept until the sender acknowledges it, as all others, and may take as
 // much room again as they: a sender whose window is full has to be able to cancel.
-func (l *locks) cancelUnseen(s *session, c *command.CancelWait) command.Result {
+func (l *locks) cancelUnseen(a *apply, s *session, c *command.CancelWait) command.Result {
 	if s.asked(c.Target) != nil {
 		return table.Invalid("cancel: the target is for another name")
 	}
@@ -303,7 +304,11 @@ func (l *locks) cancelUnseen(s *session, c *command.CancelWait) command.Result {
 		}
 		return command.Result{Code: command.NotFound}
 	}
-	if uint64(len(s.window.answers)) >= 2*l.sessions.limit.Outstanding {
+	factor := uint64(2)
+	if a.ClusterVersion >= version.Third { // above what commands with headroom can fill
+		factor = command.MaxAnswerFactor + 1
+	}
+	if uint64(len(s.window.answers)) >= factor*l.sessions.limit.Outstanding {
 		return command.Result{Code: command.WindowFull, Bound: command.BoundOutstanding, N: l.sessions.limit.Outstanding}
 	}
 	s.window.remember(c.Target, command.Result{Code: command.Cancelled})

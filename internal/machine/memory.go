@@ -9,9 +9,7 @@ import (
 // because it must be equal on all replicas (protocol 34); a test compares it with the heap. The
 // limit is divided like this:
 //
-//	3/4    new data is refused beyond it
-//	1/32   more for locks, fences, rate limits, and what running tasks report
-//	1/32   more for sessions and workers, without which nothing could be deleted or finished
+//	13/16  stored records, of which each command.Share is refused at a usage of its own
 //	1/16   the history, which drops its oldest changes
 //	1/8    finished tasks, likewise
 //
@@ -45,9 +43,9 @@ func (m *Machine) MemoryLimit() uint64 {
 // has filled up to its limit can restore its own backup.
 func (m *Machine) MemoryToRestore() uint64 { return (m.storedMemory() + 25) / 26 * 32 }
 
-// memoryExhausted reports whether a value of the largest size would be refused for memory.
+// memoryExhausted reports whether a task of the largest size would be refused for memory.
 func (m *Machine) memoryExhausted() bool {
-	return m.storedMemory()+table.Allocated(command.MaxTxnBytes) > m.limit.DataMemory()
+	return m.storedMemory()+table.Allocated(command.MaxTxnBytes) > m.memoryFor(command.BacklogShare, command.NoHeadroom)
 }
 
 // memory estimates the heap that the whole state takes.
@@ -67,7 +65,7 @@ func (m *Machine) storedMemory() uint64 {
 		n += uint64(l.names[i].len()) * nameMemory
 	}
 	n += uint64(m.keys.byName.Len())*keyMemory + uint64(len(m.counters.values)+len(m.counters.blocks))*counterMemory
-	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.byKey))*onceMemory
+	n += uint64(len(m.fences.byName))*fenceMemory + m.fences.inLine*runMemory + uint64(len(m.onceKeys.line))*onceMemory
 	n += limits.Limiters*limiterMemory + limits.Buckets*bucketMemory + limits.Leases*leaseMemory
 	return n + table.Allocated(bytes) + taskRecords + m.history.trimmed.memory()
 }

@@ -10,26 +10,75 @@ import (
 // memoryFull is the body of the answer that Bounds.Memory causes. N is the share that is used up.
 const memoryFull = "bytes of state may be stored before calls of this kind are refused; delete data to make room"
 
+func (m *Machine) memoryFor(s command.Share, h command.Headroom) uint64 {
+	return m.limit.MemoryFor(s, h, m.ClusterVersion)
+}
+
 // admit refuses a command that would take the state beyond its share of Bounds.Memory. One that adds
 // nothing is never refused.
-func (m *Machine) admit(s *session, op command.Op, body []byte) command.Result {
-	if m.ClusterVersion < version.Second || op.EndsByName() || op.EndsWork() {
+func (m *Machine) admit(s *session, c *command.Cmd) command.Result {
+	if m.ClusterVersion < version.Second || c.Op.EndsByName() || c.Op.EndsWork() {
 		return command.Result{}
 	}
 	// No command adds more than this, so far from the limit none is decoded twice.
-	used := m.storedMemory()
-	if used+256*uint64(len(body))+1<<20 <= m.limit.DataMemory() {
+	if m.storedMemory()+256*uint64(len(c.Body))+1<<20 <= m.memoryFor(command.BacklogShare, command.NoHeadroom) {
 		return command.Result{}
 	}
-	in := &codec.Coder{Buf: body, Reading: true, Version: m.ClusterVersion}
-	if more, share := m.growth(s, op, in); in.Err == nil && more > 0 && used+more > share {
-		return table.Full(command.BoundMemory, memoryFull, share)
+	in := &codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion}
+	more, share := m.growth(s, c.Op, in)
+	if more == 0 && m.chargesOnceKey(c) {
+		more, share = onceMemory, command.ReportShare
+	}
+	if in.Err != nil || more == 0 {
+		return command.Result{}
+	}
+	most := m.memoryFor(share, c.Headroom)
+	if share >= command.LockShare || c.Headroom != command.NoHeadroom {
+		m.evictIdleNames(more, most)
+	}
+	if m.storedMemory()+more > most && !m.amongFirstHolds(c, more) {
+		return table.Full(command.BoundMemory, memoryFull, most)
 	}
 	return command.Result{}
 }
 
+// chargesOnceKey reports whether the result of c's once key needs admission. Without that, such
+// results would use up the shares of work and locks. The first few are free.
+func (m *Machine) chargesOnceKey(c *command.Cmd) bool {
+	return m.ClusterVersion >= version.Third && c.Once.Key != "" && m.onceKeys.bytes > m.limit.Memory/512 && !c.Relieves()
+}
+
+// alwaysHeld is the memory that holds may take whatever else is stored: about 400 plain ones.
+const alwaysHeld = 256 << 10
+
+// amongFirstHolds reports whether c, which adds more bytes, asks for a hold within alwaysHeld. A run at
+// a fence does not count, because its fence stays.
+func (m *Machine) amongFirstHolds(c *command.Cmd, more uint64) bool {
+	if m.ClusterVersion < version.Third || c.Op != command.OpAcquire {
+		return false
+	}
+	var request command.Acquire
+	request.Fields(&codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion})
+	holds := m.locks.requests + m.locks.delays
+	return m.locks.of(request.Space) != nil && holds*(holdMemory+nameMemory)+m.locks.bytes+more <= alwaysHeld
+}
+
+// evictIdleNames forgets idle names until more bytes fit below most. Its work is bounded by more and by
+// the default limit on idle names. It stops at a resized semaphore, whose record is the only copy of its size.
+func (m *Machine) evictIdleNames(more, most uint64) {
+	if m.ClusterVersion < version.Third {
+		return
+	}
+	left := more/nameMemory + defaultBounds.Idle
+	for i := range m.locks.names {
+		for n := &m.locks.names[i]; left > 0 && n.idle.n > 0 && n.idle.First.use.first == 0 && m.storedMemory()+more > most; left-- {
+			n.trim(n.idle.n - 1)
+		}
+	}
+}
+
 // growth estimates the memory that a command would add, and returns the share that applies to it.
-func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, share uint64) {
+func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint64, share command.Share) {
 	if op.Ledger() {
 		return m.tasks.Growth(s.ID, op, in)
 	}
@@ -59,42 +108,44 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more, shar
 	case command.OpAcquire:
 		var c command.Acquire
 		c.Fields(in)
-		return size + 8*min(c.Permits, command.MaxPermits) + uint64(1+len(c.More))*(holdMemory+nameMemory), m.limit.LockMemory()
+		return size + 8*min(c.Permits, command.MaxPermits) + uint64(1+len(c.More))*(holdMemory+nameMemory), command.LockShare
 	case command.OpAnnounce:
-		return size, m.limit.LockMemory()
+		return size, command.LockShare
 	case command.OpAdmit:
-		return unless(m.fences.byName[name] != nil, fenceMemory), m.limit.LockMemory()
+		return unless(m.fences.byName[name] != nil, fenceMemory), command.LockShare
 	case command.OpTake:
 		var c command.Take
 		c.Fields(in)
-		return unless(m.limits.HasBucket(name, c.Key), bucketMemory), m.limit.LockMemory()
+		return unless(m.limits.HasBucket(name, c.Key), bucketMemory), command.LockShare
 	default:
 	}
-	return more, m.limit.DataMemory()
+	return more, command.DataShare
 }
 
-// admitSession is admit for a new session.
-func (m *Machine) admitSession() command.Result {
-	if m.ClusterVersion < version.Second || len(m.sessions.byID) < table.AlwaysAdmitted || m.storedMemory() < m.limit.SessionMemory() {
+// admitSession is admit for a new session. An operator needs one to raise the limit.
+func (m *Machine) admitSession(h command.Headroom) command.Result {
+	most := m.memoryFor(command.SessionShare, h)
+	if m.ClusterVersion < version.Second || len(m.sessions.byID) < table.AlwaysAdmitted || h == command.OperatorHeadroom || m.storedMemory() < most {
 		return command.Result{}
 	}
-	return table.Full(command.BoundMemory, memoryFull, m.limit.SessionMemory())
+	return table.Full(command.BoundMemory, memoryFull, most)
 }
 
-func (m *Machine) txnGrowth(c *command.Txn) (more, share uint64) {
+func (m *Machine) txnGrowth(c *command.Txn) (more uint64, share command.Share) {
 	if _, reserved := m.locks.reserved.covering(c); reserved || c.Problem() != "" {
-		return 0, 0
+		return 0, command.DataShare
 	}
 	if g := m.keys.growth(c); g.bytes > 0 {
 		more = table.Allocated(uint64(g.bytes)) + uint64(max(g.keys, 0))*keyMemory
 	}
+	share = command.DataShare
 	for i := range c.Submits {
-		more += m.tasks.SubmitGrowth(&c.Submits[i])
+		more, share = more+m.tasks.SubmitGrowth(&c.Submits[i]), command.BacklogShare
 	}
-	return more, m.limit.DataMemory()
+	return more, share
 }
 
 // memoryShort reports whether there is no memory for more bytes that a running task reports.
 func (m *Machine) memoryShort(more int) bool {
-	return m.ClusterVersion >= version.Second && m.storedMemory()+uint64(more) > m.limit.LockMemory()
+	return m.ClusterVersion >= version.Second && m.storedMemory()+uint64(more) > m.memoryFor(command.ReportShare, command.NoHeadroom)
 }

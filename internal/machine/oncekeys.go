@@ -16,11 +16,14 @@ import (
 // load nor an outage nor a wrong wall clock lets the prompt repeat of a call happen twice:
 // a new call is refused instead.
 type onceKeys struct {
-	byKey map[string]*onceResult
-	line  []*onceResult // the oldest first
+	byKey map[string]*onceResult // the newest of each key; older ones in line are void
+	line  []*onceResult          // the oldest first
 	bytes uint64
 	limit *command.Bounds
 	views table.SliceBarrier // of line
+
+	subjects map[string]*subject // that have results and are not deleted
+	voids    uint64              // deletions of subjects; not part of the state
 }
 
 // In ns. A program that repeats a call after a crash does so within minutes;
@@ -30,7 +33,9 @@ const (
 	onceLeast = uint64(60e9)
 )
 
-func newOnceKeys() onceKeys { return onceKeys{byKey: map[string]*onceResult{}} }
+func newOnceKeys() onceKeys {
+	return onceKeys{byKey: map[string]*onceResult{}, subjects: map[string]*subject{}}
+}
 
 // onceResult is what the first call of a key was answered with.
 type onceResult struct {
@@ -38,12 +43,18 @@ type onceResult struct {
 	clock  uint64 // when it was made
 	real   uint64 // the same in real time
 	result command.Result
+
+	subject *subject // nil if no deletion voids it
 }
 
 // size is about what a result takes; 128 bytes are for its places in the map and in the
 // line.
 func (r *onceResult) size() uint64 {
-	return uint64(len(r.Key) + len(r.Digest) + len(r.result.Body) + 128)
+	n := len(r.Key) + len(r.Digest) + len(r.result.Body) + 128
+	if r.subject != nil {
+		n += len(r.subject.name) + subjectRoom
+	}
+	return uint64(n)
 }
 
 // named carries a command out under its OnceKey. Only success takes the key: after a
@@ -59,7 +70,7 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	if r := t.byKey[c.Once.Key]; r != nil && r.older(a, onceKept) {
 		t.trim(&apply{m: a.m, Step: table.Step{Shared: a.Shared, Clock: a.Clock}}, onceKept, 0) // the budget ended before it
 	}
-	if r := t.byKey[c.Once.Key]; r != nil {
+	if r := t.byKey[c.Once.Key]; r.replayable() {
 		if string(r.Digest) != string(c.Once.Digest) {
 			return command.Result{Code: command.KeyTaken}
 		}
@@ -67,12 +78,16 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	}
 	t.trim(a, 0, 1) // room for one more, at the cost of the oldest that may go
 	// Above a lowered limit it is enough that one was forgotten.
-	if (uint64(len(t.byKey)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceMemory()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
+	if (uint64(len(t.line)) >= t.limit.OnceKeys || t.bytes >= t.limit.OnceMemory()) && (len(t.line) == 0 || !t.line[0].older(a, 0)) {
 		return command.Result{Code: command.KeysFull, N: t.limit.OnceKeys}
 	}
 	r := execute()
 	if r.Code == command.OK {
-		t.keep(&onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: table.Clone(c.Once.Digest)}, clock: a.Clock, real: a.Now(), result: r})
+		kept := &onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: table.Clone(c.Once.Digest)}, clock: a.Clock, real: a.Now(), result: r}
+		if a.ClusterVersion >= version.Third {
+			kept.subject = t.attach(subjectOf(c, a.ClusterVersion))
+		}
+		t.keep(kept)
 	}
 	return r
 }
@@ -82,11 +97,14 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 func (t *onceKeys) trim(a *apply, age uint64, more int) {
 	n := 0
 	for _, r := range t.line {
-		room := uint64(len(t.byKey)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceMemory()
+		room := uint64(len(t.line)+more) <= t.limit.OnceKeys && t.bytes < t.limit.OnceMemory()
 		if !r.older(a, age) || more > 0 && room || n >= 2 && !a.Spend(table.WorkEvict) {
 			break
 		}
-		delete(t.byKey, r.Key)
+		if t.byKey[r.Key] == r {
+			delete(t.byKey, r.Key)
+		}
+		t.detach(r.subject)
 		t.bytes -= r.size()
 		if !t.views.Shared() {
 			t.line[n] = nil // else the array keeps it alive
@@ -112,14 +130,18 @@ func (t *onceKeys) keep(r *onceResult) {
 // check verifies that each result is in the line once, in the order of time.
 func (t *onceKeys) check(clock uint64) error {
 	var bytes, last uint64
+	replaced := 0
 	for _, r := range t.line {
-		if t.byKey[r.Key] != r || r.clock < last || r.clock > clock {
+		if t.byKey[r.Key] != r {
+			replaced++
+		}
+		if t.byKey[r.Key] != r && r.replayable() || r.clock < last || r.clock > clock {
 			return fmt.Errorf("L4: once key %q is out of place", r.Key)
 		}
 		last = r.clock
 		bytes += r.size()
 	}
-	if len(t.line) != len(t.byKey) || bytes != t.bytes {
+	if len(t.line) != len(t.byKey)+replaced || bytes != t.bytes {
 		return fmt.Errorf("L4: %d once keys of %d bytes, %d in line of %d", len(t.byKey), t.bytes, len(t.line), bytes)
 	}
 	return nil
@@ -127,11 +149,13 @@ func (t *onceKeys) check(clock uint64) error {
 
 func (t *onceKeys) Fields(k *codec.Coder) {
 	n := k.Count(len(t.line))
-	if line := t.line; !k.Reading {
+	if line, voids := t.line, t.voids; !k.Reading {
 		t.views.Freeze(k)
 		k.Defer(func(k *codec.Coder) {
 			for i := 0; i < n && k.Yield(); i++ {
-				line[i].Fields(k)
+				if line[i].Fields(k); k.Has(version.Third) {
+					line[i].subject.write(k, voids)
+				}
 			}
 		})
 		return
@@ -139,11 +163,14 @@ func (t *onceKeys) Fields(k *codec.Coder) {
 	for i := 0; i < n && k.Err == nil; i++ {
 		r := &onceResult{}
 		k.Recycle()
-		if r.Fields(k); t.byKey[r.Key] != nil {
+		if r.Fields(k); t.byKey[r.Key].replayable() {
 			k.Fail("once key twice")
 			return
 		}
 		r.Digest, r.result.Body = table.Clone(r.Digest), table.Clone(r.result.Body)
+		if k.Has(version.Third) {
+			r.subject = t.readSubject(k)
+		}
 		t.keep(r)
 	}
 }

@@ -121,7 +121,7 @@ func (t *sessions) begin(a *apply, c *command.OpenSession) command.Result {
 	if uint64(len(t.byID)) >= t.limit.Sessions {
 		return table.Full(command.BoundSessions, "sessions", t.limit.Sessions)
 	}
-	if r := a.m.admitSession(); r.Code != command.OK {
+	if r := a.m.admitSession(a.headroom); r.Code != command.OK {
 		return r
 	}
 	s := &session{Session: table.Session{ID: command.SessionID(a.m.NewID()), OpenedBy: key, TTL: c.TTL}, origin: c.Origin, since: a.Wall}

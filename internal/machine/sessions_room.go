@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/clatter-go/clatter/internal/command"
+import (
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
+)
 
 // weigh brings the sum of all windows up to date after the window of s has changed. A
 // window is changed by the commands of its own session, which once calls it for, and by a
@@ -14,6 +17,9 @@ func (t *sessions) weigh(s *session) {
 	s.counted = w
 }
 
+// smallWindow is the weight of answers that any session may have for commands that relieve the cluster.
+const smallWindow = 4 << 10
+
 // crammed reports whether a command is carried out without its answer being kept, or
 // refused, because too many answers are kept already. What ends something is let through
 // longer than what takes something, or a full table could not be emptied:
@@ -23,13 +29,20 @@ func (t *sessions) weigh(s *session) {
 //   - The end of a task, and the delete of keys, have as much room again for
 //     themselves: their answers must be kept, or a late copy would be answered as if
 //     it had failed, or would delete what was made meanwhile (L4).
-func (t *sessions) crammed(s *session, c *command.Cmd) (full bool, refused command.Result) {
+//   - From version 3 on, command.Cmd.AnswerFactor says how much room a command has. One that
+//     relieves the cluster is never refused because of the answers of other sessions.
+func (t *sessions) crammed(s *session, c *command.Cmd, clusterVersion uint8) (full bool, refused command.Result) {
 	refused = t.bound(s, 1)
 	switch {
 	case refused.Code == command.OK:
 		return false, refused
 	case c.Op.EndsByName():
 		return true, command.Result{}
+	case clusterVersion >= version.Third:
+		if s.window.weight() < smallWindow && c.Relieves() {
+			return false, command.Result{}
+		}
+		return false, t.bound(s, c.AnswerFactor())
 	case c.OnlyEnds():
 		return false, t.bound(s, 2)
 	}

@@ -53,7 +53,7 @@ func useOnce(name string) program {
 			request, response := httptest.NewRequestWithContext(ctx, http.MethodPost, "/pay", nil), httptest.NewRecorder()
 			request.Header.Set("Idempotency-Key", c.id)
 			created := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusCreated) })
-			once.Handler(p.Node, func(*http.Request) string { return name }, created).ServeHTTP(response, request)
+			once.Handler(p.Node, func(*http.Request) string { return name }, created, once.KeyPrefix(name+"/")).ServeHTTP(response, request)
 			c.check("http", response.Code == http.StatusCreated || p.stopping() || p.allows(context.DeadlineExceeded), "status %d", response.Code)
 			return nil
 		}, nil

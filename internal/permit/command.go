@@ -64,7 +64,7 @@ func (r *Request) onSessions(c *command.Cmd) bool {
 		}
 	case command.OpCloseSession:
 		r.decode(c, new(command.CloseSession))
-	case command.OpSuspend: // it has no body
+	case command.OpSuspend, command.OpAcknowledge: // they have no body
 	case command.OpLend:
 		r.decode(c, new(command.Lend))
 	case command.OpEndSession:

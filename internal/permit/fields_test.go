@@ -29,7 +29,7 @@ const (
 
 // decisions has every field of every request, by the type that declares it.
 var decisions = map[string]map[string]string{
-	"Cmd":     {judged: "Session Op Body Once", ownState: "Seq Floor Done", within: "Waited"},
+	"Cmd":     {judged: "Session Op Body Once", ownState: "Seq Floor Done", within: "Waited Headroom"},
 	"OnceKey": {judged: "Key", within: "Digest"},
 
 	"OpenSession":  {judged: "Node Origin", ownState: "TTL Boot Nonce Seal"},

@@ -68,6 +68,7 @@ var commands = []struct {
 	{command.OpResume, &command.Resume{Session: 3, Node: "n", Origin: 7}, "resumed 3, opens n 7"},
 	{command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{3, 4}}, "renewed 3, renewed 4"},
 	{command.OpCloseSession, &command.CloseSession{}, ""},
+	{command.OpAcknowledge, &command.Suspend{}, ""},
 	{command.OpSuspend, &command.Suspend{}, ""},
 	{command.OpLend, &command.Lend{For: 1}, ""},
 	{command.OpEndSession, &command.EndSession{Session: 3}, "admin cluster, ended 3"},

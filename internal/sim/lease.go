@@ -260,7 +260,7 @@ func (c *client) sequence() uint64 {
 func (c *client) doAt(seq uint64, op command.Op, body command.Message, done func(command.Result)) *call {
 	s := &c.session
 	id := s.id
-	cmd := command.Cmd{Session: id, Seq: seq, Floor: s.open[0], Op: op}
+	cmd := command.Cmd{Session: id, Seq: seq, Floor: s.open[0], Op: op, Headroom: c.drawHeadroom(seq)}
 	if c.at%2 == 0 { // others rely on the floor alone, as long as it does not lag far
 		cmd.Done = slices.Clone(s.done)
 	}

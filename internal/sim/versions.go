@@ -39,6 +39,12 @@ func drawVersions(cfg *Config) versionPlan {
 	return p
 }
 
+// drawHeadroom returns the headroom of a command, at any cluster version. It may be a level that does
+// not exist. Like drawVersions, it changes no other choice of a seed.
+func (c *client) drawHeadroom(seq uint64) command.Headroom {
+	return command.Headroom(rand.NewPCG(c.w.cfg.Seed+uint64(c.at), seq).Uint64() % uint64(command.OperatorHeadroom+2))
+}
+
 // raiseVersion makes a leader propose the version that is due, once in each term.
 func (n *node) raiseVersion() {
 	plan := &n.w.versions

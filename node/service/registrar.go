@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
@@ -39,6 +40,7 @@ type write struct {
 	r       *Registration
 	version uint64
 	value   string // "" deletes
+	update  bool   // the instance is already registered
 }
 
 func (g *registrar) add(r *Registration) error {
@@ -88,10 +90,12 @@ func (g *registrar) stopped() bool {
 // 1.1 TTL after the quorum returns, in which the next session takes them over.
 func (g *registrar) run() {
 	c := g.catalog
+	ctx := c.ctx
 	var err error
 	for c.ctx.Err() == nil && !errors.Is(err, consensus.ErrClosed) && !errors.Is(err, consensus.ErrInvalid) {
 		var s *session.Session
-		if s, err = c.host.Session(c.ctx, c.cfg.TTL); err == nil {
+		if s, err = c.host.Session(ctx, c.cfg.TTL); err == nil {
+			ctx = headroom.ForWork(ctx) // the next session replaces this one
 			err = g.serve(s)
 		} else if !errors.Is(err, consensus.ErrClosed) && !errors.Is(err, consensus.ErrInvalid) {
 			g.refuseAll(err)
@@ -155,7 +159,7 @@ func (g *registrar) flush(ctx context.Context, s *session.Session) (ok bool) {
 	var writes []write
 	g.mu.Lock()
 	for r := range g.dirty {
-		writes = append(writes, write{r, r.wanted, r.value()})
+		writes = append(writes, write{r, r.wanted, r.value(), r.written > 0})
 	}
 	clear(g.dirty)
 	g.mu.Unlock()
@@ -176,6 +180,10 @@ func (g *registrar) flush(ctx context.Context, s *session.Session) (ok bool) {
 }
 
 func (g *registrar) commit(ctx context.Context, s *session.Session, batch []write) error {
+	// A full cluster refuses new instances, but must learn that one is unhealthy.
+	if !slices.ContainsFunc(batch, func(w write) bool { return !w.update }) {
+		ctx = headroom.ForWork(ctx)
+	}
 	_, err := g.catalog.keys.Txn(ctx, func(tx *kv.Tx) error {
 		for _, w := range batch {
 			if w.value == "" {

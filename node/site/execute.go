@@ -247,6 +247,7 @@ func (x *executor) command(ctx context.Context, f frame, r *request) error {
 		return nil
 	}
 	cmd := r.cmd
+	cmd.Headroom = command.NoHeadroom // it is reserved for the work and the operators of this site
 	if r.Opens {
 		// An Origin would end the sessions of others, and a Seal would let others take this one over.
 		var open command.OpenSession

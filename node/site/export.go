@@ -59,7 +59,7 @@ func (e Export) normalized(bad func(field, format string, args ...any)) Export {
 // The operations that can be exported at all.
 var (
 	exportableOps = []command.Op{
-		command.OpOpenSession, command.OpKeepAlive, command.OpCloseSession,
+		command.OpOpenSession, command.OpKeepAlive, command.OpCloseSession, command.OpAcknowledge,
 		command.OpAcquire, command.OpCancelWait, command.OpRelease, command.OpAnnounce, command.OpDowngrade,
 		command.OpTxn, command.OpReserve, command.OpDelete, command.OpAdd, command.OpSwapCounter, command.OpIDBlock,
 		command.OpSubmit, command.OpCancelTask, command.OpCloseGroup,

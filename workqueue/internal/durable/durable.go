@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
@@ -125,6 +126,8 @@ func (d *Queue) checkOwns(ctx context.Context, id command.TaskID) error {
 
 // submission is one Submit or SubmitAll.
 type submission struct {
+	headroom command.Headroom // of the caller
+
 	queue *Queue
 	tasks []command.TaskSpec
 	made  time.Time // the delays and deadlines of tasks count from it
@@ -169,7 +172,7 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 		return nil, err
 	}
 	s := &submission{queue: d, done: make(chan struct{}), tasks: make([]command.TaskSpec, len(specs)), once: named(d.Name, once, specs)}
-	s.made = time.Now()
+	s.made, s.headroom = time.Now(), headroom.Of(ctx)
 	for i := range specs {
 		s.tasks[i] = ledgerTask(&specs[i], s.made)
 		s.size += len(specs[i].Payload) + taskBytes
@@ -315,8 +318,12 @@ func (d *Queue) board() *flight {
 func (d *Queue) fly(f *flight, subs []*submission) {
 	now := time.Now()
 	all := command.Submit{Queue: d.Name, Tasks: tasksAt(subs, now)}
-	ctx := issued.With(f.ctx, now)
-	err := d.settings(f.ctx)
+	least, most := subs[0].headroom, subs[0].headroom
+	for _, s := range subs {
+		least, most = min(least, s.headroom), max(most, s.headroom)
+	}
+	ctx := issued.With(headroom.With(f.ctx, least), now)
+	err := d.settings(headroom.With(f.ctx, most))
 	var res command.Result
 	if err == nil {
 		res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, command.OpSubmit, &all)
@@ -328,8 +335,9 @@ func (d *Queue) fly(f *flight, subs []*submission) {
 		err = d.engine.Ledger.Unserved(f.ctx)
 	}
 	// Otherwise one large SubmitAll could starve single submits that would fit, and a caller would
-	// get the error of another one's predecessor or group.
-	if err == nil && (res.Code == command.Full || res.Code == command.NotFound || res.Code == command.Conflict) && len(subs) > 1 {
+	// get the error of another one's predecessor or group, or lose its headroom.
+	full := res.Code == command.Full || res.Code == command.WindowFull && least < most
+	if err == nil && (full || res.Code == command.NotFound || res.Code == command.Conflict) && len(subs) > 1 {
 		d.fly(f, subs[:len(subs)/2])
 		d.fly(f, subs[len(subs)/2:])
 		return

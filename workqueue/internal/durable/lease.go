@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
@@ -66,7 +67,7 @@ func (l *lease) keep() {
 	for pause := 50 * time.Millisecond; ; {
 		// A bounded try, so that the log says now and then what is in the way.
 		ctx, cancel := context.WithTimeout(e.Ctx, 10*time.Second)
-		c, err := e.Ledger.Open(ctx, l.ttl)
+		c, err := e.Ledger.Open(headroom.ForWork(ctx), l.ttl)
 		cancel()
 		if err != nil {
 			if !e.Sleep(pause) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/handling"
+	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
 )
 
@@ -56,7 +57,7 @@ func (x *Executor) Serve(ctx context.Context, w PoolOptions, run func(ctx contex
 	// Workers.Drain to finish what they have begun.
 	handlers, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer end(nil)
-	handlers, returned := handling.Begin(handlers, e.Draining)
+	handlers, returned := handling.Begin(headroom.ForWork(handlers), e.Draining)
 	defer returned()
 	p := &pool{executor: x, run: run, ctx: handlers, stopping: cmp.Or(w.Stopped, make(chan struct{})), denied: make(chan error, 1), single: w.single, batch: w.Batch, size: w.N}
 	// Counted before anything runs, so that Drain and Close wait for this call.

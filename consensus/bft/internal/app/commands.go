@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 )
@@ -15,7 +16,8 @@ import (
 // command checks, adjusts and executes a member's command.
 func (a *App) command(c *caller, body []byte) wire.Answer {
 	var cmd command.Cmd
-	if cmd.Decode(body) != nil {
+	in := codec.Coder{Buf: body, Reading: true, Version: MachineVersion}
+	if cmd.Fields(&in); in.Err != nil {
 		return invalid("malformed command")
 	}
 	c.work += len(cmd.Done) / elementsAWork

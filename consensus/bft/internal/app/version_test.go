@@ -35,7 +35,7 @@ func setEveryField(v reflect.Value) {
 	}
 }
 
-// This package decodes bodies and queries at MachineVersion, but codes the rest with all fields of the
+// This package decodes commands and queries at MachineVersion, but codes the rest with all fields of the
 // build. If a message gained a field, replicas of two builds would disagree.
 func TestNoMessageOfAMemberHasAFieldNewerThanMachineVersion(t *testing.T) {
 	bodies := map[command.Op]command.Message{
@@ -55,6 +55,9 @@ func TestNoMessageOfAMemberHasAFieldNewerThanMachineVersion(t *testing.T) {
 		setEveryField(reflect.ValueOf(m).Elem())
 		if txn, ok := m.(*command.Txn); ok {
 			txn.Submits = nil // they are refused, and never encoded
+		}
+		if cmd, ok := m.(*command.Cmd); ok {
+			cmd.Headroom = command.NoHeadroom // App.command does not decode it
 		}
 		pinned := codec.Coder{Version: MachineVersion}
 		m.Fields(&pinned)

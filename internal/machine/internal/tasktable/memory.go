@@ -80,7 +80,7 @@ func (t *Table) recount(x *task) {
 
 // Growth estimates the memory that a command would add, and returns the share of the limit
 // that applies to it.
-func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (more, share uint64) {
+func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (more uint64, share command.Share) {
 	size := table.Allocated(uint64(len(in.Buf)))
 	var name string // of the queue
 	first := *in
@@ -107,19 +107,19 @@ func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (mor
 		}
 	case command.OpOverrideQueue:
 		if t.queues[name] == nil {
-			more = queueMemory
+			return queueMemory, command.DataShare
 		}
 	case command.OpWant:
 		if t.queues[name] == nil || t.workers >= table.AlwaysAdmitted && t.worker(s, name) == nil {
-			return size + workerMemory, t.limit.SessionMemory()
+			return size + workerMemory, command.SessionShare
 		}
 	case command.OpQueue:
 		if t.queues[name] == nil || t.declarers.n >= table.AlwaysAdmitted && !t.declarers.has(s, name) {
-			return size + workerMemory, t.limit.SessionMemory()
+			return size + workerMemory, command.SessionShare
 		}
 	default:
 	}
-	return more, t.limit.DataMemory()
+	return more, command.BacklogShare
 }
 
 // SubmitGrowth estimates the memory that a submit would add. Duplicates add nothing.

@@ -1,0 +1,120 @@
+package machine
+
+import (
+	"strings"
+
+	"github.com/clatter-go/clatter/internal/codec"
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// A subject is the counter, limiter, queue or latch that results of once keys concern, from version 3
+// on. Deleting it voids them all in one step. They are then no longer replayed, and expire as usual.
+//
+// Ordinary keys are no subjects: a repeated write must not bring back a key that was consumed.
+type subject struct {
+	name    string // one of the kinds below, and the name
+	results int
+	voided  uint64 // onceKeys.voids after its deletion, or 0; a view ignores those that came after it
+}
+
+// The kinds of subjects; stored in snapshots.
+const (
+	counterSubject = "c"
+	limiterSubject = "l"
+	queueSubject   = "q"
+	latchSubject   = "k"
+)
+
+// subjectRoom is charged to each result that has a subject, beside the name.
+const subjectRoom = 64
+
+// subjectOf returns the name of a command's subject, or "".
+func subjectOf(c *command.Cmd, clusterVersion uint8) string {
+	in := codec.Coder{Buf: c.Body, Reading: true, Version: clusterVersion}
+	var kind, name string
+	switch c.Op {
+	case command.OpAdd, command.OpSwapCounter:
+		kind = counterSubject
+	case command.OpTake, command.OpBucket:
+		kind = limiterSubject
+	case command.OpSubmit:
+		kind = queueSubject
+	case command.OpTxn:
+		var txn command.Txn
+		if txn.Fields(&in); len(txn.Checks) == 1 && strings.HasPrefix(txn.Checks[0].Key, command.LatchPrefix) {
+			return latchSubject + txn.Checks[0].Key
+		}
+		return ""
+	default:
+		return ""
+	}
+	in.String(&name) // each of these commands begins with it
+	return kind + name
+}
+
+// attach counts one more result of a subject. It returns nil for "".
+func (t *onceKeys) attach(name string) *subject {
+	if name == "" {
+		return nil
+	}
+	s := t.subjects[name]
+	if s == nil {
+		s = &subject{name: name}
+		t.subjects[name] = s
+	}
+	s.results++
+	return s
+}
+
+// detach undoes attach.
+func (t *onceKeys) detach(s *subject) {
+	if s == nil || s.voided != 0 {
+		return
+	}
+	if s.results--; s.results == 0 {
+		delete(t.subjects, s.name)
+	}
+}
+
+// void ends the replay of the results that concern a name.
+func (t *onceKeys) void(kind, name string) {
+	if s := t.subjects[kind+name]; s != nil {
+		t.voids++
+		s.voided = t.voids
+		delete(t.subjects, s.name)
+	}
+}
+
+// voidLatches voids the results of the latches that a transaction has deleted.
+func (t *onceKeys) voidLatches(c *command.Txn) {
+	for i := range c.Ops {
+		if op := &c.Ops[i]; op.Kind == command.KeyDelete && strings.HasPrefix(op.Key, command.LatchPrefix) {
+			t.void(latchSubject, op.Key)
+		}
+	}
+}
+
+// replayable reports whether r exists and is not void.
+func (r *onceResult) replayable() bool {
+	return r != nil && (r.subject == nil || r.subject.voided == 0)
+}
+
+// write codes a subject, which may be nil, as it was after so many voids.
+func (s *subject) write(k *codec.Coder, voids uint64) {
+	name, void := "", false
+	if s != nil {
+		name, void = s.name, s.voided != 0 && s.voided <= voids
+	}
+	k.String(&name)
+	k.Bool(&void)
+}
+
+func (t *onceKeys) readSubject(k *codec.Coder) *subject {
+	name, void := "", false
+	k.String(&name)
+	if k.Bool(&void); !void {
+		return t.attach(name)
+	}
+	t.voids++
+	return &subject{name: name, voided: t.voids}
+}
