@@ -10,8 +10,8 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/series"
 	"github.com/clatter-go/clatter/membership"
-	"github.com/clatter-go/clatter/node/internal/series"
 )
 
 // Metric is one family of the metrics that [Node.Handler] serves at /metrics.

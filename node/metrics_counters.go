@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clatter-go/clatter/node/internal/series"
+	"github.com/clatter-go/clatter/internal/series"
 )
 
 // scrapes is what a node remembers between calls of Metrics so that no counter decreases.

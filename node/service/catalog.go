@@ -34,8 +34,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/series"
 	"github.com/clatter-go/clatter/membership"
-	"github.com/clatter-go/clatter/node/internal/series"
 )
 
 // Prefix begins the key of every instance. The rest is <service>/<node>/<address>.

@@ -3,7 +3,7 @@ package service
 import (
 	"sync"
 
-	"github.com/clatter-go/clatter/node/internal/series"
+	"github.com/clatter-go/clatter/internal/series"
 )
 
 // maxCounted is how many services have counters of their own. Further ones count as otherServices,

@@ -13,10 +13,10 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/series"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
-	"github.com/clatter-go/clatter/node/internal/series"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/transport"
 )

@@ -3,7 +3,7 @@ package site
 import (
 	"time"
 
-	"github.com/clatter-go/clatter/node/internal/series"
+	"github.com/clatter-go/clatter/internal/series"
 )
 
 // metrics reports the gateway's counters and its view of the other sites.
