@@ -54,8 +54,9 @@ var ErrProof = engine.ErrProof
 type Config struct {
 	// Charter is the cluster's charter. With version 1, a new replica takes part once
 	// a quorum has the same charter; with a later version it fetches the state from
-	// the others. Until then it can be restarted with a corrected charter. After an
-	// amendment, the newer of this and the stored one applies.
+	// the others. Until then it can be restarted with a corrected charter. After that,
+	// only an amendment changes the charter in force. A higher version here serves
+	// only to reach the other replicas and to fetch their state.
 	Charter bft.Charter
 	// Key is the private key of one of the charter's replicas.
 	Key ed25519.PrivateKey
@@ -97,7 +98,7 @@ func Start(ctx context.Context, cfg Config) (*Replica, error) {
 // Status is what a replica knows at one moment. Counts begin at [Start].
 type Status struct {
 	Name    string
-	Charter bft.Charter // the newest one known
+	Charter bft.Charter // in force at Height
 
 	Height     uint64 // of the last applied block
 	Checkpoint uint64 // the height of the last checkpoint

@@ -66,13 +66,13 @@ func TestStartRefusesWhatCouldMakeAReplicaUnsafe(t *testing.T) {
 	}
 	remove := func([]byte) []byte { return nil }
 	flip := func(b []byte) []byte { b[len(b)/2] ^= 1; return b }
-	newer := func(b []byte) []byte { return bytes.Replace(b, []byte("replica 1\n"), []byte("replica 2\n"), 1) }
+	newer := func(b []byte) []byte { return bytes.Replace(b, []byte("replica 2\n"), []byte("replica 3\n"), 1) }
 	for name, c := range map[string]struct {
 		change change
 		want   error
 		text   string
 	}{
-		"newer format":     {file("identity", newer), replica.ErrNewerFormat, "format 2"},
+		"newer format":     {file("identity", newer), replica.ErrNewerFormat, "format 3"},
 		"corrupt identity": {file("identity", flip), replica.ErrCorrupt, "checksum"},
 		"lost identity":    {func(t *testing.T, cfg *replica.Config) { file("identity", remove)(t, cfg); cfg.New = true }, replica.ErrCorrupt, "no identity file"},
 		"lost record":      {file("signed", remove), replica.ErrSigningRecord, "new key"},

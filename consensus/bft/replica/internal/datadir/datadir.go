@@ -24,7 +24,7 @@ import (
 )
 
 // Format is the version of the directory's layout and of every file in it.
-const Format = 1
+const Format = 2
 
 const (
 	lockFile      = "lock"
@@ -96,6 +96,9 @@ func Open(path string, charter bft.Charter, key ed25519.PublicKey, isNew bool) (
 	if isNew && !d.Unused() {
 		return nil, errors.Join(fmt.Errorf("%w: --new (Config.New) is only for the first start; start without it", ErrNotNew), d.Close())
 	}
+	if err := d.openRecord(key); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
 	return d, nil
 }
 
@@ -152,7 +155,7 @@ func (d *Dir) load(charter bft.Charter, key ed25519.PublicKey) error {
 	if !owner.Equal(key) {
 		return fmt.Errorf("%w: it was created with key %s, not %s; check the path (a new key needs an empty directory)", ErrWrongDir, bft.FormatPublicKey(owner), bft.FormatPublicKey(key))
 	}
-	if err := d.openRecord(); err != nil {
+	if err := d.readRecord(); err != nil {
 		return err
 	}
 	if err := d.findCheckpoints(); err != nil {
@@ -196,15 +199,22 @@ func (d *Dir) create(charter bft.Charter, key ed25519.PublicKey) ([]byte, error)
 		}
 	case err != nil:
 		return nil, err
-	case !bytes.Equal(old, Record{}.encode()):
-		return nil, fmt.Errorf("%w: it has a used signing record but no %s file", ErrCorrupt, identityFile)
+	default:
+		if r, ok := decodeRecord(old); !ok || r != (Record{}) {
+			return nil, fmt.Errorf("%w: it has a used signing record but no %s file", ErrCorrupt, identityFile)
+		}
 	}
+	return d.writeIdentity(charter, key)
+}
+
+func formatLine() []byte { return fmt.Appendf(nil, "%s%d\n", identityMagic, Format) }
+
+func (d *Dir) writeIdentity(charter bft.Charter, key ed25519.PublicKey) ([]byte, error) {
 	encoded, err := charter.MarshalBinary()
 	if err != nil {
 		return nil, err
 	}
-	file := fmt.Appendf(nil, "%s%d\n", identityMagic, Format)
-	file = seal(append(append(file, key...), encoded...))
+	file := seal(append(append(formatLine(), key...), encoded...))
 	return file, vfs.WriteFile(d.fs, d.Path(identityFile), file)
 }
 

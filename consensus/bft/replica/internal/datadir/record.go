@@ -1,16 +1,19 @@
 package datadir
 
 import (
+	"bytes"
+	"crypto/ed25519"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-// Record is the last proposal or vote that the replica signed. It fits in one
-// sector, so it is overwritten in place.
+// Record is the last proposal or vote that the replica signed, and what it must
+// remember about that height. It fits in one sector, so it is overwritten in place.
 type Record struct {
 	Height  int64
 	Round   int32
@@ -19,7 +22,51 @@ type Record struct {
 	Seconds int64 // the message's timestamp
 	Nanos   int32
 	Digest  [32]byte // of the message without its timestamp
+
+	// Format 1 ends here.
+
+	Lock  Lock
+	Votes [4]Vote // the last ones, oldest first; enough for two rounds
 }
+
+// BlockID names a block. The zero value is that of a vote for no block.
+type BlockID struct {
+	Hash, PartsHash [32]byte
+	Parts           uint32
+}
+
+// Vote has what is needed to sign the same vote again. Step is 0 if there is none.
+type Vote struct {
+	Round   int32
+	Step    uint8
+	Seconds int64
+	Nanos   int32
+	Block   BlockID
+}
+
+// Lock is the consensus lock: the last block that the replica has precommitted.
+type Lock struct {
+	State LockState
+	Round int32
+	Block BlockID
+}
+
+// LockState says what is known about the lock.
+type LockState uint8
+
+// The last two states occur only at the height at which a directory left format 1.
+const (
+	Unlocked    LockState = iota
+	Locked                // on Block, since Round
+	LockInLog             // the engine has yet to read it from the write-ahead log
+	LockUnknown           // the log was damaged; any lock is from Round or earlier
+)
+
+const (
+	firstRecordSize = 62 // in format 1, with the checksum
+	// blockOffset is where the length and the bytes of the locked block begin.
+	blockOffset = 512
+)
 
 const replaceAdvice = "first check that this is the directory with which the key last ran, and if not, start with that one; " +
 	"if the record is really lost, the replica could vote twice, so replace it by an amendment, with a new key and an empty directory"
@@ -29,7 +76,22 @@ func (r Record) encode() []byte {
 	return seal(b)
 }
 
-func (d *Dir) openRecord() error {
+// decodeRecord reads both formats.
+func decodeRecord(file []byte) (r Record, ok bool) {
+	size := binary.Size(r)
+	body, ok := unseal(file[:min(len(file), size+4)])
+	first := len(file) == firstRecordSize
+	if first {
+		body = slices.Concat(body, make([]byte, size))
+	}
+	_, err := binary.Decode(body, binary.BigEndian, &r)
+	if first && r.Height > 0 {
+		r.Lock.State = LockInLog
+	}
+	return r, ok && err == nil
+}
+
+func (d *Dir) readRecord() error {
 	file, err := vfs.ReadFile(d.fs, d.Path(signedFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: the %s file is missing; %s", ErrSigningRecord, signedFile, replaceAdvice)
@@ -37,12 +99,33 @@ func (d *Dir) openRecord() error {
 	if err != nil {
 		return err
 	}
-	body, ok := unseal(file)
-	if _, err := binary.Decode(body, binary.BigEndian, &d.record); !ok || err != nil {
+	var ok bool
+	if d.record, ok = decodeRecord(file); !ok {
 		return fmt.Errorf("%w: checksum mismatch in the %s file; %s", ErrSigningRecord, signedFile, replaceAdvice)
 	}
 	if d.record.Lost {
 		return errOutdated
+	}
+	return nil
+}
+
+// openRecord opens the record for writing, after it has migrated a directory of
+// format 1. The identity changes first, so that an older build refuses the
+// directory by its format. Each step is atomic, and the next start does the rest.
+func (d *Dir) openRecord(key ed25519.PublicKey) error {
+	identity, err := vfs.ReadFile(d.fs, d.Path(identityFile))
+	if err == nil && !bytes.HasPrefix(identity, formatLine()) {
+		_, err = d.writeIdentity(d.First, key)
+	}
+	if err != nil {
+		return err
+	}
+	file, err := vfs.ReadFile(d.fs, d.Path(signedFile))
+	if err == nil && len(file) == firstRecordSize {
+		err = vfs.WriteFile(d.fs, d.Path(signedFile), d.record.encode())
+	}
+	if err != nil {
+		return err
 	}
 	d.signed, err = d.fs.Open(d.Path(signedFile))
 	return err
@@ -58,13 +141,21 @@ func (d *Dir) Record() Record {
 }
 
 // SetRecord returns when the record is durable.
-func (d *Dir) SetRecord(r Record) error {
+func (d *Dir) SetRecord(r Record) error { return d.SetRecordAndBlock(r, nil) }
+
+// SetRecordAndBlock also replaces the locked block, unless block is empty, with the same sync.
+func (d *Dir) SetRecordAndBlock(r Record, block []byte) error {
+	file := r.encode()
+	if len(block) > 0 {
+		file = append(file, make([]byte, blockOffset-len(file))...)
+		file = append(binary.BigEndian.AppendUint32(file, uint32(len(block))), block...)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.record.Lost {
 		return errOutdated
 	}
-	if _, err := d.signed.WriteAt(r.encode(), 0); err != nil {
+	if _, err := d.signed.WriteAt(file, 0); err != nil {
 		return err
 	}
 	if err := d.signed.Sync(); err != nil {
@@ -72,6 +163,17 @@ func (d *Dir) SetRecord(r Record) error {
 	}
 	d.record = r
 	return nil
+}
+
+// LockedBlock returns the last stored block, or nil. A crash can tear it, so the
+// caller compares it with the lock.
+func (d *Dir) LockedBlock() []byte {
+	file, err := vfs.ReadFile(d.fs, d.Path(signedFile))
+	if err != nil || len(file) < blockOffset+4 {
+		return nil
+	}
+	size, block := binary.BigEndian.Uint32(file[blockOffset:]), file[blockOffset+4:]
+	return block[:min(uint64(size), uint64(len(block)))]
 }
 
 // MarkLost makes every later SetRecord and Open fail. It returns their error.

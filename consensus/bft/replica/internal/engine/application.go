@@ -29,9 +29,12 @@ func (a application) PrepareProposal(_ context.Context, req *abci.RequestPrepare
 	return &abci.ResponsePrepareProposal{Txs: req.Txs}, nil
 }
 
-// ProcessProposal accepts any contents, since the server skips what is invalid.
-func (a application) ProcessProposal(context.Context, *abci.RequestProcessProposal) (*abci.ResponseProcessProposal, error) {
+// ProcessProposal accepts any transactions, since the server skips what is invalid.
+func (a application) ProcessProposal(_ context.Context, req *abci.RequestProcessProposal) (*abci.ResponseProcessProposal, error) {
 	a.chain.pushProposal()
+	if !a.chain.timely(req.Time) {
+		return &abci.ResponseProcessProposal{Status: abci.ResponseProcessProposal_REJECT}, nil
+	}
 	return &abci.ResponseProcessProposal{Status: abci.ResponseProcessProposal_ACCEPT}, nil
 }
 

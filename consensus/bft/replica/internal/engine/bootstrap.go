@@ -88,6 +88,7 @@ func (f *follower) bootstrap() (started bool, err error) {
 		}
 		return false, nil
 	}
+	f.maySign(1) // while the links are up, so that the first round is not lost
 	c, err := openChain(f.ctx, f.Engine)
 	if err != nil {
 		return false, err

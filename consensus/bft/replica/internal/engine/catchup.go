@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	cstypes "github.com/cometbft/cometbft/consensus/types"
 	"github.com/cometbft/cometbft/p2p"
 	cmtproto "github.com/cometbft/cometbft/proto/tendermint/types"
 	"github.com/cometbft/cometbft/types"
@@ -33,6 +34,7 @@ type follower struct {
 	cost map[string]time.Duration
 
 	began time.Time
+	trial int64 // see watchCharter
 }
 
 // follow returns when the replica stops.
@@ -59,6 +61,7 @@ func (e *Engine) follow() error {
 
 func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 	c := f.currentChain()
+	f.watchCharter(c)
 	if height == 0 {
 		if err := f.checkFirstCharter(); err != nil {
 			return false, err
@@ -159,6 +162,12 @@ func (c *chain) feed(height int64, rawCommit, block []byte) error {
 		return errors.New("it is not the block that was decided")
 	}
 	c.signer.decided.Store(height)
+	c.withRound(func(round *cstypes.RoundState) {
+		// A replica that saw the commit without the block may have gone on to a later round.
+		if round.Height == height && round.CommitRound >= 0 && round.Step != cstypes.RoundStepCommit {
+			round.Step, round.ProposalBlock, round.ProposalBlockParts = cstypes.RoundStepCommit, nil, types.NewPartSetFromHeader(parts.Header())
+		}
+	})
 	// Without this claim, a liar's earlier vote would displace its vote in the commit.
 	errs := []error{round.Votes.SetPeerMaj23(commit.Round, cmtproto.PrecommitType, fetchedID, commit.BlockID)}
 	for i, sig := range commit.Signatures {

@@ -43,14 +43,16 @@ type chain struct {
 	executor *sm.BlockExecutor
 	signer   *signer
 	leaving  atomic.Pointer[[]bft.Replica]
-	users    sync.WaitGroup // the links that deliver to it
+	users    sync.WaitGroup // the links that deliver to it, and the resumer
+	arriving arrivingBlocks
 
 	// Set by start.
-	consensus *consensus.State
-	reactor   *consensus.Reactor
-	switcher  *p2p.Switch
-	events    *types.EventBus
-	wal       io.Closer
+	consensus   *consensus.State
+	reactor     *consensus.Reactor
+	switcher    *p2p.Switch
+	events      *types.EventBus
+	wal         io.Closer
+	stopResumer context.CancelFunc
 
 	// The rest belongs to the goroutine that applies blocks.
 	timeouts   *config.ConsensusConfig
@@ -123,7 +125,7 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		}
 		block := c.blocks.LoadBlock(height)
 		if block == nil {
-			return false, fmt.Errorf("%w: block %d is missing; check the disk; if the other replicas are running and deciding blocks, move %s aside, and the replica fetches it again", datadir.ErrCorrupt, height, blocksDir)
+			return false, fmt.Errorf("%w: block %d is missing; check the disk; if another replica has its blocks, move %s aside, and the replica fetches it again", datadir.ErrCorrupt, height, blocksDir)
 		}
 		if _, err := c.apply(height, block.Txs.ToSliceOfBytes()); err != nil {
 			return false, err
@@ -218,18 +220,22 @@ func (c *chain) start() error {
 	if err != nil {
 		return err
 	}
+	if err := migrateRecord(e.dir, e.chainID, e.key); err != nil {
+		return fmt.Errorf("migrate the signing record: %w", err)
+	}
 	if err := prepareWAL(e.dir, state.LastBlockHeight, e.log); err != nil {
 		return fmt.Errorf("open the write-ahead log: %w", err)
 	}
 	c.timeouts = consensusConfig(e.cfg.Timeout)
 	c.timeouts.SetWalFile(walPath(e.dir))
-	c.signer = &signer{key: e.cfg.Key, dir: e.dir, fail: e.fail, voted: c.voted}
 	c.events = types.NewEventBusWithBufferCapacity(256)
 	if err := c.events.Start(); err != nil {
 		return err
 	}
 	logger := engineLog{log: e.log, fail: e.fail}
 	c.consensus = consensus.NewState(c.timeouts, state, c.executor, c.blocks, e.pool, e.proofs)
+	c.signer = &signer{key: e.cfg.Key, dir: e.dir, fail: e.fail, voted: c.voted, round: &c.consensus.RoundState, ready: e.maySign}
+	resumer := newResumer(c)
 	c.consensus.SetLogger(logger)
 	c.consensus.SetPrivValidator(c.signer)
 	c.reactor = consensus.NewReactor(c.consensus, false)
@@ -241,15 +247,22 @@ func (c *chain) start() error {
 	if err := e.pool.Update(0, nil, nil, nil, nil); err != nil {
 		return err
 	}
-	if err := c.reactor.Start(); err != nil {
-		return err
+	if err := catch(c.reactor.Start); err != nil {
+		c.wal = abandon(c.consensus)
+		return fmt.Errorf("replay the write-ahead log: %w; check the disk and start again; if that fails too, move %s aside", err, e.dir.Path(walDir))
 	}
 	c.wal = adoptWAL(c.consensus)
+	var ctx context.Context
+	ctx, c.stopResumer = context.WithCancel(e.ctx)
+	c.users.Go(func() { e.fail(catch(func() error { return resumer.run(ctx) })) })
 	return nil
 }
 
 // close requires that the chain's links are closed.
 func (c *chain) close() error {
+	if c.stopResumer != nil {
+		c.stopResumer()
+	}
 	c.users.Wait()
 	var errs []error
 	if c.reactor != nil && c.reactor.IsRunning() {

@@ -93,12 +93,14 @@ type Engine struct {
 	applied     chan struct{} // signaled when height rises
 	viewChanges atomic.Uint64
 	transfers   atomic.Uint64
+	caughtUp    atomic.Bool // see maySign
 	warnings    throttle
 
 	settingPeers sync.Mutex // keeps an older list from overwriting a newer one
+	tryNewest    bool       // which charter's addresses setPeers has preferred
 
 	mu      sync.Mutex
-	charter bft.Charter // the newer of the configured and the applied one
+	charter bft.Charter // in force at the last applied block
 	chain   *chain      // nil while the replica has no state, or replaces it
 	peers   map[*peer]struct{}
 }
@@ -134,6 +136,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	if e.server, err = server.New(server.Config{Charter: e.dir.First, Key: e.cfg.Key, Log: e.log}); err != nil {
 		return err
 	}
+	e.charter = e.server.Charter()
 	e.pool = newPool(e.server.Check)
 	e.proofs = &proofs{engine: e, byKey: map[string]Proof{}}
 	if e.dir.First.Version == 1 {
@@ -209,7 +212,7 @@ func chainID(c bft.Charter) string {
 }
 
 func (e *Engine) self() (bft.Replica, error) {
-	charter := e.currentCharter()
+	charter := e.newestCharter()
 	if r, ok := findReplica(charter, e.key); ok {
 		return r, nil
 	}
@@ -369,25 +372,13 @@ func (e *Engine) currentChain() *chain {
 	return e.chain
 }
 
-// adopt takes an applied charter, unless the configured one is newer.
+// adopt takes an applied charter, unless a replay has gone back to an older one.
 func (e *Engine) adopt(applied bft.Charter) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if applied.Version >= e.charter.Version {
 		e.charter = applied
 	}
-}
-
-// setPeers admits the charter's replicas, and those that an amendment has
-// removed but that still vote on the next block.
-func (e *Engine) setPeers(leaving []bft.Replica) {
-	e.settingPeers.Lock()
-	defer e.settingPeers.Unlock()
-	var peers []mesh.Peer
-	for _, r := range slices.Concat(e.currentCharter().Replicas, leaving) {
-		peers = append(peers, mesh.Peer{Name: r.Name, Addr: r.PeerAddr, Key: r.Key})
-	}
-	e.mesh.SetPeers(peers)
 }
 
 // currentPeers returns the peers that this replica works with.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/cometbft/cometbft/p2p"
 	cmtcons "github.com/cometbft/cometbft/proto/tendermint/consensus"
 	cmtproto "github.com/cometbft/cometbft/proto/tendermint/types"
+	"github.com/cometbft/cometbft/types"
 
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
@@ -190,6 +192,9 @@ func (p *peer) deliver(f mesh.Frame) error {
 	if err != nil {
 		return err
 	}
+	if pass, err := p.screen(&wrapped); !pass {
+		return err
+	}
 	if step, ok := m.(*cmtcons.NewRoundStep); ok && step.Height > p.height.Load() {
 		p.height.Store(step.Height - 1)
 	}
@@ -255,23 +260,35 @@ func (p *peer) answer(f mesh.Frame) error {
 
 // remind shows the peer its last vote, from which it can tell whether it has lost its signing record.
 func (p *peer) remind() {
-	blocks, address := p.chain.blocks, cmted.PubKey(p.link.Key).Address()
-	last := blocks.Height()
-	for height := last; height > max(0, last-recentVotes); height-- {
-		commit := blocks.LoadSeenCommit(height)
-		if commit == nil {
-			return
-		}
-		for i, sig := range commit.Signatures {
-			if !bytes.Equal(sig.ValidatorAddress, address) {
-				continue
-			}
-			if body, err := commit.GetVote(int32(i)).ToProto().Marshal(); err == nil {
-				p.link.Send(mesh.Frame{Kind: kindYourVote, Body: body})
-			}
-			return
+	if vote := p.chain.lastVote(cmted.PubKey(p.link.Key).Address()); vote != nil {
+		if body, err := vote.ToProto().Marshal(); err == nil {
+			p.link.Send(mesh.Frame{Kind: kindYourVote, Body: body})
 		}
 	}
+}
+
+// lastVote returns a validator's last vote at the undecided height or in a recent commit, or nil.
+func (c *chain) lastVote(address types.Address) *types.Vote {
+	round := c.consensus.GetRoundState()
+	index, _ := round.Validators.GetByAddress(address)
+	for r := round.Round + 1; r >= 0 && index >= 0; r-- {
+		if vote := cmp.Or(round.Votes.Precommits(r).GetByIndex(index), round.Votes.Prevotes(r).GetByIndex(index)); vote != nil {
+			return vote
+		}
+	}
+	last := c.blocks.Height()
+	for height := last; height > max(0, last-recentVotes); height-- {
+		commit := c.blocks.LoadSeenCommit(height)
+		if commit == nil {
+			break
+		}
+		for i, sig := range commit.Signatures {
+			if bytes.Equal(sig.ValidatorAddress, address) {
+				return commit.GetVote(int32(i))
+			}
+		}
+	}
+	return nil
 }
 
 // checkRecord stops the replica if its key has signed a vote that is later than

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	cstypes "github.com/cometbft/cometbft/consensus/types"
 	cmted "github.com/cometbft/cometbft/crypto/ed25519"
 	cmtproto "github.com/cometbft/cometbft/proto/tendermint/types"
 	"github.com/cometbft/cometbft/types"
@@ -40,7 +41,10 @@ func openSigner(t *testing.T, path string) *signer {
 	charter, key := fixedCharter()
 	dir, err := datadir.Open(path, charter, charter.Replicas[0].Key, isEmpty(path))
 	require.NoError(t, err)
-	return &signer{key: key, dir: dir, fail: func(err error) { t.Error(err) }, voted: func(*cmtproto.Vote) {}}
+	state, err := genesis(charter, nil)
+	require.NoError(t, err)
+	return &signer{key: key, dir: dir, fail: func(err error) { t.Error(err) }, voted: func(*cmtproto.Vote) {},
+		round: &cstypes.RoundState{Height: 5, Votes: cstypes.NewHeightVoteSet("c", 5, state.Validators)}, ready: func(int64) bool { return true }}
 }
 
 func TestASignerNeverContradictsItselfAcrossRestarts(t *testing.T) {
@@ -67,20 +71,6 @@ func TestASignerNeverContradictsItselfAcrossRestarts(t *testing.T) {
 	assert.True(t, ed25519.Verify(ed25519.PublicKey(s.key[32:]), types.VoteSignBytes("c", again), again.Signature))
 }
 
-func TestAReplicaThatLostItsLockAbstainsFromThatHeight(t *testing.T) {
-	s, log := openSigner(t, t.TempDir()), slog.New(slog.DiscardHandler)
-	defer func() { require.NoError(t, s.dir.Close()) }()
-	require.NoError(t, prepareWAL(s.dir, 4, log))
-	require.NoError(t, s.SignVote("c", newVote(s.key, 5, 0, cmtproto.PrecommitType, 1)))
-	require.NoError(t, prepareWAL(s.dir, 4, log))
-	require.NoError(t, s.SignVote("c", newVote(s.key, 5, 1, cmtproto.PrevoteType, 1)))
-
-	require.NoError(t, s.dir.Discard(walDir))
-	require.NoError(t, prepareWAL(s.dir, 4, log))
-	assert.ErrorIs(t, s.SignVote("c", newVote(s.key, 5, 2, cmtproto.PrevoteType, 2)), errConflict)
-	assert.NoError(t, s.SignVote("c", newVote(s.key, 6, 0, cmtproto.PrevoteType, 2)))
-}
-
 func TestTheLogIsSearchedAcrossFilesRepairedAndPruned(t *testing.T) {
 	s := openSigner(t, t.TempDir())
 	defer func() { require.NoError(t, s.dir.Close()) }()
@@ -96,7 +86,7 @@ func TestTheLogIsSearchedAcrossFilesRepairedAndPruned(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{head + ".999", head + ".1000"}, full)
 	for height, want := range map[int64]bool{3: false, 4: true, 5: false} {
-		found, err := findMark(s.dir, height)
+		found, err := findMark(s.dir, height, slog.New(slog.DiscardHandler))
 		require.NoError(t, err)
 		assert.Equal(t, want, found, height)
 	}

@@ -28,7 +28,7 @@ type offer struct {
 // transfer replaces the replica's state by a later checkpoint, if f+1 replicas
 // confirm one. An error means that the replica cannot go on.
 func (f *follower) transfer(height int64) (done bool, err error) {
-	offers := confirmed(f.collectOffers(), f.currentCharter().Faults())
+	offers := confirmed(f.collectOffers(), f.newestCharter().Faults())
 	if len(offers) == 0 || offers[0].Height <= height {
 		return false, nil
 	}
@@ -45,7 +45,7 @@ func (f *follower) transfer(height int64) (done bool, err error) {
 
 // collectOffers asks the replicas of the charter at the same time.
 func (f *follower) collectOffers() [][]offer {
-	charter, peers := f.currentCharter(), f.currentPeers()
+	charter, peers := f.newestCharter(), f.currentPeers()
 	f.lastRequest++
 	offers := make([][]offer, len(peers))
 	asked := map[string]bool{}

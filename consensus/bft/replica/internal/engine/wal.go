@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -28,23 +27,21 @@ const walDir = datadir.WALDir
 func walPath(dir *datadir.Dir) string { return filepath.Join(dir.Path(walDir), "wal") }
 
 // prepareWAL makes sure that CometBFT's write-ahead log marks the end of the
-// last block. Without the mark, CometBFT would ignore the log after a crash and
-// forget the block that it is locked on.
-//
-// If the replica has already voted on a later block and the log of that is
-// gone, it has forgotten the lock, so it casts no more votes at that height.
+// last block. Without the mark, CometBFT would ignore the log after a crash.
+// A log that does not continue the blocks is replaced: the signing record has
+// all that the replica must remember.
 func prepareWAL(dir *datadir.Dir, height int64, log *slog.Logger) error {
 	signed := dir.Record()
+	if signed.Height > height && signed.Lock.State == datadir.LockUnknown {
+		log.Warn("the write-ahead log of an older build is incomplete; the replica casts no prevote at this height until the others agree in a round", "height", signed.Height)
+	}
 	if signed.Height <= height+1 {
-		if found, err := findMark(dir, height); err != nil || found {
+		if found, err := findMark(dir, height, log); err != nil || found {
 			return err
 		}
 	}
 	if signed.Height > height {
-		log.Warn("files of the data directory were lost; the replica abstains from one block", "height", signed.Height)
-		if err := dir.SetRecord(datadir.Record{Height: signed.Height, Round: math.MaxInt32, Step: math.MaxUint8}); err != nil {
-			return err
-		}
+		log.Warn("files of the data directory were lost; the replica resumes from its signing record", "height", signed.Height)
 	}
 	if err := dir.Discard(walDir); err != nil {
 		return err
@@ -59,8 +56,8 @@ func prepareWAL(dir *datadir.Dir, height int64, log *slog.Logger) error {
 	return vfs.WriteFile(vfs.OS(), walPath(dir), mark.Bytes())
 }
 
-// findMark looks for the end of a height, and cuts off a record that a crash tore.
-func findMark(dir *datadir.Dir, height int64) (found bool, err error) {
+// findMark looks for the end of a height, and cuts the log at a torn or damaged record.
+func findMark(dir *datadir.Dir, height int64, log *slog.Logger) (found bool, err error) {
 	full, err := fullWALFiles(dir)
 	if err != nil { // not found would discard the log
 		return false, err
@@ -70,18 +67,11 @@ func findMark(dir *datadir.Dir, height int64) (found bool, err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return false, err
 		}
-		rest := bytes.NewReader(file)
-		for decoder := consensus.NewWALDecoder(rest); rest.Len() > 0; {
-			intact := len(file) - rest.Len()
-			record, err := decoder.Decode()
-			if err != nil {
-				if err := os.Truncate(path, int64(intact)); err != nil {
-					return false, err
-				}
-				break
-			}
-			if end, ok := record.Msg.(consensus.EndHeightMessage); ok && end.Height == height {
-				found = true
+		intact := scanWAL(file, func(m consensus.WALMessage) { found = found || endsHeight(m, height) })
+		if intact < len(file) {
+			log.Warn("cutting the write-ahead log at a damaged record; unless the replica crashed, check the disk", "file", path, "lost_bytes", len(file)-intact)
+			if err := os.Truncate(path, int64(intact)); err != nil {
+				return false, err
 			}
 		}
 		if found {
@@ -89,6 +79,24 @@ func findMark(dir *datadir.Dir, height int64) (found bool, err error) {
 		}
 	}
 	return false, nil
+}
+
+// scanWAL visits the records before the first damaged one, and returns their size.
+func scanWAL(file []byte, visit func(consensus.WALMessage)) (intact int) {
+	rest := bytes.NewReader(file)
+	for decoder := consensus.NewWALDecoder(rest); rest.Len() > 0; intact = len(file) - rest.Len() {
+		record, err := decoder.Decode()
+		if err != nil {
+			break
+		}
+		visit(record.Msg)
+	}
+	return intact
+}
+
+func endsHeight(m consensus.WALMessage, height int64) bool {
+	end, ok := m.(consensus.EndHeightMessage)
+	return ok && end.Height == height
 }
 
 // fullWALFiles returns the files that the log has finished, oldest first.
@@ -129,7 +137,22 @@ func adoptWAL(state *consensus.State) io.Closer {
 	return head
 }
 
+// abandon does what the consensus goroutine does when it ends, for one that never
+// began. Stopping the reactor waits for that. It returns the log's file, if it is open.
+func abandon(state *consensus.State) io.Closer {
+	close(unexported[chan struct{}](state, "done"))
+	wal, opened := unexported[consensus.WAL](state, "wal").(*consensus.BaseWAL)
+	if !opened {
+		return nil
+	}
+	_ = wal.Stop() // it may have stopped already
+	return adoptWAL(state)
+}
+
 func unexported[T, S any](owner *S, name string) T {
-	field := reflect.ValueOf(owner).Elem().FieldByName(name)
-	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Interface().(T)
+	return exposed(reflect.ValueOf(owner).Elem().FieldByName(name)).Interface().(T)
+}
+
+func exposed(field reflect.Value) reflect.Value {
+	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
 }
