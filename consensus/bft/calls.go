@@ -18,6 +18,7 @@ const (
 	maxCalls     = 16384    // outstanding
 	maxCallBytes = 64 << 20 // of those
 	maxInFlight  = 2 << 20  // bytes that are sent and not answered; replicas drop what goes far beyond
+	batchBytes   = 64 << 10 // of a batch with several calls, which a block cannot split
 	callOverhead = 16       // bytes of a call in a batch, beside its body
 
 	resendAfter = time.Second // doubled for the second and third copy
@@ -29,7 +30,7 @@ const (
 	maxLinger = 8
 )
 
-// call is one request on its way. It is sent again, in a new batch, until it is answered. The
+// call is one request on its way. It is sent again until it is answered; see flight. The
 // machine recognizes the copies of a command by session and sequence number.
 type call struct {
 	wire.Call
@@ -41,6 +42,8 @@ type call struct {
 	// cluster.mu guards the rest until done is closed.
 	copies int       // sent so far
 	due    time.Time // when to send the next copy; zero while the call is queued
+	batch  uint64    // the number of the last batch that had it
+	flight *flight   // nil unless it is on its way in a large batch
 	unsure bool      // the answer to an earlier copy may have been missed
 	over   bool
 	result command.Result
@@ -61,8 +64,17 @@ type calls struct {
 	queue    []*call // to be sent; may include finished ones
 	last     uint64
 	bytes    int
-	inFlight int // bytes
-	batches  int // sent since the last letter
+	inFlight int    // bytes
+	batches  int    // sent since the last letter
+	answered uint64 // the highest batch of an answered call, in the current stream
+	probe    *call  // the last one of repeatFlights
+}
+
+func (t *calls) add(k *call) {
+	t.last++
+	k.ID = t.last
+	t.byID[k.ID], t.queue = k, append(t.queue, k)
+	t.bytes += k.size()
 }
 
 func (t *calls) finish(k *call) {
@@ -71,7 +83,7 @@ func (t *calls) finish(k *call) {
 	}
 	delete(t.byID, k.ID)
 	t.bytes -= k.size()
-	k.over = true
+	k.over, k.flight = true, nil
 	close(k.done)
 }
 
@@ -79,7 +91,7 @@ func (t *calls) finish(k *call) {
 func (t *calls) requeue(k *call) {
 	if !k.due.IsZero() {
 		t.inFlight -= k.size()
-		k.due, t.queue = time.Time{}, append(t.queue, k)
+		k.due, k.flight, t.queue = time.Time{}, nil, append(t.queue, k)
 	}
 }
 
@@ -98,12 +110,12 @@ func (t *calls) requeueIf(f func(*call) bool) {
 
 // take removes the calls of the next batch from the queue.
 func (t *calls) take(now time.Time) (batch []wire.Call) {
-	room, blocked := wire.MaxTx-1024, false
+	room, blocked := batchBytes, false
 	t.queue = slices.DeleteFunc(t.queue, func(k *call) bool {
 		if k.over {
 			return true
 		}
-		if len(batch) == wire.MaxCalls || k.size() > room || !k.urgent && (blocked || t.inFlight+k.size() > maxInFlight) {
+		if len(batch) == wire.MaxCalls || len(batch) > 0 && k.size() > room || !k.urgent && (blocked || t.inFlight+k.size() > maxInFlight) {
 			blocked = true
 			return false
 		}
@@ -156,10 +168,7 @@ func (c *cluster) enqueue(ctx context.Context, k *call) error {
 	case !k.urgent && (len(t.byID) >= maxCalls || t.bytes+k.size() > maxCallBytes):
 		return fmt.Errorf("%w: %d calls (%d bytes) of this client are outstanding: wait for some of them", consensus.ErrOverloaded, len(t.byID), t.bytes)
 	}
-	t.last++
-	k.ID = t.last
-	t.byID[k.ID], t.queue = k, append(t.queue, k)
-	t.bytes += k.size()
+	t.add(k)
 	return nil
 }
 
@@ -189,6 +198,7 @@ func (c *cluster) answer(a *wire.Answer) {
 	if k == nil {
 		return
 	}
+	c.calls.answered = max(c.calls.answered, k.batch)
 	switch a.Verdict {
 	case wire.Again:
 		c.calls.requeue(k)
@@ -227,9 +237,12 @@ func (c *cluster) sendLoop() {
 		if batch, pause := c.nextBatch(); batch != nil {
 			tx := wire.Sign(wire.KindBatch, c.name, c.key, batch.Encode())
 			c.mu.Lock()
+			c.calls.launch(batch, tx, time.Now())
 			c.broadcast(wire.FrameBatch, tx)
 			c.mu.Unlock()
-			time.Sleep(pause)
+			if len(tx) < batchBytes/2 { // a full batch gains nothing from the pause
+				time.Sleep(pause)
+			}
 			c.sendable.Notify() // there may be more, but the timer gets its turn
 		}
 		if !armed && c.busy() {
@@ -252,6 +265,7 @@ func (c *cluster) expire(now time.Time) {
 		c.skipGap()
 	}
 	c.calls.queue = slices.DeleteFunc(c.calls.queue, func(k *call) bool { return k.over })
+	c.repeatFlights(now)
 	c.calls.requeueIf(func(k *call) bool { return !now.Before(k.due) })
 }
 
@@ -269,8 +283,12 @@ func (c *cluster) nextBatch() (*wire.Batch, time.Duration) {
 	}
 	if c.stream == nil {
 		c.stream = &stream{Stream: wire.Stream{Client: c.id, Birth: max(c.height(), c.minBirth)}, early: map[uint64]*wire.Letter{}}
+		c.calls.answered = 0
 	}
 	c.stream.sent++
 	c.calls.batches++
+	for _, sent := range calls {
+		c.calls.byID[sent.ID].batch = c.stream.sent
+	}
 	return &wire.Batch{Stream: c.stream.Stream, Number: c.stream.sent, Step: c.step, Calls: calls}, linger * time.Duration(min(c.calls.batches, maxLinger))
 }

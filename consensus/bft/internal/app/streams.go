@@ -11,7 +11,7 @@ const (
 	MaxStreams = 128
 
 	// window is by how many numbers a batch may be overtaken.
-	window = 256
+	window = wire.Window
 )
 
 // stream records which batches of one client have been executed. A replayed renewal would keep a

@@ -80,7 +80,7 @@ func (s *Server) accept(l net.Listener, e Engine) {
 func (s *Server) admitClient(key wire.Key) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if !s.app.IsMember(key) {
+	if !s.app.IsMember(key) && !s.app.IsReplica(key) { // a replica may only inquire
 		return errors.New("the client's key is not a member's")
 	}
 	return nil
@@ -108,7 +108,7 @@ func (s *Server) tlsFor(raw net.Conn) *tls.Config {
 	return config
 }
 
-// handshake authenticates a member and reads its Hello.
+// handshake authenticates a member and reads its Hello. An inquiry ends here.
 func (s *Server) handshake(raw net.Conn) (*client, error) {
 	secure := tls.Server(raw, s.tlsFor(raw))
 	if err := raw.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
@@ -122,6 +122,12 @@ func (s *Server) handshake(raw net.Conn) (*client, error) {
 	typ, hello, err := c.Read(len(c.id))
 	if err != nil {
 		return nil, err
+	}
+	if typ == wire.FrameInquire && s.report != nil {
+		c.Send(wire.FrameReport, s.report())
+		c.Drain()
+		c.WriteLoop()
+		return nil, errors.New("it only asked for the status")
 	}
 	if typ != wire.FrameHello || len(hello) != len(c.id) {
 		return nil, fmt.Errorf("%w: the first frame is not a hello", wire.ErrMalformed)

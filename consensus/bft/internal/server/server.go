@@ -34,7 +34,8 @@ type Config struct {
 	// any charter of the cluster will do.
 	Charter bft.Charter
 	Key     ed25519.PrivateKey
-	Log     *slog.Logger // nil is slog.Default
+	Log     *slog.Logger  // nil is slog.Default
+	Report  func() []byte // answers an inquiry, if set
 }
 
 // CheckpointError says why a checkpoint cannot be restored.
@@ -45,6 +46,7 @@ type Server struct {
 	cluster string
 	key     ed25519.PrivateKey
 	log     *slog.Logger
+	report  func() []byte
 	tls     *tls.Config
 
 	ctx      context.Context // ends with Close
@@ -72,7 +74,7 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{cluster: cfg.Charter.Name, key: slices.Clone(cfg.Key), log: cfg.Log, applied: mailbox.NewSignal(), app: state, stepBegan: time.Now()}
+	s := &Server{cluster: cfg.Charter.Name, key: slices.Clone(cfg.Key), log: cfg.Log, report: cfg.Report, applied: mailbox.NewSignal(), app: state, stepBegan: time.Now()}
 	if s.log == nil {
 		s.log = slog.Default()
 	}
@@ -151,6 +153,14 @@ func (s *Server) Charter() bft.Charter {
 	defer s.mu.RUnlock()
 	c, _ := s.app.Charter()
 	return c.Clone()
+}
+
+// EncodedCharter returns the binary form of the charter in force. The caller must not change it.
+func (s *Server) EncodedCharter() []byte {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	_, encoded := s.app.Charter()
+	return encoded
 }
 
 // Checkpoint returns the whole state. Replicas at the same height return the same bytes.

@@ -16,10 +16,11 @@ type Type uint8
 
 // The frames of a client. It sends Hello first.
 const (
-	FrameHello  Type = 1 // a ClientID
-	FrameBatch  Type = 2 // a signed Batch
-	FrameWait   Type = 3 // a Wait
-	FrameUnwait Type = 4 // the ID of a Wait
+	FrameHello   Type = 1 // a ClientID
+	FrameBatch   Type = 2 // a signed Batch
+	FrameWait    Type = 3 // a Wait
+	FrameUnwait  Type = 4 // the ID of a Wait
+	FrameInquire Type = 5 // empty; in place of Hello, by a member or a replica
 )
 
 // The frames of a replica. It answers Hello with Height and Charter.
@@ -30,6 +31,7 @@ const (
 	FrameGrant   Type = 19 // a signed Grant
 	FrameGone    Type = 20 // the Birth of a stream that can execute no more batches
 	FrameReady   Type = 21 // the ID of a Wait
+	FrameReport  Type = 22 // its status in JSON; the only answer to Inquire
 )
 
 const (
@@ -103,6 +105,13 @@ func (c *Conn) Send(typ Type, payload []byte) {
 		c.Close()
 	}
 	c.signal()
+}
+
+// Queued returns about how many bytes have not been written yet.
+func (c *Conn) Queued() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.queued
 }
 
 func (c *Conn) signal() {

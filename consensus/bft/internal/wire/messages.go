@@ -16,6 +16,7 @@ const (
 	MaxCharter  = 400 << 10 // bytes of an encoded charter
 	MaxLetter   = 8 << 20   // bytes of a signed letter
 	MaxAnswers  = 1 << 15   // in one letter, and as many events
+	Window      = 256       // by how many numbers a batch may be overtaken
 
 	// Step is how far one round of votes advances cluster time.
 	Step = 250 * time.Millisecond
