@@ -47,6 +47,10 @@ var (
 // have a different version 1 of the charter. Start it again with the agreed one.
 var ErrCharterDiffers = engine.ErrCharterDiffers
 
+// ErrNewerRules means that the cluster has changed to rules that this build lacks. Start a newer
+// build on the same directory. It is an error of [Start], or appears in [Status.Err].
+var ErrNewerRules = engine.ErrNewerRules
+
 // ErrProof is the error of [VerifyProof].
 var ErrProof = engine.ErrProof
 
@@ -66,6 +70,10 @@ type Config struct {
 	// start, on an operator's request. Never derive it from whether Dir exists: a
 	// mistyped path would then start a replica that has forgotten its votes.
 	New bool
+	// Import, together with New, begins a new cluster with the data that [Export] returned. All its
+	// replicas need the same bytes, and a version 1 charter with a name that was never used. Tokens
+	// go on above those of the old cluster. Begin only one cluster with each export.
+	Import []byte
 
 	// Listener and PeerListener accept TCP connections from clients and from
 	// replicas. By default the replica listens on its addresses in the charter.
@@ -75,6 +83,11 @@ type Config struct {
 	// next proposer. It should be several round trips. The default is 200 ms. While
 	// blocks are slow to commit, the replica waits up to 25 times as long.
 	Timeout time.Duration
+	// FinalizeAfter is how long all replicas must have been connected with this build's rules
+	// before this one consents to them. The consents of a quorum raise the cluster's rules, and
+	// older builds can then no longer run. The default is 10 minutes, and the replicas of a new
+	// cluster consent at once. With a negative value, the replica never consents.
+	FinalizeAfter time.Duration
 	// Logger is slog.Default() if nil.
 	Logger *slog.Logger
 }
@@ -86,8 +99,8 @@ type Replica struct{ engine *engine.Engine }
 // does not wait for other replicas. ctx limits only the start.
 func Start(ctx context.Context, cfg Config) (*Replica, error) {
 	e, err := engine.Start(ctx, engine.Config{
-		Charter: cfg.Charter, Key: cfg.Key, Dir: cfg.Dir, New: cfg.New,
-		Listener: cfg.Listener, PeerListener: cfg.PeerListener, Timeout: cfg.Timeout, Log: cfg.Logger,
+		Charter: cfg.Charter, Key: cfg.Key, Dir: cfg.Dir, New: cfg.New, Import: cfg.Import,
+		Listener: cfg.Listener, PeerListener: cfg.PeerListener, Timeout: cfg.Timeout, FinalizeAfter: cfg.FinalizeAfter, Log: cfg.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start replica: %w", err)
@@ -113,6 +126,16 @@ type Status struct {
 	Liars   []Proof  // one for each replica of Charter that is known to have voted twice
 
 	Err error // why the replica stopped by itself, or nil
+
+	Rules      uint64   // the version of the replicated rules in force
+	BuildRules uint64   // the newest rules that this build has
+	Diverged   []string // the connected replicas that claim another state at a checkpoint
+
+	Round     int       // rounds that have failed since the last block
+	Pending   int       // batches of requests that wait for a block
+	LastBlock time.Time // when the last block was applied; zero if none was since Start
+	Stalled   bool      // a block has been needed for more than 25 times [Config.Timeout]
+	Problem   string    // why the replica cannot serve requests, or empty
 }
 
 // Proof shows that a replica signed two different votes in one step.
@@ -136,6 +159,8 @@ func (r *Replica) Status() Status {
 	status := Status{
 		Name: s.Name, Charter: s.Charter, Height: s.Height, Checkpoint: s.Checkpoint, Behind: s.Behind, Joining: s.Joining,
 		ViewChanges: s.ViewChanges, Transfers: s.Transfers, Peers: s.Peers, Clients: s.Clients, Err: s.Err,
+		Rules: s.Rules, BuildRules: s.BuildRules, Diverged: s.Diverged,
+		Round: s.Round, Pending: s.Pending, LastBlock: s.LastBlock, Stalled: s.Stalled, Problem: s.Problem,
 	}
 	for _, p := range s.Liars {
 		status.Liars = append(status.Liars, Proof(p))

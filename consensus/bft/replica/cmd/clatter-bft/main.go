@@ -1,5 +1,6 @@
 // Command clatter-bft makes the keys and the charter of a Byzantine
-// fault-tolerant cluster, runs a replica, and amends the charter.
+// fault-tolerant cluster, runs a replica, shows the status, amends the charter
+// and exports the state.
 // "clatter-bft demo" shows a cluster with a replica that lies.
 //
 // The exit status is 0 on success, 1 on failure and 2 for a wrong command line.
@@ -13,11 +14,13 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/consensus/bft/internal/server"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -44,11 +47,12 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := &cobra.Command{
 		Use:           "clatter-bft",
 		Short:         "Run a cluster whose replicas do not trust each other (experimental and unaudited)",
+		Version:       version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(demoCommand(), initCommand(), keygenCommand(), pubkeyCommand(), checkCommand(), runCommand(), approveCommand(), amendCommand())
+	root.AddCommand(demoCommand(), initCommand(), keygenCommand(), pubkeyCommand(), checkCommand(), runCommand(), statusCommand(), exportCommand(), approveCommand(), amendCommand())
 	root.SetArgs(append([]string{}, args...))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -63,6 +67,14 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	message := display.Text(strings.Join(strings.Fields(err.Error()), " ")) // suggestions come on several lines
 	_, _ = fmt.Fprintf(stderr, "clatter-bft: %s\nRun '%s --help' for usage.\n", message, cmd.CommandPath())
 	return 2
+}
+
+func version() string {
+	module := "(devel)"
+	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
+		module = info.Main.Version
+	}
+	return fmt.Sprintf("%s, rules %d to %d", module, server.FirstRules, server.NewestRules)
 }
 
 // operands requires the named arguments. A last name that ends in "..." may be repeated.

@@ -52,9 +52,12 @@ func pubkeyCommand() *cobra.Command {
 func checkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check CHARTER",
-		Short: "Validate a charter, and print the hash that all parties must see",
+		Short: "Validate a charter or an export, and print the hash that all parties must see",
 		Args:  operands("CHARTER"),
 		RunE: action(func(cmd *cobra.Command, args []string) error {
+			if isExport(args[0]) {
+				return checkExport(cmd, args[0])
+			}
 			c, err := bft.ReadCharter(args[0])
 			if err != nil {
 				return err

@@ -57,9 +57,19 @@ func (a application) Commit(context.Context) (*abci.ResponseCommit, error) {
 // makes CometBFT add a block at once, after which the new replicas vote.
 func (c *chain) apply(height int64, txs [][]byte) ([]abci.ValidatorUpdate, error) {
 	e := c.engine
+	rules := e.server.Rules()
 	amended, err := e.server.Apply(uint64(height), txs)
 	if err != nil {
+		e.fail(err) // CometBFT would keep only its text
 		return nil, err
+	}
+	if now := e.server.Rules(); now != rules {
+		// A build that has skipped the upgrade then disagrees with the very next block.
+		sum := sha256.Sum256(e.server.Checkpoint())
+		c.appHash = sum[:]
+		if c.consensus != nil {
+			e.log.Info("the cluster's rules were raised; older builds can no longer take part", "rules", now, "height", height)
+		}
 	}
 	if amended || height%e.cfg.checkpointEvery == 0 {
 		c.checkpoint = e.server.Checkpoint()
@@ -116,7 +126,9 @@ func (c *chain) saving(state sm.State) error {
 		}
 	}
 	if c.consensus != nil {
-		e.viewChanges.Add(uint64(c.consensus.CommitRound))
+		c.countFailed(c.consensus.CommitRound)
+		c.failedRounds = 0
+		e.lastBlock.Store(new(time.Now()))
 		c.latency.applied(time.Now())
 		c.expect(state.Validators.GetProposer(), 0)
 	}

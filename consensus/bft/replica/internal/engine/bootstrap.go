@@ -28,11 +28,17 @@ var ErrCharterDiffers = errors.New("the other replicas began with a different ch
 // only when the link ends: closing it could lose this replica's hello.
 func (p *peer) hello() error {
 	e := p.engine
+	p.link.Send(e.buildFrame())
 	p.link.Send(mesh.Frame{Kind: kindHello, Body: e.firstCharter[:]})
 	for {
 		f, err := p.link.Read()
 		if err != nil {
 			return err
+		}
+		if f.Kind == kindBuild {
+			if err := p.noteBuild(f.Body); err != nil {
+				return err
+			}
 		}
 		if f.Kind != kindHello || p.differs.Load() {
 			continue // a broadcast can precede the hello
@@ -48,7 +54,7 @@ func (p *peer) hello() error {
 			return nil
 		}
 		if e.warnings.due(p.link.Name) {
-			e.log.Warn("ignoring a replica whose version 1 of the charter differs; compare the hashes that 'clatter-bft check' prints",
+			e.log.Warn("ignoring a replica whose version 1 of the charter differs; compare the hashes that 'clatter-bft check' prints, and any --import files",
 				"peer", p.link.Name, "hash", fmt.Sprintf("%x", e.firstCharter), "peer_hash", fmt.Sprintf("%x", theirs))
 		}
 		p.differs.Store(true)
@@ -72,7 +78,7 @@ func (e *Engine) checkFirstCharter() error {
 	if len(names) <= e.currentCharter().Faults() {
 		return nil
 	}
-	return fmt.Errorf("%w: version 1 has hash %x here, and another at %s; compare the hashes that 'clatter-bft check' prints, and start again with the agreed file",
+	return fmt.Errorf("%w: version 1 has hash %x here, and another at %s; compare the hashes that 'clatter-bft check' prints, and start again with the agreed file, and with the same --import file if the others have one",
 		ErrCharterDiffers, e.firstCharter, strings.Join(names, ", "))
 }
 
@@ -93,6 +99,7 @@ func (f *follower) bootstrap() (started bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	f.proposeUpgrade() // for the first block
 	if err := f.run(c); err != nil {
 		return false, err
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	followEvery     = 50 * time.Millisecond
-	maxAnswerBytes  = 1 << 20 // an answer ends with the block that passes this
+	maxAnswerBytes  = 256 << 10 // an answer ends with the block that passes this
 	maxAnswerBlocks = 128
 	// fetchedID is the sender under which CometBFT gets fetched blocks.
 	fetchedID p2p.ID = "fetched"
@@ -79,7 +79,7 @@ func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 		switch lead := p.height.Load() - height; {
 		case p.base.Load() > height+1:
 			pruned++
-		case lead > 1 || lead == 1 && stalled: // a lead of one is normal for a moment
+		case lead > 1 || lead == 1 && stalled && !p.link.Receiving(dataChannel): // a lead of one is normal while the block arrives
 			ahead = append(ahead, p)
 		}
 	}

@@ -55,11 +55,12 @@ type chain struct {
 	stopResumer context.CancelFunc
 
 	// The rest belongs to the goroutine that applies blocks.
-	timeouts   *config.ConsensusConfig
-	latency    latency
-	charter    bft.Charter
-	appHash    []byte // of the last checkpoint
-	checkpoint []byte // taken, and not stored yet
+	timeouts     *config.ConsensusConfig
+	failedRounds int32
+	latency      latency
+	charter      bft.Charter
+	appHash      []byte // of the last checkpoint
+	checkpoint   []byte // taken, and not stored yet
 }
 
 // openChain brings the server to the last stored block. It returns nil if the
@@ -88,7 +89,7 @@ func (c *chain) openStores() error {
 	}
 	c.db = &guardedDB{DB: db, fail: e.fail}
 	c.blocks = store.NewBlockStore(c.db)
-	c.states = stateStore{sm.NewStore(c.db, sm.StoreOptions{DiscardABCIResponses: true}), c.saving}
+	c.states = stateStore{sm.NewStore(unsyncedDB{c.db}, sm.StoreOptions{DiscardABCIResponses: true}), c.saving}
 	c.executor = sm.NewBlockExecutor(c.states, log.NewNopLogger(), application{chain: c}, e.pool, e.proofs, c.blocks)
 	return e.dir.Sync(blocksDir)
 }
@@ -136,8 +137,8 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		return false, fmt.Errorf("%w: replaying its blocks gives another state than before; was it written by an incompatible build?", datadir.ErrCorrupt)
 	}
 	e.height.Store(state.LastBlockHeight)
-	if next := state.LastBlockHeight + 1; c.blocks.Height() == next {
-		_, err = c.executor.ApplyBlock(state, c.blocks.LoadBlockMeta(next).BlockID, c.blocks.LoadBlock(next))
+	for next := state.LastBlockHeight + 1; err == nil && next <= c.blocks.Height(); next++ {
+		state, err = c.executor.ApplyBlock(state, c.blocks.LoadBlockMeta(next).BlockID, c.blocks.LoadBlock(next))
 	}
 	return true, err
 }
@@ -146,7 +147,7 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 func (c *chain) restoreNewest(saved int64) (datadir.Checkpoint, error) {
 	e := c.engine
 	for _, cp := range slices.Backward(e.dir.Checkpoints()) {
-		if cp.Height == saved+1 && cp.Height == c.blocks.Height() {
+		if cp.Height > saved && cp.Height <= c.blocks.Height() && c.blocks.Base() <= saved+1 {
 			continue // its block is applied again
 		}
 		header, _, err := decodeCheckpoint(cp, e.chainID)
@@ -246,6 +247,9 @@ func (c *chain) start() error {
 	c.switcher.AddReactor("CONSENSUS", c.reactor)
 	if err := e.pool.Update(0, nil, nil, nil, nil); err != nil {
 		return err
+	}
+	if err := deferWAL(c.consensus, walPath(e.dir)); err != nil {
+		return fmt.Errorf("open the write-ahead log: %w", err)
 	}
 	if err := catch(c.reactor.Start); err != nil {
 		c.wal = abandon(c.consensus)

@@ -101,13 +101,14 @@ type host struct {
 
 // cluster is real replicas on loopback. Only the test's goroutine starts and stops them.
 type cluster struct {
-	tb      testing.TB
-	charter bft.Charter
-	hosts   []*host
-	members map[string]ed25519.PrivateKey
-	every   int64
-	log     logtest.Buffer
-	cut     sync.Map // the names of the replicas that are cut off
+	tb        testing.TB
+	charter   bft.Charter
+	hosts     []*host
+	members   map[string]ed25519.PrivateKey
+	every     int64
+	configure func(*Config) // changes the settings of each start, if set
+	log       logtest.Buffer
+	cut       sync.Map // the names of the replicas that are cut off
 }
 
 func newKey() (ed25519.PublicKey, ed25519.PrivateKey) {
@@ -166,11 +167,15 @@ func (h *host) launch(charter bft.Charter) (err error) {
 	if _, benchmark := c.tb.(*testing.B); benchmark {
 		timeout = DefaultTimeout
 	}
-	h.Engine, err = Start(context.Background(), Config{
+	cfg := Config{
 		Timeout: timeout,
 		Charter: charter, Key: h.private, Dir: h.path, New: isEmpty(h.path), Listener: h.client.open(), PeerListener: h.peer.open(),
 		Log: slog.New(slog.NewTextHandler(&c.log, nil)), checkpointEvery: c.every, rewrite: h.send, propose: h.propose,
-	})
+	}
+	if c.configure != nil {
+		c.configure(&cfg)
+	}
+	h.Engine, err = Start(context.Background(), cfg)
 	return err
 }
 

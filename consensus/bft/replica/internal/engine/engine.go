@@ -11,7 +11,8 @@
 //   - Block sync and state sync (catchup.go, transfer.go). CometBFT's run only at
 //     start and believe the height that any one peer claims, and its state sync
 //     needs RPC servers.
-//   - The mempool (pool.go), because clients already send to every replica.
+//   - The mempool (pool.go), because clients already send to every replica. It
+//     also fits proposals to the links (budget.go).
 //   - The evidence pool (proof.go). CometBFT puts evidence into blocks, and a
 //     replica that began at a checkpoint cannot validate such a block.
 package engine
@@ -35,6 +36,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
 )
 
 const (
@@ -59,8 +61,10 @@ type Config struct {
 	Key                    ed25519.PrivateKey
 	Dir                    string
 	New                    bool
+	Import                 []byte
 	Listener, PeerListener net.Listener
 	Timeout                time.Duration
+	FinalizeAfter          time.Duration
 	Log                    *slog.Logger
 
 	checkpointEvery int64
@@ -81,7 +85,7 @@ type Engine struct {
 	pool    *pool
 	proofs  *proofs
 
-	// firstCharter is the hash of version 1, or zero if the replica joined later.
+	// firstCharter is the hash of version 1 or of the imported state, or zero if the replica joined later.
 	firstCharter [sha256.Size]byte
 
 	ctx      context.Context
@@ -94,6 +98,8 @@ type Engine struct {
 	viewChanges atomic.Uint64
 	transfers   atomic.Uint64
 	caughtUp    atomic.Bool // see maySign
+	lastBlock   atomic.Pointer[time.Time]
+	consent     atomic.Pointer[[]byte] // to this build's rules, once given
 	warnings    throttle
 
 	settingPeers sync.Mutex // keeps an older list from overwriting a newer one
@@ -119,6 +125,7 @@ func Start(ctx context.Context, cfg Config) (*Engine, error) {
 		defer close(e.done)
 		var wg sync.WaitGroup
 		wg.Go(e.forward)
+		wg.Go(e.monitor)
 		e.fail(catch(e.follow))
 		wg.Wait()
 		e.closeErr = e.release()
@@ -130,17 +137,28 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	if err := e.configure(); err != nil {
 		return err
 	}
+	imported, err := importedState(&e.cfg)
+	if err != nil {
+		return err
+	}
 	if e.dir, err = datadir.Open(e.cfg.Dir, e.cfg.Charter, e.key, e.cfg.New); err != nil {
 		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
 	}
-	if e.server, err = server.New(server.Config{Charter: e.dir.First, Key: e.cfg.Key, Log: e.log}); err != nil {
+	if e.server, err = server.New(server.Config{Charter: e.dir.First, Key: e.cfg.Key, Log: e.log, Report: e.report}); err != nil {
 		return err
 	}
 	e.charter = e.server.Charter()
 	e.pool = newPool(e.server.Check)
+	e.pool.budget.timeout = e.cfg.Timeout
+	if e.dir.Unused() && e.dir.First.Version == 1 {
+		e.giveConsent() // a new cluster has no build to return to
+	}
 	e.proofs = &proofs{engine: e, byKey: map[string]Proof{}}
 	if e.dir.First.Version == 1 {
 		e.firstCharter = e.dir.First.Hash()
+	}
+	if err := e.restoreOrigin(imported); err != nil {
+		return fmt.Errorf("open %s: %w", e.cfg.Dir, err)
 	}
 	if !e.dir.Unused() {
 		if e.chain, err = openChain(ctx, e); err != nil {
@@ -191,6 +209,12 @@ func (e *Engine) configure() error {
 	}
 	if cfg.Timeout < 10*time.Millisecond || cfg.Timeout > time.Minute {
 		return fmt.Errorf("the timeout is %v; it must be between 10ms and 1m", cfg.Timeout)
+	}
+	if cfg.FinalizeAfter == 0 {
+		cfg.FinalizeAfter = DefaultFinalizeAfter
+	}
+	if err := duration.SettingOrNone(cfg.FinalizeAfter); err != nil {
+		return fmt.Errorf("FinalizeAfter: %w", err)
 	}
 	if cfg.checkpointEvery == 0 {
 		cfg.checkpointEvery = checkpointEvery
@@ -245,7 +269,7 @@ func (e *Engine) listen() error {
 	}
 	e.mesh, err = mesh.New(mesh.Config{
 		Key: e.cfg.Key, Protocol: fmt.Sprintf("%s/%d", e.chainID, protocolVersion), Listener: e.cfg.PeerListener,
-		Log: e.log, Serve: e.serve, Rewrite: e.cfg.rewrite,
+		Log: e.log, Serve: e.serve, Priority: priority, Rewrite: e.cfg.rewrite,
 	})
 	return err
 }
@@ -341,23 +365,6 @@ func (e *Engine) Submit(tx []byte) error {
 		e.mesh.Broadcast(mesh.Frame{Kind: kindTx, Body: tx})
 	}
 	return err
-}
-
-// forward passes on the requests that wait for long. Their client may have
-// reached only this replica, and the others start a round only for a request.
-func (e *Engine) forward() {
-	tick := time.NewTicker(e.cfg.Timeout / 4)
-	defer tick.Stop()
-	for {
-		select {
-		case <-e.ctx.Done():
-			return
-		case <-tick.C:
-		}
-		for _, tx := range e.pool.overdue(e.cfg.Timeout / 2) {
-			e.mesh.Broadcast(mesh.Frame{Kind: kindTx, Body: tx})
-		}
-	}
 }
 
 func (e *Engine) currentCharter() bft.Charter {

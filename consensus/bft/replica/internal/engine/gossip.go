@@ -6,10 +6,12 @@ import (
 	"sync"
 
 	"github.com/cometbft/cometbft/consensus"
+	cstypes "github.com/cometbft/cometbft/consensus/types"
 	"github.com/cometbft/cometbft/libs/service"
 	"github.com/cometbft/cometbft/p2p"
 	"github.com/cometbft/cometbft/p2p/conn"
 	cmtcons "github.com/cometbft/cometbft/proto/tendermint/consensus"
+	"github.com/cometbft/cometbft/types"
 
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
 )
@@ -22,6 +24,7 @@ const (
 	voteBitsChannel = consensus.VoteSetBitsChannel
 
 	maxConsensusFrame = 128 << 10 // twice a block part
+	pushedParts       = 2         // of a proposal; the gossip sends the rest as the link takes them
 )
 
 type wrapper = p2p.Wrapper
@@ -67,7 +70,41 @@ func (c *chain) announce(p *gossipPeer) {
 	}})
 }
 
+// push sends a proposal ahead of the gossip, and tells the gossip, which would send it again. That
+// works only if the peer is known to be in the round. Otherwise a large block is left to the gossip.
+func (p *gossipPeer) push(round *cstypes.RoundState) {
+	state, parts := p.Get(types.PeerStateKey).(*consensus.PeerState), round.ProposalBlockParts
+	known := state.GetRoundState()
+	inRound := known.Height == round.Height && known.Round == round.Round
+	if inRound && known.Proposal || !inRound && parts.Total() > 1 {
+		return
+	}
+	p.TrySend(p2p.Envelope{ChannelID: dataChannel, Message: &cmtcons.Proposal{Proposal: *round.Proposal.ToProto()}})
+	// The gossip has more to say about a block from an earlier round.
+	if inRound = inRound && round.Proposal.POLRound < 0; inRound {
+		state.SetHasProposal(round.Proposal)
+	}
+	for i := range min(int(parts.Total()), pushedParts) {
+		if part, err := parts.GetPart(i).ToProto(); err == nil {
+			if inRound {
+				state.SetHasProposalBlockPart(round.Height, round.Round, i)
+			}
+			p.TrySend(p2p.Envelope{ChannelID: dataChannel, Message: &cmtcons.BlockPart{Height: round.Height, Round: round.Round, Part: *part}})
+		}
+	}
+}
+
+// Send holds the gossip back after a block part until the link has taken it. So the parts of a
+// round that has failed meanwhile are never queued.
 func (p *gossipPeer) Send(e p2p.Envelope) bool {
+	ok := p.TrySend(e)
+	if _, part := e.Message.(*cmtcons.BlockPart); part {
+		p.link.AwaitNormal()
+	}
+	return ok
+}
+
+func (p *gossipPeer) TrySend(e p2p.Envelope) bool {
 	m, ok := e.Message.(wrapper)
 	if !ok {
 		return false
@@ -93,9 +130,8 @@ func (p *gossipPeer) CloseConn() error {
 	return nil
 }
 
-func (p *gossipPeer) TrySend(e p2p.Envelope) bool { return p.Send(e) }
-func (p *gossipPeer) Set(key string, value any)   { p.values.Store(key, value) }
-func (p *gossipPeer) ID() p2p.ID                  { return p.id }
+func (p *gossipPeer) Set(key string, value any) { p.values.Store(key, value) }
+func (p *gossipPeer) ID() p2p.ID                { return p.id }
 
 // The reactor has no use for the rest of p2p.Peer.
 

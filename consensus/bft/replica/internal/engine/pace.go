@@ -61,6 +61,7 @@ func (l *latency) timeout(least time.Duration) time.Duration {
 func (c *chain) expect(proposer *types.Validator, round int32) {
 	e := c.engine
 	setTimeouts(c.timeouts, c.latency.timeout(e.cfg.Timeout))
+	c.timeouts.TimeoutPropose += e.pool.expect(round)
 	key := proposer.PubKey.Bytes()
 	if round > maxSkippedRound || bytes.Equal(key, e.key) {
 		return
@@ -86,7 +87,16 @@ func (c *chain) voted(v *cmtproto.Vote) {
 		c.latency.precommitted = time.Now()
 	default:
 		c.latency.precommitted = time.Time{}
+		c.countFailed(v.Round + 1)
 		c.expect(c.consensus.Validators.CopyIncrementProposerPriority(1).GetProposer(), v.Round+1)
+	}
+}
+
+// countFailed counts the failed rounds of this height as they happen, so that they show during a stall.
+func (c *chain) countFailed(rounds int32) {
+	if rounds > c.failedRounds {
+		c.engine.viewChanges.Add(uint64(rounds - c.failedRounds))
+		c.failedRounds = rounds
 	}
 }
 
@@ -96,15 +106,7 @@ func (c *chain) pushProposal() {
 	if round.Proposal == nil || !bytes.Equal(round.Validators.GetProposer().PubKey.Bytes(), c.engine.key) {
 		return
 	}
-	send := func(m wrapper) {
-		if f, ok := consensusFrame(dataChannel, m); ok {
-			c.engine.mesh.Broadcast(f)
-		}
-	}
-	send(&cmtcons.Proposal{Proposal: *round.Proposal.ToProto()})
-	for i := range int(round.ProposalBlockParts.Total()) {
-		if part, err := round.ProposalBlockParts.GetPart(i).ToProto(); err == nil {
-			send(&cmtcons.BlockPart{Height: round.Height, Round: round.Round, Part: *part})
-		}
+	for _, p := range c.switcher.Peers().List() {
+		p.(*gossipPeer).push(round)
 	}
 }

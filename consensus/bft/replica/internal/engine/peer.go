@@ -29,6 +29,8 @@ const (
 	kindProof     = 3  // two conflicting votes
 	kindYourVote  = 4  // a recent vote of the receiver
 	kindHello     = 5  // the hash of the first charter, or zeros if the sender joined later
+	kindBuild     = 6  // see build
+	kindWake      = 7  // the height after which the sender needs a block
 	kindGetBlocks = 10 // first height
 	kindBlocks    = 11 // pairs of commit and block, each after its length
 	kindGetOffers = 12
@@ -59,6 +61,7 @@ type peer struct {
 
 	// What the peer claims.
 	height, base atomic.Int64
+	build        atomic.Pointer[build] // nil if it has only the first rules
 	greeted      atomic.Bool
 
 	request atomic.Uint64 // the ID whose answer is awaited
@@ -88,6 +91,9 @@ func (e *Engine) serve(link *mesh.Link) error {
 
 func (p *peer) run() (err error) {
 	if err := p.hello(); err != nil {
+		return err
+	}
+	if err := p.checkRules(); err != nil {
 		return err
 	}
 	if p.chain != nil {
@@ -125,9 +131,14 @@ func (p *peer) report() {
 	var hash [32]byte
 	// A peer that has just started joins a round only when it has a request.
 	if tx := e.pool.oldest(); tx != nil {
-		p.link.Send(mesh.Frame{Kind: kindTx, Body: tx})
+		p.offer([][]byte{tx})
 	}
 	for {
+		if p.extended() {
+			p.link.Send(e.buildFrame())
+		} else if p.checkRules() != nil {
+			p.link.Close()
+		}
 		var height, base int64
 		if p.chain != nil {
 			height, base = e.height.Load(), p.chain.base()
@@ -151,6 +162,10 @@ func (p *peer) receive(f mesh.Frame) error {
 		return p.deliver(f)
 	case kindStatus:
 		return p.noteStatus(f.Body)
+	case kindBuild:
+		return p.noteBuild(f.Body)
+	case kindWake:
+		return p.noteWake(f.Body)
 	case kindTx:
 		if p.chain != nil {
 			_ = p.engine.pool.add(f.Body, false) // usually it has been executed meanwhile
@@ -171,8 +186,7 @@ func (p *peer) receive(f mesh.Frame) error {
 			default:
 			}
 		}
-	default:
-		return errMalformed
+	default: // of a newer build
 	}
 	return nil
 }
@@ -222,14 +236,17 @@ func (p *peer) ask(id uint64, kind byte, a, b int64) ([]byte, error) {
 	p.request.Store(id)
 	p.link.Send(mesh.Frame{Kind: kind, Body: numbers(int64(id), a, b)})
 	timeout := time.After(requestTimeout)
-	for {
+	for extended := false; ; {
 		select {
 		case body := <-p.answers:
 			if uint64(number(body, 0)) == id {
 				return body[8:], nil
 			}
 		case <-timeout:
-			return nil, errors.New("no answer in time")
+			if extended || !p.link.Receiving(kind+1) {
+				return nil, errors.New("no answer in time")
+			}
+			extended, timeout = true, time.After(mesh.Silence-requestTimeout) // a large answer on a slow link
 		case <-p.link.Done():
 			return nil, errors.New("the link ended")
 		case <-p.engine.ctx.Done():

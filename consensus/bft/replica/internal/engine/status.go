@@ -2,6 +2,7 @@ package engine
 
 import (
 	"slices"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/bft"
 )
@@ -16,6 +17,12 @@ type Status struct {
 	Peers                                      []string
 	Clients                                    int
 	Liars                                      []Proof
+	Rules, BuildRules                          uint64
+	Diverged                                   []string
+	Round, Pending                             int
+	LastBlock                                  time.Time
+	Stalled                                    bool
+	Problem                                    string
 	Err                                        error
 }
 
@@ -42,5 +49,6 @@ func (e *Engine) Status() Status {
 	if i := len(heights) - 1 - s.Charter.Faults(); i >= 0 {
 		s.Behind = uint64(max(0, heights[i]-int64(s.Height)))
 	}
+	e.assess(&s)
 	return s
 }

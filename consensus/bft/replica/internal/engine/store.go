@@ -39,6 +39,15 @@ func (db *guardedDB) Close() error {
 	return db.DB.Close()
 }
 
+// unsyncedDB leaves the sync of its batches to the next block. It is for CometBFT's state, which
+// follows from the blocks.
+type unsyncedDB struct{ dbm.DB }
+
+type unsyncedBatch struct{ dbm.Batch }
+
+func (db unsyncedDB) NewBatch() dbm.Batch { return unsyncedBatch{db.DB.NewBatch()} }
+func (b unsyncedBatch) WriteSync() error  { return b.Write() }
+
 // stateStore tells the chain of each new state.
 type stateStore struct {
 	sm.Store

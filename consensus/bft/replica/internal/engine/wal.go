@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/cometbft/cometbft/consensus"
+	"github.com/cometbft/cometbft/libs/autofile"
 
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
 	"github.com/clatter-go/clatter/internal/vfs"
@@ -41,7 +42,7 @@ func prepareWAL(dir *datadir.Dir, height int64, log *slog.Logger) error {
 		}
 	}
 	if signed.Height > height {
-		log.Warn("files of the data directory were lost; the replica resumes from its signing record", "height", signed.Height)
+		log.Warn("the replica crashed, or files of the data directory were lost; the replica resumes from its signing record", "height", signed.Height)
 	}
 	if err := dir.Discard(walDir); err != nil {
 		return err
@@ -128,11 +129,17 @@ func pruneWAL(dir *datadir.Dir) error {
 	return err
 }
 
+// fileWAL is a deferredWAL, or the log that CometBFT has put in its place after a repair.
+type fileWAL interface {
+	consensus.WAL
+	Group() *autofile.Group
+}
+
 // adoptWAL returns the open file of CometBFT's log, which only unexported fields
 // lead to. CometBFT never closes it, which leaks two goroutines. The file also
 // subscribes to SIGHUP, which is the host's business; this unsubscribes it.
 func adoptWAL(state *consensus.State) io.Closer {
-	head := unexported[consensus.WAL](state, "wal").(*consensus.BaseWAL).Group().Head
+	head := unexported[consensus.WAL](state, "wal").(fileWAL).Group().Head
 	signal.Stop(unexported[chan os.Signal](head, "hupc"))
 	return head
 }
@@ -141,7 +148,7 @@ func adoptWAL(state *consensus.State) io.Closer {
 // began. Stopping the reactor waits for that. It returns the log's file, if it is open.
 func abandon(state *consensus.State) io.Closer {
 	close(unexported[chan struct{}](state, "done"))
-	wal, opened := unexported[consensus.WAL](state, "wal").(*consensus.BaseWAL)
+	wal, opened := unexported[consensus.WAL](state, "wal").(fileWAL)
 	if !opened {
 		return nil
 	}

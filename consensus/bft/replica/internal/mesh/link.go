@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,8 +18,11 @@ const (
 	// Silence is how long a peer may take to send the next frame.
 	Silence = 15 * time.Second
 
-	maxQueued  = 32 << 20
-	keepBuffer = 256 << 10
+	maxQueued     = 32 << 20
+	frameOverhead = 32 // charged for each queued frame
+	keepBuffer    = 256 << 10
+	// writeBytes ends a write at the next frame boundary, where an urgent frame can get ahead.
+	writeBytes = 16 << 10
 	lazyDelay  = 5 * time.Millisecond
 )
 
@@ -28,6 +32,16 @@ type Frame struct {
 	Kind byte
 	Body []byte
 }
+
+// Priority says which queued frames are written first. Frames of one priority keep their order.
+type Priority int
+
+// The priorities, highest first.
+const (
+	Urgent Priority = iota
+	Normal
+	Bulk
+)
 
 // Link is a connection to one peer. It never drops a frame while it is up: if
 // the peer reads too slowly, the link is closed.
@@ -41,13 +55,19 @@ type Link struct {
 	wake    chan struct{}
 	lazy    *time.Timer
 
+	priority  func(Frame) Priority
+	taken     chan struct{} // signaled when the writer has taken frames
+	receiving atomic.Uint32 // the kind of the frame that is being read
+
 	mu     sync.Mutex
-	queued []byte
+	queues [Bulk + 1][]Frame
+	queued int // bytes
 }
 
-func newLink(ctx context.Context, p Peer, conn *tls.Conn, rewrite func(string, Frame) []Frame) *Link {
-	l := &Link{Peer: p, conn: conn, reader: bufio.NewReader(conn), rewrite: rewrite,
-		wake: make(chan struct{}, 1), lazy: time.NewTimer(lazyDelay)}
+func newLink(ctx context.Context, p Peer, conn *tls.Conn, cfg *Config) *Link {
+	l := &Link{Peer: p, conn: conn, reader: bufio.NewReader(conn), rewrite: cfg.Rewrite, priority: cfg.Priority,
+		wake: make(chan struct{}, 1), taken: make(chan struct{}, 1), lazy: time.NewTimer(lazyDelay)}
+	limitUnsent(conn.NetConn())
 	l.ctx, l.stop = context.WithCancel(ctx)
 	context.AfterFunc(l.ctx, func() { _ = conn.NetConn().Close() })
 	return l
@@ -59,13 +79,10 @@ func (l *Link) Close() { l.stop() }
 // Done is closed when the link has ended.
 func (l *Link) Done() <-chan struct{} { return l.ctx.Done() }
 
-// Send queues a frame without blocking.
+// Send queues a frame without blocking, and keeps its body.
 func (l *Link) Send(f Frame) {
 	l.SendLazily(f)
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	signal(l.wake)
 }
 
 // SendLazily is Send for a frame that may wait a few milliseconds to share a
@@ -77,16 +94,64 @@ func (l *Link) SendLazily(f Frame) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.queued) > maxQueued {
+	if l.queued > maxQueued {
 		l.Close()
 		return
 	}
-	if len(l.queued) == 0 {
+	if l.queued == 0 {
 		l.lazy.Reset(lazyDelay)
 	}
 	for _, f := range frames {
-		l.queued = binary.BigEndian.AppendUint32(append(l.queued, f.Kind), uint32(len(f.Body)))
-		l.queued = append(l.queued, f.Body...)
+		p := Urgent
+		if l.priority != nil {
+			p = l.priority(f)
+		}
+		l.queues[p] = append(l.queues[p], f)
+		l.queued += frameOverhead + len(f.Body)
+	}
+}
+
+// AwaitNormal returns when no frame of normal priority is queued. Only one goroutine may call it.
+func (l *Link) AwaitNormal() {
+	for l.ctx.Err() == nil {
+		l.mu.Lock()
+		n := len(l.queues[Normal])
+		l.mu.Unlock()
+		if n == 0 {
+			return
+		}
+		select {
+		case <-l.taken:
+		case <-l.Done():
+		}
+	}
+}
+
+// take appends the frames of the next write.
+func (l *Link) take(buf []byte) []byte {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lazy.Stop()
+	for p, queue := range l.queues {
+		for ; len(queue) > 0 && len(buf) < writeBytes; queue = queue[1:] {
+			f := queue[0]
+			buf = append(binary.BigEndian.AppendUint32(append(buf, f.Kind), uint32(len(f.Body))), f.Body...)
+			l.queued -= frameOverhead + len(f.Body)
+			queue[0] = Frame{}
+		}
+		l.queues[p] = queue
+	}
+	if l.queued > 0 {
+		signal(l.wake)
+	}
+	signal(l.taken)
+	return buf
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -103,11 +168,7 @@ func (l *Link) write() {
 		if cap(buf) > keepBuffer {
 			buf = nil
 		}
-		l.mu.Lock()
-		buf, l.queued = l.queued, buf[:0]
-		l.lazy.Stop()
-		l.mu.Unlock()
-		if len(buf) == 0 {
+		if buf = l.take(buf[:0]); len(buf) == 0 {
 			continue
 		}
 		if _, err := l.conn.Write(buf); err != nil {
@@ -133,6 +194,11 @@ func (l *Link) Read() (Frame, error) {
 		return Frame{}, fmt.Errorf("a frame of %d bytes exceeds the limit of %d", size, MaxFrame)
 	}
 	f := Frame{Kind: head[0], Body: make([]byte, size)}
+	l.receiving.Store(uint32(f.Kind))
+	defer l.receiving.Store(0)
 	_, err := io.ReadFull(l.reader, f.Body)
 	return f, err
 }
+
+// Receiving reports whether a frame of this kind has begun to arrive and is not complete.
+func (l *Link) Receiving(kind byte) bool { return l.receiving.Load() == uint32(kind) }

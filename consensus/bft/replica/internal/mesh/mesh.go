@@ -47,6 +47,8 @@ type Config struct {
 
 	// Serve reads from a link until it fails. Calls for one peer do not overlap.
 	Serve func(*Link) error
+	// Priority ranks each outgoing frame, if set.
+	Priority func(Frame) Priority
 	// Rewrite replaces each outgoing frame, if set. It injects faults.
 	Rewrite func(to string, f Frame) []Frame
 }
@@ -276,7 +278,7 @@ func (m *Mesh) tlsConfig(known func(ed25519.PublicKey) bool) *tls.Config {
 
 // serve makes conn the peer's link, and returns when the link has ended.
 func (m *Mesh) serve(s *slot, conn *tls.Conn) error {
-	l := newLink(s.ctx, s.Peer, conn, m.cfg.Rewrite)
+	l := newLink(s.ctx, s.Peer, conn, &m.cfg)
 	m.mu.Lock()
 	if s.link != nil {
 		s.link.Close()
