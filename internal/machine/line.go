@@ -19,8 +19,8 @@ import (
 // A resource that compares tokens refuses a and b from the moment at which C has written to it.
 
 // join puts r in line, behind all that are not of a lower score, and returns its place.
-// Only candidates of elections have scores, so for all others that is the end, and costs
-// one look.
+// Outside Byzantine mode only candidates of elections have scores, so for all others that is
+// the end, and costs one look.
 func (k *lock) join(r *request) uint64 {
 	place := uint64(k.waiting) + 1
 	var next *request

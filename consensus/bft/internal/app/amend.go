@@ -34,7 +34,9 @@ func (a *App) amend(body []byte) wire.Answer {
 	if err != nil || next.Hash() != sha256.Sum256(m.Charter) {
 		return refusal(wire.Rejected, "its charter is not valid")
 	}
+	tookTurns := a.takesTurns()
 	a.install(next, bytes.Clone(m.Charter))
+	a.switchTurns(tookTurns)
 	a.block.Amended = true
 	return wire.Answer{}
 }

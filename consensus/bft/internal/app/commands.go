@@ -173,7 +173,7 @@ func (a *App) acquire(c *caller, cmd *command.Cmd, m *command.Acquire) wire.Answ
 		h.size += maxAnnounced
 	}
 	switch {
-	// A certificate must mean an exclusive hold, and nobody may overtake the waiters of a lock.
+	// A certificate must mean an exclusive hold, and no member may choose its place among the waiters of a lock.
 	case m.Shared || m.Space == command.SpaceLock && m.Score != 0:
 		return a.refuse(cmd, notOffered())
 	case m.LockDelay > uint64(wire.MaxTTL):
@@ -187,6 +187,9 @@ func (a *App) acquire(c *caller, cmd *command.Cmd, m *command.Acquire) wire.Answ
 	}
 	if limit := uint64(a.charter.MaxHold); limit > 0 && (m.MaxHold == 0 || m.MaxHold > limit) {
 		m.MaxHold = limit
+	}
+	if a.takesTurns() && m.Problem() == "" {
+		m.Score = a.score(c, m)
 	}
 	m.MaxHold, m.LockDelay = padded(m.MaxHold), padded(m.LockDelay)
 	cmd.Body = command.Encode(m)

@@ -11,7 +11,7 @@ import (
 // begins with FirstRules, so that all builds agree on its initial state.
 const (
 	FirstRules = 1
-	// SecondRules let one block advance time by several steps.
+	// SecondRules let one block advance time by several steps, and make members take turns.
 	SecondRules = 2
 
 	// NewestRules are the highest that this build can follow.
@@ -50,4 +50,8 @@ func (tx *Tx) Authentic(verify func(*wire.Signed) bool) bool {
 }
 
 // raise puts newer rules in force, at the end of a block.
-func (a *App) raise(rules uint64) { a.rules = rules }
+func (a *App) raise(rules uint64) {
+	tookTurns := a.takesTurns()
+	a.rules = rules
+	a.switchTurns(tookTurns)
+}
