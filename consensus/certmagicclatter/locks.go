@@ -95,15 +95,25 @@ func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
 	return err == nil, err
 }
 
-// Unlock releases a lock that this Storage holds. It succeeds if the lease was lost.
+// Unlock releases a lock that this Storage holds. It succeeds if the lease was lost. Without a quorum
+// it returns an error after a second, and the release continues in the background.
 func (s *Storage) Unlock(ctx context.Context, name string) error {
 	if l := s.reservation(name); l != nil {
 		if h := l.hold.Swap(nil); h != nil {
 			defer s.unreserve(name, l)
-			return h.Unlock(ctx)
+			return release(ctx, h)
 		}
 	}
 	return notHeld("unlock", name)
+}
+
+// unlockWait limits the wait for a release, because CertMagic unlocks with a context that never ends.
+const unlockWait = time.Second
+
+func release(ctx context.Context, h *lock.Hold) error {
+	ctx, cancel := context.WithTimeout(ctx, unlockWait)
+	defer cancel()
+	return h.Unlock(ctx)
 }
 
 // RenewLockLease is called by CertMagic before each attempt at a renewal. The node renews leases by
@@ -129,7 +139,7 @@ func (s *Storage) RenewLockLease(ctx context.Context, name string, _ time.Durati
 		return err
 	}
 	if !l.hold.CompareAndSwap(old, h) { // Unlock was called meanwhile
-		return errors.Join(notHeld("renew", name), h.Unlock(ctx))
+		return errors.Join(notHeld("renew", name), release(ctx, h))
 	}
 	return nil
 }

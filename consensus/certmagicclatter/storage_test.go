@@ -161,3 +161,17 @@ func TestALostLockIsTakenAgainAndNeverReleasesAnother(t *testing.T) {
 		requireTry(t, s[1], "b", true)
 	})
 }
+
+func TestUnlockOnACutOffNodeReturnsAndFreesTheLockLater(t *testing.T) {
+	withStorages(t, func(t *testing.T, c *nodetest.Cluster, s [3]*certmagicclatter.Storage) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.NoError(t, s[0].Lock(ctx, "issue"))
+		c.Isolate(0)
+		began := time.Now()
+		require.Error(t, s[0].Unlock(ctx, "issue"))
+		require.Less(t, time.Since(began), 2*time.Second)
+		c.Heal()
+		require.NoError(t, s[1].Lock(ctx, "issue"))
+	})
+}

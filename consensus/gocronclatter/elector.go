@@ -20,7 +20,7 @@ import (
 const sameTick = 500 * time.Millisecond
 
 // Elector is a [gocron.Elector] that lets the leader of an election run the jobs. A new leader whose
-// clock is behind skips the ticks that its predecessor has run.
+// clock is behind skips the ticks that its predecessor has run, for [MaxSkew] at most.
 type Elector struct {
 	name  string
 	store *kv.KV
@@ -38,6 +38,7 @@ var _ gocron.Elector = (*Elector)(nil)
 type term struct {
 	leadership *election.Leadership
 	lastRun    time.Time // of earlier leaders, by their clocks
+	began      time.Time // lastRun expires MaxSkew later, as its record does
 }
 
 // NewElector campaigns in the election of that name until Close. It returns when some node is ready
@@ -77,7 +78,7 @@ func awaitLeader(ctx context.Context, el *election.Election) error {
 func (e *Elector) lead(ctx context.Context, l *election.Leadership) error {
 	lastRun, err := decodeTick(e.store.Get(ctx, e.name))
 	if err == nil {
-		e.term.Store(&term{l, lastRun})
+		e.term.Store(&term{l, lastRun, time.Now()})
 		defer e.term.Store(nil)
 		err = l.Announce(ctx, []byte("ready"))
 	}
@@ -109,7 +110,7 @@ func (e *Elector) admit(ctx context.Context, now time.Time) error {
 	if t == nil || !t.leadership.IsLeader() {
 		return fmt.Errorf("%w: this node does not lead", ErrSkipped)
 	}
-	if now.Before(t.lastRun.Add(sameTick)) {
+	if now.Before(t.lastRun.Add(sameTick)) && time.Since(t.began) < MaxSkew+sameTick {
 		return fmt.Errorf("%w: the previous leader has run this tick", ErrSkipped)
 	}
 	ctx, cancel := context.WithCancel(ctx)

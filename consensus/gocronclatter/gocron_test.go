@@ -252,3 +252,20 @@ func TestNewElectorGivesUpWithItsContext(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 }
+
+func TestALeaderWhoseClockWasFarAheadStopsItsSuccessorOnlyForMaxSkew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodetest.Single(t)
+		wrong, err := gocronclatter.NewElector(t.Context(), n, "cron", gocronclatter.WithClock(skewed(24*time.Hour).Now))
+		require.NoError(t, err)
+		require.NoError(t, wrong.IsLeader(t.Context()))
+		wrong.Close()
+		right, err := gocronclatter.NewElector(t.Context(), n, "cron")
+		require.NoError(t, err)
+		defer right.Close()
+		time.Sleep(gocronclatter.MaxSkew - time.Second)
+		require.ErrorIs(t, right.IsLeader(t.Context()), gocronclatter.ErrSkipped)
+		time.Sleep(2 * time.Second)
+		require.NoError(t, right.IsLeader(t.Context()))
+	})
+}

@@ -3,9 +3,10 @@
 // With an [Elector], one node runs all jobs. With a [Locker], any node may run a tick, and no tick is
 // missed while a crashed leader's lease runs out.
 //
-// Both identify a tick by the time on the scheduler's own clock, which is the same on all nodes even
-// if their clocks differ, and record it in the cluster before the job starts. A tick therefore runs
-// at most once: it is lost if its node crashes. For retries, use a schedule of package workqueue.
+// Both identify a tick by the time of gocron's call on the scheduler's own clock, which is the same on
+// all nodes even if their clocks differ, and record it in the cluster before the job starts. A tick that
+// gocron does not delay therefore runs at most once: it is lost if its node crashes. For retries, use a
+// schedule of package workqueue.
 package gocronclatter
 
 import (
@@ -18,7 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 )
 
-// MaxSkew is the largest difference between clocks for which no tick runs twice. Records of ticks
+// MaxSkew is the largest difference between clocks that the adapters tolerate. Records of ticks
 // expire, so that a node whose clock was far ahead does not suppress the ticks of the others for good.
 const MaxSkew = 5 * time.Minute
 

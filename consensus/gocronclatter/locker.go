@@ -39,9 +39,13 @@ var _ gocron.Locker = (*Locker)(nil)
 // same name, which is the prefix of the locker's keys and locks, and the same job names.
 //
 // For a job at fixed times, such as a gocron.CronJob, period is the shortest time between two of
-// its ticks, or less. For a gocron.DurationJob it must be the job's duration, because each scheduler
+// its ticks. For a gocron.DurationJob it must be the job's duration, because each scheduler
 // counts from its own start. A period that is too long drops ticks. Give jobs with different periods
 // different lockers, with gocron.WithDistributedJobLocker.
+//
+// gocron does not say which tick a call is for, so the time of the call stands for it. A call that is
+// three quarters of a period late, as it can be with gocron.LimitModeWait, counts as the next tick, and
+// can repeat one that another node has run. Job.RunNow is skipped, or takes the place of the next tick.
 func NewLocker(c Client, name string, period time.Duration, opts ...Option) (*Locker, error) {
 	if name == "" || len(name) > maxName || display.Name(name) != name {
 		return nil, fmt.Errorf("gocron locker %s: %w: the name must be 1 to %d bytes of printable text", display.Quote(name), consensus.ErrInvalid, maxName)
