@@ -22,6 +22,9 @@ const (
 	RedriveSaga   Act = "redrive saga run"
 	AbortSaga     Act = "abort saga run"
 	DiscardSaga   Act = "discard saga run"
+	SignalSaga    Act = "signal saga run"
+	SkipSagaStep  Act = "skip saga step"
+	ForceSagaUndo Act = "force saga undo"
 )
 
 // Record describes the act. An act that this build does not know is "other", so a peer cannot
@@ -29,7 +32,8 @@ const (
 func (a Act) Record(name string) Record {
 	switch a {
 	case Backup, Finalize, TransferRaft, Promote, Demote, Remove, Decommission,
-		PutKey, DeleteKey, DeletePrefix, ChangeCounter, Submit, CloseGroup, RedriveSaga, AbortSaga, DiscardSaga:
+		PutKey, DeleteKey, DeletePrefix, ChangeCounter, Submit, CloseGroup, RedriveSaga, AbortSaga, DiscardSaga,
+		SignalSaga, SkipSagaStep, ForceSagaUndo:
 	default:
 		a = "other"
 	}

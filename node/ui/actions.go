@@ -53,6 +53,10 @@ var actions = map[string]action{
 	"tasks.delete":      (*dashboard).deleteTasks,
 	"saga.redrive":      (*dashboard).redriveSaga,
 	"saga.abort":        (*dashboard).abortSaga,
+	"saga.undo":         (*dashboard).forceSagaUndo,
+	"saga.skip":         (*dashboard).skipSagaStep,
+	"saga.signal":       (*dashboard).signalSaga,
+	"runs.redrive":      (*dashboard).redriveSagaRuns,
 	"counter.add":       (*dashboard).addToCounter,
 	"counter.set":       (*dashboard).setCounter,
 	"counter.delete":    (*dashboard).deleteCounter,
@@ -70,6 +74,9 @@ type arguments struct {
 	Rev    string `json:"rev"`
 	Amount string `json:"amount"`
 	Reason string `json:"reason"`
+	Step   string `json:"step"` // of a saga
+	Undo   bool   `json:"undo"` // the step's Undo is meant
+	Signal string `json:"signal"`
 
 	Tasks taskSelection `json:"tasks"`
 	inspect.Limits

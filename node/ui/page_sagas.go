@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
@@ -61,4 +62,25 @@ func (d *dashboard) redriveSaga(ctx context.Context, a arguments) (string, error
 
 func (d *dashboard) abortSaga(ctx context.Context, a arguments) (string, error) {
 	return fmt.Sprintf("Aborted run %s of saga %s", a.ID, a.Name), saga.Inspect(d.node).Abort(ctx, a.Name, a.ID, a.reason())
+}
+
+func (d *dashboard) redriveSagaRuns(ctx context.Context, a arguments) (string, error) {
+	n, err := saga.Inspect(d.node).RedriveAll(ctx, a.Name)
+	return fmt.Sprintf("Redrove %s of saga %s", display.Count(n, "run"), a.Name), err
+}
+
+func (d *dashboard) forceSagaUndo(ctx context.Context, a arguments) (string, error) {
+	return fmt.Sprintf("Forced run %s of saga %s to turn back", a.ID, a.Name), saga.Inspect(d.node).ForceUndo(ctx, a.Name, a.ID, a.reason())
+}
+
+func (d *dashboard) skipSagaStep(ctx context.Context, a arguments) (string, error) {
+	skip, what := saga.Inspect(d.node).Skip, "step"
+	if a.Undo {
+		skip, what = saga.Inspect(d.node).SkipUndo, "the Undo of step"
+	}
+	return fmt.Sprintf("Skipped %s %s in run %s of saga %s", what, a.Step, a.ID, a.Name), skip(ctx, a.Name, a.ID, a.Step)
+}
+
+func (d *dashboard) signalSaga(ctx context.Context, a arguments) (string, error) {
+	return fmt.Sprintf("Signaled step %s in run %s of saga %s", a.Step, a.ID, a.Name), saga.Inspect(d.node).Signal(ctx, a.Name, a.ID, a.Step, a.Signal)
 }

@@ -6,24 +6,27 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 )
 
-// failure is a failed attempt.
+// failure is a call that has not succeeded.
 type failure struct {
-	kind failureKind
-	text string
+	kind  failureKind
+	text  string
+	delay time.Duration // that the step has asked for, or 0
 }
 
 type failureKind uint8
 
 const (
 	transient  failureKind = iota // another attempt may succeed
-	permanent                     // the step returned Fail
+	permanent                     // the step returned Fail or Dead
 	unstorable                    // the call succeeded, but its state cannot be stored
 	overloaded                    // the call was refused at a limit, and does not count
+	snoozed                       // the step asks to be called again, which does not count either
 )
 
 // call makes one attempt of a step and returns the encoded state. The attempt has its own goroutine,
@@ -40,16 +43,16 @@ func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded [
 		defer close(ended)
 		defer func() {
 			if p := recover(); p != nil {
-				f = &failure{transient, fmt.Sprintf("panic%s: %v", panicSite(), p)}
+				f = &failure{kind: transient, text: fmt.Sprintf("panic%s: %v", panicSite(), p)}
 			} else if f == nil && encoded == nil {
-				f = &failure{transient, "the step called runtime.Goexit"}
+				f = &failure{kind: transient, text: "the step called runtime.Goexit"}
 			}
 		}()
 		err := fn(ctx, c, state)
 		if err != nil {
 			f = failureOf(ctx, err)
 		} else if encoded, err = encodeState(state); err != nil {
-			f = &failure{unstorable, err.Error()}
+			f = &failure{kind: unstorable, text: err.Error()}
 		}
 	}()
 	<-ended
@@ -60,12 +63,19 @@ func call[T any](ctx context.Context, step Step[T], c Call, state *T) (encoded [
 }
 
 func failureOf(ctx context.Context, err error) *failure {
-	f := &failure{transient, err.Error()}
+	f := &failure{kind: transient, text: err.Error()}
 	if f.text == "" {
 		f.text = fmt.Sprintf("an error of type %T without a message", err)
 	}
 	if _, ok := errors.AsType[*permanentError](err); ok {
 		f.kind = permanent
+	} else if told, ok := errors.AsType[*executor.OutcomeError](err); ok && told.End != executor.Discard {
+		f.delay = max(told.Delay, time.Nanosecond)
+		if told.End == executor.Snooze {
+			f.kind = snoozed
+		} else if told.End == executor.Dead {
+			f.kind = permanent
+		}
 	} else if executor.Overloaded(err) {
 		f.kind = overloaded
 	} else if errors.Is(context.Cause(ctx), workqueue.ErrTimeout) && !errors.Is(err, workqueue.ErrTimeout) {

@@ -9,7 +9,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -26,8 +25,11 @@ func (s *store) update(ctx context.Context, id string, change func(*record) erro
 	}
 }
 
-func (s *store) abort(ctx context.Context, id, reason string) error {
+func (s *store) abort(ctx context.Context, id, reason string, force bool) error {
 	cause := "aborted"
+	if force {
+		cause = "aborted by force"
+	}
 	if reason != "" {
 		cause = clip(cause+": "+reason, maxText)
 	}
@@ -37,22 +39,39 @@ func (s *store) abort(ctx context.Context, id, reason string) error {
 			return nil
 		case r.finished():
 			return fmt.Errorf("%w: it is done", ErrTooLate)
-		case r.At >= r.Final:
+		case r.At >= r.Final && !force:
 			return fmt.Errorf("%w: its final step %s may have begun", ErrTooLate, display.Quote(r.Steps[r.Final]))
 		}
+		parked := r.parked()
 		r.turnBack(cause)
-		if r.Stuck {
-			return s.relaunch(ctx, r)
-		}
-		if err := s.save(ctx, r, 0); err != nil {
-			return err
-		}
-		// The task may be waiting for its next attempt. If this fails, it wakes within maxBackoff.
-		if q, err := s.queue(r.Lease); err == nil && r.Task != "" {
-			_ = q.RunNow(ctx, r.Task)
-		}
-		return nil
+		return s.resume(ctx, r, parked)
 	}))
+}
+
+// resume saves a run that was changed from outside, and has a worker look at it. A run that was parked
+// gets a new task in the same transaction, because waking the old one can fail or come too early.
+func (s *store) resume(ctx context.Context, r *record, parked bool) error {
+	q, err := s.queue(r.Lease)
+	if err != nil {
+		return err
+	}
+	task, stuck := r.Task, r.Stuck
+	if r.finished() || !stuck && !parked {
+		err = s.save(ctx, r)
+	} else {
+		relaunched := *r
+		if err = s.launch(ctx, q, &relaunched); !stuck && errors.Is(err, workqueue.ErrFull) {
+			err = s.save(ctx, r) // runs that wait can fill their own queue
+		}
+	}
+	switch {
+	case err != nil || task == "":
+	case stuck: // if this fails, the dead task expires
+		_, _ = q.Purge(ctx, workqueue.Filter{IDs: []workqueue.TaskID{task}})
+	default: // if this fails, the task wakes at the end of its pause
+		_ = q.RunNow(ctx, task)
+	}
+	return err
 }
 
 func (s *store) redrive(ctx context.Context, id string) error {
@@ -60,7 +79,7 @@ func (s *store) redrive(ctx context.Context, id string) error {
 		if r.status() != Stuck {
 			return notStuck(r)
 		}
-		return s.relaunch(ctx, r)
+		return s.resume(ctx, r, false)
 	}))
 }
 
@@ -141,27 +160,10 @@ func (s *store) purgeTask(ctx context.Context, r *record) {
 	}
 }
 
-// relaunch gives a stuck run a new task.
-func (s *store) relaunch(ctx context.Context, r *record) error {
-	q, err := s.queue(r.Lease)
-	if err != nil {
-		return err
-	}
-	dead := r.Task
-	if err := s.launch(ctx, q, r); err != nil {
-		return err
-	}
-	// The old task only counts among the queue's dead tasks. If this fails, it expires.
-	if dead != "" {
-		_, _ = q.Purge(ctx, workqueue.Filter{IDs: []workqueue.TaskID{dead}})
-	}
-	return nil
-}
-
 // audited returns the error of an operator's act on a run, and logs the act if it has or may have happened.
 func (s *store) audited(ctx context.Context, act audit.Act, id string, err error) error {
 	if err == nil || errors.Is(err, consensus.ErrUnknown) {
-		hooks.Of(kv.KeeperOf(s.keys).Cluster).Audit(ctx, act, s.name+"/"+id)
+		s.hooks().Audit(ctx, act, s.name+"/"+id)
 	}
 	return err
 }

@@ -9,17 +9,18 @@
 //	)
 //
 // Every node that works on runs calls [Saga.Handle], and any node may call [Saga.Start]. An
-// [Inspector] lists, aborts, redrives and discards runs without knowing their steps or their Go type.
+// [Inspector] lists and repairs runs without knowing their steps or their Go type. A [Step] can wait
+// for a time or a signal.
 //
 // # Guarantees
 //
 //   - Steps run at least once. After a crash only the interrupted call is repeated.
-//   - After [Fail], exhausted attempts or [Saga.Abort], Undo runs in reverse order, beginning with
+//   - After [Fail], exhausted attempts, a [Deadline] or [Saga.Abort], Undo runs in reverse order, beginning with
 //     the step that failed: a call that timed out may have had an effect.
 //   - A call sees the last committed state. Its changes are committed only if it returns nil.
 //   - Once a Final step may have begun, Abort is refused and only that step's own Fail turns back.
-//   - A run that can go neither forward nor back is [Stuck] until [Saga.Redrive] or
-//     [Inspector.Discard]. Unfinished runs never expire.
+//   - A run that can go neither forward nor back keeps retrying for [Config].RetryFor. Then it is
+//     [Stuck] until an operator redrives, skips, undoes or discards it. Unfinished runs never expire.
 //
 // A participant can see a repeated Do, an Undo without a Do, and a Do after its Undo. [SQLOnce]
 // settles all three. Sagas give no isolation: others see the effect of each step at once.

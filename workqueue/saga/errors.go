@@ -21,6 +21,12 @@ var (
 	ErrNotStuck = errors.New("run is not stuck")
 	// ErrDamaged reports a run whose stored record cannot be read. [Inspector.Discard] removes it.
 	ErrDamaged = errors.New("the stored record is damaged")
+	// ErrNotWaiting reports a signal or a Skip for a step at which the run does not wait.
+	ErrNotWaiting = errors.New("run is not waiting")
+	// ErrDeadline is the cause with which a run's deadline ends the context of a Do.
+	ErrDeadline = errors.New("the run's deadline has passed")
+	// ErrUndone reports a Do that [SQLOnce] refuses because its run has been undone.
+	ErrUndone = errors.New("the run has been undone before: the call is late, its run ID was reused, or a backup was restored")
 
 	errUnknownSaga = fmt.Errorf("%w: the saga is unknown: no worker or run has used this name", ErrNotFound)
 )

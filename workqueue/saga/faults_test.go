@@ -61,7 +61,7 @@ var scenarios = map[string]scenario{
 		calls: "debit convert convert -convert -debit", trail: "debit -convert -debit", points: 22,
 		status: saga.Undone, refuses: "convert", refusal: errDown,
 	},
-	"aborted": {calls: "debit convert -convert -debit", trail: "debit -convert -debit", points: 19, status: saga.Undone, aborts: true},
+	"aborted": {calls: "debit convert -convert -debit", trail: "debit convert -convert -debit", points: 21, status: saga.Undone, aborts: true},
 	"stuck and redriven": {
 		calls: "debit convert credit credit credit", trail: "debit convert credit", points: 25,
 		status: saga.Done, final: true, refuses: "credit", refusal: errDown,
@@ -74,6 +74,7 @@ type trial struct {
 	scenario
 	name    string
 	kind    faultKind
+	at      int // the point of the fault
 	bank    bank
 	deliver func(request)
 	resume  chan struct{} // closed when the first coordinator goes on
@@ -168,7 +169,12 @@ func (tr *trial) check(t *testing.T) {
 		want = slices.Delete(want, 1, 2)
 	}
 	require.Equal(t, slices.Compact(want), slices.Compact(tr.seen), tr.name)
-	require.Equal(t, strings.Fields(tr.trail), tr.end.State.Trail, tr.name)
+	trail := strings.Fields(tr.trail)
+	// These points lie between the abort and the commit of its call, which is not repeated.
+	if tr.aborts && tr.at >= 9 && (tr.at <= 10 || tr.at <= 12 && tr.kind != lose) {
+		trail = slices.Delete(trail, 1, 2)
+	}
+	require.Equal(t, trail, tr.end.State.Trail, tr.name)
 	require.Equal(t, tr.end, wait(t, tr.successor, runID), "%s: the run changed after its end", tr.name)
 	require.Empty(t, unfinished(t, tr.successor), tr.name)
 	var balances [4]int
@@ -189,7 +195,7 @@ func newTrials(kind faultKind, resume chan struct{}, names ...string) (trials []
 }
 
 func newTrial(name string, kind faultKind, point int, resume chan struct{}) *trial {
-	tr := &trial{scenario: scenarios[name], name: fmt.Sprintf("%s, point %d", name, point), kind: kind, resume: resume, struck: make(chan struct{})}
+	tr := &trial{scenario: scenarios[name], name: fmt.Sprintf("%s, point %d", name, point), kind: kind, at: point, resume: resume, struck: make(chan struct{})}
 	tr.deliver = tr.bank.receive
 	tr.left.Store(int64(point))
 	return tr

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 	maxPage     = 1000
 )
 
-// Inspector lists, aborts, redrives and discards the runs of any saga, without its steps or its Go type. Its
+// Inspector lists, signals and repairs the runs of any saga, without its steps or its Go type. Its
 // methods may be called from any goroutine. The texts that it returns are exact, so escape them for
 // display.
 type Inspector struct{ host Host }
@@ -67,12 +68,27 @@ type RunInfo struct {
 	Started  time.Time `json:"started"`   // by the clock of the node that wrote it
 	Updated  time.Time `json:"updated"`
 	State    []byte    `json:"-"` // msgpack; only [Inspector.Run] sets it
+
+	CanSkip      bool      `json:"can_skip"`             // Skip or SkipUndo would accept Step
+	Skipped      []string  `json:"skipped,omitempty"`    // steps whose Do or Undo was skipped
+	AwaitsSignal bool      `json:"awaits_signal"`        // to Step
+	WaitsUntil   time.Time `json:"waits_until,omitzero"` // end of the step's wait, or of a pause above a minute
+	Deadline     time.Time `json:"deadline,omitzero"`
+}
+
+// printable returns the zero time for one that JSON cannot hold, such as a user's "never".
+func printable(t time.Time) time.Time {
+	if t.Year() < 1 || t.Year() > 9999 {
+		return time.Time{}
+	}
+	return t
 }
 
 func (s *store) info(r *record) RunInfo {
 	info := RunInfo{
 		Saga: s.name, ID: r.id, Status: r.status(), Step: r.step(), Err: r.errText(), Steps: r.Steps,
-		Undo: r.Undo, Failures: r.Failures, CanAbort: !r.Undo && r.At < r.Final,
+		Undo: r.Undo, Failures: r.Failures, CanAbort: r.canAbort(), CanSkip: r.canSkip(), Skipped: r.Skipped,
+		AwaitsSignal: r.awaitsSignal(), WaitsUntil: printable(r.waitsUntil()), Deadline: printable(r.plan.Deadline),
 		Started: time.Unix(0, r.Started), Updated: time.Unix(0, r.Updated),
 	}
 	if r.Final < len(r.Steps) {
@@ -227,12 +243,16 @@ func (in *Inspector) Run(ctx context.Context, saga, id string) (info RunInfo, er
 
 // Abort is [Saga.Abort] for the saga of that name.
 func (in *Inspector) Abort(ctx context.Context, saga, id, reason string) error {
-	return in.onRun(ctx, "abort", saga, id, func(s *store) error { return s.audited(ctx, audit.AbortSaga, id, s.abort(ctx, id, reason)) })
+	return in.onRun(ctx, "abort", saga, id, func(s *store) error {
+		return s.audited(ctx, audit.AbortSaga, id, s.abort(headroom.ForOperator(ctx), id, reason, false))
+	})
 }
 
 // Redrive is [Saga.Redrive] for the saga of that name.
 func (in *Inspector) Redrive(ctx context.Context, saga, id string) error {
-	return in.onRun(ctx, "redrive", saga, id, func(s *store) error { return s.audited(ctx, audit.RedriveSaga, id, s.redrive(ctx, id)) })
+	return in.onRun(ctx, "redrive", saga, id, func(s *store) error {
+		return s.audited(ctx, audit.RedriveSaga, id, s.redrive(headroom.ForOperator(ctx), id))
+	})
 }
 
 // Discard deletes a [Stuck] run with its state. Nothing is undone, and a Start with its ID begins a new

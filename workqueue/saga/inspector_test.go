@@ -59,7 +59,7 @@ func TestTheInspectorListsAndControlsRunsWithoutTheirType(t *testing.T) {
 		require.Equal(t, runs[1:], stuck)
 		require.Equal(t, saga.RunInfo{
 			Saga: "orders", ID: "s1", Status: saga.Stuck, Step: "F", Err: "service down", Steps: []string{"a", "F"}, Final: "F",
-			Failures: 2, Started: stuck[0].Started, Updated: stuck[0].Updated,
+			Failures: 2, CanSkip: true, Started: stuck[0].Started, Updated: stuck[0].Updated,
 		}, stuck[0])
 		require.True(t, stuck[0].Updated.After(stuck[0].Started))
 

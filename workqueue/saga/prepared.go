@@ -11,7 +11,6 @@ import (
 	"github.com/clatter-go/clatter/consensus/observe"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 )
@@ -36,10 +35,10 @@ func (s *Saga[T]) Prepare(ctx context.Context, id string, state T, opts ...Start
 	p, data := Prepared{Saga: s.store.name}, preparedData{ID: id}
 	r, err := s.newRecord(id, &state, opts)
 	if err == nil {
-		data.Record, err = wire.Marshal(r)
+		data.Record, err = r.encode()
 	}
 	if err == nil {
-		_, submit := hooks.Of(kv.KeeperOf(s.store.keys).Cluster).Submit(ctx, Prefix+p.Saga, 1)
+		_, submit := s.store.hooks().Submit(ctx, Prefix+p.Saga, 1)
 		if len(submit.Carry) <= observe.MaxCarry {
 			data.Carry = []byte(submit.Carry)
 		}
@@ -81,13 +80,13 @@ func (s *store) startIn(tx *kv.Tx, r *record, carry string) error {
 		}
 		earlier, err := decodeRecord(r.id, e.Value, e.Rev)
 		if err == nil && !bytes.Equal(earlier.Input, r.Input) {
-			return takenError{}
+			return errOtherState
 		}
 		return err
 	}
 	r.restart()
 	r.Updated = time.Now().UnixNano()
-	value, err := wire.Marshal(r)
+	value, err := r.encode()
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func realNode(t *testing.T, name, dir string, join ...string) *node.Node {
 }
 
 func TestAKilledProcessConservesMoneyAtEveryPoint(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	trials := newTrials(crash, nil, "done", "refused by the final step")
 	if join := os.Getenv(joinVariable); join != "" {
 		coordinateUntilKilled(t, join, trials)

@@ -1,6 +1,7 @@
 package saga
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -29,6 +30,13 @@ type record struct {
 	BlockedFor time.Duration `msgpack:"blocked_for,omitempty"` // how long workers have been refusing the run
 	BlockedAt  int64         `msgpack:"blocked_at,omitempty"`  // when that was last counted, in Unix nanoseconds
 
+	// Release 4f9c7cb drops these when it rewrites the record, which does no harm.
+	FailingFor  time.Duration `msgpack:"failing_for,omitempty"`  // sum of the failed attempts and their pauses, so outages do not count
+	PausedUntil time.Time     `msgpack:"paused_until,omitempty"` // end of a pause above maxBackoff
+	Retain      time.Duration `msgpack:"retain,omitempty"`       // Config.Retain, which an Inspector does not know
+	Skipped     []string      `msgpack:"skipped,omitempty"`
+	PastPlan    []byte        `msgpack:"plan,omitempty"` // see encode
+
 	State []byte `msgpack:"state,omitempty"`
 	Input []byte `msgpack:"input,omitempty"` // digest of the state that Start was given
 
@@ -42,12 +50,14 @@ type record struct {
 	Started int64 `msgpack:"started"` // Unix nanoseconds
 	Updated int64 `msgpack:"updated"`
 
-	id  string
-	rev kv.Rev // of the key, when it was read or written
+	plan plan
+	size int // of the stored form
+	id   string
+	rev  kv.Rev // of the key, when it was read or written
 }
 
 func decodeRecord(id string, value []byte, rev kv.Rev) (*record, error) {
-	r := &record{id: id, rev: rev}
+	r := &record{id: id, rev: rev, size: len(value)}
 	if err := wire.Unmarshal(value, r); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, display.Error(err))
 	}
@@ -58,10 +68,27 @@ func decodeRecord(id string, value []byte, rev kv.Rev) (*record, error) {
 	if len(r.Steps) == 0 || r.At < first || r.At > last || r.Final < 0 || r.Final > len(r.Steps) || r.Failures < 0 {
 		return nil, fmt.Errorf("%w: position %d of %d steps", ErrDamaged, r.At, len(r.Steps))
 	}
+	if err := r.decodePlan(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, display.Error(err))
+	}
 	return r, nil
 }
 
 func (r *record) finished() bool { return r.At < 0 || r.At == len(r.Steps) }
+
+func (r *record) canAbort() bool { return !r.Undo && r.At < r.Final }
+
+func (r *record) canSkip() bool {
+	return !r.finished() && (r.Stuck || r.parked() || r.Failures > 0)
+}
+
+// position describes the status and the step for an error.
+func (r *record) position() string {
+	if r.finished() {
+		return r.status().String()
+	}
+	return fmt.Sprintf("%v at step %s", r.status(), display.Quote(r.step()))
+}
 
 func (r *record) status() Status {
 	switch {
@@ -135,7 +162,8 @@ func (r *record) block(reason string, now time.Time, limit time.Duration) (chang
 
 // advance moves past the current call.
 func (r *record) advance() {
-	r.Failures, r.Err = 0, ""
+	r.forgetAttempts()
+	r.forgetWait()
 	if r.Undo {
 		r.At--
 	} else {
@@ -146,27 +174,55 @@ func (r *record) advance() {
 // turnBack keeps the position, because the current step may have had an effect.
 func (r *record) turnBack(cause string) {
 	r.Undo, r.Cause, r.CauseStep = true, cause, r.Steps[r.At]
-	r.Failures, r.Err = 0, ""
+	r.forgetAttempts()
+	r.forgetWait()
 }
 
-// fail records a failed attempt, and reports whether another one follows.
-func (r *record) fail(f *failure, attempts int) (retry bool) {
+func (r *record) forgetAttempts() {
+	r.Failures, r.FailingFor, r.Err, r.PausedUntil = 0, 0, "", time.Time{}
+}
+
+func (r *record) forgetWait() { r.plan.Stage, r.plan.Due = beforeWait, time.Time{} }
+
+// retries limits the attempts of a call.
+type retries struct {
+	attempts int
+	period   time.Duration // for which a call that cannot turn back goes on beyond them
+}
+
+// fail records a failed attempt, and returns the pause before the next one, or 0 if none follows.
+func (r *record) fail(f *failure, took time.Duration, limit retries) time.Duration {
 	r.Failures++
 	r.Err = f.text
+	pause := cmp.Or(f.delay, jitter(min(time.Second<<min(r.Failures-1, 10), maxBackoff)))
 	switch {
-	case f.kind == transient && r.Failures < attempts:
-		return true
-	case !r.Undo && (r.At < r.Final || r.At == r.Final && f.kind == permanent):
-		r.turnBack(f.text)
+	case f.kind == transient && r.Failures < limit.attempts:
+	case f.kind == transient && !r.canAbort() && r.FailingFor < limit.period:
+		pause = max(pause, time.Second) // RetryAfter(0) must not spin for hours
 	default:
-		r.Stuck = true
+		r.giveUp(f)
+		return 0
 	}
-	return false
+	r.FailingFor += took + pause
+	return pause
 }
 
-// restart prepares a new or stuck run for a new task.
+// giveUp turns the run back if it can, and otherwise makes it stuck.
+func (r *record) giveUp(f *failure) {
+	if r.canAbort() || !r.Undo && r.At == r.Final && f.kind == permanent {
+		r.turnBack(f.text)
+		return
+	}
+	r.Stuck, r.Err = true, f.text
+	if r.plan.Stage == inWait { // a redrive waits again
+		r.forgetWait()
+	}
+}
+
+// restart prepares a new, stuck or parked run for a new task.
 func (r *record) restart() {
-	r.Stuck, r.Failures, r.Err, r.Blocked = false, 0, "", ""
+	r.forgetAttempts()
+	r.Stuck, r.Blocked = false, ""
 	r.Ticket, r.Task, r.TaskAttempt = rand.Uint64(), "", 0
 }
 

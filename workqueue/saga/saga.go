@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/workqueue"
 )
@@ -28,11 +29,25 @@ type Config struct {
 	// Lease is how long the runs of a lost node wait before other nodes take them. It is the Lease of
 	// a [workqueue.Config], with the same default (10 s) and minimum.
 	Lease time.Duration
+	// RetryFor is how long an Undo, or a Do from the Final step on, is retried before its run is [Stuck],
+	// even if its Attempts are used up. The default is 12 h for steps that do not set Attempts, and no
+	// extra time for those that do. The minimum is 1 s.
+	RetryFor time.Duration
+	// Timeout gives each run a [Deadline] that long after its start. The default is none, and the minimum 1 ms.
+	Timeout time.Duration
+}
+
+func (c Config) retain() time.Duration { return cmp.Or(c.Retain, defaultRetain) }
+
+func (c Config) check() error {
+	return cmp.Or(checkDuration("Retain", c.Retain, time.Second), checkDuration("StuckAfter", c.StuckAfter, time.Minute),
+		checkDuration("RetryFor", c.RetryFor, time.Second), checkDuration("Timeout", c.Timeout, time.Millisecond))
 }
 
 const (
 	defaultRetain     = time.Hour
 	defaultStuckAfter = time.Hour
+	defaultRetryFor   = 12 * time.Hour
 )
 
 // Saga is a node's handle on a saga. Its methods may be called from any goroutine.
@@ -45,6 +60,9 @@ type Saga[T any] struct {
 	store *store
 	queue *workqueue.Queue[ticket]
 	ends  endWatcher
+
+	plan      plan // of a new run, without its deadline
+	overdraft overdraft
 }
 
 // Run is a run as it was last committed.
@@ -73,20 +91,26 @@ func Open[T any](h Host, name string, cfg Config, steps ...Step[T]) (*Saga[T], e
 
 func open[T any](h Host, name string, cfg Config, steps []Step[T]) (*Saga[T], error) {
 	st, err := newStore(h, name)
-	if err := cmp.Or(err, checkSteps(steps)); err != nil {
+	if err := cmp.Or(err, checkSteps(steps), cfg.check()); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkDuration("Retain", cfg.Retain, time.Second), checkDuration("StuckAfter", cfg.StuckAfter, time.Minute)); err != nil {
-		return nil, err
+	if cfg.Timeout > 0 && steps[0].Final {
+		return nil, errVainDeadline
 	}
 	if err := wire.Travels(reflect.TypeFor[T]()); err != nil {
 		return nil, invalid("the state's type", "cannot be encoded: %v", err)
 	}
-	cfg.Retain, cfg.StuckAfter = cmp.Or(cfg.Retain, defaultRetain), cmp.Or(cfg.StuckAfter, defaultStuckAfter)
+	cfg.StuckAfter = cmp.Or(cfg.StuckAfter, defaultStuckAfter)
 	s := &Saga[T]{cfg: cfg, final: len(steps), steps: make(map[string]Step[T], len(steps)), store: st}
 	s.ends.store = st
 	for i, step := range steps {
-		step.Attempts, step.Timeout = cmp.Or(step.Attempts, defaultAttempts), cmp.Or(step.Timeout, defaultTimeout)
+		step.Timeout = cmp.Or(step.Timeout, defaultTimeout)
+		if step.Do == nil {
+			step.Do = func(context.Context, Call, *T) error { return nil }
+		}
+		if step.waits() {
+			s.plan.expectWait(i, step.Signal)
+		}
 		s.names, s.steps[step.Name] = append(s.names, step.Name), step
 		if step.Undo != nil {
 			s.undos |= 1 << i
@@ -141,16 +165,16 @@ func (s *Saga[T]) result(op, id string, r *record, err error) (Run[T], error) {
 }
 
 // Abort turns a run back, and returns when that decision is durable. A call in progress is not
-// interrupted: its changes to the state are dropped, and its step is the first to be undone. Abort
+// interrupted: its step is the first to be undone, with the state that it left if it succeeded. Abort
 // does nothing to a run that has turned back already, so it can be repeated after any error.
 //
 // Errors: [ErrTooLate], [ErrNotFound], and those of [kv.KV.Txn].
 func (s *Saga[T]) Abort(ctx context.Context, id, reason string) error {
-	return s.store.audited(ctx, audit.AbortSaga, id, s.store.abort(ctx, id, reason))
+	return s.store.audited(ctx, audit.AbortSaga, id, s.store.abort(headroom.ForWork(ctx), id, reason, false))
 }
 
 // Redrive lets a [Stuck] run continue in the direction it had, with all attempts of the call at which
 // it stopped. Errors: [ErrNotStuck], [ErrNotFound], and those of [kv.KV.Txn].
 func (s *Saga[T]) Redrive(ctx context.Context, id string) error {
-	return s.store.audited(ctx, audit.RedriveSaga, id, s.store.redrive(ctx, id))
+	return s.store.audited(ctx, audit.RedriveSaga, id, s.store.redrive(headroom.ForWork(ctx), id))
 }

@@ -63,7 +63,7 @@ func TestARunEndsAsItsStepsDecide(t *testing.T) {
 		"panic in an Undo":              {"a", hooks{"a": refuse, "-a": panics}, "a -a -a", saga.Stuck, "a", ": boom", ""},
 		"Goexit":                        {"ab", hooks{"b": exits}, "a b b -b -a", saga.Undone, "b", "Goexit", "a-b-a"},
 		"timeout":                       {"ab", hooks{"b": hangs}, "a b b -b -a", saga.Undone, "b", "attempt timed out", "a-b-a"},
-		"a queue outcome is an error":   {"a", hooks{"a": returns(workqueue.Discard(errDown))}, "a a -a", saga.Undone, "a", "service down", "-a"},
+		"Discard is a plain error":      {"a", hooks{"a": returns(workqueue.Discard(errDown))}, "a a -a", saga.Undone, "a", "service down", "-a"},
 		"a huge error":                  {"a", hooks{"a": returns(errors.New(strings.Repeat("é", 1<<20)))}, "a a -a", saga.Undone, "a", "éé", "-a"},
 		"state too large":               {"ab", hooks{"b": grows}, "a b -b -a", saga.Undone, "b", "at most 65536", "a-b-a"},
 		"state too large in final step": {"aF", hooks{"F": grows}, "a F", saga.Stuck, "F", "at most 65536", "a"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"strings"
 
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/sqltext"
@@ -13,11 +14,15 @@ import (
 const maxSQLKey = 256
 
 // SQLOnce reports whether a participant should do the work of a call. It records the call in tx, so
-// the record and the work commit together. run is false for a repeated Do or Undo, for an Undo whose
-// Do never committed, and for a Do that arrives after its Undo.
+// the record and the work commit together. run is false for a repeated Do or Undo, and for an Undo
+// whose Do never committed.
+//
+// A Do that arrives after its Undo gets [ErrUndone] inside a [Fail], so that the run turns back. A
+// participant in another process must answer it as a failure. If ctx comes from a step without an Undo,
+// the same holds after the Undo of any earlier step that uses this table.
 //
 // Call it first in the transaction, and commit also when run is false: that is how an Undo stops a
-// late Do. After an error, roll back and let the step be retried. Calls with one key wait for each
+// late Do. After an error, roll back and return it from the step. Calls with one key wait for each
 // other; in place of that, a database may end one with a serialization failure or a deadlock.
 //
 // It works on PostgreSQL, MySQL, MariaDB and SQLite, at every isolation level. table is an unquoted
@@ -72,5 +77,31 @@ func countCall(ctx context.Context, tx *sql.Tx, table string, c Call) (run bool,
 	if c.Undo {
 		return undos == 1 && dos > 0, nil
 	}
-	return dos == 1 && undos == 0, nil
+	if earlier, ok := ctx.Value(earlierKey{c.Key}).(earlierSteps); ok && undos == 0 {
+		if undos, err = earlier.countUndone(ctx, tx, table); err != nil {
+			return false, err
+		}
+	}
+	if undos > 0 {
+		return false, Fail(ErrUndone)
+	}
+	return dos == 1, nil
+}
+
+// earlierKey is the context key of a call's earlierSteps.
+type earlierKey struct{ call string }
+
+// earlierSteps are those before a step without an Undo, whose own row cannot show that the run was undone.
+type earlierSteps struct {
+	saga, id string
+	names    []string
+}
+
+func (e earlierSteps) countUndone(ctx context.Context, tx *sql.Tx, table string) (n int64, err error) {
+	keys := make([]string, len(e.names))
+	for i, step := range e.names {
+		keys[i] = sqltext.Escape(callKey(e.saga, e.id, step))
+	}
+	err = tx.QueryRowContext(ctx, fmt.Sprintf(`SELECT COUNT(*) FROM %s WHERE undos > 0 AND name IN ('%s')`, table, strings.Join(keys, "', '"))).Scan(&n)
+	return n, err
 }

@@ -16,6 +16,13 @@ import (
 // StartOption is an option of [Saga.StartWith], [Saga.StartInTx] and [Saga.Prepare].
 type StartOption func(*record)
 
+// Deadline turns the run back at t, by the workers' clocks, unless it has reached its Final step or
+// is done. The context of a Do in progress then ends with [ErrDeadline]. It replaces [Config].Timeout,
+// and the zero time means no deadline.
+func Deadline(t time.Time) StartOption { return func(r *record) { r.plan.Deadline = t } }
+
+var errVainDeadline = invalid("a run's deadline", "can never apply, because the first step is Final")
+
 // Start begins a run, and returns when that is durable. An ID is 1 to [MaxID] bytes of UTF-8 without
 // control characters. While the run is kept, another Start with its ID and an equal state does nothing,
 // so Start can be repeated after any error. Struct fields at their zero value are not compared, so
@@ -54,11 +61,18 @@ func (s *Saga[T]) newRecord(id string, state *T, opts []StartOption) (*record, e
 	}
 	input := sha256.Sum256(wire.Canonical(wire.WithoutZeroFields(encoded, state)))
 	r := &record{id: id, Steps: s.names, Final: s.final, Undos: s.undos, State: encoded, Input: input[:16], Lease: s.cfg.Lease, Started: time.Now().UnixNano()}
+	r.plan, r.Retain = s.plan, s.cfg.Retain
+	if s.cfg.Timeout > 0 {
+		r.plan.Deadline = time.Now().Add(s.cfg.Timeout)
+	}
 	for _, opt := range opts {
 		if opt == nil {
 			return nil, invalid("an option", "is nil")
 		}
 		opt(r)
+	}
+	if r.Final == 0 && !r.plan.Deadline.IsZero() {
+		return nil, errVainDeadline
 	}
 	return r, nil
 }
@@ -72,7 +86,7 @@ func (s *Saga[T]) started(ctx context.Context, r *record, err error) error {
 		case errors.Is(err, ErrNotFound): // it has just expired
 			err = s.store.launch(ctx, s.queue, r)
 		case err == nil && !bytes.Equal(earlier.Input, r.Input):
-			return takenError{}
+			return errOtherState
 		}
 	}
 	if unknown, ok := errors.AsType[*consensus.UnknownError](err); ok {
@@ -83,8 +97,9 @@ func (s *Saga[T]) started(ctx context.Context, r *record, err error) error {
 	return err
 }
 
-type takenError struct{}
+const errOtherState takenError = "a run with this ID was started with another state"
 
-func (takenError) Error() string        { return "a run with this ID was started with another state" }
+type takenError string
+
+func (e takenError) Error() string      { return string(e) }
 func (takenError) Is(target error) bool { return target == consensus.ErrKeyTaken }
-

@@ -16,7 +16,7 @@ const (
 	Undoing                   // going back
 	Done                      // every step succeeded
 	Undone                    // every step that may have had an effect is undone
-	Stuck                     // waiting for Redrive or Discard
+	Stuck                     // waiting for an operator
 )
 
 var statusNames = []string{"unknown", "running", "undoing", "done", "undone", "stuck"}

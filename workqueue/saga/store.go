@@ -1,6 +1,7 @@
 package saga
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -11,7 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/internal/wire"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/workqueue"
 )
 
@@ -76,6 +77,8 @@ func newStore(h Host, name string) (*store, error) {
 	return s, nil
 }
 
+func (s *store) hooks() *hooks.Set { return hooks.Of(kv.KeeperOf(s.keys).Cluster) }
+
 func (s *store) queue(lease time.Duration) (*workqueue.Queue[ticket], error) {
 	return workqueue.Open[ticket](s.host, Prefix+s.name, workqueue.Config{Lease: lease})
 }
@@ -129,11 +132,10 @@ func decodeAnswer(res command.Result, into command.Message) error {
 	return command.Decode(res.Body, into)
 }
 
-// save replaces the record that r was read from, or returns kv.ErrConflict if that has changed. A
-// finished run is kept for retain.
-func (s *store) save(ctx context.Context, r *record, retain time.Duration) error {
+// save replaces the record that r was read from, or returns kv.ErrConflict if that has changed.
+func (s *store) save(ctx context.Context, r *record) error {
 	r.Updated = time.Now().UnixNano()
-	value, err := wire.Marshal(r)
+	value, err := r.encode()
 	if err != nil {
 		return err
 	}
@@ -141,7 +143,10 @@ func (s *store) save(ctx context.Context, r *record, retain time.Duration) error
 	rev, err := s.txn(ctx, func(tx *kv.Tx) error {
 		if r.finished() {
 			tx.Delete(openDir+r.id, unchanged)
-			tx.Put(finishedDir+r.id, value, kv.Retain(retain))
+			tx.Put(finishedDir+r.id, value, kv.Retain(cmp.Or(r.Retain, defaultRetain)))
+			if r.Stuck { // its last call was skipped
+				tx.Delete(stuckDir + r.id)
+			}
 			return nil
 		}
 		tx.Put(openDir+r.id, value, unchanged)
@@ -150,22 +155,22 @@ func (s *store) save(ctx context.Context, r *record, retain time.Duration) error
 		}
 		summary := *r
 		summary.State = nil
-		entry, err := wire.Marshal(&summary)
+		entry, err := summary.encode()
 		tx.Put(stuckDir+r.id, entry)
 		return err
 	})
 	if err == nil {
-		r.rev = rev
+		r.rev, r.size = rev, len(value)
 	}
 	return err
 }
 
-// launch writes the record of a new or stuck run and submits its task, in one transaction. It returns
+// launch writes the record of a new, stuck or parked run and submits its task, in one transaction. It returns
 // kv.ErrConflict if the record has changed, or if a new run exists already.
 func (s *store) launch(ctx context.Context, q *workqueue.Queue[ticket], r *record) error {
 	r.restart()
 	r.Updated = time.Now().UnixNano()
-	value, err := wire.Marshal(r)
+	value, err := r.encode()
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (s *store) sweep(ctx context.Context, q *workqueue.Queue[ticket]) error {
 			}
 			r.Stuck, r.Task, r.Blocked = true, dead.id, ""
 			r.Err = clip("the run's task ended early: "+dead.err, maxText)
-			return s.save(ctx, r, 0)
+			return s.save(ctx, r)
 		})
 		if err != nil && !errors.Is(err, ErrNotFound) {
 			return err

@@ -77,11 +77,15 @@ func (s *store) explainDelay(ctx context.Context, id string, cause error) error 
 	if idle && r.Task == "" {
 		return fmt.Errorf("no worker has taken the run, and no node calls Handle for a saga of this name: %w", cause)
 	}
-	where := fmt.Sprintf("the run is %v at step %s", r.status(), display.Quote(r.step()))
+	where := "the run is " + r.position()
 	if idle {
 		where += ", and no node calls Handle for this saga"
 	} else if text := r.errText(); text != "" {
 		where += " (" + display.Text(text) + ")"
+	} else if r.awaitsSignal() {
+		where += ", and waits for a signal"
+	} else if until := r.waitsUntil(); !until.IsZero() {
+		where += ", and waits until " + until.Format(time.RFC3339)
 	}
 	return fmt.Errorf("%s: %w", where, cause)
 }

@@ -9,18 +9,10 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
-	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/handling"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
-)
-
-const (
-	maxBackoff   = time.Minute
-	blockedPause = 2 * time.Second // until a run that this worker cannot take is offered again
-	storePause   = time.Second     // until a failed read or write of a record is repeated
-	commitGrace  = time.Second     // to commit a call that succeeded after its worker was told to stop
 )
 
 // Handle works on the saga's runs on this node, w.N at a time, as [workqueue.Queue.Handle] does on
@@ -36,142 +28,93 @@ func (s *Saga[T]) Handle(ctx context.Context, w workqueue.Workers) error {
 	defer stop()
 	sweeper.Go(func() { s.store.sweepLoop(sweeping, s.queue) })
 	return s.queue.Handle(ctx, func(attempt context.Context, t *workqueue.Task[ticket]) error {
-		return s.drive(attempt, ctx, t)
+		d := driver[T]{Saga: s, task: t, stopping: func() bool { return attempt.Err() != nil || ctx.Err() != nil || handling.Stopping(attempt) }}
+		return d.drive(attempt)
 	}, w)
 }
 
+// driver is one attempt of a run's task.
+type driver[T any] struct {
+	*Saga[T]
+	task      *workqueue.Task[ticket]
+	stopping  func() bool
+	run       *record
+	overdrawn time.Time // when the run was admitted to the overdraft
+}
+
 // drive advances a run until it ends, has to wait, or the worker stops. Its result is for the queue.
-func (s *Saga[T]) drive(ctx, serving context.Context, t *workqueue.Task[ticket]) error {
-	var r *record // nil: read it again
-	for {
-		if r == nil {
-			var err error
-			r, _, err = s.store.read(ctx, openDir, t.Payload.ID)
-			switch {
-			case errors.Is(err, ErrNotFound):
-				return nil
-			case errors.Is(err, ErrDamaged):
-				return workqueue.Dead(runError("read", s.store.name, t.Payload.ID, err))
-			case err != nil:
-				return workqueue.Snooze(storePause)
-			}
-		}
-		switch {
-		case r.finished() || r.Ticket != t.Payload.Ticket:
+func (d *driver[T]) drive(ctx context.Context) error {
+	for err := d.load(ctx); ; {
+		switch r := d.run; {
+		case err != nil:
+			return d.failed(err)
+		case r.finished() || r.Ticket != d.task.Payload.Ticket:
 			return nil
-		case r.Stuck: // a dead task shows in the node's log and in the queue's metrics
-			return workqueue.Dead(fmt.Errorf("run %s is stuck at step %s: %s", display.Quote(r.id), display.Quote(r.step()), display.Text(r.errText())))
-		case ctx.Err() != nil || serving.Err() != nil || handling.Stopping(ctx):
+		case r.Stuck:
+			return stuckResult(r)
+		case d.stopping():
 			return workqueue.Snooze(0)
 		}
-		afterLoss := t.Attempt > max(r.TaskAttempt, 1)
-		changed, wait := s.attempt(ctx, r)
-		if changed {
-			r.Task, r.TaskAttempt = t.ID, t.Attempt
-			err := s.commit(ctx, r)
-			if errors.Is(err, kv.ErrConflict) {
-				r = nil
-				continue
-			} else if err != nil {
-				return workqueue.Snooze(0)
-			}
-		}
-		if wait != nil {
-			return wait
-		}
-		// The queue gives up on a task that loses three nodes in a row. A snooze resets that count, so
-		// that it applies to each call and not to a whole run.
-		if afterLoss && !r.finished() && !r.Stuck {
+		afterLoss := d.task.Attempt > max(d.run.TaskAttempt, 1)
+		var m move
+		m, err = d.commit(ctx, d.attempt(ctx, d.run))
+		switch {
+		case err != nil || d.run.finished() || d.run.Stuck:
+		case m.pause > 0 && time.Since(d.overdrawn) < overdraftHold && d.run.Blocked == "":
+			d.pauseInPlace(ctx, m.pause)
+			err = d.load(ctx)
+		case m.pause > 0:
+			return &executor.OutcomeError{End: executor.Snooze, Delay: d.run.limitPause(m.pause, maxPause), Err: m.err}
+		case m.err != nil:
+			return m.err
+		case afterLoss && d.overdrawn.IsZero():
+			// The queue gives up on a task that loses three nodes in a row. A snooze resets that count, so
+			// that it applies to each call and not to a whole run.
 			return workqueue.Snooze(0)
 		}
 	}
 }
 
-// attempt makes the run's next call and applies the result to r. If the run must wait before the
-// next, wait is the result for the queue, which logs and counts a failure.
-func (s *Saga[T]) attempt(ctx context.Context, r *record) (changed bool, wait error) {
-	state, blocked := s.prepare(r)
-	if blocked != "" {
-		if changed = r.block(blocked, time.Now(), s.cfg.StuckAfter); r.Stuck {
-			return true, nil
-		}
-		return changed, workqueue.Snooze(jitter(blockedPause))
-	}
-	r.Blocked = ""
-	if s.skipNilUndos(r) { // only after Abort, which does not know the steps
-		return true, nil
-	}
-	step := s.steps[r.Steps[r.At]]
-	if step.Undo != nil {
-		r.Undos |= 1 << r.At
-	}
-	c := Call{Key: callKey(s.store.name, r.id, step.Name), Undo: r.Undo, Attempt: r.Failures + 1}
-	encoded, f := call(ctx, step, c, &state)
+func (d *driver[T]) load(ctx context.Context) (err error) {
+	d.run, _, err = d.store.read(ctx, openDir, d.task.Payload.ID)
+	return err
+}
+
+// failed returns the result for the queue after a read or a write of the record has failed.
+func (d *driver[T]) failed(err error) error {
 	switch {
-	case f == nil:
-		r.State = encoded
-		r.advance()
-	case ctx.Err() != nil: // the error may only describe the interruption
-		return false, nil
-	case f.kind == overloaded:
-		return false, executor.AtLimit(f.of(r))
-	case r.fail(f, step.Attempts):
-		delay := jitter(min(time.Second<<min(r.Failures-1, 10), maxBackoff))
-		return true, &executor.OutcomeError{End: executor.Snooze, Delay: delay, Err: f.of(r)}
+	case errors.Is(err, ErrNotFound):
+		return nil
+	case errors.Is(err, ErrDamaged):
+		return workqueue.Dead(runError("read", d.store.name, d.task.Payload.ID, err))
+	case d.run == nil:
+		return workqueue.Snooze(storePause)
+	case !errors.Is(err, consensus.ErrOverloaded):
+		return workqueue.Snooze(0)
+	case d.run.Stuck: // a sweep marks the run once there is capacity
+		return stuckResult(d.run)
 	}
-	s.skipNilUndos(r)
-	return true, nil
+	return runError("save", d.store.name, d.run.id, err)
 }
 
-// of describes the failure as one of r's current step.
-func (f *failure) of(r *record) error {
-	return fmt.Errorf("run %s, step %s: %s", display.Quote(r.id), display.Quote(r.step()), display.Text(f.text))
+// stuckResult ends the task of a stuck run, which shows in the node's log and in the queue's metrics.
+func stuckResult(r *record) error {
+	return workqueue.Dead(fmt.Errorf("run %s is stuck at step %s: %s", display.Quote(r.id), display.Quote(r.step()), display.Text(r.errText())))
 }
 
-// prepare decodes the run's state, or says why this worker cannot take the run.
-func (s *Saga[T]) prepare(r *record) (state T, blocked string) {
-	for i, name := range r.Steps {
-		step, known := s.steps[name]
-		switch needed, undo := r.needs(i); {
-		case needed && !known:
-			return state, "waiting for a worker that has step " + display.Quote(name)
-		case undo && step.Undo == nil:
-			return state, "waiting for a worker that has the Undo of step " + display.Quote(name)
-		}
+// pauseInPlace waits without giving up the worker. The record has the end of any pause that it cuts short.
+func (d *driver[T]) pauseInPlace(ctx context.Context, pause time.Duration) {
+	for left := d.run.limitPause(pause, maxBackoff); left > 0 && !d.stopping(); left -= time.Second {
+		sleep(ctx, min(left, time.Second))
 	}
-	state, err := decodeState[T](r.State)
-	if err != nil {
-		return state, clip("waiting for a worker that can "+err.Error(), maxText)
-	}
-	return state, ""
 }
 
-// skipNilUndos moves a run that is going back past the steps that have nothing to undo. prepare has
-// made sure that this worker lacks no Undo that the run needs.
-func (s *Saga[T]) skipNilUndos(r *record) (moved bool) {
-	for r.Undo && r.At >= 0 && s.steps[r.Steps[r.At]].Undo == nil {
-		r.advance()
-		moved = true
+// limitPause shortens a pause to limit, and to the run's deadline.
+func (r *record) limitPause(pause, limit time.Duration) time.Duration {
+	if deadline, ok := r.deadline(); ok {
+		limit = min(limit, max(time.Until(deadline), time.Nanosecond))
 	}
-	return moved
-}
-
-// commit saves the result of a call. It keeps trying while the store is full or an outcome is
-// unknown, because giving up would repeat the call. The revision makes every try safe, even one by a
-// worker that has lost the run.
-func (s *Saga[T]) commit(ctx context.Context, r *record) error {
-	if ctx.Err() != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), commitGrace)
-		defer cancel()
-	}
-	for {
-		err := s.store.save(ctx, r, s.cfg.Retain)
-		if err == nil || errors.Is(err, kv.ErrConflict) || errors.Is(err, consensus.ErrClosed) || errors.Is(err, consensus.ErrDenied) ||
-			!sleep(ctx, storePause) {
-			return err
-		}
-	}
+	return min(pause, limit)
 }
 
 // jitter returns a duration between d/2 and d.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
@@ -18,8 +18,8 @@ import (
 func init() { register(sagasCommand) }
 
 func sagasCommand(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "sagas", Aliases: []string{"saga"}, Short: "List, redrive, abort and discard the runs of sagas"}
-	return listByDefault(cmd, sagasListCommand(a), sagasShowCommand(a), sagasRedriveCommand(a), sagasAbortCommand(a), sagasDiscardCommand(a))
+	cmd := &cobra.Command{Use: "sagas", Aliases: []string{"saga"}, Short: "List, signal and repair the runs of sagas"}
+	return listByDefault(cmd, sagasListCommand(a), sagasShowCommand(a), sagasSignalCommand(a), sagasRedriveCommand(a), sagasSkipCommand(a), sagasAbortCommand(a), sagasDiscardCommand(a))
 }
 
 func sagasListCommand(a *app) *cobra.Command {
@@ -123,6 +123,12 @@ func sagasShowCommand(a *app) *cobra.Command {
 			} else {
 				t.add("Step", r.Step)
 			}
+			if r.AwaitsSignal {
+				t.add("Waits for", "a signal")
+			}
+			t.add("Waits until", r.WaitsUntil)
+			t.add("Deadline", r.Deadline)
+			t.add("Skipped", r.Skipped)
 			t.add("Failed attempts", r.Failures)
 			t.add("Error", r.Err)
 			t.add("Started", r.Started)
@@ -136,108 +142,18 @@ func sagasShowCommand(a *app) *cobra.Command {
 	}
 }
 
-// sagaAction is the JSON result of redrive, abort and discard.
+// sagaAction is the JSON result of a command that changes one run.
 type sagaAction struct {
 	Saga   string `json:"saga"`
 	ID     string `json:"id"`
 	Action string `json:"action"`
 }
 
-func sagasRedriveCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use: "redrive SAGA RUN", Short: "Let a stuck run continue", Args: cobra.ExactArgs(2),
-		RunE: a.online(func(ctx context.Context, n *node.Node, args []string) error {
-			if err := saga.Inspect(n).Redrive(ctx, args[0], args[1]); err != nil {
-				return sagaExit(err)
-			}
-			return a.printLine(sagaAction{args[0], args[1], "redrive"}, "redrove run %s of saga %s", display.Quote(args[1]), display.Quote(args[0]))
-		}),
-	}
-}
-
-func sagasAbortCommand(a *app) *cobra.Command {
-	var reason string
-	cmd := &cobra.Command{
-		Use: "abort SAGA RUN", Short: "Turn a run back and undo its steps", Args: cobra.ExactArgs(2),
-		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
-			in, name, id := saga.Inspect(n), args[0], args[1]
-			reading, cancel := a.bounded(ctx)
-			defer cancel()
-			r, err := in.Run(reading, name, id)
-			if err != nil {
-				return sagaExit(err)
-			}
-			if r.Undo {
-				if r.Status == saga.Stuck {
-					a.warn("the run is stuck while undoing step %s, and only a redrive lets it continue", display.Quote(r.Step))
-				}
-				return a.printLine(sagaAction{name, id, "none"}, "run %s of saga %s has turned back already", display.Quote(id), display.Quote(name))
-			}
-			if r.CanAbort { // otherwise Abort says why not
-				if err := a.confirm(ctx, "Undo run %s of saga %s from step %s", display.Quote(id), display.Quote(name), display.Quote(r.Step)); err != nil {
-					return err
-				}
-			}
-			writing, cancel := a.bounded(ctx)
-			defer cancel()
-			if err := in.Abort(writing, name, id, reason); err != nil {
-				return sagaExit(err)
-			}
-			return a.printLine(sagaAction{name, id, "abort"}, "aborted run %s of saga %s; its workers undo the steps", display.Quote(id), display.Quote(name))
-		}),
-	}
-	cmd.Flags().StringVar(&reason, "reason", "", "why, as the run's error will say")
-	return cmd
-}
-
-func sagasDiscardCommand(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use: "discard SAGA RUN", Short: "Delete a stuck run without undoing its steps", Args: cobra.ExactArgs(2),
-		Long: "Delete a stuck run and its state without undoing its steps. If the saga has no worker, any unfinished run can be discarded.",
-		RunE: a.streaming(func(ctx context.Context, n *node.Node, args []string) error {
-			in, name, id := saga.Inspect(n), args[0], args[1]
-			reading, cancel := a.bounded(ctx)
-			defer cancel()
-			why, err := discardReason(reading, in, name, id)
-			if err != nil {
-				return sagaExit(err)
-			}
-			if err := a.confirm(ctx, "Delete run %s of saga %s (%s) without undoing its steps", display.Quote(id), display.Quote(name), why); err != nil {
-				return err
-			}
-			writing, cancel := a.bounded(ctx)
-			defer cancel()
-			if err := in.Discard(writing, name, id); err != nil {
-				return sagaExit(err)
-			}
-			return a.printLine(sagaAction{name, id, "discard"}, "discarded run %s of saga %s", display.Quote(id), display.Quote(name))
-		}),
-	}
-}
-
-// discardReason says why a run can be discarded, or returns the error that Discard would.
-func discardReason(ctx context.Context, in *saga.Inspector, name, id string) (string, error) {
-	r, err := in.Run(ctx, name, id)
-	switch {
-	case errors.Is(err, saga.ErrDamaged):
-		return "its record is damaged", nil
-	case err != nil:
-		return "", err
-	case r.Status == saga.Stuck:
-		return "stuck at step " + display.Quote(r.Step), nil
-	case r.Status == saga.Running || r.Status == saga.Undoing:
-		if s, err := in.Saga(ctx, name); err != nil || s.Workers == 0 {
-			return fmt.Sprintf("%v at step %s, with no worker", r.Status, display.Quote(r.Step)), err
-		}
-	}
-	return "", fmt.Errorf("discard run %s of saga %s: %w: it is %v", display.Quote(id), display.Quote(name), saga.ErrNotStuck, r.Status)
-}
-
 func sagaExit(err error) error {
 	switch {
 	case errors.Is(err, saga.ErrNotFound):
 		return withExit(exitNotFound, err)
-	case errors.Is(err, saga.ErrTooLate), errors.Is(err, saga.ErrNotStuck):
+	case errors.Is(err, saga.ErrTooLate), errors.Is(err, saga.ErrNotStuck), errors.Is(err, saga.ErrNotWaiting), errors.Is(err, consensus.ErrKeyTaken):
 		return withExit(exitConflict, err)
 	}
 	return err

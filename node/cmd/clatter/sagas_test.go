@@ -95,3 +95,49 @@ func TestTheRunsOfASagaWithoutWorkersAreReportedAndCanBeDiscarded(t *testing.T) 
 	_, err = s.Get(t.Context(), "o1")
 	require.ErrorIs(t, err, saga.ErrNotFound)
 }
+
+func TestSagaRunsAreSignaledSkippedForcedBackAndRedrivenTogether(t *testing.T) {
+	t.Parallel()
+	c := shared(t)
+	name := "orders/" + rand.Text()
+	fail := func(_ context.Context, c saga.Call, state *string) error {
+		if *state = c.Signal; !c.Signaled {
+			return errors.New("down")
+		}
+		return nil
+	}
+	s, err := saga.Open(c.node(t), name, saga.Config{},
+		saga.Step[string]{Name: "approve", Signal: saga.SignalRequired, Attempts: 1, Do: fail, Undo: fail},
+		saga.Step[string]{Name: "ship", Final: true, Attempts: 1, Do: fail})
+	require.NoError(t, err)
+	var worker sync.WaitGroup
+	t.Cleanup(worker.Wait)
+	worker.Go(func() { assert.NoError(t, s.Handle(t.Context(), workqueue.Workers{})) })
+	ends := func(id string, want saga.Status) {
+		t.Helper()
+		run, err := s.Wait(t.Context(), id)
+		require.NoError(t, err)
+		require.Equal(t, want, run.Status)
+		require.Equal(t, "yes", run.State)
+	}
+	require.NoError(t, errors.Join(s.Start(t.Context(), "o1", ""), s.Start(t.Context(), "o2", ""), s.Signal(t.Context(), "o2", "approve", "yes")))
+	require.Regexp(t, `Waits for +a signal`, c.ok(t, "sagas", "show", name, "o1"))
+	c.ok(t, "sagas", "signal", name, "o1", "approve", "yes")
+	c.fails(t, exitConflict, "sagas", "signal", name, "o1", "approve", "no")
+	ends("o1", saga.Stuck)
+	ends("o2", saga.Stuck)
+
+	c.fails(t, exitUsage, "sagas", "redrive", name)
+	require.Contains(t, c.ok(t, "sagas", "redrive", name, "--all"), "redrove 2 runs")
+	ends("o1", saga.Stuck)
+	ends("o2", saga.Stuck)
+
+	require.Contains(t, c.fails(t, exitUsage, "sagas", "skip", name, "o1", "ship"), "--yes")
+	c.ok(t, "sagas", "skip", name, "o1", "ship", "--yes")
+	ends("o1", saga.Done)
+	require.Contains(t, c.fails(t, exitUsage, "sagas", "abort", name, "o2", "--force"), "--yes")
+	c.ok(t, "sagas", "abort", name, "o2", "--force", "--yes")
+	ends("o2", saga.Stuck)
+	require.Contains(t, c.ok(t, "sagas", "skip", name, "o2", "approve", "--yes"), "the Undo of step")
+	ends("o2", saga.Undone)
+}

@@ -26,7 +26,7 @@ func (e *examination) checkSagas() {
 			if s.MoreStuck {
 				runs = "more than " + runs
 			}
-			e.report(Warning, "saga_stuck", "Read the errors with 'clatter sagas list SAGA --stuck', fix the cause, and run 'clatter sagas redrive SAGA RUN'.",
+			e.report(Warning, "saga_stuck", "Read the errors with 'clatter sagas list SAGA --stuck', fix the cause, and run 'clatter sagas redrive SAGA --all'.",
 				"Saga %s has %s.", display.Quote(s.Name), runs)
 		}
 		if s.Active > 0 && s.Workers == 0 {

@@ -1,3 +1,4 @@
+import {action} from '../actions.js';
 import {get} from '../api.js';
 import {h} from '../dom.js';
 import {clip, count} from '../format.js';
@@ -11,6 +12,8 @@ function sagaTable({rows, next}, selected, from) {
     ['Active runs', s => number(s.active), 'num'],
     ['Stuck', s => s.stuck ? h('a.badge.bad', {href: href('sagas', {name: s.name, status: 'stuck', from})}, count(s.stuck), s.more_stuck && '+') : number(0), 'num'],
     ['Workers', s => s.workers || !s.active ? number(s.workers) : badge('none', 'warn'), 'num'],
+    actionColumn(s => [s.stuck > 0 && action('Redrive all', 'runs.redrive', {name: s.name},
+      {title: `Redrive all stuck runs of ${s.name}?`, text: 'Each continues in the direction that it had.'})]),
   ], {key: s => s.name, none: 'No saga has runs.'}),
   (from || next) && h('nav.pager', {'aria-label': 'Pages of sagas'},
     from && h('a.button', {href: href('sagas')}, 'First sagas'), next && h('a.button', {href: href('sagas', {from: next})}, 'Next sagas')));

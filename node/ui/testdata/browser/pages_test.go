@@ -32,7 +32,7 @@ func TestEveryPageAndAction(t *testing.T) {
 		test func(*testing.T, *tab, []*node.Node)
 	}{
 		{"locks", locks}, {"elections", elections}, {"sessions", sessions}, {"tasks", tasks}, {"queues", queues},
-		{"steals", steals}, {"sagas", sagas}, {"services", services}, {"keys", keys}, {"events", events}, {"keyboard", keyboard},
+		{"steals", steals}, {"sagas", sagas}, {"saga repairs", sagaRepairs}, {"services", services}, {"keys", keys}, {"events", events}, {"keyboard", keyboard},
 		{"sites", sites}, {"groups", groups}, {"limiters", limiters},
 	} {
 		t.Run(page.name, func(t *testing.T) { page.test(t, b.in(t), nodes) })

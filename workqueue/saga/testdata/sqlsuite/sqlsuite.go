@@ -120,14 +120,21 @@ func shouldRun(earlier string, undo bool) bool {
 	return !strings.Contains(earlier, "U") && strings.Contains(earlier, "D") == undo
 }
 
+// refusal is the error that a call gets after the earlier ones.
+func refusal(earlier string, undo bool) error {
+	if !undo && strings.Contains(earlier, "U") {
+		return saga.ErrUndone
+	}
+	return nil
+}
+
 func (d Database) everyOrdering(t *testing.T) {
 	for _, sequence := range append(sequences("DUdu", 3), sequences("DU", 4)...) {
 		for i := range sequence {
 			c, commit := callOf("in turn "+sequence, sequence[i])
 			run, err := d.deliver(nil, c, commit)
-			must(t, err)
-			if run != shouldRun(sequence[:i], c.Undo) {
-				t.Errorf("%s: call %d: run is %v", sequence, i+1, run)
+			if !errors.Is(err, refusal(sequence[:i], c.Undo)) || run != shouldRun(sequence[:i], c.Undo) {
+				t.Errorf("%s: call %d: run is %v, error %v", sequence, i+1, run, err)
 			}
 		}
 	}
@@ -154,7 +161,7 @@ func (d Database) overlapping(t *testing.T) {
 			must(t, err)
 			var waiter sync.WaitGroup
 			waiter.Go(func() {
-				if run, err := d.deliver(late, second, true); err != nil || run != shouldRun(before+pair[:1], second.Undo) {
+				if run, err := d.deliver(late, second, true); !errors.Is(err, refusal(before+pair[:1], second.Undo)) || run != shouldRun(before+pair[:1], second.Undo) {
 					t.Errorf("%s: the second call: run is %v, error %v", key, run, err)
 				}
 			})
@@ -183,7 +190,7 @@ func (d Database) concurrent(t *testing.T) {
 				all.Go(func() {
 					c, commit := callOf(key, mix[i])
 					run, err := d.deliver(nil, c, commit)
-					if ran[i] = run && commit && !c.Undo; err != nil {
+					if ran[i] = run && commit && !c.Undo; err != nil && (c.Undo || !errors.Is(err, refusal(mix, false))) {
 						t.Errorf("%s: %v", key, err)
 					}
 				})

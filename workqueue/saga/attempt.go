@@ -1,0 +1,205 @@
+package saga
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue/internal/executor"
+)
+
+const (
+	maxBackoff   = time.Minute
+	maxPause     = time.Hour       // a run that waits is looked at this often, in case a wake-up was lost
+	blockedPause = 2 * time.Second // until a run that this worker cannot take is offered again
+)
+
+// move is what a worker has done to a record.
+type move struct {
+	changed bool          // the record must be committed
+	called  *outcome      // nil if no call was made
+	pause   time.Duration // before the next move
+	err     error         // for the queue, which logs and counts it
+}
+
+// outcome is the result of a call.
+type outcome struct {
+	before  record
+	state   []byte
+	failure *failure
+	took    time.Duration
+}
+
+// attempt applies the run's next move to r: a call, the beginning or end of a wait, or a refusal.
+func (s *Saga[T]) attempt(ctx context.Context, r *record) move {
+	now := time.Now()
+	if r.expire(now) {
+		return move{changed: true}
+	}
+	state, blocked := s.admit(r)
+	if blocked != "" {
+		return move{changed: r.block(blocked, now, s.cfg.StuckAfter), pause: jitter(blockedPause)}
+	}
+	unblocked := r.Blocked != ""
+	r.Blocked = ""
+	if s.skipNilUndos(r) { // the run was turned back without knowledge of its steps
+		return move{changed: true}
+	}
+	switch step := s.steps[r.step()]; {
+	case now.Before(r.PausedUntil):
+		return move{changed: unblocked, pause: r.PausedUntil.Sub(now)}
+	case !r.PausedUntil.IsZero():
+		r.PausedUntil = time.Time{}
+		return move{changed: true}
+	case !r.Undo && step.waits() && r.plan.Stage != afterWait:
+		m := step.await(r, state, now)
+		m.changed = m.changed || unblocked
+		return m
+	}
+	return s.callStep(ctx, r, &state)
+}
+
+// await begins, continues or ends the wait before the step's Do.
+func (step Step[T]) await(r *record, state T, now time.Time) move {
+	p, begins := &r.plan, r.plan.Stage == beforeWait
+	if begins {
+		p.expectWait(r.At, step.Signal)
+		p.Stage = inWait
+		if step.Delay > 0 {
+			p.Due = now.Add(step.Delay)
+		} else if step.Until != nil {
+			if err := executor.Isolate(func() { p.Due = step.Until(state) }); err != nil {
+				r.giveUp(&failure{kind: permanent, text: clip("Until "+err.Error(), maxText)})
+				return move{changed: true}
+			}
+		}
+	}
+	switch _, signaled := p.Signals[step.Name]; {
+	case signaled:
+	case now.Before(p.Due):
+		return move{changed: begins, pause: p.Due.Sub(now)}
+	case p.Due.IsZero() && step.Signal != NoSignal:
+		return move{changed: begins, pause: maxPause}
+	case step.Signal == SignalRequired:
+		r.giveUp(&failure{kind: permanent, text: "no signal arrived in time"})
+		return move{changed: true}
+	}
+	p.Stage = afterWait
+	return move{changed: true}
+}
+
+func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
+	step, calling := s.steps[r.step()], ctx
+	c := Call{Key: callKey(s.store.name, r.id, step.Name), Undo: r.Undo, Attempt: r.Failures + 1}
+	if !r.Undo {
+		c.Signal, c.Signaled = r.plan.Signals[step.Name]
+	}
+	if step.Undo == nil && r.At > 0 {
+		calling = context.WithValue(calling, earlierKey{c.Key}, earlierSteps{s.store.name, r.id, r.Steps[:r.At]})
+	}
+	if deadline, ok := r.deadline(); ok {
+		var cancel context.CancelFunc
+		calling, cancel = context.WithDeadlineCause(calling, deadline, ErrDeadline)
+		defer cancel()
+	}
+	o, began := &outcome{before: *r}, time.Now()
+	o.state, o.failure = call(calling, step, c, state)
+	o.took = time.Since(began)
+	switch {
+	case o.failure == nil:
+	case ctx.Err() != nil: // the error may only describe the interruption
+		return move{}
+	case o.failure.kind == overloaded:
+		return move{err: executor.AtLimit(o.failure.of(r))}
+	}
+	return s.apply(r, o)
+}
+
+// apply changes r by the outcome of its current call.
+func (s *Saga[T]) apply(r *record, o *outcome) move {
+	step, f, now := s.steps[r.step()], o.failure, time.Now()
+	m := move{changed: true, called: o}
+	s.noteUndo(r)
+	switch {
+	case f == nil:
+		r.State = o.state
+		if r.At == len(r.Steps)-1 || !r.expire(now) {
+			r.advance()
+		}
+	case f.kind == snoozed:
+		m.pause = f.delay
+	case f.kind != permanent && r.expire(now):
+	default:
+		if m.pause = r.fail(f, o.took, step.retries(s.cfg)); m.pause > 0 {
+			m.err = f.of(r)
+		}
+	}
+	if m.pause > maxBackoff {
+		r.PausedUntil = now.Add(m.pause)
+	}
+	s.skipNilUndos(r)
+	return m
+}
+
+// noteUndo records that the step which this worker has called has an Undo.
+func (s *Saga[T]) noteUndo(r *record) {
+	if s.steps[r.step()].Undo != nil {
+		r.Undos |= 1 << r.At
+	}
+}
+
+// reapply applies an outcome to a record that a signal or an abort has changed during the call. It
+// does nothing if an operator has skipped the call, or if a worker has committed it.
+func (s *Saga[T]) reapply(r *record, o *outcome) move {
+	was := &o.before
+	switch {
+	case r.Stuck || r.Ticket != was.Ticket || r.At != was.At || r.TaskAttempt != was.TaskAttempt || !bytes.Equal(r.State, was.State):
+	case r.Undo == was.Undo && r.Failures == was.Failures:
+		r.Blocked = ""
+		return s.apply(r, o)
+	case r.Undo && !was.Undo && o.failure == nil:
+		r.State = o.state // the Undo needs it
+		s.noteUndo(r)
+		return move{changed: true, called: o}
+	}
+	return move{}
+}
+
+// of describes the failure as one of r's current step.
+func (f *failure) of(r *record) error {
+	return fmt.Errorf("run %s, step %s: %s", display.Quote(r.id), display.Quote(r.step()), display.Text(f.text))
+}
+
+// admit decodes the run's state, or says why this worker cannot take the run.
+func (s *Saga[T]) admit(r *record) (state T, blocked string) {
+	for i, name := range r.Steps {
+		step, known := s.steps[name]
+		switch needed, undo := r.needs(i); {
+		case needed && !known:
+			return state, "waiting for a worker that has step " + display.Quote(name)
+		case undo && step.Undo == nil:
+			return state, "waiting for a worker that has the Undo of step " + display.Quote(name)
+		}
+	}
+	if step := s.steps[r.step()]; !r.Undo && r.plan.Stage != afterWait &&
+		(r.plan.Waits&(1<<r.At) != 0 && !step.waits() || r.plan.Takes&(1<<r.At) != 0 && step.Signal == NoSignal) {
+		return state, "waiting for a worker that has the wait of step " + display.Quote(step.Name)
+	}
+	state, err := decodeState[T](r.State)
+	if err != nil {
+		return state, clip("waiting for a worker that can "+err.Error(), maxText)
+	}
+	return state, ""
+}
+
+// skipNilUndos moves a run that is going back past the steps that have nothing to undo. admit has
+// made sure that this worker lacks no Undo that the run needs.
+func (s *Saga[T]) skipNilUndos(r *record) (moved bool) {
+	for r.Undo && r.At >= 0 && s.steps[r.Steps[r.At]].Undo == nil {
+		r.advance()
+		moved = true
+	}
+	return moved
+}
