@@ -121,9 +121,9 @@ func TestALinkComesBackDespiteIdleConnections(t *testing.T) {
 func TestAPeerThatDoesNotReadLosesItsLink(t *testing.T) {
 	near, far := net.Pipe()
 	defer func() { _ = far.Close() }()
-	l := newLink(t.Context(), Peer{}, tls.Client(near, &tls.Config{}), nil)
+	l := newLink(t.Context(), Peer{}, tls.Client(near, &tls.Config{}), &Config{})
 	for body := make([]byte, MaxFrame); l.ctx.Err() == nil; {
 		l.Send(Frame{Body: body})
-		require.Less(t, len(l.queued), 2*maxQueued)
+		require.Less(t, l.queued, 2*maxQueued)
 	}
 }
