@@ -91,7 +91,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The state takes {{ $value | humanizePercentage }} of memory_bytes. From 75% new data may be refused.
+          summary: The state takes {{ $value | humanizePercentage }} of memory_bytes. From 72% new tasks may be refused, and from 75% other data.
           description: Give the voters more memory and raise the limit with Admin.SetLimit, or delete data that is no longer needed.
 
       - alert: ClatterWallClockWrong

@@ -19,7 +19,7 @@ type Limit string
 
 // At these limits a call fails with [consensus.ErrOverloaded], or workqueue.ErrFull for queues.
 const (
-	LimitMemoryBytes        Limit = "memory_bytes"         // estimated memory of the whole state; new data is refused at three quarters of it
+	LimitMemoryBytes        Limit = "memory_bytes"         // estimated memory of the whole state; new tasks and data are refused at about three quarters of it
 	LimitSessions           Limit = "sessions"             // open sessions
 	LimitSessionAnswers     Limit = "session_answers"      // unacknowledged results of one session
 	LimitSessionAnswerBytes Limit = "session_answer_bytes" // bytes of those results
@@ -69,13 +69,13 @@ type LimitUsage struct {
 	Max  int64 `json:"max"`
 
 	// Used is the highest use if the limit applies to each session, name or queue. It can exceed Max,
-	// for example after the limit was lowered.
+	// because task handlers and operators have headroom above it, or after the limit was lowered.
 	Used int64 `json:"used"`
 
 	// Hard reports that calls fail at the limit. For the others it is normal to be fully used.
 	Hard bool `json:"hard"`
 
-	// Full reports that a hard limit is reached. For memory_bytes it means that a value of 1 MiB would
+	// Full reports that a hard limit is reached. For memory_bytes it means that a task of 1 MiB would
 	// be refused, which happens well below Max.
 	Full bool `json:"full"`
 }

@@ -18,7 +18,8 @@ type DeleteOptions struct {
 //
 // Handles stay usable: the next Submit, Handle or Cron on any node creates an empty queue, whose
 // task IDs and claims are higher than all earlier ones. A large queue is deleted in several steps,
-// so after an error some tasks may be gone; call Delete again to finish.
+// so after an error some tasks may be gone; call Delete again to finish. From cluster version 3 on,
+// it voids the OnceKeys of earlier submits.
 func (q *Queue[T]) Delete(ctx context.Context, opts DeleteOptions) error {
 	d, err := q.durable("delete")
 	if err != nil {

@@ -16,6 +16,7 @@ var ErrInUse = errors.New("participants are waiting or inside")
 
 // Delete removes the latch, whatever its count. The name then stands for a new, closed latch, for
 // which a later Wait waits: delete a latch only after all its waiters have returned. It is idempotent.
+// From cluster version 3 on, the OnceKeys of earlier CountDown calls count again.
 func (l *Latch) Delete(ctx context.Context) error {
 	if err := session.CheckName("latch", l.name); err != nil {
 		return err
