@@ -31,6 +31,10 @@ type Config struct {
 	// Conn is the one socket: a *net.UDPConn or an in-memory connection whose
 	// addresses are *net.UDPAddr. The Transport owns it from New on, also if New fails.
 	Conn net.PacketConn
+	// NewConn opens a socket like Conn on a free port, for [Transport.Locate]. Nil makes that use Conn.
+	NewConn func() (net.PacketConn, error)
+	// TCP carries the same datagrams over TCP.
+	TCP TCP
 	// Advertise is what peers dial. It must be a concrete address and port.
 	Advertise netip.AddrPort
 	// Name is the name of this node, unique in the cluster:

@@ -273,6 +273,11 @@ func (t *Transport) redial(to target, p purpose) *waiting {
 	// up while others wait for the same dial.
 	t.spawn(func() {
 		l, to, err := t.pursue(to, p)
+		if err != nil && p == bulk {
+			if l = t.dialForwarded(to); l != nil {
+				err = nil
+			}
+		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		who.dials[p] = nil
@@ -389,6 +394,9 @@ func (t *Transport) handshake(ctx context.Context, addr netip.AddrPort, want str
 	config, err := t.id.ClientFor(ctx, protocol, want, addr)
 	if err != nil {
 		return nil, err
+	}
+	if t.cfg.TCP.Dial {
+		return t.dialOverTCP(ctx, addr, want, config, p)
 	}
 	return t.quic.Dial(ctx, net.UDPAddrFromAddrPort(addr), config, t.quicConfig(p))
 }

@@ -1,5 +1,6 @@
 // Package transport moves bytes between the nodes of one cluster over one UDP socket:
-// framed streams and calls over QUIC, and sealed gossip packets beside them.
+// framed streams and calls over QUIC, and sealed gossip packets beside them. [TCP] carries
+// the same datagrams where UDP is blocked.
 //
 // Applications need no name of this package: they configure the transport through
 // node.Config, and [Config] describes those fields. The rest is wiring for package node.
@@ -25,6 +26,7 @@
 //	a connection      dial.go and hello.go make it, peer.go says which one is used, link.go runs it
 //	what runs on it   stream.go by the rules of class.go; rpc.go for calls
 //	gossip            demux.go takes it off the socket; gossip.go, beacon.go, internal/seal
+//	TCP               tcp_dial.go, tcp_serve.go, internal/tunnel
 //	who may come      door.go, namesake.go, internal/identity
 //
 // # Invariants

@@ -80,6 +80,16 @@ func (d *door) admit(who *quic.ClientInfo) error {
 	return nil
 }
 
+// refund takes back the count of a handshake that has authenticated.
+func (d *door) refund(addr netip.Addr) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.addrs[addr] > 0 {
+		d.all--
+		d.addrs[addr]--
+	}
+}
+
 // budget bounds the memory that peers can fill with data that no handler reads: all
 // connections share it for growing their receive windows.
 type budget struct {

@@ -91,6 +91,10 @@ func (t *Transport) WritePacket(b []byte, to netip.AddrPort, name string) error 
 	buf := t.gossip.buf.Get().(*[]byte)
 	defer t.gossip.buf.Put(buf)
 	*buf = t.gossip.sealer.Seal((*buf)[:0], b, name)
+	if t.cfg.TCP.Dial {
+		t.gossipOverTCP(*buf, to)
+		return nil
+	}
 	_, err := t.cfg.Conn.WriteTo(*buf, addr)
 	t.noteShortage(err)
 	return localWrite(err, addr)

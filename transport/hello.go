@@ -190,7 +190,7 @@ func (t *Transport) welcome(conn *quic.Conn) {
 		return
 	}
 	t.log.Debug("connection refused", "from", conn.RemoteAddr().String(), "reason", err)
-	_ = conn.CloseWithError(reason(err), explanation(err))
+	_ = conn.CloseWithError(reason(err), t.closeMessage(err))
 	t.windows.release(conn)
 	t.mu.Lock()
 	delete(t.fresh, conn)
@@ -214,6 +214,9 @@ func (t *Transport) answerHello(conn *quic.Conn) error {
 	var class [1]byte
 	if _, err := io.ReadFull(control, class[:]); err != nil {
 		return err
+	}
+	if class[0] == askLocation {
+		return errLocationAsked
 	}
 	if Class(class[0]) != classControl {
 		return fmt.Errorf("first stream is %v: %w", Class(class[0]), errMalformed)

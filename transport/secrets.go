@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -91,9 +90,7 @@ func (t *Transport) ExplainRefusal(ctx context.Context, addr netip.AddrPort) str
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	inquiry := t.id.Inquire()
-	if conn, err := t.quic.Dial(ctx, net.UDPAddrFromAddrPort(addr), inquiry.Client(protocol), t.quicConfig(ctl)); err == nil {
-		_ = conn.CloseWithError(connIdle, "")
-	}
+	t.inquire(ctx, addr, inquiry.Client(protocol))
 	switch found := inquiry.Result(); {
 	case found == identity.OtherSecret:
 		return "has a different secret"

@@ -45,6 +45,7 @@ type Transport struct {
 	door     door
 	windows  budget
 	gossip   gossip
+	tcp      tunnels
 	seen     counters
 	calls    chan struct{} // a slot for each call in flight
 
@@ -100,6 +101,7 @@ func New(cfg Config) (*Transport, error) {
 		if cfg.Conn != nil {
 			_ = cfg.Conn.Close()
 		}
+		cfg.TCP.closeListener()
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 	t, err := build(cfg)
@@ -108,12 +110,16 @@ func New(cfg Config) (*Transport, error) {
 	}
 	if err != nil {
 		_ = cfg.Conn.Close()
+		cfg.TCP.closeListener()
 		return nil, fmt.Errorf("transport of %q: %w", cfg.Name, err)
 	}
-	// From here on Close is the only way out, and it waits for all three.
+	// From here on Close is the only way out, and it waits for all of these.
 	t.work.Go(t.accept)
 	t.work.Go(t.sweep)
 	t.work.Go(t.announce)
+	if cfg.TCP.Listener != nil {
+		t.work.Go(t.acceptTCP)
+	}
 	return t, nil
 }
 
@@ -139,6 +145,8 @@ func build(cfg Config) (*Transport, error) {
 		calls:    make(chan struct{}, maxCalls),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.tcp.ctx, t.tcp.cancel = context.WithCancel(context.Background())
+	t.tcp.gossip = map[netip.AddrPort]chan []byte{}
 	t.windows.used = map[*quic.Conn]uint64{}
 	var err error
 	if t.id, err = identity.New(cfg.Cluster, identity.Node{Name: cfg.Name, Boot: cfg.Boot}, cfg.Secrets, cfg.pki()); err != nil {
@@ -292,6 +300,8 @@ func (t *Transport) close() error {
 		ends.Go(func() { _ = c.CloseWithError(connShutdown, "") })
 	}
 	ends.Wait()
+	t.cfg.TCP.closeListener()
+	t.tcp.cancel()
 	// The socket is the last, because the packets that say goodbye go through it.
 	err := errors.Join(t.listener.Close(), t.quic.Close(), t.cfg.Conn.Close())
 	t.work.Wait()
@@ -319,17 +329,22 @@ func (t *Transport) accept() {
 		if err != nil {
 			return
 		}
-		t.mu.Lock()
-		// The count and the entry are one step under the lock, or a burst would pass the limit.
-		room := len(t.fresh)+len(t.links) < maxConnections
-		started := room && t.spawn(func() { t.welcome(conn) })
-		if started {
-			t.fresh[conn] = struct{}{}
-		}
-		t.mu.Unlock()
-		if !started {
-			_ = conn.CloseWithError(connLimit, "")
-		}
+		t.takeOn(conn)
+	}
+}
+
+// takeOn serves an accepted connection, or closes it if there are too many.
+func (t *Transport) takeOn(conn *quic.Conn) {
+	t.mu.Lock()
+	// The count and the entry are one step under the lock, or a burst would pass the limit.
+	room := len(t.fresh)+len(t.links) < maxConnections
+	started := room && t.spawn(func() { t.welcome(conn) })
+	if started {
+		t.fresh[conn] = struct{}{}
+	}
+	t.mu.Unlock()
+	if !started {
+		_ = conn.CloseWithError(connLimit, "")
 	}
 }
 
