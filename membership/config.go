@@ -29,6 +29,10 @@ type Config struct {
 	// Discover finds addresses beside Join. Default none.
 	Discover Discoverer
 
+	// TraceSeeds dials seeds that no member advertises, such as load balancers, to find the nodes behind
+	// them; see [List.Forwards]. Default false.
+	TraceSeeds bool
+
 	// Pace is the timing. Default LAN.
 	Pace Pace
 

@@ -51,6 +51,7 @@ type List struct {
 	rumours atomic.Pointer[rumours] // see Piggyback
 
 	seedProblems atomic.Pointer[string] // see SeedError
+	tracer       tracer
 
 	// announcing and ending are held by whoever has sent into them. They are no mutexes
 	// because their holders wait on time, which stands still in a synctest bubble while
@@ -105,6 +106,9 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	l.tasks.Go(func() { s.run(l.ctx, func() { close(first) }) })
 	l.tasks.Go(l.announce)
 	l.tasks.Go(l.monitor)
+	if cfg.TraceSeeds {
+		l.tasks.Go(func() { l.tracer.run(l.ctx) })
+	}
 	// A first round without an answer is no error: the first node of a cluster is alone.
 	if err := l.firstRound(ctx, first); err != nil {
 		l.Close()
@@ -166,6 +170,7 @@ func newList(cfg Config, w wire) *List {
 		announcing: make(chan struct{}, 1),
 		ending:     make(chan struct{}, 1),
 	}
+	l.tracer = tracer{list: l, wire: cfg.Transport, traces: map[netip.AddrPort]*trace{}}
 	l.roster = newRoster(self.Name, self.Boot, self.Addr, l.own, time.Now())
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	// The transport must know the name before the first packet comes, since packets are bound

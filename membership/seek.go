@@ -111,7 +111,7 @@ func (s *seeker) round(ctx context.Context, retry time.Duration) {
 		s.unanswered = nil
 	} else if alone && !refused && retry >= retryMost && len(targets) > 0 && (s.unanswered == nil || !slices.Equal(s.unanswered, found)) {
 		s.unanswered = append([]netip.AddrPort{}, found...)
-		s.list.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf("no seed answers, going on to ask: tried %v", targets)})
+		s.list.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf("no seed answers, going on to ask: tried %v: %s", targets, s.list.silenceAdvice())})
 	}
 }
 

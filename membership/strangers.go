@@ -121,12 +121,12 @@ func (l *List) shuns(gossipName string, addr netip.AddrPort) bool {
 }
 
 // expects reports whether a join of addr may go on with the node that answered there. A seed may
-// be any node. The address of a failed member may have been given to a new node that is meant
+// be, or lead to, any node. The address of a failed member may have been given to a new node that is meant
 // for another cluster.
 func (l *List) expects(addr netip.AddrPort, met transport.Peer) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Contains(l.seeds, addr) || l.roster.members[met.Name] != nil
+	return slices.Contains(l.seeds, addr) || l.roster.members[met.Name] != nil || l.tracer.found(met)
 }
 
 // IsStranger reports whether gossip has shown that p belongs to another cluster of the same

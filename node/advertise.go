@@ -116,7 +116,7 @@ func (a addrChoice) choose() (netip.Addr, error) {
 	}
 	switch found := a.preferred(listed); {
 	case len(found) > 0:
-		return only(found, "the seeds list several addresses of this machine")
+		return found[0], nil // peers dial all of them, and the lowest is on the same network on each machine
 	case len(routed) > 0:
 		return only(a.preferred(routed), "the seeds are reached from several addresses")
 	}

@@ -52,20 +52,23 @@ func (n *Node) offer(cfg Config, env seam.Env) {
 	}
 }
 
-// openTransport opens the socket of a checked configuration.
+// openTransport opens the sockets of a checked configuration.
 func (c *Config) openTransport(ctx context.Context, env seam.Env, name string, boot uint64, secrets [][]byte, gate transport.Gate, enforces bool) (*transport.Transport, error) {
-	conn, err := env.Listen(c.Listen)
+	conn, tcp, err := c.listen(ctx, env)
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", c.Listen, err)
 	}
 	advertise, err := c.advertised(ctx, conn)
 	if err != nil {
 		_ = conn.Close()
+		if tcp.Listener != nil {
+			_ = tcp.Listener.Close()
+		}
 		return nil, err
 	}
 	c.warnOfUnheardAdvertise(conn.LocalAddr(), advertise)
-	return transport.New(transport.Config{ // which closes conn if it fails
-		Conn: conn, Advertise: advertise, Name: name, Boot: boot, Cluster: c.Cluster,
+	return transport.New(transport.Config{ // which closes the sockets if it fails
+		Conn: conn, NewConn: newConn(env, conn), TCP: tcp, Advertise: advertise, Name: name, Boot: boot, Cluster: c.Cluster,
 		Secrets: secrets, TLS: c.TLS, PeerName: c.PeerName, Gate: gate, Enforces: enforces, Logger: c.Logger,
 	})
 }

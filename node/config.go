@@ -45,6 +45,10 @@ type Config struct {
 	// Default "127.0.0.1:0": loopback, a free port.
 	Listen string
 
+	// TCP lets the command line connect through a tunnel ([TCPAccept]), or the cluster run where UDP is
+	// blocked ([TCPAlways]), on the same port as Listen. Default [TCPOff].
+	TCP TCPMode
+
 	// Advertise is the host:port that peers dial; without a port, that of the socket. A node that
 	// nobody reaches there is a client of the others and never votes. Default: the address of the
 	// socket. If that is a wildcard, it is the address from which the seeds are reached, or else the
@@ -283,6 +287,9 @@ func (c *Config) check() error {
 		bad("SessionTTL", "%v: at pace %v a session needs at least %v to outlive a change of leader", c.SessionTTL, c.Pace, least)
 	} else if c.SessionTTL > session.MaxTTL {
 		bad("SessionTTL", "%v: use %v at most, a session is renewed for as long as its node lives", c.SessionTTL, session.MaxTTL)
+	}
+	if c.TCP > TCPAlways {
+		bad("TCP", "%v: use TCPOff, TCPAccept or TCPAlways", c.TCP)
 	}
 	c.checkAddresses(bad)
 	c.checkSecret(bad)

@@ -30,6 +30,7 @@ func ConfigFromEnv() (Config, error) {
 		"CLUSTER":        textInto(&cfg.Cluster),
 		"DIR":            textInto(&cfg.Dir),
 		"LISTEN":         textInto(&cfg.Listen),
+		"TCP":            func(text string) error { return cfg.TCP.UnmarshalText([]byte(text)) },
 		"ADVERTISE":      textInto(&cfg.Advertise),
 		"JOIN":           func(seeds string) error { cfg.Join = []string{seeds}; return nil },
 		"EXPECT":         parseInto(&cfg.Expect, setting.Int),

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,12 +27,13 @@ const probeTime = 900 * time.Millisecond
 //	/livez    200 until Close. Without a quorum, too: a restart would only lose what lives.
 //	/livez/replica
 //	          as /livez, but 503 with the cause once this node's replica has stopped for good
-//	          ([Status].Err), so that an orchestrator restarts the node.
+//	          ([Status].Err) or its address has changed, so that an orchestrator restarts the node.
 //	/readyz   200 while [Node.Ready] is nil within 0.9 s, else 503 with the reason. It is for
 //	          services that cannot do anything without the cluster: when the quorum is lost,
 //	          none of them is ready.
 //	          A node is not ready either until the redundancy that it stands for is back,
 //	          though calls there work: a rolling update must not go on before it is.
+//	          Nor is one that has lost its address or its data directory.
 //	/metrics  numbers in the text format of Prometheus 0.0.4; see below
 //	/report   [Report] as JSON, also without a quorum: then state is null or stale
 //	/events   [Node.Events] as server-sent events: event is the kind, data the member as JSON.
@@ -69,7 +71,7 @@ func (n *Node) live() error {
 func (n *Node) serveLive(w http.ResponseWriter, _ *http.Request) { answerProbe(w, n.live()) }
 
 func (n *Node) serveReplicaLive(w http.ResponseWriter, _ *http.Request) {
-	err := n.live()
+	err := cmp.Or(n.live(), n.environment.address.err())
 	if stopped := n.engine.Err(); err == nil && stopped != nil {
 		err = errors.New("the replica has stopped: " + redactQuoted(stopped.Error()))
 	}
@@ -79,7 +81,7 @@ func (n *Node) serveReplicaLive(w http.ResponseWriter, _ *http.Request) {
 func (n *Node) serveReady(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), probeTime)
 	defer cancel()
-	err := n.Ready(ctx)
+	err := cmp.Or(n.environment.address.err(), n.environment.dir.err(), n.Ready(ctx))
 	if err != nil && n.engine.Err() != nil {
 		err = errors.New(redactQuoted(err.Error()))
 	}

@@ -127,6 +127,10 @@ var nodeMetrics = []metric[*Report]{
 	{"gauge", "clatter_raft_disk_full", "1 while the log, or a snapshot, finds no space on the disk of this node.", func(r *Report) float64 { return truth(r.Raft.DiskFull) }},
 	{"gauge", "clatter_raft_storage_blocked", "1 while a file operation of this node fails and is retried.", func(r *Report) float64 { return truth(r.Raft.StorageBlocked != "") }},
 	{"counter", "clatter_socket_shortages_total", "Reads and writes of the UDP socket that failed for lack of memory or buffers.", func(r *Report) float64 { return float64(r.SocketShortages) }},
+	{"gauge", "clatter_tcp_connections", "Open, authenticated TCP connections.", func(r *Report) float64 { return float64(r.TCPConnections) }},
+	{"counter", "clatter_tcp_refused_total", "TCP connections that failed to authenticate or met a limit.", func(r *Report) float64 { return float64(r.TCPRefused) }},
+	{"gauge", "clatter_address_lost", "1 while the advertised address is no longer one of this machine.", func(r *Report) float64 { return truth(r.AddressLost != "") }},
+	{"gauge", "clatter_data_directory_lost", "1 while the files of this node are missing from its data directory.", func(r *Report) float64 { return truth(r.DirLost != "") }},
 	{"gauge", "clatter_cluster_version", "The cluster version, or 0 until this node has heard it.", func(r *Report) float64 { return float64(r.Raft.ClusterVersion) }},
 	{"gauge", "clatter_build_level", "The highest cluster version that the build of this node supports.", func(r *Report) float64 { return float64(r.Raft.BuildLevel) }},
 }

@@ -70,6 +70,8 @@ type Node struct {
 	departure departure
 	host      attach.Host
 
+	environment environment
+
 	closing sync.Once
 	closed  chan struct{}
 	err     error // of closing; read after closed
@@ -155,7 +157,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		startMembers, n.departure.observer, id.again = observe, true, false
 	}
 	n.members, err = startMembers(ctx, membership.Config{
-		Transport: n.wire, Join: cfg.Join, Discover: cfg.Discover, Pace: cfg.Pace.gossip(),
+		Transport: n.wire, Join: cfg.Join, Discover: cfg.Discover, TraceSeeds: true, Pace: cfg.Pace.gossip(),
 		Zone: cfg.Zone, Labels: cfg.Labels, ClusterID: clusterID, Logger: cfg.Logger,
 	})
 	if err != nil {
@@ -178,6 +180,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		LeastLease: cfg.Pace.leastTTL(),
 	})
 	n.offer(cfg, env)
+	n.watchEnvironment(&cfg, env)
 	return nil
 }
 
@@ -282,6 +285,7 @@ func (n *Node) stop() error {
 	if n.sessions != nil {
 		n.sessions.Close()
 	}
+	n.environment.close()
 	n.host.Close()
 	if n.queues != nil {
 		errs = append(errs, n.queues.Close())

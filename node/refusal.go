@@ -30,14 +30,19 @@ func (n *Node) refusedBy(addrs []netip.AddrPort) error {
 	return fmt.Errorf("%w: the nodes at %v have another Secret, SecretFile, TLS or Cluster%s", ErrRefused, addrs, details)
 }
 
-// obstacles is barred, together with the seeds that cannot be used while the node has reached no leader.
-func (n *Node) obstacles(in bool, strangers []string) error {
-	barred, seeds := n.barred(in, strangers), n.members.SeedError()
-	switch {
-	case in || seeds == nil:
-		return barred
-	case barred == nil:
-		return seeds
+// obstacles is barred, together with a lost address, and with the seeds that cannot be used or reached
+// while the node has reached no leader.
+func (n *Node) obstacles(in bool, strangers []string) (all error) {
+	found := []error{n.barred(in, strangers), n.environment.address.err()}
+	if !in {
+		found = append(found, n.members.SeedError(), n.members.ReachError())
 	}
-	return fmt.Errorf("%w; %w", barred, seeds)
+	for _, err := range found {
+		if all == nil {
+			all = err
+		} else if err != nil {
+			all = fmt.Errorf("%w; %w", all, err)
+		}
+	}
+	return all
 }

@@ -32,6 +32,16 @@ type Report struct {
 
 	// SocketShortages counts the reads and writes of this node's UDP socket that failed for lack of memory or buffers.
 	SocketShortages uint64 `json:"socket_shortages,omitempty"`
+
+	// TCPConnections is the number of open, authenticated TCP connections; see [Config].TCP. TCPRefused
+	// counts those that failed to authenticate or met a limit.
+	TCPConnections int    `json:"tcp_connections,omitempty"`
+	TCPRefused     uint64 `json:"tcp_refused,omitempty"`
+
+	// AddressLost and DirLost say that the advertised address, or the files in the data directory, have
+	// disappeared since the start, and what to do. They are "" otherwise.
+	AddressLost string `json:"address_lost,omitempty"`
+	DirLost     string `json:"dir_lost,omitempty"`
 }
 
 // State is what the whole cluster shares. Sums of times are in cluster time, which stands
@@ -111,6 +121,9 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 		r.Err = status.Err.Error()
 	}
 	r.SocketShortages, _ = n.wire.Shortages()
+	tcp := n.wire.TCPStats()
+	r.TCPConnections, r.TCPRefused = tcp.Open, tcp.Refused
+	r.AddressLost, r.DirLost = n.environment.address.text(), n.environment.dir.text()
 	members := slices.Collect(n.Members())
 	r.Members = Excerpt[membership.Member]{len(members), len(members), members[:min(len(members), maxMembers)]}
 	if err != nil {

@@ -35,6 +35,8 @@ type roster struct {
 func (r roster) Changed() <-chan struct{} { return r.list.Changed() }
 func (r roster) Seeds() []netip.AddrPort  { return r.list.Seeds() }
 
+func (r roster) Forwards() map[netip.AddrPort][]netip.AddrPort { return r.list.Forwards() }
+
 // Peers has also those that gossip has given up: whether a voter is dead the leader
 // decides by itself.
 func (r roster) Peers() []consensus.Peer { return consensusPeers(r.list.Peers()) }

@@ -38,6 +38,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			answer.Refused = append(answer.Refused, addr.String())
 		}
 		_, answer.SocketShortage = n.wire.Shortages()
+		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.address.text(), n.environment.dir.text(), cfg.TCP.String()
 		return json.Marshal(&answer)
 	}
 	n.wire.Answer(operator.MethodStatus, n.host.Status)

@@ -15,7 +15,6 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/clatter-go/clatter/internal/display"
-	"github.com/clatter-go/clatter/transport/internal/identity"
 	"github.com/clatter-go/clatter/transport/internal/tunnel"
 )
 
@@ -121,6 +120,12 @@ func (t *Transport) openTunnel(ctx context.Context, addr netip.AddrPort, request
 	if err != nil {
 		return nil, err
 	}
+	verify, refused := config.VerifyConnection, false
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		err := verify(state)
+		refused = err != nil
+		return err
+	}
 	conn, err := t.dialTLS(ctx, addr, config)
 	if err != nil {
 		return nil, err
@@ -133,7 +138,7 @@ func (t *Transport) openTunnel(ctx context.Context, addr netip.AddrPort, request
 	switch alert, _ := errors.AsType[*net.OpError](err); {
 	case !keep():
 		err = context.Cause(ctx)
-	case errors.Is(err, identity.ErrRefused), alert != nil && alert.Op == "remote error":
+	case refused, alert != nil && alert.Op == "remote error":
 		err = fmt.Errorf("%w: %w", ErrIdentity, err)
 	case errors.Is(err, io.EOF):
 		err = tunnel.ErrLost

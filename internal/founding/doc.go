@@ -18,7 +18,8 @@
 //   - a node that keeps nothing on disk comes back as a new identity, so its answer
 //     counts only towards a founding that all Expect nodes accept;
 //   - founders hold promises from a majority of the addresses that their
-//     configuration names: late nodes with the same configuration, cut off from the
+//     configuration names, or account for all of them where some are forwarded:
+//     late nodes with the same configuration, cut off from the
 //     cluster that exists, cannot found a second one.
 //
 // Whoever has decided answers every question with the decision (formed wins), and

@@ -23,6 +23,9 @@ type Rules struct {
 	// own included if it is named.
 	Seeds      []string
 	FoundAlone bool // waive the majority of the seeds
+	// Forwards has the seeds that no node advertises and that are known to lead only to nodes in sight,
+	// each with the advertised addresses of those nodes.
+	Forwards map[string][]string
 }
 
 // Candidate is a fresh node in sight: it takes part in foundings and belongs to no cluster.
@@ -87,7 +90,7 @@ func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
 // enough reports whether these identities together may found: a quorum of the population, and as
 // many as there are seats, since the voters are chosen among them. With one that keeps nothing on
 // disk it takes all Expect, because such a node may have promised the same to others before it was
-// restarted. And they hold a majority of the addresses in Join, or nodes that came late to an old
+// restarted. And they hold the addresses in Join (see holdSeeds), or nodes that came late to an old
 // cluster and cannot reach it would found a second one (protocol 7).
 func (r *Rules) enough(ids []Identity) error {
 	need := max(r.Quorum(), r.Seats())
@@ -100,16 +103,7 @@ func (r *Rules) enough(ids []Identity) error {
 	if r.FoundAlone {
 		return nil
 	}
-	named := 0
-	for _, s := range r.Seeds {
-		if slices.ContainsFunc(ids, func(i Identity) bool { return i.Addr == s }) {
-			named++
-		}
-	}
-	if len(r.Seeds) > 0 && named <= len(r.Seeds)/2 {
-		return r.lacks("%d of the %d addresses in Join answer, and founding needs a majority of them", named, len(r.Seeds))
-	}
-	return nil
+	return r.holdSeeds(ids)
 }
 
 // lacks is why there is no cluster yet, for people.

@@ -45,11 +45,17 @@ func (o *office) stamped(clock uint64, expires bool) {
 
 // pass notes a reading of the monotonic clock. If the loop stood still for longer
 // than an election takes, another may have led meanwhile, and owners could not
-// renew: the clock goes on from the last stamp as it would after an election.
+// renew: the clock goes on from the last stamp as it would after an election. An idle
+// leader writes no stamps, so its clock goes on from the previous reading; otherwise all the
+// idle time would be lost, and look like a jump of the wall clock.
 func (r *Replica) pass(mono uint64) {
 	o := &r.office
 	if o.based && (mono < r.mono || mono-r.mono > r.election) {
-		o.clock0, o.mono0 = o.last, mono
+		from := o.last
+		if !r.armed() {
+			from = o.clock(r.mono)
+		}
+		o.clock0, o.mono0 = from, mono
 		r.blind = mono + 3*r.election // see Change
 	}
 	r.mono = mono
@@ -122,7 +128,7 @@ const (
 // start on, leaders that change faster than that would stop the clock, and nothing
 // would ever end.
 func (o *office) unwritten() uint64 {
-	return min(oldestStamp, max(firstStamp, o.last-o.clock0))
+	return min(oldestStamp, max(firstStamp, o.last-min(o.last, o.clock0)))
 }
 
 // timers is what the machine waits for, as of the last entries applied. It travels

@@ -15,6 +15,9 @@ type Env struct {
 	FS     vfs.FS
 	Retain Retention
 
+	// NewConn is transport.Config.NewConn on a simulated network.
+	NewConn func() (net.PacketConn, error)
+
 	// BuildLevel makes the node announce an older build, one that supports no higher cluster version.
 	BuildLevel int
 

@@ -55,7 +55,7 @@ var floors = map[string][]string{
 	"consensus/internal/engine":     {"internal/outcome", "internal/founding", "internal/voters", "internal/wal", "internal/vfs", "internal/wire", "transport", "consensus/internal/mailbox", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter"},
 	"consensus/internal/enginetest": {"internal/vfs", "transport", "transport/memnet", "consensus/internal/config", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter", "consensus/internal/engine"},
 
-	"transport":                           {"internal/wire", "transport/internal/identity", "transport/internal/seal"},
+	"transport":                           {"internal/wire", "transport/internal/identity", "transport/internal/seal", "transport/internal/tunnel"},
 	"transport/memnet":                    {},
 	"membership":                          {"internal/wire", "transport"},
 	"consensus":                           {"internal/outcome", "internal/vfs", "transport", "consensus/internal/config", "consensus/internal/protocol", "consensus/internal/bootstrap", "consensus/internal/client", "consensus/internal/voter", "consensus/internal/engine"},

@@ -284,7 +284,7 @@ func (f *Bootstrapper) Run(ctx context.Context) {
 // more of them since. What is still missing is kept for those who wait: see why.
 func (f *Bootstrapper) judge(view []founding.Candidate, unchanged time.Duration, hold *bootstrapHold) error {
 	r := f.rules
-	r.Seeds = f.seeds()
+	r.Seeds, r.Forwards = f.seeds(), f.forwards()
 	err := cmp.Or(hold.reason(f.cfg.Roster.Peers(), time.Now()), r.Judge(view, unchanged))
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -347,7 +347,7 @@ func (f *Bootstrapper) call(ctx context.Context, to, method string, req []byte) 
 // propose is one round of both phases. It reports whether there is a decision.
 func (f *Bootstrapper) propose(ctx context.Context, view []founding.Candidate) bool {
 	rules := f.rules
-	rules.Seeds = f.seeds()
+	rules.Seeds, rules.Forwards = f.seeds(), f.forwards()
 	f.mu.Lock()
 	round := founding.Begin(&rules, f.id.State, f.high, RandomID())
 	f.mu.Unlock()

@@ -58,6 +58,7 @@ short. The log goes to standard error.`,
 	flags.StringVar(&c.Name, "name", "", "unique `name` of the node (default: random, kept in the data directory)")
 	flags.StringVar(&c.Dir, "dir", "", "data `directory` (default: everything is kept in memory)")
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:"+defaultPort, "UDP `host:port` for all traffic between nodes")
+	flags.TextVar(&c.TCP, "tcp", node.TCPOff, "`mode` of TCP on the same port: off, accept (for tunnels), or always (where UDP is blocked)")
 	flags.StringVar(&c.Advertise, "advertise", "", "`host:port` that other nodes dial (default: from --listen)")
 	flags.StringArrayVar(&c.Join, "join", nil, "`seeds`: host:port, dns://, srv://, file:// or lan://, separated by commas")
 	flags.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster; with --join, 0 only joins")
@@ -73,9 +74,10 @@ short. The log goes to standard error.`,
 	flags.StringVar(&f.logLevel, "log-level", "info", "`level`: debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
 	flags.DurationVar(&c.LeaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
-	fromEnv(flags, "name", "dir", "listen", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
+	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
 		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout")
 	f.duties.add(flags)
+	completeWith(cmd, "tcp", "off", "accept", "always")
 	completeWith(cmd, "log-level", "debug", "info", "warn", "error")
 	completeWith(cmd, "log-format", "text", "json")
 	_ = cmd.MarkFlagDirname("dir") // fails only for an unknown flag

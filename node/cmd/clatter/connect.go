@@ -143,7 +143,9 @@ func (a *app) seeds() []string {
 	if len(seeds) == 0 && !a.given("addr") {
 		seeds = address.Seeds(os.Getenv(envPrefix + "JOIN"))
 	}
-	for i, seed := range seeds {
+	for i := range seeds {
+		seeds[i] = withoutTCPScheme(seeds[i])
+		seed := seeds[i]
 		if host, _, err := address.HostPort(seed); errors.Is(err, address.ErrNoPort) && !strings.Contains(seed, "://") {
 			seeds[i] = net.JoinHostPort(host, defaultPort)
 		}
@@ -172,6 +174,9 @@ func (a *app) observerConfig(ctx context.Context) (node.Config, error) {
 		return cfg, err
 	}
 	cfg.Join, cfg.NonVoter, cfg.Logger = seeds, true, slog.New(slog.DiscardHandler)
+	if a.usesTCP() {
+		cfg.TCP = node.TCPAlways
+	}
 	if a.verbose {
 		cfg.Logger = slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
@@ -257,8 +262,8 @@ func (a *app) awaitContact(ctx context.Context, seeds []string) error {
 			return withExit(exitUnavailable, unusable)
 		}
 		if ctx.Err() != nil {
-			return withExit(exitUnavailable, fmt.Errorf("no node answers at %s: check the address, that the node is running, and that its UDP port is open: %w",
-				strings.Join(seeds, ", "), context.Cause(ctx)))
+			return withExit(exitUnavailable, fmt.Errorf("no node answers at %s: check the address, that the node is running, and %s: %w",
+				strings.Join(seeds, ", "), a.portAdvice(), context.Cause(ctx)))
 		}
 		select {
 		case <-changed:

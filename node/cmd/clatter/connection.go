@@ -23,7 +23,7 @@ type connection struct {
 
 func (c *connection) addFlags(root *cobra.Command) {
 	flags := root.PersistentFlags()
-	flags.StringArrayVar(&c.addrs, "addr", nil, "`host:port` of any node; several may be separated by commas")
+	flags.StringArrayVar(&c.addrs, "addr", nil, "`host:port` of any node, or tcp://host:port of a tunnel to it; several may be separated by commas")
 	flags.StringVar(&c.cluster, "cluster", defaultCluster, "`name` of the cluster")
 	flags.StringVar(&c.secret, "secret", "", "the cluster's `secret`; other users can see flags, so prefer the variable or a file")
 	flags.StringVar(&c.secretFile, "secret-file", "", "`file` with the cluster's secret")

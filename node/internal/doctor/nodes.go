@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node"
 )
 
 func (e *examination) checkNodes() {
@@ -30,6 +31,14 @@ func (e *examination) checkNodes() {
 				"A file operation of %s fails and is being retried: %s.", v.name, v.Raft.StorageBlocked)
 		case v.NotReady != "" && e.NoQuorum == nil:
 			e.report(Warning, "not_ready", "Do not stop another node until it is ready. Its log has more.", "%s is not ready: %s.", v.name, WaitReason(v.NotReady))
+		}
+		if v.AddressLost != "" {
+			e.report(Error, "address_lost", "Restart it, after updating its Listen and Advertise if they name the old address.",
+				"The machine of %s no longer has the address that the node advertises, so other nodes cannot dial it.", v.name)
+		}
+		if v.DirLost != "" {
+			e.report(Error, "directory_lost", "Run 'clatter backup save' now. Then restart the affected nodes one at a time, each when the previous one is ready.",
+				"The files in the data directory of %s were deleted, moved or replaced, so a restart loses its state.", v.name)
 		}
 		if v.SocketShortage != "" {
 			e.report(Warning, "socket", "Check the memory and the socket buffers of that machine. Lost packets are sent again.",
@@ -59,6 +68,10 @@ func (e *examination) checkAgreement() {
 	}
 	if i := slices.IndexFunc(views, func(v *nodeView) bool { return v.Pace != views[0].Pace }); i >= 0 {
 		e.report(Warning, "pace", "Give all nodes the same Pace.", "%s runs at pace %s, and %s at %s.", views[0].name, views[0].Pace, views[i].name, views[i].Pace)
+	}
+	always := slices.IndexFunc(views, func(v *nodeView) bool { return v.TCP == node.TCPAlways.String() })
+	if off := slices.IndexFunc(views, func(v *nodeView) bool { return v.TCP == "" || v.TCP == node.TCPOff.String() }); always >= 0 && off >= 0 {
+		e.report(Warning, "tcp", "Set TCP to accept or always on all nodes.", "%s reaches its peers over TCP, which %s does not accept.", views[always].name, views[off].name)
 	}
 	atIndex := map[uint64]*nodeView{}
 	for _, v := range views {

@@ -31,10 +31,10 @@ func (e *examination) checkQuorum() {
 			e.report(Error, "voter_down", "Start it with its data directory.", "Of the voters, %s down.", namesAre(dead))
 		}
 	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Note.Cluster != 0 }):
-		e.report(Error, "bootstrap", "Start the missing nodes. Check that all have the same Expect, Voters and Pace, and that their Join names each other.",
+		e.report(Error, "bootstrap", "Start any missing nodes. If they are running, check their Advertise, and that UDP is not blocked between them. Check that all have the same Expect, Voters and Pace, and that their Join names each other.",
 			"The cluster has not bootstrapped.%s", says)
 	case led != "":
-		e.report(Error, "reachability", "Open the UDP ports of the voters to this machine, or run the command nearer to them.",
+		e.report(Error, "reachability", "Open the UDP ports of the voters to this machine, or use --addr tcp://HOST:PORT of a node that accepts TCP.",
 			"The nodes have a leader, %s, but this command cannot reach it.", led)
 	case e.guessed && 2*len(lost) >= voters && len(lost) > 0:
 		e.report(Error, "quorum", e.lostVotersAdvice(),
@@ -49,7 +49,7 @@ func (e *examination) checkQuorum() {
 		e.report(Error, "quorum", "Follow the findings about those nodes, and keep every data directory.",
 			"There is no quorum, so all calls wait: of the voters, %s unable to write.", namesAre(stalled))
 	default:
-		e.report(Error, "quorum", "Check that the voters are running and reach each other over UDP, and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
+		e.report(Error, "quorum", "Check that the voters are running and reach each other (over UDP, unless TCP is set to always), and look at their disks and logs. If they have a policy, it must let each of them vote. A failure takes some seconds to show here.",
 			"There is no quorum, so all calls wait, although a majority of the voters is listed as alive.%s", says)
 	}
 }

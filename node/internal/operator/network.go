@@ -5,4 +5,6 @@ package operator
 type Network struct {
 	Refused        []string `json:"refused,omitempty"`         // addresses of nodes with another secret, certificate or cluster name
 	SocketShortage string   `json:"socket_shortage,omitempty"` // the error for which packets were dropped in the last minute
+	AddressLost    string   `json:"address_lost,omitempty"`    // as in node.Report
+	TCP            string   `json:"tcp,omitempty"`             // the node.TCPMode
 }

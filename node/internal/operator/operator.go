@@ -51,6 +51,8 @@ type Details struct {
 	NotReady  string    `json:"not_ready,omitempty"` // the error of Ready
 	Strangers []string  `json:"strangers,omitempty"` // nodes of another cluster with the same name and secret
 
+	DirLost string `json:"dir_lost,omitempty"` // as in node.Report
+
 	// Policy is PolicyNone, PolicyFunc or a digest of a node.Policy. The first two releases leave it out.
 	Policy string `json:"policy,omitempty"`
 

@@ -1,0 +1,122 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/seam"
+	"github.com/clatter-go/clatter/internal/vfs"
+)
+
+// environmentEvery is how often a node checks that it still has its address and its data directory.
+const environmentEvery = 2 * time.Second
+
+// environment holds the faults that no operation reports, because open sockets and files keep working.
+type environment struct {
+	address, dir fault
+
+	cancel   context.CancelFunc // nil until the checks run
+	checking sync.WaitGroup
+}
+
+// fault is the result of a periodic check.
+type fault struct{ found atomic.Pointer[error] }
+
+func (f *fault) err() error {
+	if err := f.found.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (f *fault) text() string {
+	if err := f.err(); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// watch runs check until ctx ends. It reports a fault that two checks in a row have found.
+func (f *fault) watch(ctx context.Context, log *slog.Logger, what string, check func() error) {
+	for failed := false; ; {
+		select {
+		case <-time.After(environmentEvery):
+		case <-ctx.Done():
+			return
+		}
+		err := check()
+		if err == nil && f.found.Swap(nil) != nil {
+			log.Info("the node has its " + what + " again")
+		} else if err != nil && failed && f.found.Swap(&err) == nil {
+			log.Error("the node has lost its "+what, "err", err)
+		}
+		failed = err != nil
+	}
+}
+
+// watchEnvironment starts the checks that apply to this node.
+func (n *Node) watchEnvironment(cfg *Config, env seam.Env) {
+	ctx, cancel := context.WithCancel(context.Background())
+	e, log := &n.environment, cfg.Logger.With("node", n.name)
+	e.cancel = cancel
+	if ip := n.wire.Self().Addr.Addr(); !ip.IsLoopback() && !n.departure.observer {
+		if own, _ := interfaceAddrs(); slices.Contains(own, ip) { // otherwise it is forwarded to this machine
+			e.checking.Go(func() { e.address.watch(ctx, log, "address", func() error { return checkAddress(ip) }) })
+		}
+	}
+	if dir, err := filepath.Abs(cfg.Dir); err == nil && cfg.Dir != "" && env.FS == vfs.OS() {
+		lock, _ := os.Stat(filepath.Join(dir, lockFile))
+		e.checking.Go(func() { e.dir.watch(ctx, log, "data directory", func() error { return n.checkDir(dir, lock) }) })
+	}
+}
+
+func (e *environment) close() {
+	if e.cancel != nil {
+		e.cancel()
+	}
+	e.checking.Wait()
+}
+
+// checkAddress reports that the machine has other addresses in place of ip. With none at all the network
+// is down, and a restart would not help.
+func checkAddress(ip netip.Addr) error {
+	own, _ := interfaceAddrs() // none after an error
+	if slices.Contains(own, ip) {
+		return nil
+	}
+	if own = slices.DeleteFunc(own, func(a netip.Addr) bool { return !a.IsGlobalUnicast() || a.Is4() != ip.Is4() }); len(own) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the advertised address %v is no longer an address of this machine, which now has %v: "+
+		"restart the node, after updating Listen and Advertise if they name the old address", ip, own[:min(len(own), 4)])
+}
+
+// checkDir reports that a restart would not find the node's files. lock is its lock file as it was at the start.
+func (n *Node) checkDir(dir string, lock fs.FileInfo) error {
+	missing := func(path ...string) bool {
+		_, err := os.Stat(filepath.Join(dir, filepath.Join(path...)))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	now, err := os.Stat(filepath.Join(dir, lockFile))
+	lost := missing(identityFile) || err == nil && lock != nil && !os.SameFile(lock, now)
+	if s := n.engine.Status(); !lost && s.Applied > 0 && slices.Contains(slices.Concat(s.Voters, s.Standbys), n.name) {
+		files, err := os.ReadDir(filepath.Join(dir, consensusDir, "raft"))
+		lost = missing(consensusDir, "identity") || errors.Is(err, fs.ErrNotExist) || err == nil && len(files) == 0
+	}
+	if !lost {
+		return nil
+	}
+	return fmt.Errorf("the files in %s were deleted, moved or replaced, so a restart loses this node's state: "+
+		"save a backup now, and then restart the affected nodes one at a time", display.Text(dir))
+}
