@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -109,7 +110,7 @@ func balanced(backend func(flow) int) func(flow) string {
 
 // forwardedPort leads 10.1.0.N to host N.
 func forwardedPort(f flow) string {
-	return hostAddr(int(netip.MustParseAddrPort(f.to).Addr().As4()[3]))
+	return strings.Replace(f.to, "10.1.0.", "10.0.0.", 1)
 }
 
 func TestNodesBehindABalancerFormOneCluster(t *testing.T) {

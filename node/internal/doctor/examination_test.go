@@ -72,6 +72,9 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"error storage_blocked: A file operation of b fails and is being retried: too many open files.": func(e *examination) {
 			e.views[1].Raft.StorageBlocked = "too many open files"
 		},
+		"error address_lost: The machine of b":            func(e *examination) { e.views[1].AddressLost = "lost" },
+		"error directory_lost: The files":                 func(e *examination) { e.views[1].DirLost = "lost" },
+		"warning tcp: b reaches its peers over TCP":       func(e *examination) { e.views[1].TCP = "always" },
 		"warning socket: The UDP socket of b":             func(e *examination) { e.views[1].SocketShortage = "no buffer space available" },
 		"warning standbys: The cluster lacks 1 standby":   func(e *examination) { e.Raft.MissingStandbys = []string{"d"} },
 		"warning not_ready: d is not ready: behind.":      func(e *examination) { e.views[3].NotReady = "ready: behind: context deadline exceeded" },
