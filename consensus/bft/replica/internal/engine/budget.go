@@ -11,6 +11,8 @@ import (
 const (
 	minBudget   = 32 << 10
 	firstBudget = 128 << 10
+	// largeBlock is the size from which the time to send a block matters.
+	largeBlock = 16 << 10
 	// smallTx is the size up to which a request, such as a renewal, may overtake a backlog.
 	smallTx = 1 << 10
 	// lastLargeRound is the last round in which a request above the budget may hold up small ones.
@@ -29,7 +31,7 @@ type budget struct {
 
 // committed adapts the budget to how long a block took.
 func (b *budget) committed(size int, took time.Duration) {
-	if size >= minBudget/2 {
+	if size >= largeBlock {
 		b.slow = b.round > 0 || took > 2*b.timeout
 		switch {
 		case took > 5*b.timeout:
@@ -98,6 +100,13 @@ func (p *pool) expect(round int32) time.Duration {
 		return 0
 	}
 	_, size := p.budget.choose(p.entries, maxBlockBytes)
-	large := max(0, min(size, server.MaxTx)-minBudget/2)
+	large := max(0, min(size, server.MaxTx)-largeBlock)
 	return time.Duration(large) * time.Second / slowestLink * time.Duration(min(max(round, 1), 4))
+}
+
+// congested reports whether the next block is probably large and slow to arrive.
+func (p *pool) congested() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.bytes >= largeBlock && (p.budget.slow || p.budget.round > 0)
 }

@@ -35,6 +35,9 @@ type follower struct {
 
 	began time.Time
 	trial int64 // see watchCharter
+
+	missing      int64 // the block that a peer has had since missingSince
+	missingSince time.Time
 }
 
 // follow returns when the replica stops.
@@ -79,7 +82,7 @@ func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 		switch lead := p.height.Load() - height; {
 		case p.base.Load() > height+1:
 			pruned++
-		case lead > 1 || lead == 1 && stalled && !p.link.Receiving(dataChannel): // a lead of one is normal while the block arrives
+		case lead > 1 || lead == 1 && stalled && f.overdue(height): // a lead of one is normal while the block arrives
 			ahead = append(ahead, p)
 		}
 	}
@@ -100,6 +103,14 @@ func (f *follower) step(height int64, stalled bool) (progress bool, err error) {
 		return false, nil
 	}
 	return true, nil
+}
+
+// overdue reports whether to fetch the block after height, which a peer has.
+func (f *follower) overdue(height int64) bool {
+	if f.missing != height+1 {
+		f.missing, f.missingSince = height+1, time.Now()
+	}
+	return !f.pool.congested() || time.Since(f.missingSince) > f.relayGrace()
 }
 
 func (f *follower) byCost(a, b *peer) int {

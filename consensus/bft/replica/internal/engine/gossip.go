@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"bytes"
 	"encoding/hex"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/cometbft/cometbft/consensus"
 	cstypes "github.com/cometbft/cometbft/consensus/types"
@@ -24,7 +26,8 @@ const (
 	voteBitsChannel = consensus.VoteSetBitsChannel
 
 	maxConsensusFrame = 128 << 10 // twice a block part
-	pushedParts       = 2         // of a proposal; the gossip sends the rest as the link takes them
+	relayPoll         = 10 * time.Millisecond
+	pushedParts       = 2 // of a proposal; the gossip sends the rest as the link takes them
 )
 
 type wrapper = p2p.Wrapper
@@ -40,11 +43,17 @@ type gossipPeer struct {
 	link   *mesh.Link
 	id     p2p.ID
 	values sync.Map
+	chain  *chain
+
+	// The large block that waits to be relayed. It belongs to the goroutine that gossips parts.
+	relayHeight int64
+	relayRound  int32
+	relayAt     time.Time
 }
 
 // join starts CometBFT's gossip on a link.
 func (c *chain) join(link *mesh.Link) (*gossipPeer, error) {
-	p := &gossipPeer{link: link, id: p2p.ID(hex.EncodeToString(link.Key))}
+	p := &gossipPeer{chain: c, link: link, id: p2p.ID(hex.EncodeToString(link.Key))}
 	p.BaseService = *service.NewBaseService(nil, "peer", p)
 	c.reactor.InitPeer(p)
 	if err := p.Start(); err != nil {
@@ -97,12 +106,36 @@ func (p *gossipPeer) push(round *cstypes.RoundState) {
 // Send holds the gossip back after a block part until the link has taken it. So the parts of a
 // round that has failed meanwhile are never queued.
 func (p *gossipPeer) Send(e p2p.Envelope) bool {
-	ok := p.TrySend(e)
-	if _, part := e.Message.(*cmtcons.BlockPart); part {
-		p.link.AwaitNormal()
+	part, ok := e.Message.(*cmtcons.BlockPart)
+	if !ok {
+		return p.TrySend(e)
 	}
-	return ok
+	if p.tooEarly(part) {
+		time.Sleep(relayPoll) // the gossip tries again at once
+		return false
+	}
+	defer p.link.AwaitNormal()
+	return p.TrySend(e)
 }
+
+// tooEarly delays the relay of another proposer's large block. The peer is most likely receiving
+// it already, and a copy on every link would hold up the votes.
+func (p *gossipPeer) tooEarly(m *cmtcons.BlockPart) bool {
+	if m.Part.Proof.Total == 1 && len(m.Part.Bytes) < largeBlock {
+		return false
+	}
+	if m.Height != p.relayHeight || m.Round != p.relayRound {
+		p.relayHeight, p.relayRound, p.relayAt = m.Height, m.Round, time.Now()
+		e, round := p.chain.engine, p.chain.consensus.GetRoundState()
+		if round.Height != m.Height || !bytes.Equal(round.Validators.Proposer.PubKey.Bytes(), e.key) {
+			p.relayAt = p.relayAt.Add(e.relayGrace())
+		}
+	}
+	return time.Now().Before(p.relayAt)
+}
+
+// relayGrace is how long a large block may lag before a second copy is sent or fetched.
+func (e *Engine) relayGrace() time.Duration { return 2 * e.cfg.Timeout }
 
 func (p *gossipPeer) TrySend(e p2p.Envelope) bool {
 	m, ok := e.Message.(wrapper)
