@@ -88,6 +88,9 @@ func (q *Queue[T]) Submit(ctx context.Context, payload T, opts ...TaskOption) (T
 	if err != nil {
 		return "", q.failed("submit to", err)
 	}
+	if s.save != nil {
+		return "", q.store(ctx, &s)
+	}
 	if !q.engine.env.Hooks.Submits() {
 		return q.submit(ctx, &s)
 	}

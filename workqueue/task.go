@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/durable"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
+	"github.com/clatter-go/clatter/workqueue/internal/stored"
 )
 
 // Handler runs one attempt of a task. nil is done; see Snooze, RetryAfter, Dead and
@@ -106,6 +107,7 @@ type spec struct {
 	expires bool // ExpireAfter was given
 
 	quiet time.Duration // of Debounce
+	save  stored.Save   // takes the task in place of the cluster
 }
 
 // Delay keeps the task from starting until d has passed. A negative d is an [*InvalidError].

@@ -12,7 +12,7 @@ import (
 
 // Once is the option that [OnceKey] makes. It is one of Put, Delete, Append, Swap, Txn and
 // [Map.Update], but not of a single write inside a Tx, which is no call of its own.
-type Once struct{ id string }
+type Once struct{ id, digest string }
 
 // OnceKey names the call for the whole cluster: however often it is made with this id,
 // from whatever node or process, it is carried out once, and every later one returns
@@ -24,7 +24,11 @@ type Once struct{ id string }
 // The id, 1 to 256 bytes of text, must not name another call: other keys, values,
 // conditions or sessions are [consensus.ErrKeyTaken]. What a Txn writes is not compared,
 // because that may depend on what it reads.
-func OnceKey(id string) Once { return Once{id} }
+func OnceKey(id string) Once { return Once{id: id} }
+
+// OnceKeyOf is [OnceKey] for a transaction whose repeats must have the same digest, or else fail with
+// [consensus.ErrKeyTaken]. It is for packages that build on a store.
+func OnceKeyOf(id string, digest []byte) TxnOption { return Once{id, string(digest)} }
 
 func (o Once) put(w *write)   { w.once = &o }
 func (o Once) swap(w *write)  { w.once = &o }
@@ -39,6 +43,9 @@ func (r *request) name(prefix string, txn *command.Txn) (command.OnceKey, error)
 	}
 	if err := session.CheckName("once key", r.once.id); err != nil {
 		return command.OnceKey{}, err
+	}
+	if r.once.digest != "" {
+		return session.Once(r.once.id, "txn of", r.once.digest), nil
 	}
 	if r.free {
 		return session.Once(r.once.id, "txn", prefix), nil

@@ -16,6 +16,8 @@ var reserved = [...]struct {
 	{Key, "clatter.barrier/barrier/", Barrier, true},
 	{Key, "clatter.once/", Once, false},
 	{Lock, "clatter.once/", Once, false},
+	{Key, "clatter.outbox/receipt/", Key, true},
+	{Key, "clatter.outbox/report/", Key, true},
 	{Key, "clatter.saga/", Saga, true},
 	{Queue, "clatter.saga/", Saga, false},
 	{Key, "clatter.service/", Service, true},

@@ -14,6 +14,11 @@ const (
 	ServiceInstances
 	ServiceUnavailable
 	ServiceFailovers
+	OutboxWaiting
+	OutboxAge
+	OutboxParked
+	OutboxUnreadable
+	OutboxRelayed
 	SiteReachable
 	SiteRoundTrip
 	SiteStreams
@@ -40,6 +45,12 @@ var Families = [count]Family{
 	ServiceInstances:     {"clatter_service_instances", "Instances of a service that this node looks up.", []string{"service", "state"}, true},
 	ServiceUnavailable:   {"clatter_service_unavailable_total", "Picks that found no healthy instance.", []string{"service"}, false},
 	ServiceFailovers:     {"clatter_service_failovers_total", "Picks that chose an instance at another site.", []string{"service"}, false},
+
+	OutboxWaiting:    {"clatter_outbox_waiting_rows", "Committed rows that are not tasks yet.", []string{"outbox"}, true},
+	OutboxAge:        {"clatter_outbox_oldest_waiting_seconds", "Age of the oldest waiting row.", []string{"outbox"}, true},
+	OutboxParked:     {"clatter_outbox_parked_rows", "Rows that cannot be submitted.", []string{"outbox"}, true},
+	OutboxUnreadable: {"clatter_outbox_unreadable", "1 while this node cannot read the table.", []string{"outbox"}, true},
+	OutboxRelayed:    {"clatter_outbox_relayed_total", "Rows that this node has relayed.", []string{"outbox"}, false},
 
 	SiteReachable:    {"clatter_site_reachable", "1 while this gateway reaches the site.", []string{"site"}, false},
 	SiteRoundTrip:    {"clatter_site_round_trip_seconds", "Last known round trip from this gateway to the site.", []string{"site"}, false},

@@ -302,6 +302,20 @@ var alertFaults = []struct {
 		s.startTask(func(ctx context.Context, _ *workqueue.Task[string]) error { return workFor(ctx, time.Hour) })
 		s.run(16*time.Minute, nil)
 	}},
+	{alert: "OutboxBacklog", fault: func(s *scraped) {
+		outboxWithARow(s.t, s.client)
+		s.run(3*time.Minute, nil)
+	}},
+	{alert: "OutboxUnreadable", fault: func(s *scraped) {
+		_, db := outboxWithARow(s.t, s.client)
+		require.NoError(s.t, errorOf(db.Exec("DROP TABLE clatter_outbox")))
+		s.run(2*time.Minute, nil)
+	}},
+	{alert: "OutboxRowsParked", fault: func(s *scraped) {
+		box, _ := outboxWithARow(s.t, s.client)
+		go func() { _ = box.Run(s.t.Context()) }()
+		s.run(2*scrapeInterval, nil)
+	}},
 	{alert: "ScheduleOverdue", fault: func(s *scraped) {
 		q := leaveQueue(s.t, s.client, "full", workqueue.Config{MaxReady: 1})
 		require.NoError(s.t, errorOf(q.Submit(s.t.Context(), "job", workqueue.Delay(time.Hour))))

@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/twophase"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/node/site"
+	"github.com/clatter-go/clatter/workqueue/outbox"
 	"github.com/clatter-go/clatter/workqueue/saga"
 )
 
@@ -55,6 +56,7 @@ type examination struct {
 	refused      map[string]string // what differs, by member
 	locks        []lock.Info       // replace those of State, unless nil
 	sagas        []saga.Info
+	outboxes     []outbox.Status
 	coordinators []twophase.Status
 	services     map[string][]service.Instance
 	sites        []site.Info
@@ -80,6 +82,7 @@ func (e *examination) diagnose() []Finding {
 		e.checkQueues()
 		e.checkLocks()
 		e.checkSagas()
+		e.checkOutboxes()
 		e.checkCoordinators()
 		e.checkServices()
 		e.checkSites()

@@ -19,6 +19,14 @@ import (
 
 // supports refuses the options that the cluster would ignore at its version.
 func (d *Queue) supports(ctx context.Context, specs ...executor.Spec) error {
+	if need := neededVersion(specs...); need > version.First {
+		return d.engine.RequireVersion(ctx, need)
+	}
+	return nil
+}
+
+// neededVersion returns the first cluster version that has all options of the tasks.
+func neededVersion(specs ...executor.Spec) int {
 	need := version.First
 	for i := range specs {
 		switch c := specs[i].Constraints; {
@@ -28,10 +36,7 @@ func (d *Queue) supports(ctx context.Context, specs ...executor.Spec) error {
 			need = max(need, version.Second)
 		}
 	}
-	if need == version.First {
-		return nil
-	}
-	return d.engine.RequireVersion(ctx, need)
+	return need
 }
 
 // addDemands adds the demands to a task.

@@ -30,7 +30,11 @@ type riverTask struct{ P string }
 func (riverTask) Kind() string { return "task" }
 
 func startRiver(b *testing.B, work func()) queue {
-	db, quiet := startPostgres(b), slog.New(slog.DiscardHandler)
+	return riverOn(b, startPostgres(b), work)
+}
+
+func riverOn(b *testing.B, db *pgxpool.Pool, work func()) riverQueue {
+	quiet := slog.New(slog.DiscardHandler)
 	migrator, err := rivermigrate.New(riverpgxv5.New(db), &rivermigrate.Config{Logger: quiet})
 	require.NoError(b, err)
 	_, err = migrator.Migrate(b.Context(), rivermigrate.DirectionUp, nil)

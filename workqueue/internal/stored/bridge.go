@@ -1,0 +1,28 @@
+package stored
+
+import (
+	"context"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+)
+
+// Save writes a task to an outbox.
+type Save func(context.Context, *Task) error
+
+// Engine is the inside of a workqueue.Engine.
+type Engine struct {
+	Node string
+	Ctx  context.Context   // ends when the node closes
+	Go   func(func()) bool // runs a function that the node's Close waits for; false if it is closed
+
+	// Submit adds a task to a transaction. Its OnceKey is left to the caller.
+	Submit func(context.Context, *kv.Tx, *Task) error
+}
+
+// Package workqueue sets these. It imports this package, so its types cannot be named here.
+var (
+	// EngineOf takes a *workqueue.Engine.
+	EngineOf func(engine any) Engine
+	// Divert returns a workqueue.TaskOption with which Submit calls save and sends nothing.
+	Divert func(save Save) any
+)

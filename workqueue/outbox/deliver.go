@@ -1,0 +1,107 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/internal/stored"
+	"github.com/clatter-go/clatter/workqueue/saga"
+)
+
+// batchStarts limits the saga starts of a batch. Each takes two reads and two of kv.MaxOps.
+const batchStarts = 32
+
+// errSplit refuses a batch with too many starts, or with a OnceKey, which names a whole transaction.
+var errSplit = errors.New("the rows need several transactions")
+
+// The refusals that a single row can cause. Nothing was committed after any of them.
+var (
+	permanent = []error{consensus.ErrInvalid, consensus.ErrVersion, consensus.ErrKeyTaken, workqueue.ErrNotFound, workqueue.ErrGroupEnded, saga.ErrDamaged}
+	temporary = []error{workqueue.ErrFull, consensus.ErrOverloaded, consensus.ErrDenied, stored.ErrNewer, errSplit}
+)
+
+func refusedWith(err error, kinds []error) bool {
+	return !errors.Is(err, consensus.ErrUnknown) && slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+}
+
+// deliver submits rows in their order. It halves a refused batch until it has the row at fault, and
+// then parks that row, or blocks its queue and adds it to skip.
+func (r *relay) deliver(ctx context.Context, rows []row, skip map[string]bool) error {
+	if len(skip) > 0 {
+		rows = slices.DeleteFunc(slices.Clone(rows), func(x row) bool { return skip[x.queue] })
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	next, err := r.submit(ctx, rows)
+	switch {
+	case err == nil:
+		r.health.relayed.Add(int64(len(rows)))
+		return r.settle(ctx, next)
+	case !refusedWith(err, permanent) && !refusedWith(err, temporary):
+		return err
+	case len(rows) > 1:
+		if err := r.deliver(ctx, rows[:len(rows)/2], skip); err != nil {
+			return err
+		}
+		return r.deliver(ctx, rows[len(rows)/2:], skip)
+	case refusedWith(err, permanent):
+		return r.park(ctx, rows[0], err)
+	}
+	skip[rows[0].queue] = true
+	r.block(rows[0].queue, fmt.Errorf("row %d for queue %s: %w", rows[0].id, display.Quote(rows[0].queue), err))
+	return nil
+}
+
+func (r *relay) add(ctx context.Context, tx *kv.Tx, t *stored.Task) error {
+	if len(t.Saga) > 0 {
+		return saga.Prepared{Saga: strings.TrimPrefix(t.Queue, saga.Prefix), Data: t.Saga}.StartInTx(r.host, tx)
+	}
+	return r.engine.Submit(ctx, tx, t)
+}
+
+// submit commits rows as one batch, and returns its receipt.
+func (r *relay) submit(ctx context.Context, rows []row) (_ receipt, err error) {
+	next, tasks := r.settled.next(rows), make([]*stored.Task, len(rows))
+	starts := 0
+	for i := range rows {
+		if tasks[i], err = stored.Decode(rows[i].task); err != nil {
+			return next, err
+		}
+		if len(tasks[i].Saga) > 0 {
+			starts++
+		}
+		if starts > batchStarts || tasks[i].Once.Key != "" && len(rows) > 1 {
+			return next, errSplit
+		}
+	}
+	var named []kv.TxnOption
+	if once := tasks[0].Once; once.Key != "" {
+		named = append(named, kv.OnceKeyOf(once.Key, once.Digest))
+	}
+	err = r.writeReceipt(ctx, &next, func(ctx context.Context, tx *kv.Tx) error {
+		for _, t := range tasks {
+			if err := r.add(ctx, tx, t); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, named...)
+	if err != nil || named == nil {
+		return next, err
+	}
+	// The repeat of a OnceKey gets the first answer and writes nothing, not even the receipt.
+	current, err := r.readReceipt(ctx, next.identity)
+	if err != nil || current.sameBatch(&next) && current.continuous() {
+		return current, err
+	}
+	err = r.writeReceipt(ctx, &next, nil)
+	return next, err
+}

@@ -1,0 +1,176 @@
+package outbox
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/workqueue/internal/stored"
+)
+
+// The two keys of a table are in these directories; see Outbox.key.
+const (
+	receiptDir = "clatter.outbox/receipt/"
+	reportDir  = "clatter.outbox/report/"
+)
+
+// Host is what an outbox is opened on; *node.Node is one.
+type Host interface {
+	workqueue.Host
+	KV(prefix string) *kv.KV
+	Consensus() *consensus.Client
+}
+
+// Config holds the settings of an outbox. The zero value has the defaults.
+type Config struct {
+	// Table is an unquoted identifier, optionally with a schema. The default is clatter_outbox.
+	Table string
+	// Poll is how often an idle relay reads the table. It reads sooner after a Submit or Wake in its
+	// own process. The default is 250 ms.
+	Poll time.Duration
+	// Keep is how long a row stays in the table after it became a task. When a backup of the cluster
+	// is restored, the kept rows that were relayed after the backup are relayed again. Set the same
+	// value on all nodes. By default rows are deleted at once.
+	Keep time.Duration
+}
+
+// Outbox is a node's handle on an outbox table. Its methods may be called from any goroutine.
+type Outbox struct {
+	name   string
+	cfg    Config
+	table  *table
+	host   Host
+	keys   *kv.KV
+	engine stored.Engine
+	log    *slog.Logger
+	health health
+
+	inserted  chan struct{} // a row may commit soon
+	committed chan struct{} // a row has committed
+
+	ctx        context.Context // ends with Close, or with the node
+	stop       context.CancelCauseFunc
+	monitoring sync.WaitGroup
+	reportKey  string // belongs to the monitor
+}
+
+// Open returns a handle on the outbox in db, which must be the primary server. It creates the table
+// if that is missing; see [Schema]. It needs the database, but no quorum.
+//
+// The name appears in metrics and permissions, and follows the rules for queue names. A table keeps
+// the name that it was first opened with. Several tables, such as shards, may share one.
+//
+// The handle reports the table's backlog until it or the node is closed. Rows are relayed only by
+// [Outbox.Run].
+func Open(ctx context.Context, h Host, db *sql.DB, name string, cfg Config) (*Outbox, error) {
+	cfg.Table, cfg.Poll = cmp.Or(cfg.Table, "clatter_outbox"), cmp.Or(cfg.Poll, 250*time.Millisecond)
+	o := &Outbox{name: name, cfg: cfg, inserted: make(chan struct{}, 1), committed: make(chan struct{}, 1)}
+	o.health.warned = map[string]time.Time{}
+	if err := o.open(ctx, h, db); err != nil {
+		return nil, o.failed("open", err)
+	}
+	return o, nil
+}
+
+func (o *Outbox) open(ctx context.Context, h Host, db *sql.DB) (err error) {
+	if db == nil {
+		return check.Invalid("the database", "is nil")
+	}
+	if err := cmp.Or(checkHost(h), check.Text("the name", o.name), checkTable(o.cfg.Table),
+		checkDuration("Poll", o.cfg.Poll), checkDuration("Keep", o.cfg.Keep)); err != nil {
+		return err
+	}
+	if o.table, err = openTable(ctx, db, o.cfg.Table, o.name); err != nil {
+		return err
+	}
+	o.host, o.keys, o.engine = h, h.KV(""), stored.EngineOf(h.Queues())
+	o.log = kv.KeeperOf(o.keys).Logger().With("outbox", display.Name(o.name))
+	o.ctx, o.stop = context.WithCancelCause(o.engine.Ctx)
+	o.reportKey = o.key(reportDir, o.table.identity.Load())
+	o.monitoring.Add(1)
+	if !o.engine.Go(o.monitor) {
+		return consensus.ErrClosed
+	}
+	return nil
+}
+
+// Close ends the handle's reports and its Run calls. It leaves the database open. Closing the node
+// has the same effect.
+func (o *Outbox) Close() {
+	o.stop(consensus.ErrClosed)
+	o.monitoring.Wait()
+}
+
+// Wake makes this handle's Run read the table now. Call it after a commit for the lowest latency.
+// It is optional, and does not block.
+func (o *Outbox) Wake() { signal(o.committed) }
+
+// Flush waits until the rows that committed before the call are tasks or are parked. Some node must
+// be in [Outbox.Run].
+func (o *Outbox) Flush(ctx context.Context) error {
+	o.Wake()
+	last, err := o.table.number(ctx, "SELECT MAX(id) FROM %s WHERE batch = 0")
+	for pause := firstPause; err == nil && last > 0; pause = min(2*pause, o.cfg.Poll) {
+		sleep(ctx, pause, nil)
+		last, err = o.table.number(ctx, "SELECT MAX(id) FROM %s WHERE batch = 0 AND id <= ?", last)
+	}
+	return o.failed("flush", err)
+}
+
+func (o *Outbox) key(dir string, identity int64) string {
+	return fmt.Sprintf("%s%s/%016x", dir, url.PathEscape(o.name), identity)
+}
+
+func (o *Outbox) failed(op string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s outbox %s: %w", op, display.Quote(o.name), display.Error(err))
+}
+
+func checkHost(h Host) error {
+	if isNil(h) || h.Queues() == nil {
+		return check.Invalid("Host", "is not a node that was started")
+	}
+	return nil
+}
+
+func checkDuration(what string, d time.Duration) error {
+	if d < 0 {
+		return check.Invalid(what, "is negative")
+	}
+	return check.Unit(what, duration.Setting(d))
+}
+
+func isNil[T any](value T) bool {
+	v := reflect.ValueOf(value)
+	return !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil()
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// sleep waits for d, for the end of ctx, or for wake, which may be nil.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,201 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+)
+
+const (
+	firstPause     = 2 * time.Millisecond
+	rivalPause     = 20 * time.Millisecond // after another relay was faster
+	longestPause   = 2 * time.Second       // after failures
+	upkeepInterval = 5 * time.Second
+	clusterTimeout = 20 * time.Second
+)
+
+var errUnsettled = errors.New("a relayed row is still in the table: the database has lost a commit, reads go to a replica, or a policy or trigger ignores changes")
+
+// relay is one call of Run.
+type relay struct {
+	*Outbox
+	settled  receipt          // the last one that the table is known to agree with
+	limit    int              // rows to read; it shrinks while they are large
+	blocked  map[string]*hold // by queue
+	upkeepAt time.Time
+}
+
+// hold is a queue that has refused a row for now. Its rows are read separately, so that they keep
+// their order and delay no other queue.
+type hold struct {
+	until time.Time
+	pause time.Duration
+	limit int
+}
+
+// Run relays committed rows until ctx ends, and then returns nil. Call it on every node, or on any
+// number of them. It logs failures of the database and the cluster, and retries. When the outbox or
+// its node is closed, the error is [consensus.ErrClosed].
+func (o *Outbox) Run(ctx context.Context) error {
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(o.ctx, stop)()
+	(&relay{Outbox: o, limit: batchRows, blocked: map[string]*hold{}}).run(running)
+	if ctx.Err() != nil {
+		return nil
+	}
+	return o.failed("run", consensus.ErrClosed)
+}
+
+func (r *relay) run(ctx context.Context) {
+	idle, backoff := r.cfg.Poll, rivalPause
+	for {
+		busy, err := r.round(ctx)
+		switch {
+		case ctx.Err() != nil || errors.Is(err, consensus.ErrClosed):
+			return
+		case errors.Is(err, kv.ErrConflict): // the other relay continues until no row waits
+			sleep(ctx, backoff, nil)
+			backoff = min(2*backoff, max(r.cfg.Poll, rivalPause))
+		case err != nil:
+			r.problem("outbox: rows cannot be relayed, and wait in the table", err)
+			sleep(ctx, backoff, nil)
+			backoff = min(2*backoff, longestPause)
+		case busy:
+			backoff = rivalPause
+		default:
+			backoff, idle = rivalPause, r.rest(ctx, idle)
+		}
+	}
+}
+
+// rest waits for the next round, and returns the pause that follows it. The commit of an insert
+// cannot be observed, so the pauses after one start short and double.
+func (r *relay) rest(ctx context.Context, pause time.Duration) time.Duration {
+	wait := min(pause, time.Until(r.upkeepAt))
+	if _, h := r.nextBlocked(); h != nil {
+		wait = min(wait, time.Until(h.until))
+	}
+	select {
+	case <-ctx.Done():
+	case <-r.committed:
+	case <-time.After(wait):
+	case <-r.inserted:
+		pause = firstPause
+		sleep(ctx, pause, r.committed)
+	}
+	return min(2*pause, r.cfg.Poll)
+}
+
+// round relays a batch of the queues that accept tasks, and one of a blocked queue that is due.
+func (r *relay) round(ctx context.Context) (busy bool, _ error) {
+	rows, err := r.pass(ctx, selection{queues: slices.Collect(maps.Keys(r.blocked)), except: true, limit: r.limit})
+	if err != nil {
+		return false, err
+	}
+	if len(rows) > 0 {
+		r.limit = fitting(rows)
+	}
+	if err := r.retryBlocked(ctx); err != nil {
+		return false, err
+	}
+	return len(rows) > 0, r.upkeep(ctx)
+}
+
+// fitting returns how many rows like these fill a batch. The database would send more in vain.
+func fitting(rows []row) int {
+	size := 1
+	for i := range rows {
+		size += len(rows[i].task)
+	}
+	return min(batchBytes*len(rows)/size+1, batchRows)
+}
+
+// pass relays one batch of a selection, and returns the rows that it has read. An empty table costs
+// the cluster nothing.
+func (r *relay) pass(ctx context.Context, s selection) ([]row, error) {
+	for again := false; ; again = true {
+		identity, rows, err := r.table.waiting(ctx, s)
+		if err != nil || len(rows) == 0 {
+			return nil, err
+		}
+		switch changed, err := r.catchUp(ctx, identity); {
+		case err != nil:
+			return nil, err
+		case !changed && r.settled.namesAny(rows):
+			r.settled = receipt{}
+			return nil, errUnsettled
+		case !changed:
+			return rows, r.deliver(ctx, rows, map[string]bool{})
+		case again:
+			return nil, kv.ErrConflict
+		}
+	}
+}
+
+func (r *relay) nextBlocked() (queue string, next *hold) {
+	for name, h := range r.blocked {
+		if next == nil || h.until.Before(next.until) {
+			queue, next = name, h
+		}
+	}
+	return queue, next
+}
+
+// retryBlocked sends ever larger batches to a blocked queue, until it refuses again or has caught up.
+func (r *relay) retryBlocked(ctx context.Context) error {
+	queue, h := r.nextBlocked()
+	if h == nil || time.Now().Before(h.until) {
+		return nil
+	}
+	rows, err := r.pass(ctx, selection{queues: []string{queue}, limit: h.limit})
+	switch {
+	case err != nil || r.blocked[queue] != h:
+	case len(rows) == 0 || h.limit == batchRows:
+		delete(r.blocked, queue)
+	default:
+		*h = hold{until: time.Now(), limit: min(2*h.limit, fitting(rows))}
+	}
+	return err
+}
+
+func (r *relay) block(queue string, cause error) {
+	pause := rivalPause
+	if h := r.blocked[queue]; h != nil {
+		pause = min(max(pause, 2*h.pause), longestPause)
+	}
+	r.blocked[queue] = &hold{until: time.Now().Add(pause), pause: pause, limit: 1}
+	r.problem("outbox: a queue accepts no tasks now, so its rows wait in the table", cause)
+}
+
+// upkeep notices a restore while no row waits, and deletes the rows that were kept long enough.
+func (r *relay) upkeep(ctx context.Context) error {
+	if time.Now().Before(r.upkeepAt) {
+		return nil
+	}
+	r.upkeepAt = time.Now().Add(upkeepInterval)
+	if r.cfg.Keep == 0 {
+		return nil
+	}
+	identity, err := r.table.identify(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := r.catchUp(ctx, identity); err != nil {
+		return err
+	}
+	// A relay that was delayed across the restore may have marked a lost batch since the last replay.
+	if err := r.replay(ctx, &r.settled); err != nil {
+		return err
+	}
+	more, err := r.table.expire(ctx, r.settled.batch, time.Now().Add(-r.cfg.Keep))
+	if more && err == nil {
+		r.upkeepAt = time.Now()
+	}
+	return err
+}
