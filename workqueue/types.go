@@ -61,6 +61,7 @@ type (
 const (
 	WaitOrderKey       = queuetype.WaitOrderKey
 	WaitGroup          = queuetype.WaitGroup
+	WaitCommit         = queuetype.WaitCommit
 	WaitDependency     = queuetype.WaitDependency
 	WaitDelay          = queuetype.WaitDelay
 	WaitRetry          = queuetype.WaitRetry

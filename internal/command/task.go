@@ -181,6 +181,7 @@ type TaskSpec struct {
 	// From version 3 on.
 	Debounce
 	Grouping
+	Gated bool // in a Txn whose last operation writes a permanent key, it waits until that key is deleted
 }
 
 func (m *TaskSpec) Fields(k *codec.Coder) {
@@ -201,12 +202,13 @@ func (m *TaskSpec) Fields(k *codec.Coder) {
 		k.Carry(&m.Carry)
 	}
 	if k.Has(version.Third) {
-		rare := m.Debounce != Debounce{} || m.Grouping != Grouping{} // other tasks pay one byte
+		rare := m.Debounce != Debounce{} || m.Grouping != Grouping{} || m.Gated // other tasks pay one byte
 		if k.Bool(&rare); rare {
 			m.Debounce.Fields(k)
 			m.Grouping.Fields(k)
+			k.Bool(&m.Gated)
 		} else if k.Reading {
-			m.Debounce, m.Grouping = Debounce{}, Grouping{}
+			m.Debounce, m.Grouping, m.Gated = Debounce{}, Grouping{}, false
 		}
 	}
 }

@@ -90,6 +90,7 @@ const (
 	WaitRate     // Until
 	WaitBusy
 	WaitGroup
+	WaitCommit // see TaskSpec.Gated
 )
 
 // TaskWait is why a task is not running; zero if it runs or is finished.

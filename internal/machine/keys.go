@@ -102,11 +102,29 @@ func (t *keys) txn(a *apply, c *command.Txn) command.Result {
 	for i := range c.Submits {
 		answer.Submitted = append(answer.Submitted, a.m.tasks.Enqueue(&a.Step, &c.Submits[i]))
 	}
+	if a.ClusterVersion >= version.Third {
+		updateGates(a, c, answer)
+	}
 	r := command.Result{Rev: rev, Body: a.Encode(answer, size)}
 	clear(answer.Done) // what they point to is not kept alive
 	clear(made.all)
 	t.answer, t.made = command.TxnAnswer{Done: answer.Done[:0]}, made.all
 	return r
+}
+
+// updateGates releases the tasks that wait for a key which a transaction has deleted or made
+// temporary, and holds back its own gated tasks. So no key that holds tasks can expire.
+func updateGates(a *apply, c *command.Txn, answer *command.TxnAnswer) {
+	for i := range c.Ops {
+		key := answer.Done[i].Key
+		if op := &c.Ops[i]; op.Kind == command.KeyDelete || op.TTL != 0 || op.Session != 0 {
+			a.m.tasks.OpenGate(&a.Step, key)
+		} else if i == len(c.Ops)-1 {
+			for j := range c.Submits {
+				a.m.tasks.Gate(&a.Step, key, &c.Submits[j], &answer.Submitted[j])
+			}
+		}
+	}
 }
 
 // refuse looks at whatever can speak against a transaction, before anything is changed:

@@ -72,7 +72,7 @@ var decisions = map[string]map[string]string{
 	"Declaration":   {judged: "QueueSettings Set Worker Withdraw", setting: "Rank"},
 	"QueueSettings": {judged: "Queue Retention DeadRetention", setting: "MaxReady MaxRunning MaxCrashes Every Burst Starts Per MaxPerKey"},
 	"Submit":        {judged: "Queue Tasks"},
-	"TaskSpec":      {judged: "After Grouping", within: "Debounce Payload Delay Priority Deadline Unique Window OrderKey Needs Soft Own FairKey UntilStart Carry"},
+	"TaskSpec":      {judged: "After Grouping", within: "Debounce Gated Payload Delay Priority Deadline Unique Window OrderKey Needs Soft Own FairKey UntilStart Carry"},
 	"Allowance":     {within: "Attempts Timeout"},
 	"Cron":          {judged: "Queue Tasks", within: "Name Schedule Ticks Remove New CronRequest"},
 	"CronRequest":   {within: "CronDefinition Seen Expire Resume Rank Since Rewind Next Manual"},

@@ -17,6 +17,7 @@ const (
 	WaitOrderKey       WaitReason = "order_key"       // Key; Tasks has the task of that key whose turn it is
 	WaitGroup          WaitReason = "group"           // its group is open or has unfinished members
 	WaitDependency     WaitReason = "dependency"      // Tasks: those of its After that have not finished
+	WaitCommit         WaitReason = "commit"          // the two-phase commit that submitted it is not complete
 	WaitDelay          WaitReason = "delay"           // Until: the end of its Delay, At or Snooze
 	WaitRetry          WaitReason = "retry"           // Until: its next attempt
 	WaitPaused         WaitReason = "paused"          // the queue is paused

@@ -27,6 +27,8 @@ func explain(t *Task, w *command.TaskWait) (workqueue.WaitReason, string) {
 			return workqueue.WaitGroup, fmt.Sprintf("It waits for the members of its group: %v.", t.Members)
 		}
 		return workqueue.WaitGroup, fmt.Sprintf("Its group is still open: %v.", t.Members)
+	case command.WaitCommit:
+		return workqueue.WaitCommit, "It waits for the two-phase commit that submitted it; see 'clatter twophase'."
 	case command.WaitDelay:
 		return workqueue.WaitDelay, fmt.Sprintf("It is delayed until %s.", until)
 	case command.WaitRetry:

@@ -171,6 +171,7 @@ func (t *Table) settled(x *task, how command.TaskState, err string, value []byte
 		x.queue.unchoose(x)
 		if more.ties != nil {
 			more.ties.after = nil
+			t.setGate(x, "")
 		}
 		if g := x.members(); g != nil {
 			g.Ended = true
@@ -219,6 +220,7 @@ func (x *task) keeps() uint64 {
 func (t *Table) forget(x *task) {
 	t.exhume(x)
 	t.unwatch(x)
+	t.setGate(x, "")
 	x.queue.unchoose(x)
 	x.queue.all.Remove(x, inQueue)
 	t.byID.remove(x)

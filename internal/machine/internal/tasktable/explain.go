@@ -58,6 +58,9 @@ func (e *explainer) details(x *task) command.TaskDetails {
 		d.Wait = command.TaskWait{Reason: command.WaitRetry, Until: d.Next}
 	case command.StateWaiting:
 		d.Wait = command.TaskWait{Reason: command.WaitDependency, Tasks: x.more.ties.after}
+		if len(d.Wait.Tasks) == 0 && x.gate() != "" {
+			d.Wait.Reason = command.WaitCommit
+		}
 	case command.StateBlocked:
 		d.Wait = command.TaskWait{Reason: command.WaitOrderKey, Tasks: []command.TaskID{x.lane.head.id}}
 	case command.StateReady:

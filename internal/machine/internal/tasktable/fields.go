@@ -241,6 +241,7 @@ type stored struct {
 	untilStart  bool
 	members     *group
 	memberOf    command.TaskID
+	gate        string
 }
 
 func (x *task) stored() stored {
@@ -250,7 +251,7 @@ func (x *task) stored() stored {
 	}
 	if s.ties != nil {
 		s.after, s.fairKey, s.untilStart = s.ties.after, s.ties.fairKey, s.ties.untilStart
-		s.members, s.memberOf = s.ties.members, s.ties.memberOf
+		s.members, s.memberOf, s.gate = s.ties.members, s.ties.memberOf, s.ties.gate
 		if l := s.ties.line; l != nil {
 			s.needs, s.soft, s.excluded = l.needs, l.soft, l.excluded
 		}
@@ -312,6 +313,7 @@ func (s *stored) Fields(k *codec.Coder) {
 		if codec.Optional(k, &s.members) {
 			s.members.Fields(k)
 		}
+		k.String(&s.gate)
 	}
 }
 
@@ -414,7 +416,8 @@ func (t *Table) restore(s *stored) bool {
 	if s.members != nil || s.memberOf != 0 {
 		x.tie().members, x.tie().memberOf = s.members, s.memberOf
 	}
-	if !t.relane(x, s.lane, to) || !command.ValidLabels(s.needs) || (to == command.StateWaiting) != ((len(s.after) > 0 || x.gathering()) && to != command.StateBlocked && to != command.StateDead) {
+	t.setGate(x, s.gate)
+	if !t.relane(x, s.lane, to) || !command.ValidLabels(s.needs) || (to == command.StateWaiting) != ((len(s.after) > 0 || x.held()) && to != command.StateBlocked && to != command.StateDead) {
 		return false
 	}
 	if len(s.needs)+len(s.excluded) > 0 {

@@ -60,8 +60,8 @@ func (x *task) aside() (n uint64) {
 	if x.place == command.StateDead && x.lane != nil {
 		n += laneMemory + uint64(len(x.lane.key))
 	}
-	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart || s.members != nil || s.memberOf != 0) {
-		n += tiesMemory + uint64(len(s.fairKey)+24*len(s.after))
+	if s := more.ties; s != nil && (s.line != nil && x.place < command.StateStopping || len(s.after) > 0 || s.own != nil || s.fairKey != "" || s.untilStart || s.members != nil || s.memberOf != 0 || s.gate != "") {
+		n += tiesMemory + uint64(len(s.fairKey)+len(s.gate)+24*len(s.after))
 		if s.members != nil {
 			n += groupMemory
 		}
@@ -134,7 +134,7 @@ func (t *Table) SubmitGrowth(c *command.Submit) (more uint64) {
 		if !s.Replace && q != nil && q.uniques[s.Unique] != nil {
 			continue
 		}
-		if s.Opens || s.Group != 0 {
+		if s.Opens || s.Group != 0 || s.Gated {
 			more += tiesMemory + groupMemory
 		}
 		more += taskRoom + uint64(len(s.Payload)+len(s.Carry)+24*len(s.After)) + uint64(labelBytes(s.Needs)) + taskMemory

@@ -40,6 +40,8 @@ type Table struct {
 
 	over []outcome // finished tasks whose successors have not been told, the oldest first
 
+	gates map[string]map[command.TaskID]*task // by the key that they wait for
+
 	// For Bounds.Memory.
 	asides     uint64 // sum of extras.counted
 	indexBytes *int64 // sum of queue.indexBytes

@@ -22,6 +22,8 @@ type ties struct {
 
 	members  *group         // nil unless it is the final task of a group
 	memberOf command.TaskID // the final task of its group; 0 is none
+
+	gate string // the key that it waits for; "" is none
 }
 
 func (x *task) tie() *ties {
@@ -139,9 +141,9 @@ func (t *Table) wait(x *task) {
 	}))
 }
 
-// held reports whether the task waits for predecessors or for its group, or did when it died.
+// held reports whether the task waits for predecessors, its group or a gate, or did when it died.
 func (x *task) held() bool {
-	return x.more != nil && x.more.ties != nil && (len(x.more.ties.after) > 0 || x.gathering())
+	return x.more != nil && x.more.ties != nil && (len(x.more.ties.after) > 0 || x.gathering() || x.gate() != "")
 }
 
 // outcome is how a task has ended that others wait for. It may outlive the task.
