@@ -90,7 +90,7 @@ with_postgresql() (
 	fi
 	trap pg_stop_all EXIT
 	export CLATTER_PGBOUNCER=${CLATTER_PGBOUNCER:-$(command -v pgbouncer)}
-	prepared='-c max_prepared_transactions=100 -c max_connections=200'
+	prepared='-c max_prepared_transactions=100 -c max_connections=400'
 	pg template initdb -A trust -U postgres --no-sync &&
 		printf '%s\n' 'CREATE ROLE app LOGIN' 'CREATE DATABASE app OWNER app' |
 		(cd "$dir" && "${as[@]}" "$bin/postgres" --single -F -D template -c exit_on_error=on postgres) >>"$dir.log" 2>&1 &&

@@ -1,6 +1,7 @@
 package twophase
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +22,9 @@ const grace = 2 * time.Second
 
 var errExpired = fmt.Errorf("its record has expired, was replaced by a restore or cannot be reached: %w", context.DeadlineExceeded)
 
-// Do runs one transaction. fn prepares its branches with [Tx.Prepare] or [SQL.Prepare]. Do commits
+var errReadChanged = errors.New("a key that Tx.KV uses changed while the decision was unanswered")
+
+// Do runs one transaction. fn prepares its branches with [Tx.Prepare] or [SQL.Branch]. Do commits
 // them if fn and every Prepare returned nil, and rolls them back otherwise. It calls fn at most once,
 // with a context that ends at [Config.Timeout].
 //
@@ -32,11 +35,12 @@ var errExpired = fmt.Errorf("its record has expired, was replaced by a restore o
 //     [consensus.ErrClosed], [consensus.ErrInvalid] or [ErrDisabled]. A panic in fn is returned this
 //     way, with its stack.
 //   - [ErrEndedEarly]: changes in one database may have committed alone. Do not repeat it.
+//   - [ErrHeuristic]: a branch did not end as decided, so the databases disagree. Do not repeat it.
 //   - [ErrPending]: the transaction is committed, and recovery completes it.
 //   - [*consensus.UnknownError]: the decision was sent and not answered. Recovery commits all branches
 //     or none. The error's Retry asks for the decision, finishes the branches and returns as Do does.
 //
-// A nil fn is [consensus.ErrInvalid]. Do may return up to 4 s after ctx has ended, so that a
+// A nil fn is [consensus.ErrInvalid]. Do may return about 4 s after ctx has ended, so that a
 // cancelled request does not leave its branches locked.
 //
 // A node that leaves waits for running calls. It refuses new ones with [consensus.ErrClosed] when it
@@ -113,9 +117,15 @@ func (c *Coordinator) notBegun(err error) error {
 // begin writes the open record. No ID exists before that write is acknowledged, so a prepared branch
 // without a record is never one whose record is still to come.
 func (c *Coordinator) begin(ctx context.Context, s *session.Session) (*Tx, error) {
-	tx := &Tx{c: c, session: s, fields: fields{coordinator: c.records.coordinator, transaction: newTransaction()}}
+	tx := &Tx{c: c, session: s, began: time.Now(), fields: fields{coordinator: c.records.coordinator, transaction: newTransaction(len(c.bySQL) > 0)}}
 	var err error
-	tx.rev, err = c.records.store.Put(ctx, tx.key(), openRecord, kv.TTL(c.timeout))
+	tx.rev, err = c.records.store.Txn(ctx, func(t *kv.Tx) error {
+		if isTracked(tx.fields.transaction) {
+			t.Put(c.records.outcomeKey(tx.fields.transaction), []byte(StateAbort), kv.TTL(c.timeout+keepUnfinished))
+		}
+		t.Put(tx.key(), openRecord, kv.TTL(c.timeout))
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -174,10 +184,13 @@ func (tx *Tx) decide(ctx context.Context) (decision, failed error) {
 		stillOpen := kv.IfRev(tx.rev)
 		if len(tx.branches) == 0 {
 			t.Delete(tx.key(), stillOpen)
-		} else {
-			t.Put(tx.key(), value, stillOpen)
+			return nil
 		}
-		return nil
+		t.Put(tx.key(), value, stillOpen)
+		if tx.holdsTasks, failed = kv.HoldTasks(t); errors.Is(failed, consensus.ErrVersion) {
+			failed = nil // until the upgrade is finalized, tasks start at the decision
+		}
+		return failed
 	})
 	return decision, failed
 }
@@ -211,19 +224,26 @@ func (tx *Tx) conclude(ctx context.Context, decision error) error {
 	if u, ok := errors.AsType[*consensus.UnknownError](decision); ok {
 		cause := tx.c.wrap(fmt.Errorf("the decision of transaction %s: %w", tx.fields.transaction, u.Unwrap()))
 		return consensus.NewUnknownError(cause, func(ctx context.Context) (any, error) {
-			return struct{}{}, tx.conclude(ctx, u.Retry(ctx))
+			decision := u.Retry(ctx)
+			if errors.Is(decision, kv.ErrConflict) {
+				// Unlike Txn, Retry also reports a key that was only read, which does not make this a repeat.
+				return struct{}{}, tx.abort(ctx, cmp.Or(tx.failedCondition(ctx), errReadChanged), true)
+			}
+			return struct{}{}, tx.conclude(ctx, decision)
 		})
 	}
 	if decision != nil {
 		return tx.abort(ctx, decision, errors.Is(decision, kv.ErrConflict))
 	}
-	if len(tx.branches) == 0 {
+	if len(tx.branches) == 0 && !isTracked(tx.fields.transaction) {
 		return nil
 	}
-	if err := tx.finish(ctx, true); err != nil {
+	if err := tx.finish(ctx, true); errors.Is(err, ErrHeuristic) {
+		return tx.c.wrap(fmt.Errorf("transaction %s: %w", tx.fields.transaction, err))
+	} else if err != nil {
 		return tx.c.wrap(fmt.Errorf("transaction %s: %w: %w", tx.fields.transaction, ErrPending, err))
 	}
-	tx.c.cleanup.add(tx.session, tx.c.records.store, tx.key())
+	tx.retire(ctx, StateCommit)
 	return nil
 }
 
@@ -239,8 +259,13 @@ func (tx *Tx) abort(ctx context.Context, cause error, conflict bool) error {
 	if conflict && !wasOpen {
 		cause = errExpired
 	}
-	if left != nil {
+	switch {
+	case errors.Is(left, ErrHeuristic):
+		return tx.c.wrap(fmt.Errorf("transaction %s: %w (%s)", tx.fields.transaction, left, cause.Error()))
+	case left != nil:
 		cause = fmt.Errorf("%w; left to recovery: %s", cause, left.Error())
+	case isTracked(tx.fields.transaction):
+		tx.retire(ctx, StateAbort)
 	}
 	for _, b := range tx.branches {
 		if b.ended {
@@ -254,21 +279,31 @@ func (tx *Tx) abort(ctx context.Context, cause error, conflict bool) error {
 
 // finish commits or rolls back all branches.
 func (tx *Tx) finish(ctx context.Context, commit bool) (err error) {
-	detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(tx.c.timeout, grace))
-	defer cancel()
+	caller, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
 	defer context.AfterFunc(ctx, func() {
-		sleep(detached, grace)
-		cancel()
+		sleep(caller, grace)
+		stop()
 	})()
+	detached, cancel := context.WithTimeout(caller, max(tx.c.timeout, grace))
+	defer cancel()
 	for _, failed := range inParallel(len(tx.branches), func(i int) error {
 		b := tx.branches[i]
 		if b.absent {
 			return nil
 		}
-		if err := tx.c.finish(detached, b.part, b.id, commit); err != nil || !commit || b.direct.Load() {
+		until := caller // the application's own participant may be slow for as long as the application waits
+		if _, ok := sqlOf(tx.c.parts[b.part]); ok {
+			until = detached
+		}
+		if err := tx.c.finish(detached, until, b.part, b.id, commit); err != nil || b.direct.Load() {
 			return err
 		}
-		return tx.c.verify(detached, b.part, b.id, b.identity)
+		err := tx.c.verify(detached, b.part, ending{id: b.id, identity: b.identity, commit: commit})
+		if why, ok := errors.AsType[heuristicError](err); ok {
+			_ = tx.c.noteLoss(detached, tx.fields.transaction, b.part, why) // recovery tries again
+		}
+		return err
 	}) {
 		err = also(err, failed)
 	}

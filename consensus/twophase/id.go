@@ -59,8 +59,11 @@ func tag(name string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-func newTransaction() string {
+func newTransaction(tracked bool) string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // documented never to fail
+	if tracked {
+		return trackedMark + hex.EncodeToString(b[len(trackedMark)/2:])
+	}
 	return hex.EncodeToString(b[:])
 }

@@ -34,11 +34,10 @@ func sqlOf(p Participant) (*SQL, bool) {
 	return embeds.self(), true
 }
 
-// identify returns a participant's identity, or "" if it has none.
-func (c *Coordinator) identify(ctx context.Context, part string) (identity string, err error) {
+// identify returns the identity under which a participant has prepared a branch, or "" if it has none.
+func (c *Coordinator) identify(ctx context.Context, part string, id ID) (identity string, err error) {
 	if s, ok := sqlOf(c.parts[part]); ok {
-		at, err := observe(ctx, s.db, "")
-		return at.String(), err
+		return s.identify(ctx, id)
 	}
 	p, ok := c.parts[part].(Identifier)
 	if !ok {
@@ -53,23 +52,33 @@ func (c *Coordinator) identify(ctx context.Context, part string) (identity strin
 	return identity, nil
 }
 
-// verify checks that a participant which reports a branch as finished is the one that prepared it.
-func (c *Coordinator) verify(ctx context.Context, part string, id ID, identity string) error {
-	if identity == "" {
+// ending is a branch that its participant reports as finished.
+type ending struct {
+	id       ID
+	identity string
+	commit   bool // the decision
+	found    bool // the participant had the branch just before
+}
+
+// verify checks that the participant is the one that prepared the branch. PostgreSQL is also asked how
+// the branch ended.
+func (c *Coordinator) verify(ctx context.Context, part string, e ending) error {
+	s, isSQL := sqlOf(c.parts[part])
+	if e.identity == "" || !isSQL && !e.commit {
 		return nil
 	}
-	err := protect(func() error {
-		if s, ok := sqlOf(c.parts[part]); ok {
-			return s.verify(ctx, id, identity)
+	err := c.call(ctx, part, func() error {
+		if isSQL {
+			return s.verify(ctx, e)
 		}
-		current, err := c.identify(ctx, part)
-		if err == nil && current != identity {
-			return fmt.Errorf("%w (it is %s, not %s)", errMismatch, display.Quote(current), display.Quote(identity))
+		current, err := c.identify(ctx, part, e.id)
+		if err == nil && current != e.identity {
+			return fmt.Errorf("%w (it is %s, not %s)", errMismatch, display.Quote(current), display.Quote(e.identity))
 		}
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("confirm the commit in %s: %w", display.Quote(part), err)
+		return fmt.Errorf("confirm the outcome in %s: %w", display.Quote(part), err)
 	}
 	return nil
 }

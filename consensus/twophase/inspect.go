@@ -80,6 +80,11 @@ type Decided struct {
 	Transaction string    `json:"transaction"`
 	At          time.Time `json:"at"` // by its coordinator's clock
 	Branches    []Branch  `json:"branches"`
+
+	// Lost says, by participant, why a branch has not committed and never will; see [ErrHeuristic].
+	// The record then stays, and holds the transaction's tasks, until an operator deletes Key.
+	Lost map[string]string `json:"lost,omitempty"`
+	Key  string            `json:"key"`
 }
 
 // Names returns the sorted names of the coordinators that have a report or a transaction record.
@@ -153,7 +158,7 @@ func inspect(ctx context.Context, h Host, name string) (Status, error) {
 		case StateOpen:
 			s.Open++
 		case StateCommit:
-			d := Decided{Transaction: transaction, At: rec.Decided}
+			d := Decided{Transaction: transaction, At: rec.Decided, Lost: rec.Lost, Key: records.key(transaction)}
 			for _, part := range rec.Participants {
 				d.Branches = append(d.Branches, Branch{part, records.branch(transaction, rec, part), rec.era() != now})
 			}

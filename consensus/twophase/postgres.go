@@ -3,10 +3,10 @@ package twophase
 import (
 	"context"
 	"database/sql"
-	"database/sql/driver"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -17,7 +17,7 @@ var (
 	// ErrDisabled reports a PostgreSQL server with the default max_prepared_transactions of 0.
 	ErrDisabled = errors.New("prepared transactions are disabled: set max_prepared_transactions above 0 and restart PostgreSQL")
 
-	// ErrNotPrepared reports that PostgreSQL accepted PREPARE TRANSACTION but has no such branch.
+	// ErrNotPrepared reports that a function returned nil, but left no transaction that is or can be prepared.
 	ErrNotPrepared = errors.New("PostgreSQL has no prepared transaction: the function ignored a failed statement")
 
 	// ErrEndedEarly reports that the function given to [SQL.Prepare] committed or rolled back its
@@ -26,22 +26,19 @@ var (
 	ErrEndedEarly = errors.New("the function ended the database transaction itself (BeginTx, COMMIT or ROLLBACK), so its changes may have committed")
 )
 
-// markerSetting shows whether a session is still in the transaction that begin started. Its value is
-// markerOpen and the ID during that transaction, markerCommitted and the ID after its commit, and
-// an earlier value after its rollback. SET takes no snapshot, so SET TRANSACTION can follow it.
+// PostgreSQL's error codes.
 const (
-	markerSetting   = "clatter.branch"
-	markerOpen      = "open "
-	markerCommitted = "committed "
+	sqlStateFailedTransaction = "25P02"
+	sqlStateDenied            = "42501"
+	sqlStateBusy              = "55000" // another session is finishing the same branch
 )
-
-// sqlStateBusy is PostgreSQL's answer while another session is finishing the same branch.
-const sqlStateBusy = "55000"
 
 // SQL is a [Participant] for one PostgreSQL database. It is safe for concurrent use. A type that
 // embeds a *SQL can be passed to [Open] in its place.
 type SQL struct {
-	db *sql.DB
+	db        *sql.DB
+	finishing finishingPool
+	probed    atomic.Pointer[string] // see identityQuery
 
 	mu sync.Mutex
 	// held keeps the connection of each prepared branch for its second phase. Otherwise a limited
@@ -51,18 +48,29 @@ type SQL struct {
 
 type heldBranch struct {
 	*branch
-	conn *sql.Conn
+	conn *connection // nil if another pool finishes the branch
 }
 
-// Postgres returns a participant for the database of db, which may use any PostgreSQL driver. The
+// Postgres returns a participant for the database of db, whose driver is pgx or lib/pq. The
 // server needs max_prepared_transactions above 0. All nodes must connect as the same role, because only
 // that role or a superuser can finish a branch.
-func Postgres(db *sql.DB) *SQL { return &SQL{db: db, held: map[ID]heldBranch{}} }
+//
+// The elected recoverer keeps one connection of a pool that has no limit. If a limited pool is full,
+// it briefly exceeds the limit, by at most 3.
+func Postgres(db *sql.DB) *SQL { return PostgresPools(db, db) }
+
+// PostgresPools is [Postgres] with a second pool, which only finishes and recovers branches. Both must
+// connect to the same database as the same role. Use it behind a pooler such as PgBouncer, whose
+// server connections can all be taken by statements that wait for a branch's locks: let finish
+// bypass the pooler, or give it a pool of its own there.
+func PostgresPools(work, finish *sql.DB) *SQL {
+	return &SQL{db: work, finishing: finishingPool{db: finish}, held: map[ID]heldBranch{}}
+}
 
 func (p *SQL) self() *SQL { return p }
 
 func (p *SQL) check() error {
-	if p == nil || p.db == nil {
+	if p == nil || p.db == nil || p.finishing.db == nil {
 		return fmt.Errorf("%w: the participant has no database; pass a *sql.DB to Postgres", consensus.ErrInvalid)
 	}
 	return nil
@@ -71,8 +79,9 @@ func (p *SQL) check() error {
 // Prepare begins a transaction, calls work in it, and prepares it as a branch of tx. The branch
 // occupies one connection until [Coordinator.Do] returns.
 //
-// work must not end the transaction, call conn.BeginTx, or keep conn. For another isolation level,
-// make SET TRANSACTION its first statement.
+// work must not end the transaction or call conn.BeginTx; [SQL.Branch] prevents both. Closing conn
+// is harmless, and it is closed when work returns. For another isolation level, make SET TRANSACTION
+// the first statement. A role that work sets lasts until its deferred triggers have run.
 //
 // Errors are those of [Tx.Prepare], [ErrDisabled], [ErrNotPrepared] and [ErrEndedEarly].
 func (p *SQL) Prepare(ctx context.Context, tx *Tx, work func(ctx context.Context, conn *sql.Conn) error) error {
@@ -89,127 +98,20 @@ func (p *SQL) Prepare(ctx context.Context, tx *Tx, work func(ctx context.Context
 	return tx.prepare(ctx, part, func(ctx context.Context, b *branch) error { return p.prepare(ctx, b, work) })
 }
 
-func (p *SQL) prepare(ctx context.Context, b *branch, work func(context.Context, *sql.Conn) error) (err error) {
-	b.absent = true
-	conn, err := p.begin(ctx, b.id)
-	if err != nil {
-		return err
-	}
-	held := false
-	defer func() {
-		if !held {
-			abandon(ctx, conn, b)
-		}
-		if b.ended {
-			err = also(ErrEndedEarly, err)
-		}
-	}()
-	if err := runWork(ctx, conn, work); err != nil {
-		return err
-	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	b.absent, b.sent = false, true
-	// The first statement makes the marker's value outlast the transaction, which saves a round trip.
-	const keepMarker = "SELECT pg_catalog.set_config('" + markerSetting + "', pg_catalog.current_setting('" + markerSetting + "'), false); "
-	if _, err := conn.ExecContext(ctx, keepMarker+"PREPARE TRANSACTION '"+string(b.id)+"'"); err != nil {
-		return whyNotPrepared(ctx, conn, b, err)
-	}
-	// PREPARE TRANSACTION can report success without a branch. The commit could not tell that from a
-	// branch that is already committed.
-	o, err := observe(ctx, conn, b.id)
-	switch {
-	case err != nil:
-		return fmt.Errorf("confirm the branch: %w", err)
-	case o.marker != markerOpen+string(b.id):
-		b.ended = true
-		return ErrEndedEarly
-	case !o.prepared:
-		b.absent = true
-		return ErrNotPrepared
+// hold takes over the connection of a prepared branch.
+func (p *SQL) hold(ctx context.Context, c *connection, b *branch) {
+	if p.finishing.db != p.db {
+		c.release(ctx)
+		c = nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	held, p.held[b.id], b.identity = true, heldBranch{b, conn}, o.String()
+	p.held[b.id] = heldBranch{b, c}
 	b.release = func() {
-		if h, ok := p.take(b.id); ok {
-			_ = h.conn.Close() // only returns it to the pool
+		if h, _ := p.take(b.id); h.conn != nil {
+			h.conn.release(ctx)
 		}
 	}
-	return nil
-}
-
-// whyNotPrepared explains the error of PREPARE TRANSACTION.
-func whyNotPrepared(ctx context.Context, conn *sql.Conn, b *branch, err error) error {
-	slots, failed := show(ctx, conn, "max_prepared_transactions")
-	if failed == nil && slots == "0" {
-		b.absent = true
-		return fmt.Errorf("%w: %w", ErrDisabled, err)
-	}
-	if failed != nil {
-		// A session that accepts nothing but ROLLBACK is in a failed transaction.
-		if _, failed := conn.ExecContext(ctx, "ROLLBACK"); failed == nil {
-			return fmt.Errorf("%w: %w", ErrNotPrepared, err)
-		}
-	}
-	return err
-}
-
-func show(ctx context.Context, conn *sql.Conn, setting string) (value string, err error) {
-	err = conn.QueryRowContext(ctx, "SHOW "+setting).Scan(&value)
-	return value, err
-}
-
-// runWork cancels the context of work when it returns. That closes any Rows that it left open,
-// which would block the connection.
-func runWork(ctx context.Context, conn *sql.Conn, work func(context.Context, *sql.Conn) error) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	return work(ctx, conn)
-}
-
-// begin returns a connection in a new transaction. Like sql.DB.BeginTx, it skips stale connections.
-func (p *SQL) begin(ctx context.Context, id ID) (*sql.Conn, error) {
-	statements := "BEGIN; SET " + markerSetting + " = '" + markerCommitted + string(id) + "'; SET LOCAL " + markerSetting + " = '" + markerOpen + string(id) + "'"
-	for attempt := 1; ; attempt++ {
-		conn, err := p.db.Conn(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if _, err = conn.ExecContext(ctx, statements); err == nil {
-			return conn, nil
-		}
-		discard(conn)
-		if attempt == 3 || !errors.Is(err, driver.ErrBadConn) {
-			return nil, err
-		}
-	}
-}
-
-// abandon returns a connection to the pool if it is certainly outside a transaction, and closes it otherwise.
-// It sets b.ended if the session shows that the work ended the transaction.
-func abandon(ctx context.Context, conn *sql.Conn, b *branch) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
-	defer cancel()
-	// Until PREPARE TRANSACTION is sent, only the work can have ended the transaction.
-	if marker, err := show(ctx, conn, markerSetting); err == nil && !b.sent && marker != markerOpen+string(b.id) {
-		b.ended = true
-	}
-	if _, err := conn.ExecContext(ctx, "ROLLBACK"); err != nil {
-		discard(conn)
-		return
-	}
-	// A failed transaction answers no SHOW, and may be one that the work began after a commit.
-	if marker, err := show(ctx, conn, markerSetting); err == nil && marker == markerCommitted+string(b.id) {
-		b.ended = true
-	}
-	_ = conn.Close() // only returns it to the pool
-}
-
-// discard closes a connection for good. database/sql does that when Raw returns ErrBadConn.
-func discard(conn *sql.Conn) {
-	_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 }
 
 func (p *SQL) take(id ID) (heldBranch, bool) {
@@ -218,17 +120,6 @@ func (p *SQL) take(id ID) (heldBranch, bool) {
 	h, ok := p.held[id]
 	delete(p.held, id)
 	return h, ok
-}
-
-// querier is a *sql.DB or a *sql.Conn.
-type querier interface {
-	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
-}
-
-func isPrepared(ctx context.Context, q querier, id ID) (prepared bool, err error) {
-	err = q.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM pg_catalog.pg_prepared_xacts WHERE gid = $1)", string(id)).Scan(&prepared)
-	return prepared && err == nil, err
 }
 
 // Commit commits a prepared branch, and returns nil if there is none with that ID. Text that is not
@@ -249,32 +140,40 @@ func (p *SQL) finish(ctx context.Context, command string, id ID) error {
 		return fmt.Errorf("%s: %w: %s is not a branch ID", command, consensus.ErrInvalid, display.Quote(string(id)))
 	}
 	statement := command + " '" + string(id) + "'"
-	if h, ok := p.take(id); ok {
-		if finishOn(ctx, h.conn, statement, id) == nil {
+	h, own := p.take(id)
+	on := func(c *connection) error {
+		found, err := finishOn(ctx, c, statement, id)
+		if found && own {
 			h.direct.Store(true)
-			_ = h.conn.Close() // only returns it to the pool
+		}
+		return err
+	}
+	if h.conn != nil {
+		stop := h.conn.watch(ctx)
+		err := on(h.conn)
+		if stop(); err == nil {
+			h.conn.release(ctx)
 			return nil
 		}
-		discard(h.conn) // the server may have restarted, and another connection may work
+		h.conn.discard() // the server may have restarted, and another connection may work
 	}
-	return finishOn(ctx, p.db, statement, id)
+	return p.finishing.with(ctx, on)
 }
 
-func finishOn(ctx context.Context, q querier, statement string, id ID) error {
+// finishOn reports whether it was this call that finished the branch.
+func finishOn(ctx context.Context, c *connection, statement string, id ID) (found bool, err error) {
 	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
-		_, err := q.ExecContext(ctx, statement)
-		if err == nil {
-			return nil
+		if err = c.exec(ctx, statement); err == nil {
+			return true, nil
 		}
-		// Asking the server works with every driver, and also after a lost answer.
-		if prepared, failed := isPrepared(ctx, q, id); failed != nil {
-			return err
-		} else if !prepared {
-			return nil
-		}
-		var coded interface{ SQLState() string }
-		if !errors.As(err, &coded) || coded.SQLState() != sqlStateBusy || !sleep(ctx, wait) {
-			return err
+		var owner sql.NullString
+		switch failed := c.QueryRowContext(ctx, "SELECT owner "+preparedRow(id)).Scan(&owner); {
+		case errors.Is(failed, sql.ErrNoRows):
+			return false, nil
+		case failed == nil && sqlState(err) == sqlStateDenied:
+			return false, fmt.Errorf("only the role %s or a superuser can finish the branch: %w", display.Quote(owner.String), err)
+		case failed != nil || sqlState(err) != sqlStateBusy || !sleep(ctx, wait):
+			return false, err
 		}
 	}
 }
@@ -285,7 +184,19 @@ func (p *SQL) Prepared(ctx context.Context) (ids []ID, err error) {
 	if err := p.check(); err != nil {
 		return nil, err
 	}
-	rows, err := p.db.QueryContext(ctx, "SELECT gid FROM pg_catalog.pg_prepared_xacts WHERE database = pg_catalog.current_database()")
+	began := time.Now()
+	err = p.finishing.with(ctx, func(c *connection) (err error) {
+		ids, err = listOn(ctx, c)
+		return err
+	})
+	if err != nil && time.Since(began) > callLimit/2 { // this query waits for no lock
+		p.finishing.dropIdle(ctx)
+	}
+	return ids, err
+}
+
+func listOn(ctx context.Context, c *connection) (ids []ID, err error) {
+	rows, err := c.QueryContext(ctx, "SELECT gid FROM pg_catalog.pg_prepared_xacts WHERE database = pg_catalog.current_database()")
 	if err != nil {
 		return nil, err
 	}

@@ -3,14 +3,18 @@ package twophase
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
@@ -37,6 +41,9 @@ type record struct {
 	Participants []string          `json:"participants,omitempty"`
 	Identities   map[string]string `json:"identities,omitempty"` // of the participants that have one
 	Decided      time.Time         `json:"decided,omitzero"`
+	Lost         map[string]string `json:"lost,omitempty"` // see Decided.Lost
+
+	rev kv.Rev
 }
 
 var openRecord = []byte(`{"state":"open"}`)
@@ -65,17 +72,43 @@ func (r records) branch(transaction string, rec record, part string) ID {
 // read returns all records by transaction, linearizably.
 func (r records) read(ctx context.Context) (map[string]record, error) {
 	all := map[string]record{}
-	for e, err := range r.store.Scan(ctx, r.dir) {
+	for e, err := range r.store.Children(ctx, r.dir) {
 		if err != nil {
 			return nil, err
 		}
-		var rec record
+		if strings.HasSuffix(e.Key, "/") { // outcomesDir
+			continue
+		}
+		rec := record{rev: e.Rev}
 		if json.Unmarshal(e.Value, &rec) != nil || rec.State != StateOpen && rec.State != StateCommit {
 			rec = record{State: StateUnknown}
 		}
 		all[e.Key[len(r.dir):]] = rec
 	}
 	return all, nil
+}
+
+// noteLoss logs a heuristic outcome and adds it to the commit record, if there is one. The database's
+// evidence does not last, because it reuses transaction IDs.
+func (c *Coordinator) noteLoss(ctx context.Context, transaction, part string, why heuristicError) error {
+	ctx, cancel := context.WithTimeout(headroom.ForWork(ctx), grace)
+	defer cancel()
+	_, err := c.records.store.Txn(ctx, func(t *kv.Tx) error {
+		e, err := t.Get(c.records.key(transaction))
+		rec := record{Lost: map[string]string{}}
+		if err != nil || json.Unmarshal(e.Value, &rec) != nil || rec.State != StateCommit || rec.Lost == nil {
+			return err
+		}
+		rec.Lost[part] = string(why)
+		value, err := json.Marshal(rec)
+		t.Put(e.Key, value)
+		return err
+	})
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return err
+	}
+	c.logger().Error("twophase: a branch did not end as decided; repair the data", "participant", display.Name(part), "transaction", transaction, "reason", string(why))
+	return nil
 }
 
 // currentEra reads the era linearizably. Eras never return, so if a branch has this era, every read

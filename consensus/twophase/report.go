@@ -27,8 +27,8 @@ const (
 type Report struct {
 	Changed time.Time `json:"changed,omitzero"` // by the recoverer's clock; zero if there is no report
 
-	// InDoubt has up to 100 branches that are foreign, could not be finished, or have been undecided
-	// for a second. Omitted counts the rest.
+	// InDoubt has up to 100 branches that are foreign, could not be finished, or have had no known
+	// decision for a second. Omitted counts the rest.
 	InDoubt []Doubt `json:"in_doubt"`
 	Omitted int     `json:"omitted"`
 

@@ -1,8 +1,5 @@
 // Package twophase commits a transaction in several databases, or in none of them.
 //
-// It is not yet for production: known faults can commit only part of a transaction. See
-// docs/two-phase-commit.md.
-//
 // The coordinator's state is a replicated key, so any node finishes what a crashed one began.
 // Every node calls [Open] with the same name and participants, and keeps [Coordinator.Run] running.
 //
@@ -17,6 +14,8 @@
 //
 // One elected Run lists the prepared branches every second and then reads their records. It commits
 // a branch with a commit record, leaves one with an open record, and rolls back one without a record.
+// A PostgreSQL failover can bring a finished branch back, so for PostgreSQL a second key keeps the
+// outcome until it is durable, and a branch without either key is left to an operator.
 //
 // # Limits
 //
@@ -29,9 +28,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -65,6 +66,11 @@ var (
 	// confirmed its branch. Recovery commits that branch. Do not repeat the transaction.
 	ErrPending = errors.New("commit is decided but not complete")
 
+	// ErrHeuristic reports that a PostgreSQL branch did not end as decided, or that the database cannot
+	// tell: it was finished by hand, or lost in a failover. The other branches follow the decision, so
+	// the data needs repair. Do not repeat the transaction.
+	ErrHeuristic = errors.New("a branch did not end as decided")
+
 	// ErrUnknownParticipant reports a participant that was not given to [Open].
 	// It Is [consensus.ErrInvalid].
 	ErrUnknownParticipant = fmt.Errorf("%w: unknown participant", consensus.ErrInvalid)
@@ -96,6 +102,9 @@ type Coordinator struct {
 	records records
 	cleanup cleanup
 
+	durability durability
+	abandoned  map[string]*atomic.Int64 // by participant; see call
+
 	parts map[string]Participant
 	names []string          // of parts, sorted
 	byTag map[string]string // the name behind each participant tag in an ID
@@ -111,7 +120,7 @@ func Open(h Host, name string, parts map[string]Participant, cfg Config) (*Coord
 	c := &Coordinator{
 		host: h, name: name, timeout: cmp.Or(cfg.Timeout, defaultTimeout),
 		parts: maps.Clone(parts), names: slices.Sorted(maps.Keys(parts)),
-		byTag: map[string]string{}, bySQL: map[*SQL]string{},
+		byTag: map[string]string{}, bySQL: map[*SQL]string{}, abandoned: map[string]*atomic.Int64{},
 	}
 	if err := c.init(); err != nil {
 		return nil, c.wrap(err)
@@ -153,7 +162,7 @@ func (c *Coordinator) register(name string, p Participant) error {
 	if isNil(p) {
 		return fmt.Errorf("%w: participant %s is nil", consensus.ErrInvalid, display.Quote(name))
 	}
-	c.byTag[tag(name)] = name
+	c.byTag[tag(name)], c.abandoned[name] = name, new(atomic.Int64)
 	s, ok := sqlOf(p)
 	if !ok {
 		return nil
@@ -175,6 +184,10 @@ func (c *Coordinator) check() error {
 		return fmt.Errorf("two-phase commit: %w: the coordinator was not returned by Open", consensus.ErrInvalid)
 	}
 	return nil
+}
+
+func (c *Coordinator) logger() *slog.Logger {
+	return kv.KeeperOf(c.records.store).Logger().With("coordinator", display.Name(c.name))
 }
 
 func (c *Coordinator) wrap(err error) error {

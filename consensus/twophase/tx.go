@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -26,6 +27,9 @@ type Tx struct {
 	session *session.Session // the node's own
 	fields  fields           // without a participant
 	rev     kv.Rev           // of the open record
+	began   time.Time
+
+	holdsTasks bool // tasks of the decision wait for the deletion of its record
 
 	preparing context.Context // ends at the timeout, at the first failure and when fn returns
 	stop      context.CancelCauseFunc
@@ -50,7 +54,7 @@ type branch struct {
 	sent     bool   // PREPARE TRANSACTION was sent
 	ended    bool   // the work ended its database transaction, so changes may have committed
 
-	direct atomic.Bool // it was finished on the connection that prepared it
+	direct atomic.Bool // the database has answered this node's own commit or rollback with success
 }
 
 // Prepare calls work, which must make its changes in the named participant and prepare them under
@@ -70,7 +74,7 @@ func (tx *Tx) Prepare(ctx context.Context, part string, work func(ctx context.Co
 		if err := work(ctx, b.id); err != nil {
 			return err
 		}
-		b.identity, err = tx.c.identify(ctx, part)
+		b.identity, err = tx.c.identify(ctx, part, b.id)
 		return err
 	})
 }
@@ -121,7 +125,8 @@ func (tx *Tx) enlist(part string) (*branch, error) {
 	return b, nil
 }
 
-// KV adds keys and tasks that commit in the same write as the decision. Keys have no prefix.
+// KV adds keys and tasks that commit in the same write as the decision. Keys have no prefix. From
+// cluster version 3 on, the tasks start only when every branch has committed.
 //
 // fn runs after the function given to Do has returned. As with [kv.KV.Txn] it runs again if a key
 // that it read has changed, so it must have no other effects. An error of fn or a failed condition

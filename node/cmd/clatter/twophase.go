@@ -25,7 +25,7 @@ func twophaseCommand(a *app) *cobra.Command {
 decided but not complete.
 
 The branches are those that the elected recoverer last reported: this command does not connect to
-the databases. Recovery leaves foreign branches to an operator.`,
+the databases. Recovery leaves foreign branches and unknown decisions to an operator.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.online(func(ctx context.Context, n *node.Node, args []string) error {
 			all, err := twophaseStatuses(ctx, n, args)
@@ -99,13 +99,15 @@ func twophaseRecovery(d twophase.Doubt) cell {
 	switch {
 	case d.Foreign:
 		return cell{"foreign", red}
+	case d.State == twophase.StateUnknown:
+		return cell{"manual", red}
 	case d.Err != "":
 		return cell{"failing", red}
 	}
 	return cell{"waiting", yellow}
 }
 
-// twophaseWarnings says why the list of branches may be incomplete.
+// twophaseWarnings names lost branches, and says why the list of branches may be incomplete.
 func (a *app) twophaseWarnings(s twophase.Status) {
 	name := display.Quote(s.Name)
 	switch {
@@ -116,6 +118,14 @@ func (a *app) twophaseWarnings(s twophase.Status) {
 	}
 	for _, u := range s.Report.Unreachable {
 		a.warn("coordinator %s cannot recover participant %s: %s", name, display.Quote(u.Participant), u.Err)
+	}
+	for _, d := range s.Decided {
+		for _, b := range d.Branches {
+			if why := d.Lost[b.Participant]; why != "" {
+				a.warn("transaction %s has lost its branch in %s: %s; repair the data, and when none of its branches is in doubt, delete the key %s",
+					display.Name(d.Transaction), display.Quote(b.Participant), display.Text(why), display.Text(d.Key))
+			}
+		}
 	}
 	if s.Report.Omitted > 0 {
 		a.warn("coordinator %s has %d more branches in doubt; Coordinator.InDoubt lists all", name, s.Report.Omitted)

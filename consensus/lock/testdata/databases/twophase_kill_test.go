@@ -71,8 +71,8 @@ func (j twoPhaseJob) run(ctx context.Context) error {
 		return err
 	}
 	fmt.Println("address", n.Addr())
-	a, errA := sql.Open("pgx", os.Getenv(pgA))
-	b, errB := sql.Open("pgx", os.Getenv(pgB))
+	a, errA := sql.Open("pgx", pgURL(pgA, "app"))
+	b, errB := sql.Open("pgx", pgURL(pgB, "app"))
 	k, err := twoPhaseOpen(n, "pay", a, b, 2*time.Second)
 	if err := errors.Join(errA, errB, err, n.Ready(ctx)); err != nil {
 		return err

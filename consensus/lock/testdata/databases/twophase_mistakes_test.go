@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -22,7 +21,7 @@ func TestTwoPhaseKeepsTheRecordWhileTheRecovererHasTheWrongDatabase(t *testing.T
 	a, b := pgBank(t, pgA), pgBank(t, pgB)
 	for name, wrong := range map[string][2]*sql.DB{
 		"swapped":          {b, a},
-		"another database": {a, pgOpen(t, strings.TrimSuffix(os.Getenv(pgB), "postgres")+"template1")},
+		"another database": {a, pgOpen(t, pgURL(pgB, "template1"))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := nodetest.Single(t)
@@ -49,12 +48,11 @@ func TestTwoPhaseKeepsTheRecordWhileTheRecovererHasTheWrongDatabase(t *testing.T
 
 func TestTwoPhaseTakesNoUnknownBranchOfAnotherServerForCommitted(t *testing.T) {
 	a, b, n := pgBank(t, pgA), pgBank(t, pgB), nodetest.Single(t)
-	exec(t, b, "DROP ROLE IF EXISTS plain; CREATE ROLE plain LOGIN")
-	configA, err := pgx.ParseConfig(os.Getenv(pgA))
+	configA, err := pgx.ParseConfig(pgURL(pgA, "app"))
 	must(t, err)
-	configB, err := pgx.ParseConfig(os.Getenv(pgB))
+	configB, err := pgx.ParseConfig(pgURL(pgB, "app"))
 	must(t, err)
-	configB.User = "plain" // the identity needs no privilege
+	configB.RuntimeParams["application_name"] = "moving"
 	var moved atomic.Bool
 	pool := stdlib.OpenDB(*configB, stdlib.OptionBeforeConnect(func(_ context.Context, c *pgx.ConnConfig) error {
 		if moved.Load() {
@@ -67,7 +65,7 @@ func TestTwoPhaseTakesNoUnknownBranchOfAnotherServerForCommitted(t *testing.T) {
 	err = k.Do(t.Context(), func(ctx context.Context, tx *twophase.Tx) error {
 		must(t, k.b.Prepare(ctx, tx, pgRun("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")))
 		moved.Store(true)
-		exec(t, b, "SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE usename = 'plain'")
+		exec(t, b, "SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE application_name = 'moving'")
 		return nil
 	})
 	right := twoPhaseOver(t, n, "pay", a, b)

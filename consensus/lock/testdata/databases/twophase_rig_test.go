@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,12 +44,14 @@ func pgOpen(t testing.TB, dsn string) *sql.DB {
 	return db
 }
 
+// pgURL names a database of the server in an environment variable, as the ordinary role.
+func pgURL(variable, database string) string {
+	return strings.Replace(strings.TrimSuffix(os.Getenv(variable), "postgres"), "//postgres@", "//app@", 1) + database
+}
+
 // pgBank connects to the server in an environment variable and gives it 100 empty accounts.
 func pgBank(t testing.TB, variable string) *sql.DB {
-	if os.Getenv(pgA) == "" {
-		t.Skip("run this under .ci/with-postgresql")
-	}
-	return pgAccounts(t, pgOpen(t, os.Getenv(variable)))
+	return pgAccounts(t, pgApp(t, variable).open(t, "pgx"))
 }
 
 func pgAccounts(t testing.TB, db *sql.DB) *sql.DB {
@@ -170,7 +173,7 @@ func (k *twoPhaseBanks) recover(t testing.TB) {
 }
 
 func (k *twoPhaseBanks) prepared(t testing.TB) int {
-	const query = "SELECT count(*) FROM pg_prepared_xacts"
+	const query = "SELECT count(*) FROM pg_prepared_xacts WHERE database = current_database()"
 	return pgInt(t, k.dbA, query) + pgInt(t, k.dbB, query)
 }
 

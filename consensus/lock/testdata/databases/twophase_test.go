@@ -106,7 +106,7 @@ func TestTwoPhaseBranchesSurviveAnImmediateStopWithTheirLocks(t *testing.T) {
 	must(t, k.Do(t.Context(), func(ctx context.Context, tx *twophase.Tx) error {
 		must(t, k.move(1)(ctx, tx))
 		must(t, osexec.Command(os.Getenv("CLATTER_SQL_CRASH_A")).Run())
-		_, err := pgOpen(t, os.Getenv(pgA)).Exec("SELECT 1 FROM accounts WHERE id = 1 FOR UPDATE NOWAIT")
+		_, err := pgOpen(t, pgURL(pgA, "app")).Exec("SELECT 1 FROM accounts WHERE id = 1 FOR UPDATE NOWAIT")
 		if pgState(err) != "55P03" {
 			t.Errorf("the row is not locked: %v", err)
 		}
@@ -117,7 +117,7 @@ func TestTwoPhaseBranchesSurviveAnImmediateStopWithTheirLocks(t *testing.T) {
 
 func TestTwoPhaseReturnsNoConnectionToThePoolInsideATransaction(t *testing.T) {
 	k := twoPhaseSetUp(t)
-	config, err := pgx.ParseConfig(os.Getenv(pgB))
+	config, err := pgx.ParseConfig(pgURL(pgB, "app"))
 	must(t, err)
 	config.RuntimeParams["application_name"] = "pooled"
 	pool := stdlib.OpenDB(*config)
@@ -226,9 +226,7 @@ func TestTwoPhaseFinishesABranchFromManySessionsAtOnce(t *testing.T) {
 
 func TestTwoPhaseTouchesNoBranchOfOthersOnASharedServer(t *testing.T) {
 	first := pgBank(t, pgA)
-	exec(t, first, "DROP DATABASE IF EXISTS second WITH (FORCE)")
-	exec(t, first, "CREATE DATABASE second")
-	second := pgAccounts(t, pgOpen(t, strings.TrimSuffix(os.Getenv(pgA), "postgres")+"second"))
+	second := pgAccounts(t, newPGDatabase(t, pgA).open(t, "pgx"))
 	n := nodetest.Single(t)
 	ours := twoPhaseOver(t, n, "pay", first, second)
 	others := []*twoPhaseBanks{
