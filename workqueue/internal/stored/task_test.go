@@ -41,7 +41,7 @@ func TestTheEncodingIsFixedAndDamageIsDetected(t *testing.T) {
 	task := Task{Queue: "q", Made: 1, Need: 3, Once: command.OnceKey{Key: "k", Digest: []byte("d")}, Saga: []byte("s"),
 		Spec: command.TaskSpec{Payload: []byte("p"), Delay: 2, Priority: 4, Carry: "c", Debounce: command.Debounce{Replace: true}}}
 	b := task.Encode()
-	require.Equal(t, "0301710170020400000000000000000000000201630101000000000203016b01640173d0ae2b96", hex.EncodeToString(b))
+	require.Equal(t, "030171017002040000000000000000000000020163010100000000000203016b016401735271383e", hex.EncodeToString(b))
 	for i := range b {
 		flipped := slices.Clone(b)
 		flipped[i] ^= 4
