@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
@@ -44,7 +45,7 @@ func TestBootsGrow(t *testing.T) {
 }
 
 func TestNodesThatMakeTheSecretFileAtOneMomentShareIt(t *testing.T) {
-	var said bytes.Buffer
+	var said logtest.Buffer
 	c := Config{SecretFile: filepath.Join(t.TempDir(), "secret"), Logger: slog.New(slog.NewTextHandler(&said, nil))}
 	all := make([]string, 16)
 	var wg sync.WaitGroup

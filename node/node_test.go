@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/leaktest"
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/netns"
 	"github.com/clatter-go/clatter/internal/seam"
 	"github.com/clatter-go/clatter/internal/testsize"
@@ -257,7 +257,7 @@ func TestNodesOnOneNetworkNeedNoAddresses(t *testing.T) {
 }
 
 func TestANodeThatLeavesAtOnceBlamesNoStartBefore(t *testing.T) {
-	var log bytes.Buffer
+	var log logtest.Buffer
 	at := addrs(t, 3)
 	n, err := node.Start(t.Context(), node.Config{Name: "first", Listen: at[0], Join: at, Expect: 3, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	require.NoError(t, err)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"encoding/binary"
 	"log/slog"
 	"math/rand/v2"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/stretchr/testify/require"
 )
 
@@ -40,7 +40,7 @@ func asUTF32(order binary.AppendByteOrder, text string) string {
 // secretsOf reads a secret file with that content as Start does.
 func secretsOf(t *testing.T, content string) (secrets []string, logged string, err error) {
 	t.Helper()
-	var log bytes.Buffer
+	var log logtest.Buffer
 	c := Config{SecretFile: filepath.Join(t.TempDir(), "cluster.secret"), Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	require.NoError(t, os.WriteFile(c.SecretFile, []byte(content), 0o600))
 	all, err := c.secrets()
@@ -162,7 +162,7 @@ func TestDoubtfulSecretsAreLogged(t *testing.T) {
 		require.Contains(t, logged, says)
 	}
 	for secret, warned := range map[string]bool{hexSecret: false, hexSecret + "\n": true, " " + hexSecret: true} {
-		var log bytes.Buffer
+		var log logtest.Buffer
 		got, err := (&Config{Secret: secret, Logger: slog.New(slog.NewTextHandler(&log, nil))}).secrets()
 		require.NoError(t, err)
 		require.Equal(t, [][]byte{[]byte(secret)}, got)

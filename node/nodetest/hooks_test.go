@@ -20,6 +20,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/observe"
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -384,7 +385,7 @@ func TestHooksAreBegunInOrderAndEndedInReverse(t *testing.T) {
 			}}
 		}
 		broken := observe.Hooks{Hold: func(context.Context, observe.Lock) (context.Context, func(error)) { panic("broken") }}
-		var logged strings.Builder
+		var logged logtest.Buffer
 		n := nodetest.New(t, 1, withHooks(named("a"), broken, observe.Hooks{}, named("b")), nodetest.Configure(func(_ int, c *node.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
 		})).Node(0)

@@ -1,7 +1,6 @@
 package voter_test
 
 import (
-	"bytes"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/enginetest"
 	"github.com/clatter-go/clatter/consensus/internal/voter"
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
@@ -127,7 +127,7 @@ func TestOnAFullDiskTheLogTakesTheRoomOfASnapshotThatNobodySends(t *testing.T) {
 // voters stand still again and again, and returns what was logged.
 func stalled(t *testing.T, hang, still time.Duration) (log string) {
 	synctest.Test(t, func(t *testing.T) {
-		var out bytes.Buffer
+		var out logtest.Buffer
 		logger := slog.New(slog.NewTextHandler(&out, nil))
 		c := enginetest.New(t, 3, func(_ int, cfg *config.Config) { cfg.Logger = logger })
 		defer c.Stop()
