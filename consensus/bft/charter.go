@@ -34,8 +34,8 @@ type Charter struct {
 	// the holder does not release it, it is freed when its session's current lease ends. Zero means
 	// no limit.
 	//
-	// The limit is in cluster time, like a session's TTL. In real time both last 1 + L/250ms times
-	// as long, where L is the commit latency: twice as long at 250 ms. Neither runs without a quorum.
+	// The limit is in cluster time, like a session's TTL. That never runs fast. It runs slow while
+	// commits are slow, and stops without a quorum; see docs/byzantine.md.
 	MaxHold time.Duration
 }
 

@@ -36,7 +36,7 @@ type options struct {
 }
 
 // WithSessionTTL sets how long the client's holds outlast its silence, from 2 s to 1 min. The
-// default is 10 s. It is cluster time, which runs slower than real time; see [Charter.MaxHold].
+// default is 10 s. It is cluster time, which can run slower than real time; see [Charter.MaxHold].
 func WithSessionTTL(ttl time.Duration) Option { return func(o *options) { o.ttl = ttl } }
 
 // WithLogger sets the logger. The default is [slog.Default].

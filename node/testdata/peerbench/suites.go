@@ -37,7 +37,7 @@ var suites = []suite{
 	},
 	{
 		name: "byzantine", title: "Byzantine mode beside CometBFT's key-value example",
-		command: "go -C consensus/bft/replica test ./internal/engine -tags stock -run ^$ -bench . -benchtime 30x",
+		command: "go -C consensus/bft/replica test ./internal/engine -tags stock -run ^$ -bench Writes|ViewChange -benchtime 30x",
 	},
 }
 

@@ -39,7 +39,7 @@ type chain struct {
 	engine   *Engine
 	db       *guardedDB
 	blocks   *store.BlockStore
-	states   sm.Store
+	states   *stateStore
 	executor *sm.BlockExecutor
 	signer   *signer
 	leaving  atomic.Pointer[[]bft.Replica]
@@ -89,7 +89,7 @@ func (c *chain) openStores() error {
 	}
 	c.db = &guardedDB{DB: db, fail: e.fail}
 	c.blocks = store.NewBlockStore(c.db)
-	c.states = stateStore{sm.NewStore(unsyncedDB{c.db}, sm.StoreOptions{DiscardABCIResponses: true}), c.saving}
+	c.states = &stateStore{Store: sm.NewStore(c.db, sm.StoreOptions{DiscardABCIResponses: true}), db: c.db, saving: c.saving}
 	c.executor = sm.NewBlockExecutor(c.states, log.NewNopLogger(), application{chain: c}, e.pool, e.proofs, c.blocks)
 	return e.dir.Sync(blocksDir)
 }
@@ -126,7 +126,7 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 		}
 		block := c.blocks.LoadBlock(height)
 		if block == nil {
-			return false, fmt.Errorf("%w: block %d is missing; check the disk; if another replica has its blocks, move %s aside, and the replica fetches it again", datadir.ErrCorrupt, height, blocksDir)
+			return false, missingBlock(height)
 		}
 		if _, err := c.apply(height, block.Txs.ToSliceOfBytes()); err != nil {
 			return false, err
@@ -138,9 +138,17 @@ func (c *chain) recover(ctx context.Context) (found bool, err error) {
 	}
 	e.height.Store(state.LastBlockHeight)
 	for next := state.LastBlockHeight + 1; err == nil && next <= c.blocks.Height(); next++ {
-		state, err = c.executor.ApplyBlock(state, c.blocks.LoadBlockMeta(next).BlockID, c.blocks.LoadBlock(next))
+		block := c.blocks.LoadBlock(next)
+		if block == nil {
+			return false, missingBlock(next)
+		}
+		state, err = c.executor.ApplyBlock(state, c.blocks.LoadBlockMeta(next).BlockID, block)
 	}
 	return true, err
+}
+
+func missingBlock(height int64) error {
+	return fmt.Errorf("%w: block %d is missing; check the disk; if another replica has its blocks, move %s aside, and the replica fetches it again", datadir.ErrCorrupt, height, blocksDir)
 }
 
 // restoreNewest returns the zero checkpoint if none is usable.
@@ -278,6 +286,7 @@ func (c *chain) close() error {
 	if c.events != nil {
 		errs = append(errs, c.events.Stop())
 	}
+	_ = c.states.flush() // it only shortens the next start
 	return errors.Join(append(errs, c.db.Close())...)
 }
 

@@ -34,7 +34,7 @@ func Export(ctx context.Context, path string, height uint64) (file []byte, err e
 		err = catch(func() error { return replay(ctx, dir, state, height) })
 	}
 	switch {
-	case err != nil && state.Height() > 0 && ctx.Err() == nil:
+	case err != nil && state.Height() > 0 && ctx.Err() == nil && !errors.Is(err, datadir.ErrCorrupt):
 		return nil, fmt.Errorf("%w; export from another replica, or ask for height %d", err, state.Height())
 	case err != nil:
 		return nil, err
@@ -95,7 +95,7 @@ func replay(ctx context.Context, dir *datadir.Dir, state *app.App, height uint64
 		// Where the hash in the blocks changes, it is that of the state before the block.
 		if !bytes.Equal(block.AppHash, confirmed) {
 			if sum := sha256.Sum256(state.Checkpoint()); !bytes.Equal(block.AppHash, sum[:]) {
-				return fmt.Errorf("%w: the state before block %d is not the one that the cluster agreed on", datadir.ErrCorrupt, next)
+				return fmt.Errorf("%w: the state before block %d is not the one that the cluster agreed on; export from another replica", datadir.ErrCorrupt, next)
 			}
 			confirmed = block.AppHash
 		}

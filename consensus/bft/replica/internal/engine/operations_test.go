@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/datadir"
 	"github.com/clatter-go/clatter/consensus/bft/replica/internal/mesh"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/testsize"
 )
 
 // startWith starts every replica with changed settings.
@@ -39,6 +40,7 @@ func asFirstBuild(_ string, f mesh.Frame) []mesh.Frame {
 }
 
 func TestTheRulesRiseOnlyWhenEveryReplicaIsUpgraded(t *testing.T) {
+	testsize.Medium(t)
 	t.Parallel()
 	c := planCluster(t, 4, 0)
 	last := c.hosts[3]
@@ -55,12 +57,15 @@ func TestTheRulesRiseOnlyWhenEveryReplicaIsUpgraded(t *testing.T) {
 	require.Nil(t, c.hosts[0].consent.Load())
 	require.EqualValues(t, server.FirstRules, last.Status().Rules)
 
+	last.halt()
 	last.rewrite.Store(nil)
+	last.start()
 	c.awaitRules(server.NewestRules)
 	c.startWith(nil) // replays the upgrade
 	require.NoError(t, hold.Unlock(c.context()))
 
 	last.tamper(asFirstBuild)
+	c.level(last)
 	last.halt()
 	last.start()
 	c.await("they refuse it", func() bool { return c.log.Count("lacks the cluster's rules") > 0 })
@@ -87,6 +92,7 @@ func TestABuildStopsAtRulesThatItLacksAndSaysSo(t *testing.T) {
 }
 
 func TestAStallOfConnectedReplicasAndADifferentStateAreReported(t *testing.T) {
+	testsize.Medium(t)
 	t.Parallel()
 	c := planCluster(t, 4, 3)
 	c.startWith(func(cfg *Config) { cfg.Timeout = 60 * time.Millisecond })

@@ -41,6 +41,7 @@ func (c slowConn) Write(b []byte) (int, error) {
 }
 
 func TestLargeWritesOverSlowLinksAreOrderedOnceAndNeverForwarded(t *testing.T) {
+	testsize.Medium(t)
 	t.Parallel()
 	const size = 200_000
 	c, writes := planCluster(t, 4, 0), testsize.Pick(2, 10)

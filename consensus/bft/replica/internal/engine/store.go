@@ -1,12 +1,15 @@
 package engine
 
 import (
+	"bytes"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	dbm "github.com/cometbft/cometbft-db"
 	abci "github.com/cometbft/cometbft/abci/types"
 	sm "github.com/cometbft/cometbft/state"
+	"github.com/cometbft/cometbft/types"
 )
 
 // guardedDB keeps CometBFT's gossip goroutines from panicking. They read blocks
@@ -39,31 +42,60 @@ func (db *guardedDB) Close() error {
 	return db.DB.Close()
 }
 
-// unsyncedDB leaves the sync of its batches to the next block. It is for CometBFT's state, which
-// follows from the blocks.
-type unsyncedDB struct{ dbm.DB }
+const (
+	// stateEvery is how many blocks are applied again after a crash, at most.
+	stateEvery = 32
+	// stateKey is where CometBFT's own store reads the state.
+	stateKey = "stateKey"
+)
 
-type unsyncedBatch struct{ dbm.Batch }
-
-func (db unsyncedDB) NewBatch() dbm.Batch { return unsyncedBatch{db.DB.NewBatch()} }
-func (b unsyncedBatch) WriteSync() error  { return b.Write() }
-
-// stateStore tells the chain of each new state.
+// stateStore keeps CometBFT's state in memory, and tells the chain of each new one. The state
+// follows from the blocks, so it is written only now and then, and synced with the next block.
 type stateStore struct {
 	sm.Store
+	db     dbm.DB
 	saving func(sm.State) error
+	last   atomic.Pointer[sm.State]
 }
 
-func (s stateStore) Save(state sm.State) error {
-	// This stores the validators of every height. Otherwise each lookup replays
-	// the proposer rotation for up to 100,000 heights.
-	state.LastHeightValidatorsChanged = state.LastBlockHeight + 2
+func (s *stateStore) Load() (sm.State, error) {
+	if last := s.last.Load(); last != nil {
+		return last.Copy(), nil
+	}
+	return s.Store.Load()
+}
+
+func (s *stateStore) Save(state sm.State) error {
+	state.LastHeightValidatorsChanged = state.LastBlockHeight + 2 // as in the checkpoints of every build
 	if err := s.saving(state); err != nil {
 		return err
 	}
-	return s.Store.Save(state)
+	// Blocks before a checkpoint may be pruned, so the stored state must not be older.
+	if old := s.last.Swap(&state); old == nil || state.LastBlockHeight%stateEvery == 0 || !bytes.Equal(old.AppHash, state.AppHash) {
+		return s.flush()
+	}
+	return nil
 }
+
+func (s *stateStore) flush() error {
+	if last := s.last.Load(); last != nil {
+		return s.db.Set([]byte(stateKey), last.Bytes())
+	}
+	return nil
+}
+
+// LoadValidators has only the validators of the last block. Consensus needs no others.
+func (s *stateStore) LoadValidators(height int64) (*types.ValidatorSet, error) {
+	state, err := s.Load()
+	if err == nil && height != state.LastBlockHeight {
+		err = sm.ErrNoValSetForHeight{Height: height}
+	}
+	return state.LastValidators, err
+}
+
+// PruneStates has nothing to do, because nothing is stored for each height.
+func (*stateStore) PruneStates(_, _, _ int64) error { return nil }
 
 // SaveFinalizeBlockResponse stores nothing. Only an application that can be
 // ahead of the engine after a crash needs the response.
-func (stateStore) SaveFinalizeBlockResponse(int64, *abci.ResponseFinalizeBlock) error { return nil }
+func (*stateStore) SaveFinalizeBlockResponse(int64, *abci.ResponseFinalizeBlock) error { return nil }
