@@ -15,6 +15,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/series"
 )
 
 const (
@@ -85,6 +86,7 @@ type round struct {
 // lead recovers until ctx ends, or until it has failed for the time wait and another node can take over.
 func (c *Coordinator) lead(ctx context.Context, l *election.Leadership, wait time.Duration) error {
 	r := &recoverer{Coordinator: c, log: c.logger(), rounds: map[string]*round{}}
+	defer series.Attach(kv.KeeperOf(c.records.store), r.metrics)()
 	for s := range c.bySQL {
 		defer s.finishing.reserve(ctx)()
 	}

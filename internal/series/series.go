@@ -25,6 +25,9 @@ const (
 	SiteRequests
 	SiteMirrorSynced
 	SiteMirrorAge
+	TwoPhaseInDoubt
+	TwoPhaseLost
+	TwoPhaseUnreachable
 	count
 )
 
@@ -58,6 +61,10 @@ var Families = [count]Family{
 	SiteRequests:     {"clatter_site_requests_total", "Commands, reads and watches at this gateway.", []string{"result"}, false},
 	SiteMirrorSynced: {"clatter_site_mirror_synced", "0 during the first copy or a repair of a mirror that this node runs.", []string{"site", "prefix"}, true},
 	SiteMirrorAge:    {"clatter_site_mirror_age_seconds", "Time since the source confirmed a mirror that this node runs.", []string{"site", "prefix"}, true},
+
+	TwoPhaseInDoubt:     {"clatter_twophase_in_doubt", "Prepared branches that this recoverer cannot finish.", []string{"coordinator", "participant"}, true},
+	TwoPhaseLost:        {"clatter_twophase_lost", "Branches of committed transactions that have not committed and never will.", []string{"coordinator", "participant"}, true},
+	TwoPhaseUnreachable: {"clatter_twophase_unreachable", "1 while this recoverer cannot examine the participant.", []string{"coordinator", "participant"}, true},
 }
 
 // Sample is one series of a metric.

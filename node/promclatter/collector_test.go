@@ -56,7 +56,8 @@ func TestTheCollectorExportsWhatTheHandlerServes(t *testing.T) {
 		families, err := registry.Gather()
 		require.NoError(t, err)
 		expected := slices.DeleteFunc(node.DescribeMetrics(), func(m node.Metric) bool {
-			return strings.HasPrefix(m.Name, "clatter_site_") || m.Name == "clatter_denied_total" // it has no gateway and no policy
+			// The node does not use these features, and has no policy.
+			return slices.Contains([]string{"site", "outbox", "twophase", "denied"}, strings.Split(m.Name, "_")[1])
 		})
 		require.Len(t, families, len(expected), "every metric has a sample")
 

@@ -42,6 +42,7 @@ var views = map[string]view{
 	"sagas":     (*dashboard).sagas,
 	"runs":      (*dashboard).sagaRuns,
 	"run":       (*dashboard).sagaRun,
+	"twophase":  (*dashboard).coordinators,
 	"services":  (*dashboard).services,
 	"service":   (*dashboard).service,
 	"sites":     (*dashboard).sites,
