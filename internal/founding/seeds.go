@@ -28,7 +28,7 @@ func (r *Rules) holdSeeds(ids []Identity) error {
 	case len(r.Seeds) == 0 || advertised > len(r.Seeds)/2:
 		return nil
 	case len(open) > 0:
-		return r.lacks("%d of the %d addresses in Join are advertised by the new nodes, which is no majority, and %v may lead to other nodes",
+		return r.lacks("%d of the %d addresses in Join are advertised by the new nodes, and bootstrap needs a majority of them while %v may lead to other nodes",
 			advertised, len(r.Seeds), open[:min(len(open), 9)])
 	case len(ids) < r.Expect:
 		return r.lacks("%d of %d nodes in sight, and a bootstrap through forwarded addresses needs all of them", len(ids), r.Expect)
