@@ -29,7 +29,7 @@ func BenchmarkOutboxLatency(b *testing.B) {
 	db := startPostgres(b)
 	for _, r := range []row{
 		{"clatter", outboxOn(db, outbox.Config{}, true)},
-		{"clatter-no-Wake", outboxOn(db, outbox.Config{}, false)},
+		{"clatter-no-Wake", outboxOn(db, outbox.Config{Table: "polled"}, false)}, // a table belongs to one cluster
 		{"river-InsertTx", riverTxOn(db)},
 	} {
 		b.Run(r.name, func(b *testing.B) {
@@ -39,6 +39,7 @@ func BenchmarkOutboxLatency(b *testing.B) {
 			for b.Loop() {
 				for caller := range 51 {
 					<-time.After(30 * time.Millisecond)
+					require.Empty(b, started, "a task ran twice")
 					require.NoError(b, q.submit(b.Context(), caller, 1))
 					committed := time.Now()
 					waits = append(waits, (<-started).Sub(committed))
