@@ -2,12 +2,14 @@ package engine
 
 import (
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cometbft/cometbft/consensus"
 	cstypes "github.com/cometbft/cometbft/consensus/types"
@@ -123,7 +125,7 @@ func TestAnUndecidedHeightSurvivesTheLossOfFiles(t *testing.T) {
 func (c *cluster) keepBusy() {
 	var wg sync.WaitGroup
 	c.tb.Cleanup(wg.Wait)
-	ctx := c.context()
+	ctx := c.tb.Context()
 	wg.Go(func() {
 		client, err := bft.Dial(ctx, c.charter, c.members["alice"], bft.WithLogger(slog.New(slog.DiscardHandler)))
 		if err != nil {
@@ -230,4 +232,34 @@ func TestACharterFileIsNotInForceUntilItIsAmended(t *testing.T) {
 	c.hosts[2].start()
 	c.amend(client, replace)
 	c.await("it is in force", func() bool { return c.hosts[0].Status().Charter.Hash() == next.Hash() })
+}
+
+// As after a power loss, all replicas stop in some step and lose their logs. Any three go on.
+func TestARestartedClusterNeedsNoLogs(t *testing.T) {
+	testsize.Large(t)
+	t.Parallel()
+	c := newCluster(t, 4, 0)
+	c.keepBusy()
+	for range *restarts / 2 {
+		c.drop(func(string, *cmtcons.Message) bool { return rand.N(3) == 0 })
+		time.Sleep(rand.N(time.Second))
+		for _, h := range c.hosts {
+			h.isolate()
+		}
+		goal := c.top() + 3
+		for _, h := range c.hosts {
+			h.halt()
+			h.tamper(passOn)
+			require.NoError(t, os.RemoveAll(filepath.Join(h.path, walDir)))
+		}
+		c.cut.Clear()
+		order := rand.Perm(4)
+		for _, i := range order[:3] {
+			c.hosts[i].start()
+		}
+		c.await("three go on", func() bool { return c.top() >= goal })
+		c.hosts[order[3]].start()
+		c.level(c.hosts...) // which it cannot if it has decided another block
+	}
+	assert.Zero(t, c.log.Count("voted twice"))
 }
