@@ -15,6 +15,7 @@ import (
 	dbm "github.com/cometbft/cometbft-db"
 	"github.com/cometbft/cometbft/config"
 	"github.com/cometbft/cometbft/consensus"
+	cstypes "github.com/cometbft/cometbft/consensus/types"
 	cmted "github.com/cometbft/cometbft/crypto/ed25519"
 	"github.com/cometbft/cometbft/libs/log"
 	"github.com/cometbft/cometbft/p2p"
@@ -52,6 +53,8 @@ type chain struct {
 	switcher    *p2p.Switch
 	events      *types.EventBus
 	wal         io.Closer
+	ticker      consensus.TimeoutTicker
+	changes     chan func(*cstypes.RoundState)
 	stopResumer context.CancelFunc
 
 	// The rest belongs to the goroutine that applies blocks.
@@ -242,7 +245,7 @@ func (c *chain) start() error {
 		return err
 	}
 	logger := engineLog{log: e.log, fail: e.fail}
-	c.consensus = consensus.NewState(c.timeouts, state, c.executor, c.blocks, e.pool, e.proofs)
+	c.consensus = consensus.NewState(c.timeouts, state, c.executor, c.blocks, c, e.proofs)
 	c.signer = &signer{key: e.cfg.Key, dir: e.dir, fail: e.fail, voted: c.voted, round: &c.consensus.RoundState, ready: e.maySign}
 	resumer := newResumer(c)
 	c.consensus.SetLogger(logger)

@@ -278,7 +278,9 @@ func TestOneHeaderAdmitsOneBlock(t *testing.T) {
 		}
 	}
 
+	done := make(chan struct{})
 	chain.withRound(func(round *cstypes.RoundState) {
+		defer close(done)
 		defer func(was int32) { round.Round = was }(round.Round)
 		round.Round = 0
 		assert.True(t, chain.timely(time.Now().Add(blockTimeTolerance/2)))
@@ -286,6 +288,7 @@ func TestOneHeaderAdmitsOneBlock(t *testing.T) {
 		round.Round = 4
 		assert.True(t, chain.timely(time.Now().Add(time.Hour)), "wrong clocks stop the cluster")
 	})
+	<-done
 }
 
 func TestAPeerCannotDisplaceAnothersBlock(t *testing.T) {

@@ -29,7 +29,6 @@ const (
 // repeats signed messages and ends waits early. Neither can break safety.
 type resumer struct {
 	*chain
-	ticker consensus.TimeoutTicker
 
 	// The block of the lock with which the replica started, or nil.
 	block *types.Block
@@ -41,7 +40,8 @@ type resumer struct {
 
 // newResumer must be called before consensus starts.
 func newResumer(c *chain) *resumer {
-	r := &resumer{chain: c, ticker: consensus.NewTimeoutTicker()}
+	r := &resumer{chain: c}
+	c.ticker, c.changes = consensus.NewTimeoutTicker(), make(chan func(*cstypes.RoundState), 16)
 	c.consensus.SetTimeoutTicker(r.ticker)
 	dir := c.engine.dir
 	if raw := dir.LockedBlock(); len(raw) > 0 {
@@ -72,7 +72,7 @@ func (r *resumer) run(ctx context.Context) error {
 func (r *resumer) step() error {
 	var votes []*types.Vote
 	var parts []*types.Part
-	r.withRound(func(round *cstypes.RoundState) {
+	r.paused(func(round *cstypes.RoundState) {
 		r.signer.signDeferred(r.engine.chainID)
 		goal := r.peersRound(round)
 		if signed := r.engine.dir.Record(); signed.Height == round.Height && signed.Step <= stepPrecommit {
@@ -117,8 +117,12 @@ func (r *resumer) restoreBlock(round *cstypes.RoundState, lock datadir.Lock) []*
 	if lock.State != datadir.Locked || !r.block.HashesTo(lock.Block.Hash[:]) {
 		return nil
 	}
-	if round.ValidRound < lock.Round {
-		round.ValidRound, round.ValidBlock, round.ValidBlockParts = -1, r.block, r.parts
+	if round.ValidRound < lock.Round && round.ValidBlock != r.block {
+		r.withRound(func(round *cstypes.RoundState) {
+			if round.Height == r.block.Height && round.ValidRound < lock.Round {
+				round.ValidRound, round.ValidBlock, round.ValidBlockParts = -1, r.block, r.parts
+			}
+		})
 	}
 	if awaited := round.ProposalBlockParts; awaited.HasHeader(r.parts.Header()) && !awaited.IsComplete() {
 		return allParts(r.parts)
@@ -152,7 +156,13 @@ func (r *resumer) advance(round *cstypes.RoundState, goal int32) {
 	case r.lagHeight != round.Height:
 		r.lagHeight, r.lagSince = round.Height, time.Now()
 	case time.Since(r.lagSince) > lagGrace:
-		round.Step = min(round.Step, cstypes.RoundStepPrecommit) // the others no longer send this round's block
+		if height := round.Height; round.Step == cstypes.RoundStepCommit { // the others no longer send this round's block
+			r.withRound(func(round *cstypes.RoundState) {
+				if round.Height == height && round.Step == cstypes.RoundStepCommit {
+					round.Step = cstypes.RoundStepPrecommit
+				}
+			})
+		}
 		r.expire(roundTimeout{Height: round.Height, Round: round.Round, Step: cstypes.RoundStepPrecommitWait})
 	}
 	if round.Step == cstypes.RoundStepPrevote && round.Votes.Prevotes(round.Round).HasTwoThirdsAny() {
@@ -161,8 +171,8 @@ func (r *resumer) advance(round *cstypes.RoundState, goal int32) {
 }
 
 // expire delivers a timeout at once. The ticker itself schedules each only one time.
-func (r *resumer) expire(t roundTimeout) {
-	expired := exposed(reflect.ValueOf(r.ticker).Elem().FieldByName("tockChan"))
+func (c *chain) expire(t roundTimeout) {
+	expired := exposed(reflect.ValueOf(c.ticker).Elem().FieldByName("tockChan"))
 	expired.TrySend(reflect.ValueOf(t)) // repeated at the next step if the queue is full
 }
 
@@ -174,8 +184,27 @@ type roundTimeout = struct {
 	Step     cstypes.RoundStepType `json:"step"`
 }
 
-// withRound runs f while consensus is paused.
+// withRound queues f for the consensus goroutine, which alone may write the
+// round's state. It drops f if the queue is full; callers try again later.
 func (c *chain) withRound(f func(*cstypes.RoundState)) {
+	select {
+	case c.changes <- f:
+		c.expire(roundTimeout{}) // only wakes the goroutine
+	default:
+	}
+}
+
+// TxsAvailable is the pool's. Consensus calls it before it waits for each event,
+// so it also runs the queued changes.
+func (c *chain) TxsAvailable() <-chan struct{} {
+	for len(c.changes) > 0 {
+		c.paused(<-c.changes)
+	}
+	return c.engine.pool.TxsAvailable()
+}
+
+// paused runs f under the mutex of consensus. To write the state, use withRound.
+func (c *chain) paused(f func(*cstypes.RoundState)) {
 	mu := exposed(reflect.ValueOf(c.consensus).Elem().FieldByName("mtx")).Addr().Interface().(sync.Locker)
 	mu.Lock()
 	defer mu.Unlock()

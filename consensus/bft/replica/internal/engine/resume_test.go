@@ -143,7 +143,7 @@ func TestAReplicaThatLeftACommitWithoutItsBlockFetchesIt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4, 0)
 	h, chain := c.hosts[0], c.hosts[0].currentChain()
-	var fetches atomic.Bool
+	var left, fetches atomic.Bool
 	c.drop(func(to string, m *cmtcons.Message) bool { return to == h.Name && m.GetBlockPart() != nil })
 	h.tamper(func(_ string, f mesh.Frame) []mesh.Frame {
 		if f.Kind == kindGetBlocks && !fetches.Load() {
@@ -152,13 +152,13 @@ func TestAReplicaThatLeftACommitWithoutItsBlockFetchesIt(t *testing.T) {
 		return []mesh.Frame{f}
 	})
 	c.grow(c.dial("alice"), 4)
-	c.await("it waits for a block", func() (waits bool) {
+	c.await("it waits for a block", func() bool {
 		chain.withRound(func(round *cstypes.RoundState) {
-			if waits = round.Step == cstypes.RoundStepCommit; waits {
+			if round.Step == cstypes.RoundStepCommit && !left.Swap(true) {
 				round.Step, round.ProposalBlockParts = cstypes.RoundStepPrecommit, nil // as in a later round
 			}
 		})
-		return waits
+		return left.Load()
 	})
 	fetches.Store(true)
 	c.level(h)
