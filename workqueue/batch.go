@@ -17,7 +17,8 @@ type Batch struct {
 }
 
 // BatchHandler runs one attempt of each task; there is at least one. Its error, or its panic, applies
-// as that of a [Handler] does to every task that has no outcome from [BatchTask.SetOutcome].
+// as that of a [Handler] does to every task that has no outcome from [BatchTask.SetOutcome]. A task's
+// last retry is a batch of one, so with MaxAttempts above 1 a bad task does not use up all attempts of others.
 //
 // ctx ends after the shortest [Timeout] among the tasks, counted from the call. It also ends when a
 // claim is lost, when all tasks are cancelled, and when the workers must stop. A task that fails after

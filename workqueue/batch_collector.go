@@ -28,6 +28,7 @@ type member[T any] struct {
 	task    BatchTask[T]
 	ctx     context.Context // of the attempt
 	timeout time.Duration
+	last    bool // a retry whose failure would make the task dead
 	arrived time.Time
 	taken   atomic.Bool   // by a batch, or back by its worker
 	done    chan struct{} // closed when task.outcome is final
@@ -35,8 +36,9 @@ type member[T any] struct {
 
 // join offers a task to the next batch and returns its outcome.
 func (c *collector[T]) join(ctx context.Context, t *Task[T]) error {
+	limits, failed := t.job.EffectiveLimits(&c.queue.executor.Options), int(t.job.Failed)
 	m := &member[T]{
-		task: BatchTask[T]{Task: t}, ctx: ctx, timeout: t.job.EffectiveLimits(&c.queue.executor.Options).Timeout,
+		task: BatchTask[T]{Task: t}, ctx: ctx, timeout: limits.Timeout, last: failed > 0 && failed+1 >= limits.Attempts,
 		arrived: time.Now(), done: make(chan struct{}),
 	}
 	for arrivals := c.arrivals; ; arrivals = nil {
@@ -82,9 +84,10 @@ func (c *collector[T]) collect(served <-chan struct{}) {
 }
 
 // fill returns the batch that begins with first, and the task that must begin the next one, if any.
-// The tasks of a batch that hangs run alone, so that only the one at fault hangs again.
+// The tasks of a batch that hangs run alone, so that only the one at fault hangs again. So does a
+// last retry, because the earlier failures may have been caused by other tasks.
 func (c *collector[T]) fill(first *member[T]) (batch []*member[T], next *member[T]) {
-	alone := func(m *member[T]) bool { return c.queue.executor.HungHandlers(m.task.ID) > 0 }
+	alone := func(m *member[T]) bool { return m.last || c.queue.executor.HungHandlers(m.task.ID) > 0 }
 	if batch = append(batch, first); alone(first) {
 		return batch, nil
 	}

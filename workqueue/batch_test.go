@@ -121,6 +121,30 @@ func TestOnlyTheTaskThatHangsABatchDies(t *testing.T) {
 	})
 }
 
+func TestOnlyTheTaskThatFailsABatchDies(t *testing.T) {
+	t.Parallel()
+	for _, fail := range []func(context.Context) error{
+		func(context.Context) error { panic("bug") },
+		func(context.Context) error { return errors.New("a row violates a constraint") },
+		func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+	} {
+		inBothModes(t, 1, func(t *testing.T, _ *world, nodes []*node, mode Mode) {
+			cfg := Config{Mode: mode, MaxAttempts: 3, Timeout: time.Second, Backoff: retryAtOnce}
+			q, stop := serveBatches(t, nodes[0], cfg, Batch{}, Workers{}, func(ctx context.Context, tasks []*BatchTask[load]) error {
+				if slices.ContainsFunc(tasks, func(task *BatchTask[load]) bool { return task.Payload.N == 1 }) {
+					return fail(ctx)
+				}
+				return nil
+			})
+			defer stop()
+			ids := submitAll(t, q, 3)
+			requireEnd(t, q, ids[0], "done", 3)
+			requireEnd(t, q, ids[1], "dead", 3)
+			requireEnd(t, q, ids[2], "done", 3)
+		})
+	}
+}
+
 func TestStoppingCostsRunningAndWaitingBatchesNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, 1, func(t *testing.T, _ *world, nodes []*node, mode Mode) {
