@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -95,10 +96,23 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 // unlessStopped drops an error that only reports the end of ctx, or what follows from it.
 func unlessStopped(ctx context.Context, err error) error {
 	stops := []error{ctx.Err(), context.Cause(ctx), consensus.ErrClosed, http.ErrServerClosed}
-	if ctx.Err() != nil && slices.ContainsFunc(stops, func(stop error) bool { return errors.Is(err, stop) }) {
+	if ctx.Err() != nil && isOnly(err, stops) {
 		return nil
 	}
 	return err
+}
+
+// joinType is that of errors.Join, which lists separate failures. Several %w describe a single one.
+var joinType = reflect.TypeOf(errors.Join(context.Canceled))
+
+// isOnly reports whether every failure in err matches one of the targets.
+func isOnly(err error, targets []error) bool {
+	for e := err; e != nil; e = errors.Unwrap(e) {
+		if joined, ok := e.(interface{ Unwrap() []error }); ok && reflect.TypeOf(e) == joinType && !slices.Contains(targets, e) {
+			return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !isOnly(part, targets) })
+		}
+	}
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // functions collects the results of the functions of Run.

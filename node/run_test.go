@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -94,6 +95,24 @@ func TestRunStopsAllFunctionsWhenOneFails(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cfg := onMemnet(t)
 			require.Regexp(t, want, node.RunUntil(ctx, nil, cfg, []runFunc{untilStopped, fn}))
+		})
+	}
+}
+
+func TestRunKeepsAFailureThatIsJoinedToTheStop(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ returned, want error }{
+		{errors.Join(context.Canceled, io.ErrShortWrite), io.ErrShortWrite},
+		{fmt.Errorf("flush: %w", errors.Join(io.ErrShortWrite, context.Canceled)), io.ErrShortWrite},
+		{errors.Join(context.Canceled, consensus.ErrClosed), nil},
+		{fmt.Errorf("%w: %w", consensus.ErrNoQuorum, context.Canceled), nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cfg := onMemnet(t)
+			ctx, stop := context.WithCancel(ctx)
+			defer stop()
+			fn := func(context.Context, *node.Node) error { stop(); return c.returned }
+			require.ErrorIs(t, node.RunUntil(ctx, nil, cfg, []runFunc{fn}), c.want)
 		})
 	}
 }
