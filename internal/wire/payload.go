@@ -39,6 +39,12 @@ func isArray(first byte) bool {
 	return msgpcode.IsFixedArray(first) || first == msgpcode.Array16 || first == msgpcode.Array32
 }
 
+func isEmptyArray(b []byte) bool {
+	w := walk{rest: b, budget: MaxElements}
+	_, n := w.next()
+	return isArray(b[0]) && n == 0
+}
+
 // UnmarshalPayload is [Unmarshal] with errors that name the field. After [MarkJSON] it also accepts the
 // names and values that encoding/json does, and refuses a key that matches no field.
 func UnmarshalPayload(b []byte, v any) (err error) {
@@ -82,6 +88,8 @@ func (a *adapter) value(b []byte, t reflect.Type, tag string) error {
 	case way(t, 1) >= 0:
 	case isMap(b[0]) && kind == reflect.Struct && !endless(t):
 		return a.structure(a.open(b), t)
+	case a.fromJSON && kind == reflect.Struct && t.NumField() > 0 && isEmptyArray(b): // msgpack would read a zero struct
+		return mismatch(b, t, ErrMalformed)
 	case isMap(b[0]) && kind == reflect.Map:
 		for entry := range slices.Chunk(a.open(b), 2) {
 			if err := a.scalar(entry[0], t.Key(), ",string"); err != nil { // JSON quotes every key
@@ -176,8 +184,27 @@ func (a *adapter) scalar(b []byte, t reflect.Type, tag string) error {
 			b, err = converted, nil
 		}
 	}
+	if a.fromJSON && err != nil {
+		return mismatch(b, t, err)
+	}
 	a.out = append(a.out, b...)
 	return err
+}
+
+// mismatch says in the terms of JSON that b cannot be read as a t.
+func mismatch(b []byte, t reflect.Type, cause error) error {
+	kind := "value"
+	switch c := b[0]; {
+	case isMap(c):
+		kind = "object"
+	case isArray(c):
+		kind = "array"
+	case msgpcode.IsString(c):
+		kind = "string"
+	case msgpcode.IsFixedNum(c), c >= msgpcode.Float && c <= msgpcode.Int64:
+		kind = "number"
+	}
+	return fmt.Errorf("this %s is not a valid %v: %w", kind, t, cause)
 }
 
 // viaJSON reads b into a t with encoding/json, and encodes that. quoted says that a number may be in a

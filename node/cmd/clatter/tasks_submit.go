@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -115,6 +116,9 @@ A task with an unknown key or a value of the wrong type does not run: it waits, 
 			}
 			if err != nil {
 				return err
+			}
+			if string(bytes.TrimSpace(payload)) == "null" { // as jq prints for a missing key
+				a.warn("the payload is null, so the handler gets the zero value of its type")
 			}
 			return a.streaming(a.onQueue(func(ctx context.Context, in *inspect.Inspector, _ []string) error {
 				submitting, cancel := a.bounded(ctx)

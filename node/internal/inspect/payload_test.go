@@ -64,7 +64,9 @@ func TestAJSONPayloadThatWouldBeReadInPartNamesTheField(t *testing.T) {
 		`{"lines": [{"cost": 1}]}`:             `no field "cost"`,
 		`{"lines": [{}, {"unit_price": "1"}]}`: "lines: element 1: unit_price: ",
 		`{"due": "tomorrow"}`:                  "due: ",
-		`{"user_id": 1.5}`:                     "user_id: ",
+		`{"user_id": 1.5}`:                     "user_id: this number is not a valid int",
+		`[]`:                                   "this array is not a valid inspect_test.taggedOrder",
+		`{"lines": [[]]}`:                      "lines: element 0: this array",
 		`{"To": "x", "to": "y"}`:               "To is given twice",
 	} {
 		_, err := decodeOrder(t, doc)
