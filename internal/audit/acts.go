@@ -17,6 +17,7 @@ const (
 	DeleteKey     Act = "delete key"
 	DeletePrefix  Act = "delete prefix"
 	ChangeCounter Act = "change counter"
+	RefundTokens  Act = "refund tokens"
 	Submit        Act = "submit task"
 	CloseGroup    Act = "close group"
 	RedriveSaga   Act = "redrive saga run"
@@ -32,7 +33,7 @@ const (
 func (a Act) Record(name string) Record {
 	switch a {
 	case Backup, Finalize, TransferRaft, Promote, Demote, Remove, Decommission,
-		PutKey, DeleteKey, DeletePrefix, ChangeCounter, Submit, CloseGroup, RedriveSaga, AbortSaga, DiscardSaga,
+		PutKey, DeleteKey, DeletePrefix, ChangeCounter, RefundTokens, Submit, CloseGroup, RedriveSaga, AbortSaga, DiscardSaga,
 		SignalSaga, SkipSagaStep, ForceSagaUndo:
 	default:
 		a = "other"

@@ -79,6 +79,9 @@ var describers = [256]func(body []byte) Record{
 	command.OpRunNow: decoding(func(m *command.RunNow) Record {
 		return only(!ofSaga(m.Queue), routine("run task now", m.Queue, "task", taskID(m.ID)))
 	}),
+	command.OpUpdateTask: decoding(func(m *command.UpdateTask) Record {
+		return only(m.Reschedule, routine("reschedule task", m.Queue, "task", taskID(m.ID)))
+	}),
 	command.OpCron: decoding(func(m *command.Cron) Record {
 		return only(m.Remove, record("unschedule", m.Queue, "schedule", m.Name))
 	}),

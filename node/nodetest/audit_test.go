@@ -48,6 +48,7 @@ func TestEachOperatorCommandLeavesOneLineWithItsCaller(t *testing.T) {
 		logged("backup", n.Admin().Snapshot(ctx, &backup))
 		logged("pause queue", q.Pause(ctx))
 		logged("resume queue", q.Resume(ctx))
+		logged("reschedule task", q.Reschedule(ctx, id, time.Now().Add(time.Minute)))
 		logged("run task now", q.RunNow(ctx, id))
 		require.Contains(t, log.String(), "name=mail task="+string(id))
 		logged("cancel task", q.Cancel(ctx, id, "no"))

@@ -8,8 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
@@ -20,7 +22,7 @@ func limitersCommand(a *app) *cobra.Command {
 		limitersShowCommand(a), limitersSetCommand(a),
 		{Use: "peek NAME KEY", Short: "Show the tokens of a key without taking any", Args: argCount(2, 2), RunE: a.onLimiterKey(nil)},
 		{Use: "reset NAME KEY", Short: "Give a key its whole burst again", Args: argCount(2, 2), RunE: a.onLimiterKey(resetKey)},
-		{Use: "refund NAME KEY TOKENS", Short: "Give tokens back to a key", Args: argCount(3, 3), RunE: a.onLimiterKey(refundKey)},
+		{Use: "refund NAME KEY TOKENS", Short: "Give tokens back to a key", Args: argCount(3, 3), RunE: a.onLimiterKey(a.refundKey)},
 		{Use: "delete NAME", Aliases: []string{"del", "rm"}, Short: "Forget a limiter's limit and all its keys", Args: argCount(1, 1), RunE: a.streaming(a.deleteLimiter)},
 	}
 	for _, cmd := range others {
@@ -116,12 +118,16 @@ func resetKey(ctx context.Context, l *limit.Limiter, args []string) error {
 	return l.Reset(ctx, args[1])
 }
 
-func refundKey(ctx context.Context, l *limit.Limiter, args []string) error {
+func (a *app) refundKey(ctx context.Context, l *limit.Limiter, args []string) error {
 	tokens, err := inspect.ParseWhole("tokens", args[2])
 	if err != nil {
 		return err
 	}
-	return l.Refund(ctx, args[1], int(min(tokens, math.MaxInt)))
+	if err := l.Refund(ctx, args[1], int(min(tokens, math.MaxInt))); err != nil {
+		return err
+	}
+	attach.Audit(ctx, a.node, audit.RefundTokens, args[0]) // the key may be a credential
+	return nil
 }
 
 // onLimiterKey makes a change, unless that is nil, and prints what the key has then.

@@ -20,6 +20,7 @@ func TestLimitersAreListedAndChanged(t *testing.T) {
 	require.Regexp(t, `quota/sms +100/day +100 +2`, c.ok(t, "limiters"))
 	require.Contains(t, c.run(t, "limiters", "show", "quota/sms", "--limit=1").stderr, `--start "ada"`)
 	require.Contains(t, c.ok(t, "limiters", "refund", "quota/sms", "ada", "010"), "50 of 100")
+	c.agents[0].await(t, "refund tokens")
 	c.ok(t, "limiters", "set", "quota/sms", "1/hour", "--burst=70")
 	require.Contains(t, c.ok(t, "limiters", "peek", "quota/sms", "ada"), "20 of 70")
 	require.Contains(t, c.ok(t, "limiters", "reset", "quota/sms", ""), "70 of 70")
