@@ -163,7 +163,7 @@ func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte
 //   - Tokens, revisions and ids go on above all that this cluster or that of the backup ever
 //     gave, by a gap. An IfRev with a revision read before is a conflict, and watches of
 //     before, those of elections too, end with [consensus.ErrCompacted].
-//     Two new clusters, one restored within an hour of the other, may give the same numbers.
+//     Below cluster version 3, two new clusters that are restored within an hour may give the same numbers.
 //
 // Other clusters are not asked. Stop the one that the backup is of before this one takes over
 // its work: its locks would be given twice.

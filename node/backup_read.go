@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/node/internal/archive"
 )
 
 const (
@@ -168,6 +169,7 @@ var foreignFormats = []struct {
 	{0, "\x78\x5e", "compressed with zlib", "decompress it first"},
 	{0, "\x78\x9c", "compressed with zlib", "decompress it first"},
 	{0, "\x78\xda", "compressed with zlib", "decompress it first"},
+	{0, archive.EncryptedMagic, "encrypted", "open it with BackupConfig.Decrypt"},
 	{0, "age-encryption.org/", "encrypted with age", "decrypt it first"},
 	{0, "-----BEGIN AGE", "encrypted with age", "decrypt it first"},
 	{0, "-----BEGIN PGP", "encrypted with PGP", "decrypt it first"},

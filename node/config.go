@@ -40,6 +40,14 @@ type Config struct {
 	// in place has a second hard link.
 	Dir string
 
+	// Backups sets up automatic backups, from which a new cluster restores itself. Default: none.
+	Backups BackupConfig
+
+	// TokensFromClock makes a new cluster start its tokens, epochs and IDs from the wall clock instead
+	// of at 1, so that they keep increasing when a cluster without a backup store is lost. They are
+	// then above 2^53. It is equal on the nodes that bootstrap. Default false.
+	TokensFromClock bool
+
 	// Listen is the one UDP address for gossip, consensus and calls, as host:port. ":7946" and
 	// "0.0.0.0:7946" mean all addresses. Padding and quotes are ignored here and in Advertise and Join.
 	// Default "127.0.0.1:0": loopback, a free port.
@@ -294,6 +302,7 @@ func (c *Config) check() error {
 	c.checkAddresses(bad)
 	c.checkSecret(bad)
 	c.checkLabels(bad)
+	c.Backups.check(bad)
 	c.checkTLS(bad)
 	return errors.Join(errs...)
 }

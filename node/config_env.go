@@ -11,6 +11,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
@@ -50,6 +51,16 @@ func ConfigFromEnv() (Config, error) {
 		"TLS_KEY":        textInto(&files.Key),
 		"LOG_LEVEL":      parseInto(&level, setting.LogLevel),
 		"LOG_FORMAT":     parseInto(&json, setting.LogIsJSON),
+
+		"BACKUP_DIR":                func(dir string) error { cfg.Backups.Store = backup.Dir(dir); return nil },
+		"BACKUP_INTERVAL":           parseInto(&cfg.Backups.Interval, setting.PositiveDuration),
+		"BACKUP_KEEP_LAST":          parseInto(&cfg.Backups.Keep.Last, setting.Int),
+		"BACKUP_KEEP_HOURLY":        parseInto(&cfg.Backups.Keep.Hourly, setting.Int),
+		"BACKUP_KEEP_DAILY":         parseInto(&cfg.Backups.Keep.Daily, setting.Int),
+		"BACKUP_KEY_FILE":           textInto(&cfg.Backups.KeyFile),
+		"BACKUP_ALLOW_OLDER":        parseInto(&cfg.Backups.AllowOlder, setting.Bool),
+		"BACKUP_ALLOW_OTHER_SECRET": parseInto(&cfg.Backups.AllowOtherSecret, setting.Bool),
+		"TOKENS_FROM_CLOCK":         parseInto(&cfg.TokensFromClock, setting.Bool),
 	}
 
 	var errs []error
@@ -60,9 +71,9 @@ func ConfigFromEnv() (Config, error) {
 	for _, name := range names {
 		value, set := os.LookupEnv(setting.Prefix + name)
 		value = address.Trim(value) // env files keep quotes and carriage returns
-		// These two may not have been filled in. Taken for unset, they would start a cluster that
+		// These may not have been filled in. Taken for unset, they would start a cluster that
 		// forgets everything, or a second one.
-		given[name] = value != "" || set && (name == "DIR" || name == "JOIN")
+		given[name] = value != "" || set && (name == "DIR" || name == "BACKUP_DIR" || name == "JOIN")
 		if !given[name] {
 			continue
 		}

@@ -15,6 +15,9 @@ const hidden = "(hidden)"
 // limiter keys and task keys are in no report.
 func (r *Report) redact() {
 	r.Err = redactQuoted(r.Err)
+	if r.Backups != nil {
+		r.Backups.Err = redactQuoted(r.Backups.Err)
+	}
 	if r.State == nil {
 		return
 	}

@@ -43,6 +43,7 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 //     and sessions are released, and other nodes get time to finish this node's volatile tasks.
 //  3. Meanwhile the node's vote and the Raft leadership go to members that stay. If no member can
 //     take the vote, a voter with a Dir keeps it and is expected back.
+//  4. With [Config].Backups, the last voter stops acknowledging writes and saves a final backup.
 //
 // Handlers and functions can use the whole API until they return, except that they cannot take new
 // tasks. What they acquire is released, too. One that does not return in time keeps what it holds,
@@ -82,7 +83,8 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 	watcher.Go(func() { n.watchLeave(ctx, plan, giveUp) })
 
 	err := n.handOver(cluster, plan, permanent)
-	err = errors.Join(err, leaveStep("tell the other members", n.members.Leave(plan.ctx[stageEnd])))
+	finalBackup := n.startFinalBackup(ctx)
+	err = errors.Join(err, leaveStep("tell the other members", n.members.Leave(plan.ctx[stageEnd])), finalBackup())
 	if cancelled == nil && errors.Is(ctx.Err(), context.Canceled) {
 		cancelled = fmt.Errorf("the ctx was cancelled, so the hand-over was cut short: %w", context.Cause(ctx))
 	}

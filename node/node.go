@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -32,6 +33,7 @@ import (
 	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/archive"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/ledger"
 	"github.com/clatter-go/clatter/node/internal/operator"
@@ -45,7 +47,8 @@ type Node struct {
 	cluster string
 	dirLock io.Closer // of the data directory
 
-	stopReloading func() // of SecretFile; nil before the transport exists
+	stopReloading func()                   // of SecretFile; nil before the transport exists
+	secrets       atomic.Pointer[[][]byte] // those in use
 
 	// The rooms, from the ground up. Each uses those above it here and none below; start
 	// builds them in this order. One that start did not come to is nil.
@@ -54,6 +57,7 @@ type Node struct {
 	engine   *consensus.Engine
 	sessions *session.Keeper
 	queues   *workqueue.Engine
+	backups  *archive.Archiver // nil unless the configuration needs one
 
 	ids    counter.IDs    // reserved for all Counters of this node
 	leases limit.Leases   // what all its Limiters have leased
@@ -135,6 +139,10 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // start builds the rooms from the ground up. What is built when it returns an error, stop
 // takes down.
 func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity, secrets [][]byte) (err error) {
+	backupKeys, err := cfg.Backups.keys()
+	if err != nil {
+		return err
+	}
 	// Read before the socket opens, so that no peer sees this node without its cluster.
 	clusterID, err := consensus.StoredCluster(id.files, cfg.consensusPath())
 	if err != nil {
@@ -148,7 +156,14 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		return err
 	}
 	n.watchForPolicy(nil)
-	n.stopReloading = cfg.watchSecrets(secrets, n.wire.SetSecrets)
+	n.secrets.Store(&secrets)
+	n.stopReloading = cfg.watchSecrets(secrets, func(next [][]byte) error {
+		err := n.wire.SetSecrets(next)
+		if err == nil {
+			n.secrets.Store(&next)
+		}
+		return err
+	})
 	if env.BuildLevel != 0 {
 		n.wire.SetVersions(version.First, env.BuildLevel)
 	}
@@ -169,6 +184,7 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		return err
 	}
 	n.watchForPolicy(n.engine)
+	n.startBackups(&cfg, backupKeys)
 	n.answerStatusCalls(&cfg)
 	n.answerAuditCalls(cfg.Logger)
 	n.sessions = session.NewKeeper(&observed{n.engine.Client(), n.hooks}, id.Name, id.Boot, id.Origin, cfg.SessionTTL, cfg.Pace.leastTTL(), cfg.Logger)
@@ -191,7 +207,8 @@ func (n *Node) deciding(cfg Config, env seam.Env, id identity) consensus.Config 
 		Name: id.Name, Boot: id.Boot, Cluster: cfg.Cluster, Zone: cfg.Zone, FS: id.files, Dir: cfg.consensusPath(),
 		Transport: n.wire, Roster: roster{n.members, &n.host.Note}, Barred: n.obstacles, OnLeader: n.leaderObserver(cfg.Logger), Expect: cfg.Expect, FoundAlone: cfg.FoundAlone, NonVoter: cfg.NonVoter,
 		Voters: cfg.Voters, Standbys: max(cfg.Standbys, 0), ReplaceAfter: cfg.ReplaceAfter, FinalizeAfter: cfg.FinalizeAfter,
-		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain), Access: n.access,
+		Pace: cfg.Pace.consensus(), Logger: cfg.Logger, Retain: consensus.Retention(env.Retain), Access: n.access, Seeded: cfg.seeded(),
+		ReviveAfter: cfg.SessionTTL + cfg.SessionTTL/10,
 	}
 }
 
@@ -289,6 +306,9 @@ func (n *Node) stop() error {
 	n.host.Close()
 	if n.queues != nil {
 		errs = append(errs, n.queues.Close())
+	}
+	if n.backups != nil {
+		n.backups.Close()
 	}
 	if n.engine != nil {
 		errs = append(errs, n.engine.Close())

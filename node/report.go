@@ -33,6 +33,9 @@ type Report struct {
 	// SocketShortages counts the reads and writes of this node's UDP socket that failed for lack of memory or buffers.
 	SocketShortages uint64 `json:"socket_shortages,omitempty"`
 
+	// Backups is nil unless this node is a voter or standby with a backup store.
+	Backups *BackupStatus `json:"backups,omitempty"`
+
 	// TCPConnections is the number of open, authenticated TCP connections; see [Config].TCP. TCPRefused
 	// counts those that failed to authenticate or met a limit.
 	TCPConnections int    `json:"tcp_connections,omitempty"`
@@ -116,7 +119,7 @@ func (a *Admin) Report(ctx context.Context) (Report, error) {
 	}
 	// Copies that are never nil: a list without elements must not be null in JSON.
 	status.Voters, status.Standbys = append([]string{}, status.Voters...), append([]string{}, status.Standbys...)
-	r := Report{Time: time.Now(), Cluster: n.cluster, Node: n.name, Addr: n.Addr(), Raft: status, State: state}
+	r := Report{Time: time.Now(), Cluster: n.cluster, Node: n.name, Addr: n.Addr(), Raft: status, State: state, Backups: n.backupStatus()}
 	if status.Err != nil {
 		r.Err = status.Err.Error()
 	}

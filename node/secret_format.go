@@ -13,6 +13,11 @@ import (
 // minSecretBytes is the length of the shortest secret that the transport accepts.
 const minSecretBytes = 16
 
+var (
+	errOnlyComments = errors.New("has only comments: add the cluster's secret on a line of its own; a secret cannot begin with #")
+	errNoSecret     = errors.New("is empty: copy the file of another node, or remove it to have a secret generated for a new cluster")
+)
+
 // secretLine is one secret of a file.
 type secretLine struct {
 	number int // from 1
@@ -51,9 +56,9 @@ func parseSecrets(file []byte) ([]secretLine, error) {
 	case len(secrets) > 0:
 		return secrets, nil
 	case comments > 0:
-		return nil, errors.New("has only comments: add the cluster's secret on a line of its own; a secret cannot begin with #")
+		return nil, errOnlyComments
 	}
-	return nil, errors.New("is empty: copy the file of another node, or remove it to have a secret generated for a new cluster")
+	return nil, errNoSecret
 }
 
 // splitSecretLines splits at LF, CRLF and CR. In a line of random bytes a CR is part of the secret.

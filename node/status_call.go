@@ -20,6 +20,8 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			Raft Status `json:"raft"`
 			operator.Details
 			operator.Network
+
+			Backups *BackupStatus `json:"backups,omitempty"`
 		}
 		if string(req) == operator.CheckReady {
 			answer.Attempts = operator.AttemptsOf(n.metrics)
@@ -30,7 +32,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			}
 		}
 		answer.Raft, answer.Time, answer.Pace, answer.Strangers = Status(n.engine.Status()), time.Now(), pace.String(), n.engine.Strangers()
-		answer.Policy = policy
+		answer.Policy, answer.Backups = policy, n.backupStatus()
 		if answer.Raft.Err != nil {
 			answer.Err = answer.Raft.Err.Error()
 		}

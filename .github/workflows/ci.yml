@@ -30,6 +30,9 @@ jobs:
             /go
             ~/.cache/go-build
           key: go-${{ hashFiles('**/go.sum', '.ci/lint') }}
+      - uses: mamba-org/setup-micromamba@v2 # installs the S3 server
+        with:
+          init-shell: none
       - run: chown -R "$(id -u)" . # git refuses a repository that belongs to another user
       - shell: bash
         run: .ci/run 2>&1 | tee "$RUNNER_TEMP/log"

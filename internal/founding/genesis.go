@@ -23,6 +23,10 @@ type Genesis struct {
 	Nonce   uint64     `msgpack:"r"` // random, so that two foundings of one name differ
 	Founder uint64     `msgpack:"f"` // raft id of the proposer; it campaigns first
 	Voters  []Identity `msgpack:"v"` // sorted by id
+
+	// Seeded says that the cluster serves nothing until its leader has restored a first state. Earlier
+	// releases drop the field, so it is not part of the hash.
+	Seeded bool `msgpack:"s,omitempty"`
 }
 
 // Hash names the cluster: SHA-256 over the canonical form. Every connection, log

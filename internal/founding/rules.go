@@ -1,6 +1,7 @@
 package founding
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -23,6 +24,8 @@ type Rules struct {
 	// own included if it is named.
 	Seeds      []string
 	FoundAlone bool // waive the majority of the seeds
+
+	Seeded string // names the source of the cluster's first state; "" if it starts empty
 	// Forwards has the seeds that no node advertises and that are known to lead only to nodes in sight,
 	// each with the advertised addresses of those nodes.
 	Forwards map[string][]string
@@ -45,12 +48,12 @@ func (r *Rules) Seats() int {
 	return n - (n+1)%2
 }
 
-// Digest is equal on nodes whose declared population and timings are the same. Unequal ones
+// Digest is equal on nodes whose declared population, timings and first state are the same. Unequal ones
 // never found together: quorums of different sizes do not meet, and voters that take one another
 // for dead elect nobody.
 func (r *Rules) Digest() uint32 {
 	h := fnv.New32a()
-	fmt.Fprintf(h, "%q %d %d %s", r.Cluster, r.Expect, r.Voters, r.Pace)
+	fmt.Fprintf(h, "%q %d %d %s%s", r.Cluster, r.Expect, r.Voters, r.Pace, r.Seeded)
 	return h.Sum32()
 }
 
@@ -68,7 +71,8 @@ func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
 	ids := []Identity{r.Self}
 	for _, c := range seen {
 		if c.Digest != r.Digest() {
-			return r.lacks("%s declares another Expect, Voters or Pace than ours (%d, %d, %s): make them equal", c.Name, r.Expect, r.Voters, r.Pace)
+			return r.lacks("%s declares another Expect, Voters or Pace than ours (%d, %d, %s): make them equal; all must also agree on having %s", c.Name, r.Expect, r.Voters, r.Pace,
+				cmp.Or(r.Seeded, "a backup store or TokensFromClock"))
 		}
 		ids = append(ids, c.Identity)
 	}

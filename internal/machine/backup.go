@@ -1,12 +1,15 @@
 package machine
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
 
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // A backup is a state whose sessions have all ended. It comes into another cluster, or back
@@ -62,4 +65,46 @@ func (m *Machine) IntoBackup() ([]byte, error) {
 		return nil, fmt.Errorf("machine: backup: %w", err)
 	}
 	return m.Encode(), nil
+}
+
+// Regroup and RestoreSelf prepare the snapshot with which a cluster continues after it has lost its majority.
+// They run on one node, outside the log.
+
+// Regroup moves the state to a later log position and at least the given cluster version, and makes
+// heir the only member. The present members and those in retired are recorded as removed.
+func (m *Machine) Regroup(index, term uint64, clusterVersion uint8, wall int64, heir command.Seat, retired []uint64) error {
+	m.migrate(clusterVersion, m.clock, wall)
+	stamp := command.Stamp{Clock: max(m.clock, 1), Wall: wall, Version: m.ClusterVersion}
+	if _, err := m.Apply(index, term, command.AppendEntry(nil, stamp, [][]byte{command.Encode(&command.Cmd{Op: command.OpTick})})); err != nil {
+		return err
+	}
+	for _, id := range append(table.SortedKeys(m.seats.byID), retired...) {
+		if !m.Removed(id) {
+			m.seats.bury(id)
+		}
+	}
+	clear(m.seats.byID)
+	m.Found([]command.Seat{heir})
+	return nil
+}
+
+// RestoreSelf restores the state over itself, because later entries may have been acknowledged and
+// lost. Numbers continue in an incarnation above both its own and after, and all sessions end.
+func (m *Machine) RestoreSelf(after uint64) error {
+	backup, err := Backup(m.Encode())
+	if err != nil {
+		return err
+	}
+	old, err := decoded(backup, &codec.ClockShift{Now: m.clock, KeepReal: m.ClusterVersion >= version.Second})
+	if err != nil {
+		return err
+	}
+	old.Incarnation = max(old.Incarnation, after)
+	m.arrival.drop()
+	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: m.applied, Clock: m.clock, Wall: m.wall, Out: &command.Outcome{}}}
+	if m.inherit(a, &session{}, old).Code != command.OK {
+		return errors.New("machine: no incarnation is left")
+	}
+	m.tasks.Settle(&a.Step)
+	return m.Check()
 }

@@ -126,10 +126,7 @@ func (m *Machine) nextIncarnation(old *Machine, wall int64) uint64 {
 	if next > maxIncarnation {
 		return 0
 	}
-	if hour := (wall/second - firstHour) / 3600; hour > int64(next) && hour <= maxIncarnation {
-		return uint64(hour)
-	}
-	return next
+	return max(next, IncarnationAt(wall))
 }
 
 // inherit puts the keys, counters, tasks, results of OnceKeys and bounds of a backup in the
@@ -146,6 +143,10 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	}
 	// First of all, because the revisions below are numbered in it.
 	m.Incarnation = next
+	if m.ClusterVersion >= version.Third {
+		m.Floor = floorAt(next, a.Wall)
+		m.IDs = max(m.IDs, m.Floor)
+	}
 	m.inheritRealTime(a, old)
 	m.locks.recall(&old.locks)
 	m.fences.recall(&old.fences)
@@ -159,7 +160,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 	}
 	m.bound(a, &old.limit)
 	m.keys.renumber(m.anew)
-	m.LastRev = m.anew(old.LastRev) + 1
+	m.LastRev = max(m.anew(old.LastRev), m.anew(command.Rev(m.Floor))) + 1
 	m.history.restart(m.LastRev)
 	a.Emit(command.Event{Kind: command.EventRestored, Rev: m.LastRev})
 	for _, id := range table.SortedKeys(m.sessions.byID) {
@@ -255,4 +256,48 @@ func (t *arrival) check(all *sessions) error {
 		return fmt.Errorf("L3: session %x brings %d of %d bytes of a backup and is not open", uint64(t.from), t.have, t.size)
 	}
 	return nil
+}
+
+// IncarnationAt returns the lowest incarnation that a restore begins at a wall time in Unix ns. It
+// returns 0 for a clock that is evidently not set.
+func IncarnationAt(wall int64) uint64 {
+	hour := (wall/second - firstHour) / 3600
+	if hour < 0 || hour > maxIncarnation {
+		return 0
+	}
+	return uint64(hour)
+}
+
+const (
+	// floorHours is how long before its own hour the floor of an incarnation begins to rise. Each
+	// restore takes a new incarnation, so they can run ahead of the clock.
+	floorHours = 63
+
+	// floorStep is the time in ns in which the floor rises by one. At 15 million a second it outruns
+	// any counter, and uses less than half of the incarnation.
+	floorStep = 64
+)
+
+// floorAt returns the counter above which an incarnation begins at a wall time. Two clusters that do
+// not know of each other may take the same incarnation; the later one then issues higher numbers.
+func floorAt(incarnation uint64, wall int64) uint64 {
+	hour := IncarnationAt(wall)
+	if hour == 0 || hour > incarnation || incarnation-hour > floorHours {
+		return 0
+	}
+	from := (firstHour + (int64(incarnation)-floorHours)*3600) * second
+	return uint64(wall-from) / floorStep
+}
+
+func (m *Machine) floorFields(k *codec.Coder) {
+	if k.Uint64(&m.Floor); m.Floor>>(command.CounterBits-1) != 0 {
+		k.Fail("the floor of the incarnation is too high")
+	}
+}
+
+// Empty returns a state without any data, at the given cluster version and wall time.
+func Empty(clusterVersion uint8, wall int64) *Machine {
+	m := New()
+	m.migrate(clusterVersion, 0, wall)
+	return m
 }

@@ -86,7 +86,7 @@ func TestARestoreKeepsTheClusterVersion(t *testing.T) {
 	}
 }
 
-// splitSections cuts a snapshot of version 2 into its header and its sections.
+// splitSections cuts a tagged snapshot into its header and its sections.
 func splitSections(snapshot []byte) (parts [][]byte) {
 	at := 1
 	for range 8 {
@@ -105,7 +105,7 @@ func TestATaggedSnapshotNeverLosesStateSilently(t *testing.T) {
 	b := newRig(t, 2)
 	b.m.Found([]command.Seat{{ID: 7, Name: "a"}})
 	b.acquire(0, 1, "x")
-	b.setVersion(2)
+	b.setVersion(3)
 	parts := splitSections(b.m.Encode())
 	require.Len(t, parts, 1+len(b.m.sections()))
 	require.NoError(t, New().Restore(slices.Concat(parts...)))

@@ -24,6 +24,7 @@ type cell struct {
 	condition condition
 	network   *memnet.Net
 	programs  []program
+	backupDir string
 
 	core, a, b, far *host
 }
@@ -33,6 +34,9 @@ func runCell(t *testing.T, f feature, cond condition) *verdict {
 	c := &cell{
 		verdict: &verdict{broken: map[string]string{}, checked: map[string]bool{}}, feature: f, condition: cond,
 		core: newHost("core", "127.0.0.1"), a: newHost("app-a", "127.0.0.2"), b: newHost("app-b", "127.0.0.3"), far: newHost("far", "127.0.1.1"),
+	}
+	if f.backups {
+		c.backupDir = t.TempDir()
 	}
 	if cond.earlier != nil {
 		c.inBubble(t, func() { cond.earlier(c) })
@@ -67,7 +71,7 @@ func (c *cell) addNames(n int) {
 }
 
 func (c *cell) launch(h *host, start program) {
-	p := &process{Node: h.node, verdict: c.verdict, ctx: h.ctx, boot: h.boot, remote: c.far.latest.Load}
+	p := &process{Node: h.node, verdict: c.verdict, ctx: h.ctx, boot: h.boot, remote: c.far.latest.Load, backupDir: c.backupDir}
 	if c.feature.inbound {
 		p.remote = c.core.latest.Load
 	}

@@ -50,6 +50,9 @@ func (c *cell) config(h *host) node.Config {
 	default:
 		cfg.NonVoter = true
 	}
+	if c.backupDir != "" {
+		cfg.Backups = c.backupConfig()
+	}
 	if c.condition.configure != nil {
 		c.condition.configure(c, &cfg)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/vfs"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/transport/memnet"
 )
@@ -24,6 +25,20 @@ func init() {
 			c.work(5 * time.Second)
 			c.allow(slices.Concat(timeouts, lostLeases, []error{consensus.ErrCompacted})...)
 			c.must(c.admin().Restore(c.ctx(), &backup))
+		})
+	}})
+	column(condition{name: "lost_majority", allVote: true, run: func(c *cell) {
+		for _, h := range c.home() {
+			h.diskless = true
+		}
+		c.startAll()
+		c.lead(c.a)
+		c.warmUp()
+		c.rollBack(func() {
+			c.allow(slices.Concat(timeouts, lostLeases, []error{consensus.ErrCompacted})...)
+			lost := []*host{c.b, c.core}
+			c.must(together(len(lost), func(i int) error { return lost[i].stop((*node.Node).Close) }))
+			c.start(lost...)
 		})
 	}})
 	column(condition{name: "restore_elsewhere", run: func(c *cell) {

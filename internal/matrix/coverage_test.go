@@ -26,6 +26,7 @@ var withoutRow = map[string]string{
 	"consensus/gocronclatter":    "a nested module, which this one cannot import; it uses the rows locks and elections",
 	"consensus/observe":          "it only declares the types of hooks",
 	"consensus/synclock":         "it wraps Mutex.Lock and Hold.Unlock of the row locks",
+	"node/backup/s3backup":       "a nested module, which this one cannot import; it is a store for the row backups",
 	"node/nodetest":              "a test tool",
 	"node/nodetest/linear":       "a test tool",
 	"node/otelclatter":           "a nested module that exports telemetry and stores nothing in the cluster",

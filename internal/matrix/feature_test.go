@@ -14,6 +14,7 @@ type feature struct {
 	promises    promises    // in addition to commonPromises
 	grants      []node.Role // what the manual requires beyond write access to the own prefix
 	twoSites    bool        // the row needs a second cluster, and gateways
+	backups     bool        // the cluster has a backup store
 	inbound     bool        // the workload runs in the second cluster
 	drains      string      // the promise that accepted work finishes, if that holds at a limit too
 	interrupted bool        // the workload has functions that run until Leave interrupts them

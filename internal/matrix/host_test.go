@@ -27,6 +27,8 @@ type host struct {
 	level  int                       // the build level; 0 is the newest
 	latest atomic.Pointer[node.Node] // for the goroutines of other hosts; it may be closed
 	*boot                            // nil while the node is down
+
+	diskless bool
 }
 
 // A boot is one start of a node, with the goroutines that use it.
@@ -49,6 +51,9 @@ func (h *host) gatewayAddr() string { return h.ip + ":7947" }
 
 func (h *host) start(network *memnet.Net, cfg node.Config) error {
 	cfg.Name, cfg.Listen, cfg.Dir, cfg.Secret = h.name, h.addr(), "/data", cfg.Cluster+", in memory only"
+	if h.diskless {
+		cfg.Dir = ""
+	}
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	if *showLogs {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stdout, nil)).With("host", h.name)

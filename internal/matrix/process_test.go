@@ -18,6 +18,8 @@ const (
 
 // A process is the workload of one name during one start of one node. It is all that a row sees.
 type process struct {
+	backupDir string
+
 	*node.Node
 	*verdict
 	ctx    context.Context // ends when the node has stopped

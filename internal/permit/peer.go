@@ -74,6 +74,7 @@ var peers = [...]struct {
 	{"founding/accept", Cluster, Vote, Vote, Nothing},
 	{"founding/decided", Cluster, Vote, Vote, Nothing},
 	{"seats/invite", Cluster, Vote, Vote, Nothing},
+	{"seats/census", Cluster, Vote, "", Nothing}, // the caller ignores the report of a node that may not vote
 
 	{"seats/order", Cluster, Admin, Vote, Nothing},
 	{"version/finalize", Cluster, Admin, Vote, Nothing},

@@ -53,8 +53,8 @@ func TestCodeThatOnlyTalksToTheClusterDoesNotDependOnTheStateMachine(t *testing.
 			importers = append(importers, f.room)
 		}
 	}
-	// These keep a replica of the state, but for node, which reads backups.
-	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node"}, importers)
+	// These keep a replica of the state, but for the last two, which read backups.
+	require.ElementsMatch(t, []string{"internal/replica", "internal/sim", "consensus/internal/voter", "consensus/bft/internal/app", "node", "node/internal/archive"}, importers)
 
 	for _, dir := range []string{"consensus/internal/client", "consensus/internal/protocol", "internal/permit"} {
 		paths := dependencies(files, dir)

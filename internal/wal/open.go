@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +23,11 @@ const firstIndex, firstTerm = 1, 1
 // term 1, whose voters are those of conf. It is an fs.ErrExist error if there is a log.
 // What an interrupted Create left behind is replaced.
 func Create(opts Options, conf *raftpb.ConfState) (*Log, error) {
+	return CreateAt(opts, conf, firstIndex, firstTerm, nil)
+}
+
+// CreateAt is [Create] with a snapshot of the given index, term and body.
+func CreateAt(opts Options, conf *raftpb.ConfState, at, term uint64, body []byte) (*Log, error) {
 	if err := opts.complete(); err != nil {
 		return nil, err
 	}
@@ -36,17 +42,17 @@ func Create(opts Options, conf *raftpb.ConfState) (*Log, error) {
 	if slices.ContainsFunc(names, isSegment) {
 		return nil, l.uncreated(fs.ErrExist)
 	}
-	l.mark = marker{index: firstIndex, term: firstTerm}
+	l.mark = marker{index: at, term: term}
 	if l.mark.conf, err = proto.Marshal(conf); err != nil {
 		return nil, l.uncreated(err)
 	}
-	if err := l.writeSnapshot(&l.mark, func(io.Writer) error { return nil }); err != nil {
+	if err := l.writeSnapshot(&l.mark, func(w io.Writer) error { _, err := bytes.NewReader(body).WriteTo(w); return err }); err != nil {
 		return nil, l.uncreated(err)
 	}
-	l.hard = hardState{term: firstTerm, commit: firstIndex}
-	l.index = index{base: firstIndex, baseTerm: firstTerm, last: firstIndex}
+	l.hard = hardState{term: term, commit: at}
+	l.index = index{base: at, baseTerm: term, last: at}
 	// The segment comes last, because with it there is a log: see [Exists].
-	s := &segment{seq: 1, first: firstIndex + 1, term: firstTerm, size: opts.SegmentBytes}
+	s := &segment{seq: 1, first: at + 1, term: term, size: opts.SegmentBytes}
 	if l.chain, err = l.makeSegment(s, &l.hard, &l.mark, 0); err != nil {
 		return nil, l.uncreated(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
@@ -48,7 +49,8 @@ type Bootstrapper struct {
 	store *Store
 	rules founding.Rules // Seeds are read anew for each judgement
 
-	decided chan struct{} // closed once there is a genesis
+	decided   chan struct{} // closed once there is a genesis
+	withdrawn atomic.Bool
 
 	// writing is held while the acceptor takes a step, and the disk works: it orders the writes of the
 	// store. Nobody who only looks may wait for that. Whoever changes id or broken holds both.
@@ -66,7 +68,7 @@ type Bootstrapper struct {
 func New(cfg *config.Config, s *Store, id Identity, enter func() error) *Bootstrapper {
 	f := &Bootstrapper{cfg: cfg, enter: enter, store: s, id: id, decided: make(chan struct{})}
 	f.rules = founding.Rules{
-		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, Pace: cfg.Pace.Name(), FoundAlone: cfg.FoundAlone,
+		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, Pace: cfg.Pace.Name(), FoundAlone: cfg.FoundAlone, Seeded: cfg.Seeded,
 		Self: founding.Identity{ID: id.RaftID, Name: cfg.Name, Addr: cfg.Transport.Self().Addr.String(), Zone: cfg.Zone, Durable: cfg.Dir != ""},
 	}
 	// A quorum of promises becomes a quorum of voters, so who never votes must not promise.
@@ -114,7 +116,7 @@ func (f *Bootstrapper) Handle(t *transport.Transport) {
 	})
 	t.Answer(MethodGenesis, func(context.Context, transport.Peer, []byte) ([]byte, error) {
 		g := f.Genesis()
-		if g == nil {
+		if g == nil || f.withdrawn.Load() {
 			return nil, &transport.RemoteError{Code: transport.NotFound, Message: "no cluster is founded here"}
 		}
 		return wire.Marshal(g)
@@ -195,6 +197,9 @@ func (f *Bootstrapper) learn(g *founding.Genesis) error {
 	return err
 }
 
+// Withdraw stops this node from leading others into its cluster, which may end with it.
+func (f *Bootstrapper) Withdraw() { f.withdrawn.Store(true) }
+
 // Close stops all writes to the store.
 func (f *Bootstrapper) Close() {
 	f.writing.Lock()
@@ -231,13 +236,16 @@ func (f *Bootstrapper) MarkStarted() error {
 }
 
 // Renew gives the directory a new Raft ID in the same cluster, without a vote.
-func (f *Bootstrapper) Renew() error {
+func (f *Bootstrapper) Renew() error { return f.RenewAs(RandomID()) }
+
+// RenewAs is Renew with an ID that has never been used.
+func (f *Bootstrapper) RenewAs(raftID uint64) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	if f.broken != nil {
 		return f.broken
 	}
-	id := f.store.fresh()
+	id := Identity{RaftID: raftID}
 	id.State.Decided = f.id.State.Decided
 	return f.keep(id)
 }

@@ -79,9 +79,27 @@ func (c *Client) copyOnce(ctx context.Context, attempt int, to protocol.CopyTarg
 	if len(names) == 0 {
 		return protocol.ErrMoved
 	}
+	return c.copyFrom(ctx, names[attempt%len(names)], false, to)
+}
+
+// CopyStale copies what the named node has applied, without a quorum. It calls local if that is this node.
+func CopyStale(ctx context.Context, c *Client, from string, local func() error, to protocol.CopyTarget) error {
+	if err := c.permittedCopy(); err != nil {
+		return err
+	}
+	if from == c.cfg.Name {
+		return local()
+	}
+	if err := c.copyFrom(ctx, from, true, to); err != nil {
+		return fmt.Errorf("copy the state of %s: %w", from, err)
+	}
+	return nil
+}
+
+func (c *Client) copyFrom(ctx context.Context, from string, stale bool, to protocol.CopyTarget) error {
 	state := newSpool(c.cfg.FS, c.cfg.Dir)
 	defer state.close()
-	got, size, err := c.fetch(ctx, names[attempt%len(names)], state)
+	got, size, err := c.fetch(ctx, from, stale, state)
 	if err != nil {
 		return err
 	}
@@ -93,7 +111,7 @@ func (c *Client) copyOnce(ctx context.Context, attempt int, to protocol.CopyTarg
 }
 
 // fetch gets a copy from another voter.
-func (c *Client) fetch(ctx context.Context, from string, state *spool) (*protocol.Copy, uint64, error) {
+func (c *Client) fetch(ctx context.Context, from string, stale bool, state *spool) (*protocol.Copy, uint64, error) {
 	opening, opened := context.WithTimeout(ctx, protocol.OpenTimeout)
 	st, err := c.cfg.Transport.Open(opening, from, transport.ClassBulk)
 	opened()
@@ -102,7 +120,11 @@ func (c *Client) fetch(ctx context.Context, from string, state *spool) (*protoco
 	}
 	defer st.Cancel()
 	defer context.AfterFunc(ctx, st.Cancel)()
-	if err := st.WriteFrames(wire.AppendFrame(nil, protocol.FrameCopy, protocol.AppendHello(nil, c.host.Hash(), nil))); err != nil {
+	hello := protocol.AppendHello(nil, c.host.Hash(), nil)
+	if stale {
+		hello = append(hello, protocol.CopyStale)
+	}
+	if err := st.WriteFrames(wire.AppendFrame(nil, protocol.FrameCopy, hello)); err != nil {
 		return nil, 0, err
 	}
 	typ, payload, err := st.ReadFrame() // without a limit: to measure a large state takes a while

@@ -76,6 +76,14 @@ type Config struct {
 	// FoundAlone waives the majority of the seed addresses (protocol 7).
 	FoundAlone bool
 
+	// ReviveAfter is how long a cluster without directories waits, once it has certainly lost its
+	// majority, before it continues with new voters. It should outlast the leases. Default 0: never.
+	ReviveAfter time.Duration
+
+	// Seeded, if not empty, makes a new cluster serve nothing until its leader has restored a first
+	// state. It names the source of that state, and must be equal on the nodes that bootstrap.
+	Seeded string
+
 	// NonVoter keeps this node from voting and from founding.
 	NonVoter bool
 

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/internal/voter"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/internal/localstate"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/internal/wal"
@@ -37,6 +38,10 @@ type Engine struct {
 	wg     sync.WaitGroup
 
 	blocked blocked
+
+	seedDelay    atomic.Pointer[string] // see localstate.Replica.Explain
+	consultStore atomic.Pointer[localstate.Consult]
+	census       census
 
 	told atomic.Pointer[voter.Members] // the seats, as a voter told a node outside the group; nil before
 
@@ -127,6 +132,7 @@ func (e *Engine) handle() {
 	e.server.Handle(t)
 	t.Answer(voter.MethodInvite, e.answerInvite)
 	t.Answer(methodHealth, e.answerHealth)
+	t.Answer(methodCensus, e.answerCensus)
 }
 
 // live takes the node from fresh to formed, then keeps its announcement current. A node that
@@ -141,7 +147,7 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 	}
 	g := e.founder.Genesis()
 	// After a wrong or unset Dir on every node, this line is the only sign that the stored data is not in use.
-	if fresh && len(g.Voters) > 1 && g.Has(e.founder.Identity().RaftID) {
+	if fresh && !g.Seeded && len(g.Voters) > 1 && g.Has(e.founder.Identity().RaftID) {
 		if e.cfg.Dir == "" {
 			e.cfg.Logger.Info("consensus: Dir is not set, so a new, empty cluster was bootstrapped in memory", "node", e.cfg.Name)
 		} else {
@@ -152,6 +158,9 @@ func (e *Engine) live(ctx context.Context, fresh bool) {
 		e.wg.Go(func() { e.enterLater(ctx) })
 	}
 	e.wg.Go(func() { e.trackRedundancy(ctx, fresh) })
+	if e.cfg.Dir == "" && !e.cfg.NonVoter && e.cfg.ReviveAfter > 0 {
+		e.wg.Go(func() { e.watchForLoss(ctx) })
+	}
 	// One node spreads the decision. If all did, all would ask for votes at once,
 	// and none might get enough.
 	if e.founder.Proposed(g) {

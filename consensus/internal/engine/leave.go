@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
@@ -29,6 +30,8 @@ const (
 
 // departure is this node's own intent to leave.
 type departure struct {
+	quorumStays atomic.Bool // the node keeps its vote, and the others have a quorum without it
+
 	mu     sync.Mutex // guards what follows
 	begun  bool
 	done   bool // Leave has returned nil
@@ -91,6 +94,7 @@ func (e *Engine) announceLeave(ctx context.Context) {
 // other members depend on it returns a *[outcome.SeatError].
 func (e *Engine) Leave(ctx context.Context) error {
 	e.departure.add(voter.LeaveDrained)
+	defer e.founder.Withdraw()
 	if err := e.handOver(ctx); err != nil {
 		return err
 	}
@@ -118,6 +122,7 @@ func (e *Engine) handOver(ctx context.Context) error {
 	if verdict == voters.Released {
 		return nil
 	}
+	e.departure.quorumStays.Store(verdict == voters.Kept)
 	if verdict == voters.KeptQuorum {
 		e.warnOfLostQuorum()
 	} else if err := e.Resign(ctx); err != nil {
@@ -283,7 +288,7 @@ func (e *Engine) warnOfLostQuorum() {
 	case e.cfg.Dir == "":
 		e.cfg.Logger.Warn("consensus: the cluster has no quorum without this node, which has no data directory; "+
 			"check whether a majority of the voters still runs or can restart; only if not, stop all nodes at the same time and start them again, "+
-			"which bootstraps a new, empty cluster",
+			"which bootstraps a new, empty cluster unless it has a backup store",
 			"node", e.cfg.Name, "voters", list(names))
 	default:
 		e.cfg.Logger.Warn("consensus: this node keeps its vote, and the cluster has no quorum without it; "+

@@ -13,6 +13,9 @@ import (
 // why says what a call waits for: nil while a leader takes calls, since then it is not for want of
 // one that a call has no answer.
 func (e *Engine) why() error {
+	if err := e.awaitedSeed(); err != nil {
+		return err
+	}
 	if e.driver.Linked() {
 		return nil
 	}
@@ -69,7 +72,11 @@ func (e *Engine) missing() (why, advice string) {
 		why += " (these are the initial voters, because no replica has answered)"
 	}
 	inMemory, logsLost := !slices.ContainsFunc(voters, func(s command.Seat) bool { return s.Durable }), 2*len(anew) >= len(voters)
-	const anewAdvice = "stop all nodes at the same time and start them again, which bootstraps a new, empty cluster"
+	anewAdvice := "restart them at their addresses and wait; if the cluster does not continue by itself"
+	if obstacle := e.census.obstacle.Load(); obstacle != nil {
+		anewAdvice += " (" + *obstacle + ")"
+	}
+	anewAdvice += ", stop all nodes at the same time and start them again, which bootstraps a new, empty cluster unless it has a backup store"
 	switch {
 	case inMemory && logsLost:
 		return why, ", which a majority must have; they had no data directories, so " + anewAdvice

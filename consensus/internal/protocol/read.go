@@ -106,6 +106,9 @@ type Copy struct {
 	State []byte // as the machine encodes it
 }
 
+// CopyStale follows the hello of a FrameCopy that needs no quorum. Earlier releases ignore it.
+const CopyStale byte = 1
+
 // CopyTarget returns the writer for the size bytes of the state at a log index.
 type CopyTarget = func(index uint64, rev command.Rev, size int64) (io.Writer, error)
 

@@ -50,8 +50,7 @@ func (v *Voter) Copy(ctx context.Context, to protocol.CopyTarget) error {
 	if err := v.look(ctx, func(*machine.Machine) {}); err != nil {
 		return err
 	}
-	view, at := v.freeze()
-	return v.encode(ctx, view, func(size int64) (io.Writer, error) { return to(at.Index, at.Rev, size) })
+	return v.CopyApplied(ctx, to)
 }
 
 // freeze returns a view of the machine, and its index and revision.
@@ -63,7 +62,7 @@ func (v *Voter) freeze() (*codec.View, protocol.Copy) {
 
 // give sends a copy to a node that asks for one. It sends one at a time, because each keeps the
 // records that change meanwhile.
-func (v *Voter) give(ctx context.Context, st *transport.Stream) error {
+func (v *Voter) give(ctx context.Context, st *transport.Stream, to string, stale bool) error {
 	select {
 	case v.copying <- struct{}{}:
 		defer func() { <-v.copying }()
@@ -72,7 +71,12 @@ func (v *Voter) give(ctx context.Context, st *transport.Stream) error {
 	case <-v.ctx.Done():
 		return protocol.ErrStopped
 	}
-	err := v.Copy(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
+	write := v.Copy
+	if stale {
+		write = v.CopyApplied
+		v.cfg.Logger.Info("consensus: a backup is taken of this node's state, without a quorum", "caller", to)
+	}
+	err := write(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
 		out := &copySender{ctx: ctx, stream: st, pace: newPacer(time.Now())}
 		return out, out.send(protocol.FrameCopied, protocol.AppendCopyHeader(nil, &protocol.Copy{Index: index, Rev: rev}, uint64(size)))
 	})

@@ -15,6 +15,7 @@
 //	peers         peers.go, sender.go; herald.go for commit notices, read_beats.go for heartbeats of reads
 //	membership    autopilot.go, seats.go, orders.go, departures.go, shortfall.go
 //	versions      upgrade.go
+//	backups       copy.go, local_state.go; seed.go for the first state of a cluster
 //
 // # Invariants
 //

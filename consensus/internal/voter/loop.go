@@ -29,6 +29,7 @@ type loop struct {
 	// handover counts the ticks since leadership was given away because of
 	// the disk; 0 if it was not.
 	handover int
+	sealed   bool // see Voter.Seal
 
 	ticked time.Time // up to here time was given to the replica
 	rest   int       // ticks that may be given together: so many were planned, see restful
@@ -109,7 +110,7 @@ func (v *Voter) take() {
 	var refused []protocol.Proposal
 	props := v.props.Take()
 	for i, p := range props {
-		if line := v.loop.lineOf(&p); !v.quiet.Load() && rep.Enqueue(line, p.Cmd) {
+		if line := v.loop.lineOf(&p); v.accepts(&p) && rep.Enqueue(line, p.Cmd) {
 			v.loop.queued[line] = append(slices.Grow(v.loop.queued[line], len(props)-i), p)
 			continue
 		}

@@ -66,6 +66,7 @@ func (v *Voter) tick(n int) {
 	l.busy = false
 	stuck := v.stall.age() > v.pace.DiskStall || v.poisoned()
 	switch {
+	case l.sealed:
 	case !stuck:
 		l.handover = 0
 		v.quiet.Store(false)

@@ -75,6 +75,8 @@ func (v *Voter) reader(ctx context.Context) {
 		v.behind.Store(heard && !current)
 		v.hearing(current, &lostSince)
 		switch {
+		case current && v.Unseeded():
+			sendAway(batch)
 		case current:
 			v.fresh.Store(&began)
 			v.runReadings(ctx, batch)
@@ -238,7 +240,7 @@ func (v *Voter) runSlice(batch []*reading) (n int) {
 	return n
 }
 
-// sendAway has readings made elsewhere: this replica is silent until its disk answers.
+// sendAway has readings made elsewhere: this replica is silent, out of touch or unseeded.
 func sendAway(batch []*reading) {
 	for _, r := range batch {
 		if r.sink == nil {

@@ -91,7 +91,7 @@ func (srv *Server) serveBulk(ctx context.Context, from transport.Peer, st *trans
 		return
 	}
 	if typ == protocol.FrameCopy {
-		if err := v.give(ctx, st); err != nil {
+		if err := v.give(ctx, st, from.Name, len(p.Rest) > 0 && p.Rest[0] == protocol.CopyStale); err != nil {
 			srv.cfg.Logger.Debug("consensus: a copy of the state was not sent", "peer", from.Name, "err", err)
 		}
 		return

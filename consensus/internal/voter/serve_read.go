@@ -33,7 +33,7 @@ func (v *Voter) QueryStale(ctx context.Context, q *command.Query, s protocol.Sta
 	now := protocol.StaleRead{Age: v.age()}
 	v.mu.RLock()
 	now.Rev = v.machine.Rev()
-	if now.TooOld = now.Age > s.MaxAge || now.Rev < s.AtLeast; !now.TooOld {
+	if now.TooOld = now.Age > s.MaxAge || now.Rev < s.AtLeast || v.Unseeded(); !now.TooOld {
 		now.Result = v.machine.Query(q)
 		now.TooOld = now.Result.Code == command.Busy // only later entries bring an answer
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
+	"github.com/clatter-go/clatter/internal/command"
 )
 
 // LeaderStatus returns the term, the leader if this replica leads or follows one, and at the leader
@@ -90,6 +91,7 @@ func (v *Voter) LeavesForGood(p *config.Peer) bool { return v.leaving.permanent(
 type publishedState struct {
 	mu            sync.Mutex
 	applied, hash uint64
+	rev           command.Rev
 }
 
 // publishState is called by whoever has just changed the machine.
@@ -97,7 +99,8 @@ func (v *Voter) publishState() {
 	applied, hash := v.machine.Applied(), v.machine.Hash()
 	v.state.mu.Lock()
 	defer v.state.mu.Unlock()
-	v.state.applied, v.state.hash = applied, hash
+	v.state.applied, v.state.hash, v.state.rev = applied, hash, v.machine.Rev()
+	v.unseeded.Store(v.genesis.Seeded && v.machine.Incarnation == 0)
 }
 
 // State returns the index of the last applied entry and the hash of the state after it. It does not

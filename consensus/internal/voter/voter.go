@@ -94,6 +94,8 @@ type Voter struct {
 	auditor auditor
 	state   publishedState
 
+	unseeded atomic.Bool // see seed.go
+
 	mu      sync.RWMutex // guards machine: the applier writes, readers read
 	machine *machine.Machine
 

@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	configField = regexp.MustCompile(`(^| )(Name|Cluster|Dir|Listen|Advertise|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL)\b`)
+	configField = regexp.MustCompile(`(^| )(Backups\.\w+|Name|Cluster|Dir|Listen|Advertise|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL)\b`)
 	wordStart   = regexp.MustCompile(`([a-z])([A-Z])`)
 )
 
@@ -19,7 +19,8 @@ func configError(err error, joinFlag string) error {
 	if _, ok := errors.AsType[*node.ConfigError](err); !ok {
 		return err
 	}
-	flags := map[string]string{"Join": joinFlag, "Labels": "--label", "TLS": "--tls-cert"}
+	flags := map[string]string{"Join": joinFlag, "Labels": "--label", "TLS": "--tls-cert",
+		"Backups.Store": "--backup-dir", "Backups.Interval": "--backup-interval", "Backups.Keep": "--backup-keep-*", "Backups.KeyFile": "--backup-key-file"}
 	var faults []string
 	for line := range strings.Lines(err.Error()) {
 		_, fault, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "config: ")

@@ -32,6 +32,7 @@ type agentFlags struct {
 	http          string
 	logLevel      string
 	logFormat     string
+	backupDir     string
 	duties        dutyFlags
 }
 
@@ -77,6 +78,7 @@ short. The log goes to standard error.`,
 	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
 		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout")
 	f.duties.add(flags)
+	addBackupFlags(flags, f)
 	completeWith(cmd, "tcp", "off", "accept", "always")
 	completeWith(cmd, "log-level", "debug", "info", "warn", "error")
 	completeWith(cmd, "log-format", "text", "json")
@@ -94,6 +96,7 @@ func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
 	shared, err := a.conn.config()
 	cfg := f.config
 	cfg.Cluster, cfg.Secret, cfg.SecretFile, cfg.TLS, cfg.Pace = shared.Cluster, shared.Secret, shared.SecretFile, shared.TLS, shared.Pace
+	cfg.Backups.Store = a.backupStore(f.backupDir)
 	errs := []error{err}
 	if a.flags.Changed("addr") {
 		errs = append(errs, errors.New("an agent has no --addr: use --listen for its own address, and --join for other nodes"))
@@ -193,7 +196,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	if err := a.printLine(addrs, "%s", started); err != nil {
 		cfg.Logger.Warn("standard output cannot be written", "err", err)
 	}
-	if bootstraps {
+	if bootstraps && cfg.Backups.Store == nil {
 		cfg.Logger.Info("there is no --join, so a new, empty cluster was bootstrapped", "node", n.Name(), "cluster", cfg.Cluster)
 	}
 	logReadiness(ctx, n, cfg.Logger)

@@ -29,23 +29,27 @@ kept unless --force is given. A name that ends in .gz is compressed, and "-" is
 standard output.`
 
 func backupCommand(a *app) *cobra.Command {
-	var force bool
+	var force, stale bool
 	save := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Write a backup of the running cluster",
 		Long:  "Write a backup of the running cluster. It holds all values unencrypted.\n\n" + saveHelp,
 		Args:  argCount(1, 1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return a.saveBackup(cmd.Context(), args[0], force) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.saveBackup(cmd.Context(), args[0], force, stale)
+		},
 	}
 	save.Flags().BoolVar(&force, "force", false, "replace FILE once the new backup is complete")
+	save.Flags().BoolVar(&stale, "stale", false, "need no quorum: copy the most current node that answers, which may lack the last writes")
 	cmd := &cobra.Command{Use: "backup", Short: "Save, inspect and restore backups", GroupID: groupOperate}
-	cmd.AddCommand(save, &cobra.Command{
+	var keys node.BackupConfig
+	cmd.AddCommand(&cobra.Command{
 		Use:   "inspect FILE",
 		Short: "Verify a backup and show what it holds",
 		Long:  `Verify a backup and show what it holds. It needs no cluster. "-" is standard input.`,
 		Args:  argCount(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, info, err := a.readBackup(cmd.Context(), args[0])
+			_, info, err := a.readBackup(cmd.Context(), args[0], keys)
 			if err != nil {
 				return err
 			}
@@ -59,8 +63,12 @@ end, and their locks are freed. The file is verified first. "-" is standard inpu
 
 A restore that fails changes nothing, unless the exit code is 6.`,
 		Args: argCount(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.restoreBackup(cmd.Context(), args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.restoreBackup(cmd.Context(), args[0], keys) },
 	})
+	for _, reader := range cmd.Commands() {
+		addBackupKeyFlag(reader.Flags(), &keys)
+	}
+	cmd.AddCommand(save)
 	return cmd
 }
 
@@ -70,16 +78,20 @@ type savedBackup struct {
 	Bytes int64  `json:"bytes"`
 }
 
-func (a *app) saveBackup(ctx context.Context, path string, force bool) error {
+func (a *app) saveBackup(ctx context.Context, path string, force, stale bool) error {
+	connect, snapshot := a.connect, (*node.Admin).Snapshot
+	if stale {
+		connect, snapshot = a.join, (*node.Admin).SnapshotStale
+	}
 	size, err := a.writeBackupFile(path, force, func(w *backupWriter) error {
-		n, err := a.connect(ctx)
+		n, err := connect(ctx)
 		if err != nil {
 			return err
 		}
 		ctx, cancel := a.boundedBy(ctx, transferWait)
 		defer cancel()
 		w.progress.begin("Fetching the state")
-		return n.Admin().Snapshot(ctx, w)
+		return snapshot(n.Admin(), ctx, w)
 	})
 	if err != nil || path == "-" {
 		return err
@@ -87,9 +99,9 @@ func (a *app) saveBackup(ctx context.Context, path string, force bool) error {
 	return a.printLine(savedBackup{path, size}, "saved %s (%s)", path, byteSize(size))
 }
 
-// readBackup loads and verifies a backup. It is kept in memory, since a pipe cannot be read twice and
+// readBackup loads, decrypts and verifies a backup. It is kept in memory, since a pipe cannot be read twice and
 // a file could change between its verification and its use.
-func (a *app) readBackup(ctx context.Context, path string) (file []byte, info node.BackupInfo, err error) {
+func (a *app) readBackup(ctx context.Context, path string, keys node.BackupConfig) (file []byte, info node.BackupInfo, err error) {
 	if path == "-" && isTerminal(a.stdin) {
 		return nil, info, usageErrorf("standard input is a terminal: give the path of a backup")
 	}
@@ -117,12 +129,17 @@ func (a *app) readBackup(ctx context.Context, path string) (file []byte, info no
 			in = f
 		}
 		bar.begin("Verifying")
-		l.info, l.err = node.InspectBackup(io.TeeReader(in, io.MultiWriter(&l.file, bar.counter(size))))
+		if in, l.err = keys.Decrypt(io.TeeReader(in, bar.counter(size))); l.err == nil {
+			l.info, l.err = node.InspectBackup(io.TeeReader(in, &l.file))
+		}
 	}()
 	select {
 	case <-ctx.Done():
 		return nil, info, context.Cause(ctx)
 	case l := <-done:
+		if key, ok := errors.AsType[*node.ConfigError](l.err); ok {
+			return nil, info, usageErrorf("--backup-key-file: %s", key.Reason)
+		}
 		if invalid, ok := errors.AsType[*node.BackupError](l.err); ok {
 			return nil, info, usageErrorf("%s is not a usable backup: %s", path, invalid.Reason)
 		}
@@ -156,8 +173,8 @@ func backupTables(info *node.BackupInfo) []*table {
 	return []*table{t, queues}
 }
 
-func (a *app) restoreBackup(ctx context.Context, path string) error {
-	file, info, err := a.readBackup(ctx, path)
+func (a *app) restoreBackup(ctx context.Context, path string, keys node.BackupConfig) error {
+	file, info, err := a.readBackup(ctx, path, keys)
 	if err != nil {
 		return err
 	}

@@ -76,6 +76,7 @@ func (e *examination) diagnose() []Finding {
 	e.checkAgreement()
 	e.checkVersions()
 	e.checkPolicies()
+	e.checkBackups()
 	e.checkAttempts()
 	if e.State != nil && !e.State.Stale {
 		e.checkCapacity()

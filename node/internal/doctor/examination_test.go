@@ -30,6 +30,14 @@ func healthyExamination() *examination {
 	return e
 }
 
+// withBackups gives the first nodes a backup store, and returns the status of b.
+func withBackups(e *examination, nodes int, age time.Duration) *node.BackupStatus {
+	for _, v := range e.views[:nodes] {
+		v.Backups = &node.BackupStatus{Age: age, Interval: time.Minute}
+	}
+	return e.views[1].Backups
+}
+
 func TestDoctorExplainsEachProblem(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, healthyExamination().diagnose())
@@ -69,6 +77,10 @@ func TestDoctorExplainsEachProblem(t *testing.T) {
 		"warning unreachable: d is listed as alive":       func(e *examination) { e.views[3].err = errors.New("timeout") },
 		"error replica_failed: The replica of b":          func(e *examination) { e.views[1].Err = "checksum mismatch" },
 		"error disk_full: The disk of b":                  func(e *examination) { e.views[1].Raft.DiskFull = true },
+		"warning backup_failed: b cannot use":             func(e *examination) { withBackups(e, 3, 0).Err = "denied" },
+		"error backup_old: No backup has been saved":      func(e *examination) { withBackups(e, 3, time.Hour) },
+		"warning backup_settings: c is voting without":    func(e *examination) { withBackups(e, 2, 0) },
+		"error restore: All calls wait until b":           func(e *examination) { withBackups(e, 3, time.Hour).Restoring, e.NoQuorum = true, errors.New("timeout") },
 		"error storage_blocked: A file operation of b fails and is being retried: too many open files.": func(e *examination) {
 			e.views[1].Raft.StorageBlocked = "too many open files"
 		},

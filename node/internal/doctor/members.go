@@ -15,8 +15,8 @@ func (e *examination) checkMembers() {
 		e.report(Note, "member_failed", "Restart what should be running. A node that stops with Leave is not listed; a failed one is forgotten after 24 hours.",
 			"%s listed as failed. %s", namesAre(failed), effect)
 	}
-	if volatile := e.Names(func(m Member) bool { return m.Votes() && m.Note.NoDir }); len(volatile) > 0 {
-		e.report(Warning, "no_data_directory", "Give the voters a data directory (Dir, or --dir), unless the data is disposable.",
+	if volatile := e.Names(func(m Member) bool { return m.Votes() && m.Note.NoDir }); len(volatile) > 0 && len(e.backupViews()) == 0 {
+		e.report(Warning, "no_data_directory", "Give the voters a data directory (Dir, or --dir) or a backup store (Backups, or --backup-dir), unless the data is disposable.",
 			"%s voting without a data directory. If a majority of the voters restarts at once, all data is lost.", namesAre(volatile))
 	}
 	voters, byZone, zones := 0, map[string]int{}, map[string]bool{}

@@ -15,6 +15,11 @@ func (e *examination) checkQuorum() {
 		e.checkRedundancy(voters, down)
 		return
 	}
+	if v := e.restorer(); v != nil {
+		e.report(Error, "restore", "Read the log of that node, and keep the files in the store. The cluster continues by itself once the cause is fixed.",
+			"All calls wait until %s has restored the new cluster from the backup store: %s.", v.name, hidden(cmp.Or(v.Backups.Err, "the restore is under way")))
+		return
+	}
 	says, led := "", ""
 	for _, v := range e.views {
 		if v.err == nil && v.Err == "" && v.NotReady != "" && says == "" && (!strings.Contains(v.NotReady, "Recover") || len(e.refusingAddrs())+len(e.refused) == 0) {
@@ -95,7 +100,8 @@ func (e *examination) lostVotersAdvice() string {
 	}
 	if len(e.Names(func(m Member) bool { return m.Note.Cluster != 0 && !m.Note.NoDir })) == 0 {
 		return "Check the network first. No node in sight has a data directory: if the voters had none and have stopped, " +
-			"stop all nodes at the same time and start them again, which bootstraps a new, empty cluster. Otherwise start them with their data directories."
+			"restart them at their addresses. If the cluster does not continue within a minute, run 'clatter backup save --stale', and then " +
+			"stop all nodes at the same time and start them again, which bootstraps a new, empty cluster unless it has a backup store. Otherwise start them with their data directories."
 	}
 	if e.guessed {
 		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again."

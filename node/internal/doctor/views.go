@@ -23,6 +23,7 @@ type nodeView struct {
 	Raft node.Status `json:"raft"`
 	operator.Details
 	operator.Network
+	Backups *node.BackupStatus `json:"backups"`
 
 	name     string
 	received time.Time

@@ -23,6 +23,10 @@ type Shared struct {
 	// whose token was 150 would get 101 again, and the holder of 150, who was cut off all the
 	// while, would pass for the newer one at every fence.
 	Incarnation uint64
+
+	// Floor is the counter above which the numbers of the incarnation begin. From version 3, a restore
+	// takes it from the wall clock.
+	Floor uint64
 }
 
 // NewID returns a new id: unique and growing over all kinds of ids.
@@ -39,7 +43,7 @@ func (m *Shared) WithIncarnation(counter uint64) uint64 {
 // NextAfter returns the number after last: consecutive within an incarnation, and the first
 // of the present one after a number of an earlier.
 func (m *Shared) NextAfter(last uint64) uint64 {
-	return max(last+1, m.WithIncarnation(1))
+	return max(last+1, m.WithIncarnation(m.Floor+1))
 }
 
 // Step is the command being applied: what it may read of the moment, and where

@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/clatter-go/clatter/consensus/internal/client"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/localstate"
+)
+
+var errNoReplica = errors.New("this node is neither a voter nor a standby")
+
+// LocalState is for package node, which makes backups of it.
+func (e *Engine) LocalState() localstate.Replica { return localState{e} }
+
+type localState struct{ e *Engine }
+
+func (s localState) Changed() <-chan struct{}    { return s.e.changed() }
+func (s localState) Explain(reason string)       { s.e.seedDelay.Store(&reason) }
+func (s localState) OnLoss(c localstate.Consult) { s.e.consultStore.Store(&c) }
+
+func (s localState) Position() localstate.Position {
+	if v := s.e.member(); v != nil {
+		return v.Position()
+	}
+	return localstate.Position{}
+}
+
+func (s localState) Copy(ctx context.Context, to func(uint64, command.Rev, int64) (io.Writer, error)) error {
+	if v := s.e.member(); v != nil {
+		return v.CopyApplied(ctx, to)
+	}
+	return errNoReplica
+}
+
+func (s localState) Fetch(ctx context.Context, node string, to func(uint64, command.Rev, int64) (io.Writer, error)) error {
+	mailbox.Await(ctx, 5*protocol.RequestTimeout, s.e.founder.Done(), nil) // a node that has just started
+	return client.CopyStale(ctx, s.e.client, node, func() error { return s.Copy(ctx, to) }, to)
+}
+
+func (s localState) Seed(ctx context.Context, backup []byte) error {
+	if v := s.e.replica(); v != nil {
+		return v.Seed(ctx, backup)
+	}
+	return errNoReplica
+}
+
+func (s localState) Seal() (sealed, complete bool) {
+	v := s.e.member()
+	if v == nil || !v.Votes() || s.e.cfg.Dir != "" && s.e.departure.quorumStays.Load() {
+		return false, false
+	}
+	complete = v.Leader() != nil && (v.SoleVoter() && !v.Joint() || s.e.Departed())
+	v.Seal()
+	return true, complete
+}
+
+// awaitedSeed says why a new cluster has no state yet. It is nil once this node's replica has one.
+func (e *Engine) awaitedSeed() error {
+	const waits = "the new cluster serves no calls until its first state is restored"
+	v := e.member()
+	if v == nil || !v.Unseeded() {
+		return nil
+	}
+	_, leader, _ := v.LeaderStatus(true)
+	switch reason := e.seedDelay.Load(); {
+	case leader == "":
+		return nil
+	case leader != e.cfg.Name:
+		return errors.New(waits + "; see the log of its leader, " + leader)
+	case e.cfg.Seeded == "":
+		return errors.New(waits + ", and this node, its leader, has no backup store: restart it with the settings of the others")
+	case reason != nil:
+		return errors.New(waits + ": " + *reason)
+	}
+	return errors.New(waits)
+}

@@ -1,0 +1,43 @@
+package voter
+
+import (
+	"context"
+	"io"
+
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/localstate"
+)
+
+// Position describes the replica without waiting for the state machine.
+func (v *Voter) Position() localstate.Position {
+	_, leader, _ := v.LeaderStatus(true)
+	p := localstate.Position{Cluster: protocol.ClusterTag(v.hash), Leads: v.office() != nil, Leaderless: leader == "", Unseeded: v.Unseeded()}
+	if at := v.fresh.Load(); at != nil {
+		p.Current = *at
+	}
+	v.state.mu.Lock()
+	defer v.state.mu.Unlock()
+	p.Index, p.Rev = v.state.applied, v.state.rev
+	return p
+}
+
+// CopyApplied writes the state that is applied here, in pieces. It needs no quorum.
+func (v *Voter) CopyApplied(ctx context.Context, to protocol.CopyTarget) error {
+	if v.Unseeded() {
+		return protocol.ErrStopped
+	}
+	view, at := v.freeze()
+	return v.encode(ctx, view, func(size int64) (io.Writer, error) { return to(at.Index, at.Rev, size) })
+}
+
+// Seal silences the replica for good. Every write that it has acknowledged is in a later CopyApplied.
+func (v *Voter) Seal() {
+	done := make(chan struct{})
+	v.order(func() {
+		v.loop.sealed = true
+		v.silence()
+		close(done)
+	})
+	mailbox.Await(v.ctx, mailbox.Forever, done, v.broken)
+}

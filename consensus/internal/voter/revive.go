@@ -1,0 +1,91 @@
+package voter
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/founding"
+	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/revival"
+	"github.com/clatter-go/clatter/internal/wal"
+)
+
+// A revived log continues beyond any index and term that the lost voters can have reached. Backups are
+// ordered by index, and leader hints by term.
+const (
+	revivalIndexGap = 1 << 30
+	revivalTermGap  = 1000
+)
+
+// VoterSets returns the voters' Raft IDs: one set, or two during a joint change.
+func (v *Voter) VoterSets() [][]uint64 {
+	c := v.conf.Load()
+	if len(c.GetVotersOutgoing()) > 0 {
+		return [][]uint64{c.GetVoters(), c.GetVotersOutgoing()}
+	}
+	return [][]uint64{c.GetVoters()}
+}
+
+// Revived is the first snapshot of a Raft group that continues a cluster with one voter.
+type Revived struct {
+	ID          uint64 // of that voter
+	index, term uint64
+	state       []byte
+}
+
+// PrepareRevival builds that snapshot for this node. It changes nothing.
+func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, reports []revival.Report) (r *Revived, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			r, err = nil, fmt.Errorf("broken invariant: %v", p)
+		}
+	}()
+	m := machine.New()
+	if from.State != nil {
+		if m, err = machine.Load(bytes.NewReader(from.State), int64(len(from.State))); err != nil {
+			return nil, err
+		}
+	}
+	term, clusterVersion := m.Term(), m.Version()
+	var retired []uint64
+	for _, report := range reports {
+		term, clusterVersion = max(term, report.Term), max(clusterVersion, report.Version)
+		for _, p := range report.Members {
+			retired = append(retired, p.ID)
+		}
+	}
+	if clusterVersion > srv.versions.Level {
+		return nil, command.UnsupportedVersion(uint64(clusterVersion))
+	}
+	r = &Revived{ID: bootstrap.RandomID(), index: max(m.Applied(), from.Index) + revivalIndexGap, term: term + revivalTermGap}
+	heir := command.Seat{ID: r.ID, Name: srv.cfg.Name, Zone: srv.cfg.Zone}
+	if err := m.Regroup(r.index, r.term, uint8(clusterVersion), time.Now().UnixNano(), heir, retired); err != nil {
+		return nil, err
+	}
+	if !g.Seeded || m.Incarnation > 0 { // otherwise the leader seeds it, as in a new cluster
+		if err := m.RestoreSelf(from.Incarnation); err != nil {
+			return nil, err
+		}
+	}
+	r.state = m.Encode()
+	return r, nil
+}
+
+// CreateLog replaces the store's log by one that begins with the snapshot.
+func (r *Revived) CreateLog(s *bootstrap.Store, g *founding.Genesis) error {
+	if err := s.DropLog(); err != nil {
+		return err
+	}
+	opts := wal.Options{FS: s.FS, Dir: s.LogDir(), Cluster: g.Hash(), RaftID: r.ID, SegmentBytes: 1 << 20}
+	log, err := wal.CreateAt(opts, &raftpb.ConfState{Voters: []uint64{r.ID}}, r.index, r.term, r.state)
+	if err != nil {
+		return err
+	}
+	return log.Close()
+}

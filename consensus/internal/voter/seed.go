@@ -1,0 +1,121 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
+	"github.com/clatter-go/clatter/consensus/internal/mailbox"
+	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/outcome"
+)
+
+// A cluster whose genesis says Seeded begins with a restore. Until that is applied, which the
+// incarnation shows, its replicas refuse all reads and all commands but the leader's own.
+
+// seedLease is the TTL of the session of that restore. It is renewed with each piece.
+const seedLease = time.Minute
+
+var errSeedInterrupted = errors.New("the leader changed during the restore")
+
+// Unseeded reports whether the replica still waits for the first state of its cluster.
+func (v *Voter) Unseeded() bool { return v.unseeded.Load() }
+
+// accepts reports whether a proposal may enter the log now.
+func (v *Voter) accepts(p *protocol.Proposal) bool {
+	if v.quiet.Load() {
+		return false
+	}
+	if s, ok := p.Sink.(*seeder); ok {
+		return s.office == v.office() // another leader may have seeded the cluster in between
+	}
+	return !v.Unseeded() || p.Op.LeaderOnly()
+}
+
+// Seed restores a backup as the first state of the cluster, and raises the cluster version if the
+// backup needs that.
+func (v *Voter) Seed(ctx context.Context, backup []byte) error {
+	o := v.office()
+	if o == nil || !v.Unseeded() {
+		return errSeedInterrupted
+	}
+	mailbox.Await(ctx, mailbox.Forever, o.versionSettled, o.over)
+	if need, have := int(backup[0]), v.versions.Cluster(); need > have {
+		blockers, err := v.raiseVersion(ctx, o, need)
+		if err != nil {
+			return err
+		}
+		if len(blockers) > 0 {
+			return &outcome.VersionError{Need: need, Have: have, Blockers: blockers}
+		}
+	}
+	s := &seeder{office: o, replies: make(chan protocol.Reply, 1)}
+	opened, err := s.do(ctx, command.OpOpenSession, &command.OpenSession{TTL: uint64(seedLease), Node: v.cfg.Name, Boot: v.cfg.Boot, Nonce: bootstrap.RandomID()})
+	if err != nil {
+		return err
+	}
+	s.session = command.SessionID(opened.N)
+	defer func() { _, _ = s.do(ctx, command.OpCloseSession, &command.CloseSession{}) }() // or it expires
+	for piece := range machine.Pieces(backup) {
+		if _, err := s.do(ctx, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{s.session}}); err != nil {
+			return err
+		}
+		if _, err := s.do(ctx, command.OpRestore, piece); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// seeder proposes one command at a time within one leadership term, and is the sink of its answer.
+type seeder struct {
+	office  *office
+	replies chan protocol.Reply
+	session command.SessionID
+	seq     uint64
+}
+
+func (s *seeder) do(ctx context.Context, op command.Op, body command.Message) (command.Result, error) {
+	cmd := command.Cmd{Op: op, Body: command.Encode(body)}
+	if !op.Sessionless() {
+		s.seq++
+		cmd.Session, cmd.Seq, cmd.Floor = s.session, s.seq, s.seq
+	}
+	for !s.office.voter.propose(protocol.Proposal{Sink: s, Op: op, Cmd: cmd.Encode()}) {
+		if err := mailbox.Sleep(ctx, protocol.RetryWait); err != nil {
+			return command.Result{}, err
+		}
+	}
+	select {
+	case r := <-s.replies:
+		if r.Verdict != protocol.Answered {
+			return r.Result, errSeedInterrupted
+		}
+		if r.Result.Code != command.OK {
+			return r.Result, fmt.Errorf("the cluster refused the restore: %v: %s", r.Result.Code, r.Result.Body)
+		}
+		return r.Result, nil
+	case <-s.office.over:
+		return command.Result{}, errSeedInterrupted
+	case <-ctx.Done():
+		return command.Result{}, context.Cause(ctx)
+	}
+}
+
+func (s *seeder) Answer(_ uint64, v protocol.Verdict, r *command.Result) {
+	reply := protocol.Reply{Verdict: v}
+	if r != nil {
+		reply.Result = *r
+	}
+	select {
+	case s.replies <- reply:
+	default:
+	}
+}
+
+func (*seeder) Event(*command.Event) {}
+func (*seeder) Flush()               {}

@@ -1,0 +1,130 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/archive"
+)
+
+// BackupStatus is what a voter or standby knows about the automatic backups. Nodes other than the
+// leader look at the store once in each interval.
+type BackupStatus struct {
+	Newest   string        `json:"newest"` // the name of the newest backup in the store, or ""
+	Age      time.Duration `json:"age_ns"` // of that backup; without one, how long this node has waited for it
+	Interval time.Duration `json:"interval_ns"`
+	Failures uint64        `json:"failures"`      // failed attempts of this node
+	Err      string        `json:"err,omitempty"` // of its last attempt
+
+	// Restoring is true on the leader of a new cluster until that has its state.
+	Restoring bool `json:"restoring,omitempty"`
+}
+
+func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }
+
+var backupMetrics = []metric[*BackupStatus]{
+	{"gauge", "clatter_backup_age_seconds", "Age of the newest automatic backup that this voter or standby knows of.", func(s *BackupStatus) float64 { return s.Age.Seconds() }},
+	{"gauge", "clatter_backup_interval_seconds", "The configured time between automatic backups.", func(s *BackupStatus) float64 { return s.Interval.Seconds() }},
+	{"counter", "clatter_backup_failures_total", "Failed attempts of this node to save, restore, list or delete backups.", func(s *BackupStatus) float64 { return float64(s.Failures) }},
+}
+
+func (s *BackupStatus) metrics(t *exposition) {
+	for _, m := range backupMetrics {
+		if t.family(m.kind, m.name, m.help); s != nil {
+			t.sample(m.of(s))
+		}
+	}
+}
+
+// startBackups starts the archiver if the configuration needs one.
+func (n *Node) startBackups(cfg *Config, keys [][]byte) {
+	if cfg.seeded() == "" {
+		return
+	}
+	b := cfg.Backups
+	n.backups = archive.Start(archive.Config{
+		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
+		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret,
+		Cluster: n.cluster, Node: n.name, Secrets: func() [][]byte { return *n.secrets.Load() },
+		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name), Write: n.writeLocalBackup, Load: n.loadStoredBackup,
+	})
+}
+
+// writeLocalBackup writes a backup of what this node's replica has applied.
+func (n *Node) writeLocalBackup(ctx context.Context, w io.Writer, taken time.Time) (index uint64, err error) {
+	return n.writeBackupOf(ctx, w, taken, n.engine.LocalState().Copy)
+}
+
+// copyTarget returns the writer for a state of that index, revision and size.
+type copyTarget = func(index uint64, rev command.Rev, size int64) (io.Writer, error)
+
+// writeBackupOf writes a backup of the state that source supplies, and returns its log index.
+func (n *Node) writeBackupOf(ctx context.Context, w io.Writer, taken time.Time, source func(context.Context, copyTarget) error) (uint64, error) {
+	out := &backupWriter{ctx: ctx, to: w, sum: sha256.New()}
+	err := source(ctx, func(index uint64, rev command.Rev, size int64) (io.Writer, error) {
+		out.head = backupHead{Cluster: n.cluster, Index: index, Revision: uint64(rev), Time: taken.UTC(), Bytes: size}
+		return out, nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return out.head.Index, out.finish()
+}
+
+// loadStoredBackup decodes a backup, and tells damage from other reasons not to restore it.
+func (n *Node) loadStoredBackup(r io.Reader) (*machine.Machine, error) {
+	head, m, err := loadBackup(r)
+	switch invalid, ok := errors.AsType[*BackupError](err); {
+	case head.Version > version.Newest:
+		return nil, fmt.Errorf("it has cluster version %d, and this build supports up to %d; run the build that wrote it", head.Version, version.Newest)
+	case ok:
+		return nil, fmt.Errorf("%w: %s", archive.ErrDamaged, invalid.Reason)
+	case err == nil && head.Cluster != n.cluster:
+		return nil, fmt.Errorf("it is of the cluster %s; check Cluster and the store", display.Quote(head.Cluster))
+	}
+	return m, err
+}
+
+// startFinalBackup saves the state in the background if the cluster may end with this node. The
+// function that it returns waits for that. The stages of Leave do not apply, since they end soon after
+// the quorum does.
+func (n *Node) startFinalBackup(leave context.Context) (wait func() error) {
+	if n.backups == nil || n.isClosed() {
+		return func() error { return nil }
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(leave))
+	_, limited := leave.Deadline()
+	expired := leave.Err() != nil
+	done := make(chan error, 1)
+	go func() { done <- n.backups.Leave(ctx, limited) }()
+	return func() error {
+		defer cancel()
+		var grace <-chan time.Time
+		for ended, closed := leave.Done(), n.closed; ; {
+			select {
+			case err := <-done:
+				return leaveStep("save the final backup", err)
+			case <-ended:
+				ended, grace = nil, time.After(cancelGrace)
+				if !expired && errors.Is(leave.Err(), context.DeadlineExceeded) {
+					cancel()
+				}
+			case <-grace:
+				cancel()
+			case <-closed:
+				closed = nil
+				cancel()
+			}
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package node
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/textfile"
+	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/archive"
+)
+
+// BackupConfig sets up automatic backups. Give every node that can vote the same one. See docs/backups.md.
+type BackupConfig struct {
+	// Store receives a backup at every Interval and when the last voter leaves. A new cluster restores
+	// the newest one before it serves a call, and waits while it cannot. Its tokens, epochs and IDs
+	// are above those of all earlier clusters in the store, and above 2^53. Default nil: no backups.
+	Store backup.Store
+
+	// Interval is the time between backups, and so what a crash of all nodes without a Dir may lose.
+	// At least 1 s. Default 1 minute.
+	Interval time.Duration
+
+	// Keep says which backups stay in the store.
+	Keep backup.Retention
+
+	// Key encrypts the backups. Use 32 random bytes in hex, not a password; at least 16 bytes are
+	// required. Surrounding white space is ignored. Default "": no encryption.
+	Key string
+
+	// KeyFile names a file of keys instead, in the format of [Config].SecretFile. The first key
+	// encrypts, and all decrypt. It is read at Start, and never created.
+	KeyFile string
+
+	// AllowOlder lets a new cluster restore an older backup if the newest is damaged or missing.
+	AllowOlder bool
+
+	// AllowOtherSecret lets a new cluster restore the backups of one that had another secret.
+	AllowOtherSecret bool
+}
+
+func (b BackupConfig) check(bad func(field, format string, args ...any)) {
+	if b.Store == nil && b != (BackupConfig{}) {
+		bad("Backups.Store", "it is not set, but other backup settings are: set a store, or no backups are taken")
+	}
+	if dir, ok := b.Store.(backup.Dir); ok && dir == "" {
+		bad("Backups.Store", "the name of the directory is empty")
+	}
+	if b.Interval != 0 && b.Interval < time.Second {
+		bad("Backups.Interval", "%v: use 1s or more, with a unit such as time.Minute", b.Interval)
+	}
+	if min(b.Keep.Last, b.Keep.Hourly, b.Keep.Daily) < 0 {
+		bad("Backups.Keep", "%+v: use numbers that are not negative", b.Keep)
+	}
+}
+
+// keys returns the keys of Key or KeyFile. No error quotes either, since they may have been mixed up.
+func (b BackupConfig) keys() (keys [][]byte, err error) {
+	field, text := "Backups.Key", []byte(b.Key)
+	switch {
+	case b.Key != "" && b.KeyFile != "":
+		return nil, &ConfigError{Field: "Backups.KeyFile", Reason: "Key is set too: use one of them"}
+	case b.KeyFile != "":
+		field = "Backups.KeyFile"
+		text, err = textfile.Read(b.KeyFile)
+	case b.Key == "":
+		return nil, nil
+	}
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		err = pathErr.Err
+	}
+	if err != nil {
+		return nil, &ConfigError{Field: field, Reason: "cannot read the file: " + err.Error()}
+	}
+	lines, err := parseSecrets(text)
+	if errors.Is(err, errNoSecret) || errors.Is(err, errOnlyComments) {
+		err = errors.New("it has no key: use the output of `openssl rand -hex 32`")
+	}
+	if err != nil {
+		return nil, &ConfigError{Field: field, Reason: err.Error()}
+	}
+	for _, line := range lines {
+		keys = append(keys, line.secret)
+	}
+	return keys, nil
+}
+
+// Decrypt opens an automatic backup with Key or KeyFile, for [Admin.Restore] and [InspectBackup]. A
+// backup that is not encrypted passes through. A wrong key or damage is a [*BackupError], from Decrypt
+// or from the reader. An invalid key is a [*ConfigError].
+func (b BackupConfig) Decrypt(r io.Reader) (io.Reader, error) {
+	keys, err := b.keys()
+	if err != nil {
+		return nil, err
+	}
+	plain, err := archive.Decrypt(r, keys)
+	if err != nil {
+		return nil, decryptError(err)
+	}
+	return decrypted{plain}, nil
+}
+
+type decrypted struct{ plain io.Reader }
+
+func (d decrypted) Read(b []byte) (int, error) {
+	n, err := d.plain.Read(b)
+	return n, decryptError(err)
+}
+
+func decryptError(err error) error {
+	if errors.Is(err, archive.ErrKey) || errors.Is(err, archive.ErrDamaged) {
+		return &BackupError{err.Error()}
+	}
+	return err
+}
+
+// seeded is consensus.Config.Seeded. Nodes compare these words, so they must not change.
+func (c *Config) seeded() string {
+	switch {
+	case c.Backups.Store != nil:
+		return "a backup store"
+	case c.TokensFromClock:
+		return "TokensFromClock"
+	}
+	return ""
+}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/backup"
+)
+
+// addBackupFlags adds the agent's flags for automatic backups.
+func addBackupFlags(flags *pflag.FlagSet, f *agentFlags) {
+	b := &f.config.Backups
+	flags.StringVar(&f.backupDir, "backup-dir", "", "shared `directory` for automatic backups, from which a new cluster restores itself")
+	flags.DurationVar(&b.Interval, "backup-interval", 0, "time between automatic backups (default 1m)")
+	flags.IntVar(&b.Keep.Last, "backup-keep-last", 0, "keep this many of the newest backups (10 if no --backup-keep flag is given)")
+	flags.IntVar(&b.Keep.Hourly, "backup-keep-hourly", 0, "keep one backup for each of this many hours (24 if none is given)")
+	flags.IntVar(&b.Keep.Daily, "backup-keep-daily", 0, "keep one backup for each of this many days (7 if none is given)")
+	flags.BoolVar(&b.AllowOlder, "backup-allow-older", false, "restore an older backup if the newest is damaged or missing")
+	flags.BoolVar(&b.AllowOtherSecret, "backup-allow-other-secret", false, "restore the backups of a cluster that had another secret")
+	flags.BoolVar(&f.config.TokensFromClock, "tokens-from-clock", false, "start the tokens and IDs of a new cluster from the clock instead of at 1")
+	fromEnv(flags, "backup-dir", "backup-interval", "backup-keep-last", "backup-keep-hourly", "backup-keep-daily",
+		"backup-allow-older", "backup-allow-other-secret", "tokens-from-clock")
+	addBackupKeyFlag(flags, b)
+}
+
+func addBackupKeyFlag(flags *pflag.FlagSet, b *node.BackupConfig) {
+	flags.StringVar(&b.KeyFile, "backup-key-file", "", "`file` with the keys of automatic backups; the first encrypts, and all decrypt")
+	fromEnv(flags, "backup-key-file")
+}
+
+// backupStore returns the store of --backup-dir, or nil. An empty value may not have been filled in,
+// so it is passed on for node.Start to refuse.
+func (a *app) backupStore(dir string) backup.Store {
+	if _, set := os.LookupEnv(envPrefix + "BACKUP_DIR"); set || a.given("backup-dir") {
+		return backup.Dir(dir)
+	}
+	return nil
+}

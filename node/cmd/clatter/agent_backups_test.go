@@ -1,0 +1,62 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+func TestAnAgentComesBackFromItsEncryptedBackups(t *testing.T) {
+	t.Parallel()
+	store, key := t.TempDir(), filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(key, []byte("\ufeff# for backups\r\n0123456789abcdef0123\r\n"), 0o600))
+	flags := []string{"--backup-dir", store, "--backup-key-file", key}
+	c := newCluster(t, 1, flags...)
+	c.ok(t, "kv", "put", "color", "red")
+	require.Contains(t, c.agents[0].stop(t).stderr, "final backup is saved")
+
+	files, err := filepath.Glob(filepath.Join(store, "clatter", "*.backup"))
+	require.NoError(t, err)
+	final := files[len(files)-1]
+	require.Contains(t, shell{}.fails(t, exitUsage, "backup", "inspect", final), "--backup-key-file")
+	var info node.BackupInfo
+	shell{}.with("CLATTER_BACKUP_KEY_FILE="+key).json(t, &info, "backup", "inspect", final)
+	require.Equal(t, 1, info.Keys)
+
+	c = newCluster(t, 1, flags...)
+	require.Contains(t, c.ok(t, "kv", "get", "color"), "red")
+	c.ok(t, "kv", "put", "color", "blue")
+	c.ok(t, "backup", "restore", final, "--backup-key-file", key, "--yes")
+	require.Contains(t, c.ok(t, "kv", "get", "color"), "red")
+}
+
+func TestAnAgentRefusesBackupSettingsThatCannotWork(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for flag, args := range map[string][]string{
+		"--backup-dir: it is not set": {"--backup-interval=1m"},
+		"--backup-dir: the name":      {"--backup-dir="},
+		"--backup-interval":           {"--backup-dir", dir, "--backup-interval=5ms"},
+		"--backup-key-file":           {"--backup-dir", dir, "--backup-key-file", filepath.Join(dir, "missing")},
+	} {
+		require.Contains(t, shell{}.fails(t, exitUsage, append([]string{"agent", "--listen=127.0.0.1:0"}, args...)...), flag)
+	}
+}
+
+func TestASurvivorIsSavedWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	c, path := newCluster(t, 3), filepath.Join(t.TempDir(), "survivor")
+	c.ok(t, "kv", "put", "color", "red")
+	c.changeVoter(t, "transfer", c.agents[0].Name)
+	c.ok(t, "kv", "get", "color") // the survivor has applied the write
+	c.agents[1].kill()
+	c.agents[2].kill()
+	c.ok(t, "backup", "save", "--stale", path)
+	var info node.BackupInfo
+	shell{}.json(t, &info, "backup", "inspect", path)
+	require.Equal(t, 1, info.Keys)
+}

@@ -1,0 +1,257 @@
+// Package archive takes a cluster's automatic backups, and restores one into a new cluster.
+//
+// A store has a folder for each cluster name. Each cluster that is bootstrapped under that name writes
+// a claim with the next generation before it serves a call. The highest generation owns the folder.
+// File names include the cluster's identity, so no cluster overwrites the files of another.
+package archive
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/localstate"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/node/backup"
+)
+
+// Config has the checked settings of node.BackupConfig, and what an Archiver needs from its node.
+type Config struct {
+	Store            backup.Store // if nil, a new cluster only takes its numbers from the clock
+	Interval         time.Duration
+	Keep             backup.Retention
+	Keys             [][]byte
+	AllowOlder       bool
+	AllowOtherSecret bool
+
+	Cluster, Node string
+	Secrets       func() [][]byte
+	Replica       localstate.Replica
+	Logger        *slog.Logger
+
+	// Write writes a backup of the replica's state, and returns its log index.
+	Write func(ctx context.Context, w io.Writer, taken time.Time) (index uint64, err error)
+	// Load decodes a backup. Its error is ErrDamaged if the bytes are at fault.
+	Load func(r io.Reader) (*machine.Machine, error)
+}
+
+const (
+	poll       = time.Second // between two looks at the replica
+	maxBackoff = 15 * time.Second
+	logEvery   = time.Minute // for a failure that lasts
+)
+
+// Archiver runs on every node. Only voters and standbys use the store.
+type Archiver struct {
+	cfg    Config
+	folder folder
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu    sync.Mutex // guards state
+	state state
+}
+
+// state is what an Archiver knows about the store.
+type state struct {
+	owner    owner     // zero unless this cluster owns the folder
+	reserved uint64    // the incarnation that this node has claimed for a restore
+	newest   file      // the last backup that this cluster has written or restored
+	since    time.Time // when this node got its replica
+	err      error     // of the last attempt
+	failures uint64
+	logged   time.Time
+}
+
+// Start starts an Archiver.
+func Start(cfg Config) *Archiver {
+	ctx, cancel := context.WithCancel(context.Background())
+	a := &Archiver{cfg: cfg, cancel: cancel, folder: folder{store: cfg.Store, name: cfg.Cluster, calls: make(chan struct{}, maxCalls)}}
+	a.wg.Go(func() { a.run(ctx) })
+	if cfg.Store != nil {
+		cfg.Replica.OnLoss(a.newestRemains)
+		a.wg.Go(func() { a.beat(ctx, func() bool { return cfg.Replica.Position().Leads }) })
+	}
+	return a
+}
+
+// Close stops the Archiver. It does not wait for calls of the store.
+func (a *Archiver) Close() {
+	a.cancel()
+	a.wg.Wait()
+}
+
+func (a *Archiver) known() state {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.state
+}
+
+func (a *Archiver) update(change func(*state)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change(&a.state)
+}
+
+// duty is what a node does for the backups.
+type duty int
+
+const (
+	idle     duty = iota
+	seeding       // the leader of a new cluster restores
+	saving        // the leader takes backups
+	rescuing      // a replica without a leader saves what the store lacks
+	watching      // any other replica checks that the backups arrive
+)
+
+// rescueAfter outlasts an ordinary election.
+const rescueAfter = 5 * time.Second
+
+func (a *Archiver) dutyAt(p localstate.Position) duty {
+	switch {
+	case p.Unseeded && p.Leads:
+		return seeding
+	case p.Unseeded || p.Cluster == 0 || a.cfg.Store == nil:
+		return idle
+	case p.Leads:
+		return saving
+	case p.Leaderless && !p.Current.IsZero() && time.Since(p.Current) > rescueAfter:
+		return rescuing
+	}
+	return watching
+}
+
+// run carries out the node's duty when it changes, and then at every interval.
+func (a *Archiver) run(ctx context.Context) {
+	var (
+		last    duty
+		due     time.Time
+		backoff time.Duration
+	)
+	for {
+		changed, p := a.cfg.Replica.Changed(), a.cfg.Replica.Position()
+		now := a.dutyAt(p)
+		if now != last {
+			if last == idle {
+				a.update(func(s *state) { s.since = time.Now() })
+			}
+			last, due, backoff = now, time.Time{}, 0
+		}
+		if wait := time.Until(due); wait > 0 || now == idle {
+			if now == idle {
+				wait = poll
+			}
+			if !sleep(ctx, min(wait, poll), changed) {
+				return
+			}
+			continue
+		}
+		began := time.Now()
+		err := a.perform(ctx, now, p)
+		if ctx.Err() != nil {
+			return
+		}
+		if a.report(now, err); err != nil {
+			backoff = min(max(2*backoff, poll), maxBackoff, a.cfg.Interval)
+			due = time.Now().Add(backoff/2 + rand.N(backoff/2))
+			continue
+		}
+		// The next backup is to be complete one interval after this one began. If the store is too slow
+		// for that, the node rests for as long as it has worked.
+		took := time.Since(began)
+		due, backoff = began.Add(max(a.cfg.Interval-took, min(2*took, a.cfg.Interval))), 0
+	}
+}
+
+func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) error {
+	if d == seeding {
+		return a.seed(ctx, p.Cluster)
+	}
+	c, err := a.survey(ctx, p.Cluster, d != watching)
+	switch {
+	case err != nil || d == watching:
+		return err
+	case d == rescuing:
+		return a.rescue(ctx)
+	}
+	if err := a.save(ctx, time.Now()); err != nil {
+		return err
+	}
+	if err := a.renewClaim(ctx, false); err != nil {
+		return err
+	}
+	a.prune(ctx, c)
+	return nil
+}
+
+// report records the outcome of an attempt, and logs failures and their end.
+func (a *Archiver) report(d duty, err error) {
+	var failed, recovered bool
+	a.update(func(s *state) {
+		failed = err != nil && (s.err == nil || time.Since(s.logged) >= logEvery)
+		recovered, s.err = err == nil && s.err != nil, err
+		if err != nil {
+			s.failures++
+		}
+		if failed {
+			s.logged = time.Now()
+		}
+	})
+	if d == seeding && err != nil {
+		a.cfg.Replica.Explain(display.Text(err.Error()))
+	}
+	switch {
+	case failed && d == seeding:
+		a.cfg.Logger.Error("backups: the new cluster cannot restore its state, and serves no calls until it can", "err", display.Error(err))
+	case failed:
+		a.cfg.Logger.Error("backups: an attempt failed, and will be repeated", "err", display.Error(err))
+	case recovered && d != seeding:
+		a.cfg.Logger.Info("backups: the store works again")
+	}
+}
+
+// Status is node.BackupStatus.
+type Status struct {
+	Newest   string
+	Age      time.Duration
+	Interval time.Duration
+	Failures uint64
+	Err      string
+
+	Restoring bool
+}
+
+// Status returns nil on a node that does not use a store.
+func (a *Archiver) Status() *Status {
+	if a == nil || a.cfg.Store == nil || a.cfg.Replica.Position().Cluster == 0 {
+		return nil
+	}
+	s := a.known()
+	status := &Status{Interval: a.cfg.Interval, Failures: s.failures, Restoring: a.dutyAt(a.cfg.Replica.Position()) == seeding}
+	if !s.since.IsZero() {
+		status.Age = time.Since(s.since)
+	}
+	if s.newest.name != "" {
+		status.Newest, status.Age = a.folder.path(s.newest.name), max(time.Since(s.newest.taken), 0)
+	}
+	if s.err != nil {
+		status.Err = display.Text(s.err.Error())
+	}
+	return status
+}
+
+// sleep waits for d or for wake, and reports whether ctx is still alive.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

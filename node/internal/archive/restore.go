@@ -1,0 +1,197 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/machine"
+	"github.com/clatter-go/clatter/internal/version"
+)
+
+// seed gives a new cluster its first state.
+func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
+	if a.cfg.Store == nil {
+		now := time.Now().UnixNano()
+		if machine.IncarnationAt(now) == 0 {
+			a.cfg.Logger.Warn("TokensFromClock has no effect, because the clock is not set: tokens and IDs may repeat", "clock", time.Now())
+		}
+		return a.restore(ctx, machine.Empty(version.Third, now))
+	}
+	a.update(func(s *state) { s.owner = owner{} })
+	if a.known().err == nil {
+		a.cfg.Replica.Explain("reading the backup store")
+	}
+	c, previous, err := a.awaitPredecessor(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	m, from, err := a.loadNewest(ctx, c, previous)
+	if err != nil {
+		return err
+	}
+	// The restore begins the incarnation after the backup's. The claim records that before any number is issued.
+	next := max(max(m.Incarnation, previous.Incarnation)+1, machine.IncarnationAt(time.Now().UnixNano()))
+	m.Incarnation = next - 1
+	if err := a.takeOver(ctx, c, cluster, next, from); err != nil {
+		return err
+	}
+	rev := m.Rev()
+	if err := a.restore(ctx, m); err != nil {
+		return err
+	}
+	a.logRestore(from, rev, previous)
+	return nil
+}
+
+func (a *Archiver) restore(ctx context.Context, m *machine.Machine) error {
+	encoded, err := m.IntoBackup()
+	if err != nil {
+		return err
+	}
+	return a.cfg.Replica.Seed(ctx, encoded)
+}
+
+// awaitPredecessor returns the catalog and the last claim of the cluster that has used the folder
+// before, once that has stopped. The claim is zero if there is none.
+func (a *Archiver) awaitPredecessor(ctx context.Context, cluster uint64) (catalog, claim, error) {
+	var first claim
+	for began := time.Now(); ; {
+		c, err := a.folder.list(ctx)
+		i := slices.IndexFunc(c.claims, func(f file) bool { return f.cluster != cluster })
+		if err != nil || i < 0 {
+			return c, claim{}, err
+		}
+		o, silence := c.claims[i].owner, time.Since(began)
+		last, err := a.readClaim(ctx, o)
+		switch {
+		case err != nil:
+			return c, last, err
+		case !a.cfg.AllowOtherSecret && !slices.ContainsFunc(a.cfg.Secrets(), func(s []byte) bool { return secretCheck(s, o) == last.Secret }):
+			return c, last, fmt.Errorf("the backups in %s are of a cluster with another secret: check the secret, and give each cluster its own Cluster name or store; "+
+				"to restore them anyway, set Backups.AllowOtherSecret (--backup-allow-other-secret)", a.folder.path(""))
+		case last.Stopped || time.Since(last.Time) > claimExpiry || last.Time.Equal(first.Time) && silence >= claimSilence:
+			c, err = a.folder.list(ctx) // the claim may name a backup that is newer than the first list
+			if _, now := c.latest(cluster); err == nil && now != o && slices.ContainsFunc(c.claims, func(f file) bool { return f.owner == now }) {
+				err = errRace
+			}
+			return c, last, err
+		case first.Time.IsZero():
+			if first, began = last, time.Now(); a.known().err == nil {
+				a.cfg.Replica.Explain("checking that the previous cluster has stopped")
+				a.cfg.Logger.Info("backups: the previous cluster left no final backup; checking that it has stopped", "wait", claimSilence)
+			}
+		case !last.Time.Equal(first.Time):
+			return c, last, fmt.Errorf("a running cluster with the leader %s writes its backups to %s: check Join and the network if this node should be part of it; "+
+				"otherwise give each cluster its own Cluster name or store", display.Quote(last.Leader), a.folder.path(""))
+		}
+		if !sleep(ctx, poll, nil) {
+			return c, last, ctx.Err()
+		}
+	}
+}
+
+// loadNewest returns the state to restore, and its file. That is zero if the store has never had a backup.
+func (a *Archiver) loadNewest(ctx context.Context, c catalog, previous claim) (*machine.Machine, file, error) {
+	var unusable error
+	if previous.Backup > c.newest().name {
+		unusable = fmt.Errorf("the backup %s is missing", a.folder.path(previous.Backup))
+	}
+	for _, f := range c.backups {
+		if unusable != nil && !a.cfg.AllowOlder {
+			return nil, f, fmt.Errorf("%w; put an intact copy in its place, or set Backups.AllowOlder (--backup-allow-older) to lose the writes since %s",
+				unusable, f.taken.Format(time.RFC3339))
+		}
+		if unusable != nil && a.known().err == nil {
+			a.cfg.Logger.Error("backups: a backup is unusable, so the one before it is tried", "err", display.Error(unusable))
+		}
+		m, err := a.load(ctx, f)
+		if !errors.Is(err, ErrDamaged) {
+			return m, f, err
+		}
+		unusable = err
+	}
+	if unusable == nil && len(c.unknown) > 0 {
+		unusable = fmt.Errorf("%s does not have the name of an automatic backup", display.Quote(a.folder.path(c.unknown[0])))
+	}
+	if unusable != nil {
+		return nil, file{}, fmt.Errorf("%w, and the store has no usable backup; put an intact copy there under its original name, or move the folder %s away to start without data",
+			unusable, a.folder.path(""))
+	}
+	return machine.Empty(version.First, 0), file{}, nil
+}
+
+// load downloads a backup before it decodes it, so that a broken transfer is not taken for damage.
+func (a *Archiver) load(ctx context.Context, f file) (m *machine.Machine, err error) {
+	var data bytes.Buffer
+	if err := a.folder.read(ctx, f.name, f.size+1, &data); err != nil {
+		return nil, err
+	}
+	if int64(data.Len()) != f.size {
+		return nil, fmt.Errorf("read %s: the backup store lists %d bytes, and returned %d", a.folder.path(f.name), f.size, data.Len())
+	}
+	encrypted := bytes.HasPrefix(data.Bytes(), []byte(EncryptedMagic))
+	plain, err := Decrypt(&data, a.cfg.Keys)
+	if err == nil {
+		m, err = a.cfg.Load(plain)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the backup %s cannot be restored: %w", a.folder.path(f.name), err)
+	}
+	if !encrypted && len(a.cfg.Keys) > 0 {
+		a.cfg.Logger.Warn("backups: a key is set, but the backup to restore is not encrypted", "backup", a.folder.path(f.name))
+	}
+	return m, nil
+}
+
+var errRace = errors.New("another cluster of the same name has written to the backup store during the restore")
+
+// takeOver claims the next generation. Each cluster writes its claim before it looks for those of
+// others, so of two that start together at most one succeeds.
+func (a *Archiver) takeOver(ctx context.Context, before catalog, cluster, incarnation uint64, from file) error {
+	if p := a.cfg.Replica.Position(); !p.Leads || !p.Unseeded {
+		return errors.New("the leader changed during the restore")
+	}
+	own, other := before.latest(cluster)
+	own = owner{generation: max(own.generation, other.generation+1), cluster: cluster}
+	if err := a.writeClaim(ctx, own, claim{Incarnation: incarnation, Backup: from.name}); err != nil {
+		return err
+	}
+	after, err := a.folder.list(ctx)
+	if err != nil {
+		return err
+	}
+	if _, other = after.latest(cluster); other.generation >= own.generation || after.newest().name != before.newest().name {
+		return errors.Join(errRace, a.folder.delete(ctx, own.claimName()))
+	}
+	a.update(func(s *state) { s.owner, s.reserved, s.newest = own, incarnation, from })
+	return nil
+}
+
+// logRestore says what was restored, and how much is lost.
+func (a *Archiver) logRestore(from file, rev command.Rev, previous claim) {
+	log := a.cfg.Logger.With("backup", a.folder.path(from.name), "taken", from.taken)
+	switch {
+	case from.name == "" && previous.Time.IsZero():
+		a.cfg.Logger.Info("backups: the store has no backup, so the new cluster starts empty", "folder", a.folder.path(""))
+	case from.name == "":
+		a.cfg.Logger.Warn("backups: the previous cluster stopped before its first backup, so the new one starts empty", "last_seen", previous.Time)
+	case previous.Stopped && previous.Backup == from.name:
+		log.Info("backups: the final backup of the previous cluster was restored, and nothing is lost")
+	default:
+		// A cluster may have run on without reaching the store, so only the present is a sure limit.
+		log = log.With("lost_at_most", time.Since(from.taken).Round(time.Second))
+		if !previous.Time.IsZero() {
+			log = log.With("last_seen", previous.Time, "lost_until_last_seen", max(previous.Time.Sub(from.taken), 0).Round(time.Second))
+		}
+		if previous.Revision >= rev && command.IncarnationOf(previous.Revision) == command.IncarnationOf(rev) {
+			log = log.With("lost_revisions_at_least", uint64(previous.Revision-rev))
+		}
+		log.Warn("backups: a backup was restored, and writes after it was taken are lost")
+	}
+}

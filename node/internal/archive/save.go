@@ -1,0 +1,173 @@
+package archive
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+var errConflict = errors.New("another cluster of the same name owns the backup store")
+
+// survey lists the folder, and checks that it belongs to this cluster. With mayClaim, an empty one does.
+func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (catalog, error) {
+	c, err := a.folder.list(ctx)
+	if err != nil {
+		return c, err
+	}
+	own, other := c.latest(cluster)
+	switch {
+	case other.generation > 0 && other.generation >= own.generation:
+		own = owner{}
+		err = fmt.Errorf("%w (%s): give each cluster its own Cluster name or store; if the other one is gone for good, move its files away", errConflict, a.folder.path(other.String()))
+	case own.generation > 0:
+	case mayClaim:
+		own = owner{generation: 1, cluster: cluster}
+	case time.Since(a.known().since) > callTimeout:
+		err = errors.New("the backup store has no files of this cluster: check that all voters and standbys share one store, and read the leader's log")
+	}
+	a.update(func(s *state) {
+		s.owner, s.newest = own, file{}
+		if i := slices.IndexFunc(c.backups, func(f file) bool { return f.cluster == cluster }); i >= 0 {
+			s.newest = c.backups[i]
+		}
+	})
+	return c, err
+}
+
+// encode returns the replica's state as a compressed and, with a key, encrypted file. It is built in
+// memory so that a slow store does not make the replica keep old versions of its records.
+func (a *Archiver) encode(ctx context.Context, taken time.Time) (data []byte, index uint64, err error) {
+	var buf bytes.Buffer
+	out, finish := io.Writer(&buf), func() error { return nil }
+	if len(a.cfg.Keys) > 0 {
+		encrypted, err := Encrypt(&buf, a.cfg.Keys[0])
+		if err != nil {
+			return nil, 0, err
+		}
+		out, finish = encrypted, encrypted.Close
+	}
+	compressed, _ := gzip.NewWriterLevel(out, gzip.BestSpeed) // fails only for an invalid level
+	index, err = a.cfg.Write(ctx, compressed, taken)
+	if err := errors.Join(err, compressed.Close(), finish()); err != nil {
+		return nil, 0, fmt.Errorf("encode the state: %w", err)
+	}
+	return buf.Bytes(), index, nil
+}
+
+// save stores the replica's state, which was current at the time taken.
+func (a *Archiver) save(ctx context.Context, taken time.Time) error {
+	data, index, err := a.encode(ctx, taken)
+	if err != nil {
+		return err
+	}
+	o := a.known().owner
+	f := file{owner: o, name: o.backupName(index, taken), index: index, taken: taken}
+	if err := a.folder.putVerified(ctx, f.name, data); err != nil {
+		return err
+	}
+	a.update(func(s *state) { s.newest = f })
+	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", len(data))
+	return nil
+}
+
+// rescue saves the state of a replica that has no quorum, unless the store has it already. Applied
+// entries are committed, so this is a true state of the cluster even if the others are still running.
+func (a *Archiver) rescue(ctx context.Context) error {
+	p := a.cfg.Replica.Position()
+	if p.Index <= a.known().newest.index {
+		return nil
+	}
+	if err := a.save(ctx, cmp.Or(p.Current, time.Now())); err != nil {
+		return err
+	}
+	a.cfg.Logger.Info("backups: this node has no quorum, and has saved its own state", "backup", a.folder.path(a.known().newest.name))
+	return nil
+}
+
+// prune deletes what a verified backup has made unnecessary. c is the catalog from before that backup.
+func (a *Archiver) prune(ctx context.Context, c catalog) {
+	newest := a.known().newest
+	older := slices.DeleteFunc(c.backups, func(f file) bool { return f.name >= newest.name })
+	claims := slices.DeleteFunc(c.claims, func(f file) bool { return f.generation >= newest.generation })
+	for _, f := range append(expired(append([]file{newest}, older...), a.cfg.Keep), claims...) {
+		if err := a.folder.delete(ctx, f.name); err != nil {
+			// This does not fail the attempt: a retry would take another backup, and fill the store faster.
+			a.cfg.Logger.Warn("backups: an expired file was not deleted", "err", display.Error(err))
+			a.update(func(s *state) { s.failures++ })
+			return
+		}
+	}
+}
+
+// finalPatience is how long Leave retries for a caller without a time limit.
+const finalPatience = time.Minute
+
+// Leave takes the final backup if the cluster may end with this node. It is called after the node has
+// tried to hand over its vote. With limited, it retries until ctx ends.
+func (a *Archiver) Leave(ctx context.Context, limited bool) error {
+	if a.cfg.Store == nil {
+		return nil
+	}
+	sealed, complete := a.cfg.Replica.Seal()
+	p := a.cfg.Replica.Position()
+	if !sealed && !p.Leaderless || p.Unseeded {
+		return nil
+	}
+	a.Close()
+	beating, stop := context.WithCancel(ctx)
+	var beats sync.WaitGroup
+	beats.Go(func() { a.beat(beating, func() bool { return complete }) }) // keeps a successor waiting
+	err := a.saveFinal(ctx, p.Cluster, complete)
+	for began := time.Now(); err != nil && !errors.Is(err, errConflict) && (limited || time.Since(began) < finalPatience) && sleep(ctx, poll/4, nil); {
+		if again := a.saveFinal(ctx, p.Cluster, complete); again == nil || ctx.Err() == nil {
+			err = again
+		}
+	}
+	stop()
+	beats.Wait()
+	if err != nil {
+		a.cfg.Logger.Error("backups: the final backup failed", "newest_backup", a.known().newest.name, "err", display.Error(err))
+		return err
+	}
+	if complete {
+		_ = a.renewClaim(ctx, true) // without it, the successor only waits longer
+		a.cfg.Logger.Info("backups: the cluster stops with this node, and its final backup is saved", "backup", a.folder.path(a.known().newest.name))
+	}
+	return nil
+}
+
+func (a *Archiver) saveFinal(ctx context.Context, cluster uint64, complete bool) error {
+	_, err := a.survey(ctx, cluster, true)
+	switch {
+	case errors.Is(err, errConflict):
+		return a.saveAside(ctx, cluster, err)
+	case err != nil:
+		return err
+	case complete:
+		return a.save(ctx, time.Now())
+	}
+	return a.rescue(ctx)
+}
+
+// saveAside keeps the last state of a cluster that does not own the folder, under a name that is
+// never restored or deleted automatically.
+func (a *Archiver) saveAside(ctx context.Context, cluster uint64, conflict error) error {
+	data, index, err := a.encode(ctx, time.Now())
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("conflict-%016x-%d.backup", cluster, index)
+	if err := a.folder.putVerified(ctx, name, data); err != nil {
+		return err
+	}
+	return fmt.Errorf("the state was saved as %s, which is not restored automatically: %w", a.folder.path(name), conflict)
+}

@@ -1,0 +1,48 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+)
+
+// backupViews returns the nodes that use a backup store.
+func (e *examination) backupViews() []*nodeView {
+	return slices.DeleteFunc(slices.Clone(e.views), func(v *nodeView) bool { return v.Backups == nil })
+}
+
+// restorer returns the leader of a new cluster that has not restored its state yet, or nil.
+func (e *examination) restorer() *nodeView {
+	for _, v := range e.backupViews() {
+		if v.Backups.Restoring {
+			return v
+		}
+	}
+	return nil
+}
+
+func (e *examination) checkBackups() {
+	views := e.backupViews()
+	if len(views) == 0 || e.restorer() != nil { // see checkQuorum
+		return
+	}
+	for _, v := range views {
+		if v.Backups.Err != "" {
+			e.report(Warning, "backup_failed", "Fix that cause. The node tries again by itself.", "%s cannot use the backup store: %s.", v.name, hidden(v.Backups.Err))
+		}
+	}
+	newest := slices.MinFunc(views, func(a, b *nodeView) int { return cmp.Compare(a.Backups.Age, b.Backups.Age) }).Backups
+	if newest.Age > 2*newest.Interval+time.Minute { // as the alert ClatterBackupOld
+		e.report(Error, "backup_old", "Read the leader's log, and check the store. Run 'clatter backup save' before you stop the cluster.",
+			"No backup has been saved for %s, and the interval is %s.", display.Duration(newest.Age), display.Duration(newest.Interval))
+	}
+	without := e.Names(func(m Member) bool {
+		return m.Votes() && slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.name == m.Name && v.err == nil && v.Err == "" && v.Backups == nil })
+	})
+	if len(without) > 0 {
+		e.report(Warning, "backup_settings", "Give every node that can vote the same backup settings.",
+			"%s voting without a backup store. No backups are taken while such a node leads.", namesAre(without))
+	}
+}
