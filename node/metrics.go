@@ -156,6 +156,10 @@ var queueMetrics = []metric[*QueueReport]{
 	{"gauge", "clatter_queue_paused", "1 while the queue is paused.", func(q *QueueReport) float64 { return truth(q.Paused) }},
 	{"gauge", "clatter_queue_overdue_schedules", "Schedules with a tick that no node has submitted for 2 minutes.", func(q *QueueReport) float64 { return float64(q.OverdueSchedules) }},
 	{"gauge", "clatter_queue_oldest_ready_seconds", "Longest time that a task has been ready.", func(q *QueueReport) float64 { return q.Oldest.Seconds() }},
+	{"gauge", "clatter_queue_expired_tasks", "Dead tasks that missed their deadline.", func(q *QueueReport) float64 { return float64(q.Expired) }},
+	{"gauge", "clatter_queue_groups", "Groups whose final task is waiting.", func(q *QueueReport) float64 { return float64(q.Groups) }},
+	{"gauge", "clatter_queue_overridden", "1 while a run-time override replaces a configured limit.", func(q *QueueReport) float64 { return truth(q.Overridden) }},
+	{"gauge", "clatter_queue_full_ratio", "Unstarted tasks divided by MaxReady. Submits are refused at 1.", func(q *QueueReport) float64 { return float64(q.PercentFull) / 100 }},
 }
 
 // metrics adds this node's view of the cluster.

@@ -91,6 +91,10 @@ type QueueReport struct {
 	Expired       int           `json:"expired"`           // those of Dead that missed their deadline
 
 	OverdueSchedules int `json:"overdue_schedules,omitempty"` // see workqueue.CronStatus
+
+	Groups      int  `json:"groups,omitempty"`       // those of Waiting that are final tasks of groups
+	Overridden  bool `json:"overridden,omitempty"`   // a limit was set with Queue.Override
+	PercentFull int  `json:"percent_full,omitempty"` // unstarted tasks as a percentage of MaxReady, rounded down
 }
 
 const (
@@ -220,5 +224,13 @@ func queueOf(q *command.QueueSummary) QueueReport {
 		Retry: int(q.Retry), Dead: int(q.Dead), Done: int(q.Done),
 		Succeeded: int(q.Succeeded), Failed: int(q.Failed), Paused: q.Paused, Oldest: time.Duration(q.Oldest),
 		OldestRunning: time.Duration(q.OldestRunning), Expired: int(q.Expired), OverdueSchedules: int(q.OverdueCrons),
+		Groups: int(q.Groups), Overridden: q.Overridden != 0, PercentFull: percentFull(&q.QueueStats),
 	}
+}
+
+func percentFull(q *command.QueueStats) int {
+	if q.Settings.MaxReady == 0 { // the first release sends no settings
+		return 0
+	}
+	return int((q.Ready + q.Scheduled + q.Waiting + q.Retry) * 100 / q.Settings.MaxReady)
 }

@@ -60,7 +60,7 @@ func (d *Doctor) Examine(ctx context.Context, s *Survey) ([]Finding, error) {
 	d.findRefusals(ctx, e)
 	if s.NoQuorum == nil && s.State != nil && !s.State.Stale {
 		d.read(ctx, e, []subject{
-			{"queues", d.readBacklogs}, {"locks", d.readLocks}, {"sagas", d.readSagas}, {"outboxes", d.readOutboxes},
+			{"queues", d.readQueues}, {"locks", d.readLocks}, {"sagas", d.readSagas}, {"outboxes", d.readOutboxes},
 			{"two-phase commits", d.readCoordinators}, {"services", d.readServices}, {"sites", d.readSites},
 		})
 	}

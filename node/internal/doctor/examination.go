@@ -8,6 +8,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/consensus/twophase"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/node/service"
 	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/workqueue/outbox"
@@ -55,6 +56,7 @@ type examination struct {
 
 	refused      map[string]string // what differs, by member
 	locks        []lock.Info       // replace those of State, unless nil
+	groups       []inspect.Task    // final tasks that wait
 	sagas        []saga.Info
 	outboxes     []outbox.Status
 	coordinators []twophase.Status
@@ -81,6 +83,7 @@ func (e *examination) diagnose() []Finding {
 	if e.State != nil && !e.State.Stale {
 		e.checkCapacity()
 		e.checkQueues()
+		e.checkGroups()
 		e.checkLocks()
 		e.checkSagas()
 		e.checkOutboxes()

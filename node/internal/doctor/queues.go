@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,11 +19,15 @@ type backlog struct {
 	oldest               []inspect.Task // the first ready tasks
 }
 
-// readBacklogs asks why the ready tasks of queues wait.
-func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
+func (d *Doctor) readQueues(ctx context.Context, e *examination) error {
 	if err := d.host.AllQueues(ctx, e.State); err != nil {
 		return err
 	}
+	return cmp.Or(d.readBacklogs(ctx, e), d.readGroups(ctx, e))
+}
+
+// readBacklogs asks why the ready tasks of queues wait.
+func (d *Doctor) readBacklogs(ctx context.Context, e *examination) error {
 	if !slices.ContainsFunc(e.State.Queues.First, func(q node.QueueReport) bool { return q.Ready > 0 }) {
 		return nil
 	}
@@ -44,6 +49,19 @@ func (e *examination) checkQueues() {
 			q.Dead, q.Expired = 0, 0 // they belong to stuck runs, and redriving a task does not continue its run
 		}
 		e.checkQueue(q, e.backlogs[q.Name])
+		e.checkQueueLimits(q)
+	}
+}
+
+func (e *examination) checkQueueLimits(q node.QueueReport) {
+	name := display.Quote(q.Name)
+	if q.PercentFull > limitPercent {
+		e.report(Warning, "queue_full", "'clatter tasks show' says why a task waits; delayed tasks count too. Add workers, or raise MaxReady in the program.",
+			"Queue %s is at %d%% of its MaxReady. Submits are refused at 100%%.", name, q.PercentFull)
+	}
+	if q.Overridden {
+		e.report(Note, "queue_overridden", "'clatter queues show' has the values. Run 'clatter queues reset' when the program's should apply again.",
+			"Queue %s has limits that were set at run time. A deploy does not change them.", name)
 	}
 }
 
@@ -77,7 +95,11 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 	case reason == workqueue.WaitAffinity:
 		e.report(Warning, "queue_stalled", "Start a worker on a node with those labels.", "%s %s", waits, first.Why)
 	case reason == workqueue.WaitRate, reason == workqueue.WaitConcurrency, reason == workqueue.WaitKeyConcurrency:
-		e.report(Warning, "queue_backlog", "Raise that limit with 'clatter queues set' or in the program, or submit less.", "%s %s", waits, first.Why)
+		action := "Raise that limit with 'clatter queues set' or in the program, or submit less."
+		if q.Overridden {
+			action = "Raise that limit with 'clatter queues set', or remove the overrides with 'clatter queues reset'."
+		}
+		e.report(Warning, "queue_backlog", action, "%s %s", waits, first.Why)
 	case q.Running == 0:
 		action := "Start a worker for the queue. 'clatter tasks show' says why a task waits."
 		if b.workers > 0 {
@@ -92,7 +114,11 @@ func (e *examination) checkQueue(q node.QueueReport, b backlog) {
 			"Queue %s has %s with a missed tick.", name, display.Count(q.OverdueSchedules, "schedule"))
 	}
 	if dead := q.Dead - q.Expired; dead > 0 { // a redrive leaves expired tasks alone
-		e.report(Note, "dead_tasks", "Read their errors with 'clatter tasks list', fix the cause, and run 'clatter tasks redrive'.",
+		e.report(Note, "dead_tasks", "Read their errors with 'clatter tasks list --state dead', fix the cause, and run 'clatter tasks redrive'.",
 			"Queue %s has %s.", name, display.Count(dead, "dead task"))
+	}
+	if q.Expired > 0 {
+		e.report(Note, "expired_tasks", "See them with 'clatter tasks list --state expired'. If they should still run, use 'clatter tasks redrive --expired'.",
+			"Queue %s has %s.", name, display.Count(q.Expired, "expired task"))
 	}
 }
