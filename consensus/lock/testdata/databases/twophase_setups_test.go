@@ -92,7 +92,8 @@ func (s *twoPhaseScene) tasksSeeTheirRows(t *testing.T) {
 		}, workqueue.Workers{N: 2})
 	})
 	outcomes := func() (n int) {
-		for range s.node.KV(twophase.Prefix).Scan(t.Context(), "tx/pay/outcome/") {
+		for _, err := range s.node.KV(twophase.Prefix).Scan(t.Context(), "tx/pay/outcome/") {
+			must(t, err)
 			n++
 		}
 		return n
