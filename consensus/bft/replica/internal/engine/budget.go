@@ -104,9 +104,9 @@ func (p *pool) expect(round int32) time.Duration {
 	return time.Duration(large) * time.Second / slowestLink * time.Duration(min(max(round, 1), 4))
 }
 
-// congested reports whether the next block is probably large and slow to arrive.
-func (p *pool) congested() bool {
+// congested reports whether a large block, known or expected from the pool, is probably slow to arrive.
+func (p *pool) congested(known bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.bytes >= largeBlock && (p.budget.slow || p.budget.round > 0)
+	return (known || p.bytes >= largeBlock) && (p.budget.slow || p.budget.round > 0)
 }

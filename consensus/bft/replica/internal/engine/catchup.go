@@ -110,7 +110,7 @@ func (f *follower) overdue(height int64) bool {
 	if f.missing != height+1 {
 		f.missing, f.missingSince = height+1, time.Now()
 	}
-	return !f.pool.congested() || time.Since(f.missingSince) > f.relayGrace()
+	return !f.pool.congested(false) || time.Since(f.missingSince) > f.relayGrace()
 }
 
 func (f *follower) byCost(a, b *peer) int {

@@ -208,7 +208,8 @@ func TestEarlyTimeVotesDoNotShortenALease(t *testing.T) {
 		assert.False(t, first.Valid(), "both hold the lock")
 		assert.Equal(t, first.Token()+1, second.Token())
 		step := honest[0].server.Status().Step
-		assert.LessOrEqual(t, time.Duration(step)*wire.Step, time.Since(began), "cluster time ran fast")
+		// Step 0 began with the replicas, before the measurement. Lifetimes are padded for such a step.
+		assert.LessOrEqual(t, time.Duration(step-1)*wire.Step, time.Since(began), "cluster time ran fast")
 	})
 }
 

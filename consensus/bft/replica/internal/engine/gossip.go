@@ -118,10 +118,10 @@ func (p *gossipPeer) Send(e p2p.Envelope) bool {
 	return p.TrySend(e)
 }
 
-// tooEarly delays the relay of another proposer's large block. The peer is most likely receiving
-// it already, and a copy on every link would hold up the votes.
+// tooEarly delays the relay of another proposer's large block on slow links. The peer is most likely
+// receiving it already, and a copy on every link would hold up the votes.
 func (p *gossipPeer) tooEarly(m *cmtcons.BlockPart) bool {
-	if m.Part.Proof.Total == 1 && len(m.Part.Bytes) < largeBlock {
+	if m.Part.Proof.Total == 1 && len(m.Part.Bytes) < largeBlock || !p.chain.engine.pool.congested(true) {
 		return false
 	}
 	if m.Height != p.relayHeight || m.Round != p.relayRound {
