@@ -54,6 +54,20 @@ groups:
             Read raft.storage_blocked in /report, and fix that cause, such as a lack of file descriptors or memory.
             Nothing is lost, and the node continues by itself.
 
+      - alert: ClatterAddressLost
+        expr: clatter_address_lost == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The machine of {{ $labels.instance }} no longer has the address that the node advertises.
+          description: Restart the node, after updating Listen and Advertise if they name the old address.
+
+      - alert: ClatterDataDirectoryLost
+        expr: clatter_data_directory_lost == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The files in the data directory of {{ $labels.instance }} are gone, so a restart loses its state.
+          description: Save a backup now. Then restart the affected nodes one at a time, each when the previous one is ready.
+
       - alert: ClatterStandbysMissing
         expr: max by (job) (clatter_raft_standbys_missing) > 0
         for: 1m

@@ -215,6 +215,14 @@ var alertFaults = []struct {
 		})
 		s.run(3*scrapeInterval, s.work)
 	}},
+	{alert: "AddressLost", fault: func(s *scraped) {
+		s.run(scrapeInterval, nil)
+		s.overwrite("clatter_address_lost", "1")
+	}},
+	{alert: "DataDirectoryLost", fault: func(s *scraped) {
+		s.run(scrapeInterval, nil)
+		s.overwrite("clatter_data_directory_lost", "1")
+	}},
 	{alert: "StandbysMissing", fault: func(s *scraped) {
 		require.NoError(s.t, s.client.Leave(s.t.Context()))
 		s.Reconfigure(3, func(cfg *node.Config) { cfg.NonVoter = false })
