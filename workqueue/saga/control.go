@@ -60,7 +60,7 @@ func (s *store) resume(ctx context.Context, r *record, parked bool) error {
 		err = s.save(ctx, r)
 	} else {
 		relaunched := *r
-		if err = s.launch(ctx, q, &relaunched); !stuck && errors.Is(err, workqueue.ErrFull) {
+		if err = s.launch(ctx, q, &relaunched); !stuck && (errors.Is(err, workqueue.ErrFull) || errors.Is(err, consensus.ErrOverloaded)) {
 			err = s.save(ctx, r) // runs that wait can fill their own queue
 		}
 	}

@@ -115,6 +115,8 @@ func (a *agent) answer(command, arg string) (string, error) {
 			}
 		}
 		return "null", nil
+	case "saga":
+		return sagaCommand(ctx, n, arg)
 	case "fill":
 		return "null", fill(ctx, n)
 	case "backup":
