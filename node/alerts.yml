@@ -201,6 +201,29 @@ groups:
           summary: An attempt of {{ $labels.queue }} has run on {{ $labels.instance }} for {{ $value | humanizeDuration }}.
           description: Find it with 'clatter tasks list --state running' or in the node's log. If it hangs, give the queue a Timeout.
 
+      - alert: ClatterOutboxBacklog
+        expr: max by (job, outbox) (clatter_outbox_oldest_waiting_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A row of the outbox {{ $labels.outbox }} has waited for {{ $value | humanizeDuration }}.
+          description: Run 'clatter doctor' for the cause. The rows stay in the table until they are relayed.
+
+      - alert: ClatterOutboxUnreadable
+        expr: clatter_outbox_unreadable == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot read the table of the outbox {{ $labels.outbox }}.'
+          description: The node's log has the database's error.
+
+      - alert: ClatterOutboxRowsParked
+        expr: max by (job, outbox) (clatter_outbox_parked_rows) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Rows of the outbox {{ $labels.outbox }} cannot become tasks.
+          description: Run 'clatter doctor' for the statements that list and retry them.
+
       - alert: ClatterScheduleOverdue
         expr: max by (job, queue) (clatter_queue_overdue_schedules and on (job, instance) clatter_state_stale == 0) > 0
         for: 1m
