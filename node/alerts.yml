@@ -68,6 +68,13 @@ groups:
           summary: The files in the data directory of {{ $labels.instance }} are gone, so a restart loses its state.
           description: Save a backup now. Then restart the affected nodes one at a time, each when the previous one is ready.
 
+      - alert: ClatterBackupOld
+        expr: min by (job) (clatter_backup_age_seconds) > 2 * max by (job) (clatter_backup_interval_seconds) + 60
+        labels: {severity: critical}
+        annotations:
+          summary: No backup of {{ $labels.job }} has been saved for {{ $value | humanizeDuration }}.
+          description: Run 'clatter doctor', and check the backup store. Run 'clatter backup save' before you stop the cluster.
+
       - alert: ClatterStandbysMissing
         expr: max by (job) (clatter_raft_standbys_missing) > 0
         for: 1m

@@ -28,6 +28,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/backup"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue"
@@ -50,6 +51,7 @@ func promtool(t *testing.T, stdin string, args ...string) {
 type scraped struct {
 	*nodetest.Cluster
 	t                *testing.T
+	backups          string // the directory
 	leader, follower int
 	client           *node.Node
 	jobs             *workqueue.Queue[string]
@@ -61,12 +63,14 @@ type scraped struct {
 
 // record runs a scenario on a healthy cluster that has been scraped twice.
 func record(t *testing.T, scenario func(s *scraped)) (s *scraped) {
+	store := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {
 			cfg.NonVoter, cfg.ReplaceAfter = i == 3, time.Hour
+			cfg.Backups.Store = backup.Dir(store)
 		}))
 		leader := c.Index(c.WaitLeader(t.Context()))
-		s = &scraped{Cluster: c, t: t, leader: leader, follower: (leader + 1) % 3, client: c.Node(3), series: map[string][]string{}}
+		s = &scraped{Cluster: c, t: t, backups: store, leader: leader, follower: (leader + 1) % 3, client: c.Node(3), series: map[string][]string{}}
 		s.jobs = handle(t, s.client, workqueue.Config{}, workqueue.Workers{N: 1}, func(context.Context, *workqueue.Task[string]) error { return nil })
 		s.work()
 		time.Sleep(healthSettle)
@@ -222,6 +226,10 @@ var alertFaults = []struct {
 	{alert: "DataDirectoryLost", fault: func(s *scraped) {
 		s.run(scrapeInterval, nil)
 		s.overwrite("clatter_data_directory_lost", "1")
+	}},
+	{alert: "BackupOld", fault: func(s *scraped) {
+		require.NoError(s.t, os.Rename(s.backups, s.backups+".unmounted"))
+		s.run(4*time.Minute, nil)
 	}},
 	{alert: "StandbysMissing", fault: func(s *scraped) {
 		require.NoError(s.t, s.client.Leave(s.t.Context()))
