@@ -71,10 +71,12 @@ func failureOf(ctx context.Context, err error) *failure {
 		f.kind = permanent
 	} else if told, ok := errors.AsType[*executor.OutcomeError](err); ok && told.End != executor.Discard {
 		f.delay = max(told.Delay, time.Nanosecond)
-		if told.End == executor.Snooze {
+		switch told.End {
+		case executor.Snooze:
 			f.kind = snoozed
-		} else if told.End == executor.Dead {
+		case executor.Dead:
 			f.kind = permanent
+		default:
 		}
 	} else if executor.Overloaded(err) {
 		f.kind = overloaded

@@ -98,7 +98,8 @@ func TestAnOperatorSkipsCallsAndForcesAnUndo(t *testing.T) {
 		require.Equal(t, saga.Run[string]{ID: "o1", Step: "b", Err: "aborted by force: lost", Status: saga.Undone, State: "-b-F"}, wait(t, s, "o1"))
 		require.Equal(t, []string{"a", "F"}, inspect(t, n, "o1").Skipped)
 		time.Sleep(7 * time.Second)
-		for e := range n.KV(saga.Prefix).Scan(ctx, "") {
+		for e, err := range n.KV(saga.Prefix).Scan(ctx, "") {
+			require.NoError(t, err)
 			t.Errorf("the key %q is left", e.Key)
 		}
 	})
