@@ -245,3 +245,29 @@ groups:
         annotations:
           summary: Tasks of {{ $labels.queue }} are dead or were cancelled.
           description: List them, fix the cause, and redrive them.
+
+  # max_over_time bridges the gap while recovery moves to another node.
+  - name: clatter-twophase
+    rules:
+      - alert: ClatterBranchInDoubt
+        expr: max by (job, coordinator, participant) (max_over_time(clatter_twophase_in_doubt[1m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A prepared branch of {{ $labels.coordinator }} keeps its locks in {{ $labels.participant }}.
+          description: Run 'clatter doctor', which names the cause and the next step.
+
+      - alert: ClatterBranchLost
+        expr: max by (job, coordinator, participant) (max_over_time(clatter_twophase_lost[1m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A transaction of {{ $labels.coordinator }} has committed without its branch in {{ $labels.participant }}.
+          description: Find it with 'clatter twophase', repair the data, and then delete its record.
+
+      - alert: ClatterParticipantUnreachable
+        expr: max by (job, coordinator, participant) (max_over_time(clatter_twophase_unreachable[1m])) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The recoverer of {{ $labels.coordinator }} cannot examine {{ $labels.participant }}.
+          description: Read the error with 'clatter twophase', and check that database and the connection settings.

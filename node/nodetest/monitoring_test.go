@@ -303,6 +303,18 @@ var alertFaults = []struct {
 		s.Crash(3)
 		s.run(90*time.Second, nil)
 	}},
+	{alert: "BranchInDoubt", fault: func(s *scraped) {
+		recoverTwoPhase(s.t, s.client, false, "")
+		s.run(150*time.Second, nil)
+	}},
+	{alert: "BranchLost", fault: func(s *scraped) {
+		recoverTwoPhase(s.t, s.client, true, lostBranchRecord)
+		s.run(30*time.Second, nil)
+	}},
+	{alert: "ParticipantUnreachable", fault: func(s *scraped) {
+		recoverTwoPhase(s.t, s.client, true, `{"state":"commit","participants":["stock"]}`)
+		s.run(150*time.Second, nil)
+	}},
 	{alert: "QueueBacklog", fault: func(s *scraped) {
 		require.NoError(s.t, s.jobs.Pause(s.t.Context()))
 		s.work()
