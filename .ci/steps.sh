@@ -76,6 +76,7 @@ apt_install() {
 
 # The race detector needs cgo.
 need_gcc() { command -v gcc >/dev/null || apt_install gcc libc6-dev; }
+need_namespaces() { { command -v ip && command -v nft; } >/dev/null || apt_install iproute2 nftables; }
 
 # readme_tests runs the test command of README.md, word for word, with any further flags.
 readme_tests() {
