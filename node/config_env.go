@@ -95,8 +95,11 @@ func ConfigFromEnv() (Config, error) {
 		errs = append(errs, &ConfigError{Field: "TLS", Reason: err.Error()})
 	}
 
-	// The last three are for the command line in the same container.
-	for variable, similar := range setting.Unknown(append(names, "SECRET", "ADDR", "OUTPUT", "TIMEOUT")) {
+	names = append(names, "SECRET", "OUTPUT", "TIMEOUT") // the last two are for the command line in the same container
+	if given["JOIN"] || given["EXPECT"] {
+		names = append(names, "ADDR") // so is this one, but by itself it was probably meant as the seed
+	}
+	for variable, similar := range setting.Unknown(names) {
 		log := cmp.Or(cfg.Logger, slog.Default())
 		if similar != "" {
 			log = log.With("did_you_mean", similar)
