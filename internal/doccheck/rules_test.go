@@ -19,7 +19,8 @@ var (
 	ruleList  = regexp.MustCompile(`\b[Pp]rotocol(?: rules?)? (\d+[a-z]?(?:(?:, | and | to )\d+[a-z]?)*)\b`)
 	ruleRange = regexp.MustCompile(`(\d+)[a-z]?(?: to (\d+))?`)
 	// The word boundary and the preceding character exclude names such as elliptic.P256 and "P-256".
-	invariant     = regexp.MustCompile(`(?:^|[^\w.-])([DFLMRSTVW][1-9]|P[1-9]\d?)\b`)
+	// S3 is the storage protocol.
+	invariant     = regexp.MustCompile(`(?:^|[^\w.-])([DFLMRTVW][1-9]|S[12]|P[1-9]\d?)\b`)
 	scriptComment = regexp.MustCompile(`(?m)^#.*$`)
 )
 

@@ -2,8 +2,6 @@
 // to Node.Metrics. Package node does not import those packages, so they attach a [Source] here.
 package series
 
-import "github.com/clatter-go/clatter/consensus/session"
-
 // ID is the index of a metric in [Families].
 type ID int
 
@@ -74,8 +72,8 @@ type Sample struct {
 	Value  float64
 }
 
-// Collect returns the samples of the node with that keeper, sorted by metric and labels.
-func Collect(node *session.Keeper) []Sample {
+// Collect returns the samples of a node, sorted by metric and labels.
+func Collect(node Node) []Sample {
 	attached.mu.Lock()
 	collect := attached.collect
 	attached.mu.Unlock()

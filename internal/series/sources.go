@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-
-	"github.com/clatter-go/clatter/consensus/session"
 )
 
 // maxSeries is the most series that a node reports of one metric, apart from alarming ones.
@@ -17,19 +15,22 @@ type Add func(id ID, value float64, labels ...string)
 // Source reports its current values. It must not wait for the network.
 type Source func(Add)
 
+// Node identifies a node. It is its *session.Keeper, which kv.KeeperOf returns and which this package
+// may not import.
+type Node interface{ Closed() <-chan struct{} }
+
 var attached struct {
 	mu      sync.Mutex
-	sources map[*Source]*session.Keeper
-	collect func(*session.Keeper) []Sample // set by Attach, so that other programs do not link it
+	sources map[*Source]Node
+	collect func(Node) []Sample // set by Attach, so that other programs do not link it
 }
 
-// Attach adds a source to a node's metrics until detach is called. A node is identified by its
-// keeper, which kv.KeeperOf returns.
-func Attach(node *session.Keeper, source Source) (detach func()) {
+// Attach adds a source to a node's metrics until detach is called.
+func Attach(node Node, source Source) (detach func()) {
 	attached.mu.Lock()
 	defer attached.mu.Unlock()
 	if attached.sources == nil {
-		attached.sources, attached.collect = map[*Source]*session.Keeper{}, collect
+		attached.sources, attached.collect = map[*Source]Node{}, collect
 	}
 	attached.sources[&source] = node
 	return func() {
@@ -39,7 +40,7 @@ func Attach(node *session.Keeper, source Source) (detach func()) {
 	}
 }
 
-func collect(node *session.Keeper) []Sample {
+func collect(node Node) []Sample {
 	var sources []Source
 	attached.mu.Lock()
 	for source, owner := range attached.sources {

@@ -93,7 +93,7 @@ var floors = map[string][]string{
 	"node/backup":                         {"internal/vfs"},
 	"node/internal/archive":               {"internal/machine", "node/backup"},
 	"node/internal/setting":               {},
-	"internal/series":                     {"consensus/session"},
+	"internal/series":                     {},
 	"node/service":                        {"internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
 	"node/internal/attach":                {"internal/outcome", "transport", "membership", "consensus/session", "consensus/observe"},
 	"node/internal/doctor":                {"workqueue/outbox", "internal/outcome", "transport", "membership", "consensus", "consensus/lock", "consensus/once", "consensus/twophase", "workqueue", "workqueue/saga", "node", "node/service", "node/site", "node/internal/attach", "node/internal/inspect", "node/internal/operator"},

@@ -64,7 +64,8 @@ func TestAttemptsThatAHardLimitRefusesDoNotCount(t *testing.T) {
 			put(t, n, "first", "")
 			require.NoError(t, n.Admin().SetLimit(t.Context(), limit, 1))
 			next := leaveQueue(t, n, "next", workqueue.Config{})
-			q := handle(t, n, workqueue.Config{MaxAttempts: 1}, workqueue.Workers{N: 1}, func(ctx context.Context, _ *workqueue.Task[string]) (err error) {
+			q := handle(t, n, workqueue.Config{MaxAttempts: 1}, workqueue.Workers{N: 1}, func(context.Context, *workqueue.Task[string]) (err error) {
+				ctx := t.Context() // the handler's own has headroom for 1,000 more records
 				for key := 'a'; key <= 'z' && err == nil; key++ {
 					_, err = n.KV("").Put(ctx, string(key), nil)
 				}
