@@ -27,6 +27,7 @@ spec:
   serviceName: visits-peers
   replicas: 3
   podManagementPolicy: Parallel    # one alone cannot found the cluster that makes it ready
+  updateStrategy: {type: OnDelete} # run rollout.sh: a RollingUpdate would stop a pod while another is down
   selector: {matchLabels: {app: visits}}
   template:
     metadata: {labels: {app: visits}}

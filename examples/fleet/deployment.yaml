@@ -1,0 +1,77 @@
+# Three replicas without data volumes; see docs/production.md. Make the secret first:
+#
+#   kubectl create secret generic fleet --from-literal=secret=$(openssl rand -hex 32)
+apiVersion: v1
+kind: Service
+metadata:
+  name: fleet-peers
+spec:
+  clusterIP: None                  # its name resolves to the addresses of all pods
+  publishNotReadyAddresses: true   # they find each other before any of them is ready
+  selector: {app: fleet}
+  ports: [{name: clatter, port: 7946, protocol: UDP}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: fleet-backups
+spec:
+  accessModes: [ReadWriteMany]     # set a storageClassName that supports this, or use an S3 store
+  resources: {requests: {storage: 5Gi}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: fleet
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: fleet}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: fleet
+spec:
+  replicas: 3                      # must equal CLATTER_EXPECT whenever the fleet starts from zero
+  strategy:
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}   # a voter that stops has a successor
+  selector: {matchLabels: {app: fleet}}
+  template:
+    metadata: {labels: {app: fleet}}
+    spec:
+      terminationGracePeriodSeconds: 30   # node.Run takes up to 25 s
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector: {matchLabels: {app: fleet}}
+          matchLabelKeys: [pod-template-hash]
+      containers:
+        - name: fleet
+          image: registry.example/fleet
+          env:
+            - {name: CLATTER_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: CLATTER_ADVERTISE, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: CLATTER_CLUSTER, value: "fleet"}
+            - {name: CLATTER_LISTEN, value: ":7946"}
+            - {name: CLATTER_TCP, value: "accept"}   # for the command line, through kubectl port-forward
+            - {name: CLATTER_JOIN, value: "dns://fleet-peers:7946"}
+            - {name: CLATTER_EXPECT, value: "3"}
+            - {name: CLATTER_SECRET_FILE, value: "/secret/secret"}
+            - {name: CLATTER_BACKUP_DIR, value: "/backups"}
+          ports:
+            - {name: admin, containerPort: 8081}   # probes, metrics and the dashboard: do not expose it
+            - {name: clatter, containerPort: 7946, protocol: UDP}
+          resources:
+            requests: {cpu: 250m, memory: 512Mi}   # any pod may come to hold the whole state
+          startupProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 2, failureThreshold: 30}
+          livenessProbe: {httpGet: {path: /livez/replica, port: admin}, timeoutSeconds: 5}
+          readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
+          volumeMounts:
+            - {name: backups, mountPath: /backups}
+            - {name: secret, mountPath: /secret, readOnly: true}
+      volumes:
+        - {name: backups, persistentVolumeClaim: {claimName: fleet-backups}}
+        - {name: secret, secret: {secretName: fleet, defaultMode: 0440}}
