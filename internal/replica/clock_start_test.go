@@ -11,5 +11,5 @@ import (
 func TestTheClusterClockIsNeverZero(t *testing.T) {
 	var o office
 	require.EqualValues(t, 1, o.clock(500))
-	require.EqualValues(t, 100, o.clock(600))
+	require.EqualValues(t, 101, o.clock(600))
 }

@@ -26,12 +26,12 @@ type office struct {
 
 // clock returns the cluster time. The base is set at the first call after the
 // term's first entry was applied: a later reading of the clock than that, so that
-// the cluster clock can only be slow. It is never 0, which the state uses for "no time".
+// the cluster clock can only be slow. It starts at 1, because the state uses 0 for "no time".
 func (o *office) clock(mono uint64) uint64 {
 	if !o.based {
 		o.based, o.mono0 = true, mono
 	}
-	return max(1, o.last, o.clock0+mono-o.mono0)
+	return max(o.last, max(1, o.clock0)+mono-o.mono0)
 }
 
 // stamped remembers an Expire until it is applied. Until then the machine still shows the same
