@@ -97,6 +97,10 @@ func (c *chance) bulkEntry() []byte {
 			add(command.OpAcquire, &command.Acquire{Space: command.SpaceFence, Name: c.name(), Score: c.clock + uint64(1+i/4)})
 		case kind == 3 && first != 0:
 			add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{{After: []command.TaskID{first}}}})
+		case kind == 4 && i%2 == 0: // ready tasks, which no other worker or setting keeps from this session
+			own := fmt.Sprint("own", s.ID)
+			add(command.OpSubmit, &command.Submit{Queue: own, Tasks: []command.TaskSpec{{}}})
+			add(command.OpWant, &command.Want{Queue: own, N: 5})
 		default:
 			add(command.OpSubmit, &command.Submit{Queue: "a", Tasks: []command.TaskSpec{spec}})
 			add(command.OpWant, &command.Want{Queue: "a", N: 5})
