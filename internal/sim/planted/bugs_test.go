@@ -301,6 +301,12 @@ var bugs = []bug{
 		test: wal + "TestEntriesAreReadAside",
 	},
 	{
+		name: "a silent voter counts as ended",
+		rows: []string{"A cluster without disks"},
+		file: "internal/revival/revival.go", find: "p.Left || answers[p.Addr]", with: "BUG || $0",
+		test: "internal/revival/TestAnyDoubtPreventsARevival",
+	},
+	{
 		name: "a log frame is not verified",
 		rows: []string{"The write-ahead log"},
 		file: wal + "frame.go", find: "crc32.Update(chain, castagnoli, b[frameHead:n]) != f.sum", with: "!BUG && $0",
