@@ -1,0 +1,150 @@
+//go:build linux && procedures
+
+package cluster
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// gracePeriod is what the manifests of examples/fleet allow for a stop.
+const gracePeriod = 30 * time.Second
+
+// fleet runs a program as a Deployment does: each instance has a new name, a new address and no
+// directory. A file of seeds stands for the headless Service.
+type fleet struct {
+	t       *testing.T
+	dir     string
+	program []string
+	net     *network
+	procs   []*process // by host
+	running []int      // hosts, oldest first
+}
+
+func newFleet(t *testing.T, program ...string) *fleet {
+	runtime.LockOSThread() // Pdeathsig ties a child to the thread that started it
+	net, err := newNetwork(0)
+	require.NoError(t, err)
+	t.Cleanup(net.close)
+	f := &fleet{t: t, dir: t.ArtifactDir(), program: program, net: net}
+	require.NoError(t, os.Mkdir(filepath.Join(f.dir, "backups"), 0o700))
+	f.write("secret", rand.Text())
+	f.write("journal", "")
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("logs of the running instances (-artifacts keeps all):\n%s", f.logs())
+		}
+		for _, p := range f.procs {
+			p.close()
+		}
+	})
+	return f
+}
+
+func (f *fleet) write(name, text string) {
+	path := filepath.Join(f.dir, name)
+	require.NoError(f.t, os.WriteFile(path+".new", []byte(text), 0o600))
+	require.NoError(f.t, os.Rename(path+".new", path))
+}
+
+func (f *fleet) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(f.dir, name))
+	require.NoError(f.t, err)
+	return string(text)
+}
+
+func (f *fleet) logs() string {
+	var all strings.Builder
+	for _, i := range f.running {
+		all.WriteString(f.read(f.procs[i].name + ".log"))
+	}
+	return all.String()
+}
+
+func (f *fleet) publishSeeds() {
+	f.write("seeds", strings.Join(append(addresses(f.running...), ""), ":7946\n"))
+}
+
+// start adds instances without waiting for them.
+func (f *fleet) start(count int) {
+	for range count {
+		i := len(f.procs)
+		name := fmt.Sprint("fleet-", i)
+		require.NoError(f.t, f.net.addHost())
+		cmd := f.net.hosts[i].command(f.program...)
+		cmd.Dir = f.dir
+		cmd.Env = []string{
+			"GOMAXPROCS=1", "CLATTER_NAME=" + name, "CLATTER_CLUSTER=fleet", "CLATTER_SECRET_FILE=secret",
+			"CLATTER_LISTEN=:7946", "CLATTER_ADVERTISE=" + addresses(i)[0], "CLATTER_TCP=accept",
+			"CLATTER_JOIN=file://" + filepath.Join(f.dir, "seeds"), "CLATTER_EXPECT=3",
+			"CLATTER_BACKUP_DIR=backups", "CLATTER_BACKUP_INTERVAL=2s",
+		}
+		p, err := startProcess(cmd, f.dir, name)
+		require.NoError(f.t, err)
+		f.procs, f.running = append(f.procs, p), append(f.running, i)
+		f.publishSeeds()
+	}
+}
+
+// grow adds instances and waits until all are ready.
+func (f *fleet) grow(count int) {
+	f.start(count)
+	f.awaitPage("/readyz")
+}
+
+// stop signals the oldest instances together, since those are the voters, and waits for their exit.
+func (f *fleet) stop(s syscall.Signal, count int) {
+	began := time.Now()
+	for _, i := range f.running[:count] {
+		require.NoError(f.t, f.procs[i].signal(s))
+	}
+	for _, i := range f.running[:count] {
+		require.NoError(f.t, f.procs[i].wait(s))
+	}
+	require.Less(f.t, time.Since(began), gracePeriod)
+	f.t.Logf("%5.1fs %d of %d %v", time.Since(began).Seconds(), count, len(f.running), s)
+	f.running = f.running[count:]
+	f.publishSeeds()
+}
+
+// deploy replaces all instances, with surge more of them at a time.
+func (f *fleet) deploy(surge int) {
+	for range len(f.running) / surge {
+		f.grow(surge)
+		f.stop(syscall.SIGTERM, surge)
+	}
+}
+
+// await polls done. No instance may exit meanwhile.
+func (f *fleet) await(what string, done func() bool) {
+	began := time.Now()
+	for poll := time.Tick(200 * time.Millisecond); !done(); <-poll {
+		for _, i := range f.running {
+			require.NoError(f.t, f.procs[i].alive())
+		}
+		require.Less(f.t, time.Since(began), patience, "wait for %s", what)
+	}
+	f.t.Logf("%5.1fs %s, with %d running", time.Since(began).Seconds(), what, len(f.running))
+}
+
+func (f *fleet) awaitPage(path string) {
+	f.await(path, func() bool {
+		return !slices.ContainsFunc(f.running, func(i int) bool {
+			return f.net.hosts[i].run("curl -fs --noproxy * --max-time 5 http://127.0.0.1:8081"+path) != nil
+		})
+	})
+}
+
+func (f *fleet) awaitLog(text string) {
+	f.await(fmt.Sprintf("%q in a log", text), func() bool { return strings.Contains(f.logs(), text) })
+}
