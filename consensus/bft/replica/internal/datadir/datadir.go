@@ -63,6 +63,7 @@ type Dir struct {
 
 	mu          sync.Mutex
 	record      Record
+	block       []byte       // known to be durable after the record, or nil
 	checkpoints []Checkpoint // oldest first
 }
 

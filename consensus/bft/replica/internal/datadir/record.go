@@ -127,8 +127,11 @@ func (d *Dir) openRecord(key ed25519.PublicKey) error {
 	if err != nil {
 		return err
 	}
-	d.signed, err = d.fs.Open(d.Path(signedFile))
-	return err
+	if d.signed, err = d.fs.Open(d.Path(signedFile)); err != nil {
+		return err
+	}
+	// A killed process may have left the record unsynced, and its votes are about to be sent.
+	return d.signed.Sync()
 }
 
 var errOutdated = fmt.Errorf("%w: another replica holds a later vote by this key, so the directory is the wrong one, was emptied or was restored from a copy, or the key is in use elsewhere; %s", ErrSigningRecord, replaceAdvice)
@@ -143,19 +146,40 @@ func (d *Dir) Record() Record {
 // SetRecord returns when the record is durable.
 func (d *Dir) SetRecord(r Record) error { return d.SetRecordAndBlock(r, nil) }
 
-// SetRecordAndBlock also replaces the locked block, unless block is empty, with the same sync.
+// SetRecordAndBlock also replaces the stored block, unless block is empty. The
+// caller must not change block afterwards.
+//
+// A power loss can keep any part of a write, and all replicas lock at the same
+// moment. So a block is durable before a lock on it is written. That costs a
+// second sync, unless the block came with an earlier record.
 func (d *Dir) SetRecordAndBlock(r Record, block []byte) error {
-	file := r.encode()
-	if len(block) > 0 {
-		file = append(file, make([]byte, blockOffset-len(file))...)
-		file = append(binary.BigEndian.AppendUint32(file, uint32(len(block))), block...)
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.record.Lost {
 		return errOutdated
 	}
-	if _, err := d.signed.WriteAt(file, 0); err != nil {
+	if len(block) == 0 || bytes.Equal(block, d.block) {
+		return d.writeRecord(r)
+	}
+	d.block = nil
+	if _, err := d.signed.WriteAt(append(binary.BigEndian.AppendUint32(nil, uint32(len(block))), block...), blockOffset); err != nil {
+		return err
+	}
+	if r.Lock.State != Unlocked {
+		if err := d.signed.Sync(); err != nil {
+			return err
+		}
+	}
+	if err := d.writeRecord(r); err != nil {
+		return err
+	}
+	d.block = block
+	return nil
+}
+
+// writeRecord requires d.mu.
+func (d *Dir) writeRecord(r Record) error {
+	if _, err := d.signed.WriteAt(r.encode(), 0); err != nil {
 		return err
 	}
 	if err := d.signed.Sync(); err != nil {
@@ -165,8 +189,8 @@ func (d *Dir) SetRecordAndBlock(r Record, block []byte) error {
 	return nil
 }
 
-// LockedBlock returns the last stored block, or nil. A crash can tear it, so the
-// caller compares it with the lock.
+// LockedBlock returns the last stored block, or nil. It may be torn or only
+// prevoted, so the caller compares it with the lock.
 func (d *Dir) LockedBlock() []byte {
 	file, err := vfs.ReadFile(d.fs, d.Path(signedFile))
 	if err != nil || len(file) < blockOffset+4 {

@@ -57,6 +57,24 @@ func TestALockHoldsWithoutTheLogUntilALaterRoundEndsIt(t *testing.T) {
 	assert.NoError(t, s.SignVote("c", newVote(s.key, 5, 5, cmtproto.PrevoteType, 3)))
 }
 
+func TestAPrevoteStoresItsBlockUnlessALockNeedsTheStoredOne(t *testing.T) {
+	s := openSigner(t, t.TempDir())
+	defer func() { require.NoError(t, s.dir.Close()) }()
+	storedAfter := func(round int32, kind cmtproto.SignedMsgType, block string) string {
+		parts := types.NewPartSetFromData([]byte(block), types.BlockPartSizeBytes)
+		s.round.ProposalBlockParts, s.round.LockedBlockParts = parts, parts
+		v := newVote(s.key, 5, round, kind, block[0])
+		v.BlockID.PartSetHeader.Hash = parts.Hash()
+		require.NoError(t, s.SignVote("c", v))
+		return string(s.dir.LockedBlock())
+	}
+	assert.Equal(t, "first", storedAfter(0, cmtproto.PrevoteType, "first"))
+	assert.Equal(t, "first", storedAfter(0, cmtproto.PrecommitType, "first"))
+	prevotedByOthers(t, s, 1, 2)
+	assert.Equal(t, "first", storedAfter(2, cmtproto.PrevoteType, "second"))
+	assert.Equal(t, "second", storedAfter(2, cmtproto.PrecommitType, "second"))
+}
+
 func TestWhatCannotBeEncodedIsNotRecorded(t *testing.T) {
 	s := openSigner(t, t.TempDir())
 	defer func() { require.NoError(t, s.dir.Close()) }()

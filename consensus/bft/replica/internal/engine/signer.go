@@ -87,12 +87,17 @@ func (s *signer) signDeferred(chainID string) bool {
 func (s *signer) signVote(chainID string, v *cmtproto.Vote) (err error) {
 	vote := storeVote(v)
 	at := s.next(v.Height, v.Round, vote.Step)
+	wasUnlocked := at.Lock.State == datadir.Unlocked
 	at.Lock = lockAt(at.Lock, v.Round, s.round.Votes)
 	var refusal error
 	var block []byte
 	switch {
 	case vote.Step == stepPrecommit:
 		if parts := s.round.LockedBlockParts; parts.HasHeader(loadID(vote.Block).PartSetHeader) {
+			block = blockBytes(parts)
+		}
+	case wasUnlocked: // no lock needs the stored block, and storing this one now saves the precommit a sync
+		if parts := s.round.ProposalBlockParts; parts.HasHeader(loadID(vote.Block).PartSetHeader) {
 			block = blockBytes(parts)
 		}
 	case at.Lock.State == datadir.Unlocked:
@@ -140,7 +145,7 @@ func voteStep(t cmtproto.SignedMsgType) uint8 {
 
 // sign records the message before it signs. After a restart CometBFT may ask
 // for the last message again with a new timestamp; it then gets the old one.
-func (s *signer) sign(at datadir.Record, lockedBlock []byte, stamp *time.Time, message func() []byte) ([]byte, error) {
+func (s *signer) sign(at datadir.Record, block []byte, stamp *time.Time, message func() []byte) ([]byte, error) {
 	if at.Height <= s.decided.Load() {
 		return nil, errDecided
 	}
@@ -154,7 +159,7 @@ func (s *signer) sign(at datadir.Record, lockedBlock []byte, stamp *time.Time, m
 	last := s.dir.Record()
 	switch order := compareRecords(at, last); {
 	case order > 0:
-		if err := s.dir.SetRecordAndBlock(at, lockedBlock); err != nil {
+		if err := s.dir.SetRecordAndBlock(at, block); err != nil {
 			s.fail(fmt.Errorf("write the signing record: %w", err))
 			return nil, err
 		}
