@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
@@ -97,7 +98,10 @@ func (s *Saga[T]) callStep(ctx context.Context, r *record, state *T) move {
 		c.Signal, c.Signaled = r.plan.Signals[step.Name]
 	}
 	if step.Undo == nil && r.At > 0 {
-		calling = context.WithValue(calling, earlierKey{c.Key}, earlierSteps{s.store.name, r.id, r.Steps[:r.At]})
+		calling = context.WithValue(calling, earlierKey{c.Key}, otherSteps{s.store.name, r.id, r.Steps[:r.At]})
+	}
+	if final := min(r.Final, len(r.Steps)-1); r.Undo && slices.Contains(r.Steps[:final], r.CauseStep) {
+		calling = context.WithValue(calling, unreachedKey{c.Key}, otherSteps{s.store.name, r.id, r.Steps[final:]})
 	}
 	if deadline, ok := r.deadline(); ok {
 		var cancel context.CancelFunc

@@ -46,3 +46,53 @@ func TestARunThatWasUndoneDoesNotShipAfterARestoreOrUnderTheSameID(t *testing.T)
 		})
 	}
 }
+
+func TestARunThatHasShippedIsNotRefundedAfterARestoreOrUnderTheSameID(t *testing.T) {
+	for _, final := range []bool{true, false} {
+		inBubble(t, func(t *testing.T, n *node.Node) {
+			db := sqlite(t)
+			_, err := db.Exec("CREATE TABLE calls (name VARCHAR(768) NOT NULL PRIMARY KEY, dos BIGINT NOT NULL, undos BIGINT NOT NULL)")
+			require.NoError(t, err)
+			call := func(ctx context.Context, c saga.Call, _ *string) error {
+				tx, err := db.BeginTx(ctx, nil)
+				if err != nil {
+					return err
+				}
+				if _, err := saga.SQLOnce(ctx, tx, "calls", c); err != nil {
+					return errors.Join(err, tx.Rollback())
+				}
+				return tx.Commit()
+			}
+			ship := func(ctx context.Context, c saga.Call, state *string) error {
+				if err := call(ctx, c, state); err != nil || *state == "" {
+					return err
+				}
+				return saga.Fail(errDown)
+			}
+			s, err := saga.Open(n, "orders", saga.Config{Timeout: 5 * time.Second}, saga.Step[string]{Name: "charge", Do: call, Undo: call},
+				saga.Step[string]{Name: "approve", Signal: saga.SignalRequired}, saga.Step[string]{Name: "ship", Do: ship, Final: final})
+			require.NoError(t, err)
+			approved := func(id, state string) saga.Status {
+				require.NoError(t, s.Start(t.Context(), id, state))
+				require.NoError(t, s.Signal(t.Context(), id, "approve", ""))
+				return wait(t, s, id).Status
+			}
+			require.NoError(t, s.Start(t.Context(), "restored", ""))
+			var backup bytes.Buffer
+			require.NoError(t, n.Admin().Snapshot(t.Context(), &backup))
+			handle(t, s, 1)
+			require.Equal(t, saga.Done, approved("restored", ""))
+			require.Equal(t, saga.Done, approved("repeated", ""))
+			require.Equal(t, saga.Undone, approved("own failure", "fail"))
+
+			require.NoError(t, n.Admin().Restore(t.Context(), &backup))
+			for _, id := range []string{"restored", "repeated"} {
+				run := execute(t, s, id, "")
+				require.Equal(t, saga.Stuck, run.Status, id)
+				require.Contains(t, run.Err, saga.ErrCompleted.Error())
+			}
+			require.Equal(t, saga.Undone, execute(t, s, "own failure", "fail").Status)
+			require.Equal(t, saga.Undone, execute(t, s, "never approved", "").Status)
+		})
+	}
+}

@@ -21,6 +21,10 @@ const maxSQLKey = 256
 // participant in another process must answer it as a failure. If ctx comes from a step without an Undo,
 // the same holds after the Undo of any earlier step that uses this table.
 //
+// A run that is repeated after a restore can turn back although it had succeeded. If ctx comes from
+// the step, and this table shows a Do of the Final step (or else the last) that the repeat has not
+// reached, an Undo gets [ErrCompleted] inside a [Fail], and the run is stuck.
+//
 // Call it first in the transaction, and commit also when run is false: that is how an Undo stops a
 // late Do. After an error, roll back and return it from the step. Calls with one key wait for each
 // other; in place of that, a database may end one with a serialization failure or a deadlock.
@@ -75,10 +79,13 @@ func countCall(ctx context.Context, tx *sql.Tx, table string, c Call) (run bool,
 		return false, err
 	}
 	if c.Undo {
-		return undos == 1 && dos > 0, nil
+		if undos > 1 || dos == 0 {
+			return false, nil
+		}
+		return true, checkNotCompleted(ctx, tx, table, c)
 	}
-	if earlier, ok := ctx.Value(earlierKey{c.Key}).(earlierSteps); ok && undos == 0 {
-		if undos, err = earlier.countUndone(ctx, tx, table); err != nil {
+	if earlier, ok := ctx.Value(earlierKey{c.Key}).(otherSteps); ok && undos == 0 {
+		if undos, err = earlier.count(ctx, tx, table, "undos > 0"); err != nil {
 			return false, err
 		}
 	}
@@ -88,20 +95,38 @@ func countCall(ctx context.Context, tx *sql.Tx, table string, c Call) (run bool,
 	return dos == 1, nil
 }
 
-// earlierKey is the context key of a call's earlierSteps.
+// checkNotCompleted refuses an Undo if an earlier execution of its run has passed the point of no return.
+func checkNotCompleted(ctx context.Context, tx *sql.Tx, table string, c Call) error {
+	unreached, ok := ctx.Value(unreachedKey{c.Key}).(otherSteps)
+	if !ok {
+		return nil
+	}
+	done, err := unreached.count(ctx, tx, table, "dos > 0 AND undos = 0")
+	if done > 0 {
+		return Fail(ErrCompleted)
+	}
+	return err
+}
+
+// unreachedKey is the context key of the steps from the point of no return on, in an Undo of a run
+// that turned back before them.
+type unreachedKey struct{ call string }
+
+// earlierKey is the context key of the steps before one without an Undo, whose own row cannot show
+// that the run was undone.
 type earlierKey struct{ call string }
 
-// earlierSteps are those before a step without an Undo, whose own row cannot show that the run was undone.
-type earlierSteps struct {
+// otherSteps are steps of a call's run.
+type otherSteps struct {
 	saga, id string
 	names    []string
 }
 
-func (e earlierSteps) countUndone(ctx context.Context, tx *sql.Tx, table string) (n int64, err error) {
+func (e otherSteps) count(ctx context.Context, tx *sql.Tx, table, condition string) (n int64, err error) {
 	keys := make([]string, len(e.names))
 	for i, step := range e.names {
 		keys[i] = sqltext.Escape(callKey(e.saga, e.id, step))
 	}
-	err = tx.QueryRowContext(ctx, fmt.Sprintf(`SELECT COUNT(*) FROM %s WHERE undos > 0 AND name IN ('%s')`, table, strings.Join(keys, "', '"))).Scan(&n)
+	err = tx.QueryRowContext(ctx, fmt.Sprintf(`SELECT COUNT(*) FROM %s WHERE %s AND name IN ('%s')`, table, condition, strings.Join(keys, "', '"))).Scan(&n)
 	return n, err
 }
