@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -51,21 +52,36 @@ type selection struct {
 	limit  int
 }
 
+// maxRanges limits the queues that a filter skips by index. SQLite limits the depth of an expression.
+const maxRanges = 100
+
+// filter returns the condition for the selected rows and the header, whose queue is empty.
+func (s selection) filter() (text string, args []any) {
+	if len(s.queues) == 0 {
+		return "", nil
+	}
+	queues := slices.Sorted(slices.Values(s.queues))
+	for _, queue := range queues {
+		args = append(args, queue)
+	}
+	list := "(?" + strings.Repeat(", ?", len(queues)-1) + ")"
+	if !s.except {
+		return " AND (id = -1 OR queue IN " + list + ")", args
+	}
+	// NOT IN alone reads the whole backlog of a blocked queue. The ranges between the names let the
+	// index skip it. They cover every other name under any collation.
+	text = " AND queue NOT IN " + list + " AND (batch = 0"
+	for _, queue := range queues[:min(len(queues), maxRanges)] {
+		text += " AND queue < ? OR batch = 0 AND queue > ?"
+		args = append(args, queue, queue)
+	}
+	return text + ")", args
+}
+
 // waiting returns the first rows of a selection, and the identity that the table had at that moment.
 // It keeps no high-water mark, because rows do not commit in the order of their IDs.
 func (t *table) waiting(ctx context.Context, s selection) (identity int64, _ []row, _ error) {
-	var args []any
-	for _, queue := range s.queues {
-		args = append(args, queue)
-	}
-	filter := ""
-	if len(args) > 0 {
-		in := "IN"
-		if s.except {
-			in = "NOT IN"
-		}
-		filter = " AND (id = -1 OR queue " + in + " (?" + strings.Repeat(", ?", len(args)-1) + "))"
-	}
+	filter, args := s.filter()
 	text := "SELECT id, token, queue, task FROM %s WHERE batch = 0 AND id >= -1" + filter + " ORDER BY id LIMIT ?"
 	rows, err := query(ctx, t, text, append(args, s.limit+1), scanRows)
 	if err != nil {
