@@ -78,8 +78,8 @@ func TestTheLogSaysWhyCallsWait(t *testing.T) {
 	})
 }
 
-// Without a Dir two of three voters are gone with their processes, also when these are back: nobody
-// can know that but who is told.
+// Without a Dir two of three voters are gone with their processes, also when these are back. The
+// error says so until the cluster continues by itself, one session TTL later.
 func TestVotersThatCameBackEmptyAreNamed(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
@@ -91,9 +91,12 @@ func TestVotersThatCameBackEmptyAreNamed(t *testing.T) {
 			require.NoError(t, c.Begin(t.Context(), i))
 		}
 		for i := range 3 {
-			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			require.ErrorContains(t, c.Node(i).Ready(ctx), "2 of the 3 voters came back without their log: n1, n2")
 			cancel()
+		}
+		for i := range 3 {
+			require.NoError(t, c.Node(i).Ready(leaveBudget(t, time.Minute)))
 		}
 	})
 }
