@@ -15,5 +15,5 @@ func TestAStallOfAnIdleLeaderCostsOnlyItsOwnTime(t *testing.T) {
 	leader.Tick()
 	c.settle()
 	leader.open("a", 3*second)
-	require.InDelta(t, 24*second, leader.m.Clock(), second/2)
+	require.InDelta(t, int64(24*second), leader.m.Clock(), second/2)
 }
