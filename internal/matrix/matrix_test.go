@@ -9,7 +9,10 @@ import (
 	"testing"
 )
 
-var runAll = flag.Bool("matrix.all", false, "run every cell of the matrix")
+var (
+	runAll = flag.Bool("matrix.all", false, "run every cell of the matrix")
+	third  = flag.Int("matrix.third", 0, "run only every third row, starting at row 1, 2 or 3")
+)
 
 func TestMain(m *testing.M) {
 	// Cells allocate much and keep little, so the default settings collect far too often.
@@ -20,7 +23,10 @@ func TestMain(m *testing.M) {
 
 func TestMatrix(t *testing.T) {
 	red := readRedCells(t)
-	for _, f := range features {
+	for i, f := range features {
+		if *third != 0 && (i+1)%3 != *third%3 {
+			continue
+		}
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			runRow(t, f, red)
