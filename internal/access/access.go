@@ -53,6 +53,12 @@ type Checker interface {
 	// Refusals returns how many requests were refused, for each of [Actions].
 	Refusals() [len(Actions)]uint64
 
+	// Changed returns a channel that is closed when the policy next changes. Take it before the check
+	// that it is to repeat.
+	Changed() <-chan struct{}
+	// Notify announces that the policy has changed.
+	Notify()
+
 	// Allows reports whether a node may do something to the cluster. It neither logs nor counts.
 	Allows(who transport.Identity, action permit.Action) bool
 	// Permits is Allows for an access to a name, with the site of Check.
@@ -81,6 +87,7 @@ type checker struct {
 	log       *slog.Logger
 	refused   [len(Actions)]counter
 	panics    counter
+	changed   atomic.Pointer[chan struct{}]
 }
 
 type counter struct {
@@ -97,7 +104,9 @@ func (c *counter) add() (total uint64, due bool) {
 
 // New returns the Checker of the node self.
 func New(authorize func(Question) error, self transport.Identity, log *slog.Logger) Checker {
-	return &checker{authorize: authorize, self: self, log: log}
+	c := &checker{authorize: authorize, self: self, log: log}
+	c.changed.Store(new(make(chan struct{})))
+	return c
 }
 
 func (c *checker) Self() transport.Identity { return c.self }
