@@ -8,4 +8,27 @@
 // By default the dashboard is read-only and hides values and payloads. It still shows names of
 // nodes, locks, queues and keys to everyone who can reach it, so put your own authentication in
 // front of it. [Config.Authorize] enables values and actions.
+//
+// # Requests
+//
+// The pages poll, so no response stays open and [http.Server.Shutdown] does not wait for them. A page
+// that is slow to load refreshes less often, down to every 10 s, and a hidden tab makes no requests.
+// The JSON below _clatter/ is private to the pages; scripts should use the command line or Node.Handler.
+//
+// An action is a JSON POST that must pass [http.CrossOriginProtection]. The content security policy
+// allows no inline script or style and no framing, and names are only ever shown as text.
+//
+// The pages need a browser from 2024 or later. They work by keyboard, and "/" moves to the search field.
+//
+// # Limits
+//
+//   - A list reads 50 rows at a time, or 25 tasks. Only a task search that finds little reads through
+//     the queue, in steps of 10,000 tasks. Volatile tasks are counted but not listed.
+//   - The wait graph shows the 8 longest queues. The topology and the steal matrix show 16 nodes.
+//   - Charts keep 300 samples, one a second. Rates and quantiles cover the last 5 s. Tasks are summed
+//     over the 100 deepest durable queues and this node's volatile queues.
+//   - The history keeps 20 terms for each of 500 elections. It samples the 100 most contended and those
+//     on an open page. Terms between two samples are only counted.
+//   - The last 1,000 events are kept, and a search shows the newest 200.
+//   - The doctor's findings are renewed every 10 s.
 package ui
