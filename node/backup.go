@@ -150,7 +150,11 @@ func writeBackup(ctx context.Context, w io.Writer, head backupHead, state []byte
 //   - Keys, counters, queues and tasks, results of OnceKeys, and bounds are those of the
 //     backup. Tasks that ran when it was made are ready again, and that attempt does not
 //     count; where tasks run now, nothing is started before the lease of their nodes is over.
-//     From cluster version 2 on, start times and deadlines of tasks follow the wall clock.
+//     From cluster version 2 on, start times and deadlines of tasks follow the wall clock: a task
+//     that became due since the backup is ready at once, and one that missed its deadline is dead.
+//     Key TTLs continue with the time that they had left.
+//   - As an exception among the bounds, a memory_bytes that was set on this cluster stays, and a
+//     backup that does not fit it is refused.
 //   - Not in it are sessions and what hangs on them: holds, waits, leaderships, ephemeral keys.
 //     The voters and members of this cluster stay who they are. Queues keep the settings that
 //     they have now, and stay paused or resumed; those and schedules that the backup does not know stay,

@@ -7,6 +7,12 @@
 // all nodes even if their clocks differ, and record it in the cluster before the job starts. A tick that
 // gocron does not delay therefore runs at most once: it is lost if its node crashes. For retries, use a
 // schedule of package workqueue.
+//
+// A tick costs one write with an Elector. With a Locker it costs three writes, and one read on each node.
+//
+// With an Elector, Job.RunNow runs only on the leader. At a change of leader, a delayed tick can run twice,
+// a node whose clock is ahead misses the ticks that it has already passed, and one interval of a
+// DurationJob may be shorter.
 package gocronclatter
 
 import (

@@ -22,6 +22,34 @@
 // The commit is atomic but not isolated: a reader can see one database before the other. While the
 // cluster has no quorum, prepared branches keep their locks. A branch from before a restore is
 // foreign and is left to an operator, because its decision may be lost.
+//
+// A transaction waits for two Raft commits, and tasks in [Tx.KV] cost a third. Tx.KV has at most 127
+// operations and 127 conditions. Its keys are visible from the decision, and an earlier task with the
+// same Unique key is not held back. A repeat that cannot reach the cluster returns [ErrAborted] without
+// kv.ErrConflict.
+//
+// # Recovery
+//
+// Another node takes over recovery after 5 s of failures, or 30 s if they recur. A silent call fails
+// after 10 s, and a participant that is down delays no other. A recoverer that is connected to the wrong
+// database keeps the commit record and reports the mismatch: correct its settings or stop it.
+//
+// PostgreSQL is recognised across restarts and failovers by its system identifier, database OID, timeline
+// and start time. Without the WAL functions, a promoted standby is recognised after its first checkpoint.
+// A physical copy that was started or promoted after the branch was prepared passes for the original.
+//
+// A standby can lack a commit or rollback, as when statement_timeout ended the wait for it. The outcome
+// is kept until that server has prepared a later branch of the same node, for at most 6 hours. After a
+// coordinator's crash, an abort is kept for 7 days. A branch that is found later stays prepared, with
+// [StateUnknown].
+//
+// # PostgreSQL
+//
+//   - A branch may use SET LOCAL ROLE, and is prepared under the connection's own role.
+//   - RESET ALL is taken for the end of the transaction.
+//   - A lost connection or a pooler can hide the mistake that [ErrEndedEarly] reports.
+//   - lib/pq ignores its context on a silent connection, so the package closes that connection. It cannot
+//     if the driver is wrapped, and a branch then waits until TCP gives up.
 package twophase
 
 import (

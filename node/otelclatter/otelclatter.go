@@ -1,11 +1,3 @@
-// Package otelclatter reports what a node does to OpenTelemetry, as spans and as metrics.
-//
-//	n, err := node.Start(ctx, node.Config{Hooks: []observe.Hooks{otelclatter.Hooks()}})
-//
-// Trace context travels with a task, so one trace spans the submitter and the worker. Task spans
-// follow version 1.44.0 of the semantic conventions for messaging. The package uses the
-// OpenTelemetry API only; the program installs an SDK. docs/tracing.md in the repository lists all
-// spans and instruments.
 package otelclatter
 
 import (

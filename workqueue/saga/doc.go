@@ -32,4 +32,21 @@
 // decode its state, leaves the run to other workers and says so in [Run].Err. If none takes it within
 // [Config].StuckAfter, the run is [Stuck]. State is encoded like the payload of a [workqueue.Queue]:
 // unexported fields are dropped, and a worker drops the fields that its type does not have.
+//
+// A run that has not reached a removed step can still be aborted. A wait that is added to a step also
+// applies to runs under way. If a wait is removed, skip its step in the runs that have it ahead.
+//
+// # Participants
+//
+// A reused run ID repeats the earlier outcome of [SQLOnce] and does no work. After a restore, SQLOnce
+// stops a run that was undone meanwhile. If a step has no Undo and shares its table with no earlier step
+// that has one, give it an Undo that only calls SQLOnce. An HTTP participant can pass Call.Key and the
+// direction to once.Handler as its Idempotency-Key, which settles only repeats.
+//
+// # A full cluster
+//
+// A step that is refused at a limit of the cluster loses no attempt. In a full store Start is refused, and
+// from cluster version 3 on, steps continue in the limit's headroom. If a backlog uses that up too, workers
+// log a warning and continue as finished runs expire. That can take dozens of times Config.Retain if states
+// grow by kilobytes; raise the limit to end it. A run that gets stuck meanwhile may show only as a dead task.
 package saga

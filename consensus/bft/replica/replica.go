@@ -1,11 +1,3 @@
-// Package replica runs one replica of a Byzantine fault-tolerant cluster, in
-// which 3f+1 replicas tolerate f that lie. Programs use the cluster through
-// package bft. CometBFT orders the requests.
-//
-// Byzantine mode is experimental and has had no security audit.
-//
-// Give each replica its own process, because CometBFT exits or panics on some
-// corrupt stores. The command clatter-bft is such a process. See docs/byzantine.md.
 package replica
 
 import (

@@ -1,5 +1,5 @@
-// Package datadir is a replica's data directory. docs/byzantine.md describes
-// the files.
+// Package datadir is a replica's data directory. The comment of package replica
+// describes the files.
 package datadir
 
 import (
