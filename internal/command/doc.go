@@ -8,6 +8,43 @@
 //
 // Messages are stored in logs and hashed, and so are the texts of refusals. A field is only ever
 // appended, and every change must depend on the cluster version (see package version).
+//
+// # Changing the state machine
+//
+//   - Rules follow the state, never the build: test ClusterVersion in Apply. Old rules and readers stay
+//     for good. The first release silently ignores appended fields and snapshot sections.
+//   - The state hash covers results and events. A new error text, an appended field, a new enum value, a
+//     changed default limit, a stricter Check and a bug fix in Apply are all rule changes.
+//   - Versions 1 and 2 are released and closed, so changes go into version 3. Byzantine mode stays at
+//     version 2, and a test fails if a message that it accepts gains a newer field.
+//   - Until a cluster is finalized, nodes write only the old formats: entries, snapshots, files,
+//     backups, streams, and the keys of latches and of package once.
+//   - A snapshot is encoded while entries are applied, so call a record's write barrier (table.Barrier)
+//     before changing it. Work that grows with the state goes into the backlog (protocol 37).
+//   - Only [OpVersion] raises the version. The leader proposes it after asking each voter and standby
+//     directly. A build that does not support it stops at that entry, and nodes whose version ranges do
+//     not overlap refuse to connect.
+//   - After a change, run .ci/pin as CONTRIBUTING.md describes.
+//
+// # Adding a command
+//
+//  1. Define an [Op] with an unused number in ops.go, and a message type with a Fields method in the
+//     file of its subject. List the message in internal/machine/fuzz_message_test.go.
+//  2. Add a row to the table in ops.go, with the version that introduces the command and its traits.
+//     The client, the voter and the machine all read them from there. Add a case to execute or
+//     sessionless in internal/machine/dispatch.go, or to Table.Execute in package tasktable.
+//  3. Put new state into a snapshot section with a new tag (internal/machine/sections.go), and into
+//     Machine.Check. Encode a new field of an existing message under Coder.Has, and convert existing
+//     state in the machine's migrations.
+//  4. Give each new table a limit in [Bounds], a [BoundID] that its refusals pass to table.Full,
+//     headroom in [Bounds.Widen], and a term in Machine.storedMemory. A command that stores something
+//     needs a case in Machine.growth or Table.Growth.
+//  5. Add a verb and a script in internal/machine/testdata. Add the command to the simulator's clients
+//     if it involves sessions or time.
+//  6. Name it in internal/hooks/op.go, or hooks and metrics report it as "other". Describe it in
+//     internal/permit, with a decision on each field; a test fails until you do.
+//  7. To send it, call Keeper.RequireVersion(ctx, op.Since()) and then Session.Do, as
+//     consensus/internal/record does. The client and the voter need no change.
 package command
 
 // second is one second in ns, the unit of all times in messages.

@@ -1,6 +1,21 @@
 // Package doccheck tests the documentation: links resolve, cited protocol rules are defined, and Go
-// snippets compile, handle their errors and behave as the pages say. docs/testing.md describes the
-// conventions for snippets.
+// snippets compile, handle their errors and behave as the pages say.
+//
+// Run it with CLATTER_TESTS=all. Add "-run TestSnippets -args -page docs/locks.md" to build one page.
+//
+// # Snippets
+//
+// Every go block in the README and in docs is compiled in a separate module.
+//
+//   - Statements are compiled in a function that has ctx and n and returns an error. Declarations are
+//     compiled in one package for each page. Neither needs imports.
+//   - A block with "package main" is run, and its output must equal the next block, a text block. Put
+//     <!-- runs until interrupted --> before a program that does not exit, to compare only the start.
+//   - A block with another package clause has its Test functions run.
+//   - Declare what a snippet assumes in an HTML comment that starts with "<!-- go".
+//   - A dropped error fails the check. fmt.Print, "defer x.Close()" and "_ = f()" with a comment are allowed.
+//   - The tests in testdata are compiled into a page's package. They run its loops through a restore, a
+//     lost quorum and a failing job.
 package doccheck
 
 import (

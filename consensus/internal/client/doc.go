@@ -10,4 +10,25 @@
 //	a read      client.go, stale.go, copy.go
 //	a watch     watch.go, feed.go
 //	an event    route.go
+//
+// # Overtaking
+//
+// Commands wait in the three lines of package flow, and only writes and tasks are held back (protocol
+// 38). Nothing overtakes in the log, so the leader admits only what is applied in about one election
+// timeout. When a call has been unanswered for 100 to 200 ms, the client opens a second stream for
+// sessions and locks, and sends their pending commands there again, which L4 makes harmless. The leader
+// sends lock events on that stream too.
+//
+//   - A release, a downgrade, or the closing or suspending of a session stays behind earlier writes of
+//     its node that its hold guards, and behind those whose caller has stopped waiting. Otherwise a write
+//     with an unknown outcome could be applied under the next holder. Closing and suspending also stay
+//     behind the session's own writes. Only the client knows this, so the leader lets a release overtake
+//     only if it came on the second stream.
+//   - A renewal can overtake the task assignments that its answer counts (protocol 15). The owner
+//     considers them lost only after a renewal of no sessions, which never overtakes, has been answered.
+//   - Renewals may overlap. Each answer counts from its own request (protocol 20).
+//
+// The leader's welcome carries a random ticket, by which the second stream names the first. A leader of
+// the first two releases gives none, and serves both streams in one queue. A client of those releases
+// ignores the ticket and keeps one stream.
 package client

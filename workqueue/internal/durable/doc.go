@@ -20,4 +20,7 @@
 // lost its session are free 1.1 leases after its last loan, not counting time without a quorum. If
 // a task's first lost worker is a thief, that loss is not counted.
 // For loans, a lease counts as 15 s at most.
+//
+// The lender records a loan in the log first, so that the cluster does not free those claims early when
+// the lender closes or restarts.
 package durable

@@ -7,6 +7,14 @@
 // Start reading with the types in table.go, and then assign.go. The rules of package machine apply
 // here too: every change of behavior depends on the cluster version, and a record's write barrier is
 // called before the record changes. The scripts that test these rules are in that package.
+//
+// The tasks of a dead node run again at once. A task that loses two workers in a row is a suspect. Each
+// node runs one suspect at a time, so the next loss identifies the task. A task is dead after three
+// charged losses; a first loss that it shared with other tasks is not charged (protocol 26).
+//
+// From version 2 on, a schedule accepts a tick only from a node that has seen its latest registration.
+// Its last tick moves back only when it is more than 5 minutes ahead of the leader's wall clock
+// (protocol 27).
 package tasktable
 
 // second is one second in ns.

@@ -1,0 +1,61 @@
+// Package version lists the cluster versions.
+//
+// The cluster version is one number in the replicated state. It selects the rules of the state
+// machine and the formats of log entries, snapshots and backups. A build can run every version
+// from [First] to [Newest], and Newest is called its build level. The rules and readers of a
+// released version are never changed or removed.
+//
+// docs/upgrading.md has the upgrade steps and the features of each version. The lists below add the
+// differences that neither it nor the documentation of a call mentions.
+//
+// # At version 1
+//
+//   - Task times and stored results use the cluster clock, and a backup resumes them where they stood.
+//   - Changes to other keys can end a watch or Election.Observe with ErrCompacted.
+//   - An undecodable durable task is offered to all workers again after up to 30 s.
+//   - Tasks lose their trace context. So do volatile tasks while a starting node has not heard the version.
+//   - Each worker, and each submitter that sets one of a queue's cluster-wide settings, replaces all of
+//     them when it starts.
+//   - Entries and snapshots do not begin with the version, and snapshot sections have no tags.
+//   - The upgrade to version 2 pauses the cluster while it visits the finished tasks of each queue that
+//     has dead tasks.
+//
+// # Below version 3
+//
+//   - Limits have no headroom, so saga steps cannot continue in a full store. memory_bytes refuses tasks
+//     and data at 75%, locks at 78% and sessions at 81%.
+//   - Deleting a name does not void OnceKey results that were stored before version 3.
+//   - Any scan of several pages waits for a large cleanup of keys.
+//   - Expired tasks are ordinary dead tasks. A task that died before version 3 has lost its start time,
+//     and a predecessor that was forgotten by then counts as failed.
+//   - All priorities and hard affinities share one round of fair keys.
+//   - A process that returns from a partition or restore does not keep its place in the order that
+//     decides a queue's settings.
+//   - Backups lack the buckets of limiters, and a queue's pause in a backup always applies.
+//   - The command line cannot run or cancel several tasks at once, or change tasks by --key, --group
+//     or --expired.
+//
+// # Nodes of build level 1
+//
+//   - They answer and relay the failure detector's pings, but rely on memberlist alone, and list a failed
+//     member for only about 30 s.
+//   - They do not report lag, disks or readiness to the command line. While one answers, more than 100
+//     queues cannot be listed, and tasks do not say why they wait.
+//   - Such a leader hands a vote only to a standby, and never shrinks the voter set. Under it, Ready waits
+//     only until the node has caught up and its own vote is restored.
+//   - Their refusal does not say whether the secret, certificate or cluster name differs.
+//   - When a finalized cluster refuses one, it reports "this program knows 1" or "which this version does
+//     not know". Without a log of its own, it reports only that there is no quorum.
+//
+// # Nodes below build level 3
+//
+//   - Their workers decode a payload from the command line as a kv.Map does: they ignore json tags and
+//     unknown keys.
+//   - Such a leader limits no node's writes.
+//   - One that was away while it was made a standby needs an upgrade to become one. It keeps its directory.
+//
+// # Byzantine mode under rules 1
+//
+// For a commit latency L, durations always last 1 + L / 250 ms times as long. Members do not take turns
+// at a name under max-hold.
+package version
