@@ -92,9 +92,12 @@ type Catalog struct {
 	admission admission
 	counters  counters
 
+	existsWarning throttle
+
 	mu       sync.RWMutex // guards what follows, and orders tasks.Go before tasks.Wait
 	tables   map[string]*table
 	refusals map[string]refusal // by service; see refusalPause
+	unknown  []chan struct{}    // table.evict, oldest first; see maxUnknown
 }
 
 // Open returns the catalogue of h's cluster. It makes no network call. If h or cfg is invalid,
@@ -108,6 +111,7 @@ func Open(h Host, cfg Config) *Catalog {
 		c.cancel(invalid("Config.TTL is %v: use 0 for the default, or a positive duration", cfg.TTL))
 	default:
 		c.keys = h.KV(Prefix)
+		c.gossip.relayed, _ = h.(relayedGossip)
 		for m := range h.Members() {
 			if c.gossip.set(m); m.Name == h.Name() {
 				c.self = m

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -33,9 +34,15 @@ func (c *Catalog) failover(ctx context.Context, name string, missed *skipped) it
 			if other == nil || other == c {
 				continue
 			}
-			if s, err := other.failoverSnapshot(ctx, name); err != nil {
+			s, err := other.failoverSnapshot(ctx, name)
+			if err != nil {
 				*missed = append(*missed, skip{other.cfg.Site, err})
-			} else if !yield(s) {
+				continue
+			}
+			if len(s.all) > 0 {
+				c.keep(name)
+			}
+			if !yield(s) {
 				return
 			}
 		}
@@ -91,19 +98,33 @@ func (c *Catalog) logSkipped(ctx context.Context, name string, missed skipped) {
 	if len(missed) == 0 || errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
-	t, err := c.table(name)
-	if err != nil {
-		return
+	warning := &c.existsWarning
+	if name != allServices {
+		t, err := c.table(name)
+		if err != nil {
+			return
+		}
+		warning = &t.failoverWarning
 	}
-	t.mu.Lock()
-	due := time.Since(t.warnedOfFailover) >= time.Minute
-	if due {
-		t.warnedOfFailover = time.Now()
-	}
-	t.mu.Unlock()
-	if due {
+	if warning.due() {
 		c.cfg.Logger.Warn("a service has no healthy instance here, and cannot fail over", "service", cmp.Or(name, "*"), "error", missed.String())
 	}
+}
+
+// throttle limits a warning to one a minute.
+type throttle struct {
+	mu   sync.Mutex
+	last time.Time
+}
+
+func (t *throttle) due() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	due := time.Since(t.last) >= time.Minute
+	if due {
+		t.last = time.Now()
+	}
+	return due
 }
 
 // A failover catalogue that refuses a name, as a site does that does not export it, is skipped for

@@ -15,9 +15,17 @@ const forgetAfter = 24 * time.Hour
 
 // gossip is this node's view of the members.
 type gossip struct {
+	relayed relayedGossip // nil in the own cluster
+
 	mu      sync.Mutex
 	members map[string]memberState
 	swept   time.Time
+}
+
+// relayedGossip is a Host in another site. It lists no members, and yields a Synced event when the
+// answers of NodeDown change.
+type relayedGossip interface {
+	NodeDown(name string, boot uint64) bool
 }
 
 type memberState struct {
@@ -52,6 +60,8 @@ func (g *gossip) veto(r *record) string {
 	m, known := g.members[r.Node]
 	g.mu.Unlock()
 	switch {
+	case g.relayed != nil && g.relayed.NodeDown(r.Node, r.Boot):
+		return nodeFailed
 	case !known || m.boot < r.Boot:
 		return ""
 	case m.boot > r.Boot:
@@ -62,6 +72,14 @@ func (g *gossip) veto(r *record) string {
 		return nodeFailed
 	}
 	return nodeLeaving
+}
+
+// knows reports whether gossip has heard of the start of the node that wrote r.
+func (g *gossip) knows(r *record) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	m, known := g.members[r.Node]
+	return known && m.boot == r.Boot
 }
 
 // followGossip keeps c.gossip current, and ends the catalogue when the node closes.
@@ -84,8 +102,8 @@ func (c *Catalog) followGossip() {
 			c.gossip.set(e.Member)
 		}
 		c.mu.RLock()
-		for name, t := range c.tables {
-			if name != allServices {
+		for _, t := range c.tables {
+			if t.dependsOnGossip() {
 				signal(t.outdated)
 			}
 		}

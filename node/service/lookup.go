@@ -2,11 +2,14 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -95,6 +98,40 @@ func (c *Catalog) lookup(ctx context.Context, name string, opts []Option) (selec
 	return found, s, nil
 }
 
+// Tiers returns the tiers that have healthy instances, nearest first: this node's zone, this cluster,
+// and each failover catalogue. Each yields its instances in random order, and copies only those that
+// are read. Their Tags and Meta are shared and must not be changed. The errors are those of
+// [Catalog.Lookup].
+func (c *Catalog) Tiers(ctx context.Context, name string, opts ...Option) (iter.Seq[iter.Seq[Instance]], error) {
+	_, s, err := c.lookup(ctx, name, nil)
+	if err != nil {
+		return nil, fmt.Errorf("look up service %s: %w", display.Quote(name), err)
+	}
+	name = normalTag(name)
+	return func(yield func(iter.Seq[Instance]) bool) {
+		var missed skipped
+		found := false
+		for t, remote := range c.tiers(ctx, name, s, opts, &missed) {
+			if found = true; !yield(selection{t.candidates, remote}.shuffled) {
+				return
+			}
+		}
+		if !found {
+			c.logSkipped(ctx, name, missed)
+		}
+	}, nil
+}
+
+func (s selection) shuffled(yield func(Instance) bool) {
+	for rest := slices.Clone(s.candidates); len(rest) > 0; rest = rest[1:] {
+		i := rand.IntN(len(rest))
+		if !yield(rest[i].as(s.remote)) {
+			return
+		}
+		rest[i] = rest[0]
+	}
+}
+
 // Watch yields the result of [Catalog.Lookup], and again whenever it changes. A slow reader skips
 // to the newest list. The last pair carries the cause of ctx, or consensus.ErrClosed.
 func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.Seq2[[]Instance, error] {
@@ -115,6 +152,7 @@ func (c *Catalog) Watch(ctx context.Context, name string, opts ...Option) iter.S
 				yield(nil, fmt.Errorf("watch service %s: %w", display.Quote(name), err))
 				return
 			}
+			c.keep(normalTag(name))
 			if (first || !found.equal(last)) && !yield(found.instances(), nil) {
 				return
 			}
@@ -139,22 +177,53 @@ func (c *Catalog) Names(ctx context.Context) ([]string, error) {
 }
 
 // Exists reports whether a service has any instance here or in a failover catalogue. All names
-// share one watch, so call it before Lookup for names that come from outside.
+// share one watch, so call it before Lookup for names that come from outside. A node that may not
+// read all services reads only this one.
 func (c *Catalog) Exists(ctx context.Context, name string) (bool, error) {
-	s, err := c.snapshot(ctx, allServices)
-	if err != nil {
-		return false, fmt.Errorf("list services: %w", err)
-	}
 	name = normalTag(name)
-	if _, found := slices.BinarySearch(s.names, name); found {
-		return true, nil
+	if found, err := c.existsHere(ctx, name); found || err != nil {
+		return found, err
 	}
 	var missed skipped
-	for s := range c.failover(ctx, allServices, &missed) {
-		if _, found := slices.BinarySearch(s.names, name); found {
-			return true, nil
+	for _, scope := range []string{allServices, name} {
+		missed = nil
+		for s := range c.failover(ctx, scope, &missed) {
+			if s.lists(name) {
+				return true, nil
+			}
+		}
+		// An unknown name is no sign of a fault, unless a site has refused.
+		if missed = missed.refusals(); len(missed) == 0 || !isLabel(name, "") {
+			break
 		}
 	}
-	c.logSkipped(ctx, allServices, missed.refusals()) // an unknown name is otherwise no sign of a fault
+	c.logSkipped(ctx, allServices, missed)
 	return false, nil
+}
+
+func (c *Catalog) existsHere(ctx context.Context, name string) (bool, error) {
+	if c.recentRefusal(allServices) == nil {
+		s, err := c.snapshot(ctx, allServices)
+		if err == nil {
+			return s.lists(name), nil
+		}
+		if !errors.Is(err, consensus.ErrDenied) {
+			return false, fmt.Errorf("list services: %w", err)
+		}
+		c.noteRefusal(allServices, err)
+	}
+	if !isLabel(name, "") {
+		return false, nil
+	}
+	s, err := c.snapshot(ctx, name)
+	if err != nil {
+		return false, fmt.Errorf("look up service %s: %w", display.Quote(name), err)
+	}
+	return s.lists(name), nil
+}
+
+// lists reports whether a snapshot of that service, or of all, has an instance of it.
+func (s *snapshot) lists(name string) bool {
+	_, found := slices.BinarySearch(s.names, name)
+	return found || len(s.all) > 0
 }

@@ -2,25 +2,17 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
-	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
 )
 
-const (
-	firstBackoff = time.Second
-	maxBackoff   = 30 * time.Second
-)
-
 // Pick chooses a healthy instance without I/O, from the first tier that has one: this node's zone,
 // this cluster, then each failover catalogue. It draws two by weight and takes the one with fewer
-// calls in flight. The instance's Tags and Meta are shared and must not be changed.
+// calls in flight for its weight. The instance's Tags and Meta are shared and must not be changed.
 //
 // Call done exactly once, when the call has ended. An error other than context.Canceled makes
 // this catalogue avoid the instance for 1 s, doubling to 30 s, unless it avoids all of them. So
@@ -51,7 +43,7 @@ func (c *Catalog) pick(ctx context.Context, name string, opts []Option) (chosen 
 		t = &p.site
 	}
 	if len(t.candidates) > 0 {
-		if chosen = t.choose(); !chosen.load.avoided() {
+		if chosen = t.choose(); chosen.load.penalty() == nil {
 			return chosen, false, nil
 		}
 	}
@@ -68,11 +60,16 @@ func (c *Catalog) pick(ctx context.Context, name string, opts []Option) (chosen 
 func (c *Catalog) pickSlowly(ctx context.Context, name string, s *snapshot, opts []Option) (chosen *candidate, remote bool, err error) {
 	var missed skipped
 	for t, isRemote := range c.tiers(ctx, name, s, opts, &missed) {
-		var rest tier
+		var rest, timedOut tier
 		for _, in := range t.candidates {
-			if !in.load.avoided() {
+			if b := in.load.penalty(); b == nil {
 				rest.add(in)
+			} else if b.mild {
+				timedOut.add(in)
 			}
+		}
+		if len(rest.candidates) == 0 {
+			rest = timedOut
 		}
 		if len(rest.candidates) > 0 {
 			return rest.choose(), isRemote, nil
@@ -193,51 +190,18 @@ func (t *tier) draw() *candidate {
 	return t.candidates[i]
 }
 
+// choose draws two instances, and takes the second only if it is less loaded. An instance with a
+// small weight is idle most of the time even at its full share, so between different weights the
+// first must also have twice the load on average.
 func (t *tier) choose() *candidate {
 	a, b := t.draw(), t.draw()
-	if b.load.inFlight.Load() < a.load.inFlight.Load() {
+	callsA, weightA := a.load.inFlight.Load(), int64(a.Weight)
+	callsB, weightB := b.load.inFlight.Load(), int64(b.Weight)
+	if weightA != weightB && a.load.sample(callsA)*weightB <= 2*b.load.sample(callsB)*weightA {
+		return a
+	}
+	if callsB*weightA < callsA*weightB {
 		return b
 	}
 	return a
-}
-
-// load is what this process knows of an instance from its own calls.
-type load struct {
-	inFlight atomic.Int64
-	backoff  atomic.Pointer[backoff] // nil unless the last call failed
-	done     func(error)             // finish, bound once so that Pick allocates nothing
-}
-
-type backoff struct {
-	length time.Duration
-	until  time.Time
-}
-
-func newLoad() *load {
-	l := &load{}
-	l.done = l.finish
-	return l
-}
-
-func (l *load) avoided() bool {
-	b := l.backoff.Load()
-	return b != nil && time.Until(b.until) > 0
-}
-
-func (l *load) finish(err error) {
-	if l.inFlight.Add(-1) < 0 { // done was called twice
-		l.inFlight.Add(1)
-	}
-	old := l.backoff.Load()
-	switch {
-	case err == nil && old != nil:
-		l.backoff.CompareAndSwap(old, nil)
-	case err == nil || errors.Is(err, context.Canceled) || l.avoided(): // calls that fail together count once
-	default:
-		length := firstBackoff
-		if old != nil {
-			length = min(2*old.length, maxBackoff)
-		}
-		l.backoff.CompareAndSwap(old, &backoff{length, time.Now().Add(length)})
-	}
 }

@@ -13,6 +13,8 @@ import (
 type record struct {
 	Instance
 	Boot uint64 `json:"boot,string"` // of the node when it registered
+	// Lingers says that the owner deletes the key before it closes its session, so an expiry is unintended.
+	Lingers bool `json:"lingers,omitempty"`
 }
 
 const (
@@ -28,7 +30,30 @@ func shortReason(text string) string {
 	return text
 }
 
-func (r *record) encode() string {
+func (r *record) encode() string { return encodeJSON(r) }
+
+// compactRecord is an unhealthy record that leaves out the field "healthy".
+type compactRecord struct {
+	record
+	Healthy bool `json:"healthy,omitempty"`
+}
+
+// encodeCompact returns an unhealthy record in exactly the size of its healthy form, so that neither
+// needs new capacity. The first 18 bytes of the Reason take the place of two other fields.
+func (r *record) encodeCompact() string {
+	healthy, short := *r, compactRecord{record: *r}
+	healthy.Healthy, healthy.Reason, short.Lingers = true, "", false
+	size := len(healthy.encode())
+	for {
+		value := encodeJSON(&short)
+		if len(value) <= size {
+			return value + strings.Repeat(" ", size-len(value))
+		}
+		short.Reason = strings.ToValidUTF8(short.Reason[:min(len(short.Reason)-1, 18)], "")
+	}
+}
+
+func encodeJSON[R record | compactRecord](r *R) string {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
 )
 
@@ -30,6 +31,8 @@ type Registration struct {
 	closed   bool
 	wanted   uint64 // counts the changes
 	written  uint64 // the last change that is committed
+	stored   string // the value that it left in the store
+	rev      kv.Rev // of its transaction
 	refused  error  // why the cluster refused the last write
 }
 
@@ -100,6 +103,7 @@ func (c *Catalog) validate(in Instance, checks []Check) (record, []*prober, erro
 	if size := len(r.encode()); size > MaxRecord-reasonRoom {
 		return r, nil, invalid("the record has %d bytes, and the limit is %d: shorten Meta or Tags", size, MaxRecord-reasonRoom)
 	}
+	r.Lingers = true // it fits into reasonRoom
 	if len(checks) > MaxChecks {
 		return r, nil, invalid("%d checks, and the limit is %d", len(checks), MaxChecks)
 	}
@@ -204,7 +208,7 @@ func (r *Registration) await(ctx context.Context) error {
 			return fmt.Errorf("%w: the record was not committed: %w", consensus.ErrNoQuorum, context.Cause(ctx))
 		}
 	}
-	name, value := r.record.Name, r.value()
+	name, value := r.record.Name, r.stored
 	g.mu.Unlock()
 	c.awaitVisible(ctx, name, r.key, value)
 	return nil

@@ -41,6 +41,8 @@ type write struct {
 	version uint64
 	value   string // "" deletes
 	update  bool   // the instance is already registered
+	record  record // what value encodes
+	rev     kv.Rev // set by commit
 }
 
 func (g *registrar) add(r *Registration) error {
@@ -159,7 +161,7 @@ func (g *registrar) flush(ctx context.Context, s *session.Session) (ok bool) {
 	var writes []write
 	g.mu.Lock()
 	for r := range g.dirty {
-		writes = append(writes, write{r, r.wanted, r.value(), r.written > 0})
+		writes = append(writes, write{r: r, version: r.wanted, value: r.value(), update: r.written > 0, record: r.record})
 	}
 	clear(g.dirty)
 	g.mu.Unlock()
@@ -179,12 +181,29 @@ func (g *registrar) flush(ctx context.Context, s *session.Session) (ok bool) {
 	return ok
 }
 
+// commit writes a batch. If there is no room for the record of one unhealthy instance, it writes
+// the compact form, or else deletes the key. verify brings the whole record back later.
 func (g *registrar) commit(ctx context.Context, s *session.Session, batch []write) error {
+	err := g.transact(ctx, s, batch)
+	w := &batch[0]
+	if !errors.Is(err, consensus.ErrOverloaded) || len(batch) > 1 || !w.update || w.value == "" || w.record.Healthy {
+		return err
+	}
+	g.catalog.cfg.Logger.Warn("the store is full, so the record of an unhealthy instance is shortened or removed", "key", w.r.key, "error", err)
+	for _, w.value = range []string{w.record.encodeCompact(), ""} {
+		if err = g.transact(ctx, s, batch); !errors.Is(err, consensus.ErrOverloaded) {
+			break
+		}
+	}
+	return err
+}
+
+func (g *registrar) transact(ctx context.Context, s *session.Session, batch []write) error {
 	// A full cluster refuses new instances, but must learn that one is unhealthy.
 	if !slices.ContainsFunc(batch, func(w write) bool { return !w.update }) {
 		ctx = headroom.ForWork(ctx)
 	}
-	_, err := g.catalog.keys.Txn(ctx, func(tx *kv.Tx) error {
+	rev, err := g.catalog.keys.Txn(ctx, func(tx *kv.Tx) error {
 		for _, w := range batch {
 			if w.value == "" {
 				tx.Delete(w.r.key)
@@ -194,6 +213,9 @@ func (g *registrar) commit(ctx context.Context, s *session.Session, batch []writ
 		}
 		return nil
 	})
+	for i := range batch {
+		batch[i].rev = rev
+	}
 	return err
 }
 
@@ -206,8 +228,8 @@ func (g *registrar) settle(batch []write, err error) bool {
 		switch r := w.r; {
 		case g.all[r.key] != r: // replaced
 		case err == nil, denied && w.value == "" && r.written == 0: // there is nothing to delete
-			r.written, r.refused = w.version, nil
-			if w.value == "" {
+			r.written, r.stored, r.rev, r.refused = w.version, w.value, w.rev, nil
+			if r.closed && r.written == r.wanted {
 				delete(g.all, r.key)
 				delete(g.dirty, r)
 			}
@@ -259,8 +281,36 @@ func (g *registrar) closeSession(ctx context.Context) error {
 	if s == nil || !s.Valid() {
 		return nil
 	}
+	g.deleteRecords(ctx)
 	if err := s.Close(ctx); !errors.Is(err, consensus.ErrClosed) {
 		return err
 	}
 	return nil
+}
+
+// deleteRecords deletes the keys that no other catalogue has taken over. Those that it misses go with
+// the session, and readers then let them linger.
+func (g *registrar) deleteRecords(ctx context.Context) {
+	keys, written, prefixes := g.catalog.keys, map[string]kv.Rev{}, map[string]bool{}
+	g.mu.Lock()
+	for key, r := range g.all {
+		written[key], prefixes[r.record.Name+"/"+r.record.Node+"/"] = r.rev, true
+	}
+	g.mu.Unlock()
+	var own []kv.Entry
+	for prefix := range prefixes {
+		for e, err := range keys.Scan(ctx, prefix) {
+			if err == nil && e.Rev <= written[e.Key] {
+				own = append(own, e)
+			}
+		}
+	}
+	for batch := range slices.Chunk(own, kv.MaxOps/2) {
+		_, _ = keys.Txn(ctx, func(tx *kv.Tx) error {
+			for _, e := range batch {
+				tx.Delete(e.Key, kv.IfRev(e.Rev))
+			}
+			return nil
+		})
+	}
 }

@@ -18,10 +18,8 @@ import (
 )
 
 const (
-	// allServices names the table that watches the whole catalogue. It keeps only the keys.
+	// allServices names the table that watches the whole catalogue. It keeps only keys and owners.
 	allServices = ""
-	// idleAfter is how long an unused table lives at least. It goes within twice that time.
-	idleAfter = 10 * time.Minute
 	// quorumWait is how long the first read of a table waits for a quorum before it accepts any replica.
 	quorumWait = time.Second
 )
@@ -37,12 +35,15 @@ type table struct {
 	refusal  error
 	current  atomic.Pointer[snapshot]
 	used     atomic.Bool
+	known    atomic.Bool   // it has had an instance, here or in a failover catalogue, or a watcher
+	evict    chan struct{} // asks to drop it unless it is known
+
+	failoverWarning throttle
 
 	mu      sync.Mutex
-	entries map[string]*entry // by key; nil until the first read is complete
-	warned  time.Time         // of a malformed record
-
-	warnedOfFailover time.Time
+	entries map[string]*entry  // by key; nil until the first read is complete
+	absent  map[string]absence // the entries that linger
+	warned  time.Time          // of a malformed record
 }
 
 // entry is a record with the load that this process puts on it. It never changes.
@@ -74,6 +75,7 @@ func (c *Catalog) table(name string) (*table, error) {
 	}
 	if t = c.tables[name]; t == nil {
 		t = &table{name: name, opened: time.Now(), outdated: make(chan struct{}, 1), loaded: make(chan struct{}), denied: make(chan struct{})}
+		t.absent, t.evict = map[string]absence{}, make(chan struct{}, 1)
 		c.tables[name] = t
 		if name != allServices {
 			c.counters.update(name, nil)
@@ -162,14 +164,15 @@ func (c *Catalog) watch(t *table, changes func(func(kv.Change, error) bool), loa
 		case change.Kind == kv.Init && e != nil:
 			initial[key] = e
 		case change.Kind == kv.Synced && initial != nil:
-			t.entries, initial = initial, nil
+			t.replace(initial)
+			initial = nil
 			loaded()
 			signal(t.outdated)
-		case change.Kind == kv.Put && e != nil:
-			t.entries[key] = e
+		case change.Kind == kv.Delete && (change.Expired || change.Resynced):
+			t.markAbsent(key, change.Expired)
 			signal(t.outdated)
 		case change.Kind == kv.Put || change.Kind == kv.Delete:
-			delete(t.entries, key)
+			t.set(key, e)
 			signal(t.outdated)
 		}
 		t.mu.Unlock()
@@ -193,7 +196,7 @@ func (c *Catalog) entryOf(t *table, stored kv.Entry) *entry {
 	case err != nil:
 		return nil
 	case t.name == allServices:
-		return &entry{}
+		return &entry{record: record{Instance: Instance{Node: r.Node}, Boot: r.Boot, Lingers: r.Lingers}}
 	case old != nil && old.Boot == r.Boot:
 		return &entry{r, string(stored.Value), old.load}
 	}
@@ -202,8 +205,10 @@ func (c *Catalog) entryOf(t *table, stored kv.Entry) *entry {
 
 // publish makes snapshots until ctx ends or the table is idle.
 func (c *Catalog) publish(ctx context.Context, t *table) {
-	idle := time.NewTicker(idleAfter)
+	idle := time.NewTicker(unknownIdleAfter)
 	defer idle.Stop()
+	lastUse := time.Now()
+	var sweep <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -214,15 +219,33 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 			}
 			return
 		case <-idle.C:
-			if c.dropIfIdle(t) {
+			used := t.used.Swap(false)
+			if used {
+				lastUse = time.Now()
+			}
+			if c.dropUnless(t, used || t.known.Load() && time.Since(lastUse) < idleAfter) {
 				return
 			}
+		case <-t.evict:
+			if c.dropUnless(t, t.known.Load()) {
+				return
+			}
+		case <-sweep:
+			signal(t.outdated)
 		case <-t.outdated:
 			t.mu.Lock()
+			if next := t.sweep(&c.gossip); next > 0 {
+				sweep = time.After(next)
+			}
 			entries := maps.Clone(t.entries)
 			t.mu.Unlock()
 			if entries == nil {
 				continue
+			}
+			if len(entries) > 0 || t.name == allServices {
+				t.known.Store(true)
+			} else if t.current.Load() == nil {
+				c.noteUnknown(t)
 			}
 			if old := t.current.Swap(c.snapshotOf(t.name, entries)); old == nil {
 				close(t.loaded)
@@ -231,20 +254,6 @@ func (c *Catalog) publish(ctx context.Context, t *table) {
 			}
 		}
 	}
-}
-
-// dropIfIdle removes t unless it was used since the last call. A table that has not loaded stays,
-// because callers may be waiting for it.
-func (c *Catalog) dropIfIdle(t *table) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := t.current.Load()
-	if t.used.Swap(false) || s == nil || c.tables[t.name] != t {
-		return false
-	}
-	delete(c.tables, t.name)
-	close(s.replaced)
-	return true
 }
 
 // snapshot is a service at one moment. It never changes.

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -20,9 +19,12 @@ const maxDials = 3
 // instance chosen by [Catalog.Pick], and passes other requests to next. A nil next means
 // http.DefaultTransport.
 //
-// If an instance cannot be dialed, up to two others are tried, provided that the body can be
-// replayed. A request that was sent is never sent to another instance. A call counts as in flight
-// until its response body is closed.
+// If an instance cannot be dialed, up to two others are tried. A request that was sent is never sent
+// to another instance. A call counts as in flight until its response body is closed.
+//
+// An instance is avoided after a network error or a missed deadline, also within the response body.
+// A first missed deadline moves no calls to a farther tier. Cancellation, an invalid request and a
+// request body that fails or stalls do not count against the instance.
 //
 // The Host header and the TLS server name stay the logical name. For https, next must be an
 // *http.Transport, so put other middleware around the result. Its proxy is not used for services.
@@ -67,42 +69,36 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			continue
 		}
 		next, err := t.nextFor(req)
-		if err == nil && body == nil && req.Body != nil {
+		err = cmp.Or(err, context.Cause(req.Context()))
+		if err == nil && body == nil && hasContent(req.Body) {
 			body, err = replay(req)
 		}
 		if err != nil {
 			done(errNotUsed)
 			return nil, cmp.Or(dialErr, err)
 		}
-		out := req.Clone(req.Context())
-		out.Host, out.URL.Host, out.Body, body = cmp.Or(req.Host, req.URL.Host), in.Addr, body, nil
+		a, out := newAttempt(req, body)
+		out.Host, out.URL.Host, body = cmp.Or(req.Host, req.URL.Host), in.Addr, nil
 
 		resp, err := next.RoundTrip(out)
 		if err == nil {
-			resp.Request, resp.Body = req, trackBody(resp.Body, done)
+			a.upload.commit()
+			resp.Request, resp.Body = req, a.track(resp.Body, done)
 			return resp, nil
 		}
-		if req.Context().Err() != nil {
-			done(errNotUsed) // the caller gave up
+		verdict := a.verdict(err)
+		if done(verdict); !a.mayMoveOn(verdict) {
+			a.upload.commit()
 			return nil, err
 		}
-		done(err)
-		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
-			return nil, err
-		}
+		body = a.upload.reclaim()
 		tried, dialErr = append(tried, in.Addr), err
 	}
 	return nil, dialErr
 }
 
-// errNotUsed ends a call without a verdict on the instance.
-var errNotUsed = context.Canceled
-
 func replay(req *http.Request) (io.ReadCloser, error) {
-	switch {
-	case req.Body == http.NoBody:
-		return http.NoBody, nil
-	case req.GetBody == nil:
+	if req.GetBody == nil {
 		return nil, errors.New("the request body cannot be replayed")
 	}
 	return req.GetBody()
@@ -127,6 +123,8 @@ func (t *transport) nextFor(req *http.Request) (http.RoundTripper, error) {
 	if direct == nil {
 		direct = base.Clone()
 		direct.Proxy = nil
+		// The copy offers HTTP/2 if base does, but with a TLSClientConfig it speaks it only if forced.
+		direct.ForceAttemptHTTP2 = base.ForceAttemptHTTP2 || base.TLSNextProto["h2"] != nil
 		direct.TLSClientConfig = cmp.Or(direct.TLSClientConfig, &tls.Config{})
 		direct.TLSClientConfig.ServerName = cmp.Or(direct.TLSClientConfig.ServerName, serverName)
 		t.direct[serverName] = direct
@@ -144,30 +142,4 @@ func (t *transport) CloseIdleConnections() {
 	for _, direct := range t.direct {
 		direct.CloseIdleConnections()
 	}
-}
-
-// trackBody calls done when body is closed. The body of a 101 response stays writable.
-func trackBody(body io.ReadCloser, done func(error)) io.ReadCloser {
-	if body == nil {
-		done(nil)
-		return nil
-	}
-	tracked := &trackedBody{body, sync.OnceFunc(func() { done(nil) })}
-	if w, ok := body.(io.Writer); ok {
-		return struct {
-			*trackedBody
-			io.Writer
-		}{tracked, w}
-	}
-	return tracked
-}
-
-type trackedBody struct {
-	io.ReadCloser
-	done func()
-}
-
-func (b *trackedBody) Close() error {
-	defer b.done()
-	return b.ReadCloser.Close()
 }

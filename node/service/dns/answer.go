@@ -3,9 +3,10 @@ package dns
 import (
 	"context"
 	"encoding/hex"
-	"math/rand/v2"
+	"iter"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,10 +23,12 @@ const (
 	ttl        = 1
 	// loadTimeout limits the wait for a service that has not been read yet.
 	loadTimeout = 1500 * time.Millisecond
+	// minRecord is the size of an A record with a compressed name.
+	minRecord = 16
 )
 
-// answer fills in m's code and records.
-func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg) {
+// answer fills in m's code and records. It stops adding records once they exceed size bytes.
+func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg, size int) {
 	host := strings.ToLower(q.Name)
 	if q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY || !dns.IsSubDomain(zone, host) || q.Qtype == dns.TypeAXFR || q.Qtype == dns.TypeIXFR {
 		m.Rcode = dns.RcodeRefused
@@ -34,18 +37,17 @@ func answer(ctx context.Context, c *service.Catalog, q dns.Question, m *dns.Msg)
 	switch name, tag, isService := parseName(host); {
 	case host == zone && q.Qtype == dns.TypeSOA:
 		m.Answer = []dns.RR{soa()}
-	case host == zone || host == addrDomain || host == service.Domain+"." || host == "_tcp."+service.Domain+".":
+	case host == zone || host == addrDomain || host == service.Domain+"." || tag == "" && strings.HasPrefix(name, "_"):
 		// These have no records, but NXDOMAIN would tell resolvers that nothing is below them.
 	case isService:
-		instances, err := lookup(ctx, c, name, tag)
+		exists, err := addService(ctx, c, name, tag, q, m, size/minRecord)
 		if err != nil {
 			m.Rcode = dns.RcodeServerFailure
 			return
 		}
-		if len(instances) == 0 {
+		if !exists {
 			m.Rcode = dns.RcodeNameError
 		}
-		addInstances(m, q, instances)
 	default:
 		raw, err := hex.DecodeString(strings.TrimSuffix(host, "."+addrDomain))
 		if ip, ok := netip.AddrFromSlice(raw); err != nil || !ok {
@@ -71,21 +73,80 @@ func parseName(host string) (name, tag string, ok bool) {
 	return name, tag, ok
 }
 
-func lookup(ctx context.Context, c *service.Catalog, name, tag string) ([]service.Instance, error) {
+// addService adds up to limit answers from the nearest tier that can answer q, and reports whether
+// the name exists.
+func addService(ctx context.Context, c *service.Catalog, name, tag string, q dns.Question, m *dns.Msg, limit int) (exists bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	if exists, err := c.Exists(ctx, name); !exists {
-		return nil, err
+	if registered, err := c.Exists(ctx, name); !registered {
+		return false, err
 	}
-	instances, err := c.Lookup(ctx, name, service.Tag(tag), service.Nearest())
-	rand.Shuffle(len(instances), func(i, j int) { instances[i], instances[j] = instances[j], instances[i] })
-	return instances, err
+	tiers, err := c.Tiers(ctx, name, service.Tag(tag))
+	if err != nil {
+		return false, err
+	}
+	for instances := range tiers {
+		exists = true
+		switch q.Qtype {
+		case dns.TypeSRV:
+			addTargets(m, q, instances, limit)
+		case dns.TypeA, dns.TypeAAAA, dns.TypeANY:
+			if !addAddresses(m, q, instances, limit) {
+				continue
+			}
+		}
+		break
+	}
+	if exists || tag == "" {
+		return exists, nil
+	}
+	return hasTagSuffix(ctx, c, name, "."+tag)
 }
 
-// addInstances adds the records that q asks for. An instance with a host name has only an SRV record.
-func addInstances(m *dns.Msg, q dns.Question, instances []service.Instance) {
+// hasTagSuffix finds the parents of dotted tags: with the tag v1.4, the name 4.orders exists (RFC 8020).
+func hasTagSuffix(ctx context.Context, c *service.Catalog, name, suffix string) (bool, error) {
+	tiers, err := c.Tiers(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	for instances := range tiers {
+		for in := range instances {
+			if slices.ContainsFunc(in.Tags, func(tag string) bool { return strings.HasSuffix(tag, suffix) }) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+// addAddresses reports whether an instance has an IP address of either family. A and AAAA answers
+// must come from one tier, or a client that prefers IPv6 would leave a zone that has only IPv4.
+func addAddresses(m *dns.Msg, q dns.Question, instances iter.Seq[service.Instance], limit int) (hasIP bool) {
 	seen := map[netip.Addr]bool{}
-	for _, in := range instances {
+	for in := range instances {
+		wanted := q.Qtype == dns.TypeANY || strings.HasPrefix(in.Addr, "[") == (q.Qtype == dns.TypeAAAA)
+		if hasIP && !wanted {
+			continue
+		}
+		addr, err := netip.ParseAddrPort(in.Addr)
+		if hasIP = hasIP || err == nil; err != nil || !wanted || seen[addr.Addr()] {
+			continue
+		}
+		seen[addr.Addr()] = true
+		if m.Answer = append(m.Answer, address(q.Name, addr.Addr())); len(m.Answer) == limit {
+			break
+		}
+	}
+	return hasIP
+}
+
+// addTargets adds SRV records, and the addresses of their targets.
+func addTargets(m *dns.Msg, q dns.Question, instances iter.Seq[service.Instance], limit int) {
+	seen := map[netip.Addr]bool{}
+	for in := range instances {
+		if len(m.Answer) == limit {
+			break
+		}
 		host, portText, err := net.SplitHostPort(in.Addr)
 		port, portErr := strconv.ParseUint(portText, 10, 16)
 		if err != nil || portErr != nil {
@@ -94,12 +155,6 @@ func addInstances(m *dns.Msg, q dns.Question, instances []service.Instance) {
 		ip, err := netip.ParseAddr(host)
 		isNewIP := err == nil && !seen[ip]
 		seen[ip] = true
-		if q.Qtype != dns.TypeSRV {
-			if rr := address(q.Name, ip); isNewIP && wants(q, rr) {
-				m.Answer = append(m.Answer, rr)
-			}
-			continue
-		}
 		target := host + "."
 		if err == nil {
 			target = hex.EncodeToString(ip.AsSlice()) + "." + addrDomain

@@ -91,6 +91,11 @@ func (h handler) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
 func (h handler) reply(req *dns.Msg) *dns.Msg {
 	m, size := new(dns.Msg).SetReply(req), dns.MinMsgSize
 	opt := req.IsEdns0()
+	if !h.datagram {
+		size = dns.MaxMsgSize
+	} else if opt != nil {
+		size = min(max(int(opt.UDPSize()), size), maxDatagram)
+	}
 	switch {
 	case opt != nil && opt.Version() != 0:
 		m.Rcode = dns.RcodeBadVers
@@ -99,14 +104,10 @@ func (h handler) reply(req *dns.Msg) *dns.Msg {
 	case len(req.Question) != 1:
 		m.Rcode = dns.RcodeFormatError
 	default:
-		answer(h.ctx, h.catalog, req.Question[0], m)
+		answer(h.ctx, h.catalog, req.Question[0], m, size)
 	}
 	if opt != nil {
-		size = min(max(int(opt.UDPSize()), size), maxDatagram)
 		m.SetEdns0(maxDatagram, false)
-	}
-	if !h.datagram {
-		size = dns.MaxMsgSize
 	}
 	answers := len(m.Answer)
 	m.Truncate(size)
