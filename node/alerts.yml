@@ -249,6 +249,14 @@ groups:
   # max_over_time bridges the gap while recovery moves to another node.
   - name: clatter-twophase
     rules:
+      - alert: ClatterReloadFailed
+        expr: clatter_reload_failed > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.file }} file of {{ $labels.instance }} is not in force.
+          description: Run 'clatter doctor', which names the cause. Correct the file before the node restarts.
+
       - alert: ClatterBranchInDoubt
         expr: max by (job, coordinator, participant) (max_over_time(clatter_twophase_in_doubt[1m])) > 0
         for: 2m

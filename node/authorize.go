@@ -75,10 +75,16 @@ const (
 	KindCoordinator Kind = permit.Coordinator // of package twophase
 )
 
-// Authorizer is the type of [Config].Authorize: a [Policy] or an [AuthorizeFunc].
+// Authorizer is the type of [Config].Authorize: a [PolicyFile], a [Policy] or an [AuthorizeFunc].
 type Authorizer interface {
-	checker(c *Config, name string) (access.Checker, error)
-	digest() string // see operator.Details.Policy
+	load() (*rules, error)
+}
+
+// rules are an Authorizer as one node uses it.
+type rules struct {
+	authorize func(access.Question) error
+	digest    func() string        // see operator.Details.Policy
+	follow    func(*Node, *Config) // starts to reload them; nil if they have no file
 }
 
 // AuthorizeFunc is an [Authorizer] that returns nil to allow an access, and otherwise an error whose
@@ -86,10 +92,18 @@ type Authorizer interface {
 // block nor call the cluster. A panic refuses.
 type AuthorizeFunc func(Access) error
 
-func (f AuthorizeFunc) checker(c *Config, name string) (access.Checker, error) {
+func (f AuthorizeFunc) load() (*rules, error) {
 	if f == nil {
 		return nil, &ConfigError{Field: "Authorize", Reason: "the AuthorizeFunc is nil: set a function, or leave Authorize unset to allow everything"}
 	}
+	return &rules{authorize: f.ask, digest: f.digest}, nil
+}
+
+func (f AuthorizeFunc) ask(q access.Question) error {
+	return f(Access{q.Node, q.Certificate, q.Action, q.Kind, q.Name, q.Prefix, q.Site})
+}
+
+func (r *rules) checker(c *Config, name string) (access.Checker, error) {
 	self, err := (&transport.Config{Name: name, TLS: c.TLS, PeerName: c.PeerName}).Own()
 	if err != nil {
 		return nil, &ConfigError{Field: "TLS", Reason: err.Error()}
@@ -97,17 +111,20 @@ func (f AuthorizeFunc) checker(c *Config, name string) (access.Checker, error) {
 	if c.TLS == nil {
 		c.Logger.Warn("Authorize is set without TLS: it catches mistakes, but every holder of the secret can use any node's name", "node", name)
 	}
-	return access.New(func(q access.Question) error { return f(Access(q)) }, self, c.Logger.With("node", name)), nil
+	return access.New(r.authorize, self, c.Logger.With("node", name)), nil
 }
 
-// openGate sets n.access, or n.unchecked on a node without Authorize. It returns the transport's Gate
+// openGate sets n.rules and n.access, or n.unchecked on a node without Authorize. It returns the transport's Gate
 // and Enforces.
 func (n *Node) openGate(cfg *Config, name string) (gate transport.Gate, enforces bool, err error) {
 	if cfg.Authorize == nil {
 		n.unchecked = access.NewUnchecked(name, cfg.Logger.With("node", name))
 		return n.unchecked, false, nil
 	}
-	if n.access, err = cfg.Authorize.checker(cfg, name); err != nil {
+	if n.rules, err = cfg.Authorize.load(); err != nil {
+		return nil, false, err
+	}
+	if n.access, err = n.rules.checker(cfg, name); err != nil {
 		return nil, false, err
 	}
 	return n.access, !cfg.NonVoter && n.access.Allows(n.access.Self(), permit.Vote), nil

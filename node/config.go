@@ -160,7 +160,7 @@ type Config struct {
 	// spiffe://.../node/<name>.
 	PeerName func(*x509.Certificate) (string, error)
 
-	// Authorize decides what each node may do: a [Policy], or your own [AuthorizeFunc]. The node
+	// Authorize decides what each node may do: a [PolicyFile], a [Policy] or an [AuthorizeFunc]. The node
 	// that serves a request asks it, so give every node the same one. A refused call returns
 	// [consensus.ErrDenied].
 	//

@@ -46,6 +46,7 @@ func ConfigFromEnv() (Config, error) {
 		"LABEL":          parseInto(&cfg.Labels, setting.Labels),
 		"PACE":           parseInto(&cfg.Pace, func(text string) (Pace, error) { return setting.OneOf(text, LAN, Fast, WAN) }),
 		"SECRET_FILE":    textInto(&cfg.SecretFile),
+		"POLICY_FILE":    func(path string) error { cfg.Authorize = PolicyFile(path); return nil },
 		"TLS_CA":         textInto(&files.CA),
 		"TLS_CERT":       textInto(&files.Cert),
 		"TLS_KEY":        textInto(&files.Key),
@@ -72,8 +73,8 @@ func ConfigFromEnv() (Config, error) {
 		value, set := os.LookupEnv(setting.Prefix + name)
 		value = address.Trim(value) // env files keep quotes and carriage returns
 		// These may not have been filled in. Taken for unset, they would start a cluster that
-		// forgets everything, or a second one.
-		given[name] = value != "" || set && (name == "DIR" || name == "BACKUP_DIR" || name == "JOIN")
+		// forgets everything or allows everything, or a second one.
+		given[name] = value != "" || set && (name == "DIR" || name == "BACKUP_DIR" || name == "JOIN" || name == "POLICY_FILE")
 		if !given[name] {
 			continue
 		}

@@ -63,7 +63,8 @@ type Node struct {
 	leases limit.Leases   // what all its Limiters have leased
 	places barrier.Places // at all its Barriers
 
-	access    access.Checker    // nil without Config.Authorize
+	rules     *rules            // nil without Config.Authorize
+	access    access.Checker    // likewise
 	unchecked *access.Unchecked // nil with it
 
 	metrics *recorder.Recorder
@@ -196,6 +197,9 @@ func (n *Node) start(ctx context.Context, cfg Config, env seam.Env, id identity,
 		LeastLease: cfg.Pace.leastTTL(),
 	})
 	n.offer(cfg, env)
+	if n.rules != nil && n.rules.follow != nil {
+		n.rules.follow(n, &cfg)
+	}
 	n.watchEnvironment(&cfg, env)
 	return nil
 }

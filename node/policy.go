@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/textfile"
@@ -90,7 +89,7 @@ func (a *Access) findsGateways() bool {
 	return a.Action == ActionRead && a.Kind == KindService && a.Name == permit.GatewayService && !a.Prefix
 }
 
-func (p Policy) checker(c *Config, name string) (access.Checker, error) {
+func (p Policy) load() (*rules, error) {
 	if len(p) == 0 {
 		return nil, &ConfigError{Field: "Authorize", Reason: "the Policy has no role, so nothing would be allowed: add one with Vote, or leave Authorize unset"}
 	}
@@ -99,7 +98,7 @@ func (p Policy) checker(c *Config, name string) (access.Checker, error) {
 			return nil, &ConfigError{Field: "Authorize", Reason: fmt.Sprintf("Policy[%d]: %s", i, mistake)}
 		}
 	}
-	return AuthorizeFunc(p.Authorize).checker(c, name)
+	return &rules{authorize: AuthorizeFunc(p.Authorize).ask, digest: p.digest}, nil
 }
 
 // mistake describes the first part of r that would silently match nothing, or returns "".

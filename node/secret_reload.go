@@ -6,21 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/textfile"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 )
-
-// secretPoll is how often SecretFile is read. Reading it by name works for every way of replacing a
-// file, including the swap of a link in a Kubernetes volume.
-const secretPoll = 500 * time.Millisecond
-
-// descriptorPath matches the name of an open file, which may later name another one.
-var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/[^/]+)/fd/\d+$`)
 
 // secretReloader applies the changes of a SecretFile. It belongs to one goroutine.
 type secretReloader struct {
@@ -39,17 +31,9 @@ type secretReading struct{ content, fault string }
 // watchSecrets passes the secrets of SecretFile to apply whenever they change, until stop is called.
 // A pipe is read only once, at start.
 func (c *Config) watchSecrets(current [][]byte, apply func([][]byte) error) (stop func()) {
-	if c.SecretFile == "" || descriptorPath.MatchString(c.SecretFile) {
+	path := conffile.ReloadPath(c.SecretFile)
+	if path == "" {
 		return func() {}
-	}
-	if info, err := os.Stat(c.SecretFile); err == nil && !info.Mode().IsRegular() {
-		return func() {}
-	}
-	path := c.SecretFile
-	if !filepath.IsAbs(path) { // the host may change its working directory
-		if abs, err := filepath.Abs(path); err == nil {
-			path = abs
-		}
 	}
 	r := &secretReloader{path: path, log: c.Logger.With("file", path), apply: apply, secrets: current}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -65,7 +49,7 @@ func (r *secretReloader) run(ctx context.Context) {
 	for {
 		// Not a ticker: after a stall its two readings could be a moment apart.
 		select {
-		case <-time.After(secretPoll):
+		case <-time.After(conffile.Poll):
 			r.poll()
 		case <-ctx.Done():
 			return

@@ -11,10 +11,7 @@ import (
 
 // answerStatusCalls lets the command line ask this node for its own view, also without a quorum.
 func (n *Node) answerStatusCalls(cfg *Config) {
-	pace, policy := cfg.Pace, operator.PolicyNone
-	if cfg.Authorize != nil {
-		policy = cfg.Authorize.digest()
-	}
+	pace := cfg.Pace
 	n.host.Status = func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		var answer struct {
 			Raft Status `json:"raft"`
@@ -32,7 +29,10 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 			}
 		}
 		answer.Raft, answer.Time, answer.Pace, answer.Strangers = Status(n.engine.Status()), time.Now(), pace.String(), n.engine.Strangers()
-		answer.Policy, answer.Backups = policy, n.backupStatus()
+		answer.Policy, answer.BadFiles, answer.Backups = operator.PolicyNone, n.host.Files.Problems(), n.backupStatus()
+		if n.rules != nil {
+			answer.Policy = n.rules.digest()
+		}
 		if answer.Raft.Err != nil {
 			answer.Err = answer.Raft.Err.Error()
 		}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -17,6 +18,7 @@ type wait struct {
 	name    string
 	news    chan command.Event // made by who needs it first; has room for the one event that it ever gets
 	told    bool               // it had that
+	denied  error              // the policy no longer allows it
 	revoked *Revocation        // it was granted, and is wanted back already
 }
 
@@ -34,6 +36,16 @@ func (s *Session) News(seq uint64) <-chan command.Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.waits[seq].channel()
+}
+
+// Denied returns the refusal behind a wait's EventTurnedAway, or nil if the policy was not the cause.
+func (s *Session) Denied(seq uint64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w := s.waits[seq]; w != nil {
+		return w.denied
+	}
+	return nil
 }
 
 // channel makes the channel when somebody needs it: most locks are free, and their grant
@@ -78,7 +90,7 @@ func (s *Session) event(e command.Event) {
 		s.notice(e, &s.cancels, max(e.Seq, 1)-1, e.Seq)
 	case command.EventSettings:
 		s.notice(e, &s.cancels, 0, 0) // it has no counter
-	case 0: // another leader: whatever the old one had to tell may be lost
+	case 0: // another leader, so that news may be lost, or another policy
 		s.ask(nil)
 		s.notice(e, &s.assigned, 0, 0)
 	}
@@ -184,6 +196,13 @@ func (s *Session) askFor(ctx context.Context, waits map[uint64]*wait) (complete 
 func (s *Session) askOne(ctx context.Context, seq uint64, w *wait) (answered bool) {
 	// Limit, because nobody wants to know its place: to count thousands of them would hold up the replica.
 	res, err := s.keeper.Query(ctx, &command.Query{Kind: command.QueryWait, Session: s.id, Seq: seq, Space: w.space, Name: w.name, Limit: 1})
+	if errors.Is(err, consensus.ErrDenied) {
+		s.mu.Lock()
+		w.denied = err
+		s.mu.Unlock()
+		s.tell(command.Event{Kind: command.EventTurnedAway, Session: s.id, Seq: seq})
+		return true
+	}
 	if err != nil {
 		return false
 	}

@@ -28,6 +28,9 @@ type Question struct {
 	Name        string
 	Prefix      bool
 	Site        string
+
+	// Submits says that the access to a queue serves only to add tasks to it. Only policy files see it.
+	Submits bool
 }
 
 // Unknown is the action of a refused request that package permit could not describe.
@@ -42,9 +45,6 @@ const (
 )
 
 // Checker asks Authorize. It is nil on a node without one.
-//
-// It is an interface, and includes the functions of package permit, so that the linker leaves all
-// of them out of a program that never reaches [New].
 type Checker interface {
 	transport.Gate
 
@@ -72,6 +72,8 @@ type Checker interface {
 	Check(who transport.Identity, site string, accesses ...permit.Access) *outcome.DeniedError
 	// Request checks the names in a description, but not the sessions. It refuses nil.
 	Request(who transport.Identity, r *permit.Request) *outcome.DeniedError
+	// RequestAt is Request with the site of Check.
+	RequestAt(who transport.Identity, site string, r *permit.Request) *outcome.DeniedError
 	// Refuse logs, counts and returns a refusal that the caller has decided on.
 	Refuse(who transport.Identity, action permit.Action, reason string) *outcome.DeniedError
 
@@ -126,7 +128,7 @@ func indexOf(action permit.Action) int {
 }
 
 // ask returns Authorize's reason and false if it refuses. The error's own method may panic too.
-func (c *checker) ask(who transport.Identity, a permit.Access, site string) (reason string, ok bool) {
+func (c *checker) ask(who transport.Identity, a permit.Access, site string, submits bool) (reason string, ok bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			reason, ok = "Authorize panicked", false
@@ -135,7 +137,7 @@ func (c *checker) ask(who transport.Identity, a permit.Access, site string) (rea
 			}
 		}
 	}()
-	err := c.authorize(Question{who.Name, who.Certificate, a.Action, a.Kind, a.Name, a.Prefix, site})
+	err := c.authorize(Question{who.Name, who.Certificate, a.Action, a.Kind, a.Name, a.Prefix, site, submits})
 	if err == nil {
 		return "", true
 	}
@@ -144,16 +146,16 @@ func (c *checker) ask(who transport.Identity, a permit.Access, site string) (rea
 }
 
 func (c *checker) Allows(who transport.Identity, action permit.Action) bool {
-	_, ok := c.ask(who, permit.Access{Action: action, Kind: permit.Cluster}, "")
+	_, ok := c.ask(who, permit.Access{Action: action, Kind: permit.Cluster}, "", false)
 	return ok
 }
 
 func (c *checker) Permits(who transport.Identity, site string, a permit.Access) bool {
-	return c.first(who, site, []permit.Access{a}) == nil
+	return c.first(who, site, false, a) == nil
 }
 
 func (c *checker) Override(who transport.Identity, o *permit.Override) bool {
-	denied := c.first(who, "", []permit.Access{o.Needs})
+	denied := c.first(who, "", false, o.Needs)
 	if denied != nil && !o.Idle {
 		denied.Reason += "; " + o.Field + " needs manage, so the request is served without it"
 		c.record(denied)
@@ -166,18 +168,22 @@ func (c *checker) Cluster(who transport.Identity, action permit.Action) *outcome
 }
 
 func (c *checker) Check(who transport.Identity, site string, accesses ...permit.Access) *outcome.DeniedError {
-	denied := c.first(who, site, accesses)
+	return c.check(who, site, false, accesses...)
+}
+
+func (c *checker) check(who transport.Identity, site string, submits bool, accesses ...permit.Access) *outcome.DeniedError {
+	denied := c.first(who, site, submits, accesses...)
 	if denied != nil {
 		c.record(denied)
 	}
 	return denied
 }
 
-func (c *checker) first(who transport.Identity, site string, accesses []permit.Access) *outcome.DeniedError {
+func (c *checker) first(who transport.Identity, site string, submits bool, accesses ...permit.Access) *outcome.DeniedError {
 	var buf [2]permit.Access
 	for _, stored := range accesses {
 		for _, a := range stored.AppendLogical(buf[:0]) {
-			if reason, ok := c.ask(who, a, site); !ok {
+			if reason, ok := c.ask(who, a, site, submits && a.Action != permit.Work); !ok {
 				return &outcome.DeniedError{Node: who.Name, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Reason: reason}
 			}
 		}
@@ -186,17 +192,27 @@ func (c *checker) first(who transport.Identity, site string, accesses []permit.A
 }
 
 func (c *checker) Request(who transport.Identity, r *permit.Request) *outcome.DeniedError {
+	return c.RequestAt(who, "", r)
+}
+
+func (c *checker) RequestAt(who transport.Identity, site string, r *permit.Request) *outcome.DeniedError {
 	switch {
 	case r == nil:
 		return c.Refuse(who, Unknown, permit.ErrUnknown.Error())
 	case r.Releases:
 		return nil
 	}
-	return c.Check(who, "", r.Accesses...)
+	submits := r.Op == command.OpSubmit || r.Op == command.OpTxn || r.Op == command.OpQueue || r.Op == command.OpCloseGroup
+	return c.check(who, site, submits, r.Accesses...)
 }
 
 func (*checker) Command(c command.Cmd, clusterVersion int) *permit.Request {
-	return known(permit.Decoded(&c, clusterVersion))
+	r := known(permit.Decoded(&c, clusterVersion))
+	if r != nil && c.Op == command.OpWant { // a worker that has lost its permission must be able to stop
+		var want command.Want
+		r.Releases = command.Decode(c.Body, &want) == nil && want.N == 0
+	}
+	return r
 }
 
 func (*checker) Query(q command.Query) *permit.Request { return known(permit.Query(&q)) }
@@ -236,7 +252,8 @@ func (c *checker) Incoming(from transport.Identity, what string, req []byte) err
 	if needs, err := permit.Call(what, req); err != nil {
 		denied = c.Refuse(from, Unknown, what+": "+err.Error())
 	} else if needs.Caller.Action != "" {
-		denied = c.Check(from, "", needs.Caller)
+		// The origin of volatile tasks offers and recalls them.
+		denied = c.check(from, "", needs.Exposes == permit.Nothing, needs.Caller)
 	}
 	if denied == nil {
 		return nil
@@ -251,7 +268,7 @@ func (c *checker) Outgoing(to transport.Identity, what string, req []byte) error
 	if err != nil || needs.Callee.Action == "" {
 		return err
 	}
-	denied := c.first(to, "", []permit.Access{needs.Callee})
+	denied := c.first(to, "", true, needs.Callee)
 	if denied == nil {
 		return nil
 	}

@@ -11,6 +11,14 @@ func (c *checker) Changed() <-chan struct{} { return *c.changed.Load() }
 
 func (c *checker) Notify() { close(*c.changed.Swap(new(make(chan struct{})))) }
 
+// Changed returns [Checker.Changed], or nil for a nil c.
+func Changed(c Checker) <-chan struct{} {
+	if c == nil {
+		return nil
+	}
+	return c.Changed()
+}
+
 // OnChange calls f after each change of the policy, until stop is called. stop waits for f. A nil c
 // never changes.
 func OnChange(c Checker, f func()) (stop func()) {

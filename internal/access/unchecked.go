@@ -80,7 +80,7 @@ func (u *Unchecked) Gateway() error {
 }
 
 func (u *Unchecked) reason(enforcer string) string {
-	return "node " + u.self + " has no policy, and " + enforcer + " has one: give " + u.self + " the same Config.Authorize"
+	return "node " + u.self + " has no policy, and " + enforcer + " has one: give " + u.self + " the same Config.Authorize or --policy-file"
 }
 
 // Incoming implements [transport.Gate].

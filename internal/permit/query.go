@@ -83,3 +83,8 @@ func (r *Request) topic(topic command.Topic, name string) {
 func SessionLookup(q *command.Query) (command.SessionID, bool) {
 	return q.Session + 1, q.Kind == command.QuerySessions && q.Limit == 1
 }
+
+// Waiting returns what a session needs to go on with the wait that a QueryWait asks about.
+func Waiting(q *command.Query) Access {
+	return Access{Action: Write, Kind: new(Request).space(q.Space), Name: q.Name}
+}

@@ -12,6 +12,7 @@ const (
 	ServiceInstances
 	ServiceUnavailable
 	ServiceFailovers
+	ReloadFailed
 	OutboxWaiting
 	OutboxAge
 	OutboxParked
@@ -46,6 +47,8 @@ var Families = [count]Family{
 	ServiceInstances:     {"clatter_service_instances", "Instances of a service that this node looks up.", []string{"service", "state"}, true},
 	ServiceUnavailable:   {"clatter_service_unavailable_total", "Picks that found no healthy instance.", []string{"service"}, false},
 	ServiceFailovers:     {"clatter_service_failovers_total", "Picks that chose an instance at another site.", []string{"service"}, false},
+
+	ReloadFailed: {"clatter_reload_failed", "1 while the policy or services file of this node is not in force.", []string{"file"}, true},
 
 	OutboxWaiting:    {"clatter_outbox_waiting_rows", "Committed rows that are not tasks yet.", []string{"outbox"}, true},
 	OutboxAge:        {"clatter_outbox_oldest_waiting_seconds", "Age of the oldest waiting row.", []string{"outbox"}, true},

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/permit"
 	"github.com/clatter-go/clatter/internal/wire"
@@ -147,13 +148,15 @@ func (g *gateway) relay(ctx context.Context, h hello, near conn) error {
 
 	up, down := newOutbox(), newOutbox()
 	down.push(first)
+	open := g.newStanding(h.site, version, up, down)
+	defer access.OnChange(g.host.Access, func() { open.recheck(ctx) })()
 	var tasks sync.WaitGroup
 	tasks.Go(func() { defer cancel(); up.run(ctx, far) })
 	tasks.Go(func() {
 		defer cancel()
 		for {
 			f, err := readFrame(far)
-			if err != nil || !down.send(ctx, g.redact(ctx, h.site, f)) {
+			if err != nil || !down.send(ctx, g.redact(ctx, h.site, open.answered(ctx, f))) {
 				return
 			}
 		}
@@ -161,7 +164,7 @@ func (g *gateway) relay(ctx context.Context, h hello, near conn) error {
 	tasks.Go(func() { defer cancel(); down.run(ctx, near) })
 	// The read below has no context. A caller that has sent a malformed frame is still told of it.
 	interrupt := context.AfterFunc(ctx, near.Cancel)
-	fault := g.forward(ctx, h.site, version, near, up, down)
+	fault := g.forward(ctx, h.site, version, near, up, down, open)
 	interrupt()
 	cancel()
 	tasks.Wait()
@@ -169,9 +172,12 @@ func (g *gateway) relay(ctx context.Context, h hello, near conn) error {
 }
 
 // forward passes the caller's frames on, as far as this site's policy allows them.
-func (g *gateway) forward(ctx context.Context, site string, version int, near conn, up, down *outbox) error {
+func (g *gateway) forward(ctx context.Context, site string, version int, near conn, up, down *outbox, open *standing) error {
 	for {
 		f, err := readFrame(near)
+		if err == nil {
+			err = open.sent(f)
+		}
 		if err != nil {
 			return err
 		}
@@ -222,7 +228,7 @@ func (g *gateway) authorize(ctx context.Context, site string, version int, f *fr
 	if len(r.Tasks) > 0 && !checker.Allows(who, permit.Admin) {
 		f.args[0] |= ownQueuesOnly
 	}
-	if denied := checker.Check(who, site, r.Accesses...); denied != nil {
+	if denied := checker.RequestAt(who, site, &r.Request); denied != nil {
 		return denied
 	}
 	return nil

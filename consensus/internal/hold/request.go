@@ -232,7 +232,7 @@ func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint6
 		case e := <-s.News(seq):
 			switch e.Kind {
 			case command.EventTurnedAway:
-				return command.Result{Code: command.TooMany, N: e.N}, nil
+				return command.Result{Code: command.TooMany, N: e.N}, s.Denied(seq)
 			case command.EventRevoked: // before anybody here knew of the grant
 				return command.Result{}, revoked(string(e.Body))
 			}

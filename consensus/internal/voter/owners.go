@@ -52,3 +52,18 @@ func (o *owners) of(id command.SessionID) protocol.Sink {
 	defer o.mu.Unlock()
 	return o.sinks[id]
 }
+
+// resync has the sessions of a sink ask again about their waits and claims.
+func (o *owners) resync(s protocol.Sink) {
+	var ids []command.SessionID
+	o.mu.Lock()
+	for id, of := range o.sinks {
+		if of == s {
+			ids = append(ids, id)
+		}
+	}
+	o.mu.Unlock()
+	for _, id := range ids {
+		s.Event(&command.Event{Kind: protocol.EventResync, Session: id})
+	}
+}

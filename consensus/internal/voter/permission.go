@@ -266,8 +266,27 @@ func (g *guard) query(q *command.Query) *refusal {
 		if _, no := g.sessions(r); no != nil {
 			return no
 		}
+		if q.Kind == command.QueryWait {
+			return g.wait(q)
+		}
 	}
 	return refuse(g.access.Request(g.who, r))
+}
+
+// wait refuses the question about a wait that the node may no longer make, which ends that wait. The
+// node still learns of a grant, which it would otherwise never give back.
+func (g *guard) wait(q *command.Query) *refusal {
+	if g.access.Permits(g.who, "", permit.Waiting(q)) {
+		return nil
+	}
+	v := g.voter
+	v.mu.RLock()
+	waits := v.machine.Query(q).Code == command.Queued
+	v.mu.RUnlock()
+	if !waits {
+		return nil
+	}
+	return refuse(g.access.Check(g.who, "", permit.Waiting(q)))
 }
 
 // routes returns the sessions whose events the node may receive.

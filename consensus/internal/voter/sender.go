@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
 )
@@ -265,6 +266,11 @@ func (srv *Server) serveRaft(ctx context.Context, from transport.Peer, st *trans
 		return
 	}
 	defer context.AfterFunc(v.ctx, st.Cancel)()
+	defer access.OnChange(v.cfg.Access, func() {
+		if !v.mayVote(ctx) {
+			st.Cancel()
+		}
+	})()
 	typ, payload, err := st.ReadFrame()
 	p := protocol.Parser{Rest: payload}
 	if err != nil || typ != frameRaftHello || !p.Hello(v.hash) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -57,7 +58,7 @@ func (srv *Server) serveCommands(ctx context.Context, from transport.Peer, st *t
 	if !ok {
 		return
 	}
-	c := &caller{voter: v, peer: from.Name, guard: g, stream: st, bell: mailbox.NewSignal(), office: o}
+	c := &caller{voter: v, peer: from.Name, guard: g, stream: st, bell: mailbox.NewSignal(), office: o, policy: access.Changed(v.cfg.Access)}
 	// Before the welcome, so that no event falls between the two.
 	v.owners.add(c, g.routes(sessions)...)
 	defer v.owners.drop(c)
@@ -105,6 +106,7 @@ type caller struct {
 	stream *transport.Stream
 	office *office
 	bell   mailbox.Signal
+	policy <-chan struct{} // closed when the policy changes; only the writer uses it
 
 	lane    atomic.Pointer[caller] // the express lane of this stream, if it has one
 	express bool                   // this stream is an express lane; only its reader uses this field
@@ -211,6 +213,9 @@ func (c *caller) write(ctx context.Context) bool {
 			_ = c.stream.SetDeadline(time.Now().Add(time.Second))
 			last := wire.AppendFrame(c.swap(), protocol.FrameMoved, protocol.AppendMoved(nil, term, leader))
 			return c.stream.WriteFrames(last) == nil && c.stream.Close() == nil
+		case <-c.policy: // the questions of the sessions are checked under the new one
+			c.policy = c.guard.access.Changed()
+			c.voter.owners.resync(c)
 		case <-c.bell:
 		}
 		if b := c.swap(); len(b) > 0 && c.stream.WriteFrames(b) != nil {

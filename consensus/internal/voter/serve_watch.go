@@ -5,12 +5,15 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/internal/wire"
 	"github.com/clatter-go/clatter/transport"
@@ -22,7 +25,8 @@ type audience struct {
 	guard  *guard
 	stream *transport.Stream
 	bell   mailbox.Signal
-	wg     sync.WaitGroup // the openings
+	policy <-chan struct{} // closed when the policy changes; only the writer uses it
+	wg     sync.WaitGroup  // the openings
 
 	writing sync.Mutex // held while stream is written
 
@@ -38,6 +42,7 @@ type audience struct {
 // listener is one watch of an audience.
 type listener struct {
 	id      uint64
+	watch   protocol.WatchRequest
 	sub     *subscription // nil until it is open
 	news    bool          // there may be something to take
 	allowed int           // batches that its watcher has room for
@@ -57,6 +62,7 @@ func (srv *Server) serveWatch(ctx context.Context, _ transport.Peer, st *transpo
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(v.ctx, cancel)()
 	a := &audience{voter: v, guard: v.guardOf(ctx), stream: st, bell: mailbox.NewSignal(), all: map[uint64]*listener{}}
+	a.policy = access.Changed(v.cfg.Access)
 	a.readsProgress = p.More() && p.Uvarint()&protocol.FeatureProgress != 0
 	v.hub.attach(a)
 	defer v.hub.detach(a)
@@ -106,17 +112,18 @@ func (a *audience) read(ctx context.Context) {
 
 // admit begins a watch. Its first state is awaited beside the others.
 func (a *audience) admit(ctx context.Context, id uint64, w protocol.WatchRequest) bool {
-	if gone := a.guard.watch(id, w); gone != nil {
-		return a.writeFrames(gone) == nil
-	}
-	l := &listener{id: id, allowed: protocol.WatchWindow}
+	l := &listener{id: id, watch: w, allowed: protocol.WatchWindow}
 	a.mu.Lock()
-	defer a.mu.Unlock()
 	// A node does not ask for more than that: see Client.Watch.
 	if a.all[id] != nil || len(a.all) >= protocol.MaxWatches {
+		a.mu.Unlock()
 		return false
 	}
 	a.all[id], a.newest = l, max(a.newest, id)
+	a.mu.Unlock()
+	if !a.permitted(l) { // after it is listed, so that no change of the policy misses it
+		return true
+	}
 	a.wg.Go(func() {
 		ctx, done := context.WithTimeout(ctx, protocol.MarkTimeout)
 		defer done()
@@ -136,6 +143,30 @@ func (a *audience) admit(ctx context.Context, id uint64, w protocol.WatchRequest
 		a.note(l)
 	})
 	return true
+}
+
+// permitted checks a watch, and ends it if it is refused.
+func (a *audience) permitted(l *listener) bool {
+	gone := a.guard.watch(l.id, l.watch)
+	if gone == nil {
+		return true
+	}
+	a.drop(l.id)
+	if a.writeFrames(gone) != nil {
+		a.stream.Cancel()
+	}
+	return false
+}
+
+// recheck applies a changed policy to the open watches.
+func (a *audience) recheck() {
+	a.policy = a.guard.access.Changed()
+	a.mu.Lock()
+	open := slices.Collect(maps.Values(a.all))
+	a.mu.Unlock()
+	for _, l := range open {
+		a.permitted(l)
+	}
 }
 
 // allow hears that a watcher has taken a batch, so that one more may be under way to it.
@@ -187,6 +218,8 @@ func (a *audience) write(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-a.policy:
+			a.recheck()
 		case <-a.bell:
 		}
 		a.mu.Lock()

@@ -27,6 +27,10 @@ func configError(err error, joinFlag string) error {
 		if strings.HasPrefix(fault, "Secret: it may be empty") {
 			fault = "no secret: an address is not loopback, so set CLATTER_SECRET or --secret-file"
 		}
+		if cause, ok := strings.CutPrefix(fault, "Authorize: policy file: "); ok { // it may quote the file
+			faults = append(faults, "--policy-file: "+cause)
+			continue
+		}
 		faults = append(faults, configField.ReplaceAllStringFunc(fault, func(match string) string {
 			field := strings.TrimSpace(match)
 			flag, special := flags[field]

@@ -33,6 +33,7 @@ type agentFlags struct {
 	logLevel      string
 	logFormat     string
 	backupDir     string
+	policyFile    string
 	duties        dutyFlags
 }
 
@@ -75,8 +76,9 @@ short. The log goes to standard error.`,
 	flags.StringVar(&f.logLevel, "log-level", "info", "`level`: debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
 	flags.DurationVar(&c.LeaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
+	flags.StringVar(&f.policyFile, "policy-file", "", "YAML `file` that says what each node may do; changes apply without a restart")
 	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
-		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout")
+		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout", "policy-file")
 	f.duties.add(flags)
 	addBackupFlags(flags, f)
 	completeWith(cmd, "tcp", "off", "accept", "always")
@@ -108,6 +110,9 @@ func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
 	}
 	if _, set := os.LookupEnv(envPrefix + "DIR"); (set || a.given("dir")) && cfg.Dir == "" {
 		errs = append(errs, errors.New("--dir or CLATTER_DIR is empty: give a directory, or leave it out to keep everything in memory"))
+	}
+	if _, set := os.LookupEnv(envPrefix + "POLICY_FILE"); set || a.given("policy-file") {
+		cfg.Authorize = node.PolicyFile(f.policyFile) // Start refuses an empty path
 	}
 	if cfg.Standbys == 0 {
 		cfg.Standbys = -1 // none

@@ -37,6 +37,9 @@ type Host struct {
 	Access    access.Checker    // nil without Config.Authorize
 	Unchecked *access.Unchecked // nil with it
 
+	// Files has the state of the files that the node and its agent reload.
+	Files Files
+
 	// Note is what the node last announced about itself.
 	Note atomic.Pointer[membership.Note]
 

@@ -53,8 +53,11 @@ type Details struct {
 
 	DirLost string `json:"dir_lost,omitempty"` // as in node.Report
 
-	// Policy is PolicyNone, PolicyFunc or a digest of a node.Policy. The first two releases leave it out.
+	// Policy is PolicyNone, PolicyFunc or a digest of the policy in force. The first two releases leave it out.
 	Policy string `json:"policy,omitempty"`
+
+	// BadFiles says why the "policy" or "services" file is not in force.
+	BadFiles map[string]string `json:"bad_files,omitempty"`
 
 	Attempts []Attempts `json:"attempts,omitempty"` // only with CheckReady
 }

@@ -164,6 +164,8 @@ func (h *hand) check() {
 		if err == nil {
 			// One linearizable read repairs whatever was lost: assignments, cancellations, wishes.
 			h.compare(a, before)
+		} else if errors.Is(err, consensus.ErrDenied) {
+			h.durable.Abort(err)
 		}
 		h.mu.Lock()
 		// Asked for again meanwhile: the answer may be older than the reason.

@@ -1,0 +1,147 @@
+package conffile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/textfile"
+)
+
+// Poll is how often a file is read. Reading it by name works for every way of replacing a file,
+// including the swap of a link in a Kubernetes volume.
+const Poll = 500 * time.Millisecond
+
+// descriptorPath matches the name of an open file, which may later name another one.
+var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/[^/]+)/fd/\d+$`)
+
+// ReloadPath returns the path by which a file is read again, or "" if it can be read only once, as a pipe.
+func ReloadPath(path string) string {
+	if path == "" || descriptorPath.MatchString(path) || irregular(path) {
+		return ""
+	}
+	if !filepath.IsAbs(path) { // the host may change its working directory
+		if abs, err := filepath.Abs(path); err == nil {
+			return abs
+		}
+	}
+	return path
+}
+
+func irregular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
+}
+
+// File is a file that has been read.
+type File[T any] struct {
+	Initial T // what it held when it was opened
+
+	path  string // of ReloadPath
+	parse func(text string) (T, error)
+	text  string // in force
+}
+
+// Open reads and parses a file. Errors name the path.
+func Open[T any](path string, parse func(text string) (T, error)) (*File[T], error) {
+	if path == "" {
+		return nil, errors.New("the path is empty: name a file, or leave the setting out")
+	}
+	text, err := read(path)
+	if err != nil {
+		return nil, err
+	}
+	content, err := parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	return &File[T]{Initial: content, path: ReloadPath(path), parse: parse, text: text}, nil
+}
+
+// read returns a file as UTF-8 with LF, and without padding at the ends of lines.
+func read(path string) (string, error) {
+	file, err := textfile.Read(path)
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(file)
+	if err != nil {
+		return "", fmt.Errorf("%s %w", path, err)
+	}
+	lines := strings.Split(strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(text), "\n")
+	for i, line := range lines {
+		lines[i] = strings.TrimRightFunc(strings.TrimLeft(line, "\ufeff"), textfile.IsPadding)
+	}
+	return strings.Join(lines, "\n"), nil
+}
+
+// reading is the text of a file, or why it could not be read.
+type reading struct{ text, fault string }
+
+// Watch passes each new content to apply until ctx ends. A content counts once it was read twice in a
+// row, so a file that is being written is neither used nor reported. One that apply refuses is offered
+// again at each poll. report gets why the file is not in force, and "" when it is again.
+func (f *File[T]) Watch(ctx context.Context, log *slog.Logger, apply func(T) error, report func(problem string)) {
+	if f.path == "" {
+		return
+	}
+	log = log.With("file", display.Text(f.path))
+	previous, reported := reading{text: f.text}, ""
+	for {
+		select {
+		case <-time.After(Poll): // not a ticker: after a stall its two readings could be a moment apart
+		case <-ctx.Done():
+			return
+		}
+		now := f.reread()
+		settled := now == previous
+		if previous = now; !settled || now == (reading{text: f.text}) && reported == "" {
+			continue
+		}
+		problem := display.Text(f.use(now, apply))
+		if problem == "" {
+			log.Info("the file was reloaded")
+		} else if problem != reported {
+			log.Error("the file cannot be used, so its last good version stays in force: correct it before the next restart", "err", problem)
+		}
+		reported = problem
+		report(problem)
+	}
+}
+
+func (f *File[T]) reread() reading {
+	if irregular(f.path) { // opening a pipe would block
+		return reading{fault: f.path + " is not a regular file"}
+	}
+	text, err := read(f.path)
+	if err != nil {
+		return reading{fault: err.Error()}
+	}
+	return reading{text: text}
+}
+
+// use applies a reading, or returns why not.
+func (f *File[T]) use(r reading, apply func(T) error) (problem string) {
+	if r.fault != "" || r.text == f.text {
+		return r.fault
+	}
+	content, err := f.parse(r.text)
+	if err != nil {
+		return f.path + " " + err.Error()
+	}
+	if rest, begins := strings.CutPrefix(f.text, r.text); begins && rest[0] != '\n' && !strings.HasSuffix(r.text, "\n") {
+		return fmt.Sprintf("%s line %d: the file seems to be cut off: if it is complete, end it with a line break", f.path, strings.Count(r.text, "\n")+1)
+	}
+	if err := apply(content); err != nil {
+		return f.path + ": " + err.Error()
+	}
+	f.text = r.text
+	return ""
+}
