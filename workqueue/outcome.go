@@ -10,7 +10,7 @@ import (
 
 // OnceKey names a Submit for the whole cluster: however often it is made with this id,
 // from whatever node or process, the task is submitted once, and every later call
-// returns its id, also when the task has long ended. That is kept for an hour of cluster
+// returns its id, also when the task has long ended. That is kept for an hour of real
 // time; of more than 100 000 named calls of all kinds the oldest are forgotten earlier,
 // but none within a minute ([consensus.ErrOverloaded] then, and nothing is submitted).
 // The id, 1 to 256 bytes of text, must not name another call, of another payload, queue,
