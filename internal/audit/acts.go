@@ -6,26 +6,28 @@ type Act string
 
 // The acts.
 const (
-	Backup        Act = "backup"
-	Finalize      Act = "finalize version"
-	TransferRaft  Act = "transfer leadership"
-	Promote       Act = "promote node"
-	Demote        Act = "demote node"
-	Remove        Act = "remove node"
-	Decommission  Act = "decommission node"
-	PutKey        Act = "put key"
-	DeleteKey     Act = "delete key"
-	DeletePrefix  Act = "delete prefix"
-	ChangeCounter Act = "change counter"
-	RefundTokens  Act = "refund tokens"
-	Submit        Act = "submit task"
-	CloseGroup    Act = "close group"
-	RedriveSaga   Act = "redrive saga run"
-	AbortSaga     Act = "abort saga run"
-	DiscardSaga   Act = "discard saga run"
-	SignalSaga    Act = "signal saga run"
-	SkipSagaStep  Act = "skip saga step"
-	ForceSagaUndo Act = "force saga undo"
+	Backup         Act = "backup"
+	Finalize       Act = "finalize version"
+	TransferRaft   Act = "transfer leadership"
+	Promote        Act = "promote node"
+	Demote         Act = "demote node"
+	Remove         Act = "remove node"
+	Decommission   Act = "decommission node"
+	PutKey         Act = "put key"
+	DeleteKey      Act = "delete key"
+	DeletePrefix   Act = "delete prefix"
+	ChangeCounter  Act = "change counter"
+	RefundTokens   Act = "refund tokens"
+	Submit         Act = "submit task"
+	CloseGroup     Act = "close group"
+	DrainService   Act = "drain service"
+	UndrainService Act = "undrain service"
+	RedriveSaga    Act = "redrive saga run"
+	AbortSaga      Act = "abort saga run"
+	DiscardSaga    Act = "discard saga run"
+	SignalSaga     Act = "signal saga run"
+	SkipSagaStep   Act = "skip saga step"
+	ForceSagaUndo  Act = "force saga undo"
 )
 
 // Record describes the act. An act that this build does not know is "other", so a peer cannot
@@ -34,7 +36,7 @@ func (a Act) Record(name string) Record {
 	switch a {
 	case Backup, Finalize, TransferRaft, Promote, Demote, Remove, Decommission,
 		PutKey, DeleteKey, DeletePrefix, ChangeCounter, RefundTokens, Submit, CloseGroup, RedriveSaga, AbortSaga, DiscardSaga,
-		SignalSaga, SkipSagaStep, ForceSagaUndo:
+		DrainService, UndrainService, SignalSaga, SkipSagaStep, ForceSagaUndo:
 	default:
 		a = "other"
 	}

@@ -95,6 +95,7 @@ var floors = map[string][]string{
 	"node/internal/setting":               {},
 	"node/internal/conffile":              {"node/internal/setting"},
 	"node/internal/policyfile":            {"internal/outcome", "transport", "node/internal/conffile", "node/internal/setting"},
+	"node/internal/servicefile":           {"consensus/kv", "node", "node/service", "node/internal/attach", "node/internal/conffile", "node/internal/setting"},
 	"internal/series":                     {},
 	"node/service":                        {"internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
 	"node/internal/attach":                {"internal/series", "internal/outcome", "transport", "membership", "consensus/session", "consensus/observe"},
@@ -105,7 +106,7 @@ var floors = map[string][]string{
 	"node/service/dns":                    {"internal/vfs", "consensus", "node/service"},
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter":                    {"node/internal/conffile", "node/internal/policyfile", "node/backup", "node/internal/setting", "consensus/limit", "internal/outcome", "node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/attach", "node/internal/doctor", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},
+	"node/cmd/clatter":                    {"node/internal/conffile", "node/internal/policyfile", "node/internal/servicefile", "node/backup", "node/internal/setting", "consensus/limit", "internal/outcome", "node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/attach", "node/internal/doctor", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/service", "consensus/twophase"},
 	"node/cmd/clatter/internal/supervise": {},
 	"examples":                            {"node/site", "node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
 }

@@ -56,7 +56,7 @@ type Instance struct {
 	Reason  string `json:"reason,omitempty"` // why it is not healthy
 }
 
-// Draining reports whether the instance is unhealthy because of [Registration.Drain].
+// Draining reports whether the instance is unhealthy because of [Registration.Drain] or [Catalog.Drain].
 func (in Instance) Draining() bool { return strings.HasPrefix(in.Reason, drainPrefix) }
 
 // NodeDown reports whether the instance is unhealthy because its node has failed, left or restarted.

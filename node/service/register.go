@@ -11,6 +11,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/membership"
 )
 
 // reasonInterval is the least time between two writes that change only the Reason.
@@ -22,6 +23,8 @@ type Registration struct {
 	key     string
 	stop    context.CancelFunc // ends the checks
 	checks  sync.WaitGroup
+
+	replaces *Registration // until the registrar has it; see takeOver
 
 	// The rest is guarded by the registrar's mutex.
 	record   record
@@ -44,22 +47,25 @@ type Registration struct {
 // stays registered. The error is consensus.ErrOverloaded if the service has [MaxInstances] or the
 // store is full.
 func (c *Catalog) Register(ctx context.Context, in Instance, checks ...Check) (*Registration, error) {
-	r, err := c.register(ctx, in.clone(), checks)
+	r, err := c.register(ctx, in.clone(), checks, nil)
 	if err != nil {
 		return nil, fmt.Errorf("register service %s: %w", display.Quote(in.Name), err)
 	}
 	return r, nil
 }
 
-func (c *Catalog) register(ctx context.Context, in Instance, checks []Check) (*Registration, error) {
+func (c *Catalog) register(ctx context.Context, in Instance, checks []Check, replaces *Registration) (*Registration, error) {
 	if c.ctx.Err() != nil {
 		return nil, context.Cause(c.ctx)
 	}
-	rec, probers, err := c.validate(in, checks)
+	rec, probers, err := validate(c.host.Name(), c.self, in, checks)
 	if err != nil {
 		return nil, err
 	}
-	r := &Registration{catalog: c, key: rec.key(), record: rec, verdicts: make([]string, len(probers))}
+	if replaces != nil && replaces.key != rec.key() {
+		return nil, invalid("the Name or Addr differs: use Register and Close")
+	}
+	r := &Registration{catalog: c, replaces: replaces, key: rec.key(), record: rec, verdicts: make([]string, len(probers))}
 	var first sync.WaitGroup
 	for i, p := range probers {
 		first.Go(func() { r.verdicts[i] = p.probe(ctx) })
@@ -90,13 +96,13 @@ func (c *Catalog) register(ctx context.Context, in Instance, checks []Check) (*R
 	return r, nil
 }
 
-func (c *Catalog) validate(in Instance, checks []Check) (record, []*prober, error) {
+func validate(node string, self membership.Member, in Instance, checks []Check) (record, []*prober, error) {
 	ownIP := ""
-	if own, err := netip.ParseAddrPort(c.self.Addr); err == nil && !own.Addr().IsUnspecified() {
+	if own, err := netip.ParseAddrPort(self.Addr); err == nil && !own.Addr().IsUnspecified() {
 		ownIP = own.Addr().WithZone("").String()
 	}
-	in.Node, in.Zone, in.Site, in.Healthy, in.Reason = c.host.Name(), c.self.Zone, "", false, ""
-	r := record{Instance: in, Boot: c.self.Boot}
+	in.Node, in.Zone, in.Site, in.Healthy, in.Reason = node, self.Zone, "", false, ""
+	r := record{Instance: in, Boot: self.Boot}
 	if err := r.normalize(ownIP); err != nil {
 		return r, nil, err
 	}

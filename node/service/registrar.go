@@ -49,6 +49,7 @@ func (g *registrar) add(r *Registration) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	old := g.all[r.key]
+	r.takeOver(old)
 	if old != nil && !old.closed {
 		return fmt.Errorf("%w at %s", ErrRegistered, r.record.Addr)
 	}

@@ -276,14 +276,18 @@ func (c *Catalog) snapshotOf(name string, entries map[string]*entry) *snapshot {
 		s.names = slices.Sorted(maps.Keys(names))
 		return s
 	}
+	drained, registered := drains(entries)
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[key]
+		if s.values[key] = e.value; e.Node == drainNode && registered[e.Addr] {
+			continue
+		}
 		in := &candidate{e.Instance, e.value, e.load}
 		in.Site = c.cfg.Site
-		if reason := c.gossip.veto(&e.record); reason != "" {
+		if reason := cmp.Or(drained[e.Addr], c.gossip.veto(&e.record)); reason != "" {
 			in.Healthy, in.Reason = false, reason
 		}
-		s.all, s.values[key] = append(s.all, in), e.value
+		s.all = append(s.all, in)
 		if !in.Healthy {
 			continue
 		}

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"sync"
@@ -56,6 +57,7 @@ func (s *standing) sent(f frame) error {
 		if _, repeated := s.frames[key]; repeated && f.kind == frameWatch || len(s.frames) >= maxStanding {
 			return invalid("a caller has repeated the ID of a watch, or has more than %d watches and sessions", maxStanding)
 		}
+		f.body = bytes.Clone(f.body) // the stream reuses its buffer
 		s.frames[key] = f
 	}
 	return nil

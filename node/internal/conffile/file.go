@@ -106,13 +106,13 @@ func (f *File[T]) Watch(ctx context.Context, log *slog.Logger, apply func(T) err
 			continue
 		}
 		problem := display.Text(f.use(now, apply))
+		report(problem)
 		if problem == "" {
 			log.Info("the file was reloaded")
 		} else if problem != reported {
 			log.Error("the file cannot be used, so its last good version stays in force: correct it before the next restart", "err", problem)
 		}
 		reported = problem
-		report(problem)
 	}
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
-// maxValues limits what aliases may expand to.
-const maxValues = 200_000
+// Limits of what aliases may expand to.
+const maxValues, maxDepth = 200_000, 20
 
 // Value is a part of a file.
 type Value struct{ node *yaml.Node }
@@ -39,7 +39,7 @@ func Parse(text, top string, read func(Value) error) error {
 		return documents[1].Errorf("a second document begins: put everything under one %q", top+":")
 	}
 	root := documents[0]
-	if err := root.check(new(maxValues)); err != nil {
+	if err := root.check(new(maxValues), 0); err != nil {
 		return err
 	}
 	if !root.IsMapping() || len(root.node.Content) == 0 {
@@ -92,15 +92,15 @@ func valueOf(n *yaml.Node) Value {
 }
 
 // check refuses tags, which would be dropped silently, and aliases that expand without bounds.
-func (v Value) check(budget *int) error {
-	if *budget--; *budget < 0 {
-		return v.Errorf("the file has more than %d values, counting those of its aliases", maxValues)
+func (v Value) check(budget *int, depth int) error {
+	if *budget--; *budget < 0 || depth > maxDepth {
+		return v.Errorf("the file has more than %d values or %d levels, counting those of its aliases", maxValues, maxDepth)
 	}
 	if v.node.Style&yaml.TaggedStyle != 0 {
 		return v.Errorf("%s is a YAML tag, which means nothing here: remove it, or put it in quotes", display.Quote(v.node.Tag))
 	}
 	for _, n := range v.node.Content {
-		if err := valueOf(n).check(budget); err != nil {
+		if err := valueOf(n).check(budget, depth+1); err != nil {
 			return err
 		}
 	}
