@@ -28,6 +28,11 @@ type BackupStatus struct {
 
 	// Restoring is true on the leader of a new cluster until that has its state.
 	Restoring bool `json:"restoring,omitempty"`
+
+	// Duration is how long the last backup took. TooSlow is true on a node without a Dir if that is
+	// more than a third of Config.LeaveTimeout, so that the final backup may not finish.
+	Duration time.Duration `json:"duration_ns,omitempty"`
+	TooSlow  bool          `json:"too_slow,omitempty"`
 }
 
 func (n *Node) backupStatus() *BackupStatus { return (*BackupStatus)(n.backups.Status()) }
@@ -54,7 +59,7 @@ func (n *Node) startBackups(cfg *Config, keys [][]byte) {
 	b := cfg.Backups
 	n.backups = archive.Start(archive.Config{
 		Store: b.Store, Interval: cmp.Or(b.Interval, time.Minute), Keep: cmp.Or(b.Keep, backup.Retention{Last: 10, Hourly: 24, Daily: 7}),
-		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret,
+		Keys: keys, AllowOlder: b.AllowOlder, AllowOtherSecret: b.AllowOtherSecret, LeaveTimeout: cfg.LeaveTimeout, Durable: cfg.Dir != "",
 		Cluster: n.cluster, Node: n.name, Secrets: func() [][]byte { return *n.secrets.Load() },
 		Replica: n.engine.LocalState(), Logger: cfg.Logger.With("node", n.name), Write: n.writeLocalBackup, Load: n.loadStoredBackup,
 	})
@@ -102,13 +107,13 @@ func (n *Node) startFinalBackup(leave context.Context) (wait func() error) {
 	if n.backups == nil || n.isClosed() {
 		return func() error { return nil }
 	}
-	ctx, cancel := context.WithCancel(context.WithoutCancel(leave))
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(leave))
 	_, limited := leave.Deadline()
 	expired := leave.Err() != nil
 	done := make(chan error, 1)
 	go func() { done <- n.backups.Leave(ctx, limited) }()
 	return func() error {
-		defer cancel()
+		defer cancel(nil)
 		var grace <-chan time.Time
 		for ended, closed := leave.Done(), n.closed; ; {
 			select {
@@ -117,13 +122,13 @@ func (n *Node) startFinalBackup(leave context.Context) (wait func() error) {
 			case <-ended:
 				ended, grace = nil, time.After(cancelGrace)
 				if !expired && errors.Is(leave.Err(), context.DeadlineExceeded) {
-					cancel()
+					cancel(fmt.Errorf("%w: check the store, and allow more time to leave (LeaveTimeout, --leave-timeout)", leave.Err()))
 				}
 			case <-grace:
-				cancel()
+				cancel(context.Cause(leave))
 			case <-closed:
 				closed = nil
-				cancel()
+				cancel(nil)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/textfile"
@@ -46,6 +47,8 @@ func (b BackupConfig) check(bad func(field, format string, args ...any)) {
 	}
 	if dir, ok := b.Store.(backup.Dir); ok && dir == "" {
 		bad("Backups.Store", "the name of the directory is empty")
+	} else if strings.Index(string(dir), "://") > 1 { // one letter is a drive
+		bad("Backups.Store", "it is a URL: give the path of a directory; for S3, set the store in Go with the package s3backup")
 	}
 	if b.Interval != 0 && b.Interval < time.Second {
 		bad("Backups.Interval", "%v: use 1s or more, with a unit such as time.Minute", b.Interval)

@@ -44,6 +44,7 @@ var errQuorumGone = errors.New("the cluster has no quorum")
 //  3. Meanwhile the node's vote and the Raft leadership go to members that stay. If no member can
 //     take the vote, a voter with a Dir keeps it and is expected back.
 //  4. With [Config].Backups, the last voter stops acknowledging writes and saves a final backup.
+//     Without a Dir, the steps above end early by twice the time that the last backup took.
 //
 // Handlers and functions can use the whole API until they return, except that they cannot take new
 // tasks. What they acquire is released, too. One that does not return in time keeps what it holds,
@@ -76,7 +77,7 @@ func (n *Node) leave(ctx context.Context, permanent bool) error {
 	if ctx.Err() != nil { // mostly the one that the signal to stop has ended
 		cancelled = fmt.Errorf("the ctx had ended before, so the node had only %v to hand over: %w", cancelGrace, context.Cause(ctx))
 	}
-	plan := newLeavePlan(ctx)
+	plan := newLeavePlan(ctx, n.backups.Reserve)
 	cluster, giveUp := context.WithCancelCause(plan.ctx[stageHandOver])
 	defer giveUp(nil)
 	var watcher sync.WaitGroup

@@ -49,16 +49,22 @@ type leavePlan struct {
 }
 
 // newLeavePlan places the stages in the second half of the time until the deadline of ctx, or in
-// its last 10 s. Without a deadline they begin only after hurry.
-func newLeavePlan(ctx context.Context) *leavePlan {
+// its last 10 s. Without a deadline they begin only after hurry. forBackup says how much earlier all
+// stages but the last must begin.
+func newLeavePlan(ctx context.Context, forBackup func(total time.Duration) time.Duration) *leavePlan {
 	p := &leavePlan{}
 	deadline, limited := ctx.Deadline()
-	reserve := min(time.Until(deadline)/2, maxReserve)
+	handedOver := deadline.Add(-forBackup(time.Until(deadline)))
+	reserve := min(time.Until(handedOver)/2, maxReserve)
 	for s := range stages {
 		base := context.WithoutCancel(ctx)
 		if limited && ctx.Err() == nil {
+			at := handedOver.Add(part(reserve, s) - reserve)
+			if s == stageEnd {
+				at = deadline
+			}
 			var cancel context.CancelFunc
-			base, cancel = context.WithDeadline(base, deadline.Add(part(reserve, s)-reserve))
+			base, cancel = context.WithDeadline(base, at)
 			p.cleanups = append(p.cleanups, cancel)
 		}
 		p.ctx[s], p.cancel[s] = context.WithCancelCause(base)

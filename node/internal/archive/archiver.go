@@ -7,6 +7,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -27,6 +28,9 @@ type Config struct {
 	Keys             [][]byte
 	AllowOlder       bool
 	AllowOtherSecret bool
+
+	LeaveTimeout time.Duration
+	Durable      bool // the node has a data directory, so its state outlives a failed final backup
 
 	Cluster, Node string
 	Secrets       func() [][]byte
@@ -65,6 +69,10 @@ type state struct {
 	err      error     // of the last attempt
 	failures uint64
 	logged   time.Time
+	failedIn duty
+
+	inherited string        // the predecessor's backup, which stands in until this cluster has written one
+	saveTime  time.Duration // of the last backup, on whichever node
 }
 
 // Start starts an Archiver.
@@ -173,18 +181,25 @@ func (a *Archiver) perform(ctx context.Context, d duty, p localstate.Position) e
 	}
 	c, err := a.survey(ctx, p.Cluster, d != watching)
 	switch {
-	case err != nil || d == watching:
+	case err != nil:
 		return err
+	case d == watching:
+		return a.followClaim(ctx, c)
 	case d == rescuing:
 		return a.rescue(ctx)
 	}
 	if err := a.save(ctx, time.Now()); err != nil {
+		// A full store needs room first. Its newest backup may be unverified, so a second one stays.
+		if keep := a.cfg.Keep; ctx.Err() == nil && errors.As(err, new(writeError)) {
+			keep.Last = max(keep.Last, 2)
+			a.prune(ctx, c, keep)
+		}
 		return err
 	}
 	if err := a.renewClaim(ctx, false); err != nil {
 		return err
 	}
-	a.prune(ctx, c)
+	a.prune(ctx, c, a.cfg.Keep)
 	return nil
 }
 
@@ -193,9 +208,10 @@ func (a *Archiver) report(d duty, err error) {
 	var failed, recovered bool
 	a.update(func(s *state) {
 		failed = err != nil && (s.err == nil || time.Since(s.logged) >= logEvery)
-		recovered, s.err = err == nil && s.err != nil, err
+		// A former leader that can read the store has not shown that writing works.
+		recovered, s.err = err == nil && s.err != nil && (d == s.failedIn || d == saving), err
 		if err != nil {
-			s.failures++
+			s.failures, s.failedIn = s.failures+1, d
 		}
 		if failed {
 			s.logged = time.Now()
@@ -223,6 +239,9 @@ type Status struct {
 	Err      string
 
 	Restoring bool
+
+	Duration time.Duration
+	TooSlow  bool
 }
 
 // Status returns nil on a node that does not use a store.
@@ -232,6 +251,7 @@ func (a *Archiver) Status() *Status {
 	}
 	s := a.known()
 	status := &Status{Interval: a.cfg.Interval, Failures: s.failures, Restoring: a.dutyAt(a.cfg.Replica.Position()) == seeding}
+	status.Duration, status.TooSlow = s.saveTime, a.tooSlow(s.saveTime)
 	if !s.since.IsZero() {
 		status.Age = time.Since(s.since)
 	}

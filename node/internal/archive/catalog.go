@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"path"
 	"regexp"
 	"slices"
@@ -22,11 +23,12 @@ func (o owner) claimName() string { return o.String() + ".claim" }
 const timeLayout = "20060102T150405Z"
 
 // backupName sorts by generation and log index, so that no clock decides which backup is the newest.
-func (o owner) backupName(index uint64, taken time.Time) string {
-	return fmt.Sprintf("%v-%016d-%s.backup", o, index, taken.UTC().Format(timeLayout))
+// Several nodes may save the same state at once, and each verifies its own bytes, so their names differ.
+func (o owner) backupName(index uint64, taken time.Time, node string) string {
+	return fmt.Sprintf("%v-%016d-%s-%08x.backup", o, index, taken.UTC().Format(timeLayout), crc32.ChecksumIEEE([]byte(node)))
 }
 
-var nameForm = regexp.MustCompile(`^(\d{8})-([0-9a-f]{16})(?:\.claim|-(\d{16})-(\d{8}T\d{6}Z)\.backup)$`)
+var nameForm = regexp.MustCompile(`^(\d{8})-([0-9a-f]{16})(?:\.claim|-(\d{16})-(\d{8}T\d{6}Z)(?:-[0-9a-f]{8})?\.backup)$`)
 
 // file is a claim or a backup.
 type file struct {
@@ -79,6 +81,10 @@ func (c catalog) latest(cluster uint64) (own, other owner) {
 		}
 	}
 	return own, other
+}
+
+func (c catalog) claimedBy(o owner) bool {
+	return slices.ContainsFunc(c.claims, func(f file) bool { return f.owner == o })
 }
 
 // newest returns the last backup of any cluster, or a zero file.

@@ -71,9 +71,9 @@ func (f *folder) list(ctx context.Context) (catalog, error) {
 	return newCatalog(objects), nil
 }
 
-func (f *folder) put(ctx context.Context, name string, data []byte) error {
-	return f.call(ctx, "write "+f.path(name), int64(len(data)), func(ctx context.Context) error {
-		return f.store.Put(ctx, f.path(name), bytes.NewReader(data), int64(len(data)))
+func (f *folder) put(ctx context.Context, name string, r io.Reader, size int64) error {
+	return f.call(ctx, "write "+f.path(name), size, func(ctx context.Context) error {
+		return f.store.Put(ctx, f.path(name), r, size)
 	})
 }
 
@@ -94,16 +94,25 @@ func (f *folder) delete(ctx context.Context, name string) error {
 	return f.call(ctx, "delete "+f.path(name), 0, func(ctx context.Context) error { return f.store.Delete(ctx, f.path(name)) })
 }
 
+// writeError is a failure of putVerified before the object was stored.
+type writeError struct{ error }
+
+func (e writeError) Unwrap() error { return e.error }
+
 // putVerified writes an object and reads it back. It deletes one that differs.
-func (f *folder) putVerified(ctx context.Context, name string, data []byte) error {
-	if err := f.put(ctx, name, data); err != nil {
-		return err
+func (f *folder) putVerified(ctx context.Context, name string, data *blocks) error {
+	if err := f.put(ctx, name, data.reader(), data.size); err != nil {
+		return writeError{err}
 	}
 	stored := sha256.New()
-	if err := f.read(ctx, name, int64(len(data))+1, stored); err != nil {
+	if err := f.read(ctx, name, data.size+1, stored); err != nil {
 		return err
 	}
-	if want := sha256.Sum256(data); !bytes.Equal(stored.Sum(nil), want[:]) {
+	written := sha256.New()
+	for _, part := range data.parts {
+		written.Write(part)
+	}
+	if !bytes.Equal(stored.Sum(nil), written.Sum(nil)) {
 		return errors.Join(fmt.Errorf("verify %s: the backup store returned other bytes than were written", f.path(name)), f.delete(ctx, name))
 	}
 	return nil

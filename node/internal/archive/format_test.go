@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -43,6 +44,18 @@ func TestEncryptionDetectsEveryChange(t *testing.T) {
 				require.ErrorIs(t, err, ErrDamaged, "size %d, byte %d", size, at)
 			}
 		}
+	}
+}
+
+func TestBlocksReturnWhatWasWritten(t *testing.T) {
+	for _, size := range []int{0, 1, blockBytes, blockBytes + 1000} {
+		want := bytes.Repeat([]byte("1234567"), size/7+1)[:size]
+		var b blocks
+		for piece := range slices.Chunk(want, 999) {
+			_, err := b.Write(piece)
+			require.NoError(t, err)
+		}
+		require.NoError(t, iotest.TestReader(b.reader(), want))
 	}
 }
 

@@ -1,7 +1,7 @@
 package archive
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,10 +31,18 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 	if err != nil {
 		return err
 	}
+	stopped := time.Now()
+	if !previous.Stopped && !previous.Time.IsZero() {
+		stopped = stopped.Add(heartbeat - claimSilence)
+	}
 	m, from, err := a.loadNewest(ctx, c, previous)
 	if err != nil {
 		return err
 	}
+	if time.Since(cmp.Or(previous.Time, from.taken)) < claimExpiry && !a.awaitHolders(ctx, m.HolderLeases(), stopped) {
+		return ctx.Err()
+	}
+	a.update(func(s *state) { s.saveTime, s.inherited = previous.SaveTime, from.name })
 	// The restore begins the incarnation after the backup's. The claim records that before any number is issued.
 	next := max(max(m.Incarnation, previous.Incarnation)+1, machine.IncarnationAt(time.Now().UnixNano()))
 	m.Incarnation = next - 1
@@ -49,6 +57,28 @@ func (a *Archiver) seed(ctx context.Context, cluster uint64) error {
 	return nil
 }
 
+// maxHolderWait is the longest lease that delays a whole cluster. It covers a TTL of one minute.
+const maxHolderWait = 70 * time.Second
+
+// awaitHolders waits until the sorted leases have run out, and reports whether ctx is still alive. A
+// restore frees all locks, but their holders may have outlived the voters.
+func (a *Archiver) awaitHolders(ctx context.Context, leases []time.Duration, stopped time.Time) bool {
+	short, _ := slices.BinarySearch(leases, maxHolderWait+1)
+	if short < len(leases) && a.known().err == nil {
+		a.cfg.Logger.Warn("backups: locks with long leases are freed early; only fencing protects against holders that still run",
+			"sessions", len(leases)-short, "longest_lease", slices.Max(leases))
+	}
+	if short == 0 {
+		return true
+	}
+	wait := leases[short-1] - time.Since(stopped)
+	if wait > 0 && a.known().err == nil {
+		a.cfg.Replica.Explain("waiting for the locks of the previous cluster to expire")
+		a.cfg.Logger.Info("backups: waiting for the locks of the previous cluster to expire", "wait", wait.Round(time.Second))
+	}
+	return sleep(ctx, wait, nil)
+}
+
 func (a *Archiver) restore(ctx context.Context, m *machine.Machine) error {
 	encoded, err := m.IntoBackup()
 	if err != nil {
@@ -61,28 +91,31 @@ func (a *Archiver) restore(ctx context.Context, m *machine.Machine) error {
 // before, once that has stopped. The claim is zero if there is none.
 func (a *Archiver) awaitPredecessor(ctx context.Context, cluster uint64) (catalog, claim, error) {
 	var first claim
-	for began := time.Now(); ; {
+	var silence time.Duration
+	for looked := time.Now(); ; {
 		c, err := a.folder.list(ctx)
 		i := slices.IndexFunc(c.claims, func(f file) bool { return f.cluster != cluster })
 		if err != nil || i < 0 {
 			return c, claim{}, err
 		}
-		o, silence := c.claims[i].owner, time.Since(began)
+		// While the store hangs, the other cluster cannot write either, so that time counts only in part.
+		silence, looked = silence+min(time.Since(looked), heartbeat), time.Now()
+		o := c.claims[i].owner
 		last, err := a.readClaim(ctx, o)
 		switch {
 		case err != nil:
 			return c, last, err
-		case !a.cfg.AllowOtherSecret && !slices.ContainsFunc(a.cfg.Secrets(), func(s []byte) bool { return secretCheck(s, o) == last.Secret }):
+		case !a.cfg.AllowOtherSecret && !anyMatches(a.cfg.Secrets(), o, last.Secret):
 			return c, last, fmt.Errorf("the backups in %s are of a cluster with another secret: check the secret, and give each cluster its own Cluster name or store; "+
 				"to restore them anyway, set Backups.AllowOtherSecret (--backup-allow-other-secret)", a.folder.path(""))
 		case last.Stopped || time.Since(last.Time) > claimExpiry || last.Time.Equal(first.Time) && silence >= claimSilence:
 			c, err = a.folder.list(ctx) // the claim may name a backup that is newer than the first list
-			if _, now := c.latest(cluster); err == nil && now != o && slices.ContainsFunc(c.claims, func(f file) bool { return f.owner == now }) {
+			if _, now := c.latest(cluster); err == nil && now != o && c.claimedBy(now) {
 				err = errRace
 			}
 			return c, last, err
 		case first.Time.IsZero():
-			if first, began = last, time.Now(); a.known().err == nil {
+			if first, silence, looked = last, 0, time.Now(); a.known().err == nil {
 				a.cfg.Replica.Explain("checking that the previous cluster has stopped")
 				a.cfg.Logger.Info("backups: the previous cluster left no final backup; checking that it has stopped", "wait", claimSilence)
 			}
@@ -128,22 +161,21 @@ func (a *Archiver) loadNewest(ctx context.Context, c catalog, previous claim) (*
 
 // load downloads a backup before it decodes it, so that a broken transfer is not taken for damage.
 func (a *Archiver) load(ctx context.Context, f file) (m *machine.Machine, err error) {
-	var data bytes.Buffer
+	var data blocks
 	if err := a.folder.read(ctx, f.name, f.size+1, &data); err != nil {
 		return nil, err
 	}
-	if int64(data.Len()) != f.size {
-		return nil, fmt.Errorf("read %s: the backup store lists %d bytes, and returned %d", a.folder.path(f.name), f.size, data.Len())
+	if data.size != f.size {
+		return nil, fmt.Errorf("read %s: the backup store lists %d bytes, and returned %d", a.folder.path(f.name), f.size, data.size)
 	}
-	encrypted := bytes.HasPrefix(data.Bytes(), []byte(EncryptedMagic))
-	plain, err := Decrypt(&data, a.cfg.Keys)
+	plain, err := Decrypt(data.reader(), a.cfg.Keys)
 	if err == nil {
 		m, err = a.cfg.Load(plain)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the backup %s cannot be restored: %w", a.folder.path(f.name), err)
 	}
-	if !encrypted && len(a.cfg.Keys) > 0 {
+	if _, encrypted := plain.(*decrypter); !encrypted && len(a.cfg.Keys) > 0 {
 		a.cfg.Logger.Warn("backups: a key is set, but the backup to restore is not encrypted", "backup", a.folder.path(f.name))
 	}
 	return m, nil
@@ -181,7 +213,7 @@ func (a *Archiver) logRestore(from file, rev command.Rev, previous claim) {
 		a.cfg.Logger.Info("backups: the store has no backup, so the new cluster starts empty", "folder", a.folder.path(""))
 	case from.name == "":
 		a.cfg.Logger.Warn("backups: the previous cluster stopped before its first backup, so the new one starts empty", "last_seen", previous.Time)
-	case previous.Stopped && previous.Backup == from.name:
+	case previous.Stopped && previous.Backup <= from.name:
 		log.Info("backups: the final backup of the previous cluster was restored, and nothing is lost")
 	default:
 		// A cluster may have run on without reaching the store, so only the present is a sure limit.

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"cmp"
 	"compress/gzip"
 	"context"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/backup"
 )
 
 var errConflict = errors.New("another cluster of the same name owns the backup store")
@@ -38,6 +38,8 @@ func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (c
 		s.owner, s.newest = own, file{}
 		if i := slices.IndexFunc(c.backups, func(f file) bool { return f.cluster == cluster }); i >= 0 {
 			s.newest = c.backups[i]
+		} else {
+			s.inherited = cmp.Or(s.inherited, c.newest().name)
 		}
 	})
 	return c, err
@@ -45,8 +47,8 @@ func (a *Archiver) survey(ctx context.Context, cluster uint64, mayClaim bool) (c
 
 // encode returns the replica's state as a compressed and, with a key, encrypted file. It is built in
 // memory so that a slow store does not make the replica keep old versions of its records.
-func (a *Archiver) encode(ctx context.Context, taken time.Time) (data []byte, index uint64, err error) {
-	var buf bytes.Buffer
+func (a *Archiver) encode(ctx context.Context, taken time.Time) (data *blocks, index uint64, err error) {
+	var buf blocks
 	out, finish := io.Writer(&buf), func() error { return nil }
 	if len(a.cfg.Keys) > 0 {
 		encrypted, err := Encrypt(&buf, a.cfg.Keys[0])
@@ -60,22 +62,28 @@ func (a *Archiver) encode(ctx context.Context, taken time.Time) (data []byte, in
 	if err := errors.Join(err, compressed.Close(), finish()); err != nil {
 		return nil, 0, fmt.Errorf("encode the state: %w", err)
 	}
-	return buf.Bytes(), index, nil
+	return &buf, index, nil
 }
 
 // save stores the replica's state, which was current at the time taken.
 func (a *Archiver) save(ctx context.Context, taken time.Time) error {
+	began := time.Now()
 	data, index, err := a.encode(ctx, taken)
 	if err != nil {
 		return err
 	}
 	o := a.known().owner
-	f := file{owner: o, name: o.backupName(index, taken), index: index, taken: taken}
+	f := file{owner: o, name: o.backupName(index, taken, a.cfg.Node), index: index, taken: taken}
 	if err := a.folder.putVerified(ctx, f.name, data); err != nil {
 		return err
 	}
-	a.update(func(s *state) { s.newest = f })
-	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", len(data))
+	took := time.Since(began)
+	if a.tooSlow(took) && !a.tooSlow(a.known().saveTime) {
+		a.cfg.Logger.Warn("backups: the final backup may not finish in time: raise LeaveTimeout (--leave-timeout) and the platform's grace period",
+			"backup_took", took.Round(time.Millisecond), "leave_timeout", a.cfg.LeaveTimeout)
+	}
+	a.update(func(s *state) { s.newest, s.saveTime = f, took })
+	a.cfg.Logger.Debug("backups: a backup was saved", "backup", a.folder.path(f.name), "bytes", data.size, "took", took)
 	return nil
 }
 
@@ -93,12 +101,12 @@ func (a *Archiver) rescue(ctx context.Context) error {
 	return nil
 }
 
-// prune deletes what a verified backup has made unnecessary. c is the catalog from before that backup.
-func (a *Archiver) prune(ctx context.Context, c catalog) {
+// prune deletes what this cluster's newest backup has made unnecessary. c may be from before that backup.
+func (a *Archiver) prune(ctx context.Context, c catalog, keep backup.Retention) {
 	newest := a.known().newest
 	older := slices.DeleteFunc(c.backups, func(f file) bool { return f.name >= newest.name })
 	claims := slices.DeleteFunc(c.claims, func(f file) bool { return f.generation >= newest.generation })
-	for _, f := range append(expired(append([]file{newest}, older...), a.cfg.Keep), claims...) {
+	for _, f := range append(expired(append([]file{newest}, older...), keep), claims...) {
 		if err := a.folder.delete(ctx, f.name); err != nil {
 			// This does not fail the attempt: a retry would take another backup, and fill the store faster.
 			a.cfg.Logger.Warn("backups: an expired file was not deleted", "err", display.Error(err))
@@ -106,6 +114,20 @@ func (a *Archiver) prune(ctx context.Context, c catalog) {
 			return
 		}
 	}
+}
+
+// Reserve returns how much of the time for leaving is kept for the final backup. A node cannot know
+// beforehand whether it will be the last.
+func (a *Archiver) Reserve(total time.Duration) time.Duration {
+	if a == nil || a.cfg.Durable {
+		return 0
+	}
+	return max(2*min(a.known().saveTime, total/3), 0)
+}
+
+// tooSlow reports whether Reserve cannot allow twice the time of a backup.
+func (a *Archiver) tooSlow(took time.Duration) bool {
+	return !a.cfg.Durable && took > a.cfg.LeaveTimeout/3
 }
 
 // finalPatience is how long Leave retries for a caller without a time limit.
@@ -165,7 +187,7 @@ func (a *Archiver) saveAside(ctx context.Context, cluster uint64, conflict error
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("conflict-%016x-%d.backup", cluster, index)
+	name := fmt.Sprintf("conflict-%016x-%d-%s.backup", cluster, index, a.cfg.Node)
 	if err := a.folder.putVerified(ctx, name, data); err != nil {
 		return err
 	}

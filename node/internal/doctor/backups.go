@@ -2,10 +2,13 @@ package doctor
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/membership"
 )
 
 // backupViews returns the nodes that use a backup store.
@@ -23,6 +26,22 @@ func (e *examination) restorer() *nodeView {
 	return nil
 }
 
+// restoring asks the leader, after a wait under ctx has timed out, whether a restore is the cause.
+func (d *Doctor) restoring(ctx context.Context) bool {
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 500*time.Millisecond)
+	defer cancel()
+	for _, p := range d.peers() {
+		if p.Note.Leader && p.State != membership.StateFailed {
+			v := <-d.askAll(ctx, []string{p.Name}, "")
+			return v.Backups != nil && v.Backups.Restoring
+		}
+	}
+	return false
+}
+
 func (e *examination) checkBackups() {
 	views := e.backupViews()
 	if len(views) == 0 || e.restorer() != nil { // see checkQuorum
@@ -38,11 +57,15 @@ func (e *examination) checkBackups() {
 		e.report(Error, "backup_old", "Read the leader's log, and check the store. Run 'clatter backup save' before you stop the cluster.",
 			"No backup has been saved for %s, and the interval is %s.", display.Duration(newest.Age), display.Duration(newest.Interval))
 	}
+	if i := slices.IndexFunc(views, func(v *nodeView) bool { return v.Backups.TooSlow }); i >= 0 {
+		e.report(Warning, "backup_slow", "Raise LeaveTimeout (--leave-timeout) to three times that, and the platform's grace period with it.",
+			"A backup takes %s, so %s may not finish the final one when all nodes stop.", display.Duration(views[i].Backups.Duration), views[i].name)
+	}
 	without := e.Names(func(m Member) bool {
-		return m.Votes() && slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.name == m.Name && v.err == nil && v.Err == "" && v.Backups == nil })
+		return (m.Votes() || m.Role == RoleStandby) && slices.ContainsFunc(e.views, func(v *nodeView) bool { return v.name == m.Name && v.err == nil && v.Err == "" && v.Backups == nil })
 	})
 	if len(without) > 0 {
 		e.report(Warning, "backup_settings", "Give every node that can vote the same backup settings.",
-			"%s voting without a backup store. No backups are taken while such a node leads.", namesAre(without))
+			"%s voting or standing by without a backup store. No backups are taken while such a node leads.", namesAre(without))
 	}
 }

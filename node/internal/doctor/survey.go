@@ -74,6 +74,9 @@ func (d *Doctor) AwaitQuorum(ctx context.Context) error {
 	if err != nil && !d.bootstrapped() {
 		return fmt.Errorf("%w: the cluster has not bootstrapped ('clatter doctor' says why): %w", consensus.ErrNoQuorum, context.Cause(ctx))
 	}
+	if err != nil && d.restoring(ctx) {
+		return fmt.Errorf("%w: the new cluster has not restored its backup yet ('clatter doctor' says why): %w", consensus.ErrNoQuorum, context.Cause(ctx))
+	}
 	return cmp.Or(errors.Unwrap(err), err)
 }
 
