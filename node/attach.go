@@ -19,12 +19,16 @@ func init() {
 	}
 }
 
-// offer fills in what packages site and doctor use of a node that has started.
+// offer fills in what packages api, site and doctor use of a node that has started.
 func (n *Node) offer(cfg Config, env seam.Env) {
 	h := &n.host
 	h.Cluster, h.Transport, h.Hooks, h.Logger = n.cluster, n.wire, n.hooks, cfg.Logger
 	h.Members, h.Access, h.Unchecked = n.members, n.access, n.unchecked
 	h.Observer = n.departure.observer
+	h.SessionTTL, h.LeastTTL, h.TaskLabels = cfg.SessionTTL, cfg.Pace.leastTTL(), placed(cfg, n.name)
+	if h.PeerName = cfg.PeerName; h.PeerName == nil {
+		h.PeerName = transport.DefaultPeerName
+	}
 	h.AllQueues = func(ctx context.Context, state any) error { return n.readAllQueues(ctx, state.(*State)) }
 	h.Listen = func(ctx context.Context, w *attach.Network) (*transport.Transport, func() error, error) {
 		c := &Config{

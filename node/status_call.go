@@ -41,6 +41,7 @@ func (n *Node) answerStatusCalls(cfg *Config) {
 		}
 		_, answer.SocketShortage = n.wire.Shortages()
 		answer.AddressLost, answer.DirLost, answer.TCP = n.environment.address.text(), n.environment.dir.text(), cfg.TCP.String()
+		n.host.Describe(&answer.Details)
 		return json.Marshal(&answer)
 	}
 	n.wire.Answer(operator.MethodStatus, n.host.Status)

@@ -36,7 +36,7 @@ func (r Result) Into(v any) error {
 	case len(r.Value) == 0:
 		return fmt.Errorf("task is %s: its handler set no result", r.State)
 	}
-	return wire.Unmarshal(r.Value, v)
+	return wire.UnmarshalPayload(r.Value, v)
 }
 
 // Filter names tasks: those that are all of what it says.

@@ -9,12 +9,14 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/access"
 	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/node/internal/operator"
 	"github.com/clatter-go/clatter/transport"
 )
 
@@ -36,6 +38,10 @@ type Host struct {
 	Logger    *slog.Logger
 	Access    access.Checker    // nil without Config.Authorize
 	Unchecked *access.Unchecked // nil with it
+
+	SessionTTL, LeastTTL time.Duration
+	TaskLabels           map[string]string // that an Affinity can ask for
+	PeerName             func(*x509.Certificate) (string, error)
 
 	// Files has the state of the files that the node and its agent reload.
 	Files Files
@@ -76,6 +82,8 @@ type Part struct {
 	Keepers func() []*session.Keeper
 	// Leave, if set, gives back what the part holds while the node can still make calls.
 	Leave func(ctx context.Context)
+	// Describe, if set, adds to the node's status.
+	Describe func(*operator.Details)
 	// Close stops the part without a network call, and waits for its goroutines.
 	Close func()
 }
@@ -110,6 +118,18 @@ func (h *Host) Keepers() (all []*session.Keeper) {
 		}
 	}
 	return all
+}
+
+// Describe calls Describe of every part.
+func (h *Host) Describe(d *operator.Details) {
+	h.mu.Lock()
+	parts := h.parts
+	h.mu.Unlock()
+	for _, p := range parts {
+		if p.Describe != nil {
+			p.Describe(d)
+		}
+	}
 }
 
 // Leave calls Leave of every part.

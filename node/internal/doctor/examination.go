@@ -78,6 +78,7 @@ func (e *examination) diagnose() []Finding {
 	e.checkAgreement()
 	e.checkVersions()
 	e.checkPolicies()
+	e.checkAPI()
 	e.checkBackups()
 	e.checkAttempts()
 	if e.State != nil && !e.State.Stale {

@@ -59,6 +59,8 @@ type Details struct {
 	// BadFiles says why the "policy" or "services" file is not in force.
 	BadFiles map[string]string `json:"bad_files,omitempty"`
 
+	API []APIProblem `json:"api,omitempty"`
+
 	Attempts []Attempts `json:"attempts,omitempty"` // only with CheckReady
 }
 
