@@ -4,8 +4,9 @@
 //		grpc.WithResolvers(grpcresolver.New(catalog)),
 //		grpc.WithTransportCredentials(creds))
 //
-// The client gets the healthy instances of the nearest tier and balances with round_robin, which
-// ignores weights. Its authority, and so its TLS server name, is orders.service.clatter.
+// The client gets the healthy instances of the nearest tier. Its grpc.WithDefaultServiceConfig
+// applies. Unless that names a balancer, it uses round_robin, which ignores weights. Its authority,
+// and so its TLS server name, is orders.service.clatter.
 package grpcresolver
 
 import (
@@ -14,8 +15,10 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/serviceconfig"
 
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -23,7 +26,11 @@ import (
 // Scheme begins the targets that the resolver handles.
 const Scheme = "clatter"
 
-const roundRobin = `{"loadBalancingConfig":[{"round_robin":{}}]}`
+// Pauses after a failed lookup.
+const (
+	firstPause = 250 * time.Millisecond
+	lastPause  = 10 * time.Second
+)
 
 // New returns a resolver for targets of the form clatter:///name or clatter:///name?tag=a&tag=b.
 func New(c *service.Catalog) resolver.Builder { return builder{c} }
@@ -50,35 +57,60 @@ func (b builder) Build(t resolver.Target, cc resolver.ClientConn, opts resolver.
 	for _, tag := range tags {
 		options = append(options, service.Tag(tag))
 	}
-	var state resolver.State
-	if !opts.DisableServiceConfig {
-		state.ServiceConfig = cc.ParseServiceConfig(roundRobin)
-	}
-
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watcher{cancel: cancel, done: make(chan struct{})}
-	go func() {
-		defer close(w.done)
-		for instances, err := range b.catalog.Watch(ctx, t.Endpoint(), options...) {
-			if err != nil {
-				if ctx.Err() == nil {
-					cc.ReportError(err) // the client keeps the servers that it has
-				}
-				return
-			}
-			state.Addresses = nil
-			for _, in := range instances {
-				state.Addresses = append(state.Addresses, resolver.Address{Addr: in.Addr})
-			}
-			_ = cc.UpdateState(state) // an error asks for a new lookup, which the watch makes anyway
-		}
-	}()
+	w := &watcher{cc: cc, target: t.URL.String(), cancel: cancel, done: make(chan struct{})}
+	if !opts.DisableServiceConfig {
+		config := defaultConfig(cc)
+		w.balanced = cc.ParseServiceConfig(withBalancer(config, "round_robin"))
+		w.empty = cc.ParseServiceConfig(withBalancer(config, "pick_first"))
+	}
+	go w.run(ctx, b.catalog, t.Endpoint(), options)
 	return w, nil
 }
 
 type watcher struct {
+	cc     resolver.ClientConn
+	target string
 	cancel context.CancelFunc
 	done   chan struct{}
+
+	// The service configs with and without instances: round_robin would hide why there are none.
+	balanced, empty *serviceconfig.ParseResult
+	hasServers      bool
+}
+
+// run follows the service until ctx ends.
+func (w *watcher) run(ctx context.Context, c *service.Catalog, name string, options []service.Option) {
+	defer close(w.done)
+	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+		for instances, err := range c.Watch(ctx, name, options...) {
+			if err == nil {
+				w.update(instances)
+				pause = firstPause
+			} else if ctx.Err() == nil {
+				w.cc.ReportError(err) // the client keeps the servers that it has
+			}
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (w *watcher) update(instances []service.Instance) {
+	state := resolver.State{ServiceConfig: w.empty}
+	for _, in := range instances {
+		state.ServiceConfig, state.Addresses = w.balanced, append(state.Addresses, resolver.Address{Addr: in.Addr})
+	}
+	if w.hasServers || len(instances) > 0 {
+		_ = w.cc.UpdateState(state) // an error asks for a new lookup, which the watch makes anyway
+	}
+	if w.hasServers = len(instances) > 0; !w.hasServers {
+		// The last words are those of round_robin, which callers may look for.
+		w.cc.ReportError(fmt.Errorf("%s has %w: no children to pick from", w.target, service.ErrNoInstance))
+	}
 }
 
 // ResolveNow does nothing: changes arrive by themselves.

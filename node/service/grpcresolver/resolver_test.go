@@ -48,8 +48,8 @@ func start(t *testing.T, c *service.Catalog, tag string) *server {
 	return s
 }
 
-func dial(t *testing.T, c *service.Catalog, target string) (call func() error) {
-	conn, err := grpc.NewClient(target, grpc.WithResolvers(grpcresolver.New(c)), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+func dial(t *testing.T, c *service.Catalog, target string, opts ...grpc.DialOption) (call func() error) {
+	conn, err := grpc.NewClient(target, append(opts, grpc.WithResolvers(grpcresolver.New(c)), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, conn.Close()) })
 	return func() error {
