@@ -3,6 +3,7 @@ package service_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -140,5 +143,64 @@ func TestAReaderThatWasCutOffConvergesAfterCompaction(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.Len(t, lookup(t, catalogs[reader]), 5)
 		require.Len(t, lookup(t, catalogs[writer]), 5, "the reader has registered its own instance again")
+	})
+}
+
+func TestAnExpiredRecordLingersUnlessAnOlderReleaseWroteIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, n := t.Context(), nodetest.Single(t)
+		c, keys := open(t, n), n.KV(service.Prefix)
+		s, err := n.Session(ctx, time.Minute)
+		require.NoError(t, err)
+		for addr, omit := range map[string]string{"new:1": "", "old:1": `,"lingers":true`} {
+			owner := open(t, n)
+			register(t, owner, addr)
+			e, err := keys.Get(ctx, "orders/n0/"+addr)
+			require.NoError(t, err)
+			_, err = keys.Put(ctx, e.Key, []byte(strings.Replace(string(e.Value), omit, "", 1)), kv.Ephemeral(s))
+			require.NoError(t, err)
+			require.NoError(t, owner.Close())
+		}
+		exists := func() bool {
+			found, err := c.Exists(ctx, "orders")
+			require.NoError(t, err)
+			return found
+		}
+		require.Len(t, lookup(t, c), 2, "Close leaves a key that was taken over")
+		require.True(t, exists())
+		require.NoError(t, s.Close(ctx))
+		time.Sleep(9 * time.Second)
+		require.Equal(t, []string{"new:1"}, addrsOf(lookup(t, c)))
+		require.True(t, exists())
+		time.Sleep(2 * time.Second)
+		require.Empty(t, lookup(t, c))
+		require.False(t, exists())
+	})
+}
+
+func TestAVerdictNeedsNoHeadroom(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, n := t.Context(), nodetest.Single(t)
+		c := open(t, n)
+		r := register(t, c, "a:1")
+		for i := range 10 {
+			_, err := n.KV("").Put(ctx, fmt.Sprint(i), make([]byte, kv.MaxValue))
+			require.NoError(t, err)
+		}
+		require.Len(t, lookup(t, c), 1)
+		require.NoError(t, n.Admin().SetLimit(ctx, node.LimitKeyBytes, 1<<20))
+		const reason = `the "ünïcode" of a long reason`
+		require.NoError(t, r.Drain(ctx, reason))
+		require.Empty(t, lookup(t, c))
+		require.Equal(t, `draining: the "ü`, lookup(t, c, service.Unhealthy())[0].Reason)
+		require.NoError(t, r.Drain(ctx, ""))
+		require.Len(t, lookup(t, c), 1)
+
+		require.NoError(t, r.Drain(ctx, reason))
+		require.NoError(t, n.Admin().SetLimit(ctx, node.LimitKeyBytes, 100<<20))
+		time.Sleep(61 * time.Second)
+		require.Equal(t, "draining: "+reason, lookup(t, c, service.Unhealthy())[0].Reason)
 	})
 }

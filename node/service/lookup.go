@@ -181,7 +181,7 @@ func (c *Catalog) Names(ctx context.Context) ([]string, error) {
 // read all services reads only this one.
 func (c *Catalog) Exists(ctx context.Context, name string) (bool, error) {
 	name = normalTag(name)
-	if found, err := c.existsHere(ctx, name); found || err != nil {
+	if found, err := c.existsHere(ctx, name); found || err != nil || !isLabel(name, "") {
 		return found, err
 	}
 	var missed skipped
@@ -193,7 +193,7 @@ func (c *Catalog) Exists(ctx context.Context, name string) (bool, error) {
 			}
 		}
 		// An unknown name is no sign of a fault, unless a site has refused.
-		if missed = missed.refusals(); len(missed) == 0 || !isLabel(name, "") {
+		if missed = missed.refusals(); len(missed) == 0 {
 			break
 		}
 	}

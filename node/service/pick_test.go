@@ -88,6 +88,33 @@ func TestPickFollowsWeightsAndLoad(t *testing.T) {
 	})
 }
 
+func TestWeightsHoldWhenCallsOverlap(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := open(t, nodetest.Single(t))
+		for _, percent := range []int{1, 10, 25} {
+			for _, overlap := range []int{1, 4, 64} {
+				name := fmt.Sprint("s", percent, "-", overlap)
+				registerAs(t, c, service.Instance{Name: name, Addr: "a:1", Weight: percent})
+				registerAs(t, c, service.Instance{Name: name, Addr: "a:2", Weight: 100 - percent})
+				const n = 100_000 // 1.5 points are over ten standard deviations
+				small, inFlight := 0, make([]func(error), overlap)
+				for i := range n {
+					in, done, _ := c.Pick(t.Context(), name) // an error shows in the count
+					if in.Weight == percent {
+						small++
+					}
+					if i >= overlap {
+						inFlight[i%overlap](nil)
+					}
+					inFlight[i%overlap] = done
+				}
+				require.InDelta(t, percent, 100*float64(small)/n, min(1.5, float64(percent)/2), name)
+			}
+		}
+	})
+}
+
 func TestAnInstanceThatFailsIsAvoidedForADoublingTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := open(t, nodetest.Single(t))
