@@ -182,8 +182,13 @@ func (c *checker) check(who transport.Identity, site string, submits bool, acces
 func (c *checker) first(who transport.Identity, site string, submits bool, accesses ...permit.Access) *outcome.DeniedError {
 	var buf [2]permit.Access
 	for _, stored := range accesses {
-		for _, a := range stored.AppendLogical(buf[:0]) {
-			if reason, ok := c.ask(who, a, site, submits && a.Action != permit.Work); !ok {
+		// The caller's own name comes last, and explains a refusal better than the reserved ones within it.
+		for _, a := range slices.Backward(stored.AppendLogical(buf[:0])) {
+			reason, ok := c.ask(who, a, site, submits && a.Action != permit.Work)
+			if other, exists := a.Alternative(); !ok && exists {
+				_, ok = c.ask(who, other, site, false)
+			}
+			if !ok {
 				return &outcome.DeniedError{Node: who.Name, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Reason: reason}
 			}
 		}

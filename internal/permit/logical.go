@@ -60,6 +60,13 @@ func (a Access) AppendLogical(to []Access) []Access {
 	return append(to, a)
 }
 
+// Alternative returns an access that may stand in for a, if a is refused: a node that may read all
+// keys of a mirror's copy may also read its election and progress.
+func (a Access) Alternative() (Access, bool) {
+	local, ok := strings.CutPrefix(a.Name, mirrorPrefix)
+	return Access{Read, Key, local, true}, ok && a.Action == Read && (a.Kind == Key || a.Kind == Election)
+}
+
 func (a Access) segment(kind Kind, rest string) Access {
 	escaped, _, whole := strings.Cut(rest, "/")
 	if a.Prefix && !whole { // it may end within an escape

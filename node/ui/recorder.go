@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/membership"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/inspect"
@@ -137,6 +138,9 @@ func (r *recorder) sample(ctx context.Context, first bool) {
 	now := before
 	now.cluster, now.raft = report.Cluster, report.Raft
 	now.quorum = report.Raft.Leader != "" && report.State != nil && !report.State.Stale
+	if errors.Is(err, consensus.ErrDenied) {
+		now.quorum = r.probeQuorum(ctx)
+	}
 	if report.State != nil {
 		now.state = *report.State
 	}
@@ -155,6 +159,14 @@ func (r *recorder) sample(ctx context.Context, first bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.snapshot = now
+}
+
+// probeQuorum makes a read that needs no permission.
+func (r *recorder) probeQuorum(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, sampleEvery)
+	defer cancel()
+	_, err := r.node.Consensus().Query(ctx, &command.Query{Kind: command.QueryKey})
+	return err == nil
 }
 
 func (r *recorder) noteRaft(before, now *snapshot) {

@@ -99,8 +99,11 @@ func explainPolicy(policy *policyfile.Policy, node, site string, asked permit.Ac
 	if submits {
 		asked.Action = permit.Write
 	}
-	for _, a := range asked.AppendLogical(nil) {
+	for _, a := range slices.Backward(asked.AppendLogical(nil)) {
 		q := access.Question{Node: node, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Submits: submits}
+		if other, exists := a.Alternative(); exists && policy.Authorize(q) != nil {
+			q.Kind, q.Name, q.Prefix = other.Kind, other.Name, other.Prefix
+		}
 		if err := policy.Authorize(q); err != nil {
 			denied := outcome.DeniedError{Node: node, Action: a.Action, Kind: a.Kind, Name: a.Name, Prefix: a.Prefix, Site: site, Reason: err.Error()}
 			return policyVerdict{Reason: denied.Error()}
