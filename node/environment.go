@@ -31,7 +31,10 @@ type environment struct {
 }
 
 // fault is the result of a periodic check.
-type fault struct{ found atomic.Pointer[error] }
+type fault struct {
+	found  atomic.Pointer[error]
+	raised chan error // gets a new fault if it has room; may be nil
+}
 
 func (f *fault) err() error {
 	if err := f.found.Load(); err != nil {
@@ -60,6 +63,10 @@ func (f *fault) watch(ctx context.Context, log *slog.Logger, what string, check 
 			log.Info("the node has its " + what + " again")
 		} else if err != nil && failed && f.found.Swap(&err) == nil {
 			log.Error("the node has lost its "+what, "err", err)
+			select {
+			case f.raised <- err:
+			default:
+			}
 		}
 		failed = err != nil
 	}
@@ -69,7 +76,7 @@ func (f *fault) watch(ctx context.Context, log *slog.Logger, what string, check 
 func (n *Node) watchEnvironment(cfg *Config, env seam.Env) {
 	ctx, cancel := context.WithCancel(context.Background())
 	e, log := &n.environment, cfg.Logger.With("node", n.name)
-	e.cancel = cancel
+	e.cancel, e.address.raised = cancel, make(chan error, 1)
 	if ip := n.wire.Self().Addr.Addr(); !ip.IsLoopback() && !n.departure.observer {
 		if own, _ := interfaceAddrs(); slices.Contains(own, ip) { // otherwise it is forwarded to this machine
 			e.checking.Go(func() { e.address.watch(ctx, log, "address", func() error { return checkAddress(ip) }) })
@@ -110,7 +117,7 @@ func (n *Node) checkDir(dir string, lock fs.FileInfo) error {
 	}
 	now, err := os.Stat(filepath.Join(dir, lockFile))
 	lost := missing(identityFile) || err == nil && lock != nil && !os.SameFile(lock, now)
-	if s := n.engine.Status(); !lost && s.Applied > 0 && slices.Contains(slices.Concat(s.Voters, s.Standbys), n.name) {
+	if !lost && n.hasLog() {
 		files, err := os.ReadDir(filepath.Join(dir, consensusDir, "raft"))
 		lost = missing(consensusDir, "identity") || errors.Is(err, fs.ErrNotExist) || err == nil && len(files) == 0
 	}
@@ -119,4 +126,12 @@ func (n *Node) checkDir(dir string, lock fs.FileInfo) error {
 	}
 	return fmt.Errorf("the files in %s were deleted, moved or replaced, so a restart loses this node's state: "+
 		"save a backup now, and then restart the affected nodes one at a time", display.Text(dir))
+}
+
+func (n *Node) hasLog() bool {
+	if n.engine.LocalState().Position().Index == 0 { // cheaper than Status, which reads all members
+		return false
+	}
+	s := n.engine.Status()
+	return slices.Contains(slices.Concat(s.Voters, s.Standbys), n.name)
 }

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"net/http"
@@ -62,6 +63,25 @@ func TestANodeNoticesThatItsAddressHasChanged(t *testing.T) {
 			require.Equal(t, 1, w.log.Count("lost its address"))
 			configureNetwork(t, "ip", "address", "add", "192.0.2.1/32", "dev", "lo")
 			require.Equal(t, http.StatusOK, w.later("/readyz").Code)
+		})
+	})
+}
+
+func TestRunEndsWhenTheAddressHasChanged(t *testing.T) {
+	netns.Run(t, func(t *testing.T) {
+		configureNetwork(t, "ip", "link")
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(seam.With(t.Context(), seam.Env{Listen: memnet.New(1).Listen}), time.Minute)
+			defer cancel()
+			cfg := node.Config{Dir: t.TempDir(), Listen: netns.Addr.String() + ":7946", Secret: "a secret of the tests", Logger: slog.New(slog.DiscardHandler)}
+			err := node.RunUntil(ctx, nil, cfg, []func(context.Context, *node.Node) error{func(ctx context.Context, _ *node.Node) error {
+				configureNetwork(t, "ip", "address", "del", "192.0.2.1/32", "dev", "lo")
+				configureNetwork(t, "ip", "address", "add", "192.0.2.2/32", "dev", "lo")
+				<-ctx.Done()
+				return ctx.Err()
+			}})
+			require.ErrorIs(t, err, node.ErrAddressChanged)
+			require.ErrorContains(t, err, "which now has [192.0.2.2]")
 		})
 	})
 }

@@ -19,12 +19,17 @@ import (
 
 const defaultLeaveTimeout = 25 * time.Second
 
+// ErrAddressChanged is returned by [Run] when the machine has another address in place of the advertised
+// one. Peers cannot reach the node until it is started again.
+var ErrAddressChanged = errors.New("the node's address has changed")
+
 // drainTime is the part of Config.LeaveTimeout for which Run waits before it calls Leave.
 func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout / 5 * 2 }
 
 // Run starts a node, calls each function in a goroutine of its own, and leaves the cluster when it is
-// time to stop: on SIGINT or SIGTERM, when ctx ends, when a function fails or panics, or when all have
-// returned. It does not wait for [Node.Ready] first, so that probes can be served meanwhile.
+// time to stop: on SIGINT or SIGTERM, when ctx ends, when a function fails or panics, when all have
+// returned, or with [ErrAddressChanged], so that the platform restarts the program.
+// It does not wait for [Node.Ready] first, so that probes can be served meanwhile.
 //
 // Stopping takes at most [Config].LeaveTimeout, 25 s by default:
 //
@@ -74,6 +79,9 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 		case <-ctx.Done():
 		case <-n.closed:
 			stop(consensus.ErrClosed)
+		case lost := <-n.environment.address.raised:
+			g.errs = append(g.errs, fmt.Errorf("run node: %w: %w", ErrAddressChanged, lost))
+			stop(fmt.Errorf("%w because %w", context.Canceled, ErrAddressChanged))
 		case r := <-g.results:
 			if g.record(r); len(g.running) == 0 {
 				stop(errors.New("all functions have returned"))
