@@ -66,14 +66,18 @@ type tracer struct {
 func (tr *tracer) run(ctx context.Context) {
 	l := tr.list
 	for wait := tracePause; pause(ctx, wait) == nil; {
+		if pause(ctx, l.port.load.dialBackoff()) != nil {
+			return
+		}
 		seeds := slices.DeleteFunc(l.Seeds(), l.at)
 		tr.mu.Lock()
 		maps.DeleteFunc(tr.traces, func(seed netip.AddrPort, _ *trace) bool { return !slices.Contains(seeds, seed) })
 		tr.mu.Unlock()
 		formed := l.cluster() != 0
-		if seeds = someOf(seeds, maxTries); formed {
+		if formed || len(seeds) > maxTries && !tr.progressing() { // so many are mostly nodes that have not joined yet
 			seeds = someOf(seeds, 1)
 		}
+		seeds = someOf(seeds, maxTries)
 		var wg sync.WaitGroup
 		for _, seed := range seeds {
 			wg.Go(func() { tr.sample(ctx, seed) })

@@ -72,6 +72,10 @@ type List struct {
 
 	strangers map[process]stranger // nodes of other clusters; guarded by mu
 	detector  *detector            // guarded by mu
+
+	collecting *time.Timer // see wakeReaders; guarded by mu
+	changes    int         // of the roster, since catchUp last looked; guarded by mu
+	seedsAsked time.Time   // see ListedSeeds; guarded by mu
 }
 
 // Start joins the gossip. It returns as soon as another node is found, or when the
@@ -106,6 +110,7 @@ func start(ctx context.Context, cfg Config, w wire) (*List, error) {
 	l.tasks.Go(func() { s.run(l.ctx, func() { close(first) }) })
 	l.tasks.Go(l.announce)
 	l.tasks.Go(l.monitor)
+	l.tasks.Go(l.catchUp)
 	if cfg.TraceSeeds {
 		l.tasks.Go(func() { l.tracer.run(l.ctx) })
 	}
@@ -290,7 +295,7 @@ func (l *List) Peers() (out []Peer) {
 
 // Changed returns a channel that is closed at the next change of Peers or Members,
 // and when the List ends; one that is got later is never closed. Get it before
-// reading what may change.
+// reading what may change. Above 64 members it is closed up to a millisecond per member later.
 func (l *List) Changed() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -323,6 +328,14 @@ func (l *List) Seeds() []netip.AddrPort {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.seeds)
+}
+
+// ListedSeeds returns [List.Seeds], and when their lookup began. The time is zero if the result may
+// lack nodes that are cut off: a source has failed, or is "lan://", which finds only nodes in reach.
+func (l *List) ListedSeeds() ([]netip.AddrPort, time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.seeds), l.seedsAsked
 }
 
 // Leave tells the others that this node goes, so that they see it Left, not Failed,
@@ -412,6 +425,9 @@ func (l *List) end() {
 	// Before anything is torn down: what memberlist tells during its own end would look to
 	// watchers like the failure of everybody else.
 	l.closed = true
+	if l.collecting != nil {
+		l.collecting.Stop()
+	}
 	close(l.changed)
 	// Never closed: who waits for changes of an ended List must not spin.
 	l.changed = make(chan struct{})
@@ -483,8 +499,8 @@ func (l *List) tell(events []Event) {
 	l.feed.append(events...)
 	// Level-triggered: it says only that something is different, so that no reader can fall
 	// behind it.
-	close(l.changed)
-	l.changed = make(chan struct{})
+	l.wakeReaders()
+	l.changes++
 	for _, e := range events {
 		if e.Kind == Conflict {
 			l.logs.say(line{level: slog.LevelWarn, text: fmt.Sprintf(
@@ -521,10 +537,10 @@ func (l *List) process() process {
 	return process{incarnation{l.self.Name, l.self.Boot}, l.self.Addr}
 }
 
-func (l *List) setSeeds(found []netip.AddrPort) {
+func (l *List) setSeeds(found []netip.AddrPort, asked time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seeds = found
+	l.seeds, l.seedsAsked = found, asked
 }
 
 func (l *List) alone() bool {

@@ -21,7 +21,7 @@ func (l *List) monitor() {
 		do, idle := l.stepDetector()
 		l.perform(do)
 		// A whole tick passes whatever happens, because the detector takes each step for one.
-		timer.Reset(tick)
+		timer.Reset(tick + l.port.load.backoff(l.size()))
 		select {
 		case <-timer.C:
 		case <-l.ctx.Done():
@@ -157,15 +157,17 @@ func (l *List) answered(seq uint32) {
 }
 
 // probeMissed is memberlist's DisableTcpPingsForNode, which it calls whenever a probe has had no
-// direct answer in time. It never disables anything.
+// direct answer in time. It disables the ping over a stream, which may need a handshake, while a
+// member of a large cluster is short of CPU.
 func (l *List) probeMissed(gossipName string) bool {
+	busy := l.port.load.backoff(l.size()) > 0
 	if i, err := incarnationOf(gossipName); err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.detector.probeMissed(i)
 		l.stir()
 	}
-	return false
+	return busy
 }
 
 // probeAnswered takes the answer to a probe of memberlist.

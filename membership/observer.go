@@ -119,7 +119,7 @@ func (o *observer) search(ctx context.Context) func(func(informant) bool) {
 	l := o.seeker.list
 	seeds, _ := askAll(ctx, o.seeker.sources, l.self.Addr) // SeedError has the problems
 	o.seeker.reportSeeds()
-	l.setSeeds(seeds)
+	l.setSeeds(seeds, time.Time{})
 	var known []netip.AddrPort
 	for _, p := range l.Peers() {
 		if !slices.Contains(seeds, p.Addr) {

@@ -43,13 +43,38 @@ func (l *List) pace(packet []byte) {
 	if !isNews(packet) {
 		return
 	}
-	l.mu.Lock()
-	pause := newsPause(len(l.detector.nodes) + 1)
-	l.mu.Unlock()
-	if pause > 0 {
+	members := l.size()
+	if pause := newsPause(members) + l.port.load.backoff(members)/4; pause > 0 {
 		select {
 		case <-time.After(pause):
 		case <-l.ctx.Done():
 		}
+	}
+}
+
+// size returns the number of nodes that are monitored, and this one.
+func (l *List) size() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.detector.nodes) + 1
+}
+
+// wakeReaders closes the channel of Changed. Each reader then copies all members, so a large cluster
+// collects changes for a millisecond per member first. l.mu is held.
+func (l *List) wakeReaders() {
+	wake := func() {
+		close(l.changed)
+		l.changed = make(chan struct{})
+	}
+	if members := len(l.detector.nodes) + 1; members <= pacedFrom {
+		wake()
+	} else if l.collecting == nil {
+		l.collecting = time.AfterFunc(time.Duration(members)*time.Millisecond, func() {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			if l.collecting = nil; !l.closed {
+				wake()
+			}
+		})
 	}
 }

@@ -39,6 +39,7 @@ type port struct {
 	wg      sync.WaitGroup
 
 	foreign foreigners
+	load    load
 
 	// shuns, expects and pace are the methods of List. They are replaced before memberlist starts.
 	shuns   func(gossipName string, addr netip.AddrPort) bool
@@ -161,7 +162,7 @@ func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 }
 
 // DialAddressTimeout opens a stream to a node. Without a name, which is a join, the
-// patience of the join bounds it too.
+// patience of the join bounds it too, unless this process is short of CPU.
 func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	addr, err := netip.ParseAddrPort(to.Addr)
 	if err != nil {
@@ -170,13 +171,17 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 	if p.shuns(to.Name, addr) {
 		return nil, fmt.Errorf("node %s at %v belongs to another cluster", to.Name, addr)
 	}
+	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+	defer cancel()
 	// Only joins are by address alone. A dial to a named node is an exchange with a member, for
 	// which memberlist's own limit is right.
 	if limit := time.Duration(p.patient.Load()); to.Name == "" && limit > 0 {
-		timeout = min(timeout, limit)
+		defer time.AfterFunc(limit, func() {
+			if p.load.delay() == 0 { // otherwise the answer may only be waiting for a processor
+				cancel()
+			}
+		}).Stop()
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, timeout)
-	defer cancel()
 	c, err := p.wire.DialGossip(ctx, addr, to.Name)
 	// Another node of ours may have taken over the address of a dead member.
 	var ours interface{ Met() string }

@@ -59,7 +59,7 @@ func (s *seeker) run(ctx context.Context, first func()) {
 		// Alone, a node has nobody to gossip with and must find somebody; in company a few calls
 		// a round are enough to heal what gossip cannot.
 		if s.list.alone() {
-			wait = s.jitter(retry, 0.25)
+			wait = s.jitter(retry+s.list.port.load.dialBackoff(), 0.25)
 			retry = min(2*retry, retryMost)
 		} else {
 			retry = s.pace.firstRetry
@@ -78,6 +78,7 @@ func (s *seeker) run(ctx context.Context, first func()) {
 func (s *seeker) round(ctx context.Context, retry time.Duration) {
 	// Asked in every round and not only when alone: Seeds is what the founding counts its
 	// majority of, and names move.
+	asked := time.Now()
 	found, err := askAll(ctx, s.sources, s.list.self.Addr)
 	if ctx.Err() != nil {
 		return
@@ -86,7 +87,10 @@ func (s *seeker) round(ctx context.Context, retry time.Duration) {
 		s.list.logs.say(line{level: slog.LevelDebug, text: err.Error()})
 	}
 	s.reportSeeds()
-	s.list.setSeeds(found)
+	if err != nil || slices.ContainsFunc(s.sources, func(from *source) bool { _, is := from.from.(*beacon); return is }) {
+		asked = time.Time{}
+	}
+	s.list.setSeeds(found, asked)
 	alone, tries := s.list.alone(), 1
 	patience := exchangeTimeout
 	if alone {

@@ -59,8 +59,11 @@ func (c *Client) learn(answer []byte, err error) {
 // see each other: terms of the other one say nothing here, and would hide the leader for ever.
 func (c *Client) learnFromGossip() {
 	cluster := protocol.ClusterTag(c.host.Hash())
+	if cluster == 0 {
+		return
+	}
 	for _, p := range c.cfg.Roster.Peers() {
-		if p.Leader && !p.Dead && cluster != 0 && p.Cluster == cluster {
+		if p.Leader && !p.Dead && p.Cluster == cluster {
 			c.compass.Learn(p.Term, p.Name)
 		}
 	}
