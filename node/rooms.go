@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/access"
@@ -35,6 +36,7 @@ type roster struct {
 func (r roster) Changed() <-chan struct{} { return r.list.Changed() }
 func (r roster) Seeds() []netip.AddrPort  { return r.list.Seeds() }
 
+func (r roster) ListedSeeds() ([]netip.AddrPort, time.Time)    { return r.list.ListedSeeds() }
 func (r roster) Forwards() map[netip.AddrPort][]netip.AddrPort { return r.list.Forwards() }
 
 // Peers has also those that gossip has given up: whether a voter is dead the leader

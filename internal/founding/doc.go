@@ -14,7 +14,8 @@
 // acceptor keeps its promise across restarts because its [State] is on disk
 // before its answer leaves. Three rules keep the number of identities honest:
 //
-//   - more identities in sight than Expect: nobody founds;
+//   - with more identities in sight than Expect, all that run must agree and every seed
+//     must be accounted for, so two groups can decide only if neither lists a node of the other;
 //   - a node that keeps nothing on disk comes back as a new identity, so its answer
 //     counts only towards a founding that all Expect nodes accept;
 //   - founders hold promises from a majority of the addresses that their

@@ -54,7 +54,7 @@ func newWorld(seed uint64, n, expect, late int, durable bool) *world {
 	}
 	for i := range n {
 		s := &sitter{i: i, up: true, seen: map[uint64]Candidate{}}
-		s.rules = Rules{Cluster: "c", Expect: expect, Voters: 3, Seeds: seeds, Self: Identity{
+		s.rules = Rules{Cluster: "c", Expect: expect, Voters: 3, Seeds: seeds, SeedsListed: true, Self: Identity{
 			ID: uint64(i + 1), Name: fmt.Sprint("n", i), Addr: fmt.Sprintf("h%d", i), Durable: durable}}
 		w.nodes = append(w.nodes, s)
 	}
@@ -108,7 +108,7 @@ func (w *world) propose(s *sitter) {
 			if _, had := s.seen[o.rules.Self.ID]; !had {
 				changed = true
 			}
-			s.seen[o.rules.Self.ID] = Candidate{o.rules.Self, o.rules.Digest()}
+			s.seen[o.rules.Self.ID] = Candidate{o.rules.Self, o.rules.Digest(), false}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.seen)) { // a restarted memory-only node is known dead after a while
@@ -124,10 +124,10 @@ func (w *world) propose(s *sitter) {
 	for _, id := range slices.Sorted(maps.Keys(s.seen)) {
 		seen = append(seen, s.seen[id])
 	}
-	if s.rules.Judge(seen, time.Duration(w.now-s.since)*300*time.Millisecond) != nil || s.round != nil && w.rnd.IntN(10) > 0 {
+	if s.rules.judge(seen, time.Duration(w.now-s.since)*300*time.Millisecond) != nil || s.round != nil && w.rnd.IntN(10) > 0 {
 		return
 	}
-	s.round = Begin(&s.rules, s.disk, s.high, w.rnd.Uint64())
+	s.round = Begin(new(s.rules), s.disk, s.high, w.rnd.Uint64())
 	p := s.round.Prepare()
 	w.broadcast(s, mail{prepare: &p})
 }
@@ -225,7 +225,7 @@ func TestAtMostOneClusterIsFounded(t *testing.T) {
 	for _, c := range []struct {
 		n, expect, late int
 		durable         bool
-	}{{1, 1, 0, true}, {2, 2, 0, true}, {3, 3, 0, true}, {5, 5, 0, true}, {6, 6, 0, true}, {6, 3, 3, true}, {5, 5, 0, false}, {3, 3, 0, false}} {
+	}{{1, 1, 0, true}, {2, 2, 0, true}, {3, 3, 0, true}, {5, 5, 0, true}, {6, 6, 0, true}, {6, 3, 3, true}, {5, 5, 0, false}, {3, 3, 0, false}, {4, 2, 0, true}, {4, 2, 0, false}} {
 		t.Run(fmt.Sprintf("%d nodes expect %d late %d durable %v", c.n, c.expect, c.late, c.durable), func(t *testing.T) {
 			formed, seeds := 0, testsize.Pick(30, 300)
 			for seed := range uint64(seeds) {
@@ -277,34 +277,34 @@ func TestTheSimulationFindsBrokenAcceptors(t *testing.T) {
 func TestJudgeSaysWhatIsMissing(t *testing.T) {
 	r := Rules{Cluster: "c", Expect: 3, Voters: 3, Self: Identity{ID: 1, Name: "a", Addr: "h1", Durable: true}, Seeds: []string{"h1", "h2", "h3"}}
 	other := func(id uint64) Candidate {
-		return Candidate{Identity{ID: id, Name: fmt.Sprint("n", id), Addr: fmt.Sprint("h", id), Durable: true}, r.Digest()}
+		return Candidate{Identity{ID: id, Name: fmt.Sprint("n", id), Addr: fmt.Sprint("h", id), Durable: true}, r.Digest(), false}
 	}
-	require.ErrorContains(t, r.Judge(nil, time.Hour), "1 of the 3 nodes that founding needs (Expect 3), and Join leads to [h2 h3]")
-	require.NoError(t, r.Judge([]Candidate{other(2), other(3)}, 0), "all are in sight and this node is the first in order")
-	require.ErrorContains(t, r.Judge([]Candidate{other(2), other(3), other(4)}, time.Hour), "Expect is 3")
+	require.ErrorContains(t, r.judge(nil, time.Hour), "1 of the 3 nodes that founding needs (Expect 3), and Join leads to [h2 h3]")
+	require.NoError(t, r.judge([]Candidate{other(2), other(3)}, 0), "all are in sight and this node is the first in order")
+	require.ErrorContains(t, r.judge([]Candidate{other(2), other(3), other(4)}, time.Hour), "Expect is 3")
 	odd := other(2)
 	odd.Digest++
-	require.ErrorContains(t, r.Judge([]Candidate{odd, other(3)}, time.Hour), "n2 declares another")
+	require.ErrorContains(t, r.judge([]Candidate{odd, other(3)}, time.Hour), "n2 declares another")
 	r.Self.ID = 9
-	require.ErrorContains(t, r.Judge([]Candidate{other(2), other(3)}, 0), "until this node proposes")
-	require.NoError(t, r.Judge([]Candidate{other(2), other(3)}, 2*time.Second))
+	require.ErrorContains(t, r.judge([]Candidate{other(2), other(3)}, 0), "until this node proposes")
+	require.NoError(t, r.judge([]Candidate{other(2), other(3)}, 2*time.Second))
 	r.Expect, r.Self.ID = 5, 1
 	a, b := other(2), other(3)
 	a.Digest, b.Digest = r.Digest(), r.Digest()
-	require.ErrorContains(t, r.Judge([]Candidate{a, b}, time.Second), "until this node proposes")
-	require.NoError(t, r.Judge([]Candidate{a, b}, Settle))
+	require.ErrorContains(t, r.judge([]Candidate{a, b}, time.Second), "until this node proposes")
+	require.NoError(t, r.judge([]Candidate{a, b}, Settle))
 	a.Durable = false
-	require.ErrorContains(t, r.Judge([]Candidate{a, b}, time.Hour), "3 of the 5", "a node without a directory needs everybody")
+	require.ErrorContains(t, r.judge([]Candidate{a, b}, time.Hour), "3 of the 5", "a node without a directory needs everybody")
 	r.Expect, r.Seeds = 0, nil
-	require.ErrorContains(t, r.Judge(nil, time.Hour), "only joins (Expect 0), and Join leads to no other address: do its names resolve?")
+	require.ErrorContains(t, r.judge(nil, time.Hour), "only joins (Expect 0), and Join leads to no other address: do its names resolve?")
 }
 
 func TestLateNodesCannotFoundWithoutTheNamedOnes(t *testing.T) {
 	r := Rules{Cluster: "c", Expect: 3, Voters: 1, Self: Identity{ID: 4, Addr: "h4", Durable: true}, Seeds: []string{"h1", "h2", "h3"}}
-	late := []Candidate{{Identity{ID: 5, Addr: "h5", Durable: true}, r.Digest()}, {Identity{ID: 6, Addr: "h6", Durable: true}, r.Digest()}}
-	require.ErrorContains(t, r.Judge(late, time.Hour), "majority of them")
+	late := []Candidate{{Identity{ID: 5, Addr: "h5", Durable: true}, r.Digest(), false}, {Identity{ID: 6, Addr: "h6", Durable: true}, r.Digest(), false}}
+	require.ErrorContains(t, r.judge(late, time.Hour), "majority of them")
 	r.FoundAlone = true
-	require.NoError(t, r.Judge(late, time.Hour))
+	require.NoError(t, r.judge(late, time.Hour))
 }
 
 func TestSeatsAreOddAndSpreadOverZones(t *testing.T) {
@@ -325,4 +325,9 @@ func TestADecisionIsNeverOverwritten(t *testing.T) {
 	require.Equal(t, g, s.Decided)
 	_, rep := s.OnPrepare(&Rules{Expect: 3}, Prepare{Ballot: Ballot{9, 9}})
 	require.Equal(t, g, rep.Decided, "formed wins")
+}
+
+func (r *Rules) judge(seen []Candidate, unchanged time.Duration) error {
+	r.Seen = seen
+	return r.Judge(unchanged)
 }

@@ -13,7 +13,7 @@ import (
 // find each other before, and the one that comes last would have to join as a learner.
 const Settle = 5 * time.Second
 
-// Rules are the declared facts of one node's founding.
+// Rules are one node's settings for the bootstrap, and its current view.
 type Rules struct {
 	Cluster string
 	Expect  int      // the population that founds; 0: this node only joins
@@ -29,12 +29,19 @@ type Rules struct {
 	// Forwards has the seeds that no node advertises and that are known to lead only to nodes in sight,
 	// each with the advertised addresses of those nodes.
 	Forwards map[string][]string
+
+	SeedsListed   bool // Seeds is the whole answer of sources that also name nodes out of reach
+	SeedsComplete bool // the user says that those sources name every node
+
+	Seen       []Candidate // without this node; failed ones stay until gossip forgets them
+	Bystanders []string    // addresses of running nodes that have no cluster and take no part
 }
 
 // Candidate is a fresh node in sight: it takes part in foundings and belongs to no cluster.
 type Candidate struct {
 	Identity
 	Digest uint32 // of its rules
+	Gone   bool   // it has failed or is leaving
 }
 
 // Quorum is floor(Expect/2)+1. Any two sets of that size share a node, which is what keeps two
@@ -57,19 +64,15 @@ func (r *Rules) Digest() uint32 {
 	return h.Sum32()
 }
 
-// Judge says whether this node should propose now. seen are the fresh candidates
-// in sight, without this node, dead ones included until gossip forgets them;
-// unchanged is how long that view has stood. A nil error means propose; any other
+// Judge says whether this node should propose now.
+// unchanged is how long Seen has stood. A nil error means propose; any other
 // says what is missing, for people.
-func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
+func (r *Rules) Judge(unchanged time.Duration) error {
 	if r.Expect == 0 {
 		return r.lacks("this node only joins (Expect 0), and %s", r.leads())
 	}
-	if n := len(seen) + 1; n > r.Expect {
-		return r.lacks("%d nodes are in sight and Expect is %d: set Expect to the number of nodes that exist before the founding", n, r.Expect)
-	}
 	ids := []Identity{r.Self}
-	for _, c := range seen {
+	for _, c := range r.Participants() {
 		if c.Digest != r.Digest() {
 			return r.lacks("%s declares another Expect, Voters or Pace than ours (%d, %d, %s): make them equal; all must also agree on having %s", c.Name, r.Expect, r.Voters, r.Pace,
 				cmp.Or(r.Seeded, "a backup store or TokensFromClock"))
@@ -81,7 +84,8 @@ func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
 	}
 	slices.SortFunc(ids, byID)
 	rank := time.Duration(slices.IndexFunc(ids, func(i Identity) bool { return i.ID == r.Self.ID }))
-	wait := rank * time.Second // the first in order proposes; the next only if nothing came of it
+	// The first in order proposes, and the next only if nothing came of it. A round dials all others.
+	wait := rank * max(time.Second, time.Duration(len(ids))*20*time.Millisecond)
 	if len(ids) < r.Expect {
 		wait += Settle
 	}
@@ -95,8 +99,12 @@ func (r *Rules) Judge(seen []Candidate, unchanged time.Duration) error {
 // many as there are seats, since the voters are chosen among them. With one that keeps nothing on
 // disk it takes all Expect, because such a node may have promised the same to others before it was
 // restarted. And they hold the addresses in Join (see holdSeeds), or nodes that came late to an old
-// cluster and cannot reach it would found a second one (protocol 7).
+// cluster and cannot reach it would found a second one (protocol 7). Where a quorum is not
+// enough, see everyone.
 func (r *Rules) enough(ids []Identity) error {
+	if r.unanimous() {
+		return r.everyone(ids)
+	}
 	need := max(r.Quorum(), r.Seats())
 	if slices.ContainsFunc(ids, func(i Identity) bool { return !i.Durable }) {
 		need = r.Expect

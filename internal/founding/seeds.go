@@ -11,19 +11,7 @@ import "slices"
 // other group then accounts for, or the seeds have led to each of them, which shows that no balancer
 // pins this node to one backend.
 func (r *Rules) holdSeeds(ids []Identity) error {
-	advertised := 0
-	var open, reached []string
-	for _, seed := range r.Seeds {
-		switch behind, forwarded := r.Forwards[seed]; {
-		case slices.ContainsFunc(ids, func(i Identity) bool { return i.Addr == seed }):
-			advertised++
-		case forwarded:
-			reached = append(reached, behind...)
-		default:
-			open = append(open, seed)
-		}
-	}
-	hidden := slices.IndexFunc(ids, func(i Identity) bool { return !slices.Contains(reached, i.Addr) })
+	advertised, open, hidden := r.sortSeeds(ids)
 	switch {
 	case len(r.Seeds) == 0 || advertised > len(r.Seeds)/2:
 		return nil
@@ -32,8 +20,36 @@ func (r *Rules) holdSeeds(ids []Identity) error {
 			advertised, len(r.Seeds), open[:min(len(open), 9)])
 	case len(ids) < r.Expect:
 		return r.lacks("%d of %d nodes in sight, and a bootstrap through forwarded addresses needs all of them", len(ids), r.Expect)
-	case advertised == 0 && hidden >= 0:
-		return r.lacks("Join never leads to %s, so it may hide a cluster too: let the load balancer reach all nodes without session affinity, or list advertised addresses", ids[hidden].Name)
+	case advertised == 0 && hidden != "":
+		return r.hides(hidden)
 	}
 	return nil
+}
+
+// sortSeeds returns how many seeds ids advertise, the other seeds that may lead to unknown nodes, and
+// the name of one of ids to which no forwarded seed has led.
+func (r *Rules) sortSeeds(ids []Identity) (advertised int, open []string, hidden string) {
+	addrs := make(map[string]bool, len(ids))
+	for _, id := range ids {
+		addrs[id.Addr] = true
+	}
+	var reached []string
+	for _, seed := range r.Seeds {
+		switch behind, forwarded := r.Forwards[seed]; {
+		case addrs[seed]:
+			advertised++
+		case forwarded:
+			reached = append(reached, behind...)
+		default:
+			open = append(open, seed)
+		}
+	}
+	if i := slices.IndexFunc(ids, func(i Identity) bool { return !slices.Contains(reached, i.Addr) }); i >= 0 {
+		hidden = ids[i].Name
+	}
+	return advertised, open, hidden
+}
+
+func (r *Rules) hides(name string) error {
+	return r.lacks("Join never leads to %s, so it may hide a cluster too: let the load balancer reach all nodes without session affinity, or list advertised addresses", name)
 }

@@ -48,6 +48,9 @@ type Replica interface {
 
 	// OnLoss sets the function that is asked before this node continues a cluster that has lost its majority.
 	OnLoss(Consult)
+
+	// ConfirmLoss declares, on behalf of a user, that the nodes that do not answer have stopped.
+	ConfirmLoss(ctx context.Context) error
 }
 
 // Remains is what is left of a cluster that has lost its majority.

@@ -77,6 +77,7 @@ var peers = [...]struct {
 	{"seats/census", Cluster, Vote, "", Nothing}, // the caller ignores the report of a node that may not vote
 
 	{"seats/order", Cluster, Admin, Vote, Nothing},
+	{"seats/confirm-loss", Cluster, Admin, Vote, Nothing},
 	{"version/finalize", Cluster, Admin, Vote, Nothing},
 	{"node/status", Cluster, Monitor, "", Nothing},
 

@@ -239,13 +239,11 @@ func TestBootstrapWaitsWhileTheNodesDisagreeWithExpect(t *testing.T) {
 	odd := start("c", 5)
 	a.awaitUnready("declares another Expect")
 	extra := start("d", 3)
-	a.awaitUnready("4 nodes are in sight and Expect is 3")
+	extra.awaitUnready("declares another Expect")
 
-	odd.Expect, extra.Expect = 3, 0 // nodes with Expect 0 are not counted
-	for _, m := range []*member{odd, extra} {
-		m.leave()
-		m.start()
-	}
+	odd.Expect = 3
+	odd.leave()
+	odd.start()
 	for _, m := range []*member{extra, a, b, odd} {
 		m.ready()
 	}

@@ -18,8 +18,12 @@ func lostMajority() []Report {
 
 func TestTheNewestSurvivorContinues(t *testing.T) {
 	for name, change := range map[string]func([]Report){
-		"replaced":       func([]Report) {},
-		"left":           func(r []Report) { r[2].Members[0].Addr, r[1].Known = "", []Process{{ID: 1, Left: true}} },
+		"replaced": func([]Report) {},
+		"left":     func(r []Report) { r[2].Members[0].Addr, r[1].Known = "", []Process{{ID: 1, Left: true}} },
+		"not listed": func(r []Report) {
+			r[2].Members[0].Addr, r[0].Complete, r[1].Complete, r[2].Complete = "D", true, true, true
+		},
+		"confirmed":      func(r []Report) { r[2].Members[0].Addr, r[0].Confirmed = "D", []string{"A", "B", "C"} },
 		"a joint change": func(r []Report) { r[2].Voters = append(r[2].Voters, []uint64{3}) },
 		"a client's say": func(r []Report) { r[0].NonVoter, r[0].Index, r[0].Veto = true, 9, "objects" },
 	} {
@@ -35,6 +39,8 @@ func TestAnyDoubtPreventsARevival(t *testing.T) {
 	for why, change := range map[string]func([]Report){
 		"a may still be running":       func(r []Report) { r[0].Self.Addr, r[2].Seeds[0] = "D", "D" }, // only its name is taken
 		"d may still be running":       func(r []Report) { r[1].Known = []Process{{ID: 9, Name: "d", Addr: "D"}} },
+		"b may still be running":       func(r []Report) { r[2].Members[1].Addr, r[2].Complete = "D", true },                // only one says so
+		"advertises E":                 func(r []Report) { r[0].Seeds, r[0].Confirmed = []string{"E"}, []string{"A", "E"} }, // cut off since
 		"advertises D":                 func(r []Report) { r[0].Seeds = []string{"D"} },
 		"a can vote and is not listed": func(r []Report) { r[2].Seeds = []string{"B", "C"} },
 		"majority of the voters is":    func(r []Report) { r[0].Self.ID = 1 },

@@ -47,7 +47,7 @@ type Bootstrapper struct {
 	cfg   *config.Config
 	enter func() error // starts the replica, if this node is a voter
 	store *Store
-	rules founding.Rules // Seeds are read anew for each judgement
+	rules founding.Rules // only the settings; see currentRules
 
 	decided   chan struct{} // closed once there is a genesis
 	withdrawn atomic.Bool
@@ -68,7 +68,7 @@ type Bootstrapper struct {
 func New(cfg *config.Config, s *Store, id Identity, enter func() error) *Bootstrapper {
 	f := &Bootstrapper{cfg: cfg, enter: enter, store: s, id: id, decided: make(chan struct{})}
 	f.rules = founding.Rules{
-		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, Pace: cfg.Pace.Name(), FoundAlone: cfg.FoundAlone, Seeded: cfg.Seeded,
+		Cluster: cfg.Cluster, Expect: cfg.Expect, Voters: cfg.Voters, Pace: cfg.Pace.Name(), FoundAlone: cfg.FoundAlone, Seeded: cfg.Seeded, SeedsComplete: cfg.JoinComplete,
 		Self: founding.Identity{ID: id.RaftID, Name: cfg.Name, Addr: cfg.Transport.Self().Addr.String(), Zone: cfg.Zone, Durable: cfg.Dir != ""},
 	}
 	// A quorum of promises becomes a quorum of voters, so who never votes must not promise.
@@ -270,69 +270,39 @@ func (f *Bootstrapper) Run(ctx context.Context) {
 	since := time.Now()
 	for {
 		changed := f.cfg.Roster.Changed()
-		now := f.candidates()
-		if !slices.Equal(now, view) {
-			view, since = now, time.Now()
+		peers := f.cfg.Roster.Peers()
+		rules := f.currentRules(peers)
+		if !slices.Equal(rules.Seen, view) {
+			view, since = rules.Seen, time.Now()
 		}
 		began := time.Now()
-		if f.find(ctx) || f.judge(view, time.Since(since), &hold) == nil && f.propose(ctx, view) {
+		if f.find(ctx, peers) || f.judge(rules, peers, time.Since(since), &hold) == nil && f.propose(ctx, rules) {
 			return
 		}
 		// More or less on each node, by more than a round takes, or those that have hindered each
 		// other would do so again: where nodes are far apart, for ever.
 		round := time.Since(began)
-		mailbox.Await(ctx, 50*time.Millisecond+rand.N(50*time.Millisecond+4*round), changed, f.decided)
+		poll := max(50*time.Millisecond, time.Duration(len(peers))*5*time.Millisecond) // each one reads all peers
+		mailbox.Await(ctx, poll+rand.N(50*time.Millisecond+4*round), changed, f.decided)
 		if ctx.Err() != nil || f.Genesis() != nil {
 			return
 		}
 	}
 }
 
-// judge asks the rules with the addresses that are named now, because a discoverer may have found
-// more of them since. What is still missing is kept for those who wait: see why.
-func (f *Bootstrapper) judge(view []founding.Candidate, unchanged time.Duration, hold *bootstrapHold) error {
-	r := f.rules
-	r.Seeds, r.Forwards = f.seeds(), f.forwards()
-	err := cmp.Or(hold.reason(f.cfg.Roster.Peers(), time.Now()), r.Judge(view, unchanged))
+// judge returns nil if this node should propose now. It keeps what is still missing for Why.
+func (f *Bootstrapper) judge(r *founding.Rules, peers []config.Peer, unchanged time.Duration, hold *bootstrapHold) error {
+	err := cmp.Or(hold.reason(peers, time.Now()), r.Judge(unchanged))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lacks = err
 	return err
 }
 
-func (f *Bootstrapper) seeds() []string {
-	var all []string
-	for _, a := range f.cfg.Roster.Seeds() {
-		all = append(all, a.String())
-	}
-	return all
-}
-
-// candidates returns the fresh nodes in sight, by id. Dead ones count until gossip
-// forgets them: they may have promised.
-func (f *Bootstrapper) candidates() []founding.Candidate {
-	var all []founding.Candidate
-	for _, p := range f.cfg.Roster.Peers() {
-		if !p.Eligible || p.Phase != config.PhaseFresh || p.RaftID == 0 {
-			continue
-		}
-		all = append(all, founding.Candidate{Digest: p.Digest, Identity: founding.Identity{
-			ID: p.RaftID, Name: p.Name, Addr: p.Addr.String(), Durable: !p.NoDir}})
-	}
-	slices.SortFunc(all, func(a, b founding.Candidate) int {
-		if a.ID < b.ID {
-			return -1
-		}
-		return 1
-	})
-	return all
-}
-
 // find asks a node that belongs to a cluster for its genesis: formed wins. It is asked before each
 // proposal, or a node that comes late would help to found a second cluster beside the first.
-func (f *Bootstrapper) find(ctx context.Context) bool {
-	roster := f.cfg.Roster
-	for _, p := range clusterToJoin(roster.Peers(), roster.Seeds()) {
+func (f *Bootstrapper) find(ctx context.Context, peers []config.Peer) bool {
+	for _, p := range clusterToJoin(peers, f.cfg.Roster.Seeds()) {
 		b, err := f.call(ctx, p.Name, MethodGenesis, nil)
 		if err != nil {
 			continue
@@ -353,16 +323,15 @@ func (f *Bootstrapper) call(ctx context.Context, to, method string, req []byte) 
 }
 
 // propose is one round of both phases. It reports whether there is a decision.
-func (f *Bootstrapper) propose(ctx context.Context, view []founding.Candidate) bool {
-	rules := f.rules
-	rules.Seeds, rules.Forwards = f.seeds(), f.forwards()
+func (f *Bootstrapper) propose(ctx context.Context, rules *founding.Rules) bool {
+	view := rules.Participants()
 	f.mu.Lock()
-	round := founding.Begin(&rules, f.id.State, f.high, RandomID())
+	round := founding.Begin(rules, f.id.State, f.high, RandomID())
 	f.mu.Unlock()
 	prepare := round.Prepare()
 	var accept *founding.Accept
 	for rep := range f.ask(ctx, view, methodPrepare, &prepare, func(s founding.State) (founding.State, founding.Reply) {
-		return s.OnPrepare(&rules, prepare)
+		return s.OnPrepare(rules, prepare)
 	}) {
 		// The others are heard, too: each may know of a decision, or of a higher ballot.
 		if accept == nil {
@@ -374,7 +343,7 @@ func (f *Bootstrapper) propose(ctx context.Context, view []founding.Candidate) b
 	}
 	var g *founding.Genesis
 	for rep := range f.ask(ctx, view, methodAccept, accept, func(s founding.State) (founding.State, founding.Reply) {
-		return s.OnAccept(&rules, *accept)
+		return s.OnAccept(rules, *accept)
 	}) {
 		if g == nil {
 			g = round.OnVote(rep)
@@ -400,7 +369,8 @@ func (f *Bootstrapper) ask(ctx context.Context, view []founding.Candidate, metho
 		if err != nil {
 			return
 		}
-		ctx, cancel := context.WithCancel(ctx)
+		// Each candidate may need a handshake.
+		ctx, cancel := context.WithTimeout(ctx, max(protocol.RequestTimeout, time.Duration(len(view))*20*time.Millisecond))
 		// With room for all, so that an answer that nobody wants any more holds up nobody.
 		answers := make(chan founding.Reply, len(view)+1)
 		var wg sync.WaitGroup
@@ -433,7 +403,7 @@ func (f *Bootstrapper) ask(ctx context.Context, view []founding.Candidate, metho
 // its promise would be counted as that of one which never gave it.
 func (f *Bootstrapper) askOne(ctx context.Context, name, method string, req []byte) (founding.Reply, error) {
 	var rep founding.Reply
-	b, err := f.call(ctx, name, method, req)
+	b, err := f.cfg.Transport.CallIf(ctx, name, method, req, config.RequireVote(f.cfg))
 	if err == nil {
 		err = wire.Unmarshal(b, &rep)
 	}

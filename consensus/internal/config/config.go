@@ -76,6 +76,10 @@ type Config struct {
 	// FoundAlone waives the majority of the seed addresses (protocol 7).
 	FoundAlone bool
 
+	// JoinComplete says that the seeds list every running node, also one that is cut off. It needs the
+	// Roster of package node.
+	JoinComplete bool
+
 	// ReviveAfter is how long a cluster without directories waits, once it has certainly lost its
 	// majority, before it continues with new voters. It should outlast the leases. Default 0: never.
 	ReviveAfter time.Duration

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
@@ -30,6 +31,9 @@ const maxKnown = 4096
 type census struct {
 	reviving atomic.Bool            // this node is making itself the only voter
 	obstacle atomic.Pointer[string] // why it does not; nil if it has not asked
+
+	lastLed   atomic.Pointer[time.Time]    // when it last had a leader, or else joined the cluster
+	confirmed atomic.Pointer[confirmation] // since then
 
 	mu    sync.Mutex // guards known
 	known map[uint64]revival.Process
@@ -81,7 +85,14 @@ func (e *Engine) ownReport() revival.Report {
 		NonVoter: e.cfg.NonVoter, Version: e.versions.Cluster(), Voters: make([][]uint64, 1),
 	}
 	r.Term, _, _ = e.hint.Read()
-	for _, seed := range e.cfg.Roster.Seeds() {
+	seeds, asked := config.ListedSeeds(e.cfg.Roster)
+	if led := e.census.lastLed.Load(); led != nil {
+		r.Complete = e.cfg.JoinComplete && asked.Sub(*led) >= revival.ListDelay
+	}
+	if c := e.census.confirmed.Load(); c != nil && time.Now().Before(c.expires) {
+		r.Confirmed = c.running
+	}
+	for _, seed := range seeds {
 		r.Seeds = append(r.Seeds, seed.String())
 	}
 	e.census.mu.Lock()

@@ -133,6 +133,7 @@ func (e *Engine) handle() {
 	t.Answer(voter.MethodInvite, e.answerInvite)
 	t.Answer(methodHealth, e.answerHealth)
 	t.Answer(methodCensus, e.answerCensus)
+	t.Answer(methodConfirmLoss, e.answerConfirmLoss)
 }
 
 // live takes the node from fresh to formed, then keeps its announcement current. A node that

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -78,6 +79,14 @@ func (r *vettedRoster) Strangers() []config.Peer {
 		return s.Strangers()
 	}
 	return nil
+}
+
+func (r *vettedRoster) ListedSeeds() ([]netip.AddrPort, time.Time) {
+	return config.ListedSeeds(r.Roster)
+}
+
+func (r *vettedRoster) Forwards() map[netip.AddrPort][]netip.AddrPort {
+	return config.Forwards(r.Roster)
 }
 
 func (r *vettedRoster) Peers() []config.Peer {

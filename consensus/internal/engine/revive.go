@@ -27,10 +27,15 @@ const censusInterval = time.Second
 // watchForLoss revives the cluster once its loss has been certain for Config.ReviveAfter.
 func (e *Engine) watchForLoss(ctx context.Context) {
 	var certain, logged time.Time
+	e.census.lastLed.Store(new(time.Now()))
 	for asked := time.Now(); ctx.Err() == nil; {
 		changed := e.cfg.Roster.Changed()
 		peers, led := e.cfg.Roster.Peers(), e.hasLeader()
 		e.notePeers(peers, led)
+		if led {
+			e.census.lastLed.Store(new(time.Now()))
+			e.census.confirmed.Store(nil)
+		}
 		if led || !e.mayInherit(peers) {
 			asked, certain, logged = time.Now(), time.Time{}, time.Now()
 			e.census.obstacle.Store(nil)
@@ -43,8 +48,10 @@ func (e *Engine) watchForLoss(ctx context.Context) {
 			e.census.obstacle.Store(new(display.Text(err.Error())))
 			if logged.IsZero() {
 				logged = asked
-			} else if time.Since(logged) >= time.Minute {
-				logged = asked
+			} else if time.Since(logged) >= time.Minute && certain.IsZero() {
+				if logged = asked; errors.Is(err, revival.ErrUncertain) {
+					err = fmt.Errorf("%w; check the network, and %s", err, confirmAdvice)
+				}
 				e.cfg.Logger.Warn("consensus: there is no leader, and the cluster cannot continue by itself", "node", e.cfg.Name, "why", display.Error(err))
 			}
 		}

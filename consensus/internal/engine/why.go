@@ -72,11 +72,11 @@ func (e *Engine) missing() (why, advice string) {
 		why += " (these are the initial voters, because no replica has answered)"
 	}
 	inMemory, logsLost := !slices.ContainsFunc(voters, func(s command.Seat) bool { return s.Durable }), 2*len(anew) >= len(voters)
-	anewAdvice := "restart them at their addresses and wait; if the cluster does not continue by itself"
+	anewAdvice := "replace them and wait two minutes; if the cluster does not continue by itself"
 	if obstacle := e.census.obstacle.Load(); obstacle != nil {
 		anewAdvice += " (" + *obstacle + ")"
 	}
-	anewAdvice += ", stop all nodes at the same time and start them again, which bootstraps a new, empty cluster unless it has a backup store"
+	anewAdvice += ", then " + confirmAdvice
 	switch {
 	case inMemory && logsLost:
 		return why, ", which a majority must have; they had no data directories, so " + anewAdvice

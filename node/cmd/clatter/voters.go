@@ -44,6 +44,7 @@ func votersCommand(a *app) *cobra.Command {
 	} {
 		cmd.AddCommand(change.command(a))
 	}
+	cmd.AddCommand(resetVotersCommand(a))
 	return cmd
 }
 

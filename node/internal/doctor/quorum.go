@@ -100,8 +100,8 @@ func (e *examination) lostVotersAdvice() string {
 	}
 	if len(e.Names(func(m Member) bool { return m.Note.Cluster != 0 && !m.Note.NoDir })) == 0 {
 		return "Check the network first. No node in sight has a data directory: if the voters had none and have stopped, " +
-			"restart them at their addresses. If the cluster does not continue within a minute, run 'clatter backup save --stale', and then " +
-			"stop all nodes at the same time and start them again, which bootstraps a new, empty cluster unless it has a backup store. Otherwise start them with their data directories."
+			"replace them. If the cluster does not continue within two minutes, make sure that they have stopped, and run 'clatter voters reset'. " +
+			"Otherwise start them with their data directories."
 	}
 	if e.guessed {
 		return "Start every stopped node with its data directory, or check the network if they are running. Keep every directory, and run this command again."
