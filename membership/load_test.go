@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,4 +20,18 @@ func TestOnlyALargeClusterSlowsDownWhileItIsShortOfCPU(t *testing.T) {
 		time.Sleep(2 * loadMemory)
 		require.Zero(t, l.backoff(300))
 	})
+}
+
+func TestAPingCanBeAnsweredWithoutMemberlist(t *testing.T) {
+	from := process{incarnation{"a", 7}, netip.MustParseAddrPort("127.0.0.1:7946")}
+	msg, _ := ping{to: process{incarnation{"b", 1}, from.addr}, seq: seqOurs + 4}.encode(from)
+	ack, to := ackFor(msg)
+	require.Equal(t, from, to)
+	var answered uint32
+	acksIn(ack, func(seq uint32) { answered = seq })
+	require.Equal(t, uint32(seqOurs+4), answered)
+	for size := range msg {
+		ack, _ = ackFor(msg[:size])
+		require.Nil(t, ack)
+	}
 }

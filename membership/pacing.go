@@ -44,7 +44,7 @@ func (l *List) pace(packet []byte) {
 		return
 	}
 	members := l.size()
-	if pause := newsPause(members) + l.port.load.backoff(members)/4; pause > 0 {
+	if pause := newsPause(members) + l.port.load.backoff(members); pause > 0 {
 		select {
 		case <-time.After(pause):
 		case <-l.ctx.Done():

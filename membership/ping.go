@@ -3,6 +3,7 @@ package membership
 import (
 	"encoding/binary"
 	"io"
+	"net/netip"
 
 	"github.com/clatter-go/clatter/transport"
 )
@@ -49,6 +50,31 @@ func (p ping) encode(from process) (msg []byte, next process) {
 	number("SourcePort", uint32(from.addr.Port()))
 	text("SourceNode", gossipName(from.name, from.boot))
 	return msg, next
+}
+
+// ackFor returns the answer to a direct ping as encode writes it, or nil for any other packet.
+func ackFor(packet []byte) (ack []byte, to process) {
+	r := reader{rest: packet}
+	if r.byte() != wirePing || r.byte() != packFixMap+5 {
+		return nil, to
+	}
+	valid := true
+	field := func(key string, kind byte) *reader {
+		valid = valid && string(r.take(uint64(r.byte()-packFixStr))) == key && r.byte() == kind
+		return &r
+	}
+	text := func(key string) []byte { return r.take(uint64(field(key, packStr16).byte())<<8 | uint64(r.byte())) }
+	seq := field("SeqNo", packUint32).uint32()
+	text("Node") // the packet was sealed for this node
+	ip, ok := netip.AddrFromSlice(text("SourceAddr"))
+	port := field("SourcePort", packUint32).uint32()
+	from, err := incarnationOf(string(text("SourceNode")))
+	if !valid || !ok || err != nil {
+		return nil, to
+	}
+	ack = append(append([]byte{wireAck, packFixMap + 2, packFixStr + 7}, "Payload"...), packNil, packFixStr+5)
+	ack = binary.BigEndian.AppendUint32(append(append(ack, "SeqNo"...), packUint32), seq)
+	return ack, process{from, netip.AddrPortFrom(ip, uint16(port))}
 }
 
 // acksIn calls found for each answer to the detector in a gossip packet. The transport has

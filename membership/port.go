@@ -88,6 +88,11 @@ func (p *port) receive() {
 			if answered := p.answered.Load(); answered != nil {
 				acksIn(in.Data, *answered)
 			}
+			// memberlist would fill its answer with news, which costs many times as much.
+			if ack, to := ackFor(in.Data); ack != nil && p.load.record(0, time.Now()) > 0 && !p.shuns(to.address().Name, to.addr) {
+				_ = p.wire.WritePacket(ack, to.addr, to.address().Name) // a loss like any other
+				continue
+			}
 			out := &memberlist.Packet{Buf: in.Data, From: net.UDPAddrFromAddrPort(in.From), Timestamp: in.At}
 			select {
 			// Lost beyond 256, and not queued: memberlist that is a second behind would act

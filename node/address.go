@@ -64,6 +64,9 @@ func (c *Config) checkAddresses(bad func(field, format string, args ...any)) {
 		bad("Join", "all elements are empty, as from an unset variable: use host:port, or no elements if this node needs no seeds")
 		return
 	}
+	if c.JoinComplete && (len(c.Join) == 0 && c.Discover == nil || slices.Contains(c.Join, "lan://")) {
+		bad("JoinComplete", "it needs seeds that list all nodes, such as a dns:// name; lan:// finds only those in reach")
+	}
 	for _, seed := range c.Join {
 		if err := membership.CheckSeed(seed); err != nil {
 			bad("Join", "%v", err)

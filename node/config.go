@@ -74,10 +74,17 @@ type Config struct {
 	// Discover finds seeds beside Join. Default: none.
 	Discover membership.Discoverer
 
+	// JoinComplete promises that Join and Discover list the advertised address of every node, from at most
+	// 30 s after its start until it has stopped, also while it is unhealthy or cut off. A cluster without
+	// directories then continues by itself when its lost voters are no longer listed, and a bootstrap
+	// waits for every listed address. Set it on all nodes, and never if the list depends on health
+	// checks: a partition could then create two clusters. Default false.
+	JoinComplete bool
+
 	// Expect is the population that founds the cluster: at once when all of it is in
 	// sight, and when floor(Expect/2)+1 of it, but at least the first voters, have been
-	// in sight unchanged for 5 s. Nothing is founded while more than Expect new nodes are in
-	// sight. It is equal on all nodes. 0 only joins a cluster that exists or will be founded by
+	// in sight unchanged for 5 s. More than Expect new nodes bootstrap once every seed
+	// answers. It is equal on all nodes. 0 only joins a cluster that exists or will be founded by
 	// others. A node with a cluster in Dir never founds.
 	// Default 1 when Join and Discover are empty, else 0.
 	Expect int

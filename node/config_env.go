@@ -35,6 +35,7 @@ func ConfigFromEnv() (Config, error) {
 		"ADVERTISE":      textInto(&cfg.Advertise),
 		"JOIN":           func(seeds string) error { cfg.Join = []string{seeds}; return nil },
 		"EXPECT":         parseInto(&cfg.Expect, setting.Int),
+		"JOIN_COMPLETE":  parseInto(&cfg.JoinComplete, setting.Bool),
 		"FOUND_ALONE":    parseInto(&cfg.FoundAlone, setting.Bool),
 		"VOTERS":         parseInto(&cfg.Voters, setting.Int),
 		"STANDBYS":       parseInto(&cfg.Standbys, setting.Int),

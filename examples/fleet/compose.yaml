@@ -6,13 +6,14 @@
 services:
   fleet:
     image: registry.example/fleet
-    deploy: {replicas: 3}    # must equal CLATTER_EXPECT whenever the fleet starts from zero
+    deploy: {replicas: 3}    # CLATTER_EXPECT or more
     restart: unless-stopped
     stop_grace_period: 30s   # node.Run takes up to 25 s
     environment:
       CLATTER_CLUSTER: fleet
       CLATTER_LISTEN: ":7946"
       CLATTER_JOIN: dns://fleet:7946
+      CLATTER_JOIN_COMPLETE: "true"   # that name lists every running container
       CLATTER_EXPECT: "3"
       CLATTER_SECRET_FILE: /run/secrets/clatter
       CLATTER_BACKUP_DIR: /backups

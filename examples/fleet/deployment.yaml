@@ -7,7 +7,7 @@ metadata:
   name: fleet-peers
 spec:
   clusterIP: None                  # its name resolves to the addresses of all pods
-  publishNotReadyAddresses: true   # they find each other before any of them is ready
+  publishNotReadyAddresses: true   # lists a pod until it has stopped; CLATTER_JOIN_COMPLETE relies on this
   selector: {app: fleet}
   ports: [{name: clatter, port: 7946, protocol: UDP}]
 ---
@@ -32,7 +32,7 @@ kind: Deployment
 metadata:
   name: fleet
 spec:
-  replicas: 3                      # must equal CLATTER_EXPECT whenever the fleet starts from zero
+  replicas: 3                      # CLATTER_EXPECT or more
   strategy:
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}   # a voter that stops has a successor
   selector: {matchLabels: {app: fleet}}
@@ -58,6 +58,7 @@ spec:
             - {name: CLATTER_LISTEN, value: ":7946"}
             - {name: CLATTER_TCP, value: "accept"}   # for the command line, through kubectl port-forward
             - {name: CLATTER_JOIN, value: "dns://fleet-peers:7946"}
+            - {name: CLATTER_JOIN_COMPLETE, value: "true"}   # never force-delete a pod that may still run
             - {name: CLATTER_EXPECT, value: "3"}
             - {name: CLATTER_SECRET_FILE, value: "/secret/secret"}
             - {name: CLATTER_BACKUP_DIR, value: "/backups"}

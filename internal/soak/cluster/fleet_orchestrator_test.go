@@ -77,6 +77,10 @@ func (f *fleet) publishSeeds() {
 
 // start adds instances without waiting for them.
 func (f *fleet) start(count int) {
+	for i := range count {
+		f.running = append(f.running, len(f.procs)+i)
+	}
+	f.publishSeeds()
 	for range count {
 		i := len(f.procs)
 		name := fmt.Sprint("fleet-", i)
@@ -86,13 +90,12 @@ func (f *fleet) start(count int) {
 		cmd.Env = []string{
 			"GOMAXPROCS=1", "CLATTER_NAME=" + name, "CLATTER_CLUSTER=fleet", "CLATTER_SECRET_FILE=secret",
 			"CLATTER_LISTEN=:7946", "CLATTER_ADVERTISE=" + addresses(i)[0], "CLATTER_TCP=accept",
-			"CLATTER_JOIN=file://" + filepath.Join(f.dir, "seeds"), "CLATTER_EXPECT=3",
+			"CLATTER_JOIN=file://" + filepath.Join(f.dir, "seeds"), "CLATTER_JOIN_COMPLETE=true", "CLATTER_EXPECT=3",
 			"CLATTER_BACKUP_DIR=backups", "CLATTER_BACKUP_INTERVAL=2s",
 		}
 		p, err := startProcess(cmd, f.dir, name)
 		require.NoError(f.t, err)
-		f.procs, f.running = append(f.procs, p), append(f.running, i)
-		f.publishSeeds()
+		f.procs = append(f.procs, p)
 	}
 }
 

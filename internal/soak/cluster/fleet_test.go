@@ -59,6 +59,38 @@ func TestFleetKeepsItsStateWithoutDirectories(t *testing.T) {
 	t.Logf("%d instances, %d tokens, %d epochs, %d tasks", len(f.procs), len(values(all, "token")), len(values(all, "epoch")), len(tasks))
 }
 
+func TestFleetRecoversFromCrashesAtNewAddresses(t *testing.T) {
+	t.Parallel()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	f := newFleet(t, self, instanceArg)
+	var kept []entry
+	since := 0
+	crash := func(count int) { // the writes since the last backup may be lost
+		f.awaitWork()
+		kept = append(kept, f.journal()[since:]...)
+		f.awaitBackup()
+		f.awaitBackup()
+		f.stop(syscall.SIGKILL, count)
+		since = len(f.journal())
+	}
+	f.grow(3)
+	crash(2)
+	f.grow(2)
+	f.awaitLog("the cluster continues with new voters")
+
+	f.grow(7)
+	crash(10)
+	f.start(2)
+	f.awaitPage("/livez")
+	f.stop(syscall.SIGKILL, 1) // before the bootstrap
+	f.grow(9)
+	f.awaitLog("writes after it was taken are lost")
+	f.awaitWork()
+	f.stop(syscall.SIGTERM, 10)
+	requireNoRepeats(t, append(kept, f.journal()[since:]...), "count")
+}
+
 func TestFleetExampleServesAndReturnsFromZero(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "fleet")

@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	configField = regexp.MustCompile(`(^| )(Backups\.\w+|Name|Cluster|Dir|Listen|Advertise|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL)\b`)
+	configField = regexp.MustCompile(`(^| )(Backups\.\w+|Name|Cluster|Dir|Listen|Advertise|JoinComplete|Join|Expect|FoundAlone|Voters|Standbys|ReplaceAfter|FinalizeAfter|Zone|Labels|SecretFile|Secret|TLS|Pace|SessionTTL)\b`)
 	wordStart   = regexp.MustCompile(`([a-z])([A-Z])`)
 )
 
