@@ -19,12 +19,13 @@ const patience = 75 * time.Second
 // gateway, and the application on a and b. far is a cluster of its own.
 type cell struct {
 	*verdict
-	t         *testing.T
-	feature   feature
-	condition condition
-	network   *memnet.Net
-	programs  []program
-	backupDir string
+	t          *testing.T
+	feature    feature
+	condition  condition
+	network    *memnet.Net
+	programs   []program
+	backupDir  string
+	policyFile string
 
 	core, a, b, far *host
 }
