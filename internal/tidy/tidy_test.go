@@ -253,7 +253,7 @@ func TestEverythingPublicIsDocumented(t *testing.T) {
 	files, _ := tree(t)
 	documented := map[string]bool{}
 	for _, f := range files {
-		if f.test || strings.Contains("/"+f.room+"/", "/internal/") {
+		if f.test || ast.IsGenerated(f.text) || strings.Contains("/"+f.room+"/", "/internal/") {
 			continue
 		}
 		documented[f.room] = documented[f.room] || f.text.Doc != nil

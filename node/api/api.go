@@ -1,0 +1,157 @@
+// Package api serves a node's sessions, locks, elections, keys, counters, limiters, tasks and services
+// to programs in other languages, as gRPC and as JSON over HTTP. clatterv1/clatter.proto defines the
+// calls, and docs/api.md is the manual.
+//
+//	h, err := api.New(n, api.Config{})
+//	...
+//	err = h.Serve(listener, nil) // or mux.Handle(api.Path, h)
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/counter"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/limit"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/setting"
+	"github.com/clatter-go/clatter/node/service"
+)
+
+// Path begins the URL path of every call, apart from gRPC reflection.
+const Path = "/clatter.v1.Clatter/"
+
+// Config configures a [Handler]. The zero value serves callers on loopback, and those whose client
+// certificate the HTTP server has verified.
+type Config struct {
+	// Authenticate returns the name of a caller that has no verified certificate, for the node's
+	// policy. The caller gets the text of an error. If it is set, no caller is anonymous.
+	Authenticate func(*http.Request) (name string, err error)
+
+	// TokenFile takes the place of Authenticate, for the header "Authorization: Bearer TOKEN". Each line
+	// has a caller's name and a token of at least 16 characters, and # begins a comment. A change applies
+	// to new requests within two seconds. If the file becomes invalid, the last good tokens stay.
+	TokenFile string
+
+	// CheckNetworks are the addresses that callers' health checks may reach. Anonymous callers may
+	// also check loopback, which they can reach themselves.
+	CheckNetworks []netip.Prefix
+
+	// MaxRequests, MaxStreams and MaxSessions limit what one caller has at a time on this handler.
+	// Calls that wait for a lock, a leadership or a task count as streams. Calls that renew or give
+	// back have MaxRequests of their own. MaxStreams also limits the different services that it looks up
+	// in a minute. The defaults are 256, 1024 and 1024.
+	MaxRequests, MaxStreams, MaxSessions int
+}
+
+// Handler serves the API of one node, and ends with it.
+//
+// Neither Leave, Close nor a restart of the node frees a hold while its caller may rely on it. Leave
+// stops extending sessions and gives callers up to 12 s to give back what they have. The rest expires.
+type Handler struct {
+	cfg    Config
+	name   string // of the node
+	host   *attach.Host
+	log    *slog.Logger
+	routes map[string]*route
+	errors *connect.ErrorWriter
+	tokens atomic.Pointer[setting.Tokens]
+
+	// keeper is not the node's, whose sessions end early when the node leaves or restarts.
+	keeper  *session.Keeper
+	keys    *kv.KV
+	ids     counter.IDs
+	leases  limit.Leases
+	catalog *service.Catalog
+
+	serving     context.Context // ends when the node begins to leave
+	stopServing context.CancelFunc
+
+	quotas    quotas
+	sessions  sessionTable
+	producers producers
+	problems  problems
+	lookedUp  sync.Map // of lookup; see countLookup
+}
+
+// New returns the API of a running node. It makes no network call.
+func New(n *node.Node, cfg Config) (*Handler, error) {
+	host := attach.Of(n)
+	switch {
+	case host == nil:
+		return nil, invalid("the API needs a node that was started")
+	case cfg.TokenFile != "" && cfg.Authenticate != nil:
+		return nil, invalid("the API takes either TokenFile or Authenticate")
+	case min(cfg.MaxRequests, cfg.MaxStreams, cfg.MaxSessions) < 0:
+		return nil, invalid("MaxRequests, MaxStreams and MaxSessions of the API must not be negative")
+	case slices.ContainsFunc(cfg.CheckNetworks, func(p netip.Prefix) bool { return !p.IsValid() }):
+		return nil, invalid("CheckNetworks of the API has an invalid prefix")
+	}
+	cfg.CheckNetworks = slices.Clone(cfg.CheckNetworks)
+	h := &Handler{cfg: cfg, name: n.Name(), host: host, log: host.Logger.With("node", n.Name())}
+	requests, streams := cmp.Or(cfg.MaxRequests, 256), cmp.Or(cfg.MaxStreams, 1024)
+	h.quotas.limits = usage{ordinary: requests, urgent: requests, waiting: streams, lookups: streams, sessions: cmp.Or(cfg.MaxSessions, 1024)}
+	if err := h.addRoutes(); err != nil {
+		return nil, fmt.Errorf("describe the API: %w", err)
+	}
+	if cfg.TokenFile != "" {
+		if err := h.loadTokens(); err != nil {
+			return nil, invalid("TokenFile of the API: %v", err)
+		}
+		h.cfg.Authenticate = h.authenticateToken
+	}
+	own := kv.KeeperOf(n.KV(""))
+	h.keeper = session.NewKeeper(own.Cluster, h.name, host.Transport.Self().Boot, 0, host.SessionTTL, host.LeastTTL, host.Logger)
+	h.keys, h.catalog = kv.New(h.keeper, ""), service.Open(n, service.Config{Logger: h.log})
+	h.serving, h.stopServing = context.WithCancel(context.Background())
+	if cfg.TokenFile != "" {
+		h.keeper.Go(func(ctx context.Context) { h.reloadTokens(ctx, own) })
+	}
+	part := &attach.Part{Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
+		h.stopServing()
+		h.keeper.Close() // the catalogue closes with the node
+	})}
+	if !host.Add(part) {
+		part.Close()
+		return nil, fmt.Errorf("serve the API of %s: %w", h.name, consensus.ErrClosed)
+	}
+	return h, nil
+}
+
+// leaveWait outlasts a session with the default TTL.
+const leaveWait = 12 * time.Second
+
+// leave closes each session once its caller relies on nothing.
+func (h *Handler) leave(ctx context.Context) {
+	h.stopServing()
+	ctx, cancel := context.WithTimeout(ctx, leaveWait)
+	defer cancel()
+	poll := time.NewTicker(20 * time.Millisecond)
+	defer poll.Stop()
+	for open := h.sessions.all(); len(open) > 0; open = h.sessions.all() {
+		for _, s := range open {
+			s.endIfIdle()
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			h.log.Warn("the node leaves while API callers have sessions: what they hold stays taken until those expire", "sessions", len(open))
+			return
+		}
+	}
+	_ = h.keeper.Release(ctx, true) // only the default session is left, which holds nothing
+}

@@ -1,0 +1,135 @@
+package api
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/access"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/outcome"
+	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/transport"
+)
+
+// caller is the sender of one request. The Name of an anonymous caller is empty.
+type caller struct {
+	transport.Identity
+	addr    string
+	arrived time.Time
+}
+
+type callerKey struct{}
+
+// identify authenticates a request. It returns a caller also with an error.
+func (h *Handler) identify(r *http.Request) (c *caller, err error) {
+	c = &caller{addr: r.RemoteAddr, arrived: time.Now()}
+	local := isLocalRequest(r)
+	switch {
+	case r.Header["Origin"] != nil || r.Header["Sec-Fetch-Site"] != nil:
+		return c, refuse(errUnauthenticated, "web pages cannot call the API")
+	case !local && r.TLS == nil:
+		return c, refuse(errUnauthenticated, "beyond loopback the API needs TLS")
+	case r.TLS != nil && len(r.TLS.VerifiedChains) > 0:
+		c.Certificate = r.TLS.VerifiedChains[0][0]
+		if c.arrived.After(c.Certificate.NotAfter) { // a connection can outlive it
+			return c, refuse(errUnauthenticated, "the client certificate has expired")
+		}
+		c.Name, err = h.host.PeerName(c.Certificate)
+	case h.cfg.Authenticate != nil:
+		c.Name, err = h.cfg.Authenticate(r)
+	case !local || r.Header["Forwarded"] != nil || r.Header["X-Forwarded-For"] != nil || r.Header["X-Real-Ip"] != nil:
+		return c, refuse(errUnauthenticated, "beyond loopback, and through a proxy, a caller needs a client certificate or a token")
+	case h.host.Access != nil:
+		return c, refuse(errUnauthenticated, "the node has a policy, so a caller needs a client certificate or a token")
+	case !overUnixSocket(r) && !hostIP((&url.URL{Host: r.Host}).Hostname()).IsLoopback(): // DNS rebinding
+		return c, refuse(errUnauthenticated, "the Host is %s: an anonymous caller must use localhost or a loopback address", display.Quote(r.Host))
+	default:
+		return c, nil
+	}
+	if err != nil {
+		return c, refuse(errUnauthenticated, "%v", err)
+	}
+	if problem := command.NameProblem(c.Name); problem != "" {
+		return c, refuse(errUnauthenticated, "the caller's %s", problem)
+	}
+	return c, nil
+}
+
+func isLocal(addr net.Addr) bool {
+	tcp, ok := addr.(*net.TCPAddr)
+	return ok && tcp.IP.IsLoopback() || addr.Network() == "unix"
+}
+
+func overUnixSocket(r *http.Request) bool {
+	_, ok := r.Context().Value(http.LocalAddrContextKey).(*net.UnixAddr)
+	return ok
+}
+
+// isLocalRequest looks at both ends, because middleware may have taken RemoteAddr from a header.
+func isLocalRequest(r *http.Request) bool {
+	if own, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && !isLocal(own) {
+		return false
+	}
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero value is not loopback
+	return remote.Addr().IsLoopback() || overUnixSocket(r)
+}
+
+// hostIP returns the address of a host without asking DNS, or the zero value.
+func hostIP(host string) netip.Addr {
+	if strings.EqualFold(host, "localhost") {
+		host = "127.0.0.1"
+	}
+	ip, _ := netip.ParseAddr(host)
+	return ip.Unmap()
+}
+
+// authorize holds the caller to the node's policy. The cluster checks the node's own permissions.
+func (h *Handler) authorize(c *caller, op command.Op, accesses ...permit.Access) error {
+	if h.host.Access == nil {
+		if h.host.Unchecked.Gateway() == nil {
+			return nil
+		}
+		err := refuse(consensus.ErrDenied, "the cluster has a policy and node %s has none, so it cannot check its callers: give it the policy", h.name)
+		h.note(unauthenticated, c, err.Error())
+		return err
+	}
+	if denied := h.host.Access.Request(c.Identity, &permit.Request{Op: op, Accesses: accesses}); denied != nil {
+		return denied
+	}
+	return nil
+}
+
+func reading(kind permit.Kind, name string) permit.Access {
+	return permit.Access{Action: permit.Read, Kind: kind, Name: name}
+}
+
+func writing(kind permit.Kind, name string) permit.Access {
+	return permit.Access{Action: permit.Write, Kind: kind, Name: name}
+}
+
+// wait authorizes and runs a call that may take long. The context of f also ends when the node
+// leaves, when the caller loses the permission, and after limit unless that is 0.
+func (h *Handler) wait(ctx context.Context, c *caller, a permit.Access, limit time.Duration, f func(context.Context) error) error {
+	if err := h.authorize(c, 0, a); err != nil {
+		return err
+	}
+	if h.serving.Err() != nil {
+		return errLeaving
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(h.serving, func() { cancel(errLeaving) })()
+	if limit > 0 {
+		defer time.AfterFunc(limit, func() { cancel(errWaitOver) }).Stop()
+	}
+	ctx, stop := access.While(ctx, h.host.Access, func() *outcome.DeniedError { return h.host.Access.Check(c.Identity, "", a) })
+	defer stop()
+	return f(ctx)
+}

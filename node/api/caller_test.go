@@ -1,0 +1,147 @@
+package api_test
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/api"
+	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/nodetest"
+)
+
+// publicListener only claims to have a public address.
+type publicListener struct{ net.Listener }
+
+func (publicListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero} }
+func (publicListener) Close() error   { return nil }
+
+func TestOnlyLocalProgramsAreServedWithoutCredentials(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		remote := func(r *http.Request) { r.RemoteAddr = "192.0.2.1:1" }
+		remoteTLS := func(r *http.Request) { remote(r); r.TLS = &tls.ConnectionState{} }
+		for _, c.edit = range []func(*http.Request){
+			remote, remoteTLS,
+			func(r *http.Request) { r.Host = "localhost.example:80" },
+			func(r *http.Request) { r.Header.Set("Origin", "null") },
+			func(r *http.Request) { r.Header.Set("X-Forwarded-For", "192.0.2.1") },
+		} {
+			c.fails("unauthenticated", "Put", `{"key":"k"}`)
+		}
+		named := mount(t, n, byHeader)
+		named.as("").fails("unauthenticated", "Put", `{"key":"k"}`)
+		named.edit = remote
+		named.fails("unauthenticated", "Put", `{"key":"k"}`)
+		named.edit = remoteTLS
+		named.fails("not-found", "Get", `{"key":"k"}`)
+		require.ErrorIs(t, named.h.Serve(publicListener{}, nil), consensus.ErrInvalid)
+		require.ErrorIs(t, c.h.Serve(publicListener{}, &tls.Config{}), consensus.ErrInvalid)
+	})
+}
+
+func TestACallerCannotUseWhatAnotherHas(t *testing.T) {
+	onOneNode(t, byHeader, func(t *testing.T, _ *node.Node, alice client) {
+		s, bob := alice.session(), alice.as("bob")
+		held := alice.ok("Lock", `{"session":%q,"name":"l"}`, s).get("hold")
+		alice.ok("SubmitTask", `{"queue":"q","payload":1}`)
+		task := alice.ok("ReserveTask", `{"session":%q,"queue":"q"}`, s).get("task.reservation")
+		bob.fails("session-expired", "CloseSession", `{"session":%q}`, s)
+		bob.fails("session-expired", "Unlock", `{"hold":%q}`, held)
+		bob.fails("session-expired", "Put", `{"key":"k","guard":%q}`, held)
+		bob.fails("session-expired", "Put", `{"key":"k","session":%q}`, s)
+		bob.fails("unknown", "FinishTask", `{"reservation":%q}`, task)
+		alice.ok("ExtendTask", `{"reservation":%q}`, task)
+		alice.ok("Put", `{"key":"k","guard":%q}`, held)
+	})
+}
+
+func TestEachCallerIsHeldToThePolicy(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var revoked atomic.Bool
+		n := nodetest.New(t, 1, nodetest.Configure(func(_ int, cfg *node.Config) {
+			policy := node.Policy{{Nodes: []string{cfg.Name}, Vote: true}, {Nodes: []string{"alice"}, Write: []string{"a", "clatter-"}, Read: []string{"r"}}}
+			cfg.Authorize = node.AuthorizeFunc(func(a node.Access) error {
+				if a.Node == "alice" && revoked.Load() {
+					return errors.New("revoked")
+				}
+				return policy.Authorize(a)
+			})
+		})).Node(0)
+		mount(t, n, api.Config{}).fails("unauthenticated", "Get", `{"key":"a"}`)
+		c := mount(t, n, byHeader)
+		s := c.session()
+		in := fmt.Sprintf(`"session":%q,`, s)
+		for method, fields := range map[string]string{
+			"Lock": in + `"name":"r"`, "Campaign": in + `"name":"r"`, "GetLeader": `"name":"x"`, "WatchLeader": `"name":"x"`,
+			"Get": `"key":"x"`, "Scan": ``, "Watch": ``, "Put": `"key":"r"`, "Delete": `"key":"r"`, "Txn": `"checks":[{"key":"x"}],"writes":[{"key":"a"}]`,
+			"GetCounter": `"name":"x"`, "AddCounter": `"name":"r"`, "Allow": `"name":"r"`,
+			"SubmitTask": `"queue":"r"`, "WaitTask": `"queue":"x"`, "ReserveTask": in + `"queue":"r"`,
+			"RegisterService": in + `"name":" Clatter-Gateway"`, "LookupService": `"name":"x"`, "WatchService": `"name":"x"`,
+		} {
+			c.fails("denied", method, "{%s}", fields)
+		}
+		c.ok("Put", `{"key":"a","requestId":"1"}`)
+		c.ok("LookupService", `{"name":"r"}`)
+		held := c.ok("Lock", `{%s"name":"a"}`, in).get("hold")
+		watch, waiter := c.start("Watch", `{"prefix":"r"}`), c.start("Lock", `{%s"name":"a"}`, in)
+		revoked.Store(true)
+		attach.Of(n).Access.Notify()
+		require.Contains(t, (<-watch).Body.String(), `"reason":"denied"`)
+		require.Equal(t, "denied", (<-waiter).reason())
+		c.ok("Unlock", `{"hold":%q}`, held)
+	})
+}
+
+func TestACallerAtItsLimitIsRefusedAndCanStillRenew(t *testing.T) {
+	cfg := byHeader
+	cfg.MaxSessions, cfg.MaxStreams = 1, 1
+	onOneNode(t, cfg, func(t *testing.T, n *node.Node, c client) {
+		s := c.session()
+		c.start("Watch", `{}`)
+		c.ok("LookupService", `{"name":"a"}`)
+		began := time.Now()
+		c.fails("caller-limit", "OpenSession", "")
+		c.fails("caller-limit", "Watch", "")
+		c.fails("caller-limit", "LookupService", `{"name":"b"}`)
+		require.Zero(t, time.Since(began))
+		c.as("bob").session()
+		c.ok("RenewSession", `{"session":%q}`, s)
+		c.ok("CloseSession", `{"session":%q}`, s)
+		c.session()
+	})
+}
+
+func TestATokenFileIsReloadedUnlessItIsInvalid(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const token = "0123456789abcdef"
+		path, n := filepath.Join(t.TempDir(), "tokens"), nodetest.Single(t)
+		write := func(text string) {
+			require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+			time.Sleep(3 * time.Second)
+		}
+		write("\ufeff# callers\r\n  web\t" + token + " # old\r\n")
+		c := mount(t, n, api.Config{TokenFile: path})
+		c.edit = func(r *http.Request) { r.Header.Set("Authorization", "bearer "+token) }
+		for _, bad := range []string{"", token, "web short", "web: " + token, `web "` + token + `"`, "a " + token + "\nb " + token} {
+			write(bad)
+			_, err := api.New(n, api.Config{TokenFile: path})
+			require.ErrorContains(t, err, path)
+			require.NotContains(t, err.Error(), token)
+			require.Contains(t, attach.Of(n).Files.Problems(), "tokens")
+			c.session()
+		}
+		write("# nobody")
+		c.fails("unauthenticated", "OpenSession", "")
+	})
+}

@@ -1,0 +1,62 @@
+package api
+
+import (
+	"context"
+	"unicode/utf8"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/permit"
+	pb "github.com/clatter-go/clatter/node/api/clatterv1"
+)
+
+func (h *Handler) get(ctx context.Context, c *caller, req *pb.GetRequest) (*pb.Entry, error) {
+	if err := h.authorize(c, 0, reading(permit.Key, req.Key)); err != nil {
+		return nil, err
+	}
+	e, err := h.keys.Get(ctx, req.Key)
+	return entryOf(e), err
+}
+
+func readingPrefix(prefix string) permit.Access {
+	return permit.Access{Action: permit.Read, Kind: permit.Key, Name: prefix, Prefix: true}
+}
+
+func (h *Handler) scan(ctx context.Context, c *caller, req *pb.ScanRequest) (*pb.ScanResponse, error) {
+	if err := h.authorize(c, 0, readingPrefix(req.Prefix)); err != nil {
+		return nil, err
+	}
+	page, err := h.keys.ScanPage(ctx, kv.Range{Prefix: req.Prefix, Start: string(req.Cursor), Limit: int(min(req.Limit, 1<<20))})
+	res := &pb.ScanResponse{Cursor: []byte(page.Next.Start)}
+	for _, e := range page.Entries {
+		res.Entries = append(res.Entries, entryOf(e))
+	}
+	return res, err
+}
+
+func (h *Handler) watch(ctx context.Context, c *caller, req *pb.WatchRequest, send func(*pb.Change) error) error {
+	var opts []kv.ReadOption
+	if req.AfterRevision != nil {
+		opts = append(opts, kv.From(kv.Rev(*req.AfterRevision)))
+	}
+	return h.wait(ctx, c, readingPrefix(req.Prefix), 0, func(ctx context.Context) error {
+		return forward(ctx, h.keys.Watch(ctx, req.Prefix, opts...), changeOf, send)
+	})
+}
+
+var changeKinds = map[kv.Kind]pb.Change_Kind{kv.Init: pb.Change_INIT, kv.Synced: pb.Change_SYNCED, kv.Put: pb.Change_PUT, kv.Delete: pb.Change_DELETE}
+
+func changeOf(c kv.Change) *pb.Change {
+	res := &pb.Change{Kind: changeKinds[c.Kind], Revision: uint64(c.Rev), Last: c.Last, Expired: c.Expired}
+	if c.Kind != kv.Synced {
+		res.Entry = entryOf(c.Entry)
+	}
+	return res
+}
+
+func entryOf(e kv.Entry) *pb.Entry {
+	res := &pb.Entry{Key: e.Key, Value: e.Value, Revision: uint64(e.Rev), Created: uint64(e.Created)}
+	if !utf8.ValidString(e.Key) {
+		res.Key, res.BinaryKey = "", []byte(e.Key)
+	}
+	return res
+}

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/operator"
+)
+
+// problem is an event that an operator should hear of.
+type problem int
+
+const (
+	unauthenticated problem = iota
+	atLimit
+	expired
+)
+
+var problemKinds = [...]struct{ name, log string }{
+	unauthenticated: {operator.APIUnauthenticated, "an API caller could not be authenticated"},
+	atLimit:         {operator.APILimit, "an API caller is at its limit"},
+	expired:         {operator.APIExpired, "an API caller stopped renewing its session"},
+}
+
+const (
+	logInterval = 10 * time.Second
+	reportFor   = 10 * time.Minute // to clatter doctor
+)
+
+type problems struct {
+	mu   sync.Mutex
+	seen [len(problemKinds)]struct {
+		total      uint64
+		last       string
+		at, logged time.Time
+	}
+}
+
+func (h *Handler) note(p problem, c *caller, detail string) {
+	detail = display.Text(fmt.Sprintf("%.256s at %.64s: %.300s", cmp.Or(c.Name, "a caller"), c.addr, detail))
+	h.problems.mu.Lock()
+	s := &h.problems.seen[p]
+	s.total++
+	s.last, s.at = detail, time.Now()
+	total, due := s.total, s.at.Sub(s.logged) >= logInterval
+	if due {
+		s.logged = s.at
+	}
+	h.problems.mu.Unlock()
+	if due {
+		h.log.Warn(problemKinds[p].log, "detail", detail, "total", total)
+	}
+}
+
+func (p *problems) describe(d *operator.Details) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, s := range p.seen {
+		if time.Since(s.at) < reportFor {
+			d.API = append(d.API, operator.APIProblem{Kind: problemKinds[i].name, Total: s.total, Last: s.last})
+		}
+	}
+}

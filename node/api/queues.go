@@ -1,0 +1,116 @@
+package api
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/node/internal/ledger"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+const maxWorkerQueues = 64 // of one session
+
+type queue = workqueue.Queue[payload]
+
+// engine is a queue engine of the API. The node's own would keep every queue that a caller has ever
+// named, and the defaults would win over a later Open by the host program.
+type engine struct{ *workqueue.Engine }
+
+func (e engine) Queues() *workqueue.Engine { return e.Engine }
+
+func (h *Handler) newEngine(l workqueue.Ledger) engine {
+	return engine{workqueue.NewEngine(workqueue.EngineConfig{Ledger: l, Peers: ledger.NoPeers(h.name), Labels: h.host.TaskLabels, Logger: h.log})}
+}
+
+// producers has an engine for each queue that is in use, so that concurrent calls share commits and a watch.
+type producers struct {
+	mu      sync.Mutex
+	byQueue map[string]*producer
+}
+
+type producer struct {
+	engine
+	users int
+}
+
+func (h *Handler) withQueue(name string, f func(*queue) error) error {
+	all := &h.producers
+	all.mu.Lock()
+	if all.byQueue == nil {
+		all.byQueue = map[string]*producer{}
+	}
+	p := all.byQueue[name]
+	if p == nil {
+		p = &producer{engine: h.newEngine(ledger.Ledger{Keeper: h.keeper})}
+		all.byQueue[name] = p
+	}
+	p.users++
+	all.mu.Unlock()
+	defer func() {
+		all.mu.Lock()
+		p.users--
+		last := p.users == 0
+		if last {
+			delete(all.byQueue, name)
+		}
+		all.mu.Unlock()
+		if last {
+			_ = p.Close() // it never fails
+		}
+	}()
+	q, err := workqueue.Open[payload](p, name, workqueue.Config{})
+	if err != nil {
+		return err
+	}
+	return f(q)
+}
+
+// worker claims tasks under a caller's session.
+type worker struct {
+	mu     sync.Mutex
+	engine engine // from the first ReserveTask on
+	queues map[string]*queue
+}
+
+// workerLedger gives an engine the caller's session instead of a new one.
+type workerLedger struct {
+	ledger.Ledger
+	session *callerSession
+}
+
+func (l workerLedger) Open(context.Context, time.Duration) (workqueue.Claimer, error) {
+	if l.session.ended() != nil {
+		return nil, errLeaving // which the engine does not log
+	}
+	return ledger.ClaimerOf(l.session.cluster), nil
+}
+
+func (s *callerSession) workerQueue(name string) (*queue, error) {
+	w := &s.worker
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case s.ctx.Err() != nil:
+		return nil, context.Cause(s.ctx)
+	case w.queues[name] != nil:
+		return w.queues[name], nil
+	case len(w.queues) >= maxWorkerQueues:
+		return nil, refuse(errCallerLimit, "the session has worked on %d queues: open another one", maxWorkerQueues)
+	case w.queues == nil:
+		w.engine, w.queues = s.h.newEngine(workerLedger{ledger.Ledger{Keeper: s.h.keeper}, s}), map[string]*queue{}
+	}
+	q, err := workqueue.Open[payload](w.engine, name, workqueue.Config{Lease: s.cluster.TTL()})
+	if err == nil {
+		w.queues[name] = q
+	}
+	return q, err
+}
+
+func (w *worker) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.queues != nil {
+		_ = w.engine.Close() // it never fails
+	}
+}

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"strings"
+	"unicode"
+
+	"google.golang.org/protobuf/proto"
+)
+
+const maxRequestID = 256
+
+// request is a message that may be repeated.
+type request interface {
+	proto.Message
+	GetRequestId() string
+}
+
+// digest tells a repeat from another request with the same ID.
+type digest [16]byte
+
+func digestOf(m proto.Message) (digest, error) {
+	encoded, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte(proto.MessageName(m)), m)
+	sum := sha256.Sum256(encoded)
+	return digest(sum[:]), err
+}
+
+// requestDigest returns the zero value for a request without an ID.
+func requestDigest(req request) (digest, error) {
+	if err := checkRequestID(req); err != nil || req.GetRequestId() == "" {
+		return digest{}, err
+	}
+	return digestOf(req)
+}
+
+func checkRequestID(req request) error {
+	if n := len(req.GetRequestId()); n > maxRequestID {
+		return invalid("request_id has %d bytes, and at most %d are allowed", n, maxRequestID)
+	}
+	return nil
+}
+
+// onceKey returns the cluster's idempotency key for a request, or "" if it has no ID. The key is the
+// caller's alone, and the same on every node and in every release. It begins with the name that the
+// request changes, so that a node whose role has only a prefix may use it.
+func (c *caller) onceKey(name string, req request) (string, error) {
+	if err := checkRequestID(req); err != nil || req.GetRequestId() == "" {
+		return "", err
+	}
+	if i := strings.IndexFunc(name, unicode.IsControl); i >= 0 {
+		name = name[:i]
+	}
+	sum := sha256.Sum256([]byte(c.Name + "\x00" + req.GetRequestId()))
+	return strings.ToValidUTF8(name[:min(len(name), 200)], "") + "/" + base64.RawURLEncoding.EncodeToString(sum[:18]), nil
+}
+
+// onceOption returns a package's OnceKey option if the request has an ID.
+func onceOption[Option any](c *caller, name string, req request, option func(string) Option) ([]Option, error) {
+	key, err := c.onceKey(name, req)
+	if key == "" {
+		return nil, err
+	}
+	return []Option{option(key)}, nil
+}

@@ -1,0 +1,181 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/permit"
+	pb "github.com/clatter-go/clatter/node/api/clatterv1"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+const defaultLease = time.Minute
+
+// reservation is a task that a caller works on.
+type reservation struct {
+	task  *workqueue.Reservation[payload]
+	lease time.Duration
+	watch sync.Once
+
+	mu       sync.Mutex
+	expires  time.Time
+	finished digest                      // of the first FinishTask
+	settle   func(context.Context) error // repeats it; nil before
+}
+
+// release counts the attempt of a caller that has died, so that a task which kills its workers ends.
+func (r *reservation) release(ctx context.Context, fault error) error { return r.task.Nack(ctx, fault) }
+
+func checkLease(ms uint32) error {
+	if ms != 0 && ms < 100 {
+		return invalid("lease_ms is %d, and must be at least 100", ms)
+	}
+	return nil
+}
+
+func (h *Handler) reserveTask(ctx context.Context, c *caller, req *pb.ReserveTaskRequest) (*pb.ReserveTaskResponse, error) {
+	s, err := h.session(c, req.Session)
+	if err = cmp.Or(err, checkLease(req.LeaseMs)); err != nil {
+		return nil, err
+	}
+	limit := waitLimit(req.WaitMs)
+	req.WaitMs = nil // a repeat may wait for another time
+	var id string
+	var r *reservation
+	err = h.wait(ctx, c, permit.Access{Action: permit.Work, Kind: permit.Queue, Name: req.Queue}, limit, func(ctx context.Context) (err error) {
+		id, r, err = acquire(ctx, s, req, func() (*reservation, error) { return s.reserve(ctx, req) })
+		return err
+	})
+	if errors.Is(err, errWaitOver) {
+		return &pb.ReserveTaskResponse{}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	r.watch.Do(func() { h.keeper.Go(func(ctx context.Context) { r.retireWhenOver(ctx, s, id) }) })
+	until, err := r.extend(s, r.lease)
+	t := r.task
+	return &pb.ReserveTaskResponse{Task: &pb.Task{
+		Reservation: id, Id: string(t.ID), PayloadJson: t.Payload.json(), Attempt: uint32(t.Attempt), Token: uint64(t.Claim),
+		OrderKey: t.OrderKey, ValidForMs: c.validFor(until),
+	}}, err
+}
+
+func (s *callerSession) reserve(ctx context.Context, req *pb.ReserveTaskRequest) (*reservation, error) {
+	q, err := s.workerQueue(req.Queue)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	defer context.AfterFunc(s.cluster.Context(), cancel)()
+	r := &reservation{lease: cmp.Or(fromMillis(req.LeaseMs), defaultLease)}
+	r.task, err = q.Reserve(ctx, r.lease)
+	return r, err
+}
+
+// retireWhenOver replaces the reservation and its payload with the answer to a later FinishTask.
+func (r *reservation) retireWhenOver(ctx context.Context, s *callerSession, id string) {
+	select {
+	case <-r.task.Context().Done():
+	case <-ctx.Done():
+		return
+	}
+	r.mu.Lock()
+	if r.settle == nil {
+		r.settle = func(context.Context) error { return refuse(errGrantEnded, "%v", context.Cause(r.task.Context())) }
+	}
+	finished, settle := r.finished, r.settle
+	r.mu.Unlock()
+	if err := settle(ctx); s.cluster.Valid() { // otherwise the caller may still rely on it; see endIfIdle
+		s.retire(id, finished, err)
+	}
+}
+
+// extend returns until when the caller may rely on the task. A late copy of an earlier request must
+// not shorten what a later one has promised.
+func (r *reservation) extend(s *callerSession, lease time.Duration) (time.Time, error) {
+	deadline := s.deadline()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	lease = max(lease, r.expires.Sub(now))
+	if err := r.task.Extend(lease); err != nil {
+		return time.Time{}, refuse(errGrantEnded, "%v", err)
+	}
+	r.expires = now.Add(lease)
+	return earlier(deadline, reliableUntil(now, lease)), nil
+}
+
+func (h *Handler) extendTask(_ context.Context, c *caller, req *pb.ExtendTaskRequest) (*pb.ExtendTaskResponse, error) {
+	s, r, err := findGrant[*reservation](h, c, req.Reservation)
+	if err = cmp.Or(err, checkLease(req.LeaseMs)); err != nil {
+		return nil, err
+	}
+	until, err := r.extend(s, cmp.Or(fromMillis(req.LeaseMs), r.lease))
+	return &pb.ExtendTaskResponse{ValidForMs: c.validFor(until)}, err
+}
+
+func (h *Handler) finishTask(ctx context.Context, c *caller, req *pb.FinishTaskRequest) (*pb.Empty, error) {
+	sum, err := digestOf(req)
+	if err != nil {
+		return nil, err
+	}
+	s, r, err := findGrant[*reservation](h, c, req.Reservation)
+	if errors.Is(err, errGrantEnded) {
+		if e := s.retired(req.Reservation); e != nil && (e.lost != nil || e.finished != digest{}) {
+			return &pb.Empty{}, cmp.Or(checkSameFinish(e.finished, sum), e.lost)
+		}
+	}
+	if errors.Is(err, errGrantEnded) || errors.Is(err, errSessionEnded) {
+		return nil, refuse(consensus.ErrUnknown, "this call did nothing, but an earlier one may have finished the task, which WaitTask shows: %v", err)
+	} else if err != nil {
+		return nil, err
+	}
+	settle, err := r.decide(req, sum)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.Empty{}, continuing(ctx, settle(ctx))
+}
+
+func checkSameFinish(first, repeat digest) error {
+	if first != (digest{}) && first != repeat {
+		return invalid("the attempt was already finished in another way")
+	}
+	return nil
+}
+
+// decide lets the first valid request say how the attempt ends, and returns the call that reports it.
+func (r *reservation) decide(req *pb.FinishTaskRequest, sum digest) (settle func(context.Context) error, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.settle != nil {
+		return r.settle, checkSameFinish(r.finished, sum)
+	}
+	var failure error
+	switch end := req.End.(type) {
+	case *pb.FinishTaskRequest_Error:
+		failure = errors.New(end.Error)
+	case *pb.FinishTaskRequest_Dead:
+		failure = workqueue.Dead(errors.New(end.Dead))
+	case *pb.FinishTaskRequest_SnoozeMs:
+		failure = workqueue.Snooze(fromMillis(end.SnoozeMs))
+	case *pb.FinishTaskRequest_Result, *pb.FinishTaskRequest_ResultJson:
+		result, err := payloadOf(req.GetResult(), req.GetResultJson())
+		if err == nil {
+			err = r.task.SetResult(result)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if r.finished, r.settle = sum, r.task.Ack; failure != nil {
+		r.settle = func(ctx context.Context) error { return r.task.Nack(ctx, failure) }
+	}
+	return r.settle, nil
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+)
+
+// Serve serves HTTP/1.1 and HTTP/2 on l, and closes it. It returns nil when the node has left or is
+// closed, so callers can still give back their holds during Leave.
+//
+// config may be nil on loopback or a Unix socket. Elsewhere it is required, and must verify client
+// certificates unless the [Config] has Authenticate or TokenFile.
+func (h *Handler) Serve(l net.Listener, config *tls.Config) error {
+	if l == nil {
+		return invalid("the listener of the API is nil")
+	}
+	defer func() { _ = l.Close() }() // the server has usually closed it
+	secure := config != nil && (h.cfg.Authenticate != nil || config.ClientAuth >= tls.VerifyClientCertIfGiven || config.GetConfigForClient != nil)
+	if !secure && !isLocal(l.Addr()) {
+		return invalid("%s is not a loopback address, so the API needs TLS, and client certificates, TokenFile or Authenticate", l.Addr())
+	}
+	if config != nil && config.ClientAuth >= tls.VerifyClientCertIfGiven && config.ClientCAs == nil && config.GetConfigForClient == nil {
+		return invalid("the TLS configuration of the API has no ClientCAs, so it would accept certificates of any public authority")
+	}
+	limits := h.quotas.limits
+	server := &http.Server{
+		Handler: h, TLSConfig: config.Clone(), Protocols: new(http.Protocols), MaxHeaderBytes: 64 << 10,
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
+		// Above the limits, so that a client is refused and does not queue its renewals behind its watches.
+		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 2 * (limits[ordinary] + limits[urgent] + limits[waiting]), SendPingTimeout: time.Minute},
+		ErrorLog: slog.NewLogLogger(h.log.Handler(), slog.LevelWarn),
+	}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetHTTP2(true)
+	server.Protocols.SetUnencryptedHTTP2(true)
+	defer func() { _ = server.Close() }() // its error is that of closing the listener
+	served := make(chan error, 1)
+	go func() {
+		if config == nil {
+			served <- server.Serve(l)
+		} else {
+			served <- server.ServeTLS(l, "", "")
+		}
+	}()
+	select {
+	case err := <-served:
+		return fmt.Errorf("serve the API: %w", err)
+	case <-h.keeper.Closed():
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
+	defer cancel()
+	_ = server.Shutdown(ctx) // all calls have ended, and this only lets their answers out
+	<-served
+	return nil
+}

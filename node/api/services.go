@@ -1,0 +1,153 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/permit"
+	pb "github.com/clatter-go/clatter/node/api/clatterv1"
+	"github.com/clatter-go/clatter/node/service"
+)
+
+// registration is an instance that a caller offers.
+type registration struct{ *service.Registration }
+
+func (r registration) release(ctx context.Context, _ error) error { return r.Close(ctx) }
+
+// serviceKeys returns the prefix of a service's records, from which the policy knows reserved services.
+func serviceKeys(name string) string {
+	return service.Prefix + url.PathEscape(strings.ToLower(strings.TrimSpace(name))) + "/"
+}
+
+func (h *Handler) registerService(ctx context.Context, c *caller, req *pb.RegisterServiceRequest) (*pb.Registration, error) {
+	s, err := h.session(c, req.Session)
+	if err = cmp.Or(err, h.authorize(c, 0, writing(permit.Key, serviceKeys(req.Name)))); err != nil {
+		return nil, err
+	}
+	if len(req.Checks) > service.MaxChecks {
+		return nil, invalid("an instance has at most %d checks", service.MaxChecks)
+	}
+	checks := make([]service.Check, len(req.Checks))
+	for i, check := range req.Checks {
+		if checks[i], err = h.healthCheck(c, check); err != nil {
+			return nil, err
+		}
+	}
+	id, _, err := acquire(ctx, s, req, func() (registration, error) {
+		r, err := h.catalog.Register(ctx, service.Instance{Name: req.Name, Addr: req.Addr, Tags: req.Tags, Meta: req.Meta, Weight: int(req.Weight)}, checks...)
+		return registration{r}, err
+	})
+	return &pb.Registration{Registration: id}, err
+}
+
+// healthCheck refuses host names, because they could later resolve to any address.
+func (h *Handler) healthCheck(c *caller, req *pb.RegisterServiceRequest_Check) (check service.Check, err error) {
+	var host string
+	if u, err := url.Parse(req.GetHttp()); err == nil && u.Host != "" {
+		host, check = u.Hostname(), service.HTTP(req.GetHttp())
+	} else if host, _, err = net.SplitHostPort(req.GetTcp()); err == nil {
+		check = service.TCP(req.GetTcp())
+	}
+	ip := hostIP(host)
+	allowed := c.Name == "" && ip.IsLoopback() || slices.ContainsFunc(h.cfg.CheckNetworks, func(p netip.Prefix) bool { return p.Contains(ip) })
+	switch {
+	case !ip.IsValid() || ip.IsUnspecified():
+		return check, invalid("a check needs tcp as HOST:PORT or http as a URL, where the host is an IP address or localhost")
+	case !allowed:
+		return check, refuse(consensus.ErrDenied, "checks may not reach %s: allow it with --api-check-networks or Config.CheckNetworks", display.Quote(host))
+	case req.EveryMs != 0 && req.EveryMs < 100 || req.TimeoutMs > 5000:
+		return check, invalid("every_ms of a check is at least 100, and timeout_ms at most 5000")
+	}
+	check.Every, check.Timeout = fromMillis(req.EveryMs), fromMillis(req.TimeoutMs)
+	return check, nil
+}
+
+func (h *Handler) drainService(ctx context.Context, c *caller, req *pb.DrainServiceRequest) (*pb.Empty, error) {
+	_, r, err := findGrant[registration](h, c, req.Registration)
+	if err != nil {
+		return nil, err
+	}
+	reason := cmp.Or(req.Reason, "requested by the instance")
+	if req.Undo {
+		reason = ""
+	}
+	return &pb.Empty{}, continuing(ctx, r.Drain(ctx, reason))
+}
+
+func (h *Handler) deregisterService(ctx context.Context, c *caller, req *pb.Registration) (*pb.Empty, error) {
+	return giveBack[registration](ctx, h, c, req.Registration)
+}
+
+func (h *Handler) lookupService(ctx context.Context, c *caller, req *pb.LookupServiceRequest) (*pb.Instances, error) {
+	if err := h.authorize(c, 0, reading(permit.Key, serviceKeys(req.Name))); err != nil {
+		return nil, err
+	}
+	if err := h.countLookup(c, req.Name); err != nil {
+		return nil, err
+	}
+	list, err := h.catalog.Lookup(ctx, req.Name, lookupOptions(req)...)
+	return instancesOf(list), err
+}
+
+func (h *Handler) watchService(ctx context.Context, c *caller, req *pb.LookupServiceRequest, send func(*pb.Instances) error) error {
+	return h.wait(ctx, c, reading(permit.Key, serviceKeys(req.Name)), 0, func(ctx context.Context) error {
+		if err := h.countLookup(c, req.Name); err != nil {
+			return err
+		}
+		return forward(ctx, h.catalog.Watch(ctx, req.Name, lookupOptions(req)...), instancesOf, send)
+	})
+}
+
+type lookup struct{ caller, service string }
+
+// countLookup keeps one caller from using up the node's watches, which outlive its requests.
+func (h *Handler) countLookup(c *caller, name string) error {
+	key := lookup{c.Name, name}
+	if _, counted := h.lookedUp.Load(key); counted {
+		return nil
+	}
+	if problem := command.NameProblem(name); problem != "" {
+		return invalid("the service's %s", problem)
+	}
+	if err := h.quotas.take(key.caller, lookups); err != nil {
+		return err
+	}
+	if _, counted := h.lookedUp.LoadOrStore(key, true); counted {
+		h.quotas.release(key.caller, lookups)
+		return nil
+	}
+	time.AfterFunc(time.Minute, func() {
+		h.lookedUp.Delete(key)
+		h.quotas.release(key.caller, lookups)
+	})
+	return nil
+}
+
+func lookupOptions(req *pb.LookupServiceRequest) (opts []service.Option) {
+	for _, tag := range req.Tags {
+		opts = append(opts, service.Tag(tag))
+	}
+	if req.Unhealthy {
+		opts = append(opts, service.Unhealthy())
+	}
+	return opts
+}
+
+func instancesOf(list []service.Instance) *pb.Instances {
+	res := new(pb.Instances)
+	for _, in := range list {
+		res.Instances = append(res.Instances, &pb.Instance{
+			Addr: in.Addr, Tags: in.Tags, Meta: in.Meta, Weight: int32(in.Weight), Node: in.Node, Zone: in.Zone, Healthy: in.Healthy, Reason: validText(in.Reason),
+		})
+	}
+	return res
+}
