@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/clatter-go/clatter/internal/address"
 )
 
 // listAll reads a whole list. The result is not nil, so that its JSON is an array.
@@ -117,4 +119,24 @@ func (a *app) readInput(ctx context.Context, what string, arg []string, file str
 		}
 		return data, nil
 	}
+}
+
+// listFlag defines a flag whose elements are separated by commas. Spaces around them are ignored.
+func listFlag(flags *pflag.FlagSet, list *[]string, name, usage string) {
+	flags.StringSliceVar(list, name, nil, usage)
+	f := flags.Lookup(name)
+	f.Value, f.DefValue = trimmedList{f.Value, list}, "" // the help would show the default "[]"
+}
+
+type trimmedList struct {
+	pflag.Value
+	list *[]string
+}
+
+func (l trimmedList) Set(text string) error {
+	err := l.Value.Set(text)
+	for i, element := range *l.list {
+		(*l.list)[i] = address.Trim(element)
+	}
+	return err
 }

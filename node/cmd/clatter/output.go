@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/cmd/clatter/internal/console"
 )
 
 // outputFormat is the value of --output.
@@ -212,3 +213,22 @@ func textWidth(s string) (width int) {
 func shortDuration(d time.Duration) string { return display.Duration(d) }
 
 func counted(n int, noun string) string { return display.Count(n, noun) }
+
+// isTerminal reports whether a standard stream is a terminal.
+func isTerminal(stream any) bool {
+	_, _, ok := terminalSize(stream)
+	return ok
+}
+
+// terminalSize returns the size of the terminal behind a standard stream, or 80 by 24 if the
+// terminal does not tell.
+func terminalSize(stream any) (columns, rows int, ok bool) {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return 0, 0, false
+	}
+	if columns, rows, ok = console.Size(f); ok && (columns == 0 || rows == 0) {
+		return 80, 24, true
+	}
+	return columns, rows, ok
+}

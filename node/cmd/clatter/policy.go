@@ -66,6 +66,9 @@ func (a *app) checkPolicy(path string, request []string, site string) error {
 		return withExit(exitUsage, err)
 	}
 	verdict := explainPolicy(policy, request[0], site, asked)
+	if other, ok := asked.Alternative(); ok && !verdict.Allowed {
+		verdict = explainPolicy(policy, request[0], site, other)
+	}
 	if err := a.printLine(verdict, "%s", verdict.Reason); err != nil || verdict.Allowed {
 		return err
 	}

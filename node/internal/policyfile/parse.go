@@ -117,6 +117,7 @@ func (r *Role) readName(v conffile.Value, action permit.Action, kind permit.Kind
 // mistake returns what to write instead of name, or "".
 func mistake(name string, kind permit.Kind, quoted bool) string {
 	head, rest, colon := strings.Cut(name, ":")
+	_, noKind := ParseKind(head)
 	stem, wild := strings.CutSuffix(name, "*")
 	logical := permit.Access{Action: permit.Read, Kind: permit.Key, Name: stem, Prefix: wild}.AppendLogical(nil)
 	switch {
@@ -132,7 +133,7 @@ func mistake(name string, kind permit.Kind, quoted bool) string {
 		return ""
 	case several(name):
 		return "write several names as [a, b], or put this one in quotes"
-	case colon && kind == "" && slices.Contains(permit.Kinds(), permit.Kind(head)):
+	case colon && kind == "" && noKind == nil:
 		return fmt.Sprintf("write %s: %s with a space for that kind, or put the name in quotes", head, display.Name(rest))
 	}
 	return ""
@@ -167,7 +168,7 @@ func ParseKind(text string) (permit.Kind, error) {
 	singular := strings.TrimSuffix(strings.ToLower(text), "s")
 	var known []string
 	for _, kind := range permit.Kinds() {
-		if string(kind) == singular {
+		if strings.TrimSuffix(string(kind), "s") == singular {
 			return kind, nil
 		}
 		known = append(known, string(kind))

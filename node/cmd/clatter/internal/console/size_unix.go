@@ -1,6 +1,7 @@
 //go:build unix
 
-package main
+// Package console asks the operating system about a terminal.
+package console
 
 import (
 	"os"
@@ -8,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func consoleSize(f *os.File) (columns, rows int, ok bool) {
+// Size returns the size of the terminal behind f, if there is one.
+func Size(f *os.File) (columns, rows int, ok bool) {
 	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	if err != nil {
 		return 0, 0, false

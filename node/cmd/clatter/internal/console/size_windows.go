@@ -1,4 +1,5 @@
-package main
+// Package console asks the operating system about a terminal.
+package console
 
 import (
 	"os"
@@ -6,8 +7,9 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// consoleSize also turns on escape sequences for an output console.
-func consoleSize(f *os.File) (columns, rows int, ok bool) {
+// Size returns the size of the terminal behind f, if there is one. It also turns on escape sequences for an
+// output console.
+func Size(f *os.File) (columns, rows int, ok bool) {
 	handle := windows.Handle(f.Fd())
 	var mode uint32
 	if windows.GetConsoleMode(handle, &mode) != nil {
