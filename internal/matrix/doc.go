@@ -6,6 +6,7 @@
 //	healthy, 200_names          There is no fault, with one name or 200.
 //	full_LIMIT                  A hard limit is reached, and then freed or raised.
 //	own_prefix                  The application's role has only its prefix. One node restarts.
+//	policy_reload               That role is in a file, which changes, is emptied, and changes back.
 //	rolling_restart             Each node calls Leave during its work, and restarts.
 //	partition, no_quorum        One node, or each, is cut off for longer than its sessions last.
 //	restore, restore_elsewhere  A backup is restored into the running cluster, or into a new one.
