@@ -53,6 +53,7 @@ func serveClatter(ctx context.Context, m clatterMember) error {
 type clatterCluster struct {
 	processes
 	template clatterMember
+	apis     []string     // addresses of the voters' APIs, from the first dial on
 	nodes    []*node.Node // in this process: the voters, unless those are processes, and then the others
 }
 

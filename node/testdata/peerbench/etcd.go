@@ -87,14 +87,18 @@ func (c *etcdCluster) startMember(ctx context.Context, m etcdMember, asProcess b
 	return err
 }
 
+func (c *etcdCluster) dial(_ context.Context, n int) (client, error) {
+	remote, err := clientv3.New(clientv3.Config{Endpoints: c.endpoints[n%members:][:1], Logger: zap.NewNop()})
+	if err == nil {
+		c.clients = append(c.clients, remote)
+	}
+	return &etcdClient{client: remote}, err
+}
+
 // client calls an embedded member directly, and a process over gRPC.
 func (c *etcdCluster) client(ctx context.Context, n int) (client, error) {
 	if c.embedded == nil {
-		remote, err := clientv3.New(clientv3.Config{Endpoints: c.endpoints[n%members:][:1], Logger: zap.NewNop()})
-		if err == nil {
-			c.clients = append(c.clients, remote)
-		}
-		return &etcdClient{client: remote}, err
+		return c.dial(ctx, n)
 	}
 	server := c.embedded[n%members].Server
 	select {

@@ -25,7 +25,7 @@ var peers = []peer{
 	{name: ours, about: "3 nodes in this process, QUIC with TLS", start: startClatter},
 	{
 		name: "etcd", about: "3 embedded members, plain TCP", start: startEtcd,
-		groups: []string{"lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
+		groups: []string{"api", "lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
 		name: "dragonboat", about: "3 hosts in this process, plain TCP, a map as the state machine, no snapshots", start: startDragonboat,

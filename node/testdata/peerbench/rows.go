@@ -38,6 +38,8 @@ var rows = []row{
 	{name: "read/256", title: "Linearizable read, 256 callers", shared: reads(256, 1)},
 	{name: "read-leader/64", title: "Linearizable read, 64 callers at the leader", shared: reads(64, members), target: "1×", rival: "hashicorp-raft"},
 	{name: "watch", title: "Write until a watcher on another member sees it", shared: watchLatency},
+	{name: "api/lock", title: "Lock and unlock over gRPC, 64 callers", alone: overGRPC(locks(64)), target: "1.5×", rival: "etcd"},
+	{name: "api/write", title: "Write of 256 B over gRPC, 64 callers", alone: overGRPC(writes(64)), target: "1.5×", rival: "etcd"},
 	{name: "failover", title: "Leader killed until the next write", alone: failover, target: "450 ms"},
 	{name: "queues", title: "Durable tasks over 1,000 queues", alone: manyQueues, own: true, target: "ratio 0.9"},
 	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, target: "ratio 1.2"},
