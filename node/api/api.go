@@ -28,6 +28,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 	"github.com/clatter-go/clatter/node/service"
 )
@@ -108,18 +109,16 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 	if err := h.addRoutes(); err != nil {
 		return nil, fmt.Errorf("describe the API: %w", err)
 	}
-	if cfg.TokenFile != "" {
-		if err := h.loadTokens(); err != nil {
-			return nil, invalid("TokenFile of the API: %v", err)
-		}
-		h.cfg.Authenticate = h.authenticateToken
+	tokens, err := conffile.Open(cfg.TokenFile, setting.ParseTokens)
+	if err != nil && cfg.TokenFile != "" {
+		return nil, invalid("TokenFile of the API: %v", err)
 	}
 	own := kv.KeeperOf(n.KV(""))
 	h.keeper = session.NewKeeper(own.Cluster, h.name, host.Transport.Self().Boot, 0, host.SessionTTL, host.LeastTTL, host.Logger)
 	h.keys, h.catalog = kv.New(h.keeper, ""), service.Open(n, service.Config{Logger: h.log})
 	h.serving, h.stopServing = context.WithCancel(context.Background())
 	if cfg.TokenFile != "" {
-		h.keeper.Go(func(ctx context.Context) { h.reloadTokens(ctx, own) })
+		h.useTokens(tokens, own)
 	}
 	part := &attach.Part{Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
 		h.stopServing()

@@ -5,40 +5,24 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/clatter-go/clatter/internal/series"
+	"github.com/clatter-go/clatter/node/internal/conffile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
-const tokenReload = 2 * time.Second
-
-func (h *Handler) loadTokens() error {
-	tokens, err := setting.ReadTokens(h.cfg.TokenFile)
-	if err == nil {
-		h.tokens.Store(&tokens)
-	}
-	return err
-}
-
-func (h *Handler) reloadTokens(ctx context.Context, node series.Node) {
-	report, untrack := h.host.Files.Track(node, "tokens")
-	defer untrack()
-	tick := time.NewTicker(tokenReload)
-	defer tick.Stop()
-	for problem := ""; ; report(problem) {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if err := h.loadTokens(); err == nil {
-			problem = ""
-		} else if err.Error() != problem {
-			problem = err.Error()
-			h.log.Error("the API's token file is invalid, so the previous tokens stay in force", "err", err)
-		}
-	}
+// useTokens authenticates callers by a file, and follows it until the node is closed.
+func (h *Handler) useTokens(file *conffile.File[setting.Tokens], node series.Node) {
+	h.tokens.Store(&file.Initial)
+	h.cfg.Authenticate = h.authenticateToken
+	h.keeper.Go(func(ctx context.Context) {
+		report, untrack := h.host.Files.Track(node, "tokens")
+		defer untrack()
+		file.Watch(ctx, h.log, func(tokens setting.Tokens) error {
+			h.tokens.Store(&tokens)
+			return nil
+		}, report)
+	})
 }
 
 func (h *Handler) authenticateToken(r *http.Request) (string, error) {

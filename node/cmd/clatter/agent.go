@@ -18,6 +18,7 @@ import (
 	"github.com/clatter-go/clatter/internal/address"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/cmd/clatter/internal/sidecar"
 	"github.com/clatter-go/clatter/node/internal/doctor"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
@@ -35,6 +36,7 @@ type agentFlags struct {
 	backupDir     string
 	policyFile    string
 	duties        dutyFlags
+	api           sidecar.Flags
 }
 
 func agentCommand(a *app) *cobra.Command { return newAgentCommand(a, &agentFlags{}) }
@@ -45,6 +47,7 @@ func newAgentCommand(a *app, f *agentFlags) *cobra.Command {
 		Short: "Run a standalone node, such as a dedicated voter",
 		Long: `Run a standalone node, such as a dedicated voter. It runs no tasks.
 It can also be a gateway to other sites, mirror their keys, and answer DNS.
+With --api it serves programs in other languages.
 
 Without --join it bootstraps a new cluster of one; it never joins $CLATTER_ADDR.
 SIGTERM or SIGINT makes it hand over its vote and leave; a second signal cuts that
@@ -80,6 +83,7 @@ short. The log goes to standard error.`,
 	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
 		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout", "policy-file")
 	f.duties.add(flags)
+	fromEnv(flags, f.api.Add(flags)...)
 	addBackupFlags(flags, f)
 	completeWith(cmd, "tcp", "off", "accept", "always")
 	completeWith(cmd, "log-level", "debug", "info", "warn", "error")
@@ -154,6 +158,7 @@ type agentAddrs struct {
 	Addr string `json:"addr"`
 	HTTP string `json:"http,omitempty"`
 	DNS  string `json:"dns,omitempty"`
+	API  string `json:"api,omitempty"`
 }
 
 func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
@@ -180,6 +185,13 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		return err
 	}
 	defer duties.close()
+	api, err := f.api.Listen(cfg.Authorize != nil)
+	if _, ofSocket := errors.AsType[*net.OpError](err); ofSocket {
+		return err
+	} else if err != nil {
+		return withExit(exitUsage, err)
+	}
+	defer api.Close()
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		return agentStartError(err, &cfg)
@@ -196,6 +208,10 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	if duties.udp != nil {
 		addrs.DNS = duties.udp.LocalAddr().String()
 		started += ", with DNS at " + addrs.DNS
+	}
+	if addrs.API = api.Addr(); addrs.API != "" {
+		started += ", with the API at " + addrs.API
+		ctx = api.Start(ctx, n)
 	}
 	ctx, awaitDuties := duties.start(ctx, n, cfg.Logger)
 	if err := a.printLine(addrs, "%s", started); err != nil {

@@ -43,7 +43,7 @@ func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 	want.Logger, got.Logger = nil, nil
 	require.Equal(t, want, got)
 
-	notInConfig := []string{"HTTP", "DNS", "MIRROR", "SERVICES_FILE", "SITE", "EXPORT"}
+	notInConfig := []string{"API", "HTTP", "DNS", "MIRROR", "SERVICES_FILE", "SITE", "EXPORT"}
 	for _, name := range variablesOf(agent) {
 		if !slices.ContainsFunc(notInConfig, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			require.Contains(t, values, name, "add the variable to node.ConfigFromEnv and to this test")
