@@ -24,6 +24,11 @@ func With(ctx context.Context, h command.Headroom) context.Context {
 	return context.WithValue(ctx, key{}, h)
 }
 
+// Without returns a context that has no headroom. It is for users' functions that never finish.
+func Without(ctx context.Context) context.Context {
+	return context.WithValue(ctx, key{}, command.Headroom(0))
+}
+
 // Of returns the headroom of calls that are made with ctx.
 func Of(ctx context.Context) command.Headroom {
 	h, _ := ctx.Value(key{}).(command.Headroom)

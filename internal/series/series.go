@@ -27,6 +27,10 @@ const (
 	TwoPhaseInDoubt
 	TwoPhaseLost
 	TwoPhaseUnreachable
+	Shards
+	ShardsWaiting
+	ShardStarts
+	ShardFailures
 	count
 )
 
@@ -66,6 +70,11 @@ var Families = [count]Family{
 	TwoPhaseInDoubt:     {"clatter_twophase_in_doubt", "Prepared branches that this recoverer cannot finish.", []string{"coordinator", "participant"}, true},
 	TwoPhaseLost:        {"clatter_twophase_lost", "Branches of committed transactions that have not committed and never will.", []string{"coordinator", "participant"}, true},
 	TwoPhaseUnreachable: {"clatter_twophase_unreachable", "1 while this recoverer cannot examine the participant.", []string{"coordinator", "participant"}, true},
+
+	Shards:        {"clatter_shards", "Shards that this node owns or is about to own.", []string{"group", "state"}, false},
+	ShardsWaiting: {"clatter_shards_waiting", "Shards that are assigned to no running node.", []string{"group"}, true},
+	ShardStarts:   {"clatter_shard_starts_total", "Calls of shards' functions on this node.", []string{"group"}, false},
+	ShardFailures: {"clatter_shard_failures_total", "Errors and panics of shards' functions on this node.", []string{"group"}, false},
 }
 
 // Sample is one series of a metric.

@@ -62,7 +62,9 @@ func (s Sample) alarming() bool {
 	switch s.ID {
 	case ServiceInstances, ServiceRegistered:
 		return s.Value == 0 && slices.Contains(s.Labels[1:], "healthy")
-	case TwoPhaseInDoubt, TwoPhaseLost, TwoPhaseUnreachable:
+	case Shards:
+		return s.Value > 0 && !slices.Contains(s.Labels[1:], "running")
+	case ShardsWaiting, TwoPhaseInDoubt, TwoPhaseLost, TwoPhaseUnreachable:
 		return s.Value > 0
 	case SiteReachable, SiteMirrorSynced:
 		return s.Value == 0

@@ -1,0 +1,177 @@
+package shard
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"log/slog"
+	"net/url"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/membership"
+	"github.com/clatter-go/clatter/workqueue/internal/placement"
+)
+
+// Host is the node that a group works through. *node.Node implements it.
+type Host interface {
+	Name() string
+	KV(prefix string) *kv.KV
+	Members() iter.Seq[membership.Member]
+}
+
+// Group is a set of shards, as one node uses it.
+type Group struct {
+	host    Host
+	name    string
+	prefix  string // of its keys and locks
+	cfg     Config
+	store   *kv.KV
+	keeper  *session.Keeper
+	log     *slog.Logger
+	leaving <-chan struct{} // closed when the node begins to leave
+
+	life     context.Context
+	close    context.CancelCauseFunc
+	watching sync.Once
+	watcher  sync.WaitGroup
+	state    atomic.Pointer[state]
+	agreed   atomic.Bool // the stored count has been equal to Config.Count
+
+	worker           atomic.Pointer[worker] // during Run
+	starts, failures atomic.Uint64
+
+	mu     sync.Mutex
+	warned map[string]time.Time // by message
+}
+
+// Open returns the group of that name. It sends nothing, so a [*MismatchError] comes from the first
+// call that reaches the cluster. Its own errors are [consensus.ErrInvalid].
+func Open(h Host, name string, cfg Config) (*Group, error) {
+	escaped := url.PathEscape(name)
+	g := &Group{host: h, name: name, prefix: Prefix + escaped + "/", cfg: cfg.withDefaults(), warned: map[string]time.Time{}}
+	if err := session.CheckName("shard group", name); err != nil {
+		return nil, err
+	}
+	if len(escaped) > maxGroupName {
+		return nil, g.wrap("open", invalid("the name has %d bytes when escaped for a URL, and may have %d", len(escaped), maxGroupName))
+	}
+	if err := cfg.check(); err != nil {
+		return nil, g.wrap("open", err)
+	}
+	if err := checkHost(h); err != nil {
+		return nil, g.wrap("open", err)
+	}
+	g.store = h.KV(g.prefix)
+	g.keeper = kv.KeeperOf(g.store)
+	g.log = g.keeper.Logger().With("shard_group", display.Name(name))
+	g.leaving = g.keeper.Refusing(true, g.prefix) // like leaders, owners stop at the start of Leave
+	g.life, g.close = context.WithCancelCause(context.Background())
+	g.state.Store(&state{replaced: make(chan struct{}), count: cfg.Count, numbers: numbered(cfg.Count)})
+	return g, nil
+}
+
+func checkHost(h Host) error {
+	if v := reflect.ValueOf(h); h == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+		return invalid("the node is nil")
+	}
+	return nil
+}
+
+// Close stops the local view, and tells Run to return. Closing the node does the same.
+func (g *Group) Close() {
+	g.close(consensus.ErrClosed)
+	g.view() // the watch records the error
+	g.watcher.Wait()
+}
+
+// Of returns the name of the shard that a key belongs to. In a group of named shards that is the key
+// itself. Otherwise it is a consistent hash, which is the same in every release. Until Run or Owner
+// has loaded the view, Of relies on Config.Count; without one, use [Group.OwnerOf].
+func (g *Group) Of(key string) string { return g.shardOf(g.state.Load(), key) }
+
+func (g *Group) shardOf(s *state, key string) string {
+	switch {
+	case s.count > 0:
+		return s.numbers[placement.Index(key, s.count)]
+	case g.cfg.Count > 0: // the group is not stored yet
+		return fmt.Sprint(placement.Index(key, g.cfg.Count))
+	}
+	return key
+}
+
+// Owner is the node that a shard is assigned to.
+type Owner struct {
+	Node  string
+	Addr  string // its Config.Addr, with the host filled in
+	Local bool   // it is this node
+}
+
+// ownerWait is how long a lookup or a request waits for a shard to have an owner.
+const ownerWait = 5 * time.Second
+
+// Owner returns the node that a shard is assigned to. It answers from a local view, also without a
+// quorum, so it is a hint for routing: during a move it names the next owner, which may not have
+// started yet. It waits up to 5 s for an assignment, and then returns [ErrNoOwner].
+// Other errors: [ErrNotFound], [*MismatchError], and [consensus.ErrNoQuorum] if the view never loaded.
+func (g *Group) Owner(ctx context.Context, shard string) (Owner, error) {
+	return g.find(ctx, func(*state) string { return shard })
+}
+
+// OwnerOf is [Group.Owner] for the shard that a key belongs to.
+func (g *Group) OwnerOf(ctx context.Context, key string) (Owner, error) {
+	return g.find(ctx, func(s *state) string { return g.shardOf(s, key) })
+}
+
+func (g *Group) find(ctx context.Context, shard func(*state) string) (Owner, error) {
+	s := g.view()
+	if o, err := g.ownerIn(s, shard(s)); o.Node != "" || err != nil {
+		return o, g.wrap("look up an owner in", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, ownerWait)
+	defer cancel()
+	for await(ctx, s.replaced) {
+		s = g.view()
+		if o, err := g.ownerIn(s, shard(s)); o.Node != "" || err != nil {
+			return o, g.wrap("look up an owner in", err)
+		}
+	}
+	if s.rev == 0 {
+		return Owner{}, g.wrap("look up an owner in", g.keeper.Unserved(ctx))
+	}
+	return Owner{}, g.wrap("look up an owner in", fmt.Errorf("%w: no running node has taken %s: %w", ErrNoOwner, display.Quote(shard(s)), context.Cause(ctx)))
+}
+
+// ownerIn returns the zero Owner if the shard is not assigned yet.
+func (g *Group) ownerIn(s *state, shard string) (Owner, error) {
+	if s.err != nil || s.specRev == 0 {
+		return Owner{}, s.err
+	}
+	node := s.assignee(shard)
+	if m := s.members[node]; m != nil {
+		return Owner{Node: node, Addr: m.Addr, Local: node == g.host.Name()}, nil
+	}
+	if !s.has(shard) {
+		return Owner{}, noShard(shard)
+	}
+	return Owner{}, nil
+}
+
+// warn logs each message at most once in 10 s, because thousands of shards can fail together.
+func (g *Group) warn(msg string, err error, attrs ...slog.Attr) {
+	g.mu.Lock()
+	due := time.Since(g.warned[msg]) >= 10*time.Second
+	if due {
+		g.warned[msg] = time.Now()
+	}
+	g.mu.Unlock()
+	if due {
+		g.log.LogAttrs(context.Background(), slog.LevelWarn, msg, append(attrs, slog.String("err", display.Text(err.Error())))...)
+	}
+}

@@ -1,0 +1,197 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+)
+
+// forwardedHeader marks a forwarded request. Its value is the revision of the plan that routed it.
+// A client that sets it can only get its own request refused.
+const forwardedHeader = "Clatter-Shard-Forwarded"
+
+// Handler serves each request on the node that owns its key. There it calls next, while the shard's
+// function is running: [FromContext] gives the shard, the request's context ends with the function's,
+// and the next owner waits for the request. Use the Group on which Run is called. Other nodes forward
+// the request to the owner's Config.Addr, where the same route must be served. key must not consume the body.
+//
+// A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner.
+// The status is 400 for an empty key, 404 for an unknown shard, 503 if no owner has handled the request,
+// and 502 if forwarding failed, in which case the owner may have handled it.
+func (g *Group) Handler(key func(*http.Request) string, next http.Handler) http.Handler {
+	h := &router{group: g, key: key, next: next, transport: g.cfg.Transport}
+	if h.transport == nil {
+		h.transport = &http.Transport{
+			DialContext: (&net.Dialer{Timeout: ownerWait}).DialContext, TLSHandshakeTimeout: ownerWait, ForceAttemptHTTP2: true,
+			MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second, DisableCompression: true,
+		}
+	}
+	return h
+}
+
+type router struct {
+	group     *Group
+	key       func(*http.Request) string
+	next      http.Handler
+	transport http.RoundTripper
+}
+
+func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if h.key == nil || h.next == nil {
+		http.Error(w, "an argument of the shard group's Handler is nil", http.StatusInternalServerError)
+		return
+	}
+	key := h.key(r)
+	if key == "" {
+		http.Error(w, "the request has no shard key", http.StatusBadRequest)
+		return
+	}
+	switch to, err := h.route(r, key); {
+	case errors.Is(err, ErrNotFound) && !errors.Is(err, errNoGroup):
+		http.Error(w, "no such shard", http.StatusNotFound)
+	case err != nil:
+		h.group.warn("cannot route a request to the owner of its shard", err)
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, "the owner of the shard is unavailable", http.StatusServiceUnavailable)
+	case to.local != nil:
+		to.local.serve(w, r, h.next)
+	default:
+		h.forward(w, r, to)
+	}
+}
+
+// destination is a function on this node that has admitted a request, or another node.
+type destination struct {
+	local  *call
+	remote *url.URL
+	rev    kv.Rev
+}
+
+func (h *router) route(r *http.Request, key string) (destination, error) {
+	g, mark := h.group, r.Header.Get(forwardedHeader)
+	routedAt, _ := strconv.ParseUint(mark, 10, 64)
+	for timeout := time.After(ownerWait); ; {
+		s := g.view()
+		shard := g.shardOf(s, key)
+		var started <-chan struct{}
+		if w := g.worker.Load(); w != nil {
+			started = w.started.next()
+			if c := w.callOf(shard); c != nil && c.shard.Owns(key) && c.admit() {
+				return destination{local: c}, nil
+			}
+		}
+		switch owner, err := g.ownerIn(s, shard); {
+		case s.rev < kv.Rev(routedAt): // the sender knows more
+		case err != nil:
+			return destination{}, err
+		case owner.Node == "" || owner.Local:
+		case mark != "":
+			return destination{}, ErrMoved
+		default:
+			remote, err := parseAddr(owner.Addr)
+			return destination{remote: remote, rev: max(s.specRev, s.pages[pageOf(shard)].rev)}, err
+		}
+		select {
+		case <-s.replaced:
+		case <-started:
+		case <-timeout:
+			return destination{}, ErrNoOwner
+		case <-r.Context().Done():
+			return destination{}, r.Context().Err()
+		}
+	}
+}
+
+func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination) {
+	proxy := httputil.ReverseProxy{
+		Transport: h.transport,
+		ErrorLog:  slog.NewLogLogger(h.group.log.Handler(), slog.LevelDebug),
+		Rewrite: func(p *httputil.ProxyRequest) {
+			// The owner routes the request from the top, so undo http.StripPrefix and the like.
+			if original, err := url.ParseRequestURI(r.RequestURI); err == nil {
+				p.Out.URL = original
+			}
+			p.Out.URL.Scheme, p.Out.URL.Host = to.remote.Scheme, to.remote.Host
+			p.Out.Header["X-Forwarded-For"] = r.Header["X-Forwarded-For"]
+			p.SetXForwarded()
+			for _, name := range []string{"Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+				if values := r.Header[name]; values != nil {
+					p.Out.Header[name] = values
+				}
+			}
+			p.Out.Header.Set(forwardedHeader, strconv.FormatUint(uint64(to.rev), 10))
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			h.group.warn("cannot forward a request to the owner of its shard", err)
+			http.Error(w, "the owner of the shard did not answer", http.StatusBadGateway)
+		},
+	}
+	proxy.ServeHTTP(w, r)
+}
+
+func (w *worker) callOf(shard string) *call {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if r := w.runners[shard]; r != nil {
+		return r.call.Load()
+	}
+	return nil
+}
+
+// call is one call of a shard's function, with the requests that are served during it.
+type call struct {
+	ctx   context.Context
+	shard *Shard
+	idle  chan struct{} // closed when the call is closed and has no requests
+
+	mu       sync.Mutex
+	closed   bool
+	requests int
+}
+
+// admit reports whether a request may be served. If so, serve must follow.
+func (c *call) admit() bool {
+	if c.ctx.Err() != nil || !c.shard.hold.Valid() {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.requests++
+	}
+	return !c.closed
+}
+
+func (c *call) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	defer func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.requests--; c.closed && c.requests == 0 {
+			close(c.idle)
+		}
+	}()
+	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), shardKey{}, c.shard))
+	defer cancel(nil)
+	defer context.AfterFunc(c.ctx, func() { cancel(context.Cause(c.ctx)) })()
+	next.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// close admits no more requests, and returns c.idle.
+func (c *call) close() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed && c.requests == 0 {
+		close(c.idle)
+	}
+	c.closed = true
+	return c.idle
+}

@@ -1,0 +1,96 @@
+package shard
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/workqueue/internal/placement"
+)
+
+// Limits that keep a member's record small.
+const (
+	maxTroubles  = 256
+	maxErrorText = 200
+)
+
+// announce keeps this node's member record current until ctx ends.
+func (w *worker) announce(ctx context.Context, sess *session.Session) {
+	m := w.self()
+	var stored []byte
+	for stopping := w.active.Done(); ctx.Err() == nil; {
+		s, troubled := w.view(), w.troubled.next()
+		m.Leaving, m.Troubles = w.active.Err() != nil, w.worstTroubles()
+		if record := encode(m); !bytes.Equal(record, stored) || s.members[w.host.Name()] == nil && s.err == nil {
+			rev, err := w.store.Put(ctx, memberDir+w.host.Name(), record, kv.Ephemeral(sess))
+			if err != nil {
+				w.failed(ctx, "cannot announce this node to a shard group", err)
+				continue
+			}
+			stored = record
+			w.catchUp(ctx, rev)
+			select { // troubles come in bursts
+			case <-time.After(retryPause):
+			case <-stopping:
+				stopping = nil
+			case <-ctx.Done():
+			}
+			continue
+		}
+		select {
+		case <-s.replaced:
+		case <-troubled:
+		case <-stopping:
+			stopping = nil
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (w *worker) self() member {
+	m := member{Addr: w.cfg.Addr, Weight: w.cfg.Weight, Cap: w.cfg.MaxPerNode, Labels: map[string]string{"node": w.host.Name()}}
+	for node := range w.host.Members() {
+		if node.Name == w.host.Name() {
+			m.Addr, m.Labels["zone"] = advertised(m.Addr, node.Addr), node.Zone
+			maps.Copy(m.Labels, node.Labels)
+		}
+	}
+	m.Excluded = !placement.Matches(m.Labels, w.cfg.Labels)
+	return m
+}
+
+// report sets the trouble of a shard. The zero value clears it.
+func (w *worker) report(shard string, t trouble) {
+	t.Error, _, _ = strings.Cut(t.Error, "\n")
+	t.Error = strings.ToValidUTF8(t.Error[:min(len(t.Error), maxErrorText)], "")
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.troubles[shard] == t {
+		return
+	}
+	if w.troubles[shard] = t; t.State == "" {
+		delete(w.troubles, shard)
+	}
+	w.troubled.notify()
+}
+
+// worstTroubles returns those that fit into the record. Shards that move away make room for the rest.
+func (w *worker) worstTroubles() map[string]trouble {
+	w.mu.Lock()
+	all := maps.Clone(w.troubles)
+	w.mu.Unlock()
+	rank := func(shard string) int {
+		return slices.Index([]bool{all[shard].State == Stuck, all[shard].GaveUp, true}, true)
+	}
+	names := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b)) })
+	for _, name := range names[min(len(names), maxTroubles):] {
+		delete(all, name)
+	}
+	return all
+}

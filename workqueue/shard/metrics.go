@@ -1,0 +1,41 @@
+package shard
+
+import "github.com/clatter-go/clatter/internal/series"
+
+// measure reports the group's metrics. None has a series for each shard.
+func (g *Group) measure(add series.Add) {
+	if s := g.state.Load(); s.err == nil && s.specRev != 0 {
+		waiting := 0
+		for _, name := range s.names() {
+			if s.members[s.assignee(name)] == nil {
+				waiting++
+			}
+		}
+		add(series.ShardsWaiting, float64(waiting), g.name)
+	}
+	w := g.worker.Load()
+	if w == nil {
+		return
+	}
+	add(series.ShardStarts, float64(g.starts.Load()), g.name)
+	add(series.ShardFailures, float64(g.failures.Load()), g.name)
+	for state, n := range w.census() {
+		add(series.Shards, float64(n), g.name, string(state))
+	}
+}
+
+func (w *worker) census() map[State]int {
+	counts := map[State]int{Running: 0, Starting: 0, Failing: 0, Stuck: 0}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, r := range w.runners {
+		if t, ok := w.troubles[name]; ok {
+			counts[t.State]++
+		} else if r.call.Load() != nil {
+			counts[Running]++
+		} else {
+			counts[Starting]++
+		}
+	}
+	return counts
+}

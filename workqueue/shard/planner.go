@@ -1,0 +1,185 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/workqueue/internal/placement"
+)
+
+const (
+	// A new member plans only when no other has joined for settleQuiet, or after settleLimit. Otherwise
+	// the first node of a fleet would start all shards, and give most of them away again.
+	settleQuiet = 250 * time.Millisecond
+	settleLimit = 2 * time.Second
+
+	batchesPerSecond = 10
+	maxBatch         = 1000 // optional moves
+)
+
+// planner writes the plan while this node is the longest-serving member. Each write is conditional on
+// the revision of its page, so it needs no lock. Grace times start again under a new planner.
+type planner struct {
+	*worker
+	nextBatch time.Time
+	graces    map[grace]time.Time // when each ends
+}
+
+// grace identifies a node that is away, or a shard on a detour to a node.
+type grace struct{ node, shard string }
+
+func (p *planner) run(ctx context.Context) {
+	p.settle(ctx)
+	for ctx.Err() == nil {
+		s := p.view()
+		var due <-chan time.Time
+		if s.err != nil || s.specRev == 0 || s.planner() != p.host.Name() {
+			p.graces = nil
+		} else {
+			now := time.Now()
+			if err := p.step(ctx, s, now); err != nil && !errors.Is(err, kv.ErrConflict) {
+				p.failed(ctx, "cannot store the plan of a shard group", err)
+				continue
+			}
+			due = p.alarm(now)
+		}
+		select {
+		case <-s.replaced:
+		case <-due:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (p *planner) settle(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	defer cancel()
+	var quiet <-chan time.Time
+	for members := 0; ; {
+		s := p.view()
+		if len(s.members) > members {
+			members, quiet = len(s.members), time.After(settleQuiet)
+		}
+		select {
+		case <-s.replaced:
+		case <-quiet:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// alarm returns a timer for the first batch or end of a grace time after now, or nil.
+func (p *planner) alarm(now time.Time) <-chan time.Time {
+	times := slices.DeleteFunc(append(slices.Collect(maps.Values(p.graces)), p.nextBatch), func(t time.Time) bool { return !t.After(now) })
+	if len(times) == 0 {
+		return nil
+	}
+	return time.After(time.Until(slices.MinFunc(times, time.Time.Compare)))
+}
+
+// step computes the next plan and stores the pages that differ.
+func (p *planner) step(ctx context.Context, s *state, now time.Time) error {
+	budget := 0
+	if !now.Before(p.nextBatch) {
+		budget = int(min(max(p.cfg.MoveRate/batchesPerSecond, 1), maxBatch))
+	}
+	nodes, shards := s.problem()
+	p.expire(s, shards, now)
+	slots, moves := placement.Place(nodes, shards, budget)
+	if moves > 0 {
+		p.nextBatch = now.Add(time.Duration(float64(moves) / p.cfg.MoveRate * float64(time.Second)))
+	}
+	return p.write(ctx, s.changedPages(shards, slots))
+}
+
+// expire forgets the homes and detours whose grace time is over.
+func (p *planner) expire(s *state, shards []placement.Shard, now time.Time) {
+	graces := map[grace]time.Time{}
+	over := func(g grace) bool {
+		end, known := p.graces[g]
+		if !known {
+			end = now.Add(p.cfg.Grace)
+		}
+		graces[g] = end
+		return !now.Before(end)
+	}
+	for i := range shards {
+		sh := &shards[i]
+		if sh.Home != "" && !s.members[sh.Home].takesShards() && over(grace{node: sh.Home}) {
+			sh.Home = ""
+		}
+		if sh.Detour != "" && over(grace{sh.Detour, sh.Name}) {
+			sh.Slot = sh.Settled()
+		}
+	}
+	p.graces = graces
+}
+
+// write stores pages in as few transactions as their size allows, and waits for the view to show them.
+func (p *planner) write(ctx context.Context, pages []kv.Entry) error {
+	for len(pages) > 0 {
+		n, size := 1, len(pages[0].Value)
+		for ; n < len(pages) && size+len(pages[n].Value) <= kv.MaxValue/4; n++ {
+			size += len(pages[n].Value)
+		}
+		rev, err := p.store.Txn(ctx, func(tx *kv.Tx) error {
+			for _, e := range pages[:n] {
+				tx.Put(e.Key, e.Value, kv.IfRev(e.Rev))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		p.catchUp(ctx, rev)
+		pages = pages[n:]
+	}
+	return nil
+}
+
+// problem returns the input of [placement.Place].
+func (s *state) problem() (nodes []placement.Node, shards []placement.Shard) {
+	for _, name := range slices.Sorted(maps.Keys(s.members)) {
+		if m := s.members[name]; m.takesShards() {
+			nodes = append(nodes, placement.Node{Name: name, Weight: m.Weight, Cap: m.Cap, Labels: m.Labels, Drained: s.drained[name]})
+		}
+	}
+	names := s.names()
+	shards = make([]placement.Shard, len(names))
+	for i, name := range names {
+		d, slot := s.defined[name], s.pages[pageOf(name)].slots[name]
+		owner := s.members[slot.Owner()]
+		shards[i] = placement.Shard{Slot: slot, Name: name, Weight: d.Weight, Labels: d.Labels, Pin: s.pins[name], Failed: owner != nil && owner.Troubles[name].GaveUp}
+	}
+	return nodes, shards
+}
+
+// changedPages returns the pages that differ from the stored ones, each with the revision that it replaces.
+func (s *state) changedPages(shards []placement.Shard, slots []placement.Slot) (pages []kv.Entry) {
+	var contents [pageCount][]int
+	for i := range shards {
+		n := pageOf(shards[i].Name)
+		contents[n] = append(contents[n], i)
+	}
+	for n, content := range contents {
+		old := s.pages[n]
+		if len(content) == len(old.slots) && !slices.ContainsFunc(content, func(i int) bool {
+			slot, ok := old.slots[shards[i].Name]
+			return !ok || slot != slots[i]
+		}) {
+			continue
+		}
+		next := make(map[string]placement.Slot, len(content))
+		for _, i := range content {
+			next[shards[i].Name] = slots[i]
+		}
+		pages = append(pages, kv.Entry{Key: pageKey(n), Value: encodePage(next), Rev: old.rev})
+	}
+	return pages
+}

@@ -1,0 +1,95 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/workqueue/internal/placement"
+)
+
+// Shard is a shard that this node owns.
+type Shard struct {
+	group *Group
+	name  string
+	term  *term
+	hold  *lock.Hold
+}
+
+// Name returns the shard's name. That of a numbered shard is its index in decimal.
+func (s *Shard) Name() string { return s.name }
+
+// Index returns the number of a numbered shard, or -1 for a named one.
+func (s *Shard) Index() int {
+	if s.term.count == 0 {
+		return -1
+	}
+	return indexOf(s.name)
+}
+
+// Count returns the count of the group when this ownership began, or 0 for a named shard.
+func (s *Shard) Count() int { return s.term.count }
+
+// Owns reports whether a key belongs to the shard. Unlike [Group.Of], its answer does not change
+// when the group is resized, so no two running shards own the same key.
+func (s *Shard) Owns(key string) bool {
+	if s.term.count == 0 {
+		return key == s.name
+	}
+	return placement.Index(key, s.term.count) == s.Index()
+}
+
+// Token returns the fencing token, which is larger than that of all earlier owners of this shard.
+// The tokens of different shards are not comparable.
+func (s *Shard) Token() lock.Token { return s.hold.Token() }
+
+// Guard lets [kv.Guard] make a write depend on this ownership. In an orderly hand-over it holds
+// until the function has returned.
+func (s *Shard) Guard() consensus.Guard { return s.hold.Guard() }
+
+// Checkpoint stores up to [MaxCheckpoint] bytes for later owners. To store a last one after the
+// function's context has ended, pass a context from [context.WithoutCancel]; the call still ends with
+// the lease. Errors: [lock.ErrStaleToken] if the ownership has ended, [ErrNotFound] if a named shard
+// was removed, and those of [kv.KV.Put].
+func (s *Shard) Checkpoint(ctx context.Context, data []byte) error {
+	ctx, cancel := context.WithCancelCause(headroom.ForWork(ctx))
+	defer cancel(nil)
+	defer context.AfterFunc(s.term.session.Context(), func() { cancel(lock.ErrStaleToken) })()
+	_, err := s.group.store.Txn(ctx, func(tx *kv.Tx) error {
+		switch {
+		case len(data) > MaxCheckpoint:
+			return invalid("it has %d bytes, and may have %d", len(data), MaxCheckpoint)
+		case s.Guard().Token == 0:
+			return lock.ErrStaleToken
+		case s.term.count == 0: // nothing would delete the checkpoint of a removed shard
+			if _, err := tx.Get(shardDir + s.name); errors.Is(err, kv.ErrNotFound) {
+				return noShard(s.name)
+			}
+		}
+		tx.Put(checkpointDir+s.name, data, kv.Guard(s))
+		return nil
+	})
+	return s.group.wrap(fmt.Sprintf("store the checkpoint of %s in", display.Quote(s.name)), err)
+}
+
+// LastCheckpoint returns what this owner or an earlier one stored last, or nil.
+func (s *Shard) LastCheckpoint(ctx context.Context) ([]byte, error) {
+	e, err := s.group.store.Get(ctx, checkpointDir+s.name)
+	if errors.Is(err, kv.ErrNotFound) {
+		return nil, nil
+	}
+	return e.Value, s.group.wrap(fmt.Sprintf("read the checkpoint of %s in", display.Quote(s.name)), err)
+}
+
+type shardKey struct{}
+
+// FromContext returns the shard of a function of [Group.Run] or a request of [Group.Handler], or nil.
+func FromContext(ctx context.Context) *Shard {
+	s, _ := ctx.Value(shardKey{}).(*Shard)
+	return s
+}

@@ -1,0 +1,138 @@
+package shard
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+)
+
+// state is a group's records at one revision. It does not change once it is shared.
+type state struct {
+	rev      kv.Rev        // 0 until it is loaded
+	err      error         // why the view cannot be used
+	replaced chan struct{} // closed when the view has a newer state
+
+	specRev kv.Rev // 0 if the group does not exist
+	specErr error
+	count   int
+	numbers []string // the names of numbered shards
+
+	defined map[string]Definition
+	members map[string]*member
+	pins    map[string]string
+	drained map[string]bool
+	pages   [pageCount]page
+}
+
+// with returns the state after some changes. An entry with revision 0 deletes its key.
+func (s *state) with(changes []kv.Entry) *state {
+	next := *s
+	next.defined = updated(s.defined, shardDir, changes)
+	next.members = updated(s.members, memberDir, changes)
+	next.pins = updated(s.pins, pinDir, changes)
+	next.drained = updated(s.drained, drainDir, changes)
+	for _, e := range changes {
+		if name, ok := strings.CutPrefix(e.Key, memberDir); ok && next.members[name] != nil {
+			next.members[name].joined = e.Created
+		} else if number, ok := strings.CutPrefix(e.Key, planDir); ok {
+			if i := indexOf(number); i >= 0 && i < pageCount {
+				next.pages[i] = decodePage(e)
+			}
+		} else if e.Key == specKey {
+			next.specRev = e.Rev
+			next.count, next.specErr = decodeSpec(e)
+			next.numbers = numbered(next.count)
+		}
+	}
+	return &next
+}
+
+// updated applies the changes in dir to a copy of records. An unreadable record counts as deleted.
+func updated[T any](records map[string]T, dir string, changes []kv.Entry) map[string]T {
+	var next map[string]T
+	for _, e := range changes {
+		name, ok := strings.CutPrefix(e.Key, dir)
+		if !ok || name == "" {
+			continue
+		}
+		if next == nil {
+			next = make(map[string]T, len(records))
+			maps.Copy(next, records)
+		}
+		var record *T
+		if json.Unmarshal(e.Value, &record) == nil && record != nil {
+			next[name] = *record
+		} else {
+			delete(next, name)
+		}
+	}
+	if next == nil {
+		return records
+	}
+	return next
+}
+
+func decodeSpec(e kv.Entry) (count int, err error) {
+	var s spec
+	if e.Rev != 0 && (json.Unmarshal(e.Value, &s) != nil || s.Format != format || s.Count < 0 || s.Count > MaxShards) {
+		return 0, invalid("its key %s is from a newer build, or damaged: upgrade this program, or delete the group", specKey)
+	}
+	return s.Count, nil
+}
+
+func numbered(count int) []string {
+	names := make([]string, count)
+	for i := range names {
+		names[i] = strconv.Itoa(i)
+	}
+	return names
+}
+
+// indexOf returns the number that name is the usual form of, or -1.
+func indexOf(name string) int {
+	i, err := strconv.Atoi(name)
+	if err != nil || name[0] < '1' && name != "0" {
+		return -1
+	}
+	return i
+}
+
+// names returns the shards in order. The caller must not modify the slice.
+func (s *state) names() []string {
+	if s.count > 0 {
+		return s.numbers
+	}
+	return slices.Sorted(maps.Keys(s.defined))
+}
+
+func (s *state) has(shard string) bool {
+	if s.count > 0 {
+		i := indexOf(shard)
+		return i >= 0 && i < s.count
+	}
+	_, ok := s.defined[shard]
+	return ok
+}
+
+// assignee returns the node that the plan gives a shard to. It may have gone since.
+func (s *state) assignee(shard string) string {
+	if !s.has(shard) {
+		return ""
+	}
+	return s.pages[pageOf(shard)].slots[shard].Owner()
+}
+
+// planner returns the node that writes the plan: the longest-serving one, if possible of those that stay.
+func (s *state) planner() (name string) {
+	var best *member
+	for n, m := range s.members {
+		if best == nil || best.Leaving && !m.Leaving || best.Leaving == m.Leaving && m.joined < best.joined {
+			name, best = n, m
+		}
+	}
+	return name
+}

@@ -1,0 +1,116 @@
+package shard
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/workqueue/internal/placement"
+)
+
+// term is the time in which a node has one session and the group one count.
+//
+// A change of count moves keys between shards, so a shard's own lock does not exclude every earlier
+// owner of its keys. Two rules do:
+//
+//  1. An owner labels its lock with its count, and once it has the lock, reads that the count is current.
+//  2. A node that has learned of a count lists the locks, and starts no shard that shares keys with
+//     a holder of another count.
+//
+// An old owner that got its lock before the listing is in it. One that got it later fails rule 1.
+type term struct {
+	ctx     context.Context
+	end     context.CancelCauseFunc
+	session *session.Session
+	specRev kv.Rev
+	count   int
+
+	cleared  atomic.Int64 // rule 2 admits the indexes below this
+	progress broadcast    // of cleared
+}
+
+const countLabel = "count="
+
+func (t *term) label() string { return countLabel + strconv.Itoa(t.count) }
+
+// clear applies rule 2 until it admits all shards.
+func (t *term) clear(g *Group) {
+	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+		holders, err := g.holders(t.ctx)
+		if err == nil {
+			limit := MaxShards
+			for name, h := range holders {
+				if label, ours := strings.CutPrefix(h.Label, countLabel); ours && h.Label != t.label() {
+					limit = min(limit, placement.Disjoint(t.count, indexOf(name), indexOf(label)))
+				}
+			}
+			t.cleared.Store(int64(limit))
+			t.progress.notify()
+			if limit >= max(t.count, 1) {
+				return
+			}
+		} else if t.ctx.Err() == nil {
+			g.warn("cannot list the owners of a shard group", err)
+		}
+		if !sleep(t.ctx, pause) {
+			return
+		}
+	}
+}
+
+// admits waits until rule 2 admits a shard, and returns false if ctx ends first.
+func (t *term) admits(ctx context.Context, shard string) bool {
+	index := 0
+	if t.count > 0 {
+		index = indexOf(shard)
+	}
+	for {
+		progress := t.progress.next()
+		if int64(index) < t.cleared.Load() {
+			return true
+		}
+		if !await(ctx, progress) {
+			return false
+		}
+	}
+}
+
+// confirm applies rule 1. It returns ErrMoved if the count has changed.
+func (t *term) confirm(ctx context.Context, g *Group) error {
+	e, err := g.store.Get(ctx, specKey)
+	if err == nil && e.Rev != t.specRev {
+		return ErrMoved
+	}
+	return err
+}
+
+// holders returns the holder of each shard's lock.
+func (g *Group) holders(ctx context.Context) (map[string]command.Owner, error) {
+	all := map[string]command.Owner{}
+	for after := ""; ; {
+		res, err := g.keeper.Query(ctx, &command.Query{Kind: command.QueryLocks, Space: command.SpaceLock, Name: g.prefix, After: after, Limit: 1000})
+		if err == nil {
+			err = session.Refused("list locks", res)
+		}
+		var list command.LockList
+		if err == nil {
+			err = command.Decode(res.Body, &list)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, l := range list.Locks {
+			if after = l.Name; len(l.Holders) > 0 {
+				all[strings.TrimPrefix(l.Name, g.prefix)] = l.Holders[0]
+			}
+		}
+		if !list.More {
+			return all, nil
+		}
+	}
+}

@@ -1,0 +1,215 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/headroom"
+)
+
+const (
+	retryPause = 500 * time.Millisecond
+	leaveWait  = 500 * time.Millisecond // for successors, before a node that stops ends its functions
+	closeWait  = 2 * time.Second        // for the cluster to close the session
+)
+
+// running has a runKey for each call of Run. Two calls would overwrite each other's member record.
+var running sync.Map
+
+type runKey struct {
+	keeper *session.Keeper
+	group  string
+}
+
+// Run makes this node a member of the group, and calls fn in a goroutine for each shard that it gets.
+// fn should work until its context ends, which happens before another node gets the shard. Unless the
+// lease is lost, the next owner starts only when fn has returned.
+//
+// If fn returns early it is called again after Config.Backoff. After three errors or panics in a row,
+// each within a minute of its start, another node tries the shard.
+//
+// Run goes on through lost leases, a lost quorum, a full cluster and a restore. When ctx ends it hands
+// the shards over, which ends the functions' contexts within half a second, and returns nil once all
+// have returned. When the node leaves it does the same, but returns [consensus.ErrClosed]. Other errors:
+// [*MismatchError], [ErrNotFound], [consensus.ErrDenied], and [ErrInUse] for a second Run on one node.
+func (g *Group) Run(ctx context.Context, fn func(context.Context, *Shard) error) error {
+	if fn == nil {
+		return g.wrap("run", invalid("the function is nil"))
+	}
+	key := runKey{g.keeper, g.name}
+	if _, twice := running.LoadOrStore(key, true); twice {
+		return g.wrap("run", fmt.Errorf("%w: this node runs it already", ErrInUse))
+	}
+	defer running.Delete(key)
+
+	w := &worker{
+		Group: g, fn: fn, acquiring: newWindow(), releasing: newWindow(),
+		capacity: make(chan struct{}, cmp.Or(g.cfg.MaxPerNode, 2*MaxShards)),
+		runners:  map[string]*runner{}, troubles: map[string]trouble{},
+	}
+	w.active, w.stop = context.WithCancelCause(ctx)
+	g.worker.Store(w)
+	defer g.worker.Store(nil)
+	w.tasks.Go(w.stopWithNode)
+	for w.active.Err() == nil {
+		if s, err := w.join(); err != nil {
+			w.failed(w.active, "cannot join a shard group", err)
+		} else {
+			w.serve(s)
+		}
+	}
+	w.tasks.Wait()
+	if ctx.Err() != nil {
+		return nil
+	}
+	return g.wrap("run", context.Cause(w.active))
+}
+
+// worker is one call of Run.
+type worker struct {
+	*Group
+	fn     func(context.Context, *Shard) error
+	active context.Context // ends when the hand-over should begin
+	stop   context.CancelCauseFunc
+	tasks  sync.WaitGroup
+
+	acquiring, releasing window
+	capacity             chan struct{} // enforces MaxPerNode during moves too
+
+	started, exited, troubled broadcast
+
+	mu       sync.Mutex
+	runners  map[string]*runner // also those of earlier terms, until their functions return
+	troubles map[string]trouble
+}
+
+func (w *worker) stopWithNode() {
+	select {
+	case <-w.active.Done():
+	case <-w.leaving:
+	case <-w.keeper.Closed():
+	case <-w.life.Done():
+	}
+	w.stop(consensus.ErrClosed)
+}
+
+// failed handles the error of a call that was made with ctx, and pauses before the next attempt.
+func (w *worker) failed(ctx context.Context, msg string, err error) {
+	switch {
+	case ctx.Err() != nil || errors.Is(err, consensus.ErrSessionExpired):
+	case isFinal(err):
+		w.stop(err)
+	default:
+		w.warn(msg, err)
+	}
+	sleep(ctx, retryPause)
+}
+
+// join makes sure that the group exists, and opens the session for this node's locks and record.
+func (w *worker) join() (*session.Session, error) {
+	s, err := w.create(w.active)
+	if err != nil {
+		return nil, err
+	}
+	if s = w.catchUp(w.active, s.specRev); s.err != nil {
+		return nil, s.err
+	}
+	ctx := headroom.ForWork(w.active)
+	own, err := w.keeper.Default(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return w.keeper.Open(ctx, cmp.Or(w.cfg.TTL, own.TTL()))
+}
+
+// serve takes part in the group until the session is lost or all shards are handed over.
+func (w *worker) serve(sess *session.Session) {
+	ctx, cancel := context.WithCancel(headroom.ForOperator(sess.Context()))
+	var duties sync.WaitGroup
+	duties.Go(func() { w.announce(ctx, sess) })
+	duties.Go(func() { (&planner{worker: w}).run(ctx) })
+	w.followPlan(sess)
+	cancel()
+	duties.Wait()
+	if err := sess.Err(); err == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+		defer cancel()
+		_ = sess.Close(ctx) // it goes on in the background
+	} else if !errors.Is(err, consensus.ErrClosed) {
+		w.warn("the lease on this node's shards is lost; it will join the group again", err)
+	}
+}
+
+// followPlan starts and stops runners. If it returns while the session is valid, none is left.
+func (w *worker) followPlan(sess *session.Session) {
+	t := &term{end: func(error) {}}
+	defer func() { t.end(fmt.Errorf("%w: %w", lock.ErrLost, cmp.Or(sess.Err(), consensus.ErrClosed))) }()
+	var overdue <-chan time.Time
+	for stopping := w.active.Done(); sess.Valid(); {
+		s, exited := w.view(), w.exited.next()
+		if s.err != nil {
+			w.stop(s.err)
+		}
+		if s.specRev != t.specRev {
+			t.end(ErrMoved)
+		}
+		stays := s.specRev != 0 && w.active.Err() == nil
+		if stays && s.specRev != t.specRev {
+			t = w.beginTerm(sess, s)
+		}
+		if left := w.reconcile(s, t, stays); left == 0 && !stays {
+			return
+		}
+		select {
+		case <-s.replaced:
+		case <-exited:
+		case <-sess.Context().Done():
+		case <-stopping:
+			stopping, overdue = nil, time.After(leaveWait)
+		case <-overdue:
+			t.end(ErrMoved)
+		}
+	}
+}
+
+func (w *worker) beginTerm(sess *session.Session, s *state) *term {
+	t := &term{session: sess, specRev: s.specRev, count: s.count}
+	t.ctx, t.end = context.WithCancelCause(context.WithoutCancel(w.active))
+	w.tasks.Go(func() { t.clear(w.Group) })
+	return t
+}
+
+// reconcile tells each runner where its shard belongs, starts the missing ones if start is true, and
+// returns their number.
+func (w *worker) reconcile(s *state, t *term, start bool) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, r := range w.runners {
+		r.assign(s.assignee(name))
+	}
+	for i := 0; start && i < pageCount; i++ {
+		for _, name := range s.pages[i].byOwner[w.host.Name()] {
+			if w.runners[name] == nil && s.has(name) {
+				r := newRunner(w, t, name)
+				w.runners[name] = r
+				w.tasks.Go(func() { r.run(); w.forget(name) })
+			}
+		}
+	}
+	return len(w.runners)
+}
+
+func (w *worker) forget(shard string) {
+	w.report(shard, trouble{})
+	w.mu.Lock()
+	delete(w.runners, shard)
+	w.mu.Unlock()
+	w.exited.notify()
+}
