@@ -73,7 +73,7 @@ const (
 	KindSaga        Kind = permit.Saga
 	KindService     Kind = permit.Service
 	KindCoordinator Kind = permit.Coordinator // of package twophase
-	KindShards      Kind = permit.Shards      // a group of package shard
+	KindShard       Kind = permit.Shard       // a group of package shard
 )
 
 // Authorizer is the type of [Config].Authorize: a [PolicyFile], a [Policy] or an [AuthorizeFunc].

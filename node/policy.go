@@ -125,7 +125,7 @@ func (r *Role) mistake() string {
 	for _, kind := range r.Kinds {
 		switch kind {
 		case KindCluster, KindKey, KindLock, KindElection, KindSemaphore, KindFence, KindCounter, KindLimiter,
-			KindQueue, KindBarrier, KindOnce, KindOnceKey, KindSaga, KindService, KindCoordinator, KindShards:
+			KindQueue, KindBarrier, KindOnce, KindOnceKey, KindSaga, KindService, KindCoordinator, KindShard:
 		default:
 			return has("Kinds", string(kind), "use the Kind constants of package node")
 		}

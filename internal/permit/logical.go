@@ -21,6 +21,8 @@ var reserved = [...]struct {
 	{Key, "clatter.saga/", Saga, true},
 	{Queue, "clatter.saga/", Saga, false},
 	{Key, "clatter.service/", Service, true},
+	{Key, "clatter.shard/", Shard, true},
+	{Lock, "clatter.shard/", Shard, true},
 	{Key, "clatter.twophase/tx/", Coordinator, true},
 	{Key, "clatter.twophase/report/", Coordinator, false},
 	{Election, "clatter.twophase/", Coordinator, false},
@@ -68,7 +70,7 @@ func (a Access) Alternative() (Access, bool) {
 }
 
 func (a Access) segment(kind Kind, rest string) Access {
-	escaped, _, whole := strings.Cut(rest, "/")
+	escaped, below, whole := strings.Cut(rest, "/")
 	if a.Prefix && !whole { // it may end within an escape
 		start, _, _ := strings.Cut(escaped, "%")
 		return Access{a.Action, kind, start, true}
@@ -79,6 +81,10 @@ func (a Access) segment(kind Kind, rest string) Access {
 	}
 	if kind == Service && name == GatewayService && a.Action != Read {
 		return Access{Action: Admin, Kind: Cluster}
+	}
+	// Pins and drains override the nodes that run a group.
+	if kind == Shard && a.Kind == Key && a.Action == Write && (strings.HasPrefix(below, "state/pin/") || strings.HasPrefix(below, "state/drain/")) {
+		return Access{Manage, kind, name, false}
 	}
 	return Access{a.Action, kind, name, false}
 }

@@ -58,7 +58,7 @@ const (
 	Saga        Kind = "saga"
 	Service     Kind = "service"
 	Coordinator Kind = "coordinator" // of two-phase commits
-	Shards      Kind = "shards"      // a group of shards
+	Shard       Kind = "shard"       // a group of shards
 )
 
 // Access is one thing that a request does.

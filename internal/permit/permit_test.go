@@ -242,7 +242,7 @@ func TestReservedNamesBecomeTheUsersNames(t *testing.T) {
 		{Read, Key, "clatter.service/", true}:                      "read service*",
 		{Read, Key, "clatter.service/web/", true}:                  "read service web",
 		{Write, Election, "clatter.twophase/app/x", false}:         "write coordinator app/x",
-		{Read, Key, "clatter.s", true}:                             "read saga*, read service*, read key clatter.s*",
+		{Read, Key, "clatter.s", true}:                             "read saga*, read service*, read shard*, read key clatter.s*",
 		{Read, Key, "clatter.s", false}:                            "read key clatter.s",
 		{Write, Key, "clatter.service/clatter-gateway/n/a", false}: "admin cluster",
 		{Read, Key, "clatter.service/clatter-gateway/", true}:      "read service clatter-gateway",

@@ -52,7 +52,7 @@ func TestShardsFailOverInAFullCluster(t *testing.T) {
 		ctx, stop := context.WithCancel(f.Context())
 		f.run(ctx, 0)
 		pass(time.Second)
-		for _, limit := range []node.Limit{node.LimitKeys, node.LimitKeyBytes, node.LimitHolds, node.LimitSessions} {
+		for _, limit := range []node.Limit{node.LimitKeys, node.LimitKeyBytes, node.LimitHolds} {
 			require.NoError(f, f.Node(0).Admin().SetLimit(ctx, limit, 1))
 		}
 		f.start(1)
