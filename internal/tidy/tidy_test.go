@@ -85,10 +85,12 @@ var floors = map[string][]string{
 	"workqueue/internal/stored":           {"consensus", "consensus/kv"},
 	"workqueue/outbox":                    {"internal/series", "consensus", "consensus/kv", "workqueue", "workqueue/saga", "workqueue/internal/check", "workqueue/internal/stored"},
 	"workqueue/progress":                  {"workqueue"},
+	"workqueue/internal/placement":        {},
+	"workqueue/shard":                     {"internal/series", "membership", "consensus", "consensus/kv", "consensus/lock", "consensus/session", "workqueue/internal/placement"},
 	"workqueue/saga":                      {"internal/wire", "consensus", "consensus/session", "consensus/kv", "consensus/observe", "workqueue", "workqueue/internal/executor", "workqueue/internal/durable"},
 	"node":                                {"node/internal/conffile", "node/internal/policyfile", "node/backup", "node/internal/archive", "node/internal/setting", "internal/outcome", "internal/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
 	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
-	"node/ui":                             {"consensus/twophase", "consensus/limit", "node/site", "node/service", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect", "node/internal/attach", "node/internal/doctor"},
+	"node/ui":                             {"workqueue/shard", "consensus/twophase", "consensus/limit", "node/site", "node/service", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect", "node/internal/attach", "node/internal/doctor"},
 	"node/internal/inspect":               {"consensus/counter", "consensus/limit", "internal/wire", "consensus", "workqueue"},
 	"node/backup":                         {"internal/vfs"},
 	"node/internal/archive":               {"internal/machine", "node/backup"},
@@ -99,7 +101,7 @@ var floors = map[string][]string{
 	"internal/series":                     {},
 	"node/service":                        {"internal/series", "membership", "consensus", "consensus/kv", "consensus/session"},
 	"node/internal/attach":                {"node/internal/operator", "internal/series", "internal/outcome", "transport", "membership", "consensus/session", "consensus/observe"},
-	"node/internal/doctor":                {"workqueue/outbox", "internal/outcome", "transport", "membership", "consensus", "consensus/lock", "consensus/once", "consensus/twophase", "workqueue", "workqueue/saga", "node", "node/service", "node/site", "node/internal/attach", "node/internal/inspect", "node/internal/operator"},
+	"node/internal/doctor":                {"workqueue/shard", "workqueue/outbox", "internal/outcome", "transport", "membership", "consensus", "consensus/lock", "consensus/once", "consensus/twophase", "workqueue", "workqueue/saga", "node", "node/service", "node/site", "node/internal/attach", "node/internal/inspect", "node/internal/operator"},
 	"node/internal/ledger":                {"consensus/observe", "consensus/session", "workqueue"},
 	"node/internal/sitetest":              {"consensus", "node/nodetest", "node/site"},
 	"node/api":                            {"node/internal/conffile", "internal/series", "internal/outcome", "internal/wire", "transport", "consensus", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/session", "workqueue", "node", "node/api/clatterv1", "node/internal/attach", "node/internal/inspect", "node/internal/ledger", "node/internal/operator", "node/internal/setting", "node/service"},
@@ -108,10 +110,10 @@ var floors = map[string][]string{
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
 	"node/cmd/clatter/internal/sidecar":   {"node", "node/api", "node/internal/conffile", "node/internal/setting"},
-	"node/cmd/clatter":                    {"node/cmd/clatter/internal/sidecar", "node/internal/conffile", "node/internal/policyfile", "node/internal/servicefile", "node/backup", "node/internal/setting", "consensus/limit", "internal/outcome", "node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/attach", "node/internal/doctor", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/cmd/clatter/internal/console", "node/service", "consensus/twophase"},
+	"node/cmd/clatter":                    {"workqueue/shard", "node/cmd/clatter/internal/sidecar", "node/internal/conffile", "node/internal/policyfile", "node/internal/servicefile", "node/backup", "node/internal/setting", "consensus/limit", "internal/outcome", "node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/attach", "node/internal/doctor", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/cmd/clatter/internal/console", "node/service", "consensus/twophase"},
 	"node/cmd/clatter/internal/console":   {},
 	"node/cmd/clatter/internal/supervise": {},
-	"examples":                            {"node/site", "node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
+	"examples":                            {"workqueue/shard", "node/site", "node", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "workqueue/progress", "node/ui", "node/service", "workqueue/saga"},
 }
 
 func floorOf(room string) ([]string, bool) {
@@ -221,7 +223,7 @@ func TestLibrariesStayInTheirRooms(t *testing.T) {
 }
 
 // cores decide: same input, same output. What they may not touch.
-var cores = []string{"internal/codec", "internal/command", "internal/machine", "internal/permit", "internal/founding", "internal/voters", "internal/replica"}
+var cores = []string{"workqueue/internal/placement", "internal/codec", "internal/command", "internal/machine", "internal/permit", "internal/founding", "internal/voters", "internal/replica"}
 
 var impure = []string{"os", "net", "sync", "sync/atomic", "context", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "io/fs", "syscall"}
 
