@@ -137,7 +137,7 @@ groups:
   - name: clatter-locks
     rules:
       - alert: ClatterLockHeldTooLong
-        expr: clatter_lock_oldest_hold_seconds{kind!="election"} > 300
+        expr: clatter_lock_oldest_hold_seconds{kind!="election",class!="clatter.shard"} > 300
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has held a lock of class {{ $labels.class }} for {{ $value | humanizeDuration }}.'
@@ -245,6 +245,16 @@ groups:
         annotations:
           summary: Tasks of {{ $labels.queue }} are dead or were cancelled.
           description: List them, fix the cause, and redrive them.
+
+  - name: clatter-shards
+    rules:
+      - alert: ClatterShardsNotRunning
+        expr: max by (job, group) (clatter_shards_waiting or clatter_shards{state=~"failing|stuck"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Shards of {{ $labels.group }} are waiting, failing or stuck.
+          description: Run 'clatter doctor', which names the cause and the next step.
 
   # max_over_time bridges the gap while recovery moves to another node.
   - name: clatter-twophase

@@ -28,6 +28,13 @@ const (
 	SignalSaga     Act = "signal saga run"
 	SkipSagaStep   Act = "skip saga step"
 	ForceSagaUndo  Act = "force saga undo"
+	MoveShard      Act = "move shard"
+	PinShard       Act = "pin shard"
+	UnpinShard     Act = "unpin shard"
+	DrainShards    Act = "drain shards"
+	UndrainShards  Act = "undrain shards"
+	ResizeShards   Act = "resize shards"
+	DeleteShards   Act = "delete shards"
 )
 
 // Record describes the act. An act that this build does not know is "other", so a peer cannot
@@ -36,7 +43,7 @@ func (a Act) Record(name string) Record {
 	switch a {
 	case Backup, Finalize, TransferRaft, Promote, Demote, Remove, Decommission,
 		PutKey, DeleteKey, DeletePrefix, ChangeCounter, RefundTokens, Submit, CloseGroup, RedriveSaga, AbortSaga, DiscardSaga,
-		DrainService, UndrainService, SignalSaga, SkipSagaStep, ForceSagaUndo:
+		DrainService, UndrainService, SignalSaga, SkipSagaStep, ForceSagaUndo, MoveShard, PinShard, UnpinShard, DrainShards, UndrainShards, ResizeShards, DeleteShards:
 	default:
 		a = "other"
 	}

@@ -91,7 +91,7 @@ var floors = map[string][]string{
 	"node":                                {"node/internal/conffile", "node/internal/policyfile", "node/backup", "node/internal/archive", "node/internal/setting", "internal/outcome", "internal/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
 	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
 	"node/ui":                             {"workqueue/shard", "consensus/twophase", "consensus/limit", "node/site", "node/service", "membership", "consensus", "consensus/session", "consensus/lock", "consensus/election", "consensus/kv", "consensus/once", "workqueue", "workqueue/saga", "node", "node/internal/inspect", "node/internal/attach", "node/internal/doctor"},
-	"node/internal/inspect":               {"consensus/counter", "consensus/limit", "internal/wire", "consensus", "workqueue"},
+	"node/internal/inspect":               {"workqueue/shard", "consensus/counter", "consensus/limit", "internal/wire", "consensus", "workqueue"},
 	"node/backup":                         {"internal/vfs"},
 	"node/internal/archive":               {"internal/machine", "node/backup"},
 	"node/internal/setting":               {},

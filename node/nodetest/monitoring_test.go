@@ -32,6 +32,7 @@ import (
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue"
+	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
 const scrapeInterval = 15 * time.Second
@@ -329,6 +330,10 @@ var alertFaults = []struct {
 	{alert: "TaskRunningTooLong", fault: func(s *scraped) {
 		s.startTask(func(ctx context.Context, _ *workqueue.Task[string]) error { return workFor(ctx, time.Hour) })
 		s.run(16*time.Minute, nil)
+	}},
+	{alert: "ShardsNotRunning", fault: func(s *scraped) {
+		runShards(s.t, s.client, "tenants", shard.Config{Count: 2, MaxPerNode: 1}, nil)
+		s.run(6*time.Minute, nil) // the shard that runs must not count as a lock that is held too long
 	}},
 	{alert: "OutboxBacklog", fault: func(s *scraped) {
 		outboxWithARow(s.t, s.client)

@@ -16,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/node/internal/inspect"
 	"github.com/clatter-go/clatter/workqueue"
 	"github.com/clatter-go/clatter/workqueue/saga"
+	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
 const (
@@ -28,30 +29,32 @@ type view func(d *dashboard, ctx context.Context, r request) (any, error)
 
 // views are served at _clatter/api/NAME. The page that shows each is in assets/pages.
 var views = map[string]view{
-	"status":    (*dashboard).status,
-	"overview":  (*dashboard).overview,
-	"locks":     (*dashboard).locks,
-	"lock":      (*dashboard).lock,
-	"elections": (*dashboard).elections,
-	"sessions":  (*dashboard).sessions,
-	"queues":    (*dashboard).queueList,
-	"queue":     (*dashboard).queue,
-	"steals":    (*dashboard).steals,
-	"tasks":     (*dashboard).tasks,
-	"task":      (*dashboard).task,
-	"sagas":     (*dashboard).sagas,
-	"runs":      (*dashboard).sagaRuns,
-	"run":       (*dashboard).sagaRun,
-	"twophase":  (*dashboard).coordinators,
-	"services":  (*dashboard).services,
-	"service":   (*dashboard).service,
-	"sites":     (*dashboard).sites,
-	"counters":  (*dashboard).counters,
-	"limiters":  (*dashboard).limiters,
-	"limiter":   (*dashboard).limiter,
-	"keys":      (*dashboard).keys,
-	"key":       (*dashboard).key,
-	"events":    (*dashboard).events,
+	"status":     (*dashboard).status,
+	"overview":   (*dashboard).overview,
+	"locks":      (*dashboard).locks,
+	"lock":       (*dashboard).lock,
+	"elections":  (*dashboard).elections,
+	"sessions":   (*dashboard).sessions,
+	"queues":     (*dashboard).queueList,
+	"queue":      (*dashboard).queue,
+	"steals":     (*dashboard).steals,
+	"tasks":      (*dashboard).tasks,
+	"task":       (*dashboard).task,
+	"sagas":      (*dashboard).sagas,
+	"runs":       (*dashboard).sagaRuns,
+	"run":        (*dashboard).sagaRun,
+	"twophase":   (*dashboard).coordinators,
+	"services":   (*dashboard).services,
+	"service":    (*dashboard).service,
+	"sites":      (*dashboard).sites,
+	"shards":     (*dashboard).shardGroups,
+	"shardgroup": (*dashboard).shardGroup,
+	"counters":   (*dashboard).counters,
+	"limiters":   (*dashboard).limiters,
+	"limiter":    (*dashboard).limiter,
+	"keys":       (*dashboard).keys,
+	"key":        (*dashboard).key,
+	"events":     (*dashboard).events,
 }
 
 // request holds the parameters of a view and the permissions of its caller.
@@ -127,7 +130,7 @@ func httpStatus(err error) int {
 	switch {
 	case is(errForbidden):
 		return http.StatusForbidden
-	case is(errNotFound, inspect.ErrNoLimiter, kv.ErrNotFound, session.ErrNotFound, workqueue.ErrNotFound, workqueue.ErrNoQueue, saga.ErrNotFound):
+	case is(errNotFound, inspect.ErrNoLimiter, kv.ErrNotFound, session.ErrNotFound, workqueue.ErrNotFound, workqueue.ErrNoQueue, saga.ErrNotFound, shard.ErrNotFound):
 		return http.StatusNotFound
 	case is(consensus.ErrInvalid):
 		return http.StatusBadRequest

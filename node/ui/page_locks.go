@@ -11,6 +11,8 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/node/internal/inspect"
+	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
 const (
@@ -49,6 +51,11 @@ func (d *dashboard) locks(ctx context.Context, r request) (any, error) {
 		return nil, err
 	}
 	page, stale, err := d.names(ctx, r.space(), prefix, r.skipHidden(r.Get("after")))
+	if i := slices.IndexFunc(page.Locks, func(l command.LockInfo) bool { return inspect.HidesLock(prefix, l.Name) }); i >= 0 {
+		before := page.Locks[:i]
+		page, stale, err = d.names(ctx, r.space(), prefix, shard.Prefix+"\xff")
+		page.Locks, page.More = first(slices.Concat(before, page.Locks), pageSize), page.More || i+len(page.Locks) > pageSize
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list locks: %w", err)
 	}

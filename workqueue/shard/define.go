@@ -9,6 +9,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
 )
@@ -145,7 +146,7 @@ func (g *Group) Resize(ctx context.Context, count int) error {
 	if count < 1 || count > MaxShards {
 		return g.wrap("resize", invalid("the count is %d, and must be from 1 to %d", count, MaxShards))
 	}
-	return g.wrap("resize", g.commit(headroom.ForOperator(ctx), func(tx *kv.Tx) error {
+	return g.audited(ctx, audit.ResizeShards, g.name, g.commit(headroom.ForOperator(ctx), func(tx *kv.Tx) error {
 		e, err := tx.Get(specKey)
 		if errors.Is(err, kv.ErrNotFound) {
 			return errNoGroup
@@ -190,5 +191,5 @@ func (g *Group) Delete(ctx context.Context) error {
 			return g.wrap("delete", err)
 		}
 	}
-	return nil
+	return g.audited(ctx, audit.DeleteShards, g.name, nil)
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/internal/audit"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/hooks"
 	"github.com/clatter-go/clatter/workqueue/internal/placement"
 )
 
@@ -19,7 +21,7 @@ func requireManage(tx *kv.Tx) { tx.Delete(pinDir) }
 // in exchange, and moves this one only if no other will do; [Group.Pin] prevents that.
 // Errors: [ErrNotFound], and consensus.ErrInvalid if the shard is pinned or the node cannot take it.
 func (g *Group) Move(ctx context.Context, shard, node string) error {
-	return g.steer(ctx, "move a shard of", func(s *state, tx *kv.Tx) error {
+	return g.steer(ctx, audit.MoveShard, shard, func(s *state, tx *kv.Tx) error {
 		if err := s.checkMove(shard, node); err != nil {
 			return err
 		}
@@ -74,7 +76,7 @@ func noMember(node string) error {
 // Pin keeps a shard on a node, also if it fails there. While that node is away or drained, the shard
 // runs elsewhere. Errors: [ErrNotFound], and consensus.ErrInvalid if the node cannot take it.
 func (g *Group) Pin(ctx context.Context, shard, node string) error {
-	return g.steer(ctx, "pin a shard of", func(s *state, tx *kv.Tx) error {
+	return g.steer(ctx, audit.PinShard, shard, func(s *state, tx *kv.Tx) error {
 		tx.Put(pinDir+shard, encode(node))
 		return s.checkTarget(shard, node)
 	})
@@ -82,7 +84,7 @@ func (g *Group) Pin(ctx context.Context, shard, node string) error {
 
 // Unpin lets a shard move again. It is nil for a shard that is not pinned.
 func (g *Group) Unpin(ctx context.Context, shard string) error {
-	return g.steer(ctx, "unpin a shard of", func(s *state, tx *kv.Tx) error {
+	return g.steer(ctx, audit.UnpinShard, shard, func(s *state, tx *kv.Tx) error {
 		if !s.has(shard) && s.pins[shard] == "" {
 			return noShard(shard)
 		}
@@ -95,7 +97,7 @@ func (g *Group) Unpin(ctx context.Context, shard string) error {
 // even if it restarts. A shard that no other node can take stays. Drain does not wait for the moves.
 // The error is [ErrNotFound] if the node does not run the group.
 func (g *Group) Drain(ctx context.Context, node string) error {
-	return g.steer(ctx, "drain a node of", func(s *state, tx *kv.Tx) error {
+	return g.steer(ctx, audit.DrainShards, node, func(s *state, tx *kv.Tx) error {
 		if s.members[node] == nil && !s.drained[node] {
 			return noMember(node)
 		}
@@ -107,7 +109,7 @@ func (g *Group) Drain(ctx context.Context, node string) error {
 // Undrain lets a node have shards again. The error is [ErrNotFound] if the node is not drained and
 // does not run the group.
 func (g *Group) Undrain(ctx context.Context, node string) error {
-	return g.steer(ctx, "undrain a node of", func(s *state, tx *kv.Tx) error {
+	return g.steer(ctx, audit.UndrainShards, node, func(s *state, tx *kv.Tx) error {
 		if s.members[node] == nil && !s.drained[node] {
 			return noMember(node)
 		}
@@ -117,10 +119,18 @@ func (g *Group) Undrain(ctx context.Context, node string) error {
 }
 
 // steer commits an operator's change, which fn checks against the current records.
-func (g *Group) steer(ctx context.Context, op string, fn func(*state, *kv.Tx) error) error {
+func (g *Group) steer(ctx context.Context, act audit.Act, object string, fn func(*state, *kv.Tx) error) error {
 	s, err := g.read(ctx, stateDir)
 	if err == nil {
 		err = g.commit(headroom.ForOperator(ctx), func(tx *kv.Tx) error { return fn(s, tx) })
 	}
-	return g.wrap(op, err)
+	return g.audited(ctx, act, g.name+"/"+object, err)
+}
+
+// audited reports an operator's act to the cluster's log if it succeeded, and otherwise wraps its error.
+func (g *Group) audited(ctx context.Context, act audit.Act, name string, err error) error {
+	if err == nil {
+		hooks.Of(g.keeper.Cluster).Audit(ctx, act, name)
+	}
+	return g.wrap(string(act)+" in", err)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
 func init() { register(locksCommand) }
@@ -74,7 +75,7 @@ func locksListCommand(a *app) *cobra.Command {
 				t.empty = "Nobody waits for a lock."
 			}
 			for i, info := range slices.Concat(locks, semaphores) {
-				if contended && info.Waiting == 0 {
+				if info.Waiting == 0 && (contended || inspect.HidesLock(optionalArg(args), info.Name)) {
 					continue
 				}
 				l, held, token := lockView{"lock", info}, "", ""

@@ -61,7 +61,7 @@ func (d *Doctor) Examine(ctx context.Context, s *Survey) ([]Finding, error) {
 	if s.NoQuorum == nil && s.State != nil && !s.State.Stale {
 		d.read(ctx, e, []subject{
 			{"queues", d.readQueues}, {"locks", d.readLocks}, {"sagas", d.readSagas}, {"outboxes", d.readOutboxes},
-			{"two-phase commits", d.readCoordinators}, {"services", d.readServices}, {"sites", d.readSites},
+			{"two-phase commits", d.readCoordinators}, {"services", d.readServices}, {"sites", d.readSites}, {"shards", d.readShards},
 		})
 	}
 	if ctx.Err() != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/node/site"
 	"github.com/clatter-go/clatter/workqueue/outbox"
 	"github.com/clatter-go/clatter/workqueue/saga"
+	"github.com/clatter-go/clatter/workqueue/shard"
 )
 
 // Thresholds of the checks.
@@ -58,6 +59,7 @@ type examination struct {
 	locks        []lock.Info       // replace those of State, unless nil
 	groups       []inspect.Task    // final tasks that wait
 	sagas        []saga.Info
+	shards       []shard.Status
 	outboxes     []outbox.Status
 	coordinators []twophase.Status
 	services     map[string][]service.Instance
@@ -87,6 +89,7 @@ func (e *examination) diagnose() []Finding {
 		e.checkGroups()
 		e.checkLocks()
 		e.checkSagas()
+		e.checkShards()
 		e.checkOutboxes()
 		e.checkCoordinators()
 		e.checkServices()

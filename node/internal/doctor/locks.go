@@ -10,6 +10,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/once"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/internal/inspect"
 )
 
 // readLocks reads the locks and semaphores that have waiters, if the report may not list them all.
@@ -47,7 +48,7 @@ func (e *examination) checkLocks() {
 		e.locks = slices.Concat(e.State.Locks.First, e.State.Semaphores.First)
 	}
 	for _, l := range e.locks {
-		if len(l.Holders) == 0 || len(l.Waiters) == 0 {
+		if len(l.Holders) == 0 || len(l.Waiters) == 0 || inspect.HidesLock("", l.Name) {
 			continue
 		}
 		if held, waited := e.now.Sub(l.Holders[0].Since), e.now.Sub(l.Waiters[0].Since); min(held, waited) > longWait {

@@ -28,6 +28,10 @@ var suites = []suite{
 		command: "go -C workqueue/testdata/peers test -bench . -benchtime 1s",
 	},
 	{
+		name: "shards", title: "Shards beside one etcd election for each",
+		command: "go -C node/testdata/peerbench test -run ^$ -bench Shards -benchtime 1x",
+	},
+	{
 		name: "sagas", title: "Sagas beside DBOS", needs: []program{postgreSQL},
 		command: ".ci/with-postgresql go -C workqueue/saga/testdata/peers test -bench . -benchtime 3s",
 	},

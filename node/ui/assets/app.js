@@ -26,6 +26,8 @@ import run from './pages/run.js';
 import transactions from './pages/transactions.js';
 import services from './pages/services.js';
 import service from './pages/service.js';
+import shards from './pages/shards.js';
+import shardgroup from './pages/shardgroup.js';
 import sites from './pages/sites.js';
 import keys from './pages/keys.js';
 import counters from './pages/counters.js';
@@ -33,7 +35,7 @@ import limiters from './pages/limiters.js';
 import limiter from './pages/limiter.js';
 import events from './pages/events.js';
 
-const pages = new Map(Object.entries({overview, locks, lock, elections, sessions, queues, queue, task, sagas, run, transactions, services, service, sites, keys, counters, limiters, limiter, events}));
+const pages = new Map(Object.entries({overview, locks, lock, elections, sessions, queues, queue, task, shards, shardgroup, sagas, run, transactions, services, service, sites, keys, counters, limiters, limiter, events}));
 const missing = {title: 'Page not found', load: async () => ({}), view: () => empty('Choose a page from the navigation.')};
 const INTERVAL = 1000, MAX_REST = 10_000;
 

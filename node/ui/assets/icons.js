@@ -10,6 +10,7 @@ export const outlines = {
   clock: circle(12, 12, 8.5) + 'M12 7.5V12l3 2',
   layers: 'M12 4l9 4.5-9 4.5-9-4.5zM3 12.5l9 4.5 9-4.5M3 16.5l9 4.5 9-4.5',
   steps: 'M3 19h6v-6h6V7h6M18 4l3 3-3 3',
+  grid: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z',
   server: 'M4 4.5h16v6H4zM4 13.5h16v6H4zM7.5 7.5h.2M7.5 16.5h.2',
   database: 'M5 6.5a7 3 0 0 0 14 0 7 3 0 0 0-14 0v11a7 3 0 0 0 14 0v-11M5 12a7 3 0 0 0 14 0',
   globe: circle(12, 12, 8.5) + 'M3.5 12h17M12 3.5q-8 8.5 0 17 8-8.5 0-17',

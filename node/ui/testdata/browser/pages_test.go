@@ -33,7 +33,7 @@ func TestEveryPageAndAction(t *testing.T) {
 	}{
 		{"locks", locks}, {"elections", elections}, {"sessions", sessions}, {"tasks", tasks}, {"queues", queues},
 		{"steals", steals}, {"sagas", sagas}, {"saga repairs", sagaRepairs}, {"services", services}, {"keys", keys}, {"events", events}, {"keyboard", keyboard},
-		{"sites", sites}, {"groups", groups}, {"limiters", limiters}, {"transactions", transactions},
+		{"sites", sites}, {"groups", groups}, {"limiters", limiters}, {"shards", shards}, {"transactions", transactions},
 	} {
 		t.Run(page.name, func(t *testing.T) { page.test(t, b.in(t), nodes) })
 	}
