@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
 const defaultLeaveTimeout = 25 * time.Second
@@ -37,7 +38,8 @@ func drainTime(leaveTimeout time.Duration) time.Duration { return leaveTimeout /
 //  2. [Node.Leave] gets the rest. It interrupts the task handlers that still run, whatever their
 //     Workers.Drain, and hands over tasks, locks and the vote.
 //
-// A second signal cuts this short to about a second.
+// Time for the final backup is set aside first. A second signal cuts all this short to about a second,
+// unless it comes within half a second of the first.
 //
 // Run returns nil after an orderly stop; errors that only report the stop, such as context.Canceled,
 // are dropped. Otherwise it returns the errors of [Start], the functions and Leave, and names each
@@ -60,10 +62,16 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 	defer func() { hurry(nil); <-watched }()
 	go func() {
 		defer close(watched)
-		for _, cancel := range []context.CancelCauseFunc{stop, hurry} {
+		for first := (time.Time{}); patient.Err() == nil; {
 			select {
 			case s := <-signals:
-				cancel(fmt.Errorf("%w by signal %q", context.Canceled, s))
+				cause := fmt.Errorf("%w by signal %q", context.Canceled, s)
+				if first.IsZero() {
+					first = time.Now()
+					stop(cause)
+				} else if time.Since(first) >= operator.SignalEcho {
+					hurry(cause)
+				}
 			case <-patient.Done():
 			}
 		}
@@ -93,7 +101,7 @@ func runUntil(ctx context.Context, signals <-chan os.Signal, cfg Config, fns []f
 	n.departure.log.Info("the node is leaving", "node", n.name, "cause", context.Cause(ctx), "timeout", timeout)
 	leave, cancel := context.WithTimeout(patient, timeout)
 	defer cancel()
-	drain, cancel := context.WithTimeout(leave, drainTime(timeout))
+	drain, cancel := context.WithTimeout(leave, drainTime(timeout-n.backups.Reserve(timeout)))
 	defer cancel()
 	g.wait(drain)
 	err = n.Leave(leave)

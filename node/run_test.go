@@ -135,15 +135,15 @@ func TestRunEndsWhenTheProgramIsDone(t *testing.T) {
 
 func TestRunGivesUpOnAFunctionThatHangs(t *testing.T) {
 	t.Parallel()
-	for count, want := range map[int]time.Duration{1: 8 * time.Second, 2: 0} {
+	for gap, want := range map[time.Duration]time.Duration{time.Millisecond: 8 * time.Second, time.Second: time.Second} { // between two signals
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cfg := onMemnet(t)
 			cfg.LeaveTimeout = 8 * time.Second
 			signals, began := make(chan os.Signal), time.Now()
 			err := node.RunUntil(ctx, signals, cfg, []runFunc{untilStopped, func(_ context.Context, n *node.Node) error {
-				for range count {
-					signals <- os.Interrupt
-				}
+				signals <- os.Interrupt
+				time.Sleep(gap)
+				signals <- os.Interrupt
 				return untilStopped(t.Context(), n)
 			}})
 			require.ErrorContains(t, err, "function 2 did not return")
