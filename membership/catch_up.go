@@ -17,7 +17,7 @@ const (
 
 // catchUp exchanges lists with a seed during and after a burst of news, until the List ends.
 func (l *List) catchUp() {
-	for left := 0; pause(l.ctx, time.Second+rand.N(catchUpPause*time.Duration(l.size()))) == nil; {
+	for left := 0; pause(l.ctx, time.Second+l.Backoff()+rand.N(catchUpPause*time.Duration(l.size()))) == nil; {
 		l.mu.Lock()
 		if l.changes >= burstChanges && len(l.detector.nodes) >= pacedFrom/2 {
 			left = catchUpRounds

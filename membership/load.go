@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"runtime"
 	"sync"
 	"time"
@@ -43,11 +44,27 @@ func (l *load) record(waited time.Duration, now time.Time) time.Duration {
 // dialBackoff is added to the pause between two rounds of dials to seeds.
 func (l *load) dialBackoff() time.Duration { return min(8*l.delay(), maxBackoff) }
 
-// backoff is added to the pause between two packets of news, and to a tick of the detector. The cost of
-// both grows with the number of members. A small cluster keeps its timing.
+// backoff grows with the number of members, as the cost of news and checks does.
 func (l *load) backoff(members int) time.Duration {
 	if members <= 2*smallCluster {
 		return 0
 	}
 	return min(l.delay()*time.Duration(members)/(2*smallCluster), maxBackoff)
+}
+
+// Backoff returns how much longer periodic work and retries should wait, up to 5 s. It is 0 unless this
+// process is short of CPU and there are more than 16 members.
+func (l *List) Backoff() time.Duration { return l.port.load.backoff(l.size()) }
+
+// errSkipped makes memberlist drop a probe without suspecting its target.
+var errSkipped = errors.New("skipped, because this process is short of CPU")
+
+// skips reports whether a packet is a probe of memberlist whose answer would probably be read too late.
+// The suspicion would be more news for all members. The detector still watches this node's successor.
+func (l *List) skips(packet []byte) bool {
+	if first := firstMessage(packet); len(first) == 0 || first[0] != wirePing {
+		return false
+	}
+	ofDetector, _ := ackFor(packet)
+	return ofDetector == nil && l.Backoff() >= l.conf.ProbeTimeout
 }

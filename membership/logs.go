@@ -117,6 +117,8 @@ func parseLine(s string) line {
 	switch {
 	case strings.HasPrefix(l.text, "Binding to public address"):
 		l.text = "" // it warns that memberlist does not encrypt; the transport does
+	case strings.Contains(l.text, errSkipped.Error()):
+		l.text, l.rare = "this process is short of CPU, so gossip and failure detection slow down", true
 	case strings.HasPrefix(l.text, fallbackOnly):
 		// memberlist's "TCP" is a QUIC stream on the same UDP socket.
 		peer, _, _ := strings.Cut(strings.TrimPrefix(l.text, fallbackOnly), " ")

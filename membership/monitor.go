@@ -21,7 +21,7 @@ func (l *List) monitor() {
 		do, idle := l.stepDetector()
 		l.perform(do)
 		// A whole tick passes whatever happens, because the detector takes each step for one.
-		timer.Reset(tick + l.port.load.backoff(l.size()))
+		timer.Reset(tick + l.Backoff())
 		select {
 		case <-timer.C:
 		case <-l.ctx.Done():
@@ -160,7 +160,7 @@ func (l *List) answered(seq uint32) {
 // direct answer in time. It disables the ping over a stream, which may need a handshake, while a
 // member of a large cluster is short of CPU.
 func (l *List) probeMissed(gossipName string) bool {
-	busy := l.port.load.backoff(l.size()) > 0
+	busy := l.Backoff() > 0
 	if i, err := incarnationOf(gossipName); err == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()

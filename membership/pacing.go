@@ -29,13 +29,19 @@ func newsPause(members int) time.Duration {
 // isNews reports whether a packet begins with news about a member. Only memberlist's gossip goroutine
 // sends those: a probe or its answer comes first in its packet.
 func isNews(packet []byte) bool {
+	msg := firstMessage(packet)
+	return len(msg) > 0 && (msg[0] == wireSuspect || msg[0] == wireAlive || msg[0] == wireDead)
+}
+
+// firstMessage strips the headers of a packet.
+func firstMessage(packet []byte) []byte {
 	if len(packet) > 5 && packet[0] == wireChecksum {
 		packet = packet[5:]
 	}
 	if len(packet) > 2 && packet[0] == wireCompound {
 		packet = packet[min(len(packet), 2+2*int(packet[1])):]
 	}
-	return len(packet) > 0 && (packet[0] == wireSuspect || packet[0] == wireAlive || packet[0] == wireDead)
+	return packet
 }
 
 // pace is called for each packet that has been sent.
@@ -43,8 +49,7 @@ func (l *List) pace(packet []byte) {
 	if !isNews(packet) {
 		return
 	}
-	members := l.size()
-	if pause := newsPause(members) + l.port.load.backoff(members); pause > 0 {
+	if pause := newsPause(l.size()) + l.Backoff(); pause > 0 {
 		select {
 		case <-time.After(pause):
 		case <-l.ctx.Done():

@@ -41,10 +41,11 @@ type port struct {
 	foreign foreigners
 	load    load
 
-	// shuns, expects and pace are the methods of List. They are replaced before memberlist starts.
+	// shuns, expects, pace and skips are the methods of List. They are replaced before memberlist starts.
 	shuns   func(gossipName string, addr netip.AddrPort) bool
 	expects func(addr netip.AddrPort, met transport.Peer) bool
 	pace    func(packet []byte)
+	skips   func(packet []byte) bool
 
 	// answered is given the answers to the detector's pings.
 	answered atomic.Pointer[func(seq uint32)]
@@ -65,6 +66,7 @@ func newPort(w wire, l *logs) *port {
 		shuns:   func(string, netip.AddrPort) bool { return false },
 		expects: func(netip.AddrPort, transport.Peer) bool { return true },
 		pace:    func([]byte) {},
+		skips:   func([]byte) bool { return false },
 		packets: make(chan *memberlist.Packet, 256),
 		streams: make(chan net.Conn),
 		conns:   map[*gossipConn]struct{}{},
@@ -138,7 +140,7 @@ func (p *port) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 func (p *port) PacketCh() <-chan *memberlist.Packet { return p.packets }
 func (p *port) StreamCh() <-chan net.Conn           { return p.streams }
 
-// WriteToAddress sends one packet. It reports only that the own host refused it, as
+// WriteToAddress sends one packet. Apart from errSkipped, it reports only that the own host refused it, as
 // *net.OpError of a udp write: memberlist tests the error by type, and any other one
 // makes it drop the probe without suspecting the peer. A peer whose death shows up
 // as such an error would be held alive for ever.
@@ -149,6 +151,9 @@ func (p *port) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error
 	}
 	if p.shuns(to.Name, addr) {
 		return time.Now(), nil
+	}
+	if p.skips(b) {
+		return time.Now(), errSkipped
 	}
 	// Sealed for the name, which contains the boot: the packet is of no use to a node that has
 	// taken over the address.

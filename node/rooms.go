@@ -34,6 +34,7 @@ type roster struct {
 }
 
 func (r roster) Changed() <-chan struct{} { return r.list.Changed() }
+func (r roster) Backoff() time.Duration   { return r.list.Backoff() }
 func (r roster) Seeds() []netip.AddrPort  { return r.list.Seeds() }
 
 func (r roster) ListedSeeds() ([]netip.AddrPort, time.Time)    { return r.list.ListedSeeds() }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus/internal/config"
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
 	"github.com/clatter-go/clatter/internal/command"
@@ -71,7 +72,7 @@ func (c *Client) run(ctx context.Context) {
 			wait, attempt = protocol.RetryWait, -1
 		}
 		attempt++
-		if mailbox.Await(ctx, wait, hintChanged, voterChanged) {
+		if mailbox.Await(ctx, wait+config.Backoff(c.cfg.Roster), hintChanged, voterChanged) {
 			wait, attempt = protocol.RetryWait, 0
 		} else {
 			wait = min(2*wait, retryMax)
@@ -237,6 +238,10 @@ func (c *Client) lookOut(ctx context.Context, l *RemoteLink) {
 			if heard == before && c.owed(l) && asking.CompareAndSwap(false, true) {
 				wg.Go(func() {
 					defer asking.Store(false)
+					// Without CPU the answer may only be late, and questions would delay it further.
+					if wait := config.Backoff(c.cfg.Roster); wait > 0 && (mailbox.Sleep(ctx, wait) != nil || l.heard.Load() != before) {
+						return
+					}
 					c.doubt(ctx, l)
 				})
 			}

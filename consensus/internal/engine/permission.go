@@ -89,6 +89,8 @@ func (r *vettedRoster) Forwards() map[netip.AddrPort][]netip.AddrPort {
 	return config.Forwards(r.Roster)
 }
 
+func (r *vettedRoster) Backoff() time.Duration { return config.Backoff(r.Roster) }
+
 func (r *vettedRoster) Peers() []config.Peer {
 	peers := r.Roster.Peers()
 	r.mu.Lock()

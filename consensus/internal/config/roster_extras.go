@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// seedRoster is a Roster that knows more about its seeds; see the same methods of membership.List.
-type seedRoster interface {
+// fullRoster is a Roster that knows more about its seeds and its load; see the same methods of membership.List.
+type fullRoster interface {
+	Backoff() time.Duration
 	ListedSeeds() ([]netip.AddrPort, time.Time)
 	Forwards() map[netip.AddrPort][]netip.AddrPort
 }
 
 // ListedSeeds returns the seeds, and when their lookup began. The time is zero if some may be missing.
 func ListedSeeds(r Roster) ([]netip.AddrPort, time.Time) {
-	if s, ok := r.(seedRoster); ok {
+	if s, ok := r.(fullRoster); ok {
 		return s.ListedSeeds()
 	}
 	return r.Seeds(), time.Time{}
@@ -21,8 +22,16 @@ func ListedSeeds(r Roster) ([]netip.AddrPort, time.Time) {
 
 // Forwards returns the advertised addresses behind the seeds that are known to lead only to members.
 func Forwards(r Roster) map[netip.AddrPort][]netip.AddrPort {
-	if s, ok := r.(seedRoster); ok {
+	if s, ok := r.(fullRoster); ok {
 		return s.Forwards()
 	}
 	return nil
+}
+
+// Backoff returns how much longer to wait before a retry, which is 0 unless this process is short of CPU.
+func Backoff(r Roster) time.Duration {
+	if s, ok := r.(fullRoster); ok {
+		return s.Backoff()
+	}
+	return 0
 }
