@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -38,6 +39,7 @@ func withFile(t *testing.T, text string, test func(t *testing.T, ctx context.Con
 		test(t, ctx, c, func(text string) {
 			require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 			time.Sleep(1500 * time.Millisecond)
+			synctest.Wait()
 		})
 	}, nodetest.Configure(func(i int, c *node.Config) {
 		if i != unguarded {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/cmd/clatter/internal/sidecar"
 	"github.com/clatter-go/clatter/node/internal/doctor"
+	"github.com/clatter-go/clatter/node/internal/servicefile"
 	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
@@ -35,6 +37,7 @@ type agentFlags struct {
 	logFormat     string
 	backupDir     string
 	policyFile    string
+	servicesFile  string
 	duties        dutyFlags
 	api           sidecar.Flags
 }
@@ -80,8 +83,9 @@ short. The log goes to standard error.`,
 	flags.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
 	flags.DurationVar(&c.LeaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
 	flags.StringVar(&f.policyFile, "policy-file", "", "YAML `file` that says what each node may do; changes apply without a restart")
+	flags.StringVar(&f.servicesFile, "services-file", "", "YAML `file` of services to register and check; changes apply without a restart")
 	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
-		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout", "policy-file")
+		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout", "policy-file", "services-file")
 	f.duties.add(flags)
 	fromEnv(flags, f.api.Add(flags)...)
 	addBackupFlags(flags, f)
@@ -180,6 +184,12 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 		}
 		defer func() { _ = listener.Close() }()
 	}
+	var services *servicefile.File
+	if a.given("services-file") {
+		if services, err = servicefile.Open(f.servicesFile); err != nil {
+			return usageErrorf("--services-file: %w", err)
+		}
+	}
 	duties, err := a.prepareDuties(ctx, &f.duties)
 	if err != nil {
 		return err
@@ -220,6 +230,10 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	if bootstraps && cfg.Backups.Store == nil {
 		cfg.Logger.Info("there is no --join, so a new, empty cluster was bootstrapped", "node", n.Name(), "cluster", cfg.Cluster)
 	}
+	var registering sync.WaitGroup
+	if services != nil {
+		registering.Go(func() { servicefile.Run(ctx, n, services, cfg.Logger) })
+	}
 	logReadiness(ctx, n, cfg.Logger)
 	<-ctx.Done()
 
@@ -229,6 +243,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	defer cancel()
 	cfg.Logger.Info("the node is leaving", "node", n.Name(), "cause", context.Cause(ctx))
 	awaitDuties()
+	registering.Wait()
 	if err = n.Leave(leave); !interrupted(ctx) {
 		err = errors.Join(context.Cause(ctx), err)
 	}

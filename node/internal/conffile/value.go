@@ -75,6 +75,8 @@ func syntaxError(text string, fault error) error {
 	switch line := lines[at]; {
 	case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
 		advice = "indent with spaces, not tabs"
+	case strings.Contains(line, "\u00a0"):
+		advice = "replace the no-break space with an ordinary one"
 	case regexp.MustCompile(`[\s\[,]\*`).MatchString(line):
 		advice = `a * by itself needs quotes, as in "*"`
 	case strings.Contains(fault.Error(), "UTF-8"):

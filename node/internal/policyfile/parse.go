@@ -129,6 +129,8 @@ func mistake(name string, kind permit.Kind, quoted bool) string {
 		return "that is one exact name: add a * for all names below it"
 	case len(logical) == 1 && logical[0].Kind != permit.Key:
 		return fmt.Sprintf(`reserved names are granted by their kind: write "%s: NAME"`, logical[0].Kind)
+	case kind == permit.Service && strings.Trim(strings.ToLower(stem), "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
+		return "a service's name has only ASCII letters, digits and hyphens"
 	case quoted:
 		return ""
 	case several(name):

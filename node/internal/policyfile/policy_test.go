@@ -28,6 +28,8 @@ func TestAMistakeIsNamedWithItsLine(t *testing.T) {
 		"   read: [a]":                    "indentation",
 		"\tread: [a]":                     "not tabs",
 		"    read: [caf\xe9]":             "as UTF-8",
+		"    read:\u00a0a":                "no-break space",
+		"    read: [service: a.b]":        "digits and hyphens",
 		"    read: a, b":                  "several names",
 		"    read: [a/]":                  "add a *",
 		"    read: ['']":                  "every name",

@@ -90,19 +90,20 @@ func reconcile(ctx context.Context, catalog *service.Catalog, current map[string
 		}
 	}
 	wg.Wait()
+	first := cmp.Or(errs...)
 	for _, key := range slices.Sorted(maps.Keys(current)) {
 		if _, stays := wanted[key]; stays {
 			continue
 		}
 		if r := current[key]; r.registration != nil {
 			if err := r.registration.Close(ctx); err != nil {
-				r.spec, errs = nil, append(errs, err)
+				r.spec, first = nil, cmp.Or(first, err)
 				continue
 			}
 		}
 		delete(current, key)
 	}
-	return cmp.Or(errs...)
+	return first
 }
 
 func (r *registered) update(ctx context.Context, catalog *service.Catalog, e *entry) error {
