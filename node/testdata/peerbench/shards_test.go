@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/clatter-go/clatter/workqueue/shard"
+	shards "github.com/clatter-go/clatter/workqueue/shard"
 )
 
 const (
@@ -88,13 +88,13 @@ func clatterShards(b *testing.B) {
 	noError(b, err)
 	c := started.(*clatterCluster)
 	noError(b, c.grow(ctx, shardNodes, true))
-	groups := make([]*shard.Group, shardNodes)
+	groups := make([]*shards.Group, shardNodes)
 	first, _ := o.phase(b, shardCount, func() {
 		for i, n := range c.nodes {
-			groups[i], err = shard.Open(n, "bench", shard.Config{Count: shardCount, TTL: shardLease})
+			groups[i], err = shards.Open(n, "bench", shards.Config{Count: shardCount, TTL: shardLease})
 			noError(b, err)
 			runs.Go(func() {
-				_ = groups[i].Run(ctx, func(ctx context.Context, s *shard.Shard) error { // it ends with the node
+				_ = groups[i].Run(ctx, func(ctx context.Context, s *shards.Shard) error { // it ends with the node
 					o.start(s.Index())
 					<-ctx.Done()
 					o.stop(s.Index())
@@ -119,7 +119,7 @@ func clatterShards(b *testing.B) {
 	noError(b, err)
 
 	dead := c.nodes[shardNodes-2]
-	lost := status.Nodes[slices.IndexFunc(status.Nodes, func(n shard.NodeInfo) bool { return n.Name == dead.Name() })].Shards
+	lost := status.Nodes[slices.IndexFunc(status.Nodes, func(n shards.NodeInfo) bool { return n.Name == dead.Name() })].Shards
 	failover, _ := o.phase(b, lost, func() { noError(b, dead.Close()) })
 	b.ReportMetric(failover, "failover-s")
 }
