@@ -86,7 +86,7 @@ var floors = map[string][]string{
 	"workqueue/outbox":                    {"internal/series", "consensus", "consensus/kv", "workqueue", "workqueue/saga", "workqueue/internal/check", "workqueue/internal/stored"},
 	"workqueue/progress":                  {"workqueue"},
 	"workqueue/internal/placement":        {},
-	"workqueue/shard":                     {"internal/series", "membership", "consensus", "consensus/kv", "consensus/lock", "consensus/session", "workqueue/internal/placement"},
+	"workqueue/shard":                     {"internal/series", "membership", "consensus", "consensus/kv", "consensus/lock", "consensus/observe", "consensus/session", "workqueue/internal/placement"},
 	"workqueue/saga":                      {"internal/wire", "consensus", "consensus/session", "consensus/kv", "consensus/observe", "workqueue", "workqueue/internal/executor", "workqueue/internal/durable"},
 	"node":                                {"node/internal/conffile", "node/internal/policyfile", "node/backup", "node/internal/archive", "node/internal/setting", "internal/outcome", "internal/series", "internal/machine", "internal/seam", "internal/vfs", "transport", "membership", "consensus", "workqueue", "consensus/barrier", "consensus/counter", "consensus/election", "consensus/kv", "consensus/limit", "consensus/lock", "consensus/once", "consensus/session", "consensus/observe", "node/internal/operator", "node/internal/attach", "node/internal/ledger"},
 	"node/nodetest":                       {"internal/seam", "internal/vfs", "transport/memnet", "node"},
