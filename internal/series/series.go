@@ -31,6 +31,9 @@ const (
 	ShardsWaiting
 	ShardStarts
 	ShardFailures
+	APIRequests
+	APIOpen
+	APIProblems
 	count
 )
 
@@ -66,6 +69,10 @@ var Families = [count]Family{
 	SiteRequests:     {"clatter_site_requests_total", "Commands, reads and watches at this gateway.", []string{"result"}, false},
 	SiteMirrorSynced: {"clatter_site_mirror_synced", "0 during the first copy or a repair of a mirror that this node runs.", []string{"site", "prefix"}, true},
 	SiteMirrorAge:    {"clatter_site_mirror_age_seconds", "Time since the source confirmed a mirror that this node runs.", []string{"site", "prefix"}, true},
+
+	APIRequests: {"clatter_api_requests_total", "Calls of this node's API that have ended.", []string{"method", "outcome"}, false},
+	APIOpen:     {"clatter_api_open", "What callers of this node's API have open.", []string{"kind"}, false},
+	APIProblems: {"clatter_api_problems_total", "API calls without credentials or beyond a limit, and sessions that expired in use.", []string{"kind"}, false},
 
 	TwoPhaseInDoubt:     {"clatter_twophase_in_doubt", "Prepared branches that this recoverer cannot finish.", []string{"coordinator", "participant"}, true},
 	TwoPhaseLost:        {"clatter_twophase_lost", "Branches of committed transactions that have not committed and never will.", []string{"coordinator", "participant"}, true},

@@ -26,6 +26,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/limit"
 	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/series"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/internal/attach"
 	"github.com/clatter-go/clatter/node/internal/conffile"
@@ -120,9 +121,11 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 	if cfg.TokenFile != "" {
 		h.useTokens(tokens, own)
 	}
+	detach := series.Attach(own, h.collect)
 	part := &attach.Part{Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
 		h.stopServing()
 		h.keeper.Close() // the catalogue closes with the node
+		detach()
 	})}
 	if !host.Add(part) {
 		part.Close()

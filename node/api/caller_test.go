@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -103,6 +104,18 @@ func TestEachCallerIsHeldToThePolicy(t *testing.T) {
 	})
 }
 
+func TestANodeWithoutTheClustersPolicyServesNobody(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n := nodetest.New(t, 4, nodetest.Configure(func(i int, cfg *node.Config) {
+			if cfg.Expect, cfg.Authorize = 3, (node.Policy{{Nodes: []string{"*"}, Vote: true}}); i == 3 {
+				cfg.Expect, cfg.Authorize, cfg.NonVoter = 0, nil, true
+			}
+		})).Node(3)
+		require.NoError(t, n.Ready(t.Context()))
+		mount(t, n, api.Config{}).fails("denied", "Put", `{"key":"k"}`)
+	})
+}
+
 func TestACallerAtItsLimitIsRefusedAndCanStillRenew(t *testing.T) {
 	cfg := byHeader
 	cfg.MaxSessions, cfg.MaxStreams = 1, 1
@@ -119,6 +132,12 @@ func TestACallerAtItsLimitIsRefusedAndCanStillRenew(t *testing.T) {
 		c.ok("RenewSession", `{"session":%q}`, s)
 		c.ok("CloseSession", `{"session":%q}`, s)
 		c.session()
+
+		page := httptest.NewRecorder()
+		n.Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		require.Regexp(t, `clatter_api_problems_total{.*kind="limit".*} 3`, page.Body.String())
+		require.Regexp(t, `clatter_api_open{.*kind="sessions".*} 2`, page.Body.String())
+		require.Regexp(t, `clatter_api_requests_total{.*method="OpenSession",outcome="ok".*} 3`, page.Body.String())
 	})
 }
 

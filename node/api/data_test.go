@@ -36,6 +36,7 @@ func TestKeysAreWrittenOnlyUnderTheirConditions(t *testing.T) {
 		c.fails("invalid", "Put", `{"key":"a","guard":""}`)
 		require.Contains(t, c.send(t.Context(), "Put", `{"key":"a","ifRev":0}`).get("message"), "ifRev")
 		require.Equal(t, "MQ==", c.ok("Get", `{"key":"a"}`).get("value"))
+		require.Contains(t, c.send(t.Context(), "Put", `{"key":"a","value":"a b"}`).get("message"), "base64")
 		const txn = `{"checks":[{"key":"a","revision":%q}],"writes":[{"key":"a","delete":true},{"key":"b","ttlMs":1000}]}`
 		c.ok("Txn", txn, rev)
 		c.fails("conflict", "Txn", txn, rev)

@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -37,7 +39,11 @@ func (jsonCodec) Unmarshal(data []byte, v any) error {
 	if data = bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\ufeff"))); len(data) == 0 {
 		return nil
 	}
-	return protojson.UnmarshalOptions{RecursionLimit: 100}.Unmarshal(data, m)
+	err := protojson.UnmarshalOptions{RecursionLimit: 100}.Unmarshal(data, m)
+	if err != nil && strings.Contains(err.Error(), "bytes field") {
+		return fmt.Errorf("%w: encode it as base64", err)
+	}
+	return err
 }
 
 // serveLines serves a stream as one JSON object on each line, because Connect's binary framing needs

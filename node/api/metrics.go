@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/series"
 	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
@@ -62,5 +63,24 @@ func (p *problems) describe(d *operator.Details) {
 		if time.Since(s.at) < reportFor {
 			d.API = append(d.API, operator.APIProblem{Kind: problemKinds[i].name, Total: s.total, Last: s.last})
 		}
+	}
+}
+
+func (h *Handler) collect(add series.Add) {
+	for _, rt := range h.routes {
+		for i := range rt.results {
+			if n := rt.results[i].Load(); n > 0 {
+				add(series.APIRequests, float64(n), rt.name, outcomes[i])
+			}
+		}
+	}
+	for c, n := range h.quotas.open() {
+		add(series.APIOpen, float64(n), classNames[c])
+	}
+	h.problems.mu.Lock()
+	seen := h.problems.seen
+	h.problems.mu.Unlock()
+	for i, s := range seen {
+		add(series.APIProblems, float64(s.total), problemKinds[i].name)
 	}
 }

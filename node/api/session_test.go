@@ -105,7 +105,7 @@ func TestLeaveLetsCallersFinish(t *testing.T) {
 		s := c.session()
 		held := c.ok("Lock", `{"session":%q,"name":"l"}`, s).get("hold")
 		waiter, watch := c.start("Lock", `{"session":%q,"name":"l"}`, s), c.start("Watch", `{}`)
-		left, began := make(chan error), time.Now()
+		left, began := make(chan error, 1), time.Now()
 		go func() { left <- n.Leave(t.Context()) }()
 		require.Equal(t, "closing", (<-waiter).reason())
 		require.Contains(t, (<-watch).Body.String(), `"reason":"closing"`)

@@ -46,7 +46,7 @@ func newRemote(name string, dir *directory) *Remote {
 	log := dir.host.Logger.With("site", name)
 	r := &Remote{client: newClient(name, dir)}
 	r.keeper = session.NewKeeper(r.client, self, boot, 0, SessionTTL, SessionTTL, log)
-	r.queues = workqueue.NewEngine(workqueue.EngineConfig{Ledger: ledger.Ledger{Keeper: r.keeper}, Peers: noPeers(self), Logger: log, SubmitOnly: true})
+	r.queues = workqueue.NewEngine(workqueue.EngineConfig{Ledger: ledger.Ledger{Keeper: r.keeper}, Peers: ledger.NoPeers(self), Logger: log, SubmitOnly: true})
 	return r
 }
 
@@ -123,17 +123,4 @@ func (h catalogHost) Events(ctx context.Context) iter.Seq2[membership.Event, err
 			yield(membership.Event{}, context.Cause(h.client.ctx))
 		}
 	}
-}
-
-// noPeers is the workqueue.Peers of a node of that name in another site, where it steals nothing.
-type noPeers string
-
-func (p noPeers) Self() string                                                               { return string(p) }
-func (noPeers) List() []workqueue.Peer                                                       { return nil }
-func (noPeers) Changed() <-chan struct{}                                                     { return nil }
-func (noPeers) Gossip(func() []byte, func(string, []byte))                                   {}
-func (noPeers) Answer(string, func(context.Context, string, uint64, []byte) ([]byte, error)) {}
-
-func (noPeers) Call(context.Context, string, string, []byte) ([]byte, error) {
-	return nil, invalid("nodes of another site cannot be called")
 }
