@@ -193,6 +193,9 @@ func (p *port) DialAddressTimeout(to memberlist.Address, timeout time.Duration) 
 		}).Stop()
 	}
 	c, err := p.wire.DialGossip(ctx, addr, to.Name)
+	if errors.Is(err, context.Canceled) && p.ctx.Err() == nil { // the patience of the join has run out
+		err = fmt.Errorf("dial %v: %w", addr, context.DeadlineExceeded)
+	}
 	// Another node of ours may have taken over the address of a dead member.
 	var ours interface{ Met() string }
 	p.foreign.note(addr, errors.Is(err, transport.ErrIdentity) && !errors.As(err, &ours))
