@@ -69,6 +69,7 @@ short. The log goes to standard error.`,
 	flags.TextVar(&c.TCP, "tcp", node.TCPOff, "`mode` of TCP on the same port: off, accept (for tunnels), or always (where UDP is blocked)")
 	flags.StringVar(&c.Advertise, "advertise", "", "`host:port` that other nodes dial (default: from --listen)")
 	flags.StringArrayVar(&c.Join, "join", nil, "`seeds`: host:port, dns://, srv://, file:// or lan://, separated by commas")
+	flags.BoolVar(&c.JoinComplete, "join-complete", false, "promise that --join lists every running node, also one that is cut off")
 	flags.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster; with --join, 0 only joins")
 	flags.BoolVar(&c.FoundAlone, "found-alone", false, "allow a bootstrap that could create a second cluster")
 	flags.IntVar(&c.Voters, "voters", 0, "target number of voters, odd (default 3)")
@@ -84,7 +85,7 @@ short. The log goes to standard error.`,
 	flags.DurationVar(&c.LeaveTimeout, "leave-timeout", 25*time.Second, "how long leaving may take")
 	flags.StringVar(&f.policyFile, "policy-file", "", "YAML `file` that says what each node may do; changes apply without a restart")
 	flags.StringVar(&f.servicesFile, "services-file", "", "YAML `file` of services to register and check; changes apply without a restart")
-	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "expect", "found-alone", "voters", "standbys", "non-voter",
+	fromEnv(flags, "name", "dir", "listen", "tcp", "advertise", "join", "join-complete", "expect", "found-alone", "voters", "standbys", "non-voter",
 		"replace-after", "finalize-after", "zone", "label", "http", "log-level", "log-format", "leave-timeout", "policy-file", "services-file")
 	f.duties.add(flags)
 	fromEnv(flags, f.api.Add(flags)...)

@@ -16,7 +16,7 @@ import (
 func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 	values := map[string]string{
 		"NAME": `"n1"`, "CLUSTER": "shop\r", "DIR": " /data", "LISTEN": ":1", "ADVERTISE": "a:1", "JOIN": "a:1, b:1", "EXPECT": "010",
-		"FOUND_ALONE": "Yes", "VOTERS": "5", "STANDBYS": "0", "NON_VOTER": "on", "REPLACE_AFTER": "1d", "FINALIZE_AFTER": "Manual",
+		"JOIN_COMPLETE": "true", "FOUND_ALONE": "Yes", "VOTERS": "5", "STANDBYS": "0", "NON_VOTER": "on", "REPLACE_AFTER": "1d", "FINALIZE_AFTER": "Manual",
 		"LEAVE_TIMEOUT": "40s", "ZONE": "z", "LABEL": "a=b, c = d", "PACE": "WAN", "SECRET": " every byte ", "SECRET_FILE": "/secret",
 		"BACKUP_DIR": "/backups", "BACKUP_INTERVAL": "1d", "BACKUP_KEEP_LAST": "1", "BACKUP_KEEP_HOURLY": "2", "BACKUP_KEEP_DAILY": "3",
 		"BACKUP_KEY_FILE": "/key", "BACKUP_ALLOW_OLDER": "yes", "BACKUP_ALLOW_OTHER_SECRET": "1", "TOKENS_FROM_CLOCK": "true",
