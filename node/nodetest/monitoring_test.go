@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"os/exec"
@@ -29,6 +30,7 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/servicefile"
 	"github.com/clatter-go/clatter/node/nodetest"
 	"github.com/clatter-go/clatter/transport/memnet"
 	"github.com/clatter-go/clatter/workqueue"
@@ -334,6 +336,15 @@ var alertFaults = []struct {
 	{alert: "ShardsNotRunning", fault: func(s *scraped) {
 		runShards(s.t, s.client, "tenants", shard.Config{Count: 2, MaxPerNode: 1}, nil)
 		s.run(6*time.Minute, nil) // the shard that runs must not count as a lock that is held too long
+	}},
+	{alert: "ReloadFailed", fault: func(s *scraped) {
+		path := filepath.Join(s.t.TempDir(), "services.yaml")
+		require.NoError(s.t, os.WriteFile(path, []byte("services: []"), 0o600))
+		file, err := servicefile.Open(path)
+		require.NoError(s.t, err)
+		go servicefile.Run(s.t.Context(), s.client, file, slog.New(slog.DiscardHandler))
+		require.NoError(s.t, os.Truncate(path, 0))
+		s.run(3*time.Minute, nil)
 	}},
 	{alert: "OutboxBacklog", fault: func(s *scraped) {
 		outboxWithARow(s.t, s.client)
