@@ -173,7 +173,11 @@ type trackedBody struct {
 func (b *trackedBody) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) && !b.ended.Swap(true) {
-		b.done(b.attempt.verdict(err))
+		verdict := b.attempt.verdict(err)
+		if errors.Is(verdict, errTimedOut) {
+			verdict = errStreamTimedOut
+		}
+		b.done(verdict)
 	}
 	return n, err
 }

@@ -102,7 +102,10 @@ func TestOnlyAnInstancesOwnFaultsCauseFailover(t *testing.T) {
 		register(t, home, "home:1")
 		register(t, far, "far:1")
 		w.serve(t, "home:1", func(w http.ResponseWriter, r *http.Request) {
-			if _, err := io.Copy(io.Discard, r.Body); err != nil || r.URL.Path == "/hang" {
+			if r.URL.Path == "/stream" {
+				w.(http.Flusher).Flush()
+			}
+			if _, err := io.Copy(io.Discard, r.Body); err != nil || r.URL.Path != "/" {
 				hang(w, r)
 			}
 		})
@@ -117,6 +120,7 @@ func TestOnlyAnInstancesOwnFaultsCauseFailover(t *testing.T) {
 			"missing body": func(r *http.Request) { r.ContentLength = 2 },
 			"header":       func(r *http.Request) { r.Header.Set("Name", "\n") },
 			"query":        func(r *http.Request) { r.URL.RawQuery = "\n" },
+			"stream":       func(r *http.Request) { r.URL.Path = "/stream" },
 			"scheme":       func(r *http.Request) { r.URL.Scheme = "ftp" },
 			"expired":      func(r *http.Request) { *r = *r.WithContext(expired) },
 		} {
@@ -127,6 +131,7 @@ func TestOnlyAnInstancesOwnFaultsCauseFailover(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}
+		picks(t, home, 1, succeed)
 		for _, want := range []string{"home:1", "far:1"} {
 			_, err := call(client, func(r *http.Request) { r.URL.Path = "/hang" })
 			require.ErrorIs(t, err, context.DeadlineExceeded)

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 )
@@ -17,6 +18,8 @@ var (
 	errNotUsed = context.Canceled
 	// errTimedOut ends a call at its caller's deadline, which may have been too short.
 	errTimedOut = errors.New("the caller's deadline has passed")
+	// errStreamTimedOut is errTimedOut within a response body, which is also how a healthy stream ends.
+	errStreamTimedOut = fmt.Errorf("%w within the response", errTimedOut)
 )
 
 // load is what this process knows of an instance from its own calls.
@@ -30,7 +33,7 @@ type load struct {
 type backoff struct {
 	length time.Duration
 	until  time.Time
-	mild   bool // a first timeout: it moves calls only within their tier
+	mild   bool // a first timeout, or those of streams: it moves calls only within their tier
 }
 
 func newLoad() *load {
@@ -69,6 +72,6 @@ func (l *load) finish(err error) {
 		l.backoff.CompareAndSwap(nil, &backoff{firstBackoff, time.Now().Add(firstBackoff), timedOut})
 	case l.penalty() == nil || old.mild && !timedOut: // calls that fail together count once
 		length := min(2*old.length, maxBackoff)
-		l.backoff.CompareAndSwap(old, &backoff{length, time.Now().Add(length), false})
+		l.backoff.CompareAndSwap(old, &backoff{length, time.Now().Add(length), errors.Is(err, errStreamTimedOut)})
 	}
 }

@@ -22,8 +22,8 @@ const maxDials = 3
 // If an instance cannot be dialed, up to two others are tried. A request that was sent is never sent
 // to another instance. A call counts as in flight until its response body is closed.
 //
-// An instance is avoided after a network error or a missed deadline, also within the response body.
-// A first missed deadline moves no calls to a farther tier. Cancellation, an invalid request and a
+// An instance is avoided after a network error or a missed deadline. Deadlines move calls to a farther
+// tier only if they repeatedly pass without a response header. Cancellation, an invalid request and a
 // request body that fails or stalls do not count against the instance.
 //
 // The Host header and the TLS server name stay the logical name. For https, next must be an
