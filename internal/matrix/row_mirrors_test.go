@@ -8,7 +8,6 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/node"
-	"github.com/clatter-go/clatter/node/site"
 )
 
 // The condition acts on the site of the copy in one row, and on the source in the other.
@@ -18,10 +17,7 @@ func init() {
 		packages: []string{"node/site"},
 		workload: func(name string) program { return mirror("far", name) },
 		twoSites: true,
-		grants: []node.Role{
-			{Read: []string{"app/"}, Sites: []string{"far"}},
-			{Read: []string{"clatter.mirror/"}, Kinds: []node.Kind{node.KindKey, node.KindElection}},
-		},
+		grants:   []node.Role{{Read: []string{"app/"}, Sites: []string{"far"}}},
 		promises: promises{
 			"whole":    "The copy takes the transactions of the source whole.",
 			"complete": "Every change of the source reaches the copy.",
@@ -38,18 +34,7 @@ func mirror(source, name string) program {
 	from, to := name+"/source/", name+"/copy/"
 	return func(p *process) (step, error) {
 		far := p.site(source)
-		p.serve(func(ctx context.Context) error {
-			err := far.Mirror(ctx, from, to)
-			if errors.Is(err, site.ErrSiteChanged) && p.allows(err) { // remove the mirror, and begin again
-				for e, err := range p.KV(to).Scan(ctx, "") {
-					if err := cmp.Or(err, errOf(p.KV(to).Delete(ctx, e.Key))); err != nil {
-						return err
-					}
-				}
-				return cmp.Or(errOf(p.KV("clatter.mirror/").Delete(ctx, to)), far.Mirror(ctx, from, to))
-			}
-			return err
-		})
+		p.serve(func(ctx context.Context) error { return p.boot.sites().Mirror(ctx, source, from, to) })
 		return func(ctx context.Context, c *call) error {
 			rev, err := putPair(ctx, p.remote().KV(from), c.id, c.id)
 			if errors.Is(err, consensus.ErrClosed) {

@@ -66,7 +66,9 @@ var peers = [...]struct {
 	// a restricted node might register.
 	{"site", Cluster, "", Admin, Nothing},
 	{"site/report", Cluster, "", Admin, Nothing},
-	{"site/ping", Cluster, "", "", Nothing}, // only between gateways
+	{"site/loop", Cluster, "", Admin, Nothing},
+	{"site/mirrors", Cluster, "", "", Nothing}, // only between gateways
+	{"site/ping", Cluster, "", "", Nothing},    // only between gateways
 
 	{"raft-ctl", Cluster, Vote, Vote, Nothing},
 	{"raft-log", Cluster, Vote, Vote, Nothing},

@@ -213,6 +213,8 @@ func (c *client) givenUp(ctx context.Context, k *call) error {
 		return c.unserved(ctx)
 	case !sent:
 		return ended
+	case errors.Is(ended, ErrSiteChanged) && (k.op == command.OpOpenSession || k.op == command.OpKeepAlive):
+		return ended // the session is gone either way
 	case errors.Is(ended, ErrSiteChanged):
 		return outcome.OutcomeLost(ended)
 	}

@@ -38,8 +38,9 @@ type directory struct {
 type view struct {
 	sites    []Info // nearest first
 	order    []string
-	settled  bool  // every registered gateway was asked once
-	problem  error // why no gateway of the own site can be used, or nil
+	seen     map[string]sighting // by site
+	settled  bool                // every registered gateway was asked once
+	problem  error               // why no gateway of the own site can be used, or nil
 	replaced chan struct{}
 }
 
@@ -154,7 +155,7 @@ func (d *directory) publish() {
 	defer d.mu.Unlock()
 	now, old := time.Now(), d.view.Load()
 	sites := d.paths.summary(now)
-	v := &view{order: nearestFirst(old.order, sites), replaced: make(chan struct{})}
+	v := &view{order: nearestFirst(old.order, sites), seen: sites, replaced: make(chan struct{})}
 	v.settled, v.problem = d.state()
 	var unreachable []Info
 	for _, name := range v.order {

@@ -33,8 +33,9 @@ type gateway struct {
 	wan   *transport.Transport
 	paths paths
 
-	serving atomic.Bool  // its node is in touch with a leader
-	version atomic.Int32 // of its cluster
+	serving atomic.Bool               // its node is in touch with a leader
+	outage  atomic.Pointer[time.Time] // when serving was last false
+	version atomic.Int32              // of its cluster
 	stats   counters
 	pending atomic.Int64 // weight of the calls under way; see maxPending
 	watches atomic.Int64
@@ -56,7 +57,8 @@ func gatewayOf(n *node.Node) *gateway {
 }
 
 // Serve makes n a gateway until ctx ends, and then returns nil. Run two or three in each site. It
-// begins to serve once its own cluster has a quorum; it does not wait for other sites.
+// begins to serve once its own cluster has a quorum and room for its record; it does not wait for
+// other sites.
 //
 // Every fault of cfg is a [*node.ConfigError], and so is a Site that differs from that of the
 // cluster's other gateways. With node.Config.Authorize, n needs the action admin, or the error is
@@ -135,7 +137,9 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 
 	catalog := service.Open(g.node, service.Config{Logger: g.log})
 	defer func() { _ = catalog.Close() }() // without a quorum the record expires by itself
-	slow := time.AfterFunc(2*silentAfter, func() { g.log.Warn("the gateway does not serve yet: it waits for a quorum of its own cluster") })
+	slow := time.AfterFunc(2*silentAfter, func() {
+		g.log.Warn("the gateway does not serve yet: it waits for a quorum of its own cluster, or for room in its store")
+	})
 	err = g.register(catalog)
 	slow.Stop()
 	if err != nil {
@@ -143,9 +147,11 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 	}
 	g.checkHealth(time.Now())
 	wan.Answer(methodPing, g.answerPing)
+	wan.Answer(methodMirrors, g.answerMirrors)
 	wan.Handle(transport.ClassSite, func(ctx context.Context, from transport.Peer, s *transport.Stream) { g.serveSite(ctx, from.Name, s) })
 	g.setOpen(true)
 	g.host.Transport.Answer(methodReport, g.answerReport)
+	g.host.Transport.Answer(methodLoop, g.answerLoop)
 	g.host.Transport.Handle(transport.ClassSite, func(ctx context.Context, from transport.Peer, s *transport.Stream) { g.serveNode(ctx, from, s) })
 	g.tasks.Go(g.monitor)
 	defer series.Attach(kv.KeeperOf(g.node.KV("")), g.metrics)()
@@ -162,6 +168,7 @@ func (g *gateway) run(nodeLife context.Context, stop context.CancelFunc) error {
 	}
 	stop()
 	g.host.Transport.Answer(methodReport, nil)
+	g.host.Transport.Answer(methodLoop, nil)
 	g.host.Transport.Handle(transport.ClassSite, nil)
 	g.setOpen(false)
 	g.tasks.Wait()
@@ -197,7 +204,11 @@ func (g *gateway) register(catalog *service.Catalog) error {
 		return err
 	}
 	self := service.Instance{Name: GatewayService, Addr: g.node.Addr(), WANAddr: g.wan.Self().Addr.String(), Meta: map[string]string{"site": g.cfg.Site}}
-	if _, err := catalog.Register(g.ctx, self); err != nil {
+	_, err := catalog.Register(g.ctx, self)
+	for pause := time.Second; errors.Is(err, consensus.ErrOverloaded) && await(g.ctx, pause, nil); pause = min(2*pause, maxFullPause) {
+		_, err = catalog.Register(g.ctx, self) // the catalogue logs each refusal
+	}
+	if err != nil {
 		return err
 	}
 	return check(func(other string) bool { return other < g.node.Name() })

@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,36 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/election"
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/series"
 )
 
 // mirrorRetry is the pause after a mirror has failed for a reason that may pass.
 const mirrorRetry = time.Second
+
+// maxFullPause is the longest pause between attempts to write to a full store.
+const maxFullPause = 30 * time.Second
+
+// Mirror is [Remote.Mirror] of whichever cluster has the site's name. Where that would fail with
+// [ErrSiteChanged], it keeps the copy, logs why, and continues once the site has restored a backup.
+func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
+	var warned time.Time
+	for {
+		err := s.At(site).Mirror(ctx, from, to)
+		if !errors.Is(err, ErrSiteChanged) {
+			return err
+		}
+		if time.Since(warned) >= time.Minute {
+			warned = time.Now()
+			s.dir.host.Logger.Warn("a mirror waits for its source to be restored", "error", err)
+		}
+		if !await(ctx, 5*mirrorRetry, s.dir.ctx.Done()) {
+			return nil
+		}
+	}
+}
 
 // Mirror copies the site's keys below from to the local prefix to, and keeps them current until ctx
 // ends; then it returns nil. Any number of nodes may call it: an election lets one work, and the
@@ -30,10 +55,13 @@ const mirrorRetry = time.Second
 // no TTL or session; they go when the source deletes them. Do not write below to.
 //
 // to must end in "/", and at the first call must hold no key and overlap no other mirror. Otherwise,
-// or if it mirrors something else, the error is [consensus.ErrInvalid]. So it is for a mirror of the
-// own site that would copy its own output, directly or through other mirrors of the own site. The
-// error is [ErrSiteChanged] if the site is not the cluster that the copy came from, which would erase
-// it. Mirror waits out a cut, an unknown site, a loss of quorum and a full store, and logs the cause.
+// or if it mirrors something else, the error is [consensus.ErrInvalid]. So it is for a mirror that
+// would copy its own output, directly or through other mirrors. Mirror waits out a cut, an unknown
+// site, a loss of quorum and a full store, and logs the cause.
+//
+// The error is [ErrSiteChanged] if another cluster takes the site's name. A mirror of the new cluster
+// takes the copy over only if that has restored a backup and has keys below from, so that an empty
+// source never erases it. [Sites.Mirror] waits for that.
 func (r *Remote) Mirror(ctx context.Context, from, to string) error {
 	if err := r.mirror(ctx, from, to); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("mirror %s of site %s to %s: %w", display.Quote(from), display.Name(r.Name()), display.Quote(to), err)
@@ -57,7 +85,7 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 	dir := r.client.dir
 	log := dir.host.Logger.With("site", r.Name(), "from", display.Name(from), "to", display.Name(to))
 	var warned time.Time
-	for {
+	for pause := mirrorRetry; ; pause = min(2*pause, maxFullPause) {
 		// Each attempt has a leadership of its own, which fences the last one's unanswered writes.
 		err := dir.node.Election(MirrorPrefix+to).Run(ctx, func(ctx context.Context, l *election.Leadership) error {
 			m := &mirror{remote: r, from: from, to: to, local: dir.node.KV(""), guard: kv.Guard(l), log: log}
@@ -75,7 +103,10 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 			warned = time.Now()
 			log.Warn("a mirror has failed and tries again", "error", err)
 		}
-		await(ctx, mirrorRetry, nil)
+		if !errors.Is(err, consensus.ErrOverloaded) { // in a full store, each attempt may fetch all keys in vain
+			pause = mirrorRetry
+		}
+		await(ctx, pause, nil)
 	}
 }
 
@@ -89,6 +120,7 @@ type mirror struct {
 	local    *kv.KV // without a prefix
 	guard    kv.PutOption
 	log      *slog.Logger
+	loop     loopCheck
 
 	cursor atomic.Pointer[cursor] // as it is stored; without a Genesis before the first write
 }
@@ -129,7 +161,7 @@ func (m *mirror) run(ctx context.Context) error {
 
 // load reads the cursor. For a new mirror it makes sure that no repair would delete others' keys.
 func (m *mirror) load(ctx context.Context) error {
-	for c, err := range cursors(ctx, m.local) {
+	for c, err := range cursors(ctx, m.local, m.to) {
 		switch {
 		case err != nil:
 			return err
@@ -138,9 +170,20 @@ func (m *mirror) load(ctx context.Context) error {
 		case c.To == m.to && c.Site == m.remote.Name() && c.From == m.from:
 			m.cursor.Store(&c)
 			return nil
-		case overlap(c.To, m.to):
-			return invalid("%s already mirrors %s of site %s: use another prefix, or delete those keys and the key %s",
-				display.Quote(c.To), display.Quote(c.From), display.Name(c.Site), display.Quote(MirrorPrefix+c.To))
+		default:
+			return c.inTheWay()
+		}
+	}
+	for i := range len(m.to) - 1 { // the mirrors above this one, as far as the node may read them
+		if m.to[i] != '/' {
+			continue
+		}
+		switch e, err := m.local.Get(ctx, MirrorPrefix+m.to[:i+1]); {
+		case err == nil:
+			c := decodeCursor(e)
+			return c.inTheWay()
+		case !errors.Is(err, kv.ErrNotFound) && !errors.Is(err, consensus.ErrDenied):
+			return err
 		}
 	}
 	for e, err := range m.local.Scan(ctx, m.to) {
@@ -153,26 +196,59 @@ func (m *mirror) load(ctx context.Context) error {
 	return nil
 }
 
-// checkGenesis compares the site with the one that the copy came from. The Remote keeps to the
-// cluster that answers here, so once is enough.
+func (c *cursor) inTheWay() error {
+	return invalid("%s already mirrors %s of site %s: use another prefix, or delete those keys and the key %s",
+		display.Quote(c.To), display.Quote(c.From), display.Name(c.Site), display.Quote(MirrorPrefix+c.To))
+}
+
+// checkGenesis compares the site with the one that the copy came from, and accepts a restored
+// successor. The Remote keeps to the cluster that answers here, so once is enough.
 func (m *mirror) checkGenesis(ctx context.Context) error {
 	genesis, err := m.remote.genesis(ctx)
 	if err != nil {
 		return err
 	}
-	if known := m.cursor.Load().Genesis; known != 0 && known != genesis {
-		return fmt.Errorf("%w, and the copy is of the old one: mirror into a new prefix, or delete the copy and the key %s",
-			ErrSiteChanged, display.Quote(MirrorPrefix+m.to))
+	old := m.cursor.Load()
+	if old.Genesis == 0 || old.Genesis == genesis {
+		return nil
 	}
-	return nil
+	restored, err := m.sourceRestored(ctx)
+	if err != nil {
+		return err
+	}
+	if restored {
+		m.log.Warn("the source of a mirror was restored into a new cluster, so the mirror compares all keys")
+		return m.commit(ctx, nil, &MirrorStatus{Heard: old.Heard})
+	}
+	return fmt.Errorf("%w, and the copy is of the old one: restore a backup there, mirror into a new prefix, or delete the copy and the key %s",
+		ErrSiteChanged, display.Quote(MirrorPrefix+m.to))
+}
+
+// sourceRestored reports whether the source has a key, and its revision is from after a restore.
+func (m *mirror) sourceRestored(ctx context.Context) (bool, error) {
+	var page command.KeyList
+	res, err := m.remote.client.Query(ctx, &command.Query{Kind: command.QueryScan, Name: m.from, Limit: 1})
+	if err == nil {
+		err = cmp.Or(session.Refused("read the source", res), command.Decode(res.Body, &page))
+	}
+	return len(page.Entries) > 0 && command.IncarnationOf(page.Entries[0].Rev) > 0, err
 }
 
 // overlap reports whether a key can have both prefixes.
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// checkCycle refuses a mirror of the own site whose output would reach its source. A cycle through
-// another site is not found, because that site's cursors are not exported.
+// checkCycle refuses a mirror that would copy its own output.
 func (m *mirror) checkCycle(ctx context.Context) error {
+	if err := m.checkOwnSite(ctx); err != nil && !errors.Is(err, consensus.ErrDenied) {
+		return err
+	}
+	m.loop = loopCheck{}
+	return m.checkLoop(ctx)
+}
+
+// checkOwnSite refuses a mirror of the own site whose output would reach its source there, also
+// through mirrors that do not run now.
+func (m *mirror) checkOwnSite(ctx context.Context) error {
 	own := m.remote.client.dir.node.Consensus().Genesis()
 	switch {
 	case m.remote.client.Genesis() != own:
@@ -183,7 +259,7 @@ func (m *mirror) checkCycle(ctx context.Context) error {
 		return invalid("this is the node's own site, so the source must not include %s: the mirror would copy its own status", MirrorPrefix)
 	}
 	var others []cursor
-	for c, err := range cursors(ctx, m.local) {
+	for c, err := range cursors(ctx, m.local, "") {
 		if err != nil {
 			return err
 		}

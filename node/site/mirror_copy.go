@@ -69,7 +69,13 @@ func (m *mirror) follow(ctx context.Context) error {
 			}
 		}
 		if len(batch.edits) > 0 || batch.heard.Sub(m.cursor.Load().Heard).Abs() >= heardInterval {
+			if m.cursor.Load().Stale() { // the checks of other mirrors have left this one out
+				m.loop = loopCheck{}
+			}
 			if err := m.apply(ctx, batch); err != nil {
+				return err
+			}
+			if err := m.checkLoop(ctx); err != nil {
 				return err
 			}
 		}

@@ -64,10 +64,10 @@ func decodeCursor(e kv.Entry) (c cursor) {
 	return c
 }
 
-// cursors yields the cursors in a cluster's store, by local prefix.
-func cursors(ctx context.Context, store *kv.KV, opts ...kv.ReadOption) iter.Seq2[cursor, error] {
+// cursors yields the cursors in a cluster's store whose local prefix begins with below, in order.
+func cursors(ctx context.Context, store *kv.KV, below string, opts ...kv.ReadOption) iter.Seq2[cursor, error] {
 	return func(yield func(cursor, error) bool) {
-		for e, err := range store.Scan(ctx, MirrorPrefix, opts...) {
+		for e, err := range store.Scan(ctx, MirrorPrefix+below, opts...) {
 			if err != nil {
 				yield(cursor{}, err)
 				return
@@ -112,7 +112,7 @@ func (s *Sites) Mirrors(ctx context.Context, opts ...kv.ReadOption) (all []Mirro
 	if s.dir.ctx.Err() != nil {
 		return nil, fmt.Errorf("list mirrors: %w", context.Cause(s.dir.ctx))
 	}
-	for c, err := range cursors(ctx, s.dir.node.KV(""), opts...) {
+	for c, err := range cursors(ctx, s.dir.node.KV(""), "", opts...) {
 		if err != nil {
 			return nil, fmt.Errorf("list mirrors: %w", err)
 		}

@@ -190,6 +190,28 @@ func TestAMirrorFollowsItsSourceThroughARestore(t *testing.T) {
 	})
 }
 
+func TestAMirrorWaitsUntilANewClusterIsRestored(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra, nyc, r := pair(f, exportSource)
+		ctx, sites := t.Context(), fra.Sites(0)
+		putAll(t, nyc.Node(0).KV("src/"), "k", 1, "saved")
+		var backup bytes.Buffer
+		require.NoError(t, nyc.Node(0).Admin().Snapshot(ctx, &backup))
+		go func() { assert.NoError(t, sites.Mirror(ctx, "nyc", "src/", "copy/")) }()
+		awaitMirror(t, r, "copy/", putAll(t, nyc.Node(0).KV("src/"), "k", 2, "later"))
+
+		nyc.Crash(0)
+		successor := f.Add("nyc", 1, 1, exportSource).Node(0)
+		time.Sleep(20 * time.Second)
+		require.Len(t, keysOf(t, fra.Node(0), "copy/"), 2)
+		require.NoError(t, successor.Admin().Restore(ctx, &backup))
+		awaitMirror(t, r, "copy/", putAll(t, successor.KV("src/"), "new", 1, "v"))
+		require.Equal(t, map[string]string{"k0": "saved", "new0": "v"}, keysOf(t, fra.Node(0), "copy/"))
+	})
+}
+
 func TestAMirrorRefusesWhatWouldLoseKeys(t *testing.T) {
 	bubble(t, func(t *testing.T, f *sitetest.Federation) {
 		fra, nyc, r := pair(f, exportSource)
@@ -249,6 +271,8 @@ func TestAMirrorWaitsForRoomInAFullStore(t *testing.T) {
 		rev := putAll(t, nyc.Node(0).KV("src/"), "k", 10, "v")
 		time.Sleep(20 * time.Second)
 		require.True(t, must(r.Mirrored(t.Context(), "copy/"))(t).Stale())
+		stats, _ := site.GatewayStats(nyc.Node(0))
+		require.Less(t, stats.Executed, uint64(12), "it backs off")
 		require.NoError(t, fra.Node(0).Admin().SetLimit(t.Context(), node.LimitKeys, 100))
 		awaitMirror(t, r, "copy/", rev)
 		require.Len(t, keysOf(t, fra.Node(0), "copy/"), 10)

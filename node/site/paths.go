@@ -28,6 +28,7 @@ type sighting struct {
 	serving  bool // the far gateway is in touch with its leader
 	conflict bool // two clusters claim the site's name
 	gateways []string
+	live     liveSet // sorted only in a summary
 }
 
 // rank orders paths from the best to the worst.
@@ -151,7 +152,7 @@ func (t *paths) summary(now time.Time) map[string]sighting {
 	sites := make(map[string]sighting, len(t.sites))
 	for site, all := range t.sites {
 		b := best(all, now)
-		b.gateways = nil
+		b.gateways, b.live = nil, liveOver(all, b.rank(now), now)
 		for _, p := range all {
 			if p.rank(now) != unusable {
 				b.rtt = min(b.rtt, p.rtt)

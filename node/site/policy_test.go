@@ -24,7 +24,6 @@ var tenants = node.Policy{
 	{Nodes: []string{"n0"}, Vote: true},
 	{Nodes: []string{"n1"}, Admin: true},
 	{Nodes: []string{"n2"}, Write: []string{"shared/"}, Sites: []string{"nyc"}},
-	{Nodes: []string{"n2"}, Read: []string{site.MirrorPrefix}},
 }
 
 // oneVoter makes n0 the only voter, and may give all nodes the policy.
@@ -111,6 +110,9 @@ func TestAMirrorRunsUnderARoleForItsLocalPrefix(t *testing.T) {
 		stop()
 		require.NoError(t, <-ended)
 		require.NoError(t, copied)
+		require.True(t, must(remote.Mirrored(t.Context(), "shared/nyc/"))(t).Synced)
+		require.ErrorIs(t, errOf(remote.Mirrored(t.Context(), "private/")), consensus.ErrDenied)
+		require.ErrorContains(t, errOf(fra.Node(2).Admin().WaitGraph(t.Context())), "lock", "a refusal names the kind that was asked for")
 	})
 }
 

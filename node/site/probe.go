@@ -40,7 +40,10 @@ func (g *gateway) checkHealth(led time.Time) time.Time {
 		}
 	}
 	g.serving.Store(now.Sub(led) < leaderlessAfter)
-	g.paths.set(g.cfg.Site, g.name, sighting{heard: now, genesis: g.genesis(), serving: g.serving.Load(), gateways: []string{g.node.Name()}})
+	if !g.serving.Load() {
+		g.outage.Store(&now)
+	}
+	g.paths.set(g.cfg.Site, g.name, sighting{heard: now, genesis: g.genesis(), serving: g.serving.Load(), gateways: []string{g.node.Name()}, live: g.liveNodes()})
 	return led
 }
 
@@ -146,6 +149,7 @@ func (g *gateway) probe(ctx context.Context, name string) {
 		default:
 			samples = append(samples[max(0, len(samples)-rttSamples+1):], time.Since(began))
 			seen.heard, seen.genesis, seen.serving, seen.rtt = time.Now(), p.Genesis, p.Serving, slices.Min(samples)
+			seen.live = p.Live
 			g.paths.set(site, name, seen)
 		}
 		if !await(ctx, wait, nil) {
@@ -174,7 +178,7 @@ func (g *gateway) answerPing(context.Context, transport.Peer, []byte) ([]byte, e
 	if err := g.lacksPolicy(); err != nil {
 		return nil, err
 	}
-	return wire.Marshal(&pong{Genesis: g.genesis(), Serving: g.serving.Load()})
+	return wire.Marshal(&pong{Genesis: g.genesis(), Serving: g.serving.Load(), Live: g.liveNodes()})
 }
 
 func (g *gateway) answerReport(context.Context, transport.Peer, []byte) ([]byte, error) {
@@ -199,7 +203,7 @@ func (g *gateway) report() (report, error) {
 			s.heard, s.genesis, s.serving, s.rtt = now, g.genesis(), g.serving.Load(), 0
 		}
 		r.Sites = append(r.Sites, siteReport{
-			Name: name, Silence: now.Sub(s.heard), Genesis: s.genesis, RTT: s.rtt, Serving: s.serving, Conflict: s.conflict, Gateways: s.gateways,
+			Name: name, Silence: now.Sub(s.heard), Genesis: s.genesis, RTT: s.rtt, Serving: s.serving, Conflict: s.conflict, Gateways: s.gateways, Live: s.live,
 		})
 	}
 	return r, nil

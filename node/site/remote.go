@@ -3,6 +3,7 @@ package site
 import (
 	"context"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -95,7 +96,8 @@ func (r *Remote) Counter(name string) *counter.Counter { return counter.New(r.ke
 func (r *Remote) Queues() *workqueue.Engine { return r.queues }
 
 // Services returns the site's exported services, for reading. [Sites.Close] closes the catalogue.
-// An instance whose node has died is listed until its record expires.
+// An instance whose node has died is listed until its record expires or, while the site has no
+// quorum, until its gateways notice.
 func (r *Remote) Services() *service.Catalog {
 	r.once.Do(func() {
 		r.catalog = service.Open(catalogHost{r}, service.Config{Site: r.Name(), Logger: r.keeper.Logger()})
@@ -116,11 +118,28 @@ func (h catalogHost) Session(context.Context, time.Duration, ...session.Option) 
 
 func (h catalogHost) Events(ctx context.Context) iter.Seq2[membership.Event, error] {
 	return func(yield func(membership.Event, error) bool) {
-		select {
-		case <-ctx.Done():
-			yield(membership.Event{}, context.Cause(ctx))
-		case <-h.client.ctx.Done():
-			yield(membership.Event{}, context.Cause(h.client.ctx))
+		var last liveSet
+		for {
+			v := h.client.dir.view.Load()
+			live := v.seen[h.Name()].live
+			if !slices.Equal(live, last) && !yield(membership.Event{Kind: membership.Synced}, nil) {
+				return
+			}
+			last = live
+			select {
+			case <-v.replaced:
+			case <-ctx.Done():
+				yield(membership.Event{}, context.Cause(ctx))
+				return
+			case <-h.client.ctx.Done():
+				yield(membership.Event{}, context.Cause(h.client.ctx))
+				return
+			}
 		}
 	}
+}
+
+// NodeDown tells the catalogue whether the site's gateways miss that start of a node.
+func (h catalogHost) NodeDown(name string, boot uint64) bool {
+	return h.client.dir.view.Load().seen[h.Name()].live.excludes(name, boot)
 }

@@ -14,8 +14,9 @@ const (
 )
 
 type pong struct {
-	Genesis uint64 `msgpack:"g"`
-	Serving bool   `msgpack:"s"`
+	Genesis uint64   `msgpack:"g"`
+	Serving bool     `msgpack:"s"`
+	Live    []uint32 `msgpack:"l,omitempty"` // see liveSet
 }
 
 // report is a gateway's view of the federation.
@@ -32,10 +33,11 @@ type siteReport struct {
 	Serving  bool          `msgpack:"s"`
 	Conflict bool          `msgpack:"c"`
 	Gateways []string      `msgpack:"w"`
+	Live     []uint32      `msgpack:"l,omitempty"`
 }
 
 func (r *siteReport) sighting(now time.Time) sighting {
-	s := sighting{genesis: r.Genesis, rtt: r.RTT, serving: r.Serving, conflict: r.Conflict, gateways: r.Gateways}
+	s := sighting{genesis: r.Genesis, rtt: r.RTT, serving: r.Serving, conflict: r.Conflict, gateways: r.Gateways, live: r.Live}
 	if r.Genesis != 0 {
 		s.heard = now.Add(-r.Silence)
 	}

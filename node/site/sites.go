@@ -156,30 +156,43 @@ func (s *Sites) changed(r *Remote) bool {
 	return r.client.ctx.Err() != nil && errors.Is(context.Cause(r.client.ctx), ErrSiteChanged)
 }
 
-// firstReportWait is how long after the first call of Nearest its sequence waits for the gateways.
-const firstReportWait = time.Second
+// After the first call of Nearest, its sequence waits this long for all gateways, and for any. Without
+// a quorum it takes a second to find them.
+const (
+	allReportsWait = time.Second
+	anyReportWait  = 3 * time.Second
+)
 
 // Nearest returns the service catalogues of the other reachable sites, nearest first, for
 // [service.Config].Failover. Each iteration yields the current ones. The order changes only for a
-// difference of 20 % in the round trip.
+// difference of 20 % in the round trip. Sites without a leader come last, because their health
+// checks cannot report.
 //
 // After them comes a [service.Unavailable] catalogue for each unreachable site, or a single one if no
 // gateway of the own site can be used.
 func (s *Sites) Nearest() iter.Seq[*service.Catalog] {
 	d := &s.dir
 	d.start()
-	deadline := time.Now().Add(firstReportWait)
+	began := time.Now()
 	return func(yield func(*service.Catalog) bool) {
 		v := d.view.Load()
-		for !v.settled && time.Now().Before(deadline) && await(d.ctx, time.Until(deadline), v.replaced) {
-			v = d.view.Load()
-		}
-		for _, info := range v.sites {
-			if info.Local || !info.Reachable && v.problem != nil {
-				continue
+		for ; !v.settled; v = d.view.Load() {
+			wait := anyReportWait
+			if v.problem == nil {
+				wait = allReportsWait
 			}
-			if d.ctx.Err() != nil || !yield(s.catalogOf(info)) {
-				return
+			if wait -= time.Since(began); wait <= 0 || !await(d.ctx, wait, v.replaced) {
+				break
+			}
+		}
+		for _, led := range []bool{true, false} {
+			for _, info := range v.sites {
+				if info.Local || !info.Reachable && v.problem != nil || led != (info.Reachable && v.seen[info.Name].serving) {
+					continue
+				}
+				if d.ctx.Err() != nil || !yield(s.catalogOf(info)) {
+					return
+				}
 			}
 		}
 		if v.problem != nil && d.ctx.Err() == nil {

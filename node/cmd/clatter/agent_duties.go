@@ -88,7 +88,7 @@ func (d *duties) start(ctx context.Context, n *node.Node, log *slog.Logger) (_ c
 	}
 	for _, m := range d.mirrors {
 		wg.Go(func() {
-			if err := sites.At(m.site).Mirror(ctx, m.from, m.to); err != nil {
+			if err := sites.Mirror(ctx, m.site, m.from, m.to); err != nil {
 				log.Error("a mirror has stopped", "err", err)
 			}
 		})
