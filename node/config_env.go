@@ -59,6 +59,7 @@ func ConfigFromEnv() (Config, error) {
 		"BACKUP_KEEP_LAST":          parseInto(&cfg.Backups.Keep.Last, setting.Int),
 		"BACKUP_KEEP_HOURLY":        parseInto(&cfg.Backups.Keep.Hourly, setting.Int),
 		"BACKUP_KEEP_DAILY":         parseInto(&cfg.Backups.Keep.Daily, setting.Int),
+		"BACKUP_KEY":                textInto(&cfg.Backups.Key),
 		"BACKUP_KEY_FILE":           textInto(&cfg.Backups.KeyFile),
 		"BACKUP_ALLOW_OLDER":        parseInto(&cfg.Backups.AllowOlder, setting.Bool),
 		"BACKUP_ALLOW_OTHER_SECRET": parseInto(&cfg.Backups.AllowOtherSecret, setting.Bool),
@@ -85,6 +86,9 @@ func ConfigFromEnv() (Config, error) {
 	}
 	if given["DIR"] && cfg.Dir == "" {
 		bad("DIR", "it is empty: give a directory, or unset it to keep everything in memory")
+	}
+	if name := setting.FirstSet("BACKUP_KEY", "BACKUP_KEY_FILE"); name != "" && cfg.Backups.Key+cfg.Backups.KeyFile == "" {
+		bad(name, "it is empty: fill it in, or unset it for backups without encryption")
 	}
 	if given["STANDBYS"] && cfg.Standbys == 0 {
 		cfg.Standbys = -1 // none

@@ -20,7 +20,7 @@ func configError(err error, joinFlag string) error {
 		return err
 	}
 	flags := map[string]string{"Join": joinFlag, "Labels": "--label", "TLS": "--tls-cert",
-		"Backups.Store": "--backup-dir", "Backups.Interval": "--backup-interval", "Backups.Keep": "--backup-keep-*", "Backups.KeyFile": "--backup-key-file"}
+		"Backups.Store": "--backup-dir", "Backups.Interval": "--backup-interval", "Backups.Keep": "--backup-keep-*", "Backups.Key": "--backup-key", "Backups.KeyFile": "--backup-key-file"}
 	var faults []string
 	for line := range strings.Lines(err.Error()) {
 		_, fault, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "config: ")

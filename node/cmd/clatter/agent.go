@@ -8,10 +8,8 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/signal"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -108,7 +106,7 @@ func (a *app) agentConfig(f *agentFlags) (node.Config, error) {
 	cfg := f.config
 	cfg.Cluster, cfg.Secret, cfg.SecretFile, cfg.TLS, cfg.Pace = shared.Cluster, shared.Secret, shared.SecretFile, shared.TLS, shared.Pace
 	cfg.Backups.Store = a.backupStore(f.backupDir)
-	errs := []error{err}
+	errs := []error{err, a.checkBackupFlags(cfg.Backups)}
 	if a.flags.Changed("addr") {
 		errs = append(errs, errors.New("an agent has no --addr: use --listen for its own address, and --join for other nodes"))
 	}
@@ -238,7 +236,7 @@ func (a *app) runAgent(ctx context.Context, f *agentFlags) error {
 	logReadiness(ctx, n, cfg.Logger)
 	<-ctx.Done()
 
-	leave, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	leave, stop := untilSecondSignal()
 	defer stop()
 	leave, cancel := context.WithTimeout(leave, cfg.LeaveTimeout)
 	defer cancel()

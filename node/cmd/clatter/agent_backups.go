@@ -1,12 +1,14 @@
 package main
 
 import (
+	"errors"
 	"os"
 
 	"github.com/spf13/pflag"
 
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/backup"
+	"github.com/clatter-go/clatter/node/internal/setting"
 )
 
 // addBackupFlags adds the agent's flags for automatic backups.
@@ -27,7 +29,19 @@ func addBackupFlags(flags *pflag.FlagSet, f *agentFlags) {
 
 func addBackupKeyFlag(flags *pflag.FlagSet, b *node.BackupConfig) {
 	flags.StringVar(&b.KeyFile, "backup-key-file", "", "`file` with the keys of automatic backups; the first encrypts, and all decrypt")
-	fromEnv(flags, "backup-key-file")
+	flags.StringVar(&b.Key, "backup-key", "", "the `key` of automatic backups; other users can see flags, so prefer the variable or a file")
+	fromEnv(flags, "backup-key-file", "backup-key")
+}
+
+// checkBackupFlags refuses the values that node.Config would take for unset.
+func (a *app) checkBackupFlags(b node.BackupConfig) error {
+	if a.given("backup-interval") && b.Interval == 0 {
+		return errors.New("--backup-interval must be positive")
+	}
+	if b.Key+b.KeyFile == "" && (a.given("backup-key") || a.given("backup-key-file") || setting.FirstSet("BACKUP_KEY", "BACKUP_KEY_FILE") != "") {
+		return errors.New("--backup-key, --backup-key-file or its variable is empty: fill it in, or leave it out for backups without encryption")
+	}
+	return nil
 }
 
 // backupStore returns the store of --backup-dir, or nil. An empty value may not have been filled in,

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,6 +41,10 @@ func TestAnAgentRefusesBackupSettingsThatCannotWork(t *testing.T) {
 	for flag, args := range map[string][]string{
 		"--backup-dir: it is not set": {"--backup-interval=1m"},
 		"--backup-dir: the name":      {"--backup-dir="},
+		"is a URL":                    {"--backup-dir=s3://bucket/shop"},
+		"must be positive":            {"--backup-dir", dir, "--backup-interval=0"},
+		"without encryption":          {"--backup-dir", dir, "--backup-key-file="},
+		"--backup-key: ":              {"--backup-dir", dir, "--backup-key=short"},
 		"--backup-interval":           {"--backup-dir", dir, "--backup-interval=5ms"},
 		"--backup-key-file":           {"--backup-dir", dir, "--backup-key-file", filepath.Join(dir, "missing")},
 	} {
@@ -59,4 +64,13 @@ func TestASurvivorIsSavedWithoutAQuorum(t *testing.T) {
 	var info node.BackupInfo
 	shell{}.json(t, &info, "backup", "inspect", path)
 	require.Equal(t, 1, info.Keys)
+}
+
+func TestACommandSaysThatTheClusterWaitsForItsBackup(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, "--backup-dir", filepath.Join(t.TempDir(), "missing"))
+	c.agents[0].await(t, "cannot restore its state")
+	eventually(t, "the error names the restore", func() bool {
+		return strings.Contains(c.run(t, "kv", "get", "k", "--timeout=1s").stderr, "has not restored its backup yet")
+	})
 }

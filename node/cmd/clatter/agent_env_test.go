@@ -19,7 +19,7 @@ func TestConfigFromEnvReadsWhatTheAgentReads(t *testing.T) {
 		"JOIN_COMPLETE": "true", "FOUND_ALONE": "Yes", "VOTERS": "5", "STANDBYS": "0", "NON_VOTER": "on", "REPLACE_AFTER": "1d", "FINALIZE_AFTER": "Manual",
 		"LEAVE_TIMEOUT": "40s", "ZONE": "z", "LABEL": "a=b, c = d", "PACE": "WAN", "SECRET": " every byte ", "SECRET_FILE": "/secret",
 		"BACKUP_DIR": "/backups", "BACKUP_INTERVAL": "1d", "BACKUP_KEEP_LAST": "1", "BACKUP_KEEP_HOURLY": "2", "BACKUP_KEEP_DAILY": "3",
-		"BACKUP_KEY_FILE": "/key", "BACKUP_ALLOW_OLDER": "yes", "BACKUP_ALLOW_OTHER_SECRET": "1", "TOKENS_FROM_CLOCK": "true",
+		"BACKUP_KEY": "'key'", "BACKUP_KEY_FILE": "/key", "BACKUP_ALLOW_OLDER": "yes", "BACKUP_ALLOW_OTHER_SECRET": "1", "TOKENS_FROM_CLOCK": "true",
 		"LOG_LEVEL": "warning", "LOG_FORMAT": "JSON", "TCP": "always", "POLICY_FILE": "/policy.yaml",
 	}
 	for name, value := range values {
@@ -55,7 +55,7 @@ func TestConfigFromEnvNamesEveryMistake(t *testing.T) {
 	var log logtest.Buffer
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
-	bad := map[string]string{"EXPECT": "three", "LEAVE_TIMEOUT": "25", "DIR": "", "PACE": "slow", "LABEL": "gpu", "TLS_CA": "ca.pem", "NON_VOTER": "maybe"}
+	bad := map[string]string{"EXPECT": "three", "LEAVE_TIMEOUT": "25", "DIR": "", "BACKUP_KEY": "", "PACE": "slow", "LABEL": "gpu", "TLS_CA": "ca.pem", "NON_VOTER": "maybe"}
 	for name, value := range bad {
 		t.Setenv(envPrefix+name, value)
 	}

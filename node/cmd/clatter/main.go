@@ -13,6 +13,9 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
+
+	"github.com/clatter-go/clatter/node/internal/operator"
 )
 
 func main() {
@@ -25,4 +28,16 @@ func main() {
 
 	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}
 	os.Exit(a.run(ctx, os.Args[1:]))
+}
+
+// untilSecondSignal returns a context that a further stop signal ends. It is called after the first.
+func untilSecondSignal() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	timer := time.AfterFunc(operator.SignalEcho, func() {
+		signalled, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		<-signalled.Done()
+		cancel(context.Cause(signalled))
+	})
+	return ctx, func() { timer.Stop(); cancel(nil) }
 }

@@ -37,6 +37,16 @@ func Unknown(known []string) iter.Seq2[string, string] {
 	}
 }
 
+// FirstSet returns the first of the names, which have no prefix, whose variable is set, even if it is empty.
+func FirstSet(names ...string) string {
+	for _, name := range names {
+		if _, set := os.LookupEnv(Prefix + name); set {
+			return name
+		}
+	}
+	return ""
+}
+
 // synonyms are the words that other programs have for our settings.
 var synonyms = map[string]string{
 	"address": "addr", "addresses": "addr", "endpoint": "addr", "endpoints": "addr", "host": "addr", "server": "addr", "url": "addr",
