@@ -1,0 +1,41 @@
+package api
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/clatter-go/clatter/node/internal/inspect"
+)
+
+// JSON wraps a task's payload or result, so that callers of the API see Value as encoding/json writes
+// it: with its json tags and MarshalJSON methods, times as RFC 3339, and bytes as base64.
+//
+// Use it in all Go producers and workers of a queue, from its first task on. Decoding refuses unknown
+// keys, so upgrade workers first when T gains a field.
+type JSON[T any] struct{ Value T }
+
+// MarshalMsgpack encodes Value as if a caller had sent its JSON.
+func (j JSON[T]) MarshalMsgpack() ([]byte, error) {
+	doc, err := json.Marshal(&j.Value)
+	if err != nil {
+		return nil, err
+	}
+	return payloadOf(nil, string(doc))
+}
+
+// UnmarshalMsgpack decodes Value with encoding/json. Its errors quote no values, which may be secrets.
+func (j *JSON[T]) UnmarshalMsgpack(b []byte) error {
+	d := json.NewDecoder(bytes.NewReader(inspect.ToJSON(b)))
+	d.DisallowUnknownFields()
+	err := d.Decode(&j.Value)
+	if err == nil || strings.HasPrefix(err.Error(), "json: unknown field") {
+		return err
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("json: the value at %q is not a valid %v", "."+wrong.Field, wrong.Type)
+	}
+	return fmt.Errorf("json: a value is not valid for its type (%T)", err)
+}

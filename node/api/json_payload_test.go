@@ -1,0 +1,54 @@
+package api_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/clatter-go/clatter/node"
+	"github.com/clatter-go/clatter/node/api"
+	"github.com/clatter-go/clatter/workqueue"
+)
+
+type parcel struct {
+	Orders []order `json:"orders"`
+	Label  []byte  `json:"label"`
+	Weight float32 `json:"weight"`
+	Note   string  `json:"note,omitempty"`
+}
+
+func TestWrappedPayloadsFollowEncodingJSON(t *testing.T) {
+	onOneNode(t, api.Config{}, func(t *testing.T, n *node.Node, c client) {
+		const doc = `{"orders":[{"order_id":9007199254740993,"due":"1970-01-01T00:01:00Z"}],"label":"YWI=","weight":0.1}`
+		ctx, s := t.Context(), c.session()
+		want := api.JSON[parcel]{Value: parcel{Orders: []order{{1<<53 + 1, time.Unix(60, 0).UTC()}}, Label: []byte("ab"), Weight: 0.1}}
+		q, err := workqueue.Open[api.JSON[parcel]](n, "q", workqueue.Config{})
+		require.NoError(t, err)
+		for answer, problem := range map[string]string{
+			doc: "", "null": "", `{"wieght":1}`: "wieght", `{"weight":"secret"}`: ".weight", `{"orders":[{"due":"secret"}]}`: "valid",
+		} {
+			id, err := q.Submit(ctx, want)
+			require.NoError(t, err)
+			task := c.ok("ReserveTask", `{"session":%q,"queue":"q"}`, s)
+			require.Equal(t, doc, task.get("task.payloadJson"))
+			c.ok("FinishTask", `{"reservation":%q,"resultJson":%q}`, task.get("task.reservation"), answer)
+			result, err := q.Wait(ctx, id)
+			require.NoError(t, err)
+			if err = result.Into(new(api.JSON[parcel])); problem == "" {
+				require.NoError(t, err)
+				continue
+			}
+			require.ErrorContains(t, err, problem)
+			require.NotContains(t, err.Error(), "secret")
+		}
+
+		id := c.ok("SubmitTask", `{"queue":"q","payloadJson":%q}`, doc).get("id")
+		r, err := q.Reserve(ctx, time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, want, r.Payload)
+		require.NoError(t, r.SetResult(r.Payload))
+		require.NoError(t, r.Ack(ctx))
+		require.Equal(t, doc, c.ok("WaitTask", `{"queue":"q","id":%q}`, id).get("resultJson"))
+	})
+}
