@@ -46,7 +46,8 @@ type Config struct {
 
 	// TokenFile takes the place of Authenticate, for the header "Authorization: Bearer TOKEN". Each line
 	// has a caller's name and a token of at least 16 characters, and # begins a comment. A change applies
-	// to new requests within two seconds. If the file becomes invalid, the last good tokens stay.
+	// within about two seconds, also to open watches and waits. If the file becomes invalid, the
+	// last good tokens stay.
 	TokenFile string
 
 	// CheckNetworks are the addresses that callers' health checks may reach. Anonymous callers may

@@ -23,9 +23,12 @@ type caller struct {
 	transport.Identity
 	addr    string
 	arrived time.Time
+	token   string // if it is from Config.TokenFile
 }
 
 type callerKey struct{}
+
+var errCertificateExpired = refuse(errUnauthenticated, "the client certificate has expired")
 
 // identify authenticates a request. It returns a caller also with an error.
 func (h *Handler) identify(r *http.Request) (c *caller, err error) {
@@ -39,9 +42,11 @@ func (h *Handler) identify(r *http.Request) (c *caller, err error) {
 	case r.TLS != nil && len(r.TLS.VerifiedChains) > 0:
 		c.Certificate = r.TLS.VerifiedChains[0][0]
 		if c.arrived.After(c.Certificate.NotAfter) { // a connection can outlive it
-			return c, refuse(errUnauthenticated, "the client certificate has expired")
+			return c, errCertificateExpired
 		}
 		c.Name, err = h.host.PeerName(c.Certificate)
+	case h.cfg.TokenFile != "":
+		c.Name, c.token, err = h.authenticateToken(r)
 	case h.cfg.Authenticate != nil:
 		c.Name, err = h.cfg.Authenticate(r)
 	case !local || r.Header["Forwarded"] != nil || r.Header["X-Forwarded-For"] != nil || r.Header["X-Real-Ip"] != nil:
@@ -115,7 +120,7 @@ func writing(kind permit.Kind, name string) permit.Access {
 }
 
 // wait authorizes and runs a call that may take long. The context of f also ends when the node
-// leaves, when the caller loses the permission, and after limit unless that is 0.
+// leaves, when the caller loses the permission or its credential, and after limit unless that is 0.
 func (h *Handler) wait(ctx context.Context, c *caller, a permit.Access, limit time.Duration, f func(context.Context) error) error {
 	if err := h.authorize(c, 0, a); err != nil {
 		return err
@@ -129,7 +134,29 @@ func (h *Handler) wait(ctx context.Context, c *caller, a permit.Access, limit ti
 	if limit > 0 {
 		defer time.AfterFunc(limit, func() { cancel(errWaitOver) }).Stop()
 	}
-	ctx, stop := access.While(ctx, h.host.Access, func() *outcome.DeniedError { return h.host.Access.Check(c.Identity, "", a) })
+	if c.token != "" || c.Certificate != nil { // most calls end before they need a goroutine
+		defer time.AfterFunc(credentialPoll, func() { cancel(h.awaitCredentialEnd(ctx, c)) }).Stop()
+	}
+	permitted, stop := access.While(ctx, h.host.Access, func() *outcome.DeniedError { return h.host.Access.Check(c.Identity, "", a) })
 	defer stop()
-	return f(ctx)
+	return f(permitted)
+}
+
+const credentialPoll = time.Second
+
+// awaitCredentialEnd returns why the caller's token or certificate is no longer valid, or nil when ctx ends.
+func (h *Handler) awaitCredentialEnd(ctx context.Context, c *caller) error {
+	for {
+		switch {
+		case c.Certificate != nil && time.Now().After(c.Certificate.NotAfter):
+			return errCertificateExpired
+		case c.token != "" && h.tokens.Load().Name(c.token) != c.Name:
+			return refuse(errUnauthenticated, "the token was removed")
+		}
+		select {
+		case <-time.After(credentialPoll):
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }

@@ -2,11 +2,13 @@ package api_test
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -162,5 +164,42 @@ func TestATokenFileIsReloadedUnlessItIsInvalid(t *testing.T) {
 		}
 		write("# nobody")
 		c.fails("unauthenticated", "OpenSession", "")
+	})
+}
+
+func TestWatchesAndWaitsEndWithTheirCredential(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const kept, removed = "kept-0123456789abcdef", "removed-0123456789abcdef"
+		path := filepath.Join(t.TempDir(), "tokens")
+		require.NoError(t, os.WriteFile(path, []byte("web "+kept+"\nweb "+removed+"\n"), 0o600))
+		c := mount(t, nodetest.Single(t), api.Config{TokenFile: path})
+		c.edit = func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+kept) }
+		open := func() string { return c.ok("OpenSession", `{"ttlMs":60000}`).get("session") }
+		holder, id := open(), c.ok("SubmitTask", `{"queue":"q","payload":1}`).get("id")
+		c.ok("Lock", `{"session":%q,"name":"x"}`, holder)
+		c.ok("Campaign", `{"session":%q,"name":"x"}`, holder)
+		continues := c.start("Watch", "")
+
+		cert := &x509.Certificate{NotAfter: time.Now().Add(10 * time.Second), URIs: []*url.URL{{Scheme: "spiffe", Host: "example.org", Path: "/node/web"}}}
+		var calls []<-chan reply
+		for _, c.edit = range []func(*http.Request){
+			func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+removed) },
+			func(r *http.Request) { r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{cert}}} },
+		} {
+			s := open()
+			calls = append(calls, c.start("Watch", ""), c.start("WatchLeader", `{"name":"x"}`), c.start("WatchService", `{"name":"x"}`),
+				c.start("Lock", `{"session":%q,"name":"x"}`, s), c.start("Campaign", `{"session":%q,"name":"x"}`, s),
+				c.start("ReserveTask", `{"session":%q,"queue":"empty"}`, s), c.start("WaitTask", `{"queue":"q","id":%q}`, id))
+		}
+		for i, call := range calls {
+			require.Empty(t, call, "call %d", i)
+		}
+		require.NoError(t, os.WriteFile(path, []byte("web "+kept+"\n"), 0o600))
+		time.Sleep(10 * time.Second)
+		for i, call := range calls {
+			require.Len(t, call, 1, "call %d", i)
+			require.Contains(t, (<-call).Body.String(), `"unauthenticated"`, "call %d", i)
+		}
+		require.Empty(t, continues)
 	})
 }

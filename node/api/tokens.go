@@ -14,7 +14,6 @@ import (
 // useTokens authenticates callers by a file, and follows it until the node is closed.
 func (h *Handler) useTokens(file *conffile.File[setting.Tokens], node series.Node) {
 	h.tokens.Store(&file.Initial)
-	h.cfg.Authenticate = h.authenticateToken
 	h.keeper.Go(func(ctx context.Context) {
 		report, untrack := h.host.Files.Track(node, "tokens")
 		defer untrack()
@@ -25,13 +24,14 @@ func (h *Handler) useTokens(file *conffile.File[setting.Tokens], node series.Nod
 	})
 }
 
-func (h *Handler) authenticateToken(r *http.Request) (string, error) {
+func (h *Handler) authenticateToken(r *http.Request) (name, token string, _ error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
-		return "", errors.New("send the header Authorization: Bearer TOKEN")
+		return "", "", errors.New("send the header Authorization: Bearer TOKEN")
 	}
-	if name := h.tokens.Load().Name(strings.TrimSpace(token)); name != "" {
-		return name, nil
+	token = strings.TrimSpace(token)
+	if name = h.tokens.Load().Name(token); name != "" {
+		return name, token, nil
 	}
-	return "", errors.New("the token is unknown")
+	return "", "", errors.New("the token is unknown")
 }
