@@ -109,7 +109,7 @@ var floors = map[string][]string{
 	"node/service/dns":                    {"internal/vfs", "consensus", "node/service"},
 	"node/nodetest/linear":                {"internal/history"},
 	"node/nodetest/testnode":              {"internal/seam", "node", "consensus", "workqueue", "consensus/kv", "consensus/lock"},
-	"node/cmd/clatter/internal/sidecar":   {"node", "node/api", "node/internal/conffile", "node/internal/setting"},
+	"node/cmd/clatter/internal/sidecar":   {"consensus/kv", "node", "node/api", "node/internal/attach", "node/internal/conffile", "node/internal/setting"},
 	"node/cmd/clatter":                    {"workqueue/shard", "node/cmd/clatter/internal/sidecar", "node/internal/conffile", "node/internal/policyfile", "node/internal/servicefile", "node/backup", "node/internal/setting", "consensus/limit", "internal/outcome", "node/site", "node/service/dns", "internal/seam", "internal/vfs", "internal/wire", "transport", "membership", "consensus", "workqueue", "node", "consensus/election", "consensus/kv", "consensus/lock", "consensus/session", "node/internal/inspect", "node/internal/attach", "node/internal/doctor", "node/internal/operator", "node/ui", "workqueue/progress", "workqueue/saga", "node/cmd/clatter/internal/supervise", "node/cmd/clatter/internal/console", "node/service", "consensus/twophase"},
 	"node/cmd/clatter/internal/console":   {},
 	"node/cmd/clatter/internal/supervise": {},

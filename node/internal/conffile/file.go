@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,7 +45,8 @@ func irregular(path string) bool {
 type File[T any] struct {
 	Initial T // what it held when it was opened
 
-	path  string // of ReloadPath
+	path  string   // of ReloadPath
+	group []string // of OpenGroup, beginning with path
 	parse func(text string) (T, error)
 	text  string // in force
 }
@@ -63,6 +65,28 @@ func Open[T any](path string, parse func(text string) (T, error)) (*File[T], err
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
 	return &File[T]{Initial: content, path: ReloadPath(path), parse: parse, text: text}, nil
+}
+
+// OpenGroup is [Open] for files that are valid only together, such as a certificate and its key. load
+// reads them, and is called again when any has changed. If one is a pipe, none is reloaded.
+func OpenGroup[T any](load func() (T, error), paths ...string) (_ *File[T], err error) {
+	f := &File[T]{parse: func(string) (T, error) {
+		content, err := load()
+		if err != nil {
+			err = fmt.Errorf("or a file that belongs to it: %w", err)
+		}
+		return content, err
+	}}
+	for _, path := range paths {
+		f.group = append(f.group, ReloadPath(path))
+	}
+	if len(paths) > 0 && !slices.Contains(f.group, "") {
+		f.path, f.text = f.group[0], f.reread().text // before load, so that no change is missed
+	}
+	if f.Initial, err = load(); err != nil {
+		return nil, err
+	}
+	return f, nil
 }
 
 // read returns a file as UTF-8 with LF, and without padding at the ends of lines.
@@ -117,10 +141,25 @@ func (f *File[T]) Watch(ctx context.Context, log *slog.Logger, apply func(T) err
 }
 
 func (f *File[T]) reread() reading {
-	if irregular(f.path) { // opening a pipe would block
-		return reading{fault: f.path + " is not a regular file"}
+	if f.group == nil {
+		return readRegular(f.path)
 	}
-	text, err := read(f.path)
+	var all strings.Builder
+	for _, path := range f.group {
+		r := readRegular(path)
+		if r.fault != "" {
+			return r
+		}
+		all.WriteString(r.text + "\x00\n")
+	}
+	return reading{text: all.String()}
+}
+
+func readRegular(path string) reading {
+	if irregular(path) { // opening a pipe would block
+		return reading{fault: path + " is not a regular file"}
+	}
+	text, err := read(path)
 	if err != nil {
 		return reading{fault: err.Error()}
 	}

@@ -122,13 +122,49 @@ func TestWatchesFollowAHealthCheckUntilTheAgentLeaves(t *testing.T) {
 	require.NoError(t, a.cmd.Wait())
 }
 
+const webURI = "URI:spiffe://example.org/node/web"
+
+// certify writes a self-signed certificate to path.pem, and its key to path.key.
+func certify(t *testing.T, path, san string) {
+	t.Log(run(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN="+filepath.Base(path),
+		"-addext", "subjectAltName="+san, "-out", path+".pem", "-keyout", path+".key"))
+}
+
+func TestTLSFilesAreReloadedOnceTheyMatch(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir() + "/"
+	install := func(from, to string) { require.Empty(t, run(t, "cp", dir+from, dir+to)) }
+	for _, age := range []string{"old", "new"} {
+		certify(t, dir+age, "IP:127.0.0.1")
+		certify(t, dir+age+"-web", webURI)
+	}
+	install("old.pem", "cert")
+	install("old.key", "key")
+	install("old-web.pem", "ca")
+	a := startAgent(t, "--api-tls-cert", dir+"cert", "--api-tls-key", dir+"key", "--api-tls-ca", dir+"ca")
+	serves := func(server, client string) bool {
+		return strings.Contains(run(t, "curl", "-s", "--cacert", dir+server+".pem", "--cert", dir+client+".pem", "--key", dir+client+".key",
+			"--json", `{"name":"c"}`, "https://"+a.url("GetCounter")), `"value"`)
+	}
+	reported := func() bool { return strings.Contains(run(t, clatter, "doctor", "--addr", a.Addr), "--api-tls-key") }
+	await := func(f func() bool) { t.Helper(); require.Eventually(t, f, 30*time.Second, 400*time.Millisecond) }
+
+	install("new.pem", "cert")
+	await(reported)
+	require.True(t, serves("old", "old-web"))
+	install("new.key", "key")
+	await(func() bool { return serves("new", "old-web") && !reported() })
+	install("new-web.pem", "ca")
+	await(func() bool { return serves("new", "new-web") })
+	require.False(t, serves("new", "old-web"))
+}
+
 func TestCertificatesAndTokensNameCallersForThePolicy(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() + "/"
-	for name, san := range map[string]string{"server": "IP:127.0.0.1", "web": "URI:spiffe://example.org/node/web", "stranger": "URI:spiffe://example.org/node/web"} {
-		t.Log(run(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN="+name,
-			"-addext", "subjectAltName="+san, "-out", dir+name+".pem", "-keyout", dir+name+".key"))
-	}
+	certify(t, dir+"server", "IP:127.0.0.1")
+	certify(t, dir+"web", webURI)
+	certify(t, dir+"stranger", webURI)
 	require.NoError(t, os.WriteFile(dir+"tokens", []byte("batch 0123456789abcdef\n"), 0o600))
 	a := startAgent(t, "--name", "core", "--policy-file", "policy.yaml", "--api-token-file", dir+"tokens",
 		"--api-tls-cert", dir+"server.pem", "--api-tls-key", dir+"server.key", "--api-tls-ca", dir+"web.pem")

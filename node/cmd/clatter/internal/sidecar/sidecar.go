@@ -48,9 +48,9 @@ func (f *Flags) Add(flags *pflag.FlagSet) []string {
 // Server is the checked Flags.
 type Server struct {
 	config   api.Config
-	tls      *tls.Config
-	listener net.Listener  // nil without --api
-	served   chan struct{} // nil before Start
+	tls      *conffile.File[*tls.Config] // nil without TLS
+	listener net.Listener                // nil without --api
+	served   chan struct{}               // nil before Start
 }
 
 // Listen runs before the node starts, so that a mistake does not restart a node in vain.
@@ -108,26 +108,8 @@ func (s *Server) load(f *Flags) (err error) {
 			return fmt.Errorf("--api-token-file: %w", err)
 		}
 	}
-	s.tls, err = f.serverTLS()
+	s.tls, err = f.openTLS()
 	return err
-}
-
-// serverTLS returns nil without the TLS flags.
-func (f *Flags) serverTLS() (*tls.Config, error) {
-	files, names := f.tls, setting.TLSFiles{CA: "--api-tls-ca", Cert: "--api-tls-cert", Key: "--api-tls-key"}
-	if files != (setting.TLSFiles{}) && (files.Cert == "" || files.Key == "") {
-		return nil, errors.New("TLS for the API needs both --api-tls-cert and --api-tls-key")
-	}
-	if files.CA == "" { // Load needs one, which is not used
-		files.CA, names.CA = files.Cert, names.Cert
-	}
-	config, err := files.Load(names)
-	if err == nil && f.tls.CA != "" {
-		if config.ClientCAs, config.ClientAuth = config.RootCAs, tls.RequireAndVerifyClientCert; f.config.TokenFile != "" {
-			config.ClientAuth = tls.VerifyClientCertIfGiven
-		}
-	}
-	return config, err
 }
 
 // Start serves until the node has left. The returned context also ends if the server fails.
@@ -138,7 +120,9 @@ func (s *Server) Start(ctx context.Context, n *node.Node) context.Context {
 		defer close(s.served)
 		h, err := api.New(n, s.config)
 		if err == nil {
-			err = h.Serve(s.listener, s.tls)
+			config, stop := followTLS(n, s.tls)
+			defer stop()
+			err = h.Serve(s.listener, config)
 		}
 		cancel(err)
 	}()
