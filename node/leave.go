@@ -111,6 +111,7 @@ func (n *Node) handOver(ctx context.Context, plan *leavePlan, permanent bool) er
 	defer cancel(nil)
 	late := plan.ctx[stageRelease]
 	defer context.AfterFunc(late, func() { cancel(context.Cause(late)) })()
+	n.host.BeginLeave(release)
 	running, unreleased := n.handOverWork(release, plan)
 	n.host.Leave(release)
 	var voteErr error

@@ -81,8 +81,9 @@ type Handler struct {
 	leases  limit.Leases
 	catalog *service.Catalog
 
-	serving     context.Context // ends when the node begins to leave
-	stopServing context.CancelFunc
+	serving      context.Context // ends when the node begins to leave
+	stopServing  context.CancelFunc
+	deregistered atomic.Bool // see deregisterAll
 
 	quotas    quotas
 	sessions  sessionTable
@@ -117,13 +118,13 @@ func New(n *node.Node, cfg Config) (*Handler, error) {
 	}
 	own := kv.KeeperOf(n.KV(""))
 	h.keeper = session.NewKeeper(own.Cluster, h.name, host.Transport.Self().Boot, 0, host.SessionTTL, host.LeastTTL, host.Logger)
-	h.keys, h.catalog = kv.New(h.keeper, ""), service.Open(n, service.Config{Logger: h.log})
+	h.keys, h.catalog = kv.New(h.keeper, ""), service.Open(n, service.Config{Logger: h.log, Exclusive: true})
 	h.serving, h.stopServing = context.WithCancel(context.Background())
 	if cfg.TokenFile != "" {
 		h.useTokens(tokens, own)
 	}
 	detach := series.Attach(own, h.collect)
-	part := &attach.Part{Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
+	part := &attach.Part{BeginLeave: h.deregisterAll, Leave: h.leave, Describe: h.problems.describe, Close: sync.OnceFunc(func() {
 		h.stopServing()
 		h.keeper.Close() // the catalogue closes with the node
 		detach()

@@ -105,7 +105,8 @@ func (h *Handler) answer(rt *route, c *caller, err error) error {
 }
 
 // apiTerms rewrites advice that is meant for Go programs.
-var apiTerms = strings.NewReplacer("Retry asks again", "a repeat with the same request_id is safe", "the once key", "the request_id", "a OnceKey", "a request_id")
+var apiTerms = strings.NewReplacer("Retry asks again", "a repeat with the same request_id is safe", "the once key", "the request_id", "a OnceKey", "a request_id",
+	"Admin.SetLimit", "clatter limits set")
 
 // validText makes s fit a protobuf string.
 func validText(s string) string { return strings.ToValidUTF8(s, "\ufffd") }

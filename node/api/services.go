@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -19,7 +20,10 @@ import (
 )
 
 // registration is an instance that a caller offers.
-type registration struct{ *service.Registration }
+type registration struct {
+	*service.Registration
+	name string
+}
 
 func (r registration) release(ctx context.Context, _ error) error { return r.Close(ctx) }
 
@@ -33,6 +37,9 @@ func (h *Handler) registerService(ctx context.Context, c *caller, req *pb.Regist
 	if err = cmp.Or(err, h.authorize(c, 0, writing(permit.Key, serviceKeys(req.Name)))); err != nil {
 		return nil, err
 	}
+	if h.deregistered.Load() {
+		return nil, errLeaving
+	}
 	if len(req.Checks) > service.MaxChecks {
 		return nil, invalid("an instance has at most %d checks", service.MaxChecks)
 	}
@@ -44,7 +51,7 @@ func (h *Handler) registerService(ctx context.Context, c *caller, req *pb.Regist
 	}
 	id, _, err := acquire(ctx, s, req, func() (registration, error) {
 		r, err := h.catalog.Register(ctx, service.Instance{Name: req.Name, Addr: req.Addr, Tags: req.Tags, Meta: req.Meta, Weight: int(req.Weight)}, checks...)
-		return registration{r}, err
+		return registration{r, req.Name}, err
 	})
 	return &pb.Registration{Registration: id}, err
 }
@@ -78,6 +85,9 @@ func (h *Handler) drainService(ctx context.Context, c *caller, req *pb.DrainServ
 	}
 	reason := cmp.Or(req.Reason, "requested by the instance")
 	if req.Undo {
+		if err := h.authorize(c, 0, writing(permit.Key, serviceKeys(r.name))); err != nil { // only giving back needs no permission
+			return nil, err
+		}
 		reason = ""
 	}
 	return &pb.Empty{}, continuing(ctx, r.Drain(ctx, reason))
@@ -85,6 +95,23 @@ func (h *Handler) drainService(ctx context.Context, c *caller, req *pb.DrainServ
 
 func (h *Handler) deregisterService(ctx context.Context, c *caller, req *pb.Registration) (*pb.Empty, error) {
 	return giveBack[registration](ctx, h, c, req.Registration)
+}
+
+// deregisterAll deletes the callers' instances before Leave closes the catalogue's session. Readers
+// would otherwise keep them as healthy while Leave waits for holds, and nobody could drain them.
+func (h *Handler) deregisterAll(ctx context.Context) {
+	h.deregistered.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, s := range h.sessions.all() {
+		for _, g := range s.live() {
+			if r, ok := g.(registration); ok {
+				wg.Go(func() { _ = r.Close(ctx) }) // after a failure it ends with the session
+			}
+		}
+	}
+	wg.Wait()
 }
 
 func (h *Handler) lookupService(ctx context.Context, c *caller, req *pb.LookupServiceRequest) (*pb.Instances, error) {

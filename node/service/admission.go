@@ -43,7 +43,7 @@ func (c *Catalog) admit(ctx context.Context, r *Registration) error {
 	if size >= MaxInstances {
 		return fmt.Errorf("%w: the service has %d instances, and the limit is %d: close some, or use several names", consensus.ErrOverloaded, size, MaxInstances)
 	}
-	if err := c.registrar.add(r); err != nil {
+	if err := c.addExclusively(r); err != nil {
 		return err
 	}
 	a.sizes[name] = size + 1

@@ -48,6 +48,7 @@ var (
 	// ErrNoInstance means that the service has no healthy instance with the wanted tags.
 	ErrNoInstance = errors.New("no healthy instance")
 	// ErrRegistered means that the catalogue already has a registration with this name and address.
+	// See also [Config.Exclusive].
 	ErrRegistered = errors.New("already registered")
 )
 
@@ -72,6 +73,9 @@ type Config struct {
 	Site string
 	// Logger receives changes of health and problems with records. The default is slog.Default().
 	Logger *slog.Logger
+	// Exclusive keeps this catalogue and the node's others from overwriting each other's instances:
+	// the later Register fails with [ErrRegistered].
+	Exclusive bool
 }
 
 const defaultTTL = 15 * time.Second
@@ -118,7 +122,8 @@ func Open(h Host, cfg Config) *Catalog {
 			}
 		}
 		detach := series.Attach(kv.KeeperOf(c.keys), c.metrics)
-		c.tasks.Go(func() { defer detach(); c.followGossip() })
+		leave := c.joinSiblings()
+		c.tasks.Go(func() { defer detach(); defer leave(); c.followGossip() })
 	}
 	return c
 }

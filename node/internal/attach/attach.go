@@ -80,6 +80,8 @@ type Network struct {
 type Part struct {
 	// Keepers, if set, returns the keepers of the part's sessions, which Leave drains with the node's own.
 	Keepers func() []*session.Keeper
+	// BeginLeave, if set, runs while the node's own sessions are still open. It must be brief.
+	BeginLeave func(ctx context.Context)
 	// Leave, if set, gives back what the part holds while the node can still make calls.
 	Leave func(ctx context.Context)
 	// Describe, if set, adds to the node's status.
@@ -140,6 +142,18 @@ func (h *Host) Leave(ctx context.Context) {
 	for _, p := range parts {
 		if p.Leave != nil {
 			p.Leave(ctx)
+		}
+	}
+}
+
+// BeginLeave tells every part that the node is about to hand over its work.
+func (h *Host) BeginLeave(ctx context.Context) {
+	h.mu.Lock()
+	parts := h.parts
+	h.mu.Unlock()
+	for _, p := range parts {
+		if p.BeginLeave != nil {
+			p.BeginLeave(ctx)
 		}
 	}
 }
