@@ -27,6 +27,11 @@ type planner struct {
 	*worker
 	nextBatch time.Time
 	graces    map[grace]time.Time // when each ends
+
+	// Memory that is reused between steps.
+	placer placement.Placer
+	shards []placement.Shard
+	byPage [pageCount][]int // indexes into the names of the shards
 }
 
 // grace identifies a node that is away, or a shard on a detour to a node.
@@ -89,13 +94,13 @@ func (p *planner) step(ctx context.Context, s *state, now time.Time) error {
 	if !now.Before(p.nextBatch) {
 		budget = int(min(max(p.cfg.MoveRate/batchesPerSecond, 1), maxBatch))
 	}
-	nodes, shards := s.problem()
+	nodes, shards := p.problem(s)
 	p.expire(s, shards, now)
-	slots, moves := placement.Place(nodes, shards, budget)
+	slots, moves := p.placer.Place(nodes, shards, budget)
 	if moves > 0 {
 		p.nextBatch = now.Add(time.Duration(float64(moves) / p.cfg.MoveRate * float64(time.Second)))
 	}
-	return p.write(ctx, s.changedPages(shards, slots))
+	return p.write(ctx, p.changedPages(s, slots))
 }
 
 // expire forgets the homes and detours whose grace time is over.
@@ -143,41 +148,50 @@ func (p *planner) write(ctx context.Context, pages []kv.Entry) error {
 	return nil
 }
 
-// problem returns the input of [placement.Place].
-func (s *state) problem() (nodes []placement.Node, shards []placement.Shard) {
+// problem returns the input of [placement.Placer.Place]. The shards are ordered by page, so that a batch of
+// moves changes few pages: every node has to receive and decode each of them.
+func (p *planner) problem(s *state) (nodes []placement.Node, shards []placement.Shard) {
 	for _, name := range slices.Sorted(maps.Keys(s.members)) {
 		if m := s.members[name]; m.takesShards() {
 			nodes = append(nodes, placement.Node{Name: name, Weight: m.Weight, Cap: m.Cap, Labels: m.Labels, Drained: s.drained[name]})
 		}
 	}
-	names := s.names()
-	shards = make([]placement.Shard, len(names))
-	for i, name := range names {
-		d, slot := s.defined[name], s.pages[pageOf(name)].slots[name]
-		owner := s.members[slot.Owner()]
-		shards[i] = placement.Shard{Slot: slot, Name: name, Weight: d.Weight, Labels: d.Labels, Pin: s.pins[name], Failed: owner != nil && owner.Troubles[name].GaveUp}
+	for i := range p.byPage {
+		p.byPage[i] = p.byPage[i][:0]
 	}
-	return nodes, shards
+	names := s.names()
+	for rank, name := range names {
+		i := pageOf(name)
+		p.byPage[i] = append(p.byPage[i], rank)
+	}
+	p.shards = p.shards[:0]
+	for i, ranks := range p.byPage {
+		for _, rank := range ranks {
+			name := names[rank]
+			d, slot := s.defined[name], s.pages[i].slot(name)
+			owner := s.members[slot.Owner()]
+			p.shards = append(p.shards, placement.Shard{Slot: slot, Name: name, Rank: rank, Weight: d.Weight, Labels: d.Labels, Pin: s.pins[name], Failed: owner != nil && owner.Troubles[name].GaveUp})
+		}
+	}
+	return nodes, p.shards
 }
 
 // changedPages returns the pages that differ from the stored ones, each with the revision that it replaces.
-func (s *state) changedPages(shards []placement.Shard, slots []placement.Slot) (pages []kv.Entry) {
-	var contents [pageCount][]int
-	for i := range shards {
-		n := pageOf(shards[i].Name)
-		contents[n] = append(contents[n], i)
-	}
-	for n, content := range contents {
-		old := s.pages[n]
-		if len(content) == len(old.slots) && !slices.ContainsFunc(content, func(i int) bool {
-			slot, ok := old.slots[shards[i].Name]
-			return !ok || slot != slots[i]
+// The slots are in the order of the last problem.
+func (p *planner) changedPages(s *state, slots []placement.Slot) (pages []kv.Entry) {
+	end := 0
+	for n, ranks := range p.byPage {
+		old, start := s.pages[n], end
+		end += len(ranks)
+		if len(ranks) == len(old.slots) && slices.EqualFunc(p.shards[start:end], slots[start:end], func(sh placement.Shard, slot placement.Slot) bool {
+			stored := old.slots[sh.Name]
+			return stored != nil && *stored == slot
 		}) {
 			continue
 		}
-		next := make(map[string]placement.Slot, len(content))
-		for _, i := range content {
-			next[shards[i].Name] = slots[i]
+		next := make(map[string]*placement.Slot, len(ranks))
+		for i := start; i < end; i++ {
+			next[p.shards[i].Name] = &slots[i]
 		}
 		pages = append(pages, kv.Entry{Key: pageKey(n), Value: encodePage(next), Rev: old.rev})
 	}

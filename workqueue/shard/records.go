@@ -65,9 +65,26 @@ func pageOf(shard string) int { return int(placement.Hash(shard) % pageCount) }
 func pageKey(i int) string    { return planDir + strconv.Itoa(i) }
 
 type page struct {
-	rev     kv.Rev
-	slots   map[string]placement.Slot
-	byOwner map[string][]string
+	rev   kv.Rev
+	rows  []pageRow
+	slots map[string]*placement.Slot // point into rows
+}
+
+func (p *page) slot(shard string) placement.Slot {
+	if slot := p.slots[shard]; slot != nil {
+		return *slot
+	}
+	return placement.Slot{}
+}
+
+// shardsOf returns the shards that the page gives to a node.
+func (p *page) shardsOf(node string) (shards []string) {
+	for i := range p.rows {
+		if p.rows[i].Owner() == node {
+			shards = append(shards, p.rows[i].Shards...)
+		}
+	}
+	return shards
 }
 
 type pageRow struct {
@@ -77,24 +94,27 @@ type pageRow struct {
 
 // decodePage takes an unreadable page for an empty one, which the planner then replaces.
 func decodePage(e kv.Entry) page {
-	p := page{rev: e.Rev, slots: map[string]placement.Slot{}, byOwner: map[string][]string{}}
 	var rows []pageRow
 	if json.Unmarshal(e.Value, &rows) != nil {
-		return p
+		rows = nil
 	}
-	for _, row := range rows {
-		p.byOwner[row.Owner()] = append(p.byOwner[row.Owner()], row.Shards...)
-		for _, name := range row.Shards {
-			p.slots[name] = row.Slot
+	size := 0
+	for i := range rows {
+		size += len(rows[i].Shards)
+	}
+	p := page{rev: e.Rev, rows: rows, slots: make(map[string]*placement.Slot, size)}
+	for i := range rows {
+		for _, name := range rows[i].Shards {
+			p.slots[name] = &rows[i].Slot
 		}
 	}
 	return p
 }
 
-func encodePage(slots map[string]placement.Slot) []byte {
+func encodePage(slots map[string]*placement.Slot) []byte {
 	rows, index := []pageRow{}, map[placement.Slot]int{}
 	for _, name := range slices.Sorted(maps.Keys(slots)) {
-		slot := slots[name]
+		slot := *slots[name]
 		i, ok := index[slot]
 		if !ok {
 			i, index[slot] = len(rows), len(rows)

@@ -188,3 +188,20 @@ func TestOneNodeRunsMoreShardsThanASessionMayHaveCallsInFlight(t *testing.T) {
 		require.Equal(f, map[shard.State]int{shard.Waiting: len(names)}, f.status().States)
 	})
 }
+
+func TestABatchOfMovesRewritesFewPagesOfThePlan(t *testing.T) {
+	inFleet(t, 2, shard.Config{Count: 400}, func(f *fleet) {
+		f.start(0, 1)
+		require.NoError(f, f.groups[0].Drain(f.Context(), "n1"))
+		pass(50 * time.Millisecond)
+		pages := 0
+		for e, err := range f.Node(0).KV(shard.Prefix).Scan(f.Context(), "app%2Ftenants/state/plan/") {
+			require.NoError(f, err)
+			if e.Rev != e.Created {
+				pages++
+			}
+		}
+		require.Positive(f, pages)
+		require.LessOrEqual(f, pages, 5, "for ten moves")
+	})
+}

@@ -33,6 +33,7 @@ type runner struct {
 	w      *worker
 	term   *term
 	name   string
+	page   int
 	mutex  *lock.Mutex
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -44,7 +45,7 @@ type runner struct {
 }
 
 func newRunner(w *worker, t *term, name string) *runner {
-	r := &runner{w: w, term: t, name: name, mutex: lock.New(w.keeper, w.prefix+name), assignee: w.host.Name(), stopYielding: func() {}}
+	r := &runner{w: w, term: t, name: name, page: pageOf(name), mutex: lock.New(w.keeper, w.prefix+name), assignee: w.host.Name(), stopYielding: func() {}}
 	r.ctx, r.cancel = context.WithCancelCause(t.ctx)
 	return r
 }

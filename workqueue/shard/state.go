@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/clatter-go/clatter/consensus/kv"
 )
@@ -26,11 +27,17 @@ type state struct {
 	pins    map[string]string
 	drained map[string]bool
 	pages   [pageCount]page
+
+	// stamps change whenever the assignee of a shard in that page may have changed.
+	stamps [pageCount]uint64
 }
+
+// lastStamp numbers the states. Unlike revisions, stamps also cover deletions and reloaded views.
+var lastStamp atomic.Uint64
 
 // with returns the state after some changes. An entry with revision 0 deletes its key.
 func (s *state) with(changes []kv.Entry) *state {
-	next := *s
+	next, stamp := *s, lastStamp.Add(1)
 	next.defined = updated(s.defined, shardDir, changes)
 	next.members = updated(s.members, memberDir, changes)
 	next.pins = updated(s.pins, pinDir, changes)
@@ -40,12 +47,17 @@ func (s *state) with(changes []kv.Entry) *state {
 			next.members[name].joined = e.Created
 		} else if number, ok := strings.CutPrefix(e.Key, planDir); ok {
 			if i := indexOf(number); i >= 0 && i < pageCount {
-				next.pages[i] = decodePage(e)
+				next.pages[i], next.stamps[i] = decodePage(e), stamp
 			}
+		} else if name, ok := strings.CutPrefix(e.Key, shardDir); ok {
+			next.stamps[pageOf(name)] = stamp
 		} else if e.Key == specKey {
 			next.specRev = e.Rev
 			next.count, next.specErr = decodeSpec(e)
 			next.numbers = numbered(next.count)
+			for i := range next.stamps {
+				next.stamps[i] = stamp
+			}
 		}
 	}
 	return &next
@@ -120,10 +132,10 @@ func (s *state) has(shard string) bool {
 
 // assignee returns the node that the plan gives a shard to. It may have gone since.
 func (s *state) assignee(shard string) string {
-	if !s.has(shard) {
-		return ""
+	if slot := s.pages[pageOf(shard)].slots[shard]; slot != nil && s.has(shard) {
+		return slot.Owner()
 	}
-	return s.pages[pageOf(shard)].slots[shard].Owner()
+	return ""
 }
 
 // planner returns the node that writes the plan: the longest-serving one, if possible of those that stay.

@@ -31,7 +31,7 @@ func (g *Group) Move(ctx context.Context, shard, node string) error {
 			return err
 		}
 		slots := decodePage(e).slots
-		slots[shard] = placement.Slot{Node: node, Chosen: true}
+		slots[shard] = &placement.Slot{Node: node, Chosen: true}
 		requireManage(tx)
 		tx.Put(key, encodePage(slots))
 		return nil
@@ -47,7 +47,7 @@ func (s *state) checkMove(shard, node string) error {
 	}
 	assigned := 0
 	for i := range s.pages {
-		assigned += len(s.pages[i].byOwner[node])
+		assigned += len(s.pages[i].shardsOf(node))
 	}
 	if limit := s.members[node].Cap; limit > 0 && assigned >= limit && s.assignee(shard) != node {
 		return invalid("node %s has its maximum of %s: choose another, or pin the shard to displace one", display.Quote(node), display.Count(limit, "shard"))

@@ -85,9 +85,10 @@ type worker struct {
 
 	started, exited, troubled broadcast
 
-	mu       sync.Mutex
-	runners  map[string]*runner // also those of earlier terms, until their functions return
-	troubles map[string]trouble
+	mu         sync.Mutex
+	runners    map[string]*runner // also those of earlier terms, until their functions return
+	troubles   map[string]trouble
+	reconciled [pageCount]uint64 // the stamps of the pages that the runners agree with
 }
 
 func (w *worker) stopWithNode() {
@@ -187,15 +188,21 @@ func (w *worker) beginTerm(sess *session.Session, s *state) *term {
 }
 
 // reconcile tells each runner where its shard belongs, starts the missing ones if start is true, and
-// returns their number.
+// returns their number. It skips the pages that have not changed.
 func (w *worker) reconcile(s *state, t *term, start bool) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, r := range w.runners {
-		r.assign(s.assignee(name))
+		if w.reconciled[r.page] != s.stamps[r.page] {
+			r.assign(s.assignee(name))
+		}
 	}
-	for i := 0; start && i < pageCount; i++ {
-		for _, name := range s.pages[i].byOwner[w.host.Name()] {
+	for i, stamp := range s.stamps {
+		if w.reconciled[i] == stamp || !start {
+			continue
+		}
+		w.reconciled[i] = stamp
+		for _, name := range s.pages[i].shardsOf(w.host.Name()) {
 			if w.runners[name] == nil && s.has(name) {
 				r := newRunner(w, t, name)
 				w.runners[name] = r
@@ -210,6 +217,7 @@ func (w *worker) forget(shard string) {
 	w.report(shard, trouble{})
 	w.mu.Lock()
 	delete(w.runners, shard)
+	w.reconciled[pageOf(shard)] = 0
 	w.mu.Unlock()
 	w.exited.notify()
 }

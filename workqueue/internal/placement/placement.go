@@ -55,18 +55,28 @@ type Shard struct {
 	Labels map[string]string // that its node must have
 	Pin    string            // the node that runs it whenever it can
 	Failed bool              // its owner has given up on it
+	Rank   int               // among equal shards, the lowest gets a node first
+}
+
+// Placer keeps memory, but no decisions, between placements. The zero value is ready to use.
+type Placer struct {
+	items []item
+	slots []Slot
 }
 
 // Place returns the next slot of each shard, and how many optional moves that takes, which is at
 // most budget. A move is optional if the current owner could go on running the shard. Repeated
-// calls reach a placement that does not change.
-func Place(nodes []Node, shards []Shard, budget int) (slots []Slot, moves int) {
-	p := newProblem(nodes, shards)
+// calls reach a placement that does not change. The slots are valid until the next call.
+func (pl *Placer) Place(nodes []Node, shards []Shard, budget int) (slots []Slot, moves int) {
+	if len(pl.items) != len(shards) {
+		pl.items, pl.slots = make([]item, len(shards)), make([]Slot, len(shards))
+	}
+	p := newProblem(nodes, shards, pl.items)
 	p.keep()
 	p.assign()
 	p.balance(budget)
 	p.detour()
-	slots = make([]Slot, len(shards))
+	slots = pl.slots
 	for i := range p.items {
 		it := &p.items[i]
 		slots[i] = p.slot(it)
@@ -134,11 +144,11 @@ type problem struct {
 	items  []item
 }
 
-func newProblem(nodes []Node, shards []Shard) *problem {
-	p := &problem{byName: map[string]*bin{}, items: make([]item, len(shards))}
+func newProblem(nodes []Node, shards []Shard, items []item) *problem {
+	p := &problem{byName: map[string]*bin{}, items: items}
 	for i, n := range nodes {
 		n.Weight = max(n.Weight, 1)
-		p.bins = append(p.bins, &bin{Node: n, index: i})
+		p.bins = append(p.bins, &bin{Node: n, index: i, items: make([]*item, 0, len(shards)/len(nodes)*9/8)})
 		p.byName[n.Name] = p.bins[i]
 	}
 	classes := map[string]*class{}
@@ -200,7 +210,7 @@ func (p *problem) assign() {
 			open = append(open, &p.items[i])
 		}
 	}
-	slices.SortStableFunc(open, func(a, b *item) int { return cmp.Or(a.choices-b.choices, b.Weight-a.Weight) })
+	slices.SortStableFunc(open, func(a, b *item) int { return cmp.Or(a.choices-b.choices, b.Weight-a.Weight, a.Rank-b.Rank) })
 	for _, it := range open {
 		to := p.cheapest(it)
 		if to == nil && !it.full {

@@ -42,7 +42,7 @@ func forAll(t *testing.T, test func(w *world)) {
 }
 
 func (w *world) step() (changed bool) {
-	slots, moves := Place(w.nodes, w.shards, w.budget)
+	slots, moves := new(Placer).Place(w.nodes, w.shards, w.budget)
 	optional := 0
 	for i, slot := range slots {
 		s := &w.shards[i]
@@ -203,7 +203,7 @@ func (w *world) checkConstraints(n Node) {
 
 func TestAShardWithChoicesMakesRoomForOneWithout(t *testing.T) {
 	gpu := map[string]string{"gpu": "yes"}
-	slots, _ := Place([]Node{{Name: "a", Cap: 1, Labels: gpu}, {Name: "b", Cap: 1}}, []Shard{{Slot: Slot{Node: "a"}}, {Labels: gpu}}, 1)
+	slots, _ := new(Placer).Place([]Node{{Name: "a", Cap: 1, Labels: gpu}, {Name: "b", Cap: 1}}, []Shard{{Slot: Slot{Node: "a"}}, {Labels: gpu}}, 1)
 	require.Equal(t, []Slot{{Node: "b"}, {Node: "a"}}, slots)
 }
 
