@@ -6,10 +6,12 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
@@ -26,7 +28,8 @@ const forwardedHeader = "Clatter-Shard-Forwarded"
 //
 // A forwarded request is never forwarded again. During a move it waits up to 5 s at the next owner.
 // The status is 400 for an empty key, 404 for an unknown shard, 503 if no owner has handled the request,
-// and 502 if forwarding failed, in which case the owner may have handled it.
+// and 502 if forwarding failed, in which case the owner may have handled it. A forwarded request
+// is cancelled 5 s after its node has left the group or lost its lease.
 func (g *Group) Handler(key func(*http.Request) string, next http.Handler) http.Handler {
 	h := &router{group: g, key: key, next: next, transport: g.cfg.Transport}
 	if h.transport == nil {
@@ -60,8 +63,7 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "no such shard", http.StatusNotFound)
 	case err != nil:
 		h.group.warn("cannot route a request to the owner of its shard", err)
-		w.Header().Set("Retry-After", "1")
-		http.Error(w, "the owner of the shard is unavailable", http.StatusServiceUnavailable)
+		unavailable(w)
 	case to.local != nil:
 		to.local.serve(w, r, h.next)
 	default:
@@ -69,10 +71,18 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// unavailable answers a request that no owner has handled.
+func unavailable(w http.ResponseWriter) {
+	w.Header().Set("Retry-After", "1")
+	http.Error(w, "the owner of the shard is unavailable", http.StatusServiceUnavailable)
+}
+
 // destination is a function on this node that has admitted a request, or another node.
 type destination struct {
 	local  *call
 	remote *url.URL
+	node   string
+	joined kv.Rev // tells the node from a later one of that name
 	rev    kv.Rev
 }
 
@@ -98,7 +108,7 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 			return destination{}, ErrMoved
 		default:
 			remote, err := parseAddr(owner.Addr)
-			return destination{remote: remote, rev: max(s.specRev, s.pages[pageOf(shard)].rev)}, err
+			return destination{remote: remote, node: owner.Node, joined: s.members[owner.Node].joined, rev: max(s.specRev, s.pages[pageOf(shard)].rev)}, err
 		}
 		select {
 		case <-s.replaced:
@@ -112,6 +122,18 @@ func (h *router) route(r *http.Request, key string) (destination, error) {
 }
 
 func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination) {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancelCause(r.Context())
+	defer cancel(nil)
+	watcher.Go(func() {
+		h.awaitDeparture(ctx, to)
+		if sleep(ctx, ownerWait) { // its last response may still be in transit
+			cancel(noMember(to.node))
+		}
+	})
+	var connected atomic.Bool // a transport may dial again after it has sent the request
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	proxy := httputil.ReverseProxy{
 		Transport: h.transport,
 		ErrorLog:  slog.NewLogLogger(h.group.log.Handler(), slog.LevelDebug),
@@ -132,10 +154,25 @@ func (h *router) forward(w http.ResponseWriter, r *http.Request, to destination)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			h.group.warn("cannot forward a request to the owner of its shard", err)
+			if op := new(net.OpError); errors.As(err, &op) && op.Op == "dial" && !connected.Load() {
+				unavailable(w)
+				return
+			}
 			http.Error(w, "the owner of the shard did not answer", http.StatusBadGateway)
 		},
 	}
-	proxy.ServeHTTP(w, r)
+	proxy.ServeHTTP(w, r.WithContext(httptrace.WithClientTrace(ctx, trace)))
+}
+
+// awaitDeparture returns when the node is no longer a member, or ctx ends. A frozen process keeps its
+// connections open, so the transport would wait forever.
+func (h *router) awaitDeparture(ctx context.Context, to destination) {
+	for {
+		s := h.group.view()
+		if m := s.members[to.node]; m == nil || m.joined != to.joined || !await(ctx, s.replaced) {
+			return
+		}
+	}
 }
 
 func (w *worker) callOf(shard string) *call {

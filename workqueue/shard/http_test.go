@@ -1,10 +1,13 @@
 package shard_test
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"sync"
 	"testing"
@@ -69,5 +72,64 @@ func TestRequestsReachTheOwnerInOneHopAlsoDuringMoves(t *testing.T) {
 		require.Equal(f, http.StatusServiceUnavailable, post(1, "acme", "1").Code)
 		delete(network, "8000")
 		require.Equal(f, http.StatusBadGateway, post(1, "acme", "").Code)
+	})
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// statusOf returns the status of a request whose key is its path.
+func statusOf(ctx context.Context, g *shard.Group, path string, next http.HandlerFunc) int {
+	w := httptest.NewRecorder()
+	g.Handler(func(r *http.Request) string { return r.URL.Path }, next).ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", path, nil))
+	return w.Code
+}
+
+func TestARequestToASilentOwnerEndsWithItsLease(t *testing.T) {
+	silent := roundTripper(func(r *http.Request) (*http.Response, error) {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	})
+	inFleet(t, 3, shard.Config{Count: 1, Addr: ":8000", TTL: 4 * time.Second, Transport: silent}, func(f *fleet) {
+		f.start(2)
+		g, status := f.open(0, f.cfg), make(chan int, 1)
+		f.runs.Go(func() { status <- statusOf(f.Context(), g, "/", http.NotFound) })
+		pass(10 * time.Second)
+		require.Empty(f, status, "a live owner may take its time")
+		require.NoError(f, f.Node(2).Close())
+		pass(20 * time.Second)
+		require.Len(f, status, 1)
+		require.Equal(f, http.StatusBadGateway, <-status)
+	})
+}
+
+func TestARequestThatWasNeverSentIsSafeToRepeat(t *testing.T) {
+	refusing := roundTripper(func(r *http.Request) (*http.Response, error) {
+		if trace := httptrace.ContextClientTrace(r.Context()); r.URL.Path == "/redialed" {
+			trace.GotConn(httptrace.GotConnInfo{Reused: true})
+		}
+		return nil, &net.OpError{Op: "dial", Err: io.EOF}
+	})
+	inFleet(t, 2, shard.Config{Count: 1, Addr: ":8000", Transport: refusing}, func(f *fleet) {
+		f.start(1)
+		g := f.open(0, f.cfg)
+		require.Equal(f, http.StatusServiceUnavailable, statusOf(f.Context(), g, "/", http.NotFound))
+		require.Equal(f, http.StatusBadGateway, statusOf(f.Context(), g, "/redialed", http.NotFound))
+	})
+}
+
+func TestAResizeLetsRunningRequestsFinish(t *testing.T) {
+	inFleet(t, 1, shard.Config{Count: 2}, func(f *fleet) {
+		f.start(0)
+		for _, count := range []int{8, 1} {
+			require.Equal(f, http.StatusOK, statusOf(f.Context(), f.groups[0], "/", func(_ http.ResponseWriter, r *http.Request) {
+				assert.NoError(f, f.groups[0].Resize(f.Context(), count))
+				pass(500 * time.Millisecond)
+				assert.NoError(f, r.Context().Err())
+			}))
+			pass(time.Second)
+			f.requireCounts(count)
+		}
 	})
 }

@@ -158,11 +158,9 @@ func (w *worker) followPlan(sess *session.Session) {
 		if s.err != nil {
 			w.stop(s.err)
 		}
-		if s.specRev != t.specRev {
-			t.end(ErrMoved)
-		}
 		stays := s.specRev != 0 && w.active.Err() == nil
 		if stays && s.specRev != t.specRev {
+			w.retire(t)
 			t = w.beginTerm(sess, s)
 		}
 		if left := w.reconcile(s, t, stays); left == 0 && !stays {
@@ -180,6 +178,14 @@ func (w *worker) followPlan(sess *session.Session) {
 	}
 }
 
+// retire ends a term after its runners have had time to finish their requests.
+func (w *worker) retire(t *term) {
+	w.tasks.Go(func() {
+		sleep(w.active, requestWait)
+		t.end(ErrMoved)
+	})
+}
+
 func (w *worker) beginTerm(sess *session.Session, s *state) *term {
 	t := &term{session: sess, specRev: s.specRev, count: s.count}
 	t.ctx, t.end = context.WithCancelCause(context.WithoutCancel(w.active))
@@ -193,7 +199,9 @@ func (w *worker) reconcile(s *state, t *term, start bool) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, r := range w.runners {
-		if w.reconciled[r.page] != s.stamps[r.page] {
+		if r.term != t || t.specRev != s.specRev {
+			r.assign("")
+		} else if w.reconciled[r.page] != s.stamps[r.page] {
 			r.assign(s.assignee(name))
 		}
 	}
