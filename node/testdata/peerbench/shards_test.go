@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -105,8 +106,13 @@ func clatterShards(b *testing.B) {
 	})
 	g := groups[0]
 	<-time.After(2 * time.Second)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
 	_, gaps := o.phase(b, shardMoves, func() { noError(b, g.Drain(ctx, memberName(shardNodes-1))) })
+	runtime.ReadMemStats(&after)
 	reportShards(b, first, gaps)
+	b.ReportMetric(float64(after.TotalAlloc-before.TotalAlloc)/shardMoves/1000, "kB/move")
+	b.ReportMetric(float64(after.NumGC-before.NumGC), "move-GCs") // one delayed batch is 2% of the moves
 
 	status, err := g.Status(ctx)
 	noError(b, err)
