@@ -21,9 +21,10 @@ import (
 func runShards(t *testing.T, n *node.Node, name string, cfg shard.Config, failure error) *shard.Group {
 	g, err := shard.Open(n, name, cfg)
 	require.NoError(t, err)
-	done := make(chan error)
+	done := make(chan struct{})
 	go func() {
-		done <- g.Run(t.Context(), func(context.Context, *shard.Shard) error {
+		defer close(done)
+		_ = g.Run(t.Context(), func(context.Context, *shard.Shard) error { // it ends with the test
 			if failure == nil {
 				<-t.Context().Done()
 			}
