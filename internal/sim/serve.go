@@ -86,13 +86,17 @@ func (n *node) hear(r request) {
 	}
 }
 
-// reply answers a request, unless it is the leader's own.
+// reply answers a request, unless it is the leader's own. Like the real voter, a leader that has
+// gone silent does not name itself, or the client would never try another node.
 func (n *node) reply(r request, v verdict, result command.Result) {
 	if r.client == nil {
 		return
 	}
 	n.w.note("reply", n.at, r.call, uint64(v)<<32|uint64(result.Code))
 	one := reply{call: r.call, verdict: v, result: result, lead: n.lead, office: n.office()}
+	if n.quiet && one.lead == n.id {
+		one.lead = 0
+	}
 	n.w.net.send(n.at, r.client.at, ofAnswer, func() { r.client.hear(one) })
 }
 
