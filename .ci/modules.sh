@@ -7,11 +7,11 @@ files() {
 		while IFS= read -r file; do [ ! -e "$file" ] || echo "$file"; done
 }
 
-# modules prints the directory of every module, including those under testdata.
+# modules prints the directory of every module, including those under testdata or internal.
 modules() { files go.mod '*/go.mod' | xargs -d '\n' dirname; }
 
-# nested_modules prints those that can be installed: all but the main module and those under testdata.
-nested_modules() { modules | grep -vE '^\.$|(^|/)testdata(/|$)'; }
+# nested_modules prints those that can be installed: all but the main module and those under testdata or internal.
+nested_modules() { modules | grep -vE '^\.$|(^|/)(testdata|internal)(/|$)'; }
 
 # workspace DIR prints the GOWORK under which the module in DIR builds against the checkout. Only a
 # nested module that is a command needs one, because go install forbids it to have a replace directive.

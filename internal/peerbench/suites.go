@@ -29,7 +29,7 @@ var suites = []suite{
 	},
 	{
 		name: "shards", title: "Shards beside one etcd election for each",
-		command: "go -C node/testdata/peerbench test -run ^$ -bench Shards -benchtime 1x",
+		command: "go -C internal/peerbench test -run ^$ -bench Shards -benchtime 1x",
 	},
 	{
 		name: "sagas", title: "Sagas beside DBOS", needs: []program{postgreSQL},
@@ -51,7 +51,7 @@ func runSuites(ctx context.Context, selected []suite) (err error) {
 	}
 	root, err := command(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/clatter-go/clatter").Output()
 	if err != nil {
-		return fmt.Errorf("find the repository: %w: run this program in node/testdata/peerbench", err)
+		return fmt.Errorf("find the repository: %w: run this program in internal/peerbench", err)
 	}
 	for _, s := range selected {
 		fmt.Printf("\n%s:\n\n", s.title)

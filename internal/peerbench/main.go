@@ -1,9 +1,9 @@
 // Peerbench measures clatter beside other systems and prints the comparison tables of
 // docs/benchmarks.md. It runs on Linux. From the repository root:
 //
-//	go -C node/testdata/peerbench run .                                    everything
-//	go -C node/testdata/peerbench run . -rows write,lock/64 -peers redis   a selection
-//	go -C node/testdata/peerbench run . -list                              the rows and peers
+//	go -C internal/peerbench run .                                    everything
+//	go -C internal/peerbench run . -rows write,lock/64 -peers redis   a selection
+//	go -C internal/peerbench run . -list                              the rows and peers
 //
 // It starts every system itself on loopback, with data under TMPDIR, which must be on a real disk.
 // Each system gets a new process and an empty cluster in every round, and the systems take turns, so
