@@ -30,7 +30,7 @@ func (b *bench) reportPair(firstName string, first load, secondName string, seco
 	return errors.Join(
 		b.report(firstName, first.rate, perSecond, first.note()),
 		b.report(secondName, second.rate, perSecond, second.note()),
-		b.report("ratio", second.rate/first.rate, "", ""))
+		b.report("ratio", second.rate/first.rate, times, ""))
 }
 
 // emptyTasks runs handlers that only count their tasks.
@@ -140,7 +140,7 @@ func manyWatchers(ctx context.Context, b *bench) error {
 			return err
 		}
 		part := [...]string{"ratio, on the voters", "ratio, on another node"}[i]
-		if err := b.report(part, with.cpu/without.cpu, "", without.note()+" "+with.note()); err != nil {
+		if err := b.report(part, with.cpu/without.cpu, times, without.note()+" "+with.note()); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"runtime/pprof"
 	"slices"
@@ -12,8 +13,10 @@ import (
 	"time"
 )
 
-// jobTimeout ends a job whose system hangs, apart from the time of its measurements.
-const jobTimeout = 5 * time.Minute
+// timeout is the time after which so many rows are taken to hang.
+func (s settings) timeout(rows int) time.Duration {
+	return 3*time.Minute + time.Duration(8*rows)*s.Time + time.Duration(s.Kills)*10*time.Second
+}
 
 // job is the work of one process: some rows of one system.
 type job struct {
@@ -21,14 +24,8 @@ type job struct {
 	Rows     []string
 	Round    int
 	Dir      string
+	Suites   string // directory of their binaries
 	Settings settings
-}
-
-// result is one measurement. A row can have several parts.
-type result struct {
-	Peer, Row, Part string
-	Value           float64
-	Unit            string
 }
 
 // bench is a job under way.
@@ -36,13 +33,14 @@ type bench struct {
 	job
 	peer    peer
 	row     string
+	results []result // of the row
 	cluster cluster
 	clients []client
 	started time.Duration // from the start of the cluster to its first write
 }
 
 func runJob(ctx context.Context, j job) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, jobTimeout+time.Duration(4*len(j.Rows))*j.Settings.Time)
+	ctx, cancel := context.WithTimeout(ctx, j.Settings.timeout(len(j.Rows)))
 	defer cancel()
 	b := &bench{job: j}
 	if b.peer, err = peerNamed(j.Peer); err != nil {
@@ -56,7 +54,10 @@ func runJob(ctx context.Context, j job) (err error) {
 		if b.row = r.name; !slices.Contains(j.Rows, r.name) {
 			continue
 		}
-		if err := b.run(ctx, r); err != nil {
+		b.results = nil
+		err := b.run(ctx, r)
+		o := outcome{Row: r.name, Peer: j.Peer, Round: j.Round, Failed: err != nil, Results: b.results}
+		if err := errors.Join(err, json.NewEncoder(os.Stdout).Encode(o)); err != nil {
 			return fmt.Errorf("%s, %s: %w", j.Peer, r.name, err)
 		}
 	}
@@ -64,6 +65,9 @@ func runJob(ctx context.Context, j job) (err error) {
 }
 
 func (b *bench) run(ctx context.Context, r row) error {
+	if r.suite != nil {
+		return r.suite.run(ctx, b)
+	}
 	if r.alone != nil {
 		return r.alone(ctx, b)
 	}
@@ -132,8 +136,16 @@ func (b *bench) client(ctx context.Context, n int) (client, error) {
 
 // report records a result. note goes only to the progress line.
 func (b *bench) report(part string, value float64, unit, note string) error {
-	fmt.Fprintf(os.Stderr, "round %d  %-14s %-14s %s  %s  %s\n", b.Round, b.Peer, b.row, format(value, unit), part, note)
-	return json.NewEncoder(os.Stdout).Encode(result{Peer: b.Peer, Row: b.row, Part: part, Value: value, Unit: unit})
+	return b.reportFor(b.Peer, part, value, unit, note)
+}
+
+func (b *bench) reportFor(peer, part string, value float64, unit, note string) error {
+	if math.IsNaN(value) || math.IsInf(value, 0) {
+		return fmt.Errorf("the result %q is %v", part, value)
+	}
+	fmt.Fprintf(os.Stderr, "round %d  %-14s %-14s %s  %s  %s\n", b.Round, peer, b.row, format(value, unit), part, note)
+	b.results = append(b.results, result{Peer: peer, Part: part, Value: value, Unit: unit})
+	return nil
 }
 
 // profile starts the CPU profile that -cpuprofile asks for. A later one of the same row replaces it.

@@ -1,14 +1,3 @@
-// Peerbench measures clatter beside other systems and prints the comparison tables of
-// docs/benchmarks.md. It runs on Linux. From the repository root:
-//
-//	go -C internal/peerbench run .                                    everything
-//	go -C internal/peerbench run . -rows write,lock/64 -peers redis   a selection
-//	go -C internal/peerbench run . -list                              the rows and peers
-//
-// It starts every system itself on loopback, with data under TMPDIR, which must be on a real disk.
-// Each system gets a new process and an empty cluster in every round, and the systems take turns, so
-// that noise on the machine affects all alike. Tables go to standard output, and single
-// measurements to standard error.
 package main
 
 import (
@@ -20,9 +9,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 )
+
+// root is the repository, seen from this program's directory.
+const root = "../.."
 
 // settings apply to every measurement.
 type settings struct {
@@ -46,22 +39,33 @@ func run(ctx context.Context) error {
 		return runChild(ctx, role)
 	}
 	var s settings
-	rowNames := flag.String("rows", "all", "rows or groups of rows, separated by commas; \"targets\" selects those with a speed target")
+	rowNames := flag.String("rows", "page", "rows or groups of rows, separated by commas; \"page\" is those of docs/benchmarks.md, and \"all\" adds the rest")
 	peerNames := flag.String("peers", "all", "systems to measure beside clatter, separated by commas, or \"none\"")
-	rounds := flag.Int("rounds", 3, "rounds; the tables show medians")
+	rounds := flag.Int("rounds", 3, "rounds, of which the tables show medians; 0 only compiles")
 	list := flag.Bool("list", false, "print the rows and peers, and exit")
-	flag.DurationVar(&s.Time, "time", 2*time.Second, "length of one measurement under load")
-	flag.IntVar(&s.Kills, "kills", 3, "leaders to kill in each round of the failover row")
+	publishing := flag.Bool("publish", false, "save the results in "+resultsFile+", and rewrite the pages and the chart")
+	resume := flag.Bool("resume", false, "with -publish: keep the saved results, and measure only what failed or is missing")
+	redraw := flag.Bool("redraw", false, "rewrite the pages and the chart from "+resultsFile+", and exit")
+	flag.DurationVar(&s.Time, "time", time.Second, "length of one measurement under load")
+	flag.IntVar(&s.Kills, "kills", 1, "leaders to kill in each round of the failover row")
 	flag.StringVar(&s.Profile, "cpuprofile", "", "write a CPU profile of each row to files with this `prefix`")
 	flag.Parse()
 	switch {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected argument %q: select rows with -rows", flag.Arg(0))
-	case *rounds < 1 || s.Kills < 1 || s.Time <= 0:
+	case *rounds < 0 || *rounds == 0 && *publishing || s.Kills < 1 || s.Time <= 0:
 		return errors.New("-rounds, -kills and -time must be positive")
+	case *resume && !*publishing:
+		return errors.New("-resume needs -publish")
 	case *list:
 		printCatalog()
 		return nil
+	case *redraw:
+		rec, err := loadRecord()
+		if err != nil {
+			return err
+		}
+		return publish(root, rec)
 	}
 	p, err := newPlan(*rowNames, *peerNames)
 	if err != nil {
@@ -70,45 +74,76 @@ func run(ctx context.Context) error {
 	if err := p.checkInstalled(); err != nil {
 		return err
 	}
+	rec, save := new(record), func() error { return nil }
+	if *publishing {
+		if rec, err = openRecord(ctx, s, *resume); err != nil {
+			return err
+		}
+		if _, err := render(root, rec); err != nil { // before the time is spent
+			return err
+		}
+		save = func() error { return errors.Join(rec.save(), publish(root, rec)) }
+	}
+	err = measure(ctx, p, s, *rounds, rec, save)
+	for _, table := range []string{rec.peerTable(p.rows, p.peers), rec.suiteTable(p.rows), rec.ownTable(p.rows)} {
+		if table != "" {
+			fmt.Print("\n", table)
+		}
+	}
+	return err
+}
+
+// measure adds to rec what it lacks, and calls save after each job. A row that fails does not stop the others.
+func measure(ctx context.Context, p *plan, s settings, rounds int, rec *record, save func() error) (err error) {
 	dir, err := os.MkdirTemp("", "peerbench")
 	if err != nil {
 		return err
 	}
-	results, err := measure(ctx, p, s, *rounds, dir)
-	printTables(p, results)
-	return errors.Join(err, os.RemoveAll(dir), runSuites(ctx, p.suites))
-}
-
-// measure runs the rounds. A system that fails does not stop the others.
-func measure(ctx context.Context, p *plan, s settings, rounds int, dir string) (results []result, err error) {
-	for round := 1; round <= rounds; round++ {
-		for _, j := range p.jobs(round) {
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	began := time.Now()
+	err = buildSuites(ctx, p.rows, dir)
+	for _, j := range p.jobs(rounds) {
+		j.Settings, j.Dir, j.Suites = s, dir, dir
+		j.Rows = slices.DeleteFunc(j.Rows, func(row string) bool { return rec.succeeded(row, j.Peer, j.Round) })
+		for len(j.Rows) > 0 {
+			outcomes, failed := runJobProcess(ctx, j)
 			if ctx.Err() != nil {
-				return results, context.Cause(ctx)
+				return errors.Join(err, context.Cause(ctx))
 			}
-			j.Settings, j.Dir = s, dir
-			got, failed := runJobProcess(ctx, j)
-			if results = append(results, got...); failed != nil {
-				err = errors.Join(err, fmt.Errorf("%s, round %d: %w", j.Peer, round, failed))
+			for _, o := range outcomes {
+				rec.add(o)
 			}
+			if failed != nil {
+				err = errors.Join(err, fmt.Errorf("%s, %s, round %d: %w", j.Peer, outcomes[len(outcomes)-1].Row, j.Round, failed))
+			}
+			j.Rows = j.Rows[len(outcomes):] // the rows after a failure get a new process
+			err = errors.Join(err, save())
+			fmt.Fprintf(os.Stderr, "%v elapsed\n", time.Since(began).Round(time.Second))
 		}
 	}
-	return results, err
+	return err
 }
 
-// runJobProcess returns the results that a job reported, also if it failed later.
-func runJobProcess(ctx context.Context, j job) (results []result, err error) {
+// runJobProcess returns the outcomes of the job's rows, up to the first that failed. There is at least one.
+func runJobProcess(ctx context.Context, j job) (outcomes []outcome, err error) {
+	// The job has its own timeout. This ends a system that ignores its context.
+	ctx, cancel := context.WithTimeout(ctx, time.Minute+j.Settings.timeout(len(j.Rows)))
+	defer cancel()
+	var out []byte
 	cmd, err := childCommand(ctx, roleJob, j)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it stops its servers
+		cmd.Stderr, cmd.WaitDelay = os.Stderr, 4*time.Second
+		out, err = cmd.Output()
 	}
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
 	for line := range bytes.Lines(out) {
 		// Some libraries log to standard output.
-		if r := (result{}); json.Unmarshal(line, &r) == nil && r.Row != "" {
-			results = append(results, r)
+		if o := (outcome{}); json.Unmarshal(line, &o) == nil && o.Row != "" {
+			outcomes = append(outcomes, o)
 		}
 	}
-	return results, err
+	if n := len(outcomes); n < len(j.Rows) && (n == 0 || !outcomes[n-1].Failed) { // the process crashed
+		outcomes = append(outcomes, outcome{Row: j.Rows[n], Peer: j.Peer, Round: j.Round, Failed: true})
+	}
+	return outcomes, err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 )
@@ -13,6 +14,8 @@ const (
 // peer is a system that can be measured. All of them sync a write before they acknowledge it.
 type peer struct {
 	name   string
+	title  string // in tables, if it differs from the name
+	module string // if it is compiled into this program
 	about  string
 	groups []string // of the rows in which it takes part; clatter takes part in all
 	needs  []program
@@ -24,23 +27,27 @@ type peer struct {
 var peers = []peer{
 	{name: ours, about: "3 nodes in this process, QUIC with TLS", start: startClatter},
 	{
-		name: "etcd", about: "3 embedded members, plain TCP", start: startEtcd,
+		name: "etcd", module: "go.etcd.io/etcd/server/v3", about: "3 embedded members, plain TCP", start: startEtcd,
 		groups: []string{"api", "lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "dragonboat", about: "3 hosts in this process, plain TCP, a map as the state machine, no snapshots", start: startDragonboat,
+		name: "dragonboat", module: "github.com/lni/dragonboat/v4",
+		about: "3 hosts in this process, plain TCP, a map as the state machine, no snapshots", start: startDragonboat,
 		groups: []string{"write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "hashicorp-raft", about: "the same, with BoltDB and a log cache; all callers are at the leader", start: startHashicorp,
+		name: "hashicorp-raft", title: "hashicorp/raft", module: "github.com/hashicorp/raft",
+		about: "the same, with BoltDB and a log cache; all callers are at the leader", start: startHashicorp,
 		groups: []string{"write", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "zookeeper", about: "3 servers, plain TCP; a read is sync and get", start: startZooKeeper, needs: []program{java, zooKeeperJar},
+		name: "zookeeper", title: "ZooKeeper",
+		about: "3 servers, plain TCP; a read is sync and get", start: startZooKeeper, needs: []program{java, zooKeeperJar},
 		groups: []string{"lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "redis", about: "1 server without a replica, appendfsync always, plain TCP; locks by redsync", start: startRedis, needs: []program{redisServer},
+		name: "redis", title: "Redis",
+		about: "1 server without a replica, appendfsync always, plain TCP; locks by redsync", start: startRedis, needs: []program{redisServer},
 		groups: []string{"lock", "handover", "write", "read"},
 	},
 }
@@ -52,6 +59,12 @@ func peerNamed(name string) (peer, error) {
 		}
 	}
 	return peer{}, fmt.Errorf("there is no peer %q: -list prints them", name)
+}
+
+// peerTitle also accepts the peers of suites, whose names are their titles.
+func peerTitle(name string) string {
+	p, _ := peerNamed(name)
+	return cmp.Or(p.title, name)
 }
 
 // cluster is a running system.

@@ -9,14 +9,12 @@ import (
 
 // plan is what the flags select.
 type plan struct {
-	rows    []row
-	peers   []peer // clatter first
-	suites  []suite
-	targets map[string]bool // rows that only "targets" selected; they run only beside their rival
+	rows  []row
+	peers []peer // clatter first
 }
 
 func newPlan(rowNames, peerNames string) (*plan, error) {
-	p := &plan{targets: map[string]bool{}}
+	p := new(plan)
 	return p, errors.Join(p.selectRows(split(rowNames)), p.selectPeers(split(peerNames)))
 }
 
@@ -25,21 +23,15 @@ func split(list string) []string {
 }
 
 func (p *plan) selectRows(names []string) error {
-	used := map[string]bool{"all": true, "targets": true}
+	used := map[string]bool{"all": true, "page": true}
 	named := func(name string) bool {
 		group, _, _ := strings.Cut(name, "/")
 		used[name], used[group] = true, true
 		return slices.Contains(names, "all") || slices.Contains(names, name) || slices.Contains(names, group)
 	}
-	targets := slices.Contains(names, "targets")
 	for _, r := range rows {
-		if asked := named(r.name); asked || targets && r.target != "" {
-			p.rows, p.targets[r.name] = append(p.rows, r), !asked
-		}
-	}
-	for _, s := range suites {
-		if named(s.name) || targets && s.target {
-			p.suites = append(p.suites, s)
+		if named(r.name) || !r.extra && slices.Contains(names, "page") {
+			p.rows = append(p.rows, r)
 		}
 	}
 	for _, name := range names {
@@ -61,7 +53,7 @@ func (p *plan) selectPeers(names []string) error {
 	}
 	for _, s := range peers {
 		asked := s.name == ours || slices.Contains(names, "all") || slices.Contains(names, s.name)
-		if asked && slices.ContainsFunc(p.rows, func(r row) bool { return p.includes(s, r) }) {
+		if asked && slices.ContainsFunc(p.rows, func(r row) bool { return r.includes(s) }) {
 			p.peers = append(p.peers, s)
 		}
 	}
@@ -69,9 +61,9 @@ func (p *plan) selectPeers(names []string) error {
 }
 
 // includes reports whether a system takes part in a row.
-func (p *plan) includes(s peer, r row) bool {
+func (r row) includes(s peer) bool {
 	group, _, _ := strings.Cut(r.name, "/")
-	return s.name == ours || slices.Contains(s.groups, group) && (!p.targets[r.name] || r.rival == s.name)
+	return s.name == ours || slices.Contains(s.groups, group)
 }
 
 // checkInstalled names every program that the plan needs and that is missing.
@@ -79,40 +71,52 @@ func (p *plan) checkInstalled() (err error) {
 	for _, s := range p.peers {
 		err = errors.Join(err, checkPrograms(s.needs, "leave "+s.name+" out with -peers"))
 	}
-	for _, s := range p.suites {
-		err = errors.Join(err, checkPrograms(s.needs, "leave "+s.name+" out with -rows"))
+	for _, r := range p.rows {
+		if r.suite != nil {
+			err = errors.Join(err, checkPrograms(r.suite.needs, "leave "+r.name+" out with -rows"))
+		}
 	}
 	return err
 }
 
-// jobs returns the processes of a round. The rows that can share a cluster do so.
-func (p *plan) jobs(round int) (jobs []job) {
-	var apart []job
-	for _, s := range p.peers {
-		shared := job{Peer: s.name, Round: round}
-		for _, r := range p.rows {
-			switch {
-			case !p.includes(s, r) || r.once && round > 1:
-			case r.alone != nil:
-				apart = append(apart, job{Peer: s.name, Round: round, Rows: []string{r.name}})
-			default:
-				shared.Rows = append(shared.Rows, r.name)
+// jobs returns the processes of a run. The rows that can share a cluster do so. Those that run only
+// once come last, so that the disk writes that they leave behind disturb no comparison.
+func (p *plan) jobs(rounds int) (jobs []job) {
+	var last []job
+	for round := 1; round <= rounds; round++ {
+		for _, s := range p.peers {
+			shared := job{Peer: s.name, Round: round}
+			for _, r := range p.rows {
+				if r.shared != nil && r.includes(s) {
+					shared.Rows = append(shared.Rows, r.name)
+				}
+			}
+			if len(shared.Rows) > 0 {
+				jobs = append(jobs, shared)
 			}
 		}
-		if len(shared.Rows) > 0 {
-			jobs = append(jobs, shared)
+		for _, r := range p.rows {
+			for _, s := range p.peers {
+				switch j := (job{Peer: s.name, Round: round, Rows: []string{r.name}}); {
+				case r.shared != nil || !r.includes(s):
+				case !r.once:
+					jobs = append(jobs, j)
+				case round == 1:
+					last = append(last, j)
+				}
+			}
 		}
 	}
-	return append(jobs, apart...)
+	return append(jobs, last...)
 }
 
 func printCatalog() {
 	fmt.Println("Rows:")
 	for _, r := range rows {
+		if r.extra {
+			r.title += " (only on request)"
+		}
 		fmt.Printf("  %-16s %s\n", r.name, r.title)
-	}
-	for _, s := range suites {
-		fmt.Printf("  %-16s %s\n", s.name, s.title)
 	}
 	fmt.Println("Peers:")
 	for _, s := range peers {

@@ -175,6 +175,7 @@ var (
 	redisServer  = program{"redis-server", "redis-server"}
 	java         = program{"java", "zookeeper"}
 	zooKeeperJar = program{"/usr/share/java/zookeeper.jar", "zookeeper"}
+	pgBouncer    = program{"/usr/sbin/pgbouncer", "pgbouncer"}
 	postgreSQL   = program{"/usr/lib/postgresql/*/bin/initdb", "postgresql"}
 )
 

@@ -19,34 +19,47 @@ type row struct {
 	name, title string
 	shared      measurement // runs on the job's cluster
 	alone       measurement // instead of shared: has a process of its own, and starts what it needs
-	own         bool        // compares clatter with itself, in a table of its own
-	once        bool        // runs only in the first round
-	target      string
-	rival       string // the peer that the target is about
+	suite       *suite      // instead of both
+	own         bool        // has no peers, and is in a table of its own
+	once        bool        // runs only in one round; not for shared rows
+	extra       bool        // is not in docs/benchmarks.md, and runs only on request
 }
+
+const (
+	headlineRows = "lock,write/64,read/64,failover" // in the README
+	chartRows    = "lock/64,handover,write/256,read/64,failover,tasks"
+)
 
 var rows = []row{
 	{name: "start", title: "Three empty members until the first write", shared: firstWrite},
 	{name: "lock/1", title: "Lock and unlock, 1 caller", shared: locks(1)},
-	{name: "lock/64", title: "Lock and unlock, 64 callers, one name each", shared: locks(64), target: "1.25×", rival: "redis"},
+	{name: "lock/64", title: "Lock and unlock, 64 callers", shared: locks(64)},
 	{name: "handover", title: "Handover of one lock among 32 waiters", shared: handover},
-	{name: "write/1", title: "Write of 256 B, 1 caller", shared: writes(1)},
-	{name: "write/64", title: "Write of 256 B, 64 callers", shared: writes(64), target: "1.5×", rival: "dragonboat"},
-	{name: "write/256", title: "Write of 256 B, 256 callers", shared: writes(256), target: "1.5×", rival: "dragonboat"},
-	{name: "write/1024", title: "Write of 256 B, 1,024 callers", shared: writes(1024), target: "1.5×", rival: "dragonboat"},
+	{name: "write/1", title: "Write, 1 caller", shared: writes(1)},
+	{name: "write/64", title: "Write, 64 callers", shared: writes(64)},
+	{name: "write/256", title: "Write, 256 callers", shared: writes(256)},
+	{name: "write/1024", title: "Write, 1,024 callers", shared: writes(1024), extra: true},
 	{name: "read/64", title: "Linearizable read, 64 callers", shared: reads(64, 1)},
-	{name: "read/256", title: "Linearizable read, 256 callers", shared: reads(256, 1)},
-	{name: "read-leader/64", title: "Linearizable read, 64 callers at the leader", shared: reads(64, members), target: "1×", rival: "hashicorp-raft"},
+	{name: "read/256", title: "Linearizable read, 256 callers", shared: reads(256, 1), extra: true},
+	{name: "read-leader/64", title: "Linearizable read, 64 callers at the leader", shared: reads(64, members)},
 	{name: "watch", title: "Write until a watcher on another member sees it", shared: watchLatency},
-	{name: "api/lock", title: "Lock and unlock over gRPC, 64 callers", alone: overGRPC(locks(64)), target: "1.5×", rival: "etcd"},
-	{name: "api/write", title: "Write of 256 B over gRPC, 64 callers", alone: overGRPC(writes(64)), target: "1.5×", rival: "etcd"},
-	{name: "failover", title: "Leader killed until the next write", alone: failover, target: "450 ms"},
-	{name: "queues", title: "Durable tasks over 1,000 queues", alone: manyQueues, own: true, target: "ratio 0.9"},
-	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, target: "ratio 1.2"},
-	{name: "nodes", title: "Writes from 100 nodes", alone: manyWriters, own: true, target: "ratio 0.8"},
-	{name: "volatile", title: "An empty volatile task", alone: volatileTasks, own: true, target: "400 ns"},
-	{name: "cluster/100", title: "100 nodes that start together", alone: largeCluster(100, 100, node.LAN), own: true, once: true},
-	{name: "cluster/300", title: "300 nodes at WAN pace, 20 at a time", alone: largeCluster(300, 20, node.WAN), own: true, once: true},
+	{name: "api/lock", title: "Lock and unlock over gRPC, 64 callers", alone: overGRPC(locks(64))},
+	{name: "api/write", title: "Write over gRPC, 64 callers", alone: overGRPC(writes(64))},
+	{name: "failover", title: "Leader killed until the next write", alone: failover},
+	{name: "tasks", title: "Durable tasks", suite: taskSuite},
+	{name: "outbox", title: "Tasks in SQL transactions", suite: outboxSuite, once: true},
+	{name: "sagas", title: "Sagas of three steps", suite: sagaSuite, once: true},
+	{name: "two-phase", title: "Two-phase commit", suite: twoPhaseSuite, once: true},
+	{name: "byzantine", title: "Byzantine writes", suite: byzantineSuite, once: true},
+	{name: "shards", title: "Shards", suite: shardSuite, once: true},
+	{name: "floor", title: "Writes beside their least possible cost", suite: floorSuite, extra: true},
+	{name: "queues", title: "Durable tasks over 1,000 queues", alone: manyQueues, own: true},
+	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, extra: true},
+	{name: "nodes", title: "Writes from 100 nodes", alone: manyWriters, own: true},
+	{name: "volatile", title: "An empty volatile task", alone: volatileTasks, own: true},
+	{name: "cluster/100", title: "100 nodes that start together", alone: largeCluster(100, 100, node.LAN), own: true, once: true, extra: true},
+	{name: "cluster/300", title: "300 nodes that start together", alone: largeCluster(300, 300, node.LAN), own: true, once: true},
+	{name: "keys", title: "A million keys", suite: millionKeysSuite, own: true, once: true},
 }
 
 const maxClients = 16 // over which the callers of writes and reads are spread

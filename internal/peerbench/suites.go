@@ -1,67 +1,72 @@
 package main
 
-import (
-	"context"
-	"errors"
-	"fmt"
-	"os"
-	"os/exec"
-	"strings"
-)
-
-// suite is a comparison that is a Go benchmark elsewhere in the repository. It starts its own peers,
-// runs once whatever -peers, -rounds and -time say, and prints in the format of go test.
-type suite struct {
-	name, title string
-	needs       []program
-	command     string // run in the repository root
-	target      bool
-}
-
-var suites = []suite{
-	{
-		name: "floor", title: "Writes beside the least that a replicated write can cost", target: true,
-		command: "go test ./node -run ^$ -bench ^Benchmark(Floor|Put)$/=(1|64|256)$ -benchtime 1s",
-	},
-	{
-		name: "tasks", title: "Task queues beside asynq, River and JetStream, and pools within a process", needs: []program{redisServer, postgreSQL},
-		command: "go -C workqueue/testdata/peers test -bench . -benchtime 1s",
-	},
-	{
-		name: "shards", title: "Shards beside one etcd election for each",
-		command: "go -C internal/peerbench test -run ^$ -bench Shards -benchtime 1x",
-	},
-	{
-		name: "sagas", title: "Sagas beside DBOS", needs: []program{postgreSQL},
-		command: ".ci/with-postgresql go -C workqueue/saga/testdata/peers test -bench . -benchtime 3s",
-	},
-	{
-		name: "two-phase", title: "Transactions on two databases, with and without a coordinator", needs: []program{postgreSQL},
-		command: ".ci/with-postgresql go -C consensus/lock/testdata/databases test -run ^$ -bench TwoPhase -benchtime 4s .",
-	},
-	{
-		name: "byzantine", title: "Byzantine mode beside CometBFT's key-value example",
-		command: "go -C consensus/bft/replica test ./internal/engine -tags stock -run ^$ -bench Writes|ViewChange -benchtime 30x",
+var taskSuite = &suite{
+	dir: "workqueue/testdata/peers", args: "-test.benchtime=1x -tasks=6000", needs: []program{redisServer, postgreSQL},
+	figures: []figure{
+		{"single submits", ours, "Single/clatter", "tasks/s", perSecond},
+		{"single submits", "asynq", "Single/asynq-always", "tasks/s", perSecond},
+		{"single submits", "River", "Single/river-Insert", "tasks/s", perSecond},
+		{"single submits", "JetStream", "Single/jetstream-always", "tasks/s", perSecond},
+		{"batches of 100", ours, "Batch/clatter", "tasks/s", perSecond},
+		{"batches of 100", "River", "Batch/river-InsertManyFast", "tasks/s", perSecond},
+		{"batches of 100", "JetStream", "Batch/jetstream-always", "tasks/s", perSecond},
 	},
 }
 
-func runSuites(ctx context.Context, selected []suite) (err error) {
-	if len(selected) == 0 || ctx.Err() != nil {
-		return nil
-	}
-	root, err := command(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/clatter-go/clatter").Output()
-	if err != nil {
-		return fmt.Errorf("find the repository: %w: run this program in internal/peerbench", err)
-	}
-	for _, s := range selected {
-		fmt.Printf("\n%s:\n\n", s.title)
-		args := strings.Fields(s.command)
-		cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-		cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it stops its servers
-		cmd.Dir, cmd.Stdout, cmd.Stderr = strings.TrimSpace(string(root)), os.Stdout, os.Stderr
-		if failed := cmd.Run(); failed != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", s.name, failed))
-		}
-	}
-	return err
+var outboxSuite = &suite{
+	dir: "workqueue/testdata/peers", args: "-test.benchtime=1x -tasks=6000", needs: []program{postgreSQL},
+	figures: []figure{
+		{"", ours, "OutboxRate/clatter", "tasks/s", perSecond},
+		{"", "River", "OutboxRate/river-InsertTx", "tasks/s", perSecond},
+	},
+}
+
+var shardSuite = &suite{
+	dir: "internal/peerbench", args: "-test.benchtime=1x",
+	figures: []figure{
+		{"first assignment", ours, "Shards/clatter", "first-s", "s"},
+		{"first assignment", "etcd", "Shards/etcd", "first-s", "s"},
+		{"median gap in a move", ours, "Shards/clatter", "gap-p50-ms", "ms"},
+		{"median gap in a move", "etcd", "Shards/etcd", "gap-p50-ms", "ms"},
+	},
+}
+
+var sagaSuite = &suite{
+	dir: "workqueue/saga/testdata/peers", wrapper: ".ci/with-postgresql", args: "-test.benchtime=1000x", needs: []program{postgreSQL, pgBouncer},
+	figures: []figure{
+		{"", ours, "Burst/clatter/callers=64", "sagas/s", perSecond},
+		{"", "DBOS", "Burst/dbos/callers=64", "sagas/s", perSecond},
+	},
+}
+
+var twoPhaseSuite = &suite{
+	dir: "consensus/lock/testdata/databases", wrapper: ".ci/with-postgresql", args: "-test.benchtime=1x", needs: []program{postgreSQL, pgBouncer},
+	figures: []figure{
+		{"", ours, "TwoPhase/clients=64", "tx/s", perSecond},
+		{"", "no coordinator", "TwoPhase/clients=64", "plain-tx/s", perSecond},
+	},
+}
+
+var byzantineSuite = &suite{
+	dir: "consensus/bft/replica/internal/engine", tags: "stock", args: "-test.benchtime=50x",
+	figures: []figure{
+		{"", ours, "Writes/callers=64/clatter", "writes/s", perSecond},
+		{"", "CometBFT's example", "Writes/callers=64/kvstore", "writes/s", perSecond},
+	},
+}
+
+var floorSuite = &suite{
+	dir: "node", args: "-test.benchtime=50000x",
+	figures: []figure{
+		{"", ours, "Put/callers=64", "op/s", perSecond},
+		{"", "three bare logs", "Floor/callers=64", "op/s", perSecond},
+	},
+}
+
+var millionKeysSuite = &suite{
+	dir: "internal/scale", args: "-test.benchtime=1x -size=1000000",
+	figures: []figure{
+		{"longest lock call beside a snapshot", ours, "Snapshot/keys", "snapshot-longest-lock-ms", "ms"},
+		{"restart of a voter", ours, "Restart/keys", "ready-s", "s"},
+	},
 }

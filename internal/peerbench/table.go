@@ -2,93 +2,104 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 )
 
+// These units follow their number without a space.
 const (
 	perSecond = "/s"
 	ofACore   = "% of a core"
+	times     = "×"
 )
 
-// printTables prints the medians as Markdown.
-func printTables(p *plan, results []result) {
+// peerTable has a column for each system.
+func (rec *record) peerTable(rows []row, systems []peer) string {
 	header := []string{"Workload"}
-	for _, s := range p.peers {
-		header = append(header, s.name)
+	for _, s := range systems {
+		header = append(header, strings.TrimSpace(peerTitle(s.name)+" "+rec.Versions[s.name]))
 	}
-	var compared, own [][]string
-	for _, r := range p.rows {
-		if r.own {
-			own = append(own, []string{r.title, parts(results, r), r.target})
+	var lines [][]string
+	for _, r := range rows {
+		base := rec.series(r.name, ours, "")
+		if r.own || r.suite != nil || len(base.rounds) == 0 {
 			continue
 		}
-		line := []string{r.title}
-		for _, s := range p.peers {
-			line = append(line, cell(results, r, s.name))
+		line := []string{r.title, base.String()}
+		for _, s := range systems[1:] {
+			line = append(line, base.speedup(rec.series(r.name, s.name, "")).String())
 		}
-		compared = append(compared, append(line, strings.TrimSpace(r.target+" "+r.rival)))
+		lines = append(lines, line)
 	}
-	if len(compared) > 0 {
-		fmt.Print("\nIn brackets: how many times as fast clatter is.\n")
-	}
-	printTable(append(header, "Target"), compared)
-	printTable([]string{"Workload", "Result", "Target"}, own)
+	return markdown(header, lines)
 }
 
-func printTable(header []string, lines [][]string) {
+// suiteTable has a line for each part of the suites that have peers.
+func (rec *record) suiteTable(rows []row) string {
+	var lines [][]string
+	for _, r := range rows {
+		if r.own || r.suite == nil {
+			continue
+		}
+		parts, systems := rec.labels(r.name)
+		for _, part := range parts {
+			base := rec.series(r.name, ours, part)
+			var ratios []string
+			for _, s := range systems {
+				if ratio := base.speedup(rec.series(r.name, s, part)).String(); s != ours && ratio != "" {
+					ratios = append(ratios, s+" "+ratio)
+				}
+			}
+			lines = append(lines, []string{strings.TrimSuffix(r.title+", "+part, ", "), base.String(), strings.Join(ratios, "; ")})
+		}
+	}
+	return markdown([]string{"Workload", ours, "Against"}, lines)
+}
+
+// ownTable has a line for each row without peers.
+func (rec *record) ownTable(rows []row) string {
+	var lines [][]string
+	for _, r := range rows {
+		if parts, _ := rec.labels(r.name); r.own && len(parts) > 0 {
+			for i, part := range parts {
+				parts[i] = strings.TrimPrefix(part+": "+rec.series(r.name, ours, part).String(), ": ")
+			}
+			lines = append(lines, []string{r.title, strings.Join(parts, "; ")})
+		}
+	}
+	return markdown([]string{"Workload", "Result"}, lines)
+}
+
+func markdown(header []string, lines [][]string) string {
 	if len(lines) == 0 {
-		return
-	}
-	fmt.Printf("\n| %s |\n|%s\n", strings.Join(header, " | "), strings.Repeat("---|", len(header)))
-	for _, line := range lines {
-		fmt.Printf("| %s |\n", strings.Join(line, " | "))
-	}
-}
-
-// summary returns the median of a part of a row. ok is false if there is no result.
-func summary(results []result, row, peer, part string) (value float64, unit string, ok bool) {
-	var values []float64
-	for _, r := range results {
-		if r.Row == row && r.Peer == peer && r.Part == part {
-			values, unit = append(values, r.Value), r.Unit
-		}
-	}
-	if len(values) == 0 {
-		return 0, "", false
-	}
-	return median(values), unit, true
-}
-
-func cell(results []result, r row, peer string) string {
-	theirs, unit, ok := summary(results, r.name, peer, "")
-	if !ok {
 		return ""
 	}
-	base, _, ok := summary(results, r.name, ours, "")
-	if !ok || peer == ours {
-		return format(theirs, unit)
+	text := fmt.Sprintf("| %s |\n|%s\n", strings.Join(header, " | "), strings.Repeat("---|", len(header)))
+	for _, line := range lines {
+		text += "| " + strings.Join(line, " | ") + " |\n"
 	}
-	ratio := theirs / base
-	if unit == perSecond {
-		ratio = base / theirs
-	}
-	return fmt.Sprintf("%s (%s×)", format(theirs, unit), format(ratio, ""))
+	return text
 }
 
-// parts lists all parts of a row that compares clatter with itself.
-func parts(results []result, r row) string {
-	var names, cells []string
-	for _, one := range results {
-		if one.Row == r.name && !slices.Contains(names, one.Part) {
-			value, unit, _ := summary(results, r.name, ours, one.Part)
-			names = append(names, one.Part)
-			cells = append(cells, strings.TrimPrefix(one.Part+": "+format(value, unit), ": "))
-		}
+// spread needs at least one round.
+func (s series) spread() (least, middle, most float64) {
+	values := slices.Sorted(maps.Values(s.rounds))
+	return values[0], median(values), values[len(values)-1]
+}
+
+// String returns the median, and for a ratio also the range over the rounds.
+func (s series) String() string {
+	if len(s.rounds) == 0 {
+		return ""
 	}
-	return strings.Join(cells, "; ")
+	least, middle, most := s.spread()
+	if s.unit != times || len(s.rounds) == 1 {
+		return format(middle, s.unit)
+	}
+	return fmt.Sprintf("%s (%s–%s)", format(middle, times), rounded(least, 2), rounded(most, 2))
 }
 
 func median(values []float64) float64 {
@@ -96,19 +107,29 @@ func median(values []float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// format rounds to three significant digits.
+// format gives a ratio two significant digits, and other figures three.
 func format(value float64, unit string) string {
-	digits := 0
-	if value > 0 {
-		digits = 2 - int(math.Floor(math.Log10(value)))
+	switch unit {
+	case times:
+		return rounded(value, 2) + unit
+	case "", perSecond, ofACore:
+		return rounded(value, 3) + unit
 	}
-	scale := math.Pow10(digits)
-	text := strconv.FormatFloat(math.Round(value*scale)/scale, 'f', max(digits, 0), 64)
-	for at := len(text) - 3; digits <= 0 && at > 0; at -= 3 {
+	return rounded(value, 3) + " " + unit
+}
+
+// rounded keeps so many significant digits, and separates thousands.
+func rounded(value float64, significant int) string {
+	if value <= 0 || value < 10 && significant > 2 && value == math.Trunc(value) { // a count
+		return fmt.Sprintf("%.3g", value)
+	}
+	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(value, 'e', significant-1, 64), "e")
+	value, _ = strconv.ParseFloat(mantissa+"e"+exponent, 64)
+	magnitude, _ := strconv.Atoi(exponent)
+	decimals := max(significant-1-magnitude, 0)
+	text := strconv.FormatFloat(value, 'f', decimals, 64)
+	for at := len(text) - 3; decimals == 0 && at > 0; at -= 3 {
 		text = text[:at] + "," + text[at:]
 	}
-	if unit == "" || unit == perSecond || unit == ofACore {
-		return text + unit
-	}
-	return text + " " + unit
+	return text
 }
