@@ -221,7 +221,7 @@ func BenchmarkBackup(b *testing.B) {
 			t.add(backup)
 			var old *Machine
 			if old, err = t.open(1, l.m.ClusterVersion); err == nil {
-				old.keys.renumber(l.m.anew)
+				old.keys.byName.Renumber(l.m.anew)
 			}
 		},
 	} {

@@ -71,12 +71,12 @@ func TestAFullTableOfAnswersLetsEndsThrough(t *testing.T) {
 	} {
 		require.Equal(t, one.want, do(uint64(10+seq), one.op, one.body).Code, "command %d", 10+seq)
 	}
-	require.Nil(t, b.m.keys.get("k"))
+	require.False(t, b.m.keys.find("k").Found)
 	b.m.bound(&apply{}, &command.Bounds{AllAnswers: 1 << 20})
 	do(30, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyPut, Key: "k"}}})
 	b.m.bound(&apply{}, &command.Bounds{AllAnswers: b.m.sessions.answers})
 	require.Equal(t, command.OK, do(13, command.OpTxn, &drop).Code)
-	require.NotNil(t, b.m.keys.get("k"), "a copy of a delete does not happen twice (L4)")
+	require.True(t, b.m.keys.find("k").Found, "a copy of a delete does not happen twice (L4)")
 	var a command.KeepAliveAnswer
 	r, _ := b.do(command.Cmd{Op: command.OpKeepAlive}, &command.KeepAlive{Sessions: b.ids})
 	require.NoError(t, command.Decode(r.Body, &a))

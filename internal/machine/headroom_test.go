@@ -66,8 +66,8 @@ func TestEachShareOfMemoryOutlastsThoseBeforeItAndTheBackupFits(t *testing.T) {
 	c := newThirdBulk(t, command.Bounds{Memory: testMemory})
 	c.admitted(forWork, "large_keys")
 	for range 5 {
-		first, _ := c.m.keys.byName.Min()
-		c.do(c.owner, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyDelete, Key: first.Key}}})
+		_, first, _ := c.m.keys.byName.Min()
+		c.do(c.owner, command.OpTxn, &command.Txn{Ops: []command.KeyOp{{Kind: command.KeyDelete, Key: first}}})
 	}
 	require.Positive(t, c.admitted(ordinary, "tasks"))
 	require.Greater(t, c.admitted(ordinary, "counters"), 100)

@@ -2,11 +2,11 @@ package machine
 
 import (
 	"fmt"
-
-	"github.com/google/btree"
+	"strings"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine/internal/keytable"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -22,18 +22,18 @@ import (
 // There is one command that changes keys, Txn, and it either does all that it says or nothing.
 // No old versions are kept: who needs them watches, or reads the history.
 type keys struct {
-	byName *btree.BTreeG[*record]
-	index  map[string]*record     // the same records: a look-up in the tree misses the cache at every level
-	owned  *btree.BTreeG[*record] // ephemeral ones, by (session, key)
-	mortal table.Heap[*record]    // those with a lifetime, the next to go first
-	aging  table.Heap[*record]    // likewise those whose lifetime is in real time
+	byName *keytable.Table
+
+	// Indexes, which have only ranks and keys.
+	owned  *keytable.Table // ephemeral keys, by session
+	mortal *keytable.Table // keys with a lifetime, by its end
+	aging  *keytable.Table // likewise those whose lifetime is in real time
 
 	// appended has the last number given in a directory. It survives its keys, or a number would
 	// be given to two of them.
 	appended map[string]uint64
 	floor    uint64 // no number of a deleted directory is above it; new directories begin there
 
-	saved     table.Barrier
 	savedDirs table.MapBarrier
 
 	bytes uint64 // of all keys, and of the names in appended, see keySize and dirSize
@@ -42,45 +42,30 @@ type keys struct {
 
 	// Of the transaction in hand, kept for the next one: nothing of it is state.
 	made   []keyChange
+	change command.Change
 	answer command.TxnAnswer
 }
 
-// record is a key and what ends it.
-type record struct {
-	command.KeyEntry
-	due   uint64 // cluster time at which it goes, ns; 0 stays
-	place int32  // in keys.mortal or keys.aging
-	real  bool   // due is a real time
-}
+type record = keytable.Record
 
-// lifetimes returns the heap in which r is if it has a lifetime.
-func (t *keys) lifetimes(r *record) *table.Heap[*record] {
-	if r.real {
-		return &t.aging
+// lifetimes returns the index in which r is if it has a lifetime.
+func (t *keys) lifetimes(r *record) *keytable.Table {
+	if r.Real {
+		return t.aging
 	}
-	return &t.mortal
+	return t.mortal
 }
-
-func (r *record) Less(o *record) bool { return r.due < o.due || r.due == o.due && r.Key < o.Key }
-
-func (r *record) SetIndex(i int) { r.place = int32(i) }
-
-const keyDegree = 32 // of the trees
 
 func newKeys() keys {
-	return keys{
-		byName: btree.NewG(keyDegree, func(a, b *record) bool { return a.Key < b.Key }),
-		owned: btree.NewG(keyDegree, func(a, b *record) bool {
-			return a.Session < b.Session || a.Session == b.Session && a.Key < b.Key
-		}),
-		index: map[string]*record{}, appended: map[string]uint64{},
-	}
+	return keys{byName: keytable.New(), owned: keytable.New(), mortal: keytable.New(), aging: keytable.New(), appended: map[string]uint64{}}
 }
 
-func (t *keys) get(key string) *record { return t.index[key] }
+func (t *keys) find(key string) keytable.Cursor { return t.byName.Seek(0, key) }
 
-// find is get for commands.
-func (t *keys) find(key string) *record { return t.index[key] }
+func (t *keys) get(key string) (record, bool) {
+	at := t.find(key)
+	return at.Record(), at.Found
+}
 
 // txn carries a transaction out.
 func (t *keys) txn(a *apply, c *command.Txn) command.Result {
@@ -168,12 +153,7 @@ func (t *keys) refuse(a *apply, c *command.Txn) command.Result {
 const entryBytes = 32
 
 // revision returns 0 for a key that does not exist.
-func (t *keys) revision(key string) command.Rev {
-	if r := t.find(key); r != nil {
-		return r.Rev
-	}
-	return 0
-}
+func (t *keys) revision(key string) command.Rev { return t.find(key).Record().Rev }
 
 // changes collects what a transaction changes, so that the last event can be marked.
 type changes struct {
@@ -183,21 +163,24 @@ type changes struct {
 
 type keyChange struct {
 	kind command.EventKind
-	command.Change
+	key  string
+	body []byte
 }
 
-func (c *changes) add(kind command.EventKind, one command.Change) {
-	c.all = append(c.all, keyChange{kind, one})
-	c.next++
+// note adds t.change to made. It encodes it at once, because the previous value is about to be overwritten.
+func (t *keys) note(a *apply, kind command.EventKind, made *changes) {
+	c := &t.change
+	size := 2*(len(c.Entry.Key)+entryBytes) + len(c.Entry.Value) + len(c.Prev.Value)
+	made.all = append(made.all, keyChange{kind, c.Entry.Key, a.Encode(c, size)})
+	made.next++
+	*c = command.Change{}
 }
 
 // tell records the events and returns the revision of the last change; 0 if there was none.
 func (c *changes) tell(a *apply) (last command.Rev) {
 	for i := range c.all {
 		one := &c.all[i]
-		size := 2*(len(one.Entry.Key)+entryBytes) + len(one.Entry.Value) + len(one.Prev.Value)
-		body := a.Encode(&one.Change, size)
-		last = a.change(command.Event{Kind: one.kind, Name: one.Entry.Key, Body: body, Last: i == len(c.all)-1})
+		last = a.change(command.Event{Kind: one.kind, Name: one.key, Body: one.body, Last: i == len(c.all)-1})
 	}
 	return last
 }
@@ -209,17 +192,18 @@ func (t *keys) operate(a *apply, op *command.KeyOp, made *changes) command.KeyDo
 		key = t.number(a.m, op.Key)
 	}
 	done := command.KeyDone{Key: key}
-	old := t.find(key)
-	if old != nil && op.WantOld {
-		done.HadOld, done.Old = true, old.KeyEntry
+	at := t.find(key)
+	if at.Found && op.WantOld {
+		done.HadOld, done.Old = true, at.Record().KeyEntry
+		done.Old.Value = table.Clone(done.Old.Value)
 	}
 	switch {
 	case op.Kind != command.KeyDelete:
 		done.Rev = made.next
-		t.put(a, key, op, old, made)
-	case old != nil:
+		t.put(a, key, op, at, made)
+	case at.Found:
 		done.Rev = made.next
-		t.remove(old, false, made)
+		t.remove(a, key, at, false, made)
 	}
 	return done
 }
@@ -234,130 +218,127 @@ func (t *keys) number(m *Machine, dir string) string {
 	}
 	for {
 		t.appended[dir] = m.NextAfter(t.appended[dir])
-		if key := fmt.Sprintf("%s%0*d", dir, command.KeyDigits, t.appended[dir]); t.get(key) == nil {
+		if key := fmt.Sprintf("%s%0*d", dir, command.KeyDigits, t.appended[dir]); !t.find(key).Found {
 			return key
 		}
 	}
 }
 
-// put changes the record of a key, or makes one if r is nil. It replaces the value and never writes
-// into it: events and answers of the transaction share the old one.
-func (t *keys) put(a *apply, key string, op *command.KeyOp, r *record, made *changes) {
-	var change command.Change
-	if r == nil {
-		r = &record{KeyEntry: command.KeyEntry{Key: key, Created: made.next}}
-		t.byName.ReplaceOrInsert(r)
-		t.index[key] = r
-	} else {
-		t.saved.BeforeWrite(r)
-		change.HadPrev, change.Prev = true, r.KeyEntry
-		t.detach(r) // before its session and its time change, by which it is filed
+// put creates or replaces the record of a key.
+func (t *keys) put(a *apply, key string, op *command.KeyOp, at keytable.Cursor, made *changes) {
+	r := record{KeyEntry: command.KeyEntry{Key: key, Value: op.Value, Rev: made.next, Created: made.next, Session: op.Session}}
+	if at.Found {
+		old := at.Record()
+		r.Created, t.change.HadPrev, t.change.Prev = old.Created, true, old.KeyEntry
+		t.detach(&old)
 	}
-	r.Value, r.Rev, r.Session, r.due = table.Clone(op.Value), made.next, op.Session, 0
-	if r.real = op.TTL != 0 && op.RealTime; r.real {
-		r.due = table.Later(a.Now(), op.TTL)
+	if r.Real = op.TTL != 0 && op.RealTime; r.Real {
+		r.Due = table.Later(a.Now(), op.TTL)
 	} else if op.TTL != 0 {
-		r.due = table.Later(a.Clock, op.TTL)
+		r.Due = table.Later(a.Clock, op.TTL)
 	}
-	t.attach(r)
-	change.Entry = r.KeyEntry
-	made.add(command.EventPut, change)
+	t.change.Entry = r.KeyEntry
+	t.note(a, command.EventPut, made)
+	at.Set(&r)
+	t.attach(&r)
 }
 
 // remove deletes a key; expired says that a session or a lifetime ended it.
-func (t *keys) remove(r *record, expired bool, made *changes) {
-	t.byName.Delete(r)
-	delete(t.index, r.Key)
-	t.detach(r)
-	made.add(command.EventDelete, command.Change{Entry: command.KeyEntry{Key: r.Key, Rev: made.next}, HadPrev: true, Prev: r.KeyEntry, Expired: expired})
-}
-
-// link files a record in all places where something looks for it.
-func (t *keys) link(r *record) {
-	t.byName.ReplaceOrInsert(r)
-	t.index[r.Key] = r
-	t.attach(r)
+func (t *keys) remove(a *apply, key string, at keytable.Cursor, expired bool, made *changes) {
+	old := at.Record()
+	t.change = command.Change{Entry: command.KeyEntry{Key: key, Rev: made.next}, HadPrev: true, Prev: old.KeyEntry, Expired: expired}
+	t.note(a, command.EventDelete, made)
+	t.detach(&old)
+	at.Delete()
 }
 
 // attach files a record with what ends it, so that a key can neither outlive its session (L3) nor
 // its lifetime.
 func (t *keys) attach(r *record) {
-	t.bytes += r.size()
+	t.bytes += recordSize(r)
 	if r.Session != 0 {
-		t.owned.ReplaceOrInsert(r)
+		t.owned.Add(&record{Rank: uint64(r.Session), KeyEntry: command.KeyEntry{Key: r.Key}})
 	}
-	if r.due != 0 {
-		t.lifetimes(r).Push(r)
+	if r.Due != 0 {
+		t.lifetimes(r).Add(&record{Rank: r.Due, KeyEntry: command.KeyEntry{Key: r.Key}})
 	}
 }
 
-// detach takes r away from what would end it, and its bytes from the sum: whoever calls
-// it drops the record or attaches it again.
+// detach undoes attach.
 func (t *keys) detach(r *record) {
-	t.bytes -= r.size()
+	t.bytes -= recordSize(r)
 	if r.Session != 0 {
-		t.owned.Delete(r)
+		t.owned.Seek(uint64(r.Session), r.Key).Delete()
 	}
-	if r.due != 0 {
-		t.lifetimes(r).Remove(int(r.place))
+	if r.Due != 0 {
+		t.lifetimes(r).Seek(r.Due, r.Key).Delete()
 	}
 }
 
 // expire deletes a key whose session or lifetime has ended: a change of its own.
-func (t *keys) expire(a *apply, r *record) {
+func (t *keys) expire(a *apply, key string) {
 	if n := len(a.Out.Events); n >= 64 && n == cap(a.Out.Events) { // a whole slice may follow
 		a.ReserveEvents(max(n, min(a.Allowed, 1024)))
 	}
 	made := changes{next: a.m.LastRev + 1, all: t.made[:0]}
-	t.remove(r, true, &made)
+	t.remove(a, strings.Clone(key), t.find(key), true, &made) // the event must not keep a page alive
 	made.tell(a)
 	clear(made.all)
 	t.made = made.all
 }
 
+// firstDue returns the first key in an index of lifetimes, and whether it has expired by now.
+func firstDue(lifetimes *keytable.Table, now uint64) (string, bool) {
+	due, key, ok := lifetimes.Min()
+	return key, ok && due <= now
+}
+
 func (t *keys) due(a *apply) {
-	for len(t.mortal) > 0 && t.mortal[0].due <= a.Clock && a.Spend(table.WorkKeyTimers) {
-		t.expire(a, t.mortal[0])
-	}
-	for len(t.aging) > 0 && t.aging[0].due <= a.Now() && a.Spend(table.WorkKeyTimers) {
-		t.expire(a, t.aging[0])
+	t.expireDue(a, t.mortal, a.Clock)
+	t.expireDue(a, t.aging, a.Now())
+}
+
+func (t *keys) expireDue(a *apply, lifetimes *keytable.Table, now uint64) {
+	for key, due := firstDue(lifetimes, now); due && a.Spend(table.WorkKeyTimers); key, due = firstDue(lifetimes, now) {
+		t.expire(a, key)
 	}
 }
 
 func (t *keys) next() (clock uint64, some bool) {
-	if len(t.aging) > 0 {
-		clock, some = t.real.ClockAt(t.aging[0].due)
+	if due, _, ok := t.aging.Min(); ok {
+		clock, some = t.real.ClockAt(due)
 	}
-	if len(t.mortal) > 0 && (!some || t.mortal[0].due < clock) {
-		return t.mortal[0].due, true
+	if due, _, ok := t.mortal.Min(); ok && (!some || due < clock) {
+		return due, true
 	}
 	return clock, some
 }
 
 // ended deletes the keys of a session, in the order of their names.
 func (t *keys) ended(a *apply, s command.SessionID, _ bool) {
-	for _, r := range t.of(s, t.owned.Len()) {
-		t.expire(a, r)
+	for _, key := range t.of(s, t.owned.Len()) {
+		t.expire(a, key)
 	}
 }
 
 // of lists the first keys of a session before any is deleted, because a tree must not change
 // while it is walked.
-func (t *keys) of(s command.SessionID, most int) (all []*record) {
-	t.owned.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Session: s}}, func(r *record) bool {
-		if r.Session == s {
-			all = append(all, r)
+func (t *keys) of(s command.SessionID, most int) (all []string) {
+	for r := range t.owned.From(uint64(s), "") {
+		if r.Rank != uint64(s) {
+			break
 		}
-		return r.Session == s && len(all) < most
-	})
+		if all = append(all, r.Key); len(all) >= most {
+			break
+		}
+	}
 	return all
 }
 
-// Fields codes the records by key; the other trees follow from them.
+// Fields codes the records by key; the indexes follow from them.
 func (t *keys) Fields(k *codec.Coder) {
 	n := k.Count(t.byName.Len())
 	if k.Reading {
-		t.index = make(map[string]*record, min(uint64(n), k.Remaining()/16)) // n is only a claim
 		for i := 0; i < n && k.Err == nil; i++ {
 			k.Recycle()
 			t.restore(k)
@@ -377,72 +358,43 @@ func (t *keys) Fields(k *codec.Coder) {
 }
 
 func (t *keys) write(k *codec.Coder) {
-	tree := t.byName
-	im := t.saved.Freeze(k, func(k *codec.Coder, id codec.RecordID) (any, bool) { id.Addr.(*record).Fields(k); return nil, true })
-	if v := k.View; v != nil {
-		tree = tree.Clone() // copy-on-write, so adding and deleting a key need no barrier
-		im.Newer = func(id codec.RecordID) bool { return id.Addr.(*record).Created > command.Rev(v.Rev) }
+	all := t.byName
+	if k.View != nil {
+		all = all.Freeze()
 	}
 	k.Defer(func(k *codec.Coder) {
-		batch := make([]*record, 0, 32)
-		flush := func() {
-			prefetch(batch)
-			for i := 0; i < len(batch) && k.Yield(); i++ {
-				im.Write(k, codec.RecordID{Addr: batch[i]})
+		for r := range all.From(0, "") {
+			if !k.Yield() {
+				return
 			}
-			batch = batch[:0]
+			recordFields(k, r)
 		}
-		tree.Ascend(func(r *record) bool {
-			if batch = append(batch, r); len(batch) == cap(batch) {
-				flush()
-			}
-			return k.Err == nil
-		})
-		flush()
 	})
 }
 
-// prefetch reads records into the cache. They are scattered in memory, and in a short loop the
-// processor waits for many of them at once.
-//
-//go:noinline
-func prefetch(records []*record) (sum byte) {
-	for _, r := range records {
-		sum += byte(len(r.Key)) + byte(r.due)
-	}
-	for _, r := range records {
-		if len(r.Key) > 0 && len(r.Value) > 0 {
-			sum += r.Key[0] + r.Value[0] + r.Value[len(r.Value)-1]
-		}
-	}
-	return sum
-}
-
-func (r *record) Fields(k *codec.Coder) {
+func recordFields(k *codec.Coder, r *record) {
 	r.KeyEntry.Fields(k)
 	if k.Has(version.Second) {
-		k.Bool(&r.real)
+		k.Bool(&r.Real)
 	}
-	if r.real {
-		k.RealTime(&r.due)
+	if r.Real {
+		k.RealTime(&r.Due)
 	} else {
-		k.ClusterTime(&r.due)
+		k.ClusterTime(&r.Due)
 	}
 }
 
-// restore reads one record. A second one of the same key must be refused: link would replace the
-// first in the tree only, and the end of its lifetime would delete the second.
+// restore reads one record.
 func (t *keys) restore(k *codec.Coder) {
-	r := &record{}
-	if r.Fields(k); k.Err != nil {
+	var r record
+	if recordFields(k, &r); k.Err != nil {
 		return
 	}
-	if t.get(r.Key) != nil {
+	if !t.byName.Add(&r) {
 		k.Fail("key twice")
 		return
 	}
-	r.Value = table.Clone(r.Value)
-	t.link(r)
+	t.attach(&r)
 }
 
 // check looks for keys that nothing would ever end, or that end twice (L3), and for a sum
@@ -451,34 +403,29 @@ func (t *keys) restore(k *codec.Coder) {
 func (t *keys) check(open func(command.SessionID) bool) error {
 	owned, mortal := 0, 0
 	var bytes uint64
-	var err error
-	t.byName.Ascend(func(r *record) bool {
-		bytes += r.size()
+	for r := range t.byName.From(0, "") {
+		bytes += recordSize(r)
 		if r.Session != 0 {
 			owned++
-			if !open(r.Session) || !t.owned.Has(r) {
-				err = fmt.Errorf("L3: key %q belongs to session %x, which is not open", r.Key, uint64(r.Session))
+			if !open(r.Session) || !t.owned.Seek(uint64(r.Session), r.Key).Found {
+				return fmt.Errorf("L3: key %q belongs to session %x, which is not open", r.Key, uint64(r.Session))
 			}
 		}
-		if r.due != 0 {
+		if r.Due != 0 {
 			mortal++
-			if h := *t.lifetimes(r); int(r.place) >= len(h) || h[r.place] != r {
-				err = fmt.Errorf("keys: %q is out of its place among the mortal", r.Key)
+			if !t.lifetimes(r).Seek(r.Due, r.Key).Found {
+				return fmt.Errorf("keys: %q is out of its place among the mortal", r.Key)
 			}
 		}
-		return err == nil
-	})
-	if err == nil && (owned != t.owned.Len() || mortal != len(t.mortal)+len(t.aging)) {
-		err = fmt.Errorf("L3: %d of %d keys have sessions and %d lifetimes; %d and %d are filed", owned, t.byName.Len(), mortal, t.owned.Len(), len(t.mortal)+len(t.aging))
 	}
-	if err == nil && len(t.index) != t.byName.Len() {
-		err = fmt.Errorf("keys: %d of %d are in the index", len(t.index), t.byName.Len())
+	if filed := t.mortal.Len() + t.aging.Len(); owned != t.owned.Len() || mortal != filed {
+		return fmt.Errorf("L3: %d of %d keys have sessions and %d lifetimes; %d and %d are filed", owned, t.byName.Len(), mortal, t.owned.Len(), filed)
 	}
 	for dir := range t.appended {
 		bytes += dirSize(dir)
 	}
-	if err == nil && bytes != t.bytes {
-		err = fmt.Errorf("keys: they have %d bytes and are counted as %d", bytes, t.bytes)
+	if bytes != t.bytes {
+		return fmt.Errorf("keys: they have %d bytes and are counted as %d", bytes, t.bytes)
 	}
-	return err
+	return nil
 }

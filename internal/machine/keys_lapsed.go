@@ -29,7 +29,9 @@ func (m *Machine) lapseAt(clock uint64) *lapse {
 		return nil
 	}
 	t, now := &m.keys, m.Real.At(clock)
-	overdue := len(t.mortal) > 0 && t.mortal[0].due <= clock || len(t.aging) > 0 && t.aging[0].due <= now
+	_, byClock := firstDue(t.mortal, clock)
+	_, byRealTime := firstDue(t.aging, now)
+	overdue := byClock || byRealTime
 	if !overdue && len(m.sessions.remains.turns) == 0 {
 		return nil
 	}
@@ -37,10 +39,10 @@ func (m *Machine) lapseAt(clock uint64) *lapse {
 }
 
 func (l *lapse) has(r *record) bool {
-	if l == nil || r == nil {
+	if l == nil {
 		return false
 	}
-	return r.due != 0 && (r.real && r.due <= l.now || !r.real && r.due <= l.clock) || r.Session != 0 && l.ended.byID[r.Session] != nil
+	return r.Due != 0 && (r.Real && r.Due <= l.now || !r.Real && r.Due <= l.clock) || r.Session != 0 && l.ended.byID[r.Session] != nil
 }
 
 // mayCover reports whether a key with a prefix may have lapsed. Below version 3 it is exact only for
@@ -54,23 +56,23 @@ func (l *lapse) mayCover(t *keys, prefix string) (found bool) {
 		return !l.exact || l.hasBelow(t, prefix)
 	}
 	for _, s := range l.ended.turns {
-		t.owned.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Session: s.ID, Key: prefix}}, func(r *record) bool {
-			found = found || r.Session == s.ID && strings.HasPrefix(r.Key, prefix)
-			return false
-		})
+		for r := range t.owned.From(uint64(s.ID), prefix) {
+			found = found || r.Rank == uint64(s.ID) && strings.HasPrefix(r.Key, prefix)
+			break
+		}
 	}
 	return found
 }
 
 // hasBelow reports whether a key with a prefix has lapsed. It may visit all of them, which costs
 // less than the scan that has just read them.
-func (l *lapse) hasBelow(t *keys, prefix string) (found bool) {
-	t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: prefix}}, func(r *record) bool {
-		below := strings.HasPrefix(r.Key, prefix)
-		found = below && l.has(r)
-		return below && !found
-	})
-	return found
+func (l *lapse) hasBelow(t *keys, prefix string) bool {
+	for r := range t.byName.From(0, prefix) {
+		if below := strings.HasPrefix(r.Key, prefix); !below || l.has(r) {
+			return below
+		}
+	}
+	return false
 }
 
 // expireNamed deletes the lapsed keys that a transaction names.
@@ -88,7 +90,7 @@ func (t *keys) expireNamed(a *apply, c *command.Txn) {
 }
 
 func (t *keys) expireLapsed(a *apply, l *lapse, key string) {
-	if r := t.find(key); l.has(r) {
-		t.expire(a, r)
+	if r, ok := t.get(key); ok && l.has(&r) {
+		t.expire(a, key)
 	}
 }

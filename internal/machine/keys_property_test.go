@@ -314,7 +314,7 @@ func BenchmarkScanAPage(b *testing.B) {
 		b.Run(fmt.Sprintf("%d keys", n), func(b *testing.B) {
 			k := newKeys()
 			for i := range n {
-				k.link(&record{KeyEntry: command.KeyEntry{Key: fmt.Sprintf("key/%07d", i), Value: []byte("value"), Rev: 1, Created: 1}})
+				k.byName.Add(&record{KeyEntry: command.KeyEntry{Key: fmt.Sprintf("key/%07d", i), Value: []byte("value"), Rev: 1, Created: 1}})
 			}
 			q := &command.Query{Kind: command.QueryScan, Name: "key/", After: fmt.Sprintf("key/%07d", n/2), Limit: 100}
 			b.ReportAllocs()

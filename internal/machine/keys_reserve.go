@@ -34,7 +34,7 @@ func (t *keys) reserve(a *apply, c *command.Reserve) command.Result {
 		return table.Invalid(fmt.Sprintf("a key has 1 to %d bytes, not %d", command.MaxKey, len(c.Key)))
 	case !locks.holds(&c.Guard):
 		return command.Result{Code: command.StaleToken}
-	case t.find(c.Key) != nil:
+	case t.find(c.Key).Found:
 		return command.Result{Code: command.Conflict, Rev: t.revision(c.Key)}
 	}
 	if _, has := locks.reserved[c.Guard.Hold]; !has {

@@ -84,11 +84,11 @@ func TestAnOutageCountsForStoredResultsButNotForKeyTTLs(t *testing.T) {
 
 	b.wall += 2 * time.Hour
 	require.EqualValues(t, 1, add(), "a call that the outage interrupted can still be repeated")
-	require.Nil(t, b.m.keys.get("short"))
+	require.False(t, b.m.keys.find("short").Found)
 	b.run(2 * time.Minute)
 	require.EqualValues(t, 2, add())
-	require.NotNil(t, b.m.keys.get("lease"))
-	require.NotNil(t, b.m.keys.get("long"))
+	require.True(t, b.m.keys.find("lease").Found)
+	require.True(t, b.m.keys.find("long").Found)
 	b.run(time.Hour)
 	add()
 	require.Zero(t, b.m.keys.byName.Len())

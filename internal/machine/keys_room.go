@@ -9,7 +9,7 @@ import (
 // in the trees take. Without it a million keys of one byte would be free.
 const keyRoom = 128
 
-func (r *record) size() uint64 { return keySize(len(r.Key), len(r.Value)) }
+func recordSize(r *record) uint64 { return keySize(len(r.Key), len(r.Value)) }
 
 func keySize(key, value int) uint64 { return uint64(key) + uint64(value) + keyRoom }
 
@@ -97,9 +97,9 @@ func (t *keys) growth(c *command.Txn) (g size) {
 	// The order of a map does no harm here, because sums do not depend on it (R1).
 	for key, op := range last {
 		g.add(op)
-		if old := t.get(key); old != nil {
+		if old, ok := t.get(key); ok {
 			g.keys--
-			g.bytes -= int64(old.size())
+			g.bytes -= int64(recordSize(&old))
 		}
 	}
 	return g

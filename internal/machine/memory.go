@@ -48,6 +48,9 @@ func (m *Machine) memoryExhausted() bool {
 	return m.storedMemory()+table.Allocated(command.MaxTxnBytes) > m.memoryFor(command.BacklogShare, command.NoHeadroom)
 }
 
+// Size estimates the bytes of the whole state, in constant time.
+func (m *Machine) Size() int64 { return int64(m.memory()) }
+
 // memory estimates the heap that the whole state takes.
 func (m *Machine) memory() uint64 {
 	return m.storedMemory() + m.history.memory() + m.tasks.ResultMemory()

@@ -66,7 +66,7 @@ func (l *locks) named(space command.Space, name string) *lock {
 	if k == nil {
 		k = &lock{name: name, space: space, last: n.floor}
 		if n.byName == nil {
-			n.byName = btree.NewG(keyDegree, func(a, b *lock) bool { return a.name < b.name })
+			n.byName = btree.NewG(32, func(a, b *lock) bool { return a.name < b.name })
 		}
 		n.byName.ReplaceOrInsert(k)
 		n.bytes += uint64(len(name))

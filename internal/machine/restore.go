@@ -159,7 +159,7 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 		old.limit.Memory = m.limit.Memory
 	}
 	m.bound(a, &old.limit)
-	m.keys.renumber(m.anew)
+	m.keys.byName.Renumber(m.anew)
 	m.LastRev = max(m.anew(old.LastRev), m.anew(command.Rev(m.Floor))) + 1
 	m.history.restart(m.LastRev)
 	a.Emit(command.Event{Kind: command.EventRestored, Rev: m.LastRev})
@@ -175,15 +175,6 @@ func (m *Machine) inherit(a *apply, by *session, old *Machine) command.Result {
 // none is equal to one that somebody has read before.
 func (m *Machine) anew(r command.Rev) command.Rev {
 	return command.Rev(m.WithIncarnation(uint64(r) & (1<<command.CounterBits - 1)))
-}
-
-// renumber gives each key a revision of the present incarnation. It does not touch the
-// order of the tree.
-func (t *keys) renumber(anew func(command.Rev) command.Rev) {
-	t.byName.Ascend(func(r *record) bool {
-		r.Rev, r.Created = anew(r.Rev), anew(r.Created)
-		return true
-	})
 }
 
 // recall takes over the names that only the backup knows, with their last tokens (L2). All of them

@@ -25,11 +25,13 @@ import (
 
 // query answers QueryKey; now is the revision of the whole state.
 func (t *keys) query(q *command.Query, lapsed *lapse, now command.Rev) command.Result {
-	r := t.get(q.Name)
-	if r == nil || lapsed.has(r) {
+	r, ok := t.get(q.Name)
+	if !ok || lapsed.has(&r) {
 		return command.Result{Code: command.NotFound, Rev: now}
 	}
-	return command.Result{Rev: now, Body: command.Append(make([]byte, 0, entryBytes+len(r.Key)+len(r.Value)), &r.KeyEntry)}
+	k := codec.Coder{Buf: make([]byte, 0, entryBytes+len(r.Key)+len(r.Value))}
+	r.Fields(&k)
+	return command.Result{Rev: now, Body: k.Buf}
 }
 
 // scan returns one page. It costs what it returns, wherever it starts and however much there
@@ -76,7 +78,7 @@ func (t *keys) fill(q *command.Query, changed []string, p *page, lapsed *lapse) 
 // go on: where the directory ends. So a directory of a million keys costs one look, and
 // not a million.
 func (t *keys) read(q *command.Query, from string, p *page, lapsed *lapse) (behind string, on bool) {
-	t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: from}}, func(r *record) bool {
+	t.byName.From(0, from)(func(r *record) bool {
 		if !strings.HasPrefix(r.Key, q.Name) {
 			return false
 		}
@@ -96,12 +98,12 @@ func (t *keys) read(q *command.Query, from string, p *page, lapsed *lapse) (behi
 // found is an entry as it stands now.
 func (t *keys) found(q *command.Query, name string) (e command.KeyEntry, there bool) {
 	if !scanDir(q, name) {
-		if r := t.get(name); r != nil {
+		if r, ok := t.get(name); ok {
 			return r.KeyEntry, true
 		}
 		return command.KeyEntry{Key: name}, false
 	}
-	t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: name}}, func(r *record) bool {
+	t.byName.From(0, name)(func(r *record) bool {
 		there = strings.HasPrefix(r.Key, name)
 		return false
 	})

@@ -27,11 +27,11 @@ func (t *keys) readRange(q *command.Query, lapsed *lapse, now command.Rev) comma
 	}
 	switch {
 	case q.N == 0:
-		t.byName.AscendGreaterOrEqual(&record{KeyEntry: command.KeyEntry{Key: max(q.Name, q.After)}}, visit)
+		t.byName.From(0, max(q.Name, q.After))(visit)
 	case end == "":
-		t.byName.Descend(visit)
+		t.byName.Before(1, "")(visit) // all keys have rank 0
 	default:
-		t.byName.DescendLessOrEqual(&record{KeyEntry: command.KeyEntry{Key: end}}, func(r *record) bool { return r.Key == end || visit(r) })
+		t.byName.Before(0, end)(visit)
 	}
 	return command.Result{Rev: now, Body: command.Append(make([]byte, 0, p.size), &p.KeyList)}
 }

@@ -141,11 +141,11 @@ func (m *Machine) cleanUp(a *apply, s *session) (finished bool) {
 	if !m.tasks.CleanUp(&a.Step, &s.Session, more) {
 		return false
 	}
-	for _, r := range m.keys.of(s.ID, cleanupTurn+1) {
+	for _, key := range m.keys.of(s.ID, cleanupTurn+1) {
 		if !more() {
 			return false
 		}
-		m.keys.expire(a, r)
+		m.keys.expire(a, key)
 	}
 	return true
 }

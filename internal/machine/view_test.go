@@ -281,7 +281,7 @@ func TestAChangeOfSizeBetweenThePassesIsAnError(t *testing.T) {
 	for _, value := range [][]byte{nil, make([]byte, 200)} {
 		f := newTables(t)
 		largeTables[0].add(f, "a")
-		err := f.m.Freeze().Encode(pauses(func() {}), func(int64) error { f.m.keys.get("a").Value = value; return nil }, func([]byte) error { return nil })
+		err := f.m.Freeze().Encode(pauses(func() {}), func(int64) error { f.m.history.kept()[0].Body = value; return nil }, func([]byte) error { return nil })
 		require.ErrorIs(t, err, codec.ErrViewChanged)
 	}
 }

@@ -17,7 +17,8 @@ import (
 // internal/ needs no entry: see helper. Imports match exactly, so a row that allows a package
 // does not allow the packages below it. A package without a row uses its parent directory's.
 var floors = map[string][]string{
-	"internal/machine":                     {"internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine/internal/limittable"},
+	"internal/machine":                     {"internal/machine/internal/table", "internal/machine/internal/tasktable", "internal/machine/internal/limittable", "internal/machine/internal/keytable"},
+	"internal/machine/internal/keytable":   {},
 	"internal/machine/internal/limittable": {"internal/machine/internal/table"},
 	"internal/machine/internal/tasktable":  {"internal/machine/internal/table"},
 	"internal/machine/internal/table":      {},
