@@ -25,6 +25,17 @@ func (o *observed) Do(ctx context.Context, cmd command.Cmd) (command.Result, err
 	return res, err
 }
 
+// Start reports the call from wait, because Start itself must not block in a hook.
+func (o *observed) Start(cmd command.Cmd, linger bool) (wait func(context.Context) (command.Result, error)) {
+	answer, op := o.Client.Start(cmd, linger), hooks.Op(cmd.Op)
+	return func(ctx context.Context) (command.Result, error) {
+		call := o.hooks.Call(ctx, op)
+		res, err := answer(ctx)
+		call.End(err)
+		return res, err
+	}
+}
+
 func (o *observed) Query(ctx context.Context, q *command.Query) (command.Result, error) {
 	call := o.hooks.Call(ctx, hooks.Read)
 	res, err := o.Client.Query(ctx, q)

@@ -132,7 +132,8 @@ func (h *Hold) Guard() consensus.Guard {
 // repeated and never frees a later hold. Unlocking a lost hold is nil: nothing is
 // left to free. If ctx ends before the cluster has answered, freeing goes on in
 // the background and the error says so. Where holds are nested the lock is free when
-// all of them are unlocked; the outer one's Context lasts until then.
+// all of them are unlocked; the outer one's Context lasts until then. With [AsyncUnlock] or [Retain]
+// it does not wait for the cluster.
 func (h *Hold) Unlock(ctx context.Context) error {
 	if h.granted() != nil && h.done.CompareAndSwap(false, true) {
 		if h.nested() {

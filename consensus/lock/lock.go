@@ -18,6 +18,7 @@ import (
 // Token is a fencing token. The tokens of one lock name are consecutive (n, n+1,
 // ...) and never reused; each change of holder takes the next. A larger step means
 // that the name was idle for so long that it was forgotten. It fits in an int64.
+// Consecutive holds of a lock that a node retains share one token; see [Retain].
 type Token uint64
 
 // Errors to test for.
@@ -192,7 +193,8 @@ func (m *Mutex) Lock(ctx context.Context, opts ...Option) (*Hold, error) {
 	return m.lock(ctx, false, opts)
 }
 
-// TryLock takes the lock if it is free, and returns a [*LockedError] if it is not.
+// TryLock takes the lock if it is free, and returns a [*LockedError] if it is not. It waits briefly
+// for a lock that another node may be keeping unused; see [Retain].
 func (m *Mutex) TryLock(ctx context.Context, opts ...Option) (*Hold, error) {
 	return m.lock(ctx, true, opts)
 }

@@ -239,6 +239,7 @@ func (k *Keeper) Refusing(election bool, name string) <-chan struct{} {
 // closes every session, except that one with a hold in use only has its other holds released and is
 // left to expire. final says that nothing runs any more, so no session is opened from here on.
 func (k *Keeper) Release(ctx context.Context, final bool) error {
+	k.flushLocks(ctx)
 	k.mu.Lock()
 	k.leaving = k.leaving || final
 	k.mu.Unlock()

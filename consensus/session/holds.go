@@ -41,6 +41,8 @@ func (s *Session) Hold(seq uint64, h Holder) {
 		h.Lost(lost)
 	case w != nil && w.revoked != nil:
 		h.Wanted(*w.revoked)
+	case w != nil && w.recalled:
+		s.recall(seq)
 	}
 }
 
@@ -60,6 +62,8 @@ func (s *Session) heed(notes []command.Note) {
 		switch n.What {
 		case command.NoteEnding:
 			s.revoked(n.Seq, Revocation{Ending: true})
+		case command.NoteRecalled:
+			s.recall(n.Seq)
 		case command.NoteTooMany:
 			s.tell(command.Event{Kind: command.EventTurnedAway, Seq: n.Seq, N: n.N})
 		case command.NoteGone:

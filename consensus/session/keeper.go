@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -56,6 +57,8 @@ type Keeper struct {
 	checks sync.WaitGroup // health checks, which may not end
 
 	resuming turns
+
+	locks atomic.Pointer[LockCache] // nil until a lock needs it
 
 	mu      sync.Mutex // guards what follows; no method of a Session is called under it
 	open    agenda
@@ -312,6 +315,7 @@ func (k *Keeper) Go(fn func(ctx context.Context)) {
 // answered is left to expire. A node uses [Keeper.Drain] and [Keeper.Release] instead, which keep
 // the sessions usable while functions stop.
 func (k *Keeper) Leave(ctx context.Context) error {
+	k.flushLocks(ctx)
 	k.mu.Lock()
 	// Before the list is made: a session that came behind it would be left open.
 	k.leaving = true
@@ -330,8 +334,10 @@ func (k *Keeper) Leave(ctx context.Context) error {
 }
 
 // Close ends every session of the node for its owners, with [consensus.ErrClosed]
-// as the cause, and returns when nothing runs any more. The cluster is told nothing.
+// as the cause, and returns when nothing runs any more. The cluster is told nothing, except that
+// locks which callers have already unlocked are released first, for up to a second.
 func (k *Keeper) Close() {
+	k.flushLocks(k.ctx)
 	// Under the lock, where Go looks: work that began later would not be waited for.
 	k.mu.Lock()
 	k.stop(consensus.ErrClosed)

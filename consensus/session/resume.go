@@ -58,6 +58,7 @@ func (s *Session) Suspend(ctx context.Context) error {
 	if s.secret == nil {
 		return fmt.Errorf("%s: %w: it cannot be resumed", what, consensus.ErrInvalid)
 	}
+	s.keeper.recallLocks() // or the next process would inherit the idle ones
 	s.leaveBehind()
 	err := s.quiet(ctx)
 	if err == nil { // or the next process would have what this one has unlocked

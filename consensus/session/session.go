@@ -231,7 +231,15 @@ func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.
 		return command.Result{Code: command.NoSession}, fmt.Errorf("session %s: %w: %w", s.ID(), consensus.ErrSessionExpired, errSuspended)
 	}
 	res, err := s.keeper.Do(ctx, cmd)
+	return s.conclude(ctx, &cmd, res, err)
+}
+
+// conclude records the outcome of a command.
+func (s *Session) conclude(ctx context.Context, cmd *command.Cmd, res command.Result, err error) (command.Result, error) {
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
+		if !cmd.Op.Locks() { // only a release keeps this write from being applied under the next hold (protocol 38)
+			s.keeper.recallLocks()
+		}
 		// The answer stays in the cluster for as long as the sequence is not settled.
 		seq := cmd.Seq // or every command would be on the heap for the few that get here
 		s.record(func(b *books) { b.mayRetry(seq) })
@@ -250,7 +258,7 @@ func (s *Session) send(ctx context.Context, cmd command.Cmd, due bool) (command.
 	s.record(func(b *books) {
 		if err == nil { // an answer proves that the command's list of settled sequences was applied with it
 			b.told(cmd.Done)
-			b.receive(&cmd, len(res.Body))
+			b.receive(cmd, len(res.Body))
 		}
 		b.settle(cmd.Seq)
 	})

@@ -14,12 +14,13 @@ import (
 
 // wait is an Acquire from before it is sent until it is a hold or given up.
 type wait struct {
-	space   command.Space
-	name    string
-	news    chan command.Event // made by who needs it first; has room for the one event that it ever gets
-	told    bool               // it had that
-	denied  error              // the policy no longer allows it
-	revoked *Revocation        // it was granted, and is wanted back already
+	space    command.Space
+	name     string
+	news     chan command.Event // made by who needs it first; has room for the one event that it ever gets
+	told     bool               // it had that
+	denied   error              // the policy no longer allows it
+	revoked  *Revocation        // it was granted, and is wanted back already
+	recalled bool               // it was granted as a retained lock, and is recalled already
 }
 
 // Await begins a wait: it is called before the Acquire with that sequence is sent, because
@@ -84,6 +85,8 @@ func (s *Session) event(e command.Event) {
 		s.marked(string(e.Body))
 	case command.EventRevoked:
 		s.revoked(e.Seq, Revocation{Ending: e.N != 0, Reason: string(e.Body)})
+	case command.EventRecalled:
+		s.recall(e.Seq)
 	case command.EventAssigned:
 		s.notice(e, &s.assigned, e.Seq, e.N)
 	case command.EventCancel:
@@ -92,6 +95,7 @@ func (s *Session) event(e command.Event) {
 		s.notice(e, &s.cancels, 0, 0) // it has no counter
 	case 0: // another leader, so that news may be lost, or another policy
 		s.ask(nil)
+		s.keeper.recallLocks()
 		s.notice(e, &s.assigned, 0, 0)
 	}
 }

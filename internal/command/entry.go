@@ -281,6 +281,9 @@ const (
 	// EventEnding: it is ending, and nothing renews it any more. Body says why.
 	EventEnding EventKind = 6
 
+	// EventRecalled: another request wants the retained lock Seq, which is to be released when it is not in use.
+	EventRecalled EventKind = 7
+
 	// EventSettings: the settings of the queue Name, for which the session has a Declaration, have
 	// changed. Body is a SettingsChange, or empty if the declaration was dropped.
 	EventSettings EventKind = 9

@@ -69,7 +69,7 @@ type Acquire struct {
 	Name  string
 	Try   bool   // do not stand in line
 	Label string // shown to those it blocks; at most 1 KiB
-	Value []byte // elections: what the leader announces; at most 64 KiB
+	Value []byte // elections: what the leader announces; at most 64 KiB. Locks: see ValueRetain
 
 	// Lineage are the holds in whose context the call is made: the edges of the wait graph, by
 	// which a deadlock is found. Without it none ever is.
@@ -103,6 +103,19 @@ func (m *Acquire) Fields(k *codec.Coder) {
 	k.Uint64(&m.Permits)
 	k.Uint64(&m.Limit)
 }
+
+// Values of an exclusive lock that concern retention (protocol 39). Below cluster version 3 they mean
+// nothing, so a client can ask at any version.
+const (
+	// ValueRetain in an Acquire asks to be told when another request wants the lock. N of an OK
+	// answer is 1 if the cluster agrees.
+	ValueRetain = "\x00?"
+	// ValueRetained is the value of such a hold until it is recalled.
+	ValueRetained = "\x00!"
+)
+
+// Retained reports whether the holder of a lock may be keeping it without using it.
+func (m *Owner) Retained() bool { return string(m.Value) == ValueRetained }
 
 // Grants says what a hold of several locks, or of permits, has of each.
 type Grants struct{ Each []Grant }

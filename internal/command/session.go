@@ -98,9 +98,10 @@ type NoteKind uint8
 
 // The notes; stored in snapshots.
 const (
-	NoteEnding  NoteKind = 1 // the hold is ending: it is free when its owner says so, or at a deadline
-	NoteTooMany NoteKind = 2 // the wait was turned away: the semaphore has only N permits now
-	NoteGone    NoteKind = 3 // the hold was taken away, and others may have the name
+	NoteEnding   NoteKind = 1 // the hold is ending: it is free when its owner says so, or at a deadline
+	NoteTooMany  NoteKind = 2 // the wait was turned away: the semaphore has only N permits now
+	NoteGone     NoteKind = 3 // the hold was taken away, and others may have the name
+	NoteRecalled NoteKind = 4 // see EventRecalled
 )
 
 // CloseSession ends the sender's session and all that hangs on it, in one step: its locks

@@ -63,6 +63,9 @@ func (l *Lock) Waited(token uint64, err error) {
 	}
 }
 
+// Series returns the lock's metrics, or nil.
+func (l *Lock) Series() *recorder.Lock { return l.series }
+
 // Failed counts an acquisition that failed.
 func (l *Lock) Failed(why recorder.Reason) { l.series.Failed(why) }
 

@@ -155,7 +155,8 @@ func (r *request) whole() *request {
 // acquire grants what is free, or lets the request into the line.
 //
 // Whoever is granted at once has that as the answer; who is queued hears of it by an
-// event. A wait that could never end is taken out again and answered Deadlock.
+// event. A wait that could never end is taken out again and answered Deadlock. A request that is
+// not granted at once recalls the retained locks in its way.
 func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result {
 	if why := c.Problem(); why != "" {
 		return table.Invalid("acquire: " + why)
@@ -164,10 +165,12 @@ func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result
 	for _, name := range c.More {
 		l.purge(a, c.Space, name)
 	}
+	retain := takeRetainMark(a, c)
 	if r := l.inherited(s, c); r != nil {
 		return l.reclaim(a, r, c)
 	}
 	if r := l.refuse(a.Clock, c); r.Code != command.OK {
+		l.recallAll(a, c)
 		return r
 	}
 	c.Lineage = l.known(c.Lineage)
@@ -177,8 +180,12 @@ func (l *locks) acquire(a *apply, s *session, c *command.Acquire) command.Result
 	s.enlist(r)
 	// It stands last everywhere, so that what lets it in at one name lets it in at all.
 	if r.lock.grant(a, r); r.held() {
+		if retain && l.retain(a, r) {
+			return command.Result{Token: r.token, N: 1}
+		}
 		return r.taken()
 	}
+	l.recallAll(a, c)
 	if cycle := l.deadlock(r); cycle != nil {
 		l.withdraw(r)
 		l.settle(a, r)
@@ -417,6 +424,9 @@ func (l *locks) downgrade(a *apply, s *session, c *command.Downgrade) command.Re
 		return table.Invalid("downgrade: only a single lock held for writing can be")
 	}
 	l.changingRequest(r)
+	if r.retained(a) {
+		l.endRetention(r)
+	}
 	r.shared, r.token = true, r.lock.draw(a)
 	r.lock.grant(a, nil)
 	return command.Result{Token: r.token}

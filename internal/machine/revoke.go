@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // Only the holder frees a name early. Whoever else wants it free marks the hold as
@@ -264,4 +265,63 @@ func (l *locks) transfer(a *apply, c *command.Transfer) command.Result {
 		l.mark(a, h, "leadership goes to "+c.Node)
 	}
 	return command.Result{Token: k.last, N: 1, Rev: a.m.LastRev}
+}
+
+// A recall asks for a retained lock back (protocol 39). Unlike a revocation it has no deadline, because
+// a caller may be using the lock.
+
+// takeRetainMark removes a request for retention from c, and reports whether it had a valid one.
+func takeRetainMark(a *apply, c *command.Acquire) bool {
+	if a.ClusterVersion < version.Third || c.Space != command.SpaceLock || string(c.Value) != command.ValueRetain {
+		return false
+	}
+	c.Value = nil
+	return !c.Shared && len(c.More) == 0
+}
+
+// retain marks a new hold as retained, unless half of a limit that it counts against is used.
+func (l *locks) retain(a *apply, r *request) bool {
+	bytes := l.bytes + uint64(len(command.ValueRetained))
+	if l.requests+l.delays > l.limit.Requests/2 || bytes > l.limit.RequestBytes/2 ||
+		a.m.storedMemory() > a.m.memoryFor(command.LockShare, command.NoHeadroom)/2 {
+		return false
+	}
+	r.fill().value, l.bytes = []byte(command.ValueRetained), bytes
+	return true
+}
+
+func (r *request) retained(a *apply) bool {
+	return a.ClusterVersion >= version.Third && r.lock.space == command.SpaceLock && string(r.detail().value) == command.ValueRetained
+}
+
+func (l *locks) endRetention(r *request) {
+	l.changingRequest(r)
+	l.bytes -= uint64(len(r.more.value))
+	r.more.value = nil
+}
+
+// recallAll recalls the retained locks among the names of c.
+func (l *locks) recallAll(a *apply, c *command.Acquire) {
+	l.recallOne(a, l.lookup(c.Space, c.Name))
+	for _, name := range c.More {
+		l.recallOne(a, l.lookup(c.Space, name))
+	}
+}
+
+// recallOne tells the owner of a retained lock that it is wanted, by an event and in the answers to its
+// renewals. The hold is an ordinary one from then on. A session without room for the note gets the
+// event again with each further request.
+func (l *locks) recallOne(a *apply, k *lock) {
+	if k == nil || k.holder == nil || !k.holder.retained(a) || k.holder.session.Ended {
+		return
+	}
+	r, s := k.holder, k.holder.session
+	a.Emit(command.Event{Kind: command.EventRecalled, Session: s.ID, Seq: r.seq})
+	if _, noted := s.notes[r.seq]; !noted && !r.orphaned() {
+		if len(s.notes) >= maxNotes {
+			return
+		}
+		s.note(r.seq, command.Note{What: command.NoteRecalled})
+	}
+	l.endRetention(r)
 }

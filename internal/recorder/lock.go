@@ -40,6 +40,8 @@ type Lock struct {
 	Wait, Hold Histogram
 	Failures   [reasons]atomic.Uint64
 	Lost       atomic.Uint64
+	Retaken    atomic.Uint64 // acquisitions of a retained lock
+	Releasing  atomic.Int64  // unanswered releases that no caller waits for
 
 	recorder *Recorder
 
@@ -86,6 +88,20 @@ func (r *Recorder) Locks() (all []*Lock) {
 func (l *Lock) Failed(why Reason) {
 	if l != nil {
 		l.Failures[why].Add(1)
+	}
+}
+
+// CountRetake records that an acquisition found its lock retained.
+func (l *Lock) CountRetake() {
+	if l != nil {
+		l.Retaken.Add(1)
+	}
+}
+
+// AddReleasing changes the number of background releases.
+func (l *Lock) AddReleasing(n int64) {
+	if l != nil {
+		l.Releasing.Add(n)
 	}
 }
 

@@ -51,6 +51,10 @@ type Client struct {
 	link   link   // where calls go now; nil while there is no leader
 	closed bool
 
+	// Calls that wait for the next one: see start.go.
+	lingering   []*call
+	lingerTimer *time.Timer
+
 	// Holding writes back: see gate.go.
 	gates       [flow.Lines]gate // that of flow.Prompt stays empty
 	backlog     Backlog
@@ -87,6 +91,7 @@ type call struct {
 	retry   bool            // asks for the outcome of a call that was given up
 	ctx     context.Context // the caller's
 	query   bool
+	linger  bool // see Client.Start
 	urgent  bool // taken beyond the bounds on what is outstanding
 	closing bool // ends its session: that this is not there any more is a success
 	done    chan struct{}
@@ -148,19 +153,28 @@ func (c *Client) Genesis() uint64 {
 // calls or 64 MiB of them (commands that renew or give back are taken all the same), ErrInvalid for
 // a command above 2 MiB, ErrDenied, ErrClosed.
 func (c *Client) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
-	if err := c.permittedCommand(&cmd); err != nil {
+	k, err := c.newCall(ctx, &cmd)
+	if err != nil {
 		return command.Result{}, err
+	}
+	return c.send(ctx, k)
+}
+
+// newCall checks and encodes a command.
+func (c *Client) newCall(ctx context.Context, cmd *command.Cmd) (*call, error) {
+	if err := c.permittedCommand(cmd); err != nil {
+		return nil, err
 	}
 	// Encoded once and before anything else, so that every attempt sends the same command.
 	b := cmd.Encode()
 	if len(b) > protocol.MaxCommand {
-		return command.Result{}, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
+		return nil, fmt.Errorf("do: %w: a command of %d bytes, at most %d are allowed", outcome.ErrInvalid, len(b), protocol.MaxCommand)
 	}
 	line := flow.LineOf(cmd.Op, len(b))
-	return c.send(ctx, &call{
-		cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session, line: line, prompt: line == flow.Prompt && !flow.IsBarrier(&cmd),
+	return &call{
+		cmd: b, issued: issuedAt(ctx, cmd.Op), op: cmd.Op, session: cmd.Session, line: line, prompt: line == flow.Prompt && !flow.IsBarrier(cmd),
 		urgent: cmd.Op.Urgent(), closing: cmd.Op == command.OpCloseSession, done: make(chan struct{}),
-	})
+	}, nil
 }
 
 // Query reads the state linearizably: what it returns was current at some moment
@@ -212,6 +226,11 @@ func (c *Client) send(ctx context.Context, k *call) (command.Result, error) {
 	} else if err != nil {
 		return command.Result{}, err
 	}
+	return c.await(ctx, k)
+}
+
+// await returns the outcome of a call that was added, and gives it up when ctx ends.
+func (c *Client) await(ctx context.Context, k *call) (command.Result, error) {
 	select {
 	case <-k.done:
 	case <-ctx.Done():
@@ -243,7 +262,7 @@ func (c *Client) add(ctx context.Context, k *call) error {
 	c.calls[k.id] = k
 	c.bytes += len(k.cmd)
 	if c.link != nil {
-		c.hand(c.link, k)
+		c.dispatch(k)
 	}
 	return nil
 }

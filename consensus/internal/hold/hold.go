@@ -30,6 +30,7 @@ import (
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/hooks"
+	"github.com/clatter-go/clatter/internal/recorder"
 )
 
 // Causes of the end of a hold's context.
@@ -53,7 +54,13 @@ type Hold struct {
 	own    bool // sess lives and dies with this hold
 	shared bool // for reading
 
+	queued   bool      // it had to wait
+	accepted bool      // the cache has taken it over; guarded by cache.mu
+	cache    *cache    // nil if Release waits for the cluster
+	kept     *retained // nil unless the grant may serve further holds
+
 	observers hooks.Hold
+	series    *recorder.Lock
 
 	mu       sync.Mutex // guards what follows
 	asked    bool       // it is wanted back
@@ -63,6 +70,7 @@ type Hold struct {
 	stopped  bool       // the holder was told to stop, and the cluster keeps the hold: see Stop
 	stopDue  bool       // it is stopped when busy reaches 0
 	observed bool       // observers have heard of its beginning, and not of its end
+	guarded  bool       // Guard was called
 	nests    int32      // nested holds of the same lock that are not given back yet
 	runs     int32      // functions of Run that have not returned
 	busy     int32      // functions that StopWhenIdle waits for
@@ -248,6 +256,9 @@ func (h *Hold) Guard() consensus.Guard {
 	if h == nil {
 		return consensus.Guard{}
 	}
+	h.mu.Lock()
+	h.guarded = true // before the check below, so that Release sees every guard that is valid
+	h.mu.Unlock()
 	g := consensus.Guard{Guard: command.Guard{Space: h.space, Name: h.name, Hold: h.Ref()}, Session: h.sess}
 	// Token 0 is no hold's: a transaction that is guarded by it is refused.
 	if err := h.Gone(); err == nil || errors.Is(err, ErrLost) && err != ErrLeaving && Closing(h.sess) {
@@ -282,6 +293,7 @@ func (h *Hold) Verify(ctx context.Context) error {
 			return fmt.Errorf("verify %q: %w", h.name, err)
 		}
 		// The cluster says that it is over; false is final, so the hold must end here too.
+		h.kept.notify(func(current *Hold) { current.end(ErrLost) })
 		h.sess.Drop(h.seq)
 		h.end(ErrLost)
 		h.vacate()
@@ -325,7 +337,8 @@ func (h *Hold) GiveBack() {
 // Release ends the hold for its holder and frees the name, once the hold itself and
 // all that are nested in it are given back. It may be repeated: it names this hold
 // and can never free a later one. If ctx ends before the cluster has answered,
-// freeing goes on in the background. Releasing a lost hold is nil.
+// freeing goes on in the background. Releasing a lost hold is nil. With Request.Async it leaves
+// the rest to the cache once the hold has ended.
 func (h *Hold) Release(ctx context.Context) error {
 	if h == nil {
 		return errMissing
@@ -341,9 +354,18 @@ func (h *Hold) Release(ctx context.Context) error {
 	}
 	// Belief ends before anything is sent: the name may be another's as soon as the command is
 	// applied, which is before its answer is here.
-	h.sess.Drop(h.seq)
+	if h.kept == nil {
+		h.sess.Drop(h.seq)
+	}
 	h.end(ErrReleased)
-	if errors.Is(h.Err(), ErrLost) { // its caller has nothing to wait for, perhaps on a node that is cut off
+	lost := errors.Is(h.Err(), ErrLost)
+	if !lost && h.cache != nil && h.cache.accept(h) {
+		return nil
+	}
+	if h.kept != nil {
+		h.detach()
+	}
+	if lost { // its caller has nothing to wait for, perhaps on a node that is cut off
 		h.sess.Insist(h.free)
 		return nil
 	}
@@ -356,6 +378,12 @@ func (h *Hold) Release(ctx context.Context) error {
 	h.sess.Insist(h.free)
 	err = pending(ctx, err, h.free)
 	return fmt.Errorf("release %q (token %d), which goes on in the background: %w", h.name, h.token, err)
+}
+
+// detach ends the notices for a hold whose grant serves no further hold.
+func (h *Hold) detach() {
+	h.kept.recall()
+	h.sess.Drop(h.seq)
 }
 
 // unused reports whether nobody needs the hold any more and the cluster still has it.
@@ -401,12 +429,14 @@ func (h *Hold) giveBack(ctx context.Context) error {
 		send = h.sess.Do // not of a session that was suspended: the next process is to have it
 	}
 	res, err := send(ctx, op, m)
-	return outcome(res, err, func(res command.Result) error {
-		if res.Code == command.NotFound || res.Code == command.Cancelled { // there is nothing left to free
-			return nil
-		}
-		return session.Refused("release", res)
-	})
+	return outcome(res, err, releaseError)
+}
+
+func releaseError(res command.Result) error {
+	if res.Code == command.NotFound || res.Code == command.Cancelled { // there is nothing left to free
+		return nil
+	}
+	return session.Refused("release", res)
 }
 
 // outcome returns what judge makes of an answer. If that is unknown, Retry returns the same.

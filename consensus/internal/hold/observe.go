@@ -46,6 +46,7 @@ func countFailure(ctx context.Context, l *hooks.Lock, res command.Result, err er
 // observe reports the beginning of the hold, before its holder gets it. A hook may take longer than
 // the lease lasts: then the hold is dropped, and the error says why.
 func (h *Hold) observe(l *hooks.Lock) error {
+	h.series = l.Series()
 	l.Hold(h.values, &h.observers, uint64(h.TokenOf(h.name)))
 	h.mu.Lock()
 	h.observed = true

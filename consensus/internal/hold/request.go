@@ -15,9 +15,13 @@ import (
 // or Private says otherwise.
 type Request struct {
 	command.Acquire
-	session *session.Session
-	ttl     time.Duration // of a session that the hold has to itself; 0: none
-	fault   error         // of the first option that cannot work
+	Async  bool          // Release does not wait for the cluster
+	Retain time.Duration // how long the unused lock may be kept; it needs Async
+
+	patience time.Duration // after which a wait ends as Locked; 0: never
+	session  *session.Session
+	ttl      time.Duration // of a session that the hold has to itself; 0: none
+	fault    error         // of the first option that cannot work
 }
 
 // Under hangs the hold on s.
@@ -89,8 +93,8 @@ func lineage(ctx context.Context, k *session.Keeper) (refs []command.HoldRef, er
 	return refs, nil
 }
 
-// Acquire asks, and stands in line if need be. refusal makes an error of an answer that refuses the
-// request. what names the call in other errors.
+// Acquire retakes a retained lock, or else asks the cluster and waits if need be. refusal makes an error
+// of an answer that refuses the request. what names the call in other errors.
 //
 // After ctx ends it returns at once. What may have become of the request is undone
 // in the background: a wait is cancelled, a grant that slipped in is given back.
@@ -102,7 +106,15 @@ func Acquire(ctx context.Context, k *session.Keeper, r Request, what func() stri
 		return nil, fmt.Errorf("%s: %w: session %s is of another node", what(), consensus.ErrInvalid, r.session.ID())
 	}
 	l := observers(k, r.Space, r.Name, r.Shared)
-	h, res, err := obtain(l.Wait(ctx), ctx, k, r)
+	waiting := l.Wait(ctx)
+	var res command.Result
+	var err error
+	h := cacheOf(k, r.Async).retake(ctx, &r)
+	if h != nil {
+		l.Series().CountRetake()
+	} else {
+		h, res, err = obtain(waiting, ctx, k, r)
+	}
 	if h == nil {
 		if err != nil {
 			err = fmt.Errorf("%s: %w", what(), err)
@@ -131,7 +143,7 @@ func obtain(ctx, caller context.Context, k *session.Keeper, r Request) (*Hold, c
 		if err != nil {
 			return nil, command.Result{}, err
 		}
-		h, res, err := acquire(ctx, caller, s, own, r)
+		h, res, err := contend(ctx, caller, s, own, r)
 		if h != nil {
 			return h, res, nil
 		}
@@ -177,13 +189,17 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	// Whoever suspends the session waits until nothing is left of what fails for that.
 	s.Owe(1)
 	defer s.Owe(-1)
+	if r.retainable() {
+		r.Value = []byte(command.ValueRetain)
+	}
 	seq := s.Sequence()
 	// Before the command is sent: the grant may come before its answer.
 	s.Await(seq, r.Space, r.Name)
 	res, err = s.DoAt(ctx, seq, command.OpAcquire, &r.Acquire)
 	undo := err != nil && sent(err)
 	session.OnRetry(err, func(command.Result) (any, error) { return nil, errUndone })
-	if err == nil && res.Code == command.Queued {
+	queued := err == nil && res.Code == command.Queued
+	if queued {
 		res, err = queue(caller, s, &r, seq, res.N)
 		undo = err != nil || res.Code != command.OK
 	}
@@ -195,7 +211,8 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 		return nil, res, err
 	}
 	h := &Hold{space: r.Space, name: r.Name, sess: s, own: own, seq: seq, token: res.Token, shared: r.Shared, values: caller, outer: innermost(caller)}
-	s.Hold(seq, h)
+	h.queued = queued
+	s.Hold(seq, r.holder(h, res))
 	if len(res.Body) > 0 {
 		var all command.Grants
 		if err = command.Decode(res.Body, &all); err != nil {
@@ -217,6 +234,17 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	return h, res, nil
 }
 
+// holder applies the options about the release to a new hold, and returns who takes its notices.
+func (r *Request) holder(h *Hold, granted command.Result) session.Holder {
+	if r.Async {
+		h.cache = cacheOf(h.sess.Keeper(), true)
+	}
+	if r.retainable() && granted.N == 1 {
+		return h.cache.retain(h, r.terms())
+	}
+	return h
+}
+
 // sent reports whether some copy of a request may still be on its way, and would stand in
 // line for nobody. ErrUnknown says it, whatever else is in the error: it also
 // has the cause for which the caller's context ended.
@@ -227,6 +255,15 @@ func sent(err error) bool {
 
 // queue waits for what ends a wait.
 func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint64) (command.Result, error) {
+	// The wait may outlast the holds around it. If their grants were kept, the cluster would see deadlocks.
+	for h := innermost(ctx); h != nil; h = h.outer {
+		h.kept.recall()
+	}
+	if r.patience > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, r.patience)
+		defer cancel()
+	}
 	for refusing := r.refusing(s.Keeper()); ; {
 		select {
 		case e := <-s.News(seq):
@@ -238,6 +275,9 @@ func queue(ctx context.Context, s *session.Session, r *Request, seq, place uint6
 			}
 			return command.Result{Token: e.Token, Body: e.Body}, nil
 		case <-ctx.Done():
+			if r.patience > 0 {
+				return command.Result{Code: command.Locked}, nil
+			}
 			// It is in line until that is cancelled, and may be granted before.
 			return command.Result{}, consensus.Undone(fmt.Errorf("%w, in line behind the holder and %d others", context.Cause(ctx), max(place, 1)-1), errUndone)
 		case <-s.Context().Done():

@@ -111,7 +111,7 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 		return nil, fmt.Errorf("%w: nested holds of it are in use", consensus.ErrInvalid)
 	}
 	h.sess.Await(h.seq, h.space, h.name) // or a revocation meanwhile would find nobody
-	h.sess.Drop(h.seq)
+	h.detach()
 	h.end(ErrReleased)
 	res, err := h.sess.Do(ctx, command.OpDowngrade, &command.Downgrade{Name: h.name, Target: h.seq, Token: h.token})
 	session.OnRetry(err, func(command.Result) (any, error) { return nil, ErrReleased })
@@ -120,6 +120,7 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 	}
 	read := &Hold{
 		space: h.space, name: h.name, sess: h.sess, own: h.own, seq: h.seq, token: res.Token, shared: true, values: h.mark(h.values), outer: h.outer,
+		cache: h.cache,
 	}
 	h.bequeath(read)
 	h.sess.Hold(h.seq, read)
@@ -152,7 +153,7 @@ func (h *Hold) cede() bool {
 // drop frees in the background what is left of a hold, whatever its token is by now. To
 // Release it is to wait for that.
 func (h *Hold) drop() {
-	h.sess.Drop(h.seq)
+	h.detach()
 	h.end(ErrReleased)
 	h.mu.Lock()
 	h.given, h.freed, h.vague = true, false, true

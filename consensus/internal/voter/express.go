@@ -53,7 +53,7 @@ func (c *caller) becomeExpress(p *protocol.Parser) error {
 // their order with the assignments, which carry payloads.
 func aboutLeases(kind command.EventKind) bool {
 	switch kind {
-	case command.EventGranted, command.EventTurnedAway, command.EventRevoked, command.EventEnding, command.EventClosed:
+	case command.EventGranted, command.EventTurnedAway, command.EventRevoked, command.EventRecalled, command.EventEnding, command.EventClosed:
 		return true
 	default:
 		return false

@@ -1,0 +1,40 @@
+package hold
+
+import (
+	"context"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/session"
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// recallWait is the least time that a Try gives another node to release a retained lock.
+const recallWait = 250 * time.Millisecond
+
+// contend is acquire, but does not accept a refusal that may be due to a lock that no caller holds:
+// one that this node is releasing, or that a node retains.
+func contend(ctx, caller context.Context, s *session.Session, own bool, r Request) (*Hold, command.Result, error) {
+	c := cacheOf(s.Keeper(), false)
+	releases, inUse := c.makeWay(&r)
+	began := time.Now()
+	h, res, err := acquire(ctx, caller, s, own, r)
+	if h == nil && err == nil && len(releases) > 0 { // a release stays behind writes, which a request overtakes
+		c.await(ctx, releases)
+		h, res, err = acquire(ctx, caller, s, own, r)
+	}
+	if err != nil || inUse || !refusedByRetained(res) {
+		return h, res, err
+	}
+	// The refusal has recalled the lock. Only its node knows whether it is in use.
+	r.Try, r.patience = false, recallWait+4*min(time.Since(began), time.Second)
+	h, _, err = acquire(ctx, caller, s, own, r)
+	return h, res, err
+}
+
+func refusedByRetained(res command.Result) bool {
+	if res.Code != command.Locked {
+		return false
+	}
+	var info command.LockInfo
+	return command.Decode(res.Body, &info) == nil && len(info.Holders) == 1 && info.Holders[0].Retained()
+}

@@ -1,0 +1,37 @@
+package lock_test
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+)
+
+func ExampleRetain() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	n := alone(ctx)
+	defer n.Close()
+	if err := n.Ready(ctx); err != nil {
+		fmt.Println(err)
+		return
+	}
+
+	update := func(opts ...lock.Option) {
+		err := n.Mutex("account/7").Do(ctx, func(_ context.Context, h *lock.Hold) error {
+			fmt.Println("token", h.Token())
+			return nil
+		}, opts...)
+		if err != nil {
+			fmt.Println(err)
+		}
+	}
+	update(lock.Retain(30 * time.Second)) // one commit
+	update(lock.Retain(30 * time.Second)) // none: the node still has the lock
+	update(lock.AsyncUnlock())            // any other request recalls it
+	// Output:
+	// token 1
+	// token 1
+	// token 2
+}

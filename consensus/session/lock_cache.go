@@ -1,0 +1,81 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/clatter-go/clatter/internal/command"
+)
+
+// LockCache has the locks that callers have unlocked and that the cluster still assigns to this node.
+// It is for package hold.
+type LockCache interface {
+	// RecallAll releases each retained lock as soon as it is not in use. It does not block.
+	RecallAll()
+	// Flush ends retention for good, and waits for the releases under way until ctx ends.
+	Flush(ctx context.Context)
+}
+
+// LockCache returns the keeper's cache. If there is none, it calls create, or returns nil if create
+// is nil. It is for package hold.
+func (k *Keeper) LockCache(create func(*Keeper) LockCache) LockCache {
+	if create != nil && k.locks.Load() == nil {
+		k.locks.CompareAndSwap(nil, new(create(k)))
+	}
+	if c := k.locks.Load(); c != nil {
+		return *c
+	}
+	return nil
+}
+
+func (k *Keeper) recallLocks() {
+	if c := k.LockCache(nil); c != nil {
+		c.RecallAll()
+	}
+}
+
+// flushWait limits how long a node that stops waits for releases that their callers did not await.
+const flushWait = time.Second
+
+func (k *Keeper) flushLocks(ctx context.Context) {
+	if c := k.LockCache(nil); c != nil {
+		ctx, cancel := context.WithTimeout(ctx, flushWait)
+		defer cancel()
+		c.Flush(ctx)
+	}
+}
+
+// recall tells the owner of a retained lock that another request wants it. The notice can arrive
+// before the answer that grants the lock.
+func (s *Session) recall(seq uint64) {
+	s.mu.Lock()
+	h := s.holds[seq]
+	if w := s.waits[seq]; w != nil {
+		w.recalled = true
+	}
+	s.mu.Unlock()
+	if r, ok := h.(interface{ Recall() }); ok {
+		r.Recall()
+	}
+}
+
+// starter is a Cluster that can queue a command without waiting, as [consensus.Client] does.
+type starter interface {
+	Start(cmd command.Cmd, linger bool) func(context.Context) (command.Result, error)
+}
+
+// StartGiveBack is [Session.GiveBack] in the two steps of [consensus.Client.Start]. wait must be
+// called once. If the cluster has no such method, wait sends the command. It is for package hold.
+func (s *Session) StartGiveBack(op command.Op, body command.Message, linger bool) (wait func(context.Context) (command.Result, error)) {
+	c, ok := s.keeper.Cluster.(starter)
+	if !ok {
+		return func(ctx context.Context) (command.Result, error) { return s.GiveBack(ctx, op, body) }
+	}
+	cmd := command.Cmd{Session: s.id, Seq: s.Sequence(), Op: op, Body: command.Encode(body)}
+	s.sign(&cmd)
+	answer := c.Start(cmd, linger)
+	return func(ctx context.Context) (command.Result, error) {
+		res, err := answer(ctx)
+		return s.conclude(ctx, &cmd, res, err)
+	}
+}
