@@ -205,6 +205,11 @@ func (a *Admin) Restore(ctx context.Context, r io.Reader) error {
 	}
 	for {
 		err := a.bring(ctx, backup)
+		if err == nil {
+			// The caller's next write must not use a session that the restore has ended.
+			_ = a.node.sessions.RefreshDefault(ctx) // the restore has succeeded in any case
+			return nil
+		}
 		// The error of a ctx that has ended has its cause, which may be the loss of another session.
 		ended := errors.Is(err, consensus.ErrNoQuorum) || errors.Is(err, consensus.ErrUnknown)
 		if ended || !errors.Is(err, consensus.ErrSessionExpired) {
