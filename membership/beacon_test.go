@@ -70,7 +70,7 @@ func (e *ear) Close() error {
 }
 
 func TestNodesWithoutAnyAddressFindEachOther(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, lan := memnet.New(1), &segment{}

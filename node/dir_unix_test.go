@@ -47,7 +47,7 @@ func contents(t *testing.T, dir string) map[string]string {
 
 // Each name of a used directory in turn is moved outside, and something else takes its place.
 func TestNothingOutsideDirIsChanged(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	used := t.TempDir()
 	require.NoError(t, runOnce(t, node.Config{Dir: used}))
 	for name := range contents(t, used) {

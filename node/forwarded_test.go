@@ -114,7 +114,7 @@ func forwardedPort(f flow) string {
 }
 
 func TestNodesBehindABalancerFormOneCluster(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	withNAT(t, balanced(func(f flow) int {
 		switch {
 		case f.host <= 3 && f.ownPort:

@@ -179,7 +179,7 @@ func TestASecretFileIsMadeOnceAndShared(t *testing.T) {
 }
 
 func TestOtherSecretsAndOtherClustersStayOut(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	nodes, cfgs := real(t, 3, nil)
 	for name, change := range map[string]func(*node.Config){
 		"other secret":  func(c *node.Config) { c.Secret = "another secret of the tests" },

@@ -41,7 +41,7 @@ func startNode(t testing.TB, cfg node.Config) *node.Node {
 }
 
 func TestAClusterRunsWithUDPBlocked(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	netns.Run(t, func(t *testing.T) {
 		configureNetwork(t, "nft", "add table inet t; add chain inet t in { type filter hook input priority 0; }; add rule inet t in meta l4proto udp drop")

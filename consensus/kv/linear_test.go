@@ -155,7 +155,7 @@ func (c *troubled) during(t *testing.T, nodes int, callers ...func()) {
 }
 
 func TestKV01_RegistersAreLinearizableWhileLeadersAreLost(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	var log history.Log[access, seen]
 	synctest.Test(t, func(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 //
 // Seen to fail: without the look for ids that were never minted, which mint would give again.
 func TestADamagedSnapshotIsRefusedOrSound(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	paths, err := filepath.Glob("testdata/*s_*.txt")
 	require.NoError(t, err)
 	sound, stride := 0, testsize.Pick(23, 1)

@@ -127,7 +127,7 @@ func TestATaggedSnapshotNeverLosesStateSilently(t *testing.T) {
 }
 
 func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	for _, state := range scripted(t) {
 		m := New()
 		require.NoError(t, m.Restore(state))

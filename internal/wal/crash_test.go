@@ -121,7 +121,7 @@ func losses() map[string]func(*vfs.Mem) {
 }
 
 func TestPowerLostAtAnyOperationLosesNothingAcknowledged(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	states, counts := reference(t)
 	end := counts[len(counts)-1]
 	t.Logf("%d operations", end)

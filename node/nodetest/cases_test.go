@@ -224,7 +224,7 @@ func TestLS05_ADeadSessionEndsSoonAfterItsTTLAndNeverBefore(t *testing.T) {
 }
 
 func TestLS06_ASessionIsTiedToNoServer(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(clients))

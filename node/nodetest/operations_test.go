@@ -27,7 +27,7 @@ var (
 // An operator restarts, scales, wipes and stops a cluster under load, and waits only for what the
 // manual says to wait for: the return of Leave or Decommission, and Ready.
 func TestOperationsLoseNothingAndFailNoCall(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for seed := *operationsSeed; seed < *operationsSeed+*operationsSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -88,7 +88,7 @@ func TestOneOutageCostsATaskOneAttempt(t *testing.T) {
 }
 
 func TestOnlyATaskWithoutProgressIsPoison(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name       string

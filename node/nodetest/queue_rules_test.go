@@ -74,7 +74,7 @@ func TestLeaveDoesNotExpireTheTaskOfAHandlerThatIgnoresIt(t *testing.T) {
 }
 
 func TestTheLatestSettingsOutlastAPartitionOfEitherProcess(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

@@ -24,7 +24,7 @@ import (
 // A node is closed or left in the middle of everything. The bubble itself fails if a
 // goroutine is left or all of them wait for ever.
 func TestANodeThatIsClosedInTheMiddleLeavesNothingBehind(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Pick(2, 8)) {
 		synctest.Test(t, func(t *testing.T) {

@@ -44,7 +44,7 @@ func TestWhoHasLostALockWaitsForNobody(t *testing.T) {
 }
 
 func TestNodesThatAllHaveOneNameSaySo(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.Empty(t, 3, nodetest.Configure(func(_ int, c *node.Config) { c.Name = "copied" }))

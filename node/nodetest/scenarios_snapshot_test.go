@@ -232,7 +232,7 @@ func TestATransferSurvivesTheRestartOfEitherEnd(t *testing.T) {
 // RF-23 at the last moment: the receiver loses its power once the snapshot is installed, and
 // before the leader has heard of it.
 func TestAVoterThatDiesRightAfterAnInstallFollowsAgain(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3, shortLogs())

@@ -236,7 +236,7 @@ func TestAQueueThatRefusesRefusesTheTransaction(t *testing.T) {
 }
 
 func TestDelayedTasksStartWithin20ms(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

@@ -60,7 +60,7 @@ func commonName(c *x509.Certificate) (string, error) { return c.Subject.CommonNa
 
 // Who has the secret, but no certificate of the company, stays outside.
 func TestNodesHaveCertificatesOfAnAuthorityOfTheUsers(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		corp, other := newAuthority(t), newAuthority(t)

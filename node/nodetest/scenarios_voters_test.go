@@ -246,7 +246,7 @@ func least(sessions []*session.Session) (left func() time.Duration) {
 // Leave hands the seat to a standby, the leader's too, and a node without one to hand
 // it to keeps it.
 func TestWhoLeavesHandsItsSeatToAStandby(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 6, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) { cfg.NonVoter = i == 5 }))
@@ -292,7 +292,7 @@ func TestAClusterIsScaledDown(t *testing.T) {
 
 // Protocol 30: where acknowledged means on disks, a node without one gets no seat.
 func TestANodeWithoutADirectoryGetsNoSeatBesideDisks(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 4, nodetest.Configure(expect3), nodetest.Configure(func(i int, cfg *node.Config) {

@@ -57,7 +57,7 @@ func readEvery(t *testing.T, tick time.Duration, c *nodetest.Cluster, who ...int
 // transfer fails, and from then on every read round would reset the election timer of
 // the other one. Only silence ends the office of the leader whose disk hangs.
 func TestALeaderWithAHungDiskThatIsReadFromFallsSilent(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)

@@ -36,7 +36,7 @@ func sleepToSecond(t *testing.T, s int) {
 }
 
 func TestAScheduleFollowsACanaryAndItsRollback(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := nodetest.New(t, 3)
@@ -69,7 +69,7 @@ func TestARestoreKeepsTheDefinitionThatTheNodesRun(t *testing.T) {
 }
 
 func TestAfterAPartitionTheLatestScheduleIsInForce(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for cut := range 2 {
 		synctest.Test(t, func(t *testing.T) {

@@ -234,7 +234,7 @@ func TestTheMostCautiousNodeDecidesTheWait(t *testing.T) {
 }
 
 func TestFinalizeNamesTheBlockersAndOverridesAHold(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 1, 2, 2, 1, 2}, nodetest.Configure(func(_ int, c *node.Config) { c.FinalizeAfter = node.FinalizeManually }))
@@ -283,7 +283,7 @@ func TestFinalizeWithoutAQuorumChangesNothing(t *testing.T) {
 }
 
 func TestABuildThatIsTooOldIsRefusedAndToldWhy(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{2, 2, 2, 2, 2})

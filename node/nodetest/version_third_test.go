@@ -41,7 +41,7 @@ func TestAClusterOfAnyOlderVersionUpgradesInOneStepAndCanRollBackUntilThen(t *te
 
 // The result must not depend on the build of the leader: one of level 2 would go to version 2.
 func TestANewClusterOfMixedBuildsStartsAtTheVersionThatAllSupport(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for older := range 3 {
 		synctest.Test(t, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestANewClusterOfMixedBuildsStartsAtTheVersionThatAllSupport(t *testing.T) 
 }
 
 func TestEachVersionHasAWaitOfItsOwn(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		u := startAtLevels(t, []int{3, 3, 3, 1})

@@ -54,7 +54,7 @@ func TestAFullDiskHasNoStateEncodedTwice(t *testing.T) {
 
 // The applier breaks an invariant while it has the machine: the replica ends, and Close returns.
 func TestABrokenInvariantInTheApplierLeavesTheMachineUnlocked(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	c := enginetest.New(t, 1)
 	n := c.Nodes[0]
 	require.NoError(t, enginetest.Fill(n, 3))

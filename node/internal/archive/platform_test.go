@@ -188,7 +188,7 @@ func TestCrashesAndPartitionsDuringTheBootstrapLeaveOneCluster(t *testing.T) {
 }
 
 func TestAClusterContinuesWhenThePlatformNoLongerListsItsVoters(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBubble(t, func(f *fleet) {
 		p := newPlatform(f, true)
 		nodes := f.ready(p.add(3)...)

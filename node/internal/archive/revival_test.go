@@ -36,7 +36,7 @@ func addrs(nodes []*node.Node) (all []string) {
 }
 
 func TestAClusterContinuesFromItsSurvivor(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	inBubble(t, func(f *fleet) {
 		f.cfg.Backups = node.BackupConfig{}
 		nodes := f.ready(f.launch(3)...)
@@ -85,7 +85,7 @@ func TestAClusterContinuesFromTheStoreIfThatIsNewer(t *testing.T) {
 }
 
 func TestADeadClusterDoesNotOutliveARollingRestart(t *testing.T) {
-	testsize.Medium(t)
+	testsize.Large(t)
 	t.Parallel()
 	for _, kept := range []string{"", "in the store"} {
 		t.Run(kept, func(t *testing.T) {
