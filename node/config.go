@@ -208,7 +208,7 @@ type Pace uint8
 
 // Paces.
 const (
-	LAN  Pace = iota // one site: a dead leader is replaced in 0.4 to 1 s
+	LAN  Pace = iota // one site: a dead leader is usually replaced within a second
 	Fast             // quiet machines on one switch, and tests: four times as fast, and easily alarmed
 	WAN              // sites that are far apart: five times as slow
 )

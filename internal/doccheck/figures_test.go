@@ -11,7 +11,7 @@ import (
 
 var number = regexp.MustCompile(`\d+(?:[.,]\d+)*`)
 
-// The README repeats rows of the summary in docs/benchmarks.md, so that the two cannot drift apart.
+// The README repeats rows of docs/benchmarks.md, so that the two cannot drift apart.
 func TestHeadlineFiguresAreThoseOfTheBenchmarks(t *testing.T) {
 	var measured [][]string
 	for _, line := range readPage(t, "docs/benchmarks.md").prose {
