@@ -35,6 +35,9 @@ type LockActivity struct {
 	Oldest time.Duration `json:"oldest_ns"` // age of the oldest current hold
 	Failed LockFailures  `json:"failed"`
 	Lost   uint64        `json:"lost"` // holds whose lease ended before they were unlocked
+
+	Retaken         uint64 `json:"retaken"`          // acquisitions of a retained lock, which needed no call
+	PendingReleases int    `json:"pending_releases"` // unanswered releases that no caller waits for
 }
 
 // LockFailures counts failed acquisitions by reason.
@@ -94,7 +97,7 @@ func activityOf(r *recorder.Recorder) Activity {
 		held, oldest := l.Current()
 		a.Locks = append(a.Locks, LockActivity{
 			Kind: l.Kind.String(), Class: l.Class, Wait: histogramOf(&l.Wait), Hold: histogramOf(&l.Hold),
-			Held: held, Oldest: oldest, Lost: l.Lost.Load(),
+			Held: held, Oldest: oldest, Lost: l.Lost.Load(), Retaken: l.Retaken.Load(), PendingReleases: int(l.Releasing.Load()),
 			Failed: LockFailures{
 				Busy: l.Failures[recorder.Busy].Load(), Timeout: l.Failures[recorder.Timeout].Load(),
 				Deadlock: l.Failures[recorder.Deadlock].Load(), Other: l.Failures[recorder.Other].Load(),

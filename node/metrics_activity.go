@@ -27,6 +27,14 @@ func (a *Activity) metrics(t *exposition) {
 	for _, l := range a.Locks {
 		t.sample(float64(l.Lost), l.Kind, l.Class)
 	}
+	t.family("counter", "clatter_lock_retaken_total", "Acquisitions of a lock that this node had retained.", "kind", "class")
+	for _, l := range a.Locks {
+		t.sample(float64(l.Retaken), l.Kind, l.Class)
+	}
+	t.family("gauge", "clatter_lock_pending_releases", "Unanswered releases of this node that no caller waits for.", "kind", "class")
+	for _, l := range a.Locks {
+		t.sample(float64(l.PendingReleases), l.Kind, l.Class)
+	}
 	t.family("counter", "clatter_election_won_total", "Application elections that this node has won.", "class")
 	for _, l := range a.Locks {
 		if l.Kind == "election" {

@@ -41,6 +41,8 @@ type Owner struct {
 	Permits int        `json:"permits,omitempty"`      // of a semaphore: how many it has, or waits for
 	Reading bool       `json:"reading,omitempty"`      // it shares the lock with others who read
 	Ending  bool       `json:"ending,omitempty"`       // it was revoked, and has not given the lock back yet
+
+	Retained bool `json:"retained,omitempty"` // its node keeps the lock between holds, so it may be idle; see Retain
 }
 
 // Info is a lock as it stands.
@@ -396,6 +398,6 @@ func owners(some []command.Owner) []Owner {
 func owner(o command.Owner) Owner {
 	return Owner{
 		Node: o.Node, Label: o.Label, Session: session.ID(o.Hold.Session), Token: Token(o.Token), Since: time.Unix(0, o.Since),
-		Permits: int(o.Permits), Reading: o.Shared, Ending: o.Ending,
+		Permits: int(o.Permits), Reading: o.Shared, Ending: o.Ending, Retained: o.Retained(),
 	}
 }

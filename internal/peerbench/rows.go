@@ -34,6 +34,8 @@ var rows = []row{
 	{name: "start", title: "Three empty members until the first write", shared: firstWrite},
 	{name: "lock/1", title: "Lock and unlock, 1 caller", shared: locks(1)},
 	{name: "lock/64", title: "Lock and unlock, 64 callers", shared: locks(64)},
+	{name: "lock/async-1", title: "Lock and unlock, 1 caller, clatter with `AsyncUnlock`", shared: asyncLocks(1)},
+	{name: "lock/async-64", title: "Lock and unlock, 64 callers, clatter with `AsyncUnlock`", shared: asyncLocks(64)},
 	{name: "handover", title: "Handover of one lock among 32 waiters", shared: handover},
 	{name: "write/1", title: "Write, 1 caller", shared: writes(1)},
 	{name: "write/64", title: "Write, 64 callers", shared: writes(64)},
@@ -53,6 +55,7 @@ var rows = []row{
 	{name: "byzantine", title: "Byzantine writes", suite: byzantineSuite, once: true},
 	{name: "shards", title: "Shards", suite: shardSuite, once: true},
 	{name: "floor", title: "Writes beside their least possible cost", suite: floorSuite, extra: true},
+	{name: "retained", title: "A retained lock", alone: retainedLock, own: true},
 	{name: "queues", title: "Durable tasks over 1,000 queues", alone: manyQueues, own: true},
 	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, extra: true},
 	{name: "nodes", title: "Writes from 100 nodes", alone: manyWriters, own: true},
@@ -97,14 +100,19 @@ func locks(callers int) measurement {
 		if err != nil {
 			return err
 		}
-		return b.reportRate(ctx, callers, func(ctx context.Context, caller, _ int) error {
-			unlock, err := lockers[caller].lock(ctx, keys[caller])
-			if err != nil {
-				return err
-			}
-			return unlock(ctx)
-		})
+		return b.reportLocks(ctx, lockers)
 	}
+}
+
+// reportLocks has each locker lock and unlock a name of its own.
+func (b *bench) reportLocks(ctx context.Context, lockers []locker) error {
+	return b.reportRate(ctx, len(lockers), func(ctx context.Context, caller, _ int) error {
+		unlock, err := lockers[caller].lock(ctx, keys[caller])
+		if err != nil {
+			return err
+		}
+		return unlock(ctx)
+	})
 }
 
 // handover counts only acquisitions by another caller than the last. A lock without a queue lets its

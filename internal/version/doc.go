@@ -22,6 +22,7 @@
 //
 // # Below version 3
 //
+//   - lock.Retain retains nothing, and acts as lock.AsyncUnlock.
 //   - Limits have no headroom, so saga steps cannot continue in a full store. memory_bytes refuses tasks
 //     and data at 75%, locks at 78% and sessions at 81%.
 //   - Deleting a name does not void OnceKey results that were stored before version 3.
@@ -49,6 +50,7 @@
 //
 // # Nodes below build level 3
 //
+//   - Their TryLock in another site fails on an idle retained lock, but recalls it for the next attempt.
 //   - Their workers decode a payload from the command line as a kv.Map does: they ignore json tags and
 //     unknown keys.
 //   - Such a leader limits no node's writes.

@@ -105,6 +105,8 @@ func (l *lockView) describe() string {
 		return fmt.Sprintf("semaphore %d/%d", taken, l.Permits)
 	case len(l.Holders) > 0 && l.Holders[0].Reading:
 		return "lock, shared"
+	case len(l.Holders) > 0 && l.Holders[0].Retained:
+		return "lock, retained"
 	}
 	return l.Kind
 }

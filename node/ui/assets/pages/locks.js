@@ -11,7 +11,7 @@ export const revoke = l => l.holding > 0 && action('Revoke', 'lock.revoke', {nam
   text: 'Whoever holds the lock when you confirm is asked to release it, and its context ends a second later. The lock passes on when it is released or its lease ends.',
 });
 
-export const ownerFlags = o => [o.reading && badge('read'), o.permits > 0 && badge(`× ${o.permits}`), o.ending && badge('revoked', 'warn')];
+export const ownerFlags = o => [o.reading && badge('read'), o.retained && badge('retained'), o.permits > 0 && badge(`× ${o.permits}`), o.ending && badge('revoked', 'warn')];
 
 // inOrder lists the first of those who wait, with their places.
 export const inOrder = (owners, total) => !total ? muted('–') : h('ol.order',
