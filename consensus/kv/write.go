@@ -127,12 +127,8 @@ func (k *KV) write(kind command.KeyOpKind, key string, val []byte, opts []PutOpt
 	if w.bad = k.named(key); kind == command.KeyAppend {
 		w.bad = k.fits("directory", key, MaxKey-len(number)) // "" is the KV itself
 	}
-	for _, o := range opts {
-		if o == nil {
-			w.refuse(consensus.ErrInvalid, "an option is nil")
-			break
-		}
-		o.put(&w)
+	if len(opts) > 0 {
+		w = withOptions(w, opts)
 	}
 	switch {
 	case kind == command.KeyDelete && (w.op.Session != 0 || w.op.TTL != 0):
@@ -141,6 +137,18 @@ func (k *KV) write(kind command.KeyOpKind, key string, val []byte, opts []PutOpt
 		w.refuse(consensus.ErrInvalid, "an append takes no condition on a revision: its key is always new")
 	case kind == command.KeyAppend && w.op.Key == "":
 		w.refuse(consensus.ErrInvalid, "an append needs a directory")
+	}
+	return w
+}
+
+// withOptions applies options to a copy, so that a write without any stays on the stack.
+func withOptions(w write, opts []PutOption) write {
+	for _, o := range opts {
+		if o == nil {
+			w.refuse(consensus.ErrInvalid, "an option is nil")
+			break
+		}
+		o.put(&w)
 	}
 	return w
 }
@@ -154,7 +162,7 @@ const number = "00000000000000000000"
 // the limits, [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx ends first.
 func (k *KV) Put(ctx context.Context, key string, val []byte, opts ...PutOption) (Rev, error) {
 	w := k.write(command.KeyPut, key, val, opts)
-	return commit(ctx, k, request{verb: "put", key: key, once: w.once}, last, w)
+	return commit(ctx, k, request{verb: "put", key: key, once: w.once, revOnly: true}, last, w)
 }
 
 // Delete removes a key and returns the revision of that; 0 if there was nothing to
@@ -233,6 +241,8 @@ type request struct {
 	tasks tasks
 	under *session.Session // of a hold that it depends on
 
+	revOnly bool // the call returns only the revision, so the body of the answer is not decoded
+
 	failed error // with it nothing is written: only an earlier call of the OnceKey counts
 }
 
@@ -290,6 +300,8 @@ func judge[T any](r *request, txn *command.Txn, res command.Result, give func([]
 		return v, refusal(r.what(), ErrNotFound, res)
 	case res.Code != command.OK:
 		return v, refusal(r.what(), ErrConflict, res)
+	case r.revOnly:
+		return give(nil, Rev(res.Rev)), nil
 	}
 	var ans command.TxnAnswer
 	if err := command.Decode(res.Body, &ans); err != nil || !r.free && len(ans.Done) != len(txn.Ops) {

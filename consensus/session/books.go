@@ -97,10 +97,12 @@ func (b *books) enter(seq uint64) {
 	if seq < b.floor {
 		return
 	}
-	b.settled[seq] = struct{}{}
 	if seq > b.floor {
+		b.settled[seq] = struct{}{}
 		b.untold = append(b.untold, seq)
+		return
 	}
+	b.floor++
 	for {
 		if _, ok := b.settled[b.floor]; !ok {
 			break

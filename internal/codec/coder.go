@@ -60,7 +60,12 @@ func (c *Coder) Fail(what string) {
 // 0.
 func (c *Coder) Uint64(v *uint64) {
 	if !c.Reading {
-		c.Buf = binary.AppendUvarint(c.Buf, *v)
+		// Appending in place stores only the length. binary.AppendUvarint would store the pointer too.
+		x := *v
+		for ; x >= 1<<7; x >>= 7 {
+			c.Buf = append(c.Buf, byte(x)|1<<7)
+		}
+		c.Buf = append(c.Buf, byte(x))
 		return
 	}
 	if c.Stream != nil && len(c.Buf) < binary.MaxVarintLen64 {
@@ -68,6 +73,11 @@ func (c *Coder) Uint64(v *uint64) {
 	}
 	if len(c.Buf) == 0 {
 		*v = 0
+		return
+	}
+	if first := c.Buf[0]; first < 1<<7 {
+		*v = uint64(first)
+		c.Buf = c.Buf[1:]
 		return
 	}
 	x, n := binary.Uvarint(c.Buf)

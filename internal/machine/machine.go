@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
@@ -45,6 +46,7 @@ type Machine struct {
 	parts []part
 
 	scratch scratch
+	spare   []command.Outcome // see Recycle; not part of the state
 }
 
 // New returns the state before the first entry.
@@ -145,7 +147,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, erro
 	if err := foreign(index, cmds); err != nil {
 		return command.Outcome{}, err
 	}
-	out := command.Outcome{Stamp: stamp, Answers: make([]command.Answer, len(cmds))}
+	out := m.newOutcome(stamp, len(cmds))
 	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: index, Clock: m.clock, Wall: stamp.Wall, Out: &out}}
 	a.Budget = m.budgetFor(cmds)
 	out.WallJump = m.followWall(&stamp, term)
@@ -160,6 +162,29 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, erro
 	m.applied, m.term, m.clock, m.wall = index, term, stamp.Clock, stamp.Wall
 	m.chain(entry, &out)
 	return out, nil
+}
+
+// Recycle lets later entries reuse the lists of outcomes that the caller no longer reads. Copies of
+// their answers and events stay valid. It may run beside queries, but not beside Apply.
+func (m *Machine) Recycle(outs []command.Outcome) {
+	const mostOutcomes, mostItems = 4, 1024
+	for _, out := range outs {
+		if len(m.spare) < mostOutcomes && cap(out.Answers)+cap(out.Events) <= mostItems {
+			clear(out.Answers)
+			clear(out.Events)
+			m.spare = append(m.spare, out)
+		}
+	}
+}
+
+// newOutcome returns an outcome with n empty answers.
+func (m *Machine) newOutcome(stamp command.Stamp, n int) command.Outcome {
+	var old command.Outcome
+	if last := len(m.spare) - 1; last >= 0 {
+		old = m.spare[last]
+		m.spare = slices.Delete(m.spare, last, last+1)
+	}
+	return command.Outcome{Stamp: stamp, Answers: slices.Grow(old.Answers[:0], n)[:n], Events: old.Events[:0]}
 }
 
 // runDue does all that falls due up to clock, each at its own time and in the order

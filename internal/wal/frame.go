@@ -80,15 +80,7 @@ func hasLightSector(b []byte, off int64) bool {
 
 // light reports whether so few bytes differ from zero that damage could hide them.
 func light(sector []byte) bool {
-	n := 0
-	for _, c := range sector {
-		if c != 0 {
-			if n++; n == heavy {
-				return false
-			}
-		}
-	}
-	return true
+	return len(sector)-bytes.Count(sector, zeros[:1]) < heavy
 }
 
 // mask adds a stream of bytes (splitmix64) to b, or takes it off again. The salt keeps

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ type local struct {
 	client  *Client
 	leader  protocol.Leader
 	refused mailbox.Signal
+	single  [1]protocol.Proposal // the usual batch; Client.mu guards it
 
 	mu      sync.Mutex // guards what follows
 	replies []protocol.Reply
@@ -68,7 +70,8 @@ func (l *local) propose(calls []*call, express bool) {
 	if len(calls) == 0 {
 		return
 	}
-	batch := make([]protocol.Proposal, 0, len(calls))
+	batch := slices.Grow(l.single[:0], len(calls))
+	defer clear(l.single[:])
 	var back []*call // for another try
 	for _, k := range calls {
 		if k.query {

@@ -59,6 +59,7 @@ func (v *Voter) apply(m *raftpb.Message) error {
 	for _, s := range touched {
 		s.Flush()
 	}
+	v.machine.Recycle(outs)
 	v.snap.consider(v, len(m.GetEntries()))
 	return nil
 }

@@ -22,6 +22,9 @@ import (
 // it the stream is reset, and the caller asks again.
 const maxUnread = 64 << 20
 
+// keptBatch is the capacity up to which a stream keeps its list of proposals for the next frame.
+const keptBatch = 256
+
 // serveCommands is the handler of command streams.
 func (srv *Server) serveCommands(ctx context.Context, from transport.Peer, st *transport.Stream) {
 	defer st.Cancel()
@@ -111,6 +114,7 @@ type caller struct {
 	lane    atomic.Pointer[caller] // the express lane of this stream, if it has one
 	express bool                   // this stream is an express lane; only its reader uses this field
 	first   *caller                // the stream whose express lane it is; likewise
+	batch   []protocol.Proposal    // reused for each frame of commands; likewise
 
 	mu    sync.Mutex // guards what follows
 	out   framer
@@ -257,7 +261,12 @@ func (c *caller) read(ctx context.Context) {
 func (c *caller) commands(ctx context.Context, p *protocol.Parser) error {
 	// One copy a frame and not one a command.
 	p.Rest = bytes.Clone(p.Rest) // the log keeps the commands
-	var batch []protocol.Proposal
+	batch := c.batch[:0]
+	defer func() {
+		if clear(batch); cap(batch) <= keptBatch {
+			c.batch = batch
+		}
+	}()
 	for items := 0; p.More(); items++ {
 		k := protocol.Proposal{Sink: c, ID: p.Uvarint(), Cmd: p.Body(), Express: c.express}
 		// Before it is kept: an item of two bytes would cost us a hundred times as much.
