@@ -33,7 +33,8 @@
 //     history or snapshots, and a watcher is a hook in it.
 //   - hashicorp/raft has the same map, and BoltDB with a log cache. All callers are at the leader,
 //     because it forwards nothing. A read is VerifyLeader and a lookup.
-//   - ZooKeeper is three JVMs, warmed up for ten seconds, with callers over TCP. A read is sync and get,
+//   - ZooKeeper is three JVMs, with callers over TCP. They warm up for ten seconds, which on few cores
+//     may not finish their compilation, and run only in the first round. A read is sync and get,
 //     which involves no quorum. Locks are the standard recipe.
 //   - Redis is one server with appendfsync always, so it has one copy and no failover. Callers use TCP.
 //     Locks are redsync, which polls.

@@ -45,7 +45,6 @@ func buildSuites(ctx context.Context, rows []row, dir string) (err error) {
 			}
 		}
 	}
-	syscall.Sync() // or writing the binaries back would slow the first measurements
 	return err
 }
 

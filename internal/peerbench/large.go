@@ -41,13 +41,15 @@ func largeCluster(size, step int, pace node.Pace) func(context.Context, *bench) 
 }
 
 // awaitCalm waits until the gossip about the joins has ended, which is when the CPU time of this
-// process has not fallen for a while.
+// process is low, or has not fallen for a while.
 func awaitCalm(ctx context.Context) {
 	least := time.Hour
 	for steady := 0; steady < 4 && ctx.Err() == nil; steady++ {
 		before := cpuTime(nil)
 		time.Sleep(2 * time.Second)
-		if used := cpuTime(nil) - before; used < least*9/10 || used > 2*time.Second {
+		if used := cpuTime(nil) - before; used < 300*time.Millisecond {
+			return
+		} else if used < least*9/10 || used > 2*time.Second {
 			least, steady = used, 0
 		}
 	}

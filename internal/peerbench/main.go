@@ -129,6 +129,7 @@ func runJobProcess(ctx context.Context, j job) (outcomes []outcome, err error) {
 	// The job has its own timeout. This ends a system that ignores its context.
 	ctx, cancel := context.WithTimeout(ctx, time.Minute+j.Settings.timeout(len(j.Rows)))
 	defer cancel()
+	syscall.Sync() // or the job would wait for what earlier ones have written
 	var out []byte
 	cmd, err := childCommand(ctx, roleJob, j)
 	if err == nil {

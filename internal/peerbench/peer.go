@@ -18,6 +18,7 @@ type peer struct {
 	module string // if it is compiled into this program
 	about  string
 	groups []string // of the rows in which it takes part; clatter takes part in all
+	once   bool     // takes part only in the first round, because it is slow to warm up
 	needs  []program
 	// start launches an empty cluster, and need not wait until it serves. If killable is set, members
 	// run as processes where the system allows it. The caller stops the cluster, also after an error.
@@ -41,7 +42,7 @@ var peers = []peer{
 		groups: []string{"write", "read-leader", "watch", "start", "failover"},
 	},
 	{
-		name: "zookeeper", title: "ZooKeeper",
+		name: "zookeeper", title: "ZooKeeper", once: true,
 		about: "3 servers, plain TCP; a read is sync and get", start: startZooKeeper, needs: []program{java, zooKeeperJar},
 		groups: []string{"lock", "handover", "write", "read", "read-leader", "watch", "start", "failover"},
 	},

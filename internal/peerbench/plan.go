@@ -80,11 +80,12 @@ func (p *plan) checkInstalled() (err error) {
 }
 
 // jobs returns the processes of a run. The rows that can share a cluster do so. Those that run only
-// once come last, so that the disk writes that they leave behind disturb no comparison.
+// once come last, so that the rounds are close together.
 func (p *plan) jobs(rounds int) (jobs []job) {
-	var last []job
+	var own, compared []job // that run once
 	for round := 1; round <= rounds; round++ {
-		for _, s := range p.peers {
+		systems := slices.DeleteFunc(slices.Clone(p.peers), func(s peer) bool { return s.once && round > 1 })
+		for _, s := range systems {
 			shared := job{Peer: s.name, Round: round}
 			for _, r := range p.rows {
 				if r.shared != nil && r.includes(s) {
@@ -96,18 +97,20 @@ func (p *plan) jobs(rounds int) (jobs []job) {
 			}
 		}
 		for _, r := range p.rows {
-			for _, s := range p.peers {
+			for _, s := range systems {
 				switch j := (job{Peer: s.name, Round: round, Rows: []string{r.name}}); {
 				case r.shared != nil || !r.includes(s):
 				case !r.once:
 					jobs = append(jobs, j)
+				case round == 1 && r.own:
+					own = append(own, j)
 				case round == 1:
-					last = append(last, j)
+					compared = append(compared, j)
 				}
 			}
 		}
 	}
-	return append(jobs, last...)
+	return slices.Concat(jobs, own, compared)
 }
 
 func printCatalog() {

@@ -66,7 +66,9 @@ var floorSuite = &suite{
 var millionKeysSuite = &suite{
 	dir: "internal/scale", args: "-test.benchtime=1x -size=1000000",
 	figures: []figure{
-		{"longest lock call beside a snapshot", ours, "Snapshot/keys", "snapshot-longest-lock-ms", "ms"},
-		{"restart of a voter", ours, "Restart/keys", "ready-s", "s"},
+		{"heap per voter", ours, "ManyKeys", "MiB/voter", "MiB"},
+		{"restart of one", ours, "ManyKeys", "ready-s", "s"},
+		{"longest lock call beside a snapshot", ours, "ManyKeys", "snapshot-longest-lock-ms", "ms"},
+		{"beside deleting all", ours, "ManyKeys", "delete-longest-lock-ms", "ms"},
 	},
 }

@@ -186,6 +186,9 @@ func (c *zooKeeperClient) lock(ctx context.Context, name string) (func(context.C
 
 func (c *zooKeeperClient) watch(ctx context.Context, key string, seen func([]byte)) error {
 	conn, err := c.session(ctx)
+	if err == nil {
+		_, err = conn.Sync("/" + key) // GetW fails at a follower that does not have the key yet
+	}
 	if err != nil {
 		return err
 	}

@@ -72,23 +72,34 @@ func BenchmarkRestore(b *testing.B) {
 	})
 }
 
-// BenchmarkRestart restarts a follower and waits until it is ready and has applied all that it had before.
-func BenchmarkRestart(b *testing.B) {
-	withState(b, func(b *testing.B, c *cluster) {
-		i := (c.leader() + 2) % voters
-		before, err := c.nodes[i].Status(c.ctx)
-		require.NoError(b, err)
-		c.witness(func() {
-			require.NoError(b, c.stop(i))
-			from := time.Now()
-			require.NoError(b, c.start(i))
-			require.Eventually(b, func() bool {
-				status, err := c.nodes[i].Status(c.ctx)
-				return err == nil && status.Applied >= before.Applied
-			}, time.Minute, 5*time.Millisecond)
-			b.ReportMetric(time.Since(from).Seconds(), "ready-s")
-		}).report(b, "restart")
-	})
+func BenchmarkRestart(b *testing.B) { withState(b, restartFollower) }
+
+// restartFollower waits until the follower is ready and has applied all that it had before.
+func restartFollower(b *testing.B, c *cluster) {
+	i := (c.leader() + 2) % voters
+	before, err := c.nodes[i].Status(c.ctx)
+	require.NoError(b, err)
+	c.witness(func() {
+		require.NoError(b, c.stop(i))
+		from := time.Now()
+		require.NoError(b, c.start(i))
+		require.Eventually(b, func() bool {
+			status, err := c.nodes[i].Status(c.ctx)
+			return err == nil && status.Applied >= before.Applied
+		}, time.Minute, 5*time.Millisecond)
+		b.ReportMetric(time.Since(from).Seconds(), "ready-s")
+	}).report(b, "restart")
+}
+
+// BenchmarkManyKeys fills one cluster for a restart, a snapshot and the deletion of all keys.
+func BenchmarkManyKeys(b *testing.B) {
+	c := startCluster(b)
+	c.fillKeys(*size)
+	b.ReportMetric(mib(liveHeap())/voters, "MiB/voter")
+	restartFollower(b, c) // right after a snapshot, it would have no log to replay
+	c.witness(c.writeUntilSnapshots).report(b, "snapshot")
+	at := c.at(c.leader())
+	c.witness(func() { c.forKeys(at, *size, func(tx *kv.Tx, key string) { tx.Delete(key) }) }).report(b, "delete")
 }
 
 // BenchmarkInstall adds a standby, which is sent a snapshot.
