@@ -19,7 +19,7 @@ type observed struct {
 func (o *observed) Hooks() *hooks.Set { return o.hooks }
 
 func (o *observed) Do(ctx context.Context, cmd command.Cmd) (command.Result, error) {
-	call := o.hooks.Call(ctx, hooks.Op(cmd.Op))
+	call := o.hooks.Call(ctx, hooks.Op(cmd.Op.Single()))
 	res, err := o.Client.Do(ctx, cmd)
 	call.End(err)
 	return res, err

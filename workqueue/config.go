@@ -60,7 +60,7 @@ type Config struct {
 	Backoff     func(attempt int, err error) time.Duration // wait after failed attempt 1, 2, ...; default full jitter up to 1 s, 2 s, 4 s ... 15 min
 	Lease       time.Duration                              // durable: how long claims outlive a node that is not heard of; default 10 s, at WAN pace 15 s
 	Timeout     time.Duration                              // the handler's ctx ends after it; default none. If it is not back a Lease later, its worker is replaced and a durable attempt fails
-	MaxReady    int                                        // Submit beyond so many unfinished tasks is ErrFull; durable: in the cluster, volatile: submitted here; default 1 000 000
+	MaxReady    int                                        // Submit returns ErrFull beyond this many tasks; durable: waiting to start or to retry, in the cluster; volatile: unfinished, submitted here; default 1 000 000
 	Concurrency int                                        // durable: most tasks that nodes have claimed at once in the cluster; default no bound
 	Rate        Rate                                       // durable: most tasks that are started in the cluster per time; default no bound
 	Retention   time.Duration                              // finished tasks other than dead ones, and their results, are kept, at most 100 000 of them and 256 MiB; default 1 h

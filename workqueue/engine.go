@@ -69,6 +69,7 @@ func NewEngine(cfg EngineConfig) *Engine {
 		leastLease: cfg.LeastLease, submitOnly: cfg.SubmitOnly, queues: map[string]*openQueue{},
 	}
 	e.durables = durable.NewEngine(e.env, cfg.Labels, cfg.clock, Config{}.withDefaults(0).options().Settings)
+	e.durables.Remote = cfg.SubmitOnly
 	e.volatiles = volatile.NewEngine(e.env, e.warnOfOtherMode)
 	// Registered before any queue is open: a thief that asks early is remembered.
 	e.answer()

@@ -14,7 +14,7 @@ const ledgerOnly = "needs a durable queue: only the ledger can keep it"
 var (
 	// ErrDuplicate reports that the unique key is taken; the id returned with it is that of the task that has it.
 	ErrDuplicate = queuetype.ErrDuplicate
-	// ErrFull reports that MaxReady tasks are unfinished, or that another bound of the
+	// ErrFull reports that a queue has reached MaxReady, or that another bound of the
 	// queues is reached: the text says which; nothing was submitted.
 	ErrFull = queuetype.ErrFull
 	// ErrNotFound reports a task that nobody knows: it never was, its retention has

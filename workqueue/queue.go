@@ -75,7 +75,7 @@ func (q *Queue[T]) open(h Host, cfg Config) (err error) {
 // Submit puts a task in the queue and returns its id. Payloads have at most 1 MiB.
 //
 // A durable Submit returns when a majority of the voters has the task on disk; calls
-// that come while another one is on its way share a commit. When ctx ends the error
+// that come while another one is on its way share a commit, also across queues. When ctx ends the error
 // Is its cause and either [consensus.ErrNoQuorum], nothing happened, or
 // [consensus.ErrUnknown], then consensus.Retry[workqueue.TaskID] asks for the id, and
 // with a [OnceKey] the call may simply be made again. A volatile Submit does not block.

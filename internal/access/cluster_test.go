@@ -370,6 +370,7 @@ func TestARestrictedNodeCannotUseAnothersSession(t *testing.T) {
 		mine, ref := command.SessionID(own.ID()), command.HoldRef{Session: id, Seq: 1}
 		for what, err := range map[string]error{
 			"close":     send(id, command.OpCloseSession, &command.CloseSession{}),
+			"batch":     send(id, command.OpSubmitBatch, &command.Batch{}),
 			"replay":    errOf(n.Consensus().Do(ctx, command.Cmd{Session: id, Seq: 1, Floor: 1000, Op: command.OpSuspend})),
 			"renew":     send(0, command.OpKeepAlive, &command.KeepAlive{Sessions: []command.SessionID{mine, id}}),
 			"name":      send(0, command.OpOpenSession, &command.OpenSession{TTL: 1e9, Node: "n3"}),

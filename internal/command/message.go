@@ -27,6 +27,11 @@ func Encode(m Message) []byte {
 			size += 16 + len(c.Ops[i].Key) + len(c.Ops[i].Value)
 		}
 	}
+	if c, ok := m.(*Batch); ok {
+		for i := range c.Parts {
+			size += 8 + len(c.Parts[i].Body)
+		}
+	}
 	return Append(make([]byte, 0, size), m)
 }
 

@@ -57,6 +57,9 @@ const (
 
 	OpBucket Op = 125 // body Bucket
 
+	OpSubmitBatch Op = 190 // body Batch of Submit
+	OpFinishBatch Op = 191 // body Batch of Finish
+
 	OpAcknowledge Op = 145 // nothing but Cmd.Floor and Cmd.Done
 )
 
@@ -133,6 +136,8 @@ var ops = [256]struct {
 	OpControlCron:   {version.Third, onTasks | relieves},
 	OpUpdateTask:    {version.Third, onTasks | hasDelays},
 	OpCloseGroup:    {version.Third, onTasks | endsWork},
+	OpSubmitBatch:   {version.Third, onTasks | hasDelays},
+	OpFinishBatch:   {version.Third, onTasks | endsWork | hasDelays},
 }
 
 func (op Op) has(t trait) bool { return ops[op].traits&t != 0 }

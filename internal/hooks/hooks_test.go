@@ -16,7 +16,7 @@ import (
 func TestEveryCommandHasItsOwnName(t *testing.T) {
 	seen := map[string]bool{"other": true, Read.String(): true, StaleRead.String(): true}
 	for op := range 256 {
-		if name := Op(op).String(); command.Op(op).Known() {
+		if name := Op(op).String(); command.Op(op).Known() && !command.Op(op).Batched() {
 			require.False(t, seen[name], "command %d is called %q", op, name)
 			seen[name] = true
 		}

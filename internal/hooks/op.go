@@ -65,10 +65,10 @@ var opNames = [...]struct {
 	{command.OpDelete, "delete"},
 }
 
-// String returns the name that hooks and metrics use, or "other".
+// String returns the name that hooks and metrics use, or "other". A batch has the name of its parts.
 func (op Op) String() string {
 	for i := range opNames {
-		if opNames[i].op == command.Op(op) {
+		if opNames[i].op == command.Op(op).Single() {
 			return opNames[i].name
 		}
 	}

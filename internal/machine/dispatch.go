@@ -186,12 +186,35 @@ func (m *Machine) execute(a *apply, s *session, op command.Op, in *codec.Coder) 
 		return table.Run(in, func(c *command.Lend) command.Result { return m.sessions.lend(a, s, c) })
 	case command.OpDeleteQueue:
 		return m.deleteQueue(a, s, in)
+	case command.OpSubmitBatch, command.OpFinishBatch:
+		c := &m.scratch.batch
+		return table.RunReusing(in, c, &c.Parts, func() command.Result { return m.executeBatch(a, s, op.Single(), c.Parts) })
 	case command.OpWant:
 		if s.seal != "" { // nobody could tell the claims of its processes apart
 			return table.Invalid("want: a session that can be resumed takes no tasks")
 		}
 	}
 	return m.tasks.Execute(&a.Step, &s.Session, op, in)
+}
+
+// executeBatch admits and carries out each part as a command of its own.
+func (m *Machine) executeBatch(a *apply, s *session, op command.Op, parts []command.Part) command.Result {
+	answer, size := &m.scratch.answer, 2
+	answer.Results = answer.Results[:0]
+	a.ReserveEvents(len(parts))
+	for _, p := range parts {
+		r := command.Result{Code: command.Invalid, Body: p.Body}
+		if !p.Denied {
+			r = m.admit(s, &command.Cmd{Op: op, Body: p.Body, Headroom: a.headroom})
+		}
+		if r.Code == command.OK {
+			a.body = codec.Coder{Buf: p.Body, Reading: true, Version: m.ClusterVersion}
+			r = m.execute(a, s, op, &a.body)
+		}
+		answer.Results, size = append(answer.Results, r), size+6+len(r.Body)
+	}
+	defer clear(answer.Results)
+	return command.Result{Body: a.Encode(answer, size)}
 }
 
 // Query reads the state as of [Machine.Applied]. That the state is new enough for a
@@ -241,8 +264,10 @@ func (m *Machine) Query(q *command.Query) command.Result {
 	return command.Result{Code: command.Unknown}
 }
 
-// scratch holds the list of the most frequent command on keys, so that each does not allocate
+// scratch holds the lists of frequent commands, so that each does not allocate
 // its own. It is not part of the state.
 type scratch struct {
-	txn command.Txn
+	txn    command.Txn
+	batch  command.Batch
+	answer command.BatchAnswer
 }

@@ -22,6 +22,7 @@ var travelling = []command.Message{
 	&command.EndSession{}, &command.Suspend{}, &command.Resume{}, &command.SessionInfo{}, &command.SessionList{},
 	&command.Acquire{}, &command.CancelWait{}, &command.Release{}, &command.Announce{}, &command.Guard{}, &command.Txn{}, &command.Check{}, &command.KeyOp{}, &command.TxnAnswer{}, &command.KeyDone{},
 	&command.KeyEntry{}, &command.Change{}, &command.Compact{}, &command.Admit{}, &command.Add{}, &command.SwapCounter{}, &command.IDBlock{}, &command.QueueSettings{}, &command.Submit{}, &command.TaskSpec{},
+	&command.Batch{}, &command.Part{}, &command.BatchAnswer{},
 	&command.SubmitAnswer{}, &command.Want{}, &command.Assignment{}, &command.Assigned{}, &command.Finish{}, &command.End{}, &command.FinishAnswer{}, &command.CancelTask{}, &command.TaskResult{},
 	&command.Query{}, &command.Owner{}, &command.LockInfo{}, &command.LeaderInfo{}, &command.Edge{}, &command.Cycle{}, &command.KeyList{}, &command.EventList{}, &command.QueueStats{},
 	&command.Note{}, &command.Grants{}, &command.Grant{}, &command.Downgrade{}, &command.Revoke{}, &command.Transfer{}, &command.Resize{}, &command.LockList{}, &command.Usage{},

@@ -89,12 +89,23 @@ func (w *variedWorkload) nextCommand() *command.Cmd {
 	w.fit(cmd, body)
 	w.adjust(body)
 	cmd.Body = command.Encode(body)
+	w.maybeBatch(cmd)
 	if s := w.m.sessions.open(cmd.Session); s != nil {
 		w.seqs[s.ID] = max(w.seqs[s.ID], command.Sequences(s.boot)) + 1
 		cmd.Seq = w.seqs[s.ID]
 		cmd.Floor = cmd.Seq - min(cmd.Seq, w.Uint64N(9))
 	}
 	return cmd
+}
+
+// maybeBatch turns some commands into a batch that has them twice, around a part that fails.
+func (w *variedWorkload) maybeBatch(cmd *command.Cmd) {
+	for _, op := range []command.Op{command.OpSubmitBatch, command.OpFinishBatch} {
+		if op.Single() == cmd.Op && w.m.Version() >= op.Since() && w.IntN(4) == 0 {
+			parts := []command.Part{{Body: cmd.Body}, {Body: []byte{200}, Denied: w.IntN(2) == 0}, {Body: cmd.Body}}
+			cmd.Op, cmd.Body = op, command.Encode(&command.Batch{Parts: parts})
+		}
+	}
 }
 
 // vary redraws the names, durations and plain numbers of a filled message from the profile.

@@ -253,6 +253,8 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		var m command.Submit
 		r.decode(c, &m)
 		r.submit(m.Queue, m.Tasks)
+	case command.OpSubmitBatch, command.OpFinishBatch:
+		r.batch(c, clusterVersion)
 	case command.OpCron:
 		var m command.Cron
 		r.decode(c, &m)
@@ -313,6 +315,17 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		return false
 	}
 	return true
+}
+
+// batch adds what any part needs.
+func (r *Request) batch(c *command.Cmd, clusterVersion int) {
+	var m command.Batch
+	r.decode(c, &m)
+	for _, p := range m.Parts {
+		if !p.Denied {
+			r.onTasks(&command.Cmd{Op: c.Op.Single(), Body: p.Body}, clusterVersion)
+		}
+	}
 }
 
 func (r *Request) submit(queue string, tasks []command.TaskSpec) {

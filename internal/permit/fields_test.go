@@ -86,6 +86,9 @@ var decisions = map[string]map[string]string{
 	"OverrideQueue": {judged: "QueueSettings", underRole: "Set Reset"},
 	"DeleteQueue":   {judged: "Queue", underRole: "Force"},
 
+	"Batch": {judged: "Parts"},
+	"Part":  {judged: "Body Denied"},
+
 	"ControlCron": {judged: "Queue", within: "Name Action"},
 	"UpdateTask":  {judged: "Queue", within: "ID Payload Reschedule Delay"},
 	"CloseGroup":  {judged: "Queue", within: "ID"},

@@ -112,6 +112,8 @@ var commands = []struct {
 	{command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q"}, Worker: true}, "work queue q"},
 	{command.OpQueue, &command.Declaration{QueueSettings: command.QueueSettings{Queue: "q", Retention: 1}, Set: command.SetMaxReady}, "write queue q"},
 	{command.OpSubmit, &command.Submit{Queue: "q"}, "write queue q"},
+	{command.OpSubmitBatch, batchOf(&command.Submit{Queue: "q"}, &command.Submit{Queue: "r"}), "write queue q, write queue r"},
+	{command.OpFinishBatch, batchOf(&command.Finish{Queue: "q"}, &command.Finish{Queue: "r"}), "work queue q, work queue r, releases"},
 	{command.OpCron, &command.Cron{Queue: "q", Tasks: []command.TaskSpec{{After: []command.TaskID{9}}}}, "write queue q, tasks [9]"},
 	{command.OpWant, &command.Want{Queue: "q"}, "work queue q"},
 	{command.OpFinish, &command.Finish{Queue: "q", Ends: []command.End{{}, {To: 3}}}, "work queue q, recipient 3, releases"},
@@ -126,6 +128,10 @@ var commands = []struct {
 	{command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: "q"}}, "manage queue q"},
 	{command.OpSweep, &command.Sweep{Queue: "q"}, "manage queue q"},
 	{command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}, "manage queue q"},
+}
+
+func batchOf(parts ...command.Message) *command.Batch {
+	return command.NewBatch(len(parts), 0, func(i int) command.Message { return parts[i] })
 }
 
 func encode(op command.Op, body command.Message) []byte {

@@ -10,7 +10,7 @@ import (
 var (
 	// ErrDuplicate reports that the unique key is taken; the id returned with it is that of the task that has it.
 	ErrDuplicate = errors.New("duplicate task")
-	// ErrFull reports that MaxReady tasks are unfinished, or that another bound of the
+	// ErrFull reports that a queue has reached MaxReady, or that another bound of the
 	// queues is reached: the text says which; nothing was submitted.
 	ErrFull = errors.New("queue is full")
 	// ErrNotFound reports a task that nobody knows: it never was, its retention has

@@ -19,8 +19,18 @@ func (c *Client) permitted(r *permit.Request) error {
 	return denial(c.cfg.Access.Request(c.cfg.Access.Self(), r))
 }
 
+// permittedCommand checks a command. Of a batch, it replaces the parts that are denied.
 func (c *Client) permittedCommand(cmd *command.Cmd) error {
 	if !c.checksItself() {
+		return nil
+	}
+	if cmd.Op.Batched() {
+		cmd.DenyParts(func(part command.Cmd) string {
+			if denied := c.cfg.Access.Request(c.cfg.Access.Self(), c.cfg.Access.Command(part, version.Second)); denied != nil {
+				return outcome.DeniedText(denied)
+			}
+			return ""
+		})
 		return nil
 	}
 	return c.permitted(c.cfg.Access.Command(*cmd, version.Second))

@@ -133,17 +133,44 @@ func (g *guard) command(raw []byte) ([]byte, *refusal) {
 	if r.Opens && !g.mayOpen(r) {
 		return nil, refuse(g.access.Refuse(g.who, permit.Admin, "the session would have the name or the directory of another node"))
 	}
-	denied := g.access.Request(g.who, r)
-	if denied == nil {
-		denied = g.awaited(r.Tasks)
+	if c.Op.Batched() && !r.Releases {
+		return g.batch(c, raw, clusterVersion)
 	}
-	switch {
+	switch denied := g.accesses(r); {
 	case denied != nil:
 		return nil, refuse(denied)
 	case len(lost) > 0:
 		return withoutRenewals(&c, lost), nil
 	}
 	return g.restrict(c.Op, raw), nil
+}
+
+// accesses checks the names and tasks that a command uses.
+func (g *guard) accesses(r *permit.Request) *outcome.DeniedError {
+	if denied := g.access.Request(g.who, r); denied != nil {
+		return denied
+	}
+	return g.awaited(r.Tasks)
+}
+
+// batch returns a batch without the parts that the node may not send.
+func (g *guard) batch(c command.Cmd, raw []byte, clusterVersion int) ([]byte, *refusal) {
+	var last *outcome.DeniedError
+	changed := c.DenyParts(func(part command.Cmd) string {
+		denied := g.accesses(g.access.Command(part, clusterVersion))
+		if denied == nil {
+			return ""
+		}
+		last = denied
+		return outcome.DeniedText(denied)
+	})
+	if !changed {
+		return raw, nil
+	}
+	if raw = c.Encode(); len(raw) > protocol.MaxCommand { // the batches of a queue engine leave room
+		return nil, refuse(last)
+	}
+	return raw, nil
 }
 
 // restrict returns a command without the field that needs an action which the node lacks.

@@ -16,8 +16,13 @@ import (
 // report queues an end. h.mu is held.
 func (h *hand) report(e command.End) {
 	h.ends = append(h.ends, e)
-	if !h.sending {
-		h.sending = true
+	if h.sending {
+		return
+	}
+	h.sending = true
+	if h.combiner != nil && h.durable.engine.combines() {
+		h.combiner.add(h)
+	} else {
 		h.engineRun(h.send)
 	}
 }
@@ -35,15 +40,15 @@ const (
 func (h *hand) send() {
 	for {
 		runtime.Gosched() // tasks that came together end together: one command for them
-		batch := h.batch()
+		batch, _ := h.batch()
 		if batch == nil || !h.finish(batch) {
 			return
 		}
 	}
 }
 
-// batch takes the ends that go next.
-func (h *hand) batch() []command.End {
+// batch takes the ends that go next, and estimates their size.
+func (h *hand) batch() ([]command.End, int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n, size := 0, 0
@@ -56,11 +61,11 @@ func (h *hand) batch() []command.End {
 	}
 	if n == 0 || h.ctx.Err() != nil {
 		h.sending = false
-		return nil
+		return nil, 0
 	}
 	batch := h.ends[:n:n]
 	h.ends = h.ends[n:]
-	return batch
+	return batch, size
 }
 
 // finish reports the batch until the ledger has it. False: the session has ended,

@@ -5,6 +5,12 @@
 // changes nothing (invariant T1 of docs/protocol.md). The tasks of a lost node run before all others,
 // and a node gets no more of them once it has been silent for 3 s, or 0.3 of a shorter lease.
 //
+// # Shared commands
+//
+// From cluster version 3 on, a node with several queues sends their submits, and the outcomes of each
+// session, as batches (see combiner). Each queue keeps its own outbox and limits, and gets its own
+// result. Whatever needs more than one commit, such as a retry, is sent alone.
+//
 // # Stealing
 //
 // A node claims as many tasks as its workers run in 50 ms. If those wait behind a long task, an idle

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/headroom"
 	"github.com/clatter-go/clatter/internal/issued"
+	"github.com/clatter-go/clatter/internal/outcome"
 	"github.com/clatter-go/clatter/workqueue/internal/check"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/steal"
@@ -84,6 +86,9 @@ func refused(res command.Result) error {
 	case command.NoSession:
 		return consensus.ErrSessionExpired
 	case command.Invalid:
+		if denied := outcome.ParseDenied(string(res.Body)); denied != nil { // a part of a batch
+			return denied
+		}
 		return fmt.Errorf("%w: %s", consensus.ErrInvalid, display.Text(string(res.Body)))
 	}
 	return fmt.Errorf("the cluster answered with code %d: another version runs there", res.Code)
@@ -136,19 +141,25 @@ type submission struct {
 	done  chan struct{}   // closed: what follows is final
 	ids   []queuetype.TaskID
 	err   error
-	with  []*submission // that shared its command, itself among them
+	place place
 
 	flight *flight // under durable.mu; nil while it is in the outbox
 }
 
-// flight is one Submit command with the submissions that share it.
+// flight is the submissions of one queue that are sent together, as a command or as a part of one.
 type flight struct {
-	subs    []*submission
-	tasks   int
-	callers int // that still wait; under durable.mu
-	ctx     context.Context
-	giveUp  context.CancelCauseFunc
+	queue *Queue
+	subs  []*submission
+	tasks int
+	size  int
+
+	// Guarded by Queue.mu.
+	callers   int             // that still wait
+	abandoned context.Context // of the last caller, once all have given up
+	attempt   *attempt        // nil until it is sent
 }
+
+func (f *flight) load() load { return load{f.tasks, f.size + len(f.queue.Name)} }
 
 // The leader lets locks overtake tasks, but what a node has on its way shares streams and processors
 // with them all the same. Too little, and the voters have nothing to do while a commit is under way
@@ -175,7 +186,7 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 	s.made, s.headroom = time.Now(), headroom.Of(ctx)
 	for i := range specs {
 		s.tasks[i] = ledgerTask(&specs[i], s.made)
-		s.size += len(specs[i].Payload) + taskBytes
+		s.size += sizeOf(&s.tasks[i])
 	}
 	s.size += len(specs[0].Carry) // all have the same, which is sent once
 	d.mu.Lock()
@@ -192,8 +203,8 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 		d.sending++
 	}
 	d.mu.Unlock()
-	if start && !d.engine.Go(d.send) {
-		d.turnAway()
+	if start {
+		d.schedule()
 	}
 	select {
 	case <-s.done:
@@ -201,6 +212,15 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 	case <-ctx.Done():
 		return d.abandon(ctx, s)
 	}
+}
+
+// sizeOf estimates the encoded size of a task without its carry.
+func sizeOf(t *command.TaskSpec) int {
+	n := taskBytes + len(t.Payload) + len(t.Unique) + len(t.OrderKey) + len(t.FairKey) + len(t.GroupQueue) + 10*len(t.After)
+	for _, label := range t.Needs {
+		n += len(label) + 2
+	}
+	return n
 }
 
 func ledgerTask(s *executor.Spec, now time.Time) command.TaskSpec {
@@ -232,8 +252,8 @@ func (d *Queue) turnAway() {
 	d.outbox, d.outsize = nil, 0
 }
 
-// abandon ends a call whose ctx has ended. If it is the last of its flight, the
-// flight is given up, and its outcome is known at once.
+// abandon ends a call whose ctx has ended. If no other caller waits for its command, the
+// command is given up, and its outcome is known at once.
 func (d *Queue) abandon(ctx context.Context, s *submission) ([]queuetype.TaskID, error) {
 	cause := context.Cause(ctx)
 	d.mu.Lock()
@@ -250,16 +270,45 @@ func (d *Queue) abandon(ctx context.Context, s *submission) ([]queuetype.TaskID,
 		return nil, d.engine.Ledger.Unserved(ctx)
 	}
 	f.callers--
-	last := f.callers == 0
+	last, a := f.callers == 0, f.attempt
+	if last {
+		f.abandoned = ctx
+	}
 	d.mu.Unlock()
 	// Others wait for the same command, so it goes on; this caller alone can no longer know.
-	if !last {
+	if !last || a != nil && !a.leave(cause) {
 		return nil, s.unknown(cause)
 	}
-	f.giveUp(cause)
-	// Soon: the flight's ctx has ended, and its Do returns with the outcome as far as it is known.
+	// Soon: the flight is not sent, or its Do returns with the outcome as far as it is known.
 	<-s.done
 	return s.outcome(cause)
+}
+
+// schedule starts a sender that d.sending already counts.
+func (d *Queue) schedule() {
+	var started bool
+	if d.engine.combines() {
+		started = d.engine.submits.add(d)
+	} else {
+		started = d.engine.Go(d.send)
+	}
+	if !started {
+		d.turnAway()
+	}
+}
+
+// land ends a flight that the engine's combiner has boarded, and schedules the next.
+func (d *Queue) land(f *flight) {
+	d.mu.Lock()
+	d.aloft -= f.tasks
+	more := len(d.outbox) > 0
+	if !more {
+		d.sending--
+	}
+	d.mu.Unlock()
+	if more {
+		d.schedule()
+	}
 }
 
 // send sends what is in the outbox, one command after the other, until it is empty:
@@ -273,8 +322,7 @@ func (d *Queue) send() {
 		if f == nil {
 			return
 		}
-		d.fly(f, f.subs)
-		f.giveUp(nil)
+		d.flyAlone(f, f.subs)
 		d.mu.Lock()
 		d.aloft -= f.tasks
 		d.mu.Unlock()
@@ -286,7 +334,7 @@ func (d *Queue) send() {
 func (d *Queue) board() *flight {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	f := &flight{}
+	f := &flight{queue: d}
 	n, size := 0, 0
 	for _, s := range d.outbox {
 		// A single large submission flies alone, since it must fly at all.
@@ -304,66 +352,56 @@ func (d *Queue) board() *flight {
 		d.sending--
 		return nil
 	}
-	f.ctx, f.giveUp = context.WithCancelCause(d.engine.Ctx)
-	f.subs, f.callers = append(f.subs, d.outbox[:n]...), n
+	f.subs, f.callers, f.size = append(f.subs, d.outbox[:n]...), n, size
 	d.aloft += f.tasks
 	// Or the array would hold on to payloads that were sent long ago.
 	clear(d.outbox[:n])
-	d.outbox, d.outsize = d.outbox[n:], d.outsize-size
+	if d.outsize -= size; n == len(d.outbox) {
+		d.outbox = d.outbox[:0]
+	} else {
+		d.outbox = d.outbox[n:]
+	}
 	return f
+}
+
+// flyAlone sends a flight without those of other queues, with one command for each of its pieces.
+func (d *Queue) flyAlone(f *flight, pieces ...[]*submission) {
+	a := d.engine.newAttempt(1)
+	defer a.cancel(nil)
+	if a.join(f) {
+		for _, subs := range pieces {
+			d.fly(a.ctx, subs)
+		}
+	}
 }
 
 // fly sends submissions as one command and tells each its part of the answer. A
 // refusal is of the whole command, so halves of it may still be accepted.
-func (d *Queue) fly(f *flight, subs []*submission) {
-	now := time.Now()
-	all := command.Submit{Queue: d.Name, Tasks: tasksAt(subs, now)}
-	least, most := subs[0].headroom, subs[0].headroom
-	for _, s := range subs {
-		least, most = min(least, s.headroom), max(most, s.headroom)
-	}
-	ctx := issued.With(headroom.With(f.ctx, least), now)
-	err := d.settings(headroom.With(f.ctx, most))
-	var res command.Result
-	if err == nil {
-		res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, command.OpSubmit, &all)
-		if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) {
-			// The session had ended before any copy came: nothing has happened. A new one is opened.
-			res, err = d.engine.Ledger.DoOnce(ctx, subs[0].once, command.OpSubmit, &all)
+func (d *Queue) fly(ctx context.Context, subs []*submission) {
+	least, most := headrooms(subs)
+	if err := d.settings(headroom.With(ctx, most)); err != nil {
+		if ctx.Err() != nil { // the settings may have been made, the tasks were not sent
+			err = d.engine.Ledger.Unserved(ctx)
 		}
-	} else if f.ctx.Err() != nil { // the settings may have been made, the tasks were not sent
-		err = d.engine.Ledger.Unserved(f.ctx)
-	}
-	// Otherwise one large SubmitAll could starve single submits that would fit, and a caller would
-	// get the error of another one's predecessor or group, or lose its headroom.
-	full := res.Code == command.Full || res.Code == command.WindowFull && least < most
-	if err == nil && (full || res.Code == command.NotFound || res.Code == command.Conflict) && len(subs) > 1 {
-		d.fly(f, subs[:len(subs)/2])
-		d.fly(f, subs[len(subs)/2:])
+		deliver(subs, &reply{err: err}, 0)
 		return
 	}
-	var answer command.SubmitAnswer
-	if err == nil {
-		answer, err = submitted(res, len(all.Tasks))
-	}
-	first := 0
-	for _, s := range subs {
-		s.err, s.with = err, subs
-		if err == nil {
-			s.settle(answer, first)
+	now := time.Now()
+	all := command.Submit{Queue: d.Name, Tasks: appendTasks(nil, subs, now)}
+	r := d.engine.submit(issued.With(headroom.With(ctx, least), now), subs[0].once, &all)
+	if r.err == nil && len(subs) > 1 {
+		if code := r.results[0].Code; mayConcernOneCaller(code) || code == command.WindowFull && least < most {
+			d.fly(ctx, subs[:len(subs)/2])
+			d.fly(ctx, subs[len(subs)/2:])
+			return
 		}
-		first += len(s.tasks)
-		close(s.done)
 	}
+	deliver(subs, r, 0)
 }
 
-// tasksAt returns the tasks of submissions with their delays and deadlines counted from now.
-func tasksAt(subs []*submission, now time.Time) []command.TaskSpec {
-	n := 0
-	for _, s := range subs {
-		n += len(s.tasks)
-	}
-	all := make([]command.TaskSpec, 0, n)
+// appendTasks appends the tasks of submissions with their delays and deadlines counted from now.
+func appendTasks(all []command.TaskSpec, subs []*submission, now time.Time) []command.TaskSpec {
+	all = slices.Grow(all, countTasks(subs))
 	for _, s := range subs {
 		waited := uint64(now.Sub(s.made))
 		for i := range s.tasks {
@@ -424,26 +462,19 @@ func (s *submission) retry(ctx context.Context) ([]queuetype.TaskID, error) {
 	if !errors.Is(s.err, consensus.ErrUnknown) {
 		return s.ids, s.err
 	}
-	res, err := consensus.Retry[command.Result](ctx, s.err)
+	results, err := s.place.reply.retry(ctx)
 	if u, ok := errors.AsType[*consensus.UnknownError](err); ok {
 		return nil, s.unknown(u.Unwrap())
 	}
 	if err != nil {
 		return nil, err
 	}
-	total, first := 0, 0
-	for _, o := range s.with {
-		if o == s {
-			first = total
-		}
-		total += len(o.tasks)
-	}
-	answer, err := submitted(res, total)
+	answer, err := submitted(results[s.place.part], s.place.total)
 	if err != nil {
 		return nil, err
 	}
 	again := &submission{tasks: s.tasks}
-	again.settle(answer, first)
+	again.settle(answer, s.place.first)
 	return again.ids, again.err
 }
 

@@ -21,6 +21,8 @@ import (
 // Engine is what the durable queues of one node share. It answers the thieves of other nodes.
 type Engine struct {
 	*executor.Env
+	Remote bool // the ledger is that of another site, whose gateways take no batches; set before Open
+
 	labels   []string
 	clock    func() time.Duration // of loans
 	defaults queuetype.Settings
@@ -31,6 +33,8 @@ type Engine struct {
 	quietQueues quietQueues
 	loans       atomic.Int64 // that its hands have open
 	upgrade     upgradeWatch
+	batches     batchSupport
+	submits     combiner[*Queue]
 
 	mu     sync.Mutex // guards what follows
 	queues map[string]*Queue
@@ -40,11 +44,13 @@ type Engine struct {
 // NewEngine returns the engine of a node with these labels. clock is the time since any
 // moment, suspends included, and defaults are the settings of a queue that sets none.
 func NewEngine(shared *executor.Env, labels map[string]string, clock func() time.Duration, defaults queuetype.Settings) *Engine {
-	return &Engine{
+	e := &Engine{
 		Env: shared, labels: sortedLabels(labels), clock: clock, defaults: defaults,
 		cronSlots: make(chan struct{}, activeCrons), borrowers: steal.NewLifelines(shared, peermsg.MethodSpare),
 		queues: map[string]*Queue{}, leases: map[time.Duration]*lease{},
 	}
+	e.submits = combiner[*Queue]{engine: e, limit: flights, send: e.sendSubmits}
+	return e
 }
 
 // Register registers what other nodes may call.
@@ -62,6 +68,7 @@ func (e *Engine) Open(x *executor.Executor, settings command.QueueSettings, set 
 	d := newDurable(e, x)
 	d.configured, d.explicit = settings, set
 	x.Source, e.queues[x.Name] = d, d
+	e.batches.wanted.Store(len(e.queues) > 1 && !e.Remote)
 	return d
 }
 

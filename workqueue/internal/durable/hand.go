@@ -26,6 +26,8 @@ type hand struct {
 	ctx     context.Context   // ends with the session, or when the hand is dropped
 	cancel  context.CancelCauseFunc
 
+	combiner *combiner[*hand] // of the ends of its session; nil if it is borrowed
+
 	mu       sync.Mutex // guards what follows
 	claims   map[command.TaskID]*claim
 	refused  map[command.Token]struct{} // handed back before we were told of them: late news of them is no news

@@ -31,6 +31,7 @@ type lease struct {
 	closing bool
 	current executor.Claimer // nil between sessions
 	hands   map[string]*hand // of the current session, by queue
+	ends    *combiner[*hand] // of the current session
 }
 
 // lease returns the lease of that length. Engine.mu is held.
@@ -55,7 +56,7 @@ func (l *lease) join(d *Queue) {
 		return
 	}
 	h := newHand(d, l.current, l.current.ID())
-	l.hands[d.Name] = h
+	h.combiner, l.hands[d.Name] = l.ends, h
 	l.mu.Unlock()
 	// Outside of the lock, because it asks for tasks.
 	d.take(h)
@@ -107,6 +108,7 @@ func (l *lease) bind(c executor.Claimer) bool {
 		return false
 	}
 	l.current, l.hands = c, map[string]*hand{}
+	l.ends = &combiner[*hand]{engine: l.engine, limit: finishSenders, send: l.engine.sendEnds}
 	l.mu.Unlock()
 	// Registered once current is set: a notice that comes before would find no hand, and a claim
 	// without a hand would be held by nobody until the next recheck.

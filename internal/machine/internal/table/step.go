@@ -73,8 +73,13 @@ func (a *Step) Encode(m command.Message, size int) []byte {
 	return a.writer.Buf
 }
 
-// ReserveEvents makes room for n events of the command in hand, and one of each other command.
-func (a *Step) ReserveEvents(n int) { a.Out.Events = slices.Grow(a.Out.Events, n+len(a.Out.Answers)) }
+// ReserveEvents makes room for n events of the command in hand. If it has to allocate, it adds room
+// for one event of each other command.
+func (a *Step) ReserveEvents(n int) {
+	if cap(a.Out.Events)-len(a.Out.Events) < n {
+		a.Out.Events = slices.Grow(a.Out.Events, n+len(a.Out.Answers))
+	}
+}
 
 // Emit records an event.
 func (a *Step) Emit(e command.Event) {

@@ -310,8 +310,9 @@ func (t *Table) tell(a *table.Step, w *worker) {
 		t.sessions.BeforeWrite(s.ID)
 		before := s.Assigned
 		s.Assigned += uint64(len(t.batch))
-		all := command.Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.Assigned}
-		a.Emit(command.Event{Kind: command.EventAssigned, Session: s.ID, Seq: before, N: s.Assigned, Name: all.Queue, Body: a.Encode(&all, size)})
+		all := &t.scratch.assignment
+		*all = command.Assignment{Queue: w.queue.settings.Queue, Tasks: t.batch, Want: w.want, Total: s.Assigned}
+		a.Emit(command.Event{Kind: command.EventAssigned, Session: s.ID, Seq: before, N: s.Assigned, Name: all.Queue, Body: a.Encode(all, size)})
 		clear(t.batch)
 	}
 }

@@ -19,15 +19,15 @@ func (t *Table) finish(a *table.Step, s *table.Session, c *command.Finish) comma
 		}
 	}
 	a.ReserveEvents(len(c.Ends))
-	var answer command.FinishAnswer
+	var refused []uint64
 	for i := range c.Ends {
 		e := &c.Ends[i]
 		x := t.byID.at(e.ID)
 		switch {
 		case x == nil || x.owner == nil || x.claim != e.Claim || x.owner.owner.id != s.ID || x.queue.settings.Queue != c.Queue:
-			answer.Refused = append(answer.Refused, uint64(i))
+			refused = append(refused, uint64(i))
 		case x.place == command.StateStopping:
-			answer.Refused = append(answer.Refused, uint64(i))
+			refused = append(refused, uint64(i))
 			if e.How != command.EndCheckpoint { // its handler is still at it
 				t.stopped(a, x)
 			}
@@ -37,8 +37,14 @@ func (t *Table) finish(a *table.Step, s *table.Session, c *command.Finish) comma
 			t.recount(x)
 		}
 	}
-	return command.Result{Body: command.Encode(&answer)}
+	if refused == nil {
+		return command.Result{Body: noneRefused}
+	}
+	return command.Result{Body: command.Encode(&command.FinishAnswer{Refused: refused})}
 }
+
+// noneRefused is the usual answer to a Finish. Nobody writes to an answer.
+var noneRefused = slices.Clip(command.Encode(&command.FinishAnswer{}))
 
 // end carries out the end of an attempt under the current claim.
 func (t *Table) end(a *table.Step, x *task, e *command.End) {

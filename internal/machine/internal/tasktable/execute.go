@@ -11,6 +11,10 @@ import (
 type scratch struct {
 	submit command.Submit
 	finish command.Finish
+
+	// Messages that would move to the heap to be encoded.
+	submitted  command.SubmitAnswer
+	assignment command.Assignment
 }
 
 // Execute decodes the body of a command from in, and carries it out for an open session.

@@ -53,8 +53,8 @@ func (t *Table) submit(a *table.Step, _ *table.Session, c *command.Submit) comma
 	if r := t.CheckSubmit(c); r.Code != command.OK {
 		return r
 	}
-	answer := t.Enqueue(a, c)
-	return command.Result{Body: command.Encode(&answer)}
+	t.scratch.submitted = t.Enqueue(a, c)
+	return command.Result{Body: a.Encode(&t.scratch.submitted, 2+6*len(c.Tasks))}
 }
 
 // CheckSubmit looks at whatever can speak against a submit, before anything is changed.

@@ -1,0 +1,60 @@
+package durable
+
+import "github.com/clatter-go/clatter/internal/command"
+
+// finishSenders is the number of partly filled batches of ends that a session has in flight.
+const finishSenders = 2
+
+// finishPart is the next ends of one queue.
+type finishPart struct {
+	hand *hand
+	ends []command.End
+	size int
+}
+
+func (p finishPart) load() load { return load{len(p.ends), p.size + len(p.hand.durable.Name)} }
+
+// sendEnds reports the next ends of hands that belong to one session.
+func (e *Engine) sendEnds(hands []*hand) {
+	parts := make([]finishPart, 0, len(hands))
+	for _, h := range hands {
+		if ends, size := h.batch(); ends != nil {
+			parts = append(parts, finishPart{h, ends, size})
+		}
+	}
+	sendChunks(e, parts, load{batchEnds, batchBytes}, e.finishTogether)
+}
+
+// finishTogether sends parts as one command. A part that fails is retried alone, so that it does not
+// delay the other queues.
+func (e *Engine) finishTogether(parts []finishPart, size int) {
+	var m command.Finish
+	batch := command.NewBatch(len(parts), size, func(i int) command.Message {
+		m.Queue, m.Ends = parts[i].hand.durable.Name, parts[i].ends
+		return &m
+	})
+	var all command.BatchAnswer
+	answered := parts[0].hand.do(command.OpFinishBatch, batch, &all) == nil && len(all.Results) == len(parts)
+	var answer command.FinishAnswer
+	for i, p := range parts {
+		if answered && all.Results[i].Code == command.OK && command.Decode(all.Results[i].Body, &answer) == nil {
+			p.hand.acknowledged(p.ends, answer.Refused)
+			p.hand.sendRest()
+			continue
+		}
+		e.Go(func() {
+			if p.hand.finish(p.ends) {
+				p.hand.sendRest()
+			}
+		})
+	}
+}
+
+// sendRest goes on with the ends that were queued while others were in flight.
+func (h *hand) sendRest() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.sending = len(h.ends) > 0; h.sending {
+		h.combiner.add(h)
+	}
+}

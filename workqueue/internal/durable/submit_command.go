@@ -1,0 +1,224 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus"
+	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/issued"
+)
+
+// attempt is the context of the flights that share a command. It is cancelled when none of them has a
+// caller left.
+type attempt struct {
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	flights atomic.Int64 // that still have a caller
+}
+
+func (e *Engine) newAttempt(flights int) *attempt {
+	a := &attempt{}
+	a.ctx, a.cancel = context.WithCancelCause(e.Ctx)
+	a.flights.Store(int64(flights))
+	return a
+}
+
+// leave is called for a flight whose last caller has given up.
+func (a *attempt) leave(cause error) (cancelled bool) {
+	if cancelled = a.flights.Add(-1) == 0; cancelled {
+		a.cancel(cause)
+	}
+	return cancelled
+}
+
+// join adds a flight. If its callers have all given up, it ends the flight instead and returns false.
+func (a *attempt) join(f *flight) bool {
+	d := f.queue
+	d.mu.Lock()
+	f.attempt = a
+	ended := f.abandoned
+	d.mu.Unlock()
+	if ended == nil {
+		return true
+	}
+	a.leave(context.Cause(ended))
+	deliver(f.subs, &reply{err: d.engine.Ledger.Unserved(ended)}, 0)
+	return false
+}
+
+// reply is the outcome of a submit command.
+type reply struct {
+	parts   int // of the batch; 0 for a plain command
+	results []command.Result
+	err     error
+
+	// The cluster forgets an answer that it has delivered. So after an unknown outcome, the first caller
+	// whose Retry gets the results keeps them for the others. Whoever has taken the element may ask.
+	retried chan []command.Result
+}
+
+func (r *reply) split(res command.Result, err error) ([]command.Result, error) {
+	switch {
+	case err != nil:
+		return nil, err
+	case r.parts == 0:
+		return []command.Result{res}, nil
+	}
+	return partResults(res, r.parts)
+}
+
+// retry asks for an unknown outcome.
+func (r *reply) retry(ctx context.Context) (results []command.Result, err error) {
+	if r.retried == nil { // it is that of the queue's settings, and the tasks were not sent
+		return nil, r.err
+	}
+	select {
+	case results = <-r.retried:
+	case <-ctx.Done():
+		return nil, consensus.NothingDone(context.Cause(ctx)) // NewUnknownError makes that unknown again
+	}
+	if results == nil {
+		results, err = r.split(consensus.Retry[command.Result](ctx, r.err))
+	}
+	r.retried <- results
+	return results, err
+}
+
+// submit sends a command.Submit, or a batch of them.
+func (e *Engine) submit(ctx context.Context, once command.OnceKey, body command.Message) *reply {
+	r, op := &reply{}, command.OpSubmit
+	if batch, ok := body.(*command.Batch); ok {
+		r.parts, op = len(batch.Parts), command.OpSubmitBatch
+	}
+	res, err := e.Ledger.DoOnce(ctx, once, op, body)
+	if errors.Is(err, consensus.ErrSessionExpired) && !errors.Is(err, consensus.ErrUnknown) {
+		// The session had ended before any copy came: nothing has happened. A new one is opened.
+		res, err = e.Ledger.DoOnce(ctx, once, op, body)
+	}
+	if r.results, r.err = r.split(res, err); errors.Is(err, consensus.ErrUnknown) {
+		r.retried = make(chan []command.Result, 1)
+		r.retried <- nil
+	}
+	return r
+}
+
+// sendSubmits sends the next flight of each queue. The headroom belongs to the whole command, so only
+// flights with the same one share it.
+func (e *Engine) sendSubmits(queues []*Queue) {
+	var levels [command.OperatorHeadroom + 1][]*flight
+	for _, d := range queues {
+		f := d.board()
+		if f == nil {
+			continue
+		}
+		least, most := headrooms(f.subs)
+		if least == most && f.subs[0].once.Key == "" && (d.explicit == 0 || d.isDeclared(nil)) {
+			levels[least] = append(levels[least], f)
+		} else {
+			e.goOrRun(func() { d.flyAlone(f, f.subs); d.land(f) })
+		}
+	}
+	limit := load{flightTasks, flightBytes}
+	var last []*flight
+	for _, level := range levels {
+		if len(level) == 0 {
+			continue
+		}
+		if earlier := last; earlier != nil {
+			e.goOrRun(func() { sendChunks(e, earlier, limit, e.flyTogether) })
+		}
+		last = level
+	}
+	sendChunks(e, last, limit, e.flyTogether)
+}
+
+// flyTogether sends flights as one command.
+func (e *Engine) flyTogether(all []*flight, size int) {
+	a := e.newAttempt(len(all))
+	defer a.cancel(nil)
+	joined := all[:0]
+	for _, f := range all {
+		if a.join(f) {
+			joined = append(joined, f)
+		} else {
+			f.queue.land(f)
+		}
+	}
+	if len(joined) == 0 {
+		return
+	}
+	now := time.Now()
+	r := e.submit(issued.With(headroom.With(a.ctx, joined[0].subs[0].headroom), now), command.OnceKey{}, submitBody(joined, size, now))
+	for i, f := range joined {
+		d := f.queue
+		if r.err == nil && len(f.subs) > 1 && mayConcernOneCaller(r.results[i].Code) {
+			e.goOrRun(func() { d.flyAlone(f, f.subs[:len(f.subs)/2], f.subs[len(f.subs)/2:]); d.land(f) })
+			continue
+		}
+		d.land(f)
+		deliver(f.subs, r, i)
+	}
+}
+
+func submitBody(flights []*flight, size int, now time.Time) command.Message {
+	var m command.Submit
+	part := func(i int) command.Message {
+		m.Queue, m.Tasks = flights[i].queue.Name, appendTasks(m.Tasks[:0], flights[i].subs, now)
+		return &m
+	}
+	if len(flights) == 1 {
+		return part(0)
+	}
+	return command.NewBatch(len(flights), size, part)
+}
+
+// mayConcernOneCaller reports whether some submissions of a refused flight may succeed without the
+// others. Otherwise one large SubmitAll could starve single submits that would fit, and a caller would
+// get the error of another one's predecessor or group.
+func mayConcernOneCaller(c command.Code) bool {
+	return c == command.Full || c == command.NotFound || c == command.Conflict
+}
+
+func headrooms(subs []*submission) (least, most command.Headroom) {
+	least, most = subs[0].headroom, subs[0].headroom
+	for _, s := range subs {
+		least, most = min(least, s.headroom), max(most, s.headroom)
+	}
+	return least, most
+}
+
+// deliver ends the submissions that made up one part of a command.
+func deliver(subs []*submission, r *reply, part int) {
+	var answer command.SubmitAnswer
+	total, err := countTasks(subs), r.err
+	if err == nil {
+		answer, err = submitted(r.results[part], total)
+	}
+	first := 0
+	for _, s := range subs {
+		s.err, s.place = err, place{r, part, first, total}
+		if err == nil {
+			s.settle(answer, first)
+		}
+		first += len(s.tasks)
+		close(s.done)
+	}
+}
+
+// place says where the answer to a submission is.
+type place struct {
+	reply        *reply
+	part         int
+	first, total int // among the tasks of that part
+}
+
+func countTasks(subs []*submission) (n int) {
+	for _, s := range subs {
+		n += len(s.tasks)
+	}
+	return n
+}
