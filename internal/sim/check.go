@@ -30,6 +30,7 @@ type checker struct {
 	answers map[commandID]command.Result // the first one of each command
 	tokens  map[string]command.Token     // the last one of each lock
 	locks   holdings
+	queues  queues
 	revs    map[string]command.Rev
 	tasks   map[command.TaskID]*taskModel
 	claims  command.Token
@@ -64,7 +65,7 @@ type taskModel struct {
 }
 
 func newChecker(w *world) *checker {
-	return &checker{w: w, machine: machine.New(), applied: 1, answers: map[commandID]command.Result{},
+	return &checker{w: w, machine: machine.New(), applied: 1, queues: newQueues(), answers: map[commandID]command.Result{},
 		tokens: map[string]command.Token{}, locks: newHoldings(), revs: map[string]command.Rev{}, tasks: map[command.TaskID]*taskModel{}, swapped: map[string]command.Rev{}, sums: map[uint64]bool{}, boots: map[command.SessionID]uint64{}, sole: map[command.SessionID]uint64{}}
 }
 
@@ -308,6 +309,9 @@ func (c *checker) changed(m *command.Txn, rev command.Rev) {
 	// With a small batch, a hold can outlast its deadline in the backlog. lasts limits for how long.
 	punctual := c.w.versions.batch == 0 || c.machine.Version() < version.Second
 	for _, g := range m.Guards {
+		if c.queues.superseded[g.Hold] {
+			c.w.fail("P5: a guard of %q is accepted although a later local hold has begun", g.Name)
+		}
 		if t := c.locks.of(commandID{g.Hold.Session, g.Hold.Seq}); t == nil || t.token != g.Token || c.orphaned(t.who) || punctual && c.machine.Clock() >= t.free {
 			c.w.fail("P5: a write under token %d of %q is done, and the hold is %+v", g.Token, g.Name, t)
 		}

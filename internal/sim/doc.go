@@ -25,7 +25,7 @@
 //	the world     world.go, time.go, net.go, versions.go
 //	a node        node.go, disk.go, serve.go, catchup.go, found.go, seats.go
 //	a client      client.go, lease.go, resume.go; work.go and what it begins: locks.go, kinds.go,
-//	              keys.go, tasks.go, bulk.go
+//	              keys.go, tasks.go, bulk.go, retain.go
 //	trouble       faults.go and its neighbours, contest.go; mutant.go for rules that are broken on purpose
 //	the judge     check.go and what ends in _check.go; live.go for what must go on
 //

@@ -169,6 +169,8 @@ func (c *client) plan(h *hold) {
 	switch {
 	case c.w.calm:
 		longest = 20 * millisecond
+	case c.w.cfg.retaining: // only a lock that is found free is retained
+		longest = 50 * millisecond
 	case c.w.cfg.mixed: // what is shared lives by change
 		longest = min(longest, 300*millisecond)
 	}
@@ -214,6 +216,10 @@ func (c *client) noted(n command.Note) {
 	h := c.session.request(n.Seq)
 	switch {
 	case h == nil || h.ending:
+	case n.What == command.NoteRecalled:
+		if !c.w.cfg.mutant.is(deafToRecallNotes) {
+			c.recall(h)
+		}
 	case h.token != 0:
 		c.stop(h)
 	default: // turned away; or granted and revoked, and the grant was told to nobody

@@ -99,11 +99,13 @@ func (c *checker) acquires(cmd *command.Cmd, r *command.Result) []grant {
 	}
 	who := commandID{cmd.Session, cmd.Seq}
 	c.locks.asked[who] = m
+	c.arrived(who, &m)
 	if r.Code == command.Queued {
 		return nil
 	}
 	if t := c.left(who, r.Token); t != nil {
 		c.reclaimed(t, who)
+		delete(c.queues.arrival, who) // it has not queued
 		return nil
 	}
 	return c.holds(who, r.Token, r.Body)
@@ -162,6 +164,7 @@ func (c *checker) granted(g grant) {
 	}
 	if g.to.seq != 0 { // or nobody has asked for it yet since its session was resumed
 		c.alone(g)
+		c.inOrder(g)
 	}
 }
 

@@ -205,7 +205,7 @@ func unproved(clients []*client) string {
 // hush gives back what the client has: others wait for it.
 func (c *client) hush() {
 	for _, name := range sortedNames(c.session.holds) {
-		if h := c.session.holds[name]; c.believes(name) == h {
+		if h := c.believes(name); h != nil {
 			c.release(h)
 		}
 	}

@@ -18,6 +18,7 @@ type hold struct {
 	token  command.Token
 	ending bool // a cancel or release is on its way: nothing is believed any more
 	kind
+	retention
 
 	granted func() // told of the grant; nil tells nobody
 }
@@ -53,6 +54,9 @@ func (c *client) acquire(name string) {
 	if m.Space == command.SpaceElection {
 		m.Try, m.Score, m.Value = false, c.w.rnd.Uint64N(2), fmt.Append(nil, c.at)
 	}
+	if c.w.cfg.retaining && m.Space == command.SpaceLock && m.MaxHold == 0 {
+		m.Value = []byte(command.ValueRetain)
+	}
 	c.hurry(c.enter(m))
 }
 
@@ -76,6 +80,7 @@ func (c *client) enter(m *command.Acquire) *hold {
 	c.doAt(h.seq, command.OpAcquire, m, func(r command.Result) {
 		switch r.Code {
 		case command.OK:
+			h.retained = r.N == 1
 			c.granted(h, r)
 		case command.Queued:
 			c.w.stats.Waits++
@@ -120,12 +125,15 @@ func (c *client) announce(h *hold) {
 	})
 }
 
-// release ends the belief before anything is sent (protocol 12).
+// release ends the belief before anything is sent (protocol 12), unless the lock is retained.
 func (c *client) release(h *hold) {
-	if c.session.holds[h.name] != h || h.token == 0 || h.ending {
+	if c.session.holds[h.name] != h || h.token == 0 || h.ending || c.park(h) {
 		return
 	}
 	h.ending = !c.w.cfg.mutant.is(believeUntilReleased)
+	if c.w.cfg.retaining { // the next request for the name may overtake the release
+		c.freed(h)
+	}
 	m := &command.Release{Space: h.space, Name: h.name, Target: h.seq, Token: h.token}
 	c.do(command.OpRelease, m, func(r command.Result) {
 		if r.Code != command.OK {
@@ -248,7 +256,8 @@ func (c *client) guards() []command.Guard {
 		return c.ghosts[n-1:]
 	}
 	for _, name := range sortedNames(c.session.holds) {
-		if h := c.believes(name); h != nil && c.w.chance(2) {
+		if h := c.believes(name); h != nil && !h.idle && c.w.chance(2) {
+			h.guarded = true
 			return []command.Guard{c.guard(h)}
 		}
 	}

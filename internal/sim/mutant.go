@@ -56,6 +56,9 @@ const (
 	endWithSession              // a revoked hold ends with its session, which is renewed on
 	mixReaders                  // writers are taken for readers, and readers let in beside them
 	hintWithoutTerm             // the index in a refused vote is committed without comparing terms in raft's own log
+	releaseInUse                // a recall releases a lock that is in use (protocol 39)
+	retainGuarded               // a lock is retained although a guard has named it
+	deafToRecallNotes           // only the event tells of a recall
 	mutants
 )
 

@@ -28,7 +28,8 @@ var mutantNames = map[mutant]string{
 	renewWithoutNotes: "renewals do not say what is ending", heedLate: "a renewal counts before its notes", freeAtMark: "a revoked hold is free at once",
 	endWithSession: "a revoked hold ends with its session", mixReaders: "readers are let in beside a writer",
 	hintWithoutTerm: "a commit hint is compared with the disk only",
-	fullAcks:        "a full disk acknowledges", brokenAcks: "a broken disk acknowledges",
+	releaseInUse:    "a recall releases a lock in use", retainGuarded: "a guarded hold is retained", deafToRecallNotes: "renewals recall nothing",
+	fullAcks: "a full disk acknowledges", brokenAcks: "a broken disk acknowledges",
 }
 
 // scripted mutants need an order of events that seeds do not find, or only after
@@ -47,6 +48,8 @@ func exposing(m mutant) Config {
 	switch m {
 	case staleNow, beliefFromAnswer, thinMargin, clockStopsInSuspend:
 		cfg.nodes, cfg.people, cfg.narrow = 1, 4, true
+	case releaseInUse, retainGuarded, deafToRecallNotes:
+		cfg.retaining = true
 	case ackBeforeSync:
 		cfg.nodes, cfg.people, cfg.kinds = 3, 3, []fault{slowDisk, slowDisk, blackout}
 	case noWatchdog:

@@ -126,6 +126,9 @@ func (s *Stats) scarce() (paths []string) {
 		if strings.HasPrefix(path, "Stats.Contest") {
 			least = 0 // only in contested runs
 		}
+		if strings.HasPrefix(path, "Stats.Retention") {
+			least = 0 // only in runs with retention
+		}
 		for kind := faultKinds; kind < allFaults; kind++ {
 			if path == fmt.Sprintf("Stats.Faults[%d]", kind) {
 				least = 0

@@ -36,6 +36,9 @@ func drawVersions(cfg *Config) versionPlan {
 		p.final += 1 + rnd.IntN(version.Newest-p.initial)
 		p.upgradeAt = cfg.Steps/8 + rnd.IntN(cfg.Steps/2+1)
 	}
+	if cfg.retaining { // older versions only precede an upgrade
+		p.final = version.Newest
+	}
 	return p
 }
 

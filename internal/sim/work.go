@@ -35,6 +35,9 @@ func (c *client) something() {
 		c.bulk()
 		return
 	}
+	if c.w.cfg.retaining && c.w.chance(3) {
+		c.acquire(lockName(c.at % 3))
+	}
 	switch c.w.rnd.IntN(12) {
 	case 0, 1, 2:
 		c.acquire(lockName(c.w.rnd.IntN(3)))
@@ -69,6 +72,8 @@ func (c *client) notice(e *command.Event) {
 			}
 		case command.EventRevoked, command.EventTurnedAway:
 			c.wanted(e)
+		case command.EventRecalled:
+			c.recall(c.session.request(e.Seq))
 		case command.EventAssigned:
 			var a command.Assignment
 			if err := command.Decode(e.Body, &a); err != nil {

@@ -30,12 +30,13 @@ type Config struct {
 	mutant mutant
 	// narrow has only what brings holders in trouble: clients without connection, clocks at their
 	// limits, loops that stall.
-	narrow bool
-	mixed  bool    // clients are busy with what kinds.go has
-	kinds  []fault // only these kinds of faults, and often
-	quiet  bool    // a network without losses and no faults: for scripts, which make their own
-	nodes  int     // of a script; 0 is at random
-	people int     // clients of a script, which do nothing by themselves
+	narrow    bool
+	mixed     bool    // clients are busy with what kinds.go has
+	retaining bool    // clients retain locks and do not await releases: see retain.go
+	kinds     []fault // only these kinds of faults, and often
+	quiet     bool    // a network without losses and no faults: for scripts, which make their own
+	nodes     int     // of a script; 0 is at random
+	people    int     // clients of a script, which do nothing by themselves
 }
 
 // Report is what a run came to.
@@ -62,6 +63,7 @@ type Stats struct {
 	Submitted, Finished, Refused, Swaps       int
 	Taken, Suspended, Marked                  int // sessions: by their next process, by their last, by an operator
 	Kinds                                     kindStats
+	Retention                                 retainStats
 	Seats                                     seatStats
 	Contest                                   contestStats
 	Versions                                  versionStats
