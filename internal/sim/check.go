@@ -288,6 +288,8 @@ func (c *checker) effect(cmd *command.Cmd, r *command.Result) []grant {
 		}
 	case command.OpFinish:
 		c.finished(cmd, r)
+	case command.OpSubmitBatch, command.OpFinishBatch:
+		c.batchEffect(cmd, r)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (c *client) submit() {
 			tasks[i].OrderKey = "o"
 		}
 	}
-	c.do(command.OpSubmit, &command.Submit{Queue: queueName, Tasks: tasks}, func(r command.Result) {
+	c.doMaybeBatched(command.OpSubmitBatch, &command.Submit{Queue: queueName, Tasks: tasks}, func(r command.Result) {
 		c.pending--
 		c.w.stats.Submitted++
 	})
@@ -102,7 +102,7 @@ func (c *client) finish(j *job) {
 		how = command.EndDone
 	}
 	m := &command.Finish{Queue: queueName, Ends: []command.End{{ID: j.id, Claim: j.claim, How: how, Delay: c.w.upTo(200 * millisecond)}}}
-	c.do(command.OpFinish, m, func(r command.Result) {
+	c.doMaybeBatched(command.OpFinishBatch, m, func(r command.Result) {
 		var a command.FinishAnswer
 		if r.Code != command.OK || command.Decode(r.Body, &a) != nil || slices.Contains(a.Refused, 0) {
 			c.w.fail("T1: client %d ends task %d under its claim %d and is refused: %+v", c.at, j.id, j.claim, r)
@@ -120,5 +120,5 @@ func (c *client) haunt() {
 	}
 	m := &command.Finish{Queue: queueName, Ends: c.zombies[:1]}
 	c.zombies = c.zombies[1:]
-	c.do(command.OpFinish, m, func(command.Result) {})
+	c.doMaybeBatched(command.OpFinishBatch, m, func(command.Result) {})
 }

@@ -24,6 +24,7 @@ type versionStats struct {
 	Upgrades  int                 // in mid-run, while a lock was held
 	Backlogs  int                 // entries that left a backlog (protocol 37)
 	Deferred  int                 // holds that a Resume left to later entries (protocol 2)
+	Batches   int                 // commands with several parts
 	WallJumps int                 // steps of the wall clock that the machine reported
 }
 
