@@ -81,7 +81,7 @@ var floors = map[string][]string{
 	"workqueue/internal/peermsg":          {"workqueue/queuetype", "workqueue/internal/executor"},
 	"workqueue/internal/steal":            {"workqueue/queuetype", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg"},
 	"workqueue/internal/volatile":         {"consensus", "workqueue/queuetype", "workqueue/internal/check", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg", "workqueue/internal/steal"},
-	"workqueue/internal/durable":          {"workqueue/internal/stored", "internal/wire", "consensus", "consensus/session", "consensus/kv", "workqueue/cron", "workqueue/queuetype", "workqueue/internal/check", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg", "workqueue/internal/steal"},
+	"workqueue/internal/durable":          {"internal/outcome", "workqueue/internal/stored", "internal/wire", "consensus", "consensus/session", "consensus/kv", "workqueue/cron", "workqueue/queuetype", "workqueue/internal/check", "workqueue/internal/taskid", "workqueue/internal/executor", "workqueue/internal/peermsg", "workqueue/internal/steal"},
 	"workqueue/forkjoin":                  {"internal/deque"},
 	"workqueue/internal/stored":           {"consensus", "consensus/kv"},
 	"workqueue/outbox":                    {"internal/series", "consensus", "consensus/kv", "workqueue", "workqueue/saga", "workqueue/internal/check", "workqueue/internal/stored"},
