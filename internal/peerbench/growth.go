@@ -179,6 +179,8 @@ func manyWriters(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+	// The heap of 100 nodes is collected every few seconds, and a shorter measurement may miss that.
+	b.Settings.Time = max(b.Settings.Time, 4*time.Second)
 	var loads [2]load
 	for i, size := range []int{10, 100} {
 		if err := c.grow(ctx, size, false); err != nil {
@@ -187,6 +189,8 @@ func manyWriters(ctx context.Context, b *bench) error {
 		if err := awaitMembers(ctx, c.nodes, size); err != nil {
 			return err
 		}
+		// Gossip repeats the joins at a steady rate for about this long, which awaitCalm would take for calm.
+		time.Sleep(time.Duration(size) * 200 * time.Millisecond)
 		awaitCalm(ctx)
 		loads[i], err = b.closedLoop(ctx, 64, func(ctx context.Context, caller, i int) error {
 			_, err := c.nodes[(caller+i*64)*7919%size].KV("").Put(ctx, keys[(caller+i*64)%len(keys)], value)
