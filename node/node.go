@@ -304,6 +304,7 @@ func (n *Node) Close() error {
 func (n *Node) stop() error {
 	var errs []error
 	if n.sessions != nil {
+		session.FlushLocks(append(n.host.Keepers(), n.sessions))
 		n.sessions.Close()
 	}
 	n.environment.close()

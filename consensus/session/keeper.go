@@ -58,7 +58,8 @@ type Keeper struct {
 
 	resuming turns
 
-	locks atomic.Pointer[LockCache] // nil until a lock needs it
+	locks   atomic.Pointer[LockCache] // nil until a lock needs it
+	flushBy atomic.Pointer[time.Time] // see flushLocks
 
 	mu      sync.Mutex // guards what follows; no method of a Session is called under it
 	open    agenda

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/internal/command"
@@ -37,9 +38,23 @@ func (k *Keeper) recallLocks() {
 // flushWait limits how long a node that stops waits for releases that their callers did not await.
 const flushWait = time.Second
 
+// FlushLocks releases the locks that callers have already unlocked, and waits up to a second for that.
+// It is for a node that is about to close its keepers and their connections.
+func FlushLocks(keepers []*Keeper) {
+	var wg sync.WaitGroup
+	for _, k := range keepers {
+		if k.LockCache(nil) != nil {
+			wg.Go(func() { k.flushLocks(k.ctx) })
+		}
+	}
+	wg.Wait()
+}
+
+// flushLocks counts flushWait from its first call, because each stage of a shutdown calls it.
 func (k *Keeper) flushLocks(ctx context.Context) {
 	if c := k.LockCache(nil); c != nil {
-		ctx, cancel := context.WithTimeout(ctx, flushWait)
+		k.flushBy.CompareAndSwap(nil, new(time.Now().Add(flushWait)))
+		ctx, cancel := context.WithDeadline(ctx, *k.flushBy.Load())
 		defer cancel()
 		c.Flush(ctx)
 	}
