@@ -24,7 +24,6 @@ type clatterMember struct {
 	Dir      string
 	Voters   []string // addresses
 	NonVoter bool
-	Pace     node.Pace
 }
 
 func memberName(i int) string { return fmt.Sprint("m", i) }
@@ -32,7 +31,7 @@ func memberName(i int) string { return fmt.Sprint("m", i) }
 func (m clatterMember) start(ctx context.Context) (*node.Node, error) {
 	cfg := node.Config{
 		Name: memberName(m.Number), Dir: filepath.Join(m.Dir, memberName(m.Number)), Listen: "127.0.0.1:0",
-		Join: m.Voters, NonVoter: m.NonVoter, Pace: m.Pace, Secret: secret, Logger: discard,
+		Join: m.Voters, NonVoter: m.NonVoter, Secret: secret, Logger: discard,
 	}
 	if m.Number < members {
 		cfg.Listen, cfg.Expect = m.Voters[m.Number], members
@@ -57,31 +56,36 @@ type clatterCluster struct {
 	nodes    []*node.Node // in this process: the voters, unless those are processes, and then the others
 }
 
-func startClatter(ctx context.Context, dir string, killable bool) (cluster, error) {
-	return startClatterAt(ctx, dir, killable, node.LAN)
+func newClatter(dir string) (*clatterCluster, error) {
+	addresses, err := freeAddresses(members)
+	return &clatterCluster{template: clatterMember{Dir: dir, Voters: addresses}}, err
 }
 
-func startClatterAt(ctx context.Context, dir string, killable bool, pace node.Pace) (cluster, error) {
-	addresses, err := freeAddresses(members)
-	c := &clatterCluster{template: clatterMember{Dir: dir, Voters: addresses, Pace: pace}}
+func startClatter(ctx context.Context, dir string, killable bool) (cluster, error) {
+	c, err := newClatter(dir)
+	if err == nil && killable {
+		err = c.launchVoters(ctx)
+	}
 	if err != nil {
 		return c, err
 	}
-	if !killable {
-		return c, c.add(ctx, members, false)
-	}
+	return c, c.add(ctx, members, killable)
+}
+
+// launchVoters starts the voters as processes.
+func (c *clatterCluster) launchVoters(ctx context.Context) error {
 	for i := range members {
 		m := c.template
 		m.Number = i
 		cmd, err := childCommand(ctx, roleClatter, m)
 		if err == nil {
-			err = c.launch(cmd, dir)
+			err = c.launch(cmd, m.Dir)
 		}
 		if err != nil {
-			return c, err
+			return err
 		}
 	}
-	return c, c.add(ctx, members, true)
+	return nil
 }
 
 // add starts nodes in this process, all at once, until there are so many.

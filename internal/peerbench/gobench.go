@@ -58,6 +58,9 @@ func (s *suite) run(ctx context.Context, b *bench) error {
 	// A wrapper stops its servers when its process group is interrupted.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGINT}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+	if !slices.Contains(s.needs, postgreSQL) { // which may run as another user
+		cmd.Env = append(os.Environ(), "TMPDIR="+b.Dir) // removed also after an interrupt
+	}
 	var logs bytes.Buffer
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = root, &logs, 10*time.Second
 	out, err := cmd.Output()

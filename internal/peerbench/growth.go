@@ -18,8 +18,8 @@ import (
 // The rows in this file compare clatter with itself at two sizes.
 
 // openClatter starts the three voters.
-func (b *bench) openClatter(ctx context.Context, asProcesses bool) (*clatterCluster, error) {
-	if err := b.open(ctx, asProcesses); err != nil {
+func (b *bench) openClatter(ctx context.Context) (*clatterCluster, error) {
+	if err := b.open(ctx, false); err != nil {
 		return nil, err
 	}
 	return b.cluster.(*clatterCluster), nil
@@ -69,7 +69,7 @@ func (e *emptyTasks) await(ctx context.Context, tasks int64) error {
 
 // manyQueues has 64 callers submit single tasks of 100 B. Each node has two workers for each queue.
 func manyQueues(ctx context.Context, b *bench) error {
-	c, err := b.openClatter(ctx, false)
+	c, err := b.openClatter(ctx)
 	if err != nil {
 		return err
 	}
@@ -94,11 +94,12 @@ func manyQueues(ctx context.Context, b *bench) error {
 		return err
 	}
 	var loads [2]load
-	for i, handles := range []int{members, len(tasks.queues)} {
+	for _, i := range []int{0, 1, 1, 0} { // so that both pay alike for the growing state
+		handles := [...]int{members, len(tasks.queues)}[i]
 		if err := tasks.await(ctx, submitted.Load()); err != nil {
 			return err
 		}
-		loads[i], err = b.closedLoop(ctx, 64, func(ctx context.Context, caller, i int) error {
+		l, err := b.closedLoop(ctx, 64, func(ctx context.Context, caller, i int) error {
 			return submit(ctx, (caller+i*64)*7919%handles)
 		})
 		if err != nil {
@@ -106,14 +107,15 @@ func manyQueues(ctx context.Context, b *bench) error {
 		}
 		// Submits alone must not count as tasks.
 		behind := submitted.Load() - tasks.handled.Load()
-		loads[i].rate -= float64(behind) / b.Settings.Time.Seconds()
+		loads[i].rate += (l.rate - float64(behind)/b.Settings.Time.Seconds()) / 2
+		loads[i].cpu += l.cpu / 2
 	}
 	return b.reportPair("in one queue", loads[0], "in 1,000", loads[1])
 }
 
 // manyWatchers watches keys that nobody writes, first on the voters and then on a node without a replica.
 func manyWatchers(ctx context.Context, b *bench) error {
-	c, err := b.openClatter(ctx, false)
+	c, err := b.openClatter(ctx)
 	if err != nil {
 		return err
 	}
@@ -175,7 +177,7 @@ func watchQuietKeys(ctx context.Context, nodes []*node.Node, n int) (stop func()
 
 // manyWriters has 64 callers write through each node in turn.
 func manyWriters(ctx context.Context, b *bench) error {
-	c, err := b.openClatter(ctx, false)
+	c, err := b.openClatter(ctx)
 	if err != nil {
 		return err
 	}

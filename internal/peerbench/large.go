@@ -1,42 +1,58 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
+	"os"
 	"time"
-
-	"github.com/clatter-go/clatter/node"
 )
 
-// largeCluster returns a row that grows a cluster to size, step nodes at a time. The voters are
-// processes of their own, so that the leader's CPU time can be told apart.
-func largeCluster(size, step int, pace node.Pace) func(context.Context, *bench) error {
+// largeCluster returns a row in which all nodes start together, without state and at the default pace.
+// The voters are processes of their own, so that the leader's CPU time can be told apart.
+func largeCluster(size int) measurement {
 	return func(ctx context.Context, b *bench) error {
-		b.peer.start = func(ctx context.Context, dir string, killable bool) (cluster, error) {
-			return startClatterAt(ctx, dir, killable, pace)
-		}
-		c, err := b.openClatter(ctx, true)
-		if err != nil {
-			return err
-		}
-		first, err := c.nodes[0].Status(ctx)
-		if err != nil {
-			return err
-		}
 		began := time.Now()
-		for total := step; total <= size; total += step {
-			if err := c.grow(ctx, total-members, false); err != nil {
-				return err
-			}
-			if err := awaitMembers(ctx, c.nodes, total); err != nil {
-				return err
-			}
-		}
-		if err := b.report("until each has written and sees all", time.Since(began).Seconds(), "s", ""); err != nil {
+		c, err := newClatter(b.Dir)
+		if b.cluster = c; err != nil {
 			return err
 		}
-		return b.reportIdle(ctx, c, first.Term)
+		if err := c.launchVoters(ctx); err != nil {
+			return err
+		}
+		// Otherwise another node could be given a port that a voter has yet to bind.
+		for _, address := range c.template.Voters {
+			if err := retry(ctx, func(context.Context) error { return checkBound(address) }); err != nil {
+				return err
+			}
+		}
+		if err := c.grow(ctx, size-members, false); err != nil {
+			return err
+		}
+		if err := awaitMembers(ctx, c.nodes, size); err != nil {
+			return err
+		}
+		return b.report("until each has written and sees all", time.Since(began).Seconds(), "s", "")
+	}
+}
+
+// checkBound reads the kernel's table, because trying to bind the UDP port could take it from its owner.
+func checkBound(address string) error {
+	table, err := os.ReadFile("/proc/net/udp")
+	if err == nil && !bytes.Contains(table, fmt.Appendf(nil, ":%04X ", netip.MustParseAddrPort(address).Port())) {
+		return fmt.Errorf("no voter listens on %s", address)
+	}
+	return err
+}
+
+func idleCluster(size int) measurement {
+	return func(ctx context.Context, b *bench) error {
+		if err := largeCluster(size)(ctx, b); err != nil {
+			return err
+		}
+		return b.reportIdle(ctx, b.cluster.(*clatterCluster))
 	}
 }
 
@@ -55,14 +71,10 @@ func awaitCalm(ctx context.Context) {
 	}
 }
 
-// reportIdle measures the CPU time of the idle cluster. firstTerm is the Raft term before it grew.
-func (b *bench) reportIdle(ctx context.Context, c *clatterCluster, firstTerm uint64) error {
+// reportIdle measures the CPU time of the idle cluster.
+func (b *bench) reportIdle(ctx context.Context, c *clatterCluster) error {
 	const idle = 10 * time.Second
 	awaitCalm(ctx)
-	grown, err := c.nodes[0].Status(ctx)
-	if err != nil {
-		return err
-	}
 	if err := retry(ctx, c.leadAtFirst); err != nil {
 		return err
 	}
@@ -78,7 +90,6 @@ func (b *bench) reportIdle(ctx context.Context, c *clatterCluster, firstTerm uin
 		return fmt.Errorf("%s became the leader while the cluster was idle", after.Leader)
 	}
 	return errors.Join(
-		b.report("elections", float64(grown.Term-firstTerm), "", ""),
 		b.report("idle leader", 100*leaderCPU.Seconds()/idle.Seconds(), ofACore, ""),
 		b.report("each other idle node", 100*othersCPU.Seconds()/idle.Seconds()/float64(len(c.nodes)), ofACore, ""))
 }

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/clatter-go/clatter/node"
 )
 
 // measurement runs a row and reports its results.
@@ -31,11 +29,11 @@ const (
 )
 
 var rows = []row{
-	{name: "start", title: "Three empty members until the first write", shared: firstWrite},
+	{name: "start", title: "Start until the first write", shared: firstWrite},
 	{name: "lock/1", title: "Lock and unlock, 1 caller", shared: locks(1)},
 	{name: "lock/64", title: "Lock and unlock, 64 callers", shared: locks(64)},
-	{name: "lock/async-1", title: "Lock and unlock, 1 caller, clatter with `AsyncUnlock`", shared: asyncLocks(1)},
-	{name: "lock/async-64", title: "Lock and unlock, 64 callers, clatter with `AsyncUnlock`", shared: asyncLocks(64)},
+	{name: "lock/async-1", title: "Lock and unlock, 1 caller, `AsyncUnlock`", shared: asyncLocks(1)},
+	{name: "lock/async-64", title: "Lock and unlock, 64 callers, `AsyncUnlock`", shared: asyncLocks(64)},
 	{name: "handover", title: "Handover of one lock among 32 waiters", shared: handover},
 	{name: "write/1", title: "Write, 1 caller", shared: writes(1)},
 	{name: "write/64", title: "Write, 64 callers", shared: writes(64)},
@@ -44,7 +42,7 @@ var rows = []row{
 	{name: "read/64", title: "Linearizable read, 64 callers", shared: reads(64, 1)},
 	{name: "read/256", title: "Linearizable read, 256 callers", shared: reads(256, 1), extra: true},
 	{name: "read-leader/64", title: "Linearizable read, 64 callers at the leader", shared: reads(64, members)},
-	{name: "watch", title: "Write until a watcher on another member sees it", shared: watchLatency},
+	{name: "watch", title: "Write until a remote watcher sees it", shared: watchLatency},
 	{name: "api/lock", title: "Lock and unlock over gRPC, 64 callers", alone: overGRPC(locks(64))},
 	{name: "api/write", title: "Write over gRPC, 64 callers", alone: overGRPC(writes(64))},
 	{name: "failover", title: "Leader killed until the next write", alone: failover},
@@ -60,9 +58,10 @@ var rows = []row{
 	{name: "watchers", title: "CPU time of a write beside 10,000 unrelated watchers", alone: manyWatchers, own: true, extra: true},
 	{name: "nodes", title: "Writes from 100 nodes", alone: manyWriters, own: true},
 	{name: "volatile", title: "An empty volatile task", alone: volatileTasks, own: true},
-	{name: "cluster/100", title: "100 nodes that start together", alone: largeCluster(100, 100, node.LAN), own: true, once: true, extra: true},
-	{name: "cluster/300", title: "300 nodes that start together", alone: largeCluster(300, 300, node.LAN), own: true, once: true},
+	{name: "cluster/100", title: "100 nodes that start together and then idle", alone: idleCluster(100), own: true, once: true, extra: true},
+	{name: "cluster/300", title: "300 nodes that start together", alone: largeCluster(300), own: true, once: true},
 	{name: "keys", title: "A million keys", suite: millionKeysSuite, own: true, once: true},
+	{name: "purge", title: "A directory after 300 MiB of tasks are purged", suite: purgeSuite, own: true, once: true},
 }
 
 const maxClients = 16 // over which the callers of writes and reads are spread

@@ -72,3 +72,11 @@ var millionKeysSuite = &suite{
 		{"beside deleting all", ours, "ManyKeys", "delete-longest-lock-ms", "ms"},
 	},
 }
+
+var purgeSuite = &suite{
+	dir: "internal/scale", args: "-test.benchtime=1x",
+	figures: []figure{
+		{"shrinks when idle after", ours, "Shrink/idle", "shrink-s", "s"},
+		{"to", ours, "Shrink/idle", "shrunk-MiB", "MiB"},
+	},
+}
