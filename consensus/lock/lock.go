@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clatter-go/clatter/consensus"
@@ -251,14 +252,23 @@ func ask(opts []Option) (request, error) {
 	return collect(opts)
 }
 
-func collect(opts []Option) (r request, err error) {
+// requests saves an allocation: what an option is applied to escapes to the heap.
+var requests = sync.Pool{New: func() any { return new(request) }}
+
+func collect(opts []Option) (request, error) {
+	r := requests.Get().(*request)
+	defer func() {
+		*r = request{}
+		requests.Put(r)
+	}()
 	for _, o := range opts {
 		if o == nil {
-			return r, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
+			return request{}, fmt.Errorf("%w: an option is nil", consensus.ErrInvalid)
 		}
-		o(&r)
+		o(r)
 	}
-	return r, r.Check()
+	err := r.Check()
+	return *r, err
 }
 
 // take asks for a lock, to write or to read.

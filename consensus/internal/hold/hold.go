@@ -358,7 +358,8 @@ func (h *Hold) Release(ctx context.Context) error {
 		h.sess.Drop(h.seq)
 	}
 	h.end(ErrReleased)
-	lost := errors.Is(h.Err(), ErrLost)
+	cause := h.Err()
+	lost := cause != ErrReleased && errors.Is(cause, ErrLost)
 	if !lost && h.cache != nil && h.cache.accept(h) {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/hooks"
 )
 
 // Request says what is asked for, and under which session: the node's own unless Under
@@ -106,15 +107,14 @@ func Acquire(ctx context.Context, k *session.Keeper, r Request, what func() stri
 		return nil, fmt.Errorf("%s: %w: session %s is of another node", what(), consensus.ErrInvalid, r.session.ID())
 	}
 	l := observers(k, r.Space, r.Name, r.Shared)
-	waiting := l.Wait(ctx)
-	var res command.Result
-	var err error
-	h := cacheOf(k, r.Async).retake(ctx, &r)
-	if h != nil {
-		l.Series().CountRetake()
-	} else {
-		h, res, err = obtain(waiting, ctx, k, r)
+	if h := cacheOf(k, r.Async).retake(ctx, &r); h != nil {
+		if l.Series().CountRetake(); l.Hooked() { // the metric takes the wait as 0, which saves reading the clock
+			l.Wait(ctx)
+			l.Waited(uint64(h.token), nil)
+		}
+		return h.begin(&l, what)
 	}
+	h, res, err := obtain(l.Wait(ctx), ctx, k, r)
 	if h == nil {
 		if err != nil {
 			err = fmt.Errorf("%s: %w", what(), err)
@@ -126,7 +126,12 @@ func Acquire(ctx context.Context, k *session.Keeper, r Request, what func() stri
 		return nil, err
 	}
 	l.Waited(uint64(h.TokenOf(h.name)), nil)
-	if err := h.observe(&l); err != nil {
+	return h.begin(&l, what)
+}
+
+// begin reports a new hold to its observers and returns it.
+func (h *Hold) begin(l *hooks.Lock, what func() string) (*Hold, error) {
+	if err := h.observe(l); err != nil {
 		return nil, fmt.Errorf("%s: %w", what(), err)
 	}
 	return h, nil
