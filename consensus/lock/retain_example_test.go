@@ -12,7 +12,7 @@ func ExampleRetain() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	n := alone(ctx)
-	defer n.Close()
+	defer func() { _ = n.Close() }()
 	if err := n.Ready(ctx); err != nil {
 		fmt.Println(err)
 		return

@@ -194,7 +194,7 @@ func TestARetainedLockIsRetakenWithoutACallUntilItIsIdleTooLong(t *testing.T) {
 func TestEveryOtherRequestGetsAnIdleRetainedLock(t *testing.T) {
 	withPair(t, func(t *testing.T, ctx context.Context, p pair) {
 		for _, c := range []struct {
-			calls time.Duration
+			calls int
 			take  func() (*lock.Hold, error)
 		}{
 			{2, func() (*lock.Hold, error) { return p.b.Mutex("m").Lock(ctx) }},
@@ -207,7 +207,7 @@ func TestEveryOtherRequestGetsAnIdleRetainedLock(t *testing.T) {
 			token := p.use(p.a, "m", retain, lock.WithLockDelay(time.Hour))
 			began := time.Now()
 			h := p.must(c.take())
-			require.Less(t, time.Since(began), c.calls*oneCall+roundTrip/2)
+			require.Less(t, time.Since(began), time.Duration(c.calls)*oneCall+roundTrip/2)
 			require.NotEqual(t, token, h.Token())
 			require.NoError(t, h.Unlock(ctx))
 		}
@@ -364,7 +364,7 @@ func TestRetainedLocksLeaveHalfOfTheClustersLimitFree(t *testing.T) {
 func BenchmarkRetainedLock(b *testing.B) {
 	ctx := b.Context()
 	n := alone(ctx)
-	defer n.Close()
+	defer func() { _ = n.Close() }()
 	require.NoError(b, n.Ready(ctx))
 	m := n.Mutex("m")
 	b.Run("Lock", func(b *testing.B) {
