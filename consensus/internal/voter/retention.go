@@ -16,8 +16,8 @@ const deadTicks = 3000 // without a word a voter no longer keeps the log: a minu
 //	what a living voter lacks         stays, up to Keep bytes of the whole log
 //	behind a snapshot under way       stays, however much that is
 //
-// Only the leader knows what the others lack. A follower keeps all it may, because it may have to
-// serve the slowest of them tomorrow.
+// Only the leader knows what the others lack. A follower may have to serve them tomorrow, so it keeps
+// as much as its snapshot is large: beyond that, the snapshot is cheaper to send.
 func (v *Voter) compactable(index uint64) uint64 {
 	// Whoever joins is sent the snapshot, so nobody will need the log before it.
 	if len(members(v.conf.Load())) == 1 {
@@ -28,7 +28,10 @@ func (v *Voter) compactable(index uint64) uint64 {
 	if view := v.view.Load(); view.elected {
 		to = min(to, view.match)
 	} else {
-		to = 0
+		v.snap.mu.Lock()
+		size := v.snap.size
+		v.snap.mu.Unlock()
+		to = min(to, v.log.Behind(size))
 	}
 	to = max(to, min(index, v.log.Behind(r.Keep)))
 	return min(to, v.pins.least())

@@ -28,6 +28,7 @@ type snapshotter struct {
 	// Since the last one; the applier's.
 	since  int           // entries applied
 	replay time.Duration // spent on them, which a restart would spend again
+	shrink shrinkage
 
 	asked atomic.Bool // one is due now: the last has failed, or lacks a newcomer
 
@@ -54,12 +55,15 @@ const (
 // goroutine of its own encodes and writes the view.
 func (s *snapshotter) consider(v *Voter, entries int) {
 	s.since += entries
+	size := v.machine.Size() // the applier alone changes it
+	shrunk := s.shrink.observe(config.RetentionOf(v.cfg), size, entries)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.running || v.poisoned() || !s.due(v) && !s.asked.Load() {
+	if s.running || v.poisoned() || !shrunk && !s.due(v) && !s.asked.Load() {
 		return
 	}
 	s.asked.Store(false)
+	s.shrink = shrinkage{saved: size}
 	s.since, s.replay, s.running, s.at, s.written = 0, 0, true, time.Now(), v.log.Written()
 	view, at := v.freeze()
 	conf, still := v.loop.rep.Configuration(), time.Since(s.at) // the applier alone changes it
@@ -104,7 +108,7 @@ func (v *Voter) hurry() {
 
 // jumped begins to count anew: the snapshot that was installed is as good as one made here.
 func (s *snapshotter) jumped(v *Voter) {
-	s.since, s.replay = 0, 0
+	s.since, s.replay, s.shrink = 0, 0, shrinkage{saved: v.machine.Size()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = v.log.Written()
@@ -212,6 +216,7 @@ func (v *Voter) restore() error {
 		return err
 	}
 	v.machine = from.machine
+	v.snap.shrink.saved = v.machine.Size()
 	v.publishState()
 	v.applied.Store(from.meta.GetIndex())
 	return nil

@@ -225,7 +225,7 @@ func (srv *Server) Open(s *bootstrap.Store, g *founding.Genesis, id bootstrap.Id
 // Start starts the goroutines. A panic in one of them ends the replica and never reaches the host
 // (P11).
 func (v *Voter) Start() {
-	for _, part := range []func(context.Context){v.run, v.persister, v.applier, v.reader, v.marker, v.steer, v.upgrade} {
+	for _, part := range []func(context.Context){v.run, v.persister, v.applier, v.reader, v.marker, v.steer, v.upgrade, v.reclaimer} {
 		v.spawn(part)
 	}
 }

@@ -118,3 +118,18 @@ func TestMemoryFollowsTheRecords(t *testing.T) {
 		require.LessOrEqual(t, table.pages.Len(), table.Len()/minRecords+1, name)
 	}
 }
+
+func BenchmarkSeek(b *testing.B) {
+	for _, n := range []int{1000, 1_000_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			table, keys, value := New(), make([]string, n), make([]byte, 100)
+			for i := range keys {
+				keys[i] = fmt.Sprintf("key/%012x", uint32(i)*2654435761)
+				table.Add(&Record{KeyEntry: command.KeyEntry{Key: keys[i], Value: value}})
+			}
+			for i := 0; b.Loop(); i++ {
+				table.Seek(0, keys[i%n])
+			}
+		})
+	}
+}
