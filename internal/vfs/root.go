@@ -263,14 +263,6 @@ func (r rootFS) Rename(from, to string) error {
 	return withPath("rename "+from+" to", to, r.root.Rename(rel, filepath.Join(filepath.Dir(rel), filepath.Base(to))))
 }
 
-func (r rootFS) Remove(name string) error {
-	rel, err := r.local("remove", name)
-	if err != nil {
-		return err
-	}
-	return withPath("remove", name, r.root.Remove(rel))
-}
-
 func (r rootFS) openDir(dir string) (*os.File, error) {
 	rel, err := r.localDir("open", dir)
 	if err != nil {
