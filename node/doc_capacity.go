@@ -77,15 +77,21 @@
 //
 // A snapshot is due after 10,000 entries or 64 MiB of log, and waits until snapshots take at most 1%
 // of the time. It does not wait once the log since the last one has reached 256 MiB and half that
-// snapshot's size, or has taken longer to apply than one second and than that snapshot took. A voter
+// snapshot's size, or has taken longer to apply than one second and than that snapshot took. The leader
 // keeps up to 256 MiB of log for a follower that lags, or 16 MiB without a Dir. Beyond that it sends a
-// snapshot.
+// snapshot. Other replicas keep as much log as their snapshot is large, up to the same limit. All keep
+// at least 32 MiB, or 4 MiB without a Dir.
+//
+// A snapshot is also taken when the state has stayed smaller for 20 seconds or 5,000 entries: by an
+// eighth and 16 MiB since the last snapshot, or by half and 32 MiB since its peak after that. Without a
+// Dir, these sizes are 2 MiB and 4 MiB.
 //
 // A snapshot or backup is the exact state at one log index. It starts with a pause that grows with the
 // number of queues, schedules, limiters and sessions, but not with their contents. After that, other
 // calls wait for a few hundred records at a time. A lock with its holders and waiters is one record,
 // as is a session with its unacknowledged results. The extra memory is the old version of each record
-// that changes meanwhile, and 16 bytes for each counter, fence, rate limiter key and task key.
+// or page of 64 keys that changes meanwhile, and 16 bytes for each counter, fence, rate limiter key and
+// task key.
 //
 // # Flow control
 //

@@ -23,6 +23,13 @@ func (l *Log) Compact(to uint64) error {
 	return l.letGo(gone)
 }
 
+// CanCompact reports whether Compact(to) would free a segment. It never waits for the disk.
+func (l *Log) CanCompact(to uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.segs) > 1 && l.segs[1].first <= min(to, l.mark.index)+1
+}
+
 // letGo disposes of segments, oldest first and each durably before the next. After an error the
 // others keep their names: the next Open finds them in front of the log, whole, and they can be
 // compacted then. Until that nothing more may go, or there would be a gap behind them.

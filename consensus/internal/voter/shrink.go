@@ -58,12 +58,15 @@ func (v *Voter) trimLog() error {
 		return err
 	}
 	index := last.GetMetadata().GetIndex()
-	if heeded, _ := v.heeded(index); !heeded {
-		return nil
-	}
 	to := v.compactable(index)
 	if view := v.view.Load(); view.elected {
 		to = min(to, view.match) // only a new snapshot cuts off a follower that is catching up
+	}
+	v.snap.mu.Lock()
+	running := v.snap.running // it ends with a compaction
+	v.snap.mu.Unlock()
+	if running || !v.log.CanCompact(to) || !v.heeds(index) {
+		return nil
 	}
 	return v.log.Compact(to)
 }

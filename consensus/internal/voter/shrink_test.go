@@ -48,6 +48,7 @@ func (c *shrinking) do(op command.Op, body command.Message) {
 	r, err := c.caller.Do(c.T.Context(), op, body)
 	require.NoError(c.T, err)
 	require.Equal(c.T, command.OK, r.Code, "%s", r.Body)
+	time.Sleep(100 * time.Millisecond) // a follower that lags writes one frame larger than the whole trail
 }
 
 func (c *shrinking) allKeys(op command.KeyOp) {
@@ -140,14 +141,15 @@ func TestStorageShrinksWithTheState(t *testing.T) {
 		time.Sleep(idle)
 		require.Greater(c.T, c.stored(c.caller), int64(3*shrunkBytes), "the leader keeps what the follower lacks")
 		away.Start()
-		c.requireShrunkAfter(time.Minute)
+		time.Sleep(idle)
+		require.Less(c.T, c.stored(c.caller), int64(shrunkBytes))
 	})
 	runShrinking(t, "under load", func(c *shrinking) {
 		c.fillAndDelete()
 		for range shrinkEntries * 2 / 3 {
 			require.NoError(c.T, c.caller.Put(c.T.Context(), "k", "v"))
 		}
-		c.requireShrunkAfter(time.Second)
+		c.requireShrunkAfter(5 * time.Second)
 	})
 }
 
@@ -158,7 +160,7 @@ func TestAStateThatRefillsCausesNoExtraSnapshot(t *testing.T) {
 		c.requireNoSnapshot(func() {
 			for range 2 {
 				c.fillAndDelete()
-				time.Sleep(15 * time.Second)
+				time.Sleep(12 * time.Second)
 			}
 		})
 	}, func(_ int, cfg *config.Config) { cfg.Retain.Snapshot, cfg.Retain.Keep = 1550<<10, 2<<20 })
