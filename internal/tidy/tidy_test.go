@@ -368,6 +368,7 @@ var realTime = map[string]string{
 
 	"node/service/testdata/peers/verdict_test.go": "a benchmark lets another program's watchers reconnect; it has no test",
 	"internal/scale/cleanup_test.go":              "benchmarks of real nodes wait for expiry; it has no test",
+	"internal/scale/shrink_test.go":               "a benchmark of real nodes waits for directories to shrink; it has no test",
 
 	"consensus/bft/replica/internal/engine/cluster_test.go":  "replicas on real sockets are polled until a condition holds",
 	"consensus/bft/replica/internal/engine/workload_test.go": "a lock on real replicas is held for a moment, so that an overlap would show",
