@@ -242,6 +242,22 @@ func TestARetainedLockInUseExcludesOthersAndServesThemInOrder(t *testing.T) {
 	})
 }
 
+// Programs use TryLock to take locks out of order, and back off if it fails.
+func TestATryLockThatAwaitsARecallIsNoPartOfADeadlock(t *testing.T) {
+	withPair(t, func(t *testing.T, ctx context.Context, p pair) {
+		x, y := p.must(p.a.Mutex("x").Lock(ctx, retain)), p.must(p.b.Mutex("y").Lock(ctx))
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() {
+			_, err := p.b.Mutex("x").TryLock(y.Context())
+			assert.ErrorIs(t, err, lock.ErrLocked)
+			assert.NoError(t, y.Unlock(ctx))
+		})
+		time.Sleep(4 * oneCall)
+		p.must(p.a.Mutex("y").Lock(x.Context()))
+	})
+}
+
 func TestALocalLoopDoesNotStarveAnotherNode(t *testing.T) {
 	withPair(t, func(t *testing.T, ctx context.Context, p pair) {
 		ctx, stop := context.WithCancel(ctx)

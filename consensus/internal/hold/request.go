@@ -191,6 +191,9 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 	if r.Lineage, err = lineage(caller, s.Keeper()); err != nil {
 		return nil, res, err
 	}
+	if r.patience > 0 { // a wait that ends by itself is no part of a deadlock
+		r.Lineage = nil
+	}
 	// Whoever suspends the session waits until nothing is left of what fails for that.
 	s.Owe(1)
 	defer s.Owe(-1)
