@@ -103,7 +103,9 @@ func TestAnAsyncUnlockReturnsAtOnceAndPrecedesTheNodesNextRequest(t *testing.T) 
 			func() (*lock.Hold, error) { return p.a.Mutex("m").Lock(ctx, retain, lock.WithTTL(ttl)) },
 			func() (*lock.Hold, error) { return p.a.Mutex("m").Lock(ctx, retain, lock.WithMaxHold(time.Hour)) },
 			func() (*lock.Hold, error) { return p.a.Semaphore("m", 2).Acquire(ctx, 2, retain, lock.NoWait()) },
-			func() (*lock.Hold, error) { return p.a.RWMutex("m").Downgrade(ctx, p.must(p.a.Mutex("m").Lock(ctx, retain))) },
+			func() (*lock.Hold, error) {
+				return p.a.RWMutex("m").Downgrade(ctx, p.must(p.a.Mutex("m").Lock(ctx, retain)))
+			},
 		} {
 			h := p.must(take())
 			require.Zero(t, elapsed(func() { require.NoError(t, h.Unlock(ctx)) }))
