@@ -103,10 +103,10 @@ race() {
 	go test -race -count=1 -timeout 2h -skip '^TestALargeStateStreams' "${cpu[@]}" "$@"
 }
 
-# compile_32bit MODULE compiles the module's packages and tests for a 32-bit processor, without linking.
+# compile_32bit MODULE compiles the module's packages and tests for a 32-bit processor, without optimizing or linking.
 compile_32bit() {
 	echo "GOARCH=386: module $1, with its tests"
-	GOWORK=$(workspace "$1") GOOS=linux GOARCH=386 go -C "$1" list -trimpath -export -test ./... >/dev/null
+	GOWORK=$(workspace "$1") GOOS=linux GOARCH=386 go -C "$1" list -trimpath -gcflags='-N -l -dwarf=false' -export -test ./... >/dev/null
 }
 
 # cross_build DIR OS/ARCH builds the command in DIR for another platform.
