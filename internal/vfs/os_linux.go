@@ -9,7 +9,7 @@ import (
 // Sync is fdatasync: the size is made durable with the bytes, the times are not. As the log writes
 // into space that was reserved, most syncs so spare the journal of the file system.
 func (f osFile) Sync() error {
-	return f.pathError("fdatasync", f.retry(fdatasync))
+	return f.pathError("fdatasync", f.retry(syscall.Fdatasync))
 }
 
 // Preallocate reserves with fallocate, or writes zeros where that is unknown.

@@ -26,7 +26,7 @@ func (v *Voter) persister(ctx context.Context) {
 			return
 		case <-v.appends.Ready:
 		}
-		// A write, and except on Linux a sync, keeps its processor. What the loop has just given to
+		// A sync keeps its processor for as long as it takes, and what the loop has just given to
 		// the senders may be queued on that one: the followers would begin to write when the
 		// leader has ended, and not beside it (thesis of D. Ongaro, section 10.2.1).
 		mailbox.Yield()
