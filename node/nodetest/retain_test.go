@@ -1,7 +1,9 @@
 package nodetest_test
 
 import (
+	"bytes"
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/internal/logtest"
 	"github.com/clatter-go/clatter/internal/testsize"
 	"github.com/clatter-go/clatter/node"
 	"github.com/clatter-go/clatter/node/nodetest"
@@ -65,7 +68,7 @@ func (l *holdLog) checkOrder(info lock.Info) {
 func TestRetainedLocksStayExclusiveFencedAndOrderedUnderChaos(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
-	nodetest.Explore(t, 1, func(t *testing.T, seed uint64) {
+	nodetest.Explore(t, testsize.Pick(1, 40), func(t *testing.T, seed uint64) {
 		log := holdLog{t: t, next: map[lock.Token]string{}}
 		c := nodetest.New(t, 3, nodetest.Seed(seed), nodetest.Configure(func(_ int, c *node.Config) { c.SessionTTL = 3 * time.Second }))
 		c.Chaos(nodetest.Schedule{Seed: seed, Kinds: nodetest.AllFaultKinds()}, func(ctx context.Context, i int, n *node.Node) {
@@ -126,5 +129,33 @@ func TestRetentionBeginsWithClusterVersionThreeAndShowsInListingsAndMetrics(t *t
 		u.Isolate(0)
 		require.NoError(t, h.Unlock(u.ctx()))
 		require.EqualValues(t, 1, metricOf(t, n, `lock_pending_releases{kind="mutex",class="m"}`))
+	})
+}
+
+func TestOnlyABackgroundReleaseThatWasSentIsLoggedAsUnconfirmed(t *testing.T) {
+	testsize.Medium(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const warning = "a background release is not confirmed"
+		var log logtest.Buffer
+		c := nodetest.New(t, 3, nodetest.Configure(func(_ int, cfg *node.Config) {
+			cfg.SessionTTL, cfg.Logger = 3*time.Second, slog.New(slog.NewTextHandler(&log, nil))
+		}))
+		ctx, n := t.Context(), c.Node(0)
+		var backup bytes.Buffer
+		require.NoError(t, n.Admin().Snapshot(ctx, &backup))
+		h, err := n.Mutex("idle").Lock(ctx, lock.Retain(time.Minute))
+		require.NoError(t, err)
+		require.NoError(t, h.Unlock(ctx))
+		require.NoError(t, n.Admin().Restore(ctx, &backup))
+		time.Sleep(5 * time.Second)
+		require.NotContains(t, log.String(), warning)
+
+		h, err = n.Mutex("cut off").Lock(ctx, lock.AsyncUnlock())
+		require.NoError(t, err)
+		c.Isolate(0)
+		require.NoError(t, h.Unlock(ctx))
+		time.Sleep(5 * time.Second)
+		require.Contains(t, log.String(), warning)
 	})
 }

@@ -107,10 +107,13 @@ func (c *cache) release(h *Hold, done chan struct{}, linger bool) {
 	h.sess.Owe(1)
 	h.sess.Drop(h.seq)
 	h.series.AddReleasing(1)
+	live := h.sess.Context().Err() == nil // an ended session sends no release, so none can fail
 	wait := h.startRelease(linger)
 	c.keeper.Go(func(ctx context.Context) {
 		if err := wait(ctx); err != nil {
-			c.warn(h, err)
+			if live {
+				c.warn(h, err)
+			}
 			h.sess.Insist(h.free)
 		}
 		h.series.AddReleasing(-1)
