@@ -24,6 +24,8 @@ var checkers = map[string]func(*History, report){
 	"mirrors":          checkMirrors,
 	"counters":         checkCounters,
 	"locks":            checkLocks,
+	"retained locks":   checkRetained,
+	"shards":           checkShards,
 	"limiters":         checkLimiters,
 	"once":             checkOnce,
 	"latches":          checkLatches,

@@ -1,6 +1,8 @@
 package soak
 
 import (
+	"slices"
+
 	"github.com/clatter-go/clatter/internal/soak/event"
 )
 
@@ -18,6 +20,33 @@ func checkLocks(h *History, fail report) {
 			if writes[i].N <= writes[i-1].N {
 				fail("a guarded update is lost", writes[i-1], writes[i])
 			}
+		}
+	}
+}
+
+// checkRetained requires that only one process uses a token, and only until the next grant.
+func checkRetained(h *History, fail report) {
+	for _, holds := range group(h.ok(event.Retained), byKey) {
+		oneOwner(fail, holds)
+		monotonic(fail, "the holder's token", holds, byToken)
+	}
+}
+
+// checkShards requires one owner for each token, and that no checkpoint is lost or stored by a former owner.
+func checkShards(h *History, fail report) {
+	for _, writes := range group(h.ok(event.Checkpoint), byKey) {
+		oneOwner(fail, writes)
+	}
+	for _, events := range group(h.ok(event.Checkpoint, event.Resume), byKey) {
+		monotonic(fail, "the checkpoint", events, byToken)
+	}
+}
+
+// oneOwner requires that events with the same token come from the same process.
+func oneOwner(fail report, events []event.Event) {
+	for _, same := range group(events, byToken) {
+		if i := slices.IndexFunc(same, func(e event.Event) bool { return e.Proc != same[0].Proc }); i >= 0 {
+			fail("a token has two owners", same[0], same[i])
 		}
 	}
 }

@@ -125,6 +125,25 @@ var checkerCases = map[string]checkerCase{
 		{"went back", func(s script) { s[4].Result = event.OK }},
 		{"update is lost", func(s script) { s[5].N = 1 }},
 	}},
+	"retained locks": {script{
+		0: {Kind: event.Retained, Token: 1},
+		1: {Kind: event.Retained, Token: 1, End: at(9)},
+		2: {Kind: event.Retained, Token: 2, Proc: "n1.1"},
+	}, []violation{
+		{"two owners", func(s script) { s[2].Token = 1 }},
+		{"went back", func(s script) { s[1].Start = at(3) }},
+	}},
+	"shards": {script{
+		0: {Kind: event.Resume},
+		1: {Kind: event.Checkpoint, Token: 1},
+		2: {Kind: event.Resume, Token: 1, Proc: "n1.1"},
+		3: {Kind: event.Checkpoint, Token: 2, Proc: "n1.1"},
+		4: {Kind: event.Checkpoint, Token: 1, Result: event.Refused},
+	}, []violation{
+		{"two owners", func(s script) { s[3].Token = 1 }},
+		{"went back", func(s script) { s[2].Token = 0 }},
+		{"went back", func(s script) { s[4].Result = event.OK }},
+	}},
 	"limiters": {slices.Concat(script{
 		0: {Kind: event.Strict, Start: time.Hour + event.LimitInterval},
 		1: {Kind: event.Leased, End: time.Hour},

@@ -11,7 +11,7 @@ import (
 
 // The events that a cluster without faults must keep producing.
 var (
-	inEveryProcess     = []event.Kind{event.Get, event.Put, event.CAS, event.Change, event.Transfer, event.Scan, event.Add, event.NextID, event.Fenced}
+	inEveryProcess     = []event.Kind{event.Get, event.Put, event.CAS, event.Change, event.Transfer, event.Scan, event.Add, event.NextID, event.Fenced, event.Retained}
 	inEveryHomeProcess = []event.Kind{
 		event.Ephemeral, event.Strict, event.Leased, event.Once, event.LatchOpen, event.Exit,
 		event.Submit, event.SagaEnd, event.Commit, event.Register,
@@ -35,6 +35,13 @@ func (h *History) Stalled(procs []string, since time.Duration) (stalled []string
 	for _, kind := range inSomeProcess {
 		if !slices.ContainsFunc(procs, func(proc string) bool { return h.Latest(kind, proc).Start > since }) {
 			stalled = append(stalled, string(kind))
+		}
+	}
+	checkpoints := group(h.ok(event.Checkpoint), byKey)
+	recent := func(e event.Event) bool { return e.Start > since && slices.Contains(procs, e.Proc) }
+	for shard := range event.Shards {
+		if !slices.ContainsFunc(checkpoints[fmt.Sprint(shard)], recent) {
+			stalled = append(stalled, fmt.Sprintf("%s of shard %d", event.Checkpoint, shard))
 		}
 	}
 	return stalled

@@ -2,6 +2,7 @@ package soak
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -17,12 +18,15 @@ func TestEachFeatureIsStalledUntilANewCallSucceeds(t *testing.T) {
 	for _, kind := range slices.Concat(inEveryProcess, inEveryHomeProcess, inSomeProcess) {
 		working = append(working, event.Event{Kind: kind})
 	}
+	for shard := range event.Shards {
+		working = append(working, event.Event{Kind: event.Checkpoint, Key: strconv.Itoa(shard)})
+	}
 	require.Empty(t, working.history().Stalled(procs, since))
 	require.Len(t, working.history().Stalled(append(procs, "far.1"), since), len(inEveryProcess))
 	for i := range working {
 		for _, e := range []event.Event{{Result: event.Unknown}, {Start: since - 1, End: time.Hour}, {Proc: "n1.1"}} {
 			s := slices.Clone(working)
-			e.Kind = s[i].Kind
+			e.Kind, e.Key = s[i].Kind, s[i].Key
 			s[i] = e
 			stalled := s.history().Stalled(procs, since)
 			require.Len(t, stalled, 1, "%v", e)

@@ -90,6 +90,7 @@ const (
 	Lock      Kind = "lock"       // lock Key is granted with Token
 	Held      Kind = "held"       // the hold of Key with Token was valid at Start
 	Fenced    Kind = "fenced"     // the holder of Key with Token increments a register to N
+	Retained  Kind = "retained"   // as Held, for a lock that its node retains
 	Strict    Kind = "strict"     // a request to the strict limiter
 	Leased    Kind = "leased"     // a request to the leased limiter
 	Once      Kind = "once"       // once.Do for Key returns Value
@@ -109,6 +110,9 @@ const (
 	SagaStart Kind = "saga-start" // run N is started
 	SagaCall  Kind = "saga-call"  // run N makes the call Key with the state Value
 	SagaEnd   Kind = "saga-end"   // run N has ended with the status Key and the state Value
+
+	Checkpoint Kind = "checkpoint" // the owner of shard Key stores its Token
+	Resume     Kind = "resume"     // a new owner of shard Key reads the stored Token
 
 	Commit     Kind = "commit"     // two-phase commit of transaction ID; Refused if it is aborted
 	Branch     Kind = "branch"     // participant Key has transaction ID in the state Value after the workload

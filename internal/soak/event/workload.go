@@ -26,6 +26,9 @@ const (
 // Parties is the size of the barrier and of each latch.
 const Parties = 3
 
+// Shards is the size of the shard group.
+const Shards = 6
+
 // SagaFails reports whether the last step of a run fails. The saga's steps are a, b and c, and their
 // compensations are A, B and C. Each call that succeeds appends its letter to the state.
 func SagaFails(run int64) bool { return run%3 == 0 }

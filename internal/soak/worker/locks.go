@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/clatter-go/clatter/consensus/kv"
+	"github.com/clatter-go/clatter/consensus/lock"
 	"github.com/clatter-go/clatter/internal/soak/event"
 )
 
 func startLocks(ctx context.Context, w *worker, home cluster) {
 	w.write(ctx, 3*time.Second, func(ctx context.Context) { incrementLocked(ctx, home) })
+	w.write(ctx, 2*time.Second, func(ctx context.Context) { retake(ctx, home) })
 	w.finals = append(w.finals, func(ctx context.Context) error {
 		return until(ctx, func() error {
 			for info, err := range w.node.Admin().Holds(ctx, "lock/") {
@@ -51,4 +53,23 @@ func incrementLocked(ctx context.Context, home cluster) {
 		record(event.Event{Kind: event.Held, Start: at, Key: name, Token: call.Token})
 	}
 	_ = h.Unlock(ctx) // the final check finds a lock that stays held
+}
+
+// retake takes a retained lock several times. The pauses let other nodes recall it, in use or idle.
+func retake(ctx context.Context, home cluster) {
+	name := fmt.Sprint("lock/retained/", rand.N(2))
+	for range 5 {
+		use := event.Event{Kind: event.Retained, Start: now(), Key: name}
+		h, err := home.Mutex(name).Lock(ctx, lock.Retain(5*time.Second))
+		if err != nil {
+			finish(use, err)
+			return
+		}
+		sleep(ctx, rand.N(50*time.Millisecond))
+		if use.Start, use.Token = now(), uint64(h.Token()); h.Valid() {
+			record(use)
+		}
+		_ = h.Unlock(ctx) // the final check finds a lock that stays held
+		sleep(ctx, rand.N(200*time.Millisecond))
+	}
 }

@@ -53,7 +53,7 @@ func (w *worker) start(ctx context.Context) error {
 	startOnce(ctx, w)
 	startBarriers(ctx, w)
 	startServices(ctx, w)
-	return errors.Join(startTasks(ctx, w), startSchedule(ctx, w), startSagas(ctx, w), startTwoPhase(ctx, w))
+	return errors.Join(startTasks(ctx, w), startSchedule(ctx, w), startSagas(ctx, w), startTwoPhase(ctx, w), startShards(ctx, w))
 }
 
 const callTimeout = 6 * time.Second
