@@ -18,6 +18,7 @@ type feature struct {
 	inbound     bool        // the workload runs in the second cluster
 	drains      string      // the promise that accepted work finishes, if that holds at a limit too
 	interrupted bool        // the workload has functions that run until Leave interrupts them
+	detail      bool        // the row adds to its feature's main row, and runs only when a flag selects it
 
 	// workload is called once for each name. Its variables stand for the world outside the
 	// cluster: all nodes share them, and they survive restarts.

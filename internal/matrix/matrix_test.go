@@ -11,7 +11,7 @@ import (
 
 var (
 	runAll = flag.Bool("matrix.all", false, "run every cell of the matrix")
-	third  = flag.Int("matrix.third", 0, "run only every third row, starting at row 1, 2 or 3")
+	sample = flag.Int("matrix.sample", -1, "run a tenth of the cells of each row, chosen by this number")
 )
 
 func TestMain(m *testing.M) {
@@ -24,22 +24,20 @@ func TestMain(m *testing.M) {
 func TestMatrix(t *testing.T) {
 	red := readRedCells(t)
 	for i, f := range features {
-		if *third != 0 && (i+1)%3 != *third%3 {
+		columns := selected(i)
+		if len(columns) == 0 {
 			continue
 		}
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			runRow(t, f, red)
+			runRow(t, f, columns, red)
 		})
 	}
 }
 
-func runRow(t *testing.T, f feature, red map[cellName][]string) {
+func runRow(t *testing.T, f feature, columns []condition, red map[cellName][]string) {
 	ran, checked := 0, map[string]bool{}
-	for _, cond := range conditions {
-		if !selected(cond) {
-			continue
-		}
+	for _, cond := range columns {
 		t.Run(cond.name, func(t *testing.T) {
 			v := runCell(t, f, cond)
 			ran++
@@ -64,11 +62,23 @@ func runRow(t *testing.T, f feature, red map[cellName][]string) {
 	}
 }
 
-// selected reports whether a column belongs to this run. All do if -run names rows or cells.
-func selected(cond condition) bool {
-	columns := []string{"own_prefix"}
-	if !testing.Short() {
-		columns = append(columns, "full_keys", "restore", "rolling_restart")
+// selected returns the columns of a row that belong to this run. All do if -run names rows or cells.
+func selected(row int) (columns []condition) {
+	if *runAll || strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		return conditions
 	}
-	return *runAll || strings.Contains(flag.Lookup("test.run").Value.String(), "/") || slices.Contains(columns, cond.name)
+	usual := []string{"own_prefix"}
+	if !testing.Short() {
+		usual = append(usual, "full_keys", "restore", "rolling_restart")
+	}
+	for i, cond := range conditions {
+		chosen := !features[row].detail && slices.Contains(usual, cond.name)
+		if *sample >= 0 {
+			chosen = (row+i)%10 == *sample%10
+		}
+		if chosen {
+			columns = append(columns, cond)
+		}
+	}
+	return columns
 }
