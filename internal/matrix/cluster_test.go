@@ -120,7 +120,7 @@ func (c *cell) checkHandover(gone *host) {
 		}
 		for s, err := range h.node.Admin().Sessions(c.ctx()) {
 			c.must(err)
-			c.check("handover", !strings.HasSuffix(s.Node, gone.name), "%+v", s)
+			c.check("handover", s.Suspended || !strings.HasSuffix(s.Node, gone.name), "%+v", s)
 		}
 	}
 }

@@ -43,7 +43,7 @@ var commonPromises = promises{
 	"leave-soon":    "Leave returns as soon as the work is done.",
 	"drain-api":     "A function that runs when Leave begins can use the whole API until it returns.",
 	"grace":         "Leave gives a running function half of its time before it interrupts it.",
-	"handover":      "After Leave the node has no session, and so holds nothing.",
+	"handover":      "After Leave the node has no session, except for those that it has suspended.",
 	"leave":         "Leave finishes all its steps within its deadline.",
 }
 

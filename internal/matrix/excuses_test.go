@@ -1,0 +1,21 @@
+package matrix
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/clatter-go/clatter/node"
+)
+
+// excuses reports whether the condition explains why a call did not have its usual result.
+func (c *call) excuses(err error) bool {
+	return c.undone() || err != nil && (c.stopping() || c.allows(err))
+}
+
+// refusedBy reports whether err is a refusal that names one of the limits.
+func refusedBy(err error, limits ...node.Limit) bool {
+	return isAny(err, refusals) && slices.ContainsFunc(limits, func(l node.Limit) bool {
+		return strings.Contains(err.Error(), strconv.Quote(string(l)))
+	})
+}
