@@ -150,8 +150,8 @@ func WithSession(s *session.Session) Option { return func(r *request) { r.Under(
 // WithOwner sets the label that everyone sees who is blocked by this hold: 1 KiB at most.
 func WithOwner(label string) Option { return func(r *request) { r.Label = label } }
 
-// WithLockDelay keeps the name taken for d after the hold's session has expired
-// (not after an Unlock): time for what the holder sent before to arrive.
+// WithLockDelay keeps the name taken for d after the hold's session has expired, so that what the
+// holder has sent can arrive first. An Unlock before the expiry has no delay, and a later one does not skip it.
 func WithLockDelay(d time.Duration) Option {
 	return func(r *request) {
 		if r.LockDelay = uint64(d); d < 0 {

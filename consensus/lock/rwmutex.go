@@ -49,8 +49,8 @@ func (m *RWMutex) read(ctx context.Context, try bool, opts []Option) (*Hold, err
 // between. The write hold ends at once and for good; the new one has the next token. After
 // an error nothing is held: what may be left is given back in the background.
 // Errors: [consensus.ErrInvalid] if write is not a write hold of this lock, or others are
-// nested in it; [ErrLost], [ErrReleased], [ErrRevoked]; [consensus.ErrNoQuorum] and
-// [consensus.ErrUnknown] when ctx ends first.
+// nested in it; [ErrLost], [ErrReleased], [ErrRevoked]; [consensus.ErrOverloaded] if a full cluster
+// has no headroom left; [consensus.ErrNoQuorum] and [consensus.ErrUnknown] when ctx ends first.
 func (m *RWMutex) Downgrade(ctx context.Context, write *Hold) (*Hold, error) {
 	what := fmt.Sprintf("downgrade lock %s", display.Quote(m.name))
 	if write.granted() == nil || write.nested() || write.root.Grants() != nil || write.root.Shared() || !write.root.Is(m.keeper, m.name) {

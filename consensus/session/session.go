@@ -174,6 +174,18 @@ func (s *Session) Err() error {
 	return s.lost
 }
 
+// Expired reports whether the owner's lease has run out. Unlike [Session.Err], it does not count a
+// close by the owner or an operator until that has happened too.
+func (s *Session) Expired() bool {
+	if s.missing() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, byOperator := errors.AsType[*EndedError](s.lost)
+	return s.overdue() || errors.Is(s.lost, consensus.ErrSessionExpired) && !byOperator
+}
+
 // overdue reports whether the owner's lease has run out. s.mu is held.
 func (s *Session) overdue() bool { return s.keeper.now() >= s.sent+s.life() }
 

@@ -54,6 +54,7 @@ type Hold struct {
 	own    bool // sess lives and dies with this hold
 	shared bool // for reading
 
+	delayed  bool      // it has a lock delay
 	queued   bool      // it had to wait
 	accepted bool      // the cache has taken it over; guarded by cache.mu
 	cache    *cache    // nil if Release waits for the cluster
@@ -359,7 +360,7 @@ func (h *Hold) Release(ctx context.Context) error {
 	}
 	h.end(ErrReleased)
 	cause := h.Err()
-	lost := cause != ErrReleased && errors.Is(cause, ErrLost)
+	lost := cause != ErrReleased && errors.Is(cause, ErrLost) || h.owesDelay()
 	if !lost && h.cache != nil && h.cache.accept(h) {
 		return nil
 	}
@@ -380,6 +381,10 @@ func (h *Hold) Release(ctx context.Context) error {
 	err = pending(ctx, err, h.free)
 	return fmt.Errorf("release %q (token %d), which goes on in the background: %w", h.name, h.token, err)
 }
+
+// owesDelay reports whether the hold must end with its session, because a release would skip its lock
+// delay. After an outage the cluster still has a session that has expired for its owner (protocol 24).
+func (h *Hold) owesDelay() bool { return h.delayed && h.Err() != ErrReleased && h.sess.Expired() }
 
 // detach ends the notices for a hold whose grant serves no further hold.
 func (h *Hold) detach() {
@@ -426,6 +431,9 @@ func (h *Hold) giveBack(ctx context.Context) error {
 	}
 	send := h.sess.GiveBack
 	op, m := h.farewell()
+	if op == command.OpRelease && h.owesDelay() {
+		return nil
+	}
 	if errors.Is(h.Err(), ErrLost) && op == command.OpRelease { // else nobody ever had it
 		send = h.sess.Do // not of a session that was suspended: the next process is to have it
 	}

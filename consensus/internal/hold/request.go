@@ -219,7 +219,7 @@ func acquire(ctx, caller context.Context, s *session.Session, own bool, r Reques
 		return nil, res, err
 	}
 	h := &Hold{space: r.Space, name: r.Name, sess: s, own: own, seq: seq, token: res.Token, shared: r.Shared, values: caller, outer: innermost(caller)}
-	h.queued = queued
+	h.queued, h.delayed = queued, r.LockDelay > 0
 	s.Hold(seq, r.holder(h, res))
 	if len(res.Body) > 0 {
 		var all command.Grants

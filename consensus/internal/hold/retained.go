@@ -67,6 +67,7 @@ func (c *cache) retake(ctx context.Context, r *Request) *Hold {
 		return nil
 	}
 	h := &Hold{space: r.Space, name: r.Name, sess: k.last.sess, seq: k.last.seq, token: k.last.token, values: ctx, outer: outer, cache: c, kept: k}
+	h.delayed = k.last.delayed
 	k.last, k.idle = h, false
 	c.mu.Unlock()
 	if !h.sess.Valid() { // after a pause, this caller can be ahead of the session's timer

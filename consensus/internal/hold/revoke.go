@@ -12,6 +12,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/display"
 	"github.com/clatter-go/clatter/internal/duration"
+	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 // Wanted takes the news that somebody wants the hold back.
@@ -113,14 +114,16 @@ func (h *Hold) Downgrade(ctx context.Context) (*Hold, error) {
 	h.sess.Await(h.seq, h.space, h.name) // or a revocation meanwhile would find nobody
 	h.detach()
 	h.end(ErrReleased)
-	res, err := h.sess.Do(ctx, command.OpDowngrade, &command.Downgrade{Name: h.name, Target: h.seq, Token: h.token})
+	res, err := h.sess.Do(headroom.ForWork(ctx), command.OpDowngrade, &command.Downgrade{Name: h.name, Target: h.seq, Token: h.token})
 	session.OnRetry(err, func(command.Result) (any, error) { return nil, ErrReleased })
-	if err == nil && res.Code != command.OK {
+	if err == nil && res.Code == command.StaleToken {
 		err = ErrLost
+	} else if err == nil {
+		err = session.Refused("refused, so the lock is released", res)
 	}
 	read := &Hold{
 		space: h.space, name: h.name, sess: h.sess, own: h.own, seq: h.seq, token: res.Token, shared: true, values: h.mark(h.values), outer: h.outer,
-		cache: h.cache,
+		cache: h.cache, delayed: h.delayed,
 	}
 	h.bequeath(read)
 	h.sess.Hold(h.seq, read)
