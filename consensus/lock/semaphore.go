@@ -85,7 +85,8 @@ func (s *Semaphore) check(permits int) error {
 
 // Resize changes how many permits there are, for the whole cluster. What is held stays
 // held, also beyond the new number; who waits for more than that gets [ErrTooMany].
-// Every Semaphore goes on working, whichever of the two numbers it was made with.
+// A Semaphore goes on working if it was made with the new number, the first one, one of the last
+// two, or that of s.
 func (s *Semaphore) Resize(ctx context.Context, permits int) error {
 	what := fmt.Sprintf("resize semaphore %s to %d", display.Quote(s.name), permits)
 	if err := s.check(permits); err != nil {

@@ -210,8 +210,8 @@ type Transfer struct{ Name, Node string }
 
 func (m *Transfer) Fields(k *codec.Coder) { k.String(&m.Name); k.String(&m.Node) }
 
-// Resize sets how many permits a semaphore has. Who says the number that it had first is
-// still understood.
+// Resize sets how many permits a semaphore has. Requests may still state its first number, and from
+// version 3 on its recent ones.
 type Resize struct {
 	Name    string
 	First   uint64 // counts if the name was never used

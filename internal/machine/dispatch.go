@@ -76,7 +76,7 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 	if r, seen := s.window.seen(c.Seq); seen {
 		return r
 	}
-	full, refused := m.sessions.crammed(s, c, m.ClusterVersion)
+	full, refused := m.crammed(s, c)
 	if refused.Code != command.OK {
 		s.window.refuse(c.Seq) // the sender is told that nothing happened: no copy may happen after that
 		return refused

@@ -5,6 +5,7 @@ import (
 
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // A line in action, with the tokens that are given:
@@ -288,6 +289,13 @@ func (l *locks) resize(a *apply, c *command.Resize) command.Result {
 	k := l.inUse(command.SpaceSemaphore, c.Name)
 	if u := l.used(k); u.first == 0 {
 		u.first = cmp.Or(uint64(k.permits), c.First)
+	}
+	if a.ClusterVersion >= version.Third && uint64(k.permits) != c.Permits {
+		known := k.use.had(c.First)
+		k.use.remember(k.permits)
+		if known { // the caller's handle survives any number of its own resizes
+			k.use.remember(uint16(c.First))
+		}
 	}
 	k.permits = uint16(c.Permits)
 	for r := k.first; r != nil; {

@@ -56,7 +56,7 @@ func (l *locks) refuseAt(now uint64, c *command.Acquire, name string) command.Re
 	}
 	if c.Space == command.SpaceSemaphore {
 		has := uint64(k.permits)
-		if c.Limit != has && (k.use == nil || c.Limit != k.use.first) {
+		if c.Limit != has && !k.use.had(c.Limit) {
 			return command.Result{Code: command.Mismatch, N: has}
 		}
 		if c.Permits > has {

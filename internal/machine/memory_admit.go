@@ -108,9 +108,17 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint6
 	case command.OpAcquire:
 		var c command.Acquire
 		c.Fields(in)
+		if m.reclaims(s, &c) {
+			return 0, command.LockShare
+		}
 		return size + 8*min(c.Permits, command.MaxPermits) + uint64(1+len(c.More))*(holdMemory+nameMemory), command.LockShare
 	case command.OpAnnounce:
-		return size, command.LockShare
+		var c command.Announce
+		if m.ClusterVersion >= version.Third {
+			c.Fields(in)
+		}
+		r := s.request(command.SpaceElection, c.Name, c.Target)
+		return unless(r != nil && len(c.Value) <= len(r.detail().value), 0), command.LockShare
 	case command.OpAdmit:
 		return unless(m.fences.byName[name] != nil, fenceMemory), command.LockShare
 	case command.OpTake:
@@ -120,6 +128,19 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint6
 	default:
 	}
 	return more, command.DataShare
+}
+
+// reclaims reports whether c asks for a hold that its resumed session has already, and adds no bytes to it.
+func (m *Machine) reclaims(s *session, c *command.Acquire) bool {
+	if m.ClusterVersion < version.Third {
+		return false
+	}
+	size := len(c.Label)
+	if c.Space != command.SpaceLock || string(c.Value) != command.ValueRetain { // the mark is not stored
+		size += len(c.Value)
+	}
+	r := m.locks.inherited(s, c)
+	return r != nil && size <= len(r.detail().label)+len(r.detail().value)
 }
 
 // admitSession is admit for a new session. An operator needs one to raise the limit.

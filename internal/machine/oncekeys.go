@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 
@@ -70,8 +71,9 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	if r := t.byKey[c.Once.Key]; r != nil && r.older(a, onceKept) {
 		t.trim(&apply{m: a.m, Step: table.Step{Shared: a.Shared, Clock: a.Clock}}, onceKept, 0) // the budget ended before it
 	}
+	digest := digestOf(c, a.ClusterVersion)
 	if r := t.byKey[c.Once.Key]; r.replayable() {
-		if string(r.Digest) != string(c.Once.Digest) {
+		if string(r.Digest) != string(digest) && string(r.Digest) != string(c.Once.Digest) { // or stored before version 3
 			return command.Result{Code: command.KeyTaken}
 		}
 		return r.result
@@ -83,13 +85,25 @@ func (t *onceKeys) named(a *apply, c *command.Cmd, execute func() command.Result
 	}
 	r := execute()
 	if r.Code == command.OK {
-		kept := &onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: table.Clone(c.Once.Digest)}, clock: a.Clock, real: a.Now(), result: r}
+		kept := &onceResult{OnceKey: command.OnceKey{Key: c.Once.Key, Digest: table.Clone(digest)}, clock: a.Clock, real: a.Now(), result: r}
 		if a.ClusterVersion >= version.Third {
 			kept.subject = t.attach(subjectOf(c, a.ClusterVersion))
 		}
 		t.keep(kept)
 	}
 	return r
+}
+
+// digestOf returns what a repeat of c must match. A client's digest of a Take includes its limit, which
+// a deploy may change between two attempts, so from version 3 on the cluster computes one without it.
+func digestOf(c *command.Cmd, clusterVersion uint8) []byte {
+	if c.Op != command.OpTake || clusterVersion < version.Third {
+		return c.Once.Digest
+	}
+	var take command.Take
+	take.Fields(&codec.Coder{Buf: c.Body, Reading: true, Version: clusterVersion})
+	sum := sha256.Sum256(fmt.Appendf(nil, "take %d %d %s%s", take.N, len(take.Name), take.Name, take.Key))
+	return sum[:]
 }
 
 // trim forgets the oldest that are at least so old in real time and past onceLeast: all of them if more is 0, else as

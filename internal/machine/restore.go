@@ -190,6 +190,7 @@ func (l *locks) recall(old *locks) {
 			one := l.named(k.space, k.name)
 			one.last, one.permits = k.last, k.permits
 			l.used(one).first = k.use.first
+			one.use.former = k.use.former
 			l.rest(one)
 		}
 	}

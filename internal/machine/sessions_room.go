@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -31,22 +32,46 @@ const smallWindow = 4 << 10
 //     it had failed, or would delete what was made meanwhile (L4).
 //   - From version 3 on, command.Cmd.AnswerFactor says how much room a command has. One that
 //     relieves the cluster is never refused because of the answers of other sessions.
-func (t *sessions) crammed(s *session, c *command.Cmd, clusterVersion uint8) (full bool, refused command.Result) {
+//     One that uses what its session was already given has the headroom of accepted work.
+func (m *Machine) crammed(s *session, c *command.Cmd) (full bool, refused command.Result) {
+	t := &m.sessions
 	refused = t.bound(s, 1)
 	switch {
 	case refused.Code == command.OK:
 		return false, refused
 	case c.Op.EndsByName():
 		return true, command.Result{}
-	case clusterVersion >= version.Third:
+	case m.ClusterVersion >= version.Third:
 		if s.window.weight() < smallWindow && c.Relieves() {
 			return false, command.Result{}
 		}
-		return false, t.bound(s, c.AnswerFactor())
+		rated := *c
+		if m.usesGranted(s, c) {
+			rated.Headroom = max(c.Headroom, command.WorkHeadroom)
+		}
+		return false, t.bound(s, rated.AnswerFactor())
 	case c.OnlyEnds():
 		return false, t.bound(s, 2)
 	}
 	return true, refused
+}
+
+// usesGranted reports whether c reclaims a hold of a resumed session, or writes a reserved key.
+func (m *Machine) usesGranted(s *session, c *command.Cmd) bool {
+	in := &codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion}
+	switch c.Op {
+	case command.OpAcquire:
+		var request command.Acquire
+		request.Fields(in)
+		return m.reclaims(s, &request)
+	case command.OpTxn:
+		var txn command.Txn
+		txn.Fields(in)
+		_, reserved := m.locks.reserved.covering(&txn)
+		return reserved
+	default:
+		return false
+	}
 }
 
 // bound answers WindowFull if so many times the bounds are used up. The answer says

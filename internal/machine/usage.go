@@ -1,9 +1,12 @@
 package machine
 
 import (
+	"slices"
+
 	"github.com/clatter-go/clatter/internal/codec"
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/machine/internal/table"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 // usage is what became of a name so far, in cluster time, mostly for people and their
@@ -16,6 +19,8 @@ type usage struct {
 	first  uint64 // of a semaphore that was resized: how many permits it had
 	delay  *timer // see lock.delay; it follows a hold that has ended, so the name has a usage
 
+	former [4]uint16 // from version 3 on: other numbers of permits that it had, the latest first
+
 	// Places, which follow from the rest.
 	idle table.Links[lock] // among the idle, if the lock is listed
 	rank int               // in names.ranked
@@ -26,6 +31,32 @@ func (u *usage) Fields(k *codec.Coder) {
 	u.Usage.Fields(k)
 	k.Uint64(&u.vacant)
 	k.Uint64(&u.first)
+	if u.first == 0 || !k.Has(version.Third) {
+		return
+	}
+	for i := range u.former {
+		n := uint64(u.former[i])
+		k.Uint64(&n)
+		u.former[i] = uint16(n)
+	}
+}
+
+// had reports whether a semaphore remembers that it had n permits, from 1 to MaxPermits. u may be nil.
+func (u *usage) had(n uint64) bool {
+	return u != nil && (n == u.first || slices.Contains(u.former[:], uint16(n)))
+}
+
+// remember makes n the latest of a semaphore's former numbers of permits.
+func (u *usage) remember(n uint16) {
+	if n == 0 || uint64(n) == u.first {
+		return
+	}
+	end := slices.Index(u.former[:], n)
+	if end < 0 {
+		end = len(u.former) - 1
+	}
+	copy(u.former[1:], u.former[:end])
+	u.former[0] = n
 }
 
 // used returns the sums for writing. Most names have none: they were taken once.
