@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (k *KV) Txn(ctx context.Context, fn func(*Tx) error, opts ...TxnOption) (Re
 			continue
 		}
 		if err != nil {
-			return k.earlier(ctx, r, err)
+			return tx.earlier(r, err)
 		}
 		// One read alone was true at its moment. Whether several were at the same one, only the
 		// cluster can say.
@@ -135,17 +136,29 @@ func (tx *Tx) outdated() bool {
 // earlier is the outcome of a transaction that cannot be made. With a OnceKey that may be so
 // because it was made already, and fn has read what it wrote. So the cluster is asked, after fn
 // and not before: the earlier call may have been under way until then.
-func (k *KV) earlier(ctx context.Context, r request, failed error) (Rev, error) {
+func (tx *Tx) earlier(r request, failed error) (Rev, error) {
 	if r.once == nil {
 		return 0, failed
 	}
 	r.failed = failed
-	never := command.Txn{Checks: []command.Check{{Rev: 1}}} // no key is "": it is refused unless its OnceKey is known
-	rev, err := send(ctx, k, r, &never, last)
+	key := tx.permittedKey(r.once.id)
+	never := command.Txn{Checks: []command.Check{{Key: key}, {Key: key, Rev: 1}}} // refused unless its OnceKey is known
+	rev, err := send(tx.ctx, tx.kv, r, &never, last)
 	if err != nil && !errors.Is(err, failed) {
 		err = fmt.Errorf("%w; its function ended with %q, as it may if the transaction was made before", err, failed)
 	}
 	return rev, err
+}
+
+// permittedKey returns a key that the node's role may read, as far as the transaction shows that.
+func (tx *Tx) permittedKey(onceID string) string {
+	for key := range tx.reads {
+		return key
+	}
+	if len(tx.writes) > 0 && len(tx.writes[0].op.Key) <= MaxKey {
+		return tx.writes[0].op.Key
+	}
+	return cmp.Or(tx.kv.prefix, onceID)
 }
 
 // Get reads a key as this transaction sees it: with its own writes, which have no
