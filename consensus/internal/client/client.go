@@ -215,7 +215,7 @@ func (c *Client) queryOnce(ctx context.Context, q *command.Query) (command.Resul
 			return r, err
 		}
 	}
-	return c.send(ctx, &call{cmd: command.Encode(q), query: true, prompt: promptQuery(q.Kind), done: make(chan struct{})})
+	return c.send(ctx, &call{cmd: command.Encode(q), query: true, prompt: promptQuery(q), done: make(chan struct{})})
 }
 
 // send returns when a call is answered, refused or given up. The caller's goroutine only waits: it

@@ -82,9 +82,11 @@ func (c *Client) overtakes(k *call) bool {
 
 func (k *call) releases() bool { return flow.Releases(k.op) }
 
-// promptQuery reports whether a query has a short answer that a lease or a grant may depend on.
-func promptQuery(kind command.QueryKind) bool {
-	return kind == command.QueryWait || kind == command.QuerySession || kind == command.QueryVersion
+// promptQuery reports whether a query has a short answer that a lease, a grant or readiness may
+// depend on. Ready reads the empty key.
+func promptQuery(q *command.Query) bool {
+	return q.Kind == command.QueryWait || q.Kind == command.QuerySession || q.Kind == command.QueryVersion ||
+		q.Kind == command.QueryKey && q.Name == ""
 }
 
 // precedence describes the unanswered writes that releases must not overtake, each kind by its

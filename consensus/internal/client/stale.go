@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/clatter-go/clatter/consensus/internal/mailbox"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
@@ -60,37 +62,81 @@ func (c *Client) QueryStale(ctx context.Context, q *command.Query, s protocol.St
 
 // askAround asks the voters in turn until one is new enough. If none is, what the newest
 // of them says counts.
-func (c *Client) askAround(ctx context.Context, req []byte) (best protocol.StaleRead, err error) {
+func (c *Client) askAround(ctx context.Context, req []byte) (protocol.StaleRead, error) {
+	p := poll{client: c, req: req, pending: map[string]bool{}, answers: make(chan staleAnswer)}
+	defer p.calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	for best.TooOld = true; ctx.Err() == nil; {
-		heard := false
+	for ctx.Err() == nil {
 		names := c.host.VoterNames()
 		for range names {
 			at := c.glances.Load()
-			seen, err := c.ask(ctx, names[at%uint32(len(names))], req)
-			if err == nil && !seen.TooOld {
-				return seen, nil
-			}
-			if err == nil && (!heard || seen.Age < best.Age) {
-				best, heard = seen, true
+			if p.try(ctx, names[at%uint32(len(names))]) {
+				break
 			}
 			c.glances.CompareAndSwap(at, at+1) // whoever answers is asked first the next time
 		}
-		if heard {
-			return best, nil
+		if p.heard {
+			return p.best, nil
 		}
 		_ = mailbox.Sleep(ctx, protocol.RetryWait)
 	}
-	return best, ctx.Err()
+	return protocol.StaleRead{}, ctx.Err()
 }
 
-// ask gives one voter the time to find out for itself that it is cut off, an election timeout and a
-// bit: what it knows until then is still an answer.
+// A poll is one stale read from other nodes. It has at most one call to each voter.
+type poll struct {
+	client  *Client
+	req     []byte
+	calls   sync.WaitGroup
+	pending map[string]bool
+	answers chan staleAnswer
+	best    protocol.StaleRead
+	heard   bool // best is set
+}
+
+type staleAnswer struct {
+	voter string
+	seen  protocol.StaleRead
+	err   error
+}
+
+// try asks a voter, and reports whether any voter has given an answer that is new enough. It waits as
+// long as a voter needs to notice that it is cut off. The call continues after that, because a large
+// answer may still be arriving.
+func (p *poll) try(ctx context.Context, voter string) bool {
+	if !p.pending[voter] {
+		p.pending[voter] = true
+		p.calls.Go(func() {
+			seen, err := p.client.ask(ctx, voter, p.req)
+			select {
+			case p.answers <- staleAnswer{voter, seen, err}:
+			case <-ctx.Done():
+			}
+		})
+	}
+	late := time.After(3 * p.client.cfg.Pace.ElectionTimeout())
+	for p.pending[voter] {
+		select {
+		case a := <-p.answers:
+			delete(p.pending, a.voter)
+			if a.err == nil && (!p.heard || !a.seen.TooOld || a.seen.Age < p.best.Age) {
+				p.best, p.heard = a.seen, true
+			}
+			if p.heard && !p.best.TooOld {
+				return true
+			}
+		case <-late:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return false
+}
+
 func (c *Client) ask(ctx context.Context, name string, req []byte) (protocol.StaleRead, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*c.cfg.Pace.ElectionTimeout())
-	defer cancel()
 	b, err := c.cfg.Transport.Call(ctx, name, protocol.MethodStaleRead, req)
 	if err != nil {
 		return protocol.StaleRead{}, err
