@@ -1,0 +1,46 @@
+package matrix
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"time"
+)
+
+func init() {
+	row(feature{
+		name:     "probes",
+		packages: []string{"node"},
+		workload: useProbes,
+		detail:   true,
+		promises: promises{
+			"live":   "/livez, /livez/replica, /report and /metrics answer with 200, also without a quorum or the permission monitor.",
+			"ready":  "A node that has been ready stays ready while it reaches a quorum.",
+			"scrape": "A scrape takes up to 2 s.",
+		},
+	})
+}
+
+func useProbes(string) program {
+	return func(p *process) (step, error) {
+		handler := p.Handler()
+		return func(ctx context.Context, c *call) error {
+			get := func(path string) *httptest.ResponseRecorder {
+				w := httptest.NewRecorder()
+				handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil))
+				return w
+			}
+			for _, path := range []string{"/livez", "/livez/replica", "/report", "/metrics"} {
+				began := time.Now()
+				w := get(path)
+				c.check("live", w.Code == http.StatusOK || p.stopping(), "%s: %s", path, w.Body)
+				c.check("scrape", time.Since(began) <= 2*time.Second, "%s took %v", path, time.Since(began))
+			}
+			w := get("/readyz")
+			noQuorum := strings.Contains(w.Body.String(), "no quorum")
+			c.check("ready", w.Code == http.StatusOK || noQuorum || c.mayRepeat() || p.stopping(), "%s: %s", p.Name(), w.Body)
+			return want(w.Code == http.StatusOK, "%s", w.Body)
+		}, nil
+	}
+}

@@ -1,0 +1,42 @@
+package matrix
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/clatter-go/clatter/consensus/lock"
+	"github.com/clatter-go/clatter/node"
+)
+
+func init() {
+	row(feature{
+		name:     "revocations",
+		packages: []string{"consensus/lock"},
+		workload: useRevocations,
+		detail:   true,
+		grants:   []node.Role{{Manage: []string{"app/"}}},
+		promises: promises{
+			"revocable": "Revoke, which frees a hold, works at a limit.",
+			"told":      "A holder is told of a revocation, and its context ends after the grace or its MaxHold.",
+		},
+	})
+}
+
+func useRevocations(name string) program {
+	return func(p *process) (step, error) {
+		return func(ctx context.Context, c *call) error {
+			mutex := p.Mutex(name + "/" + c.id)
+			h, err := mutex.Lock(ctx, lock.WithMaxHold(3*time.Second))
+			if err != nil {
+				return err
+			}
+			err = cmp.Or(pause(ctx, workTime), mutex.Revoke(ctx, workTime/2, "stuck"))
+			c.check("revocable", !isAny(err, refusals), "%v", err)
+			cause := pause(h.Context(), 10*time.Second)
+			c.check("told", errors.Is(cause, lock.ErrRevoked) || c.excuses(cause), "the hold ended with %v", cause)
+			return cmp.Or(err, p.frees(h.Unlock(ctx)))
+		}, nil
+	}
+}
