@@ -187,6 +187,27 @@ func TestARestoreKeepsWhatOperatorsHaveSet(t *testing.T) {
 	require.EqualValues(t, 9, r.stats("q").Settings.MaxRunning)
 }
 
+func TestTheStartsSinceABackupCountAgainstTheRate(t *testing.T) {
+	t.Parallel()
+	sinceThird(t, "running", "ready", func(r *timedRig) string {
+		r.do(command.OpQueue, &command.QueueSettings{Queue: "q", Every: uint64(time.Hour)})
+		r.ran("q", command.TaskSpec{}, command.EndDone)
+		r.restore(newTimedRig(t, version.Second))
+		r.do(command.OpWant, &command.Want{Queue: "q", N: 1})
+		return r.state(r.submit("q", command.TaskSpec{}))
+	})
+}
+
+func TestARefusedScheduleCreatesNoQueue(t *testing.T) {
+	t.Parallel()
+	sinceThird(t, "q", "", func(r *timedRig) string {
+		r.m.limit.Crons = 1
+		r.do(command.OpCron, &command.Cron{Queue: "other", Name: "daily", New: true})
+		r.do(command.OpCron, &command.Cron{Queue: "q", Name: "daily", New: true})
+		return r.stats("q").Settings.Queue
+	})
+}
+
 func TestStatsShowTheDeadRetentionOfVersion1(t *testing.T) {
 	t.Parallel()
 	r := newTimedRig(t, version.First)

@@ -98,8 +98,10 @@ func (t *Table) schedule(a *table.Step, s *table.Session, c *command.Cron) comma
 	if t.crowded(c.Queue) {
 		return table.Full(command.BoundQueues, "queues", t.limit.Queues)
 	}
-	q := t.queue(c.Queue)
-	e := q.crons[c.Name]
+	if !t.third() { // earlier versions create the queue even if they refuse the schedule
+		t.queue(c.Queue)
+	}
+	e := t.cron(c.Queue, c.Name)
 	created := e == nil
 	if created {
 		if t.crons >= t.limit.Crons {
@@ -109,7 +111,7 @@ func (t *Table) schedule(a *table.Step, s *table.Session, c *command.Cron) comma
 		if a.ClusterVersion >= version.Third {
 			e.Ticked = command.NeverTicked
 		}
-		q.crons[c.Name] = e
+		t.queue(c.Queue).crons[c.Name] = e
 		t.crons++
 	}
 	if a.ClusterVersion < version.Second {

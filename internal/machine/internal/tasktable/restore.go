@@ -10,6 +10,9 @@ func (t *Table) KeepSettings(present *Table, clock uint64) {
 		mine := t.queue(name)
 		mine.inheritControls(q)
 		mine.still = max(q.still, present.lastBelief(q))
+		if present.third() { // the starts since the backup still count against the rate
+			mine.onTime = max(mine.onTime, q.onTime)
+		}
 		mine.repace(clock)
 		t.armRetention(mine)
 		for name, e := range q.crons {
