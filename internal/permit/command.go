@@ -1,6 +1,8 @@
 package permit
 
 import (
+	"strings"
+
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/version"
 )
@@ -302,7 +304,7 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 	case command.OpSweep:
 		var m command.Sweep
 		r.decode(c, &m)
-		r.name(Manage, Queue, m.Queue)
+		r.name(r.sweepAction(&m), Queue, m.Queue)
 	case command.OpOverrideQueue:
 		var m command.OverrideQueue
 		r.decode(c, &m)
@@ -315,6 +317,15 @@ func (r *Request) onTasks(c *command.Cmd, clusterVersion int) bool {
 		return false
 	}
 	return true
+}
+
+// sweepAction returns the action that a sweep needs. A node that may write a saga can delete its runs,
+// so it may also purge their tasks by ID. Pinned replicas must decide as all earlier builds do.
+func (r *Request) sweepAction(m *command.Sweep) Action {
+	if r.pinned == 0 && m.Purge && len(m.Filter.IDs) > 0 && strings.HasPrefix(m.Queue, sagaPrefix) {
+		return Write
+	}
+	return Manage
 }
 
 // batch adds what any part needs.

@@ -82,7 +82,7 @@ var decisions = map[string]map[string]string{
 	"CancelTask":    {judged: "Queue", within: "ID Reason"},
 	"RunNow":        {judged: "Queue", within: "ID"},
 	"Pause":         {judged: "Queue", underRole: "Paused"},
-	"Sweep":         {judged: "Queue", underRole: "Purge Action Filter Limit From Key Reason"},
+	"Sweep":         {judged: "Queue Purge Filter", underRole: "Action Limit From Key Reason"},
 	"OverrideQueue": {judged: "QueueSettings", underRole: "Set Reset"},
 	"DeleteQueue":   {judged: "Queue", underRole: "Force"},
 
@@ -99,7 +99,7 @@ var decisions = map[string]map[string]string{
 	"TaskProgress":   {ownState: "Reported Done Total Note"},
 
 	"Query":      {judged: "Kind Space Session Name Topic Limit", within: "Seq Rev N After Filter"},
-	"TaskFilter": {within: "States OrderKey Older IDs Group Groups"},
+	"TaskFilter": {judged: "IDs", within: "States OrderKey Older Group Groups"},
 }
 
 // fieldSet has fields in the form Type.Field.

@@ -18,8 +18,8 @@ var reserved = [...]struct {
 	{Lock, "clatter.once/", Once, false},
 	{Key, "clatter.outbox/receipt/", Key, true},
 	{Key, "clatter.outbox/report/", Key, true},
-	{Key, "clatter.saga/", Saga, true},
-	{Queue, "clatter.saga/", Saga, false},
+	{Key, sagaPrefix, Saga, true},
+	{Queue, sagaPrefix, Saga, false},
 	{Key, "clatter.service/", Service, true},
 	{Key, "clatter.shard/", Shard, true},
 	{Lock, "clatter.shard/", Shard, true},
@@ -27,6 +27,8 @@ var reserved = [...]struct {
 	{Key, "clatter.twophase/report/", Coordinator, false},
 	{Election, "clatter.twophase/", Coordinator, false},
 }
+
+const sagaPrefix = "clatter.saga/"
 
 // GatewayService is the service under which gateways register.
 const GatewayService = "clatter-gateway"

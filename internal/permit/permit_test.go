@@ -127,6 +127,8 @@ var commands = []struct {
 	{command.OpPause, &command.Pause{Queue: "q"}, "manage queue q"},
 	{command.OpOverrideQueue, &command.OverrideQueue{QueueSettings: command.QueueSettings{Queue: "q"}}, "manage queue q"},
 	{command.OpSweep, &command.Sweep{Queue: "q"}, "manage queue q"},
+	{command.OpSweep, &command.Sweep{Queue: "clatter.saga/s", Purge: true}, "manage queue clatter.saga/s"},
+	{command.OpSweep, &command.Sweep{Queue: "clatter.saga/s", Filter: command.TaskFilter{IDs: []command.TaskID{7}}}, "manage queue clatter.saga/s"},
 	{command.OpDeleteQueue, &command.DeleteQueue{Queue: "q"}, "manage queue q"},
 }
 
@@ -159,6 +161,20 @@ func TestTheEnvelopeNamesTheSenderAndTheOnceKey(t *testing.T) {
 	c.Body = []byte{200}
 	assert.Equal(t, "refused", describe(Command(c.Encode(), version.Second)))
 	assert.Equal(t, "refused", describe(Command([]byte{200}, version.Second)))
+}
+
+func TestAWriterOfASagaMayPurgeOnlyItsTasksAndOnlyByID(t *testing.T) {
+	one := command.TaskFilter{IDs: []command.TaskID{7}}
+	action := func(r Request, err error) Action {
+		require.NoError(t, err)
+		return r.Accesses[0].Action
+	}
+	purge := command.Cmd{Op: command.OpSweep, Body: command.Encode(&command.Sweep{Queue: "clatter.saga/s", Purge: true, Filter: one})}
+	assert.Equal(t, Write, action(Decoded(&purge, version.Second)))
+	assert.Equal(t, Manage, action(Pinned(&purge, version.Second)))
+	for _, m := range []*command.Sweep{{Queue: "q", Purge: true, Filter: one}, {Queue: "clatter.saga/s", Purge: true}, {Queue: "clatter.saga/s", Filter: one}} {
+		assert.Equal(t, Manage, action(Command(encode(command.OpSweep, m), version.Second)), "%+v", m)
+	}
 }
 
 func TestVersion1CancelsATaskOfAnyQueue(t *testing.T) {

@@ -150,6 +150,11 @@ func (r *record) block(reason string, now time.Time, limit time.Duration) (chang
 		r.BlockedAt, r.BlockedFor = now.UnixNano(), 0
 	case elapsed >= blockedTick:
 		r.BlockedAt, r.BlockedFor = now.UnixNano(), r.BlockedFor+min(elapsed, 2*blockedTick)
+	case elapsed <= -blockedTick:
+		// The clock was set back, or is behind another worker's, so count the mean pause between refusals.
+		// BlockedAt moves too, or that worker would count the same time again.
+		const pause = blockedPause * 3 / 4
+		r.BlockedAt, r.BlockedFor = r.BlockedAt+int64(pause), r.BlockedFor+pause
 	case r.Blocked == reason:
 		return false
 	}

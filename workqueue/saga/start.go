@@ -79,14 +79,17 @@ func (s *Saga[T]) newRecord(id string, state *T, opts []StartOption) (*record, e
 
 // started turns the result of a new run's launch into that of Start.
 func (s *Saga[T]) started(ctx context.Context, r *record, err error) error {
-	for errors.Is(err, kv.ErrConflict) {
-		var earlier *record
-		earlier, _, err = s.store.find(ctx, r.id)
-		switch {
-		case errors.Is(err, ErrNotFound): // it has just expired
+	// Some limits apply before a transaction's conditions, so a refusal may also hide an earlier run.
+	for errors.Is(err, kv.ErrConflict) || errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown) {
+		switch earlier, _, readErr := s.store.find(ctx, r.id); {
+		case readErr != nil && !errors.Is(err, kv.ErrConflict):
+			return err
+		case errors.Is(readErr, ErrNotFound): // it has just expired
 			err = s.store.launch(ctx, s.queue, r)
-		case err == nil && !bytes.Equal(earlier.Input, r.Input):
+		case readErr == nil && !bytes.Equal(earlier.Input, r.Input):
 			return errOtherState
+		default:
+			return readErr
 		}
 	}
 	if unknown, ok := errors.AsType[*consensus.UnknownError](err); ok {
