@@ -13,6 +13,7 @@ import (
 	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/issued"
 	"github.com/clatter-go/clatter/internal/permit"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 const (
@@ -77,14 +78,18 @@ func (g *gateway) serveSite(ctx context.Context, from string, c conn) {
 
 func (x *executor) run(ctx context.Context, c conn) (err error) {
 	x.ctx, x.end = context.WithCancel(ctx)
-	x.out.push(frame{kind: frameWelcome, args: [3]uint64{x.g.genesis(), uint64(x.g.version.Load())}})
+	announced := x.g.version.Load()
+	x.out.push(frame{kind: frameWelcome, args: [3]uint64{x.g.genesis(), uint64(announced)}})
 	x.tasks.Go(func() { defer x.end(); x.out.run(x.ctx, c) })
 	interrupt := context.AfterFunc(x.ctx, c.Cancel)
 	for err == nil {
 		var f frame
-		if f, err = readFrame(c); err == nil {
-			err = x.handle(f)
+		// The caller's gateway checks permissions by the announced version, and version 1 needs wider ones.
+		// So the stream ends after that upgrade, and the caller repeats its requests on a new one.
+		if f, err = readFrame(c); err != nil || announced < version.Second && x.g.version.Load() >= version.Second {
+			break
 		}
+		err = x.handle(f)
 	}
 	interrupt()
 	x.end()

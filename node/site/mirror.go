@@ -27,6 +27,10 @@ const mirrorRetry = time.Second
 // maxFullPause is the longest pause between attempts to write to a full store.
 const maxFullPause = 30 * time.Second
 
+// skipPause is the pause from which a mirror tries to skip the changes that a full store refuses. That reads
+// all keys, which a brief refusal does not justify.
+const skipPause = 8 * time.Second
+
 // Mirror is [Remote.Mirror] of whichever cluster has the site's name. Where that would fail with
 // [ErrSiteChanged], it keeps the copy, logs why, and continues once the site has restored a backup.
 func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
@@ -51,8 +55,9 @@ func (s *Sites) Mirror(ctx context.Context, site, from, to string) error {
 // next continues where that one stopped. The site must export from for reading.
 //
 // The copy takes the source's transactions whole and in order, and never goes back. If the source's
-// history no longer reaches the copy, Mirror compares both and repairs the differences. Copies have
-// no TTL or session; they go when the source deletes them. Do not write below to.
+// history no longer reaches the copy or does not fit into the store, Mirror compares both and repairs
+// the differences. Copies have no TTL or session; they go when the source deletes them.
+// Do not write below to.
 //
 // to must end in "/", and at the first call must hold no key and overlap no other mirror. Otherwise,
 // or if it mirrors something else, the error is [consensus.ErrInvalid]. So it is for a mirror that
@@ -88,7 +93,7 @@ func (r *Remote) mirror(ctx context.Context, from, to string) error {
 	for pause := mirrorRetry; ; pause = min(2*pause, maxFullPause) {
 		// Each attempt has a leadership of its own, which fences the last one's unanswered writes.
 		err := dir.node.Election(MirrorPrefix+to).Run(ctx, func(ctx context.Context, l *election.Leadership) error {
-			m := &mirror{remote: r, from: from, to: to, local: dir.node.KV(""), guard: kv.Guard(l), log: log}
+			m := &mirror{remote: r, from: from, to: to, local: dir.node.KV(""), guard: kv.Guard(l), log: log, maySkip: pause >= skipPause}
 			return m.run(ctx)
 		})
 		switch {
@@ -121,6 +126,7 @@ type mirror struct {
 	guard    kv.PutOption
 	log      *slog.Logger
 	loop     loopCheck
+	maySkip  bool // see skipPause
 
 	cursor atomic.Pointer[cursor] // as it is stored; without a Genesis before the first write
 }
@@ -146,6 +152,9 @@ func (m *mirror) run(ctx context.Context) error {
 			}
 		}
 		err := m.follow(ctx)
+		if err == nil {
+			continue
+		}
 		if errors.Is(err, errLongKey) { // the source may delete the key, but its history would keep it
 			return errors.Join(err, m.markUnsynced(ctx))
 		}

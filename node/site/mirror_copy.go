@@ -1,22 +1,25 @@
 package site
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/kv"
 	"github.com/clatter-go/clatter/internal/display"
+	"github.com/clatter-go/clatter/internal/headroom"
 )
 
 const (
 	// cursorRoom is the most bytes of a cursor without its two prefixes.
 	cursorRoom = 512
+	// mergeBytes limits the transactions that a mirror forms itself. On a slow link, the renewals of all
+	// nodes wait for a whole command.
+	mergeBytes = 128 << 10
 	// heardInterval is the least time between writes that only say that the source was heard.
 	heardInterval = time.Second
 )
@@ -36,6 +39,8 @@ type step struct {
 	bytes int // of the values
 	rev   kv.Rev
 	heard time.Time
+
+	repair bool // the edits are the differences between copy and source
 }
 
 func (s *step) add(e edit) { s.edits, s.bytes = append(s.edits, e), s.bytes+len(e.value) }
@@ -45,7 +50,8 @@ func (m *mirror) fitsWithCursor(edits, size int) bool {
 	return edits < kv.MaxOps && size+cursorRoom+6*(len(m.from)+len(m.to)) <= kv.MaxValue // JSON makes at most 6 bytes of one
 }
 
-// follow applies the source's changes after the cursor until it fails.
+// follow applies the source's changes after the cursor until it fails. It returns nil if it has skipped
+// ahead, and must then be called again.
 func (m *mirror) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	steps := make(chan step, kv.MaxOps)
@@ -64,15 +70,17 @@ func (m *mirror) follow(ctx context.Context) error {
 		batch, carried := next, false
 		for !carried && len(steps) > 0 {
 			next = <-steps
-			if carried = !m.fitsWithCursor(len(batch.edits)+len(next.edits), batch.bytes+next.bytes); !carried {
-				batch = step{append(batch.edits, next.edits...), batch.bytes + next.bytes, next.rev, next.heard}
+			if carried = batch.bytes+next.bytes > mergeBytes || !m.fitsWithCursor(len(batch.edits)+len(next.edits), batch.bytes+next.bytes); !carried {
+				batch = step{edits: append(batch.edits, next.edits...), bytes: batch.bytes + next.bytes, rev: next.rev, heard: next.heard}
 			}
 		}
 		if len(batch.edits) > 0 || batch.heard.Sub(m.cursor.Load().Heard).Abs() >= heardInterval {
 			if m.cursor.Load().Stale() { // the checks of other mirrors have left this one out
 				m.loop = loopCheck{}
 			}
-			if err := m.apply(ctx, batch); err != nil {
+			if err := m.apply(ctx, batch); errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown) {
+				return m.skipAhead(ctx, batch, err)
+			} else if err != nil {
 				return err
 			}
 			if err := m.checkLoop(ctx); err != nil {
@@ -111,46 +119,11 @@ func (m *mirror) read(ctx context.Context, from kv.Rev, steps chan<- step) error
 	return context.Cause(ctx)
 }
 
-// repair makes the copy equal to the source's current state, and writes only the differences.
-func (m *mirror) repair(ctx context.Context) error {
-	var s step
-	source := map[string][]byte{}
-	for c, err := range m.remote.KV("").Watch(ctx, m.from) { // unlike Scan, it tells the revision
-		if err != nil {
-			return err
-		}
-		if c.Kind == kv.Synced {
-			s.rev, s.heard = c.Rev, time.Now()
-			break
-		}
-		source[strings.TrimPrefix(c.Entry.Key, m.from)] = c.Entry.Value
-	}
-	for e, err := range m.local.Scan(ctx, m.to) { // deletes come first, to make room
-		if err != nil {
-			return err
-		}
-		key := e.Key[len(m.to):]
-		if value, exists := source[key]; !exists {
-			s.add(edit{key: key, delete: true})
-		} else if bytes.Equal(value, e.Value) {
-			delete(source, key)
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(source)) {
-		s.add(edit{key: key, value: source[key]})
-	}
-	if err := m.apply(ctx, s); err != nil {
-		return err
-	}
-	m.log.Info("a mirror is in sync", "rev", s.rev, "changed_keys", len(s.edits))
-	return nil
-}
-
 // apply commits a step, so that a crash after any of its writes leaves a state to continue from.
 //
 // A step that fits into a transaction only without the cursor is one transaction of the source. It
-// is committed before the cursor: a successor repeats it, which changes nothing. A larger one, as of
-// a repair, is split, and the copy counts as not synced meanwhile.
+// is committed before the cursor: a successor repeats it, which changes nothing. A larger one, or a
+// repair above mergeBytes, is split, and the copy counts as not synced meanwhile.
 func (m *mirror) apply(ctx context.Context, s step) error {
 	for _, e := range s.edits {
 		if len(m.to)+len(e.key) > kv.MaxKey {
@@ -158,17 +131,18 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 		}
 	}
 	status := MirrorStatus{Rev: s.rev, Synced: true, Heard: s.heard}
-	if m.fitsWithCursor(len(s.edits), s.bytes) {
+	if m.fitsWithCursor(len(s.edits), s.bytes) && (!s.repair || s.bytes <= mergeBytes) {
 		return m.commit(ctx, s.edits, &status)
 	}
-	if c := m.cursor.Load(); c.Genesis == 0 || c.Synced && (len(s.edits) > kv.MaxOps || s.bytes > kv.MaxValue) {
+	split := s.repair || len(s.edits) > kv.MaxOps || s.bytes > kv.MaxValue
+	if c := m.cursor.Load(); c.Genesis == 0 || c.Synced && split {
 		if err := m.markUnsynced(ctx); err != nil {
 			return err
 		}
 	}
 	for rest := s.edits; len(rest) > 0; {
 		n, size := 1, len(rest[0].value)
-		for ; n < min(len(rest), kv.MaxOps) && size+len(rest[n].value) <= kv.MaxValue; n++ {
+		for ; n < min(len(rest), kv.MaxOps) && (!split || size+len(rest[n].value) <= mergeBytes); n++ {
 			size += len(rest[n].value)
 		}
 		if err := m.commit(ctx, rest[:n], nil); err != nil {
@@ -182,6 +156,9 @@ func (m *mirror) apply(ctx context.Context, s step) error {
 // markUnsynced makes this mirror, or its successor, repair the copy.
 func (m *mirror) markUnsynced(ctx context.Context) error {
 	status := m.cursor.Load().MirrorStatus
+	if status.Synced { // the repair may be what frees a full store
+		ctx = headroom.ForWork(ctx)
+	}
 	status.Synced = false
 	return m.commit(ctx, nil, &status)
 }
