@@ -18,6 +18,7 @@ import (
 const (
 	retryPause     = time.Second
 	verifyInterval = time.Minute
+	batchRecords   = 256 << 10 / MaxRecord // on a slow link, renewals wait for a whole command
 )
 
 // registrar writes the records of a catalogue. One goroutine does it, so that the writes of a key
@@ -168,7 +169,7 @@ func (g *registrar) flush(ctx context.Context, s *session.Session) (ok bool) {
 	g.mu.Unlock()
 
 	ok = true
-	for batch := range slices.Chunk(writes, kv.MaxOps) {
+	for batch := range slices.Chunk(writes, batchRecords) {
 		err := g.commit(ctx, s, batch)
 		if len(batch) > 1 && (errors.Is(err, consensus.ErrOverloaded) || errors.Is(err, consensus.ErrDenied)) {
 			// A record that is refused must not hold up the verdicts and deletes of the others.
