@@ -102,11 +102,16 @@ func (h *course) look(s *Stats, now time.Time) Progress {
 	if h.first == nil {
 		h.first = s
 	}
+	// The counts go back when a backup is restored or the queue is deleted.
+	h.first.Succeeded, h.first.Failed, h.first.Stolen = min(h.first.Succeeded, s.Succeeded), min(h.first.Failed, s.Failed), min(h.first.Stolen, s.Stolen)
 	p := Progress{
 		Done: s.Succeeded - h.first.Succeeded, Failed: s.Failed - h.first.Failed, Running: s.Running, Stolen: s.Stolen - h.first.Stolen,
 	}
 	finished := p.Done + p.Failed
 	p.Total = finished + unfinished(s)
+	if n := len(h.looks); n > 0 && finished < h.looks[n-1].finished {
+		h.looks = nil
+	}
 	h.looks = append(h.looks, glance{now, finished})
 	h.looks = h.looks[max(0, len(h.looks)-rateOver-1):]
 	if first := h.looks[0]; now.After(first.at) {

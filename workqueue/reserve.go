@@ -62,12 +62,14 @@ func (a *answer) heard(current bool) {
 // and those of a node that died do after [Config].Lease. Task.Claim fences the attempt as it does
 // a handler's.
 //
-// When ctx ends first its cause is returned, and no task was taken. [consensus.ErrClosed]: the
+// When ctx ends first its cause is returned, and no task was taken. If a limit of the cluster kept
+// this node from asking for tasks, the error also wraps that refusal. [consensus.ErrClosed]: the
 // node is left or closed. Leave waits for a reservation as it does for a handler, 30 s at most if its
 // ctx has no deadline. A payload that cannot be decoded is an error here; its task keeps its attempts
 // and waits for a worker that can decode it. Durable queues only.
 func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T], error) {
-	if _, err := q.durable("reserve"); err != nil {
+	source, err := q.durable("reserve")
+	if err != nil {
 		return nil, err
 	}
 	if err := q.engine.checkWorker(); err != nil {
@@ -107,7 +109,10 @@ func (q *Queue[T]) Reserve(ctx context.Context, d time.Duration) (*Reservation[T
 	case err := <-ended: // nil: ctx has ended as well
 		return nil, q.failed("reserve from", cmp.Or(err, context.Cause(ctx)))
 	case <-ctx.Done():
-		stop()
+		defer stop()
+		if refusal := source.WorkerRefusal(); refusal != nil {
+			return nil, q.failed("reserve from", fmt.Errorf("%w: %w", context.Cause(ctx), refusal))
+		}
 		return nil, q.failed("reserve from", context.Cause(ctx))
 	}
 }

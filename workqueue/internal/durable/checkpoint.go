@@ -103,14 +103,19 @@ const maxNote = 256
 // SaveProgress is SaveCheckpoint for the progress of an attempt.
 func SaveProgress(j *executor.Job, p queuetype.TaskProgress) {
 	h := handOf(j)
-	if h == nil || h.durable.atVersion1() {
+	if h == nil {
 		return
 	}
+	// Version 1 would take a report for an empty checkpoint. The progress still goes with the next checkpoint
+	// or the end, because the cluster may have been upgraded by then.
+	report := !h.durable.atVersion1()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c := h.current(j); c != nil && c.stage != closed {
 		c.progress = &command.TaskProgress{Reported: true, Done: p.Done, Total: p.Total, Note: check.Truncate(p.Note, maxNote)}
-		h.note(j, nil)
+		if report {
+			h.note(j, nil)
+		}
 	}
 }
 

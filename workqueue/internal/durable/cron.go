@@ -12,7 +12,8 @@ import (
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/consensus/session"
 	"github.com/clatter-go/clatter/internal/command"
-	"github.com/clatter-go/clatter/workqueue/internal/check"
+	"github.com/clatter-go/clatter/internal/headroom"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/workqueue/internal/executor"
 	"github.com/clatter-go/clatter/workqueue/internal/taskid"
 	"github.com/clatter-go/clatter/workqueue/queuetype"
@@ -36,12 +37,15 @@ func (d *Queue) AddCron(ctx context.Context, name string, s queuetype.Schedule, 
 	if err == nil && !d.run(t) {
 		return consensus.ErrClosed
 	}
+	if err == nil && t.rank == 0 {
+		d.engine.awaitUpgrade(version.Second)
+	}
 	return err
 }
 
 // RemoveCron ends a schedule in the whole cluster.
 func (d *Queue) RemoveCron(ctx context.Context, name string) error {
-	res, err := d.engine.Ledger.Do(ctx, command.OpCron, &command.Cron{Queue: d.Name, Name: name, Remove: true})
+	res, err := d.engine.Ledger.Do(headroom.ForOperator(ctx), command.OpCron, &command.Cron{Queue: d.Name, Name: name, Remove: true})
 	session.OnRetry(err, func(res command.Result) (any, error) { return nil, refused(res) })
 	if err == nil {
 		err = refused(res)
@@ -78,6 +82,7 @@ type timetable struct {
 	stop        context.CancelCauseFunc
 	changed     chan struct{} // the cluster has a newer record; see cronWatch
 	stamp       atomic.Uint64 // of record
+	latest      atomic.Bool   // see Queue.upgradeCrons
 
 	// Of the goroutine that runs it.
 	record    command.CronRecord // as last seen
@@ -415,7 +420,7 @@ func (t *timetable) submit(ctx context.Context) error {
 			return nil
 		}
 		// What does not fit one command goes with the next.
-		if size += len(s.Payload) + taskBytes; size > check.MaxPayload && len(c.Ticks) > 0 {
+		if size += len(s.Payload) + taskBytes; size > flightBytes && len(c.Ticks) > 0 {
 			break
 		}
 		if t.expiry > 0 { // for cluster version 1, which ignores c.Expire

@@ -3,6 +3,7 @@ package durable
 import (
 	"encoding/binary"
 	"hash/fnv"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -102,9 +103,29 @@ func (t *timetable) inForce() bool {
 }
 
 // unlisted reports whether this node should add itself to the runners of the definition in force.
+// If none is after an upgrade, that also puts the latest one in force.
 func (t *timetable) unlisted() bool {
 	self := func(r command.CronRunner) bool { return r.Node == t.durable.engine.Self }
-	return t.record.Rev != 0 && len(t.record.Runners) < command.MaxCronRunners && !slices.ContainsFunc(t.record.Runners, self)
+	return (t.record.Rev != 0 || t.latest.Load()) && len(t.record.Runners) < command.MaxCronRunners && !slices.ContainsFunc(t.record.Runners, self)
+}
+
+// upgradeCrons is called when the cluster has left version 1, where all definitions of a schedule tick.
+// That version keeps the description of the latest one. A timetable that has it puts its definition in force.
+func (d *Queue) upgradeCrons() error {
+	d.mu.Lock()
+	crons := maps.Clone(d.crons)
+	d.mu.Unlock()
+	if len(crons) == 0 {
+		return nil
+	}
+	states, err := d.cronStates(d.engine.Ctx)
+	for i := range states {
+		if t := crons[states[i].Name]; t != nil && t.rank == 0 && t.description == states[i].Schedule {
+			t.latest.Store(true)
+			t.wake()
+		}
+	}
+	return err
 }
 
 // abandoned reports whether no other node that runs the definition in force is alive.

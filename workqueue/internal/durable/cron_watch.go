@@ -97,9 +97,14 @@ func (d *Queue) wakeCron(name string, stamp uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if t := d.crons[name]; t != nil && t.stamp.Load() != stamp {
-		select {
-		case t.changed <- struct{}{}:
-		default:
-		}
+		t.wake()
+	}
+}
+
+// wake makes the timetable read its record again.
+func (t *timetable) wake() {
+	select {
+	case t.changed <- struct{}{}:
+	default:
 	}
 }

@@ -31,6 +31,7 @@ type Queue struct {
 	lease   *lease
 	awaited awaited
 	Thief   steal.Thief
+	refusal lastRefusal // of a request for tasks
 
 	borrowed atomic.Int64              // tasks of other nodes' claims that wait or run here
 	supplied atomic.Pointer[time.Time] // when the node was last given tasks
@@ -166,8 +167,9 @@ func (f *flight) load() load { return load{f.tasks, f.size + len(f.queue.Name)} 
 // (BenchmarkLockBesideTasks and BenchmarkDurableTasks in package node).
 const (
 	flights         = 4         // at once: with one, whoever just missed it would wait for two
+	fullFlights     = 16        // at once, while the outbox has more than fits into one
 	flightTasks     = 512       // in all of them
-	flightBytes     = 512 << 10 // of one
+	flightBytes     = 128 << 10 // of one; on a slow link, renewals wait for a whole command
 	maxWaiting      = 16384     // submissions in the outbox
 	maxWaitingBytes = 64 << 20  // and theirs
 	taskBytes       = 64        // about what a task takes beside its payload
@@ -198,7 +200,7 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 	}
 	d.outbox, d.outsize = append(d.outbox, s), d.outsize+s.size
 	// The caller starts the sender and does not send itself: it must be free to give up.
-	start := d.sending < flights
+	start := d.sending < flights || d.sending < fullFlights && d.outsize > flightBytes && d.aloft < flightTasks
 	if start {
 		d.sending++
 	}

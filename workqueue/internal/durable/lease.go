@@ -26,6 +26,8 @@ type lease struct {
 	ttl    time.Duration
 	queues []*Queue // under Engine.mu
 
+	refusal lastRefusal // of a session
+
 	mu      sync.Mutex // guards what follows
 	running bool
 	closing bool
@@ -70,6 +72,7 @@ func (l *lease) keep() {
 		ctx, cancel := context.WithTimeout(e.Ctx, 10*time.Second)
 		c, err := e.Ledger.Open(headroom.ForWork(ctx), l.ttl)
 		cancel()
+		l.refusal.note(err)
 		if err != nil {
 			if !e.Sleep(pause) {
 				return

@@ -312,7 +312,7 @@ type upgradeWatch struct {
 const upgradePoll = 10 * time.Second
 
 // awaitUpgrade has the queues declare their settings again once the cluster has version v: version 2
-// keeps declarations, and version 3 ranks them.
+// keeps declarations, and version 3 ranks them. At version 2 it also upgrades their schedules.
 func (e *Engine) awaitUpgrade(v uint64) {
 	if !e.upgrade.running[v].CompareAndSwap(false, true) {
 		return
@@ -328,6 +328,12 @@ func (e *Engine) awaitUpgrade(v uint64) {
 		e.upgrade.running[v].Store(false)
 		for _, d := range e.durables() {
 			d.redeclare()
+			if v != version.Second {
+				continue
+			}
+			if err := d.upgradeCrons(); err != nil && !errors.Is(err, consensus.ErrDenied) {
+				e.awaitUpgrade(v)
+			}
 		}
 	})
 }

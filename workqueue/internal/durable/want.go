@@ -94,6 +94,7 @@ func (h *hand) ask() {
 		if err == nil {
 			err = h.do(command.OpWant, &command.Want{Queue: h.durable.Name, N: uint64(n), Labels: h.durable.engine.labels, Reader: reader}, nil)
 		}
+		h.durable.refusal.note(err)
 		if err == nil {
 			pause = 10 * time.Millisecond
 			continue
