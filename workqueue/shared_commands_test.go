@@ -186,7 +186,7 @@ func TestSharedCommandsKeepTheirLimitsAndHeadroom(t *testing.T) {
 	withSharing(t, func(t *testing.T, s *sharing) {
 		calls := []*sharedSubmit{{queue: "x", headroom: command.WorkHeadroom}, {queue: "huge", size: 900 << 10}, {queue: "y", headroom: command.WorkHeadroom}}
 		for i := range 6 {
-			calls = append(calls, &sharedSubmit{queue: fmt.Sprint("large", i), size: 200 << 10})
+			calls = append(calls, &sharedSubmit{queue: fmt.Sprint("large", i), size: 50 << 10})
 		}
 		for i := range 2 * command.MaxParts {
 			calls = append(calls, &sharedSubmit{queue: fmt.Sprint("q", i)})
@@ -197,7 +197,7 @@ func TestSharedCommandsKeepTheirLimitsAndHeadroom(t *testing.T) {
 		}
 		parts := map[command.Headroom]int{}
 		for _, b := range s.batches {
-			require.LessOrEqual(t, b.bytes, 512<<10)
+			require.LessOrEqual(t, b.bytes, 128<<10)
 			parts[b.headroom] += b.parts
 		}
 		require.Equal(t, 2, parts[command.WorkHeadroom])

@@ -167,7 +167,7 @@ func (f *flight) load() load { return load{f.tasks, f.size + len(f.queue.Name)} 
 // (BenchmarkLockBesideTasks and BenchmarkDurableTasks in package node).
 const (
 	flights         = 4         // at once: with one, whoever just missed it would wait for two
-	fullFlights     = 16        // at once, while the outbox has more than fits into one
+	fullFlights     = 16        // at once, while small submissions fill more than one
 	flightTasks     = 512       // in all of them
 	flightBytes     = 128 << 10 // of one; on a slow link, renewals wait for a whole command
 	maxWaiting      = 16384     // submissions in the outbox
@@ -200,7 +200,8 @@ func (d *Queue) Submit(ctx context.Context, once string, specs []executor.Spec) 
 	}
 	d.outbox, d.outsize = append(d.outbox, s), d.outsize+s.size
 	// The caller starts the sender and does not send itself: it must be free to give up.
-	start := d.sending < flights || d.sending < fullFlights && d.outsize > flightBytes && d.aloft < flightTasks
+	backlog := s.size <= 2*flightBytes && d.outsize > flightBytes && d.aloft < flightTasks
+	start := d.sending < flights || backlog && d.sending < fullFlights
 	if start {
 		d.sending++
 	}
