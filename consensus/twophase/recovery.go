@@ -46,6 +46,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	if err := c.check(); err != nil {
 		return err
 	}
+	var warned time.Time
 	for wait := patience; ; {
 		err := c.host.Election(Prefix+c.name).Run(headroom.ForWork(ctx), func(ctx context.Context, l *election.Leadership) error { return c.lead(ctx, l, wait) })
 		switch {
@@ -55,6 +56,9 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			wait = longPatience
 		case errors.Is(err, consensus.ErrClosed) || !errors.Is(err, consensus.ErrOverloaded) && !errors.Is(err, consensus.ErrUnknown):
 			return c.wrap(err)
+		case time.Since(warned) >= time.Minute:
+			warned = time.Now()
+			c.logger().Warn("twophase: this node cannot campaign to be the recoverer, and keeps trying", "err", display.Text(err.Error()))
 		}
 		sleep(ctx, interval)
 	}
