@@ -16,7 +16,7 @@ command -v go >/dev/null || fail "Go 1.26 or newer is not installed"
 # the later steps, so one run reports everything. The last line names the steps that failed or were
 # skipped, including those skipped by a run inside a step.
 run_steps() {
-	local name began status result summary=() failed=() skipped=() note=
+	local name began spent status result summary=() failed=() skipped=() note=
 	[ $# != 0 ] || set -- "${steps[@]}"
 	for name; do
 		[[ " ${steps[*]} " == *" $name "* ]] || fail "unknown step '$name'; usage: $0 [STEP]...; the steps are: ${steps[*]}"
@@ -26,6 +26,7 @@ run_steps() {
 		echo "=== $name"
 		began=$SECONDS
 		tmp=$(mktemp -d)
+		times >"$tmp/.times"
 		set +e # inside a condition or before ||, set -e would have no effect on the step
 		(
 			set -e
@@ -40,8 +41,10 @@ run_steps() {
 			[ "${skipped[-1]}" = "$name" ] && result=skipped || result=partial
 		fi
 		[ $status = 0 ] || { result=FAILED && failed+=("$name"); }
+		times >>"$tmp/.times" # every second line has the processor time of this shell's children
+		spent=$(awk -F '[ms ]+' 'NR % 2 == 0 { t = 60 * ($1 + $3) + $2 + $4 - t } END { print int(t) }' "$tmp/.times")
 		rm -rf "$tmp"
-		summary+=("$(printf '%-14s %-7s %4d s' "$name" $result $((SECONDS - began)))")
+		summary+=("$(printf '%-14s %-7s %4d s %5d s of CPU' "$name" $result $((SECONDS - began)) "$spent")")
 		echo "--- ${summary[-1]}"
 	done
 	echo "=== summary"
