@@ -367,7 +367,8 @@ func (l *Leadership) Announce(ctx context.Context, value []byte) error {
 }
 
 // Resign ends belief at once, whatever its ctx, and then gives up the seat. It may be
-// repeated until nil.
+// repeated until nil. For a lost leadership it returns nil at once, and others may see this
+// leader until its session has expired in the cluster too.
 func (l *Leadership) Resign(ctx context.Context) error {
 	l.won().GiveBack()
 	return l.won().Release(ctx)

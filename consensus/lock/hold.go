@@ -129,8 +129,8 @@ func (h *Hold) Guard() consensus.Guard {
 }
 
 // Unlock ends the hold for its holder at once and then frees the lock. It may be
-// repeated and never frees a later hold. Unlocking a lost hold is nil: nothing is
-// left to free. If ctx ends before the cluster has answered, freeing goes on in
+// repeated and never frees a later hold. For a lost hold it returns nil at once, and others may find
+// the lock taken until the session has expired in the cluster too. If ctx ends before the cluster has answered, freeing goes on in
 // the background and the error says so. Where holds are nested the lock is free when
 // all of them are unlocked; the outer one's Context lasts until then. With [AsyncUnlock] or [Retain]
 // it does not wait for the cluster.

@@ -31,6 +31,7 @@ type told struct {
 	ok    bool
 	token lock.Token
 	value string // of a leader
+	local bool   // refused because the caller's lease has run out, which says nothing about the cluster
 }
 
 // contest is many histories of callers who want the same thing, two or three at a time,
@@ -173,11 +174,21 @@ func contend(t *testing.T, seed uint64, rounds int, turn func(x *contest, n *nod
 	return &x.log
 }
 
+// release calls free. For a lost hold, Unlock and Resign return nil without waiting for the cluster,
+// which may have the hold until its session expires there. The end of such a release is unknown.
+func release(ctx, hold context.Context, free func(context.Context) error) error {
+	err := free(ctx)
+	if err == nil && errors.Is(context.Cause(hold), lock.ErrLost) {
+		return consensus.ErrUnknown
+	}
+	return err
+}
+
 func holding(h *lock.Hold, err error) (held, error) {
 	if err != nil {
 		return held{}, err
 	}
-	return held{token: h.Token(), believes: h.Valid, free: h.Unlock}, nil
+	return held{token: h.Token(), believes: h.Valid, free: func(ctx context.Context) error { return release(ctx, h.Context(), h.Unlock) }}, nil
 }
 
 // shared is a lock as its callers may see it: who writes or reads, and the last token.
@@ -202,7 +213,7 @@ func (s shared) step(a ask, got *told) (shared, bool) {
 		s.readers &^= bit
 		return s, true
 	case "downgrade":
-		if s.writer != a.id {
+		if s.writer != a.id || refused && got.local {
 			return s, refused
 		}
 		s.writer, s.readers, s.last = 0, bit, s.last+1
@@ -268,11 +279,16 @@ func TestRWMutexesAreLinearizable(t *testing.T) {
 				}
 				now := h
 				return held{
-					token: h.Token(), believes: func() bool { return now.Valid() }, free: func(ctx context.Context) error { return now.Unlock(ctx) },
+					token: h.Token(), believes: func() bool { return now.Valid() },
+					free: func(ctx context.Context) error { return release(ctx, now.Context(), now.Unlock) },
 					during: func(ctx context.Context) {
 						x.call(object, ask{"downgrade", id}, func() (told, error) {
 							read, err := m.Downgrade(ctx, h)
-							if errors.Is(err, lock.ErrLost) {
+							if err != nil && errors.Is(context.Cause(h.Context()), lock.ErrLost) { // nothing was sent
+								return told{local: true}, nil
+							}
+							// If the lease runs out during the call, the cluster may have downgraded the hold.
+							if errors.Is(err, lock.ErrLost) && !errors.Is(err, consensus.ErrSessionExpired) {
 								return told{}, nil
 							}
 							if err != nil {
@@ -350,7 +366,7 @@ func (s seat) step(a ask, got *told) (seat, bool) {
 		}
 		return s, true
 	case "announce":
-		if s.leader != a.id {
+		if s.leader != a.id || refused && got.local {
 			return s, refused
 		}
 		s.value = fmt.Sprint(a.id, " announces")
@@ -369,32 +385,43 @@ func (x *contest) electionTurn(named func(string) *election.Election, rng *rand.
 	object, id := x.turn()
 	e := named(object)
 	if rng.IntN(4) == 0 {
-		ctx, cancel := context.WithTimeout(x.Context(), 3*time.Second)
-		defer cancel()
-		x.call(object, ask{"leader", id}, func() (told, error) {
-			l, err := e.Leader(ctx)
-			if errors.Is(err, election.ErrNoLeader) {
-				err = nil
-			}
-			return told{ok: !l.Vacant, token: l.Epoch, value: string(l.Value)}, err
-		})
+		x.readLeader(e, object, id)
 		return
 	}
-	x.take(object, ask{"campaign", id}, rng, func(ctx context.Context) (held, error) {
-		l, err := e.Campaign(ctx, fmt.Append(nil, id))
-		if err != nil {
-			return held{}, err
+	x.take(object, ask{"campaign", id}, rng, func(ctx context.Context) (held, error) { return x.campaign(ctx, e, object, id) })
+}
+
+// readLeader records who leads, and reports whether anybody does.
+func (x *contest) readLeader(e *election.Election, object string, id int) (found bool) {
+	ctx, cancel := context.WithTimeout(x.Context(), 3*time.Second)
+	defer cancel()
+	x.call(object, ask{"leader", id}, func() (told, error) {
+		l, err := e.Leader(ctx)
+		found = err == nil
+		if errors.Is(err, election.ErrNoLeader) {
+			err = nil
 		}
-		return held{token: l.Epoch(), believes: l.IsLeader, free: l.Resign, during: func(ctx context.Context) {
-			x.call(object, ask{"announce", id}, func() (told, error) {
-				err := l.Announce(ctx, fmt.Append(nil, id, " announces"))
-				if errors.Is(err, lock.ErrLost) {
-					return told{}, nil
-				}
-				return told{ok: true}, err
-			})
-		}}, nil
+		return told{ok: !l.Vacant, token: l.Epoch, value: string(l.Value)}, err
 	})
+	return found
+}
+
+// campaign returns a leadership whose holder announces a new value.
+func (x *contest) campaign(ctx context.Context, e *election.Election, object string, id int) (held, error) {
+	l, err := e.Campaign(ctx, fmt.Append(nil, id))
+	if err != nil {
+		return held{}, err
+	}
+	resign := func(ctx context.Context) error { return release(ctx, l.Context(), l.Resign) }
+	return held{token: l.Epoch(), believes: l.IsLeader, free: resign, during: func(ctx context.Context) {
+		x.call(object, ask{"announce", id}, func() (told, error) {
+			err := l.Announce(ctx, fmt.Append(nil, id, " announces"))
+			if errors.Is(err, lock.ErrLost) {
+				return told{local: errors.Is(err, consensus.ErrSessionExpired)}, nil
+			}
+			return told{ok: true}, err
+		})
+	}}, nil
 }
 
 // Seen to fail: with an Announce that changes nothing.
