@@ -40,7 +40,7 @@ type step struct {
 	rev   kv.Rev
 	heard time.Time
 
-	repair bool // the edits are the differences between copy and source
+	repair bool // the edits are the differences between copy and source, and may be split
 }
 
 func (s *step) add(e edit) { s.edits, s.bytes = append(s.edits, e), s.bytes+len(e.value) }

@@ -34,6 +34,10 @@ func (m *mirror) skipAhead(ctx context.Context, refused step, refusal error) err
 	if refusedKeys, refusedSize := local.growth(refused.edits); keys >= refusedKeys && size >= refusedSize {
 		return refusal
 	}
+	// The repair may not fit either. As one command, it then leaves the copy whole.
+	if size > 0 && s.bytes <= refused.bytes && m.fitsWithCursor(len(s.edits), s.bytes) {
+		s.repair = false
+	}
 	return m.applyRepair(ctx, s)
 }
 

@@ -61,3 +61,21 @@ func TestAMirrorInAFullStoreStaysWholeUntilItsSourceFits(t *testing.T) {
 		require.Len(t, keysOf(t, fra.Node(0), "copy/"), 7)
 	})
 }
+
+func TestAMirrorStaysWholeWhenItsSourceShrinksAndStillDoesNotFit(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, f *sitetest.Federation) {
+		fra, nyc, r := pair(f, exportSource)
+		require.NoError(t, fra.Node(0).Admin().SetLimit(t.Context(), node.LimitKeyBytes, 200<<10))
+		startMirror(t, r, "copy/")
+		awaitMirror(t, r, "copy/", 0)
+		source := nyc.Node(0).KV("src/")
+		putLarge(t, source, 8)
+		must(source.Put(t.Context(), "0", nil))(t)
+		time.Sleep(15 * time.Second)
+		require.True(t, must(r.Mirrored(t.Context(), "copy/"))(t).Synced)
+		require.Empty(t, keysOf(t, fra.Node(0), "copy/"))
+		awaitMirror(t, r, "copy/", must(source.Put(t.Context(), "1", nil))(t))
+		require.Len(t, keysOf(t, fra.Node(0), "copy/"), 8)
+	})
+}
