@@ -152,6 +152,7 @@ func WithOwner(label string) Option { return func(r *request) { r.Label = label 
 
 // WithLockDelay keeps the name taken for d after the hold's session has expired, so that what the
 // holder has sent can arrive first. An Unlock before the expiry has no delay, and a later one does not skip it.
+// A session that an operator or a restore ends has not expired yet, so a prompt Unlock then has no delay.
 func WithLockDelay(d time.Duration) Option {
 	return func(r *request) {
 		if r.LockDelay = uint64(d); d < 0 {

@@ -28,7 +28,7 @@
 //   - Deleting a name does not void OnceKey results that were stored before version 3.
 //   - A full cluster may refuse Downgrade, a shorter Announce, a reserved Put, and a resumed session's locks.
 //   - A semaphore accepts only its first and its current number of permits.
-//   - Repeating a limiter's OnceKey with another Limit returns ErrKeyTaken.
+//   - Repeating a limiter's OnceKey with another Limit returns ErrKeyTaken, even if the repeat follows the upgrade.
 //   - Any scan of several pages waits for a large cleanup of keys.
 //   - Expired tasks are ordinary dead tasks. A task that died before version 3 has lost its start time,
 //     and a predecessor that was forgotten by then counts as failed.
