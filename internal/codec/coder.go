@@ -218,8 +218,8 @@ func List[T any, P interface {
 	*v = all
 }
 
-// Element codes one element of a list. It is not generic, because List is compiled for every
-// element type.
+// Element codes an element of a list, or a message inside another one, with its length in front so
+// that both can gain fields. It is not generic, because List is compiled for every element type.
 func (c *Coder) Element(e interface{ Fields(*Coder) }) {
 	if !c.Reading {
 		at := len(c.Buf)

@@ -142,7 +142,7 @@ func (m *CronRecord) Fields(k *codec.Coder) {
 	k.String(&m.Previous)
 	k.Int64(&m.Rewound)
 	if k.Has(version.Third) {
-		nested(k, &m.CronStatus)
+		k.Element(&m.CronStatus)
 	}
 }
 
@@ -192,6 +192,6 @@ func (m *CronState) Fields(k *codec.Coder) {
 	if k.Has(version.Third) {
 		k.Uint64(&m.Stamp)
 		k.Bool(&m.Overdue)
-		nested(k, &m.CronStatus)
+		k.Element(&m.CronStatus)
 	}
 }

@@ -49,21 +49,3 @@ func DecodeAt(b []byte, m Message, clusterVersion uint8) error {
 	m.Fields(&c)
 	return c.Err
 }
-
-// nested codes a message inside another one with its length in front, so that both can gain fields.
-func nested(k *codec.Coder, m Message) {
-	if !k.Reading {
-		at := len(k.Buf)
-		k.Buf = append(k.Buf, 0)
-		m.Fields(k)
-		k.PrefixLength(at)
-		return
-	}
-	var one []byte
-	k.Bytes(&one)
-	rest := k.Buf
-	k.Buf = one
-	if m.Fields(k); k.Err == nil {
-		k.Buf = rest
-	}
-}

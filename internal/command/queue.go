@@ -115,8 +115,8 @@ type SettingsChange struct {
 }
 
 func (m *SettingsChange) Fields(k *codec.Coder) {
-	nested(k, &m.Before)
-	nested(k, &m.After)
+	k.Element(&m.Before)
+	k.Element(&m.After)
 	k.String(&m.Node)
 	k.Bool(&m.Ended)
 	if k.Has(version.Third) {
@@ -302,7 +302,7 @@ func (m *QueueStats) Fields(k *codec.Coder) {
 	k.Uint64(&m.Succeeded)
 	k.Uint64(&m.Failed)
 	codec.List(k, &m.Crons)
-	nested(k, &m.Settings)
+	k.Element(&m.Settings)
 	k.Uint64(&m.Undecodable)
 	k.Uint64(&m.Groups)
 	k.Uint64(&m.OverdueCrons)

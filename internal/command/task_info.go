@@ -40,7 +40,7 @@ func (m *TaskInfo) Fields(k *codec.Coder) {
 	k.Int64(&m.Submitted)
 	k.Bytes(&m.Payload)
 	m.Own.Fields(k)
-	nested(k, &m.Details)
+	k.Element(&m.Details)
 }
 
 // TaskDetails is the part of a TaskInfo that the first release does not send. Times are Unix ns, and
@@ -62,11 +62,11 @@ func (m *TaskDetails) Fields(k *codec.Coder) {
 	k.Int64(&m.Ended)
 	k.Int64(&m.Next)
 	codec.List(k, &m.Failures)
-	nested(k, &m.Progress)
-	nested(k, &m.Wait)
+	k.Element(&m.Progress)
+	k.Element(&m.Wait)
 	if k.Has(version.Third) {
 		if m.Grouping.Fields(k); m.Opens {
-			nested(k, &m.Members)
+			k.Element(&m.Members)
 		}
 	}
 }
