@@ -7,8 +7,11 @@ const (
 	// Second is the version of the second release.
 	Second = 2
 
-	// Third has no release yet, so changes to the state machine are added to it.
+	// Third is the version of the third release.
 	Third = 3
+
+	// Fourth has no release yet, so changes to the state machine are added to it.
+	Fourth = 4
 
 	// TaggedSnapshots gives each section of a snapshot a tag, and starts log entries and snapshots
 	// with the cluster version. Builds of level 1 cannot read either and cannot connect.
@@ -19,5 +22,5 @@ const (
 	Released = Second
 
 	// Newest is the highest cluster version that this build can run.
-	Newest = Third
+	Newest = Fourth
 )
