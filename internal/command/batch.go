@@ -46,11 +46,11 @@ type Part struct {
 // NewBatch encodes n commands. It is done with each message before it asks for the next.
 func NewBatch(n, sizeHint int, part func(i int) Message) *Batch {
 	m := &Batch{Parts: make([]Part, n)}
-	k := &codec.Coder{Buf: make([]byte, 0, sizeHint)}
+	k := new(codec.Writer(make([]byte, 0, sizeHint), 0))
 	for i := range m.Parts {
 		part(i).Fields(k)
-		m.Parts[i].Body = k.Buf
-		*k = codec.Coder{Buf: k.Buf[len(k.Buf):]}
+		m.Parts[i].Body = k.Written()
+		*k = codec.Writer(k.Written()[len(k.Written()):], 0)
 	}
 	return m
 }

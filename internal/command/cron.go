@@ -142,7 +142,7 @@ func (m *CronRecord) Fields(k *codec.Coder) {
 	k.String(&m.Previous)
 	k.Int64(&m.Rewound)
 	if k.Has(version.Third) {
-		k.Element(&m.CronStatus)
+		k.ThirdReleaseElement(&m.CronStatus)
 	}
 }
 

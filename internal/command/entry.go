@@ -77,14 +77,14 @@ func (c *Cmd) Fields(k *codec.Coder) {
 // behind a Message it would be on the heap, and its coder too.
 func (c *Cmd) Encode() []byte {
 	const head = 32 // the numbers before the body, mostly
-	k := codec.Coder{Buf: make([]byte, 0, head+4*len(c.Done)+len(c.Body))}
+	k := codec.Writer(make([]byte, 0, head+4*len(c.Done)+len(c.Body)), 0)
 	c.Fields(&k)
-	return k.Buf
+	return k.Written()
 }
 
 // Decode is [Decode], likewise.
 func (c *Cmd) Decode(b []byte) error {
-	k := codec.Coder{Buf: b, Reading: true}
+	k := codec.Reader(b, 0)
 	c.Fields(&k)
 	return k.Err
 }
@@ -116,9 +116,9 @@ type Stamp struct {
 // command with its length in front.
 func AppendEntry(b []byte, s Stamp, cmds [][]byte) []byte {
 	b = append(b, max(s.Version, version.First))
-	c := codec.Coder{Buf: b}
+	c := codec.Writer(b, 0)
 	s.Fields(&c)
-	b = binary.AppendUvarint(c.Buf, uint64(len(cmds)))
+	b = binary.AppendUvarint(c.Written(), uint64(len(cmds)))
 	for _, cmd := range cmds {
 		b = binary.AppendUvarint(b, uint64(len(cmd)))
 		b = append(b, cmd...)
@@ -140,7 +140,7 @@ func DecodeEntry(b []byte) (s Stamp, cmds [][]byte, err error) {
 	if s.Version, err = VersionOf(b); err != nil {
 		return s, nil, err
 	}
-	c := codec.Coder{Buf: b[1:], Reading: true}
+	c := codec.Reader(b[1:], 0)
 	s.Fields(&c)
 	n := c.Count(0)
 	if c.Err == nil {
@@ -405,7 +405,7 @@ func (c *Cmd) OnlyEnds() bool {
 		return true
 	case c.Op == OpTxn:
 		var txn Txn
-		in := codec.Coder{Buf: c.Body, Reading: true}
+		in := codec.Reader(c.Body, 0)
 		if txn.Fields(&in); in.Err != nil {
 			return false
 		}
@@ -422,7 +422,7 @@ func (c *Cmd) OnlyEnds() bool {
 // OpOf reads the op of an encoded Cmd and nothing else, because every command of every
 // entry passes here: it makes no list of what was done.
 func OpOf(cmd []byte) (op Op, ok bool) {
-	k := codec.Coder{Buf: cmd, Reading: true}
+	k := codec.Reader(cmd, 0)
 	var skipped uint64
 	for range 3 { // session, sequence, floor
 		k.Uint64(&skipped)

@@ -8,13 +8,13 @@ type Message interface{ Fields(*codec.Coder) }
 // Append appends the encoding of m to b.
 func Append(b []byte, m Message) []byte {
 	if r, ok := m.(*Result); ok { // every call has one, and a direct call keeps the coder on the stack
-		c := codec.Coder{Buf: b}
+		c := codec.Writer(b, 0)
 		r.Fields(&c)
-		return c.Buf
+		return c.Written()
 	}
-	c := codec.Coder{Buf: b}
+	c := codec.Writer(b, 0)
 	m.Fields(&c)
-	return c.Buf
+	return c.Written()
 }
 
 // Encode returns the encoding of m. Most messages fit in what it begins with: growing
@@ -41,11 +41,11 @@ func Decode(b []byte, m Message) error { return DecodeAt(b, m, 0) }
 // DecodeAt is Decode without the fields that are newer than a cluster version; 0 reads all.
 func DecodeAt(b []byte, m Message, clusterVersion uint8) error {
 	if r, ok := m.(*Result); ok { // as in Append
-		c := codec.Coder{Buf: b, Reading: true, Version: clusterVersion}
+		c := codec.Reader(b, clusterVersion)
 		r.Fields(&c)
 		return c.Err
 	}
-	c := codec.Coder{Buf: b, Reading: true, Version: clusterVersion}
+	c := codec.Reader(b, clusterVersion)
 	m.Fields(&c)
 	return c.Err
 }

@@ -27,19 +27,18 @@ type scanRun struct {
 
 // Add takes the next page, an encoded KeyList, which it keeps. It returns the After and More of the page.
 func (s *Scanned) Add(page []byte) (after string, more bool, err error) {
-	k := &codec.Coder{Buf: page, Reading: true}
+	k := new(codec.Reader(page, 0))
 	n := k.Count(0)
-	entries := k.Buf
+	entries := k.Rest()
 	var changed []KeyEntry
 	for i := 0; i < n && k.Err == nil; i++ {
-		one, key := codec.Coder{Reading: true}, []byte(nil)
-		k.Bytes(&one.Buf)
+		one, key := k.NextElement(), []byte(nil)
 		whole := one
 		if one.Bytes(&key); string(key) <= s.after && len(changed) == i {
 			var e KeyEntry
 			e.Fields(&whole)
 			e.Value = append([]byte(nil), e.Value...) // the page may have nothing else worth keeping
-			changed, entries = append(changed, e), k.Buf
+			changed, entries = append(changed, e), k.Rest()
 		}
 		var number uint64
 		one.Bytes(&key)
@@ -50,7 +49,7 @@ func (s *Scanned) Add(page []byte) (after string, more bool, err error) {
 			return "", false, one.Err
 		}
 	}
-	entries = entries[:len(entries)-len(k.Buf)]
+	entries = entries[:len(entries)-len(k.Rest())]
 	var gone []KeyEntry
 	codec.List(k, &gone)
 	k.String(&after)
@@ -109,19 +108,18 @@ func (s *Scanned) cut(after string) {
 	}
 	clear(s.runs[n:])
 	s.runs = s.runs[:n]
-	s.append(kept.Buf)
+	s.append(kept.Written())
 }
 
 // each yields the present entries of the run in order, and reports whether yield took all.
 func (r *scanRun) each(yield func(KeyEntry) bool) bool {
 	changed := slices.Sorted(maps.Keys(r.changed))
-	k := codec.Coder{Buf: r.encoded, Reading: true}
-	for len(k.Buf) > 0 || len(changed) > 0 {
+	k := codec.Reader(r.encoded, 0)
+	for k.Remaining() > 0 || len(changed) > 0 {
 		var e KeyEntry
-		stored := len(k.Buf) > 0
+		stored := k.Remaining() > 0
 		if stored {
-			one := codec.Coder{Reading: true}
-			k.Bytes(&one.Buf)
+			one := k.NextElement()
 			e.Fields(&one)
 		}
 		replaced := false

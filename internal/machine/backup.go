@@ -49,7 +49,8 @@ func Backup(state []byte) ([]byte, error) {
 	return m.IntoBackup()
 }
 
-// IntoBackup is [Backup] of a decoded state. It changes m, which must not be used any more.
+// IntoBackup is [Backup] of a decoded state. It changes m, which must not be used any more. The result
+// is encoded so that replicas of the third release can read it too.
 func (m *Machine) IntoBackup() ([]byte, error) {
 	a := &apply{m: m, Step: table.Step{Shared: &m.Shared, Index: m.applied, Clock: m.clock, Wall: m.wall, Out: &command.Outcome{}}}
 	m.tasks.DropDeclarations(&a.Step) // the backup keeps the settings in force
@@ -66,7 +67,7 @@ func (m *Machine) IntoBackup() ([]byte, error) {
 	if err := m.Check(); err != nil {
 		return nil, fmt.Errorf("machine: backup: %w", err)
 	}
-	return m.Encode(), nil
+	return m.encode(codec.ThirdReleaseWriter), nil
 }
 
 // HolderLeases returns, for each session that holds a lock, a permit or a leadership, how long that

@@ -31,5 +31,5 @@ func (m *Machine) bound(a *apply, c *command.Bounds) command.Result {
 	m.tasks.BoundsChanged()
 	k := codec.Coder{Version: m.ClusterVersion}
 	m.limit.Fields(&k)
-	return command.Result{Body: k.Buf}
+	return command.Result{Body: k.Written()}
 }

@@ -21,7 +21,7 @@ import (
 func (m *Machine) command(a *apply, raw []byte, answer *command.Answer) {
 	var c command.Cmd
 	k := &a.cmd
-	*k = codec.Coder{Buf: raw, Reading: true, Version: m.ClusterVersion}
+	*k = codec.Reader(raw, m.ClusterVersion)
 	c.Fields(k)
 	answer.Session, answer.Seq = c.Session, c.Seq
 	if k.Err != nil {
@@ -52,7 +52,7 @@ func (m *Machine) once(a *apply, c *command.Cmd) command.Result {
 		return command.Result{Code: command.Unknown}
 	}
 	in := &a.body
-	*in = codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion}
+	*in = codec.Reader(c.Body, m.ClusterVersion)
 	if c.Op.Sessionless() {
 		return m.sessionless(a, c.Op, in)
 	}
@@ -208,7 +208,7 @@ func (m *Machine) executeBatch(a *apply, s *session, op command.Op, parts []comm
 			r = m.admit(s, &command.Cmd{Op: op, Body: p.Body, Headroom: a.headroom})
 		}
 		if r.Code == command.OK {
-			a.body = codec.Coder{Buf: p.Body, Reading: true, Version: m.ClusterVersion}
+			a.body = codec.Reader(p.Body, m.ClusterVersion)
 			r = m.execute(a, s, op, &a.body)
 		}
 		answer.Results, size = append(answer.Results, r), size+6+len(r.Body)

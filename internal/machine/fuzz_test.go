@@ -30,8 +30,8 @@ func FuzzApply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input []byte) {
 		m, twin := New(), New()
 		term := uint64(1)
-		k := codec.Coder{Buf: input, Reading: true}
-		for step := 0; len(k.Buf) > 0 && k.Err == nil; step++ {
+		k := codec.Reader(input, 0)
+		for step := 0; k.Remaining() > 0 && k.Err == nil; step++ {
 			var chunk []byte
 			k.Bytes(&chunk)
 			entry, raw := fuzzedEntry(m, chunk, &term)
@@ -51,7 +51,7 @@ func FuzzApply(f *testing.F) {
 			if command.Decode(chunk, &q) == nil {
 				require.Equal(t, m.Query(&q), twin.Query(&q))
 			}
-			if step%8 == 7 || len(k.Buf) == 0 {
+			if step%8 == 7 || k.Remaining() == 0 {
 				twin = New()
 				require.NoError(t, twin.Restore(m.Encode()))
 				require.Equal(t, m.Digest(), twin.Digest())
@@ -65,11 +65,11 @@ func fuzzedEntry(m *Machine, chunk []byte, term *uint64) (entry []byte, raw bool
 		return chunk[min(1, len(chunk)):], true
 	}
 	*term += uint64(chunk[0] >> 7)
-	c := codec.Coder{Buf: chunk[1:], Reading: true}
+	c := codec.Reader(chunk[1:], 0)
 	var passed uint64
 	c.Uint64(&passed)
 	clock := table.Later(m.clock, passed)
-	return command.AppendEntry(nil, command.Stamp{Clock: clock, Wall: int64(clock)}, [][]byte{c.Buf}), false
+	return command.AppendEntry(nil, command.Stamp{Clock: clock, Wall: int64(clock)}, [][]byte{c.Rest()}), false
 }
 
 // recordedLogs are the entries of the scripts.
@@ -86,11 +86,11 @@ func recordedLogs(f testing.TB) (logs [][]byte) {
 		for _, entry := range s.log {
 			stamp, cmds, err := command.DecodeEntry(entry)
 			require.NoError(f, err)
-			c := codec.Coder{Buf: []byte{1}}
+			c := codec.Writer([]byte{1}, 0)
 			passed := stamp.Clock - clock
 			clock = stamp.Clock
 			c.Uint64(&passed)
-			all = append(all, append(c.Buf, cmds[0]...))
+			all = append(all, append(c.Written(), cmds[0]...))
 		}
 		logs = append(logs, chunks(all))
 	}
@@ -102,7 +102,7 @@ func chunks(all [][]byte) []byte {
 	for i := range all {
 		k.Bytes(&all[i])
 	}
-	return k.Buf
+	return k.Written()
 }
 
 // FuzzRestore restores arbitrary bytes: an error, or a state that holds the

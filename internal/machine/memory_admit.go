@@ -24,7 +24,7 @@ func (m *Machine) admit(s *session, c *command.Cmd) command.Result {
 	if m.storedMemory()+256*uint64(len(c.Body))+1<<20 <= m.memoryFor(command.BacklogShare, command.NoHeadroom) {
 		return command.Result{}
 	}
-	in := &codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion}
+	in := new(codec.Reader(c.Body, m.ClusterVersion))
 	more, share := m.growth(s, c.Op, in)
 	if more == 0 && m.chargesOnceKey(c) {
 		more, share = onceMemory, command.ReportShare
@@ -58,7 +58,7 @@ func (m *Machine) amongFirstHolds(c *command.Cmd, more uint64) bool {
 		return false
 	}
 	var request command.Acquire
-	request.Fields(&codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion})
+	request.Fields(new(codec.Reader(c.Body, m.ClusterVersion)))
 	holds := m.locks.requests + m.locks.delays
 	return m.locks.of(request.Space) != nil && holds*(holdMemory+nameMemory)+m.locks.bytes+more <= alwaysHeld
 }
@@ -82,7 +82,7 @@ func (m *Machine) growth(s *session, op command.Op, in *codec.Coder) (more uint6
 	if op.Ledger() {
 		return m.tasks.Growth(s.ID, op, in)
 	}
-	size := table.Allocated(uint64(len(in.Buf)))
+	size := table.Allocated(in.Remaining())
 	unless := func(exists bool, room uint64) uint64 {
 		if exists {
 			return 0

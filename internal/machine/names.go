@@ -195,9 +195,9 @@ func (n *names) Fields(k *codec.Coder, l *locks, space command.Space) {
 	im.Newer = func(id codec.RecordID) bool { frozen, _ := tree.Get(id.Addr.(*lock)); return frozen != id.Addr }
 	k.Defer(func(k *codec.Coder) {
 		tree.Ascend(func(one *lock) bool {
-			at := len(k.Buf)
+			at := len(k.Written())
 			if _, inUse := im.Write(k, codec.RecordID{Addr: one}); !inUse {
-				k.Buf = k.Buf[:at]
+				k.Truncate(at)
 			}
 			return k.Yield()
 		})

@@ -101,7 +101,7 @@ func digestOf(c *command.Cmd, clusterVersion uint8) []byte {
 		return c.Once.Digest
 	}
 	var take command.Take
-	take.Fields(&codec.Coder{Buf: c.Body, Reading: true, Version: clusterVersion})
+	take.Fields(new(codec.Reader(c.Body, clusterVersion)))
 	sum := sha256.Sum256(fmt.Appendf(nil, "take %d %d %s%s", take.N, len(take.Name), take.Name, take.Key))
 	return sum[:]
 }
@@ -192,8 +192,8 @@ func (t *onceKeys) Fields(k *codec.Coder) {
 func (r *onceResult) Fields(k *codec.Coder) {
 	r.OnceKey.Fields(k)
 	if k.Reading && !k.Has(version.Second) { // one stored time stands for both
-		k.Need(binary.MaxVarintLen64)
-		again := codec.Coder{Buf: k.Buf, Reading: true, Shift: k.Shift}
+		again := codec.Reader(k.Peek(binary.MaxVarintLen64), k.Version)
+		again.Shift = k.Shift
 		again.RealTime(&r.real)
 	}
 	k.ClusterTime(&r.clock)

@@ -30,7 +30,7 @@ const subjectRoom = 64
 
 // subjectOf returns the name of a command's subject, or "".
 func subjectOf(c *command.Cmd, clusterVersion uint8) string {
-	in := codec.Coder{Buf: c.Body, Reading: true, Version: clusterVersion}
+	in := codec.Reader(c.Body, clusterVersion)
 	var kind, name string
 	switch c.Op {
 	case command.OpAdd, command.OpSwapCounter:

@@ -105,7 +105,11 @@ func (t *arrival) open(clock uint64, cluster uint8) (*Machine, error) {
 		return nil, errors.New("the backup is of a newer version than the cluster")
 	}
 	t.blocks = nil // so that each is collected once it is read
-	old, err := decodedFrom(&codec.Coder{Stream: &codec.Stream{Reader: io.MultiReader(parts...), Left: t.have}}, &codec.ClockShift{Now: clock, KeepReal: cluster >= version.Second})
+	reader := codec.StreamReader
+	if cluster == version.Third { // the third release refuses some backups, and its log must replay
+		reader = codec.ThirdReleaseReader
+	}
+	old, err := decodedFrom(reader(io.MultiReader(parts...), t.have), &codec.ClockShift{Now: clock, KeepReal: cluster >= version.Second})
 	if err == nil && len(old.sessions.byID)+len(old.sessions.remains.turns) > 0 {
 		err = errors.New("the backup has sessions")
 	}
@@ -235,12 +239,7 @@ func (t *arrival) Fields(k *codec.Coder) {
 		})
 		return
 	}
-	for t.have < n && k.Err == nil {
-		k.Recycle()
-		part := min(n-t.have, uint64(len(k.Buf)))
-		t.add(k.Buf[:part])
-		k.Buf = k.Buf[part:]
-	}
+	k.ReadRaw(n, t.add)
 }
 
 func (t *arrival) check(all *sessions) error {

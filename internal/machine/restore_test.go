@@ -104,8 +104,8 @@ func TestTwoClustersOfOneBackupGiveDifferentTokens(t *testing.T) {
 func scripted(tb testing.TB) (states [][]byte) {
 	for _, log := range recordedLogs(tb) {
 		m := New()
-		k := codec.Coder{Buf: log, Reading: true}
-		for term := uint64(1); len(k.Buf) > 0; {
+		k := codec.Reader(log, 0)
+		for term := uint64(1); k.Remaining() > 0; {
 			var chunk []byte
 			k.Bytes(&chunk)
 			entry, _ := fuzzedEntry(m, chunk, &term)

@@ -29,9 +29,9 @@ func (t *keys) query(q *command.Query, lapsed *lapse, now command.Rev) command.R
 	if !ok || lapsed.has(&r) {
 		return command.Result{Code: command.NotFound, Rev: now}
 	}
-	k := codec.Coder{Buf: make([]byte, 0, entryBytes+len(r.Key)+len(r.Value))}
+	k := codec.Writer(make([]byte, 0, entryBytes+len(r.Key)+len(r.Value)), 0)
 	r.Fields(&k)
-	return command.Result{Rev: now, Body: k.Buf}
+	return command.Result{Rev: now, Body: k.Written()}
 }
 
 // scan returns one page. It costs what it returns, wherever it starts and however much there
@@ -52,10 +52,10 @@ func (t *keys) scan(q *command.Query, h *history, lapsed *lapse, now command.Rev
 		return command.Result{Code: command.Busy}
 	}
 	rest := command.Encode(&measured.KeyList)[1:] // without the count of its empty Entries
-	p := page{limit: q.Limit, entries: &codec.Coder{Buf: make([]byte, 0, binary.MaxVarintLen32+measured.bytes+len(rest))}}
+	p := page{limit: q.Limit, entries: new(codec.Writer(make([]byte, 0, binary.MaxVarintLen32+measured.bytes+len(rest)), 0))}
 	p.entries.Count(measured.n)
 	t.fill(q, changed, &p, lapsed)
-	return command.Result{Rev: now, Body: append(p.entries.Buf, rest...)}
+	return command.Result{Rev: now, Body: append(p.entries.Written(), rest...)}
 }
 
 // fill adds to a page first what has changed among the entries of earlier pages, and then the next ones.
@@ -187,10 +187,9 @@ func (p *page) add(e command.KeyEntry, there bool) bool {
 		}
 		p.bytes += varintLen(uint64(n)) + n
 	default:
-		at := len(p.entries.Buf)
-		p.entries.Buf = append(p.entries.Buf, 0)
+		at := p.entries.BeginElement()
 		e.Fields(p.entries)
-		p.entries.PrefixLength(at)
+		p.entries.EndElement(at)
 	}
 	p.n++
 	return true

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/clatter-go/clatter/internal/codec"
@@ -68,58 +67,11 @@ func (m *Machine) Fields(k *codec.Coder) {
 	k.Uint64(&m.IDs)
 	tagged := m.ClusterVersion >= version.TaggedSnapshots
 	for _, s := range m.sections() {
-		switch {
-		case s.since > m.ClusterVersion || k.Err != nil:
-		case k.Reading:
-			s.read(k, tagged)
-		default:
-			s.write(k, tagged)
+		if s.since <= m.ClusterVersion && k.Err == nil {
+			k.Section(s.tag, tagged, s.fields)
 		}
 	}
 	if k.Reading && tagged && k.Remaining() > 0 {
 		k.Fail(fmt.Sprintf("%d bytes after the last section", k.Remaining()))
-	}
-}
-
-// lengthBytes is fixed so that a section can be written in place, without a copy.
-const lengthBytes = 8
-
-func (s section) write(k *codec.Coder, tagged bool) {
-	if tagged {
-		k.Buf = append(k.Buf, s.tag)
-	}
-	at := len(k.Buf)
-	k.Buf = append(k.Buf, make([]byte, lengthBytes)...)
-	if k.View != nil {
-		k.View.LengthAt = at
-	}
-	s.fields(k)
-	binary.BigEndian.PutUint64(k.Buf[at:], uint64(len(k.Buf)-at-lengthBytes))
-}
-
-func (s section) read(k *codec.Coder, tagged bool) {
-	k.Need(1 + lengthBytes)
-	if tagged {
-		if len(k.Buf) == 0 || k.Buf[0] != s.tag {
-			k.Fail(fmt.Sprintf("section %d is missing", s.tag))
-			return
-		}
-		k.Buf = k.Buf[1:]
-	}
-	var length uint64
-	if tagged || len(k.Buf) > 0 {
-		if len(k.Buf) < lengthBytes || binary.BigEndian.Uint64(k.Buf) > k.Remaining()-lengthBytes {
-			k.Fail(fmt.Sprintf("section %d is longer than the snapshot", s.tag))
-			return
-		}
-		length, k.Buf = binary.BigEndian.Uint64(k.Buf), k.Buf[lengthBytes:]
-	}
-	body := k.Cut(length)
-	s.fields(body)
-	if tagged && body.Remaining() > 0 {
-		body.Fail(fmt.Sprintf("%d unread bytes in section %d", body.Remaining(), s.tag))
-	}
-	if body.Skip(); k.Err == nil {
-		k.Err = body.Err
 	}
 }

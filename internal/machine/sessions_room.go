@@ -58,7 +58,7 @@ func (m *Machine) crammed(s *session, c *command.Cmd) (full bool, refused comman
 
 // usesGranted reports whether c reclaims a hold of a resumed session, or writes a reserved key.
 func (m *Machine) usesGranted(s *session, c *command.Cmd) bool {
-	in := &codec.Coder{Buf: c.Body, Reading: true, Version: m.ClusterVersion}
+	in := new(codec.Reader(c.Body, m.ClusterVersion))
 	switch c.Op {
 	case command.OpAcquire:
 		var request command.Acquire

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 
@@ -17,10 +18,12 @@ import (
 
 // Encode returns the whole state. Equal states give equal bytes. A replica that must go on applying
 // entries uses [Machine.Freeze] instead.
-func (m *Machine) Encode() []byte {
-	k := &codec.Coder{Buf: append(make([]byte, 0, m.storedSize()), m.ClusterVersion), Version: m.ClusterVersion}
-	m.Fields(k)
-	return k.Buf
+func (m *Machine) Encode() []byte { return m.encode(codec.Writer) }
+
+func (m *Machine) encode(writer func([]byte, uint8) codec.Coder) []byte {
+	k := writer(append(make([]byte, 0, m.storedSize()), m.ClusterVersion), m.ClusterVersion)
+	m.Fields(&k)
+	return k.Written()
 }
 
 // storedSize is a little more than a snapshot takes, as far as that is known without a look at everything.
@@ -46,29 +49,31 @@ func (m *Machine) Restore(b []byte) error {
 // Load returns the state that the next size bytes of r encode. It reads them in pieces. An error of
 // r is wrapped.
 func Load(r io.Reader, size int64) (*Machine, error) {
-	m, err := decodedFrom(&codec.Coder{Stream: &codec.Stream{Reader: r, Left: uint64(max(size, 0))}}, nil)
+	m, err := decodedFrom(codec.StreamReader(r, uint64(max(size, 0))), nil)
 	if err != nil {
 		return nil, fmt.Errorf("machine: snapshot: %w", err)
 	}
 	return m, nil
 }
 
-// decoded returns a state that Encode returned, if it holds the invariants.
+// decoded returns a state that Encode returned, if it holds the invariants. It streams the bytes, so that
+// a state in memory and one in a file are read by the same code.
 func decoded(b []byte, moved *codec.ClockShift) (*Machine, error) {
-	return decodedFrom(&codec.Coder{Buf: b}, moved)
+	return decodedFrom(codec.StreamReader(bytes.NewReader(b), uint64(len(b))), moved)
 }
 
 func decodedFrom(k *codec.Coder, moved *codec.ClockShift) (*Machine, error) {
-	if k.Need(1); k.Err != nil {
+	first := k.Peek(1)
+	if k.Err != nil {
 		return nil, k.Err
 	}
-	v, err := command.VersionOf(k.Buf)
+	v, err := command.VersionOf(first)
 	if err != nil {
 		return nil, err
 	}
 	m := New()
-	m.ClusterVersion = v
-	k.Buf, k.Reading, k.Shift, k.Version = k.Buf[1:], true, moved, v
+	k.Uint8(&m.ClusterVersion)
+	k.Shift, k.Version = moved, v
 	if m.Fields(k); k.Err == nil {
 		k.Skip()
 	}
@@ -96,9 +101,10 @@ func (m *Machine) Digest() uint64 { return mixBytes(0, m.Encode()) }
 // Apply keeps old records for the view until [codec.View.Encode] has returned or [codec.View.Release] is called.
 func (m *Machine) Freeze() *codec.View {
 	v := &codec.View{Version: m.ClusterVersion, Rev: uint64(m.LastRev), SliceRecords: sliceRecords}
-	k := &codec.Coder{Buf: []byte{m.ClusterVersion}, Version: m.ClusterVersion, View: v}
-	m.Fields(k)
-	v.Head = k.Buf
+	k := codec.Writer([]byte{m.ClusterVersion}, m.ClusterVersion)
+	k.View = v
+	m.Fields(&k)
+	v.Head = k.Written()
 	return v
 }
 

@@ -95,7 +95,7 @@ func splitSections(snapshot []byte) (parts [][]byte) {
 	}
 	parts = append(parts, snapshot[:at:at])
 	for at < len(snapshot) {
-		end := at + 1 + lengthBytes + int(binary.BigEndian.Uint64(snapshot[at+1:]))
+		end := at + 1 + sectionLengthBytes + int(binary.BigEndian.Uint64(snapshot[at+1:]))
 		parts, at = append(parts, snapshot[at:end:end]), end
 	}
 	return parts
@@ -113,7 +113,7 @@ func TestATaggedSnapshotNeverLosesStateSilently(t *testing.T) {
 	unknown := []byte{99, 0, 0, 0, 0, 0, 0, 0, 0}
 	for i := 1; i < len(parts); i++ {
 		longer := append(slices.Clone(parts[i]), 1)
-		binary.BigEndian.PutUint64(longer[1:], uint64(len(longer)-1-lengthBytes))
+		binary.BigEndian.PutUint64(longer[1:], uint64(len(longer)-1-sectionLengthBytes))
 		for name, damaged := range map[string][][]byte{
 			"missing":          slices.Delete(slices.Clone(parts), i, i+1),
 			"repeated":         slices.Insert(slices.Clone(parts), i, parts[i]),
@@ -146,3 +146,5 @@ func TestEveryScriptedStateSurvivesTheUpgrade(t *testing.T) {
 		require.Equal(t, want.Encode(), upgraded.Encode())
 	}
 }
+
+const sectionLengthBytes = 8

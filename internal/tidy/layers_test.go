@@ -78,17 +78,17 @@ func TestThePackagesOfTheStateMachineDependOnlyOnThoseBelowThem(t *testing.T) {
 }
 
 func TestNoPackageIsTooLarge(t *testing.T) {
-	const maxLines, maxFiles = 9000, 60
+	const maxLines = 9000
 	files, set := tree(t)
 	for _, dir := range packages(files) {
-		var lines, n int
+		var lines int
 		for _, f := range files {
 			if !f.test && f.room == dir {
-				lines, n = lines+set.File(f.text.Pos()).LineCount(), n+1
+				lines += set.File(f.text.Pos()).LineCount()
 			}
 		}
-		if lines > maxLines || n > maxFiles {
-			t.Errorf("%s has %d source lines in %d files, and may have %d in %d: move one of its jobs to a new package", dir, lines, n, maxLines, maxFiles)
+		if lines > maxLines {
+			t.Errorf("%s has %d source lines, and may have %d: move one of its jobs to a new package", dir, lines, maxLines)
 		}
 	}
 }

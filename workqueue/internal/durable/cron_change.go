@@ -35,9 +35,9 @@ func definition(s sane, c queuetype.CatchUp, task *executor.Spec) command.CronDe
 		}
 	}
 	options := binary.AppendVarint([]byte{byte(c)}, int64(task.Expiry))
-	k := codec.Coder{Buf: options, Version: version.Second} // later fields would make builds disagree
+	k := codec.Writer(options, version.Second) // later fields would make builds disagree
 	new(ledgerTask(task, time.Time{})).Fields(&k)
-	return command.CronDefinition{Timing: digest(timing), Options: digest(k.Buf)}
+	return command.CronDefinition{Timing: digest(timing), Options: digest(k.Written())}
 }
 
 // digest is never 0.

@@ -44,9 +44,9 @@ func (t *Task) Fields(k *codec.Coder) {
 
 // Encode returns the format, the fields, and a checksum of both.
 func (t *Task) Encode() []byte {
-	k := codec.Coder{Buf: append(make([]byte, 0, len(t.Spec.Payload)+128), format), Version: format}
+	k := codec.Writer(append(make([]byte, 0, len(t.Spec.Payload)+128), format), format)
 	t.Fields(&k)
-	return binary.BigEndian.AppendUint32(k.Buf, crc32.ChecksumIEEE(k.Buf))
+	return binary.BigEndian.AppendUint32(k.Written(), crc32.ChecksumIEEE(k.Written()))
 }
 
 // Decode returns a task that aliases b. The error is ErrNewer or consensus.ErrInvalid.

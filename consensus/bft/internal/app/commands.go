@@ -16,7 +16,7 @@ import (
 // command checks, adjusts and executes a member's command.
 func (a *App) command(c *caller, body []byte) wire.Answer {
 	var cmd command.Cmd
-	in := codec.Coder{Buf: body, Reading: true, Version: MachineVersion}
+	in := codec.Reader(body, MachineVersion)
 	if cmd.Fields(&in); in.Err != nil {
 		return invalid("malformed command")
 	}

@@ -61,6 +61,6 @@ func TestNoMessageOfAMemberHasAFieldNewerThanMachineVersion(t *testing.T) {
 		}
 		pinned := codec.Coder{Version: MachineVersion}
 		m.Fields(&pinned)
-		require.Equal(t, pinned.Buf, command.Encode(m), "%T has a newer field: make this package code it at MachineVersion", m)
+		require.Equal(t, pinned.Written(), command.Encode(m), "%T has a newer field: make this package code it at MachineVersion", m)
 	}
 }

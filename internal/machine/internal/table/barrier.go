@@ -56,9 +56,9 @@ func (b *Barrier) save(key codec.RecordID) {
 		if im.Saved == nil {
 			im.Saved = map[codec.RecordID]codec.SavedRecord{}
 		}
-		k := &codec.Coder{Buf: make([]byte, 0, 64), Version: im.Version}
+		k := new(codec.Writer(make([]byte, 0, 64), im.Version))
 		link, ok := im.Current(k, key)
-		im.Saved[key] = codec.SavedRecord{Bytes: k.Buf, Link: link, OK: ok}
+		im.Saved[key] = codec.SavedRecord{Bytes: k.Written(), Link: link, OK: ok}
 	}
 }
 

@@ -22,7 +22,7 @@ func TestABarrierSavesARecordOnceAndDropsTheImageOfAnEndedView(t *testing.T) {
 	}
 	var k codec.Coder
 	im.Write(&k, codec.RecordID{Addr: record})
-	require.Equal(t, []byte{1}, k.Buf)
+	require.Equal(t, []byte{1}, k.Written())
 
 	view.Release(new(sync.Mutex))
 	b.BeforeWrite(record)

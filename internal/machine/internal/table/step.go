@@ -68,9 +68,9 @@ type Step struct {
 // Encode is [command.Encode] for an answer or event of about size bytes. It writes only the fields of the
 // cluster version, because the hash covers the result.
 func (a *Step) Encode(m command.Message, size int) []byte {
-	a.writer = codec.Coder{Buf: make([]byte, 0, size), Version: a.ClusterVersion}
+	a.writer = codec.Writer(make([]byte, 0, size), a.ClusterVersion)
 	m.Fields(&a.writer)
-	return a.writer.Buf
+	return a.writer.Written()
 }
 
 // ReserveEvents makes room for n events of the command in hand. If it has to allocate, it adds room

@@ -323,9 +323,8 @@ func (s *stored) Fields(k *codec.Coder) {
 func (t *Table) readTasks(k *codec.Coder) {
 	n := k.Count(0)
 	for i := 0; i < n && k.Err == nil; i++ {
-		one := codec.Coder{Reading: true, Shift: k.Shift, Version: k.Version}
 		k.Recycle()
-		k.Bytes(&one.Buf)
+		one := k.NextElement()
 		var s stored
 		if s.Fields(&one); one.Err != nil {
 			k.Err = one.Err

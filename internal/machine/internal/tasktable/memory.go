@@ -81,7 +81,7 @@ func (t *Table) recount(x *task) {
 // Growth estimates the memory that a command would add, and returns the share of the limit
 // that applies to it.
 func (t *Table) Growth(s command.SessionID, op command.Op, in *codec.Coder) (more uint64, share command.Share) {
-	size := table.Allocated(uint64(len(in.Buf)))
+	size := table.Allocated(in.Remaining())
 	var name string // of the queue
 	first := *in
 	first.String(&name)

@@ -49,7 +49,7 @@ func (r *rig) step(clock uint64) *table.Step {
 // do applies a command that must succeed, at cluster time 0.
 func (r *rig) do(s *table.Session, op command.Op, body command.Message) {
 	a := r.step(0)
-	result := r.Execute(a, s, op, &codec.Coder{Buf: command.Encode(body), Reading: true})
+	result := r.Execute(a, s, op, new(codec.Reader(command.Encode(body), 0)))
 	require.Equal(r.tb, command.OK, result.Code, "%s", result.Body)
 	r.Settle(a)
 }

@@ -128,10 +128,9 @@ func (t *Table) writeTasks(k *codec.Coder, owners *ownerImage) {
 // writeTask writes a task with its length in front, so that it can gain fields.
 func writeTask(k *codec.Coder, id codec.RecordID) (next any, ok bool) {
 	x := id.Addr.(*task)
-	s, at := x.stored(), len(k.Buf)
-	k.Buf = append(k.Buf, 0)
+	s, at := x.stored(), k.BeginElement()
 	s.Fields(k)
-	k.PrefixLength(at)
+	k.EndElement(at)
 	return x.mates.Next, true
 }
 

@@ -1,0 +1,46 @@
+package codec
+
+import (
+	"encoding/binary"
+	"io"
+)
+
+// The third release misreads one element of a snapshot, the status of a schedule. Within ten bytes of
+// that element's end it refills its buffer from the stream, and then drops what it has read. It
+// therefore refuses a state whose section of tasks goes on beyond its buffer.
+//
+// A restore decodes a backup inside Apply, so at cluster version 3 that refusal is a rule. A replica that
+// accepted such a backup would diverge from one of the third release, and on replaying the release's
+// log it would discard everything that was written before the refused restore. So Apply reads a backup
+// as the release does, and whoever sends one pads the element, which the release then reads correctly.
+
+// ThirdReleaseReader is [StreamReader] with the buffer size and the fault of the third release.
+func ThirdReleaseReader(r io.Reader, size uint64) *Coder {
+	return &Coder{Reading: true, thirdRelease: true, stream: &stream{reader: r, left: size, step: 64 << 10}}
+}
+
+// ThirdReleaseWriter is [Writer] for a state that the third release must be able to read.
+func ThirdReleaseWriter(b []byte, version uint8) Coder {
+	return Coder{buf: b, Version: version, thirdRelease: true}
+}
+
+// ThirdReleaseElement is [Coder.Element] for the element that the third release misreads.
+func (c *Coder) ThirdReleaseElement(e interface{ Fields(*Coder) }) {
+	switch {
+	case !c.thirdRelease:
+		c.Element(e)
+	case !c.Reading:
+		at := c.BeginElement()
+		e.Fields(c)
+		c.buf = append(c.buf, make([]byte, binary.MaxVarintLen64)...)
+		c.EndElement(at)
+	default:
+		var one []byte
+		c.Bytes(&one)
+		rest := c.buf
+		c.buf = one // the stream stays attached
+		if e.Fields(c); c.Err == nil {
+			c.buf = rest
+		}
+	}
+}
