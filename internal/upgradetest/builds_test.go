@@ -24,6 +24,7 @@ type release struct {
 var releases = [version.Released]*release{
 	{commit: "9f682cf148a3b6510ddea5b86f8fea04a038063c", level: version.First},
 	{commit: "4f9c7cbd3855d4261276602ec0fc82e3ddcde67b", level: version.Second},
+	{commit: "9b500a656cc4682c567fbcd160223eb20ac7e756", level: version.Third},
 }
 
 // checkout is the path of the agent that is built from the work tree.

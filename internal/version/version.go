@@ -19,7 +19,7 @@ const (
 
 	// Released is the highest version that a release has. It and all lower ones are closed, and
 	// the tests require recorded files of each.
-	Released = Second
+	Released = Third
 
 	// Newest is the highest cluster version that this build can run.
 	Newest = Fourth

@@ -38,6 +38,7 @@ func fill(ctx context.Context, n *node.Node) error {
 		fillLocks(ctx, n),
 		fillQueue(ctx, n),
 		fillSecond(ctx, n),
+		fillThird(ctx, n),
 	)
 }
 
