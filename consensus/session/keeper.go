@@ -260,8 +260,10 @@ func (k *Keeper) affirm(ctx context.Context, s *Session) (fresh bool, err error)
 	return true, nil
 }
 
-// admit enters a session in the agenda, from when on it is renewed.
+// admit routes the events of a session, and enters it in the agenda so that it is renewed.
 func (k *Keeper) admit(s *Session, def bool) error {
+	// The route comes first: once the session is published, other callers send commands that cause events.
+	s.routed(k.Route(s.id, s.event))
 	k.mu.Lock()
 	over := k.leaving || k.ctx.Err() != nil
 	if !over {
@@ -276,8 +278,9 @@ func (k *Keeper) admit(s *Session, def bool) error {
 		s.end(consensus.ErrClosed)
 		return fmt.Errorf("open a session of %s: %w", k.node, consensus.ErrClosed)
 	}
-	// Before its first command, which is what events follow.
-	s.routed(k.Route(s.id, s.event))
+	if s.ctx.Err() != nil { // an event ended it before it was in the agenda
+		k.forget(s)
+	}
 	k.look(s)
 	return nil
 }

@@ -100,18 +100,19 @@ func (s *Session) event(e command.Event) {
 	}
 }
 
-// notice passes on what brings a counter of SessionState from before to now. A notice
-// before it that is missing is told as well: the counter alone, which the renewals
-// compare, would not show it any more.
+// notice delivers an event that advances a counter of SessionState from before to now. It also
+// reports an earlier notice that is missing, because the counter, which renewals compare, no longer
+// shows that gap. Without a listener nothing is counted, so a later renewal finds the notice missing.
 func (s *Session) notice(e command.Event, known *uint64, before, now uint64) {
 	s.mu.Lock()
 	fn := s.tasks
+	if fn == nil {
+		s.mu.Unlock()
+		return
+	}
 	missed := before > *known
 	*known = max(*known, now)
 	s.mu.Unlock()
-	if fn == nil {
-		return
-	}
 	fn(e)
 	if missed {
 		fn(command.Event{Session: s.id})

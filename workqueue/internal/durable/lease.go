@@ -105,6 +105,9 @@ func (l *lease) keep() {
 // bind gives every queue a hand under the new session. False: the lease was closed,
 // and the session, which claims nothing, is left to expire.
 func (l *lease) bind(c executor.Claimer) bool {
+	// The listener comes first: as soon as current is set, join may ask for tasks. No task is
+	// assigned to the session before that, and join adds a hand before it asks.
+	c.Events(l.notice)
 	l.mu.Lock()
 	if l.closing {
 		l.mu.Unlock()
@@ -113,10 +116,7 @@ func (l *lease) bind(c executor.Claimer) bool {
 	l.current, l.hands = c, map[string]*hand{}
 	l.ends = &combiner[*hand]{engine: l.engine, limit: finishSenders, send: l.engine.sendEnds}
 	l.mu.Unlock()
-	// Registered once current is set: a notice that comes before would find no hand, and a claim
-	// without a hand would be held by nobody until the next recheck.
-	c.Events(l.notice)
-	// Looked at once current is set, too: who opens a queue meanwhile is on the list, or finds the
+	// The list is read after current is set, so a queue that is opened meanwhile is on it or finds the
 	// session. The engine's lock is never taken under the lease's: open takes them in this order.
 	l.engine.mu.Lock()
 	queues := slices.Clone(l.queues)
