@@ -75,7 +75,8 @@ type Copy = protocol.Copy
 // Salvaged is the Copy that the log of one voter leads to, with its Term and the Cluster's name.
 type Salvaged = voter.Salvaged
 
-// Salvage replays the whole log of a stopped node, committed or not.
+// Salvage replays the whole log of a stopped node, committed or not, up to an entry that makes the
+// state machine panic.
 func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (*Salvaged, error) {
 	return voter.Salvage(ctx, fsys, dir, log)
 }

@@ -15,11 +15,25 @@ import (
 	"github.com/clatter-go/clatter/internal/vfs"
 )
 
-// Recovered says how far the directory of a lost cluster goes.
+// Recovered says how far the backup that [Recover] wrote goes.
 type Recovered struct {
 	Cluster string // the name of the cluster
-	Term    uint64 // of the last entry of its log
+	Term    uint64 // of the last log entry in the backup
 	Index   uint64 // of that entry
+
+	// LeftOut is nil if the backup has the whole log.
+	LeftOut *LeftOut
+}
+
+// LeftOut is the end of a log that [Recover] could not apply, because a bug in clatter makes the state
+// machine panic at its first entry. If that bug stopped every replica, none of these commands was
+// acknowledged. It contains no names or values of users.
+type LeftOut struct {
+	First    uint64         `json:"first"`    // the index of the entry that fails
+	Last     uint64         `json:"last"`     // the index of the log's last entry
+	Commands map[string]int `json:"commands"` // their number by operation, such as "submit" or "txn"
+	Cause    string         `json:"cause"`
+	Stack    string         `json:"stack"` // for a bug report
 }
 
 // Recover writes a backup of what one directory has ([Config].Dir), for when the others are
@@ -35,6 +49,9 @@ type Recovered struct {
 //
 // What only lost voters had is lost: those of the last writes that no survivor was sent yet.
 // Writes that ended with [consensus.ErrUnknown] may turn out to have happened.
+//
+// The same steps get the data out of a cluster whose replicas a bug in clatter has stopped at one log
+// entry. The backup then has everything before that entry, and [Recovered].LeftOut describes the rest.
 //
 // dir is not changed but for a write that was cut off in the middle, as at any start. Errors:
 // [ErrDirInUse] while a node runs on it; one that Is fs.ErrNotExist where no node ever ran; a
@@ -56,7 +73,7 @@ func Recover(ctx context.Context, dir string, w io.Writer) (Recovered, error) {
 	if err := writeBackup(ctx, w, head, state.State); err != nil {
 		return Recovered{}, fmt.Errorf("recover %s: %w", dir, err)
 	}
-	return Recovered{Cluster: state.Cluster, Term: state.Term, Index: state.Index}, nil
+	return Recovered{Cluster: state.Cluster, Term: state.Term, Index: state.Index, LeftOut: (*LeftOut)(state.LeftOut)}, nil
 }
 
 // salvage reads a directory that no node uses meanwhile, and makes none.

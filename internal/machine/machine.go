@@ -45,6 +45,8 @@ type Machine struct {
 	// replicas of two versions differ.
 	parts []part
 
+	halted *PanicError // see Err; not part of the state
+
 	scratch scratch
 	spare   []command.Outcome // see Recycle; not part of the state
 }
@@ -119,11 +121,22 @@ func (a *apply) change(e command.Event) command.Rev {
 	return e.Rev
 }
 
-// Apply carries out one committed raft entry. An entry that was applied before
-// changes nothing, and neither does an empty one, raft's own. An error means that
-// the entry, or what it would do, breaks the log's rules: nothing of it is kept and
-// the replica must stop. The Outcome does not alias entry.
-func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, error) {
+// Apply carries out one committed raft entry. An entry that was applied before changes nothing, and
+// neither does an empty one, raft's own. The Outcome does not alias entry.
+//
+// After an error the replica must stop. A [*PanicError] leaves the entry applied in part, and every
+// later call returns it again; see [Machine.Err]. Any other error means that the entry breaks the log's
+// rules, and nothing of it is kept.
+func (m *Machine) Apply(index, term uint64, entry []byte) (_ command.Outcome, err error) {
+	if m.halted != nil {
+		return command.Outcome{}, m.halted
+	}
+	var current []byte // the command that is being carried out
+	defer func() {
+		if p := recover(); p != nil {
+			err = m.halt(index, operationOf(current), p)
+		}
+	}()
 	if index <= m.applied {
 		return command.Outcome{}, nil
 	}
@@ -155,9 +168,14 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (command.Outcome, erro
 	a.Clock = stamp.Clock
 	produced := m.produced()
 	for i, raw := range cmds {
+		current = raw
 		m.command(a, raw, &out.Answers[i])
 		m.tasks.Settle(&a.Step)
+		if marker := panicMarker.Load(); marker != nil {
+			panicAtMarker(raw, *marker)
+		}
 	}
+	current = nil
 	m.catchUp(a, produced)
 	m.applied, m.term, m.clock, m.wall = index, term, stamp.Clock, stamp.Wall
 	m.chain(entry, &out)

@@ -203,6 +203,11 @@ func checkVoters(all map[uint64]command.Seat) error {
 // changes nothing but the index, and must change nothing in raft either. An error
 // means that the log is broken, as that of Apply.
 func (m *Machine) Reconfigure(index, term uint64, c *command.SeatChange) (refused, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			refused, err = nil, m.halt(index, "change of voters", p)
+		}
+	}()
 	refused = m.Judge(c)
 	if _, err := m.Apply(index, term, nil); err != nil || refused != nil {
 		return refused, err

@@ -47,8 +47,9 @@ func (m *Machine) Restore(b []byte) error {
 }
 
 // Load returns the state that the next size bytes of r encode. It reads them in pieces. An error of
-// r is wrapped.
-func Load(r io.Reader, size int64) (*Machine, error) {
+// r is wrapped, and a panic is returned as a [*PanicError].
+func Load(r io.Reader, size int64) (_ *Machine, err error) {
+	defer Contain("snapshot decoding", &err)
 	m, err := decodedFrom(codec.StreamReader(r, uint64(max(size, 0))), nil)
 	if err != nil {
 		return nil, fmt.Errorf("machine: snapshot: %w", err)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // ApplyEntries carries out a message of Work.Apply. It touches nothing but the
@@ -22,7 +23,7 @@ import (
 func (r *Replica) ApplyEntries(m *raftpb.Message) (outs []command.Outcome, resp []*raftpb.Message, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			resp, err = nil, r.fatal("apply entries", p)
+			resp, err = nil, r.fatal("apply entries", machine.NewPanicError("the work between entries", p))
 		}
 	}()
 	var verdicts []byte

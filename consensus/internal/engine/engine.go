@@ -275,6 +275,9 @@ func (e *Engine) fail(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.err == nil {
+		e.err = voter.ExplainPanic(e.cfg.Logger, err)
+	}
+	if e.err == nil {
 		e.err = voter.AsDamaged(err)
 		e.cfg.Logger.Error("consensus: the replica serves nothing any more; fix the cause, and restart the node on the same directory", "err", err)
 	}
@@ -292,7 +295,7 @@ func (e *Engine) replica() *voter.Voter {
 }
 
 // Err returns why this node's replica has ended for good: a write that failed, a
-// damaged log, a broken invariant. The Client still works through other voters.
+// damaged log, a bug in clatter. The Client still works through other voters.
 func (e *Engine) Err() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

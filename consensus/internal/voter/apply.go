@@ -75,6 +75,9 @@ func (v *Voter) carryOut(m *raftpb.Message) ([]command.Outcome, []*raftpb.Messag
 	for i := range outs {
 		v.hub.publish(outs[i].Events)
 	}
+	if v.machine.Err() != nil { // nothing may be learned from a partly applied entry
+		return nil, nil, err
+	}
 	v.readSeats(false)
 	v.publishState()
 	v.memory.observe(v.cfg.Logger, v.machine.MemoryLimit())

@@ -22,8 +22,10 @@ const (
 	encodeRest = 500 * time.Microsecond
 )
 
-// encode writes a view to the writer that open returns, while entries are applied.
-func (v *Voter) encode(ctx context.Context, view *codec.View, open func(size int64) (io.Writer, error)) error {
+// encode writes a view to the writer that open returns, while entries are applied. It fails once
+// an entry has panicked, which may have left the view's records inconsistent.
+func (v *Voter) encode(ctx context.Context, view *codec.View, open func(size int64) (io.Writer, error)) (err error) {
+	defer machine.Contain("snapshot encoding", &err)
 	var w io.Writer
 	rested := time.Now()
 	begin := func(size int64) (err error) {
@@ -31,6 +33,9 @@ func (v *Voter) encode(ctx context.Context, view *codec.View, open func(size int
 		return err
 	}
 	return view.Encode(v.mu.RLocker(), begin, func(piece []byte) error {
+		if err := v.machineErr(); err != nil {
+			return err
+		}
 		if time.Since(rested) >= encodeRun {
 			if err := mailbox.Sleep(ctx, encodeRest); err != nil {
 				return err
@@ -53,11 +58,15 @@ func (v *Voter) Copy(ctx context.Context, to protocol.CopyTarget) error {
 	return v.CopyApplied(ctx, to)
 }
 
-// freeze returns a view of the machine, and its index and revision.
-func (v *Voter) freeze() (*codec.View, protocol.Copy) {
+// freeze returns a view of the machine, and its index and revision. Its error is a *machine.PanicError.
+func (v *Voter) freeze() (_ *codec.View, _ protocol.Copy, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.machine.Freeze(), protocol.Copy{Index: v.machine.Applied(), Rev: v.machine.Rev()}
+	if err := v.machine.Err(); err != nil {
+		return nil, protocol.Copy{}, err
+	}
+	defer machine.Contain("snapshot encoding", &err)
+	return v.machine.Freeze(), protocol.Copy{Index: v.machine.Applied(), Rev: v.machine.Rev()}, nil
 }
 
 // give sends a copy to a node that asks for one. It sends one at a time, because each keeps the

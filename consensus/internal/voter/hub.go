@@ -387,7 +387,10 @@ func (s *subscription) recall() ([]protocol.Update, error) {
 	defer v.mu.RUnlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := v.machine.Query(&command.Query{Kind: command.QueryHistory, Topic: s.Topic, Name: s.Name, Rev: s.at, Limit: maxBacklog})
+	if v.machine.Err() != nil {
+		return nil, protocol.ErrMoved
+	}
+	r := v.query(&command.Query{Kind: command.QueryHistory, Topic: s.Topic, Name: s.Name, Rev: s.at, Limit: maxBacklog})
 	if r.Code != command.OK {
 		return nil, &outcome.CompactedError{Oldest: r.Rev}
 	}

@@ -27,7 +27,11 @@ func (v *Voter) CopyApplied(ctx context.Context, to protocol.CopyTarget) error {
 	if v.Unseeded() {
 		return protocol.ErrStopped
 	}
-	view, at := v.freeze()
+	view, at, err := v.freeze()
+	if err != nil {
+		v.poison(err) // a view that was frozen in part still has its write barriers
+		return err
+	}
 	return v.encode(ctx, view, func(size int64) (io.Writer, error) { return to(at.Index, at.Rev, size) })
 }
 

@@ -71,7 +71,9 @@ func (v *Voter) tick(n int) {
 		l.handover = 0
 		v.quiet.Store(false)
 	case l.handover == 0 && l.role == raft.StateLeader:
-		v.cfg.Logger.Warn("consensus: the disk does not answer: leadership is given away", "after", v.stall.age())
+		if !v.poisoned() { // that has a cause of its own, which is logged
+			v.cfg.Logger.Warn("consensus: the disk does not answer: leadership is given away", "after", v.stall.age())
+		}
 		v.transfer()
 		l.handover = 1
 	case l.handover < v.pace.Election && l.role == raft.StateLeader:

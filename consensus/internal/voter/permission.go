@@ -218,7 +218,7 @@ func (g *guard) seesLock(name string) (readable bool) {
 		command.SpaceLock: permit.Lock, command.SpaceElection: permit.Election, command.SpaceSemaphore: permit.Semaphore,
 	} {
 		v.mu.RLock()
-		used := v.machine.Query(&command.Query{Kind: command.QueryLock, Space: space, Name: name, Limit: 1}).Code != command.NotFound
+		used := v.query(&command.Query{Kind: command.QueryLock, Space: space, Name: name, Limit: 1}).Code != command.NotFound
 		v.mu.RUnlock()
 		if used && !g.access.Permits(g.who, "", permit.Access{Action: permit.Read, Kind: kind, Name: name}) {
 			return false
@@ -308,7 +308,7 @@ func (g *guard) wait(q *command.Query) *refusal {
 	}
 	v := g.voter
 	v.mu.RLock()
-	waits := v.machine.Query(q).Code == command.Queued
+	waits := v.query(q).Code == command.Queued
 	v.mu.RUnlock()
 	if !waits {
 		return nil

@@ -208,26 +208,33 @@ const (
 func (v *Voter) runReadings(ctx context.Context, batch []*reading) {
 	for len(batch) > 0 && ctx.Err() == nil {
 		n := v.runSlice(batch)
+		if n == 0 {
+			sendAway(batch)
+			return
+		}
 		flushAll(batch[:n])
 		batch = batch[n:]
 	}
 }
 
-// runSlice answers the first n readings, at least one. Nothing is applied meanwhile, so a look must
-// be short.
+// runSlice answers the first n readings: none if an entry has panicked, and otherwise at least one.
+// Nothing is applied meanwhile, so a look must be short.
 func (v *Voter) runSlice(batch []*reading) (n int) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
+	if v.machine.Err() != nil {
+		return 0
+	}
 	began := time.Now()
 	for _, r := range batch {
 		switch {
 		case r.sink != nil:
-			r.result = v.machine.Query(r.query)
+			r.result = v.query(r.query)
 			r.sink.Answer(r.id, protocol.Answered, &r.result)
 		case r.caller.Err() != nil:
 			r.done <- r.caller.Err()
 		case r.look == nil:
-			r.result = v.machine.Query(r.query)
+			r.result = v.query(r.query)
 			r.done <- nil
 		default:
 			r.look(v.machine)

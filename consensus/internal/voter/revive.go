@@ -2,7 +2,6 @@ package voter
 
 import (
 	"bytes"
-	"fmt"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -40,12 +39,8 @@ type Revived struct {
 }
 
 // PrepareRevival builds that snapshot for this node. It changes nothing.
-func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, reports []revival.Report) (r *Revived, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			r, err = nil, fmt.Errorf("broken invariant: %v", p)
-		}
-	}()
+func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, reports []revival.Report) (_ *Revived, err error) {
+	defer machine.Contain("the restart of a cluster that has lost its majority", &err)
 	m := machine.New()
 	if from.State != nil {
 		if m, err = machine.Load(bytes.NewReader(from.State), int64(len(from.State))); err != nil {
@@ -63,7 +58,7 @@ func (srv *Server) PrepareRevival(g *founding.Genesis, from localstate.Remains, 
 	if clusterVersion > srv.versions.Level {
 		return nil, command.UnsupportedVersion(uint64(clusterVersion))
 	}
-	r = &Revived{ID: bootstrap.RandomID(), index: max(m.Applied(), from.Index) + revivalIndexGap, term: term + revivalTermGap}
+	r := &Revived{ID: bootstrap.RandomID(), index: max(m.Applied(), from.Index) + revivalIndexGap, term: term + revivalTermGap}
 	heir := command.Seat{ID: r.ID, Name: srv.cfg.Name, Zone: srv.cfg.Zone}
 	if err := m.Regroup(r.index, r.term, uint8(clusterVersion), time.Now().UnixNano(), heir, retired); err != nil {
 		return nil, err

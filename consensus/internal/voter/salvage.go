@@ -10,6 +10,7 @@ import (
 
 	"github.com/clatter-go/clatter/consensus/internal/bootstrap"
 	"github.com/clatter-go/clatter/consensus/internal/protocol"
+	"github.com/clatter-go/clatter/internal/command"
 	"github.com/clatter-go/clatter/internal/founding"
 	"github.com/clatter-go/clatter/internal/machine"
 	"github.com/clatter-go/clatter/internal/outcome"
@@ -23,6 +24,16 @@ type Salvaged struct {
 	protocol.Copy
 	Term    uint64 // of the entry at Index
 	Cluster string // its name
+
+	LeftOut *LeftOut // nil unless an entry makes the state machine panic
+}
+
+// LeftOut is the end of a log, from the entry that makes the state machine panic.
+type LeftOut struct {
+	First, Last uint64
+	Commands    map[string]int // by operation
+	Cause       string
+	Stack       string
 }
 
 // Salvage returns the state that the log in dir leads to, to its last entry. Whether the last
@@ -30,7 +41,10 @@ type Salvaged struct {
 // majority, so it is not left out, and one that was not may have happened: its caller was told
 // so. Nobody else may have the directory. It is opened as by a start: what the last write left
 // half done is cut off, and nothing else is changed.
-func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (*Salvaged, error) {
+//
+// If an entry makes the state machine panic, the state is that before the entry.
+func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (_ *Salvaged, err error) {
+	defer machine.Contain("recovery", &err)
 	s, err := bootstrap.OpenStore(fsys, dir)
 	if err != nil {
 		return nil, err
@@ -49,7 +63,17 @@ func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (*S
 		return nil, AsDamaged(err)
 	}
 	defer l.Close()
-	m, err := replay(ctx, l, g)
+	last, err := l.LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	var leftOut *LeftOut
+	m, err := replay(ctx, l, g, last)
+	if bug, ok := errors.AsType[*machine.PanicError](err); ok && bug.Index != 0 {
+		if leftOut, err = describeRest(ctx, l, bug, last); err == nil {
+			m, err = replay(ctx, l, g, bug.Index-1) // from the start, because the entry was applied in part
+		}
+	}
 	if err != nil {
 		return nil, AsDamaged(err)
 	}
@@ -57,42 +81,68 @@ func Salvage(ctx context.Context, fsys vfs.FS, dir string, log *slog.Logger) (*S
 	if err != nil {
 		return nil, err
 	}
-	return &Salvaged{Copy: protocol.Copy{Index: m.Applied(), Rev: m.Rev(), State: m.Encode()}, Term: term, Cluster: g.Cluster}, nil
+	return &Salvaged{Copy: protocol.Copy{Index: m.Applied(), Rev: m.Rev(), State: m.Encode()}, Term: term, Cluster: g.Cluster, LeftOut: leftOut}, nil
 }
 
-// replay applies all that a log has to a machine, without asking whether it is committed.
-func replay(ctx context.Context, l *wal.Log, g *founding.Genesis) (*machine.Machine, error) {
+// replay applies a log up to the index last, without asking whether it is committed.
+func replay(ctx context.Context, l *wal.Log, g *founding.Genesis, last uint64) (*machine.Machine, error) {
 	from, err := readSnapshot(l, g)
 	if err != nil {
 		return nil, err
 	}
 	m, group := from.machine, replica.NewGroup(from.meta.GetConfState())
-	last, err := l.LastIndex()
+	err = eachEntry(ctx, l, from.meta.GetIndex()+1, last, func(e *raftpb.Entry) (err error) {
+		if e.GetType() == raftpb.EntryNormal {
+			_, err = m.Apply(e.GetIndex(), e.GetTerm(), e.GetData())
+		} else {
+			_, err = group.Reconfigure(m, e)
+		}
+		if err != nil {
+			return fmt.Errorf("apply entry %d: %w", e.GetIndex(), err)
+		}
+		return nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	for next := from.meta.GetIndex() + 1; next <= last; {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
+	return m, nil
+}
+
+// describeRest counts the commands from the entry of bug up to the index last.
+func describeRest(ctx context.Context, l *wal.Log, bug *machine.PanicError, last uint64) (*LeftOut, error) {
+	rest := &LeftOut{First: bug.Index, Last: last, Commands: map[string]int{}, Cause: bug.Error(), Stack: bug.Stack}
+	return rest, eachEntry(ctx, l, bug.Index, last, func(e *raftpb.Entry) error {
+		if e.GetType() != raftpb.EntryNormal {
+			return nil
 		}
-		// A part at a time: all of the log may not fit in memory.
+		_, cmds, _ := command.DecodeEntry(e.GetData()) // raft's own entries are empty
+		for _, raw := range cmds {
+			op, _ := command.OpOf(raw)
+			rest.Commands[op.Name()]++
+		}
+		return nil
+	})
+}
+
+// eachEntry visits the entries from first to last. It reads a part at a time, because the whole log
+// may not fit in memory.
+func eachEntry(ctx context.Context, l *wal.Log, first, last uint64, visit func(*raftpb.Entry) error) error {
+	for next := first; next <= last; {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		entries, err := l.Entries(next, last+1, 1<<20)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, e := range entries {
-			if e.GetType() == raftpb.EntryNormal {
-				_, err = m.Apply(e.GetIndex(), e.GetTerm(), e.GetData())
-			} else {
-				_, err = group.Reconfigure(m, e)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("apply entry %d: %w", e.GetIndex(), err)
+			if err := visit(e); err != nil {
+				return err
 			}
 		}
 		next += uint64(len(entries))
 	}
-	return m, nil
+	return nil
 }
 
 // AsDamaged turns an error that reports a corrupt log into an *outcome.DamagedError, and returns any

@@ -32,9 +32,13 @@ func (v *Voter) QueryStale(ctx context.Context, q *command.Query, s protocol.Sta
 	// The age first: the state only gets newer after it.
 	now := protocol.StaleRead{Age: v.age()}
 	v.mu.RLock()
+	if v.machine.Err() != nil {
+		v.mu.RUnlock()
+		return protocol.StaleRead{TooOld: true, Age: outcome.AnyAge}, nil
+	}
 	now.Rev = v.machine.Rev()
 	if now.TooOld = now.Age > s.MaxAge || now.Rev < s.AtLeast || v.Unseeded(); !now.TooOld {
-		now.Result = v.machine.Query(q)
+		now.Result = v.query(q)
 		now.TooOld = now.Result.Code == command.Busy // only later entries bring an answer
 	}
 	v.mu.RUnlock()
@@ -42,7 +46,7 @@ func (v *Voter) QueryStale(ctx context.Context, q *command.Query, s protocol.Sta
 		return now, nil
 	}
 	current := make(chan protocol.StaleRead, 1)
-	err := v.look(ctx, func(m *machine.Machine) { current <- protocol.StaleRead{Rev: m.Rev(), Result: m.Query(q)} })
+	err := v.look(ctx, func(m *machine.Machine) { current <- protocol.StaleRead{Rev: m.Rev(), Result: v.query(q)} })
 	if err == nil {
 		now = <-current
 	}

@@ -65,7 +65,11 @@ func (s *snapshotter) consider(v *Voter, entries int) {
 	s.asked.Store(false)
 	s.shrink = shrinkage{saved: size}
 	s.since, s.replay, s.running, s.at, s.written = 0, 0, true, time.Now(), v.log.Written()
-	view, at := v.freeze()
+	view, at, err := v.freeze()
+	if err != nil {
+		v.poison(err)
+		return
+	}
 	conf, still := v.loop.rep.Configuration(), time.Since(s.at) // the applier alone changes it
 	v.spawn(func(ctx context.Context) {
 		err := v.saveSnapshot(ctx, at.Index, conf, view, still)
@@ -129,7 +133,12 @@ func (v *Voter) saveSnapshot(ctx context.Context, index uint64, conf *raftpb.Con
 		return err
 	})
 	view.Release(v.mu.RLocker()) // the log may have refused before it was encoded
-	switch {
+	switch bug, panicked := errors.AsType[*machine.PanicError](err); {
+	case panicked: // the log still has everything
+		if v.machineErr() == nil { // otherwise the applier reports the cause
+			logPanic(v.cfg.Logger, "consensus: a bug in clatter prevents a snapshot, so the log keeps growing; please report it", bug)
+		}
+		return nil
 	case errors.Is(err, wal.ErrPoisoned), errors.Is(err, raft.ErrUnavailable):
 		return fmt.Errorf("save the snapshot at %d: %w", index, err)
 	case errors.Is(err, raft.ErrSnapOutOfDate):

@@ -99,6 +99,8 @@ type Voter struct {
 	mu      sync.RWMutex // guards machine: the applier writes, readers read
 	machine *machine.Machine
 
+	queryPanicked atomic.Pointer[time.Time] // when that was last logged
+
 	waiting waiting
 	snap    snapshotter
 	wall    wallMonitor

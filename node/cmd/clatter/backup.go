@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -213,6 +215,22 @@ type recoveredBackup struct {
 	Cluster string `json:"cluster"`
 	Term    uint64 `json:"term"`
 	Index   uint64 `json:"index"`
+
+	LeftOut *node.LeftOut `json:"left_out,omitempty"`
+}
+
+// noteLeftOut says what a recovered backup lacks.
+func (a *app) noteLeftOut(rest *node.LeftOut) {
+	var counts []string
+	for _, operation := range slices.Sorted(maps.Keys(rest.Commands)) {
+		counts = append(counts, fmt.Sprintf("%d %s", rest.Commands[operation], operation))
+	}
+	a.note("%s", rest.Cause)
+	a.note("The backup has everything before that entry. It leaves out entries %d to %d (commands: %s).", rest.First, rest.Last, cmp.Or(strings.Join(counts, ", "), "none"))
+	a.note("Keep the directory, and report the bug with this stack:")
+	for line := range strings.SplitSeq(rest.Stack, "\n") {
+		a.note("  %s", line)
+	}
 }
 
 func recoverCommand(a *app) *cobra.Command {
@@ -221,7 +239,9 @@ func recoverCommand(a *app) *cobra.Command {
 		Use:   "recover DIR FILE",
 		Short: "Write a backup from the data directory of a stopped node",
 		Long: `Write a backup from the data directory of a stopped node. Use it when a majority of the
-voters has lost its disks for good. It needs no cluster.
+voters has lost its disks for good, or when a bug in clatter stops every replica at one
+log entry. The backup then has everything before that entry, and the command says what
+it left out. It needs no cluster.
 
   1. Stop every remaining node, and keep the directories.
   2. Run this command for the directory of each voter and standby.
@@ -244,11 +264,14 @@ voters has lost its disks for good. It needs no cluster.
 			if err != nil {
 				return err
 			}
+			if from.LeftOut != nil {
+				a.noteLeftOut(from.LeftOut)
+			}
 			if path == "-" {
 				a.note("recovered: term %d, index %d", from.Term, from.Index)
 				return nil
 			}
-			return a.printLine(recoveredBackup{savedBackup{path, size}, from.Cluster, from.Term, from.Index},
+			return a.printLine(recoveredBackup{savedBackup{path, size}, from.Cluster, from.Term, from.Index, from.LeftOut},
 				"saved %s (%s): term %d, index %d", path, byteSize(size), from.Term, from.Index)
 		},
 	}

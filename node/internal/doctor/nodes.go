@@ -47,11 +47,24 @@ func (e *examination) checkNodes() {
 	}
 }
 
+// stuckAtEntry reports whether the state machine has panicked in a log entry. The second text is that of
+// builds up to level 3.
+func (v *nodeView) stuckAtEntry() bool {
+	return strings.Contains(v.Err, "state machine panic in log entry") || strings.Contains(v.Err, "apply entries: runtime error")
+}
+
 // failedReplicaAdvice names an empty directory only if the files are damaged, and a quorum of other
 // replicas, which has every committed entry, has just answered.
 func (e *examination) failedReplicaAdvice(v *nodeView) string {
 	const restart = "Fix the cause, and restart the node on the same directory: with the new build if the cause mentions a version."
-	switch {
+	const repeats = "This is a bug in clatter, and a restart will not help, because it applies the same log entry again. Keep the directory, and report the bug with the node's log. "
+	switch stuck := v.stuckAtEntry(); {
+	case stuck && e.NoQuorum != nil:
+		return repeats + "A build that fixes it continues with all data. Until then, 'clatter recover' saves everything before that entry for a new cluster; see 'clatter recover --help'."
+	case stuck:
+		return repeats + "The other voters have a quorum, so start the node with their build or with one that fixes the bug."
+	case strings.Contains(v.Err, "a bug in clatter"):
+		return "This is a bug in clatter. Keep the directory, report the bug with the node's log, and start a build that fixes it if a restart stops in the same way."
 	case e.NoQuorum != nil:
 		return restart + " Keep the directory: without a quorum it may hold the only copy of some writes."
 	case strings.Contains(v.Err, " is damaged at byte "), strings.Contains(v.Err, "truncated, or lost"):

@@ -1,10 +1,11 @@
 package app
 
 import (
-	"fmt"
+	"errors"
 
 	"github.com/clatter-go/clatter/consensus/bft/internal/wire"
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/machine"
 )
 
 // run executes a command of the application itself.
@@ -22,7 +23,8 @@ func (a *App) execute(cmd *command.Cmd, payer *account) (res command.Result) {
 	stamp := command.Stamp{Clock: clock, Wall: int64(clock), Version: uint8(a.machine.Version())}
 	out, err := a.machine.Apply(a.machine.Applied()+1, 1, command.AppendEntry(make([]byte, 0, 40+len(raw)), stamp, [][]byte{raw}))
 	if err != nil {
-		return a.failed(err.Error())
+		a.machine.AcceptPartialEntry() // every replica has the same part
+		return a.failed(err)
 	}
 	for i := range out.Events {
 		a.event(&out.Events[i], payer)
@@ -41,12 +43,16 @@ func (a *App) readWait(id command.SessionID, seq uint64, space command.Space, na
 
 func (a *App) survive(res *command.Result) {
 	if p := recover(); p != nil {
-		*res = a.failed(fmt.Sprint(p))
+		*res = a.failed(machine.NewPanicError("a request", p))
 	}
 }
 
 // failed keeps the cause out of the answer, because its text may differ between builds.
-func (a *App) failed(cause string) command.Result {
+func (a *App) failed(err error) command.Result {
+	cause := err.Error()
+	if bug, ok := errors.AsType[*machine.PanicError](err); ok {
+		cause += "\n" + bug.Stack
+	}
 	if len(a.block.Panics) < 8 {
 		a.block.Panics = append(a.block.Panics, cause)
 	}
