@@ -121,6 +121,7 @@ func TestAReleasedDirectoryOpensAndUpgrades(t *testing.T) {
 			require.Equal(t, "batch job", info.Holders[0].Label)
 			require.EqualValues(t, 4, useGoldenData(t, n))
 			g.useSecondReleaseData(t, n)
+			g.useThirdReleaseData(t, n)
 		}
 	})
 }
@@ -133,6 +134,7 @@ func TestAReleasedBackupRestores(t *testing.T) {
 			requireGoldenData(t, n)
 			require.Greater(t, useGoldenData(t, n), lock.Token(3))
 			g.useSecondReleaseData(t, n)
+			g.useThirdReleaseData(t, n)
 		}
 	})
 }
@@ -209,6 +211,35 @@ func (g golden) useSecondReleaseData(t *testing.T, n *node.Node) {
 	_, err = q.Submit(ctx, "twin", workqueue.UniqueUntilStarted("index"))
 	require.ErrorIs(t, err, workqueue.ErrDuplicate)
 	for _, want := range []string{"big 1", "small", "big 2"} {
+		task, err := q.Reserve(ctx, time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, want, task.Payload)
+		require.NoError(t, task.Ack(ctx))
+	}
+}
+
+// useThirdReleaseData checks and uses what only the files from version 3 on have.
+func (g golden) useThirdReleaseData(t *testing.T, n *node.Node) {
+	if g.version < version.Third {
+		return
+	}
+	ctx := t.Context()
+	q, err := workqueue.Open[string](n, "reports", workqueue.Config{})
+	require.NoError(t, err)
+	stats, err := q.Stats(ctx)
+	require.NoError(t, err)
+	require.Equal(t, 7, stats.Overrides.Concurrency)
+	require.Equal(t, []int{1, 1, 1}, []int{stats.Ready, stats.Scheduled, stats.Groups})
+	schedules, err := q.Crons(ctx)
+	require.NoError(t, err)
+	require.Len(t, schedules, 1)
+	require.Equal(t, "yearly", schedules[0].Name)
+	require.True(t, schedules[0].Paused)
+
+	released, err := q.RunAllNow(ctx, workqueue.Filter{})
+	require.NoError(t, err)
+	require.Equal(t, 1, released)
+	for _, want := range []string{"part", "second draft"} {
 		task, err := q.Reserve(ctx, time.Minute)
 		require.NoError(t, err)
 		require.Equal(t, want, task.Payload)

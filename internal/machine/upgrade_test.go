@@ -105,7 +105,7 @@ func TestATaggedSnapshotNeverLosesStateSilently(t *testing.T) {
 	b := newRig(t, 2)
 	b.m.Found([]command.Seat{{ID: 7, Name: "a"}})
 	b.acquire(0, 1, "x")
-	b.setVersion(3)
+	b.setVersion(version.Newest)
 	parts := splitSections(b.m.Encode())
 	require.Len(t, parts, 1+len(b.m.sections()))
 	require.NoError(t, New().Restore(slices.Concat(parts...)))

@@ -1,11 +1,13 @@
 package machine
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/command"
+	"github.com/clatter-go/clatter/internal/version"
 )
 
 func TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped(t *testing.T) {
@@ -22,13 +24,13 @@ func TestRF25_ACommandOfANewerVersionStopsTheMachineAndIsNeverSkipped(t *testing
 	before := m.Digest()
 	require.ErrorContains(t, do(command.OpTick, command.OpRestore+1), "entry 2 has command 52, which this version does not know")
 	require.Equal(t, before, m.Digest(), "nothing of the entry is done")
-	const newer = "cluster version 4 is newer than this build, which supports up to version 3"
+	newer := fmt.Sprintf("cluster version %d is newer than this build, which supports up to version %d", version.Newest+1, version.Newest)
 	entry := command.AppendEntry(nil, command.Stamp{Clock: 9}, [][]byte{command.Encode(&command.Cmd{Op: command.OpTick})})
-	entry[0] = 4
+	entry[0] = version.Newest + 1
 	_, err := m.Apply(2, 1, entry)
 	require.ErrorContains(t, err, newer)
 	snapshot := m.Encode()
-	snapshot[0] = 4
+	snapshot[0] = version.Newest + 1
 	require.ErrorContains(t, m.Restore(snapshot), newer)
 	require.Equal(t, before, m.Digest())
 	require.NoError(t, do(command.OpTick), "what it knows it goes on doing")

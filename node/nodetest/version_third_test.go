@@ -10,26 +10,27 @@ import (
 
 	"github.com/clatter-go/clatter/consensus"
 	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node"
 )
 
 func TestAClusterOfAnyOlderVersionUpgradesInOneStepAndCanRollBackUntilThen(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
-	for _, old := range []int{1, 2} {
+	for old := version.First; old < version.Newest; old++ {
 		t.Run(fmt.Sprint("from ", old), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				u := startAtLevels(t, []int{old, old, old, old})
-				u.restartAt(3, 0, 1, 2, 3)
+				u.restartAt(version.Newest, 0, 1, 2, 3)
 				u.restartAt(old, 2)
 				time.Sleep(2 * upgradeWait)
 				u.requireVersion(old)
 
-				u.restartAt(3, 2)
+				u.restartAt(version.Newest, 2)
 				for began := time.Now(); u.status(0).ClusterVersion == old; time.Sleep(100 * time.Millisecond) {
 					require.Less(t, time.Since(began), 2*upgradeWait)
 				}
-				require.Equal(t, 3, u.status(0).ClusterVersion)
+				require.Equal(t, version.Newest, u.status(0).ClusterVersion)
 
 				u.Crash(3)
 				require.NoError(t, u.BeginAt(t.Context(), 3, old))

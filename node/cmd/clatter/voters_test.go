@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/clatter-go/clatter/internal/testsize"
+	"github.com/clatter-go/clatter/internal/version"
 	"github.com/clatter-go/clatter/node/internal/doctor"
 )
 
@@ -102,16 +104,16 @@ func TestWithoutAQuorumCommandsSayWhatIsDown(t *testing.T) {
 
 func TestAnUpgradeIsFinalizedOnRequest(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, shell{}.ok(t, "version"), "build level 3")
+	require.Contains(t, shell{}.ok(t, "version"), fmt.Sprint("build level ", version.Newest))
 	c := newCluster(t, 1, "--finalize-after=manual")
 	var info versionInfo
 	c.json(t, &info, "version")
 	require.Equal(t, 1, info.ClusterVersion)
-	require.Equal(t, map[string]int{"n1": 3}, info.BuildLevels)
+	require.Equal(t, map[string]int{"n1": version.Newest}, info.BuildLevels)
 	require.True(t, c.finds(t, "upgrade"))
 
-	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), "from 1 to 3")
+	require.Contains(t, c.fails(t, exitUsage, "version", "finalize"), fmt.Sprint("from 1 to ", version.Newest))
 	c.ok(t, "version", "finalize", "-y")
 	c.json(t, &info, "version")
-	require.Equal(t, 3, info.ClusterVersion)
+	require.Equal(t, version.Newest, info.ClusterVersion)
 }
